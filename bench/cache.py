@@ -92,7 +92,7 @@ def main() -> None:
                    for c in commands.values()]
         try:
             for port in ports.values():
-                wait_until(lambda p=port: answers(p), 30, "the servers answer")
+                wait_until(lambda p=port: answers(p), "the servers answer")
             print(f"{'policy':16} {'Quorate':>8} {'Redis':>8}   hits in %")
             for policy in args.policies:
                 rates = {name: hit_rate(port, policy, args.room, asks) for name, port in ports.items()}

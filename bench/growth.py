@@ -56,7 +56,7 @@ def restart(target: Target, servers: Servers) -> float:
         node.kill9()
         began = time.monotonic()
         node.start()
-        wait_until(node.is_ready, 600, "the node is ready")
+        wait_until(node.is_ready, "the node is ready", watchdog=1800)
         target.pids = [node.pid]
         return time.monotonic() - began
     servers.processes[-1].kill()

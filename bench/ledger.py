@@ -74,7 +74,7 @@ def main() -> int:
             with node.client() as c:
                 return c.call("AUTH", "ledger", "-") == "OK" and c.call("SET", "ready", "1") == "OK"
         for node in cluster.nodes:
-            wait_until(lambda node=node: takes_writes(node), 30, f"node {node.id} takes writes")
+            wait_until(lambda node=node: takes_writes(node), f"node {node.id} takes writes")
         target = Target("ledger", cluster.nodes[0].redis_port, [n.pid for n in cluster.nodes], *(f"127.0.0.1:{n.redis_port}" for n in cluster.nodes[1:]),
                         "--user", "ledger", "--pass", "-")
         measure(servers, target, args.seconds)  # a key that exists already is what most writes meet

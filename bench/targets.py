@@ -114,7 +114,7 @@ class Servers:
                     return c.call("PING") == "PONG"
             except (Closed, TimeoutError):
                 return False
-        wait_until(answers, seconds, "Redis answers")
+        wait_until(answers, "Redis answers")
         return Target(name, port, [pid])
 
     def redis_with_replicas(self, name: str, count: int) -> Target:
@@ -125,7 +125,7 @@ class Servers:
             def attached() -> bool:
                 c.call("SET", "here", "1")
                 return c.call("WAIT", count, 1000) == count
-            wait_until(attached, 30, "replicas are attached")
+            wait_until(attached, "replicas are attached")
         return Target(name, first.port, first.pids + [p for o in others for p in o.pids], "--wait", "1")
 
     def floor(self, name: str) -> Target:
@@ -140,7 +140,7 @@ class Servers:
         pids = []
         for port, log in list(zip(ports, logs))[1:] + [(ports[0], logs[0])]:
             pids.append(self.spawn([program, str(port), log] + ([str(p) for p in ports[1:]] if port == ports[0] else [])))
-            wait_until(lambda at=port: listens(at), 30, "the floor listens")
+            wait_until(lambda at=port: listens(at), "the floor listens")
         return Target(name, ports[0], pids)
 
     def quorate(self, nodes: int, *flags: str, env: dict[str, str] | None = None, tls: Authority | None = None) -> Cluster:

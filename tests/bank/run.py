@@ -31,9 +31,9 @@ def open_bank(cluster):
     node = cluster.nodes[0]
     cluster.make_keyspace(KEYSPACE, "partitions=hash:8")
     for n in cluster.nodes:
-        wait_until(lambda n=n: says(n, "SET", f"ready:{n.id}", "1") == "OK", 20, f"node {n.id} takes writes")
+        wait_until(lambda n=n: says(n, "SET", f"ready:{n.id}", "1") == "OK", f"node {n.id} takes writes")
     pairs = [word for i in range(ACCOUNTS) for word in (account(i), MONEY)]
-    wait_until(lambda: says(node, "MSET", *pairs) == "OK", 20, "all accounts have money")
+    wait_until(lambda: says(node, "MSET", *pairs) == "OK", "all accounts have money")
 
 
 def says(node, *words, timeout=5):
@@ -127,12 +127,12 @@ def all_keys_are_free(cluster):
     """A write of each account takes its lock."""
     node = cluster.nodes[0]
     for i in range(ACCOUNTS):
-        wait_until(lambda i=i: isinstance(says(node, "INCRBY", account(i), 0), int), LOCKED_MAX, f"account {i} can be written")
+        wait_until(lambda i=i: isinstance(says(node, "INCRBY", account(i), 0), int), f"account {i} can be written", aim_seconds=LOCKED_MAX)
 
 
 def kills_lose_no_money(folder):
     with Cluster(os.path.join(folder, "kills"), 3, flags=["--memory", "256MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_bank(cluster)
         payers = [Payer(cluster, i) for i in range(CLIENTS)]
         auditors = [Auditor(cluster, i) for i in (1000, 1001)]
@@ -142,15 +142,15 @@ def kills_lose_no_money(folder):
         while time.monotonic() < ends and not any(t.wrong for t in payers + auditors):
             node = random.choice(cluster.nodes)
             paid = sum(len(p.paid) for p in payers)
-            wait_until(lambda n=paid: sum(len(p.paid) for p in payers) > n + 50, 20, "money moves")
+            wait_until(lambda n=paid: sum(len(p.paid) for p in payers) > n + 50, "money moves")
             node.kill9()
             kills += 1
             paid = sum(len(p.paid) for p in payers)
-            wait_until(lambda n=paid: sum(len(p.paid) for p in payers) > n + 50, 20, "money moves without it")
+            wait_until(lambda n=paid: sum(len(p.paid) for p in payers) > n + 50, "money moves without it")
             node.start()
-            wait_until(lambda n=node: says(n, "PING") == "PONG", 20, "it is back")
+            wait_until(lambda n=node: says(n, "PING") == "PONG", "it is back")
             sums, until = sum(a.sums for a in auditors), time.monotonic() + AUDIT_MAX
-            wait_until(lambda n=sums, until=until: sum(a.sums for a in auditors) > n or time.monotonic() > until, 20, "the sum is read")
+            wait_until(lambda n=sums, until=until: sum(a.sums for a in auditors) > n or time.monotonic() > until, "the sum is read")
         for t in payers + auditors:
             t.end()
         for t in payers + auditors:
@@ -168,4 +168,4 @@ def kills_lose_no_money(folder):
 CASES = [("no money is lost, and no key stays locked, while nodes are killed", kills_lose_no_money)]
 
 if __name__ == "__main__":
-    run_cases("bank", SECONDS + 150, CASES)
+    run_cases("bank", CASES)

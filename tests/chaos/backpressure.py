@@ -170,9 +170,9 @@ def main():
                                 ("uploads that are slow or stand still give way", slow_uploads)):
                 with suite.case(claim):
                     case(suite, node)
-                wait_until(node.is_ready, 20, "the node is ready")
+                wait_until(node.is_ready, "the node is ready")
 
-    run("backpressure", 120, body)
+    run("backpressure", body)
 
 
 if __name__ == "__main__":

@@ -83,11 +83,10 @@ def kill_while_evicting(suite: Suite, cluster: Cluster, number: int) -> None:
     for w in writers:
         w.start()
     start = evicted(witness)
-    wait_until(lambda: evicted(witness) > start + 2000, 60, "keys are dropped")
+    wait_until(lambda: evicted(witness) > start + 2000, "keys are dropped")
     leader.kill9()
     acked, dropped = sum(w.acked for w in writers), evicted(witness)
-    wait_until(lambda: sum(w.acked for w in writers) > acked + 2000 and evicted(witness) > dropped + 1000, 60,
-               "writes flow and keys are dropped under the next leader")
+    wait_until(lambda: sum(w.acked for w in writers) > acked + 2000 and evicted(witness) > dropped + 1000, "writes flow and keys are dropped under the next leader")
     expect(used(witness) < LIMIT * 1.1, f"{used(witness)} bytes are used of {LIMIT}")
     for w in writers:
         w.over = True
@@ -96,7 +95,7 @@ def kill_while_evicting(suite: Suite, cluster: Cluster, number: int) -> None:
     leader.start()
     for n in cluster.nodes:
         cluster.wait_caught_up(n)
-    wait_until(lambda: have_as_many(cluster), 20, "all replicas have as many keys")
+    wait_until(lambda: have_as_many(cluster), "all replicas have as many keys")
     done = evicted(witness) + keys(witness) - before
     acked, most = sum(w.acked for w in writers), sum(w.sent - w.refused for w in writers)
     suite.say(f"{acked} writes acknowledged, {most - acked} of unknown outcome; {evicted(witness)} keys dropped, "
@@ -119,7 +118,7 @@ def main() -> None:
                 with suite.case(f"death {number + 1} of a leader that drops keys: none is missing without a reason"):
                     kill_while_evicting(suite, cluster, number)
 
-    run("cache", 120 if args.short else 300, body)
+    run("cache", body)
 
 
 if __name__ == "__main__":

@@ -189,7 +189,7 @@ def main() -> None:
             finally:
                 net.close()
 
-    run("copies", 120 + 2 * seconds, body)
+    run("copies", body)
 
 
 if __name__ == "__main__":

@@ -22,7 +22,7 @@ REPORTED = re.compile(r"damage|corrupt", re.IGNORECASE)
 
 
 def verify(cluster, node):
-    done = run_limited([cluster.binary, "wal", "verify", node.dir], 60)
+    done = run_limited([cluster.binary, "wal", "verify", node.dir])
     return done.returncode, done.stdout + done.stderr
 
 
@@ -48,8 +48,8 @@ def reported_and_repaired(suite, cluster, history, load, node, chance):
     node.kill9()
     damage(suite, cluster, node, chance)
     node.start()
-    wait_until(lambda: REPORTED.search(node.log_since_start()), 10, "the node's log names the damage")
-    seconds = cluster.wait_caught_up(node, 40)
+    wait_until(lambda: REPORTED.search(node.log_since_start()), "the node's log names the damage")
+    seconds = cluster.wait_caught_up(node)
     suite.say(f"node {node.id}: reported, repaired in {seconds:.2f} s")
     for gone in [n for n in cluster.nodes if n is not node]:  # now it is half of every quorum
         gone.kill9()
@@ -113,7 +113,7 @@ def damaged_half_of_the_quorum(suite, directory, spoil, prepare=None):
         spoil(b)
         c.resume()
         b.start()
-        wait_until(lambda: REPORTED.search(b.log_since_start()), 10, "the node's log names the damage")
+        wait_until(lambda: REPORTED.search(b.log_since_start()), "the node's log names the damage")
         end = time.monotonic() + 6
         asked = 0
         while time.monotonic() < end:  # longer than several elections
@@ -128,7 +128,7 @@ def damaged_half_of_the_quorum(suite, directory, spoil, prepare=None):
                        f"node {n.id} answers {reply!r} for an acknowledged write")
             time.sleep(0.05)
         a.start()
-        cluster.wait_ready(30)
+        cluster.wait_ready()
         for n in cluster.nodes:
             with n.client() as client:
                 for i in range(200):
@@ -204,7 +204,7 @@ def main():
             cluster.start()
             history = History(os.path.join(suite.dir, "corrupt.jsonl"))
             load = Load(history, cluster.nodes, clients=30, seed=args.seed, value_bytes=100).start()
-            wait_until(lambda: load.acknowledged > 3000, 60, "3,000 writes")
+            wait_until(lambda: load.acknowledged > 3000, "3,000 writes")
             load.stop()
             for i in range(2 if args.short else args.rounds):
                 what = "follower" if i % 2 == 0 else "leader"
@@ -224,7 +224,7 @@ def main():
         with suite.case("a torn tail is no damage"):
             torn_tail(suite, os.path.join(suite.dir, "torn"))
 
-    run("corrupt", 120 if args.short else 400, body)
+    run("corrupt", body)
 
 
 if __name__ == "__main__":

@@ -43,7 +43,7 @@ def make_room(cluster):
     for n in cluster.nodes:
         if os.path.exists(ballast(n)):
             os.unlink(ballast(n))
-    wait_until(lambda: all(not n.alive() or n.metric("disk_full") == 0 for n in cluster.nodes), 10, "room again")
+    wait_until(lambda: all(not n.alive() or n.metric("disk_full") == 0 for n in cluster.nodes), "room again")
     cluster.make_whole()
 
 
@@ -97,7 +97,7 @@ def all_full(suite, cluster):
     for n in cluster.nodes:
         os.unlink(ballast(n))
     # what was refused must not come back, what was acknowledged must stay
-    seconds = cluster.first_write(cluster.nodes, "returned", 15)
+    seconds = cluster.first_write(cluster.nodes, "returned")
     suite.say(f"writes returned {seconds:.2f} s after the space")
     with cluster.nodes[1].client() as c:
         for i in done:
@@ -123,7 +123,7 @@ def leader_dies(suite, cluster):
         def reads(n=n):
             with n.client(timeout=3) as c:
                 return c.call("GET", "before") == b"there"
-        wait_until(reads, 8, f"node {n.id} answers reads")
+        wait_until(reads, f"node {n.id} answers reads")
         suite.say(f"node {n.id} answers reads {time.monotonic() - started:.2f} s after the leader's death")
         with n.client() as c:
             for i in done:
@@ -140,7 +140,7 @@ def wait_quiet(load, nodes, seconds, what):
             state.update(errors=dict(load.errors), acks=dict(load.acks), since=time.monotonic())
         return all(load.acks.get(n.id, 0) >= state["acks"].get(n.id, 0) + ENOUGH for n in nodes)
 
-    wait_until(is_quiet, seconds, lambda: f"{what}: clients of all nodes are served, errors {load.errors}")
+    wait_until(is_quiet, lambda: f"{what}: clients of all nodes are served, errors {load.errors}")
     return state["since"] - started
 
 
@@ -151,7 +151,7 @@ def one_full(suite, cluster, node, what):
     try:
         wait_quiet(load, cluster.nodes, 20, "before")
         fill(node)
-        wait_until(lambda: node.metric("disk_full"), 40, f"node {node.id} is full")
+        wait_until(lambda: node.metric("disk_full"), f"node {node.id} is full")
         hand_over = wait_quiet(load, cluster.nodes, 30, "with a full disk")
         expect(hand_over < HAND_OVER, f"clients had errors for {hand_over:.1f} s: {load.errors}, {load.texts}")
         expect(cluster.leader() is not node, "the node with the full disk leads")
@@ -176,24 +176,24 @@ def started_full(suite, cluster):
     node.kill9()
     fill(node)
     node.start()
-    wait_until(node.is_ready, 20, "the node serves")
+    wait_until(node.is_ready, "the node serves")
     expect(node.metric("disk_full") in (0, 1), "it says how its disk is")
-    cluster.first_write([node], "started", 10)
+    cluster.first_write([node], "started")
     fill(node)  # what the start gave back
     with node.client() as c:
         for i in range(100):
             c.must("SET", f"started{i}", VALUE)
     newcomer = cluster.add_node()
     newcomer.start()
-    wait_until(newcomer.is_ready, 30, "another node joins")
-    cluster.first_write(cluster.nodes, "joined", 15)
+    wait_until(newcomer.is_ready, "another node joins")
+    cluster.first_write(cluster.nodes, "joined")
     expect(node.alive(), f"the node ended: {node.log_since_start()[-400:]}")
     members = os.path.join(node.dir, "members")
     with open(members, "rb") as f:
         expect(str(newcomer.peer_port).encode() in f.read(), "the node with the full disk did not note the new member")
     os.unlink(ballast(node))
-    wait_until(lambda: node.metric("disk_full") == 0, 10, "room again")
-    cluster.first_write([node], "roomy", 10)
+    wait_until(lambda: node.metric("disk_full") == 0, "room again")
+    cluster.first_write([node], "roomy")
 
 
 def joins_full(suite, cluster):
@@ -203,12 +203,12 @@ def joins_full(suite, cluster):
     mount_tmpfs(newcomer.dir, f"{SIZE_MB}m")
     fill(newcomer)
     newcomer.start()
-    wait_until(lambda: "when there is space" in newcomer.log(), 20, "it says what it waits for")
-    cluster.first_write(cluster.nodes[:3], "meanwhile", 10)
+    wait_until(lambda: "when there is space" in newcomer.log(), "it says what it waits for")
+    cluster.first_write(cluster.nodes[:3], "meanwhile")
     expect(newcomer.alive(), "it ended")
     os.unlink(ballast(newcomer))
-    wait_until(newcomer.is_ready, 30, "it joins")
-    cluster.first_write(cluster.nodes, "joined", 15)
+    wait_until(newcomer.is_ready, "it joins")
+    cluster.first_write(cluster.nodes, "joined")
 
 
 def main():
@@ -252,7 +252,7 @@ def main():
             finally:
                 cluster.kill_all()
 
-    run("diskfull", 240, body)
+    run("diskfull", body)
 
 
 if __name__ == "__main__":

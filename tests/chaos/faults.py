@@ -81,7 +81,7 @@ def verify_all(node, acknowledged, maybe):
 
 def wait_up(node, seconds=10):
     """Serves, or has ended. True if it serves."""
-    wait_until(lambda: not node.alive() or node.is_ready(), seconds, "the node serves or ends", every=0.005)
+    wait_until(lambda: not node.alive() or node.is_ready(), "the node serves or ends", every=0.005)
     return node.alive()
 
 
@@ -127,7 +127,7 @@ def dies_soon(node):
     except (Closed, TimeoutError):
         pass
     try:
-        node.wait_dead(2)
+        node.wait_dead()
     except Failed:
         pass
     return not node.alive()
@@ -154,10 +154,10 @@ def in_a_cluster(suite, faulty, rounds, seed):
                 node.kill9()
                 k = chance.randrange(20, 20000 if variable.endswith("ALLOC") else 600)
                 node.start(**{variable: str(k)}, QUORATE_KILL_HOW=chance.choice(("before", "torn", "after")))
-                code = node.wait_dead(60)
+                code = node.wait_dead()
                 expect(code != 0, f"{variable}={k}: node {node.id} ended with 0")
                 others = [n for n in cluster.nodes if n is not node]
-                away = cluster.first_write(others, "probe", 15)
+                away = cluster.first_write(others, "probe")
                 suite.say(f"node {node.id} ended with {code} of {variable}={k}; others write after {away * 1000:.0f} ms")
                 node.start()
                 cluster.wait_caught_up(node)
@@ -190,7 +190,7 @@ def main():
         with suite.case("faults in one node of three under 50 writing clients"):
             in_a_cluster(suite, faulty, 3 if args.short else 12, args.seed)
 
-    run("faults", 180 if args.short else 1800, body)
+    run("faults", body)
 
 
 if __name__ == "__main__":

@@ -113,12 +113,12 @@ def told(feed, writers):
 
 def follow(suite, cluster, keyspace, kills):
     feed = Feed(cluster, suite.dir, keyspace)
-    wait_until(lambda: os.path.exists(feed.place), 20, "the feed begins")
+    wait_until(lambda: os.path.exists(feed.place), "the feed begins")
     writers = Writers(cluster, keyspace, 6)
     try:
         for i in range(kills):
             before = len(feed.lines)
-            wait_until(lambda: len(feed.lines) > before + 300, 30, "changes come")
+            wait_until(lambda: len(feed.lines) > before + 300, "changes come")
             feed.kill()
             down = cluster.nodes if i % 2 else [cluster.leader()]
             for node in down:
@@ -128,7 +128,7 @@ def follow(suite, cluster, keyspace, kills):
             cluster.wait_ready()
             feed.start()
         writers.stop()
-        wait_until(lambda: told(feed, writers), 30, lambda: f"the last changes come: {feed.errors}")
+        wait_until(lambda: told(feed, writers), lambda: f"the last changes come: {feed.errors}")
     finally:
         writers.ended = True
         feed.kill()
@@ -173,7 +173,7 @@ def outbox(suite, cluster, count):
     for worker in workers:
         worker.start()
     leader = cluster.leader()
-    wait_until(lambda: len(seen) > count // 10, 30, "events come")
+    wait_until(lambda: len(seen) > count // 10, "events come")
     leader.kill9()
     for worker in workers:
         worker.join(120)
@@ -182,7 +182,7 @@ def outbox(suite, cluster, count):
     with redis.Redis(port=node[0].redis_port, decode_responses=True) as r:
         applied = {str(n) for n in range(count) if r.exists(f"transfer:{n}")}
         balance = int(r.get("balance"))
-    wait_until(lambda: len(seen) >= len(applied), 20, "all events are seen")
+    wait_until(lambda: len(seen) >= len(applied), "all events are seen")
     ended.set()
     consumer.join()
     expect(set(seen) == applied, f"events and keys differ: {sorted(set(seen) ^ applied)[:5]}")
@@ -219,7 +219,7 @@ def main():
             with suite.case("an event written in a transaction is seen exactly if its keys changed"):
                 outbox(suite, cluster, 400 if args.short else 4000)
 
-    run("feed", 190 if args.short else 600, body)
+    run("feed", body)
 
 
 if __name__ == "__main__":

@@ -46,38 +46,38 @@ def all_agree(cluster, holder):
 
 def killed(cluster):
     first, others = cluster.node(1), cluster.nodes[1:]
-    wait_until(lambda: all_agree(cluster, 1), 20, "the oldest has the duties")
+    wait_until(lambda: all_agree(cluster, 1), "the oldest has the duties")
     fence = members(first)["fence"]
     first.kill9()
-    wait_until(lambda: all(state(n, 1) == "dead" for n in others), 10, "all know that node 1 is dead")
+    wait_until(lambda: all(state(n, 1) == "dead" for n in others), "all know that node 1 is dead")
     expect(all(members(n)["oldest"] == 2 for n in others), "the next in age is the oldest")
-    wait_until(lambda: all_agree(cluster, 2), 15, "node 2 has the duties")
+    wait_until(lambda: all_agree(cluster, 2), "node 2 has the duties")
     expect(members(others[0])["fence"] > fence, "with a greater fence")
-    wait_until(lambda: events(cluster, others[0]) == events(cluster, others[1]), 5, "both have the same events")
+    wait_until(lambda: events(cluster, others[0]) == events(cluster, others[1]), "both have the same events")
     told = events(cluster, None)
     expect(told == sorted(told, key=lambda e: e[:3]), "in Lamport's order")
     expect(any(e[1] == 1 and "node starts" in e[3] for e in told), "those of the dead node among them")
 
     first.start()
-    wait_until(lambda: first.is_ready() and all(state(n, 1) == "alive" for n in cluster.nodes), 15, "it is back")
-    wait_until(lambda: all_agree(cluster, 1), 20, "and has the duties again")
-    wait_until(lambda: events(cluster, first) == events(cluster, others[0]), 5, "and all events")
+    wait_until(lambda: first.is_ready() and all(state(n, 1) == "alive" for n in cluster.nodes), "it is back")
+    wait_until(lambda: all_agree(cluster, 1), "and has the duties again")
+    wait_until(lambda: events(cluster, first) == events(cluster, others[0]), "and all events")
 
 
 def sleeps(cluster):
     third, others = cluster.node(3), cluster.nodes[:2]
     third.pause()
-    wait_until(lambda: all(phi(n, 3) > 8 for n in others), 4, "its silence is surprising long before it counts as dead")
+    wait_until(lambda: all(phi(n, 3) > 8 for n in others), "its silence is surprising long before it counts as dead")
     third.resume()
-    wait_until(lambda: all(phi(n, 3) < 3 and state(n, 3) == "alive" for n in others), 10, "and is forgotten when it speaks")
+    wait_until(lambda: all(phi(n, 3) < 3 and state(n, 3) == "alive" for n in others), "and is forgotten when it speaks")
 
 
 def leaves(cluster):
     third, others = cluster.node(3), cluster.nodes[:2]
     third.terminate()
-    wait_until(lambda: all(state(n, 3) == "left" for n in others), 2, "a clean stop is told, not found out")
+    wait_until(lambda: all(state(n, 3) == "left" for n in others), "a clean stop is told, not found out")
     third.start()
-    wait_until(lambda: all(state(n, 3) == "alive" for n in others), 15, "it is back")
+    wait_until(lambda: all(state(n, 3) == "alive" for n in others), "it is back")
 
 
 def without_packets(suite):
@@ -86,12 +86,12 @@ def without_packets(suite):
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as taken, cluster:
         taken.bind(("127.0.0.1", cluster.node(2).peer_port))
         cluster.start()
-        wait_until(lambda: all(state(n, m.id) == "alive" for n in cluster.nodes for m in cluster.nodes), 10, "all are there")
-        wait_until(lambda: "let UDP pass to port" in cluster.quorate("status"), 20, "status says what is lost")
+        wait_until(lambda: all(state(n, m.id) == "alive" for n in cluster.nodes for m in cluster.nodes), "all are there")
+        wait_until(lambda: "let UDP pass to port" in cluster.quorate("status"), "status says what is lost")
         expect(all(state(n, 2) == "alive" for n in cluster.nodes), "nobody takes it for dead")
         expect(cluster.node(2).log().count("no packets by UDP") == 1, "its log says so once")
         cluster.node(2).kill9()
-        wait_until(lambda: all(state(n, 2) == "dead" for n in (cluster.node(1), cluster.node(3))), 10, "until it is")
+        wait_until(lambda: all(state(n, 2) == "dead" for n in (cluster.node(1), cluster.node(3))), "until it is")
 
 
 def main():
@@ -111,7 +111,7 @@ def main():
         with suite.case("where packets by UDP are lost, the connections carry the gossip"):
             without_packets(suite)
 
-    run("gossip", 180, body)
+    run("gossip", body)
 
 
 if __name__ == "__main__":

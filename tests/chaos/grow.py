@@ -53,7 +53,7 @@ def wait_rest(cluster, seconds):
             since = time.monotonic()
         return since is not None and time.monotonic() - since >= REST
 
-    wait_until(rests, seconds, "the cluster comes to rest", every=0.3)
+    wait_until(rests, "the cluster comes to rest", every=0.3)
     return since - started
 
 
@@ -158,7 +158,7 @@ def grow_and_shrink(suite, short, seed):
     with Cluster(os.path.join(suite.dir, "grow"), offset=free_offset(6),
                  flags=["--memory", "256MB"]) as cluster:
         cluster.start()
-        wait_until(lambda: all(n.ask("/v1/groups") for n in cluster.nodes), 10, "every node has the map")
+        wait_until(lambda: all(n.ask("/v1/groups") for n in cluster.nodes), "every node has the map")
         cluster.make_keyspace(KEYSPACE, f"partitions=hash:{PARTITIONS}")
         cluster.keyspace = KEYSPACE
         wait_rest(cluster, 30)
@@ -194,7 +194,7 @@ def grow_and_shrink(suite, short, seed):
             bulk = sent(cluster)
             for number in (4, 5):
                 cluster.add_node().start()
-                wait_until(cluster.nodes[-1].is_ready, 20, f"node {number} serves")
+                wait_until(cluster.nodes[-1].is_ready, f"node {number} serves")
                 phase(f"node {number} joined", living(), 1 / number)
             leaders = [g["leader-node"] for g in cluster.ask("/v1/groups")["groups"]]
             spread = {n.id: leaders.count(n.id) for n in cluster.nodes}
@@ -203,11 +203,11 @@ def grow_and_shrink(suite, short, seed):
             for leaving in (1, 2, 3):
                 if leaving == 2:
                     cluster.add_node().start()
-                    wait_until(cluster.nodes[-1].is_ready, 20, "node 6 serves")
+                    wait_until(cluster.nodes[-1].is_ready, "node 6 serves")
                     phase("node 6 joined", living(), 1 / 5)
                 cluster.quorate("node", "drain", str(leaving))
                 phase(f"node {leaving} drained", [n for n in living() if n.id != leaving], 1 / (len(living()) - 1))
-                wait_until(lambda: all(c.target[0] != leaving for c in load.clients), 20, "clients have gone elsewhere")
+                wait_until(lambda: all(c.target[0] != leaving for c in load.clients), "clients have gone elsewhere")
                 cluster.node(leaving).terminate()
                 cluster.quorate("node", "remove", str(leaving))
         finally:
@@ -242,7 +242,7 @@ def main():
         with suite.case("three nodes become five and then three others under load"):
             grow_and_shrink(suite, chosen.short, chosen.seed)
 
-    run("grow", 400, cases)
+    run("grow", cases)
 
 
 if __name__ == "__main__":

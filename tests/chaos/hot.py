@@ -102,7 +102,7 @@ class Mover:
         return own if own and all(g["operation"] is None and g["leader-node"] for g in own) else None
 
     def rest(self, what):
-        return wait_until(self.groups, ENDS_WITHIN, lambda: f"{what} ends: {self.cluster.ask('/v1/groups')}")
+        return wait_until(self.groups, lambda: f"{what} ends: {self.cluster.ask('/v1/groups')}", aim_seconds=ENDS_WITHIN)
 
     def reach(self, what, is_there, command):
         """One that is refused, such as while the one before it is finished, is asked for again."""
@@ -110,7 +110,7 @@ class Mover:
         while not is_there(groups := self.rest(what)):
             expect(time.monotonic() < began + ENDS_WITHIN, f"{what} is not done after {ENDS_WITHIN} s: {why}")
             try:
-                self.cluster.quorate("group", what, *command(groups), seconds=10)
+                self.cluster.quorate("group", what, *command(groups))
             except (Failed, subprocess.TimeoutExpired) as error:
                 self.refused += 1
                 why = error
@@ -174,7 +174,7 @@ def hot(suite, rounds):
         cluster.start()
         for _ in range(SPARE):
             cluster.add_node().start()
-        wait_until(lambda: all(n.is_ready() for n in cluster.nodes), 20, "all nodes serve")
+        wait_until(lambda: all(n.is_ready() for n in cluster.nodes), "all nodes serve")
         mover, errors, writes, done, began = Mover(cluster), {}, 0, 0, time.monotonic()
         try:
             for number in range(rounds):
@@ -197,7 +197,7 @@ def main():
         with suite.case("a partition moves and splits under all writes there can be, and nothing is lost"):
             hot(suite, rounds)
 
-    run("hot", 150 if chosen.short else 2000, cases)
+    run("hot", cases)
 
 
 if __name__ == "__main__":

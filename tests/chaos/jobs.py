@@ -110,18 +110,18 @@ def work(suite, cluster, count, kills):
         thread.daemon = True
         thread.start()
     for i in range(kills):  # always the same machine: BRPOP's clients are at the others
-        wait_until(lambda: len(jobs.done) > count * (i + 1) // (kills + 1), 120, f"{len(jobs.done)} jobs are done")
+        wait_until(lambda: len(jobs.done) > count * (i + 1) // (kills + 1), f"{len(jobs.done)} jobs are done", watchdog=360)
         leader.kill9()
         before = len(jobs.done)
-        wait_until(lambda: len(jobs.done) > min(before + 50, count - 1), 20, "jobs are done without it")
+        wait_until(lambda: len(jobs.done) > min(before + 50, count - 1), "jobs are done without it")
         leader.start()
         cluster.wait_ready()
         leader.client().call("PING")
-        wait_until(lambda: cluster.caught_up(leader), 30, "it has caught up")
+        wait_until(lambda: cluster.caught_up(leader), "it has caught up")
     for thread in threads:
         thread.join(60)
         expect(not thread.is_alive(), "a producer does not come to its end")
-    wait_until(lambda: len(jobs.done) == count, 30, lambda: f"{len(jobs.done)} of {count} jobs are done")
+    wait_until(lambda: len(jobs.done) == count, lambda: f"{len(jobs.done)} of {count} jobs are done")
     jobs.ended = True
     for worker in workers:
         worker.join()
@@ -153,7 +153,7 @@ def order(cluster, count):
         thread = threading.Thread(target=wait, args=(i,), daemon=True)
         thread.start()
         threads.append(thread)
-        wait_until(lambda: blocked(cluster) == i + 1, 5, f"{i + 1} clients wait")
+        wait_until(lambda: blocked(cluster) == i + 1, f"{i + 1} clients wait")
     with redis.Redis(port=cluster.nodes[0].redis_port) as r:
         for i in range(count):
             r.rpush("line", i)
@@ -175,7 +175,7 @@ def main():
             with suite.case("each job is done once, though the leader is killed meanwhile"):
                 work(suite, cluster, 2000 if args.short else 10000, 1)
 
-    run("jobs", 120 if args.short else 400, body)
+    run("jobs", body)
 
 
 if __name__ == "__main__":

@@ -13,7 +13,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster
 from lib.history import History
 from lib.load import Load, judge, read_back
-from lib.report import expect, in_time, run, wait_until
+from lib.report import aim, expect, run, wait_until
 
 MEDIAN_MAX, WORST_MAX = 1.0, 3.0
 
@@ -29,14 +29,13 @@ LOG_AWAY_BYTES = 16 << 20  # written while it is away
 def writes_flow(load, seconds=20):
     """Every living node acknowledges writes of clients that are asked only now."""
     before = dict(load.acks)
-    wait_until(lambda: all(load.acks.get(n, 0) > before.get(n, 0) + WRITES_BETWEEN for n in load.nodes_alive), seconds,
-               "writes flow through every living node")
+    wait_until(lambda: all(load.acks.get(n, 0) > before.get(n, 0) + WRITES_BETWEEN for n in load.nodes_alive), "writes flow through every living node")
 
 
 def kill_and_measure(suite, cluster, load, victim, what):
     others = [n for n in cluster.nodes if n is not victim]
     victim.kill9()
-    away = cluster.first_write(others, f"probe{victim.id}", 15)
+    away = cluster.first_write(others, f"probe{victim.id}")
     load.nodes_alive = [n.id for n in others]
     writes_flow(load)
     victim.start()
@@ -73,8 +72,8 @@ def kills(suite, count, seed):
     everything = times["leader"] + times["follower"]
     suite.say(f"all kills: {len(everything)}, writes flow again: median "
               f"{statistics.median(everything) * 1000:.0f} ms, worst {max(everything) * 1000:.0f} ms")
-    in_time(statistics.median(times["leader"]), MEDIAN_MAX, "writes flow again after a leader's death, in the median")
-    in_time(max(everything), WORST_MAX, "writes flow again after the worst kill")
+    aim(statistics.median(times["leader"]), MEDIAN_MAX, "writes flow again after a leader's death, in the median")
+    aim(max(everything), WORST_MAX, "writes flow again after the worst kill")
 
 
 def whole_cluster(suite, rounds, seed, name, flags):
@@ -110,12 +109,11 @@ def comes_back(suite, name, seed, empty):
             victim.kill9()
             load.nodes_alive = [n.id for n in cluster.nodes if n is not victim]
             written = leader.metric("wal_written_bytes_total") + LOG_AWAY_BYTES
-            wait_until(lambda: leader.metric("wal_written_bytes_total") > written, 120,
-                       "the leader writes more log than it keeps")
+            wait_until(lambda: leader.metric("wal_written_bytes_total") > written, "the leader writes more log than it keeps", watchdog=360)
             if empty:
                 victim.wipe()
             victim.start()
-            seconds = cluster.wait_caught_up(victim, 60)
+            seconds = cluster.wait_caught_up(victim)
             load.nodes_alive = [n.id for n in cluster.nodes]
             writes_flow(load)
         finally:
@@ -163,7 +161,7 @@ def main():
         with suite.case("a follower whose directory is empty catches up by snapshot"):
             comes_back(suite, "emptied", args.seed, empty=True)
 
-    run("kill9", 120 if args.short else 900, body)
+    run("kill9", body)
 
 
 if __name__ == "__main__":

@@ -8,7 +8,7 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster
-from lib.report import expect, in_time, run, wait_until
+from lib.report import aim, expect, run, wait_until
 
 MEMORY_MB = 64
 RESTART_MAX = 5.0
@@ -98,20 +98,20 @@ def main() -> None:
             with suite.case("after a restart of all nodes they are whole, and it takes under 5 s"):
                 took = restart_all(cluster, count)
                 suite.say(f"{took:.2f} s")
-                in_time(took, RESTART_MAX, "all nodes serve again")
+                aim(took, RESTART_MAX, "all nodes serve again")
             with suite.case("their partition is split, and each half has its values with all their elements"):
                 cluster.quorate("group", "split", str(groups(cluster)[0]["id"]))
-                wait_until(lambda: is_split(cluster), 60, "both halves are led")
+                wait_until(lambda: is_split(cluster), "both halves are led")
                 for n in cluster.nodes:
                     check_all(n, count)
             with suite.case("a node that joins and takes replicas has them, too"):
                 cluster.add_node().start()
-                wait_until(cluster.nodes[3].is_ready, 60, "the new node is ready")
-                cluster.drain(1, 60)
-                wait_until(lambda: is_drained(cluster, 1), 240, "the first node has given its replicas away")
+                wait_until(cluster.nodes[3].is_ready, "the new node is ready")
+                cluster.drain(1)
+                wait_until(lambda: is_drained(cluster, 1), "the first node has given its replicas away", watchdog=720)
                 check_all(cluster.nodes[3], count)
 
-    run("large", 300 if args.short else 900, body)
+    run("large", body)
 
 
 if __name__ == "__main__":

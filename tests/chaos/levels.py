@@ -144,7 +144,7 @@ def newest_at_a_follower(suite, cluster):
                 reply = c.call("AT", "follower", "GET", "newest")
                 expect(isinstance(reply, RespError) or reply == b"1", f"an old value: {reply}")
                 return reply == b"1"
-            wait_until(answered, 5, "a follower read is answered")
+            wait_until(answered, "a follower read is answered")
         suite.say(f"a follower read was answered {time.monotonic() - began:.2f} s after its leader was stopped")
     finally:
         leader.resume()
@@ -168,7 +168,7 @@ def stopped_replica_is_left_out(suite, cluster):
             told = explained(c, "AT", "follower", "GET", "where")
             expect(told["reply"] == b"1", f"an old value: {told}")
             return told["served-by"] == other.id
-        wait_until(is_near, 10, "it is served by its own node")
+        wait_until(is_near, "it is served by its own node")
 
 
 class Beat(threading.Thread):
@@ -305,7 +305,7 @@ def main():
             finally:
                 net.close()
 
-    run("levels", 120 if args.short else 120 + 2 * args.seconds, body)
+    run("levels", body)
 
 
 if __name__ == "__main__":

@@ -74,7 +74,7 @@ def in_order(cluster, count):
         for i in range(count):
             threads.append(threading.Thread(target=wait, args=(i,), daemon=True))
             threads[-1].start()
-            wait_until(lambda: waiting(cluster) == i + 1, 5, f"{i + 1} clients wait")
+            wait_until(lambda: waiting(cluster) == i + 1, f"{i + 1} clients wait")
         r.execute_command("Q.UNLOCK", "line", token)
         for thread in threads:
             thread.join()
@@ -151,7 +151,7 @@ class Holders:
 
 def goes_on(holders):
     before = holders.writes
-    wait_until(lambda: holders.writes > before + 20, 30, "holders write")
+    wait_until(lambda: holders.writes > before + 20, "holders write")
 
 
 def under_kills(suite, cluster, kills):
@@ -190,7 +190,7 @@ def main():
             with suite.case("no write comes behind one of a later holder while leaders are killed"):
                 under_kills(suite, cluster, 2 if args.short else 10)
 
-    run("locks", 120 if args.short else 400, body)
+    run("locks", body)
 
 
 if __name__ == "__main__":

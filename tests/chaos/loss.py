@@ -91,7 +91,7 @@ def one_at_a_time(suite, cluster, group, writers, rounds):
         time.sleep(0.3)
         victim.kill9()
         victim.start()
-        wait_until(lambda: is_whole(cluster, group), RETURN_MAX, f"all replicas are whole again after the kill of node {victim.id}")
+        wait_until(lambda: is_whole(cluster, group), f"all replicas are whole again after the kill of node {victim.id}", aim_seconds=RETURN_MAX)
         told = "recovering: stopped uncleanly" in victim.log_since_start()
         expect(told, f"node {victim.id} does not say that it was recovering")
     acknowledged = {k for w in writers for k in list(w.acknowledged)}
@@ -102,14 +102,14 @@ def one_at_a_time(suite, cluster, group, writers, rounds):
 
 def cli(cluster, *words):
     node = next(n for n in cluster.nodes if n.serving())
-    return run_limited([cluster.binary, *words, "--node", f"{node.host}:{node.admin_port}"], 30)
+    return run_limited([cluster.binary, *words, "--node", f"{node.host}:{node.admin_port}"])
 
 
 def all_at_once(suite, cluster, group, writers):
-    wait_until(lambda: leader_view(cluster, group), RETURN_MAX, "the group has a leader")
+    wait_until(lambda: leader_view(cluster, group), "the group has a leader", aim_seconds=RETURN_MAX)
     time.sleep(1.0)
     asked = time.monotonic()
-    view = wait_until(lambda: leader_view(cluster, group), 5, "the leader tells its loss window")
+    view = wait_until(lambda: leader_view(cluster, group), "the leader tells its loss window")
     expect(view["durability"] == "memory", f"the leader says durability={view['durability']}")
     on_disk_before = asked - view.get("loss-window-ms", 0) / 1000 - 0.002
     cluster.kill_all()
@@ -121,8 +121,7 @@ def all_at_once(suite, cluster, group, writers):
     acknowledged = {k: at for w in writers for k, at in w.acknowledged.items()}
     for n in cluster.nodes:
         n.start()
-    wait_until(lambda: all((own_view(n, group) or {}).get("recovering") for n in cluster.nodes), RETURN_MAX,
-               "all replicas say that they are recovering")
+    wait_until(lambda: all((own_view(n, group) or {}).get("recovering") for n in cluster.nodes), "all replicas say that they are recovering", aim_seconds=RETURN_MAX)
     time.sleep(1.5)  # several election timeouts: nobody may come to lead by itself
     expect(leader_view(cluster, group) is None, "somebody leads the group without an operator's word")
     with cluster.nodes[0].client() as c:
@@ -135,18 +134,18 @@ def all_at_once(suite, cluster, group, writers):
     others = cluster.nodes[1:]
     for n in others:
         n.kill9()
-    alone = wait_until(lambda: cli_refuses(cluster, group), 15, "a lone node refuses")
+    alone = wait_until(lambda: cli_refuses(cluster, group), "a lone node refuses")
     expect("NOQUORUM" in alone, f"with one of three nodes: {alone}")
     for n in others:
         n.start()
-    wait_until(lambda: all((own_view(n, group) or {}).get("recovering") for n in cluster.nodes), RETURN_MAX, "all are up again")
+    wait_until(lambda: all((own_view(n, group) or {}).get("recovering") for n in cluster.nodes), "all are up again", aim_seconds=RETURN_MAX)
     answers = []
     def recovered():
         done = cli(cluster, "group", "recover", str(group), "--accept-loss")
         answers.append(done.stdout + done.stderr)
         return done.returncode == 0
-    wait_until(recovered, 30, lambda: f"the group is recovered: {answers[-1:]}", every=0.3)
-    wait_until(lambda: is_whole(cluster, group), RETURN_MAX, "all replicas are whole after the recovery")
+    wait_until(recovered, lambda: f"the group is recovered: {answers[-1:]}", every=0.3)
+    wait_until(lambda: is_whole(cluster, group), "all replicas are whole after the recovery", aim_seconds=RETURN_MAX)
     lost = missing(cluster, acknowledged)
     old = [k for k in lost if acknowledged[k] < on_disk_before]
     expect(not old, f"{len(old)} writes are lost that the status said were on disk: {old[:5]}")
@@ -167,8 +166,8 @@ def cli_refuses(cluster, group):
 
 def clean_stop(suite, cluster, group):
     cluster.stop_all()
-    cluster.start(30)
-    wait_until(lambda: is_whole(cluster, group), RETURN_MAX, "the group leads again after a clean stop, without an operator")
+    cluster.start()
+    wait_until(lambda: is_whole(cluster, group), "the group leads again after a clean stop, without an operator", aim_seconds=RETURN_MAX)
     for n in cluster.nodes:
         expect("recovering: stopped uncleanly" not in n.log_since_start(), f"node {n.id} was stopped cleanly and does not believe it")
     suite.say("all nodes stopped cleanly and started again: nothing in doubt")
@@ -178,10 +177,10 @@ def body(suite, options):
     with Cluster(os.path.join(suite.dir, "c")) as cluster:
         cluster.start()
         cluster.make_keyspace(KEYSPACE, "partitions=hash:1", "durability=memory")
-        group = wait_until(lambda: group_of(cluster), 10, "the keyspace has a group")
+        group = wait_until(lambda: group_of(cluster), "the keyspace has a group")
         cluster.keyspace = KEYSPACE
-        wait_until(lambda: is_whole(cluster, group), RETURN_MAX, "the group has a leader")
-        wait_until(lambda: (leader_view(cluster, group) or {}).get("durability") == "memory", 10, "entries count in memory")
+        wait_until(lambda: is_whole(cluster, group), "the group has a leader", aim_seconds=RETURN_MAX)
+        wait_until(lambda: (leader_view(cluster, group) or {}).get("durability") == "memory", "entries count in memory")
         with suite.case("a clean stop of all nodes leaves nothing in doubt"):
             clean_stop(suite, cluster, group)
         writers = [Writer(cluster, i) for i in range(3)]
@@ -199,4 +198,4 @@ if __name__ == "__main__":
     words = argparse.ArgumentParser(description=__doc__)
     words.add_argument("--short", action="store_true")
     chosen = words.parse_args()
-    run("loss", 120 if chosen.short else 400, lambda suite: body(suite, chosen))
+    run("loss", lambda suite: body(suite, chosen))

@@ -9,7 +9,7 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster
-from lib.report import Failed, Skip, expect, in_time, run, wait_until
+from lib.report import Failed, Skip, aim, expect, run, wait_until
 from lib.resp import RespError
 
 RESIDENT_MAX_KB = 512 * 1024
@@ -110,7 +110,7 @@ def restart_time(cluster, nodes, key, size):
                 return c.call("GET", key) == value_of(key, size)
         except Exception:  # pylint: disable=broad-except
             return False
-    wait_until(answers, 30, "the restarted cluster answers")
+    wait_until(answers, "the restarted cluster answers")
     return time.monotonic() - started
 
 
@@ -145,13 +145,13 @@ def main():
                 one = restart_time(cluster, [cluster.followers()[0]], first_key, first_size)
                 every = restart_time(cluster, cluster.nodes, first_key, first_size)
                 suite.say(f"one node {one:.2f} s, all three {every:.2f} s")
-                in_time(max(one, every), RESTART_MAX, "a restart")
+                aim(max(one, every), RESTART_MAX, "a restart")
             with suite.case("after the restart everything is there"):
                 with cluster.leader().client() as c:
                     read_all(c, total)
                 check_resident(suite, cluster, "after the restart")
 
-    run("memory", 300 if args.short else 1200, body)
+    run("memory", body)
 
 
 if __name__ == "__main__":

@@ -14,7 +14,7 @@ from lib.history import History
 from lib.load import Load, judge
 from lib.namespaces import Network, in_namespaces
 from lib.proxy import Proxies, isolate
-from lib.report import in_time, run, wait_until
+from lib.report import aim, run, wait_until
 
 RECOVER_MAX = 5.0  # until the side with a quorum writes again; an idle link's loss is seen by time-outs only
 
@@ -69,18 +69,18 @@ def one_cut(suite, cluster, net, load, plan):
     followers = [n for n in cluster.nodes if n is not leader]
     term = leader.own_row()["term"]
     serving = plan(net, leader, followers)
-    seconds = cluster.first_write(serving, "cut", 15) if serving else 0.0
+    seconds = cluster.first_write(serving, "cut") if serving else 0.0
     busy = time.monotonic() + 2.0  # the load runs on against the cut for a while: the test's input
     while time.monotonic() < busy:
         time.sleep(0.05)
     net.heal()
-    healed = cluster.first_write(cluster.nodes, "healed", 15)
+    healed = cluster.first_write(cluster.nodes, "healed")
     for n in cluster.nodes:
         cluster.wait_caught_up(n)
     now_term = cluster.leader().own_row()["term"]
     suite.say(f"{plan.__name__.replace('_', ' ')}: writes after {seconds * 1000:.0f} ms, after healing through "
               f"all in {healed * 1000:.0f} ms, terms +{now_term - term}")
-    in_time(seconds, RECOVER_MAX, f"{plan.__name__}: writes on the side of the quorum")
+    aim(seconds, RECOVER_MAX, f"{plan.__name__}: writes on the side of the quorum")
     return now_term - term
 
 
@@ -106,7 +106,7 @@ def main():
             history = History(os.path.join(suite.dir, "netns.jsonl"))
             load = Load(history, cluster.nodes, clients=30, seed=args.seed).start()
             try:
-                wait_until(lambda: load.acknowledged > 200, 20, "writes flow")
+                wait_until(lambda: load.acknowledged > 200, "writes flow")
                 for number in range(1 if args.short else args.rounds):
                     order = plans()
                     chance.shuffle(order)
@@ -123,7 +123,7 @@ def main():
             if why_not:
                 net.close()
 
-    run("netns", 120 if args.short else 400, body)
+    run("netns", body)
 
 
 if __name__ == "__main__":

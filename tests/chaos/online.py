@@ -119,8 +119,7 @@ def stale_reads_are_found(suite, rounds):
                 with node.client() as c:
                     c.must("DEBUG", "STALE-READ", key)
                 started = time.monotonic()
-                wait_until(lambda: all(v > before[n] for n, v in alerts(cluster).items()), ALERT_SECONDS,
-                           f"every node counts a violation (round {i})")
+                wait_until(lambda: all(v > before[n] for n, v in alerts(cluster).items()), f"every node counts a violation (round {i})", aim_seconds=ALERT_SECONDS)
                 took = time.monotonic() - started
                 with node.client() as c:
                     c.must("DEBUG", "STALE-READ", "")
@@ -190,7 +189,7 @@ def main():
             with suite.case("kills and pauses raise no alarm"):
                 chaos_raises_no_alarm(suite, seconds, args.seed)
 
-    run("online", 200 + 2 * seconds, body)
+    run("online", body, watchdog=3600 + 2 * seconds)
 
 
 if __name__ == "__main__":

@@ -84,7 +84,7 @@ def orders(suite, cluster, count, kills):
             thread.start()
             for i in range(kills):
                 before = sum(map(len, ended(cluster).values()))
-                wait_until(lambda: sum(map(len, ended(cluster).values())) >= min(count, before + count // (2 * kills)), 60, "orders end")
+                wait_until(lambda: sum(map(len, ended(cluster).values())) >= min(count, before + count // (2 * kills)), "orders end")
                 workers.kill_one()
                 node = cluster.leader() if i % 2 == 0 else cluster.followers()[0]
                 node.kill9()
@@ -93,7 +93,7 @@ def orders(suite, cluster, count, kills):
                 cluster.wait_ready()
             thread.join(60)
             expect(begun.is_set(), "orders cannot be begun")
-            wait_until(lambda: sum(map(len, ended(cluster).values())) == count, 90, lambda: f"all end: {ended(cluster)}"[:400])
+            wait_until(lambda: sum(map(len, ended(cluster).values())) == count, lambda: f"all end: {ended(cluster)}"[:400], watchdog=270)
         finally:
             workers.stop()
     check(suite, cluster, count)
@@ -166,7 +166,7 @@ def http_steps(suite, cluster, server, stranger):
     leader = cluster.leader()
     leader.kill9()
     names = {f"web-{i}" for i in range(12)}
-    wait_until(lambda: names <= ended(cluster)["undone"], 60, lambda: f"all are undone: {ended(cluster)}"[:400])
+    wait_until(lambda: names <= ended(cluster)["undone"], lambda: f"all are undone: {ended(cluster)}"[:400])
     leader.start()
     cluster.wait_ready()
     expect(Stranger.calls == 0, "an address is called that no node may call")
@@ -178,11 +178,11 @@ def http_steps(suite, cluster, server, stranger):
     before = Bank.calls
     for i in range(40):
         call(cluster, "saga_start", "web", f"broken-{i}", "{}")
-    wait_until(lambda: any(b > 0 for b in breakers(cluster)), 20, "the breaker opens")
-    wait_until(lambda: sum(refusals(cluster)) > 40, 20, "calls fail without being made")
+    wait_until(lambda: any(b > 0 for b in breakers(cluster)), "the breaker opens")
+    wait_until(lambda: sum(refusals(cluster)) > 40, "calls fail without being made")
     suite.say(f"{Bank.calls - before} calls reached the broken bank, {int(sum(refusals(cluster)))} were not made")
     Bank.broken = False
-    wait_until(lambda: {f"broken-{i}" for i in range(40)} <= ended(cluster)["undone"], 90, lambda: f"all end: {ended(cluster)}"[:400])
+    wait_until(lambda: {f"broken-{i}" for i in range(40)} <= ended(cluster)["undone"], lambda: f"all end: {ended(cluster)}"[:400], watchdog=270)
 
 
 def numbers(cluster, name):
@@ -216,7 +216,7 @@ def main():
             with suite.case("HTTP calls have one key for all attempts, go on at another node, and stop where nobody answers"):
                 http_steps(suite, cluster, server, stranger)
 
-    run("orders", 190 if args.short else 900, body)
+    run("orders", body)
 
 
 if __name__ == "__main__":

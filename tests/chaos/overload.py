@@ -128,14 +128,14 @@ def make_keyspaces(cluster, node):
     """a and b, both led by this node; the number of a."""
     for name in ("a", "b"):
         cluster.make_keyspace(name)
-        wait_until(lambda name=name: all(n.ask(f"/v1/keyspaces/{name}") for n in cluster.nodes), 20, f"every node knows {name}")
+        wait_until(lambda name=name: all(n.ask(f"/v1/keyspaces/{name}") for n in cluster.nodes), f"every node knows {name}")
         cluster.quorate("ks", "pin", name, f"node={node.id}")
 
     def led_there():
         answer = node.ask("/v1/groups")
         leads = [g["leader-node"] for g in answer["groups"] if g["keyspace"] in ("a", "b")] if answer else []
         return leads == [node.id, node.id]
-    wait_until(led_there, 60, "both are led by one node")
+    wait_until(led_there, "both are led by one node")
     return node.ask("/v1/keyspaces/a")["keyspace"]["id"]
 
 
@@ -215,7 +215,7 @@ def main():
                 expect(done and not other, f"{other} answers of A are neither done nor refused by name")
                 expect(reached(node, "node.writes") == 0, "A filled the node")
 
-    run("overload", 100 if args.short else 5 * seconds + 120, body)
+    run("overload", body)
 
 
 if __name__ == "__main__":

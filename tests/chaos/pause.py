@@ -86,7 +86,7 @@ def one_round(suite, cluster, history, number, chance):
     time.sleep(chance.random() * 0.2)  # the moment of the pause is random, not waited for
     sleeper.pause()
     started = time.monotonic()
-    away = cluster.first_write(others, f"pause{number}", 10)
+    away = cluster.first_write(others, f"pause{number}")
     write(others[0], f"during{number}")
     for trap in traps[:SOCKETS // 2]:
         trap.set(DEPTH)
@@ -157,7 +157,7 @@ def main():
                 load.late.clear()
                 judge(suite, history, cluster, load)
 
-    run("pause", 100 if args.short else 300, body)
+    run("pause", body)
 
 
 if __name__ == "__main__":

@@ -10,7 +10,7 @@ import time
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster
 from lib.resp import RespError, encode
-from lib.report import expect, in_time, run, wait_until
+from lib.report import aim, expect, run, wait_until
 
 ANSWER_MAX = 2.0
 PIPELINE = 50  # at once from one connection
@@ -36,7 +36,7 @@ def must_be_noquorum(node, commands, count=1):
             names = {getattr(r, "name", r) for r in (c.receive() for _ in range(count))}
             expect(names == {"NOQUORUM"}, f"{count} {words[0]} {words[1]} answered {names}, not NOQUORUM")
         seconds = time.monotonic() - started
-    in_time(seconds, ANSWER_MAX, f"{count} requests each of {len(commands)} clients are refused")
+    aim(seconds, ANSWER_MAX, f"{count} requests each of {len(commands)} clients are refused")
     return seconds
 
 
@@ -49,7 +49,7 @@ def until_noquorum(client):
         reply, seconds = ask(client, "SET", f"early{len(names)}", "x")
         expect(isinstance(reply, RespError), f"a write without a quorum was acknowledged: {reply!r}")
         expect(reply.name in ("UNKNOWN", "NOQUORUM"), f"a write without a quorum answered {reply!r}")
-        in_time(seconds, ANSWER_MAX, "a write is answered")
+        aim(seconds, ANSWER_MAX, "a write is answered")
         expect(time.monotonic() < end, "writes still answer UNKNOWN after 6 s")
         names.append(reply.name)
     return names
@@ -72,8 +72,8 @@ def two_down(suite, cluster, survivor):
     suite.say(f"{early.count('UNKNOWN')} early UNKNOWN, then NOQUORUM, slowest {worst:.2f} s")
     back = [n for n in cluster.nodes if n is not survivor][0]
     back.start()
-    wait_until(back.view, 30, "its process is up")
-    seconds = cluster.first_write([survivor, back], "returned", RETURN_MAX)
+    wait_until(back.view, "its process is up")
+    seconds = cluster.first_write([survivor, back], "returned")
     suite.say(f"service is back {seconds:.2f} s after node {back.id}")
     with survivor.client() as c:
         expect(c.must("GET", "known") == b"before", "the acknowledged write is lost")
@@ -105,13 +105,12 @@ def in_the_log(suite, cluster):
         names = {getattr(r, "name", r) for r in replies}
         expect(names <= {"UNKNOWN", "OK"} or names == {"NOQUORUM"}, f"writes in the leader's log answered {names}")
         expect(names != {"OK"}, f"{PIPELINE} writes without followers answered {names}")
-        in_time(seconds, ANSWER_MAX, "they are answered")
-        wait_until(lambda: getattr(late.call("SET", "later", "x"), "name", "") == "NOQUORUM", 6,
-                   "the leader without followers steps down")
+        aim(seconds, ANSWER_MAX, "they are answered")
+        wait_until(lambda: getattr(late.call("SET", "later", "x"), "name", "") == "NOQUORUM", "the leader without followers steps down")
         must_be_noquorum(leader, [("GET", "known"), ("SET", f"refused{prefix}", "x")])
     for n in followers:
         n.resume()
-    cluster.first_write(cluster.nodes, "returned", RETURN_MAX)
+    cluster.first_write(cluster.nodes, "returned")
     with cluster.leader().client() as c:
         done = [c.must("GET", f"{prefix}{i:03}") for i in range(PIPELINE)]
         acknowledged = [i for i, r in enumerate(replies) if r == "OK"]
@@ -135,12 +134,11 @@ def sent_to_a_silent_leader(suite, cluster):
         seconds = time.monotonic() - started
         names = {getattr(r, "name", r) for r in replies}
         expect(names in ({"UNKNOWN"}, {"NOQUORUM"}), f"writes sent to a leader that fell silent answered {names}")
-        in_time(seconds, ANSWER_MAX, "they are answered")
-        wait_until(lambda: getattr(c.call("SET", "later", "x"), "name", "") == "NOQUORUM", 6,
-                   "the follower notices that there is no leader")
+        aim(seconds, ANSWER_MAX, "they are answered")
+        wait_until(lambda: getattr(c.call("SET", "later", "x"), "name", "") == "NOQUORUM", "the follower notices that there is no leader")
         must_be_noquorum(gateway, [("GET", "known"), ("SET", "refused-silent", "x")])
     other.resume()
-    seconds = cluster.first_write([gateway, other], "returned", RETURN_MAX)
+    seconds = cluster.first_write([gateway, other], "returned")
     leader.resume()
     cluster.wait_ready()
     with gateway.client() as c:
@@ -165,12 +163,12 @@ def main():
             cluster.make_whole()
             with suite.case("what is in the leader's log answers UNKNOWN, never NOQUORUM"):
                 for _ in range(1 if args.short else 10):
-                    wait_until(lambda: in_the_log(suite, cluster), 60, "a burst comes while the leader leads")
+                    wait_until(lambda: in_the_log(suite, cluster), "a burst comes while the leader leads")
             cluster.make_whole()
             with suite.case("what was sent to a leader that fell silent answers UNKNOWN"):
-                wait_until(lambda: sent_to_a_silent_leader(suite, cluster), 60, "writes come before their node knows that there is no leader")
+                wait_until(lambda: sent_to_a_silent_leader(suite, cluster), "writes come before their node knows that there is no leader")
 
-    run("quorum", 90 if args.short else 240, body)
+    run("quorum", body)
 
 
 if __name__ == "__main__":

@@ -35,7 +35,7 @@ class Disturber:
 
     def command(self, *words):
         try:
-            self.cluster.quorate(*words, seconds=6)
+            self.cluster.quorate(*words)
         except (Failed, StopIteration, subprocess.TimeoutExpired):
             self.refused += 1  # under way already, not neighbours any more, no quorum for the moment
             return
@@ -87,7 +87,7 @@ class Disturber:
         while time.monotonic() < end:  # the others go on with what is under way, and perhaps begin more
             self.something()
         victim.start()
-        wait_until(victim.is_ready, 30, f"node {victim.id} serves again")
+        wait_until(victim.is_ready, f"node {victim.id} serves again")
 
     def pause(self):
         victim = self.chance.choice(self.cluster.nodes)
@@ -114,13 +114,13 @@ def at_rest(cluster):
 def reshape(suite, seconds, seed, only):
     with Cluster(os.path.join(suite.dir, "reshape"), nodes=NODES, offset=free_offset(NODES + SPARE)) as cluster:
         cluster.start()
-        wait_until(lambda: all(n.ask("/v1/groups") for n in cluster.nodes), 10, "every node has the map")
+        wait_until(lambda: all(n.ask("/v1/groups") for n in cluster.nodes), "every node has the map")
         for _ in range(SPARE):
             cluster.add_node().start()
-        wait_until(lambda: all(n.is_ready() for n in cluster.nodes), 20, "all nodes serve")
+        wait_until(lambda: all(n.is_ready() for n in cluster.nodes), "all nodes serve")
         cluster.make_keyspace(KEYSPACE, "partitions=hash:4")
         cluster.keyspace = KEYSPACE
-        wait_until(lambda: at_rest(cluster), 30, "the groups are led")
+        wait_until(lambda: at_rest(cluster), "the groups are led")
         history = History(os.path.join(suite.dir, "reshape.jsonl"))
         load = Load(history, cluster.nodes, clients=20, seed=seed, keyspace=KEYSPACE).start()
         disturber = Disturber(suite, cluster, load, seed, only)
@@ -131,7 +131,7 @@ def reshape(suite, seconds, seed, only):
                 n.resume()
             rest = time.monotonic()
             try:
-                wait_until(lambda: at_rest(cluster), 60, "the cluster comes to rest")
+                wait_until(lambda: at_rest(cluster), "the cluster comes to rest")
             except Failed:
                 for g in (cluster.ask("/v1/groups") or {"groups": []})["groups"]:
                     if g["operation"] or not g["leader-node"]:
@@ -160,7 +160,7 @@ def main():
         with suite.case("groups split, merge and move while nodes are killed and paused"):
             reshape(suite, seconds, chosen.seed, chosen.only.split(","))
 
-    run("reshape", seconds + 300, cases)
+    run("reshape", cases)
 
 
 if __name__ == "__main__":

@@ -43,7 +43,7 @@ def survives_its_leader(suite, cluster, rounds):
     """Through a follower, so that its way to the leader is what breaks."""
     leader, gateway = cluster.leader(), cluster.followers()[0]
     script = Running(gateway, COUNT, "counted", str(rounds))
-    wait_until(lambda: runs(gateway), 20, "the script runs")
+    wait_until(lambda: runs(gateway), "the script runs")
     leader.kill9()
     reply = script.end()
     expect(reply == str(rounds // 100000).encode(), f"a script whose leader died answers {reply!r}")
@@ -57,7 +57,7 @@ def survives_its_leader(suite, cluster, rounds):
 def is_ended(cluster):
     script = Running(cluster.leader(), ENDLESS, "written")
     other = cluster.followers()[-1]
-    wait_until(lambda: runs(other), 20, "the script runs")
+    wait_until(lambda: runs(other), "the script runs")
     with other.client() as c:
         busy = c.call("GET", "written")
         expect(isinstance(busy, RespError) and busy.name == "BUSY", f"a read beside it answers {busy!r}")
@@ -91,7 +91,7 @@ def main():
                 with suite.case(f"an endless script is ended through any node, and leaves nothing ({i + 1})"):
                     is_ended(cluster)
 
-    run("scripts", 120 if args.short else 600, body)
+    run("scripts", body)
 
 
 if __name__ == "__main__":

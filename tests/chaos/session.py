@@ -168,7 +168,7 @@ def rebuild_followers(suite, cluster):
         n.kill9()
         n.wipe()
         n.start()
-        cluster.wait_caught_up(n, 40)
+        cluster.wait_caught_up(n)
         installed += n.metric("snapshots_installed_total")
     expect(installed >= 2, f"two emptied followers installed {installed:.0f} snapshots")
     leader.kill9()
@@ -220,7 +220,7 @@ def main():
                            f"a call of a closed session answered {reply!r}")
                 caller.total(cluster.nodes)
 
-    run("session", 90 if args.short else 300, body)
+    run("session", body)
 
 
 if __name__ == "__main__":

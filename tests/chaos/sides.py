@@ -34,7 +34,7 @@ def main():
         finally:
             shutil.rmtree(os.environ[PLACE], ignore_errors=True)
 
-    run("sides", 2 * args.seconds + 400, body)
+    run("sides", body)
 
 
 if __name__ == "__main__":

@@ -59,9 +59,9 @@ def many_groups(cluster, leader):
         groups = answer["groups"] if answer else []
         return len(groups) == GROUPS and all(g["leader-node"] == leader.id for g in groups)
     wait_until(lambda: leader.ask("/v1/groups?keyspace=many") and all(
-        n.ask("/v1/keyspaces/many") for n in cluster.nodes), 20, "every node knows the keyspace")
+        n.ask("/v1/keyspaces/many") for n in cluster.nodes), "every node knows the keyspace")
     cluster.quorate("ks", "pin", "many", f"node={leader.id}")
-    wait_until(led_there, 60, "its groups are led by one node")
+    wait_until(led_there, "its groups are led by one node")
 
 
 def outgrow_the_logs(node):
@@ -85,7 +85,7 @@ def snapshots_do_not_pile_up(suite, cluster, leader, slow):
     before, most = leader.metric("snapshots_sent_total"), 0
     started = time.monotonic()
     slow.start()
-    wait_until(slow.is_ready, 20, "it is back")
+    wait_until(slow.is_ready, "it is back")
     with Slow(slow, 0.1):
         while leader.metric("snapshots_sent_total") < before + GROUPS:
             row = limit_of(leader, "peer.snapshots")
@@ -186,9 +186,9 @@ def main():
             with suite.case("a node that comes back slow is refilled a few groups at a time"):
                 snapshots_do_not_pile_up(suite, cluster, leader, slow)
             with suite.case("at its own speed again, it catches up"):
-                suite.say(f"caught up in {cluster.wait_caught_up(slow, 30):.1f} s")
+                suite.say(f"caught up in {cluster.wait_caught_up(slow):.1f} s")
 
-    run("slow", 120 if args.short else total + 120, body)
+    run("slow", body)
 
 
 if __name__ == "__main__":

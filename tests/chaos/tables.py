@@ -64,7 +64,7 @@ def settle(node):
             if found != seen[0]:
                 seen[:] = found, now
         return now - seen[1] > 0.3
-    wait_until(rests, 30, f"the files of node {node.id}'s store stay")
+    wait_until(rests, f"the files of node {node.id}'s store stay")
 
 
 def flip(node, kind):
@@ -114,9 +114,9 @@ def wait_whole(cluster, keys, what, replicas=None):
         def whole(node=node):
             expect(node.alive(), f"{what}: node {node.id} ended: {node.log_since_start()[-600:]}")
             return scan(node, "local") == keys
-        wait_until(whole, 40, lambda node=node: f"{what}: node {node.id} has all {keys} keys, not {scan(node, 'local')}", every=0.1)
+        wait_until(whole, lambda node=node: f"{what}: node {node.id} has all {keys} keys, not {scan(node, 'local')}", every=0.1)
     for node in replicas:
-        wait_until(lambda node=node: cluster.caught_up(node), 40, f"{what}: node {node.id} catches up")
+        wait_until(lambda node=node: cluster.caught_up(node), f"{what}: node {node.id} catches up")
     for node in cluster.nodes:
         found = scan(node, "lease")
         expect(found == keys, f"{what}: SCAN at node {node.id} finds {found} of {keys} keys")
@@ -140,7 +140,7 @@ def expect_shown(cluster, node, file):
     for n in cluster.nodes:
         if n is not node:
             n.pause()
-    wait_until(lambda: told_damaged(node) == file, 20, f"node {node.id} names {file}")
+    wait_until(lambda: told_damaged(node) == file, f"node {node.id} names {file}")
     expect(f'quorate_store_damaged{{file="{file}"}} 1' in node.metrics(), "/metrics does not name the file")
     said = cluster.quorate("status")
     expect(file in said, f"quorate status does not name {file}: {said}")
@@ -171,7 +171,7 @@ def running(suite, cluster, keys):
     settle(node)
     pid, (file, before) = node.pid, (flip(node, "middle"), len(node.log()))
     scan(node, "local")
-    wait_until(lambda: "store damaged: " in node.log()[before:], 20, "the damage is met")
+    wait_until(lambda: "store damaged: " in node.log()[before:], "the damage is met")
     wait_whole(cluster, keys, "running")
     expect_named(node, before, file, "running")
     expect(node.alive() and node.pid == pid, "somebody had to start it")
@@ -191,7 +191,7 @@ def leader_without_memory(cluster):
             with contextlib.suppress(Failed):
                 cluster.quorate("group", "transfer", str(GROUP), f"to={node.id}")
         return cluster.leader_now() is node
-    wait_until(leads, 20, f"node {node.id} leads", every=0.5)
+    wait_until(leads, f"node {node.id} leads", every=0.5)
     settle(node)
     return node
 
@@ -218,12 +218,12 @@ def backed_up(suite, cluster, keys):
 def joining(suite, cluster, keys):
     """The leader that sends everything to the new node meets the damage at that."""
     newcomer = cluster.add_node().start()
-    cluster.wait_ready(40)
+    cluster.wait_ready()
     sender = leader_without_memory(cluster)
     leaver = next(n for n in cluster.nodes if n not in (sender, newcomer))
     file, before = flip(sender, "middle"), len(sender.log())
     cluster.quorate("group", "move", str(GROUP), f"from={leaver.id}", f"to={newcomer.id}")
-    wait_until(lambda: members(cluster) == {n.id for n in cluster.nodes if n is not leaver}, 40, "the new node is a member")
+    wait_until(lambda: members(cluster) == {n.id for n in cluster.nodes if n is not leaver}, "the new node is a member")
     wait_whole(cluster, keys, "joining", [n for n in cluster.nodes if n is not leaver])
     expect_named(sender, before, file, "joining")
     suite.say(f"{file}: {keys} keys on each replica, the new one too")
@@ -240,7 +240,7 @@ def alone(suite, directory, keys):
         settle(node)
         file = flip(node, "middle")
         scan(node, "lease")
-        code, said = node.wait_dead(20), node.log_since_start()
+        code, said = node.wait_dead(), node.log_since_start()
         expect(code == 1 and file in said and "partition 2 (slot" in said and "accept-loss" in said, f"{code}: {said}")
         with open(os.path.join(node.dir, "accept-loss"), "w", encoding="ascii"):
             pass
@@ -283,7 +283,7 @@ def main():
         with suite.case("a node that is alone goes on with what is left, by an operator's word"):
             alone(suite, os.path.join(suite.dir, "alone"), 8000)
 
-    run("tables", 90 if args.short else 300, body)
+    run("tables", body)
 
 
 if __name__ == "__main__":

@@ -269,7 +269,7 @@ class Test:
                 w.thread.join(90)
                 expect(not w.thread.is_alive(), f"{type(w).__name__} {w.number} does not come to its end")
         with self.cluster.nodes[0].client() as c:
-            wait_until(lambda: not sum(c.must("EXISTS", q) for q in self.queues), 30, "the queues are emptied")
+            wait_until(lambda: not sum(c.must("EXISTS", q) for q in self.queues), "the queues are emptied")
         self.drained = True
         for w in self.workers:
             w.thread.join(20)
@@ -306,7 +306,7 @@ def start_redis(directory, port):
                 return c.call("PING") == "PONG"
         except Closed:
             return False
-    wait_until(answers, 10, "redis-server answers")
+    wait_until(answers, "redis-server answers")
     return process
 
 
@@ -318,13 +318,13 @@ def disturbed(suite, seconds, seed, only, pause):
     try:
         with Cluster(os.path.join(suite.dir, "twins"), nodes=reshape.NODES, offset=offset, flags=COMPACTING) as cluster:
             cluster.start()
-            wait_until(lambda: all(n.ask("/v1/groups") for n in cluster.nodes), 10, "every node has the map")
+            wait_until(lambda: all(n.ask("/v1/groups") for n in cluster.nodes), "every node has the map")
             for _ in range(reshape.SPARE):
                 cluster.add_node().start()
-            wait_until(lambda: all(n.is_ready() for n in cluster.nodes), 20, "all nodes serve")
+            wait_until(lambda: all(n.is_ready() for n in cluster.nodes), "all nodes serve")
             cluster.make_keyspace(reshape.KEYSPACE, "partitions=hash:4")
             cluster.keyspace = reshape.KEYSPACE
-            wait_until(lambda: reshape.at_rest(cluster), 30, "the groups are led")
+            wait_until(lambda: reshape.at_rest(cluster), "the groups are led")
             test = Test(cluster, redis_port, seed, pause)
             test.start(twins)
             disturber = reshape.Disturber(suite, cluster, None, seed, only)
@@ -337,7 +337,7 @@ def disturbed(suite, seconds, seed, only, pause):
                     n.resume()
                 counts = ", ".join(f"{what} {n}" for what, n in sorted({**disturber.counts, **test.counts}.items()))
                 suite.say(f"seed {seed}: {counts}; {len(test.sent)} jobs")
-            wait_until(lambda: reshape.at_rest(cluster), 60, "the cluster comes to rest")
+            wait_until(lambda: reshape.at_rest(cluster), "the cluster comes to rest")
             test.judge(twins)
     finally:
         redis.kill()
@@ -358,7 +358,7 @@ def main():
         with suite.case("values of all types are as in Redis while groups are reshaped and nodes are killed"):
             disturbed(suite, seconds, chosen.seed, chosen.only.split(","), chosen.pause)
 
-    run("twins", seconds + 300, cases)
+    run("twins", cases)
 
 
 if __name__ == "__main__":

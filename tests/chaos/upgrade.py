@@ -100,7 +100,7 @@ class Clients:
 
         def all_do():
             return all(load.acks.get(n, 0) > old.get(n, 0) + 10 for load, old in zip(self.loads, before) for n in living)
-        wait_until(all_do, seconds, lambda: f"writes flow through {living}: {[load.errors for load in self.loads]}")
+        wait_until(all_do, lambda: f"writes flow through {living}: {[load.errors for load in self.loads]}")
 
     def stop(self):
         for load in self.loads:
@@ -128,8 +128,8 @@ def restart_with(cluster, clients, node, program):
     expect(code == 0, f"node {node.id} did not stop cleanly: {code} {node.log_since_start()[-400:]}")
     node.program = program
     node.start()
-    wait_until(node.is_ready, 40, lambda: f"node {node.id} serves: {node.log_since_start()[-600:]}")
-    cluster.wait_caught_up(node, 60)
+    wait_until(node.is_ready, lambda: f"node {node.id} serves: {node.log_since_start()[-600:]}")
+    cluster.wait_caught_up(node)
     clients.go_on()
 
 
@@ -139,7 +139,7 @@ def kill_some(cluster, clients, chance, rounds):
         victim.kill9()
         clients.go_on()
         victim.start()
-        cluster.wait_caught_up(victim, 60)
+        cluster.wait_caught_up(victim)
         clients.go_on()
 
 
@@ -152,14 +152,14 @@ def reshape(cluster, clients, number):
     """What an operator may do while programs differ: split and merge a group, make and drop a keyspace."""
     before = groups(cluster, "orders")
     cluster.quorate("group", "split", str(before[0]["id"]))
-    wait_until(lambda: len(groups(cluster, "orders")) == len(before) + 1, 60, "a group is split", every=0.2)
+    wait_until(lambda: len(groups(cluster, "orders")) == len(before) + 1, "a group is split", every=0.2)
     clients.go_on()
     cluster.make_keyspace(f"short{number}", "partitions=hash:2")
-    wait_until(lambda: all(g["leader-node"] for g in groups(cluster, f"short{number}")), 40, "a new keyspace is led", every=0.2)
+    wait_until(lambda: all(g["leader-node"] for g in groups(cluster, f"short{number}")), "a new keyspace is led", every=0.2)
     cluster.quorate("ks", "drop", f"short{number}")
     cluster.quorate("group", "merge", str(before[0]["id"]))
     wait_until(lambda: len(groups(cluster, "orders")) == len(before) and
-               not any(g["operation"] for g in groups(cluster, "orders")), 60, "it is merged again", every=0.2)
+               not any(g["operation"] for g in groups(cluster, "orders")), "it is merged again", every=0.2)
     clients.go_on()
 
 
@@ -176,12 +176,12 @@ def forth_and_back(suite, old, short, seed):
     with cluster:
         for n in cluster.nodes:
             n.program = old
-        cluster.start(40)
-        wait_until(lambda: all(n.ask("/v1/groups") for n in cluster.nodes), 20, "every node has the map")
+        cluster.start()
+        wait_until(lambda: all(n.ask("/v1/groups") for n in cluster.nodes), "every node has the map")
         cluster.make_keyspace("orders", "partitions=hash:4")
         cluster.make_keyspace("events", "partitions=range")
         cluster.make_keyspace("quick", "durability=memory")
-        wait_until(lambda: all(g["leader-node"] for name in KEYSPACES[1:] for g in groups(cluster, name)), 40, "all groups are led")
+        wait_until(lambda: all(g["leader-node"] for name in KEYSPACES[1:] for g in groups(cluster, name)), "all groups are led")
         clients = Clients(suite, cluster, seed).start()
         try:
             clients.go_on()
@@ -198,7 +198,7 @@ def forth_and_back(suite, old, short, seed):
             suite.say(f"back to {RELEASED}")
             for n in chance.sample(cluster.nodes, 3):
                 restart_with(cluster, clients, n, new)
-            wait_until(lambda: serves(cluster) > 1, 20, "the core knows what the nodes serve")
+            wait_until(lambda: serves(cluster) > 1, "the core knows what the nodes serve")
             cluster.quorate("version", "raise")
             suite.say(cluster.quorate("version", "show").strip().splitlines()[-1])
             reshape(cluster, clients, 3)
@@ -252,17 +252,17 @@ def replicas_agree(suite, old, seed, writes):
     with cluster:
         for n, program in zip(cluster.nodes, (old, cluster.binary, old)):
             n.program = program
-        cluster.start(40)
+        cluster.start()
         group = None
         for turn in range(4):
             to = cluster.node(1 + turn % 2)
-            wait_until(lambda: groups(cluster, "default"), 20, "the map is known")
+            wait_until(lambda: groups(cluster, "default"), "the map is known")
             group = groups(cluster, "default")[0]["id"]
 
             def leads(to=to):
                 cluster.quorate("group", "transfer", str(group), f"to={to.id}")
                 return cluster.leader() is to
-            wait_until(leads, 30, f"node {to.id} leads", every=0.5)
+            wait_until(leads, f"node {to.id} leads", every=0.5)
             with cluster.node(3).client(timeout=10) as c:
                 for _ in range(writes // 4 // 50):
                     c.pipeline([any_write(chance) for _ in range(50)])
@@ -272,7 +272,7 @@ def replicas_agree(suite, old, seed, writes):
         def equal():
             states.update({n.id: held(n) for n in cluster.nodes})
             return states[1] == states[2] == states[3]
-        wait_until(equal, 20, lambda: [f"database {db}, {key}: {[states[n][db].get(key) for n in states]}" for db in range(3)
+        wait_until(equal, lambda: [f"database {db}, {key}: {[states[n][db].get(key) for n in states]}" for db in range(3)
                                        for key in states[1][db] if len({str(states[n][db].get(key)) for n in states}) > 1][:5], every=0.5)
         suite.say(f"{writes} writes; {[len(v) for v in states[1].values()]} keys are the same on all")
 
@@ -289,9 +289,8 @@ def stands_still_and_goes_on(suite, old):
     with cluster:
         for n in cluster.nodes:
             n.program = old
-        cluster.start(40)
-        wait_until(lambda: len(members_of(cluster, "core")) == len(members_of(cluster, "default")) == 3, 40,
-                   "three replicas of each group are left", every=0.2)
+        cluster.start()
+        wait_until(lambda: len(members_of(cluster, "core")) == len(members_of(cluster, "default")) == 3, "three replicas of each group are left", every=0.2)
         leaving = 5  # fullest and last: the planner keeps it in both
         expect(leaving in members_of(cluster, "core") & members_of(cluster, "default"), "node 5 holds none of them")
         with cluster.node(1).client() as c:
@@ -305,9 +304,9 @@ def stands_still_and_goes_on(suite, old):
             n.terminate()
             n.program = cluster.binary
             n.start()
-            wait_until(n.is_ready, 40, lambda n=n: f"node {n.id} serves: {n.log_since_start()[-600:]}")
+            wait_until(n.is_ready, lambda n=n: f"node {n.id} serves: {n.log_since_start()[-600:]}")
         wait_until(lambda: all(leaving not in members_of(cluster, k) and len(members_of(cluster, k)) == 3 for k in ("core", "default")),
-                   60, lambda: f"node {leaving} is emptied: {[members_of(cluster, k) for k in ('core', 'default')]}", every=0.2)
+                   lambda: f"node {leaving} is emptied: {[members_of(cluster, k) for k in ('core', 'default')]}", every=0.2)
         with cluster.node(2).client() as c:
             lost = [i for i in range(200) if c.call("GET", f"k{i}") != f"v{i}".encode()]
         expect(not lost, f"lost: {lost[:10]}")
@@ -329,7 +328,7 @@ def main():
         with suite.case(f"a drain that stood still under {RELEASED} goes on by today's program alone"):
             stands_still_and_goes_on(suite, old)
 
-    run("upgrade", 600 if args.short else 2200, body)  # the released program may have to be built
+    run("upgrade", body)
 
 
 if __name__ == "__main__":

@@ -50,7 +50,7 @@ class Running:
             expect(self.process.poll() is None or what in self.text(),
                    f"it ended with {self.process.poll()}: {self.text()[-600:]}")
             return what in self.text()
-        wait_until(said, seconds, f"it prints {what!r}")
+        wait_until(said, f"it prints {what!r}")
 
     def stop(self, number=signal.SIGTERM, seconds=10):
         started = time.monotonic()
@@ -124,7 +124,7 @@ def bare_start_founds_a_cluster(directory):
             client = Client("127.0.0.1", REDIS_PORT + offset)
             if value == "second":
                 # A node serves when it knows whether there are users.
-                wait_until(lambda: getattr(client.call("GET", "k"), "name", "") != "NOQUORUM", 10, "it serves again")
+                wait_until(lambda: getattr(client.call("GET", "k"), "name", "") != "NOQUORUM", "it serves again")
                 kept = client.call("GET", "k")
                 expect(kept == b"first", f"the data is gone after a restart: {kept}")
 
@@ -132,7 +132,7 @@ def bare_start_founds_a_cluster(directory):
                 with contextlib.suppress(Exception):
                     return client.call("SET", "k", value) in (b"OK", "OK")
                 return False
-            wait_until(written, 10, "a write is answered")
+            wait_until(written, "a write is answered")
             expect(node.stop() == 0, "SIGTERM does not end it with 0")
     expect(ids[0] == ids[1], f"the cluster id changed: {ids}")
 
@@ -168,7 +168,7 @@ def what_is_missing_is_named(directory):
         return False
 
     with running(directory, *words) as node:
-        wait_until(written, 10, "a write is answered")
+        wait_until(written, "a write is answered")
         expect(node.stop() == 0, "SIGTERM does not end it with 0")
     for piece in ("wal", "replicas", "identity"):
         os.rename(os.path.join(data, piece), os.path.join(directory, "away"))
@@ -178,13 +178,13 @@ def what_is_missing_is_named(directory):
             shutil.rmtree(os.path.join(data, piece))
         os.rename(os.path.join(directory, "away"), os.path.join(data, piece))
     with running(directory, *words) as node:
-        wait_until(lambda: value() == b"v", 10, "all is there when the pieces are back")
+        wait_until(lambda: value() == b"v", "all is there when the pieces are back")
         node.stop()
     shutil.rmtree(os.path.join(data, "wal"))
     with open(os.path.join(data, "accept-loss"), "w", encoding="ascii"):
         pass
     with running(directory, *words) as node:
-        wait_until(lambda: value() == b"v", 10, "what a checkpoint had is there without the log")
+        wait_until(lambda: value() == b"v", "what a checkpoint had is there without the log")
         expect(not os.path.exists(os.path.join(data, "accept-loss")), "it was accepted for one start")
         node.stop()
 
@@ -200,7 +200,7 @@ def a_log_is_whole_when_its_file_is_back(directory):
         return None
 
     with running(directory, *words) as node:
-        wait_until(lambda: keys() == 0, 10, "it serves")
+        wait_until(lambda: keys() == 0, "it serves")
         client = Client("127.0.0.1", REDIS_PORT + offset)
         for i in range(100):
             client.must("SET", f"k{i}", "v" * 50000)
@@ -214,7 +214,7 @@ def a_log_is_whole_when_its_file_is_back(directory):
             expect(code == 1 and "ut it back" in said, f"without {lost}: {code} {said}")
         os.replace(away, lost)
     with running(directory, *words) as node:
-        wait_until(lambda: keys() == 100, 10, lambda: f"all keys are there, not {keys()}")
+        wait_until(lambda: keys() == 100, lambda: f"all keys are there, not {keys()}")
         node.stop()
 
 
@@ -229,9 +229,9 @@ def rows_outlive_a_log_that_lost_its_end(directory):
         return False
 
     with running(directory, *words) as node:
-        wait_until(written, 10, "a write is answered")
+        wait_until(written, "a write is answered")
         ends = walfile.units(data)[-1].end_lsn
-        wait_until(lambda: walfile.witnessed(data) >= ends, 10, "the witness knows of it")
+        wait_until(lambda: walfile.witnessed(data) >= ends, "the witness knows of it")
         expect(node.stop() == 0, "SIGTERM does not end it with 0")
     table = max(glob.glob(os.path.join(data, "store", "*.sst")), key=os.path.getsize)
     walfile.flip(table, 20)
@@ -267,7 +267,7 @@ def who_joins_founds_nothing_by_itself(directory):
                 with contextlib.suppress(Exception):
                     return Client("127.0.0.1", REDIS_PORT + mine).call("PING") == "PONG"
                 return False
-            wait_until(serves, 20, "the new member serves")
+            wait_until(serves, "the new member serves")
             code, said = quorate("node", "list", "--node", f"127.0.0.1:{ADMIN_PORT + offset}")
             expect(code == 0 and f":{REDIS_PORT + mine}" in said, f"the member is not listed: {said}")
             expect("founding" not in joined.text(), f"it founded a cluster: {joined.text()}")
@@ -298,7 +298,7 @@ def disk_choices_serve(directory):
         shutil.rmtree(data, ignore_errors=True)
         with running(directory, "start", "--dir", data, *ports(offset), *words) as node:
             node.wait_for("admin ")
-            wait_until(lambda: "data " in node.text(), 5, "the whole banner")
+            wait_until(lambda: "data " in node.text(), "the whole banner")
             expect(claim in node.text(), f"{words}: no {claim!r} in {node.text()}")
             expect(node.stop() == 0, f"{words}: it does not stop cleanly")
 
@@ -325,7 +325,7 @@ def few_open_files_are_named(directory):
     offset = free_offset(1)
     words = ["start", "--dir", os.path.join(directory, "few"), "--clients-max", "5000", *ports(offset)]
     with running(directory, *words, preexec_fn=lower) as node:
-        wait_until(lambda: node.process.poll() is not None or "admin " in node.text(), 20, "it starts or refuses")
+        wait_until(lambda: node.process.poll() is not None or "admin " in node.text(), "it starts or refuses")
         if node.process.poll() is None:
             raise Skip("this user may raise the limit, and the node did")
         for claim in ("512", "--clients-max", "ulimit -n"):
@@ -360,7 +360,7 @@ def nodes_end_with_the_demo(directory):
         demo.wait_for("ready\n")
         nodes = children(demo.process.pid)
         demo.process.kill()
-        wait_until(lambda: not any(is_alive(pid) for pid in nodes), 5, "the nodes are gone")
+        wait_until(lambda: not any(is_alive(pid) for pid in nodes), "the nodes are gone")
 
 
 def a_dead_node_is_reported_with_its_command(directory):
@@ -379,7 +379,7 @@ def a_dead_node_is_reported_with_its_command(directory):
                 with contextlib.suppress(Exception):
                     return Client("127.0.0.1", port).call("GET", "nothing") is None
                 return False
-            wait_until(answers, 15, "the printed command brings the node back")
+            wait_until(answers, "the printed command brings the node back")
         finally:
             node.terminate()
             node.wait(12)
@@ -456,4 +456,4 @@ CASES = [
 
 
 if __name__ == "__main__":
-    run_cases("cli", 300, CASES)
+    run_cases("cli", CASES)

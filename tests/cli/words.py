@@ -55,7 +55,7 @@ def a_node_tells_its_settings_and_names(directory):
 
         expect(quorate("ks", "create", "orders", "replicas=1", "--accept-risk", "--node", at)[0] == 0, "a keyspace is made")
         with node.client() as client:
-            wait_until(lambda: client.call("SELECT", "orders") == "OK" and client.call("SET", "k", "v") == "OK", 10, "it serves")
+            wait_until(lambda: client.call("SELECT", "orders") == "OK" and client.call("SET", "k", "v") == "OK", "it serves")
         for answer, left in (("n", True), ("y", False)):
             told, code = at_a_terminal(answer, "ks", "drop", "orders", "--node", at)
             expect("with its 1 keys?" in told and code == (1 if left else 0), f"{answer}: {code} {told}")
@@ -108,7 +108,7 @@ def a_log_is_json_and_rotates(directory):
         expect(leads and leads[0]["fields"]["part"] in (1, 2), f"its members are values: {lines(log)}")
         os.rename(log, log + ".1")
         os.kill(node.pid, signal.SIGHUP)
-        wait_until(lambda: os.path.exists(log), 5, "the log is opened anew")
+        wait_until(lambda: os.path.exists(log), "the log is opened anew")
         told = urllib.parse.urlencode({"text": "a write was lost", "key": "k", "level": "default"}).encode()
         urllib.request.urlopen(f"http://127.0.0.1:{node.admin_port}/v1/alerts", told, timeout=5).close()
         expect(lines(log)[-1]["fields"]["what"] == "a write was lost", f"it goes on in the new file: {lines(log)}")

@@ -94,14 +94,14 @@ def redis_py(addresses):
         while p.get_message(timeout=0.2):
             pass
         seen.clear()
-        wait_until(lambda: r.publish("jobs", "1") == 1, 10, "a subscriber")
+        wait_until(lambda: r.publish("jobs", "1") == 1, "a subscriber")
         r.publish("job.a", "2")
         message = next_message()
         expect(message and message["channel"] == "job.a" and message["pattern"] == "job.*", f"{message}")
         expect(set(seen) == {"1"}, f"handler saw {seen}")
     p.unsubscribe()
     p.punsubscribe()
-    wait_until(lambda: r.publish("jobs", "3") == 0, 10, "nobody listens")
+    wait_until(lambda: r.publish("jobs", "3") == 0, "nobody listens")
     for each in (p, r, other):
         each.close()
 

@@ -97,7 +97,7 @@ def slow_readers(node):
 
 def connections_counted(node):
     """The limit is the node's, whatever reactor they are on."""
-    wait_until(lambda: node.metric("redis_connected_clients") == 0, 10, "all earlier ones are gone")
+    wait_until(lambda: node.metric("redis_connected_clients") == 0, "all earlier ones are gone")
     held = [node.client(SECONDS) for _ in range(60)]
     for c in held:
         c.must("PING")

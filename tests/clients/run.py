@@ -20,7 +20,7 @@ import time
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import (ADMIN_PORT, DIE_WITH_PARENT, PEER_PORT, REDIS_PORT, binary, free_offset, http_get,
                          run_limited)
-from lib.report import PATIENCE, Failed, Skip, expect, in_time, run, wait_until
+from lib.report import WATCHDOG, Failed, Skip, aim, expect, run, wait_until
 from lib.resp import Client, Parser, RespError
 import messages
 import reactors
@@ -45,7 +45,7 @@ class Demo:
                                str(self.offset), *flags],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         threading.Thread(target=self._read, args=(self.process.stdout,), daemon=True).start()
-        wait_until(self.is_ready, READY_MAX, "demo prints `ready`")
+        wait_until(self.is_ready, "demo prints `ready`", aim_seconds=READY_MAX)
 
     def _read(self, stream):
         for line in stream:
@@ -64,10 +64,10 @@ class Demo:
         pids = self.node_pids()
         started = time.monotonic()
         self.process.send_signal(number)
-        code = self.process.wait(STOP_MAX * PATIENCE + 5)
+        code = self.process.wait(WATCHDOG)
         seconds = time.monotonic() - started
-        in_time(seconds, STOP_MAX, "demo stops")
-        wait_until(lambda: not [p for p in pids if os.path.exists(f"/proc/{p}")], 3, "all nodes are gone")
+        aim(seconds, STOP_MAX, "demo stops")
+        wait_until(lambda: not [p for p in pids if os.path.exists(f"/proc/{p}")], "all nodes are gone")
         return code
 
     def node_pids(self):
@@ -90,8 +90,7 @@ class Demo:
             pids = self.node_pids()
             self.process.kill()
             self.process.wait()
-            wait_until(lambda: not [p for p in pids if os.path.exists(f"/proc/{p}")], 5,
-                       "the nodes end when their parent dies")
+            wait_until(lambda: not [p for p in pids if os.path.exists(f"/proc/{p}")], "the nodes end when their parent dies")
 
 
 def cli(address, *words, seconds=20, stdin=None):
@@ -304,13 +303,13 @@ LOGIN = ("--user", SPREAD, "--pass", "x", "--no-auth-warning")
 def make_spread(demo):
     """A keyspace of 32 partitions, with all leaders known to every node."""
     node = ("--node", f"127.0.0.1:{ADMIN_PORT + demo.offset}")
-    wait_until(lambda: run_limited([binary(), "ks", "list", *node], 20).returncode == 0, 10, "the cluster is founded")
-    done = run_limited([binary(), "ks", "create", SPREAD, "partitions=hash:32", *node], 20)
+    wait_until(lambda: run_limited([binary(), "ks", "list", *node]).returncode == 0, "the cluster is founded")
+    done = run_limited([binary(), "ks", "create", SPREAD, "partitions=hash:32", *node])
     expect(done.returncode == 0, f"ks create: {done.stdout}{done.stderr}")
 
     def led():
         return all("cluster_state:ok" in cli(a, *LOGIN, "CLUSTER", "INFO") for a in demo.addresses)
-    wait_until(led, 20, "every slot has a leader that every node knows")
+    wait_until(led, "every slot has a leader that every node knows")
     with Client(*demo.addresses[0]) as c:
         number = next(n for n in range(16, 100) if c.call("SELECT", str(n)) == "OK" and b"user=" + SPREAD.encode() in
                       c.must("CLIENT", "INFO"))
@@ -447,12 +446,12 @@ def demo_restarts_nodes(suite, demo):
     pid = next(n["pid"] for n in view["nodes"] if n["id"] == leader)
     expect(pid in demo.node_pids(), f"/cluster says that node {leader} is process {pid}: not demo's child")
     os.kill(pid, signal.SIGKILL)
-    wait_until(lambda: f"node {leader} died" in demo.output(), 5, "demo reports the death")
+    wait_until(lambda: f"node {leader} died" in demo.output(), "demo reports the death")
 
     def back():
         pids = demo.node_pids()
         return len(pids) == 3 and pid not in pids and cli_answers(demo.addresses[leader - 1])
-    wait_until(back, 15, "demo --restart starts it again")
+    wait_until(back, "demo --restart starts it again")
     suite.say(f"node {leader} was killed, reported and started again")
 
 
@@ -466,7 +465,7 @@ def cli_answers(address):
 
 def second_demo_is_refused(demo):
     done = run_limited([binary(), "demo", "--nodes", "3", "--dir", demo.directory + "-other", "--port-offset",
-                        str(demo.offset)], 20)
+                        str(demo.offset)])
     said = done.stdout + done.stderr
     expect(done.returncode != 0, "a second demo on the same ports started")
     expect(str(demo.addresses[0][1]) in said and "--port-offset" in said,
@@ -548,7 +547,7 @@ def main():
         finally:
             demo.kill()
 
-    run("clients", 300, body)
+    run("clients", body)
 
 
 if __name__ == "__main__":

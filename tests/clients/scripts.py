@@ -75,7 +75,7 @@ def endless(addresses):
     thread = threading.Thread(
         target=lambda: answers.append(refused(lambda: clients[0].eval(text, 1, tag + "c"), ResponseError)))
     thread.start()
-    wait_until(lambda: clients[1].function_stats()[1], 20, "the script runs")
+    wait_until(lambda: clients[1].function_stats()[1], "the script runs")
     clients[2].script_kill()
     thread.join(20)
     expect("killed" in answers[0] and clients[1].get(tag + "c") == "x", "nothing stays of one that does not end")

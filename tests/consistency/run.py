@@ -11,7 +11,7 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import ADMIN_PORT, DIE_WITH_PARENT, PEER_PORT, REDIS_PORT, ROOT, Cluster, binary
 from lib.proxy import Proxies, isolate
-from lib.report import Failed, Skip, expect, in_time, run_cases, wait_until
+from lib.report import Failed, Skip, aim, expect, run_cases, wait_until
 
 LEVELS = ("lease", "quorum", "follower", "stale:1000", "sequential", "session", "local")
 
@@ -32,10 +32,10 @@ def asked(*words, node):
 
 def start(directory, nodes=3):
     cluster = Cluster(directory, nodes, flags=["--memory", "128MB"])
-    cluster.start(30)
+    cluster.start()
     for n in cluster.nodes:
-        wait_until(lambda n=n: quorate("ks", "list", node=n)[0] == 0, 20, f"node {n.id} has the map")
-        wait_until(lambda n=n: quorate("why-unavailable", "default", node=n)[0] == 0, 20, "the default keyspace is served")
+        wait_until(lambda n=n: quorate("ks", "list", node=n)[0] == 0, f"node {n.id} has the map")
+        wait_until(lambda n=n: quorate("why-unavailable", "default", node=n)[0] == 0, "the default keyspace is served")
     return cluster
 
 
@@ -117,7 +117,7 @@ def run_page(name, directory):
     page = examples(os.path.join(ROOT, "docs", name))
     expect(len(page) > 15, f"only {len(page)} examples were found")
     with start(os.path.join(directory, name)) as cluster, Shell(cluster) as shell:
-        wait_until(lambda: "no warnings" in cluster.quorate("status"), 20, "every group has a leader")
+        wait_until(lambda: "no warnings" in cluster.quorate("status"), "every group has a leader")
         for e in page:
             got = shell.say(e.command)
             wanted = [placed(line, cluster.dir) for line in e.wanted]
@@ -152,7 +152,7 @@ def price_tells_what_levels_cost(directory):
             expect((k["by"], k["count"], k["answered"]) == ("doors", 150, 150), f"150 of {name} were asked: {k}")
             expect(0 <= k["p50-us"] <= k["p99-us"] < 2000000, f"{name}: {k}")
         # Nobody waits for a deadline: a state that a node has is read at once, also where it leads.
-        in_time(kinds["local"]["p99-us"] / 1e6, 0.005, "a local read")
+        aim(kinds["local"]["p99-us"] / 1e6, 0.005, "a local read")
         expect(kinds["write"]["p50-us"] > kinds["local"]["p50-us"], f"a write costs less than a local read: {kinds}")
         gap = kinds["lease"]["p50-us"] - kinds["local"]["p50-us"]
         expect(price["linearizable-minus-local-us"] == gap, f"the price is {gap}: {price}")
@@ -194,7 +194,7 @@ def why_unavailable_says_what_is_missing_and_what_works(directory):
         def serves_without_three():
             code, out, _ = quorate("why-unavailable", "default", node=one)
             return code == 0 and "node 3 down" in out and "works: everything" in out
-        wait_until(serves_without_three, 20, "two of three serve")
+        wait_until(serves_without_three, "two of three serve")
         two.pause()
         said = ["", ""]
 
@@ -203,15 +203,15 @@ def why_unavailable_says_what_is_missing_and_what_works(directory):
             return said[0] == 1 and all(words in said[1] for words in (
                 "no quorum: 1 of 3 members are well, 2 are needed", "node 3 down", "node 2 hangs", "AT local", "-NOQUORUM", "start node 3 again",
                 "wake node 2"))
-        wait_until(is_told, 20, lambda: f"it says why one of three is not available: {said}")
+        wait_until(is_told, lambda: f"it says why one of three is not available: {said}")
         with one.client() as c:  # what it says works does, and what does not is refused
-            wait_until(lambda: getattr(c.call("GET", "x"), "name", "") == "NOQUORUM", 10, "linearizable reads are refused")
+            wait_until(lambda: getattr(c.call("GET", "x"), "name", "") == "NOQUORUM", "linearizable reads are refused")
             expect(c.call("AT", "local", "GET", "x") is None, "a local read is answered")
         code, out, _ = quorate("price", "default", node=one)
         expect(code == 0 and "is unavailable now" in out, f"the price without a quorum: {out}")
         two.resume()
         three.start()
-        wait_until(lambda: "nothing is wrong" in quorate("why-unavailable", "default", node=one)[1], 30, "all is well again")
+        wait_until(lambda: "nothing is wrong" in quorate("why-unavailable", "default", node=one)[1], "all is well again")
         code, _, said = quorate("why-unavailable", "nosuch", node=one)
         expect(code == 1 and "nosuch" in said, said)
 
@@ -229,9 +229,9 @@ def a_cut_network_is_told_from_dead_nodes(directory):
     net = Proxies(cluster)
     try:
         with cluster:
-            cluster.start(30)
+            cluster.start()
             one = cluster.node(1)
-            wait_until(lambda: "nothing is wrong" in quorate("why-unavailable", "default", node=one)[1], 20, "all is well")
+            wait_until(lambda: "nothing is wrong" in quorate("why-unavailable", "default", node=one)[1], "all is well")
             old = cluster.leader()
             others = [n for n in cluster.nodes if n is not old]
             isolate(net, old, others)
@@ -239,18 +239,18 @@ def a_cut_network_is_told_from_dead_nodes(directory):
             def one_is_cut_off():
                 code, out, _ = quorate("why-unavailable", "default", node=others[0])
                 return code == 0 and f"node {old.id} is cut off" in out and "mend the network between nodes" in out
-            wait_until(one_is_cut_off, 20, "the majority's side serves, and the third is cut off")
+            wait_until(one_is_cut_off, "the majority's side serves, and the third is cut off")
             with old.client() as c:  # as `price` says of P: the minority's side refuses, and answers AT local
-                wait_until(lambda: getattr(c.call("GET", "x"), "name", "") == "NOQUORUM", 10, "linearizable reads are refused there")
+                wait_until(lambda: getattr(c.call("GET", "x"), "name", "") == "NOQUORUM", "linearizable reads are refused there")
                 expect(c.call("AT", "local", "GET", "x") is None, "a local read is answered there")
             isolate(net, others[0], others[1:])
 
             def all_are_alone():
                 code, out, _ = quorate("why-unavailable", "default", node=one)
                 return code == 1 and all(f"between nodes {a} and {b}" in out for a, b in ((1, 2), (1, 3), (2, 3)))
-            wait_until(all_are_alone, 20, "three nodes that hear nobody are no quorum")
+            wait_until(all_are_alone, "three nodes that hear nobody are no quorum")
             net.heal()
-            wait_until(lambda: "nothing is wrong" in quorate("why-unavailable", "default", node=one)[1], 30, "all is well again")
+            wait_until(lambda: "nothing is wrong" in quorate("why-unavailable", "default", node=one)[1], "all is well again")
     finally:
         net.close()
 
@@ -269,16 +269,16 @@ def metrics_count_by_keyspace_and_level(directory):
         near.kill9()
         with leader.client() as c:
             c.must("SET", "x", "2")
-        wait_until(lambda: leader.metric("replication_lag_ms") > 200, 10, "a member that is down falls behind")
+        wait_until(lambda: leader.metric("replication_lag_ms") > 200, "a member that is down falls behind")
         near.start()
-        wait_until(lambda: leader.metric("replication_lag_ms") == 0, 20, "and catches up")
+        wait_until(lambda: leader.metric("replication_lag_ms") == 0, "and catches up")
         with near.client() as c:  # its log has the write a moment before its state has
-            wait_until(lambda: c.call("AT", "local", "GET", "x") == b"2", 10, "its state, too")
+            wait_until(lambda: c.call("AT", "local", "GET", "x") == b"2", "its state, too")
         for n in cluster.nodes:
             if n is not near:
                 n.pause()
         with near.client() as c:
-            wait_until(lambda: getattr(c.call("AT", "stale:50", "GET", "x"), "name", "") == "STALE", 10, "its state is too old")
+            wait_until(lambda: getattr(c.call("AT", "stale:50", "GET", "x"), "name", "") == "STALE", "its state is too old")
         expect(near.metric("gateway_stale_total") >= 1, "it is counted")
         expect('kind="stale",error="STALE"}' in near.metrics(), "and named")
 
@@ -311,4 +311,4 @@ CASES = [
 
 
 if __name__ == "__main__":
-    run_cases("consistency", 300, CASES)
+    run_cases("consistency", CASES)

@@ -26,7 +26,7 @@ def connect(node, keyspace):
 def make(cluster, name, *settings):
     cluster.make_keyspace(name, *settings)
     for n in cluster.nodes:
-        wait_until(lambda n=n: takes_writes(n, name), 20, f"node {n.id} takes writes of {name}")
+        wait_until(lambda n=n: takes_writes(n, name), f"node {n.id} takes writes of {name}")
 
 
 def takes_writes(node, name):
@@ -72,7 +72,7 @@ def answered(r, *words):
         except redis.RedisError as e:
             expect(str(e).split()[0] in ("NOQUORUM", "TRYAGAIN", "CLOCKUNSAFE", "OVERLOADED"), f"{words[:3]}: {e}")
             return None
-    return wait_until(ask, 10, f"{words[:3]} is answered")[0]
+    return wait_until(ask, f"{words[:3]} is answered")[0]
 
 
 def at(r, moment, *words):
@@ -91,7 +91,7 @@ def scan(r, moment):
 
 def sums_stay(folder):
     with Cluster(os.path.join(folder, "sums"), 3, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         make(cluster, "bank", "partitions=hash:4", "history=10m")
         r = connect(cluster.nodes[0], "bank")
         answered(r, "MSET", *(word for i in range(ACCOUNTS) for word in (f"account:{i}", MONEY)))
@@ -99,7 +99,7 @@ def sums_stay(folder):
         payer.start()
         seen = {}
         for step in range(12):
-            wait_until(lambda step=step: payer.paid > 10 * step, 30, "money moves")
+            wait_until(lambda step=step: payer.paid > 10 * step, "money moves")
             reader = connect(cluster.nodes[step % 3], "bank")
             moment = now(reader)
             seen[moment] = scan(reader, moment)
@@ -108,7 +108,7 @@ def sums_stay(folder):
             if step == 4:
                 cluster.nodes[2].kill9()
                 cluster.nodes[2].start()
-                wait_until(lambda: takes_writes(cluster.nodes[2], "bank"), 30, "it is back")
+                wait_until(lambda: takes_writes(cluster.nodes[2], "bank"), "it is back")
         payer.ends.set()
         payer.join()
         expect(len({tuple(sorted(balances.items())) for balances in seen.values()}) > 6, "the moments differ")
@@ -117,7 +117,7 @@ def sums_stay(folder):
         for n in cluster.nodes:
             n.start()
         for n in cluster.nodes:
-            wait_until(lambda n=n: takes_writes(n, "bank"), 30, "all are back")
+            wait_until(lambda n=n: takes_writes(n, "bank"), "all are back")
             reader = connect(n, "bank")
             for moment, balances in seen.items():
                 expect(scan(reader, moment) == balances, f"node {n.id} has another past at {moment}")
@@ -126,7 +126,7 @@ def sums_stay(folder):
 
 def what_is_gone_is_refused(folder):
     with Cluster(os.path.join(folder, "gone"), 1, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         make(cluster, "notes", "partitions=hash:1", "replicas=1", "history=1h")
         r = connect(cluster.nodes[0], "notes")
 
@@ -161,4 +161,4 @@ CASES = [("all that is read of one moment belongs together, then and later", sum
          ("what is not kept is refused by name", what_is_gone_is_refused)]
 
 if __name__ == "__main__":
-    run_cases("history", 200, CASES)
+    run_cases("history", CASES)

@@ -34,7 +34,7 @@ def move(suite, keys):
         words = [f"redis://127.0.0.1:{source.port}", "--to", f"127.0.0.1:{cluster.node(1).redis_port}"]
         begun = time.monotonic()
         with Writer(source.port, keys) as writer:
-            wait_until(lambda: writer.count > 100, 30, "writes go on")
+            wait_until(lambda: writer.count > 100, "writes go on")
             code, out, complaint = run_import(*words, "--switch", "--pause", 86400, seconds=36000)
         suite.say(f"switched after {time.monotonic() - begun:.0f} s and {writer.count} writes: {out.strip()}")
         expect(code == 0, f"{code} {complaint[-2000:]}")
@@ -50,4 +50,4 @@ def body(suite):
 
 
 if __name__ == "__main__":
-    run("millions", 36000, body)
+    run("millions", body, watchdog=36000)

@@ -41,11 +41,11 @@ def moves_under_writes(directory, program="redis-server", nodes=1):
             c.must("FUNCTION", "LOAD", "#!lua name=mine\nredis.register_function('twice', function(k, a) return 2 * a[1] end)")
         words = [f"redis://127.0.0.1:{source.port}", "--to", f"127.0.0.1:{node.redis_port}", "--switch"]
         with Writer(source.port) as writer:
-            wait_until(lambda: writer.count > 500, 20, "writes go on")
+            wait_until(lambda: writer.count > 500, "writes go on")
             code, out, complaint = run_import(*words, "--pause", 1)
             expect(code == 1 and "too short" in complaint, f"{code} {out} {complaint}")
             before = writer.count
-            wait_until(lambda: writer.count > before, 20, "the source goes on")
+            wait_until(lambda: writer.count > before, "the source goes on")
             code, out, complaint = run_import(*words)
         expect(code == 0 and "same keys" in out, f"{code} {out} {complaint}")
         expect_equal(source, node)
@@ -102,15 +102,15 @@ def a_full_disk_is_waited_for(directory):
                                          f"redis://127.0.0.1:{source.port}", "--to", f"127.0.0.1:{cluster.node(1).redis_port}",
                                          "--dir", f"{directory}/full-state"], stdout=log, stderr=log)
         writes = f"{directory}/full-state/1/writes"
-        wait_until(lambda: os.path.exists(writes), 30, "writes are followed")
+        wait_until(lambda: os.path.exists(writes), "writes are followed")
         for i in range(3000):
             c.must("RPUSH", "l", f"element {i}")
-        wait_until(lambda: os.path.getsize(writes) == 100000, 30, "the disk is full")
+        wait_until(lambda: os.path.getsize(writes) == 100000, "the disk is full")
         time.sleep(1)  # it tries again meanwhile
         with open(f"/proc/{importer.pid}/task/{importer.pid}/children", encoding="ascii") as f:
             for process in (str(importer.pid), *f.read().split()):
                 subprocess.run(["prlimit", "--pid", process, "--fsize=unlimited:unlimited"], check=True)
-        wait_until(lambda: here.call("LLEN", "l") == 3000 or importer.poll() is not None, 30, "it goes on")
+        wait_until(lambda: here.call("LLEN", "l") == 3000 or importer.poll() is not None, "it goes on")
         expect(here.call("LRANGE", "l", 0, -1) == c.call("LRANGE", "l", 0, -1), read(f"{directory}/full.log"))
         importer.terminate()
         importer.wait(30)
@@ -130,7 +130,7 @@ def a_file_that_was_exchanged_is_refused(directory):
 
         save("old")
         importer = subprocess.Popen([*DIE_WITH_PARENT, binary(), "import", *words], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        wait_until(lambda: os.path.exists(f"{state}/state"), 30, "it has begun", every=0.001)
+        wait_until(lambda: os.path.exists(f"{state}/state"), "it has begun", every=0.001)
         importer.kill()
         importer.wait()
         with open(path, "rb") as f:
@@ -163,7 +163,7 @@ def a_cluster_moves_with_all_its_masters(directory):
         for m in masters:
             with m.client() as c:
                 wait_until(lambda c=c: b"cluster_state:ok" in c.must("CLUSTER", "INFO") and
-                           c.must("CLUSTER", "INFO").count(b"cluster_known_nodes:3"), 30, "the cluster is whole")
+                           c.must("CLUSTER", "INFO").count(b"cluster_known_nodes:3"), "the cluster is whole")
         subprocess.run(["redis-cli", "-c", "-p", str(masters[0].port)], input="\n".join(f"SET key{i} {i}" for i in range(2000)),
                        text=True, stdout=subprocess.DEVNULL, check=True)
         with start_quorate(f"{directory}/to-cluster") as cluster:
@@ -243,9 +243,9 @@ def files_come_in(directory):
         with source.client() as c:
             fill(c, 2000)
             c.must("BGREWRITEAOF")
-            wait_until(lambda: b"aof_rewrite_in_progress:0" in c.must("INFO", "persistence"), 30, "the file is written anew")
+            wait_until(lambda: b"aof_rewrite_in_progress:0" in c.must("INFO", "persistence"), "the file is written anew")
             with Writer(source.port) as writer:
-                wait_until(lambda: writer.count > 3000, 30, "writes are in the file")
+                wait_until(lambda: writer.count > 3000, "writes are in the file")
             c.must("SAVE")
         there = f"{directory}/files"
         for path in (f"{there}/dump.rdb", f"{there}/appendonlydir"):
@@ -354,4 +354,4 @@ CASES = [
 ]
 
 if __name__ == "__main__":
-    run_cases("import", 900 if LONG else 400, CASES)
+    run_cases("import", CASES)

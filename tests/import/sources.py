@@ -31,7 +31,7 @@ def start_quorate(directory, nodes=1, flags=()):
     cluster = Cluster(directory, nodes, flags=flags)
     for node in cluster.nodes:
         node.redis_port, node.peer_port, node.admin_port = free_port(), free_port(), free_port()
-    cluster.start(30)
+    cluster.start()
     return cluster
 
 
@@ -51,7 +51,7 @@ class Redis:
                      "--save", "", "--repl-diskless-sync-delay", "0", *self.flags], stdout=log, stderr=log, cwd=self.dir)
             except FileNotFoundError as missing:
                 raise Skip(f"there is no {self.program}") from missing
-        wait_until(self.answers, 20, f"{self.program} answers")
+        wait_until(self.answers, f"{self.program} answers")
 
     def answers(self):
         try:

@@ -91,5 +91,5 @@ if __name__ == "__main__":
     if sys.argv[1:] == ["--record"]:
         record()
     else:
-        run_cases("instructions", 240, [(f"a SET takes the instructions it took: {', '.join(steps)}",
+        run_cases("instructions", [(f"a SET takes the instructions it took: {', '.join(steps)}",
                                          lambda directory, p=program: compare(p, directory)) for program, steps in PROGRAMS.items()])

@@ -15,7 +15,7 @@ from lib.resp import Client
 
 def commands_run(suite: Suite) -> None:
     with Cluster(os.path.join(suite.dir, "commands"), 4, flags=FLAGS) as cluster:
-        cluster.start(30)
+        cluster.start()
         id = open_ledger(cluster, cluster.nodes)
         a, b, c, d = cluster.nodes
         for at, words, wanted in (
@@ -45,21 +45,21 @@ def commands_run(suite: Suite) -> None:
         expect('"n" = "20"' in verify(suite.dir, id, proof + b"\n"), "as redis-cli writes it into a file")
         expect("another ledger" in verify(suite.dir, "0" * 64, proof), "of no other one")
         b.kill9()
-        wait_until(lambda: says(c, "SET", "m", "1") == "OK", 10, "three of four go on")
+        wait_until(lambda: says(c, "SET", "m", "1") == "OK", "three of four go on")
         b.start()
-        wait_until(lambda: not b.alive() or status(b), 20, "it tells of the ledger", every=0)
+        wait_until(lambda: not b.alive() or status(b), "it tells of the ledger", every=0)
         expect(b.alive(), "agents may ask a node as soon as it listens")
-        wait_until(lambda: says(b, "GET", "m") == b"1", 20, "the fourth comes back")
+        wait_until(lambda: says(b, "GET", "m") == b"1", "the fourth comes back")
         for n in cluster.nodes:
             n.kill9()
-        cluster.start(30)
+        cluster.start()
         for n in cluster.nodes:
-            wait_until(lambda n=n: says(n, "GET", "n") == b"20", 20, f"node {n.id} has what was acknowledged after a power cut")
+            wait_until(lambda n=n: says(n, "GET", "n") == b"20", f"node {n.id} has what was acknowledged after a power cut")
 
 
 def agent_answers_as_redis_does(suite: Suite) -> None:
     with Cluster(os.path.join(suite.dir, "agent"), 4, flags=FLAGS, extra_ports=1) as cluster:
-        cluster.start(30)
+        cluster.start()
         with Agent(cluster, open_ledger(cluster)) as agent, Client("127.0.0.1", agent.port, timeout=40) as client:
             for words in (("INCRBY", "to"), ("MSET", "a", "1", "b", "2"), ("HSET", "h", "f", "1"), ("PING",), ("SELECT", "3")):
                 told = [name(client.call(*one)) for one in (("MULTI",), ("DECR", "from"), words, ("EXEC",), ("GET", "from"))]
@@ -83,7 +83,7 @@ def one_lies(suite: Suite) -> None:
     with Cluster(os.path.join(suite.dir, "lies"), 4, flags=FLAGS, extra_ports=2) as cluster:
         make_liar(cluster)
         honest = cluster.nodes[1:]
-        cluster.start(30)
+        cluster.start()
         id = open_ledger(cluster, honest)
         with Agent(cluster, id) as agent:
             with Client("127.0.0.1", agent.port, timeout=20) as client:
@@ -101,7 +101,7 @@ def one_lies(suite: Suite) -> None:
             expect('"n" = "x"' in said, f"the ledger verifies, and goes on from what it was: {said}")
             expect([says(n, "GET", "n") for n in honest] == [b"x"] * 3, "honest members agree")
         outside = cluster.add_node().start()
-        wait_until(lambda: name(says(outside, "SET", "m", "0")) == "OK", 30, "a node that is no member asks them for its clients")
+        wait_until(lambda: name(says(outside, "SET", "m", "0")) == "OK", "a node that is no member asks them for its clients")
         told = [says(outside, "INCR", "m") for _ in range(30)]
         expect(told == [*range(1, 31)], f"and believes no single one: {told}")
 
@@ -115,7 +115,7 @@ def all_lies(suite: Suite) -> None:
     with Cluster(os.path.join(suite.dir, "all"), 4, flags=HASTY, extra_ports=1) as cluster:
         make_liar(cluster)
         liar, *honest = cluster.nodes
-        cluster.start(30)
+        cluster.start()
         count = 0
         with Agent(cluster, open_ledger(cluster, honest)) as agent:
             with Client("127.0.0.1", agent.port, timeout=40) as client:
@@ -133,7 +133,7 @@ def all_lies(suite: Suite) -> None:
                     told, count = client.call("INCR", "n"), count + 1
                     expect(told == count, f"one that {kind}, and one is back: {told!r}, not {count}")
             for n in honest:
-                wait_until(lambda n=n: says(n, "GET", "n") == str(count).encode(), 20, f"node {n.id} has the same")
+                wait_until(lambda n=n: says(n, "GET", "n") == str(count).encode(), f"node {n.id} has the same")
 
 
 def primary(nodes: list) -> object:
@@ -154,4 +154,4 @@ def body(suite: Suite) -> None:
 
 
 if __name__ == "__main__":
-    run("ledger", 180, body)
+    run("ledger", body)

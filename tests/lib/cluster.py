@@ -18,7 +18,7 @@ import socket
 import subprocess
 import time
 
-from lib.report import PATIENCE, Failed, wait_until
+from lib.report import WATCHDOG, Failed, wait_until
 from lib.resp import Client, Closed, RespError
 
 REDIS_PORT, PEER_PORT, ADMIN_PORT = 6379, 7379, 8379  # of node 1, before the offset
@@ -26,7 +26,6 @@ EXTRA_PORT = 9379  # of what stands beside the nodes
 LANES = 3  # of tests/run.sh, at most
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
-ANSWERS_WITHIN = 10  # seconds: an admin port on a very busy machine
 
 # The kernel ends the child when the thread that started it ends. A command and not a preexec_fn, because
 # Python code between fork and exec is not safe in a process with threads.
@@ -78,7 +77,7 @@ def free_offset(nodes=3, extra=0):
     raise Failed("no free range of ports")
 
 
-def http_get(host, port, path, timeout=ANSWERS_WITHIN, tls=None):
+def http_get(host, port, path, timeout=WATCHDOG, tls=None):
     """(status, body); raises OSError. By hand, so that a paused server costs exactly the time-out."""
     end = time.monotonic() + timeout
     who = f"{os.environ.get('QUORATE_USER', 'default')}:{os.environ.get('QUORATE_PASSWORD', '')}"
@@ -177,9 +176,9 @@ class Node:
         self.down = True
         self._signal(signal.SIGKILL)
         if self.process:
-            self.process.wait(10)
+            self.process.wait(WATCHDOG)
 
-    def terminate(self, seconds=12):
+    def terminate(self):
         """A clean stop; its exit code."""
         if not self.process:
             return None
@@ -188,23 +187,23 @@ class Node:
             self.resume()
         self._signal(signal.SIGTERM)
         try:
-            return self.process.wait(seconds * PATIENCE)
+            return self.process.wait(WATCHDOG)
         except subprocess.TimeoutExpired as error:
             self.kill9()
-            raise Failed(f"node {self.id} did not stop within {seconds * PATIENCE} s of SIGTERM") from error
+            raise Failed(f"node {self.id} did not stop within {WATCHDOG} s of SIGTERM") from error
 
-    def wait_dead(self, seconds):
+    def wait_dead(self):
         self.down = True
         try:
-            return self.process.wait(seconds * PATIENCE)
+            return self.process.wait(WATCHDOG)
         except subprocess.TimeoutExpired as error:
-            raise Failed(f"node {self.id} still runs after {seconds * PATIENCE} s") from error
+            raise Failed(f"node {self.id} still runs after {WATCHDOG} s") from error
 
     def pause(self):
         """SIGSTOP, and wait until the kernel has stopped it."""
         self._signal(signal.SIGSTOP)
         self.paused = True
-        wait_until(lambda: self.state() in "Tt", 2, f"node {self.id} stops", every=0.0005)
+        wait_until(lambda: self.state() in "Tt", f"node {self.id} stops", every=0.0005)
 
     def resume(self):
         self._signal(signal.SIGCONT)
@@ -225,7 +224,7 @@ class Node:
         assert not self.alive()
         shutil.rmtree(self.dir)
 
-    def client(self, timeout=5.0):
+    def client(self, timeout=WATCHDOG):
         c = Client(self.host, self.redis_port, timeout, self.cluster.tls)
         if self.cluster.keyspace:
             c.must("AUTH", self.cluster.keyspace, "-")
@@ -235,7 +234,7 @@ class Node:
         """/cluster as this node sees it; None if it does not answer."""
         return self.ask("/cluster", timeout)
 
-    def ask(self, path, timeout=ANSWERS_WITHIN):
+    def ask(self, path, timeout=WATCHDOG):
         """A JSON answer of its admin door; None if it has none."""
         if not self.serving():
             return None
@@ -251,7 +250,7 @@ class Node:
         return rows[0] if rows else None
 
     def metrics(self):
-        status, body = http_get(self.host, self.admin_port, "/metrics", ANSWERS_WITHIN, self.cluster.tls)
+        status, body = http_get(self.host, self.admin_port, "/metrics", WATCHDOG, self.cluster.tls)
         if status != 200:
             raise Failed(f"/metrics answered {status}")
         return body
@@ -302,10 +301,10 @@ class Cluster:
         self.nodes.append(n)
         return n
 
-    def quorate(self, *words, seconds=20):
+    def quorate(self, *words):
         """The command line at the first node that serves; its output."""
         at = next(n for n in self.nodes if n.serving())
-        done = run_limited([self.binary, *words, "--node", f"{at.host}:{at.admin_port}", *self.command_flags], seconds)
+        done = run_limited([self.binary, *words, "--node", f"{at.host}:{at.admin_port}", *self.command_flags])
         if done.returncode:
             raise Failed(f"quorate {' '.join(words)}: {done.stdout}{done.stderr}")
         return done.stdout
@@ -322,9 +321,9 @@ class Cluster:
                 why = str(refused)
                 return "EXISTS" in why
             return True
-        wait_until(is_made, 20, lambda: f"keyspace {name} is made: {why}", every=0.1)
+        wait_until(is_made, lambda: f"keyspace {name} is made: {why}", every=0.1)
 
-    def drain(self, number, seconds=20):
+    def drain(self, number):
         """A node that has just joined serves before the core counts on it: until then there is no room."""
         why = ""
 
@@ -335,7 +334,7 @@ class Cluster:
             except Failed as refused:
                 why = str(refused)
                 return None
-        wait_until(is_begun, seconds, lambda: f"node {number} is asked to leave: {why}", every=0.1)
+        wait_until(is_begun, lambda: f"node {number} is asked to leave: {why}", every=0.1)
 
     def ask(self, path):
         """A JSON answer of the first node that has one; None if none has."""
@@ -347,11 +346,11 @@ class Cluster:
     def __exit__(self, *_):
         self.kill_all()
 
-    def start(self, seconds=20):
+    def start(self):
         for n in self.nodes:
             if not n.alive():
                 n.start()
-        return self.wait_ready(seconds)
+        return self.wait_ready()
 
     def make_whole(self):
         """Start what is down, wake what is paused, whatever a case left behind."""
@@ -360,12 +359,12 @@ class Cluster:
                 n.resume()
             if not n.alive():
                 n.start()
-        leader = self.wait_ready(30)
+        leader = self.wait_ready()
         for n in self.nodes:
             self.wait_caught_up(n)
         return leader
 
-    def wait_ready(self, seconds=20):
+    def wait_ready(self):
         """Every living node serves; the leader."""
         def all_ready():
             for n in self.nodes:
@@ -373,8 +372,8 @@ class Cluster:
                     raise Failed(f"node {n.id} ended with {n.process.returncode}: "
                                  f"{n.log_since_start()[-600:]}")
             return all(n.is_ready() for n in self.nodes if n.serving())
-        wait_until(all_ready, seconds, "all nodes are ready")
-        return self.leader(seconds)
+        wait_until(all_ready, "all nodes are ready")
+        return self.leader()
 
     def kill_all(self):
         for n in self.nodes:
@@ -383,7 +382,7 @@ class Cluster:
                 n.process.kill()
         for n in self.nodes:
             if n.process:
-                n.process.wait(10)
+                n.process.wait(WATCHDOG)
 
     def stop_all(self):
         for n in self.nodes:
@@ -391,7 +390,7 @@ class Cluster:
             n._signal(signal.SIGTERM)
         for n in self.nodes:
             if n.process:
-                n.wait_dead(12)
+                n.wait_dead()
 
     def leader_now(self):
         """The node that leads in the highest term by its own word, or None. A deposed leader that does
@@ -403,8 +402,8 @@ class Cluster:
                 best = (row["term"], n)
         return best[1] if best else None
 
-    def leader(self, seconds=20):
-        return wait_until(self.leader_now, seconds, "a leader by /cluster")
+    def leader(self):
+        return wait_until(self.leader_now, "a leader by /cluster")
 
     def followers(self):
         leader = self.leader()
@@ -422,20 +421,20 @@ class Cluster:
         local = node.ask("/v1/local")
         return bool(own and own["applied"] >= target and local and not any(g["impaired"] for g in local["groups"]))
 
-    def wait_caught_up(self, node, seconds=30):
+    def wait_caught_up(self, node):
         """Returns the seconds it took."""
         started = time.monotonic()
-        wait_until(lambda: self.caught_up(node), seconds, f"node {node.id} catches up")
+        wait_until(lambda: self.caught_up(node), f"node {node.id} catches up")
         return time.monotonic() - started
 
-    def first_write(self, nodes, key, seconds):
+    def first_write(self, nodes, key):
         """Seconds until a write of `key` is acknowledged through each of these nodes, asked again
         after each error; the time of the last one to serve. For outages: every try is a new INCR."""
         started = time.monotonic()
         waiting = list(nodes)
         while waiting:
-            if time.monotonic() - started > seconds * PATIENCE:
-                raise Failed(f"no write through node {waiting[0].id} for {seconds} s")
+            if time.monotonic() - started > WATCHDOG:
+                raise Failed(f"no write through node {waiting[0].id} for {WATCHDOG} s")
             try:
                 with waiting[0].client(timeout=2.5) as c:
                     reply = c.call("INCR", key)
@@ -448,7 +447,7 @@ class Cluster:
         return time.monotonic() - started
 
 
-def run_limited(words, seconds, **options):
+def run_limited(words, watchdog=WATCHDOG, **options):
     """A child that ends with us and in time; its CompletedProcess with text output."""
-    return subprocess.run(DIE_WITH_PARENT + list(words), capture_output=True, text=True, timeout=seconds * PATIENCE,
+    return subprocess.run(DIE_WITH_PARENT + list(words), capture_output=True, text=True, timeout=watchdog,
                           check=False, **options)

@@ -38,14 +38,14 @@ def open_ledger(cluster: Cluster, nodes: list | None = None, *settings: str) -> 
     nodes = nodes or cluster.nodes
     cluster.make_keyspace("ledger", "consistency=byzantine", "f=1", *settings)
     for n in nodes:
-        wait_until(lambda n=n: says(n, "SET", f"ready:{n.id}", "1") == "OK", 20, f"node {n.id} takes writes")
+        wait_until(lambda n=n: says(n, "SET", f"ready:{n.id}", "1") == "OK", f"node {n.id} takes writes")
     return re.search(r"ledger ([0-9a-f]{64}): this node is one of 4 members", nodes[0].log()).group(1)
 
 
 def command(cluster: Cluster, node: Node, *words: str) -> tuple[bool, str]:
     """`quorate ledger` on the machine of this member, with its key."""
     key = glob.glob(os.path.join(node.dir, "ledger-*.key"))[0]
-    done = run_limited([cluster.binary, "ledger", *words, f"key={key}", "--json", "--yes", "--node", f"127.0.0.1:{node.admin_port}"], 20)
+    done = run_limited([cluster.binary, "ledger", *words, f"key={key}", "--json", "--yes", "--node", f"127.0.0.1:{node.admin_port}"])
     return done.returncode == 0, done.stdout + done.stderr
 
 
@@ -57,7 +57,7 @@ def approved(cluster: Cluster, members: list[Node], *words: str) -> None:
         nonlocal told
         ok, told = command(cluster, members[0], *words)
         return ok
-    wait_until(is_proposed, 30, lambda: f"{words}: {told}", every=0.2)
+    wait_until(is_proposed, lambda: f"{words}: {told}", every=0.2)
     hash = json.loads(told)["members"]
     for n in members[1:]:
         ok, told = command(cluster, n, "approve", "ledger", hash)
@@ -66,14 +66,14 @@ def approved(cluster: Cluster, members: list[Node], *words: str) -> None:
 
 def replace(cluster: Cluster, approving: list[Node], leaves: int, comes: int) -> None:
     approved(cluster, approving, "propose", "ledger", str(leaves), str(comes))
-    wait_until(lambda: status(cluster.node(comes)).get(b"has-begun") == 1, 20, f"node {comes} is a member")
+    wait_until(lambda: status(cluster.node(comes)).get(b"has-begun") == 1, f"node {comes} is a member")
 
 
 def verify(folder: str, id: str, proof: bytes, *words: str) -> str:
     path = os.path.join(folder, "proof")
     with open(path, "wb") as file:
         file.write(proof)
-    done = run_limited([binary(), "verify", path, "--ledger", id, *words], 20)
+    done = run_limited([binary(), "verify", path, "--ledger", id, *words])
     return done.stdout if done.returncode == 0 else f"refused: {done.stderr}"
 
 

@@ -349,7 +349,7 @@ def read_back(history, nodes, load, seconds=20):
 def judge(suite, history, cluster, load, check_seconds=300):
     """The three claims of every run: all acknowledged writes are there, the history is linearizable, and
     every answer came within the promised time."""
-    from lib.report import Failed, in_time  # pylint: disable=import-outside-toplevel
+    from lib.report import Failed, aim  # pylint: disable=import-outside-toplevel
 
     wrong = read_back(history, cluster.nodes, load)
     fine, said = history.check(cluster.binary, check_seconds)
@@ -360,4 +360,4 @@ def judge(suite, history, cluster, load, check_seconds=300):
     if not fine:
         raise Failed(f"{history.path}: {said[:2000]}")
     for seconds, node, told in sorted(load.late)[-1:]:
-        in_time(seconds, LATE_AFTER, f"{told} at node {node}, the worst of {len(load.late)} late answers")
+        aim(seconds, LATE_AFTER, f"{told} at node {node}, the worst of {len(load.late)} late answers")

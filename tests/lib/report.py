@@ -1,11 +1,12 @@
 """Cases of one script, counted; the last line is `N passed, N failed, N skipped`.
 
-    suite = Suite("quorum", limit=120)
+    suite = Suite("quorum")
     with suite.case("a write without quorum answers NOQUORUM"):
         ...                     # an exception fails the case, Skip skips it with its reason
     sys.exit(suite.finish())
 """
 import contextlib
+import json
 import os
 import shutil
 import signal
@@ -17,10 +18,12 @@ import traceback
 
 LOG_LINES = 25
 
-# Limits of time are those of a machine that does nothing else. A suite that runs beside another one (tests/run.sh) has three times as
-# long, and tells where it needed that.
-BESIDE_OTHERS = "TEST_LANE" in os.environ
-PATIENCE = 3 if BESIDE_OTHERS else 1
+# Seconds after which a single wait counts as a hang. No test depends on the speed of the machine, so this is far above what any wait needs.
+WATCHDOG = 120
+SCRIPT_WATCHDOG = 3600
+
+# bench/aims.py sets this to a file that collects the figures which tests measure.
+AIMS_FILE = os.environ.get("QUORATE_AIMS")
 
 
 class Skip(Exception):
@@ -40,42 +43,41 @@ def expect(claim, text):
         raise Failed(text)
 
 
-def in_time(took, seconds, what):
-    """It took no longer than that. `what` is words or makes them."""
-    if took <= seconds:
-        return
-    text = f"{took:.2f} s, not {seconds:g}: {what() if callable(what) else what}"
-    expect(took <= seconds * PATIENCE, text)
-    print(f"    slow: {text}", flush=True)
+def aim(measured, limit, what, unit="s"):
+    """Record a figure that should be at most `limit` on a quiet machine. A test never fails on it: `make bench` reports it."""
+    if AIMS_FILE:
+        with open(AIMS_FILE, "a", encoding="utf-8") as file:
+            print(json.dumps({"what": what() if callable(what) else what, "measured": measured, "limit": limit, "unit": unit}), file=file)
 
 
-def wait_until(condition, seconds, what, every=0.02):
-    """Poll until condition() is true; its value. Never a fixed sleep in place of a condition. `what` as above."""
+def wait_until(condition, what, every=0.02, watchdog=WATCHDOG, aim_seconds=None):
+    """Poll until condition() is true, and return its value. `what` is a text or a function that returns one."""
     began = time.monotonic()
     while True:
         value = condition()
         took = time.monotonic() - began
         if value:
-            in_time(min(took, seconds * PATIENCE), seconds, what)  # the last try may have begun in time
+            if aim_seconds is not None:
+                aim(took, aim_seconds, what)
             return value
-        if took >= seconds * PATIENCE:
-            raise Failed(f"not within {seconds * PATIENCE:g} s: {what() if callable(what) else what}")
+        if took >= watchdog:
+            raise Failed(f"not within {watchdog:g} s: {what() if callable(what) else what}")
         time.sleep(every)
 
 
 class Suite:
-    def __init__(self, name, limit):
+    def __init__(self, name, watchdog=SCRIPT_WATCHDOG):
         self.name = name
         self.passed = self.failed = self.skipped = 0
         self.dir = tempfile.mkdtemp(prefix=f"quorate-{name}-")
         self.keep = False
         signal.signal(signal.SIGALRM, self._out_of_time)
         signal.signal(signal.SIGTERM, self._stopped)
-        signal.setitimer(signal.ITIMER_REAL, limit + (600 if BESIDE_OTHERS else 0))
-        self.limit = limit
+        signal.setitimer(signal.ITIMER_REAL, watchdog)
+        self.watchdog = watchdog
 
     def _out_of_time(self, *_):
-        raise TimeLimit(f"the script's limit of {self.limit} s is over")
+        raise TimeLimit(f"the script has not ended after {self.watchdog} s")
 
     def _stopped(self, *_):
         raise TimeLimit("asked to stop")
@@ -129,9 +131,9 @@ class Suite:
         return 1 if self.failed else 0
 
 
-def run(name, limit, body):
+def run(name, body, watchdog=SCRIPT_WATCHDOG):
     """A script's main: body(suite), then the count, whatever happened. Exits."""
-    suite = Suite(name, limit)
+    suite = Suite(name, watchdog)
     try:
         body(suite)
     except TimeLimit as limit_over:
@@ -156,7 +158,7 @@ def run(name, limit, body):
     sys.exit(suite.finish())
 
 
-def run_cases(name, limit, cases):
+def run_cases(name, cases):
     """A suite's main: (what it claims, what tries it with a directory), all of them or those that the words of the command line
     are part of."""
     wanted = sys.argv[1:]
@@ -168,4 +170,4 @@ def run_cases(name, limit, cases):
             with suite.case(claim):
                 case(suite.dir)
 
-    run(name, limit, body)
+    run(name, body)

@@ -6,6 +6,8 @@ they read, and need to know of each reply whether it came.
 import socket
 import time
 
+from lib.report import WATCHDOG
+
 
 class RespError(str):
     """An error reply; name is its first word."""
@@ -100,7 +102,7 @@ class Parser:
 class Client:
     """Blocking. send() and receive() may be used apart, for pipelines and cut sockets."""
 
-    def __init__(self, host, port, timeout=5.0, tls=None):
+    def __init__(self, host, port, timeout=WATCHDOG, tls=None):
         self.timeout = timeout
         try:
             self.socket = socket.create_connection((host, port), timeout)

@@ -13,7 +13,7 @@ from lib.report import Failed
 
 def cert(*words):
     """`quorate cert` with these words; all it said."""
-    done = run_limited([binary(), "cert", *map(str, words)], 20)
+    done = run_limited([binary(), "cert", *map(str, words)])
     if done.returncode:
         raise Failed(f"quorate cert {' '.join(map(str, words))}: {done.stdout}{done.stderr}")
     return done.stdout + done.stderr

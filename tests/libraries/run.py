@@ -83,7 +83,7 @@ def main() -> None:
     words = argparse.ArgumentParser(description=__doc__)
     words.add_argument("names", nargs="*", help="only these libraries (default: all)")
     names = words.parse_args().names
-    suite = Suite("libraries", limit=900)
+    suite = Suite("libraries")
     makers: dict[str, Callable[[str], dict[str, list[str]]]] = {"JavaScript": node_js, "Python": python, "Go": go}
     if names or os.environ.get("LONG"):  # three quarters of the time
         makers["Java"] = java

@@ -13,7 +13,7 @@ from lib.resp import Client
 
 def a_lost_disk(suite: Suite) -> None:
     with Cluster(os.path.join(suite.dir, "disk"), 4, flags=FLAGS) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_ledger(cluster)
         a, b, c, d = cluster.nodes
         for i in range(50):
@@ -21,45 +21,45 @@ def a_lost_disk(suite: Suite) -> None:
         c.kill9()
         c.wipe()
         c.start()
-        wait_until(lambda: says(c, "GET", "n") == b"50", 30, "its clients are served by the others")
+        wait_until(lambda: says(c, "GET", "n") == b"50", "its clients are served by the others")
         ok, told = command(cluster, a, "propose", "ledger", "2", "1")
         expect(not ok and "member already" in told, f"who is a member does not come: {told}")
         replace(cluster, [a, b, d], 3, 3)
         expect(says(a, "INCR", "n") == 51, "the ledger goes on")
         a.kill9()  # from now on the new one is needed
-        wait_until(lambda: says(c, "SET", "m", "1") == "OK", 20, "it counts")
+        wait_until(lambda: says(c, "SET", "m", "1") == "OK", "it counts")
         expect(says(b, "GET", "n") == b"51" and says(c, "GET", "n") == b"51", "and has all")
         a.start()
         for n in cluster.nodes:
             n.kill9()
-        cluster.start(30)
+        cluster.start()
         for n in cluster.nodes:
-            wait_until(lambda n=n: says(n, "GET", "n") == b"51", 20, f"node {n.id} serves after a power cut")
+            wait_until(lambda n=n: says(n, "GET", "n") == b"51", f"node {n.id} serves after a power cut")
 
 
 def a_new_machine(suite: Suite) -> None:
     with Cluster(os.path.join(suite.dir, "machine"), 4, flags=FLAGS, extra_ports=1) as cluster:
-        cluster.start(30)
+        cluster.start()
         id = open_ledger(cluster)
         a, b, c, d = cluster.nodes
         e = cluster.add_node()
         e.start()
-        wait_until(e.is_ready, 20, "a node has joined")
-        wait_until(lambda: says(e, "SET", "k", "1") == "OK", 20, "who is no member takes writes")
+        wait_until(e.is_ready, "a node has joined")
+        wait_until(lambda: says(e, "SET", "k", "1") == "OK", "who is no member takes writes")
         expect(says(a, "GET", "k") == b"1" and says(e, "INCR", "k") == 2 and says(e, "GET", "k") == b"2", "and reads")
         told = says(e, "Q.EXPLAIN", "GET", "k")
         expect(dict(zip(told[::2], told[1::2])).get(b"trusts") == b"node 5", f"whom its client believes: {told}")
         agent = Agent(cluster, id)  # it knows the new node's address, too
         cluster.drain(4)
-        wait_until(lambda: b"node 5" in status(a).get(b"would-be-members", b""), 30, "it has a replica")
+        wait_until(lambda: b"node 5" in status(a).get(b"would-be-members", b""), "it has a replica")
         replace(cluster, [a, b, c], 4, 5)
 
         def is_moved() -> bool:
             groups = cluster.ask("/v1/groups?keyspace=ledger")["groups"]
             return sorted(m["node"] for m in groups[0]["members"]) == [1, 2, 3, 5]
-        wait_until(is_moved, 30, "the map follows")
+        wait_until(is_moved, "the map follows")
         a.kill9()
-        wait_until(lambda: says(e, "INCR", "k") == 3, 20, "the new member counts")
+        wait_until(lambda: says(e, "INCR", "k") == 3, "the new member counts")
         with agent, Client("127.0.0.1", agent.port, timeout=20) as client:
             expect(client.call("GET", "k") == b"3", "an agent believes it and one more")
         told = says(d, "GET", "k")
@@ -74,4 +74,4 @@ def body(suite: Suite) -> None:
 
 
 if __name__ == "__main__":
-    run("members", 60, body)
+    run("members", body)

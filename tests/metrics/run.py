@@ -152,7 +152,7 @@ def requests_are_traced(suite: Suite) -> None:
             client.call("INCRBY", "a", "x")
             client.must("CLIENT", "TRACE", f"00-{trace}-{parent}-00")  # whoever began it wants to see nothing
             client.must("GET", "a")
-        wait_until(lambda: len(collector.spans) >= 2, 10, "the spans arrive")
+        wait_until(lambda: len(collector.spans) >= 2, "the spans arrive")
     collector.close()
     write, refused = collector.spans
     expect(len(collector.spans) == 2, f"only what was asked for is traced: {collector.spans}")
@@ -190,4 +190,4 @@ def body(suite: Suite) -> None:
 
 
 if __name__ == "__main__":
-    run("metrics", 400, body)
+    run("metrics", body)

@@ -120,7 +120,7 @@ def collections_are_backed_up_while_they_are_written(directory):
             c.must("HPEXPIREAT", "hash7", 33177117420000, "FIELDS", 1, "a")
             c.must("PEXPIREAT", "zset", 33177117420000)
         with Collections(node, first) as load:
-            wait_until(lambda: load.next > first + 10 or load.problem, 20, "it is written")
+            wait_until(lambda: load.next > first + 10 or load.problem, "it is written")
             before = load.next
             done("backup", where, node=node)
             after = load.next + 1
@@ -198,12 +198,12 @@ def groups_that_were_split_are_backed_up_whole(directory):
             groups = asked("group", "list", name, node=one)["groups"]
             done("group", "split", str(groups[0]["id"]), *(["at=k200"] if name == "events" else []), node=one)
             wait_until(lambda n=name, count=len(groups) + 1: len(asked("group", "list", n, node=one)["groups"]) == count and
-                       led(one, n), 60, f"{name} is split", every=0.2)
+                       led(one, n), f"{name} is split", every=0.2)
             with one.client(timeout=20) as c:
                 c.call("SELECT", str(number))
                 for i in range(0, 400, 7):  # some rows of before the split, some of after it
                     wrote[(name, f"k{i:03}")] = b"later"
-                    wait_until(lambda k=f"k{i:03}", c=c: c.call("SET", k, "later") == "OK", 10, "a write after the split")
+                    wait_until(lambda k=f"k{i:03}", c=c: c.call("SET", k, "later") == "OK", "a write after the split")
         done("backup", where, node=one)
     done("backup", "verify", where, node=None)
     with start(os.path.join(directory, "split-target"), nodes=1) as target:
@@ -232,7 +232,7 @@ def rows_are_read_after_their_group_is_gone(directory):
         done("settings", "merge-bytes=0", node=one)
         left = groups()[0]["id"]
         done("group", "split", str(left), "at=k200", node=one)
-        wait_until(lambda: len(groups()) == 2 and led(one, "events"), 60, "it is split", every=0.2)
+        wait_until(lambda: len(groups()) == 2 and led(one, "events"), "it is split", every=0.2)
         right = max(g["id"] for g in groups())
 
         def post(path):
@@ -247,12 +247,11 @@ def rows_are_read_after_their_group_is_gone(directory):
                 for g in json.loads(answered(n, "GET", "/v1/backup"))["groups"]:
                     states[g["group"]] = (g["state"], n)
             return states[left][0] == states[right][0] == "ready"
-        wait_until(is_ready, 20, lambda: f"the cut is ready: {states}")
+        wait_until(is_ready, lambda: f"the cut is ready: {states}")
         done("group", "merge", str(left), node=one)
-        wait_until(lambda: len(groups()) == 1 and not groups()[0].get("operation"), 60, "they are one", every=0.2)
+        wait_until(lambda: len(groups()) == 1 and not groups()[0].get("operation"), "they are one", every=0.2)
         holder = states[right][1]
-        wait_until(lambda: right not in {g["group"] for g in json.loads(answered(holder, "GET", "/v1/backup"))["groups"]}, 30,
-                   "its replica is gone there", every=0.2)
+        wait_until(lambda: right not in {g["group"] for g in json.loads(answered(holder, "GET", "/v1/backup"))["groups"]}, "its replica is gone there", every=0.2)
         with one.client(timeout=20) as c:
             c.call("SELECT", str(number))
             for key in sorted(keys):
@@ -276,7 +275,7 @@ def a_node_that_was_away_leaves_nothing_out(directory):
     """It is asked for a backup in the moment in which it wakes up, and has yet to hear of a keyspace."""
     with start(os.path.join(directory, "away")) as cluster:
         for i in range(12 if LONG else 5):
-            wait_until(lambda: all(n.is_ready() for n in cluster.nodes), 20, "all are there")
+            wait_until(lambda: all(n.is_ready() for n in cluster.nodes), "all are there")
             leader = cluster.node(cluster.node(1).ask("/v1/nodes")["core-leader"])
             away = next(n for n in cluster.nodes if n is not leader)
             name, where = f"made{i}", os.path.join(directory, f"away{i}")
@@ -286,10 +285,10 @@ def a_node_that_was_away_leaves_nothing_out(directory):
             def is_written(name=name, leader=leader):
                 with leader.client() as c:
                     return c.call("SELECT", name) == "OK" and c.call("SET", "a", "b") == "OK"
-            wait_until(is_written, 20, "it takes a write")
+            wait_until(is_written, "it takes a write")
             backup = subprocess.Popen(DIE_WITH_PARENT + [binary(), "backup", where, "--node", f"127.0.0.1:{away.admin_port}"],
                                       stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
-            wait_until(lambda away=away: has_unread(away.admin_port), 20, "its question waits for an answer")
+            wait_until(lambda away=away: has_unread(away.admin_port), "its question waits for an answer")
             away.resume()
             _, said = backup.communicate(timeout=60)
             expect(backup.returncode == 0, said)
@@ -394,7 +393,7 @@ def a_backup_while_nodes_die_is_whole_or_none(directory):
                                          f"127.0.0.1:{cluster.node(1).admin_port}"], stdin=subprocess.DEVNULL,
                                          stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
                 if i % 2 == 0:  # else the node is gone before the first question
-                    wait_until(lambda w=where, c=child: os.path.isdir(w) or c.poll() is not None, 10, "it begins", every=0.001)
+                    wait_until(lambda w=where, c=child: os.path.isdir(w) or c.poll() is not None, "it begins", every=0.001)
                     time.sleep(random.random() * 0.1)  # somewhere within
                 victim.kill9()
                 _, said = child.communicate(timeout=120)
@@ -403,7 +402,7 @@ def a_backup_while_nodes_die_is_whole_or_none(directory):
                 else:
                     expect(not os.path.exists(where), f"a backup that failed ({said}) left something")
                 victim.start()
-                wait_until(victim.is_ready, 30, f"node {victim.id} is back")
+                wait_until(victim.is_ready, f"node {victim.id} is back")
         expect(not load.errors, f"the load met errors: {load.errors[:3]}")
     for i, (where, before, issued) in enumerate(taken):
         with start(os.path.join(directory, f"dying-target{i}"), nodes=1) as target:

@@ -78,12 +78,12 @@ class Load:
         """Every writer gets another acknowledgement."""
         before = dict(self.acknowledged)
         wait_until(lambda: self.errors or all(self.acknowledged[k] > v for k, v in before.items() if k.endswith(":0")),
-                   seconds, "the load goes on")
+                   "the load goes on")
 
     def __enter__(self):
         for t in self.threads:
             t.start()
-        wait_until(lambda: self.errors or len(self.acknowledged) >= len(self.threads) // 2 * CHAIN, 30, "the load runs")
+        wait_until(lambda: self.errors or len(self.acknowledged) >= len(self.threads) // 2 * CHAIN, "the load runs")
         return self
 
     def __exit__(self, *_):

@@ -38,7 +38,7 @@ def ports_refuse_who_says_no_name(directory):
     with start(os.path.join(directory, "doors")) as cluster:
         make_users(cluster.node(1))
         for node in cluster.nodes:
-            wait_until(lambda n=node: http(n, "/cluster")[0] == 401, 10, f"node {node.id} knows the users")
+            wait_until(lambda n=node: http(n, "/cluster")[0] == 401, f"node {node.id} knows the users")
             for method in ("GET", "POST"):
                 for path in ROUTES:
                     status, headers, said = http(node, path, method, body="" if method == "POST" else None)
@@ -69,13 +69,12 @@ def nodes_without_the_core_administer_nothing(directory):
             has = {m["node"] for m in core.get("members", [])}
             return [n for n in cluster.nodes if len(has) == 3 and not core.get("operation") and n.id not in has and n.is_ready()]
 
-        node = wait_until(without_the_core, 60, "three of five nodes have the core")[0]
+        node = wait_until(without_the_core, "three of five nodes have the core")[0]
         with node.client() as c:
             c.must("AUTH", "admin", PASSWORD)
             for command in (("ACL", "SETUSER", "eve", "on", "nopass", "+@all"), ("CONFIG", "SET", "maxmemory", "1")):
                 # The core may be changing its members still: then nobody knows what became of it.
-                wait_until(lambda command=command: getattr(c.call(*command), "name", "") == "ELSEWHERE", 10,
-                           f"{command} is refused at a node without the core")
+                wait_until(lambda command=command: getattr(c.call(*command), "name", "") == "ELSEWHERE", f"{command} is refused at a node without the core")
             expect(c.call("ACL", "GETUSER", "eve") is None, "nothing was done")
             c.must("CONFIG", "SET", "notify-keyspace-events", "KEA")  # libraries set it where they are connected
         status, headers, _ = http(node, "/v1/keyspaces", "POST", user="admin", body="name=made")
@@ -99,18 +98,18 @@ def nodes_ask_each_other_for_the_secret_once_there_are_users(directory):
             code, out, _ = quorate("secret", "show", "--user", "admin", "--password-file", words, node=one)
             return code == 0 and "all nodes have secret number 1" in out
 
-        wait_until(spread, 20, "all nodes have a secret")
+        wait_until(spread, "all nodes have a secret")
         wrong = os.path.join(directory, "wrong")
         with open(wrong, "w", encoding="utf-8") as f:
             f.write("a secret of another cluster, of 32 letters and more\n")
         stranger = cluster.add_node()
         stranger.flags = ["--cluster-secret-file", wrong]
         stranger.start()
-        wait_until(lambda: not stranger.alive(), 20, "a stranger is refused")
+        wait_until(lambda: not stranger.alive(), "a stranger is refused")
         expect("lets in who shows its secret" in stranger.log_since_start(), "it is told why")
         stranger.flags = []  # on a member's machine, as its user
         stranger.start()
-        wait_until(stranger.is_ready, 30, "the node joins")
+        wait_until(stranger.is_ready, "the node joins")
 
 
 def audit_log_tells_who_did_what(directory):

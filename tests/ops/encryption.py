@@ -51,7 +51,7 @@ def found(directory):
 
 def checkpointed(node):
     """All that was written before is in the store."""
-    wait_until(lambda: node.metric("store_dirty_bytes") == 0, 20, f"node {node.id} has written a checkpoint")
+    wait_until(lambda: node.metric("store_dirty_bytes") == 0, f"node {node.id} has written a checkpoint")
 
 
 def split_at_a_marker(node):
@@ -64,7 +64,7 @@ def split_at_a_marker(node):
             c.must("SET", f"{KEY}:{i:03}", VALUE)
     group = asked("group", "list", "ranges", node=node)["groups"][0]["id"]
     done("group", "split", str(group), f"at={KEY}:050", node=node)
-    wait_until(lambda: led(node, "ranges") and len(asked("group", "list", "ranges", node=node)["groups"]) == 2, 30, "the group is split")
+    wait_until(lambda: led(node, "ranges") and len(asked("group", "list", "ranges", node=node)["groups"]) == 2, "the group is split")
 
 
 def nothing_stored_can_be_found(directory):
@@ -113,7 +113,7 @@ def refused(node, *flags):
     before = listing(node.dir)
     node.flags = list(flags)
     node.start()
-    code = node.wait_dead(20)
+    code = node.wait_dead()
     expect(code == 1, f"it ended with {code}")
     expect(listing(node.dir) == before, f"it changed {set(listing(node.dir).items()) ^ set(before.items())}")
     return node.log_since_start()
@@ -153,7 +153,7 @@ def a_start_that_waits_for_its_key_says_so(directory: str) -> None:
         for flags in ["--master-key-file", pipe], ["--master-key-command", f"exec setpriv --pdeathsig KILL cat '{pipe}'"]:
             node.flags = flags
             node.start()
-            wait_until(lambda: "master key has not come" in node.log_since_start(), 20, f"{flags[0]}: it says what it waits for")
+            wait_until(lambda: "master key has not come" in node.log_since_start(), f"{flags[0]}: it says what it waits for")
             node.terminate()
 
 
@@ -194,7 +194,7 @@ def keys_are_changed_while_a_node_works(directory):
         node.terminate()
         node.flags = [*BRISK, "--master-key-file", key]
         cluster.start()
-        wait_until(lambda: not told(node)["busy"], 30, "what was plain is written anew")
+        wait_until(lambda: not told(node)["busy"], "what was plain is written anew")
         there = [f for f in found(node.dir) if f.startswith("store")]
         expect(not there, f"plain tables are left: {there}")
         before = told(node)
@@ -203,7 +203,7 @@ def keys_are_changed_while_a_node_works(directory):
             f.seek(0)
             f.write(secrets.token_hex(32) + "\n")
         done("encryption", "rotate", node=node)
-        wait_until(lambda: told(node)["newest"] == before["newest"] + 1 and not told(node)["busy"], 30, "there is a new key")
+        wait_until(lambda: told(node)["newest"] == before["newest"] + 1 and not told(node)["busy"], "there is a new key")
         expect(told(node)["master-key"] != before["master-key"], "the file of keys has the old master key")
         check_markers(node)
         node.kill9()

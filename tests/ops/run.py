@@ -88,8 +88,7 @@ def settings_and_pauses_are_taken(directory):
         one = cluster.node(1)
         done("settings", "replace-after=10m", "moves-per-node=3", node=one)
         now = asked("settings", node=cluster.node(3))["settings"]
-        wait_until(lambda: asked("settings", node=cluster.node(3))["settings"]["replace-after"] == 600, 5,
-                   f"node 3 knows the setting: {now}")
+        wait_until(lambda: asked("settings", node=cluster.node(3))["settings"]["replace-after"] == 600, f"node 3 knows the setting: {now}")
         code, _, said = quorate("settings", "replace-after=1s", node=one)
         expect(code == 1 and "10 to" in said, f"what may it be? {said}")
         code, _, said = quorate("settings", "colour=red", node=one)
@@ -109,13 +108,13 @@ def status_and_top_show_what_is_wrong(directory):
         def nothing_to_warn_of():
             said[:] = [done("status", node=one)]
             return "no warnings" in said[0]
-        wait_until(nothing_to_warn_of, 15, lambda: f"status goes on warning: {said[0]}")
+        wait_until(nothing_to_warn_of, lambda: f"status goes on warning: {said[0]}")
         out = done("top", node=one)
         expect("COMMANDS" in out and "orders" in out and "nothing is moved" in out, f"top: {out}")
         report = asked("status", node=one)
         expect(len(report["nodes"]["nodes"]) == 3 and len(report["groups"]["groups"]) == 6, f"status --json: {report}")
         cluster.node(3).kill9()
-        wait_until(lambda: "node 3 is silent" in done("status", node=one), 15, "status misses the dead node")
+        wait_until(lambda: "node 3 is silent" in done("status", node=one), "status misses the dead node")
 
 
 def every_limit_has_a_name_and_a_place(directory):
@@ -151,7 +150,7 @@ def leadership_moves_on_request(directory):
         def moved():
             quorate("group", "transfer", str(group["id"]), f"to={to}", node=one)
             return asked("group", "list", "orders", node=one)["groups"][0]["leader-node"] == to
-        wait_until(moved, 20, "the other node leads", every=0.5)
+        wait_until(moved, "the other node leads", every=0.5)
 
 
 def scan_all(client, count=50):
@@ -197,13 +196,12 @@ def a_range_of_keys_splits_moves_and_merges(directory):
         order = list(names)
         random.shuffle(order)
         write(order, "x" * 900)
-        wait_until(lambda: len(groups()) >= 4, 60, lambda: f"4 MB in ranges of 1 MB are {len(groups())} groups", every=0.5)
+        wait_until(lambda: len(groups()) >= 4, lambda: f"4 MB in ranges of 1 MB are {len(groups())} groups", every=0.5)
         cluster.node(3).kill9()
         write(order[:500], "y" * 900, cluster.node(2))
         cluster.node(3).start()
-        wait_until(cluster.node(3).is_ready, 30, "the node is back")
-        wait_until(lambda: all(g["leader-node"] for g in groups()) and not any(g.get("operation") for g in groups()), 60,
-                   "ranges are at rest", every=0.5)
+        wait_until(cluster.node(3).is_ready, "the node is back")
+        wait_until(lambda: all(g["leader-node"] for g in groups()) and not any(g.get("operation") for g in groups()), "ranges are at rest", every=0.5)
 
         def split_there():
             """Ranges go on changing by themselves: a command decided on an older map is refused, and repeated."""
@@ -211,7 +209,7 @@ def a_range_of_keys_splits_moves_and_merges(directory):
             code, _, said = quorate("group", "split", str(lowest["id"]), "at=user:000010", node=one)
             expect(code == 0 or "STALE" in said or "UNDERWAY" in said or "INVALID" in said, f"a split: {said}")
             return any("user:000010" in (g.get("from"), g.get("to")) for g in groups())
-        wait_until(split_there, 30, "the group is split at that key", every=0.5)
+        wait_until(split_there, "the group is split at that key", every=0.5)
         for node in cluster.nodes:
             with node.client(timeout=20) as c:
                 c.call("SELECT", str(number))
@@ -228,7 +226,7 @@ def a_range_of_keys_splits_moves_and_merges(directory):
                 for key in names[at:at + 50]:
                     while isinstance(c.call("DEL", key), RespError):
                         pass
-        wait_until(lambda: len(groups()) == 1, 120, lambda: f"nearly empty ranges stay {len(groups())} groups", every=0.5)
+        wait_until(lambda: len(groups()) == 1, lambda: f"nearly empty ranges stay {len(groups())} groups", every=0.5, watchdog=360)
         with cluster.node(2).client(timeout=20) as c:
             c.call("SELECT", str(number))
             expect([k for k, _ in range_all(c)] == names[rows - 100:], "after the merges other keys are left")
@@ -250,12 +248,11 @@ def a_directory_of_keys_is_pinned(directory):
         def groups():
             return {(g["from"], g["to"]): g for g in asked("group", "list", "events", node=one)["groups"]}
         expect(set(groups()) == {("", "user:"), ("user:", "user;"), ("user;", "")}, f"groups: {sorted(groups())}")
-        wait_until(lambda: groups()[("user:", "user;")]["leader-node"] == 2, 30, "the directory is led by node 2", every=0.2)
+        wait_until(lambda: groups()[("user:", "user;")]["leader-node"] == 2, "the directory is led by node 2", every=0.2)
         other = next(g for span, g in groups().items() if span[0] == "")
         done("ks", "pin", "events", "zone:", f"group={other['id']}", node=one)  # beside another group
         leader = {g["id"]: g["leader-node"] for g in groups().values()}[other["id"]]
-        wait_until(lambda: groups()[("zone:", "zone;")]["leader-node"] == leader or leader != other["leader-node"], 30,
-                   "a directory is led where the group is", every=0.2)
+        wait_until(lambda: groups()[("zone:", "zone;")]["leader-node"] == leader or leader != other["leader-node"], "a directory is led where the group is", every=0.2)
         done("ks", "pin", "events", "user:", "node=2", node=one)  # again: nothing to cut
         with cluster.node(3).client() as c:
             c.call("SELECT", str(number))
@@ -281,7 +278,7 @@ def a_node_joins_and_another_is_drained_and_removed(directory):
         four = Joiner(cluster, 4)
         cluster.nodes.append(four)
         four.start()
-        wait_until(lambda: 4 in up(one), 30, "node 4 is up")
+        wait_until(lambda: 4 in up(one), "node 4 is up")
         code, out, _ = quorate("node", "drain", "3", "--dry-run", node=one)
         # The first steps may be others: groups move to the new node already.
         expect(code == 0 and "nothing was done" in out and ("from node 3 to node 4" in out or "to be moved in all" in out),
@@ -292,7 +289,7 @@ def a_node_joins_and_another_is_drained_and_removed(directory):
         def empty():
             rows = {r["id"]: r for r in asked("node", "list", node=one)["nodes"]}
             return rows[3]["replicas"] == 0
-        wait_until(empty, 90, "node 3 holds nothing", every=0.5)
+        wait_until(empty, "node 3 holds nothing", every=0.5, watchdog=270)
         done("node", "remove", "3", node=one)
         expect(up(one) == {1, 2, 4}, "node 3 is still a member")
         cluster.node(3).kill9()
@@ -309,7 +306,7 @@ def founders_are_replaced_like_others(directory):
     for n in cluster.nodes:
         n.flags = ["--rack", racks[n.id]]
     with cluster:
-        cluster.start(30)
+        cluster.start()
         one = cluster.node(1)
 
         def placed():
@@ -319,13 +316,12 @@ def founders_are_replaced_like_others(directory):
             if not found or any(g["operation"] or len(g["members"]) != 3 for g in found):
                 return None
             return [{m["node"] for m in g["members"]} for g in found]
-        wait_until(lambda: {r["id"]: r["rack"] for r in asked("node", "list", node=one)["nodes"]} == racks, 20, "the map has all racks")
-        wait_until(lambda: (p := placed()) and all(len({racks[n] for n in g}) == 3 for g in p), 40,
-                   lambda: f"three replicas in three racks: {placed()}", every=0.2)
+        wait_until(lambda: {r["id"]: r["rack"] for r in asked("node", "list", node=one)["nodes"]} == racks, "the map has all racks")
+        wait_until(lambda: (p := placed()) and all(len({racks[n] for n in g}) == 3 for g in p), lambda: f"three replicas in three racks: {placed()}", every=0.2)
         leaving = 3
         done("node", "drain", str(leaving), node=one)
-        wait_until(lambda: (p := placed()) and all(leaving not in g for g in p), 40, lambda: f"node 3 is emptied: {placed()}", every=0.2)
-        wait_until(lambda: "no warnings" in done("status", node=one), 20, lambda: done("status", node=one))
+        wait_until(lambda: (p := placed()) and all(leaving not in g for g in p), lambda: f"node 3 is emptied: {placed()}", every=0.2)
+        wait_until(lambda: "no warnings" in done("status", node=one), lambda: done("status", node=one))
 
 
 def a_node_that_stays_away_is_replaced(directory):
@@ -352,25 +348,24 @@ def a_node_that_stays_away_is_replaced(directory):
             before = placement()
             time.sleep(1.5)  # the planner looks again
             return before and before == placement() and before
-        wait_until(lambda: 4 in up(one), 30, "node 4 is up")
-        wait_until(lambda: any(n == 4 for members in (placement() or {}).values() for n, _ in members), 60, "node 4 is used")
-        wait_until(lambda: "nothing has to be moved" in done("rebalance", "status", node=one), 60, "the four are balanced", every=0.5)
-        before = wait_until(at_rest, 60, "the four are at rest", every=0.5)
+        wait_until(lambda: 4 in up(one), "node 4 is up")
+        wait_until(lambda: any(n == 4 for members in (placement() or {}).values() for n, _ in members), "node 4 is used")
+        wait_until(lambda: "nothing has to be moved" in done("rebalance", "status", node=one), "the four are balanced", every=0.5)
+        before = wait_until(at_rest, "the four are at rest", every=0.5)
 
         cluster.node(3).kill9()
         gone_at = time.monotonic()
         time.sleep(4)  # less than replace-after
         cluster.node(3).start()
-        wait_until(cluster.node(3).is_ready, 30, "node 3 is back")
+        wait_until(cluster.node(3).is_ready, "node 3 is back")
         away = time.monotonic() - gone_at
         time.sleep(max(0, gone_at + 13 - time.monotonic()))  # more than it
-        after = wait_until(at_rest, 30, "at rest after the short absence", every=0.5)
+        after = wait_until(at_rest, "at rest after the short absence", every=0.5)
         expect(after == before or away > 10, f"something moved although node 3 was back after {away:.1f} s: {before} {after}")
 
         cluster.node(3).kill9()
         gone_at = time.monotonic()
-        wait_until(lambda: (p := at_rest()) and not any(n == 3 for members in p.values() for n, _ in members), 90,
-                   lambda: f"node 3 is not replaced: {placement()}", every=0.5)
+        wait_until(lambda: (p := at_rest()) and not any(n == 3 for members in p.values() for n, _ in members), lambda: f"node 3 is not replaced: {placement()}", every=0.5, watchdog=270)
         took = time.monotonic() - gone_at
         expect(took >= 10, f"replaced after {took:.1f} s already")
         print(f"    six groups and the cluster's own were whole again {took:.1f} s after the death, replace-after=10s", flush=True)
@@ -406,10 +401,10 @@ def a_cluster_is_upgraded_node_by_node(directory):
     cluster = Cluster(os.path.join(directory, "upgrade"), 3)
     cluster.nodes = [Upgradable(cluster, n) for n in (1, 2, 3)]
     with cluster:
-        cluster.start(30)
+        cluster.start()
         one, three = cluster.node(1), cluster.node(3)
         for n in cluster.nodes:
-            wait_until(lambda n=n: has_map(n), 20, f"node {n.id} has the map")
+            wait_until(lambda n=n: has_map(n), f"node {n.id} has the map")
         number = make_keyspace(one, "orders", "partitions=hash:4")
         with Load(cluster, number, writers) as load:
             for n in cluster.nodes:
@@ -418,8 +413,8 @@ def a_cluster_is_upgraded_node_by_node(directory):
                 expect(code == 0, f"node {n.id} did not stop cleanly: {code}")
                 n.program = new
                 n.start()
-                wait_until(n.is_ready, 30, f"node {n.id} serves with the new program")
-                wait_until(lambda n=n: knows(one, n.id) == 3, 20, f"the core knows what node {n.id} serves")
+                wait_until(n.is_ready, f"node {n.id} serves with the new program")
+                wait_until(lambda n=n: knows(one, n.id) == 3, f"the core knows what node {n.id} serves")
                 load.goes_on()
                 code, _, said = quorate("version", "raise", node=one)
                 if n is three:
@@ -431,12 +426,12 @@ def a_cluster_is_upgraded_node_by_node(directory):
             three.terminate()
             three.program = None
             three.start()
-            wait_until(lambda: not three.alive(), 30, "the old program ends")
+            wait_until(lambda: not three.alive(), "the old program ends")
             expect("install a newer one" in three.log_since_start(), f"why? {three.log_since_start()[-400:]}")
             load.goes_on()
             three.program = new
             three.start()
-            wait_until(three.is_ready, 30, "node 3 serves again")
+            wait_until(three.is_ready, "node 3 serves again")
             code, _, said = quorate("version", "raise", "to=2", node=one)
             expect(code == 1 and "never goes back" in said, f"lowered: {said}")
         expect(not load.errors, f"the load met errors: {load.errors[:3]}")
@@ -478,4 +473,4 @@ CASES = [
 
 
 if __name__ == "__main__":
-    run_cases("ops", 1200, CASES)
+    run_cases("ops", CASES)

@@ -97,9 +97,9 @@ def rights_hold(directory):
             before = worker.written
             leader = cluster.leader()
             leader.kill9()
-            wait_until(lambda: worker.written > before + 100, 30, "work goes on without the leader")
+            wait_until(lambda: worker.written > before + 100, "work goes on without the leader")
             leader.start()
-            wait_until(lambda leader=leader: leader.is_ready() and has_map(leader), 30, "the killed node serves again, and knows the users")
+            wait_until(lambda leader=leader: leader.is_ready() and has_map(leader), "the killed node serves again, and knows the users")
         worker.over = True
         worker.join()
         expect(not worker.wrong, f"a user lost its rights with a leader: {worker.wrong}")

@@ -36,9 +36,9 @@ def has_map(node):
 
 def start(directory, nodes=3, **options):
     cluster = Cluster(directory, nodes, **options)
-    cluster.start(30)
+    cluster.start()
     for n in cluster.nodes:
-        wait_until(lambda n=n: has_map(n), 20, f"node {n.id} has the map")
+        wait_until(lambda n=n: has_map(n), f"node {n.id} has the map")
     return cluster
 
 
@@ -52,5 +52,5 @@ def make_keyspace(node, name, *settings):
     """Its number, when every node knows that all its groups are led."""
     node.cluster.make_keyspace(name, *settings)
     for n in node.cluster.nodes:
-        wait_until(lambda n=n: led(n, name), 20, f"node {n.id} knows the leaders of {name}")
+        wait_until(lambda n=n: led(n, name), f"node {n.id} knows the leaders of {name}")
     return asked("ks", "show", name, node=node)["keyspace"]["id"]

@@ -35,13 +35,13 @@ class Window:
         return re.sub(r"\x1b\[[0-9;?]*[A-Za-z]", "", drawn[-1]).split("\r\n") if drawn else []
 
     def shows(self, what):
-        wait_until(lambda: any(what in line for line in self.lines()), 15, lambda: f"the window lacks {what!r}: {self.lines()}")
+        wait_until(lambda: any(what in line for line in self.lines()), lambda: f"the window lacks {what!r}: {self.lines()}")
 
     def press(self, keys):
         os.write(self.own, keys.encode())
 
     def end(self):
-        wait_until(lambda: self.read() or self.process.poll() is not None, 10, "top does not end")
+        wait_until(lambda: self.read() or self.process.poll() is not None, "top does not end")
         self.read()
         after = termios.tcgetattr(self.its)
         os.close(self.own)
@@ -64,7 +64,7 @@ def top_fits_its_window_and_has_keys(directory):
         w.shows("s by writes")
         w.press("/def\r")
         w.shows("/ def")
-        wait_until(lambda: not any("orders" in line for line in w.lines()), 10, lambda: f"the filter: {w.lines()}")
+        wait_until(lambda: not any("orders" in line for line in w.lines()), lambda: f"the filter: {w.lines()}")
         w.press("?")
         w.shows("order of the groups")
         w.press("q")

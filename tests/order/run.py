@@ -32,7 +32,7 @@ def connect(node):
 def make_keyspace(cluster):
     cluster.make_keyspace(KEYSPACE, "partitions=hash:8")
     for node in cluster.nodes:
-        wait_until(lambda n=node: takes_writes(n), 20, f"node {node.id} takes writes")
+        wait_until(lambda n=node: takes_writes(n), f"node {node.id} takes writes")
 
 
 def takes_writes(node):
@@ -143,7 +143,7 @@ class Writer(threading.Thread):
 
 def kills_leave_one_order(folder):
     with Cluster(os.path.join(folder, "kills"), 3, flags=["--memory", "256MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         make_keyspace(cluster)
         history = History(os.path.join(folder, "history.jsonl"))
         writers = [Writer(cluster, history, i) for i in range(CLIENTS)]
@@ -152,7 +152,7 @@ def kills_leave_one_order(folder):
 
         def goes_on(what):
             done = sum(w.done for w in writers)
-            wait_until(lambda: sum(w.done for w in writers) > done + 50, 30, what)
+            wait_until(lambda: sum(w.done for w in writers) > done + 50, what)
 
         ends, kills = time.monotonic() + SECONDS, 0
         while time.monotonic() < ends:
@@ -162,7 +162,7 @@ def kills_leave_one_order(folder):
             kills += 1
             goes_on("transactions are done without it")
             node.start()
-            wait_until(lambda n=node: takes_writes(n), 30, "it is back")
+            wait_until(lambda n=node: takes_writes(n), "it is back")
         for w in writers:
             w.end()
         well, said = history.check(binary())
@@ -175,4 +175,4 @@ def kills_leave_one_order(folder):
 CASES = [("lists in 8 partitions tell one order of all transactions, while nodes are killed", kills_leave_one_order)]
 
 if __name__ == "__main__":
-    run_cases("order", SECONDS + 180, CASES)
+    run_cases("order", CASES)

@@ -118,4 +118,4 @@ def body(suite: Suite) -> None:
 
 
 if __name__ == "__main__":
-    run("package", 40 * MINUTES, body)
+    run("package", body)

@@ -57,7 +57,7 @@ class Machine:
         self.process.terminate()
         expect(self.process.wait(30) == 0, f"node {self.number} stops cleanly: {self.log()}")
         self.start()
-        wait_until(self.is_ready, 60, lambda: f"node {self.number} serves again: {self.log()}")
+        wait_until(self.is_ready, lambda: f"node {self.number} serves again: {self.log()}")
 
 
 class Writer(threading.Thread):
@@ -86,7 +86,7 @@ class Writer(threading.Thread):
 
     def wait_for_more(self, count: int = 300) -> None:
         goal = len(self.acknowledged) + count
-        wait_until(lambda: len(self.acknowledged) >= goal, 60, f"{count} more writes")
+        wait_until(lambda: len(self.acknowledged) >= goal, f"{count} more writes")
 
 
 def main(root: str, released: str, place: str) -> None:
@@ -96,7 +96,7 @@ def main(root: str, released: str, place: str) -> None:
         m.run("dpkg --install /released.deb")
         m.start()
     for m in machines:
-        wait_until(m.is_ready, 60, lambda m=m: f"node {m.number} serves: {m.log()}")
+        wait_until(m.is_ready, lambda m=m: f"node {m.number} serves: {m.log()}")
     writer = Writer()
     writer.start()
     writer.wait_for_more()

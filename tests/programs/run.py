@@ -14,14 +14,14 @@ from typing import Any
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import DIE_WITH_PARENT, Cluster, Node
 from lib.install import install
-from lib.report import PATIENCE, Failed, Skip, Suite, expect, wait_until
+from lib.report import WATCHDOG, Failed, Skip, Suite, expect, wait_until
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 JOBS = 10_000
 
 
 def run(words: list[str], seconds: float = 60, **env: str) -> str:
-    done = subprocess.run(DIE_WITH_PARENT + words, capture_output=True, text=True, timeout=seconds * PATIENCE, check=False,
+    done = subprocess.run(DIE_WITH_PARENT + words, capture_output=True, text=True, timeout=max(seconds, WATCHDOG), check=False,
                           env={**os.environ, **env})
     expect(done.returncode == 0, f"{words[0]} ended with {done.returncode}: {(done.stdout + done.stderr)[-1500:]}")
     return done.stdout
@@ -68,7 +68,7 @@ def exporter(place: str, node: Node, port: int) -> None:
             return ""
 
     try:
-        told = wait_until(metrics, 20, "it answers")
+        told = wait_until(metrics, "it answers")
         expect("redis_up 1" in told, "it reached the node")
         missing = [name for name in PANELS if f"\nredis_{name}" not in told]
         expect(not missing, f"it tells {' '.join(missing)}")
@@ -126,8 +126,7 @@ def numbers_of(path: str) -> list[int]:
 def kill_leader_twice(cluster: Any, begun: str) -> None:
     """After a quarter and after a half of the jobs; each time it comes back."""
     for part in (4, 2):
-        wait_until(lambda: len(numbers_of(begun)) >= JOBS // part, 200,
-                   lambda: f"{JOBS // part} jobs, not {len(numbers_of(begun))}", every=0.1)
+        wait_until(lambda: len(numbers_of(begun)) >= JOBS // part, lambda: f"{JOBS // part} jobs, not {len(numbers_of(begun))}", every=0.1, watchdog=600)
         leader = cluster.leader()
         expect(len(set(numbers_of(begun))) < JOBS, "some are left when the leader dies")
         leader.kill9()
@@ -201,10 +200,10 @@ def celery_jobs(place: str, cluster: Any) -> None:
         givers = [start(i, "python", "tasks.py", str(min(share, JOBS - i * share)), begun, str(i * share)) for i in range(count)]
         kill_leader_twice(cluster, begun)
         cluster.make_whole()
-        wait_until(lambda: all(g.poll() is not None for g in givers), 300, "all tasks are given", every=0.1)
-        wait_until(only_taken_are_left, 300, lambda: f"all tasks are taken, not {len(set(numbers_of(begun)))}", every=0.2)
+        wait_until(lambda: all(g.poll() is not None for g in givers), "all tasks are given", every=0.1, watchdog=900)
+        wait_until(only_taken_are_left, lambda: f"all tasks are taken, not {len(set(numbers_of(begun)))}", every=0.2, watchdog=900)
         start_worker(count)
-        wait_until(nothing_is_taken, 60, "all tasks are done", every=0.1)
+        wait_until(nothing_is_taken, "all tasks are done", every=0.1)
         expect(start(0, "python", "tasks.py", "results", begun).wait(60) == 0, "each has its result")
     except Failed as error:
         with open(f"{place}/tasks.log", encoding="utf-8", errors="replace") as log:
@@ -249,10 +248,10 @@ def sidekiq(place: str, cluster: Any) -> None:
     client.call("SELECT", "3")
     done = lambda: client.call("ZCARD", "done")
     try:
-        wait_until(lambda: done() > JOBS / 4, 60, lambda: f"a quarter of the jobs, not {done()}")
+        wait_until(lambda: done() > JOBS / 4, lambda: f"a quarter of the jobs, not {done()}")
         expect(done() < JOBS, "some are left when the node dies")
         leader.kill9()
-        wait_until(lambda: done() == JOBS + 1, 90, lambda: f"{JOBS + 1} jobs, not {done()}")
+        wait_until(lambda: done() == JOBS + 1, lambda: f"{JOBS + 1} jobs, not {done()}", watchdog=270)
         twice = client.call("ZCOUNT", "done", "2", "+inf")
         expect(twice == 0, f"{twice} jobs were done more than once")
     except Failed as error:
@@ -265,7 +264,7 @@ def sidekiq(place: str, cluster: Any) -> None:
 
 
 def main() -> None:
-    suite = Suite("programs", limit=2400)
+    suite = Suite("programs")
     with Cluster(suite.dir, flags=["--memory", "256MB"], extra_ports=1) as cluster:
         cluster.start()
         cluster.leader()

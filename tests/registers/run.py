@@ -28,7 +28,7 @@ def open_flags(cluster: Cluster, *settings: str) -> None:
     """A keyspace of registers, which each node serves."""
     cluster.make_keyspace("flags", "consistency=linearizable", "leader=none", *settings)
     for n in cluster.nodes:
-        wait_until(lambda n=n: says(n, "SET", f"ready:{n.id}", "1") == "OK", 20, f"node {n.id} takes writes")
+        wait_until(lambda n=n: says(n, "SET", f"ready:{n.id}", "1") == "OK", f"node {n.id} takes writes")
 
 
 def name(answer: object) -> object:
@@ -49,7 +49,7 @@ def explained(node, *words) -> dict:
 
 def commands_run(suite: Suite) -> None:
     with Cluster(os.path.join(suite.dir, "commands"), 3, flags=FLAGS) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_flags(cluster, "partitions=hash:2")
         a, b, c = cluster.nodes
         for at, words, wanted in (
@@ -67,7 +67,7 @@ def commands_run(suite: Suite) -> None:
             expect(told == ["OK", "OK", "OK", "QUEUED", "ONEKEY"], f"a transaction is refused: {told}")
         told = [explained(a, "SET", "price", str(i)) for i in range(3)]
         expect([t[b"round-trips"] for t in told[1:]] == [1, 1], f"a write again takes one round: {told}")
-        wait_until(lambda: explained(b, "GET", "price")[b"round-trips"] == 1, 5, "and so does a read, when the third replica has it, too")
+        wait_until(lambda: explained(b, "GET", "price")[b"round-trips"] == 1, "and so does a read, when the third replica has it, too")
         row = cluster.quorate("group", "list", "flags").splitlines()[1].split()
         expect(row[1] == "flags" and row[3] == "-" and "~" not in " ".join(row), f"nobody leads, and nobody lags: {row}")
         told = refusal(cluster, "group", "transfer", row[0], "to=2")
@@ -76,9 +76,9 @@ def commands_run(suite: Suite) -> None:
         expect([says(n, "Q.SESSION", "CALL", id, "1", "INCR", "once") for n in cluster.nodes] == [1, 1, 1], "tried at each node it runs once")
         for n in cluster.nodes:
             n.kill9()
-        cluster.start(30)
+        cluster.start()
         for n in cluster.nodes:
-            wait_until(lambda n=n: says(n, "GET", "once") == b"1", 20, "what was acknowledged is there after a power cut")
+            wait_until(lambda n=n: says(n, "GET", "once") == b"1", "what was acknowledged is there after a power cut")
         expect(says(b, "Q.SESSION", "CALL", id, "1", "INCR", "once") == 1, "and is remembered")
 
 
@@ -96,7 +96,7 @@ def texts(node, keys: list) -> dict | None:
 
 def check_kept(swaps: Swaps, nodes: list) -> None:
     for n in nodes:
-        lost = swaps.lost(wait_until(lambda n=n: texts(n, list(swaps.known)), 20, f"node {n.id} answers"))
+        lost = swaps.lost(wait_until(lambda n=n: texts(n, list(swaps.known)), f"node {n.id} answers"))
         expect(not lost, f"node {n.id}: {len(lost)} lost, {lost[:1]}")
 
 
@@ -104,28 +104,28 @@ def pause(load: Swaps, node: object) -> tuple[float, float]:
     """The longest that clients of the others waited: when it was killed, and while it was away and nothing happened."""
     at = time.monotonic()
     node.kill9()
-    wait_until(lambda: time.monotonic() > at + 2, 3, "two seconds without it")
+    wait_until(lambda: time.monotonic() > at + 2, "two seconds without it")
     return load.worst(at, at + 1, node.id), load.worst(at + 1, at + 2, node.id)
 
 
 def a_kill_stops_nobody(suite: Suite) -> None:
     with Cluster(os.path.join(suite.dir, "kill"), 3, flags=FLAGS) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_flags(cluster)
         swaps = Swaps(cluster.nodes, "flags", think=0.05).start()
         beside = Swaps(cluster.nodes, "default", clients=10, think=0.05, seed=2).start()
         slow = []
         for node in cluster.nodes:
-            wait_until(lambda: min(len(swaps.known), len(beside.known)) > 100, 20, "many keys are there")
+            wait_until(lambda: min(len(swaps.known), len(beside.known)) > 100, "many keys are there")
             began = time.monotonic()
             killed, quiet = pause(swaps, node)
             suite.say(f"node {node.id} killed: others' clients waited {killed * 1000:.0f} ms at most, {quiet * 1000:.0f} ms when nothing happened; "
                       f"those of a keyspace with a leader {beside.worst(began, began + 1, node.id) * 1000:.0f} ms")
             slow += [killed] * (killed > max(0.1, 2 * quiet))
             node.start()
-            wait_until(node.is_ready, 20, "it is back")
+            wait_until(node.is_ready, "it is back")
             back = time.monotonic()
-            wait_until(lambda node=node, back=back: swaps.answered(back, node.id) > 100, 20, "its clients, too")
+            wait_until(lambda node=node, back=back: swaps.answered(back, node.id) > 100, "its clients, too")
         swaps.stop()
         beside.stop()
         suite.say(f"{swaps.count()} swaps")
@@ -135,13 +135,13 @@ def a_kill_stops_nobody(suite: Suite) -> None:
 
 def replicas_move_under_load(suite: Suite) -> None:
     with Cluster(os.path.join(suite.dir, "move"), 3, flags=FLAGS) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_flags(cluster, "partitions=hash:2")
         swaps = Swaps(cluster.nodes, "flags", think=0.05).start()
-        wait_until(lambda: len(swaps.known) > 100, 20, "many keys are there")
+        wait_until(lambda: len(swaps.known) > 100, "many keys are there")
         comes = cluster.add_node()
         comes.start()
-        wait_until(comes.is_ready, 20, "a node has joined")
+        wait_until(comes.is_ready, "a node has joined")
         cluster.drain(1)
 
         def is_empty() -> bool:
@@ -149,7 +149,7 @@ def replicas_move_under_load(suite: Suite) -> None:
             return all(1 not in [m["node"] for m in g["members"]] for g in groups)
 
         began = time.monotonic()
-        wait_until(is_empty, 30, "node 1 has no replica", every=0.2)
+        wait_until(is_empty, "node 1 has no replica", every=0.2)
         suite.say(f"moved in {time.monotonic() - began:.1f} s; clients waited {swaps.worst(began, time.monotonic()) * 1000:.0f} ms at most")
         swaps.stop()
         check_kept(swaps, cluster.nodes)
@@ -170,14 +170,14 @@ def grow(cluster: Cluster) -> object:
     open_flags(cluster, "partitions=hash:1", "replicas=1", "--accept-risk")
     first = groups(cluster)[0]["members"][0]["node"]
     cluster.quorate("ks", "set", "flags", "replicas=3")
-    wait_until(lambda: all(len(g["members"]) == 3 and not g["operation"] for g in groups(cluster)), 60, "there are three", every=0.2)
+    wait_until(lambda: all(len(g["members"]) == 3 and not g["operation"] for g in groups(cluster)), "there are three", every=0.2)
     return cluster.nodes[first - 1]
 
 
 def lost_promises(suite: Suite, name: str, lose: object, grows: bool = False) -> None:
     """Who lost them takes part in nothing, and is made anew without an operator. Then it counts as any other."""
     with Cluster(os.path.join(suite.dir, name), 3, flags=FLAGS) as cluster:
-        cluster.start(30)
+        cluster.start()
         if not grows:
             open_flags(cluster, "partitions=hash:2")
         node, kept = grow(cluster) if grows else cluster.nodes[2], os.path.join(cluster.dir, "kept")
@@ -186,7 +186,7 @@ def lost_promises(suite: Suite, name: str, lose: object, grows: bool = False) ->
         shutil.copytree(node.dir, kept)
         node.start()
         swaps = Swaps(cluster.nodes, "flags", think=0.05).start()
-        wait_until(lambda: len(swaps.known) > 100 and swaps.answered(0, node.id) > 100, 30, "many keys are there")
+        wait_until(lambda: len(swaps.known) > 100 and swaps.answered(0, node.id) > 100, "many keys are there")
         before = {g["id"]: max(m["replica"] for m in g["members"] if m["node"] == node.id) for g in groups(cluster)}
         node.kill9()
         lose(node, kept)
@@ -196,25 +196,25 @@ def lost_promises(suite: Suite, name: str, lose: object, grows: bool = False) ->
         def is_back() -> bool:
             return all(not g["operation"] and [m for m in g["members"] if m["node"] == node.id and m["replica"] > before[g["id"]]] for g in groups(cluster))
 
-        wait_until(is_back, 40, "it has other replicas in place of those", every=0.2)
+        wait_until(is_back, "it has other replicas in place of those", every=0.2)
         suite.say(f"{name}: made anew in {time.monotonic() - began:.1f} s")
         others[1].kill9()
         at = time.monotonic()
-        wait_until(lambda: swaps.answered(at + 1, others[0].id) > 50 and swaps.answered(at + 1, node.id) > 50, 20, "it and one other are a majority")
+        wait_until(lambda: swaps.answered(at + 1, others[0].id) > 50 and swaps.answered(at + 1, node.id) > 50, "it and one other are a majority")
         swaps.stop()
         check_kept(swaps, [others[0], node])
 
 
 def replicas_come_and_go(suite: Suite) -> None:
     with Cluster(os.path.join(suite.dir, "number"), 5, flags=FLAGS) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_flags(cluster, "replicas=3")
         swaps = Swaps(cluster.nodes, "flags", think=0.05).start()
-        wait_until(lambda: len(swaps.known) > 100, 20, "many keys are there")
+        wait_until(lambda: len(swaps.known) > 100, "many keys are there")
         for wanted in (5, 1, 3):
             cluster.quorate("ks", "set", "flags", f"replicas={wanted}", *(["--accept-risk"] if wanted == 1 else []))
             began = time.monotonic()
-            wait_until(lambda wanted=wanted: all(len(g["members"]) == wanted and not g["operation"] for g in groups(cluster)), 60, f"there are {wanted}", every=0.2)
+            wait_until(lambda wanted=wanted: all(len(g["members"]) == wanted and not g["operation"] for g in groups(cluster)), f"there are {wanted}", every=0.2)
             suite.say(f"{wanted} replicas after {time.monotonic() - began:.1f} s; clients waited {swaps.worst(began, time.monotonic()) * 1000:.0f} ms at most")
         swaps.stop()
         check_kept(swaps, cluster.nodes)
@@ -224,13 +224,13 @@ def a_backup_is_restored(suite: Suite) -> None:
     """It is taken while clients compare and set, and one of three nodes is away."""
     where, dump = os.path.join(suite.dir, "flags.backup"), os.path.join(suite.dir, "flags.rdb")
     with Cluster(os.path.join(suite.dir, "source"), 3, flags=FLAGS) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_flags(cluster, "partitions=hash:4")
         a, b, c = cluster.nodes
         expect([says(a, "SET", "ends", "x", "EX", "1000"), says(b, "SET", "gone", "x"), says(c, "DEL", "gone")] == ["OK", "OK", 1], "keys are made")
         expect(says(a, "SET", "empty", "") == "OK" and says(a, "SET", "long", "y" * 900000) == "OK", "and others")
         swaps = Swaps(cluster.nodes, "flags", think=0.02).start()
-        wait_until(lambda: len(swaps.known) > 100, 20, "many keys are there")
+        wait_until(lambda: len(swaps.known) > 100, "many keys are there")
         c.kill9()
         done = {key: dict(pairs) for key, pairs in list(swaps.done.items())}
         cluster.quorate("backup", where)
@@ -238,13 +238,13 @@ def a_backup_is_restored(suite: Suite) -> None:
         cluster.quorate("export", dump, "flags")
         swaps.stop()
     with Cluster(os.path.join(suite.dir, "target"), 3, flags=FLAGS) as cluster:
-        cluster.start(30)
+        cluster.start()
         cluster.quorate("restore", where)
         a, b, _ = cluster.nodes
-        wait_until(lambda: says(b, "GET", "empty") == b"", 20, "an empty text is there")
+        wait_until(lambda: says(b, "GET", "empty") == b"", "an empty text is there")
         expect(says(a, "GET", "gone") is None and 900 < says(a, "TTL", "ends") <= 1000, "what was deleted is not, and ends are kept")
         expect(says(b, "STRLEN", "long") == 900000, "long ones, too")
-        lost = swaps.lost(wait_until(lambda: texts(a, list(swaps.known)), 20, "it answers"), done)  # what was acknowledged before it began
+        lost = swaps.lost(wait_until(lambda: texts(a, list(swaps.known)), "it answers"), done)  # what was acknowledged before it began
         expect(not lost, f"{len(lost)} lost, {lost[:1]}")
         expect(says(b, "Q.CAS", "empty", "", "1") == 1, "restored keys are written")
 
@@ -270,4 +270,4 @@ def body(suite: Suite) -> None:
 
 
 if __name__ == "__main__":
-    run("registers", 300, body)
+    run("registers", body)

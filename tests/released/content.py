@@ -31,8 +31,7 @@ def rows_of(client):
             if value is not None:  # it ended meanwhile
                 found[text(key)] = [text(value), ends, text(kept)]
         if cursor == b"0":
-            wait_until(lambda: client.must("DBSIZE") == len(found), 10,  # what has ended is counted until it is removed
-                       lambda: f"DBSIZE is {client.must('DBSIZE')}, and there are {len(found)} keys")
+            wait_until(lambda: client.must("DBSIZE") == len(found), lambda: f"DBSIZE is {client.must('DBSIZE')}, and there are {len(found)} keys")
             return found
 
 

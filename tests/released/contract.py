@@ -56,7 +56,7 @@ def missing(today, released, where=""):
 
 
 def _helped(program, *words):
-    return run_limited([program, *words, "--help"], 20).stdout
+    return run_limited([program, *words, "--help"]).stdout
 
 
 def command_line(program):
@@ -133,7 +133,7 @@ def admin_door(program, node):
         expect(status == 200, f"GET {path}: {status} {body:.200}")
         answers[path] = shape(json.loads(body))
     for words in SPOKEN:
-        said = run_limited([program, *words.split(), "--json", "--node", f"127.0.0.1:{node.admin_port}"], 20)
+        said = run_limited([program, *words.split(), "--json", "--node", f"127.0.0.1:{node.admin_port}"])
         expect(said.stdout.startswith("{"), f"quorate {words} --json: {said.returncode} {said.stdout}{said.stderr}")
         spoken[words] = shape(json.loads(said.stdout)) | {"exit status": str(said.returncode)}
     limits = json.loads(http_get(node.host, node.admin_port, "/v1/limits")[1])["limits"]
@@ -148,7 +148,7 @@ def errors(document):
 def collect(cluster, document):
     """Of a cluster of one node that was just started; document: docs/formats/errors.md of its source."""
     program, node = cluster.binary, cluster.node(1)
-    wait_until(lambda: node.ask("/v1/groups"), 10, "it has a map")
+    wait_until(lambda: node.ask("/v1/groups"), "it has a map")
     with node.client() as c:
         for i in range(20):
             c.must("SET", f"k{i}", "v")

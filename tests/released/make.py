@@ -31,7 +31,7 @@ def rests(cluster, keyspace, count):
     def is_so():
         found = groups(cluster, keyspace)
         return len(found) == count and all(g["leader-node"] and not g["operation"] for g in found)
-    wait_until(is_so, 60, lambda: f"{keyspace} has {count} groups at rest: {groups(cluster, keyspace)}", every=0.1)
+    wait_until(is_so, lambda: f"{keyspace} has {count} groups at rest: {groups(cluster, keyspace)}", every=0.1)
 
 
 def patiently(client, *words):
@@ -137,7 +137,7 @@ def make_single(directory, program):
     with started(directory, "single", 1, program) as cluster:
         cluster.start()
         one = cluster.node(1)
-        wait_until(lambda: one.ask("/v1/groups"), 10, "it has a map")
+        wait_until(lambda: one.ask("/v1/groups"), "it has a map")
         write_databases(one, chance)
         sessions = call_sessions(one)
         time.sleep(3)  # a checkpoint
@@ -166,7 +166,7 @@ def recover(cluster, name):
         with cluster.node(1).client() as c:
             c.must("AUTH", name, "-")
             return c.call("SET", "after", "the recovery") == "OK"
-    wait_until(is_led, 60, "the group in memory goes on", every=0.5)
+    wait_until(is_led, "the group in memory goes on", every=0.5)
 
 
 def make_three(directory, program):
@@ -175,7 +175,7 @@ def make_three(directory, program):
         for n in cluster.nodes:
             n.flags = ["--rack", f"r{n.id}"]
         cluster.start()
-        wait_until(lambda: all(n.ask("/v1/groups") for n in cluster.nodes), 20, "every node has the map")
+        wait_until(lambda: all(n.ask("/v1/groups") for n in cluster.nodes), "every node has the map")
         cluster.quorate("settings", "merge-bytes=0", "replace-after=1h")
         cluster.make_keyspace("orders", "partitions=hash:3", "level=follower")
         cluster.make_keyspace("events", "partitions=range")
@@ -188,10 +188,10 @@ def make_three(directory, program):
         four = cluster.add_node()  # comes and goes: members with numbers, a removed node in the map
         four.env = dict(cluster.node(1).env)
         four.start()
-        wait_until(four.is_ready, 30, "node 4 serves")
+        wait_until(four.is_ready, "node 4 serves")
         time.sleep(5)
         cluster.quorate("node", "drain", "4")
-        wait_until(lambda: {n["id"]: n["replicas"] for n in cluster.ask("/v1/nodes?leader=1")["nodes"]}[4] == 0, 90, "node 4 is empty", every=0.5)
+        wait_until(lambda: {n["id"]: n["replicas"] for n in cluster.ask("/v1/nodes?leader=1")["nodes"]}[4] == 0, "node 4 is empty", every=0.5, watchdog=270)
         cluster.quorate("node", "remove", "4")
         four.kill9()
         cluster.nodes.pop()

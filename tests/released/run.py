@@ -81,18 +81,16 @@ def a_directory_of_one_node(directory):
 def directories_of_a_cluster(directory):
     cluster, expected = unpacked(directory, "three", 3)
     for n in cluster.nodes:
-        said = run_limited([cluster.binary, "wal", "verify", n.dir], 30)
+        said = run_limited([cluster.binary, "wal", "verify", n.dir])
         expect(said.returncode == 0, f"quorate wal verify of node {n.id}: {said.stdout}{said.stderr}")
     with cluster:
         cluster.start()
         for n in cluster.nodes:
-            wait_until(lambda n=n: n.ask("/v1/groups") and all(g["leader-node"] for g in n.ask("/v1/groups")["groups"]), 20,
-                       f"node {n.id} knows who leads")
+            wait_until(lambda n=n: n.ask("/v1/groups") and all(g["leader-node"] for g in n.ask("/v1/groups")["groups"]), f"node {n.id} knows who leads")
         for n in cluster.nodes:
             expect_equal(rows(n), expected["rows"], f"rows through node {n.id}")
         for n in cluster.nodes:  # its own replicas, not the leaders'
-            wait_until(lambda n=n: not differing(rows(n, "local"), expected["rows"]), 20,
-                       lambda n=n: f"rows of node {n.id}: {differing(rows(n, 'local'), expected['rows'])}")
+            wait_until(lambda n=n: not differing(rows(n, "local"), expected["rows"]), lambda n=n: f"rows of node {n.id}: {differing(rows(n, 'local'), expected['rows'])}")
         expect_equal(is_known(shape(cluster.node(1)), expected["shape"]), expected["shape"], "the map")
         expect_sessions(cluster.node(3), expected["sessions"])
 
@@ -110,9 +108,9 @@ def a_backup(directory):
     with target:
         target.start()
         one = target.node(1)
-        wait_until(lambda: one.ask("/v1/groups"), 10, "it has a map")
+        wait_until(lambda: one.ask("/v1/groups"), "it has a map")
         for words in (["backup", "verify", where], ["restore", where, "--accept-risk", "--node", f"127.0.0.1:{one.admin_port}"]):
-            said = run_limited([binary(), *words], 60)
+            said = run_limited([binary(), *words])
             expect(said.returncode == 0, f"quorate {words[0]}: {said.stdout}{said.stderr}")
         expect_equal(without_encodings(rows(one)), without_encodings(expected["backup"]), "rows of the backup")
 
@@ -136,4 +134,4 @@ CASES = [
 
 
 if __name__ == "__main__":
-    run_cases("released", 120, CASES)
+    run_cases("released", CASES)

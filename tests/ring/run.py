@@ -29,7 +29,7 @@ def open_carts(cluster, *settings):
     """An eventual keyspace that each node serves."""
     cluster.make_keyspace("carts", *settings, *(() if "consistency=causal" in settings else ("consistency=eventual",)))
     for n in cluster.nodes:
-        wait_until(lambda n=n: says(n, "SET", f"ready:{n.id}", "1") == "OK", 20, f"node {n.id} takes writes")
+        wait_until(lambda n=n: says(n, "SET", f"ready:{n.id}", "1") == "OK", f"node {n.id} takes writes")
 
 
 def says(node, *words, timeout=5):
@@ -101,7 +101,7 @@ def agree(cluster):
 
 def check_together(cluster, writers, seconds):
     started = time.monotonic()
-    wait_until(lambda: agree(cluster), seconds, "all replicas say the same")
+    wait_until(lambda: agree(cluster), "all replicas say the same")
     clicks, visitors, cart, _ = state(cluster.nodes[0])
     counted, unsure = sum(w.counted for w in writers), sum(w.unsure for w in writers)
     expect(counted <= int(clicks) <= counted + unsure, f"{clicks} were counted, {counted} acknowledged, {unsure} unsure")
@@ -116,19 +116,19 @@ def both_sides_take_writes(suite):
     cluster = Cluster(os.path.join(suite.dir, "cut"), 3, flags=["--memory", "128MB"], extra_ports=6)
     net = Proxies(cluster)
     with cluster:
-        cluster.start(30)
+        cluster.start()
         open_carts(cluster, "partitions=hash:4", "read=1", "write=1")
         alone, others = cluster.nodes[0], cluster.nodes[1:]
         says(alone, "SADD", "gone", "x")
-        wait_until(lambda: all(says(n, "EXISTS", "gone") == 1 for n in others), 10, "both sides have it")
+        wait_until(lambda: all(says(n, "EXISTS", "gone") == 1 for n in others), "both sides have it")
         isolate(net, alone, others)
         writers = [Writer(n, f"w{n.id}") for n in cluster.nodes]
         for w in writers:
             w.start()
         with alone.client() as c:  # beside it, in the same cluster, the other choice
-            wait_until(lambda: getattr(c.call("SET", "x", "1"), "name", "") == "NOQUORUM", 20, "the linearizable keyspace refuses on the small side")
+            wait_until(lambda: getattr(c.call("SET", "x", "1"), "name", "") == "NOQUORUM", "the linearizable keyspace refuses on the small side")
         expect(says(others[0], "DEL", "gone") == 1, "one side deletes what both had")
-        wait_until(lambda: all(w.counted > 300 for w in writers), 30, "both sides go on")
+        wait_until(lambda: all(w.counted > 300 for w in writers), "both sides go on")
         code, said = quorate(alone, "why-divergent", "carts", "clicks")
         expect(code == 1 and "they differ" in said and "added" in said, f"each side has its own counts: {said}")
         for w in writers:
@@ -147,19 +147,19 @@ def no_answer_before_its_question(suite):
     cluster = Cluster(os.path.join(suite.dir, "causes"), 3, flags=["--memory", "128MB"], extra_ports=6)
     net = Proxies(cluster)
     with cluster:
-        cluster.start(30)
+        cluster.start()
         open_carts(cluster, "consistency=causal", "write=1")
         asks, answers, reads = cluster.nodes
         isolate(net, asks, [reads])
         for i in range(30):
             expect(says(asks, "RPUSH", "questions", i) == i + 1, "a question")
-            wait_until(lambda i=i: says(answers, "LLEN", "questions") == i + 1, 10, "who answers has read it")
+            wait_until(lambda i=i: says(answers, "LLEN", "questions") == i + 1, "who answers has read it")
             expect(says(answers, "RPUSH", "answers", i) == i + 1, "an answer")
             with reads.client() as c:
                 c.must("SELECT", NUMBER)
                 answered, asked = c.must("LLEN", "answers"), c.must("LLEN", "questions")
                 expect(asked >= answered, f"{answered} answers to {asked} questions")
-        wait_until(lambda: says(reads, "LLEN", "answers") == 30, 10, "all answers come")
+        wait_until(lambda: says(reads, "LLEN", "answers") == 30, "all answers come")
         with asks.client() as c:
             c.must("SELECT", NUMBER)
             c.must("SET", "x", "1")
@@ -177,23 +177,23 @@ def a_datacentre_is_enough(suite):
     for n in cluster.nodes:
         n.flags = ["--datacentre", "north" if n.id < 3 else "south"]
     with cluster:
-        cluster.start(30)
+        cluster.start()
         open_carts(cluster, "partitions=hash:2", "replicas=4")
         for n in cluster.nodes[:2]:
             isolate(net, n, cluster.nodes[2:])
         for n in (cluster.nodes[0], cluster.nodes[3]):
-            wait_until(lambda n=n: getattr(says(n, "INCR", "all"), "name", "") == "NOQUORUM", 20, "a majority of all is not in reach")
+            wait_until(lambda n=n: getattr(says(n, "INCR", "all"), "name", "") == "NOQUORUM", "a majority of all is not in reach")
             expect(says(n, "AT", "w=local-quorum", "SADD", "s", f"{n.id}") == 1, "those of its datacentre have it")
             expect(says(n, "AT", "r=local-quorum", "SMEMBERS", "s") == [str(n.id).encode()], "and show it")
             said = says(n, "Q.EXPLAIN", "AT", "w=local-quorum", "SET", "x", "1")
             expect(b"w=local-quorum" in said and b"w=2 of 4" in said, f"two of four have it: {said}")
         net.heal()
-        wait_until(lambda: all(says(n, "AT", "local", "SCARD", "s") == 2 for n in cluster.nodes), 10, "all have both")
+        wait_until(lambda: all(says(n, "AT", "local", "SCARD", "s") == 2 for n in cluster.nodes), "all have both")
 
 
 def kills_lose_nothing(suite):
     with Cluster(os.path.join(suite.dir, "kills"), 3, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_carts(cluster, "partitions=hash:2")
         writers = [Writer(n, f"w{n.id}") for n in cluster.nodes]
         for w in writers:
@@ -202,9 +202,9 @@ def kills_lose_nothing(suite):
             node = random.choice(cluster.nodes)
             node.kill9()
             others = {w: w.counted + 20 for w in writers if w.node is not node}
-            wait_until(lambda o=others: all(w.counted > n for w, n in o.items()), 20, "the others go on without it")
+            wait_until(lambda o=others: all(w.counted > n for w, n in o.items()), "the others go on without it")
             node.start()
-            wait_until(lambda n=node: says(n, "PING") == "PONG", 20, "it is back")
+            wait_until(lambda n=node: says(n, "PING") == "PONG", "it is back")
         for w in writers:
             w.end()
         expect(sum(w.counted for w in writers) > 100, "they hardly wrote")
@@ -213,7 +213,7 @@ def kills_lose_nothing(suite):
 
 def a_pipeline_sees_its_writes(suite):
     with Cluster(os.path.join(suite.dir, "pipeline"), 3, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_carts(cluster, "partitions=hash:2")
         for node in cluster.nodes:
             with node.client() as c:
@@ -227,7 +227,7 @@ def a_pipeline_sees_its_writes(suite):
 def refusals_say_what_helps(suite):
     """`foo` and `bar` lie in different partitions, which is not why these are refused."""
     with Cluster(os.path.join(suite.dir, "refusals"), 3, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_carts(cluster, "partitions=hash:2")
         with cluster.nodes[1].client() as c:
             c.must("SELECT", NUMBER)
@@ -242,17 +242,17 @@ def refusals_say_what_helps(suite):
 
 def a_new_disk_is_filled(suite):
     with Cluster(os.path.join(suite.dir, "disk"), 3, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_carts(cluster, "partitions=hash:2")
         writer = Writer(cluster.nodes[0], "w")
         writer.start()
-        wait_until(lambda: writer.counted > 100, 20, "it writes")
+        wait_until(lambda: writer.counted > 100, "it writes")
         lost = cluster.nodes[2]
         lost.kill9()
         shutil.rmtree(lost.dir)
         says(cluster.nodes[0], "DEL", "ready:1")
         lost.start()
-        wait_until(lambda: says(lost, "AT", "local", "EXISTS", "ready:2") == 1, 30, "it has what was there before")
+        wait_until(lambda: says(lost, "AT", "local", "EXISTS", "ready:2") == 1, "it has what was there before")
         writer.end()
         check_together(cluster, [writer], 30)
 
@@ -260,14 +260,14 @@ def a_new_disk_is_filled(suite):
 def a_drained_node_is_emptied(suite):
     """Its replicas go to the one that has none, while all write."""
     with Cluster(os.path.join(suite.dir, "moves"), 4, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_carts(cluster, "partitions=hash:4", "write=2")
         writers = [Writer(n, f"w{n.id}") for n in cluster.nodes]
         for w in writers:
             w.start()
-        wait_until(lambda: all(w.counted > 50 for w in writers), 30, "all write")
+        wait_until(lambda: all(w.counted > 50 for w in writers), "all write")
         cluster.drain(4)
-        wait_until(lambda: "drained" in quorate(cluster.nodes[0], "node", "list")[1], 60, "it has nothing any more")
+        wait_until(lambda: "drained" in quorate(cluster.nodes[0], "node", "list")[1], "it has nothing any more")
         for w in writers:
             w.end()
         check_together(cluster, writers, 30)
@@ -276,7 +276,7 @@ def a_drained_node_is_emptied(suite):
 def who_keeps_writes_for_others_is_not_removed(suite: Suite) -> None:
     """The only replica is away, so who stands in has the only copy."""
     with Cluster(os.path.join(suite.dir, "keeps"), 5, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_carts(cluster, "replicas=1", "--accept-risk", "sloppy=on")
 
         def has_state(node: Node, what: str) -> bool:
@@ -285,15 +285,15 @@ def who_keeps_writes_for_others_is_not_removed(suite: Suite) -> None:
         def keeps(node: Node) -> int:
             return (node.ask("/v1/local") or {}).get("standins-bytes", 0)
 
-        groups = wait_until(lambda: cluster.ask("/v1/groups"), 20, "the map is told")["groups"]
+        groups = wait_until(lambda: cluster.ask("/v1/groups"), "the map is told")["groups"]
         away = cluster.node(next(g for g in groups if g["keyspace"] == "carts")["members"][0]["node"])
         away.kill9()
         others = [n for n in cluster.nodes if n is not away]
-        wait_until(lambda: says(others[0], "SET", "kept", "1") == "OK", 20, "somebody stands in")
-        keeper = wait_until(lambda: next((n for n in others if keeps(n)), None), 20, "and says so")
+        wait_until(lambda: says(others[0], "SET", "kept", "1") == "OK", "somebody stands in")
+        keeper = wait_until(lambda: next((n for n in others if keeps(n)), None), "and says so")
         asked = next(n for n in others if n is not keeper)
-        wait_until(lambda: quorate(asked, "node", "drain", str(keeper.id))[0] == 0, 20, "it is asked to leave")
-        wait_until(lambda: has_state(keeper, "drained"), 60, "it has no replica any more")
+        wait_until(lambda: quorate(asked, "node", "drain", str(keeper.id))[0] == 0, "it is asked to leave")
+        wait_until(lambda: has_state(keeper, "drained"), "it has no replica any more")
         code, said = quorate(asked, "node", "remove", str(keeper.id))
         expect(code == 1 and "sloppy=on" in said, f"it has the only copy of a write: {said}")
         keeper.kill9()
@@ -301,8 +301,8 @@ def who_keeps_writes_for_others_is_not_removed(suite: Suite) -> None:
         expect(code == 1 and "does not answer" in said, f"nobody knows what it has: {said}")
         keeper.start()
         away.start()
-        wait_until(lambda: quorate(asked, "node", "remove", str(keeper.id))[0] == 0, 60, "it has handed all over, and is removed")
-        wait_until(lambda: says(away, "GET", "kept") == b"1", 20, "the write is there")
+        wait_until(lambda: quorate(asked, "node", "remove", str(keeper.id))[0] == 0, "it has handed all over, and is removed")
+        wait_until(lambda: says(away, "GET", "kept") == b"1", "the write is there")
 
 
 def damage(path):
@@ -319,23 +319,23 @@ def tables(node):
 
 def an_older_directory_takes_part(suite):
     with Cluster(os.path.join(suite.dir, "older"), 3, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_carts(cluster, "partitions=hash:2", "write=2")
         node, kept = cluster.nodes[2], os.path.join(cluster.dir, "kept")
         expect(says(node, "SADD", "gone", "x") == 1, "a set is made")
         node.kill9()
         shutil.copytree(node.dir, kept)
         node.start()
-        wait_until(lambda: says(node, "DEL", "gone") == 1, 20, "it goes")
+        wait_until(lambda: says(node, "DEL", "gone") == 1, "it goes")
         writer = Writer(node, "w")
         writer.start()
-        wait_until(lambda: writer.counted > 100, 20, "it writes")
+        wait_until(lambda: writer.counted > 100, "it writes")
         node.kill9()
         shutil.rmtree(node.dir)
         os.rename(kept, node.dir)
         node.start()
         counted = writer.counted
-        wait_until(lambda: writer.counted > counted + 100, 30, "the node with the older directory takes writes")
+        wait_until(lambda: writer.counted > counted + 100, "the node with the older directory takes writes")
         writer.end()
         check_together(cluster, [writer], 30)
         expect(says(node, "EXISTS", "gone") == 0, "a deleted key came back")
@@ -344,17 +344,17 @@ def an_older_directory_takes_part(suite):
 def a_damaged_table_is_filled(suite):
     short_log = ["--value-max", "256KB", "--wal-segment", "2MB", "--log-keep", "1MB", "--checkpoint-dirty", "512KB", "--checkpoint-every", "1s"]
     with Cluster(os.path.join(suite.dir, "table"), 3, flags=["--memory", "128MB", *short_log]) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_carts(cluster, "partitions=hash:2", "write=2")
         writer, node = Writer(cluster.nodes[0], "w"), cluster.nodes[2]
         writer.start()
         for i in range(400):  # so that its own log does not make the rows anew
             expect(says(node, "SET", f"long:{i % 8}", "x" * 50000) == "OK", "a long value is written")
-        wait_until(lambda: tables(node) and writer.counted > 100, 30, "it has tables")
+        wait_until(lambda: tables(node) and writer.counted > 100, "it has tables")
         node.terminate()
         damage(min(tables(node), key=os.path.getsize))  # with what a start reads
         node.start()
-        wait_until(lambda: says(node, "AT", "local", "SISMEMBER", "visitors", "w:1") == 1, 30, "it serves what the others have")
+        wait_until(lambda: says(node, "AT", "local", "SISMEMBER", "visitors", "w:1") == 1, "it serves what the others have")
         expect("store damaged" in node.log_since_start(), "nothing was read of the damaged table")
         writer.end()
         check_together(cluster, [writer], 30)
@@ -377,24 +377,24 @@ def a_backup_is_restored(suite):
     """By somebody who is none of the writers: what they write afterwards is merged with it."""
     where = os.path.join(suite.dir, "carts")
     with Cluster(os.path.join(suite.dir, "source"), 3, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_carts(cluster, "partitions=hash:4", "read=1", "write=1")
         writer = Writer(cluster.nodes[2], "w")
         writer.start()
         fill_kinds(cluster.nodes[1])
-        wait_until(lambda: writer.counted > 100, 20, "it writes")
+        wait_until(lambda: writer.counted > 100, "it writes")
         counted = writer.counted
         code, said = quorate(cluster.nodes[0], "backup", where)
         expect(code == 0, said)
         writer.end()
-        wait_until(lambda: agree(cluster), 20, "all replicas say the same")
+        wait_until(lambda: agree(cluster), "all replicas say the same")
         before = [says(cluster.nodes[0], *words) for words in KINDS]
     with Cluster(os.path.join(suite.dir, "target"), 3, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         first, second = cluster.nodes[:2]
         code, said = quorate(first, "restore", where)
         expect(code == 0, said)
-        wait_until(lambda: agree(cluster), 20, "one replica's word is as good as another's")
+        wait_until(lambda: agree(cluster), "one replica's word is as good as another's")
         after = [says(second, *words) for words in KINDS]
         expect([sorted(x) if isinstance(x, list) else x for x in after] == [sorted(x) if isinstance(x, list) else x for x in before],
                f"{before} came back as {after}")
@@ -403,30 +403,30 @@ def a_backup_is_restored(suite):
         expect(counted <= clicks <= writer.counted + writer.unsure, f"{clicks} clicks, {counted} were acknowledged before")
         expect(says(first, "INCR", "number") == 43 and says(second, "RPUSH", "list", "e") == 5, "restored values are written")
         expect(says(second, "SREM", "set", "x") == 1 and says(first, "SADD", "set", "z") == 1, "a restored member goes")
-        wait_until(lambda: agree(cluster), 20, "all replicas say the same")
+        wait_until(lambda: agree(cluster), "all replicas say the same")
         expect(sorted(says(cluster.nodes[2], "SMEMBERS", "set")) == [b"y", b"z"], "what was restored is merged with what was written")
 
 
 def everything_goes_everywhere(suite):
     with Cluster(os.path.join(suite.dir, "flush"), 3, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_carts(cluster, "partitions=hash:4", "read=1", "write=1")
         with cluster.nodes[0].client(timeout=20) as c:
             c.must("SELECT", NUMBER)
             for i in range(0, 20000, 1000):
                 expect(c.call("SADD", "large", *range(i, i + 1000)) == 1000, "members come")
             c.must("SET", "small", "1")
-            wait_until(lambda: c.call("AT", "w=all", "DEL", "large") in (0, 1), 20, "a very large set goes")  # 0: after an -UNKNOWN
+            wait_until(lambda: c.call("AT", "w=all", "DEL", "large") in (0, 1), "a very large set goes")  # 0: after an -UNKNOWN
         for n in cluster.nodes:
-            wait_until(lambda n=n: says(n, "AT", "local", "EXISTS", "small") == 1, 10, f"node {n.id} has the other key")
-            wait_until(lambda n=n: says(n, "AT", "local", "SCARD", "large") == 0, 10, f"node {n.id} has nothing of it")
+            wait_until(lambda n=n: says(n, "AT", "local", "EXISTS", "small") == 1, f"node {n.id} has the other key")
+            wait_until(lambda n=n: says(n, "AT", "local", "SCARD", "large") == 0, f"node {n.id} has nothing of it")
         cluster.nodes[2].kill9()
-        wait_until(lambda: getattr(says(cluster.nodes[0], "FLUSHDB", timeout=20), "name", "") == "NOQUORUM", 20, "all keys go at all replicas or at none")
+        wait_until(lambda: getattr(says(cluster.nodes[0], "FLUSHDB", timeout=20), "name", "") == "NOQUORUM", "all keys go at all replicas or at none")
         expect(says(cluster.nodes[1], "EXISTS", "small") == 1, "a refused FLUSHDB has done something")
         cluster.nodes[2].start()
-        wait_until(lambda: says(cluster.nodes[1], "FLUSHDB", timeout=20) == "OK", 20, "with all of them it is done")
+        wait_until(lambda: says(cluster.nodes[1], "FLUSHDB", timeout=20) == "OK", "with all of them it is done")
         for n in cluster.nodes:  # one that has just started may not know the keyspace yet
-            left = wait_until(lambda n=n: [size for size in [says(n, "AT", "local", "DBSIZE")] if isinstance(size, int)], 10, f"node {n.id} answers")
+            left = wait_until(lambda n=n: [size for size in [says(n, "AT", "local", "DBSIZE")] if isinstance(size, int)], f"node {n.id} answers")
             expect(left == [0], f"keys are left at node {n.id} behind a FLUSHDB: {left}")
 
 
@@ -458,4 +458,4 @@ def body(suite: Suite) -> None:
 
 
 if __name__ == "__main__":
-    run("ring", 400, body)
+    run("ring", body)

@@ -122,17 +122,17 @@ def cut_in_two(suite, cut, count, settings, check_sides):
     net = cut.network.take(cluster) if cut.network else Proxies(cluster)
     many, few = cluster.nodes[:count // 2 + 1], cluster.nodes[count // 2 + 1:]
     with cluster:
-        cluster.start(40)
+        cluster.start()
         cluster.make_keyspace("shop", "consistency=eventual", "partitions=hash:8", *settings)
         for node in cluster.nodes:
-            wait_until(lambda n=node: everything(n), 20, f"node {node.id} serves it")
+            wait_until(lambda n=node: everything(n), f"node {node.id} serves it")
         leftovers = [("AT", "w=all", "SADD", f"cart:{i % KEYS}", f"left:{i}") for i in range(LEFTOVERS)]
-        wait_until(lambda: ask(many[0], leftovers), 20, "carts have something from before")
+        wait_until(lambda: ask(many[0], leftovers), "carts have something from before")
         for a in many:
             for b in few:
                 net.cut(a.id, b.id)
                 net.cut(b.id, a.id)
-        wait_until(lambda: refuses(few[0]), 20, "the linearizable keyspace refuses on the small side")
+        wait_until(lambda: refuses(few[0]), "the linearizable keyspace refuses on the small side")
         check_sides(cluster, few)
         told = shop(cut, many, few)
         expect(refuses(few[0]), "the linearizable keyspace takes writes on the small side")
@@ -144,7 +144,7 @@ def cut_in_two(suite, cut, count, settings, check_sides):
         def is_equal():
             said = [everything(n) for n in cluster.nodes]
             return said[0] is not None and all(s == said[0] for s in said)
-        wait_until(is_equal, 5 + cut.seconds / 20, "all nodes say the same")  # clients write as fast as they can, and all of it has to cross
+        wait_until(is_equal, "all nodes say the same", aim_seconds=5 + cut.seconds / 20)  # clients write as fast as they can, and all of it has to cross
         took = time.monotonic() - healed
         counted, gone = check_all_is_there(few[0], told)
         print(f"    {counted} orders on both sides, {gone} items taken away; equal {took:.1f} s after the healing")
@@ -160,9 +160,9 @@ def five_nodes_cut_in_two(suite, cut):
     def check_sides(cluster, few):
         for node in cluster.nodes:
             for i in range(32):  # each partition has found who stands in
-                wait_until(lambda n=node, i=i: price_of_a_write(n, f"any:{i}"), 20, f"node {node.id} takes writes of every partition")
+                wait_until(lambda n=node, i=i: price_of_a_write(n, f"any:{i}"), f"node {node.id} takes writes of every partition")
         prices = [price_of_a_write(few[1], f"any:{i}") for i in range(32)]
         expect(any("standins=" in p for p in prices), f"the price of a write names who stands in: {prices[:4]}")
-        told = run_limited([cluster.binary, "status", "--node", f"{few[0].host}:{few[0].admin_port}"], 30)
+        told = run_limited([cluster.binary, "status", "--node", f"{few[0].host}:{few[0].admin_port}"])
         expect("keeps" in told.stdout, "the operator is told who keeps writes for others")
     cut_in_two(suite, cut, 5, ("read=1", "write=2", "sloppy=on"), check_sides)

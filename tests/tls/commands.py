@@ -43,7 +43,7 @@ def moves_data(directory):
         node, source = cluster.nodes[0], 9379 + cluster.offset
         server = redis_with_tls(cluster.dir, authority, source)
         cluster.start()
-        wait_until(lambda: answers(source, cluster.tls), 20, "redis-server answers")
+        wait_until(lambda: answers(source, cluster.tls), "redis-server answers")
         with Client("127.0.0.1", source, 5, cluster.tls) as c:
             for i in range(300):
                 c.must("SET", f"k{i}", "v" * (i * 50))
@@ -62,7 +62,7 @@ def moves_data(directory):
         told = done("bench", "load", redis, "--duration", "500ms", "--rate", "max", "--pipeline", 16, "--json", *trust)
         expect(re.search(r'"rate": ?[1-9]', told), f"the load says {told}")
         done("status", *admin, *trust)
-        strange = run_limited([binary(), "status", *admin], 20)
+        strange = run_limited([binary(), "status", *admin])
         expect(strange.returncode == 1, "status works without TLS")
 
 

@@ -50,10 +50,10 @@ def only_who_proves_its_name_is_called(directory):
             cluster.quorate("saga", "define", name, file)
             with cluster.node(1).client() as c:
                 c.must("FCALL", "saga_start", "1", "{saga}", name, name, "{}")
-            wait_until(lambda id=name, to=state: id in cluster.quorate("saga", "list", f"state={to}"), 20, f"{name} is {state}")
+            wait_until(lambda id=name, to=state: id in cluster.quorate("saga", "list", f"state={to}"), f"{name} is {state}")
         expect([path for path, _ in bank.called].count("/pay") == 1, f"the bank was called with {bank.called}")
         expect(not elsewhere.called and not stranger.called, "a request went to who did not prove its name")
-        wait_until(lambda: any(path == "/v1/traces" for path, _ in bank.called), 20, "traces come by TLS")
+        wait_until(lambda: any(path == "/v1/traces" for path, _ in bank.called), "traces come by TLS")
         expect("no TLS with" in cluster.node(1).log(), "the log says why")
 
 

@@ -68,7 +68,7 @@ class Writer:
 
     def wait_for_more(self, count=50):
         goal = len(self.acknowledged) + count
-        wait_until(lambda: len(self.acknowledged) >= goal, 30, lambda: f"{count} more writes; {self.errors[-3:]}")
+        wait_until(lambda: len(self.acknowledged) >= goal, lambda: f"{count} more writes; {self.errors[-3:]}")
 
     def check(self):
         """Every acknowledged write is there."""
@@ -139,7 +139,7 @@ def tells_who_speaks_wrongly(directory):
         said = subprocess.run(["openssl", "s_client", "-connect", f"127.0.0.1:{port}"], input="", capture_output=True, text=True, timeout=10,
                               check=False)
         expect(said.returncode != 0, "a plain port speaks TLS")
-        wait_until(lambda: "begins with TLS" in cluster.nodes[0].log(), 5, "the log tells of a client that speaks TLS to a plain port")
+        wait_until(lambda: "begins with TLS" in cluster.nodes[0].log(), "the log tells of a client that speaks TLS to a plain port")
 
 
 def serial_of(node, authority):
@@ -159,7 +159,7 @@ def changes_certificates(directory):
                 node.process.send_signal(signal.SIGHUP)
             else:
                 cert("reload", "--node", f"127.0.0.1:{node.admin_port}", "--tls-ca", authority.ca)
-            wait_until(lambda n=node: serial_of(n, authority) != before[n.id - 1], 10, f"node {node.id} shows its new certificate")
+            wait_until(lambda n=node: serial_of(n, authority) != before[n.id - 1], f"node {node.id} shows its new certificate")
             writer.wait_for_more()
         writer.stopping = True
         writer.thread.join()
@@ -171,7 +171,7 @@ def changes_certificates(directory):
 
         with open(os.path.join(authority.dir, "node-2.crt"), "w", encoding="ascii") as f:
             f.write("nothing of use\n")
-        said = run_limited([cluster.binary, "cert", "reload", "--node", f"127.0.0.1:{cluster.nodes[1].admin_port}", "--tls-ca", authority.ca], 20)
+        said = run_limited([cluster.binary, "cert", "reload", "--node", f"127.0.0.1:{cluster.nodes[1].admin_port}", "--tls-ca", authority.ca])
         expect(said.returncode == 1 and "node-2.crt" in said.stderr, f"files of no use: {said}")
         expect(cluster.nodes[1].is_ready(), "node 2 does not serve with the certificate before")
         expect("node-2.crt" in cluster.quorate("status"), "status does not warn of it")
@@ -186,12 +186,12 @@ def refuses_strangers(directory):
             with contextlib.suppress(OSError), context.wrap_socket(s, server_hostname="localhost") as t:
                 t.sendall(b"\0" * 64)
                 expect(t.recv(100) == b"", f"{user[0]} may speak as a node")
-        wait_until(lambda: "names no node of this cluster" in cluster.nodes[0].log(), 10, "the log tells of a user at the peer port")
+        wait_until(lambda: "names no node of this cluster" in cluster.nodes[0].log(), "the log tells of a user at the peer port")
         stranger = cluster.add_node()
         stranger.flags = Authority(os.path.join(directory, "elsewhere")).node_flags()
         stranger.flags[-1] = authority.ca  # it trusts them, and they do not trust it
         stranger.start()
-        wait_until(lambda: any("local issuer" in n.log() for n in cluster.nodes[:3]), 25, "somebody tells of the stranger")
+        wait_until(lambda: any("local issuer" in n.log() for n in cluster.nodes[:3]), "somebody tells of the stranger")
         expect(len(cluster.ask("/v1/nodes")["nodes"]) == 3, "the stranger is a member")
         cluster.leader().client().must("SET", "still", "here")
 
@@ -208,7 +208,7 @@ def goes_over(directory):
                 node.terminate()
                 node.flags = flags
                 node.start()
-                wait_until(lambda n=node: tls_ready(n, tls), 30, f"node {node.id} serves again")
+                wait_until(lambda n=node: tls_ready(n, tls), f"node {node.id} serves again")
 
         def tls_ready(node, tls):
             cluster.tls = tls
@@ -281,7 +281,7 @@ def does_nothing_as_its_earlier_self(directory):
                 c.send_bytes(encode("AUTH", "reader", "another") + encode("SET", f"k{i}", "by root"))
                 time.sleep(0.001 * (i % 5))  # the reset comes before, during and after the login
                 c.cut()
-            wait_until(lambda: b"connected_clients:1\r\n" in admin.must("INFO", "clients"), 10, "all others have ended")
+            wait_until(lambda: b"connected_clients:1\r\n" in admin.must("INFO", "clients"), "all others have ended")
             expect(admin.must("DBSIZE") == 0, "a write behind AUTH was done by who the client was before")
 
 
@@ -295,10 +295,10 @@ def outlives_slow_handshakes(directory):
         for _ in range(1100):
             s = slow.enter_context(socket.create_connection(("127.0.0.1", node.redis_port), 5))
             s.sendall(b"\x16\x03\x01\x02")
-        wait_until(lambda: node.metric("tls_handshakes_active") >= 1100, 10, "all of them have begun")
+        wait_until(lambda: node.metric("tls_handshakes_active") >= 1100, "all of them have begun")
         with node.client(30) as c:
             expect(c.call("PING") == "PONG", "nobody else is served")
-        wait_until(lambda: node.metric("tls_handshakes_active") == 0, 15, "they are given up")
+        wait_until(lambda: node.metric("tls_handshakes_active") == 0, "they are given up")
         expect("took too long" in node.log(), "the log does not tell of it")
 
 
@@ -313,7 +313,7 @@ def keeps_files(directory):
         expect(mode == 0o600, f"{name} has mode {mode:o}")
     with open(os.path.join(place, "node-1.crt"), "rb") as f:
         before = f.read()
-    again = run_limited([os.environ.get("QUORATE_BIN", "build/quorate"), "cert", "create", "node", "1", f"dir={place}"], 20)
+    again = run_limited([os.environ.get("QUORATE_BIN", "build/quorate"), "cert", "create", "node", "1", f"dir={place}"])
     expect(again.returncode == 1 and "exists" in again.stderr, f"it is made twice: {again}")
     with open(os.path.join(place, "node-1.crt"), "rb") as f:
         expect(f.read() == before, "a refused create has changed a file")
@@ -321,7 +321,7 @@ def keeps_files(directory):
     for what in ("quorate://orders/node/1", "DNS:db1.example.org", "IP:10.0.0.1", "quorate://orders/user/ann", "days left"):
         expect(what in told, f"cert show does not tell {what}: {told}")
     for user in ("ann", "node-1"):
-        checked = run_limited(["openssl", "verify", "-CAfile", authority.ca, os.path.join(place, user + ".crt")], 10)
+        checked = run_limited(["openssl", "verify", "-CAfile", authority.ca, os.path.join(place, user + ".crt")])
         expect(checked.returncode == 0, f"openssl verify: {checked}")
 
 
@@ -339,4 +339,4 @@ CASES = [("what is acknowledged over TLS survives kill -9 of the leader", surviv
          *COMMANDS, *MANUAL, *OUTSIDE, *WIRE]
 
 if __name__ == "__main__":
-    run_cases("tls", 420, CASES)
+    run_cases("tls", CASES)

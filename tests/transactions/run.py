@@ -53,7 +53,7 @@ class Side:
 def make(node, name, partitions, *settings):
     node.cluster.make_keyspace(name, f"partitions={partitions}", "replicas=1", *settings)
     side = Side(node, name.encode())
-    wait_until(lambda: side.begin() == b"+OK\r\n" and side.ask([b"MSET"] + [b"%d" % i for i in range(100)]) == b"+OK\r\n", 20, f"{name} takes writes")
+    wait_until(lambda: side.begin() == b"+OK\r\n" and side.ask([b"MSET"] + [b"%d" % i for i in range(100)]) == b"+OK\r\n", f"{name} takes writes")
     return side
 
 
@@ -86,7 +86,7 @@ def compare(path, one, eight):
 
 def replies_are_the_same(folder):
     with Cluster(os.path.join(folder, "same"), 1, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         node = cluster.nodes[0]
         one, eight = make(node, "one", "hash:1"), make(node, "eight", "hash:8")
         compared, found = 0, []
@@ -101,7 +101,7 @@ def replies_are_the_same(folder):
 
 def keyspaces_change_together(folder):
     with Cluster(os.path.join(folder, "both"), 1, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         node = cluster.nodes[0]
         make(node, "one", "hash:1")
         make(node, "eight", "hash:8")
@@ -127,7 +127,7 @@ def keyspaces_change_together(folder):
 
 def messages_stay_in_their_keyspace(folder):
     with Cluster(os.path.join(folder, "told"), 1, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         node = cluster.nodes[0]
         make(node, "one", "hash:1")
         make(node, "eight", "hash:8")
@@ -145,7 +145,7 @@ def messages_stay_in_their_keyspace(folder):
 def a_command_gets_through_where_others_write(folder):
     """Its list is never twice the same, so that it would begin anew for ever."""
     with Cluster(os.path.join(folder, "busy"), 1, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         node = cluster.nodes[0]
         make(node, "eight", "hash:8")
         done = threading.Event()
@@ -175,7 +175,7 @@ def a_command_gets_through_where_others_write(folder):
 
 def a_move_waits_over_partitions(folder):
     with Cluster(os.path.join(folder, "waits"), 1, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         node = cluster.nodes[0]
         make(node, "eight", "hash:8")
         with node.client() as first, node.client() as second, node.client() as c:
@@ -183,9 +183,9 @@ def a_move_waits_over_partitions(folder):
                 client.call("SELECT", "eight")
             expect(first.call("BLMOVE", "from", "to", "LEFT", "RIGHT", "0.1") is None, "nothing came")
             first.send("BLMOVE", "from", "to", "LEFT", "RIGHT", "0")
-            wait_until(lambda: b"blocked_clients:1\r\n" in c.call("INFO", "clients"), 5, "one waits")
+            wait_until(lambda: b"blocked_clients:1\r\n" in c.call("INFO", "clients"), "one waits")
             second.send("BRPOPLPUSH", "from", "other", "0")
-            wait_until(lambda: b"blocked_clients:2\r\n" in c.call("INFO", "clients"), 5, "and another")
+            wait_until(lambda: b"blocked_clients:2\r\n" in c.call("INFO", "clients"), "and another")
             c.call("RPUSH", "from", "a")
             expect(first.receive(5) == b"a", "who came first is served first")
             c.call("RPUSH", "from", "b", "c")
@@ -196,7 +196,7 @@ def a_move_waits_over_partitions(folder):
 def the_oldest_gets_through(folder):
     """One that reads or writes all keys, among many that write two of them all the time."""
     with Cluster(os.path.join(folder, "oldest"), 1, flags=["--memory", "128MB", "--request-timeout", "8s"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         node = cluster.nodes[0]
         make(node, "eight", "hash:8")
         keys, done, others = [f"key:{i}" for i in range(24)], threading.Event(), []
@@ -230,7 +230,7 @@ def the_oldest_gets_through(folder):
 
 def full_memory_lets_things_go(folder):
     with Cluster(os.path.join(folder, "full"), 1, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         node = cluster.nodes[0]
         make(node, "eight", "hash:8", "maxmemory=2mb", "policy=noeviction")
         with node.client() as c:
@@ -243,7 +243,7 @@ def full_memory_lets_things_go(folder):
                     c.call("SET", f"filler:{number}:{time.monotonic()}", "x" * 10000)
                 return all(getattr(c.call("SET", f"{{{name}}}more", "x" * 100), "name", None) == "OOM" for name in "rstuvw")
 
-            wait_until(is_full, 30, "no partition takes more")
+            wait_until(is_full, "no partition takes more")
             expect(c.call("RENAME", "{r}from", "{u}to") == "OK", "a value may have another name")
             expect(c.call("SMOVE", "{s}from", "{t}to", "7") == 1, "an element may move")
             expect(c.call("EVAL", "return redis.call('del', KEYS[1]) + redis.call('srem', KEYS[2], '8')", 2, "{u}to", "{s}from") == 2, "a script may remove")
@@ -260,4 +260,4 @@ CASES = [("a move waits over partitions", a_move_waits_over_partitions),
          ("replies are the same, whether keys lie together or apart", replies_are_the_same)]
 
 if __name__ == "__main__":
-    run_cases("transactions", 150, CASES)
+    run_cases("transactions", CASES)

@@ -17,21 +17,21 @@ def name(answer):
 
 
 def all_say(cluster, wanted, *words):
-    wait_until(lambda: all(says(n, "AT", "local", *words) == wanted for n in cluster.nodes), 15, f"all say {wanted} to {words}")
+    wait_until(lambda: all(says(n, "AT", "local", *words) == wanted for n in cluster.nodes), f"all say {wanted} to {words}")
 
 
 def both_sides_write(suite):
     cluster = Cluster(os.path.join(suite.dir, "sides"), 3, flags=["--memory", "128MB"], extra_ports=6)
     net = Proxies(cluster)
     with cluster:
-        cluster.start(30)
+        cluster.start()
         open_carts(cluster, "partitions=hash:4", "read=1", "write=1", "conflict=siblings")
         alone, others = cluster.nodes[0], cluster.nodes[1:]
         says(alone, "SET", "cart", "empty")
         says(alone, "RPUSH", "log", "begin")
         says(alone, "Q.GRAPH", "ADDV", "friends", "ann", "bob", "eve")
         for words in (("GET", "cart"), ("LLEN", "log"), ("SCARD", "friends")):
-            wait_until(lambda w=words: says(others[0], "AT", "local", *w) == says(alone, "AT", "local", *w), 10, "both sides have it")
+            wait_until(lambda w=words: says(others[0], "AT", "local", *w) == says(alone, "AT", "local", *w), "both sides have it")
         values, context = says(alone, "Q.GET", "cart")
         expect(values == [b"empty"], f"one value: {values}")
         isolate(net, alone, others)
@@ -41,7 +41,7 @@ def both_sides_write(suite):
         for i in range(5):
             expect(says(alone, "RPUSH", "log", f"a{i}") == i + 2, "a list grows on one side")
             expect(says(others[i % 2], "RPUSH", "log", f"b{i}") == i + 2, "and at two nodes of the other")
-            wait_until(lambda i=i: says(others[1 - i % 2], "LLEN", "log") == i + 2, 10, "they hear of each other")
+            wait_until(lambda i=i: says(others[1 - i % 2], "LLEN", "log") == i + 2, "they hear of each other")
         expect(says(alone, "PFADD", "seen", "x", "y") == 1 and says(others[0], "PFADD", "seen", "y", "z") == 1, "both count")
         expect(says(alone, "Q.GRAPH", "ADDE", "friends", "ann", "bob") == 1, "an edge")
         expect(says(others[0], "Q.GRAPH", "DELV", "friends", "bob", "eve") == 2, "while its end is removed")
@@ -55,16 +55,16 @@ def both_sides_write(suite):
 
         def have(*wanted):
             return all(isinstance(told, list) and sorted(told[0]) == [*wanted] for told in [says(n, "Q.GET", "cart") for n in cluster.nodes])
-        wait_until(lambda: have(b"book", b"lamp"), 10, "all have both values")
+        wait_until(lambda: have(b"book", b"lamp"), "all have both values")
         all_say(cluster, says(alone, "GET", "cart"), "GET", "cart")
         context = says(alone, "Q.GET", "cart")[1]
         expect(says(others[1], "Q.SET", "cart", "book, lamp", "CONTEXT", context) == "OK", "a reader of both puts them together")
-        wait_until(lambda: have(b"book, lamp"), 10, "one value is left")
+        wait_until(lambda: have(b"book, lamp"), "one value is left")
         for n in cluster.nodes:
             n.kill9()
-        cluster.start(30)
+        cluster.start()
         all_say(cluster, 11, "LLEN", "log")
-        wait_until(lambda: says(others[0], "RPUSH", "log", "end") == 12, 20, "it goes on")
+        wait_until(lambda: says(others[0], "RPUSH", "log", "end") == 12, "it goes on")
         all_say(cluster, b"end", "LINDEX", "log", "-1")
 
 
@@ -75,7 +75,7 @@ def explained(node, *words):
 
 def requests_choose(suite):
     with Cluster(os.path.join(suite.dir, "choose"), 3, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_carts(cluster, "partitions=hash:2")
         node, lost = cluster.nodes[0], cluster.nodes[2]
         expect(says(node, "AT", "w=all", "SET", "x", "1") == "OK", "all have it")
@@ -86,11 +86,11 @@ def requests_choose(suite):
         for words in (("r=4", "GET", "x"), ("r=none", "GET", "x"), ("r=1", "SET", "x", "1"), ("w=1", "GET", "x")):
             expect(name(says(node, "AT", *words)) == "LEVEL", f"AT {words} is refused")
         lost.kill9()
-        wait_until(lambda: name(says(node, "AT", "w=all", "SET", "x", "3")) == "NOQUORUM", 20, "not all are there")
+        wait_until(lambda: name(says(node, "AT", "w=all", "SET", "x", "3")) == "NOQUORUM", "not all are there")
         expect(name(says(node, "AT", "r=all", "GET", "x")) == "NOQUORUM", "nor for a read")
         expect(says(node, "AT", "w=quorum", "SET", "x", "4") == "OK" and says(node, "AT", "r=quorum", "GET", "x") == b"4", "two are")
         cluster.nodes[1].kill9()
-        wait_until(lambda: says(node, "AT", "w=1", "SET", "x", "5") == "OK", 20, "one is enough for who says so")
+        wait_until(lambda: says(node, "AT", "w=1", "SET", "x", "5") == "OK", "one is enough for who says so")
         told = name(says(node, "SET", "x", "6"))
         expect(told in ("NOQUORUM", "UNKNOWN"), "and for nobody else")
         expect(says(node, "AT", "r=1", "GET", "x") in ([b"5"] if told == "NOQUORUM" else [b"5", b"6"]), "it reads what it wrote")
@@ -99,7 +99,7 @@ def requests_choose(suite):
 def many_keys_at_once(suite):
     """Keys of one command lie in many partitions, some of which this node has not asked before."""
     with Cluster(os.path.join(suite.dir, "many"), 3, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_carts(cluster, "partitions=hash:16", "replicas=2")
         keys = [f"k{i}" for i in range(100)]
         for node in cluster.nodes:
@@ -127,13 +127,13 @@ def functions_merge(suite):
     cluster = Cluster(os.path.join(suite.dir, "function"), 3, flags=["--memory", "128MB"], extra_ports=6)
     net = Proxies(cluster)
     with cluster:
-        cluster.start(30)
+        cluster.start()
         open_carts(cluster, "partitions=hash:4", "read=1", "write=1", "conflict=function:joined")
         alone, others = cluster.nodes[0], cluster.nodes[1:]
         told = says(alone, "FUNCTION", "LOAD", JOINED.replace("return table.concat(all, ',')", "return args[1]"))
         expect(name(told) == "NOMERGE" and "not commutative" in told, f"an order matters: {told}")
         expect(says(alone, "FUNCTION", "LOAD", JOINED) == b"carts", "it stands the trials")
-        wait_until(lambda: all("joined" in str(says(n, "AT", "local", "FUNCTION", "LIST")) for n in cluster.nodes), 10, "all have it")
+        wait_until(lambda: all("joined" in str(says(n, "AT", "local", "FUNCTION", "LIST")) for n in cluster.nodes), "all have it")
         isolate(net, alone, others)
         for i in range(8):
             expect(says(alone, "SET", f"cart:{i}", "lamp,pen") == "OK" and says(others[0], "SET", f"cart:{i}", "book,pen") == "OK", "both sides write")
@@ -148,7 +148,7 @@ def functions_merge(suite):
 def every_command_is_answered(suite):
     """None of Redis's commands hangs, crashes a node or is done by half: those that write have a reply or a named refusal."""
     with Cluster(os.path.join(suite.dir, "every"), 3, flags=["--memory", "128MB"]) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_carts(cluster, "partitions=hash:1")
         node, odd = cluster.nodes[0], []
         with node.client(timeout=8) as c:
@@ -186,4 +186,4 @@ def body(suite: Suite) -> None:
 
 
 if __name__ == "__main__":
-    run("types", 300, body)
+    run("types", body)

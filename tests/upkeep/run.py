@@ -11,7 +11,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster, Node, run_limited
 from lib.ledger import FLAGS, HASTY, PATIENT, Agent, approved, command, name, open_ledger, replace, says, status, verify
 from lib.namespaces import in_namespaces, mount_tmpfs
-from lib.report import Skip, expect, in_time, run_cases, wait_until
+from lib.report import Skip, aim, expect, run_cases, wait_until
 from lib.resp import Client
 
 
@@ -36,7 +36,7 @@ class Counting:
 
     def goes_on(self, what: str) -> None:
         wanted = self.count + 5
-        wait_until(lambda: self.wrong or self.count >= wanted, 30, f"{what}: the agent's client goes on")
+        wait_until(lambda: self.wrong or self.count >= wanted, f"{what}: the agent's client goes on")
         expect(not self.wrong, f"{what}: {self.wrong}")
 
     def stop(self) -> int:
@@ -48,22 +48,22 @@ class Counting:
 
 def one_by_one(folder: str) -> None:
     with Cluster(os.path.join(folder, "restarts"), 4, flags=FLAGS, extra_ports=1) as cluster:
-        cluster.start(30)
+        cluster.start()
         with Agent(cluster, open_ledger(cluster)) as agent:
             counting = Counting(agent)
             for n in cluster.nodes:
                 expect(n.terminate() == 0, f"node {n.id} stops")
                 counting.goes_on(f"without node {n.id}")
                 n.start()
-                wait_until(lambda n=n: status(n).get(b"has-begun") == 1 and says(n, "GET", "counted"), 20, f"node {n.id} is back")
+                wait_until(lambda n=n: status(n).get(b"has-begun") == 1 and says(n, "GET", "counted"), f"node {n.id} is back")
             count = counting.stop()
             for n in cluster.nodes:
-                wait_until(lambda n=n: says(n, "GET", "counted") == str(count).encode(), 20, f"node {n.id} has {count}")
+                wait_until(lambda n=n: says(n, "GET", "counted") == str(count).encode(), f"node {n.id} has {count}")
 
 
 def members_change(folder: str) -> None:
     with Cluster(os.path.join(folder, "change"), 4, flags=FLAGS, extra_ports=1) as cluster:
-        cluster.start(30)
+        cluster.start()
         id = open_ledger(cluster)
         a, b, c, d = cluster.nodes
         expect(says(a, "SET", "k", "old") == "OK", "written")
@@ -90,7 +90,7 @@ def members_change(folder: str) -> None:
                 expect(client.call("INCR", "counted") == count + 1, "an agent that knows the ledger's id alone finds its members")
         expect(says(b, "SET", "k", "new") == "OK", "written")
         for n in cluster.nodes:
-            wait_until(lambda n=n: says(n, "GET", "k") == b"new", 20, f"node {n.id} serves")
+            wait_until(lambda n=n: says(n, "GET", "k") == b"new", f"node {n.id} serves")
             said = verify(folder, id, says(n, "Q.PROOF", "k", "SINCE", batch), "--extends", path)
             expect('"k" = "new"' in said, f"node {n.id} proves it to who knows the first members: {said}")
             said = verify(folder, id, says(n, "Q.PROOF", "k", "AT", batch))
@@ -100,7 +100,7 @@ def members_change(folder: str) -> None:
 def many_clients(folder: str) -> None:
     """Each has a key of its own, so it knows every answer; and more commands at once than go into one request."""
     with Cluster(os.path.join(folder, "many"), 4, flags=FLAGS, extra_ports=1) as cluster:
-        cluster.start(30)
+        cluster.start()
         with Agent(cluster, open_ledger(cluster)) as agent:
             wrong = []
 
@@ -135,7 +135,7 @@ def clocks_were_ahead(folder: str) -> None:
     with Cluster(os.path.join(folder, "clocks"), 4, flags=FLAGS, extra_ports=1) as cluster:
         for n in cluster.nodes:
             n.env = ahead
-        cluster.start(30)
+        cluster.start()
         id = open_ledger(cluster)
         with Agent(cluster, id, "--key", os.path.join(folder, "agent.key")) as agent:
             agent.kill()
@@ -145,9 +145,9 @@ def clocks_were_ahead(folder: str) -> None:
             for n in cluster.nodes:
                 n.kill9()
                 n.env = {}
-            cluster.start(30)
+            cluster.start()
             for n in cluster.nodes:
-                wait_until(lambda n=n: says(n, "SET", "back", str(n.id)) == "OK", 20, f"node {n.id} writes by the right time")
+                wait_until(lambda n=n: says(n, "SET", "back", str(n.id)) == "OK", f"node {n.id} writes by the right time")
             agent.kill()
             agent.start()
             with Client("127.0.0.1", agent.port, timeout=20) as client:
@@ -156,14 +156,14 @@ def clocks_were_ahead(folder: str) -> None:
 
 def writers_are_named(folder: str) -> None:
     with Cluster(os.path.join(folder, "writers"), 4, flags=FLAGS, extra_ports=2) as cluster:
-        cluster.start(30)
+        cluster.start()
         id = open_ledger(cluster)
         members = cluster.nodes[:3]
         with Agent(cluster, id) as owner, Agent(cluster, id, place=1) as other:
             with Client("127.0.0.1", owner.port, timeout=20) as one, Client("127.0.0.1", other.port, timeout=20) as two:
                 expect(two.call("SET", "k", "1") == "OK", "at first anybody may write")
                 approved(cluster, members, "allow", "ledger", owner.writer)
-                wait_until(lambda: name(two.call("SET", "other", "2")) == "NOPERM", 20, "an agent without permission writes in vain")
+                wait_until(lambda: name(two.call("SET", "other", "2")) == "NOPERM", "an agent without permission writes in vain")
                 expect(other.writer in str(two.call("INCR", "k")), "and is told by which key")
                 expect(two.call("GET", "k") == b"1", "but reads")
                 expect(name(says(cluster.nodes[3], "SET", "k", "3")) == "NOPERM", "as do the clients of nodes")
@@ -171,13 +171,13 @@ def writers_are_named(folder: str) -> None:
                 ok, told = command(cluster, members[0], "deny", "ledger", owner.writer)
                 expect(not ok and "nobody could write" in told, f"somebody may always write: {told}")
                 approved(cluster, members, "allow", "ledger", "anyone")
-                wait_until(lambda: two.call("SET", "k", "4") == "OK", 20, "anybody may again")
+                wait_until(lambda: two.call("SET", "k", "4") == "OK", "anybody may again")
 
 
 def limited_past(folder: str) -> None:
     """Members that keep five seconds: one is away for longer, and one comes with an empty disk."""
     with Cluster(os.path.join(folder, "past"), 4, flags=FLAGS) as cluster:
-        cluster.start(30)
+        cluster.start()
         id = open_ledger(cluster, None, "history=5s")
         a, b, c, d = cluster.nodes
 
@@ -189,11 +189,11 @@ def limited_past(folder: str) -> None:
                 nonlocal count
                 count = says(a, "INCR", "n")
                 return isinstance(count, int) and until()
-            wait_until(is_over, 60, lambda: f"{what}: {count!r}")
+            wait_until(is_over, lambda: f"{what}: {count!r}")
             return count
 
         def number(node: Node, what: bytes) -> int:
-            return wait_until(lambda: status(node), 20, f"node {node.id} tells of itself")[what]
+            return wait_until(lambda: status(node), f"node {node.id} tells of itself")[what]
         write(lambda: number(a, b"kept-from") > 20, "the past goes")
         told = [str(says(n, "Q.PROOF", "n", "AT", 5)) for n in (a, b)]
         expect(all(t.startswith("NOHISTORY this ledger keeps its past from batch") for t in told), f"what is not kept is named: {told}")
@@ -204,8 +204,8 @@ def limited_past(folder: str) -> None:
         d.kill9()
         write(lambda: number(a, b"kept-from") > batch + 5, "what the one that is away lacks goes, too")
         d.start()
-        wait_until(lambda: "tells the state behind batch" in d.log_since_start(), 20, "another one tells it the state")
-        wait_until(lambda: status(d).get(b"has-begun") == 1, 40, "it is a member again")
+        wait_until(lambda: "tells the state behind batch" in d.log_since_start(), "another one tells it the state")
+        wait_until(lambda: status(d).get(b"has-begun") == 1, "it is a member again")
         c.kill9()
         count = write(lambda: True, "three of four go on, and it is one of them")
         expect(says(d, "GET", "n") == str(count).encode(), "with the same state")
@@ -240,7 +240,7 @@ def full_disk(folder: str) -> None:
         a, b, c, d = cluster.nodes
         os.makedirs(d.dir)
         mount_tmpfs(d.dir, "192m")
-        cluster.start(30)
+        cluster.start()
         open_ledger(cluster)
         expect(says(a, "SET", "before", "there") == "OK", "written")
         ballast = fill(d.dir)
@@ -251,23 +251,23 @@ def full_disk(folder: str) -> None:
             count += 1
             expect(says((a, b, c)[count % 3], "SET", f"k{count}", value) == "OK", "the other three go on")
             return d.metric("disk_full") == 1 and status(d).get(b"has-begun") != 1
-        wait_until(is_full, 60, "it has no room for batches", every=0)
+        wait_until(is_full, "it has no room for batches", every=0)
         told = [says(n, "SET", f"on:{n.id}", value) for n in cluster.nodes]
         expect(told == ["OK"] * 4, f"clients of all nodes write on: {told}")
         d.kill9()
         d.start()
         # Members keep no answer that long: it is lost if the request reaches one of them alone at first.
-        wait_until(lambda: says(d, "GET", f"on:{d.id}", timeout=2) == value.encode(), 20, "started with a full disk it asks the others for its clients")
+        wait_until(lambda: says(d, "GET", f"on:{d.id}", timeout=2) == value.encode(), "started with a full disk it asks the others for its clients")
         os.unlink(ballast)
-        wait_until(lambda: says(d, "GET", f"on:{c.id}", timeout=2) == value.encode(), 30, "it has caught up")
+        wait_until(lambda: says(d, "GET", f"on:{c.id}", timeout=2) == value.encode(), "it has caught up")
         a.kill9()
-        wait_until(lambda: says(b, "SET", "after", "1") == "OK", 20, "and counts again")
+        wait_until(lambda: says(b, "SET", "after", "1") == "OK", "and counts again")
 
 
 def paused(folder: str) -> None:
     """A member that left the view of the others, as it had not heard of them, would be missing when another one is killed."""
     with Cluster(os.path.join(folder, "paused"), 4, flags=FLAGS, extra_ports=1) as cluster:
-        cluster.start(30)
+        cluster.start()
         *others, d = cluster.nodes
 
         def stays(what: str) -> None:
@@ -277,7 +277,7 @@ def paused(folder: str) -> None:
 
             def views() -> list:
                 return [(told.get(b"view"), told.get(b"has-begun")) for told in map(status, cluster.nodes)]
-            wait_until(lambda: len(set(views())) == 1, 10, lambda: f"it is one of them still: {what}: {views()}")
+            wait_until(lambda: len(set(views())) == 1, lambda: f"it is one of them still: {what}: {views()}")
         with Agent(cluster, open_ledger(cluster)) as agent:
             counting = Counting(agent)
             for _ in range(2):
@@ -301,7 +301,7 @@ def paused(folder: str) -> None:
 
 def too_few(folder: str) -> None:
     with Cluster(os.path.join(folder, "few"), 4, flags=HASTY) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_ledger(cluster)
         for n in cluster.nodes[2:]:
             n.kill9()
@@ -312,22 +312,22 @@ def too_few(folder: str) -> None:
         for client in clients:
             client.send("SET", "k", "1")
         told = {name(client.receive(timeout=20)) for client in clients}
-        in_time(time.monotonic() - began, 5, "all are answered")
+        aim(time.monotonic() - began, 5, "all are answered")
         expect(told <= {"UNKNOWN", "NOQUORUM"}, f"all hear that it is not known whether it was done: {told}")
 
 
 def forgotten(folder: str) -> None:
     with Cluster(os.path.join(folder, "forgotten"), 4, flags=FLAGS) as cluster:
-        cluster.start(30)
+        cluster.start()
         open_ledger(cluster)
         cluster.quorate("ks", "drop", "ledger", "--yes")
         for n in cluster.nodes:
-            wait_until(lambda n=n: "quorate ledger forget" in n.log(), 20, f"node {n.id} keeps its rows")
+            wait_until(lambda n=n: "quorate ledger forget" in n.log(), f"node {n.id} keeps its rows")
             part = n.log().rpartition("quorate ledger forget ")[2].split()[0]
-            done = run_limited([cluster.binary, "ledger", "forget", part, "--node", f"127.0.0.1:{n.admin_port}"], 20)
+            done = run_limited([cluster.binary, "ledger", "forget", part, "--node", f"127.0.0.1:{n.admin_port}"])
             expect(done.returncode == 0, f"node {n.id} forgets them: {done.stderr}")
         for n in cluster.nodes:
-            wait_until(lambda n=n: f"partition {part}: replica {n.id} is no member any more and is deleted" in n.log(), 20, f"node {n.id} deletes them")
+            wait_until(lambda n=n: f"partition {part}: replica {n.id} is no member any more and is deleted" in n.log(), f"node {n.id} deletes them")
         time.sleep(1)  # the others may still speak to it
         expect([n.alive() for n in cluster.nodes] == [True] * 4, "all nodes live")
 
@@ -340,7 +340,7 @@ def fill_up(cluster: Cluster) -> str:
     def is_full() -> bool:
         expect(says(first, "SET", "k", "v" * 100_000) == "OK", "the others go on")
         return full.metric("disk_full") == 1 and status(full).get(b"has-begun") != 1
-    wait_until(is_full, 60, "it has no room for batches", every=0)
+    wait_until(is_full, "it has no room for batches", every=0)
     return ballast
 
 
@@ -352,7 +352,7 @@ def asked_beside_full_disk(folder: str) -> None:
         *others, d = cluster.nodes
         os.makedirs(d.dir)
         mount_tmpfs(d.dir, "192m")
-        cluster.start(30)
+        cluster.start()
         open_ledger(cluster)
         ballast = fill_up(cluster)
         for n in others:
@@ -362,7 +362,7 @@ def asked_beside_full_disk(folder: str) -> None:
             client.send("INCR", "n")
             time.sleep(0.5)  # it has asked them by then
             os.unlink(ballast)
-            wait_until(lambda: b"has-begun" in status(d), 15, "it may be a member again")
+            wait_until(lambda: b"has-begun" in status(d), "it may be a member again")
             for n in others:
                 n.start()
             expect(client.receive() == 1, "its client is answered")
@@ -376,15 +376,15 @@ def changes_beside_full_disk(folder: str) -> None:
         a, b, c, d = cluster.nodes
         os.makedirs(d.dir)
         mount_tmpfs(d.dir, "192m")
-        cluster.start(30)
+        cluster.start()
         open_ledger(cluster)
         for n in (a, d):
             approved(cluster, [a, b, c], "allow", "ledger", status(n)[b"key-of-this-node"].decode())
-            wait_until(lambda n=n: status(n)[b"key-of-this-node"] in status(a)[b"writers"], 20, f"node {n.id} may write")
+            wait_until(lambda n=n: status(n)[b"key-of-this-node"] in status(a)[b"writers"], f"node {n.id} may write")
         fill_up(cluster)
         expect(says(d, "SET", "k", "1") == "OK", "it may write still")
         approved(cluster, [a, b, c], "keep", "ledger", "30d")
-        wait_until(lambda: status(a)[b"history"] != b"all", 20, "the members have another word")
+        wait_until(lambda: status(a)[b"history"] != b"all", "the members have another word")
         expect(says(d, "SET", "k", "2") == "OK", "it asks those who are members now")
 
 
@@ -405,4 +405,4 @@ CASES = [
 
 if __name__ == "__main__":
     WHY_NOT = in_namespaces("mount")
-    run_cases("upkeep", 280, CASES)
+    run_cases("upkeep", CASES)

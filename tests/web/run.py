@@ -29,7 +29,7 @@ def page_of(node: Node) -> str:
 
 
 def main() -> None:
-    suite = Suite("web", limit=200)
+    suite = Suite("web")
     browser = Browser(f"{suite.dir}/browser")
     sources = Sources()
     browser.open()
