@@ -80,7 +80,6 @@ bench-rest: setup-tests build
 	@echo && QUORATE_BIN=$(BUILD)/quorate bench/memory.py
 
 tidy: setup-tests
-	@test -f $(BUILD)/build.ninja || cmake -S . -B $(BUILD) -G Ninja >/dev/null
 	@tools/tidy.py $(BUILD)
 	@web/build.py --lint
 

@@ -6,11 +6,24 @@
 set -eu
 cd "$(dirname "$0")/.."
 
+# What Debian lacks comes from PyPI, into a virtual environment that needs no root.
+lists=" $* "
+finish() {
+    case $lists in *" test "*) ;; *) exit 0 ;; esac
+    if ! cmp -s tools/requirements-test.txt build-venv/requirements.txt; then
+        echo "setup: installing tools/requirements-test.txt into build-venv"
+        python3 -m venv --clear build-venv
+        build-venv/bin/pip install -q --disable-pip-version-check -r tools/requirements-test.txt
+        cp tools/requirements-test.txt build-venv/requirements.txt
+    fi
+    exit 0
+}
+
 packages=""
 for list in "$@"; do packages="$packages $(sed 's/#.*//' "tools/packages-$list.txt")"; done
 if ! command -v dpkg-query >/dev/null; then
     echo "setup: this system has no dpkg; install the equivalents of: $(echo $packages)" >&2
-    exit 0
+    finish
 fi
 
 missing=""
@@ -18,7 +31,7 @@ for package in $packages; do
     status=$(dpkg-query -W -f='${db:Status-Status}' "$package" 2>/dev/null || true)
     [ "$status" = installed ] || command -v "$package" >/dev/null || missing="$missing $package"
 done
-[ -n "$missing" ] || exit 0
+[ -n "$missing" ] || finish
 
 if [ "$(id -u)" -ne 0 ]; then
     echo "setup: these packages are missing:$missing" >&2
@@ -53,3 +66,4 @@ if command -v systemctl >/dev/null; then
         systemctl --quiet disable "$unit"
     done
 fi
+finish

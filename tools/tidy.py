@@ -3,8 +3,7 @@
 
 Fails on: includes that src/DEPS does not allow, headers that do not compile alone, banned calls,
 mutable globals, one global name in two folders, leftover markers, headers nobody includes, files that
-clang-format would change (src/.format-ignore names the older ones that wait for their turn), files that
-the documentation names and that are not there.
+the documentation names and that are not there, and the findings of the linters (tools/lint.py).
 Prints the ten longest files and functions, how many lines pass 100 columns, and the largest circles of
 files that call each other: thermometers, no gates.
 
@@ -18,9 +17,10 @@ import subprocess
 import sys
 import textwrap
 
+import lint
+
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 COLUMNS = 100
-FORMATTER = 14  # Debian 12's clang-format; each version formats a little differently
 
 # Folders that may name a foreign header: a dependency hides behind one folder.
 FOREIGN = {
@@ -190,7 +190,9 @@ def check_calls(report, files, allowed):
             rules += BANNED_IN_SOURCES
             if is_under(folder, CORES):
                 rules += BANNED_IN_CORES
-        for number, line in enumerate(code_only(read(path)).splitlines(), 1):
+        code = code_only(read(path))
+        rules = [rule for rule in rules if re.search(rule[0], code)]  # few files need a look at each line
+        for number, line in enumerate(code.splitlines(), 1):
             for pattern, may, instead in rules:
                 match = re.search(r"(?<![.>])" + pattern, line)
                 if not match or is_under(folder, may):
@@ -291,39 +293,6 @@ def check_names(report, build):
                 report.problems.append(f"{name}: {words[2]} is also defined in {first}")
 
 
-def check_format(report, files):
-    """New files are as clang-format writes them; src/.format-ignore names the older ones that are not.
-
-    That list is kept here: a name leaves it as soon as its file is formatted or gone. Names have no
-    folder, so that a file may move, and one that got another name takes the place of the old one.
-    """
-    version = subprocess.run(["clang-format", "--version"], capture_output=True, text=True).stdout
-    if f"version {FORMATTER}." not in version:
-        print(f"format: not checked, clang-format {FORMATTER} decides about it")
-        return
-
-    def find_unformatted(some):
-        done = subprocess.run(["clang-format", "--dry-run", *some], capture_output=True, text=True)
-        return re.findall(r"^(\S+?):\d+:\d+: warning: code should be clang-formatted", done.stderr, re.M)
-
-    at_once = os.cpu_count()
-    with concurrent.futures.ThreadPoolExecutor(at_once) as pool:
-        found = set().union(*pool.map(find_unformatted, [files[i::at_once] for i in range(at_once)]))
-    older = os.path.join(ROOT, "src/.format-ignore")
-    listed = set(read(older).split())
-    gone = listed - {os.path.basename(path) for path in files}
-    new = sorted(path for path in found if os.path.basename(path) not in listed)
-    if len(new) > len(gone):
-        for path in new:
-            report.add(path, 0, f"is not formatted: clang-format -i {os.path.relpath(path, ROOT)}")
-        return
-    names = {os.path.basename(path) for path in found}
-    if names != listed:
-        with open(older, "w", encoding="utf-8") as f:
-            f.write("".join(name + "\n" for name in sorted(names)))
-        print(f"src/.format-ignore: {len(listed)} names, now {len(names)}; it belongs to the commit")
-
-
 def find_circles(build):
     """Sets of files whose objects need each other, largest first."""
     objects = {}
@@ -420,7 +389,7 @@ def main():
     build = sys.argv[1] if len(sys.argv) > 1 else None
     check_names(report, build)
     check_globals(report, build)
-    check_format(report, files)
+    report.problems += lint.check()
     print_longest(files)
     print_circles(build)
     for problem in report.problems:

@@ -29,3 +29,11 @@
         const struct CMUnitTest tests[] = {__VA_ARGS__};                                           \
         return cmocka_run_group_tests(tests, NULL, NULL);                                          \
     }
+
+/* The static analyzer does not know that a failed check ends the test. */
+#ifdef __clang_analyzer__
+#undef CHECK
+#undef CHECK_OK
+#define CHECK(claim) ((claim) ? (void)0 : __builtin_trap())
+#define CHECK_OK(call) CHECK((call) == OK)
+#endif

@@ -1,0 +1,103 @@
+#!/usr/bin/python3
+"""The house rules and the linters on this tree; then the linters on a small tree with planted
+findings. Ends with `N passed, N failed, N skipped`."""
+import os
+import subprocess
+import sys
+from pathlib import Path
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from lib.report import expect, run
+
+ROOT = Path(__file__).resolve().parents[2]
+ATOI = "#include <stdlib.h>\n\nstatic inline int parse(const char *text) { return atoi(text); }\n"
+# File, content, and what the finding must contain.
+PLANTED = [
+    ("src/new/machine.c", ATOI, "cert-err34-c"),
+    ("src/new/machine.h", ATOI, "cert-err34-c"),
+    ("src/new/null.c", "int get(void)\n{\n    int *p = 0;\n    return *p;\n}\n", "NullDereference"),
+    ("src/new/layout.c", "int   count;\n", "is not formatted"),
+    ("tests/new/unused.py", "import os\n", "F401"),
+    ("tools/untyped.py", "def same(x):\n    return x\n", "no-untyped-def"),
+    ("tests/new/split.sh", "#!/bin/sh\nls $1\n", "SC2086"),
+    ("tests/new/no-suffix", "#!/bin/sh\nls $1\n", "SC2086"),
+]
+
+
+class Tree:
+    """The linter driver and its settings in a directory of their own."""
+
+    def __init__(self, place):
+        self.root = Path(place, "tree")
+        for name in ("tools/lint.py", ".clang-tidy", ".clang-format", "ruff.toml"):
+            self.write(name, (ROOT / name).read_text())
+        (self.root / "build-venv").symlink_to(ROOT / "build-venv")
+
+    def write(self, name, text):
+        path = self.root / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(text)
+
+    def lint(self, exempt, env=None):
+        """The lines of the findings."""
+        listed = "".join(f"{line}\n" for line in ["tools/lint.py", *exempt])
+        self.write("tools/lint-exempt.txt", listed)
+        done = subprocess.run([sys.executable, self.root / "tools/lint.py"], env=env,
+                              capture_output=True, text=True, check=False)
+        *lines, last = done.stdout.splitlines() or [done.stderr]
+        found = [line for line in lines if not line.startswith("lint: ")]
+        expect(last == f"lint: {len(found)} problems", done.stdout + done.stderr)
+        expect(done.returncode == bool(found), f"exit status {done.returncode} with {found}")
+        expect((self.root / "tools/lint-exempt.txt").read_text() == listed, "the list is unchanged")
+        return found
+
+
+def expect_finding(found, name, text):
+    expect(any(line.startswith(f"{name}:") and text in line for line in found),
+           f"no {text} for {name} in {found}")
+
+
+def check_planted(suite):
+    tree = Tree(suite.dir)
+    version = subprocess.check_output(["clang-format", "--version"], text=True)
+    planted = [row for row in PLANTED if "version 14." in version or "formatted" not in row[2]]
+    for name, content, _ in planted:
+        tree.write(name, content)
+    old = [f"{name} unformatted" for name, _, _ in planted]
+
+    with suite.case("a finding in a new C, Python or shell file fails, whatever its base name"):
+        tree.write("src/old/machine.c", ATOI)
+        old.append("src/old/machine.c")
+        found = tree.lint(["src/old/machine.c"])
+        for name, _, text in planted:
+            expect_finding(found, name, text)
+        expect(not any(line.startswith("src/old/") for line in found), found)
+    with suite.case("the same lines pass in old files, also in a header that a new file includes"):
+        tree.write("src/new/user.c", '#include "new/machine.h"\n')
+        tree.write("tests/new/untyped.py", "def same(x):\n    return x\n")
+        found = tree.lint(old)
+        expect(not found, found)
+    if planted == PLANTED:
+        with suite.case("an old file that was formatted must stay formatted"):
+            found = tree.lint([*old, "src/new/layout.c"])
+            expect_finding(found, "src/new/layout.c", "is not formatted")
+    with suite.case("a line for a file that does not exist fails"):
+        found = tree.lint([*old, "src/old/gone.c"])
+        expect_finding(found, "tools/lint-exempt.txt", "src/old/gone.c")
+    with suite.case("a missing linter fails"):
+        (tree.root / "build-venv").unlink()
+        found = tree.lint(old, env={"PATH": str(tree.root)})
+        expect(len(found) == 5 and all("is not installed" in line for line in found), found)
+
+
+def body(suite):
+    with suite.case("the tree keeps the house rules and passes the linters"):
+        done = subprocess.run([ROOT / "tools/tidy.py", os.environ.get("BUILD", "build")], cwd=ROOT,
+                              capture_output=True, text=True, check=False)
+        problems = [line for line in done.stdout.splitlines() if not line.startswith(" ")]
+        expect(done.returncode == 0, "\n".join(problems) + done.stderr)
+    check_planted(suite)
+
+
+if __name__ == "__main__":
+    run("tidy", body)
