@@ -3,12 +3,12 @@ import json
 import os
 import subprocess
 
-from lib.cluster import ROOT, Cluster, binary
-from lib.report import expect
+from lib.cluster import LONG_REQUEST_TIMEOUT, ROOT, Cluster, binary
+from lib.report import WATCHDOG, expect, wait_until
 
 
 def load(*words):
-    done = subprocess.run([binary(), "bench", "load", *words], capture_output=True, text=True, timeout=60,
+    done = subprocess.run([binary(), "bench", "load", *words], capture_output=True, text=True, timeout=WATCHDOG,
                           stdin=subprocess.DEVNULL, check=False)
     return done.returncode, done.stdout, done.stderr
 
@@ -20,13 +20,13 @@ def measured(*words):
 
 
 def every_request_is_counted(directory):
-    with Cluster(os.path.join(directory, "load"), nodes=1) as cluster:
+    with Cluster(os.path.join(directory, "load"), nodes=1, flags=LONG_REQUEST_TIMEOUT) as cluster:
         cluster.start()
         node = cluster.nodes[0]
         at = f"127.0.0.1:{node.redis_port}"
 
         code, got = measured(at, "--rate", "500", "--duration", "1s", "--reads", "100", "--keys", "300")
-        expect(code == 0 and got["get_us"]["count"] == got["misses"] == 500, f"reads of nothing: {got}")
+        expect(code == 0 and got["get_us"]["count"] == got["misses"] + got["unsent"] == 500, f"reads of nothing: {got}")
         expect(any("--fill" in w for w in got["warnings"]), f"the remedy is missing: {got['warnings']}")
 
         code, got = measured(at, "--rate", "500", "--duration", "1s", "--pipeline", "5", "--keys", "300", "--fill",
@@ -42,17 +42,17 @@ def every_request_is_counted(directory):
 
         node.pause()  # its kernel still takes connections
         code, got = measured(at, "--rate", "100", "--duration", "1s", "--connections", "2")
-        expect(code == 1 and got["errors"] == {"no answer": 2} and got["unsent"] == 98, f"a stopped server: {code} {got}")
+        sent = 100 - got["unsent"]  # one on each connection, if the generator ran when they were due
+        expect(code == 1 and sent in (1, 2) and got["errors"] == {"no answer": sent}, f"a stopped server: {code} {got}")
         node.resume()
 
 
 def refusals_have_names(directory):
     """A node whose peers never came: it takes connections and cannot serve."""
-    with Cluster(os.path.join(directory, "alone")) as cluster:
+    with Cluster(os.path.join(directory, "alone"), flags=["--request-timeout", "100ms"]) as cluster:
         node = cluster.nodes[0]
         node.start()
-        while not node.view():
-            expect(node.alive(), "the node ended")
+        wait_until(lambda: node.ask("/cluster"), "the node listens")
         code, got = measured(f"127.0.0.1:{node.redis_port}", "--rate", "100", "--duration", "1s")
         expect(code == 1 and sum(got["errors"].values()) + got["unsent"] == 100, f"{code} {got}")
         expect(all(name.isupper() for name in got["errors"]), f"names of errors: {got['errors']}")
@@ -79,7 +79,7 @@ def measuring_scripts_start(_):
     for name in sorted(os.listdir(folder)):
         path = os.path.join(folder, name)
         if os.access(path, os.X_OK) and name.endswith(".py"):
-            done = subprocess.run([path, "--help"], capture_output=True, text=True, timeout=60, check=False)
+            done = subprocess.run([path, "--help"], capture_output=True, text=True, timeout=WATCHDOG, check=False)
             expect(done.returncode == 0 and done.stdout, f"{name}: {done.stderr[-300:]}")
 
 

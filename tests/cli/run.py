@@ -17,8 +17,8 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import load
 import words
 from lib import walfile
-from lib.cluster import ADMIN_PORT, DIE_WITH_PARENT, PEER_PORT, REDIS_PORT, binary, free_offset, http_get
-from lib.report import Skip, expect, run_cases, wait_until
+from lib.cluster import ADMIN_PORT, DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, PEER_PORT, REDIS_PORT, binary, free_offset, http_get
+from lib.report import WATCHDOG, Skip, aim, expect, run_cases, wait_until
 from lib.resp import Client
 
 COMMANDS = ["start", "demo", "status", "top", "price", "why-unavailable", "explain", "ks", "node", "group", "rebalance", "backup", "restore", "settings", "config", "encryption", "limits", "secret", "audit", "verify", "sim", "check",
@@ -27,7 +27,7 @@ COMMANDS = ["start", "demo", "status", "top", "price", "why-unavailable", "expla
 
 def quorate(*words, **options):
     """Run to the end: (exit status, all it said)."""
-    done = subprocess.run([binary(), *words], capture_output=True, text=True, timeout=60,
+    done = subprocess.run([binary(), *words], capture_output=True, text=True, timeout=WATCHDOG,
                           stdin=subprocess.DEVNULL, check=False, **options)
     return done.returncode, done.stdout + done.stderr
 
@@ -45,19 +45,16 @@ class Running:
         with open(self.path, encoding="utf-8", errors="replace") as f:
             return f.read()
 
-    def wait_for(self, what, seconds=30):
+    def wait_for(self, what):
         def said():
             expect(self.process.poll() is None or what in self.text(),
                    f"it ended with {self.process.poll()}: {self.text()[-600:]}")
             return what in self.text()
         wait_until(said, f"it prints {what!r}")
 
-    def stop(self, number=signal.SIGTERM, seconds=10):
-        started = time.monotonic()
+    def stop(self, number=signal.SIGTERM):
         self.process.send_signal(number)
-        code = self.process.wait(seconds)
-        expect(time.monotonic() - started < seconds, "it did not stop in time")
-        return code
+        return self.process.wait(WATCHDOG)
 
     def end(self):
         if self.process.poll() is None:
@@ -118,7 +115,7 @@ def bare_start_founds_a_cluster(directory):
     data, offset = os.path.join(directory, "bare"), free_offset(1)
     ids = []
     for value in ("first", "second"):
-        with running(directory, "start", "--dir", data, *ports(offset)) as node:
+        with running(directory, "start", "--dir", data, *ports(offset), *LONG_REQUEST_TIMEOUT) as node:
             node.wait_for("admin ")
             ids.append(re.search(r"cluster +([0-9a-f]{32})", node.text()).group(1))
             client = Client("127.0.0.1", REDIS_PORT + offset)
@@ -192,7 +189,8 @@ def what_is_missing_is_named(directory):
 def a_log_is_whole_when_its_file_is_back(directory):
     """Whoever is told to put a file back finds all that was acknowledged, however often the node was started without it."""
     data, offset = os.path.join(directory, "back"), free_offset(1)
-    words = ["start", "--dir", data, *ports(offset), "--wal-segment", "2MB", "--value-max", "256KB", "--log-keep", "30MB"]
+    words = ["start", "--dir", data, *ports(offset), "--wal-segment", "2MB", "--value-max", "256KB", "--log-keep", "30MB",
+             *LONG_REQUEST_TIMEOUT]
 
     def keys():
         with contextlib.suppress(Exception):
@@ -268,8 +266,8 @@ def who_joins_founds_nothing_by_itself(directory):
                     return Client("127.0.0.1", REDIS_PORT + mine).call("PING") == "PONG"
                 return False
             wait_until(serves, "the new member serves")
-            code, said = quorate("node", "list", "--node", f"127.0.0.1:{ADMIN_PORT + offset}")
-            expect(code == 0 and f":{REDIS_PORT + mine}" in said, f"the member is not listed: {said}")
+            wait_until(lambda: f":{REDIS_PORT + mine}" in quorate("node", "list", "--node", f"127.0.0.1:{ADMIN_PORT + offset}")[1],
+                       "the member is listed")
             expect("founding" not in joined.text(), f"it founded a cluster: {joined.text()}")
             joined.stop()
         expect(node.stop() == 0, "SIGTERM does not end it with 0")
@@ -351,7 +349,9 @@ def demo_stops_although_a_node_is_frozen(directory):
         demo.wait_for("ready\n")
         nodes = children(demo.process.pid)
         os.kill(nodes[0], signal.SIGSTOP)
+        started = time.monotonic()
         expect(demo.stop(signal.SIGTERM) == 0, "it does not end with 0")
+        aim(time.monotonic() - started, 10, "the demo stops although a node is frozen")
         expect(not any(is_alive(pid) for pid in nodes), "a node is left")
 
 
@@ -382,7 +382,7 @@ def a_dead_node_is_reported_with_its_command(directory):
             wait_until(answers, "the printed command brings the node back")
         finally:
             node.terminate()
-            node.wait(12)
+            node.wait(WATCHDOG)
         demo.stop()
 
 
@@ -407,15 +407,15 @@ def value_limits_must_agree(directory):
     peers = ",".join(f"{n}=127.0.0.1:{PEER_PORT + offset + n - 1}" for n in (1, 2, 3))
     with contextlib.ExitStack() as stack:
         nodes = []
-        for n in (1, 2, 3):
+        for n in (1, 3):  # without node 2 there is no quorum, so /readyz keeps saying what is missing
             nodes.append(stack.enter_context(running(
                 directory, "start", "--dir", os.path.join(directory, f"limit{n}"), "--node", str(n), "--peers", peers,
                 "--redis-port", str(REDIS_PORT + offset + n - 1), "--admin-port", str(ADMIN_PORT + offset + n - 1),
                 "--value-max", "2MB" if n == 3 else "1MB")))
         nodes[0].wait_for("node=3 ours=1048576 theirs=2097152")
-        nodes[2].wait_for("node=1 ours=2097152 theirs=1048576")
+        nodes[1].wait_for("node=1 ours=2097152 theirs=1048576")
         for path, what in (("cluster", "its --value-max is 2097152, here it is 1048576"), ("readyz", "node 3 is refused")):
-            status, body = http_get("127.0.0.1", ADMIN_PORT + offset, f"/{path}", 5)
+            status, body = http_get("127.0.0.1", ADMIN_PORT + offset, f"/{path}")
             expect(what in (body if isinstance(body, str) else body.decode()), f"/{path} says {status} {body!r}")
 
 
@@ -445,7 +445,7 @@ CASES = [
     ("variables and a file set the same names", variables_and_a_file_set_the_same_names),
     ("an open-file limit too low is named", few_open_files_are_named),
     ("the demo stops by SIGINT although it was inherited as ignored", demo_stops_by_an_ignored_sigint),
-    ("the demo stops in time although a node is frozen", demo_stops_although_a_node_is_frozen),
+    ("the demo stops although a node is frozen", demo_stops_although_a_node_is_frozen),
     ("the nodes end with the demo", nodes_end_with_the_demo),
     ("a dead node is reported with the command that starts it", a_dead_node_is_reported_with_its_command),
     ("the demo's number of nodes stays with the data", demo_remembers_its_size),

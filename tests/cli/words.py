@@ -7,8 +7,8 @@ import subprocess
 import urllib.parse
 import urllib.request
 
-from lib.cluster import ROOT, Cluster, binary
-from lib.report import expect, wait_until
+from lib.cluster import LONG_REQUEST_TIMEOUT, ROOT, Cluster, binary
+from lib.report import WATCHDOG, expect, wait_until
 
 NOBODY = "127.0.0.1:1"
 NEEDS = {"ks": ["list"], "node": ["list"], "group": ["list"], "rebalance": ["status"], "version": ["show"], "backup": ["{}/none"],
@@ -16,7 +16,7 @@ NEEDS = {"ks": ["list"], "node": ["list"], "group": ["list"], "rebalance": ["sta
 
 
 def quorate(*words, **options):
-    done = subprocess.run([binary(), *words], capture_output=True, text=True, timeout=60, stdin=subprocess.DEVNULL, check=False,
+    done = subprocess.run([binary(), *words], capture_output=True, text=True, timeout=WATCHDOG, stdin=subprocess.DEVNULL, check=False,
                           **options)
     return done.returncode, done.stdout, done.stderr
 
@@ -39,7 +39,7 @@ def a_file_is_checked_before_it_is_used(directory):
 
 
 def a_node_tells_its_settings_and_names(directory):
-    with Cluster(os.path.join(directory, "told"), nodes=1) as cluster:
+    with Cluster(os.path.join(directory, "told"), nodes=1, flags=LONG_REQUEST_TIMEOUT) as cluster:
         cluster.start()
         node = cluster.nodes[0]
         at = f"127.0.0.1:{node.admin_port}"
@@ -49,7 +49,7 @@ def a_node_tells_its_settings_and_names(directory):
 
         words = f"(quorate ks --node {at} show '')"
         script = f"source {ROOT}/share/completions/quorate.bash; COMP_WORDS={words}; COMP_CWORD=5; _quorate; echo ${{COMPREPLY[@]}}"
-        done = subprocess.run(["bash", "-c", script], capture_output=True, text=True, check=True, timeout=20,
+        done = subprocess.run(["bash", "-c", script], capture_output=True, text=True, check=True, timeout=WATCHDOG,
                               env={**os.environ, "PATH": f"{os.path.dirname(binary())}:{os.environ['PATH']}"})
         expect(done.stdout.split() == ["core", "default"], f"names of keyspaces: {done}")
 
@@ -63,7 +63,7 @@ def a_node_tells_its_settings_and_names(directory):
 
 
 def a_password_is_asked_for(directory):
-    with Cluster(os.path.join(directory, "asked"), nodes=1) as cluster:
+    with Cluster(os.path.join(directory, "asked"), nodes=1, flags=LONG_REQUEST_TIMEOUT) as cluster:
         cluster.start()
         at = f"127.0.0.1:{cluster.nodes[0].admin_port}"
         for words in (["ann", "on", ">secret", "role=admin"], ["default", "off"]):
@@ -110,8 +110,8 @@ def a_log_is_json_and_rotates(directory):
         os.kill(node.pid, signal.SIGHUP)
         wait_until(lambda: os.path.exists(log), "the log is opened anew")
         told = urllib.parse.urlencode({"text": "a write was lost", "key": "k", "level": "default"}).encode()
-        urllib.request.urlopen(f"http://127.0.0.1:{node.admin_port}/v1/alerts", told, timeout=5).close()
-        expect(lines(log)[-1]["fields"]["what"] == "a write was lost", f"it goes on in the new file: {lines(log)}")
+        urllib.request.urlopen(f"http://127.0.0.1:{node.admin_port}/v1/alerts", told, timeout=WATCHDOG).close()
+        expect(any(line.get("fields", {}).get("what") == "a write was lost" for line in lines(log)), f"it goes on in the new file: {lines(log)}")
 
 
 def failures_are_json_where_that_was_asked(directory):

@@ -1,5 +1,5 @@
 """Publish and subscribe through all nodes, with redis-py and with raw connections."""
-from lib.report import expect, wait_until
+from lib.report import WATCHDOG, expect, wait_until
 from lib.resp import Client
 
 
@@ -7,7 +7,7 @@ class Listener:
     """A raw connection that only listens."""
 
     def __init__(self, address, *words):
-        self.client = Client(*address, timeout=20)
+        self.client = Client(*address)
         self.client.send(*words)
         for _ in words[1:]:
             self.client.receive()
@@ -75,11 +75,7 @@ def redis_py(addresses):
     p.psubscribe("job.*")
 
     def next_message():
-        for _ in range(100):
-            message = p.get_message(timeout=0.1)
-            if message:
-                return message
-        return None
+        return wait_until(lambda: p.get_message(timeout=0.1), "a message", every=0)
 
     for cut in (False, True):
         if cut:
@@ -88,14 +84,12 @@ def redis_py(addresses):
             mine = [c["id"] for c in other.client_list() if int(c["psub"])]
             other.client_kill_filter(_id=mine[0])
             try:
-                p.get_message(timeout=5)
+                p.get_message(timeout=WATCHDOG)
             except redis.ConnectionError:
                 p.connection.connect()  # it subscribes again by itself
-        while p.get_message(timeout=0.2):
-            pass
         seen.clear()
         wait_until(lambda: r.publish("jobs", "1") == 1, "a subscriber")
-        r.publish("job.a", "2")
+        wait_until(lambda: r.publish("job.a", "2") == 1, "a subscriber of the pattern")
         message = next_message()
         expect(message and message["channel"] == "job.a" and message["pattern"] == "job.*", f"{message}")
         expect(set(seen) == {"1"}, f"handler saw {seen}")

@@ -7,13 +7,12 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import Cluster
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
 from lib.report import expect, wait_until
 from lib.resp import Closed, RespError, encode
 
-FLAGS = ("--reactors", "4", "--restless", "3", "--clients-max", "60", "--request-timeout", "30s")
+FLAGS = ("--reactors", "4", "--restless", "3", "--clients-max", "60", *LONG_REQUEST_TIMEOUT)
 CONNECTIONS = 30
-SECONDS = 60
 
 
 def count_up(node, number, rounds, failures):
@@ -21,7 +20,7 @@ def count_up(node, number, rounds, failures):
     chance = random.Random(number)
     key, at = f"count{number}", 0
     try:
-        with node.client(SECONDS) as c:
+        with node.client() as c:
             for _ in range(rounds):
                 many = chance.randrange(1, 60)
                 got = c.pipeline([("INCR", key) if i % 2 == 0 else ("GET", key) for i in range(2 * many)])
@@ -44,7 +43,7 @@ def in_order(node):
 
 def about_the_node(node):
     """What concerns other connections reaches them wherever they are."""
-    clients = [node.client(SECONDS) for _ in range(CONNECTIONS)]
+    clients = [node.client() for _ in range(CONNECTIONS)]
     for _ in range(5):
         for c in clients:
             c.must("PING")
@@ -70,7 +69,7 @@ def about_the_node(node):
 
 def begin_anew(node):
     """Who a client is, is asked again at each RESET, while its socket's reactor reads the next one."""
-    clients = [node.client(SECONDS) for _ in range(4)]
+    clients = [node.client() for _ in range(4)]
     for _ in range(5000):
         for c in clients:
             c.send_bytes(encode("RESET"))
@@ -81,13 +80,13 @@ def begin_anew(node):
 
 def slow_readers(node):
     """Who does not read holds up nobody, and gets all in the end."""
-    with node.client(SECONDS) as c:
+    with node.client() as c:
         c.must("SET", "large", "x" * 3000000)
-    slow = [node.client(SECONDS) for _ in range(8)]
+    slow = [node.client() for _ in range(8)]
     for c in slow:
         for _ in range(4):
             c.send("GET", "large")
-    with node.client(SECONDS) as c:
+    with node.client() as c:
         for i in range(200):
             c.must("SET", "small", i)
     for c in slow:
@@ -97,12 +96,11 @@ def slow_readers(node):
 
 def connections_counted(node):
     """The limit is the node's, whatever reactor they are on."""
-    wait_until(lambda: node.metric("redis_connected_clients") == 0, "all earlier ones are gone")
-    held = [node.client(SECONDS) for _ in range(60)]
+    held = [node.client() for _ in range(60)]
     for c in held:
         c.must("PING")
     try:
-        with node.client(SECONDS) as c:
+        with node.client() as c:
             refused = c.call("PING")
         expect(isinstance(refused, RespError) and "max number of clients" in refused, f"the 61st hears {refused}")
     except Closed:
@@ -115,9 +113,10 @@ def connections_counted(node):
 
 def check(directory):
     with Cluster(directory, nodes=1, flags=FLAGS) as cluster:
-        cluster.start(SECONDS)
+        cluster.start()
         node = cluster.node(1)
         for part in (in_order, about_the_node, begin_anew, slow_readers, connections_counted):
+            wait_until(lambda: node.metric("redis_connected_clients") == 0, "all earlier connections are gone")
             part(node)
         node.terminate()
 

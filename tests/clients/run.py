@@ -18,8 +18,8 @@ import threading
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import (ADMIN_PORT, DIE_WITH_PARENT, PEER_PORT, REDIS_PORT, binary, free_offset, http_get,
-                         run_limited)
+from lib.cluster import (ADMIN_PORT, DIE_WITH_PARENT, LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT, PEER_PORT, REDIS_PORT, binary,
+                         free_offset, http_get, run_limited)
 from lib.report import WATCHDOG, Failed, Skip, aim, expect, run, wait_until
 from lib.resp import Client, Parser, RespError
 import messages
@@ -46,6 +46,16 @@ class Demo:
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         threading.Thread(target=self._read, args=(self.process.stdout,), daemon=True).start()
         wait_until(self.is_ready, "demo prints `ready`", aim_seconds=READY_MAX)
+        for i in range(3):  # the demo waits only three seconds for a slow node
+            wait_until(lambda i=i: self.admin_page(i, "/readyz"), f"node {i + 1} is ready")
+
+    def admin_page(self, index, path):
+        """The body of a 200 reply, or None."""
+        try:
+            status, body = http_get("127.0.0.1", ADMIN_PORT + self.offset + index, path)
+        except OSError:
+            return None
+        return body if status == 200 else None
 
     def _read(self, stream):
         for line in stream:
@@ -76,14 +86,12 @@ class Demo:
 
     def leader(self):
         import json  # pylint: disable=import-outside-toplevel
-        for i in range(3):
-            try:
-                view = json.loads(http_get("127.0.0.1", ADMIN_PORT + self.offset + i, "/cluster")[1])
-            except (OSError, ValueError):
-                continue
-            if view["leader"]:
-                return view["leader"], view
-        raise Failed("no node names a leader")
+
+        def view_with_leader():
+            view = json.loads(self.admin_page(0, "/cluster"))
+            return view["leader"] and all(n["pid"] for n in view["nodes"]) and view
+        view = wait_until(view_with_leader, "node 1 knows the leader and all processes")
+        return view["leader"], view
 
     def kill(self):
         if self.process and self.process.poll() is None:
@@ -93,8 +101,8 @@ class Demo:
             wait_until(lambda: not [p for p in pids if os.path.exists(f"/proc/{p}")], "the nodes end when their parent dies")
 
 
-def cli(address, *words, seconds=20, stdin=None):
-    done = run_limited(["redis-cli", "-h", address[0], "-p", str(address[1]), *words], seconds, input=stdin or "")
+def cli(address, *words, stdin=None):
+    done = run_limited(["redis-cli", "-h", address[0], "-p", str(address[1]), *words], input=stdin or "")
     expect(done.returncode == 0, f"redis-cli {words} ended with {done.returncode}: {done.stderr}")
     return done.stdout.rstrip("\n")
 
@@ -126,9 +134,9 @@ def one_shots(addresses):
 
 # --- redis-benchmark ---
 
-def benchmark(address, *flags, seconds=60):
+def benchmark(address, *flags):
     """Requests per second by test; fails on any error line."""
-    done = run_limited(["redis-benchmark", "-h", address[0], "-p", str(address[1]), "--csv", *flags], seconds)
+    done = run_limited(["redis-benchmark", "-h", address[0], "-p", str(address[1]), "--csv", *flags], watchdog=5 * WATCHDOG)
     said = done.stdout + done.stderr
     expect(done.returncode == 0, f"redis-benchmark {flags} ended with {done.returncode}: {said[-400:]}")
     expect("Error" not in said and "WARNING" not in said, f"redis-benchmark {flags}: {said[-400:]}")
@@ -159,7 +167,7 @@ def benchmarks(suite, address, where):
 def values_of_all_sizes(addresses):
     import redis  # pylint: disable=import-outside-toplevel
     chance = random.Random(3)
-    clients = [redis.Redis(host=h, port=p, socket_timeout=30) for h, p in addresses]
+    clients = [redis.Redis(host=h, port=p, socket_timeout=WATCHDOG) for h, p in addresses]
     sizes = [0, 1, 2, 15, 16, 255, 1023, 1024, 1025, 4095, 4096, 4097, 65535, 65536, 100_001, (1 << 20) - 1,
              1 << 20, (1 << 20) + 1, 3_333_333, 8 << 20]
     for turn, size in enumerate(sizes):
@@ -179,10 +187,10 @@ def values_of_all_sizes(addresses):
 def redis_py(addresses):
     import redis  # pylint: disable=import-outside-toplevel
     for number, (host, port) in enumerate(addresses):
-        r = redis.Redis(host=host, port=port, decode_responses=True, socket_timeout=10)
+        r = redis.Redis(host=host, port=port, decode_responses=True, socket_timeout=WATCHDOG)
         p = f"py{number}:"
         expect(r.ping() is True, "ping")
-        expect(r.set(p + "a", "1", ex=100) is True and 98 <= r.ttl(p + "a") <= 100, "set with ex, ttl")
+        expect(r.set(p + "a", "1", ex=10000) is True and 10000 - WATCHDOG <= r.ttl(p + "a") <= 10000, "set with ex, ttl")
         expect(r.set(p + "a", "2", nx=True) is None and r.get(p + "a") == "1", "set nx refuses")
         expect(r.set(p + "a", "3", xx=True, get=True) == "1", "set xx get")
         expect(r.incrby(p + "n", 5) == 5 and r.decr(p + "n") == 4, "incrby, decr")
@@ -233,7 +241,7 @@ def half_closed(addresses):
     """As `printf ... | nc -N`: what was sent is answered although nothing more will come, then the node closes."""
     for host, port in addresses:
         for count in (1, 500):
-            with socket.create_connection((host, port), 10) as s:
+            with socket.create_connection((host, port), WATCHDOG) as s:
                 s.sendall(b"SET half closed\r\nGET half\r\n" * count + b"GET ha")
                 s.shutdown(socket.SHUT_WR)
                 got = b""
@@ -241,8 +249,13 @@ def half_closed(addresses):
                     got += piece
             expect(got == b"+OK\r\n$6\r\nclosed\r\n" * count,
                    f"{2 * count} requests before the end of input were answered with {len(got)} bytes: {got[-80:]!r}")
-    host, port = addresses[0]
-    with socket.create_connection((host, port), 10) as s:
+
+
+def half_closed_wait(address):
+    """The reply comes after the request timeout."""
+    with Client(*address) as c:
+        c.must("WAIT", 2, 0)
+    with socket.create_connection(address, WATCHDOG) as s:
         s.sendall(b"WAIT 9 0\r\n")
         s.shutdown(socket.SHUT_WR)
         got = s.recv(100)
@@ -258,17 +271,17 @@ def thousand_connections(address, count=1000):
     selector = selectors.DefaultSelector()
     clients = []
     for i in range(count):
-        clients.append(Client(*address, timeout=10))
+        clients.append(Client(*address))
     for turn in range(3):
         for i, c in enumerate(clients):
             c.send_bytes(f"SET conn{i} {turn}.{i}\r\nGET conn{i}\r\n".encode())
             c.waiting = ["OK", f"{turn}.{i}".encode()]
             c.socket.setblocking(False)
             selector.register(c.socket, selectors.EVENT_READ, c)
-        end = time.monotonic() + 20
+        end = time.monotonic() + WATCHDOG
         left = count
         while left:
-            expect(time.monotonic() < end, f"{left} of {count} connections have no answer after 20 s")
+            expect(time.monotonic() < end, f"{left} of {count} connections have no answer after {WATCHDOG} s")
             for key, _ in selector.select(1):
                 c = key.data
                 data = c.socket.recv(65536)
@@ -287,10 +300,10 @@ def thousand_connections(address, count=1000):
 
 
 def too_big(address):
-    with Client(*address, timeout=30) as c:
+    with Client(*address) as c:
         reply = c.call("SET", "huge", b"h" * (17 << 20))
         expect(isinstance(reply, RespError) and reply.name == "TOOBIG", f"17 MiB answered {reply!r:.80}")
-    with Client(*address, timeout=30) as c:
+    with Client(*address) as c:
         expect(c.must("GET", "huge") is None, "what answered TOOBIG is there")
 
 
@@ -310,6 +323,8 @@ def make_spread(demo):
     def led():
         return all("cluster_state:ok" in cli(a, *LOGIN, "CLUSTER", "INFO") for a in demo.addresses)
     wait_until(led, "every slot has a leader that every node knows")
+    # redis-benchmark reports the redirection after a move of a leader as an error.
+    wait_until(lambda: "nothing has to be moved" in run_limited([binary(), "rebalance", "status", *node]).stdout, "the leaders are balanced")
     with Client(*demo.addresses[0]) as c:
         number = next(n for n in range(16, 100) if c.call("SELECT", str(n)) == "OK" and b"user=" + SPREAD.encode() in
                       c.must("CLIENT", "INFO"))
@@ -373,7 +388,7 @@ def cluster_py(addresses):
 
 def many_look_like_one(addresses, number):
     import redis  # pylint: disable=import-outside-toplevel
-    clients = [redis.Redis(host=h, port=p, db=number, decode_responses=True, socket_timeout=10) for h, p in addresses]
+    clients = [redis.Redis(host=h, port=p, db=number, decode_responses=True, socket_timeout=WATCHDOG) for h, p in addresses]
     first, last = clients[0], clients[-1]
     last.flushall()
     expect(first.randomkey() is None and first.dbsize() == 0, "empty after FLUSHALL")
@@ -402,7 +417,7 @@ def many_look_like_one(addresses, number):
     expect(sorted(walked) == sorted(f"m{i}" for i in range(3000)), "a cursor means the same on every node")
     pipe = first.pipeline(transaction=True)
     expect(pipe.set("{t}1", "1").incr("{t}1").execute() == [True, 2], "MULTI in one partition")
-    expect(first.execute_command("WAIT", 2, 2000) == 2, "WAIT over partitions")
+    expect(first.execute_command("WAIT", 2, 0) == 2, "WAIT over partitions")
     session = first.execute_command("Q.SESSION", "OPEN")
     for turn in range(2):
         for i, c in enumerate(clients):
@@ -431,7 +446,7 @@ def demo_restarts(suite, demo):
             code = demo.stop(how)
             expect(code == 0, f"demo ended with {code} on {how.name}")
         stopped = time.monotonic()
-        demo.start()
+        demo.start(*LONG_REQUEST_TIMEOUT)
         suite.say(f"{how.name}: stopped in {stopped - started:.1f} s, ready again in "
                   f"{time.monotonic() - stopped:.1f} s")
         with Client(*demo.addresses[2]) as c:
@@ -457,7 +472,7 @@ def demo_restarts_nodes(suite, demo):
 
 def cli_answers(address):
     try:
-        with Client(*address, timeout=2) as c:
+        with Client(*address) as c:
             return c.call("GET", "kept1") == b"value 1"
     except Exception:  # pylint: disable=broad-except
         return False
@@ -502,11 +517,13 @@ def main():
         if args.server:
             addresses = [(h, int(p)) for h, p in (a.split(":") for a in args.server.split(","))]
             against(suite, addresses, [f"{h}:{p}" for h, p in addresses])
+            with suite.case("a WAIT without end is answered when its client has shut down its sending side"):
+                half_closed_wait(addresses[0])
             return
         demo = Demo(os.path.join(suite.dir, "data"), free_offset())
         try:
             with suite.case("demo prints ready"):
-                demo.start()
+                demo.start(*LONG_REQUEST_TIMEOUT, *LONG_ELECTION_TIMEOUT)
             leader, _ = demo.leader()
             names = [f"node {i + 1} ({'leader' if i + 1 == leader else 'follower'})" for i in range(3)]
             against(suite, demo.addresses, names)
@@ -542,6 +559,8 @@ def main():
                 demo_restarts(suite, demo)
             with suite.case("demo --restart reports a dead node and starts it again"):
                 demo_restarts_nodes(suite, demo)
+            with suite.case("a WAIT without end is answered when its client has shut down its sending side"):
+                half_closed_wait(demo.addresses[0])  # the demo has the default request timeout now
             with suite.case("a second demo on the same ports is refused and told what helps"):
                 second_demo_is_refused(demo)
         finally:

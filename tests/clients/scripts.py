@@ -5,7 +5,7 @@ import threading
 import redis
 from redis.exceptions import LockError, LockNotOwnedError, NoScriptError, ResponseError
 
-from lib.report import expect, wait_until
+from lib.report import WATCHDOG, expect, wait_until
 
 ADD_UP = "local sum = 0 for i, k in ipairs(KEYS) do sum = sum + redis.call('incrby', k, ARGV[i]) end return sum"
 
@@ -29,19 +29,19 @@ def locks(addresses, db=0):
     name = f"lock:{random.randrange(1 << 40)}"
     for i, first in enumerate(clients):
         other = clients[(i + 1) % len(clients)]
-        mine = first.lock(name, timeout=30)
+        mine = first.lock(name, timeout=3000)
         expect(mine.acquire(blocking=False), "the lock is free")
-        theirs = other.lock(name, timeout=30)
+        theirs = other.lock(name, timeout=3000)
         expect(not theirs.acquire(blocking=False), "the lock is taken")
         refused(theirs.release, LockError)
-        expect(mine.extend(20), "it is extended")
-        expect(other.pttl(name) > 40000, "by its owner")
+        expect(mine.extend(2000), "it is extended")
+        expect(other.pttl(name) > 4_000_000, "by its owner")
         expect(mine.reacquire(), "its time begins again")
-        expect(25000 < other.pttl(name) <= 30000, "by its owner, again")
+        expect(2_500_000 < other.pttl(name) <= 3_000_000, "by its owner, again")
         first.set(name, "somebody else's")
         refused(mine.release, LockNotOwnedError)
         first.delete(name)
-        with other.lock(name, timeout=30):
+        with other.lock(name, timeout=3000):
             expect(first.exists(name) == 1, "the lock is held")
         expect(first.exists(name) == 0, "the lock is given back")
 
@@ -77,5 +77,5 @@ def endless(addresses):
     thread.start()
     wait_until(lambda: clients[1].function_stats()[1], "the script runs")
     clients[2].script_kill()
-    thread.join(20)
+    thread.join(WATCHDOG)
     expect("killed" in answers[0] and clients[1].get(tag + "c") == "x", "nothing stays of one that does not end")

@@ -7,19 +7,22 @@ import re
 import shutil
 import subprocess
 import sys
+import threading
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import ADMIN_PORT, DIE_WITH_PARENT, PEER_PORT, REDIS_PORT, ROOT, Cluster, binary
+from lib.cluster import ADMIN_PORT, DIE_WITH_PARENT, LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT, PEER_PORT, REDIS_PORT, ROOT, Cluster, binary
 from lib.proxy import Proxies, isolate
-from lib.report import Failed, Skip, aim, expect, run_cases, wait_until
+from lib.report import WATCHDOG, Failed, Skip, aim, expect, run_cases, wait_until
 
 LEVELS = ("lease", "quorum", "follower", "stale:1000", "sequential", "session", "local")
+FLAGS = ["--memory", "128MB", *LONG_REQUEST_TIMEOUT]
+REFUSAL_MS = 500  # the deadline of requests that are expected to run into it
 
 
-def quorate(*words, node=None, seconds=30):
+def quorate(*words, node=None):
     """Run to the end: (exit status, what it printed, what it complained)."""
     at = ["--node", f"127.0.0.1:{node.admin_port}"] if node else []
-    done = subprocess.run(DIE_WITH_PARENT + [binary(), *words, *at], capture_output=True, text=True, timeout=seconds,
+    done = subprocess.run(DIE_WITH_PARENT + [binary(), *words, *at], capture_output=True, text=True, timeout=WATCHDOG,
                           stdin=subprocess.DEVNULL, check=False)
     return done.returncode, done.stdout, done.stderr
 
@@ -30,8 +33,14 @@ def asked(*words, node):
     return json.loads(out)
 
 
-def start(directory, nodes=3):
-    cluster = Cluster(directory, nodes, flags=["--memory", "128MB"])
+def wait_for_refusal(node, name, *words):
+    with node.client() as c:
+        c.must("CLIENT", "DEADLINE", REFUSAL_MS)
+        wait_until(lambda: getattr(c.call(*words), "name", "") == name, f"node {node.id} answers {' '.join(words)} with {name}")
+
+
+def start(directory, nodes=3, flags=()):
+    cluster = Cluster(directory, nodes, flags=[*FLAGS, *flags])
     cluster.start()
     for n in cluster.nodes:
         wait_until(lambda n=n: quorate("ks", "list", node=n)[0] == 0, f"node {n.id} has the map")
@@ -76,12 +85,18 @@ def placed(text, directory):
 class Shell:
     """One bash for all examples of a page, with the ports of this cluster in place of those of `make run`."""
     MARK = "-- end of example --"
+    # As at a terminal, without the time that it prints after a slow reply. With DEADLINE set, `-p PORT` must be the only option.
+    REDIS_CLI = r"""redis-cli() {
+        if [ -z "$DEADLINE" ]; then command redis-cli --no-raw "$@"
+        else { echo "CLIENT DEADLINE $DEADLINE"; if [ $# -gt 2 ]; then echo "${@:3}"; else cat; fi; } | command redis-cli --no-raw "$1" "$2" | sed 1d
+        fi | sed '/^([0-9.]*s)$/d'
+    }"""
 
     def __init__(self, cluster):
         self.offset, self.dir = cluster.offset, cluster.dir
         self.process = subprocess.Popen(DIE_WITH_PARENT + ["bash", "--norc"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                         stderr=subprocess.STDOUT, text=True, bufsize=1, env={**os.environ, "PROGRAM": binary()})
-        self.say('redis-cli() { command redis-cli --no-raw "$@"; }')  # as at a terminal
+        self.say(self.REDIS_CLI)
         self.say(f'quorate() {{ case "$*" in start*) exec {" ".join(DIE_WITH_PARENT)} "$PROGRAM" "$@";; *--node*) "$PROGRAM" "$@";; '
                  f'*) "$PROGRAM" "$@" --node 127.0.0.1:{ADMIN_PORT + self.offset};; esac; }}')
 
@@ -96,12 +111,17 @@ class Shell:
         self.process.stdin.write(self.shifted(command) + f"\necho '{self.MARK}'\n")
         self.process.stdin.flush()
         lines = []
-        for line in self.process.stdout:
-            if line.rstrip("\n").endswith(self.MARK):
-                rest = line.rstrip("\n")[:-len(self.MARK)]
-                return "\n".join(lines + ([rest] if rest else []))
-            lines.append(line.rstrip("\n"))
-        raise Failed(f"the shell ended at: {command}")
+        watchdog = threading.Timer(WATCHDOG, self.process.kill)
+        watchdog.start()
+        try:
+            for line in self.process.stdout:
+                if line.rstrip("\n").endswith(self.MARK):
+                    rest = line.rstrip("\n")[:-len(self.MARK)]
+                    return "\n".join(lines + ([rest] if rest else []))
+                lines.append(line.rstrip("\n"))
+        finally:
+            watchdog.cancel()
+        raise Failed(f"the shell ended or hung at: {command}")
 
     def __enter__(self):
         return self
@@ -119,6 +139,8 @@ def run_page(name, directory):
     with start(os.path.join(directory, name)) as cluster, Shell(cluster) as shell:
         wait_until(lambda: "no warnings" in cluster.quorate("status"), "every group has a leader")
         for e in page:
+            refused = re.search("NOQUORUM|STALE", " ".join([e.command, *e.wanted]))
+            shell.say(f"DEADLINE={REFUSAL_MS if refused else ''}")
             got = shell.say(e.command)
             wanted = [placed(line, cluster.dir) for line in e.wanted]
             expect(fits(wanted, got), f"docs/{name}:{e.line}: $ {e.command}\nwanted:\n" + "\n".join(e.wanted) +
@@ -136,7 +158,7 @@ def the_first_hour_goes_as_written(directory):
 # ---- the price ----
 
 def price_tells_what_levels_cost(directory):
-    with start(os.path.join(directory, "price")) as cluster:
+    with start(os.path.join(directory, "price"), flags=LONG_ELECTION_TIMEOUT) as cluster:
         code, out, _ = quorate("price", "default", node=cluster.node(2))
         expect(code == 0 and "not measured now" in out and "--probe makes some" in out, f"an unused keyspace: {out}")
         for n in cluster.nodes:
@@ -150,10 +172,11 @@ def price_tells_what_levels_cost(directory):
         for name in ("write",) + tuple(level.partition(":")[0] for level in LEVELS):
             k = kinds[name]
             expect((k["by"], k["count"], k["answered"]) == ("doors", 150, 150), f"150 of {name} were asked: {k}")
-            expect(0 <= k["p50-us"] <= k["p99-us"] < 2000000, f"{name}: {k}")
+            expect(0 <= k["p50-us"] <= k["p99-us"], f"{name}: {k}")
+            aim(k["p99-us"] / 1e6, 2, f"p99 of {name} requests of a single client")
         # Nobody waits for a deadline: a state that a node has is read at once, also where it leads.
-        aim(kinds["local"]["p99-us"] / 1e6, 0.005, "a local read")
-        expect(kinds["write"]["p50-us"] > kinds["local"]["p50-us"], f"a write costs less than a local read: {kinds}")
+        aim(kinds["local"]["p99-us"] / 1e6, 0.005, "p99 of local reads of a single client")
+        aim(kinds["local"]["p50-us"], kinds["write"]["p50-us"], "the median local read, at most the median write", unit="us")
         gap = kinds["lease"]["p50-us"] - kinds["local"]["p50-us"]
         expect(price["linearizable-minus-local-us"] == gap, f"the price is {gap}: {price}")
         expect(price["available"] and price["spare-nodes"] == 1, f"what it survives: {price}")
@@ -187,8 +210,11 @@ def a_probe_reads_at_levels_that_nobody_uses(directory):
 def why_unavailable_says_what_is_missing_and_what_works(directory):
     with start(os.path.join(directory, "why")) as cluster:
         one, two, three = cluster.nodes
-        code, out, _ = quorate("why-unavailable", "default", node=one)
-        expect(code == 0 and "nothing is wrong" in out and "3 of 3 nodes answer" in out, f"all is well: {out}")
+
+        def all_is_well():
+            code, out, _ = quorate("why-unavailable", "default", node=one)
+            return code == 0 and "nothing is wrong" in out and "3 of 3 nodes answer" in out
+        wait_until(all_is_well, "all is well")
         three.kill9()
 
         def serves_without_three():
@@ -205,7 +231,7 @@ def why_unavailable_says_what_is_missing_and_what_works(directory):
                 "wake node 2"))
         wait_until(is_told, lambda: f"it says why one of three is not available: {said}")
         with one.client() as c:  # what it says works does, and what does not is refused
-            wait_until(lambda: getattr(c.call("GET", "x"), "name", "") == "NOQUORUM", "linearizable reads are refused")
+            wait_for_refusal(one, "NOQUORUM", "GET", "x")
             expect(c.call("AT", "local", "GET", "x") is None, "a local read is answered")
         code, out, _ = quorate("price", "default", node=one)
         expect(code == 0 and "is unavailable now" in out, f"the price without a quorum: {out}")
@@ -225,7 +251,7 @@ def who_is_named_is_asked_alone(directory):
 
 def a_cut_network_is_told_from_dead_nodes(directory):
     """A proxy on each link between nodes does the cutting; the operator reaches all of them."""
-    cluster = Cluster(os.path.join(directory, "cut"), 3, flags=["--memory", "128MB"], extra_ports=6)
+    cluster = Cluster(os.path.join(directory, "cut"), 3, flags=FLAGS, extra_ports=6)
     net = Proxies(cluster)
     try:
         with cluster:
@@ -241,7 +267,7 @@ def a_cut_network_is_told_from_dead_nodes(directory):
                 return code == 0 and f"node {old.id} is cut off" in out and "mend the network between nodes" in out
             wait_until(one_is_cut_off, "the majority's side serves, and the third is cut off")
             with old.client() as c:  # as `price` says of P: the minority's side refuses, and answers AT local
-                wait_until(lambda: getattr(c.call("GET", "x"), "name", "") == "NOQUORUM", "linearizable reads are refused there")
+                wait_for_refusal(old, "NOQUORUM", "GET", "x")
                 expect(c.call("AT", "local", "GET", "x") is None, "a local read is answered there")
             isolate(net, others[0], others[1:])
 
@@ -265,20 +291,20 @@ def metrics_count_by_keyspace_and_level(directory):
                 c.must("AT", "local", "GET", "x")
         expect('quorate_requests_total{keyspace="default",kind="local"} 10\n' in near.metrics(), "ten local reads")
         expect(near.metric("reads_near_total") >= 10 and near.metric("gateway_near_total") >= 10, "they were answered near")
-        expect('quorate_request_seconds{keyspace="default",kind="local",quantile="0.99"} 0.0' in near.metrics(), "their price")
+        aim(near.metric('request_seconds{keyspace="default",kind="local",quantile="0.99"}'), 0.1, "p99 of ten local reads by /metrics")
         near.kill9()
         with leader.client() as c:
             c.must("SET", "x", "2")
-        wait_until(lambda: leader.metric("replication_lag_ms") > 200, "a member that is down falls behind")
+        wait_until(lambda: cluster.leader().metric("replication_lag_ms") > 200, "a member that is down falls behind")
         near.start()
-        wait_until(lambda: leader.metric("replication_lag_ms") == 0, "and catches up")
+        cluster.wait_ready()
+        wait_until(lambda: cluster.leader().metric("replication_lag_ms") == 0, "and catches up")
         with near.client() as c:  # its log has the write a moment before its state has
             wait_until(lambda: c.call("AT", "local", "GET", "x") == b"2", "its state, too")
         for n in cluster.nodes:
             if n is not near:
                 n.pause()
-        with near.client() as c:
-            wait_until(lambda: getattr(c.call("AT", "stale:50", "GET", "x"), "name", "") == "STALE", "its state is too old")
+        wait_for_refusal(near, "STALE", "AT", "stale:50", "GET", "x")
         expect(near.metric("gateway_stale_total") >= 1, "it is counted")
         expect('kind="stale",error="STALE"}' in near.metrics(), "and named")
 

@@ -31,6 +31,11 @@ ROOT = os.path.dirname(os.path.dirname(HERE))
 # Python code between fork and exec is not safe in a process with threads.
 DIE_WITH_PARENT = ["setpriv", "--pdeathsig", "KILL", "--"]
 
+# For cases that are not about timeouts: a request outlasts a stall of the machine or a change of the leader.
+LONG_REQUEST_TIMEOUT = ["--request-timeout", "60s"]
+# For cases that need leaders to stay where they are. Every election, the first one too, takes this long.
+LONG_ELECTION_TIMEOUT = ["--election-timeout", "3s"]
+
 
 def binary_path(variable="QUORATE_BIN", folder="build"):
     if folder == "build":
