@@ -35,6 +35,8 @@ struct partition {
     /* NULL: there is none. While another reactor runs it, who looks without parts_hold stops the node: partition_replica. */
     struct part *part;   /* the replica here */
     struct store *store; /* its rows; without a replica: those that are being deleted */
+    /* NULL until the cluster map names the partition, because the map selects the engine. A replica
+     * runs earlier than that after a restart, and as the upper half of a split. */
     struct gateway *gateway;
     bool founded;   /* by node.c, which does it once */
     bool keeps_out; /* other nodes may lie: what they write, vote or copy here is not taken */

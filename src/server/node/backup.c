@@ -25,7 +25,8 @@ void node_backup_hold(struct node *n, u64 id, nanos how_long, backup_each_fn eac
 
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
         struct partition *h = group_at(n, i);
-        if (!h || !copies_may_back_up(h->gateway) || !part_cut_hold(h->part, id, until, &hlc)) continue;
+        if (!h || !h->gateway || !copies_may_back_up(h->gateway)) continue;
+        if (!part_cut_hold(h->part, id, until, &hlc)) continue;
         parts_touch(n->host.parts, h);
         tell(h, hlc, each, context);
     }

@@ -164,7 +164,9 @@ static void gateways_add_up(struct node *n, struct gateway_stats *sum)
 {
     *sum = (struct gateway_stats){0};
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
-        const struct gateway_stats *g = gateway_stats(parts_at(n->host.parts, i)->gateway);
+        const struct gateway *gateway = parts_at(n->host.parts, i)->gateway;
+        if (!gateway) continue;
+        const struct gateway_stats *g = gateway_stats(gateway);
         sum->requests += g->requests;
         sum->forwarded += g->forwarded;
         sum->retried += g->retried;
