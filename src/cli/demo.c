@@ -28,7 +28,7 @@ enum {
     ADMIN_PORT = 8379,
     ASK_TIMEOUT_MS = 300,
     STOP_TICKS_MAX = 70, /* 7 s for a clean stop, then SIGKILL: within 10 s in all */
-    PATIENCE_TICKS = 30, /* a leader serves, but one node is not ready: say so after 3 s */
+    STRAGGLER_TICKS = 30, /* some nodes are ready: name the others after 3 s */
     LOG_LINES_SHOWN = 4,
 };
 
@@ -244,19 +244,26 @@ static void announce(struct demo *d, u32 leader)
     d->announced = true;
 }
 
-/* Ready when a leader serves and every living node answers; a straggler is waited for, not for
- * ever. */
+/* The cluster is ready when every living node is. */
 static void look_for_ready(struct demo *d)
 {
-    u32 ready = 0, alive = members_alive(d->members, d->count), leader = 0;
+    const struct member *straggler = NULL;
+    u32 ready = 0, leader = 0;
 
     for (u32 i = 0; i < d->count; i++) {
-        if (!member_is_ready(&d->members[i])) continue;
+        if (!member_is_ready(&d->members[i])) {
+            if (d->members[i].pid) straggler = &d->members[i];
+            continue;
+        }
         ready++;
         if (!leader) leader = leader_of(&d->members[i]);
     }
     if (ready == 0) return;
-    if (ready == alive || ++d->ticks_served >= PATIENCE_TICKS) announce(d, leader);
+    if (!straggler)
+        announce(d, leader);
+    else if (++d->ticks_served == STRAGGLER_TICKS)
+        fprintf(stderr, "quorate demo: waiting for node %u; its log is %s\n", straggler->id,
+                straggler->log);
 }
 
 /* --- deaths --- */

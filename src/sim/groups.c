@@ -381,6 +381,7 @@ static void look_for_gone(struct world *w, struct host *h)
 
 void groups_start(struct world *w, struct host *h)
 {
+    groups_ready_start(w, h);
     if (node_is_joining(h->node)) return;
     look(w, h);
     look_for_gone(w, h);
@@ -455,6 +456,7 @@ void groups_turn(struct world *w, struct host *h)
 
     if (node_is_joining(h->node) || node_failure(h->node)) return; /* half of what it was about to do is done */
     check_removed(w, h);
+    groups_ready_turn(w, h);
     look(w, h);
     look_for_gone(w, h);
     for (u32 i = 0; i < w->groups->count && !w->stopped; i++) {

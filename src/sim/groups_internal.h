@@ -76,6 +76,11 @@ struct group {
     u64 on_disk;         /* of what was applied then, so much was on the disks of a majority */
 };
 
+struct node_start {
+    nanos at;
+    u64 epoch; /* of the newest cluster map then; 0: the node has been ready since */
+};
+
 struct groups {
     struct world *world;
     struct group **items; /* owned, by partition */
@@ -83,6 +88,8 @@ struct groups {
     nanos removed_at[WORLD_NODES_MAX + 1]; /* by host: its own map says that it was removed; 0: it does not */
     u8 *kinds; /* owned; by partition: the operation under way, as the core's log says (groups_reshape.c) */
     u64 kind_cap;
+    u64 newest_epoch;                              /* groups_ready.c */
+    struct node_start starts[WORLD_NODES_MAX + 1]; /* by host */
 };
 
 #define GROUP_DIGEST_EVERY 256
@@ -94,6 +101,10 @@ struct seat *group_seat_known(const struct group *g, replica_id id);
 
 static inline struct host *seat_host(const struct seat *s) { return s->host ? s->group->world->hosts[s->host - 1] : NULL; }
 static inline struct raft *seat_raft(const struct seat *s) { return part_raft(s->part); }
+
+/* groups_ready.c */
+void groups_ready_start(struct world *w, struct host *h);
+void groups_ready_turn(struct world *w, struct host *h);
 
 /* The core has carried out a command. */
 void groups_on_core_command(struct groups *g, str bytes, str answer);

@@ -70,13 +70,6 @@ static void forget_users(struct access *a)
     a->users = (struct hash_table){0};
 }
 
-/* A node without a map may be of a cluster with users: only one that has just been made for itself alone is not. */
-static bool may_have_users(const struct access *a, const struct core *map)
-{
-    return map && !core_cluster(map) &&
-           (a->self->config.member_count > 1 || a->self->identity.boot > 1);
-}
-
 /* The map holds for a turn. */
 void access_look(struct access *a)
 {
@@ -84,7 +77,7 @@ void access_look(struct access *a)
     a->looked_at = a->self->now;
     const struct core *map = a->map ? map_newest(a->map) : NULL;
     u64 epoch = map ? core_users_epoch(map) : 0;
-    bool is_awaited = may_have_users(a, map);
+    bool is_awaited = map && !core_cluster(map);
     if (LIKELY(epoch == a->epoch && is_awaited == a->is_awaited && a->version)) return;
     a->is_awaited = is_awaited;
     a->epoch = epoch;

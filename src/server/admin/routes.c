@@ -63,6 +63,8 @@ static void get_ready(struct admin_request *q)
     else if (!view.leader)
         buf_append_text(&r->body,
                         "no leader is known: a majority of the nodes must be up and connected\n");
+    else if (view.unready_reason)
+        buf_printf(&r->body, "%s\n", view.unready_reason);
     else if (view.leader == view.self)
         buf_append_text(&r->body, "this node leads, but no majority has confirmed it lately\n");
     else
@@ -129,7 +131,7 @@ static const struct route {
     {.path = "/readyz",
      .right = ADMIN_RIGHT_NONE,
      .get = get_ready,
-     .what = "200 while commands can be served"},
+     .what = "200 while the node has the cluster map and serves every command"},
     {.path = "/v1/alerts",
      .post = admin_post_alert,
      .what = "text=TEXT key=KEY level=LEVEL: a checker found a violation; logged and counted"},

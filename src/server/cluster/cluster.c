@@ -71,6 +71,7 @@ void cluster_turn(struct cluster *c, nanos now)
     map_turn(c->map);
     placement_turn(c);
     membership_turn(c);
+    readiness_turn(c);
     group_ops_turn(c);
     remaking_turn(c);
     reports_turn(c);
@@ -82,6 +83,7 @@ nanos cluster_deadline(const struct cluster *c)
     nanos at = u64_min(c->membership.next_at, c->reports.next_at);
 
     at = u64_min(at, placement_deadline(c));
+    at = u64_min(at, readiness_deadline(c));
     at = u64_min(at, controller_deadline(c));
     if (c->placement.op_count) at = u64_min(at, c->ops.next_at);
     return u64_min(at, map_deadline(c->map));

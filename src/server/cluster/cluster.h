@@ -61,3 +61,6 @@ const char *cluster_obstacle(const struct cluster *c, u64 part);
 const struct core_facts *cluster_facts(struct cluster *c);
 /* The first start of a cluster, which waits for all of its members. */
 bool cluster_is_forming(const struct cluster *c);
+/* NULL once this node has a cluster map (keyspaces, users, format level) at least as new as the
+ * cluster's was when the node started. Until then, a sentence that says what the node waits for. */
+const char *cluster_unready_reason(const struct cluster *c);

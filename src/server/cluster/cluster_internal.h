@@ -105,6 +105,13 @@ struct cluster {
         bool told_ids, noted_past;
     } membership;
 
+    struct { /* readiness.c */
+        struct gateway_request request;
+        bool is_reading;
+        nanos read_at;
+        u64 start_epoch; /* of the cluster map at some moment after this start; 0: not read yet */
+    } readiness;
+
     struct { /* group_ops.c */
         nanos next_at;
     } ops;
@@ -194,6 +201,10 @@ void membership_on_join(struct cluster *c, u64 ticket, str body);
 void forming_tell(struct cluster *c);
 void forming_note_past(struct cluster *c);
 void forming_tell_strangers(struct cluster *c); /* who is named and no member */
+
+/* readiness.c */
+void readiness_turn(struct cluster *c);
+nanos readiness_deadline(const struct cluster *c);
 
 /* addresses.c: where this node is found */
 void addresses_turn(struct cluster *c);

@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 #define LOOK_EVERY (200 * NANOS_MS)
+#define FOUND_EVERY (20 * NANOS_MS) /* clients wait for the founding */
 #define ASK_TIME   (4 * NANOS_SEC) /* a joiner waits a little longer */
 
 /* The spec borrows the texts. */
@@ -217,7 +218,7 @@ static void update_nodes(struct cluster *c)
 void membership_turn(struct cluster *c)
 {
     if (c->now < c->membership.next_at) return;
-    c->membership.next_at = c->now + LOOK_EVERY;
+    c->membership.next_at = c->now + (map_is_founded(c->map) ? LOOK_EVERY : FOUND_EVERY);
     if (!map_is_founded(c->map)) {
         found_cluster(c);
         forming_tell(c);

@@ -278,7 +278,7 @@ void node_metrics(struct node *n, struct buf *out)
     node_view(n, &v);
     totals_of(n, &t);
     GAUGE("up", "1 while the node runs.", 1);
-    GAUGE("serving", "1 while a leader is known and reachable.", v.serving);
+    GAUGE("serving", "1 while the node is ready: it has the cluster map, and a leader is reachable.", v.serving);
     COUNTER("checker_violations_total", "Consistency violations that checkers of live traffic told.",
             node_alerts(n));
     GAUGE("node_boot", "Starts of this directory.", v.boot);

@@ -57,7 +57,8 @@ struct node_view { /* for INFO, ROLE, /cluster, /readyz */
     node_id self, leader;
     u8 cluster_id[16];
     u32 boot;
-    bool serving; /* a leader is known and reachable */
+    bool serving; /* the node has the current cluster map, and a leader is known and reachable */
+    const char *unready_reason; /* cluster_unready_reason */
     u32 member_count;
     struct node_peer_view members[NODE_MEMBERS_MAX];
     nanos started_at;

@@ -35,12 +35,6 @@ struct wal *node_wal(const struct node *n)
 {
     return n->host.wal;
 }
-/* All members have met, so the core names them in a moment; before, no keyspace can be told from another. While one is
- * missing the default keyspace serves alone. */
-static bool is_being_founded(const struct node *n)
-{
-    return n->cluster && !map_epoch(&n->map) && peers_all_met(n->peers);
-}
 
 bool node_knows_map(const struct node *n)
 {
@@ -159,8 +153,10 @@ void node_view(const struct node *n, struct node_view *out)
                               .started_at = n->started_at};
     mem_copy(out->cluster_id, n->self.config.cluster_id, 16);
     bool here = p && out->leader == n->self.config.self;
-    out->serving = node_knows_map(n) && !is_being_founded(n) && out->leader && (here ? raft_lease_holds(part_raft(p), env_mono(n->self.env))
-                                        : peers_is_connected(n->peers, out->leader));
+    out->unready_reason = n->cluster ? cluster_unready_reason(n->cluster) : NULL;
+    out->serving = !out->unready_reason && out->leader &&
+                   (here ? raft_lease_holds(part_raft(p), env_mono(n->self.env))
+                         : peers_is_connected(n->peers, out->leader));
     for (u32 i = 0; i < n->self.config.member_count; i++) {
         struct node_peer_view *m = &out->members[out->member_count++];
         *m = (struct node_peer_view){.id = n->self.config.members[i].id};

@@ -131,11 +131,8 @@ static bool is_too_new(const struct call *call, const struct redis_command *cmd)
     const struct self *self = call->door->self;
     const struct core *map = routes_map(call->door->routes);
     u32 level = map ? core_cluster(map)->version : node_level_max(&self->config);
-    /* Nobody else can know its log: it founds a cluster of its own just now. */
-    bool is_first = self->config.member_count <= 1 && self->identity.boot == 1;
 
-    if (UNLIKELY(!map) && routes_map_is_awaited(call->door->routes) && !is_first)
-        level = QUORATE_LEVEL_MIN;
+    if (UNLIKELY(!map) && routes_map_is_awaited(call->door->routes)) level = QUORATE_LEVEL_MIN;
     return level < QUORATE_LEVEL_MAX && command_level(cmd) > level;
 }
 
