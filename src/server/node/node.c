@@ -128,7 +128,8 @@ static void tell_status(struct node *n)
                                 (host_clock_is_wrong(&n->host) ? STATUS_CLOCK_WRONG : 0u)};
 
     u64 epoch = n->cluster ? map_epoch(&n->map) : 0;
-    if (epoch != n->told_epoch)
+    u64 connects = peers_stats(n->peers)->connects;
+    if (epoch != n->told_epoch || connects != n->told_connects)
         n->next_status_at = u64_min(n->next_status_at, n->told_at + NEWS_EVERY);
     if (n->self.now < n->next_status_at) return;
     n->next_status_at = n->self.now + STATUS_EVERY;
@@ -137,6 +138,7 @@ static void tell_status(struct node *n)
     keep_guard(n);
     n->told_at = n->self.now;
     n->told_epoch = epoch;
+    n->told_connects = connects;
     parts_hold(n->host.parts, n->main);
     if ((p = n->main->part)) {
         s.role = (u32)raft_role(part_raft(p));

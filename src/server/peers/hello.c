@@ -114,6 +114,7 @@ struct past hello_take(struct peers *p, struct peer *q, const struct frame *f,
     bool same_life = q->boot == boot && q->life == life && same_disk;
 
     /* Whatever the earlier life promised to answer is gone. */
+    if (!same_life) q->reply_path = NULL;
     if (q->boot && !same_life) p->handlers.on_lost(p->handlers.context, q->id, true);
     if (!same_disk) q->secret = (struct secret_name){0};
     if (!same_life) p->handlers.on_met(p->handlers.context, q->id, boot, q->boot && !same_disk);

@@ -321,6 +321,7 @@ static bool take_frame(struct peers *p, struct inbound *in, const struct frame *
         return false;
     }
     q->heard_at = p->self->now;
+    if (in->channel == 0) q->reply_path = in;
     events_hear(&p->self->events, f->clock);
     if (f->type == FRAME_STATUS) return take_status(p, q, in->channel, f, body);
     if (f->type == FRAME_PROOF) return take_proof(p, in, body);
@@ -385,6 +386,7 @@ void inbound_on_event(struct peers *p, struct inbound *in, const struct env_even
         close_inbound(p, in, false);
     } else if (ev->kind == ENV_CLOSED) {
         struct peer *q = in->channel == 0 ? in->peer : NULL;
+        if (q && q->reply_path == in) q->reply_path = NULL;
         inbound_free(p, in);
         if (q) p->handlers.on_lost(p->handlers.context, q->id, false);
     }

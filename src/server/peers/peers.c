@@ -197,7 +197,7 @@ size_t peers_queued(const struct peers *p, node_id to)
 bool peers_is_connected(const struct peers *p, node_id to)
 {
     const struct peer *q = peer_find(p, to);
-    return q && q->links[0].state == LINK_UP;
+    return q && q->links[0].state == LINK_UP && q->reply_path;
 }
 
 static u32 level_of(const struct peer *q)
@@ -250,13 +250,6 @@ u64 peers_marks(const struct peers *p, node_id of)
 {
     const struct peer *q = peer_find(p, of);
     return q && q->boot ? q->status.marks : 0;
-}
-
-bool peers_all_met(const struct peers *p)
-{
-    for (u32 i = 0; i < p->count; i++)
-        if (!p->peer[i]->gone && !p->peer[i]->boot) return false;
-    return true;
 }
 
 bool peers_all_blank(const struct peers *p)

@@ -67,6 +67,7 @@ void peers_answer_join(struct peers *p, u64 ticket, const struct join_reply *r);
 
 /* ---- what is known of a peer ---- */
 
+/* Both directions work, so a request to the peer can be answered. */
 bool peers_is_connected(const struct peers *p, node_id to);
 /* The connected ones that serve this level, which may be sent its frames. */
 u32 peers_connected(const struct peers *p, u32 level, node_id out[NODE_MEMBERS_MAX]);
@@ -81,7 +82,6 @@ const u8 *peers_incarnation(const struct peers *p, node_id of); /* 16 bytes; NUL
 u32 peers_level(const struct peers *p, node_id of);
 u64 peers_marks(const struct peers *p, node_id of); /* of its latest STATUS */
 
-bool peers_all_met(const struct peers *p);   /* a HELLO of every other member has come */
 bool peers_all_blank(const struct peers *p); /* every other member has said its log is empty */
 struct lives *peers_lives(struct peers *p);  /* what this node remembers of the others */
 

@@ -67,6 +67,7 @@ struct peer { /* another member */
     bool refuses; /* it closed a link at our HELLO: links.c */
 
     /* What it says of itself, several times a second: inbound.c. */
+    const struct inbound *reply_path; /* its protocol connection, once that has carried a frame */
     nanos heard_at;
     bool blank_said;
     u32 map_epoch; /* the low half */

@@ -271,6 +271,12 @@ static void answer_dialler(struct stream *s, struct greeting_of g)
     buf_done(&b);
 }
 
+static bool can_send_to_node_2(void)
+{
+    node_id connected[NODE_MEMBERS_MAX];
+    return peers_connected(fixture.peers, QUORATE_LEVEL_MIN, connected) && connected[0] == 2;
+}
+
 /* Both ways to node 2 are up. */
 static void reach_node_2(void)
 {
@@ -280,7 +286,7 @@ static void reach_node_2(void)
         answer_dialler(s, (struct greeting_of){.cluster = 7, .from = 2, .to = 1, .channel = channel, .secrets = fixture.self.secrets});
         buf_clear(&s->out);
     }
-    CHECK(peers_is_connected(fixture.peers, 2));
+    CHECK(can_send_to_node_2());
 }
 
 static bool has_room(u16 type, bool may_drop)
@@ -297,6 +303,26 @@ TEST(peers, a_member_is_let_in)
 {
     open_node_1();
     CHECK(is_let_in((struct greeting_of){.cluster = 7, .from = 2, .to = 1}));
+    close_node_1();
+}
+
+/* Node 2 drops its replies until its own connection to node 1 is up. */
+TEST(peers, a_member_is_connected_only_while_it_can_reply)
+{
+    struct buf status = {0};
+
+    open_node_1();
+    reach_node_2();
+    CHECK(is_let_in((struct greeting_of){.cluster = 7, .from = 2, .to = 1}));
+    CHECK(!peers_is_connected(fixture.peers, 2));
+
+    status_encode(&(struct status){0}, &status);
+    put(fixture.accepted, FRAME_STATUS, buf_str(&status));
+    CHECK(peers_is_connected(fixture.peers, 2));
+
+    event(ENV_CLOSED, fixture.accepted);
+    CHECK(!peers_is_connected(fixture.peers, 2));
+    buf_done(&status);
     close_node_1();
 }
 
@@ -319,7 +345,7 @@ TEST(peers, a_new_node_learns_its_cluster_where_it_dials)
         struct stream *s = fixture.dialled[0];
         answer_dialler(s, (struct greeting_of){.cluster = 8, .from = 2, .to = 1});
         CHECK_EQ(called, is_new ? 8 : 7);
-        CHECK_EQ(peers_is_connected(fixture.peers, 2), is_new);
+        CHECK_EQ(can_send_to_node_2(), is_new);
         CHECK_EQ(fixture.self.config.cluster_id[0], is_new ? 8 : 7);
         close_node_1();
     }
@@ -420,7 +446,7 @@ TEST(peers, whose_directory_is_an_older_copy_says_nothing_to_others)
         peers_turn(fixture.peers);
         answer_dialler(fixture.dialled[0], g);
         CHECK_EQ(fixture.recalled.mileage, 9);
-        CHECK_EQ(peers_is_connected(fixture.peers, 2), older);
+        CHECK_EQ(can_send_to_node_2(), older);
         close_node_1();
     }
 }
@@ -565,7 +591,7 @@ TEST(proof, cannot_be_sent_back_to_its_maker)
     buf_clear(&b);
     proved_encode(&back, &b);
     put(s, FRAME_PROVED, buf_str(&b));
-    CHECK(!peers_is_connected(fixture.peers, 2));
+    CHECK(!can_send_to_node_2());
     buf_done(&b);
     close_node_1();
 }
@@ -581,7 +607,7 @@ TEST(proof, is_asked_of_who_is_dialled_too)
         fixture.self.secrets = secret_of(5, 1);
         peers_turn(fixture.peers);
         answer_dialler(fixture.dialled[0], g);
-        CHECK_EQ(peers_is_connected(fixture.peers, 2), i == 0);
+        CHECK_EQ(can_send_to_node_2(), i == 0);
         close_node_1();
     }
 }
@@ -660,7 +686,7 @@ TEST(proof, a_token_makes_nobody_a_member)
     close_node_1();
 }
 
-TEST_MAIN(RUN(peers, a_member_is_let_in), RUN(peers, a_node_of_another_cluster_is_refused),
+TEST_MAIN(RUN(peers, a_member_is_let_in), RUN(peers, a_member_is_connected_only_while_it_can_reply), RUN(peers, a_node_of_another_cluster_is_refused),
           RUN(peers, a_new_node_learns_its_cluster_where_it_dials),
           RUN(peers, a_certificate_that_names_a_node_is_good_for_no_other), RUN(peers, who_looks_for_another_node_is_refused), RUN(peers, a_node_that_was_removed_is_refused_and_told_so),
           RUN(peers, a_node_is_told_of_its_earlier_lives_before_all_else),
