@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Kill -9 under 50 writing clients, half of the kills at the present leader, half at a follower; each killed
 node is started again. No acknowledged write is missing, no read goes back, and writes through the other
-nodes flow again within 1 s in the median and 3 s at worst."""
+nodes flow again. The aim for that is 1 s in the median and 3 s at worst."""
 import argparse
 import os
 import random
@@ -26,7 +26,7 @@ WRITES_BETWEEN = 60  # acknowledged through each living node before the next dis
 LOG_AWAY_BYTES = 16 << 20  # written while it is away
 
 
-def writes_flow(load, seconds=20):
+def writes_flow(load):
     """Every living node acknowledges writes of clients that are asked only now."""
     before = dict(load.acks)
     wait_until(lambda: all(load.acks.get(n, 0) > before.get(n, 0) + WRITES_BETWEEN for n in load.nodes_alive), "writes flow through every living node")
@@ -60,7 +60,7 @@ def kills(suite, count, seed):
             writes_flow(load)
             for what in turns:
                 leader = cluster.leader()
-                victim = leader if what == "leader" else chance.choice(cluster.followers())
+                victim = leader if what == "leader" else chance.choice([n for n in cluster.nodes if n is not leader])
                 times[what].append(kill_and_measure(suite, cluster, load, victim, what))
         finally:
             load.stop()
@@ -72,8 +72,8 @@ def kills(suite, count, seed):
     everything = times["leader"] + times["follower"]
     suite.say(f"all kills: {len(everything)}, writes flow again: median "
               f"{statistics.median(everything) * 1000:.0f} ms, worst {max(everything) * 1000:.0f} ms")
-    aim(statistics.median(times["leader"]), MEDIAN_MAX, "writes flow again after a leader's death, in the median")
-    aim(max(everything), WORST_MAX, "writes flow again after the worst kill")
+    aim(statistics.median(times["leader"]), MEDIAN_MAX, "kill -9: writes flow again after a leader's death, in the median")
+    aim(max(everything), WORST_MAX, "kill -9: writes flow again after the worst kill")
 
 
 def whole_cluster(suite, rounds, seed, name, flags):
@@ -95,6 +95,12 @@ def whole_cluster(suite, rounds, seed, name, flags):
         judge(suite, history, cluster, load)
 
 
+def wait_checkpoints(nodes):
+    """Under load: each node ends a checkpoint that began after this call, and so may drop the log before it."""
+    before = {n: n.metric("checkpoints_total") for n in nodes}
+    wait_until(lambda: all(n.metric("checkpoints_total") >= count + 2 for n, count in before.items()), "the nodes make checkpoints")
+
+
 def comes_back(suite, name, seed, empty):
     """A follower misses writes until its log's continuation is compacted away (or its directory is emptied), comes
     back by snapshot, and then is half of the only quorum: it must hold everything."""
@@ -105,11 +111,12 @@ def comes_back(suite, name, seed, empty):
         load.nodes_alive = [n.id for n in cluster.nodes]
         try:
             writes_flow(load)
-            victim = cluster.followers()[0]
+            victim = next(n for n in cluster.nodes if n is not leader)
             victim.kill9()
             load.nodes_alive = [n.id for n in cluster.nodes if n is not victim]
             written = leader.metric("wal_written_bytes_total") + LOG_AWAY_BYTES
             wait_until(lambda: leader.metric("wal_written_bytes_total") > written, "the leader writes more log than it keeps", watchdog=360)
+            wait_checkpoints([n for n in cluster.nodes if n is not victim])
             if empty:
                 victim.wipe()
             victim.start()
@@ -148,7 +155,7 @@ def main():
 
     def body(suite):
         suite.say(f"seed {args.seed}")
-        with suite.case(f"{count} kills under 50 writing clients lose nothing, and writes flow again in time"):
+        with suite.case(f"{count} kills under 50 writing clients lose nothing, and writes flow again"):
             kills(suite, count, args.seed)
         if args.short:
             return

@@ -12,6 +12,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster
 from lib.history import NOT_DONE, History, now
 from lib.load import Load, judge
+from lib.patience import patient
 from lib.report import expect, run
 from lib.resp import Closed, RespError, encode
 
@@ -25,7 +26,7 @@ class Trap:
     def __init__(self, history, node, name):
         self.history = history
         self.process = history.process()
-        self.client = node.client(timeout=8)
+        self.client = node.client()
         self.client.must("PING")
         self.name = name
         self.sent = []
@@ -51,7 +52,7 @@ class Trap:
         for kind, key, value, invoked in self.sent:
             try:
                 reply = RespError("(closed)") if lost else self.client.receive()
-            except (Closed, TimeoutError):
+            except Closed:
                 lost, reply = True, RespError("(closed)")
             at = now()
             if isinstance(reply, RespError):
@@ -77,7 +78,7 @@ def one_round(suite, cluster, history, number, chance):
 
     def write(node, value):
         invoked = now()
-        with node.client() as c:
+        with patient(node) as c:
             c.must("SET", "asleep", value)
         history.add(process, "set", "asleep", invoked, now(), "ok", value=value)
 
@@ -111,7 +112,7 @@ def one_round(suite, cluster, history, number, chance):
               f"reads, {len(acknowledged)} writes, errors {errors or 'none'}")
     expect(not stale, f"{len(stale)} stale reads from a leader that woke up: {stale[:1]}, "
            f"not 'during{number}'")
-    with others[1].client() as c:
+    with patient(others[1]) as c:
         for key, value in acknowledged.items():
             got = c.must("GET", key)
             expect(got == value.encode(), f"{key} was acknowledged at waking and is {got!r} now")
@@ -153,9 +154,7 @@ def main():
             finally:
                 load.stop()
             with suite.case("the whole history is linearizable and complete"):
-                # a sleeping node answers nobody: lateness is not judged here
-                load.late.clear()
-                judge(suite, history, cluster, load)
+                judge(suite, history, cluster, load, pauses=True)
 
     run("pause", body)
 

@@ -9,14 +9,15 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import Cluster, free_offset
+from lib.cluster import Cluster, free_offset, run_limited
 from lib.history import History
 from lib.load import Load, judge
-from lib.report import Failed, expect, run, wait_until
+from lib.report import Failed, run, wait_until
 
 KEYSPACE = "orders"
 NODES, SPARE = 3, 1
 GROUPS_MIN, GROUPS_MAX = 2, 24
+GIVE_UP = 6  # seconds: a command may wait for the very node that the test keeps paused
 
 
 class Disturber:
@@ -34,9 +35,12 @@ class Disturber:
         return [g for g in answer["groups"] if g["keyspace"] == KEYSPACE] if answer else []
 
     def command(self, *words):
+        at = next(n for n in self.cluster.nodes if n.serving())
         try:
-            self.cluster.quorate(*words)
-        except (Failed, StopIteration, subprocess.TimeoutExpired):
+            accepted = run_limited([self.cluster.binary, *words, "--node", f"{at.host}:{at.admin_port}"], GIVE_UP).returncode == 0
+        except subprocess.TimeoutExpired:
+            accepted = False
+        if not accepted:
             self.refused += 1  # under way already, not neighbours any more, no quorum for the moment
             return
         self.counts[words[1]] = self.counts.get(words[1], 0) + 1
@@ -105,6 +109,13 @@ class Disturber:
         while time.monotonic() < end:
             self.chance.choice(kinds)()
 
+    def has_reshaped(self):
+        """Goes on for a second if there was no split or no merge yet."""
+        if all(self.counts.get(kind) for kind in ("split", "merge") if kind in self.only):
+            return True
+        self.go(1)
+        return False
+
 
 def at_rest(cluster):
     answer = cluster.ask("/v1/groups")
@@ -126,6 +137,8 @@ def reshape(suite, seconds, seed, only):
         disturber = Disturber(suite, cluster, load, seed, only)
         try:
             disturber.go(seconds)
+            wait_until(disturber.has_reshaped, lambda: f"groups are split and merged: {disturber.counts}")
+            wait_until(lambda: load.acknowledged > 1000, "1,000 writes are acknowledged")
         finally:
             for n in cluster.nodes:
                 n.resume()
@@ -142,9 +155,7 @@ def reshape(suite, seconds, seed, only):
         suite.say(f"at rest {time.monotonic() - rest:.1f} s after the last disturbance")
         counts = ", ".join(f"{what} {n}" for what, n in sorted(disturber.counts.items()))
         suite.say(f"{seconds} s: {counts}; {disturber.refused} refused; {len(disturber.groups())} groups at the end")
-        load.late.clear()  # a paused or killed node answers nobody: lateness is not judged here
-        judge(suite, history, cluster, load)
-        expect("split" not in only or disturber.counts.get("split") and disturber.counts.get("merge"), "groups were split and merged")
+        judge(suite, history, cluster, load, pauses=True)
 
 
 def main():

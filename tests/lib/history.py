@@ -7,6 +7,8 @@ import subprocess
 import threading
 import time
 
+from lib.report import SCRIPT_WATCHDOG
+
 # Errors that promise that the command was not done (docs/formats/errors.md).
 NOT_DONE = {"NOQUORUM", "OVERLOADED", "DISKFULL", "TOOBIG", "NOTREADY"}
 
@@ -52,10 +54,10 @@ class History:
             if not self.file.closed:
                 self.file.close()
 
-    def check(self, binary, seconds=300):
+    def check(self, binary):
         """(linearizable, what the checker said). Closes the file."""
         self.close()
         done = subprocess.run([binary, "check", self.path], capture_output=True, text=True,
-                              timeout=seconds, check=False)
+                              timeout=SCRIPT_WATCHDOG, check=False)
         said = (done.stdout + done.stderr).strip()
         return done.returncode == 0 and "undecided" not in said, said

@@ -12,10 +12,12 @@ import threading
 import time
 
 from lib.history import NOT_DONE, now
+from lib.patience import patient
+from lib.report import WATCHDOG, Failed, aim
 from lib.resp import Parser, RespError, encode
 
-SILENT_AFTER = 5.0   # a reply later than this is none; errors.md promises an error before
-LATE_AFTER = 2.5     # the promise, and some air for a machine with two cores
+SILENT_AFTER = 5.0   # a client gives up after this; the outcome is then unknown, which fails no check
+LATE_AFTER = 2.5     # the aim for the slowest answer: errors.md promises an error before
 
 
 class _Client:
@@ -37,7 +39,8 @@ class Load:
     """start(), then stop(); between them, kill what you like. `mix`: shares of set, get, incr, ledger."""
 
     def __init__(self, history, nodes, clients=50, registers=40, counters=8, think=0.01, seed=1,
-                 mix=(35, 30, 25, 10), prefix="", value_bytes=0, keyspace=None):
+                 mix=(35, 30, 25, 10), prefix="", value_bytes=0, keyspace=None, silent_after=SILENT_AFTER):
+        self.silent_after = silent_after
         self.keyspace = keyspace
         self.history = history
         self.seed = seed
@@ -53,7 +56,7 @@ class Load:
         self.errors = {}        # name -> count
         self.texts = {}         # name -> the text of the latest one
         self.seconds = []       # of each acknowledged operation since the list was last taken
-        self.late = []          # (seconds, node, what): replies beyond the promised time
+        self.slowest = 0.0      # seconds of the slowest answer, errors included
         self.last_ack = {}      # node id -> monotonic ns of its latest acknowledged write
         self.clients = []
         for i in range(clients):
@@ -76,7 +79,7 @@ class Load:
     def stop(self):
         """Operations under way get their time; then they are open for ever."""
         self.stopping = True
-        self.thread.join(SILENT_AFTER + 10)
+        self.thread.join(self.silent_after + WATCHDOG)
         if self.crash:
             raise self.crash
         assert not self.thread.is_alive()
@@ -260,13 +263,12 @@ class Load:
             self._drop(c)
             self._wake(c, 0.05)
             return
-        self._wake(c, SILENT_AFTER)
+        self._wake(c, self.silent_after)
 
     def _answered(self, c, reply, at):
         kind, key, value, invoked = c.operation
         seconds = (at - invoked) / 1e9
-        if seconds > LATE_AFTER:
-            self.late.append((seconds, c.target[0], f"{kind} {reply!r:.60}"))
+        self.slowest = max(self.slowest, seconds)
         if isinstance(reply, RespError):
             done = "failed" if reply.name in NOT_DONE or kind == "get" else "unknown"
             self.texts[reply.name] = str(reply)
@@ -310,14 +312,14 @@ class Load:
             c.process = self.history.process()
 
 
-def read_back(history, nodes, load, seconds=20):
+def read_back(history, nodes, load):
     """Read every register, counter and ledger key once through each node, into the history. A list of
     what is missing or wrong among the ledger and the counters; empty when all is there."""
     wrong = []
     ledger = list(load.ledger.items())
     for node in nodes:
         process = history.process()
-        with node.client(timeout=seconds) as c:
+        with patient(node) as c:
             for key in load.registers + load.counters:
                 invoked = now()
                 reply = c.call("GET", key)
@@ -346,18 +348,16 @@ def read_back(history, nodes, load, seconds=20):
     return wrong
 
 
-def judge(suite, history, cluster, load, check_seconds=300):
-    """The three claims of every run: all acknowledged writes are there, the history is linearizable, and
-    every answer came within the promised time."""
-    from lib.report import Failed, aim  # pylint: disable=import-outside-toplevel
-
+def judge(suite, history, cluster, load, pauses=False):
+    """The claims of every run: all acknowledged writes are there, and the history is linearizable. The slowest answer
+    is recorded as an aim, unless the run pauses nodes: a paused node answers nobody."""
     wrong = read_back(history, cluster.nodes, load)
-    fine, said = history.check(cluster.binary, check_seconds)
+    fine, said = history.check(cluster.binary)
     suite.say(load.summary())
     suite.say(said.splitlines()[-1] if said else "the checker said nothing")
     if wrong:
         raise Failed(f"{len(wrong)} wrong, first: {wrong[0]}")
     if not fine:
         raise Failed(f"{history.path}: {said[:2000]}")
-    for seconds, node, told in sorted(load.late)[-1:]:
-        aim(seconds, LATE_AFTER, f"{told} at node {node}, the worst of {len(load.late)} late answers")
+    if not pauses:
+        aim(load.slowest, LATE_AFTER, f"{suite.name}: the slowest answer to a client under faults")

@@ -4,6 +4,8 @@ import os
 import subprocess
 import sys
 
+from lib.report import WATCHDOG
+
 INSIDE = "QUORATE_TEST_INSIDE"
 
 
@@ -16,7 +18,7 @@ def in_namespaces(*kinds):
     if os.geteuid() != 0:
         flags = ["--user", "--map-root-user"] + flags
     try:
-        probe = subprocess.run(["unshare", *flags, "true"], capture_output=True, text=True, timeout=10, check=False)
+        probe = subprocess.run(["unshare", *flags, "true"], capture_output=True, text=True, timeout=WATCHDOG, check=False)
     except (OSError, subprocess.TimeoutExpired) as error:
         return f"namespaces are not allowed here: {error}"
     if probe.returncode:
@@ -28,7 +30,7 @@ def in_namespaces(*kinds):
 
 
 def must(*words):
-    done = subprocess.run(words, capture_output=True, text=True, timeout=20, check=False)
+    done = subprocess.run(words, capture_output=True, text=True, timeout=WATCHDOG, check=False)
     if done.returncode:
         raise RuntimeError(f"{' '.join(words)}: {done.stderr.strip()}")
     return done.stdout

@@ -6,6 +6,11 @@ import selectors
 import socket
 import threading
 
+from lib.report import WATCHDOG
+
+# Seconds after which a side that takes no bytes loses its connection, so that a paused node cannot block heal(). The nodes dial again.
+STALLED = 1
+
 
 class Proxy:
     """Listens on `port`, forwards to `target`. forward: what the dialling side sends; backward: answers."""
@@ -38,7 +43,7 @@ class Proxy:
 
     def close(self):
         self.closing = True
-        self.thread.join(2)
+        self.thread.join(WATCHDOG)
 
     def _drop(self, s):
         other, _ = self.pairs.pop(s, (None, False))
@@ -55,13 +60,13 @@ class Proxy:
     def _accept(self):
         near, _ = self.listener.accept()
         try:
-            far = socket.create_connection(self.target, 1)
+            far = socket.create_connection(self.target, STALLED)
         except OSError:
             near.close()
             return
         for s in (near, far):
             s.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-            s.settimeout(1)
+            s.settimeout(STALLED)
         self.pairs[near], self.pairs[far] = (far, True), (near, False)
         for s in (near, far):
             self.selector.register(s, selectors.EVENT_READ)
