@@ -10,6 +10,7 @@ from typing import List
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster, Node
+from lib.patience import PATIENT
 from lib.report import Suite, expect, run, wait_until
 from lib.resp import Closed, RespError, encode
 
@@ -32,7 +33,7 @@ class Writer(threading.Thread):
         while not self.over:
             at += 1
             try:
-                with self.nodes[at % len(self.nodes)].client(timeout=5) as client:
+                with self.nodes[at % len(self.nodes)].client() as client:
                     self.write(client)
             except (Closed, TimeoutError, OSError):
                 pass  # what was not answered may have been done
@@ -63,6 +64,14 @@ def keys(node: Node) -> int:
     return sum(int(line.split("keys=")[1].split(",")[0]) for line in info.decode().split("\r\n") if "keys=" in line)
 
 
+def accounted(node: Node) -> int:
+    """Keys that it has or has dropped, read while it drops none."""
+    def read() -> List[int]:
+        dropped, there = evicted(node), keys(node)
+        return [dropped, there] if there >= 0 and evicted(node) == dropped else []
+    return sum(wait_until(read, f"node {node.id} stops dropping keys"))
+
+
 def have_as_many(cluster: Cluster) -> bool:
     counts = {keys(n) for n in cluster.nodes}
     return len(counts) == 1 and -1 not in counts
@@ -78,7 +87,7 @@ def kill_while_evicting(suite: Suite, cluster: Cluster, number: int) -> None:
     leader = cluster.leader()
     others = [n for n in cluster.nodes if n is not leader]
     witness = others[0]
-    before = evicted(witness) + keys(witness)
+    before = accounted(witness)
     writers = [Writer(f"r{number}w{i}", others) for i in range(4)]
     for w in writers:
         w.start()
@@ -96,7 +105,7 @@ def kill_while_evicting(suite: Suite, cluster: Cluster, number: int) -> None:
     for n in cluster.nodes:
         cluster.wait_caught_up(n)
     wait_until(lambda: have_as_many(cluster), "all replicas have as many keys")
-    done = evicted(witness) + keys(witness) - before
+    done = accounted(witness) - before
     acked, most = sum(w.acked for w in writers), sum(w.sent - w.refused for w in writers)
     suite.say(f"{acked} writes acknowledged, {most - acked} of unknown outcome; {evicted(witness)} keys dropped, "
               f"{keys(witness)} there")
@@ -110,7 +119,7 @@ def main() -> None:
     args = words.parse_args()
 
     def body(suite: Suite) -> None:
-        with Cluster(os.path.join(suite.dir, "nodes")) as cluster:
+        with Cluster(os.path.join(suite.dir, "nodes"), flags=PATIENT) as cluster:
             cluster.start()
             with cluster.nodes[0].client() as client:
                 client.must("CONFIG", "SET", "maxmemory", str(LIMIT), "maxmemory-policy", "allkeys-lru")

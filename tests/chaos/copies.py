@@ -13,8 +13,9 @@ from typing import Dict, List, Optional
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster, Node
 from lib.history import NOT_DONE, History, now
+from lib.patience import patient
 from lib.proxy import Proxies, isolate
-from lib.report import Suite, expect, run
+from lib.report import Suite, aim, expect, run, wait_until
 from lib.resp import Client, Closed, Push, RespError
 
 KEYS = 5
@@ -24,8 +25,8 @@ LEASE = 0.5  # seconds that a node may believe in copies without its leader
 class Keeper:
     """A connection with the copies that it keeps."""
 
-    def __init__(self, node: Node) -> None:
-        self.client: Client = node.client(timeout=4)
+    def __init__(self, client: Client) -> None:
+        self.client = client
         self.copies: Dict[str, Optional[str]] = {}
         self.client.must("HELLO", "3")
         self.must("CLIENT", "TRACKING", "ON")
@@ -91,7 +92,7 @@ class User(threading.Thread):
         try:
             while not self.stopping:
                 try:
-                    keeper = Keeper(self.random.choice([n for n in self.nodes if n.alive()]))
+                    keeper = Keeper(self.random.choice([n for n in self.nodes if n.alive()]).client(timeout=4))  # it may be paused
                     with keeper.client:
                         for _ in range(self.random.randrange(50, 2000)):
                             self.operation(keeper)
@@ -105,7 +106,7 @@ class User(threading.Thread):
 
 def strike(cluster: Cluster, net: Proxies, turn: int) -> str:
     leader = cluster.leader()
-    node = leader if turn % 2 else random.choice(cluster.followers())
+    node = leader if turn % 2 else random.choice([n for n in cluster.nodes if n is not leader])
     who = "leader" if node is leader else "follower"
     if turn % 6 < 2:
         node.kill9()
@@ -129,12 +130,18 @@ def under_chaos(suite: Suite, cluster: Cluster, net: Proxies, seconds: int) -> N
     for u in users:
         u.start()
     end, struck = time.monotonic() + seconds, []
-    while time.monotonic() < end:
+    while time.monotonic() < end or len(struck) < 6:  # each kind once
         struck.append(strike(cluster, net, len(struck)))
         cluster.wait_ready()
         time.sleep(0.7)
-    for u in users:
-        u.stopping = True
+
+    def copies_are_kept() -> bool:
+        return any(u.crash for u in users) or sum(u.from_copies for u in users) > max(100, sum(u.reads for u in users) / 10)
+    try:
+        wait_until(copies_are_kept, "a tenth of the reads are copies")
+    finally:
+        for u in users:
+            u.stopping = True
     for u in users:
         u.join()
         if u.crash:
@@ -144,14 +151,14 @@ def under_chaos(suite: Suite, cluster: Cluster, net: Proxies, seconds: int) -> N
     suite.say(f"{', '.join(struck)}; {copies} of {reads} reads were copies")
     suite.say(said.splitlines()[-1])
     expect(good, said)
-    expect(copies > reads / 10, "copies are kept")
 
 
 def slow_node_delays_once(suite: Suite, cluster: Cluster) -> None:
-    node = cluster.followers()[0]
-    with cluster.leader().client() as writer:
+    leader = cluster.leader()
+    node = next(n for n in cluster.nodes if n is not leader)
+    with patient(leader) as writer:
         writer.must("MSET", "kept", "1", "other", "1")
-        keeper = Keeper(node)
+        keeper = Keeper(patient(node))
         keeper.must("GET", "kept")
         node.pause()
         try:
@@ -163,6 +170,8 @@ def slow_node_delays_once(suite: Suite, cluster: Cluster) -> None:
         finally:
             node.resume()
     suite.say("a key that a stopped node's clients keep: %.0f ms, then %.0f ms; another: %.0f ms" % (took[1] * 1e3, took[2] * 1e3, took[0] * 1e3))
+    aim(took[1], 2 * LEASE, "the first write of a key that clients of a stopped node cache")
+    aim(max(took[0], took[2]), LEASE / 2, "other writes beside a stopped node whose clients cache keys")
     keeper.must("PING")
     expect("kept" not in keeper.copies, "its client hears first that the copy is void")
     keeper.client.close()

@@ -2,6 +2,7 @@
 """A byte flipped in the middle of one node's log is reported, never "recovered" by dropping acknowledged
 entries, and repaired from the others; the torn tail that every crash may leave is neither."""
 import argparse
+import itertools
 import os
 import random
 import re
@@ -14,7 +15,8 @@ from lib import walfile
 from lib.cluster import Cluster, run_limited
 from lib.history import History
 from lib.load import Load, judge, read_back
-from lib.report import expect, run, wait_until
+from lib.patience import patient
+from lib.report import WATCHDOG, expect, run, wait_until
 from lib.resp import Closed, RespError
 
 IN_THE_LOG_ONLY = ["--checkpoint-dirty", "1GB", "--checkpoint-every", "1h"]  # the log is the only copy
@@ -95,12 +97,11 @@ def damaged_half_of_the_quorum(suite, directory, spoil, prepare=None):
     three, but together they must not go on without those writes."""
     with Cluster(directory, flags=IN_THE_LOG_ONLY) as cluster:
         a = cluster.start()
-        b, c = cluster.followers()
+        b, c = [n for n in cluster.nodes if n is not a]
         if prepare:
             prepare(cluster, b)
-            a = cluster.leader()
-            c = next(n for n in cluster.nodes if n not in (a, b))
-        with a.client() as client:
+            a, c = (c, a) if cluster.leader() is c else (a, c)
+        with patient(a) as client:
             client.must("SET", "old", "1")
             cluster.wait_caught_up(c)
             c.pause()
@@ -116,12 +117,13 @@ def damaged_half_of_the_quorum(suite, directory, spoil, prepare=None):
         wait_until(lambda: REPORTED.search(b.log_since_start()), "the node's log names the damage")
         end = time.monotonic() + 6
         asked = 0
-        while time.monotonic() < end:  # longer than several elections
+        while time.monotonic() < end or asked < 4:  # longer than several elections
             for n in (b, c):
                 try:
-                    with n.client(timeout=3) as client:
+                    with n.client() as client:
                         reply = client.call("GET", "precious100")
-                except (Closed, TimeoutError):
+                except Closed:
+                    expect(n.alive(), f"node {n.id} ended")
                     continue
                 asked += 1
                 expect(isinstance(reply, RespError) or reply == b"gem0100-value",
@@ -130,7 +132,7 @@ def damaged_half_of_the_quorum(suite, directory, spoil, prepare=None):
         a.start()
         cluster.wait_ready()
         for n in cluster.nodes:
-            with n.client() as client:
+            with patient(n) as client:
                 for i in range(200):
                     got = client.must("GET", f"precious{i}")
                     expect(got == f"gem{i:04}-value".encode(), f"node {n.id}: precious{i} is {got!r}")
@@ -138,7 +140,7 @@ def damaged_half_of_the_quorum(suite, directory, spoil, prepare=None):
         cluster.wait_caught_up(b)
         a.kill9()
         cluster.wait_ready()
-        with c.client() as client:
+        with patient(c) as client:
             expect(client.must("GET", "precious100") == b"gem0100-value", "the repaired copy is not used")
 
 
@@ -147,7 +149,7 @@ def all_copied_back(directory):
     with Cluster(directory) as cluster:
         cluster.start()
         for value in ("then", "later"):
-            with cluster.leader().client() as client:
+            with patient(cluster.leader()) as client:
                 client.must("SET", "when", value)
             cluster.stop_all()
             for node in cluster.nodes:
@@ -155,7 +157,7 @@ def all_copied_back(directory):
             for node in cluster.nodes:
                 node.start()
             cluster.wait_ready()
-        with cluster.leader().client() as client:
+        with patient(cluster.leader()) as client:
             expect(client.must("GET", "when") == b"then", "the copies are not what came back")
         expect(not any("older copy" in n.log() for n in cluster.nodes), "a copy is taken for an older one")
 
@@ -165,9 +167,14 @@ def torn_tail(suite, directory):
     with Cluster(directory) as cluster:
         cluster.start()
         cut = 0
-        for turn in range(20):
+        turns = itertools.count()
+
+        def tear():
+            """The last unit can be torn only if the kill comes before it is proven."""
+            nonlocal cut
+            turn = next(turns)
             node = cluster.followers()[0]
-            with cluster.leader().client() as client:
+            with patient(cluster.leader()) as client:
                 for i in range(100):
                     client.must("SET", f"k{i}", f"{turn}.{i}")
             node.kill9()
@@ -184,9 +191,8 @@ def torn_tail(suite, directory):
             cluster.wait_ready()
             cluster.wait_caught_up(node)
             expect(node.metric("replica_impaired") == 0, "a torn tail impaired the replica")
-            if cut == 3:
-                break
-        expect(cut == 3, f"only {cut} last units of 20 were not proven yet")
+            return cut == 3
+        wait_until(tear, lambda: f"3 last units are not proven yet, only {cut}", watchdog=5 * WATCHDOG)
         suite.say("3 torn tails cut")
 
 

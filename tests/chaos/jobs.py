@@ -13,7 +13,8 @@ import redis
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster
-from lib.report import expect, run, wait_until
+from lib.patience import PATIENT
+from lib.report import WATCHDOG, expect, run, wait_until
 
 WORKERS = 8  # of each kind
 LONG = 3000  # bytes of every tenth job
@@ -36,7 +37,7 @@ class Jobs:
             self.done[number] = self.done.get(number, 0) + 1
 
     def connect(self, node):
-        return redis.Redis(port=node.redis_port, decode_responses=True, socket_timeout=10)
+        return redis.Redis(port=node.redis_port, decode_responses=True, socket_timeout=WATCHDOG)
 
 
 def again(jobs, nodes, what):
@@ -56,7 +57,7 @@ def again(jobs, nodes, what):
 
 def produce(jobs, first, count):
     """Under a session each push runs once, however often it is sent."""
-    session = again(jobs, jobs.nodes, lambda r: r.execute_command("Q.SESSION", "OPEN"))
+    session = again(jobs, jobs.nodes, lambda r: r.execute_command("Q.SESSION", "OPEN", "TTL", 3600))
     for i in range(count):
         number = first + i
         job = f"{number}:" + "x" * (LONG if number % 10 == 0 else 5)
@@ -119,7 +120,7 @@ def work(suite, cluster, count, kills):
         leader.client().call("PING")
         wait_until(lambda: cluster.caught_up(leader), "it has caught up")
     for thread in threads:
-        thread.join(60)
+        thread.join(WATCHDOG)
         expect(not thread.is_alive(), "a producer does not come to its end")
     wait_until(lambda: len(jobs.done) == count, lambda: f"{len(jobs.done)} of {count} jobs are done")
     jobs.ended = True
@@ -147,7 +148,7 @@ def order(cluster, count):
 
     def wait(number):
         with redis.Redis(port=cluster.nodes[number % 3].redis_port, decode_responses=True) as r:
-            got.append((number, r.blpop("line", timeout=30)[1]))
+            got.append((number, r.blpop("line", timeout=0)[1]))
 
     for i in range(count):
         thread = threading.Thread(target=wait, args=(i,), daemon=True)
@@ -157,7 +158,7 @@ def order(cluster, count):
     with redis.Redis(port=cluster.nodes[0].redis_port) as r:
         for i in range(count):
             r.rpush("line", i)
-            threads[i].join(5)
+            threads[i].join(WATCHDOG)
     expect(got == [(i, str(i)) for i in range(count)], f"served: {got}")
 
 
@@ -168,7 +169,7 @@ def main():
 
     def body(suite):
         # A BRPOP whose leader dies waits for the next one, however long that takes: of one that is given up nobody knows what it took.
-        with Cluster(os.path.join(suite.dir, "jobs"), flags=["--request-timeout", "8s"]) as cluster:
+        with Cluster(os.path.join(suite.dir, "jobs"), flags=PATIENT) as cluster:
             cluster.start()
             with suite.case("clients that wait are served in the order in which they came"):
                 order(cluster, 12)

@@ -12,7 +12,10 @@ import redis
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import DIE_WITH_PARENT, Cluster
-from lib.report import expect, run, wait_until
+from lib.patience import PATIENT
+from lib.report import WATCHDOG, expect, run, wait_until
+
+LONG_MS = 3600000  # a lease that does not expire during the test
 
 # Takes the lock, says so, and writes when it is told to.
 HOLDER = """
@@ -29,7 +32,7 @@ except redis.ResponseError as e:
 
 
 def connect(node):
-    return redis.Redis(port=node.redis_port, decode_responses=True, socket_timeout=20)
+    return redis.Redis(port=node.redis_port, decode_responses=True, socket_timeout=WATCHDOG)
 
 
 def overtaken(cluster):
@@ -39,16 +42,16 @@ def overtaken(cluster):
         first = int(holder.stdout.readline())
         holder.send_signal(signal.SIGSTOP)
         with connect(cluster.nodes[1]) as r:
-            second = r.execute_command("Q.LOCK", "door", 60000, "WAIT", 5000)
+            second = r.execute_command("Q.LOCK", "door", LONG_MS, "WAIT", 0)
             expect(second > first, f"token {second} behind {first}")
             expect(r.execute_command("FENCE", "door", second, "SET", "{door}state", "new") in ("OK", True), "the new holder writes")
             holder.send_signal(signal.SIGCONT)
-            answer = holder.communicate("\n", timeout=10)[0].strip()
+            answer = holder.communicate("\n", timeout=WATCHDOG)[0].strip()
             expect(answer.startswith("FENCED "), f"who was overtaken is answered {answer}")
             expect(r.get("{door}state") == "new", "the late write is there")
     finally:
         holder.kill()
-        holder.wait(10)
+        holder.wait(WATCHDOG)
 
 
 def waiting(cluster):
@@ -64,12 +67,12 @@ def in_order(cluster, count):
 
     def wait(number):
         with connect(cluster.nodes[number % 3]) as r:
-            token = r.execute_command("Q.LOCK", "line", 60000, "WAIT", 30000)
+            token = r.execute_command("Q.LOCK", "line", LONG_MS, "WAIT", 0)
             got.append(number)
             expect(r.execute_command("Q.UNLOCK", "line", token) == 1, "it was not the holder")
 
     with connect(cluster.nodes[0]) as r:
-        token = r.execute_command("Q.LOCK", "line", 60000)
+        token = r.execute_command("Q.LOCK", "line", LONG_MS)
         threads = []
         for i in range(count):
             threads.append(threading.Thread(target=wait, args=(i,), daemon=True))
@@ -94,7 +97,7 @@ def only_the_holder(cluster):
     try:
         with connect(cluster.nodes[1]) as r:
             expect(refused(r, "SET", "a", "1"), "somebody writes without a fence")
-            other = r.execute_command("Q.LOCK", "writer", 60000)
+            other = r.execute_command("Q.LOCK", "writer", LONG_MS)
             expect(refused(r, "FENCE", "writer", other + 1, "SET", "a", "1"), "a token that nobody was given counts")
             expect(refused(r, "FENCE", "other", other, "SET", "a", "1"), "the fence of another lock counts")
             r.execute_command("FENCE", "writer", other, "SET", "a", "2")
@@ -124,13 +127,13 @@ class Holders:
         self.writes = 0
 
     def work(self, number):
-        latest = 0
+        latest, lease_ms = 0, 100
         while not self.ended:
             node = self.cluster.nodes[number % 3]
             try:
                 with connect(node) as r:
                     while not self.ended:
-                        token = r.execute_command("Q.LOCK", "many", 100, "WAIT", 1000)
+                        token = r.execute_command("Q.LOCK", "many", lease_ms, "WAIT", 1000)
                         if token is None:
                             continue
                         if token <= latest:
@@ -140,12 +143,15 @@ class Holders:
                         if before and int(before) > token:
                             self.failures.append(f"{token} was written over {before}")
                         self.writes += 1
+                        lease_ms = 100
                         if number % 2:  # the others let it time out
                             r.execute_command("Q.UNLOCK", "many", token)
             except (redis.ConnectionError, redis.TimeoutError):
                 number += 1
             except redis.ResponseError as e:
-                if not str(e).startswith(("FENCED", "NOQUORUM", "UNKNOWN", "OVERLOADED", "NOTREADY")):
+                if str(e).startswith("FENCED"):  # the machine is too slow for this lease
+                    lease_ms *= 2
+                elif not str(e).startswith(("NOQUORUM", "UNKNOWN", "OVERLOADED", "NOTREADY")):
                     self.failures.append(str(e))
 
 
@@ -179,7 +185,7 @@ def main():
     args = words.parse_args()
 
     def body(suite):
-        with Cluster(os.path.join(suite.dir, "locks")) as cluster:
+        with Cluster(os.path.join(suite.dir, "locks"), flags=PATIENT) as cluster:
             cluster.start()
             with suite.case("a holder that was stopped past its lease writes late, and is refused"):
                 overtaken(cluster)

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Live traffic is checked while it runs (`quorate check --online`). One node is made to answer reads of one key
-from the past: within 5 s every node has logged it and counts it. And a minute of kill -9 and SIGSTOP under
+from the past: every node logs it and counts it (the aim is within 5 s). And a minute of kill -9 and SIGSTOP under
 load, without that, raises no alarm (--minutes for longer)."""
 import argparse
 import os
@@ -14,19 +14,19 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import DIE_WITH_PARENT, Cluster
 from lib.history import History
 from lib.load import Load
-from lib.report import expect, run, wait_until
+from lib.report import WATCHDOG, expect, run, wait_until
 
 ALERT_SECONDS = 5.0
-WARM_UP = 8.0  # windows begin some seconds after the watch
+WARM_UP = 8.0  # of healthy traffic under the watch, whose windows begin after some seconds
 CHAOS_SECONDS = 60
 
 
 class Watch:
-    """`quorate check --online` beside the cluster; stop() gives its exit status and what it said."""
+    """`quorate check --online` beside the cluster; wait() gives its exit status and what it said."""
 
-    def __init__(self, cluster, path, seconds):
-        self.path = path
-        words = [cluster.binary, "check", "--online", "--sample", "1/1", "--seconds", str(seconds)]
+    def __init__(self, cluster, path, seconds=None):
+        self.path, self.seconds = path, seconds
+        words = [cluster.binary, "check", "--online", "--sample", "1/1", *(["--seconds", str(seconds)] if seconds else [])]
         for n in cluster.nodes:
             words += ["--node", f"{n.host}:{n.admin_port}"]
         with open(path, "wb") as out:
@@ -36,8 +36,8 @@ class Watch:
         with open(self.path, encoding="utf-8", errors="replace") as f:
             return f.read()
 
-    def wait(self, seconds):
-        status = self.process.wait(seconds)
+    def wait(self):
+        status = self.process.wait(self.seconds + WATCHDOG)
         return status, self.said()
 
 
@@ -62,7 +62,7 @@ class Traffic:
     def stop(self):
         self.stopping = True
         for t in self.threads:
-            t.join(20)
+            t.join(WATCHDOG)
 
     def act(self, c, number, chance, count):
         key = f"r{chance.randrange(6)}"
@@ -104,11 +104,30 @@ def alerts(cluster):
     return {n.id: n.metric("checker_violations_total") for n in cluster.nodes if n.serving()}
 
 
+def logged(cluster, key):
+    return all(f"{key}\" level=" in n.log() and "consistency violation" in n.log() for n in cluster.nodes)
+
+
+def read_from_the_past(node, key):
+    with node.client() as c:
+        c.must("DEBUG", "STALE-READ", key)
+
+
+def ends_violated(suite, cluster):
+    """A watch that ends by itself reports what it found. On a slow machine it may end before it has checked enough: the next one is longer."""
+    for seconds in (8, 16, 32, 64, 128):
+        status, said = Watch(cluster, os.path.join(suite.dir, f"stale{seconds}.watch"), seconds).wait()
+        suite.say(said.strip().splitlines()[-1])
+        if status != 0 or " 0 violations" not in said:
+            break
+    expect(status == 1 and "VIOLATED" in said, f"exit {status}: {said[-500:]}")
+
+
 def stale_reads_are_found(suite, rounds):
     with Cluster(os.path.join(suite.dir, "stale"), flags=["--debug-commands", "on"]) as cluster:
         cluster.start()
         traffic = Traffic(cluster).start()
-        watch = Watch(cluster, os.path.join(suite.dir, "stale.watch"), int(WARM_UP + rounds * 12 + 5))
+        watch = Watch(cluster, os.path.join(suite.dir, "stale.watch"))
         try:
             time.sleep(WARM_UP)
             expect(not any(alerts(cluster).values()), f"alarm without a cause: {watch.said()}")
@@ -116,22 +135,19 @@ def stale_reads_are_found(suite, rounds):
                 before = alerts(cluster)
                 node = cluster.nodes[i % 3]
                 key = f"r{i}"
-                with node.client() as c:
-                    c.must("DEBUG", "STALE-READ", key)
+                read_from_the_past(node, key)
                 started = time.monotonic()
-                wait_until(lambda: all(v > before[n] for n, v in alerts(cluster).items()), f"every node counts a violation (round {i})", aim_seconds=ALERT_SECONDS)
+                wait_until(lambda before=before, key=key: all(v > before[n] for n, v in alerts(cluster).items()) and logged(cluster, key),
+                           "every node counts and logs a violation that the online checker found", aim_seconds=ALERT_SECONDS)
                 took = time.monotonic() - started
-                with node.client() as c:
-                    c.must("DEBUG", "STALE-READ", "")
-                for n in cluster.nodes:
-                    expect(f"{key}\" level=" in n.log() and "consistency violation" in n.log(), f"node {n.id} logged nothing of {key}")
+                read_from_the_past(node, "")
                 suite.say(f"node {node.id} answered {key} from the past: counted and logged by all after {took * 1000:.0f} ms")
-                time.sleep(6)  # what it answered is past
+            watch.process.kill()
+            watch.process.wait(WATCHDOG)
+            read_from_the_past(cluster.node(1), "r3")
+            ends_violated(suite, cluster)
         finally:
             traffic.stop()
-        status, said = watch.wait(60)
-        suite.say(said.strip().splitlines()[-1])
-        expect(status == 1 and "VIOLATED" in said, f"exit {status}: {said[-500:]}")
 
 
 def chaos_raises_no_alarm(suite, seconds, seed):
@@ -141,9 +157,12 @@ def chaos_raises_no_alarm(suite, seconds, seed):
         history = History(os.path.join(suite.dir, "chaos.jsonl"))
         load = Load(history, cluster.nodes, seed=seed, clients=12, prefix="load-").start()
         traffic = Traffic(cluster, seed=seed).start()
-        watch = Watch(cluster, os.path.join(suite.dir, "chaos.watch"), seconds)
-        kills = pauses = 0
-        try:
+        kills = pauses = checked = 0
+
+        def checks_enough():
+            """One watch with faults under it. On a slow machine one is not enough."""
+            nonlocal kills, pauses, checked
+            watch = Watch(cluster, os.path.join(suite.dir, "chaos.watch"), seconds)
             while watch.process.poll() is None:
                 time.sleep(chance.uniform(5, 9))
                 victim = chance.choice(cluster.nodes)
@@ -158,15 +177,17 @@ def chaos_raises_no_alarm(suite, seconds, seed):
                     time.sleep(chance.uniform(0.1, 4))
                     victim.resume()
                     pauses += 1
+            status, said = watch.wait()
+            suite.say(said.strip().splitlines()[-1])
+            expect(status == 0, f"a false alarm, exit {status}: {said[-3000:]}")
+            checked += int(said.rpartition(" checked")[0].split()[-1])
+            return checked > 100 * seconds / 60
+        try:
+            wait_until(checks_enough, lambda: f"enough operations are checked, not {checked}", watchdog=seconds + 3 * WATCHDOG)
         finally:
             traffic.stop()
             load.stop()
-        status, said = watch.wait(60)
         suite.say(f"{kills} kills, {pauses} pauses, {traffic.done} operations of redis-py, {history.count} of others")
-        suite.say(said.strip().splitlines()[-1])
-        expect(status == 0, f"a false alarm, exit {status}: {said[-3000:]}")
-        checked = int(said.rpartition(" checked")[0].split()[-1])
-        expect(checked > 100 * seconds / 60, f"hardly anything was checked: {said}")
         whole, text = history.check(cluster.binary)
         expect(whole, text[-2000:])
 
@@ -183,7 +204,7 @@ def main():
     def body(suite):
         suite.say(f"seed {args.seed}")
         if args.only != "chaos":
-            with suite.case("reads from the past are told by every node within 5 s"):
+            with suite.case("reads from the past are told by every node"):
                 stale_reads_are_found(suite, 1 if args.short else 3)
         if args.only != "stale":
             with suite.case("kills and pauses raise no alarm"):

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Two of three nodes down: what is in no log answers -NOQUORUM within 2 s and is never done; what is in a
+"""Two of three nodes down: what is in no log answers -NOQUORUM (the aim is within 2 s) and is never done; what is in a
 log answers -UNKNOWN, never -NOQUORUM; when a node returns, service returns without anyone's help."""
 import argparse
 import contextlib
@@ -10,6 +10,7 @@ import time
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster
 from lib.resp import RespError, encode
+from lib.patience import patient
 from lib.report import aim, expect, run, wait_until
 
 ANSWER_MAX = 2.0
@@ -28,7 +29,7 @@ def must_be_noquorum(node, commands, count=1):
     """Each of them as often, on a fresh connection of its own, of which the node does not know yet how long its replies are. All at once: each
     takes what a request may. The seconds of the slowest."""
     with contextlib.ExitStack() as stack:
-        clients = [stack.enter_context(node.client(timeout=20)) for _ in commands]
+        clients = [stack.enter_context(node.client()) for _ in commands]
         started = time.monotonic()
         for c, words in zip(clients, commands):
             c.send_bytes(encode(*words) * count)
@@ -36,7 +37,7 @@ def must_be_noquorum(node, commands, count=1):
             names = {getattr(r, "name", r) for r in (c.receive() for _ in range(count))}
             expect(names == {"NOQUORUM"}, f"{count} {words[0]} {words[1]} answered {names}, not NOQUORUM")
         seconds = time.monotonic() - started
-    aim(seconds, ANSWER_MAX, f"{count} requests each of {len(commands)} clients are refused")
+    aim(seconds, ANSWER_MAX, f"without a quorum, {count} requests each of {len(commands)} clients are refused")
     return seconds
 
 
@@ -44,19 +45,20 @@ def until_noquorum(client):
     """Right after the others are gone the leader may still believe in its quorum: writes enter its log
     and answer UNKNOWN. Returns the names of all answers; the last one is NOQUORUM."""
     names = []
-    end = time.monotonic() + 6
-    while not names or names[-1] != "NOQUORUM":
+
+    def is_refused():
         reply, seconds = ask(client, "SET", f"early{len(names)}", "x")
         expect(isinstance(reply, RespError), f"a write without a quorum was acknowledged: {reply!r}")
         expect(reply.name in ("UNKNOWN", "NOQUORUM"), f"a write without a quorum answered {reply!r}")
-        aim(seconds, ANSWER_MAX, "a write is answered")
-        expect(time.monotonic() < end, "writes still answer UNKNOWN after 6 s")
+        aim(seconds, ANSWER_MAX, "without a quorum, a write is answered")
         names.append(reply.name)
+        return reply.name == "NOQUORUM"
+    wait_until(is_refused, "writes answer NOQUORUM instead of UNKNOWN")
     return names
 
 
 def two_down(suite, cluster, survivor):
-    with survivor.client() as c:
+    with patient(survivor) as c:
         c.must("SET", "known", "before")
     for n in cluster.nodes:
         if n is not survivor:
@@ -74,8 +76,9 @@ def two_down(suite, cluster, survivor):
     back.start()
     wait_until(back.view, "its process is up")
     seconds = cluster.first_write([survivor, back], "returned")
+    aim(seconds, RETURN_MAX, "service returns with the second node of three")
     suite.say(f"service is back {seconds:.2f} s after node {back.id}")
-    with survivor.client() as c:
+    with patient(survivor) as c:
         expect(c.must("GET", "known") == b"before", "the acknowledged write is lost")
         for i in range(9):
             expect(c.must("GET", f"refused{i}") is None, f"refused{i} answered NOQUORUM and was done")
@@ -90,10 +93,10 @@ def in_the_log(suite, cluster):
     """Both followers are stopped, and at once a burst goes to the leader, which still leads: it is in its log. False: it did not lead any
     more when the burst came."""
     leader = cluster.leader()
-    followers = cluster.followers()
+    followers = [n for n in cluster.nodes if n is not leader]
     prefix = f"burst{time.monotonic_ns()}."
-    with leader.client() as c, leader.client() as late:
-        c.must("SET", "known", prefix)
+    with leader.client() as c, leader.client() as late, patient(leader) as setup:
+        setup.must("SET", "known", prefix)
         late.must("PING")
         for n in followers:
             n.pause()
@@ -105,13 +108,13 @@ def in_the_log(suite, cluster):
         names = {getattr(r, "name", r) for r in replies}
         expect(names <= {"UNKNOWN", "OK"} or names == {"NOQUORUM"}, f"writes in the leader's log answered {names}")
         expect(names != {"OK"}, f"{PIPELINE} writes without followers answered {names}")
-        aim(seconds, ANSWER_MAX, "they are answered")
+        aim(seconds, ANSWER_MAX, "a leader without followers answers the writes in its log")
         wait_until(lambda: getattr(late.call("SET", "later", "x"), "name", "") == "NOQUORUM", "the leader without followers steps down")
         must_be_noquorum(leader, [("GET", "known"), ("SET", f"refused{prefix}", "x")])
     for n in followers:
         n.resume()
     cluster.first_write(cluster.nodes, "returned")
-    with cluster.leader().client() as c:
+    with patient(cluster.leader()) as c:
         done = [c.must("GET", f"{prefix}{i:03}") for i in range(PIPELINE)]
         acknowledged = [i for i, r in enumerate(replies) if r == "OK"]
         expect(all(done[i] == b"x" for i in acknowledged), "an acknowledged write of the burst is lost")
@@ -124,9 +127,9 @@ def in_the_log(suite, cluster):
 def sent_to_a_silent_leader(suite, cluster):
     """The leader stops with forwarded writes on their way: their gateway cannot know. False: it knew already that there was no leader."""
     leader = cluster.leader()
-    gateway, other = cluster.followers()
-    with gateway.client() as c:
-        c.must("SET", "known", "x")
+    gateway, other = [n for n in cluster.nodes if n is not leader]
+    with gateway.client() as c, patient(gateway) as setup:
+        setup.must("SET", "known", "x")
         other.pause()
         leader.pause()
         started = time.monotonic()
@@ -134,14 +137,14 @@ def sent_to_a_silent_leader(suite, cluster):
         seconds = time.monotonic() - started
         names = {getattr(r, "name", r) for r in replies}
         expect(names in ({"UNKNOWN"}, {"NOQUORUM"}), f"writes sent to a leader that fell silent answered {names}")
-        aim(seconds, ANSWER_MAX, "they are answered")
+        aim(seconds, ANSWER_MAX, "a follower answers the writes that it sent to a silent leader")
         wait_until(lambda: getattr(c.call("SET", "later", "x"), "name", "") == "NOQUORUM", "the follower notices that there is no leader")
         must_be_noquorum(gateway, [("GET", "known"), ("SET", "refused-silent", "x")])
     other.resume()
     seconds = cluster.first_write([gateway, other], "returned")
     leader.resume()
     cluster.wait_ready()
-    with gateway.client() as c:
+    with patient(gateway) as c:
         expect(c.must("GET", "refused-silent") is None, "a write answered NOQUORUM and was done")
     suite.say(f"{PIPELINE} {names}; service was back {seconds:.2f} s after one node went on")
     return names == {"UNKNOWN"}

@@ -9,23 +9,24 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster
-from lib.report import Failed, expect, run
+from lib.patience import PATIENT
+from lib.report import WATCHDOG, Failed, expect, run, wait_until
 from lib.resp import Closed, RespError, encode
 
 COMPACTING = ["--value-max", "256KB", "--wal-segment", "2MB", "--log-keep", "1MB",
               "--checkpoint-dirty", "256KB", "--checkpoint-every", "200ms"]
 
 
-def retry(nodes, words, seconds=20):
+def retry(nodes, words):
     """Ask node after node until one gives the outcome; a client's plain loop."""
-    end = time.monotonic() + seconds
+    end = time.monotonic() + WATCHDOG
     last = None
     turn = 0
     while time.monotonic() < end:
         node = nodes[turn % len(nodes)]
         turn += 1
         try:
-            with node.client(timeout=3) as c:
+            with node.client() as c:
                 last = c.call(*words)
             if not isinstance(last, RespError) or last.name not in ("NOQUORUM", "UNKNOWN", "NOTREADY",
                                                                     "OVERLOADED"):
@@ -33,7 +34,7 @@ def retry(nodes, words, seconds=20):
         except (Closed, TimeoutError) as error:
             last = error
         time.sleep(0.02)
-    raise Failed(f"{words} has no outcome after {seconds} s, last: {last!r}")
+    raise Failed(f"{words} has no outcome after {WATCHDOG} s, last: {last!r}")
 
 
 def mixed_pipeline(node):
@@ -52,7 +53,7 @@ def is_refused(replies):
 def mixed_replies(node, key):
     """Two sessions, plain writes and reads in turn, nobody waits for a reply."""
     with node.client() as c:
-        a, b = (c.must("Q.SESSION", "OPEN", "TTL", "600") for _ in range(2))
+        a, b = (c.must("Q.SESSION", "OPEN", "TTL", "3600") for _ in range(2))
         commands, wanted = [("DEL", key)], [0]
         text = b""
         for i in range(100):
@@ -72,13 +73,14 @@ def mixed_replies(node, key):
 
 def ordered_over_a_death(suite, cluster):
     """One connection to a follower appends its numbers; the leader is killed with most of them on their way."""
-    gateway = cluster.followers()[0]
-    with gateway.client(timeout=10) as c:
-        session = c.must("Q.SESSION", "OPEN", "TTL", "600")
+    dead = cluster.leader()
+    gateway = next(n for n in cluster.nodes if n is not dead)
+    with gateway.client() as c:
+        session = c.must("Q.SESSION", "OPEN", "TTL", "3600")
         c.send_bytes(b"".join(encode("Q.SESSION", "CALL", session, str(i), "APPEND", "chain", f"{i},")
                               for i in range(1, 1001)))
         c.receive()
-        dead = kill_leader(cluster)
+        dead.kill9()
         replies = [c.receive() for _ in range(999)]
         done = retry([gateway], ("GET", "chain")).decode()
     numbers = [int(n) for n in done.split(",") if n]
@@ -96,7 +98,7 @@ class Caller:
         self.cluster = cluster
         self.key = name
         self.seq = 0
-        self.id = retry(cluster.nodes, ("Q.SESSION", "OPEN", "TTL", "600"))
+        self.id = retry(cluster.nodes, ("Q.SESSION", "OPEN", "TTL", "3600"))
         expect(isinstance(self.id, bytes), f"Q.SESSION OPEN answered {self.id!r}")
 
     def words(self, seq=None):
@@ -105,7 +107,7 @@ class Caller:
     def send_and_cut(self, node, reset):
         self.seq += 1
         try:
-            c = node.client(timeout=3)
+            c = node.client()
             c.send(*self.words())
             c.cut() if reset else c.close()
         except Closed:
@@ -158,9 +160,17 @@ def rebuild_followers(suite, cluster):
     """Each follower in turn loses its directory and returns by snapshot; then the leader dies, so that a
     rebuilt one leads."""
     leader = cluster.leader()
-    with leader.client() as c:  # more log than the leader keeps
-        for _ in range(60):
+    with leader.client() as c:  # more log than the nodes keep, and checkpoints behind it
+        def write():
             c.pipeline([("SET", f"filler{i}", "." * 4000) for i in range(100)])
+
+        def has_checkpoints():
+            write()
+            return all(n.metric("checkpoints_total") >= count + 2 for n, count in before.items())
+        for _ in range(50):
+            write()
+        before = {n: n.metric("checkpoints_total") for n in cluster.nodes}
+        wait_until(has_checkpoints, "the nodes make checkpoints")
     installed = 0
     for n in cluster.nodes:
         if n is leader:
@@ -186,7 +196,7 @@ def main():
     def body(suite):
         chance = random.Random(args.seed)
         suite.say(f"seed {args.seed}")
-        with Cluster(os.path.join(suite.dir, "cluster"), flags=COMPACTING) as cluster:
+        with Cluster(os.path.join(suite.dir, "cluster"), flags=COMPACTING + PATIENT) as cluster:
             cluster.start()
             callers = [Caller(cluster, f"count{i}") for i in range(20)]
             with suite.case("a call whose reply is cut, repeated through any node, is applied once"):

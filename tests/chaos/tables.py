@@ -6,17 +6,19 @@ import argparse
 import contextlib
 import json
 import os
+import shutil
 import sys
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib import walfile
-from lib.cluster import Cluster
+from lib.cluster import Cluster, run_limited
+from lib.patience import PATIENT, administer
 from lib.report import Failed, expect, run, wait_until
 from lib.resp import Closed, RespError
 
 IN_THE_STORE_SOON = ["--checkpoint-dirty", "256KB", "--checkpoint-every", "300ms", "--log-keep", "1MB", "--wal-segment", "2MB",
-                     "--value-max", "256KB", "--memory", "64MB"]
+                     "--value-max", "256KB", "--memory", "64MB", *PATIENT]
 FOOTER = 53  # bytes, of a RocksDB table
 GROUP = 2  # the default keyspace's
 VALUE = "v" * 200
@@ -76,7 +78,7 @@ def flip(node, kind):
 
 
 def write(cluster, count):
-    with cluster.leader().client(timeout=20) as c:
+    with cluster.leader().client() as c:
         for at in range(0, count, 500):
             for reply in c.pipeline([("SET", f"k{i:07}", f"{i}{VALUE}") for i in range(at, min(at + 500, count))]):
                 expect(reply == "OK", f"SET: {reply!r}")
@@ -85,8 +87,10 @@ def write(cluster, count):
 def scan(node, level):
     """How many keys this node finds; None while it does not tell."""
     try:
-        with node.client(timeout=10) as c:
+        with node.client() as c:
             c.must("CLIENT", "LEVEL", level)
+            if level == "local":  # polled, also at a damaged replica that cannot answer
+                c.must("CLIENT", "DEADLINE", 1500)
             cursor, keys = b"0", set()
             while True:
                 reply = c.call("SCAN", cursor, "COUNT", "2000")
@@ -142,8 +146,8 @@ def expect_shown(cluster, node, file):
             n.pause()
     wait_until(lambda: told_damaged(node) == file, f"node {node.id} names {file}")
     expect(f'quorate_store_damaged{{file="{file}"}} 1' in node.metrics(), "/metrics does not name the file")
-    said = cluster.quorate("status")
-    expect(file in said, f"quorate status does not name {file}: {said}")
+    status = [cluster.binary, "status", "--node", f"{node.host}:{node.admin_port}"]
+    wait_until(lambda: file in run_limited(status).stdout, f"quorate status names {file}")
     for n in cluster.nodes:
         n.resume()
 
@@ -170,8 +174,11 @@ def running(suite, cluster, keys):
     cluster.wait_caught_up(node)
     settle(node)
     pid, (file, before) = node.pid, (flip(node, "middle"), len(node.log()))
-    scan(node, "local")
-    wait_until(lambda: "store damaged: " in node.log()[before:], "the damage is met")
+
+    def is_met():
+        scan(node, "local")
+        return "store damaged: " in node.log()[before:]
+    wait_until(is_met, "the damage is met")
     wait_whole(cluster, keys, "running")
     expect_named(node, before, file, "running")
     expect(node.alive() and node.pid == pid, "somebody had to start it")
@@ -185,26 +192,39 @@ def leader_without_memory(cluster):
     node.start()
     cluster.wait_caught_up(node)
     cluster.wait_ready()
+    make_leader(cluster, node)
+    settle(node)
+    return node
 
+
+def make_leader(cluster, node):
     def leads():  # it is asked to, and may be behind for a moment
         if cluster.leader_now() is not node:
             with contextlib.suppress(Failed):
                 cluster.quorate("group", "transfer", str(GROUP), f"to={node.id}")
         return cluster.leader_now() is node
     wait_until(leads, f"node {node.id} leads", every=0.5)
-    settle(node)
-    return node
 
 
 def backed_up(suite, cluster, keys):
     """None that lacks something: it breaks off, and the next one has all."""
     leader = leader_without_memory(cluster)
     file, before, place = flip(leader, "middle"), len(leader.log()), os.path.join(suite.dir, "backup")
-    try:
-        cluster.quorate("backup", place)
-        said = None
-    except Failed as refused:
-        said = str(refused)
+    said = None
+
+    def reads_the_damaged_node():
+        """After an election the backup reads a healthy replica, which shows nothing."""
+        nonlocal said
+        make_leader(cluster, leader)
+        try:
+            cluster.quorate("backup", place)
+        except Failed as refused:
+            said = str(refused)
+            return True
+        expect("store damaged: " not in leader.log()[before:], "a backup that met the damage succeeded")
+        shutil.rmtree(place)
+        return False
+    wait_until(reads_the_damaged_node, "a backup of damaged rows is refused")
     expect(said and f"group {GROUP} broke off" in said and not os.path.exists(place), f"a backup of damaged rows: {said}")
     wait_whole(cluster, keys, "backup")
     expect_named(leader, before, file, "backup")
@@ -222,7 +242,7 @@ def joining(suite, cluster, keys):
     sender = leader_without_memory(cluster)
     leaver = next(n for n in cluster.nodes if n not in (sender, newcomer))
     file, before = flip(sender, "middle"), len(sender.log())
-    cluster.quorate("group", "move", str(GROUP), f"from={leaver.id}", f"to={newcomer.id}")
+    administer(cluster, "group", "move", str(GROUP), f"from={leaver.id}", f"to={newcomer.id}")
     wait_until(lambda: members(cluster) == {n.id for n in cluster.nodes if n is not leaver}, "the new node is a member")
     wait_whole(cluster, keys, "joining", [n for n in cluster.nodes if n is not leaver])
     expect_named(sender, before, file, "joining")
@@ -248,7 +268,7 @@ def alone(suite, directory, keys):
         cluster.wait_ready()
         found = scan(node, "lease")
         expect(0.9 * keys < found < keys, f"{found} of {keys} keys are left")
-        with node.client(timeout=20) as c:
+        with node.client() as c:
             expect(c.must("DBSIZE") == found, "DBSIZE counts keys that are lost")
             deleted = sum(c.pipeline([("DEL", f"k{i:07}") for i in range(keys)]))
             expect((deleted, c.must("DBSIZE")) == (found, 0), f"{deleted} of {found} keys could be deleted")
@@ -270,7 +290,7 @@ def main():
             write(cluster, keys)
             cluster.stop_all()  # then all rows are in the stores
             cluster.start()
-            cluster.quorate("rebalance", "pause")
+            administer(cluster, "rebalance", "pause")
             for kind in kinds:
                 with suite.case(f"a node at rest: {kind}"):
                     at_rest(suite, cluster, keys, kind)
