@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""Evidence with real processes. `run.py --short` is the part that fits into `make test`, `run.py --long` is `make
-chaos`; names choose scripts. Each script has its own directory, ports and time limit, and ends what it
+"""Evidence with real processes. `run.py --short` runs every script in its short variant, `run.py --long` is `make
+chaos`; names choose scripts. Each script has its own directory, ports and watchdog, and ends what it
 started. The last line is `N passed, N failed, N skipped`."""
 import argparse
 import os
@@ -10,14 +10,15 @@ import sys
 import threading
 import time
 
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from lib.report import SCRIPT_WATCHDOG, WATCHDOG
+
 HERE = os.path.dirname(os.path.abspath(__file__))
-LONG = ["kill9", "quorum", "pause", "gossip", "session", "corrupt", "tables", "netns", "diskfull", "faults", "memory", "grow", "reshape", "slow",
+SCRIPTS = ["kill9", "quorum", "pause", "gossip", "session", "corrupt", "tables", "netns", "diskfull", "faults", "memory", "grow", "reshape", "slow",
         "overload", "backpressure", "loss", "online", "levels", "copies", "upgrade", "jobs", "locks", "feed", "orders", "large", "twins", "cache",
         "scripts", "hot", "sides"]
-# `make test` leaves out what takes long for what it shows beside the others.
-SHORT = [name for name in LONG if name not in ("netns", "diskfull", "faults", "memory", "grow", "slow", "overload", "backpressure", "online", "upgrade", "twins", "sides")]
 COUNT = re.compile(r"^(\d+) passed, (\d+) failed, (\d+) skipped$")
-LIMIT = 2400  # a script's own limit is lower; this one is for a script that hangs
+LIMIT = 2 * SCRIPT_WATCHDOG  # for a script that its own watchdog does not end
 
 
 def run_script(name, flags):
@@ -38,13 +39,13 @@ def run_script(name, flags):
                 counts = [int(g) for g in match.groups()]
             else:
                 print(f"  {line.rstrip()}", flush=True)
-        child.wait(30)
+        child.wait(WATCHDOG)
     finally:
         limit.cancel()
         if child.poll() is None:
             child.terminate()
             try:
-                child.wait(20)
+                child.wait(WATCHDOG)
             except subprocess.TimeoutExpired:
                 child.kill()
     if counts is None or (child.returncode and not counts[1]):
@@ -57,18 +58,18 @@ def run_script(name, flags):
 
 def main():
     words = argparse.ArgumentParser(description=__doc__)
-    words.add_argument("--short", action="store_true", help="what `make test` runs")
+    words.add_argument("--short", action="store_true", help="the short variant of each script")
     words.add_argument("--long", action="store_true", help="everything in full (the default)")
     words.add_argument("--binary", help="the server (default: $QUORATE_BIN, then build/quorate)")
-    words.add_argument("names", nargs="*", help=f"some of: {' '.join(LONG)}")
+    words.add_argument("names", nargs="*", help=f"some of: {' '.join(SCRIPTS)}")
     args = words.parse_args()
-    unknown = set(args.names) - set(LONG)
+    unknown = set(args.names) - set(SCRIPTS)
     if unknown:
         words.error(f"no script named {' '.join(sorted(unknown))}")
     if args.binary:
         os.environ["QUORATE_BIN"] = os.path.abspath(args.binary)
     total = [0, 0, 0]
-    for name in args.names or (SHORT if args.short else LONG):
+    for name in args.names or SCRIPTS:
         counts = run_script(name, ["--short"] if args.short else [])
         total = [a + b for a, b in zip(total, counts)]
     print(f"{total[0]} passed, {total[1]} failed, {total[2]} skipped", flush=True)
