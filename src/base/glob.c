@@ -4,58 +4,61 @@
  * end ends with the pattern: all as Redis has it. */
 #include "base/glob.h"
 
-/* One byte against the bracket expression at pattern[*at], which is behind its '['. *at moves to
- * the last byte of the expression, or to the pattern's end if there is no ']'. */
+/* A state machine that reads a bracket expression a byte at a time and looks for one byte in it. */
+struct bracket {
+    enum {
+        EXPECT_MEMBER,
+        AFTER_MEMBER, /* `last` may become the start of a range */
+        AFTER_DASH,
+        AFTER_BACKSLASH,
+        CLOSED,
+    } state;
+    u8 wanted, last;
+    bool found;
+};
+
+static bool is_between(int8_t x, int8_t a, int8_t b) { return (x - a) * (x - b) <= 0; }
+
+static void bracket_read(struct bracket *b, u8 c)
+{
+    if (b->state == AFTER_DASH || b->state == AFTER_BACKSLASH) {
+        u8 other_end = b->state == AFTER_DASH ? b->last : c;
+        b->found |= is_between((int8_t)b->wanted, (int8_t)other_end, (int8_t)c);
+        b->state = EXPECT_MEMBER;
+    } else if (c == '-' && b->state == AFTER_MEMBER) {
+        b->state = AFTER_DASH;
+    } else if (c == '\\') {
+        b->state = AFTER_BACKSLASH;
+    } else if (c == ']') {
+        b->state = CLOSED;
+    } else {
+        b->found |= c == b->wanted;
+        b->last = c;
+        b->state = AFTER_MEMBER;
+    }
+}
+
+/* One byte against the bracket expression whose '[' is before *at; *at moves past the expression. */
 static bool match_bracket(str pattern, size_t *at, u8 byte)
 {
-    size_t i = *at;
-    bool negated = i < pattern.len && pattern.at[i] == '^';
-    bool matched = false;
+    struct bracket b = {.state = EXPECT_MEMBER, .wanted = byte};
+    bool negated = *at < pattern.len && pattern.at[*at] == '^';
 
-    if (negated) i++;
-    for (;; i++) {
-        size_t left = i < pattern.len ? pattern.len - i : 0;
-        if (left >= 2 && pattern.at[i] == '\\') {
-            i++;
-            matched |= pattern.at[i] == byte;
-        } else if (left == 0) {
-            i--;
-            break;
-        } else if (pattern.at[i] == ']') {
-            break;
-        } else if (left >= 3 && pattern.at[i + 1] == '-') {
-            int8_t from = (int8_t)pattern.at[i], to = (int8_t)pattern.at[i + 2];
-            int8_t low = from < to ? from : to, high = from < to ? to : from;
-            matched |= (int8_t)byte >= low && (int8_t)byte <= high;
-            i += 2;
-        } else {
-            matched |= pattern.at[i] == byte;
-        }
-    }
-    *at = i;
-    return matched != negated;
+    for (*at += negated; *at < pattern.len && b.state != CLOSED; ++*at)
+        bracket_read(&b, pattern.at[*at]);
+    /* A dash or a backslash at the end of the pattern stands for itself. */
+    if (b.state == AFTER_DASH || b.state == AFTER_BACKSLASH) b.found |= pattern.at[*at - 1] == byte;
+    return b.found != negated;
 }
 
 /* One byte against the pattern element at *at, which is no star; *at moves behind the element. */
 static bool match_one(str pattern, size_t *at, u8 byte)
 {
-    size_t i = *at;
-    bool matched;
+    u8 first = pattern.at[(*at)++];
 
-    switch (pattern.at[i]) {
-    case '?': matched = true; break;
-    case '[':
-        i++;
-        matched = match_bracket(pattern, &i, byte);
-        break;
-    case '\\':
-        if (i + 1 < pattern.len) i++;
-        matched = pattern.at[i] == byte;
-        break;
-    default: matched = pattern.at[i] == byte; break;
-    }
-    *at = i + 1;
-    return matched;
+    if (first == '[') return match_bracket(pattern, at, byte);
+    if (first == '\\' && *at < pattern.len) return pattern.at[(*at)++] == byte;
+    return first == '?' || first == byte;
 }
 
 bool glob_match(str pattern, str text)

@@ -33,6 +33,13 @@ TEST(glob, matches_brackets)
     CHECK(!match("[", "["));
     CHECK(match("[^", "x"));
     CHECK(match("[abc", "c"));
+    CHECK(match("[a-", "-"));
+    CHECK(match("[a\\", "\\"));
+    CHECK(match("[a-]", "^"));      /* the range from ']' to 'a' */
+    CHECK(!match("[\\a-c]", "b"));  /* an escaped byte starts no range */
+    CHECK(!match("[a-c-e]", "d"));  /* nor does the end of a range */
+    CHECK(match("[a-\xff]", "\1")); /* bytes are signed */
+    CHECK(!match("[a-\xff]", "b"));
 }
 
 TEST(glob, takes_escaped_bytes_as_they_are)
