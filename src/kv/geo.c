@@ -128,84 +128,89 @@ bool geo_has(const struct geo_shape *s, struct geo_point p, double *distance)
     return s->is_box || *distance <= s->radius;
 }
 
-/* ---- cells that cover a shape ---- */
+/* ---- cells that cover a shape ----
+ *
+ * The two axes are treated alike and apart. On each, the shape is an interval, and a window of three
+ * strips lies around its center. The cover is the product of the strips that both windows need.
+ * The choice of cells and their order decide the order of unsorted replies and what COUNT ANY
+ * stores, so replicas must agree on them. */
 
 #define HALF_EQUATOR 20037726.37 /* meters */
 
-/* So small that a cell and its neighbours cover the radius nearly always. */
-static u32 steps_for(double radius, double latitude)
+struct extent { /* of a shape on the axis from -max to max, in degrees */
+    double max, center, reach;
+};
+
+enum strip { MIDDLE, UPPER, LOWER, STRIPS };
+
+struct window {
+    u32 part[STRIPS]; /* the axis wraps around */
+    bool needed[STRIPS];
+    bool holds_extent;
+};
+
+static struct window window_of(struct extent e, u32 steps)
 {
-    i32 steps = -1;
+    u32 middle = part_of_axis(e.center, e.max, steps), parts = (u32)1 << steps;
+    u32 upper = (middle + 1) % parts, lower = (middle - 1) % parts;
+    double low = e.center - e.reach, high = e.center + e.reach;
+    bool covers_high = place_on_axis(middle + 1, e.max, steps) > high;
+    bool covers_low = place_on_axis(middle, e.max, steps) < low;
+
+    return (struct window){
+        .part = {middle, upper, lower},
+        .needed = {true, steps == 1 || !covers_high, steps == 1 || !covers_low},
+        .holds_extent = place_on_axis(lower, e.max, steps) <= low &&
+                        place_on_axis(upper + 1, e.max, steps) >= high,
+    };
+}
+
+/* The greatest n with radius * 2^n < HALF_EQUATOR, found by comparing exponents. Columns narrow
+ * towards the poles, so the grid is coarser there. */
+static u32 finest_steps(double radius, double latitude)
+{
+    int exponent, limit_exponent;
 
     if (radius == 0) return STEPS_MAX;
-    for (; radius < HALF_EQUATOR; radius *= 2) steps++;
-    if (fabs(latitude) > 66) steps--; /* columns are narrow near the poles */
-    if (fabs(latitude) > 80) steps--;
-    return (u32)(steps < 1 ? 1 : steps > STEPS_MAX ? STEPS_MAX : steps);
-}
-
-/* The shape lies in it; its width in degrees is that nearer to the pole, or to the equator in the
- * south. */
-static struct area area_of_shape(const struct geo_shape *s)
-{
-    double height = s->is_box ? s->height / 2 : s->radius;
-    double width = s->is_box ? s->width / 2 : s->radius;
-    double up = height / EARTH_RADIUS / DEGREE;
-    double edge = s->center.latitude + up;
-
-    if (s->center.latitude < 0) edge = s->center.latitude - up;
-    double aside = width / EARTH_RADIUS / exact_cos(edge * DEGREE) / DEGREE;
-    return (struct area){s->center.longitude - aside, s->center.latitude - up,
-                         s->center.longitude + aside, s->center.latitude + up};
-}
-
-/* Beyond the end of an axis its other end follows. */
-static struct cell neighbour_of(struct cell c, i32 up, i32 aside)
-{
-    u32 mask = ((u32)1 << c.steps) - 1;
-
-    if (up) c.row = (c.row + (u32)up) & mask;
-    if (aside) c.column = (c.column + (u32)aside) & mask;
-    return c;
-}
-
-static bool is_covered(struct cell c, const struct area *a)
-{
-    return area_of(neighbour_of(c, 1, 0)).north >= a->north &&
-           area_of(neighbour_of(c, -1, 0)).south <= a->south &&
-           area_of(neighbour_of(c, 0, 1)).east >= a->east &&
-           area_of(neighbour_of(c, 0, -1)).west <= a->west;
+    if (!(radius < HALF_EQUATOR)) return 1;
+    bool rounds_down = frexp(radius, &exponent) >= frexp(HALF_EQUATOR, &limit_exponent);
+    int polar = (fabs(latitude) > 66) + (fabs(latitude) > 80);
+    return (u32)fmax(1, fmin(limit_exponent - exponent - rounds_down - polar, STEPS_MAX));
 }
 
 u32 geo_cover(const struct geo_shape *s, struct geo_range out[GEO_CELLS])
 {
     static const struct {
-        i32 up, aside;
-    } places[GEO_CELLS] = {{0, 0}, {1, 0},  {-1, 0}, {0, 1},  {0, -1},
-                           {1, 1}, {1, -1}, {-1, 1}, {-1, -1}};
-    double radius = s->radius;
-    struct area shape = {0}, center;
-    u32 count = 0;
+        enum strip row, column;
+    } order[GEO_CELLS] = {{MIDDLE, MIDDLE}, {UPPER, MIDDLE}, {LOWER, MIDDLE},
+                          {MIDDLE, UPPER},  {MIDDLE, LOWER}, {UPPER, UPPER},
+                          {UPPER, LOWER},   {LOWER, UPPER},  {LOWER, LOWER}};
+    double tall = s->is_box ? s->height / 2 : s->radius;
+    double wide = s->is_box ? s->width / 2 : s->radius;
+    struct extent latitudes = {LATITUDE_MAX, s->center.latitude, tall / EARTH_RADIUS / DEGREE};
+    /* The shape spans most degrees of longitude at its edge nearer to the pole. */
+    double edge = latitudes.center + (latitudes.center < 0 ? -latitudes.reach : latitudes.reach);
+    struct extent longitudes = {LONGITUDE_MAX, s->center.longitude,
+                                wide / EARTH_RADIUS / exact_cos(edge * DEGREE) / DEGREE};
 
-    if (s->is_box) radius = sqrt(s->width / 2 * (s->width / 2) + s->height / 2 * (s->height / 2));
-    struct cell c = cell_of(s->center, LATITUDE_MAX, steps_for(radius, s->center.latitude));
-    if (c.steps > 1) {
-        shape = area_of_shape(s);
-        if (!is_covered(c, &shape)) c = cell_of(s->center, LATITUDE_MAX, c.steps - 1);
+    u32 steps = finest_steps(s->is_box ? sqrt(wide * wide + tall * tall) : s->radius,
+                             s->center.latitude);
+    struct window rows = window_of(latitudes, steps), columns = window_of(longitudes, steps);
+    if (steps > 1 && !(rows.holds_extent && columns.holds_extent)) {
+        steps--;
+        rows = window_of(latitudes, steps);
+        columns = window_of(longitudes, steps);
     }
-    center = area_of(c);
+
+    u64 codes = (u64)1 << 2 * (STEPS_MAX - steps); /* in one cell */
+    u32 count = 0;
     for (u32 i = 0; i < GEO_CELLS; i++) {
-        i32 up = places[i].up, aside = places[i].aside;
-        bool is_far = (up < 0 && center.south < shape.south) ||
-                      (up > 0 && center.north > shape.north) ||
-                      (aside < 0 && center.west < shape.west) ||
-                      (aside > 0 && center.east > shape.east);
-        if (c.steps > 1 && is_far) continue;
-        u32 down = 2 * (STEPS_MAX - c.steps);
-        u64 bits = bits_of(neighbour_of(c, up, aside));
-        struct geo_range r = {bits << down, (bits + 1) << down};
-        /* Where there are two rows, those above and below are the same. */
-        if (count < 2 || r.from != out[count - 1].from) out[count++] = r;
+        enum strip row = order[i].row, column = order[i].column;
+        if (!rows.needed[row] || !columns.needed[column]) continue;
+        u64 from = bits_of((struct cell){rows.part[row], columns.part[column], steps}) * codes;
+        /* On an axis of two parts, the upper and the lower strip are the same. */
+        if (count >= 2 && from == out[count - 1].from) continue;
+        out[count++] = (struct geo_range){from, from + codes};
     }
     return count;
 }

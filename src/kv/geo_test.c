@@ -83,5 +83,37 @@ TEST(geo, covers_a_shape)
     CHECK(inside > total / 10);
 }
 
+/* Recorded from release 8a6c1c4. The cells and their order decide what COUNT ANY stores. */
+TEST(geo, covers_with_the_recorded_cells)
+{
+    static const struct {
+        struct geo_shape shape;
+        u32 shift, count; /* a cell has 2^shift codes */
+        u64 cells[GEO_CELLS];
+    } recorded[] = {
+        {{{13.4, 52.5}, false, 1000, 0, 0},
+         24,
+         6,
+         {0xd0d7802, 0xd0d7803, 0xd0d6d57, 0xd0d7808, 0xd0d7809, 0xd0d6d5d}},
+        {{{179.99, -81}, true, 0, 90000, 4000}, 42, 2, {0x2aa, 0x0}},
+        {{{-180, 85.05112878}, false, 0, 0, 0},
+         2,
+         4,
+         {0x4000000000000, 0x1555555555555, 0x6aaaaaaaaaaaa, 0x3ffffffffffff}},
+        {{{10, 70}, false, 300000, 0, 0}, 42, 4, {0x351, 0x350, 0x353, 0x352}},
+        {{{-70, -30}, false, 9000000, 0, 0}, 50, 4, {0x0, 0x1, 0x2, 0x3}},
+    };
+
+    for (u32 i = 0; i < ARRAY_LEN(recorded); i++) {
+        struct geo_range ranges[GEO_CELLS];
+        CHECK_EQ(geo_cover(&recorded[i].shape, ranges), recorded[i].count);
+        for (u32 j = 0; j < recorded[i].count; j++) {
+            CHECK_EQ(ranges[j].from, recorded[i].cells[j] << recorded[i].shift);
+            CHECK_EQ(ranges[j].to, (recorded[i].cells[j] + 1) << recorded[i].shift);
+        }
+    }
+}
+
 TEST_MAIN(RUN(geo, decodes_what_it_encodes_to_half_a_meter), RUN(geo, writes_the_common_geohash),
-          RUN(geo, measures_along_the_earth), RUN(geo, covers_a_shape))
+          RUN(geo, measures_along_the_earth), RUN(geo, covers_a_shape),
+          RUN(geo, covers_with_the_recorded_cells))
