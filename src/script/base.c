@@ -108,12 +108,9 @@ static int base_xpcall(lua_State *L)
     script_charge(L, CATCH_STEPS);
     lua_settop(L, 2);
     lua_pushcclosure(L, handle, 1);
-    lua_insert(L, 1);
-    int status = lua_pcall(L, 0, LUA_MULTRET, 1);
+    int results = builtin_call(L, BUILTIN_XPCALL);
     script_go_on(L);
-    lua_pushboolean(L, status == 0);
-    lua_replace(L, 1);
-    return lua_gettop(L);
+    return results;
 }
 
 /* ---- tables ---- */
@@ -133,17 +130,20 @@ static void charge_first(lua_State *L, int at)
     script_charge(L, (t->array_len + ((u64)1 << t->node_bits)) / 8);
 }
 
+/* If the first argument is a protected table, the table behind it takes its place. */
+static bool unwrap_protected(lua_State *L)
+{
+    if (!lua_istable(L, 1) || !script_protected(L, 1)) return false;
+    lua_replace(L, 1);
+    return true;
+}
+
 /* Where objects are keys the order would be that of their addresses. */
 static int base_next(lua_State *L)
 {
-    luaL_checktype(L, 1, LUA_TTABLE);
-    lua_settop(L, 2);
-    if (script_protected(L, 1)) lua_replace(L, 1);
-    if (lua_isnil(L, 2)) charge_first(L, 1);
-    if (!lua_next(L, 1)) {
-        lua_pushnil(L);
-        return 1;
-    }
+    unwrap_protected(L);
+    if (lua_istable(L, 1) && lua_isnoneornil(L, 2)) charge_first(L, 1);
+    if (builtin_call(L, BUILTIN_NEXT) == 1) return 1;
     int type = lua_type(L, -2);
     if (type == LUA_TTABLE || type == LUA_TFUNCTION || type == LUA_TTHREAD || type == LUA_TUSERDATA)
         return luaL_error(L, "a table whose keys are %ss has no order here", luaL_typename(L, -2));
@@ -161,47 +161,36 @@ static int base_pairs(lua_State *L)
 
 static int base_rawget(lua_State *L)
 {
-    luaL_checktype(L, 1, LUA_TTABLE);
-    luaL_checkany(L, 2);
-    lua_settop(L, 2);
-    if (script_protected(L, 1)) lua_replace(L, 1);
-    lua_rawget(L, 1);
-    return 1;
+    unwrap_protected(L);
+    return builtin_call(L, BUILTIN_RAWGET);
 }
 
+/* What stays on the stack stays alive, and the collector's progress shows in step counts. */
+static void drop_arguments_after(lua_State *L, int last)
+{
+    if (lua_gettop(L) > last) lua_settop(L, last);
+}
+
+/* Here and in setmetatable, the builtin's error about a bad argument comes before ours. */
 static int base_rawset(lua_State *L)
 {
-    luaL_checktype(L, 1, LUA_TTABLE);
-    luaL_checkany(L, 2);
-    luaL_checkany(L, 3);
-    lua_settop(L, 3);
-    if (script_protected(L, 1)) return script_readonly_error(L);
-    lua_rawset(L, 1);
-    return 1;
+    if (lua_istable(L, 1)) drop_arguments_after(L, 3);
+    if (lua_gettop(L) == 3 && unwrap_protected(L)) return script_readonly_error(L);
+    return builtin_call(L, BUILTIN_RAWSET);
 }
 
 static int base_setmetatable(lua_State *L)
 {
-    int type = lua_type(L, 2);
-
-    luaL_checktype(L, 1, LUA_TTABLE);
-    luaL_argcheck(L, type == LUA_TNIL || type == LUA_TTABLE, 2, "nil or table expected");
-    if (script_protected(L, 1)) return script_readonly_error(L);
-    if (luaL_getmetafield(L, 1, "__metatable"))
-        return luaL_error(L, "cannot change a protected metatable");
-    lua_settop(L, 2);
-    lua_setmetatable(L, 1);
-    return 1;
+    if ((lua_isnil(L, 2) || lua_istable(L, 2)) && unwrap_protected(L))
+        return script_readonly_error(L);
+    return builtin_call(L, BUILTIN_SETMETATABLE);
 }
 
 static int base_getmetatable(lua_State *L)
 {
-    luaL_checkany(L, 1);
-    lua_settop(L, 1);
-    if (lua_istable(L, 1) && script_protected(L, 1)) lua_replace(L, 1);
-    if (!lua_getmetatable(L, 1)) lua_pushnil(L);
-    luaL_getmetafield(L, 1, "__metatable"); /* pushes nothing if there is none */
-    return 1;
+    drop_arguments_after(L, 1);
+    unwrap_protected(L);
+    return builtin_call(L, BUILTIN_GETMETATABLE);
 }
 
 /* ---- values as text ---- */

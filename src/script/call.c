@@ -42,7 +42,7 @@ static void reply_error(lua_State *L, struct resp_writer *w)
     if (!text) text = "ERR unknown error";
     if (source)
         resp_errorf(w, "%s script: %.*s, on %s:%d.", text, STR_ARG(name), source,
-                    (int)lua_tointeger(L, -1));
+                    (int)script_to_i64(lua_tonumber(L, -1)));
     else
         resp_errorf(w, "%s script: %.*s", text, STR_ARG(name));
 }

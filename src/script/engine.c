@@ -76,10 +76,21 @@ static u8 *save(struct script_engine *e, size_t *bytes)
     return image;
 }
 
+/* In an interpreter that is then discarded, so that the image holds no trace of it. */
+static void find_builtins(struct script_engine *e)
+{
+    arena_init(&e->arena, e);
+    lua_State *L = lua_newstate(script_allocate, e);
+    if (!L) panic("the interpreter of scripts does not start");
+    builtin_find_all(L, e->builtins);
+    arena_done(&e->arena);
+}
+
 struct script_engine *script_engine_new(void)
 {
     struct script_engine *e = mem_zalloc(sizeof *e);
 
+    find_builtins(e);
     arena_init(&e->arena, e);
     buf_init(&e->arguments, 0);
     buf_init(&e->reply, 0);

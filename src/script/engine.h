@@ -2,10 +2,12 @@
 #pragma once
 
 #include "script/arena.h"
+#include "script/builtin.h"
 #include "script/script.h"
 
 #include <lua5.1/lauxlib.h>
 #include <lua5.1/lua.h>
+#include <stdlib.h>
 
 struct image { /* the arena with a script compiled in it */
     struct script_sha sha;
@@ -27,18 +29,19 @@ struct script_engine {
     u32 image_count, image_cap;
     size_t image_bytes;
     u64 now; /* counts runs: who was used last */
+    lua_CFunction builtins[BUILTINS];
 
     /* of the run */
     const struct script *script;
     const struct script_host *host;
     struct library_load *library; /* what redis.register_function fills, while one is loaded */
     u64 steps, steps_max;
-    enum script_end end;  /* not SCRIPT_DONE: every way on is closed */
-    u64 random;           /* the state of math.random */
-    u8 proto;             /* of the replies that the script sees */
-    struct buf arguments; /* room for those of a redis.call */
-    struct buf reply;     /* of the latest one */
-    struct buf out;       /* what the script returned */
+    enum script_end end;        /* not SCRIPT_DONE: every way on is closed */
+    struct drand48_data random; /* the state of math.random */
+    u8 proto;                   /* of the replies that the script sees */
+    struct buf arguments;       /* room for those of a redis.call */
+    struct buf reply;           /* of the latest one */
+    struct buf out;             /* what the script returned */
 };
 
 enum { SCRIPT_LOOK_EVERY = 256 };  /* instructions */
@@ -86,6 +89,9 @@ void script_protect_other(lua_State *L);
 
 /* As a conversion does on x86-64: what does not fit is the least number. */
 i64 script_to_i64(double v);
+/* Integer arguments by that rule. luaL_checkinteger and its kin depend on the processor. */
+i64 script_check_i64(lua_State *L, int arg);
+i64 script_opt_i64(lua_State *L, int arg, i64 absent);
 /* The next reply in *r becomes a value on the stack. */
 void script_push_reply(lua_State *L, str *r);
 /* The value on top as a reply; it is taken. */
@@ -103,6 +109,8 @@ struct text {
 void text_begin(struct text *t, lua_State *L);
 u8 *text_room(struct text *t, size_t bytes);
 void text_push(struct text *t); /* the string, on top */
+/* Appends *rest up to the first `stop`, byte by byte. If there is one, *rest moves past it. */
+bool text_add_until(struct text *t, str *rest, u8 stop);
 static inline void text_add(struct text *t, const void *data, size_t bytes)
 {
     mem_copy(text_room(t, bytes), data, bytes);
@@ -123,6 +131,13 @@ static inline str script_check_str(lua_State *L, int at)
     size_t len;
     const char *data = luaL_checklstring(L, at, &len);
     return str_from(data, len);
+}
+
+/* The offset in `s` of the byte at a position from 1, or back from -1, clamped to 0..s.len. */
+static inline size_t script_offset_of(str s, i64 position)
+{
+    if (position < 0) return s.len - size_min(-(size_t)position, s.len);
+    return position ? size_min((size_t)position - 1, s.len) : 0;
 }
 
 /* ---- Libraries: each pushes its table ---- */

@@ -1,132 +1,138 @@
-/* string.format, as Lua 5.1 has it. */
+/* string.format (Lua 5.1 Reference Manual, §5.4). A directive is split into its parts, checked, and
+ * handed to the C library's snprintf. */
 #include "script/format.h"
 
 #include "base/assert.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 
-struct spec { /* of one value, as snprintf takes it: "%-5.2", then its letters */
-    char text[16];
-    size_t len;
+enum { FLAGS_MAX = 5, DIGITS_MAX = 2 };
+
+struct directive {
+    str modifiers; /* flags, width and precision */
+    bool has_precision;
+    u8 letter;
+    int arg;
 };
 
-static const char *with(struct spec *s, const char *letters)
+/* `rest` begins after the '%'. Like each string of Lua, it is followed by a NUL, which becomes the
+ * letter of a directive that is cut short. */
+static struct directive parse_directive(lua_State *L, str rest, int arg)
 {
-    size_t len = strlen(letters);
+    static const char digits[] = "0123456789";
+    const char *text = (const char *)rest.at;
+    size_t flags = strspn(text, "-+ #0"), width = strspn(text + flags, digits);
+    bool has_precision = text[flags + width] == '.';
+    size_t precision = has_precision ? strspn(text + flags + width + 1, digits) : 0;
+    size_t len = flags + width + has_precision + precision;
 
-    assert(s->len + len < sizeof s->text);
-    memcpy(s->text + s->len, letters, len + 1);
-    return s->text;
+    if (flags > FLAGS_MAX) luaL_error(L, "invalid format (repeated flags)");
+    if (size_max(width, precision) > DIGITS_MAX)
+        luaL_error(L, "invalid format (width or precision too long)");
+    return (struct directive){str_from(text, len), has_precision, rest.at[len], arg};
 }
 
-i64 script_to_i64(double v) { return v >= -0x1p63 && v < 0x1p63 ? (i64)v : INT64_MIN; }
+/* Appends one value as printf formats it. `length` is C's length modifier for the value's type. */
+static void add_printed(struct text *t, const struct directive *d, size_t room, const char *length,
+                        ...)
+{
+    char format[sizeof "%.lld" + FLAGS_MAX + DIGITS_MAX + DIGITS_MAX], *to = format;
+    char *out = (char *)text_room(t, room);
+    va_list value;
 
+    *to++ = '%';
+    to = mempcpy(to, d->modifiers.at, d->modifiers.len);
+    to = stpcpy(to, length);
+    *to++ = (char)d->letter;
+    *to = 0;
+    va_start(value, length);
+    int len = vsnprintf(out, room, format, value);
+    va_end(value);
+    assert(len >= 0 && (size_t)len < room);
+    t->len += (size_t)len;
+}
+
+static void add_quoted(struct text *t, const struct directive *d)
+{
+    static const char *const escapes[256] = {
+        [0] = "\\000", ['\n'] = "\\\n", ['\r'] = "\\r", ['"'] = "\\\"", ['\\'] = "\\\\"};
+    str s = script_check_str(t->L, d->arg);
+
+    text_add_u8(t, '"');
+    for (const u8 *c = s.at; c < s.at + s.len; c++) {
+        if (escapes[*c])
+            text_add_text(t, escapes[*c]);
+        else
+            text_add_u8(t, *c);
+    }
+    text_add_u8(t, '"');
+}
+
+/* A string that is longer than any width is copied with its NULs; printf stops at the first. */
+static void add_string(struct text *t, const struct directive *d)
+{
+    enum { WIDTH_MAX = 99, PADDING_ROOM = 128 };
+    str s = script_check_str(t->L, d->arg);
+
+    if (d->has_precision || s.len <= WIDTH_MAX)
+        add_printed(t, d, s.len + PADDING_ROOM, "", s.at);
+    else
+        text_add(t, s.at, s.len);
+}
+
+/* As x86-64 converts: negative numbers wrap, and those from 2^64 on give 0. */
 static u64 to_u64(double v)
 {
     return v >= 0x1p63 ? v < 0x1p64 ? (u64)v : 0 : (u64)script_to_i64(v);
 }
 
-static void add_quoted(lua_State *L, struct text *t, int arg)
+static void add_number(struct text *t, const struct directive *d)
 {
-    str s = script_check_str(L, arg);
-
-    text_add_u8(t, '"');
-    for (size_t i = 0; i < s.len; i++) {
-        u8 c = s.at[i];
-        if (c == '"' || c == '\\' || c == '\n') text_add_u8(t, '\\');
-        if (c == '\r')
-            text_add_text(t, "\\r");
-        else if (c == 0)
-            text_add_text(t, "\\000");
-        else
-            text_add_u8(t, c);
-    }
-    text_add_u8(t, '"');
-}
-
-/* Flags, width and precision, up to the letter: into `spec`. */
-static const char *read_spec(lua_State *L, const char *p, struct spec *spec)
-{
-    const char *from = p;
-
-    while (*p && strchr("-+ #0", *p)) p++;
-    if (p - from > 5) luaL_error(L, "invalid format (repeated flags)");
-    for (int i = 0; i < 2 && *p >= '0' && *p <= '9'; i++) p++;
-    if (*p == '.') {
-        p++;
-        for (int i = 0; i < 2 && *p >= '0' && *p <= '9'; i++) p++;
-    }
-    if (*p >= '0' && *p <= '9') luaL_error(L, "invalid format (width or precision too long)");
-    spec->text[0] = '%';
-    spec->len = 1 + (size_t)(p - from);
-    memcpy(spec->text + 1, from, spec->len - 1);
-    spec->text[spec->len] = 0;
-    return p;
-}
-
-static void add_string(lua_State *L, struct text *t, int arg, struct spec *spec)
-{
-    str s = script_check_str(L, arg);
-
-    if (!strchr(spec->text, '.') && s.len >= 100) { /* no width matters */
-        text_add(t, s.at, s.len);
-        return;
-    }
-    size_t room = s.len + 128;
-    int len = snprintf((char *)text_room(t, room), room, with(spec, "s"), (const char *)s.at);
-    t->len += (size_t)len;
-}
-
-static void add_number(lua_State *L, struct text *t, int arg, struct spec *spec, char letter)
-{
-    script_charge(L, SCRIPT_NUMBER_STEPS);
-    lua_Number v = luaL_checknumber(L, arg);
     enum { ROOM = 512 }; /* %99.99f of the greatest double */
-    char *to = (char *)text_room(t, ROOM), more[4] = {'l', 'l', letter, 0};
-    int len;
 
-    switch (letter) {
-    case 'c': len = snprintf(to, ROOM, with(spec, "c"), (int)script_to_i64(v)); break;
-    case 'd':
-    case 'i': len = snprintf(to, ROOM, with(spec, more), (long long)script_to_i64(v)); break;
-    case 'o':
-    case 'u':
-    case 'x':
-    case 'X': len = snprintf(to, ROOM, with(spec, more), (unsigned long long)to_u64(v)); break;
-    default: len = snprintf(to, ROOM, with(spec, more + 2), v);
-    }
-    t->len += (size_t)len;
+    script_charge(t->L, SCRIPT_NUMBER_STEPS);
+    lua_Number v = luaL_checknumber(t->L, d->arg);
+    if (d->letter == 'c')
+        add_printed(t, d, ROOM, "", (int)script_to_i64(v));
+    else if (strchr("di", d->letter))
+        add_printed(t, d, ROOM, "ll", (long long)script_to_i64(v));
+    else if (strchr("ouxX", d->letter))
+        add_printed(t, d, ROOM, "ll", (unsigned long long)to_u64(v));
+    else
+        add_printed(t, d, ROOM, "", v);
+}
+
+static void add_directive(struct text *t, const struct directive *d)
+{
+    if (d->letter == 's')
+        add_string(t, d);
+    else if (d->letter == 'q')
+        add_quoted(t, d);
+    else if (d->letter && strchr("cdiouxXeEfgG", d->letter))
+        add_number(t, d);
+    else
+        luaL_error(t->L, "invalid option '%%%c' to 'format'", d->letter);
 }
 
 int script_format(lua_State *L)
 {
-    str format = script_check_str(L, 1);
-    const char *p = (const char *)format.at, *end = p + format.len;
-    int arg = 1, top = lua_gettop(L);
-    struct spec spec;
+    str rest = script_check_str(L, 1);
+    int next_arg = 2, last_arg = lua_gettop(L);
     struct text t;
 
     text_begin(&t, L);
-    while (p < end) {
-        if (*p != '%') {
-            text_add_u8(&t, (u8)*p++);
-            continue;
+    while (text_add_until(&t, &rest, '%')) {
+        size_t used = 1;
+        if (str_begins(rest, STR("%"))) {
+            text_add_u8(&t, '%');
+        } else {
+            luaL_argcheck(L, next_arg <= last_arg, next_arg, "no value");
+            struct directive d = parse_directive(L, rest, next_arg++);
+            add_directive(&t, &d);
+            used += d.modifiers.len;
         }
-        if (*++p == '%') {
-            text_add_u8(&t, (u8)*p++);
-            continue;
-        }
-        if (++arg > top) luaL_argerror(L, arg, "no value");
-        p = read_spec(L, p, &spec);
-        char letter = *p++;
-        if (letter == 'q')
-            add_quoted(L, &t, arg);
-        else if (letter == 's')
-            add_string(L, &t, arg, &spec);
-        else if (letter && strchr("cdiouxXeEfgG", letter))
-            add_number(L, &t, arg, &spec, letter);
-        else
-            return luaL_error(L, "invalid option '%%%c' to 'format'", letter);
+        rest = str_from(rest.at + used, rest.len - used);
     }
     script_charge_bytes(L, t.len);
     text_push(&t);

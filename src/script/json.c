@@ -30,92 +30,61 @@ static int decode(lua_State *L)
 
 /* ---- settings: each function changes what it is given, and tells all ---- */
 
-static void take_most(lua_State *L, int most)
-{
-    luaL_argcheck(L, lua_gettop(L) <= most, most + 1, "found too many arguments");
-    lua_settop(L, most);
-}
+struct setting {
+    size_t offset; /* of an int in struct json_config */
+    enum { SWITCH, SWITCH_OR_NULL, INTEGER } kind;
+    int least, most; /* of an integer */
+};
+#define FIELD(name) .offset = offsetof(struct json_config, name)
 
-static void set_int(lua_State *L, int arg, int *setting, int least, int most)
+static int check_setting(lua_State *L, int arg, const struct setting *s)
 {
+    const char *const words[] = {"off", "on", s->kind == SWITCH_OR_NULL ? "null" : NULL, NULL};
     char text[64];
 
-    if (!lua_isnil(L, arg)) {
-        lua_Integer value = luaL_checkinteger(L, arg);
-        snprintf(text, sizeof text, "expected integer between %d and %d", least, most);
-        luaL_argcheck(L, value >= least && value <= most, 1, text);
-        *setting = (int)value;
+    if (s->kind != INTEGER)
+        return lua_isboolean(L, arg) ? lua_toboolean(L, arg)
+                                     : luaL_checkoption(L, arg, NULL, words);
+    i64 value = script_check_i64(L, arg);
+    if (value >= s->least && value <= s->most) return (int)value;
+    (void)snprintf(text, sizeof text, "expected integer between %d and %d", s->least, s->most);
+    return luaL_argerror(L, 1, text);
+}
+
+/* Argument i, unless it is nil, is the new value of the i-th setting. */
+static int configure(lua_State *L, const struct setting *settings, int count)
+{
+    if (lua_gettop(L) > count) return luaL_argerror(L, count + 1, "found too many arguments");
+    lua_settop(L, count);
+    for (int arg = 1; arg <= count; arg++) {
+        const struct setting *s = &settings[arg - 1];
+        int *value = (int *)(void *)((u8 *)config_of(L) + s->offset);
+        if (!lua_isnil(L, arg)) *value = check_setting(L, arg, s);
+        if (s->kind == INTEGER)
+            lua_pushinteger(L, *value);
+        else if (*value > 1)
+            lua_pushstring(L, "null");
+        else
+            lua_pushboolean(L, *value);
     }
-    lua_pushinteger(L, *setting);
+    return count;
 }
 
-/* Off, on, or a third one with a name. */
-static void set_choice(lua_State *L, int arg, int *setting, const char *third)
-{
-    const char *const names[] = {"off", "on", third, NULL};
+#define SETTER(name, ...)                                                                          \
+    static int name(lua_State *L)                                                                  \
+    {                                                                                              \
+        static const struct setting settings[] = {__VA_ARGS__};                                    \
+        return configure(L, settings, ARRAY_LEN(settings));                                        \
+    }
 
-    if (lua_isboolean(L, arg))
-        *setting = lua_toboolean(L, arg);
-    else if (!lua_isnil(L, arg))
-        *setting = luaL_checkoption(L, arg, NULL, names);
-    if (*setting == 2)
-        lua_pushstring(L, third);
-    else
-        lua_pushboolean(L, *setting);
-}
-
-static int encode_sparse_array(lua_State *L)
-{
-    struct json_config *c = config_of(L);
-
-    take_most(L, 3);
-    set_choice(L, 1, &c->sparse_convert, NULL);
-    set_int(L, 2, &c->sparse_ratio, 0, INT_MAX);
-    set_int(L, 3, &c->sparse_safe, 0, INT_MAX);
-    return 3;
-}
-
-static int encode_max_depth(lua_State *L)
-{
-    take_most(L, 1);
-    set_int(L, 1, &config_of(L)->encode_depth, 1, INT_MAX);
-    return 1;
-}
-
-static int decode_max_depth(lua_State *L)
-{
-    take_most(L, 1);
-    set_int(L, 1, &config_of(L)->decode_depth, 1, INT_MAX);
-    return 1;
-}
-
-static int encode_number_precision(lua_State *L)
-{
-    take_most(L, 1);
-    set_int(L, 1, &config_of(L)->precision, 1, 14);
-    return 1;
-}
-
-static int encode_keep_buffer(lua_State *L)
-{
-    take_most(L, 1);
-    set_choice(L, 1, &config_of(L)->keep_buffer, NULL);
-    return 1;
-}
-
-static int encode_invalid_numbers(lua_State *L)
-{
-    take_most(L, 1);
-    set_choice(L, 1, &config_of(L)->encode_invalid, "null");
-    return 1;
-}
-
-static int decode_invalid_numbers(lua_State *L)
-{
-    take_most(L, 1);
-    set_choice(L, 1, &config_of(L)->decode_invalid, NULL);
-    return 1;
-}
+SETTER(encode_sparse_array, {FIELD(sparse_convert), .kind = SWITCH},
+       {FIELD(sparse_ratio), INTEGER, 0, INT_MAX}, {FIELD(sparse_safe), INTEGER, 0, INT_MAX})
+SETTER(encode_max_depth, {FIELD(encode_depth), INTEGER, 1, INT_MAX})
+SETTER(decode_max_depth, {FIELD(decode_depth), INTEGER, 1, INT_MAX})
+SETTER(encode_number_precision, {FIELD(precision), INTEGER, 1, 14})
+SETTER(encode_keep_buffer, {FIELD(keep_buffer), .kind = SWITCH})
+SETTER(encode_invalid_numbers, {FIELD(encode_invalid), .kind = SWITCH_OR_NULL})
+SETTER(decode_invalid_numbers, {FIELD(decode_invalid), .kind = SWITCH})
 
 /* ---- the library ---- */
 

@@ -129,10 +129,13 @@ static bool takes_word(struct json *j, const char *word)
 /* What C reads as a number and JSON does not have. */
 static bool is_odd(const char *p)
 {
-    if (*p == '+') return true;
-    if (*p == '-') p++;
-    if (*p == '0') return (p[1] | 0x20) == 'x' || (p[1] >= '0' && p[1] <= '9');
-    return !strncasecmp(p, "inf", 3) || !strncasecmp(p, "nan", 3);
+    static const char *const prefixes[] = {"0x", "inf", "nan"};
+    const char *magnitude = p + (*p == '-');
+    bool odd = *p == '+' || (*magnitude == '0' && magnitude[1] >= '0' && magnitude[1] <= '9');
+
+    for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
+        odd |= !strncasecmp(magnitude, prefixes[i], strlen(prefixes[i]));
+    return odd;
 }
 
 /* The value is pushed. */

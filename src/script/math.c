@@ -1,4 +1,4 @@
-/* The library `math`. Chance is that of Redis: a linear congruential generator of 48 bits. */
+/* The library `math`. Random numbers are those of POSIX's lrand48, as in Redis. */
 #include "script/engine.h"
 #include "script/limits.h"
 
@@ -6,13 +6,7 @@
 
 #include <math.h>
 
-#define RANDOM_BITS 48
-#define RANDOM_MAX  0x7fffffff
-
-void script_seed(struct script_engine *e, u64 seed)
-{
-    e->random = ((seed << 16) + 0x330e) & (((u64)1 << RANDOM_BITS) - 1);
-}
+void script_seed(struct script_engine *e, u64 seed) { srand48_r((u32)seed, &e->random); }
 
 static int math_randomseed(lua_State *L)
 {
@@ -20,28 +14,26 @@ static int math_randomseed(lua_State *L)
     return 0;
 }
 
+/* In [0, 1): the generator's greatest value counts as 0. */
+static double next_fraction(struct script_engine *e)
+{
+    long value;
+
+    lrand48_r(&e->random, &value);
+    return value == INT32_MAX ? 0 : (double)value / INT32_MAX;
+}
+
+/* The arguments fill the interval's bounds from the right. A call that fails uses a number up too. */
 static int math_random(lua_State *L)
 {
-    struct script_engine *e = engine_of(L);
+    double result = next_fraction(engine_of(L)), bounds[2] = {1, 1};
+    int given = lua_gettop(L);
 
-    e->random = (e->random * 0x5deece66d + 0xb) & (((u64)1 << RANDOM_BITS) - 1);
-    lua_Number r = (lua_Number)((e->random >> 17) % RANDOM_MAX) / (lua_Number)RANDOM_MAX;
-    switch (lua_gettop(L)) {
-    case 0: lua_pushnumber(L, r); break;
-    case 1: {
-        int most = luaL_checkint(L, 1);
-        luaL_argcheck(L, most >= 1, 1, "interval is empty");
-        lua_pushnumber(L, floor(r * most) + 1);
-        break;
-    }
-    case 2: {
-        int least = luaL_checkint(L, 1), most = luaL_checkint(L, 2);
-        luaL_argcheck(L, least <= most, 2, "interval is empty");
-        lua_pushnumber(L, floor(r * ((lua_Number)most - least + 1)) + least);
-        break;
-    }
-    default: return luaL_error(L, "wrong number of arguments");
-    }
+    if (given > 2) return luaL_error(L, "wrong number of arguments");
+    for (int i = 0; i < given; i++) bounds[2 - given + i] = (i32)script_check_i64(L, i + 1);
+    double choices = bounds[1] - bounds[0] + 1;
+    if (choices < 1) return luaL_argerror(L, given, "interval is empty");
+    lua_pushnumber(L, given ? bounds[0] + floor(result * choices) : result);
     return 1;
 }
 
@@ -56,7 +48,9 @@ static int math_frexp(lua_State *L)
 
 static int math_ldexp(lua_State *L)
 {
-    lua_pushnumber(L, ldexp(luaL_checknumber(L, 1), luaL_checkint(L, 2)));
+    int exponent = (int)script_check_i64(L, 2); /* first, as releases built by gcc read it */
+
+    lua_pushnumber(L, ldexp(luaL_checknumber(L, 1), exponent));
     return 1;
 }
 
@@ -69,24 +63,25 @@ static int math_modf(lua_State *L)
     return 2;
 }
 
-static int math_min(lua_State *L)
+/* The argument that lies furthest in a direction, 1 or -1; of equal ones the first. */
+static int push_extreme(lua_State *L, double direction)
 {
-    lua_Number least = luaL_checknumber(L, 1);
+    lua_Number best = luaL_checknumber(L, 1);
 
-    for (int i = 2; i <= lua_gettop(L); i++)
-        if (luaL_checknumber(L, i) < least) least = lua_tonumber(L, i);
-    lua_pushnumber(L, least);
+    for (int arg = 2; !lua_isnone(L, arg); arg++)
+        if (direction * luaL_checknumber(L, arg) > direction * best) best = lua_tonumber(L, arg);
+    lua_pushnumber(L, best);
     return 1;
 }
 
-static int math_max(lua_State *L)
-{
-    lua_Number most = luaL_checknumber(L, 1);
+static int math_min(lua_State *L) { return push_extreme(L, -1); }
+static int math_max(lua_State *L) { return push_extreme(L, 1); }
 
-    for (int i = 2; i <= lua_gettop(L); i++)
-        if (luaL_checknumber(L, i) > most) most = lua_tonumber(L, i);
-    lua_pushnumber(L, most);
-    return 1;
+/* An invalid operation gives a negative NaN on x86-64 and a positive one on arm64. Scripts can print
+ * the sign. A NaN among the operands is passed on by both. */
+static double with_x86_nan(double result, double x, double y)
+{
+    return isnan(result) && !isnan(x) && !isnan(y) ? copysign(NAN, -1) : result;
 }
 
 #define OF_ONE(name, value)                                                                        \
@@ -111,7 +106,7 @@ static int math_max(lua_State *L)
 OF_ONE(abs, fabs(x))
 OF_ONE(ceil, ceil(x))
 OF_ONE(floor, floor(x))
-OF_ONE(sqrt, sqrt(x))
+OF_ONE(sqrt, with_x86_nan(sqrt(x), x, x))
 OF_ONE(deg, x / (PI / 180.0))
 OF_ONE(rad, x *(PI / 180.0))
 OF_ONE(exp, exact_exp(x))
@@ -127,7 +122,7 @@ OF_ONE(sinh, exact_sinh(x))
 OF_ONE(cosh, exact_cosh(x))
 OF_ONE(tanh, exact_tanh(x))
 OF_TWO(atan2, exact_atan2(x, y))
-OF_TWO(fmod, fmod(x, y))
+OF_TWO(fmod, with_x86_nan(fmod(x, y), x, y))
 OF_TWO(pow, exact_pow(x, y))
 
 double script_lua_pow(double x, double y) { return exact_pow(x, y); }

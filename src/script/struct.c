@@ -10,8 +10,23 @@ struct format {
     size_t alignment;
 };
 
+/* What a letter of the format stands for. */
+struct option {
+    enum { UNKNOWN, SIGNED, UNSIGNED, FLOAT, FIXED_STRING, NUL_STRING, FILLER } kind;
+    u8 bytes;
+    bool sized; /* digits after the letter replace `bytes` */
+};
+
+static const struct option options[256] = {
+    ['b'] = {SIGNED, 1, false},     ['B'] = {UNSIGNED, 1, false}, ['h'] = {SIGNED, 2, false},
+    ['H'] = {UNSIGNED, 2, false},   ['i'] = {SIGNED, 4, true},    ['I'] = {UNSIGNED, 4, true},
+    ['l'] = {SIGNED, 8, false},     ['L'] = {UNSIGNED, 8, false}, ['T'] = {UNSIGNED, 8, false},
+    ['f'] = {FLOAT, 4, false},      ['d'] = {FLOAT, 8, false},    ['c'] = {FIXED_STRING, 1, true},
+    ['s'] = {NUL_STRING, 0, false}, ['x'] = {FILLER, 1, false},
+};
+
 struct item {
-    char letter;
+    u32 kind; /* of its option */
     size_t bytes;
     size_t padding; /* before it */
 };
@@ -23,75 +38,50 @@ static struct format format_begin(lua_State *L)
 
 static size_t read_number(struct format *f, size_t otherwise)
 {
-    size_t n = 0;
+    char *end;
 
     if (*f->at < '0' || *f->at > '9') return otherwise;
-    for (; *f->at >= '0' && *f->at <= '9'; f->at++) {
-        n = n * 10 + (size_t)(*f->at - '0');
-        if (n > INT32_MAX) luaL_error(f->L, "integral size overflow");
-    }
+    unsigned long n = strtoul(f->at, &end, 10);
+    if (n > INT32_MAX) luaL_error(f->L, "integral size overflow");
+    f->at = end;
     return n;
 }
 
-static size_t read_size(struct format *f, char letter)
+/* Reads what stands between items: spaces, the byte order and the alignment. */
+static void read_modes(struct format *f)
 {
-    switch (letter) {
-    case 'B':
-    case 'b':
-    case 'x': return 1;
-    case 'H':
-    case 'h': return 2;
-    case 'f': return 4;
-    case 'L':
-    case 'l':
-    case 'T':
-    case 'd': return 8;
-    case 'c': return read_number(f, 1);
-    case 'I':
-    case 'i': {
-        size_t bytes = read_number(f, 4);
-        if (bytes > INT_BYTES_MAX)
-            luaL_error(f->L, "integral size %d is larger than limit of %d", (int)bytes,
-                       INT_BYTES_MAX);
-        return bytes;
+    while (*f->at && strchr(" <=>!", *f->at)) {
+        char mode = *f->at++;
+        if (mode == '!')
+            f->alignment = read_number(f, ALIGNMENT_MAX);
+        else if (mode != ' ')
+            f->big = mode == '>';
+        if (__builtin_popcountll(f->alignment) != 1)
+            luaL_error(f->L, "alignment %d is not a power of 2", (int)f->alignment);
     }
-    default: return 0;
-    }
-}
-
-static void set_alignment(struct format *f)
-{
-    size_t a = read_number(f, ALIGNMENT_MAX);
-
-    if (a == 0 || a & (a - 1)) luaL_error(f->L, "alignment %d is not a power of 2", (int)a);
-    f->alignment = a;
 }
 
 /* The next item that stands for bytes, which begin at `place`. False: there is none. */
 static bool next_item(struct format *f, size_t place, struct item *out)
 {
-    for (char c; (c = *f->at);) {
-        f->at++;
-        switch (c) {
-        case ' ': continue;
-        case '>': f->big = true; continue;
-        case '<':
-        case '=': f->big = false; continue;
-        case '!': set_alignment(f); continue;
-        default: break;
-        }
-        if (!strchr("bBhHlLTiIfdcsx", c)) {
-            char text[] = "invalid format option '?'";
-            text[sizeof text - 3] = c;
-            luaL_argerror(f->L, 1, text);
-        }
-        size_t bytes = read_size(f, c), unit = size_min(bytes, f->alignment);
-        bool aligned = bytes && c != 'c' && unit > 1;
-        size_t padding = aligned ? (unit - (place & (unit - 1))) & (unit - 1) : 0;
-        *out = (struct item){c, bytes, padding};
-        return true;
+    read_modes(f);
+    if (!*f->at) return false;
+    char letter = *f->at++;
+    struct option o = options[(u8)letter];
+    if (o.kind == UNKNOWN) {
+        char text[] = "invalid format option '?'";
+        text[sizeof text - 3] = letter;
+        luaL_argerror(f->L, 1, text);
     }
-    return false;
+    *out = (struct item){.kind = o.kind, .bytes = o.sized ? read_number(f, o.bytes) : o.bytes};
+    if (o.kind == FIXED_STRING || !out->bytes) return true;
+    if (out->bytes > INT_BYTES_MAX)
+        luaL_error(f->L, "integral size %d is larger than limit of %d", (int)out->bytes,
+                   INT_BYTES_MAX);
+    /* For a size such as 3 this is no true alignment, but it is what scripts get. */
+    size_t mask = size_min(out->bytes, f->alignment) - 1;
+    out->padding = (mask + 1 - (place & mask)) & mask;
+    return true;
 }
 
 /* ---- packing ---- */
@@ -115,17 +105,17 @@ static void pack_item(struct text *t, const struct format *f, const struct item 
     lua_State *L = f->L;
     u64 bits = 0;
 
-    if (item->letter == 'c' || item->letter == 's') {
+    if (item->kind == FIXED_STRING || item->kind == NUL_STRING) {
         str s = script_check_str(L, arg);
         size_t bytes = item->bytes ? item->bytes : s.len;
         luaL_argcheck(L, s.len >= bytes, arg + 1, "string too short"); /* as Redis counts */
         text_add(t, s.at, bytes);
-        if (item->letter == 's') text_add_u8(t, 0);
-    } else if (item->letter == 'f') {
+        if (item->kind == NUL_STRING) text_add_u8(t, 0);
+    } else if (item->kind == FLOAT && item->bytes == sizeof(float)) {
         float v = (float)luaL_checknumber(L, arg);
         memcpy(&bits, &v, sizeof v);
         pack_bits(t, f->big, bits, sizeof v);
-    } else if (item->letter == 'd') {
+    } else if (item->kind == FLOAT) {
         double v = luaL_checknumber(L, arg);
         memcpy(&bits, &v, sizeof v);
         pack_bits(t, f->big, bits, sizeof v);
@@ -146,7 +136,7 @@ static int struct_pack(lua_State *L)
     while (next_item(&f, t.len, &item)) {
         script_charge(L, 4);
         for (; item.padding; item.padding--) text_add_u8(&t, 0);
-        if (item.letter == 'x')
+        if (item.kind == FILLER)
             text_add_u8(&t, 0);
         else
             pack_item(&t, &f, &item, arg++);
@@ -169,16 +159,16 @@ static void push_number(const struct format *f, const struct item *item, const u
 {
     u64 bits = read_bits(at, f->big, item->bytes);
 
-    if (item->letter == 'f') {
+    if (item->kind == FLOAT && item->bytes == sizeof(float)) {
         u32 low = (u32)bits;
         float v;
         memcpy(&v, &low, sizeof v);
         lua_pushnumber(f->L, (double)v);
-    } else if (item->letter == 'd') {
+    } else if (item->kind == FLOAT) {
         double v;
         memcpy(&v, &bits, sizeof v);
         lua_pushnumber(f->L, v);
-    } else if (strchr("bhli", item->letter)) {
+    } else if (item->kind == SIGNED) {
         u32 unused = item->bytes < 8 ? 64 - 8 * (u32)item->bytes : 0;
         i64 v = item->bytes ? (i64)(bits << unused) >> unused : 0;
         lua_pushnumber(f->L, (lua_Number)v);
@@ -200,7 +190,7 @@ static int struct_unpack(lua_State *L)
 {
     struct format f = format_begin(L);
     str s = script_check_str(L, 2);
-    lua_Integer from = luaL_optinteger(L, 3, 1);
+    i64 from = script_opt_i64(L, 3, 1);
     struct item item;
     int values = 0;
 
@@ -211,22 +201,22 @@ static int struct_unpack(lua_State *L)
         script_charge(L, 4);
         luaL_checkstack(L, LUA_MINSTACK, "too many results");
         at += item.padding;
-        if (item.letter == 'c' && item.bytes == 0) {
+        if (item.kind == FIXED_STRING && item.bytes == 0) {
             item.bytes = take_length(L, values);
             values--;
         }
         luaL_argcheck(L, at <= s.len && item.bytes <= s.len - at, 2, "data string too short");
-        if (item.letter == 's') {
+        if (item.kind == NUL_STRING) {
             const u8 *end = memchr(s.at + at, 0, s.len - at);
             if (!end) return luaL_error(L, "unfinished string in data");
             item.bytes = (size_t)(end - s.at) - at;
             lua_pushlstring(L, (const char *)s.at + at, item.bytes++);
-        } else if (item.letter == 'c') {
+        } else if (item.kind == FIXED_STRING) {
             lua_pushlstring(L, (const char *)s.at + at, item.bytes);
-        } else if (item.letter != 'x') {
+        } else if (item.kind != FILLER) {
             push_number(&f, &item, s.at + at);
         }
-        values += item.letter != 'x';
+        values += item.kind != FILLER;
         at += item.bytes;
     }
     lua_pushnumber(L, (lua_Number)at + 1);
@@ -241,8 +231,9 @@ static int struct_size(lua_State *L)
 
     while (next_item(&f, at, &item)) {
         script_charge(L, 4);
-        luaL_argcheck(L, item.letter != 's', 1, "option 's' has no fixed size");
-        luaL_argcheck(L, item.letter != 'c' || item.bytes, 1, "option 'c0' has no fixed size");
+        luaL_argcheck(L, item.kind != NUL_STRING, 1, "option 's' has no fixed size");
+        luaL_argcheck(L, item.kind != FIXED_STRING || item.bytes, 1,
+                      "option 'c0' has no fixed size");
         at += item.padding + item.bytes;
     }
     lua_pushnumber(L, (lua_Number)at);

@@ -7,80 +7,103 @@ static int length_of(lua_State *L)
     return (int)lua_objlen(L, 1);
 }
 
-static void move(lua_State *L, int from, int to)
+/* Indexes are 32 bits wide: the higher bits of an argument are dropped. */
+static int index_argument(lua_State *L, int arg, int absent)
 {
-    lua_rawgeti(L, 1, from);
-    lua_rawseti(L, 1, to);
+    return (int)script_opt_i64(L, arg, absent);
+}
+
+/* ---- Lua's own functions, at a step for each element that they move ---- */
+
+/* Reads argument 2 and stores it as a plain integer, which the builtin then reads without a charge
+ * and alike on every processor. */
+static int pin_position(lua_State *L, int absent)
+{
+    if (lua_isnoneornil(L, 2)) return absent;
+    int position = index_argument(L, 2, absent);
+    lua_pushinteger(L, position);
+    lua_replace(L, 2);
+    return position;
 }
 
 static int table_insert(lua_State *L)
 {
-    int end = length_of(L) + 1, at = end;
-
-    switch (lua_gettop(L)) {
-    case 2: break;
-    case 3:
-        at = luaL_checkint(L, 2);
-        if (at > end) end = at;
-        if (end - (i64)at > 0) script_charge(L, (u64)(end - (i64)at));
-        for (int i = end; i > at; i--) move(L, i - 1, i);
-        break;
-    default: return luaL_error(L, "wrong number of arguments to 'insert'");
+    if (lua_gettop(L) == 3) {
+        i64 after_last = (i64)length_of(L) + 1;
+        i64 moved = after_last - pin_position(L, (int)after_last);
+        if (moved > 0) script_charge(L, (u64)moved);
     }
-    lua_rawseti(L, 1, at);
-    return 0;
+    return builtin_call(L, BUILTIN_TABLE_INSERT);
 }
 
 static int table_remove(lua_State *L)
 {
-    int end = length_of(L), at = luaL_optint(L, 2, end);
+    int length = length_of(L);
+    i64 moved = (i64)length - pin_position(L, length);
 
-    if (at < 1 || at > end) return 0;
-    script_charge(L, (u64)(end - at));
-    lua_rawgeti(L, 1, at);
-    for (; at < end; at++) move(L, at + 1, at);
-    lua_pushnil(L);
-    lua_rawseti(L, 1, end);
-    return 1;
+    if (moved >= 0 && moved < length) script_charge(L, (u64)moved);
+    return builtin_call(L, BUILTIN_TABLE_REMOVE);
 }
 
-static int table_concat(lua_State *L)
-{
-    size_t len;
-    const char *between = luaL_optlstring(L, 2, "", &len);
-    int from = luaL_optint(L, 3, 1), to = luaL_opt(L, luaL_checkint, 4, length_of(L));
-    struct text t;
+/* ---- slices ---- */
 
-    luaL_checktype(L, 1, LUA_TTABLE);
-    text_begin(&t, L);
-    for (i64 i = from; i <= to; i++) {
-        size_t item_len;
-        lua_rawgeti(L, 1, (int)i);
-        if (!lua_isstring(L, -1))
-            return luaL_error(L, "invalid value (%s) at index %d in table for 'concat'",
-                              luaL_typename(L, -1), (int)i);
-        const char *item = lua_tolstring(L, -1, &item_len);
-        text_add(&t, item, item_len);
-        if (i < to) text_add(&t, between, len);
-        script_charge(L, 2 + (item_len + len) / 64);
-        lua_pop(L, 1);
-    }
-    text_push(&t);
-    return 1;
+struct slice {
+    i64 first, count;
+};
+
+/* Arguments `arg` and `arg + 1` are the first and the last index, by default those of the array. */
+static struct slice check_slice(lua_State *L, int arg)
+{
+    i64 first = index_argument(L, arg, 1);
+    i64 last = index_argument(L, arg + 1, 0);
+    int length = length_of(L);
+
+    if (lua_isnoneornil(L, arg + 1)) last = length;
+    return (struct slice){first, last < first ? 0 : last - first + 1};
 }
 
 static int base_unpack(lua_State *L)
 {
     luaL_checktype(L, 1, LUA_TTABLE);
-    int from = luaL_optint(L, 2, 1), to = luaL_opt(L, luaL_checkint, 3, length_of(L));
+    struct slice s = check_slice(L, 2);
 
-    if (from > to) return 0;
-    i64 count = (i64)to - from + 1;
-    if (count >= INT32_MAX || !lua_checkstack(L, (int)count))
+    if (!s.count) return 0;
+    if (!lua_checkstack(L, (int)u64_min((u64)s.count, INT32_MAX)))
         return luaL_error(L, "too many results to unpack");
-    script_charge(L, (u64)count);
-    for (i64 i = from; i <= to; i++) lua_rawgeti(L, 1, (int)i);
-    return (int)count;
+    script_charge(L, (u64)s.count);
+    for (i64 i = 0; i < s.count; i++) lua_rawgeti(L, 1, (int)(s.first + i));
+    return (int)s.count;
+}
+
+/* Pushes an element and returns its text. */
+static str push_element_text(lua_State *L, int index)
+{
+    size_t len;
+
+    lua_rawgeti(L, 1, index);
+    const char *text = lua_tolstring(L, -1, &len);
+    if (!text)
+        luaL_error(L, "invalid value (%s) at index %d in table for 'concat'", luaL_typename(L, -1),
+                   index);
+    return str_from(text, len);
+}
+
+static int table_concat(lua_State *L)
+{
+    str separator = lua_isnoneornil(L, 2) ? STR("") : script_check_str(L, 2);
+    struct slice rest = check_slice(L, 3);
+    struct text t;
+
+    text_begin(&t, L);
+    while (rest.count--) {
+        str element = push_element_text(L, (int)rest.first++);
+        text_add(&t, element.at, element.len);
+        text_add(&t, separator.at, rest.count ? separator.len : 0);
+        script_charge(L, 2 + (element.len + separator.len) / 64);
+        lua_settop(L, t.at);
+    }
+    text_push(&t);
+    return 1;
 }
 
 /* ---- sort: runs are merged from one table into another and back. Equal values keep their order, and
@@ -156,68 +179,71 @@ static int table_sort(lua_State *L)
 
 /* ---- what Lua 5.0 had ---- */
 
-static int table_getn(lua_State *L)
-{
-    lua_pushinteger(L, length_of(L));
-    return 1;
-}
+enum { ENTRY_STEPS = 4 };
+
+static int table_getn(lua_State *L) { return builtin_call(L, BUILTIN_TABLE_GETN); }
 
 static int table_setn(lua_State *L) { return luaL_error(L, "'setn' is obsolete"); }
 
 static int table_maxn(lua_State *L)
 {
-    lua_Number most = 0;
+    int results = builtin_call(L, BUILTIN_TABLE_MAXN);
 
-    luaL_checktype(L, 1, LUA_TTABLE);
-    for (lua_pushnil(L); lua_next(L, 1); lua_pop(L, 1)) {
-        script_charge(L, 4);
-        if (lua_type(L, -2) == LUA_TNUMBER && lua_tonumber(L, -2) > most)
-            most = lua_tonumber(L, -2);
-    }
-    lua_pushnumber(L, most);
-    return 1;
+    for (lua_pushnil(L); lua_next(L, 1); lua_pop(L, 1)) script_charge(L, ENTRY_STEPS);
+    return results;
+}
+
+enum { ARG_VISITOR = 2, LAST_KEY = 3 }; /* on the stack */
+enum { NEXT = 1 };                      /* upvalue of foreach */
+
+/* Calls the visitor with the key and the value on top, which are popped. True: it returned a value,
+ * which ends the walk and is left on top. */
+static bool visitor_stops(lua_State *L)
+{
+    lua_pushvalue(L, ARG_VISITOR);
+    lua_insert(L, -3);
+    lua_call(L, 2, 1);
+    bool stops = !lua_isnil(L, -1);
+    if (!stops) lua_pop(L, 1);
+    return stops;
 }
 
 static int table_foreachi(lua_State *L)
 {
-    int count = length_of(L);
+    struct slice rest = {1, length_of(L)};
 
-    luaL_checktype(L, 2, LUA_TFUNCTION);
-    for (int i = 1; i <= count; i++) {
-        lua_pushvalue(L, 2);
-        lua_pushinteger(L, i);
-        lua_rawgeti(L, 1, i);
-        lua_call(L, 2, 1);
-        if (!lua_isnil(L, -1)) return 1;
-        lua_pop(L, 1);
-        script_charge(L, 4);
+    luaL_checktype(L, ARG_VISITOR, LUA_TFUNCTION);
+    for (; rest.count > 0; rest.count--, rest.first++) {
+        lua_pushnumber(L, (lua_Number)rest.first);
+        lua_rawgeti(L, 1, (int)rest.first);
+        if (visitor_stops(L)) return 1;
+        script_charge(L, ENTRY_STEPS);
     }
     return 0;
 }
 
-enum { NEXT = 1 }; /* upvalue of foreach */
+/* Pushes the entry after LAST_KEY. It uses the sandbox's `next`, which refuses keys without order. */
+static bool push_next_entry(lua_State *L)
+{
+    script_charge(L, ENTRY_STEPS);
+    lua_pushvalue(L, lua_upvalueindex(NEXT));
+    lua_pushvalue(L, 1);
+    lua_pushvalue(L, LAST_KEY);
+    lua_call(L, 2, 2);
+    lua_pushvalue(L, -2);
+    lua_replace(L, LAST_KEY);
+    return !lua_isnil(L, LAST_KEY);
+}
 
 static int table_foreach(lua_State *L)
 {
     luaL_checktype(L, 1, LUA_TTABLE);
-    luaL_checktype(L, 2, LUA_TFUNCTION);
-    lua_settop(L, 2);
+    luaL_checktype(L, ARG_VISITOR, LUA_TFUNCTION);
+    lua_settop(L, ARG_VISITOR);
     lua_pushnil(L);
-    for (;;) {
-        script_charge(L, 4);
-        lua_pushvalue(L, lua_upvalueindex(NEXT));
-        lua_pushvalue(L, 1);
-        lua_pushvalue(L, 3);
-        lua_call(L, 2, 2);
-        if (lua_isnil(L, -2)) return 0;
-        lua_pushvalue(L, -2);
-        lua_replace(L, 3);
-        lua_pushvalue(L, 2);
-        lua_insert(L, -3);
-        lua_call(L, 2, 1);
-        if (!lua_isnil(L, -1)) return 1;
-        lua_pop(L, 1);
-    }
+    while (push_next_entry(L))
+        if (visitor_stops(L)) return 1;
+    return 0;
 }
 
 /* `next` and the other base functions are in the table on top. */

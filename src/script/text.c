@@ -25,3 +25,15 @@ u8 *text_room(struct text *t, size_t bytes)
 }
 
 void text_push(struct text *t) { lua_pushlstring(t->L, (const char *)t->data, t->len); }
+
+bool text_add_until(struct text *t, str *rest, u8 stop)
+{
+    for (size_t i = 0; i < rest->len; i++) {
+        if (rest->at[i] == stop) {
+            *rest = str_from(rest->at + i + 1, rest->len - i - 1);
+            return true;
+        }
+        text_add_u8(t, rest->at[i]);
+    }
+    return false;
+}
