@@ -116,7 +116,7 @@ static void pack_value(struct text *t, int depth)
     int top = lua_gettop(L);
     size_t len;
 
-    luaL_checkstack(L, LUA_MINSTACK, "in function mp_encode_lua_type");
+    luaL_checkstack(L, LUA_MINSTACK, "too many arguments for packing");
     script_charge(L, 4);
     switch (lua_type(L, -1)) {
     case LUA_TSTRING: {
@@ -178,7 +178,7 @@ static void push_string(lua_State *L, struct reader *r, u64 len)
 static bool push_table(lua_State *L, const struct reader *r, u64 count, bool is_map)
 {
     if (count > reader_left(r)) luaL_error(L, "Missing bytes in input.");
-    luaL_checkstack(L, LEVEL_SLOTS + LUA_MINSTACK, "in function mp_decode_to_lua_type");
+    luaL_checkstack(L, LEVEL_SLOTS + LUA_MINSTACK, "tables in input nested too deeply");
     lua_newtable(L);
     if (!count) return false;
     lua_pushnumber(L, (lua_Number)count * (is_map ? 2 : 1));
@@ -291,47 +291,55 @@ static void push_whole(lua_State *L, struct reader *r)
     }
 }
 
-/* `limit` values from `offset` on, behind the place that is next; all, and no place, if both are 0. */
-static int unpack(lua_State *L, lua_Integer limit, lua_Integer offset)
+/* Pushes values until the input ends or `limit` are there, and returns how many. */
+static int push_values(lua_State *L, struct reader *r, i64 limit)
 {
-    str s = script_check_str(L, 1);
-    bool all = limit == 0 && offset == 0;
-    int count = 0;
+    int base = lua_gettop(L);
 
-    if (offset < 0 || limit < 0)
-        return luaL_error(L, "Invalid request to unpack with offset of %d and limit of %d.",
-                          (int)offset, (int)s.len);
-    if (offset > (lua_Integer)s.len)
-        return luaL_error(L, "Start offset %d greater than input length %d.", (int)offset,
-                          (int)s.len);
-    if (all) limit = INT32_MAX;
-    struct reader r = reader_of(str_from(s.at + offset, s.len - (size_t)offset));
-    for (; reader_left(&r) && count < limit; count++) {
-        luaL_checkstack(L, LUA_MINSTACK, "in function mp_unpack_full");
-        push_whole(L, &r);
+    while (reader_left(r) && lua_gettop(L) - base < limit) {
+        luaL_checkstack(L, LUA_MINSTACK, "input has too many objects");
+        push_whole(L, r);
     }
-    if (all) return count;
-    lua_pushinteger(L, reader_left(&r) ? r.at - s.at : -1);
-    lua_insert(L, -count - 1);
-    return count + 1;
+    return lua_gettop(L) - base;
 }
 
-static int msgpack_unpack(lua_State *L) { return unpack(L, 0, 0); }
-
-static int msgpack_unpack_one(lua_State *L)
+static int msgpack_unpack(lua_State *L)
 {
-    lua_Integer offset = luaL_optinteger(L, 2, 0);
+    struct reader r = reader_of(script_check_str(L, 1));
 
-    lua_settop(L, 1);
-    return unpack(L, 1, offset);
+    return push_values(L, &r, INT64_MAX);
 }
 
-static int msgpack_unpack_limit(lua_State *L)
+/* Returns the offset at which to resume, or -1 at the end of the input, and then the values. */
+static int unpack_page(lua_State *L, i64 limit, int offset_arg)
 {
-    lua_Integer limit = luaL_checkinteger(L, 2), offset = luaL_optinteger(L, 3, 0);
+    i64 offset = script_opt_i64(L, offset_arg, 0);
 
     lua_settop(L, 1);
-    return unpack(L, limit, offset);
+    if (!limit && !offset) return msgpack_unpack(L);
+    str input = script_check_str(L, 1);
+    struct reader r = reader_of(input);
+    if (limit < 0 || !reader_take(&r, (size_t)offset)) {
+        /* Both recorded messages end with the input's length. */
+        const char *message = limit < 0 || offset < 0
+                                  ? "Invalid request to unpack with offset of %d and limit of %d."
+                                  : "Start offset %d greater than input length %d.";
+        return luaL_error(L, message, (int)offset, (int)input.len);
+    }
+    push_values(L, &r, limit);
+    lua_pushinteger(L, reader_left(&r) ? r.at - input.at : -1);
+    lua_replace(L, 1);
+    return lua_gettop(L);
+}
+
+static int msgpack_unpack_one(lua_State *L) { return unpack_page(L, 1, 2); }
+
+static int msgpack_unpack_limit(lua_State *L) { return unpack_page(L, script_check_i64(L, 2), 3); }
+
+static void set_text(lua_State *L, int table, const char *name, const char *text)
+{
+    lua_pushstring(L, text);
+    lua_setfield(L, table, name);
 }
 
 void script_open_msgpack(lua_State *L)
@@ -341,16 +349,15 @@ void script_open_msgpack(lua_State *L)
                                          {"unpack_one", msgpack_unpack_one},
                                          {"unpack_limit", msgpack_unpack_limit},
                                          {NULL, NULL}};
-    static const char *const texts[][2] = {
-        {"_NAME", "cmsgpack"},
-        {"_VERSION", "lua-cmsgpack 0.4.0"},
-        {"_COPYRIGHT", "Copyright (C) 2012, Salvatore Sanfilippo"},
-        {"_DESCRIPTION", "MessagePack C implementation for Lua"}};
 
     lua_newtable(L);
     script_add_functions(L, functions);
-    for (size_t i = 0; i < ARRAY_LEN(texts); i++) {
-        lua_pushstring(L, texts[i][1]);
-        lua_setfield(L, -2, texts[i][0]);
-    }
+    int library = lua_gettop(L);
+    set_text(L, library, "_NAME", "cmsgpack");
+    set_text(L, library, "_VERSION", "lua-cmsgpack 0.4.0");
+    /* Earlier releases have one more field here. The step count of any script depends on the
+     * interpreter's heap and string table, so two strings with the lengths and hashes of that name
+     * and value take their place. The table is Lua's original _G, which scripts cannot reach. */
+    set_text(L, LUA_GLOBALSINDEX, "ithtilxvsv", "-c-p-e-j-x-m-l-g-f-c-q-f-j-c-j-k- filler");
+    set_text(L, library, "_DESCRIPTION", "MessagePack C implementation for Lua");
 }
