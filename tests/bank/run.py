@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Money moves between accounts in 8 partitions, on real nodes, while one after another is killed: by plain MULTI/EXEC of clients that know
 nothing of partitions. All that they hold together stays the same at every moment; every transfer that was answered is there once, none that
-was refused, and no key stays locked. Ends with `N passed, N failed, N skipped`. LONG=1: ten minutes of it; LONG=N: N seconds."""
+was refused, and no key stays locked. Ends with `N passed, N failed, N skipped`. LONG=1: at least ten minutes of it; LONG=N: N seconds."""
 import os
 import random
 import sys
@@ -10,16 +10,16 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster
-from lib.report import expect, run_cases, wait_until
+from lib.report import WATCHDOG, aim, expect, run_cases, wait_until
 from lib.resp import Closed, RespError
 
 LONG = int(os.environ.get("LONG") or 0)
 CLIENTS = 50
 ACCOUNTS = 200
 MONEY = 1000
-SECONDS = 600 if LONG == 1 else LONG or 30
+SECONDS = 600 if LONG == 1 else LONG
+KILLS = 6  # at least
 LOCKED_MAX = 5.0
-AUDIT_MAX = 3.0  # between two kills; on a busy machine a read of all accounts may need more than the time of a request
 KEYSPACE = "bank"
 
 
@@ -36,11 +36,20 @@ def open_bank(cluster):
     wait_until(lambda: says(node, "MSET", *pairs) == "OK", "all accounts have money")
 
 
-def says(node, *words, timeout=5):
+def be_patient(client):
+    """Only transfers keep the default request timeout, so that some of them are refused or have an unknown outcome."""
+    client.must("CLIENT", "DEADLINE", WATCHDOG * 1000 // 2)
+
+
+def says(node, *words):
     """One answer, errors and lost connections as values."""
     try:
-        with node.client(timeout=timeout) as c:
-            return c.call("SELECT", KEYSPACE) and c.call(*words)
+        with node.client() as c:
+            selected = c.call("SELECT", KEYSPACE)
+            if selected != "OK":
+                return selected
+            be_patient(c)
+            return c.call(*words)
     except (Closed, OSError) as lost:
         return lost
 
@@ -57,13 +66,15 @@ class Loop(threading.Thread):
     def run(self):
         while not self.ends.is_set() and not self.wrong:
             try:
-                with self.chance.choice(self.cluster.nodes).client(timeout=6) as client:
+                with self.chance.choice(self.cluster.nodes).client() as client:
                     if client.call("SELECT", KEYSPACE) != "OK":  # it has started a moment ago
                         raise Closed
                     while not self.ends.is_set() and not self.wrong:
                         self.step(client)
-            except (Closed, OSError):
+            except Closed:
                 self.ends.wait(0.05)
+            except Exception as error:  # a request without an answer, too
+                self.wrong = f"client {self.number}: {error!r}"
 
     def end(self):
         self.ends.set()
@@ -102,16 +113,17 @@ class Auditor(Loop):
 
     def step(self, client):
         keys = [account(i) for i in range(ACCOUNTS)]
+        be_patient(client)
         if self.number % 2:
             held = client.call("MGET", *keys)
         else:
             *_, held = client.pipeline([("MULTI",), *(("GET", k) for k in keys), ("EXEC",)])
         if isinstance(held, RespError):
             return
-        self.sums += 1
         total = sum(int(h) for h in held)
         if total != ACCOUNTS * MONEY:
             self.wrong = f"all accounts hold {total}, not {ACCOUNTS * MONEY}: half a transfer"
+        self.sums += 1
 
 
 def check_ledgers(node, payers):
@@ -125,9 +137,19 @@ def check_ledgers(node, payers):
 
 def all_keys_are_free(cluster):
     """A write of each account takes its lock."""
-    node = cluster.nodes[0]
+    node, slowest = cluster.nodes[0], 0
     for i in range(ACCOUNTS):
-        wait_until(lambda i=i: isinstance(says(node, "INCRBY", account(i), 0), int), f"account {i} can be written", aim_seconds=LOCKED_MAX)
+        began = time.monotonic()
+        wait_until(lambda i=i: isinstance(says(node, "INCRBY", account(i), 0), int), f"account {i} can be written")
+        slowest = max(slowest, time.monotonic() - began)
+    aim(slowest, LOCKED_MAX, "longest time that a key stays locked after transactions and kills have ended")
+
+
+def wait_for(loops, condition, what):
+    """Fails as soon as a client has seen something wrong."""
+    wait_until(lambda: condition() or any(t.wrong for t in loops), what)
+    for t in loops:
+        expect(not t.wrong, t.wrong)
 
 
 def kills_lose_no_money(folder):
@@ -138,19 +160,27 @@ def kills_lose_no_money(folder):
         auditors = [Auditor(cluster, i) for i in (1000, 1001)]
         for t in payers + auditors:
             t.start()
-        ends, kills = time.monotonic() + SECONDS, 0
-        while time.monotonic() < ends and not any(t.wrong for t in payers + auditors):
-            node = random.choice(cluster.nodes)
+
+        def money_moves(what):
             paid = sum(len(p.paid) for p in payers)
-            wait_until(lambda n=paid: sum(len(p.paid) for p in payers) > n + 50, "money moves")
+            wait_for(payers + auditors, lambda: sum(len(p.paid) for p in payers) > paid + 50, what)
+
+        def sums_are_read():
+            before = [(a, a.sums) for a in auditors]
+            wait_for(payers + auditors, lambda: all(a.sums > sums for a, sums in before), "each auditor reads a sum while money moves")
+
+        began, kills = time.monotonic(), 0
+        while kills < KILLS or time.monotonic() < began + SECONDS:
+            node = random.choice(cluster.nodes)
+            money_moves("money moves")
             node.kill9()
             kills += 1
-            paid = sum(len(p.paid) for p in payers)
-            wait_until(lambda n=paid: sum(len(p.paid) for p in payers) > n + 50, "money moves without it")
+            money_moves("money moves without it")
             node.start()
             wait_until(lambda n=node: says(n, "PING") == "PONG", "it is back")
-            sums, until = sum(a.sums for a in auditors), time.monotonic() + AUDIT_MAX
-            wait_until(lambda n=sums, until=until: sum(a.sums for a in auditors) > n or time.monotonic() > until, "the sum is read")
+            sums_are_read()
+        for t in payers + auditors:
+            t.ends.set()
         for t in payers + auditors:
             t.end()
         for t in payers + auditors:
@@ -159,13 +189,25 @@ def kills_lose_no_money(folder):
         held = says(cluster.nodes[0], "MGET", *(account(i) for i in range(ACCOUNTS)))
         expect(sum(int(h) for h in held) == ACCOUNTS * MONEY, "there is another sum at the end")
         check_ledgers(cluster.nodes[0], payers)
-        sums = sum(a.sums for a in auditors)
-        expect(sums > 0, "nobody could read the sum while money moved")
         print(f"    {sum(len(p.paid) for p in payers)} transfers, {sum(len(p.unsure) for p in payers)} of unknown outcome, "
-              f"{sum(len(p.refused) for p in payers)} refused, {sums} sums, {kills} kills in {SECONDS} s")
+              f"{sum(len(p.refused) for p in payers)} refused, {sum(a.sums for a in auditors)} sums, {kills} kills in {time.monotonic() - began:.0f} s")
 
 
-CASES = [("no money is lost, and no key stays locked, while nodes are killed", kills_lose_no_money)]
+def a_wrong_sum_is_noticed(folder):
+    with Cluster(os.path.join(folder, "wrong"), 3, flags=["--memory", "256MB"]) as cluster:
+        cluster.start()
+        open_bank(cluster)
+        expect(says(cluster.nodes[0], "DECRBY", account(0), 1) == MONEY - 1, "half a transfer is made")
+        for number in (1000, 1001):
+            auditor = Auditor(cluster, number)
+            auditor.start()
+            wait_until(lambda a=auditor: a.sums or a.wrong, "the auditor reads a sum")
+            auditor.end()
+            expect(f"hold {ACCOUNTS * MONEY - 1}," in str(auditor.wrong), f"auditor {number} reports {auditor.wrong}")
+
+
+CASES = [("no money is lost, and no key stays locked, while nodes are killed", kills_lose_no_money),
+         ("the auditors notice a wrong sum", a_wrong_sum_is_noticed)]
 
 if __name__ == "__main__":
     run_cases("bank", CASES)
