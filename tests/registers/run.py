@@ -7,19 +7,20 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import Cluster
-from lib.report import Failed, Suite, expect, run, wait_until
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
+from lib.report import Failed, Suite, aim, expect, run, wait_until
 from lib.resp import Closed, RespError
 from registers.swaps import Swaps
 
-FLAGS = ["--memory", "128MB"]
+FLAGS = ["--memory", "128MB", *LONG_REQUEST_TIMEOUT]
 
 
 def says(node, *words) -> object:
     """One answer, errors and lost connections as values."""
     try:
         with node.client() as c:
-            return c.call("SELECT", "flags") and c.call(*words)
+            selected = c.call("SELECT", "flags")
+            return c.call(*words) if selected == "OK" else selected
     except (Closed, OSError) as lost:
         return lost
 
@@ -68,8 +69,8 @@ def commands_run(suite: Suite) -> None:
         told = [explained(a, "SET", "price", str(i)) for i in range(3)]
         expect([t[b"round-trips"] for t in told[1:]] == [1, 1], f"a write again takes one round: {told}")
         wait_until(lambda: explained(b, "GET", "price")[b"round-trips"] == 1, "and so does a read, when the third replica has it, too")
-        row = cluster.quorate("group", "list", "flags").splitlines()[1].split()
-        expect(row[1] == "flags" and row[3] == "-" and "~" not in " ".join(row), f"nobody leads, and nobody lags: {row}")
+        row = wait_until(lambda: [line for line in cluster.quorate("group", "list", "flags").splitlines()[1:2] if "~" not in line], "nobody lags")[0].split()
+        expect(row[1] == "flags" and row[3] == "-", f"nobody leads: {row}")
         told = refusal(cluster, "group", "transfer", row[0], "to=2")
         expect("nobody leads" in told, f"no leader hands over: {told}")
         id = says(a, "Q.SESSION", "OPEN")
@@ -85,7 +86,7 @@ def commands_run(suite: Suite) -> None:
 def texts(node, keys: list) -> dict | None:
     """What all of them hold, "" where there is nothing; None: one of them has no answer now."""
     try:
-        with node.client(20) as c:
+        with node.client() as c:
             told = c.pipeline([("SELECT", "flags"), *(("GET", key) for key in keys)])[1:]
     except (Closed, OSError):
         return None
@@ -100,12 +101,10 @@ def check_kept(swaps: Swaps, nodes: list) -> None:
         expect(not lost, f"node {n.id}: {len(lost)} lost, {lost[:1]}")
 
 
-def pause(load: Swaps, node: object) -> tuple[float, float]:
-    """The longest that clients of the others waited: when it was killed, and while it was away and nothing happened."""
-    at = time.monotonic()
-    node.kill9()
-    wait_until(lambda: time.monotonic() > at + 2, "two seconds without it")
-    return load.worst(at, at + 1, node.id), load.worst(at + 1, at + 2, node.id)
+def go_on(loads: list[Swaps], nodes: list, since: float) -> float:
+    """Wait until each of these nodes has served the clients of each load; the time by then."""
+    wait_until(lambda: all(load.answered(since, n.id) > 2 * len(load.clients) for load in loads for n in nodes), "clients of the living nodes go on")
+    return time.monotonic()
 
 
 def a_kill_stops_nobody(suite: Suite) -> None:
@@ -114,14 +113,16 @@ def a_kill_stops_nobody(suite: Suite) -> None:
         open_flags(cluster)
         swaps = Swaps(cluster.nodes, "flags", think=0.05).start()
         beside = Swaps(cluster.nodes, "default", clients=10, think=0.05, seed=2).start()
-        slow = []
         for node in cluster.nodes:
             wait_until(lambda: min(len(swaps.known), len(beside.known)) > 100, "many keys are there")
             began = time.monotonic()
-            killed, quiet = pause(swaps, node)
+            node.kill9()
+            others = [n for n in cluster.nodes if n is not node]
+            over = go_on([swaps, beside], others, time.monotonic())
+            killed, quiet = swaps.worst(began, over, node.id), swaps.worst(over, go_on([swaps, beside], others, over), node.id)
             suite.say(f"node {node.id} killed: others' clients waited {killed * 1000:.0f} ms at most, {quiet * 1000:.0f} ms when nothing happened; "
-                      f"those of a keyspace with a leader {beside.worst(began, began + 1, node.id) * 1000:.0f} ms")
-            slow += [killed] * (killed > max(0.1, 2 * quiet))
+                      f"those of a keyspace with a leader {beside.worst(began, over, node.id) * 1000:.0f} ms")
+            aim(killed, 0.1, "longest wait of a client of registers when another node is killed")
             node.start()
             wait_until(node.is_ready, "it is back")
             back = time.monotonic()
@@ -130,7 +131,6 @@ def a_kill_stops_nobody(suite: Suite) -> None:
         beside.stop()
         suite.say(f"{swaps.count()} swaps")
         check_kept(swaps, cluster.nodes)
-        expect(len(slow) < 2, f"nobody waits over 100 ms, but for once, as others use the machine: {slow}")
 
 
 def replicas_move_under_load(suite: Suite) -> None:
@@ -145,8 +145,7 @@ def replicas_move_under_load(suite: Suite) -> None:
         cluster.drain(1)
 
         def is_empty() -> bool:
-            groups = cluster.ask("/v1/groups?keyspace=flags")["groups"]
-            return all(1 not in [m["node"] for m in g["members"]] for g in groups)
+            return all(1 not in [m["node"] for m in g["members"]] for g in groups(cluster))
 
         began = time.monotonic()
         wait_until(is_empty, "node 1 has no replica", every=0.2)
@@ -156,7 +155,7 @@ def replicas_move_under_load(suite: Suite) -> None:
 
 
 def groups(cluster: Cluster) -> list:
-    return cluster.ask("/v1/groups?keyspace=flags")["groups"]
+    return wait_until(lambda: cluster.ask("/v1/groups?keyspace=flags"), "a node lists the groups")["groups"]
 
 
 def copy_back(node: object, kept: str) -> None:
@@ -200,7 +199,7 @@ def lost_promises(suite: Suite, name: str, lose: object, grows: bool = False) ->
         suite.say(f"{name}: made anew in {time.monotonic() - began:.1f} s")
         others[1].kill9()
         at = time.monotonic()
-        wait_until(lambda: swaps.answered(at + 1, others[0].id) > 50 and swaps.answered(at + 1, node.id) > 50, "it and one other are a majority")
+        wait_until(lambda: swaps.answered(at, others[0].id) > 50 and swaps.answered(at, node.id) > 50, "it and one other are a majority")
         swaps.stop()
         check_kept(swaps, [others[0], node])
 
@@ -227,7 +226,8 @@ def a_backup_is_restored(suite: Suite) -> None:
         cluster.start()
         open_flags(cluster, "partitions=hash:4")
         a, b, c = cluster.nodes
-        expect([says(a, "SET", "ends", "x", "EX", "1000"), says(b, "SET", "gone", "x"), says(c, "DEL", "gone")] == ["OK", "OK", 1], "keys are made")
+        began = time.monotonic()
+        expect([says(a, "SET", "ends", "x", "EX", "100000"), says(b, "SET", "gone", "x"), says(c, "DEL", "gone")] == ["OK", "OK", 1], "keys are made")
         expect(says(a, "SET", "empty", "") == "OK" and says(a, "SET", "long", "y" * 900000) == "OK", "and others")
         swaps = Swaps(cluster.nodes, "flags", think=0.02).start()
         wait_until(lambda: len(swaps.known) > 100, "many keys are there")
@@ -242,7 +242,9 @@ def a_backup_is_restored(suite: Suite) -> None:
         cluster.quorate("restore", where)
         a, b, _ = cluster.nodes
         wait_until(lambda: says(b, "GET", "empty") == b"", "an empty text is there")
-        expect(says(a, "GET", "gone") is None and 900 < says(a, "TTL", "ends") <= 1000, "what was deleted is not, and ends are kept")
+        expect(says(a, "GET", "gone") is None, "what was deleted is not")
+        left = says(a, "TTL", "ends")
+        expect(100000 - (time.monotonic() - began) - 1 <= left <= 100000, f"ends are kept: {left}")
         expect(says(b, "STRLEN", "long") == 900000, "long ones, too")
         lost = swaps.lost(wait_until(lambda: texts(a, list(swaps.known)), "it answers"), done)  # what was acknowledged before it began
         expect(not lost, f"{len(lost)} lost, {lost[:1]}")

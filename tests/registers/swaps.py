@@ -8,6 +8,7 @@ import socket
 import threading
 import time
 
+from lib.report import WATCHDOG, expect
 from lib.resp import Parser, RespError, encode
 
 
@@ -26,7 +27,7 @@ class Swaps:
         self.known = {}          # key -> its latest text, as far as anybody here knows
         self.done = collections.defaultdict(dict)   # key -> text before -> text after, acknowledged
         self.maybe = collections.defaultdict(list)  # the same pairs, of which nobody knows
-        self.took = []           # (when it was answered, seconds, node)
+        self.took = []           # (when it was answered, seconds, node, whether by an error)
         self.doubled, self.crash, self.ends = [], None, False
         self.selector, self.wakes = selectors.DefaultSelector(), []
         self.thread = threading.Thread(target=self._run, daemon=True)
@@ -37,7 +38,8 @@ class Swaps:
 
     def stop(self):
         self.ends = True
-        self.thread.join(15)
+        self.thread.join(WATCHDOG)
+        expect(not self.thread.is_alive(), "a request has no answer")
         if self.crash:
             raise self.crash
 
@@ -73,7 +75,7 @@ class Swaps:
             return
         try:
             if not c.socket:
-                c.socket = socket.create_connection((c.node.host, c.node.redis_port), timeout=2)
+                c.socket = socket.create_connection((c.node.host, c.node.redis_port), timeout=WATCHDOG)
                 c.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 c.parser = Parser()
                 self.selector.register(c.socket, selectors.EVENT_READ, c)
@@ -114,7 +116,10 @@ class Swaps:
             c.asked = None
         elif kind == "swap" and reply == 0:
             c.asked = ("get", rest[0])
-            c.socket.sendall(encode("GET", rest[0]))
+            try:
+                c.socket.sendall(encode("GET", rest[0]))
+            except OSError:
+                self._drop(c)
             return
         else:
             if kind == "make":
@@ -128,7 +133,7 @@ class Swaps:
                 self.done[key][before] = self.known[key] = after
             c.asked = None
         if kind != "select":
-            self.took.append((now, now - c.at, c.node.id))
+            self.took.append((now, now - c.at, c.node.id, isinstance(reply, RespError)))
         self._rest(c, 0 if kind == "select" else self.think * (0.5 + self.random.random()))
 
     # --- afterwards ---
@@ -137,10 +142,10 @@ class Swaps:
         return sum(len(pairs) for pairs in self.done.values())
 
     def answered(self, begin, node):
-        return sum(at > begin and where == node for at, _, where in list(self.took))
+        return sum(at > begin and where == node and not failed for at, _, where, failed in list(self.took))
 
     def worst(self, begin, end, without=None):
-        return max((s for at, s, node in list(self.took) if begin <= at < end and node != without), default=0.0)
+        return max((s for at, s, node, _ in list(self.took) if begin <= at < end and node != without), default=0.0)
 
     def lost(self, last, asked=None):
         """Acknowledged ones that are in no chain to the last texts, {key: text}. asked: of these alone, as `done` was once."""
