@@ -5,16 +5,15 @@ import os
 import re
 import subprocess
 
-from lib.cluster import DIE_WITH_PARENT, Cluster, Node, binary, run_limited
-from lib.report import expect, wait_until
+from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, Cluster, Node, binary, run_limited
+from lib.report import WATCHDOG, expect, wait_until
 from lib.resp import Closed, RespError
 
 HASTY = ["--memory", "128MB"]  # where a case waits for a request to fail
-PATIENT = ["--request-timeout", "12s"]  # a change of the primary may take longer than the usual 1.5 s, and an INCR that is tried again counts twice
-FLAGS = [*HASTY, *PATIENT]
+FLAGS = [*HASTY, *LONG_REQUEST_TIMEOUT]  # a change of the primary takes time, and an INCR that is tried again counts twice
 
 
-def says(node: Node, *words, timeout: float = 20) -> object:
+def says(node: Node, *words, timeout: float = WATCHDOG) -> object:
     """One answer, errors and lost connections as values."""
     try:
         with node.client(timeout=timeout) as c:
@@ -50,8 +49,10 @@ def command(cluster: Cluster, node: Node, *words: str) -> tuple[bool, str]:
 
 
 def approved(cluster: Cluster, members: list[Node], *words: str) -> None:
-    """The first of them proposes it, and the others approve; within 30 s, as a new replica runs what the others have."""
+    """The first of them proposes it, and the others approve. A proposal is refused while a new replica still runs what the others have.
+    Each member answers from its own replica, which may be behind: it is asked when it has the proposal, and all have the change in the end."""
     told = ""
+    changes = wait_until(lambda: status(members[0]), f"node {members[0].id} tells of the ledger")[b"changes-of-members"]
 
     def is_proposed() -> bool:
         nonlocal told
@@ -60,8 +61,11 @@ def approved(cluster: Cluster, members: list[Node], *words: str) -> None:
     wait_until(is_proposed, lambda: f"{words}: {told}", every=0.2)
     hash = json.loads(told)["members"]
     for n in members[1:]:
+        wait_until(lambda n=n: hash.encode() in status(n).get(b"approvals", b""), f"node {n.id} has the proposal")
         ok, told = command(cluster, n, "approve", "ledger", hash)
         expect(ok, f"node {n.id} approves: {told}")
+    for n in members:
+        wait_until(lambda n=n: status(n).get(b"changes-of-members", 0) > changes, f"node {n.id} has the change")
 
 
 def replace(cluster: Cluster, approving: list[Node], leaves: int, comes: int) -> None:

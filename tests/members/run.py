@@ -55,12 +55,12 @@ def a_new_machine(suite: Suite) -> None:
         replace(cluster, [a, b, c], 4, 5)
 
         def is_moved() -> bool:
-            groups = cluster.ask("/v1/groups?keyspace=ledger")["groups"]
-            return sorted(m["node"] for m in groups[0]["members"]) == [1, 2, 3, 5]
+            told = cluster.ask("/v1/groups?keyspace=ledger")
+            return bool(told) and sorted(m["node"] for m in told["groups"][0]["members"]) == [1, 2, 3, 5]
         wait_until(is_moved, "the map follows")
         a.kill9()
         wait_until(lambda: says(e, "INCR", "k") == 3, "the new member counts")
-        with agent, Client("127.0.0.1", agent.port, timeout=20) as client:
+        with agent, Client("127.0.0.1", agent.port) as client:
             expect(client.call("GET", "k") == b"3", "an agent believes it and one more")
         told = says(d, "GET", "k")
         expect(told == b"3", f"the old one's clients are served by the others: {told!r}")

@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Ledgers in operation: a full disk, a limited past, restarts one by one, wrong clocks, writers that are named, agents and proofs across a change of members.
 Ends with `N passed, N failed, N skipped`."""
+import itertools
 import os
 import sys
 import threading
@@ -8,11 +9,11 @@ import time
 from typing import Callable
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import Cluster, Node, run_limited
-from lib.ledger import FLAGS, HASTY, PATIENT, Agent, approved, command, name, open_ledger, replace, says, status, verify
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, Node, run_limited
+from lib.ledger import FLAGS, HASTY, Agent, approved, command, name, open_ledger, replace, says, status, verify
 from lib.namespaces import in_namespaces, mount_tmpfs
 from lib.report import Skip, aim, expect, run_cases, wait_until
-from lib.resp import Client
+from lib.resp import Client, encode
 
 
 FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
@@ -27,7 +28,7 @@ class Counting:
         self.thread.start()
 
     def _count(self) -> None:
-        with Client("127.0.0.1", self.port, timeout=40) as client:
+        with Client("127.0.0.1", self.port) as client:
             while not self.is_over and not self.wrong:
                 told = client.call("INCR", "counted")
                 self.count += 1
@@ -86,7 +87,7 @@ def members_change(folder: str) -> None:
             count = counting.stop()
             agent.kill()
             agent.start()
-            with Client("127.0.0.1", agent.port, timeout=20) as client:
+            with Client("127.0.0.1", agent.port) as client:
                 expect(client.call("INCR", "counted") == count + 1, "an agent that knows the ledger's id alone finds its members")
         expect(says(b, "SET", "k", "new") == "OK", "written")
         for n in cluster.nodes:
@@ -102,27 +103,29 @@ def many_clients(folder: str) -> None:
     with Cluster(os.path.join(folder, "many"), 4, flags=FLAGS, extra_ports=1) as cluster:
         cluster.start()
         with Agent(cluster, open_ledger(cluster)) as agent:
-            wrong = []
+            wrong, ended = [], []
 
             def one(own: int) -> None:
-                with Client("127.0.0.1", agent.port, timeout=40) as client:
+                with Client("127.0.0.1", agent.port) as client:
                     for i in range(40):
                         told, wanted = client.call("GETSET", f"own:{own}", f"{own}:{i}"), f"{own}:{i - 1}".encode() if i else None
                         if told != wanted:
                             wrong.append((told, wanted))
+                ended.append(own)
             threads = [threading.Thread(target=one, args=(i,)) for i in range(8)]
             for t in threads:
                 t.start()
             for t in threads:
                 t.join()
+            expect(len(ended) == len(threads), f"only clients {ended} got all their answers")
             expect(not wrong, f"{len(wrong)} answers of another client, or of none: {wrong[:3]}")
-            with Client("127.0.0.1", agent.port, timeout=20) as client:
+            with Client("127.0.0.1", agent.port) as client:
                 told = client.pipeline([("INCR", "n")] * 3000 + [("PING",)])
                 expect(told == [*range(1, 3001), "PONG"], f"a long pipeline: {told[:3]} ... {told[-3:]}")
                 told = client.pipeline([("MULTI",), ("SET", "a", "1"), ("INCR", "a"), ("EXEC",), ("GET", "a")])
                 expect(told == ["OK", "QUEUED", "QUEUED", ["OK", 2], b"2"], f"a transaction: {told}")
                 client.must("SET", "long", "x" * 1_000_000)
-                told = client.pipeline([("GET", "long")] * 10, timeout=40)
+                told = client.pipeline([("GET", "long")] * 10)
                 expect([len(t) for t in told] == [1_000_000] * 10, "long answers")
                 told = name(client.call("SET", "long", "x" * 1_100_000))
                 expect(told == "ERR" and client.call("PING") == "PONG", f"a command that is too long: {told}")
@@ -140,7 +143,7 @@ def clocks_were_ahead(folder: str) -> None:
         with Agent(cluster, id, "--key", os.path.join(folder, "agent.key")) as agent:
             agent.kill()
             agent.start(**ahead)
-            with Client("127.0.0.1", agent.port, timeout=20) as client:
+            with Client("127.0.0.1", agent.port) as client:
                 expect(client.call("INCR", "n") == 1, "written an hour ahead")
             for n in cluster.nodes:
                 n.kill9()
@@ -150,7 +153,7 @@ def clocks_were_ahead(folder: str) -> None:
                 wait_until(lambda n=n: says(n, "SET", "back", str(n.id)) == "OK", f"node {n.id} writes by the right time")
             agent.kill()
             agent.start()
-            with Client("127.0.0.1", agent.port, timeout=20) as client:
+            with Client("127.0.0.1", agent.port) as client:
                 expect(client.call("INCR", "n") == 2, "and so does the agent, with the same key")
 
 
@@ -160,7 +163,7 @@ def writers_are_named(folder: str) -> None:
         id = open_ledger(cluster)
         members = cluster.nodes[:3]
         with Agent(cluster, id) as owner, Agent(cluster, id, place=1) as other:
-            with Client("127.0.0.1", owner.port, timeout=20) as one, Client("127.0.0.1", other.port, timeout=20) as two:
+            with Client("127.0.0.1", owner.port) as one, Client("127.0.0.1", other.port) as two:
                 expect(two.call("SET", "k", "1") == "OK", "at first anybody may write")
                 approved(cluster, members, "allow", "ledger", owner.writer)
                 wait_until(lambda: name(two.call("SET", "other", "2")) == "NOPERM", "an agent without permission writes in vain")
@@ -194,15 +197,16 @@ def limited_past(folder: str) -> None:
 
         def number(node: Node, what: bytes) -> int:
             return wait_until(lambda: status(node), f"node {node.id} tells of itself")[what]
-        write(lambda: number(a, b"kept-from") > 20, "the past goes")
+        write(lambda: all(number(n, b"kept-from") > 20 for n in (a, b)), "the past goes")
         told = [str(says(n, "Q.PROOF", "n", "AT", 5)) for n in (a, b)]
         expect(all(t.startswith("NOHISTORY this ledger keeps its past from batch") for t in told), f"what is not kept is named: {told}")
         at = number(a, b"stable")
+        wait_until(lambda: number(b, b"stable") >= at, "another member has that checkpoint, too")
         told = [verify(folder, id, says(n, "Q.PROOF", "n", "AT", at)) for n in (a, b)]
         expect(all('"n" = ' in t for t in told), f"what is kept is proven: {told}")
         batch = number(d, b"executed")
         d.kill9()
-        write(lambda: number(a, b"kept-from") > batch + 5, "what the one that is away lacks goes, too")
+        write(lambda: all(number(n, b"kept-from") > batch + 5 for n in (a, b, c)), "what the one that is away lacks goes, too")
         d.start()
         wait_until(lambda: "tells the state behind batch" in d.log_since_start(), "another one tells it the state")
         wait_until(lambda: status(d).get(b"has-begun") == 1, "it is a member again")
@@ -236,7 +240,7 @@ SMALL = ["--memory", "64MB", "--value-max", "256KB", "--wal-segment", "4MB", "--
 def full_disk(folder: str) -> None:
     if WHY_NOT:
         raise Skip(WHY_NOT)
-    with Cluster(os.path.join(folder, "full"), 4, flags=[*SMALL, *PATIENT]) as cluster:
+    with Cluster(os.path.join(folder, "full"), 4, flags=[*SMALL, *LONG_REQUEST_TIMEOUT]) as cluster:
         a, b, c, d = cluster.nodes
         os.makedirs(d.dir)
         mount_tmpfs(d.dir, "192m")
@@ -256,12 +260,20 @@ def full_disk(folder: str) -> None:
         expect(told == ["OK"] * 4, f"clients of all nodes write on: {told}")
         d.kill9()
         d.start()
-        # Members keep no answer that long: it is lost if the request reaches one of them alone at first.
-        wait_until(lambda: says(d, "GET", f"on:{d.id}", timeout=2) == value.encode(), "started with a full disk it asks the others for its clients")
+        # Members keep no answer that long: it is lost if the request reaches one of them alone at first. So each try waits longer.
+        seconds = itertools.count(2)
+        wait_until(lambda: says(d, "GET", f"on:{d.id}", timeout=next(seconds)) == value.encode(), "started with a full disk it asks the others for its clients")
         os.unlink(ballast)
-        wait_until(lambda: says(d, "GET", f"on:{c.id}", timeout=2) == value.encode(), "it has caught up")
+        wait_until(lambda: says(d, "GET", f"on:{c.id}", timeout=next(seconds)) == value.encode(), "it has caught up")
         a.kill9()
         wait_until(lambda: says(b, "SET", "after", "1") == "OK", "and counts again")
+
+
+def submit(node: Node, client: Client, *words: str) -> None:
+    """Send a command that cannot be answered yet, and return when the node has handled it."""
+    client.send_bytes(encode("PING") + encode(*words))
+    expect(client.receive() == "PONG", "the node has read the command")
+    expect(says(node, "PING") == "PONG", "the node has finished that iteration of its event loop")
 
 
 def paused(folder: str) -> None:
@@ -286,12 +298,11 @@ def paused(folder: str) -> None:
                 time.sleep(3)
                 stays("others have written")
             counting.stop()
-        with d.client(timeout=20) as client:
+        with d.client() as client:
             client.must("SELECT", "ledger")
             for n in others:
                 n.pause()
-            client.send("INCR", "n")
-            time.sleep(0.1)
+            submit(d, client, "INCR", "n")
             d.pause()
             for n in others:
                 n.resume()
@@ -311,8 +322,8 @@ def too_few(folder: str) -> None:
         began = time.monotonic()
         for client in clients:
             client.send("SET", "k", "1")
-        told = {name(client.receive(timeout=20)) for client in clients}
-        aim(time.monotonic() - began, 5, "all are answered")
+        told = {name(client.receive()) for client in clients}
+        aim(time.monotonic() - began, 5, "time until 300 clients of a ledger without a quorum have their errors")
         expect(told <= {"UNKNOWN", "NOQUORUM"}, f"all hear that it is not known whether it was done: {told}")
 
 
@@ -328,7 +339,9 @@ def forgotten(folder: str) -> None:
             expect(done.returncode == 0, f"node {n.id} forgets them: {done.stderr}")
         for n in cluster.nodes:
             wait_until(lambda n=n: f"partition {part}: replica {n.id} is no member any more and is deleted" in n.log(), f"node {n.id} deletes them")
-        time.sleep(1)  # the others may still speak to it
+        for n in cluster.nodes:  # these writes follow what the deleted replicas have sent to each other
+            with n.client() as client:
+                client.must("SET", "after", n.id)
         expect([n.alive() for n in cluster.nodes] == [True] * 4, "all nodes live")
 
 
@@ -348,7 +361,7 @@ def asked_beside_full_disk(folder: str) -> None:
     """A client asks when only its own node is there, whose disk is full: there is space before the others are back."""
     if WHY_NOT:
         raise Skip(WHY_NOT)
-    with Cluster(os.path.join(folder, "asked"), 4, flags=[*SMALL, "--request-timeout", "25s"]) as cluster:
+    with Cluster(os.path.join(folder, "asked"), 4, flags=[*SMALL, *LONG_REQUEST_TIMEOUT]) as cluster:
         *others, d = cluster.nodes
         os.makedirs(d.dir)
         mount_tmpfs(d.dir, "192m")
@@ -357,10 +370,9 @@ def asked_beside_full_disk(folder: str) -> None:
         ballast = fill_up(cluster)
         for n in others:
             n.kill9()
-        with d.client(timeout=40) as client:
+        with d.client() as client:
             client.must("SELECT", "ledger")
-            client.send("INCR", "n")
-            time.sleep(0.5)  # it has asked them by then
+            submit(d, client, "INCR", "n")
             os.unlink(ballast)
             wait_until(lambda: b"has-begun" in status(d), "it may be a member again")
             for n in others:
@@ -372,7 +384,7 @@ def changes_beside_full_disk(folder: str) -> None:
     """Its own key is a writer's, and the members agree on something new: it cannot write that down, and its clients do not notice."""
     if WHY_NOT:
         raise Skip(WHY_NOT)
-    with Cluster(os.path.join(folder, "changes"), 4, flags=[*SMALL, "--request-timeout", "20s"]) as cluster:
+    with Cluster(os.path.join(folder, "changes"), 4, flags=[*SMALL, *LONG_REQUEST_TIMEOUT]) as cluster:
         a, b, c, d = cluster.nodes
         os.makedirs(d.dir)
         mount_tmpfs(d.dir, "192m")
@@ -396,7 +408,7 @@ CASES = [
     ("nodes are restarted one by one, and clients of an agent do not notice", one_by_one),
     ("two members lose their disks one after the other: agents and proofs follow their successors", members_change),
     ("a member is paused for some seconds, and goes on with the others", paused),
-    ("too few members are left: all clients hear so in time, however many they are", too_few),
+    ("too few members are left: all clients hear so, however many they are", too_few),
     ("a ledger that was dropped is forgotten, and the nodes live", forgotten),
     ("a member's disk is full: its clients do not notice, and it catches up", full_disk),
     ("a member's disk was full: what its clients asked before is answered", asked_beside_full_disk),
