@@ -13,14 +13,14 @@ from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import Cluster
-from lib.report import expect, run_cases, wait_until
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
+from lib.report import WATCHDOG, expect, run_cases, wait_until
 
 ACCOUNTS, MONEY = 60, 1000
 
 
 def connect(node, keyspace):
-    return redis.Redis(port=node.redis_port, db=keyspace, socket_timeout=6, retry=Retry(NoBackoff(), 0), decode_responses=True)
+    return redis.Redis(port=node.redis_port, db=keyspace, socket_timeout=WATCHDOG, retry=Retry(NoBackoff(), 0), decode_responses=True)
 
 
 def make(cluster, name, *settings):
@@ -90,16 +90,16 @@ def scan(r, moment):
 
 
 def sums_stay(folder):
-    with Cluster(os.path.join(folder, "sums"), 3, flags=["--memory", "128MB"]) as cluster:
+    with Cluster(os.path.join(folder, "sums"), 3, flags=["--memory", "128MB", *LONG_REQUEST_TIMEOUT]) as cluster:
         cluster.start()
-        make(cluster, "bank", "partitions=hash:4", "history=10m")
+        make(cluster, "bank", "partitions=hash:4", "history=1h")
         r = connect(cluster.nodes[0], "bank")
         answered(r, "MSET", *(word for i in range(ACCOUNTS) for word in (f"account:{i}", MONEY)))
         payer = Payer(cluster, "bank")
         payer.start()
         seen = {}
         for step in range(12):
-            wait_until(lambda step=step: payer.paid > 10 * step, "money moves")
+            wait_until(lambda paid=payer.paid: payer.paid > paid + 10, "money moves")
             reader = connect(cluster.nodes[step % 3], "bank")
             moment = now(reader)
             seen[moment] = scan(reader, moment)
@@ -125,7 +125,7 @@ def sums_stay(folder):
 
 
 def what_is_gone_is_refused(folder):
-    with Cluster(os.path.join(folder, "gone"), 1, flags=["--memory", "128MB"]) as cluster:
+    with Cluster(os.path.join(folder, "gone"), 1, flags=["--memory", "128MB", *LONG_REQUEST_TIMEOUT]) as cluster:
         cluster.start()
         make(cluster, "notes", "partitions=hash:1", "replicas=1", "history=1h")
         r = connect(cluster.nodes[0], "notes")
@@ -145,7 +145,7 @@ def what_is_gone_is_refused(folder):
         expect(at(r, then, "LRANGE", "l", 0, -1) == [str(i) for i in range(200)], "a list as it was")
         expect(refusal("AT", then, "SET", "a", "1").startswith("LEVEL 'set' writes"), "what was cannot be changed")
         expect(refusal("AT", "ts:soon", "GET", "a").startswith("LEVEL 'ts:soon' is no moment"), "a moment that is none")
-        expect("yet to come" in refusal("AT", f"ts:{int(time.time()) + 60}", "GET", "a"), "nor the future")
+        expect("yet to come" in refusal("AT", f"ts:{int(time.time()) + 86400}", "GET", "a"), "nor the future")
         expect(refusal("AT", "ts:-7200", "GET", "a").startswith("NOHISTORY what was then"), "what was before there was history")
         r.flushdb()
         expect(refusal("AT", then, "GET", "a").startswith("NOHISTORY"), "what was flushed")

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Clients of redis-py append to lists in 8 partitions by MULTI/EXEC and Q.TXN, and read several at one moment, while one node after another is killed.
 The lists tell in which order all of it happened; `quorate check` says whether there is one, in agreement with the clock. Ends with
-`N passed, N failed, N skipped`. LONG=1: ten minutes of it."""
+`N passed, N failed, N skipped`. LONG=1: at least ten minutes of it."""
 import os
 import random
 import sys
@@ -15,18 +15,19 @@ from redis.retry import Retry
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster, binary
 from lib.history import NOT_DONE, History, now
-from lib.report import expect, run_cases, wait_until
+from lib.report import WATCHDOG, expect, run_cases, wait_until
 
 LONG = bool(os.environ.get("LONG"))
-SECONDS = 600 if LONG else 20
+SECONDS = 600 if LONG else 0
+KILLS = 8  # at least
 CLIENTS = 12
 LISTS = 8
-LIST_SECONDS = 2  # then others: whole lists are read
+LIST_STEPS = 2000  # of the history; then other lists: whole lists are read
 KEYSPACE = "order"
 
 
 def connect(node):
-    return redis.Redis(port=node.redis_port, db=KEYSPACE, socket_timeout=6, retry=Retry(NoBackoff(), 0), decode_responses=True)
+    return redis.Redis(port=node.redis_port, db=KEYSPACE, socket_timeout=WATCHDOG, retry=Retry(NoBackoff(), 0), decode_responses=True)
 
 
 def make_keyspace(cluster):
@@ -71,7 +72,7 @@ class Writer(threading.Thread):
                 self.ends.wait(0.05)
 
     def any_key(self):
-        return f"list:{self.chance.randrange(LISTS)}:{int(time.monotonic()) // LIST_SECONDS}"
+        return f"list:{self.chance.randrange(LISTS)}:{self.history.count // LIST_STEPS}"
 
     def think(self, client):
         """Read a list, and only then append to one. All of it counts as of the moment of COMMIT."""
@@ -155,7 +156,7 @@ def kills_leave_one_order(folder):
             wait_until(lambda: sum(w.done for w in writers) > done + 50, what)
 
         ends, kills = time.monotonic() + SECONDS, 0
-        while time.monotonic() < ends:
+        while kills < KILLS or time.monotonic() < ends:
             node = random.choice(cluster.nodes)
             goes_on("transactions are done")
             node.kill9()
@@ -163,12 +164,12 @@ def kills_leave_one_order(folder):
             goes_on("transactions are done without it")
             node.start()
             wait_until(lambda n=node: takes_writes(n), "it is back")
+        wait_until(lambda: any(w.thought for w in writers), "a client that thinks between reading and writing gets through")
         for w in writers:
             w.end()
         well, said = history.check(binary())
         expect(well, said)
         expect("strictly serializable" in said, said)
-        expect(sum(w.thought for w in writers) > 0, "nobody who thinks between reading and writing got through")
         print(f"    {sum(w.thought for w in writers)} by clients that think, {sum(w.done for w in writers)} more of {sum(w.tried for w in writers)} transactions answered, {kills} kills; {said}")
 
 

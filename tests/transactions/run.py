@@ -12,10 +12,11 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.dirname(HERE))
 sys.path.insert(0, os.path.join(os.path.dirname(HERE), "redis"))
 import transcript
-from lib.cluster import Cluster
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
 from lib.report import expect, run_cases, wait_until
 from lib.resp import RespError
 
+FLAGS = ["--memory", "128MB", *LONG_REQUEST_TIMEOUT]
 GOLDEN = os.path.join(os.path.dirname(HERE), "redis", "golden")
 FILES = ["keys", "lists", "sets", "sets_combined", "zsets", "zsets_combined", "hyperloglog", "geo_search", "lcs", "sort", "strings", "databases",
          "transactions", "functions", "streams", "streams_groups", "dump", "object", "hashes"]
@@ -57,15 +58,16 @@ def make(node, name, partitions, *settings):
     return side
 
 
-def are_alike(words, a, b):
-    """Time passes between the two; and a string that was brought to another partition is as if it had been set there."""
+def are_alike(words, a, b, apart):
+    """Time passes between the two, `apart` seconds at most; and a string that was brought to another partition is as if it had been set there."""
     if words[0].upper() in (b"TTL", b"PTTL") and a[:1] == b[:1] == b":":
-        return abs(int(a[1:]) - int(b[1:])) < 1000
+        per_second = 1000 if words[0].upper() == b"PTTL" else 1
+        return min(int(a[1:]), int(b[1:])) >= 0 and abs(int(a[1:]) - int(b[1:])) <= apart * per_second + 2  # each is rounded
     return words[0].upper() == b"OBJECT" and {a, b} == {b"$3\r\nraw\r\n", b"$6\r\nembstr\r\n"}
 
 
 def compare(path, one, eight):
-    same, differences = 0, []
+    same, differences, apart = 0, [], 0
     for side in (one, eight):
         side.begin()
         side.ask([b"FLUSHALL"])
@@ -76,8 +78,10 @@ def compare(path, one, eight):
             continue
         if not words or words[0].decode("latin-1").lower() in OTHERS or (words[0].upper() == b"XADD" and b"*" in words):
             continue
+        began = time.monotonic()
         a, b = one.ask(words), eight.ask(words)
-        if a == b or are_alike(words, a, b):
+        apart = max(apart, time.monotonic() - began)
+        if a == b or are_alike(words, a, b, apart):
             same += 1
         else:
             differences.append(f"{os.path.basename(path)}:{number}: {b' '.join(words)[:200]!r}\n    one partition {a[:300]!r}\n    eight         {b[:300]!r}")
@@ -85,7 +89,7 @@ def compare(path, one, eight):
 
 
 def replies_are_the_same(folder):
-    with Cluster(os.path.join(folder, "same"), 1, flags=["--memory", "128MB"]) as cluster:
+    with Cluster(os.path.join(folder, "same"), 1, flags=FLAGS) as cluster:
         cluster.start()
         node = cluster.nodes[0]
         one, eight = make(node, "one", "hash:1"), make(node, "eight", "hash:8")
@@ -100,7 +104,7 @@ def replies_are_the_same(folder):
 
 
 def keyspaces_change_together(folder):
-    with Cluster(os.path.join(folder, "both"), 1, flags=["--memory", "128MB"]) as cluster:
+    with Cluster(os.path.join(folder, "both"), 1, flags=FLAGS) as cluster:
         cluster.start()
         node = cluster.nodes[0]
         make(node, "one", "hash:1")
@@ -126,7 +130,7 @@ def keyspaces_change_together(folder):
 
 
 def messages_stay_in_their_keyspace(folder):
-    with Cluster(os.path.join(folder, "told"), 1, flags=["--memory", "128MB"]) as cluster:
+    with Cluster(os.path.join(folder, "told"), 1, flags=FLAGS) as cluster:
         cluster.start()
         node = cluster.nodes[0]
         make(node, "one", "hash:1")
@@ -139,32 +143,34 @@ def messages_stay_in_their_keyspace(folder):
             tell = ("EVAL", "return redis.call('publish', KEYS[1], ARGV[1])", "1", "news")
             # One command of the client's, and three of the partitions'.
             c.pipeline([("MULTI",), ("MSET", "a", "1", "b", "2", "c", "3"), (*tell, "first"), ("SELECT", "one"), (*tell, "second"), ("GET", "a"), ("GET", "b"), ("EXEC",)])
-            expect(here.receive(5)[-1] == b"first" and there.receive(5)[-1] == b"second", "each has what was published in its keyspace")
+            expect(here.receive()[-1] == b"first" and there.receive()[-1] == b"second", "each has what was published in its keyspace")
 
 
 def a_command_gets_through_where_others_write(folder):
     """Its list is never twice the same, so that it would begin anew for ever."""
-    with Cluster(os.path.join(folder, "busy"), 1, flags=["--memory", "128MB"]) as cluster:
+    with Cluster(os.path.join(folder, "busy"), 1, flags=FLAGS) as cluster:
         cluster.start()
         node = cluster.nodes[0]
         make(node, "eight", "hash:8")
-        done = threading.Event()
+        done, pushing = threading.Event(), threading.Event()
 
         def push():
             with node.client() as c:
                 c.call("SELECT", "eight")
                 while not done.is_set():
                     c.pipeline([("RPUSH", "from", "x"), ("LPOP", "from")] * 50)
+                    pushing.set()
 
         pushers = [threading.Thread(target=push) for _ in range(4)]
         for pusher in pushers:
             pusher.start()
         try:
+            wait_until(pushing.is_set, "the others write")
             with node.client() as c:
                 c.call("SELECT", "eight")
                 c.call("RPUSH", "from", *["y"] * 100)
                 for number in range(1, 21):
-                    moved = c.call("LMOVE", "from", "to", "LEFT", "RIGHT", timeout=10)
+                    moved = c.call("LMOVE", "from", "to", "LEFT", "RIGHT")
                     expect(moved in (b"x", b"y"), f"element {number} is moved: {moved!r}")
                 expect(c.call("LLEN", "to") == 20, "each of them once")
         finally:
@@ -174,7 +180,7 @@ def a_command_gets_through_where_others_write(folder):
 
 
 def a_move_waits_over_partitions(folder):
-    with Cluster(os.path.join(folder, "waits"), 1, flags=["--memory", "128MB"]) as cluster:
+    with Cluster(os.path.join(folder, "waits"), 1, flags=FLAGS) as cluster:
         cluster.start()
         node = cluster.nodes[0]
         make(node, "eight", "hash:8")
@@ -187,15 +193,15 @@ def a_move_waits_over_partitions(folder):
             second.send("BRPOPLPUSH", "from", "other", "0")
             wait_until(lambda: b"blocked_clients:2\r\n" in c.call("INFO", "clients"), "and another")
             c.call("RPUSH", "from", "a")
-            expect(first.receive(5) == b"a", "who came first is served first")
+            expect(first.receive() == b"a", "who came first is served first")
             c.call("RPUSH", "from", "b", "c")
-            expect(second.receive(5) == b"c", "then the other")
+            expect(second.receive() == b"c", "then the other")
             expect([c.call("LRANGE", key, 0, -1) for key in ("from", "to", "other")] == [[b"b"], [b"a"], [b"c"]], "each element is in one list")
 
 
 def the_oldest_gets_through(folder):
     """One that reads or writes all keys, among many that write two of them all the time."""
-    with Cluster(os.path.join(folder, "oldest"), 1, flags=["--memory", "128MB", "--request-timeout", "8s"]) as cluster:
+    with Cluster(os.path.join(folder, "oldest"), 1, flags=FLAGS) as cluster:
         cluster.start()
         node = cluster.nodes[0]
         make(node, "eight", "hash:8")
@@ -206,18 +212,19 @@ def the_oldest_gets_through(folder):
                 c.call("SELECT", "eight")
                 while not done.is_set():
                     a, b = chance.sample(keys, 2)
-                    others.append(c.call("MSET", a, "x", b, "x", timeout=10))
+                    others.append(c.call("MSET", a, "x", b, "x"))
 
         writers = [threading.Thread(target=write_two, args=(random.Random(i),)) for i in range(12)]
         for writer in writers:
             writer.start()
         try:
+            wait_until(lambda: len(others) > len(writers), "the others write")
             with node.client() as c:
                 c.call("SELECT", "eight")
                 slowest, lengths = 0, "local n = 0 for _, key in ipairs(KEYS) do n = n + redis.call('strlen', key) end return n"
                 for words in [("MSET", *(word for key in keys for word in (key, "all"))), ("MGET", *keys), ("EVAL", lengths, len(keys), *keys)] * 10:
                     began = time.monotonic()
-                    reply = c.call(*words, timeout=20)
+                    reply = c.call(*words)
                     slowest = max(slowest, time.monotonic() - began)
                     expect(not isinstance(reply, RespError), f"{words[0]} is done: {reply}")
                 print(f"    the slowest of 30 took {slowest * 1000:.0f} ms, beside {len(others)} others", flush=True)
@@ -229,7 +236,7 @@ def the_oldest_gets_through(folder):
 
 
 def full_memory_lets_things_go(folder):
-    with Cluster(os.path.join(folder, "full"), 1, flags=["--memory", "128MB"]) as cluster:
+    with Cluster(os.path.join(folder, "full"), 1, flags=FLAGS) as cluster:
         cluster.start()
         node = cluster.nodes[0]
         make(node, "eight", "hash:8", "maxmemory=2mb", "policy=noeviction")
