@@ -7,7 +7,7 @@ import sys
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(os.path.dirname(HERE), "tests"))
 from lib.cluster import DIE_WITH_PARENT, Cluster, Node, binary, is_free, run_limited
-from lib.report import Failed, wait_until
+from lib.report import WATCHDOG, Failed, wait_until
 from lib.resp import Client, Closed, RespError
 from lib.tls import Authority
 
@@ -103,7 +103,7 @@ class Servers:
                             "--tls-auth-clients", "no")
         return Target(name, port, target.pids, "--tls-ca", trusted, only=only)
 
-    def redis(self, name: str, *flags: str, env: dict[str, str] | None = None, seconds: float = 20) -> Target:
+    def redis(self, name: str, *flags: str, env: dict[str, str] | None = None, seconds: float = WATCHDOG) -> Target:
         """One Redis with appendfsync always; it has so many seconds to read what it has."""
         port = self.next_port()
         pid = self.spawn([os.path.join(HERE, "peers", "redis.sh"), str(port), self.place(f"redis{port}"), *flags], env)
@@ -114,7 +114,7 @@ class Servers:
                     return c.call("PING") == "PONG"
             except (Closed, TimeoutError):
                 return False
-        wait_until(answers, "Redis answers")
+        wait_until(answers, "Redis answers", watchdog=seconds)
         return Target(name, port, [pid])
 
     def redis_with_replicas(self, name: str, count: int) -> Target:
