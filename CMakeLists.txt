@@ -94,6 +94,10 @@ enable_testing()
 set(encrypted_too store_kvs_contract_test store_rocks_crash_test store_rocks_damage_test wal_crash_test wal_recover_test
     wal_unit_test)
 
+# Optimizing the code of a test takes longer than running it, except for these. The libraries under test are always optimized.
+set(optimized_tests raft_cluster_test swim_cluster_test pbft_cluster_test pbft_overload_test paxos_model_test crdt_leaf_test
+    server_door_steps_test server_part_steps_test) # tests/instructions counts these two
+
 # One static library per folder of src/DEPS, linked by what that folder may include. A *_test.c beside
 # a source is one cmocka program; a *_fuzz.c one harness.
 file(STRINGS src/DEPS deps_lines REGEX "^[a-z/]+:")
@@ -133,14 +137,17 @@ foreach(line IN LISTS deps_lines)
         get_filename_component(test_name ${test} NAME_WE)
         add_executable(${name}_${test_name} ${test})
         target_link_libraries(${name}_${test_name} q_${name} PkgConfig::CMOCKA)
+        if(NOT "${name}_${test_name}" IN_LIST optimized_tests)
+            target_compile_options(${name}_${test_name} PRIVATE -O0)
+        endif()
         add_test(NAME ${name}_${test_name} COMMAND ${name}_${test_name}
                  WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-        set_tests_properties(${name}_${test_name} PROPERTIES LABELS unit TIMEOUT 400)
+        set_tests_properties(${name}_${test_name} PROPERTIES LABELS unit TIMEOUT 1800)
         add_dependencies(${name}_tests ${name}_${test_name})
         if("${name}_${test_name}" IN_LIST encrypted_too)
             add_test(NAME ${name}_${test_name}_encrypted COMMAND ${name}_${test_name}
                      WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
-            set_tests_properties(${name}_${test_name}_encrypted PROPERTIES LABELS unit TIMEOUT 400
+            set_tests_properties(${name}_${test_name}_encrypted PROPERTIES LABELS unit TIMEOUT 1800
                                  ENVIRONMENT ENCRYPTED=1)
         endif()
     endforeach()
