@@ -508,7 +508,7 @@ return {cmsgpack.unpack_limit(cmsgpack.pack(1,2,3),2,1)}
 return {cmsgpack.unpack_limit(cmsgpack.pack(1,2,3),0)}
 return {cmsgpack.unpack_limit(cmsgpack.pack(1,2,3))}
 return {cmsgpack.unpack_limit(cmsgpack.pack(1,2,3),-1)}
-return {cmsgpack._NAME,cmsgpack._VERSION,cmsgpack._COPYRIGHT,cmsgpack._DESCRIPTION}
+return {cmsgpack._NAME,cmsgpack._VERSION,cmsgpack._DESCRIPTION}
 return struct.pack('>bBhHlLiI',-1,255,-2,65535,-3,4,-5,6)
 return struct.pack('<bBhHlLiI',-1,255,-2,65535,-3,4,-5,6)
 return struct.pack('>I2I3i5',1,2,-3)

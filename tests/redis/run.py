@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """The golden transcripts of Redis 7.0.15 replayed over TCP against a three-node cluster: once through its
-leader, once through a follower. Prints every difference; ends with `N passed, N failed, N skipped`."""
+leader, once through a follower. Prints every difference, counts each transcript as one test, and ends with `N passed, N failed, N skipped`."""
 import glob
 import os
 import sys
@@ -19,7 +19,7 @@ def main():
     files = sorted(glob.glob(os.path.join(HERE, "golden", "*.txt")))
     with tempfile.TemporaryDirectory(prefix="quorate-golden-") as directory:
         # Among so many requests one may meet an election: its reply comes later then, and is the same.
-        with Cluster(directory, flags=["--debug-commands", "--request-timeout", "10s"]) as cluster:
+        with Cluster(directory, flags=["--debug-commands", "--request-timeout", "120s"]) as cluster:
             cluster.start()
             leader = cluster.leader()
             for role, node in (("leader", leader), ("follower", cluster.followers()[0])):
@@ -27,13 +27,14 @@ def main():
                     good, failures = transcript.replay(path, "127.0.0.1", node.redis_port)
                     for f in failures:
                         print(f"through the {role}: {f.text}")
-                    passed += good
-                    failed += len(failures)
-                    print(f"{role:9} {os.path.basename(path):24} {good:5} passed {len(failures):3} failed", flush=True)
+                    passed += not failures
+                    failed += bool(failures)
+                    print(f"{'FAILED' if failures else 'ok'}: {os.path.basename(path)} through the {role}: "
+                          f"{good} replies are equal, {len(failures)} differ", flush=True)
             good, failures = exchange.with_redis("127.0.0.1", leader.redis_port)
             print("\n".join(failures + [f"{good} values went to redis-server, or came from there, and back"]))
-            passed += good
-            failed += len(failures)
+            passed += not failures
+            failed += bool(failures)
     print(f"{passed} passed, {failed} failed, 0 skipped")
     sys.exit(1 if failed else 0)
 

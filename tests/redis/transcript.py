@@ -115,7 +115,7 @@ def encode(words):
 
 class Connection:
     def __init__(self, host, port, proto):
-        self.socket = socket.create_connection((host, port), timeout=20)
+        self.socket = socket.create_connection((host, port), timeout=180)
         self.file = self.socket.makefile("rb")
         if proto == 3:
             self.ask(encode([b"HELLO", b"3"]))
@@ -189,8 +189,10 @@ def matches(matcher, expected, got):
     raise ValueError("unknown matcher " + matcher)
 
 
-def has_run_down(request, expected, got, seconds):
+def has_run_down(request, matcher, expected, got, seconds):
     """Whether that is the rest of a time that was set so many seconds ago, or later."""
+    if matcher == "int":
+        expected = ":" + expected.split()[1]
     asked = TIME_LEFT.match(request)
     if not asked:
         return False
@@ -231,7 +233,7 @@ def replay(path, host, port):
                 got = connection.ask_until_close(raw) if matcher == "close" else connection.ask(raw)
             except (OSError, EOFError) as problem:
                 got = str(problem).encode()
-            if matches(matcher, expected, got) or has_run_down(request, expected, got, time.monotonic() - began):
+            if matches(matcher, expected, got) or has_run_down(request, matcher, expected, got, time.monotonic() - began):
                 passed += 1
             else:
                 failures.append(

@@ -7,7 +7,7 @@ from lib.report import wait_until
 
 FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
 WRITTEN_AT = 1709251200  # 2024-03-01: the fixtures' clocks began there, so that they are older than any machine that reads them
-FLAGS = ["--memory", "64MB", "--value-max", "64KB", "--wal-segment", "2MB", "--log-keep", "1MB"]
+FLAGS = ["--memory", "64MB", "--value-max", "64KB", "--wal-segment", "2MB", "--log-keep", "1MB", "--request-timeout", "60s"]
 
 
 def clock(now, at):
@@ -42,7 +42,7 @@ def rows(node, level="lease"):
         name = keyspace["name"]
         if name == "core":
             continue
-        with node.client(timeout=20) as c:
+        with node.client() as c:
             c.must("AUTH", name, "-")
             c.must("CLIENT", "LEVEL", level)
             databases = {}
