@@ -4,15 +4,18 @@ seed of `quorate sim` finds it. One row per mutant of src/sim/mutants.def and sr
 
 Rows below the lines that say so are run with --cluster, --memory, --eventual, --upgrade, --transactions, --past or --reactors 3. All rows get the same first seeds, then those not yet caught get more. Rows that --seeds-first seeds did not catch
 are given to the unit tests of the part they are in; what those catch is told apart. The rest get seeds up to the
-budget. Nothing is remembered from one run to the next. A row is told when it is decided: its kind, the seed, the
+budget. With --known each row is first tried with the unit test or the seed that tests/mutants/known.txt
+names for it, then with the quick unit tests, and only then hunted; --record rewrites that file. A row is told when it is decided: its kind, the seed, the
 seeds and seconds it took, and what found it. The last line is `N caught, N missed`; exit 1 if a safety mutant
 is missed."""
 import argparse
 import concurrent.futures
+import functools
 import os
 import pathlib
 import re
 import resource
+import signal
 import subprocess
 import sys
 import time
@@ -20,7 +23,9 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 ROW = re.compile(r'^MUTANT_ROW\(\s*(\w+)\s*,\s*(SAFETY|LIVENESS)\s*,\s*"(.*)"\s*\)')
 ROUNDS = [2, 4, 10, 20, 40, 80, 160, 320]  # seeds; then 500 at a time up to the budget
+KNOWN = ROOT / "tests/mutants/known.txt"
 TEST_SECONDS_MAX = 400
+QUICK_SECONDS = 1  # of processor time, without a mutant
 MODES = ("--cluster", "--memory", "--eventual", "--upgrade", "--transactions", "--past", "--reactors 3")  # "with MODE" in a line: the rows below it
 PIECE = 10  # seeds of one process of the simulator: what may run in vain on one core when another finds it
 
@@ -54,10 +59,14 @@ def folder_of(source):
     return parts[0] if parts[0] in ("server", "sim") else "_".join(parts)
 
 
+@functools.cache
+def source_texts():
+    return {source: source.read_text() for source in (ROOT / "src").rglob("*.c") if not source.name.endswith("_test.c")}
+
+
 def folders_with(text):
     """Whose sources have it; tests are none."""
-    return sorted({folder_of(source) for source in (ROOT / "src").rglob("*.c")
-                   if text in source.read_text() and not source.name.endswith("_test.c")})
+    return sorted({folder_of(source) for source, content in source_texts().items() if text in content})
 
 
 def build(directory, jobs):
@@ -95,30 +104,79 @@ def run_piece(binary, row, first, last, options):
     return row, None, None, seeds, seconds
 
 
-def passes(test, environment):
-    """None: it does not end in time, which proves nothing"""
-    try:
-        return subprocess.run([str(test)], env={**os.environ, **environment}, cwd=ROOT, stdout=subprocess.DEVNULL,
-                              stderr=subprocess.DEVNULL, timeout=TEST_SECONDS_MAX).returncode == 0
-    except subprocess.TimeoutExpired:
-        return None
+def run_test(test, environment, seconds=TEST_SECONDS_MAX):
+    """(did it pass, its processor seconds). None: it does not end within `seconds` of those, which proves nothing."""
+    limited = ["prlimit", f"--cpu={seconds}:{seconds + 1}", "--core=0", "timeout", str(5 * TEST_SECONDS_MAX), str(test)]
+    child = subprocess.Popen(limited, env={**os.environ, **environment}, cwd=ROOT, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    _, status, usage = os.wait4(child.pid, 0)
+    child.returncode = os.waitstatus_to_exitcode(status)
+    hangs = child.returncode in (124, -signal.SIGXCPU, 128 + signal.SIGXCPU)
+    return None if hangs else child.returncode == 0, usage.ru_utime + usage.ru_stime
 
 
-def run_tests(directory, row):
-    """(row, a test that passes without the mutant and fails with it, or None)"""
-    for test in sorted(test for folder in folders_with(f"MUTANT({row.name})") for test in directory.glob(f"{folder}_*_test")):
-        if passes(test, {"QUORATE_MUTANT": row.name}) is False and passes(test, {}):
-            return row, test.name
-    return row, None
+@functools.cache
+def cost_of(test, seconds_max):
+    """Its processor seconds without a mutant; None: it does not pass within `seconds_max` of them."""
+    passed, seconds = run_test(test, {}, seconds_max)
+    return seconds if passed else None
 
 
-def ask_tests(pool, directory, table, jobs):
+def catches(test, row, seconds_max=TEST_SECONDS_MAX):
+    cost = cost_of(test, seconds_max)
+    return cost is not None and run_test(test, {"QUORATE_MUTANT": row.name}, int(10 + 4 * cost))[0] is False
+
+
+def run_tests(directory, row, seconds_max):
+    """(row, the cheapest test that passes without the mutant and fails with it, or None)"""
+    tests = [test for folder in folders_with(f"MUTANT({row.name})") for test in directory.glob(f"{folder}_*_test")]
+    tests.sort(key=lambda test: cost_of(test, seconds_max) or 0)
+    return row, next((test.name for test in tests if catches(test, row, seconds_max)), None)
+
+
+def ask_tests(pool, directory, table, jobs, seconds_max=TEST_SECONDS_MAX):
     if table:
         build_tests(directory, jobs, table)
-    for done in concurrent.futures.as_completed([pool.submit(run_tests, directory, row) for row in table]):
+    for done in concurrent.futures.as_completed([pool.submit(run_tests, directory, row, seconds_max) for row in table]):
         row, row.test = done.result()
         if row.test:
             tell(row, f"the unit test {row.test}")
+
+
+def uncaught(table):
+    return [row for row in table if not row.seed and not row.test]
+
+
+def read_known():
+    """By mutant: the name of a unit test, or a seed."""
+    lines = KNOWN.read_text().splitlines() if KNOWN.exists() else []
+    return dict(line.split() for line in lines if not line.startswith("#"))
+
+
+def record_known(table):
+    known = read_known() | {row.name: row.test or row.seed for row in table if row.test or row.seed}
+    lines = [f"{row.name} {known[row.name]}\n" for row in rows() if row.name in known]
+    KNOWN.write_text("# The unit test or the seed that last caught each mutant. Written by tools/mutants.py --record.\n" + "".join(lines))
+
+
+def try_known(pool, binary, table, options):
+    known = read_known()
+    tests = {known[row.name] for row in table if not known.get(row.name, "0").isdigit()}
+    targets = subprocess.check_output(["ninja", "-C", str(binary.parent), "-t", "targets", "all"], text=True)
+    tests &= set(re.findall(r"^(\w+):", targets, re.M))  # one may have been renamed
+    subprocess.run(["ninja", "-C", str(binary.parent), f"-j{options.jobs}", "quorate", *sorted(tests)], check=True, stdout=subprocess.DEVNULL)
+
+    def try_row(row):
+        catcher = known.get(row.name, "")
+        if catcher.isdigit():
+            _, row.seed, row.reason, row.seeds, row.seconds = run_piece(binary, row, catcher, catcher, options)
+        elif catcher in tests and catches(binary.parent / catcher, row):
+            row.test, row.reason = catcher, f"the unit test {catcher}"
+        return row
+
+    for row in pool.map(try_row, table):
+        if row.reason:
+            tell(row, row.reason)
+    ask_tests(pool, binary.parent, uncaught(table), options.jobs, QUICK_SECONDS)
 
 
 def tell(row, text):
@@ -128,13 +186,13 @@ def tell(row, text):
 
 def hunt(pool, binary, table, options):
     first, sizes, started, tested = 1, list(ROUNDS), time.monotonic(), False
-    while first <= options.seeds and any(not row.seed and not row.test for row in table):
+    while first <= options.seeds and uncaught(table):
         if first > options.seeds_first and not tested:
-            ask_tests(pool, binary.parent, [row for row in table if not row.seed], options.jobs)
+            ask_tests(pool, binary.parent, uncaught(table), options.jobs)
             tested = True
         last = min(first + (sizes.pop(0) if sizes else 500) - 1, options.seeds)
         pieces = [(row, at, min(at + PIECE - 1, last))
-                  for at in range(first, last + 1, PIECE) for row in table if not row.seed and not row.test]
+                  for at in range(first, last + 1, PIECE) for row in uncaught(table)]
         work = [pool.submit(run_piece, binary, *piece, options) for piece in pieces]
         for done in concurrent.futures.as_completed(work):
             row, seed, reason, seeds, seconds = done.result()
@@ -148,13 +206,15 @@ def hunt(pool, binary, table, options):
               flush=True)
         first = last + 1
     if not tested:
-        ask_tests(pool, binary.parent, [row for row in table if not row.seed], options.jobs)
+        ask_tests(pool, binary.parent, uncaught(table), options.jobs)
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("names", nargs="*", help="only these mutants")
     parser.add_argument("--cluster", action="store_true", help="only those that are run with --cluster")
+    parser.add_argument("--known", action="store_true", help="first try what caught each mutant last time")
+    parser.add_argument("--record", action="store_true", help="write down what caught each mutant")
     parser.add_argument("--seeds", type=int, default=2000, help="budget per mutant (2000)")
     parser.add_argument("--seeds-first", type=int, default=36, help="seeds before the unit tests are asked (36)")
     parser.add_argument("--until", default="60s", help="simulated time per seed (60s)")
@@ -173,8 +233,12 @@ def main():
     started = time.monotonic()
     print("mutant | kind | caught at seed | seeds run | seconds | by")
     with concurrent.futures.ThreadPoolExecutor(options.jobs) as pool:
+        if options.known:
+            try_known(pool, binary, table, options)
         hunt(pool, binary, table, options)
-    missed = [row for row in table if not row.seed and not row.test]
+    if options.record:
+        record_known(table)
+    missed = uncaught(table)
     for row in missed:
         tell(row, f"not within {options.seeds} seeds")
     processor = resource.getrusage(resource.RUSAGE_CHILDREN)
