@@ -4,9 +4,11 @@ ARGS ?=
 JOBS ?= $(shell nproc)
 SEEDS ?= $(if $(SEED),$(SEED)-$(SEED),1-500)
 UNTIL ?= 60s
+N ?= 5
+RUN_TESTS = BUILD=$(BUILD) tests/run.py $(if $(LANES),--lanes $(LANES))
 PREFIX ?= /usr/local
 
-.PHONY: build run install deb tarball package-test test test-redis docs sim fuzz mutants chaos bench bench-rest tidy clean help \
+.PHONY: build run install deb tarball package-test test test-all stress test-redis docs sim fuzz mutants chaos bench bench-rest tidy clean help \
         setup setup-tests
 .DEFAULT_GOAL := build
 
@@ -40,9 +42,16 @@ tarball: build
 package-test: setup-tests build
 	@LONG=1 BUILD=$(BUILD) tests/package/run.py
 
-# All suites, or some: make test SUITES="unit golden"
-test: setup-tests
-	@BUILD=$(BUILD) tests/run.sh $(SUITES)
+# The quick suites, or those named: make test SUITES="unit chaos/kill9". tests/README.md describes the tiers.
+test: setup-tests build
+	@$(RUN_TESTS) $(SUITES)
+
+test-all: setup-tests build
+	@$(RUN_TESTS) --all
+
+# make stress SUITES="bank upkeep" N=20: each suite N times, beside one busy process for each processor.
+stress: setup-tests build
+	@$(RUN_TESTS) --repeat $(N) --busy $(JOBS) $(SUITES)
 
 # Redis's own test suite, fetched when it is first needed: make test-redis ARGS="--why type/hash"
 test-redis: setup-tests build
@@ -58,14 +67,13 @@ fuzz: setup-tests
 
 # Each row of src/sim/mutants.def must be found by the simulator's checkers, each of src/core, src/ring, src/swim, src/pbft, src/ledger and src/paxos by a unit test.
 mutants: setup-tests
-	@tools/mutants.py $(ARGS)
-	@ninja -C build-mutants core_mutants_test ring_mutants_test swim_mutants_test pbft_mutants_test ledger_mutants_test paxos_model_test >/dev/null && build-mutants/core_mutants_test && build-mutants/ring_mutants_test && build-mutants/swim_mutants_test && build-mutants/pbft_mutants_test && build-mutants/ledger_mutants_test && build-mutants/paxos_model_test
+	@tests/mutants/run.sh --record $(ARGS)
 
 # Kills, pauses and cuts of real processes, the long version of what `make test` samples.
 chaos: setup-tests build
-	@LONG=1 BUILD=$(BUILD) tests/run.sh chaos
+	@LONG=1 $(RUN_TESTS) chaos
 
-# Five minutes. ARGS=--docs writes docs/performance.md, too.
+# Five minutes of throughput, then the latency aims of the tests. ARGS=--docs writes docs/performance.md, too.
 bench: setup-tests build
 	@ninja -C $(BUILD) floor slow_disk >/dev/null
 	@QUORATE_BIN=$(BUILD)/quorate bench/run.py $(ARGS)
@@ -73,6 +81,7 @@ bench: setup-tests build
 	@QUORATE_BIN=$(BUILD)/quorate bench/eventual.py
 	@QUORATE_BIN=$(BUILD)/quorate bench/transactions.py
 	@QUORATE_BIN=$(BUILD)/quorate bench/ledger.py $(ARGS)
+	@BUILD=$(BUILD) bench/aims.py
 
 # Ten minutes.
 bench-rest: setup-tests build
@@ -96,7 +105,9 @@ help:
 	@echo "make install   to PREFIX (/usr/local), below DESTDIR if given"
 	@echo "make deb       a Debian package; make tarball: an archive for any Linux with glibc 2.36"
 	@echo "make package-test  both on a bare Debian in a directory"
-	@echo "make test      every suite; the last line counts (SUITES=\"unit ...\" for some)"
+	@echo "make test      the quick suites, within 15 minutes; the last line counts (SUITES=\"unit ...\" for others)"
+	@echo "make test-all  every suite: fault runs, foreign suites, fuzzers, mutants, packages, other systems"
+	@echo "make stress    SUITES, N times each, beside busy processors"
 	@echo "make test-redis  how much of Redis's own test suite passes (ARGS=\"--why type/hash\")"
 	@echo "make sim       the simulator (SEEDS=1-500 UNTIL=60s, or SEED=n)"
 	@echo "make fuzz      every fuzzer, five minutes each (FUZZ_SECONDS=n)"

@@ -217,7 +217,7 @@ def check_text(report, files):
 
 
 def check_modes(report):
-    """tests/run.sh passes over a suite that cannot be run."""
+    """tests/run.py cannot start a suite that is not executable."""
     for top in ("tests", "tools", "bench"):
         for where, _, names in os.walk(os.path.join(ROOT, top)):
             for path in (os.path.join(where, n) for n in names if n.endswith((".sh", ".py"))):

@@ -13,8 +13,8 @@ import tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.dirname(HERE))
-from lib.cluster import DIE_WITH_PARENT, binary_path
-from lib.report import Skip, expect, run_cases
+from lib.cluster import DIE_WITH_PARENT, binary_path, build_target
+from lib.report import WATCHDOG, Skip, expect, run_cases
 
 COUNTS = os.path.join(HERE, "counts.json")
 BUILD = os.path.dirname(binary_path())
@@ -56,7 +56,7 @@ def inclusive(profile: str, function: str) -> int:
 def count(program: str, directory: str) -> dict[str, float]:
     profile = os.path.join(directory, program)
     done = subprocess.run([*DIE_WITH_PARENT, "valgrind", "--tool=callgrind", f"--callgrind-out-file={profile}", "--compress-strings=no",
-                           "--compress-pos=no", os.path.join(BUILD, program)], capture_output=True, text=True, timeout=120, check=False,
+                           "--compress-pos=no", build_target(program)], capture_output=True, text=True, timeout=WATCHDOG, check=False,
                           env={"PATH": os.environ["PATH"]})
     expect(done.returncode == 0, f"{program}: {done.stdout[-600:]}{done.stderr[-600:]}")
     found = {step: inclusive(profile, f"step_{step}") / SETS for step in PROGRAMS[program]}
@@ -92,4 +92,4 @@ if __name__ == "__main__":
         record()
     else:
         run_cases("instructions", [(f"a SET takes the instructions it took: {', '.join(steps)}",
-                                         lambda directory, p=program: compare(p, directory)) for program, steps in PROGRAMS.items()])
+                                    lambda directory, p=program: compare(p, directory)) for program, steps in PROGRAMS.items()])

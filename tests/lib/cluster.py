@@ -23,7 +23,7 @@ from lib.resp import Client, Closed, RespError
 
 REDIS_PORT, PEER_PORT, ADMIN_PORT = 6379, 7379, 8379  # of node 1, before the offset
 EXTRA_PORT = 9379  # of what stands beside the nodes
-LANES = 3  # of tests/run.sh, at most
+LANES = 6  # of tests/run.py, at most
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 
@@ -50,6 +50,15 @@ def binary():
     return path
 
 
+def build_target(name):
+    """Build another program of the build directory; its path. The lock keeps two suites' builds apart."""
+    build = os.path.dirname(binary_path())
+    made = subprocess.run(["flock", build, "ninja", "-C", build, name], capture_output=True, text=True, check=False)
+    if made.returncode:
+        raise Failed(f"{name} does not build: {(made.stdout + made.stderr)[-2000:]}")
+    return os.path.join(build, name)
+
+
 def is_free(port):
     with socket.socket() as s:
         s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -62,7 +71,7 @@ def is_free(port):
 
 def port_range():
     """(first, end) of the ports that this suite may take. All are below 32768, where the kernel takes those of outgoing connections. Suites that
-    run beside each other (tests/run.sh) have ranges of their own, as the ports of a killed node look free."""
+    run beside each other (tests/run.py) have ranges of their own, as the ports of a killed node look free."""
     first, end, lane = 7400, 32700, os.environ.get("TEST_LANE")
     if not lane:
         return first, end

@@ -27,7 +27,7 @@ from typing import Callable, Dict, List, Optional
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.dirname(HERE))
-from lib.cluster import DIE_WITH_PARENT, binary
+from lib.cluster import DIE_WITH_PARENT, binary, port_range
 
 VERSION = "7.0.15"
 SOURCE = f"http://deb.debian.org/debian/pool/main/r/redis/redis_{VERSION}.orig.tar.gz"
@@ -283,7 +283,8 @@ def main() -> None:
     about.add_argument("--why", action="store_true", help="name the tests that fail, and why")
     about.add_argument("--again", action="store_true", help="ask redis-server again, too")
     about.add_argument("--limit", type=int, default=300, metavar="SECONDS", help="for each unit (300)")
-    about.add_argument("--ports", type=int, default=21400, metavar="FIRST", help="take free ones from here (21400)")
+    about.add_argument("--ports", type=int, default=port_range()[0], metavar="FIRST", help="take free ones from here")
+    about.add_argument("--at-least", type=int, metavar="PERCENT", help="fail if a smaller share passes; end with the counts of a suite")
     about.add_argument("--keep", metavar="DIR", help="leave the suite's output there")
     args = about.parse_args()
 
@@ -308,6 +309,10 @@ def main() -> None:
             for name in missing:
                 print(f"    {name}: {reason(mine, name)}")
     print(f"{'all':22} {sum_mine:8} {sum_all:6} {percent(sum_mine, sum_all)}")
+    if args.at_least:
+        enough = 100 * sum_mine >= args.at_least * sum_all > 0
+        print(f"{int(enough)} passed, {int(not enough)} failed, 0 skipped")
+        sys.exit(0 if enough else 1)
 
 
 def percent(part: int, whole: int) -> str:

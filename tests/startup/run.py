@@ -54,7 +54,7 @@ def first_commands_are_served(directory):
             expect(client.call("INFO", "cluster") == replies[0], "INFO cluster has changed")
 
 
-def ready_node_knows_what_it_missed(directory):
+def ready_node_has_caught_up(directory):
     with Cluster(os.path.join(directory, "missed"), flags=FLAGS) as cluster:
         cluster.start()
         late = cluster.node(3)
@@ -82,7 +82,8 @@ def joined_node_takes_replicas(directory):
 
 def admin_routes(node):
     """(method, path) of every route, from the list that the node gives for an unknown path."""
-    listed = re.findall(r"^  (GET|POST) +(/\S*)", http_get(node.host, node.admin_port, "/none")[1], re.M)
+    _, text = http_get(node.host, node.admin_port, "/none")
+    listed = re.findall(r"^  (GET|POST) +(/\S*)", text, re.M)
     expect(("GET", "/metrics") in listed, f"the routes are {listed}")
     return listed
 
@@ -95,7 +96,8 @@ def routes_answer_without_a_map(directory):
         node = cluster.node(1)
         routes = admin_routes(node)
         groups = [str(group["id"]) for group in node.ask("/v1/groups")["groups"]]
-        wait_until(lambda: len(node.ask("/v1/local")["groups"]) == len(groups), "node 1 has every replica")
+        wait_until(lambda: len(node.ask("/v1/local")["groups"]) == len(groups),
+                   "node 1 has every replica")
         cluster.kill_all()
 
         node.flags = ["--request-timeout", "100ms"]  # most routes wait for the missing quorum
@@ -132,7 +134,7 @@ def routes_answer_during_splits(directory):
                 request(cluster.node(1), "POST", f"/v1/groups/{groups[0]['id']}/split")
             return len(groups) >= 6
 
-        askers = [threading.Thread(target=keep_asking, args=(n,), daemon=True) for n in cluster.nodes]
+        askers = [threading.Thread(target=keep_asking, args=(node,)) for node in cluster.nodes]
         for asker in askers:
             asker.start()
         try:
@@ -146,7 +148,7 @@ def routes_answer_during_splits(directory):
 
 CASES = [
     ("a new node serves ACL and CONFIG as soon as it serves SET", first_commands_are_served),
-    ("a ready node knows the users and keyspaces made while it was down", ready_node_knows_what_it_missed),
+    ("a ready node knows users and keyspaces made while it was down", ready_node_has_caught_up),
     ("a node that joins is ready when the cluster counts on it", joined_node_takes_replicas),
     ("a restarted node without a quorum survives every admin route", routes_answer_without_a_map),
     ("nodes survive scrapes and backups while partitions split", routes_answer_during_splits),

@@ -9,7 +9,7 @@ passed=0 failed=0 skipped=0
 # cases DIR: run ctest there and count cmocka's cases; a program that ends without counting is one failure.
 cases() {
     local log="$1/Testing/Temporary/LastTest.log" p f broken
-    ctest --test-dir "$1" -j "$(nproc)" --output-on-failure --no-tests=error -Q >/dev/null
+    ctest --test-dir "$1" -j "$((2 * $(nproc)))" --output-on-failure --no-tests=error -Q >/dev/null
     p=$(grep -ao '\[  PASSED  \] [0-9]* test' "$log" | awk '{s += $4} END {print s + 0}')
     f=$(grep -ao '\[  FAILED  \] [0-9]* test(s)' "$log" | awk '{s += $4} END {print s + 0}')
     broken=$(awk '/^[0-9]+\/[0-9]+ Test: /{name = $3; counted = 0}
@@ -25,6 +25,11 @@ cases() {
     skipped=$((skipped + $(grep -ao '\[  SKIPPED \] [0-9]* test' "$log" | awk '{s += $4} END {print s + 0}')))
 }
 
+# Suites that run beside this one build programs of their own there.
+if ! built=$(flock "$BUILD" ninja -C "$BUILD" 2>&1); then
+    tail -n 60 <<<"$built"
+    exit 1
+fi
 cases "$BUILD"
 if [ -n "${LONG:-}" ]; then
     for sanitizer in address,undefined thread; do
