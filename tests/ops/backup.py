@@ -10,14 +10,14 @@ import time
 from verbs import asked, done, led, make_keyspace, quorate, start
 from chain import Load, judge, read_all
 from lib.cluster import DIE_WITH_PARENT, binary
-from lib.report import expect, wait_until
+from lib.report import WATCHDOG, expect, wait_until
 
 LONG = bool(os.environ.get("LONG"))
 
 
 def ask(node, method, path):
     """What the admin door answers, with the status it began with."""
-    connection = http.client.HTTPConnection("127.0.0.1", node.admin_port, timeout=20)
+    connection = http.client.HTTPConnection("127.0.0.1", node.admin_port, timeout=WATCHDOG)
     try:
         connection.request(method, path)
         answer = connection.getresponse()
@@ -83,7 +83,7 @@ class Collections:
         self.thread = threading.Thread(target=self.run)
 
     def run(self):
-        with self.node.client(timeout=20) as c:
+        with self.node.client() as c:
             while not self.stopped:
                 n = str(self.next)
                 *_, reply = all_at_once(c, ["MULTI"], ["RPUSH", "list", n], ["HSET", "hash", "f" + n, n],
@@ -106,7 +106,7 @@ def collections_are_backed_up_while_they_are_written(directory):
     first, where = 100000, os.path.join(directory, "collections")
     with start(os.path.join(directory, "filled")) as cluster:
         node = cluster.leader()
-        with node.client(timeout=60) as c:
+        with node.client() as c:
             for i in range(0, first, 500):
                 n = [str(j) for j in range(i, i + 500)]
                 replies = all_at_once(c, ["RPUSH", "list", *n], ["HSET", "hash", *(w for j in n for w in ("f" + j, j))],
@@ -128,7 +128,7 @@ def collections_are_backed_up_while_they_are_written(directory):
     done("backup", "verify", where, node=None)
     with start(os.path.join(directory, "filled-again"), nodes=1) as target:
         done("restore", where, "--accept-risk", node=target.node(1))
-        with target.node(1).client(timeout=60) as c:
+        with target.node(1).client() as c:
             found = [int(n) for n in c.must("LRANGE", "list", 0, -1)]
             count = len(found)
             expect(found == list(range(count)) and before <= count <= after, f"{count} of {before} to {after} numbers")
@@ -155,7 +155,7 @@ def streams_come_back_with_their_groups(directory):
             ["PEXPIRETIME", "wide"], ["DBSIZE"]]
     with start(os.path.join(directory, "streams-from"), nodes=1) as cluster:
         node = cluster.node(1)
-        with node.client(timeout=60) as c:
+        with node.client() as c:
             for i in range(1, 3001):
                 c.must("XADD", "s", f"{i}-{i % 3}", "field", i, "other", "x" * (i % 100))
             c.must("XGROUP", "CREATE", "s", "g", 0)
@@ -174,7 +174,7 @@ def streams_come_back_with_their_groups(directory):
         done("backup", where, node=node)
     with start(os.path.join(directory, "streams-to"), nodes=1) as target:
         done("restore", where, "--accept-risk", node=target.node(1))
-        with target.node(1).client(timeout=60) as c:
+        with target.node(1).client() as c:
             for ask, before in zip(asks, wanted):
                 after = c.must(*ask)
                 expect(after == before, f"{ask} gave {str(before)[:300]} and gives {str(after)[:300]}")
@@ -190,7 +190,7 @@ def groups_that_were_split_are_backed_up_whole(directory):
                    "events": make_keyspace(one, "events", "partitions=range")}
         wrote = {}
         for name, number in numbers.items():
-            with one.client(timeout=20) as c:
+            with one.client() as c:
                 c.call("SELECT", str(number))
                 for i in range(400):
                     wrote[(name, f"k{i:03}")] = f"v{i}".encode()
@@ -199,7 +199,7 @@ def groups_that_were_split_are_backed_up_whole(directory):
             done("group", "split", str(groups[0]["id"]), *(["at=k200"] if name == "events" else []), node=one)
             wait_until(lambda n=name, count=len(groups) + 1: len(asked("group", "list", n, node=one)["groups"]) == count and
                        led(one, n), f"{name} is split", every=0.2)
-            with one.client(timeout=20) as c:
+            with one.client() as c:
                 c.call("SELECT", str(number))
                 for i in range(0, 400, 7):  # some rows of before the split, some of after it
                     wrote[(name, f"k{i:03}")] = b"later"
@@ -222,7 +222,7 @@ def rows_are_read_after_their_group_is_gone(directory):
         one = cluster.node(1)
         number = make_keyspace(one, "events", "partitions=range")
         keys = {f"k{i:03}" for i in range(400)}
-        with one.client(timeout=20) as c:
+        with one.client() as c:
             c.call("SELECT", str(number))
             for key in sorted(keys):
                 expect(c.call("SET", key, key * 10) == "OK", "a write")
@@ -237,22 +237,32 @@ def rows_are_read_after_their_group_is_gone(directory):
 
         def post(path):
             return [json.loads(answered(n, "POST", path)) for n in cluster.nodes]
-        held = [g for answer in post("/v1/backup/hold?id=7&for-ms=1000") for g in answer["groups"]]
-        stamp = max(g["hlc"] for g in held)
-        post(f"/v1/backup/cut?id=7&stamp={stamp}")
         states = {}
 
-        def is_ready():
+        def has_settled():
             for n in cluster.nodes:
                 for g in json.loads(answered(n, "GET", "/v1/backup"))["groups"]:
-                    states[g["group"]] = (g["state"], n)
-            return states[left][0] == states[right][0] == "ready"
-        wait_until(is_ready, lambda: f"the cut is ready: {states}")
+                    if g["state"] != "none":
+                        states[g["group"]] = (g["state"], n)
+            return all(states[g][0] in ("ready", "failed") for g in (left, right) if g in states)
+
+        def make_cut():
+            """Its stamp, or None. A hold lasts about a second at most; like `quorate backup`, begin again if it ends before the cut."""
+            states.clear()
+            post("/v1/backup/end")
+            held = {g["group"]: g["hlc"] for answer in post("/v1/backup/hold?id=7&for-ms=1000") for g in answer["groups"]}
+            if left not in held or right not in held:
+                return None
+            at = max(held.values())
+            post(f"/v1/backup/cut?id=7&stamp={at}")
+            wait_until(has_settled, lambda: f"the cut is ready or has failed: {states}")
+            return at if all(g in states and states[g][0] == "ready" for g in (left, right)) else None
+        stamp = wait_until(make_cut, lambda: f"the cut is ready: {states}")
         done("group", "merge", str(left), node=one)
         wait_until(lambda: len(groups()) == 1 and not groups()[0].get("operation"), "they are one", every=0.2)
         holder = states[right][1]
         wait_until(lambda: right not in {g["group"] for g in json.loads(answered(holder, "GET", "/v1/backup"))["groups"]}, "its replica is gone there", every=0.2)
-        with one.client(timeout=20) as c:
+        with one.client() as c:
             c.call("SELECT", str(number))
             for key in sorted(keys):
                 c.call("DEL", key)
@@ -276,7 +286,7 @@ def a_node_that_was_away_leaves_nothing_out(directory):
     with start(os.path.join(directory, "away")) as cluster:
         for i in range(12 if LONG else 5):
             wait_until(lambda: all(n.is_ready() for n in cluster.nodes), "all are there")
-            leader = cluster.node(cluster.node(1).ask("/v1/nodes")["core-leader"])
+            leader = cluster.node(wait_until(lambda: cluster.node(1).ask("/v1/nodes")["core-leader"], "the core has a leader"))
             away = next(n for n in cluster.nodes if n is not leader)
             name, where = f"made{i}", os.path.join(directory, f"away{i}")
             away.pause()
@@ -290,7 +300,7 @@ def a_node_that_was_away_leaves_nothing_out(directory):
                                       stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True)
             wait_until(lambda away=away: has_unread(away.admin_port), "its question waits for an answer")
             away.resume()
-            _, said = backup.communicate(timeout=60)
+            _, said = backup.communicate(timeout=WATCHDOG)
             expect(backup.returncode == 0, said)
             with open(os.path.join(where, "manifest.json"), encoding="utf-8") as f:
                 manifest = json.load(f)["manifest"]
@@ -312,7 +322,7 @@ def a_keyspace_comes_back_with_its_settings_and_newer_tokens(directory):
         with node.client() as c:
             c.must("SELECT", "orders")
             for _ in range(100):  # its log is longer than the next one's
-                c.must("Q.UNLOCK", "writer", c.must("Q.LOCK", "writer", 1000))
+                c.must("Q.UNLOCK", "writer", c.must("Q.LOCK", "writer", 3600000))
             token = c.must("Q.LOCK", "writer", 3600000)
             c.must("FENCE", "writer", token, "SET", "a", 1)
         done("backup", where, *flags, node=node)
@@ -327,7 +337,7 @@ def a_keyspace_comes_back_with_its_settings_and_newer_tokens(directory):
             c.must("SELECT", "orders")
             expect(c.must("FENCE", "writer", token, "SET", "a", 2) == "OK", "who held the lock holds it")
             c.must("Q.UNLOCK", "writer", token)
-            expect(c.must("Q.LOCK", "writer", 1000) > token, "a token below one that was given before")
+            expect(c.must("Q.LOCK", "writer", 3600000) > token, "a token below one that was given before")
         code, _, said = quorate("backup", where + "2", *flags, node=node)
         expect(code == 1 and "another cluster" in said, f"the keys of the first backup were written over: {code} {said}")
     done("backup", "verify", where, *flags, node=None)
@@ -384,7 +394,9 @@ def a_backup_while_nodes_die_is_whole_or_none(directory):
         number = make_keyspace(cluster.node(1), "orders", "partitions=hash:8")
         taken = []
         with Load(cluster, number, writers) as load:
-            for i in range(rounds):
+            for i in range(5 * rounds):
+                if i >= rounds and taken:  # any of them may fail, and one has to be restored
+                    break
                 load.goes_on()
                 victim = cluster.nodes[1 + i % 2]
                 where = os.path.join(directory, f"dying{i}")
@@ -396,7 +408,7 @@ def a_backup_while_nodes_die_is_whole_or_none(directory):
                     wait_until(lambda w=where, c=child: os.path.isdir(w) or c.poll() is not None, "it begins", every=0.001)
                     time.sleep(random.random() * 0.1)  # somewhere within
                 victim.kill9()
-                _, said = child.communicate(timeout=120)
+                _, said = child.communicate(timeout=WATCHDOG)
                 if child.returncode == 0:
                     taken.append((where, before, dict(load.issued)))
                 else:

@@ -36,7 +36,7 @@ class Load:
                 if connection[0] is None:
                     connection[1] += 1
                     node = self.cluster.nodes[connection[1] % len(self.cluster.nodes)]
-                    connection[0] = node.client(timeout=10)
+                    connection[0] = node.client()
                     selected = connection[0].call("SELECT", str(self.number))
                     if isinstance(selected, RespError):
                         raise Closed(str(selected))
@@ -74,7 +74,7 @@ class Load:
             if isinstance(seen, bytes):
                 self._set(connection, f"copy{w}", int(seen))
 
-    def goes_on(self, seconds=30):
+    def goes_on(self):
         """Every writer gets another acknowledgement."""
         before = dict(self.acknowledged)
         wait_until(lambda: self.errors or all(self.acknowledged[k] > v for k, v in before.items() if k.endswith(":0")),
@@ -95,7 +95,7 @@ class Load:
 def read_all(node, number):
     """Every key of a keyspace with its value."""
     found, cursor = {}, b"0"
-    with node.client(timeout=20) as c:
+    with node.client() as c:
         c.call("SELECT", str(number))
         while True:
             cursor, keys = c.call("SCAN", cursor, "COUNT", "1000")

@@ -6,7 +6,7 @@ import socket
 from http.client import HTTPConnection
 
 from verbs import quorate, start
-from lib.report import expect, wait_until
+from lib.report import WATCHDOG, expect, wait_until
 from lib.resp import RespError
 
 ROUTES = ["/cluster", "/metrics", "/v1/config", "/v1/groups", "/v1/keyspaces", "/v1/local", "/v1/nodes", "/v1/sample", "/v1/secret", "/v1/backup"]
@@ -25,7 +25,7 @@ def http(node, path, method="GET", user=None, body=None):
 
 
 def http_client(node):
-    return HTTPConnection("127.0.0.1", node.admin_port, timeout=20)
+    return HTTPConnection("127.0.0.1", node.admin_port, timeout=WATCHDOG)
 
 
 def make_users(node):
@@ -46,7 +46,7 @@ def ports_refuse_who_says_no_name(directory):
                     expect(json.loads(said)["error"] == "NOAUTH", f"{method} {path} says {said}")
             expect(http(node, "/healthz")[0] == 200, "a probe needs no name")
             expect(http(node, "/")[0] == 200, "the page, which has no data, asks for one")
-            with socket.create_connection(("127.0.0.1", node.redis_port), 20) as s:
+            with socket.create_connection(("127.0.0.1", node.redis_port), WATCHDOG) as s:
                 for command in ("GET k", "INFO", "CLUSTER NODES", "CONFIG GET *", "Q.EXPLAIN GET k", "SUBSCRIBE c"):
                     s.sendall(command.encode() + b"\r\n")
                     said = s.recv(1000)

@@ -4,7 +4,7 @@ import secrets
 import subprocess
 
 from verbs import asked, done, led, make_keyspace, quorate, start
-from lib.cluster import Cluster
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
 from lib.report import expect, wait_until
 
 KEY, FIELD, VALUE = (f"{what}-that-nobody-else-has-{secrets.token_hex(8)}" for what in ("key", "field", "value"))
@@ -123,7 +123,7 @@ def only_the_right_master_key_opens_a_node(directory):
     key, other, text = master(directory), master(directory, "other"), os.path.join(directory, "text")
     with open(text, "w", encoding="ascii") as f:
         f.write("correct horse battery staple\n")
-    with Cluster(os.path.join(directory, "one"), nodes=1) as cluster:
+    with Cluster(os.path.join(directory, "one"), nodes=1, flags=LONG_REQUEST_TIMEOUT) as cluster:
         node = cluster.node(1)
         node.flags = ["--master-key-file", key]
         cluster.start()
@@ -159,7 +159,7 @@ def a_start_that_waits_for_its_key_says_so(directory: str) -> None:
 
 def a_plain_directory_goes_on_encrypted(directory):
     key, newer = master(directory, "older"), master(directory, "newer")
-    with Cluster(os.path.join(directory, "over"), nodes=1, flags=BRISK) as cluster:
+    with Cluster(os.path.join(directory, "over"), nodes=1, flags=[*BRISK, *LONG_REQUEST_TIMEOUT]) as cluster:
         node = cluster.node(1)
         cluster.start()
         write_markers(node, 50)

@@ -14,8 +14,8 @@ import encryption
 import users
 import window
 from chain import Load, judge, read_all
-from lib.cluster import DIE_WITH_PARENT, Cluster, Node, binary
-from lib.report import Skip, expect, run_cases, wait_until
+from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, Cluster, Node, binary
+from lib.report import WATCHDOG, Skip, expect, run_cases, wait_until
 from lib.resp import RespError
 
 LONG = bool(os.environ.get("LONG"))
@@ -109,8 +109,9 @@ def status_and_top_show_what_is_wrong(directory):
             said[:] = [done("status", node=one)]
             return "no warnings" in said[0]
         wait_until(nothing_to_warn_of, lambda: f"status goes on warning: {said[0]}")
+        wait_until(lambda: "nothing is moved" in done("top", node=one), lambda: f"top: {done('top', node=one)}")
         out = done("top", node=one)
-        expect("COMMANDS" in out and "orders" in out and "nothing is moved" in out, f"top: {out}")
+        expect("COMMANDS" in out and "orders" in out, f"top: {out}")
         report = asked("status", node=one)
         expect(len(report["nodes"]["nodes"]) == 3 and len(report["groups"]["groups"]) == 6, f"status --json: {report}")
         cluster.node(3).kill9()
@@ -184,7 +185,7 @@ def a_range_of_keys_splits_moves_and_merges(directory):
             return asked("group", "list", "events", node=one)["groups"]
 
         def write(keys, value, node=one):
-            with node.client(timeout=20) as c:
+            with node.client() as c:
                 c.call("SELECT", str(number))
                 for key in keys:
                     while True:
@@ -211,7 +212,7 @@ def a_range_of_keys_splits_moves_and_merges(directory):
             return any("user:000010" in (g.get("from"), g.get("to")) for g in groups())
         wait_until(split_there, "the group is split at that key", every=0.5)
         for node in cluster.nodes:
-            with node.client(timeout=20) as c:
+            with node.client() as c:
                 c.call("SELECT", str(number))
                 expect(c.call("DBSIZE") == rows, f"DBSIZE on node {node.id}")
                 expect(sorted(set(scan_all(c))) == names, f"SCAN on node {node.id} misses keys")
@@ -220,14 +221,14 @@ def a_range_of_keys_splits_moves_and_merges(directory):
                 changed = set(order[:500])
                 expect(all(v == ("y" if k in changed else "x") * 900 for k, v in pairs), "a value is old")
                 expect([k for k, _ in range_all(c, "user:000005", "user:000012")] == names[5:12], "a small range")
-        with one.client(timeout=20) as c:
+        with one.client() as c:
             c.call("SELECT", str(number))
             for at in range(0, rows - 100, 50):
                 for key in names[at:at + 50]:
                     while isinstance(c.call("DEL", key), RespError):
                         pass
         wait_until(lambda: len(groups()) == 1, lambda: f"nearly empty ranges stay {len(groups())} groups", every=0.5, watchdog=360)
-        with cluster.node(2).client(timeout=20) as c:
+        with cluster.node(2).client() as c:
             c.call("SELECT", str(number))
             expect([k for k, _ in range_all(c)] == names[rows - 100:], "after the merges other keys are left")
 
@@ -251,14 +252,21 @@ def a_directory_of_keys_is_pinned(directory):
         wait_until(lambda: groups()[("user:", "user;")]["leader-node"] == 2, "the directory is led by node 2", every=0.2)
         other = next(g for span, g in groups().items() if span[0] == "")
         done("ks", "pin", "events", "zone:", f"group={other['id']}", node=one)  # beside another group
-        leader = {g["id"]: g["leader-node"] for g in groups().values()}[other["id"]]
-        wait_until(lambda: groups()[("zone:", "zone;")]["leader-node"] == leader or leader != other["leader-node"], "a directory is led where the group is", every=0.2)
+
+        def led_together():
+            now = groups()
+            leader = now[("zone:", "zone;")]["leader-node"]
+            return leader and leader == now[("", "user:")]["leader-node"]
+        wait_until(led_together, "a directory is led where the group is", every=0.2)
         done("ks", "pin", "events", "user:", "node=2", node=one)  # again: nothing to cut
         with cluster.node(3).client() as c:
             c.call("SELECT", str(number))
             expect([k for k, _ in range_all(c)] == names, "keys were lost")
             expect([k for k, _ in range_all(c, "user:", "user;")] == names[50:100], "the directory's keys")
-        time.sleep(6)  # the planner has looked twice: what is small and pinned is not taken in by its neighbours
+        # The planner merges the halves of a newer split that is not pinned, so it has had the chance to merge the directory, too.
+        last = str(groups()[("zone;", "")]["id"])
+        wait_until(lambda: quorate("group", "split", last, "at=zz", node=one)[0] == 0, "the split of the last range begins", every=0.2)
+        wait_until(lambda: (g := groups().get(("zone;", ""))) and not g["operation"], lambda: f"its halves are merged: {sorted(groups())}", every=0.2)
         expect(("user:", "user;") in groups(), f"the directory was merged away: {sorted(groups())}")
         make_keyspace(one, "slots", "partitions=hash:2")
         code, _, said = quorate("ks", "pin", "slots", "user:", "node=2", node=one)
@@ -279,6 +287,7 @@ def a_node_joins_and_another_is_drained_and_removed(directory):
         cluster.nodes.append(four)
         four.start()
         wait_until(lambda: 4 in up(one), "node 4 is up")
+        wait_until(lambda: quorate("node", "drain", "3", "--dry-run", node=one)[0] == 0, "the core counts on node 4")
         code, out, _ = quorate("node", "drain", "3", "--dry-run", node=one)
         # The first steps may be others: groups move to the new node already.
         expect(code == 0 and "nothing was done" in out and ("from node 3 to node 4" in out or "to be moved in all" in out),
@@ -293,6 +302,7 @@ def a_node_joins_and_another_is_drained_and_removed(directory):
         done("node", "remove", "3", node=one)
         expect(up(one) == {1, 2, 4}, "node 3 is still a member")
         cluster.node(3).kill9()
+        wait_until(four.is_ready, "node 4 serves")
         with four.client() as c:
             c.call("SELECT", str(number))
             lost = [i for i in range(500) if c.call("GET", f"k{i}") != f"v{i}".encode()]
@@ -302,7 +312,7 @@ def a_node_joins_and_another_is_drained_and_removed(directory):
 def founders_are_replaced_like_others(directory):
     """Five found a cluster, in three racks; three replicas of each group stay, in different ones, and any may go."""
     racks = {1: "a", 2: "a", 3: "b", 4: "b", 5: "c"}
-    cluster = Cluster(os.path.join(directory, "founders"), 5)
+    cluster = Cluster(os.path.join(directory, "founders"), 5, flags=LONG_REQUEST_TIMEOUT)
     for n in cluster.nodes:
         n.flags = ["--rack", racks[n.id]]
     with cluster:
@@ -327,7 +337,7 @@ def founders_are_replaced_like_others(directory):
 def a_node_that_stays_away_is_replaced(directory):
     with start(os.path.join(directory, "replace")) as cluster:
         one = cluster.node(1)
-        done("settings", "replace-after=10s", node=one)
+        done("settings", "replace-after=1h", node=one)
         number = make_keyspace(one, "orders", "partitions=hash:6")
         with one.client() as c:
             c.call("SELECT", str(number))
@@ -346,26 +356,24 @@ def a_node_that_stays_away_is_replaced(directory):
 
         def at_rest():
             before = placement()
-            time.sleep(1.5)  # the planner looks again
-            return before and before == placement() and before
+            return before and "nothing has to be moved" in done("rebalance", "status", node=one) and before == placement() and before
         wait_until(lambda: 4 in up(one), "node 4 is up")
         wait_until(lambda: any(n == 4 for members in (placement() or {}).values() for n, _ in members), "node 4 is used")
-        wait_until(lambda: "nothing has to be moved" in done("rebalance", "status", node=one), "the four are balanced", every=0.5)
         before = wait_until(at_rest, "the four are at rest", every=0.5)
 
         cluster.node(3).kill9()
         gone_at = time.monotonic()
-        time.sleep(4)  # less than replace-after
+        wait_until(lambda: "node 3 is silent" in quorate("status", node=one)[1], "node 3 is missed")
         cluster.node(3).start()
-        wait_until(cluster.node(3).is_ready, "node 3 is back")
-        away = time.monotonic() - gone_at
-        time.sleep(max(0, gone_at + 13 - time.monotonic()))  # more than it
+        wait_until(lambda: "no warnings" in quorate("status", node=one)[1], "node 3 is back")
+        done("settings", "replace-after=10s", node=one)
+        time.sleep(max(0, gone_at + 13 - time.monotonic()))  # an absence that still counted would now be longer than replace-after
         after = wait_until(at_rest, "at rest after the short absence", every=0.5)
-        expect(after == before or away > 10, f"something moved although node 3 was back after {away:.1f} s: {before} {after}")
+        expect(after == before, f"something moved although node 3 came back: {before} {after}")
 
-        cluster.node(3).kill9()
         gone_at = time.monotonic()
-        wait_until(lambda: (p := at_rest()) and not any(n == 3 for members in p.values() for n, _ in members), lambda: f"node 3 is not replaced: {placement()}", every=0.5, watchdog=270)
+        cluster.node(3).kill9()
+        wait_until(lambda: (p := placement()) and not any(n == 3 for members in p.values() for n, _ in members), lambda: f"node 3 is not replaced: {placement()}", every=0.5, watchdog=270)
         took = time.monotonic() - gone_at
         expect(took >= 10, f"replaced after {took:.1f} s already")
         print(f"    six groups and the cluster's own were whole again {took:.1f} s after the death, replace-after=10s", flush=True)
@@ -380,7 +388,7 @@ def a_node_that_stays_away_is_replaced(directory):
 def next_program():
     """The program as its next release would be, built beside the one that is tested."""
     build = os.path.dirname(binary())
-    made = subprocess.run(["ninja", "-C", build, "quorate_next"], capture_output=True, text=True, timeout=600, check=False)
+    made = subprocess.run(["ninja", "-C", build, "quorate_next"], capture_output=True, text=True, timeout=15 * WATCHDOG, check=False)
     program = os.path.join(build, "quorate_next")
     if made.returncode or not os.path.exists(program):
         raise Skip(f"there is no {program}: {(made.stdout + made.stderr)[-300:]}")
@@ -398,7 +406,7 @@ class Upgradable(Node):
 
 def a_cluster_is_upgraded_node_by_node(directory):
     new, writers = next_program(), 4
-    cluster = Cluster(os.path.join(directory, "upgrade"), 3)
+    cluster = Cluster(os.path.join(directory, "upgrade"), 3, flags=LONG_REQUEST_TIMEOUT)
     cluster.nodes = [Upgradable(cluster, n) for n in (1, 2, 3)]
     with cluster:
         cluster.start()

@@ -7,7 +7,7 @@ import time
 
 from verbs import asked, done, has_map, make_keyspace, quorate, start
 from lib.cluster import DIE_WITH_PARENT, binary
-from lib.report import Skip, expect, wait_until
+from lib.report import WATCHDOG, Skip, expect, wait_until
 
 try:
     import redis
@@ -22,7 +22,7 @@ ADMIN = {"QUORATE_USER": "admin", "QUORATE_PASSWORD": "long secret"}  # for comm
 def client(node, name=None, password=None, **options):
     if redis is None:
         raise Skip("needs redis-py (python3-redis)")
-    return redis.Redis(port=node.redis_port, username=name, password=password, decode_responses=True, socket_timeout=10, **options)
+    return redis.Redis(port=node.redis_port, username=name, password=password, decode_responses=True, socket_timeout=WATCHDOG, **options)
 
 
 def refused(fn, *said):
@@ -37,7 +37,7 @@ def refused(fn, *said):
 
 def new_password(node, name, password):
     words = DIE_WITH_PARENT + [binary(), "user", "password", name, "--node", f"127.0.0.1:{node.admin_port}"]
-    ended = subprocess.run(words, input=password + "\n", capture_output=True, text=True, timeout=60, check=False)
+    ended = subprocess.run(words, input=password + "\n", capture_output=True, text=True, timeout=WATCHDOG, check=False)
     expect(ended.returncode == 0, f"quorate user password: {ended.stdout} {ended.stderr}")
 
 

@@ -5,15 +5,15 @@ import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import DIE_WITH_PARENT, Cluster, binary
-from lib.report import expect, wait_until
+from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, Cluster, binary
+from lib.report import WATCHDOG, expect, wait_until
 
 
-def quorate(*words, node=None, seconds=90, program=None):
+def quorate(*words, node=None, program=None):
     """Run to the end: (exit status, what it printed, what it complained)."""
     at = ["--node", f"127.0.0.1:{node.admin_port}"] if node else []
     done = subprocess.run(DIE_WITH_PARENT + [program or binary(), *words, *at], capture_output=True, text=True,
-                          timeout=seconds, stdin=subprocess.DEVNULL, check=False)
+                          timeout=WATCHDOG, stdin=subprocess.DEVNULL, check=False)
     return done.returncode, done.stdout, done.stderr
 
 
@@ -24,8 +24,8 @@ def asked(*words, node):
     return json.loads(out)
 
 
-def done(*words, node, seconds=90):
-    code, out, complaint = quorate(*words, node=node, seconds=seconds)
+def done(*words, node):
+    code, out, complaint = quorate(*words, node=node)
     expect(code == 0, f"quorate {' '.join(words)}: {code} {out} {complaint}")
     return out
 
@@ -34,8 +34,8 @@ def has_map(node):
     return quorate("ks", "list", node=node)[0] == 0
 
 
-def start(directory, nodes=3, **options):
-    cluster = Cluster(directory, nodes, **options)
+def start(directory, nodes=3, flags=()):
+    cluster = Cluster(directory, nodes, flags=[*LONG_REQUEST_TIMEOUT, *flags])
     cluster.start()
     for n in cluster.nodes:
         wait_until(lambda n=n: has_map(n), f"node {n.id} has the map")
