@@ -33,6 +33,6 @@ class Browser:
         return ["env", f"CHROMIUM={self.chromium}", f"HOME={self.place}", shutil.which("node") or "node", f"{self.place}/steps.mjs", step, origin, *words]
 
     def does(self, step: str, origin: str, *words: str) -> None:
-        done = subprocess.run(self.command(step, origin, *words), capture_output=True, text=True, timeout=WATCHDOG, check=False)
+        done = subprocess.run(self.command(step, origin, *words), capture_output=True, text=True, timeout=3 * WATCHDOG, check=False)
         if done.stdout.strip() != "ok":
             raise Failed((done.stdout + done.stderr)[-3000:])

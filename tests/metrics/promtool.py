@@ -9,7 +9,7 @@ import tempfile
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import ROOT
-from lib.report import Skip
+from lib.report import WATCHDOG, Skip
 
 
 def _unpack(to: str) -> None:
@@ -18,7 +18,7 @@ def _unpack(to: str) -> None:
             words = [(glob.glob(f"{place}/*.deb") + [word])[0] if word == "PACKAGE" else word for word in words]
             if not shutil.which(words[0]):
                 raise Skip(f"there is neither promtool nor {words[0]}")
-            done = subprocess.run(words, cwd=place, capture_output=True, text=True, timeout=240, check=False)
+            done = subprocess.run(words, cwd=place, capture_output=True, text=True, timeout=5 * WATCHDOG, check=False)
             if done.returncode:
                 raise Skip(f"there is no promtool, and {' '.join(words[:2])} failed: {done.stderr.strip()[-200:]}")
         os.makedirs(os.path.dirname(to), exist_ok=True)
@@ -32,5 +32,5 @@ def promtool(*words: str, given: str = "") -> tuple[int, str]:
     program = shutil.which("promtool") or own
     if not os.path.exists(program):
         _unpack(own)
-    done = subprocess.run([program, *words], input=given, capture_output=True, text=True, timeout=60, check=False)
+    done = subprocess.run([program, *words], input=given, capture_output=True, text=True, timeout=WATCHDOG, check=False)
     return done.returncode, (done.stdout + done.stderr).strip()

@@ -9,7 +9,7 @@ import tempfile
 from fnmatch import fnmatch
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import ROOT, Cluster, Node
+from lib.cluster import LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT, ROOT, Cluster, Node
 from lib.report import Suite, expect, run, wait_until
 from promtool import promtool
 from traces import Collector
@@ -142,7 +142,7 @@ def requests_are_traced(suite: Suite) -> None:
     """By who asks a follower: the span tells who served it, and what it took."""
     trace, parent = "0af7651916cd43dd8448eb211c80319c", "b7ad6b7169203331"
     collector = Collector()
-    with Cluster(os.path.join(suite.dir, "traced"), 3, flags=["--trace-to", collector.url]) as cluster:
+    with Cluster(os.path.join(suite.dir, "traced"), 3, flags=["--trace-to", collector.url, *LONG_REQUEST_TIMEOUT, *LONG_ELECTION_TIMEOUT]) as cluster:
         cluster.start()
         leader = cluster.leader()
         with cluster.followers()[0].client() as client:
@@ -166,7 +166,7 @@ def requests_are_traced(suite: Suite) -> None:
 def body(suite: Suite) -> None:
     with suite.case("a traced request is told to a collector with its price"):
         requests_are_traced(suite)
-    with Cluster(os.path.join(suite.dir, "one"), 1, flags=["--reactors", "2"]) as cluster:
+    with Cluster(os.path.join(suite.dir, "one"), 1, flags=["--reactors", "2", *LONG_REQUEST_TIMEOUT]) as cluster:
         cluster.start()
         node = cluster.node(1)
         with node.client() as client:

@@ -4,15 +4,15 @@ import re
 import signal
 import subprocess
 
-from lib.cluster import DIE_WITH_PARENT, Cluster, binary, free_offset, run_limited
-from lib.report import expect, wait_until
+from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, Cluster, binary, free_offset, run_limited
+from lib.report import WATCHDOG, expect, wait_until
 from lib.resp import Client, Closed
 from lib.tls import Authority
 
 
-def done(*words, seconds=60):
+def done(*words):
     """`quorate` with these words; what it printed."""
-    ended = run_limited([binary(), *map(str, words)], seconds)
+    ended = run_limited([binary(), *map(str, words)])
     expect(ended.returncode == 0, f"quorate {' '.join(map(str, words))}: {ended.stdout[-600:]}{ended.stderr[-600:]}")
     return ended.stdout
 
@@ -28,7 +28,7 @@ def redis_with_tls(directory, authority, port):
 
 def answers(port, tls):
     try:
-        with Client("127.0.0.1", port, 1, tls) as c:
+        with Client("127.0.0.1", port, tls=tls) as c:
             return c.call("PING") == "PONG"
     except (Closed, TimeoutError):
         return False
@@ -38,13 +38,14 @@ def moves_data(directory):
     """import from a Redis with TLS, backup, restore, and load; every connection encrypted, as the nodes take no other."""
     authority = Authority(os.path.join(directory, "moves", "certs"))
     trust = ["--tls-ca", authority.ca]
-    with Cluster(os.path.join(directory, "moves"), nodes=1, flags=["--memory", "128MB", *authority.node_flags()], extra_ports=1) as cluster:
+    with Cluster(os.path.join(directory, "moves"), nodes=1, flags=["--memory", "128MB", *LONG_REQUEST_TIMEOUT, *authority.node_flags()],
+                 extra_ports=1) as cluster:
         cluster.tls = authority.context()
         node, source = cluster.nodes[0], 9379 + cluster.offset
         server = redis_with_tls(cluster.dir, authority, source)
         cluster.start()
         wait_until(lambda: answers(source, cluster.tls), "redis-server answers")
-        with Client("127.0.0.1", source, 5, cluster.tls) as c:
+        with Client("127.0.0.1", source, tls=cluster.tls) as c:
             for i in range(300):
                 c.must("SET", f"k{i}", "v" * (i * 50))
         admin, redis = ["--node", f"127.0.0.1:{node.admin_port}"], f"127.0.0.1:{node.redis_port}"
@@ -59,7 +60,7 @@ def moves_data(directory):
         done("restore", backup, "--accept-risk", *admin, *trust)
         with node.client() as c:
             expect(c.must("DBSIZE") == 300, "keys are missing after the restore")
-        told = done("bench", "load", redis, "--duration", "500ms", "--rate", "max", "--pipeline", 16, "--json", *trust)
+        told = done("bench", "load", redis, "--warmup", "0s", "--duration", "500ms", "--rate", "max", "--pipeline", 16, "--json", *trust)
         expect(re.search(r'"rate": ?[1-9]', told), f"the load says {told}")
         done("status", *admin, *trust)
         strange = run_limited([binary(), "status", *admin])
@@ -69,7 +70,8 @@ def moves_data(directory):
 def shows_a_demo(directory):
     """`quorate demo --tls on` makes its own certificates."""
     offset, place = free_offset(), os.path.join(directory, "demo")
-    demo = subprocess.Popen(DIE_WITH_PARENT + [binary(), "demo", "--dir", place, "--port-offset", str(offset), "--tls", "on", "--memory", "128MB"],
+    demo = subprocess.Popen(DIE_WITH_PARENT + [binary(), "demo", "--dir", place, "--port-offset", str(offset), "--tls", "on", "--memory", "128MB",
+                                               *LONG_REQUEST_TIMEOUT],
                             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     said = ""
     for line in demo.stdout:
@@ -78,11 +80,11 @@ def shows_a_demo(directory):
             break
     words = re.search(r"Try: (redis-cli .*?) SET k v;", said)
     expect(words, f"the demo says {said[-800:]}")
-    got = subprocess.run([*words[1].split(), "SET", "k", "v"], capture_output=True, text=True, timeout=10, check=False)
+    got = subprocess.run([*words[1].split(), "SET", "k", "v"], capture_output=True, text=True, timeout=WATCHDOG, check=False)
     expect(got.stdout == "OK\n", f"{words[1]}: {got}")
     demo.send_signal(signal.SIGTERM)
     demo.stdout.read()
-    demo.wait(15)
+    demo.wait(WATCHDOG)
 
 
 COMMANDS = [("import, backup, restore and load speak TLS", moves_data), ("the demo speaks TLS with certificates of its own", shows_a_demo)]

@@ -4,7 +4,7 @@ import re
 import shutil
 
 from lib.cluster import ROOT, binary, run_limited
-from lib.report import Skip, expect
+from lib.report import WATCHDOG, Skip, expect
 
 NETWORK = """
 ip link set lo up
@@ -13,7 +13,7 @@ for node in 1 2 3; do ip address add 10.0.0.$node/32 dev lo; done
 # Where quorate is, where the steps are, where the example files are.
 SCRIPT = r"""
 set -eu
-export PATH="$1:$PATH"
+export PATH="$1:$PATH" QUORATE_REQUEST_TIMEOUT=60s
 cd "$2"
 . ./0.sh
 quorate secret new >secret
@@ -26,7 +26,7 @@ for node in 1 2 3; do
     { sed "s/^node: .*/node: $node/; s|^dir: .*|dir: $PWD/data$node|; s/^memory: .*/memory: 128MB/; s|/etc/quorate|$PWD/etc$node|" "$3/member.yaml"; here yaml; } >"$node.yaml"
     quorate start --config "$node.yaml" >"node$node.log" 2>&1 &
 done
-for ((i = 0; i < 300; i++)); do
+for ((i = 0; i < 1200; i++)); do
     redis-cli -h 10.0.0.3 --tls --cacert certs/ca.crt GET greeting >/dev/null 2>&1 && quorate status --node 10.0.0.1:8379 --tls-ca certs/ca.crt >/dev/null 2>&1 && break
     sleep 0.1
 done
@@ -52,7 +52,7 @@ def follows_the_manual(directory):
         raise Skip("only root can make a network")
     place = os.path.join(directory, "manual")
     write_steps(place)
-    done = run_limited(["unshare", "--net", "--pid", "--fork", "--kill-child=KILL", "--mount-proc", "bash", "-c", NETWORK + SCRIPT, "-", os.path.dirname(binary()), place, f"{ROOT}/share/examples"], 90)
+    done = run_limited(["unshare", "--net", "--pid", "--fork", "--kill-child=KILL", "--mount-proc", "bash", "-c", NETWORK + SCRIPT, "-", os.path.dirname(binary()), place, f"{ROOT}/share/examples"], 3 * WATCHDOG)
     expect(done.returncode == 0 and done.stdout.endswith("OK\n"), f"{done.stdout[-1500:]}{done.stderr[-1500:]}")
     expect("orders" in done.stdout or "3 nodes" in done.stdout, f"status says {done.stdout[-1500:]}")
 

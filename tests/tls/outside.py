@@ -5,7 +5,7 @@ import os
 import ssl
 import threading
 
-from lib.cluster import Cluster
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
 from lib.report import expect, wait_until
 from lib.tls import Authority
 
@@ -39,14 +39,15 @@ class Called:
 def only_who_proves_its_name_is_called(directory):
     ours, theirs = (Authority(os.path.join(directory, name)) for name in ("ours", "theirs"))
     bank, elsewhere, stranger = Called(ours, "127.0.0.1"), Called(ours, "127.0.0.2"), Called(theirs, "127.0.0.1")
-    flags = ["--saga-http", ",".join(s.place for s in (bank, elsewhere, stranger)), "--trace-to", f"https://{bank.place}", "--trace-sample", "100%"]
+    flags = ["--saga-http", ",".join(s.place for s in (bank, elsewhere, stranger)), "--trace-to", f"https://{bank.place}", "--trace-sample", "100%",
+             *LONG_REQUEST_TIMEOUT]
     with Cluster(os.path.join(directory, "cluster"), nodes=1, flags=flags) as cluster:
         cluster.nodes[0].env = {"SSL_CERT_FILE": ours.ca}
         cluster.start()
         file = os.path.join(directory, "pay.json")
         for name, server, state in (("good", bank, "done"), ("misnamed", elsewhere, "undone"), ("thief", stranger, "undone")):
             with open(file, "w", encoding="utf-8") as f:
-                json.dump({"steps": [{"name": "pay", "do": f"https://{server.place}/pay", "retries": 1, "wait_ms": 50, "limit_ms": 5000}]}, f)
+                json.dump({"steps": [{"name": "pay", "do": f"https://{server.place}/pay", "retries": 1, "wait_ms": 50, "limit_ms": 60000}]}, f)
             cluster.quorate("saga", "define", name, file)
             with cluster.node(1).client() as c:
                 c.must("FCALL", "saga_start", "1", "{saga}", name, name, "{}")

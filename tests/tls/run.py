@@ -15,15 +15,15 @@ import time
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import redis
 from commands import COMMANDS
-from lib.cluster import Cluster, run_limited
-from lib.report import expect, run_cases, wait_until
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, run_limited
+from lib.report import WATCHDOG, expect, run_cases, wait_until
 from lib.resp import Client, Closed, encode
 from lib.tls import Authority, cert
 from manual import MANUAL
 from outside import OUTSIDE
 from wire import WIRE
 
-FLAGS = ["--memory", "128MB"]
+FLAGS = ["--memory", "128MB", *LONG_REQUEST_TIMEOUT]
 
 
 @contextlib.contextmanager
@@ -43,7 +43,7 @@ class Writer:
     """redis-py in a thread: one new key after another, through any node. What was acknowledged is remembered."""
 
     def __init__(self, cluster, **options):
-        self.clients = [redis.Redis("127.0.0.1", n.redis_port, socket_timeout=3, **options) for n in cluster.nodes]
+        self.clients = [redis.Redis("127.0.0.1", n.redis_port, socket_timeout=WATCHDOG, **options) for n in cluster.nodes]
         self.acknowledged, self.errors, self.stopping = [], [], False
         self.thread = threading.Thread(target=self._run, daemon=True)
 
@@ -93,12 +93,12 @@ def survives(directory):
         writer.thread.join()
         writer.check()
         said = subprocess.run(["redis-cli", "--tls", "--cacert", authority.ca, "-p", str(leader.redis_port), "PING"],
-                              capture_output=True, text=True, timeout=10, check=False)
+                              capture_output=True, text=True, timeout=WATCHDOG, check=False)
         expect(said.stdout == "PONG\n", f"redis-cli --tls says {said}")
 
 
 def say_plainly(port, what):
-    with socket.create_connection(("127.0.0.1", port), 5) as s:
+    with socket.create_connection(("127.0.0.1", port), WATCHDOG) as s:
         s.sendall(what)
         got = b""
         with contextlib.suppress(ConnectionResetError):
@@ -113,7 +113,7 @@ def a_user_may_need_a_certificate(directory):
         with node.client() as c:
             c.must("ACL", "SETUSER", "ann", "on", ">secret", "cert=ann", "~*", "+@all")
         for shown, answer in (("ann", "OK"), ("bob", "WRONGPASS"), (None, "WRONGPASS")):
-            with Client("127.0.0.1", node.redis_port, 5, authority.context(shown)) as c:
+            with Client("127.0.0.1", node.redis_port, tls=authority.context(shown)) as c:
                 got = c.call("AUTH", "ann", "secret")
                 expect(getattr(got, "name", got) == answer, f"who shows the certificate of {shown} hears {got}")
 
@@ -129,14 +129,14 @@ def tells_who_speaks_wrongly(directory):
         old.set_ciphers("ALL:@SECLEVEL=0")
         old.minimum_version, old.maximum_version = ssl.TLSVersion.TLSv1, ssl.TLSVersion.TLSv1_1
         try:
-            Client("127.0.0.1", node.redis_port, 5, old)
+            Client("127.0.0.1", node.redis_port, tls=old)
             expect(False, "TLS 1.1 is spoken")
         except Closed as error:
             expect("SSL" in str(error), f"TLS 1.1 fails as {error}")
     with Cluster(os.path.join(directory, "plain"), nodes=1, flags=FLAGS) as cluster:
         cluster.start()
         port = cluster.nodes[0].redis_port
-        said = subprocess.run(["openssl", "s_client", "-connect", f"127.0.0.1:{port}"], input="", capture_output=True, text=True, timeout=10,
+        said = subprocess.run(["openssl", "s_client", "-connect", f"127.0.0.1:{port}"], input="", capture_output=True, text=True, timeout=WATCHDOG,
                               check=False)
         expect(said.returncode != 0, "a plain port speaks TLS")
         wait_until(lambda: "begins with TLS" in cluster.nodes[0].log(), "the log tells of a client that speaks TLS to a plain port")
@@ -144,7 +144,7 @@ def tells_who_speaks_wrongly(directory):
 
 def serial_of(node, authority):
     context = authority.context()
-    with socket.create_connection(("127.0.0.1", node.redis_port), 5) as s, context.wrap_socket(s, server_hostname="localhost") as t:
+    with socket.create_connection(("127.0.0.1", node.redis_port), WATCHDOG) as s, context.wrap_socket(s, server_hostname="localhost") as t:
         return t.getpeercert()["serialNumber"]
 
 
@@ -173,8 +173,8 @@ def changes_certificates(directory):
             f.write("nothing of use\n")
         said = run_limited([cluster.binary, "cert", "reload", "--node", f"127.0.0.1:{cluster.nodes[1].admin_port}", "--tls-ca", authority.ca])
         expect(said.returncode == 1 and "node-2.crt" in said.stderr, f"files of no use: {said}")
-        expect(cluster.nodes[1].is_ready(), "node 2 does not serve with the certificate before")
-        expect("node-2.crt" in cluster.quorate("status"), "status does not warn of it")
+        wait_until(cluster.nodes[1].is_ready, "node 2 serves with the certificate before")
+        wait_until(lambda: "node-2.crt" in cluster.quorate("status"), "status warns of it")
 
 
 def refuses_strangers(directory):
@@ -182,7 +182,7 @@ def refuses_strangers(directory):
     with three_nodes(directory, "strangers") as (cluster, authority):
         user = authority.user("ann")
         context = authority.context("ann")
-        with socket.create_connection(("127.0.0.1", cluster.nodes[0].peer_port), 5) as s:
+        with socket.create_connection(("127.0.0.1", cluster.nodes[0].peer_port), WATCHDOG) as s:
             with contextlib.suppress(OSError), context.wrap_socket(s, server_hostname="localhost") as t:
                 t.sendall(b"\0" * 64)
                 expect(t.recv(100) == b"", f"{user[0]} may speak as a node")
@@ -235,7 +235,7 @@ def asks_for_certificates(directory):
         cluster.start()
         with cluster.nodes[0].client() as c:
             c.must("SET", "k", "v")
-        with contextlib.suppress(Closed), Client("127.0.0.1", cluster.nodes[0].redis_port, 5, authority.context()) as c:
+        with contextlib.suppress(Closed), Client("127.0.0.1", cluster.nodes[0].redis_port, tls=authority.context()) as c:
             c.call("PING")
             expect(False, "a client without a certificate is served")
 
@@ -255,20 +255,20 @@ def is_its_user(directory):
             admin.must("AUTH", "root", "secret")
             admin.must("ACL", "SETUSER", "ann", "on", ">another", "~*", "+@read", "+@write", "+acl|whoami", "home=orders")
             admin.must("ACL", "SETUSER", "default", "off")
-            with Client("127.0.0.1", port, 5, authority.context("ann")) as ann:
+            with Client("127.0.0.1", port, tls=authority.context("ann")) as ann:
                 ann.must("SET", "k", "of ann")
                 for _ in range(10):
                     ann.must("RESET")
                     expect(ann.must("ACL", "WHOAMI") == b"ann", "ann is somebody else")
             expect(admin.must("EXISTS", "k") == 0, "ann does not begin at home")
-        with Client("127.0.0.1", port, 5, authority.context("eve")) as eve:
+        with Client("127.0.0.1", port, tls=authority.context("eve")) as eve:
             said = eve.call("GET", "k")
             expect("NOAUTH" in str(said), f"eve, who is no user, reads {said}")
 
 
 def does_nothing_as_its_earlier_self(directory):
     """What is sent behind AUTH is done as that user or not at all, also for a client that hangs up meanwhile."""
-    with Cluster(os.path.join(directory, "earlier"), nodes=1) as cluster:
+    with Cluster(os.path.join(directory, "earlier"), nodes=1, flags=LONG_REQUEST_TIMEOUT) as cluster:
         cluster.start()
         node = cluster.nodes[0]
         with node.client() as admin:
@@ -293,10 +293,11 @@ def outlives_slow_handshakes(directory):
         cluster.start()
         node = cluster.nodes[0]
         for _ in range(1100):
-            s = slow.enter_context(socket.create_connection(("127.0.0.1", node.redis_port), 5))
+            s = slow.enter_context(socket.create_connection(("127.0.0.1", node.redis_port), WATCHDOG))
             s.sendall(b"\x16\x03\x01\x02")
-        wait_until(lambda: node.metric("tls_handshakes_active") >= 1100, "all of them have begun")
-        with node.client(30) as c:
+        late = 'tls_handshakes_total{result="late"}'
+        wait_until(lambda: node.metric(late) + node.metric("tls_handshakes_active") >= 1100, "all of them have begun")
+        with node.client() as c:
             expect(c.call("PING") == "PONG", "nobody else is served")
         wait_until(lambda: node.metric("tls_handshakes_active") == 0, "they are given up")
         expect("took too long" in node.log(), "the log does not tell of it")

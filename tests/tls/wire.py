@@ -4,8 +4,8 @@ import secrets
 import socket
 import threading
 
-from lib.cluster import Cluster
-from lib.report import Skip, expect
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
+from lib.report import WATCHDOG, Skip, expect
 from lib.tls import Authority
 
 KEY, FIELD, VALUE = (f"{what}-that-nobody-else-has-{secrets.token_hex(8)}".encode() for what in ("key", "field", "value"))
@@ -47,7 +47,7 @@ class Listener:
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as own:
             own.bind(("127.0.0.1", 0))
             own.sendto(self.last_word, own.getsockname())
-        self.thread.join(60)
+        self.thread.join(WATCHDOG)
         expect(not self.thread.is_alive(), "what passes is too much to be heard")
         self.socket.close()
 
@@ -65,7 +65,7 @@ def write_markers(cluster):
 def nothing_can_be_overheard(directory):
     for name in "plain", "sealed":
         authority = Authority(os.path.join(directory, f"overheard-{name}", "certs"))
-        with Cluster(os.path.join(directory, f"overheard-{name}"), flags=["--memory", "128MB"]) as cluster:
+        with Cluster(os.path.join(directory, f"overheard-{name}"), flags=["--memory", "128MB", *LONG_REQUEST_TIMEOUT]) as cluster:
             if name == "sealed":
                 cluster.flags = [*cluster.flags, *authority.node_flags()]
                 cluster.tls = authority.context()

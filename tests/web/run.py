@@ -8,8 +8,8 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.browser import Browser
-from lib.cluster import ROOT, Cluster, Node
-from lib.report import Suite, expect
+from lib.cluster import LONG_REQUEST_TIMEOUT, ROOT, Cluster, Node
+from lib.report import WATCHDOG, Suite, expect
 
 
 class Sources:
@@ -20,7 +20,7 @@ class Sources:
         self.compares = subprocess.Popen([f"{ROOT}/web/build.py", how], stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
 
     def judge(self) -> None:
-        said, _ = self.compares.communicate(timeout=120)
+        said, _ = self.compares.communicate(timeout=5 * WATCHDOG)
         expect(self.compares.returncode == 0, said.strip()[-2000:])
 
 
@@ -33,7 +33,7 @@ def main() -> None:
     browser = Browser(f"{suite.dir}/browser")
     sources = Sources()
     browser.open()
-    with Cluster(suite.dir, flags=["--memory", "128MB"]) as cluster:
+    with Cluster(suite.dir, flags=["--memory", "128MB", *LONG_REQUEST_TIMEOUT]) as cluster:
         cluster.start()
         cluster.leader()
         one, two, three = cluster.nodes

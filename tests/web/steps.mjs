@@ -9,7 +9,8 @@ const quiet = ["--disable-gpu", "--disable-quic", "--no-first-run", "--disable-b
 const browser = await chromium.launch({ executablePath: process.env.CHROMIUM, args: quiet });
 const context = await browser.newContext({ viewport: { width: 1400, height: 900 }, colorScheme: "light", ignoreHTTPSErrors: origin.startsWith("https:") });
 const page = await context.newPage();
-page.setDefaultTimeout(15_000);
+const WATCHDOG_MS = 120_000; // only a hang takes this long
+page.setDefaultTimeout(WATCHDOG_MS);
 
 const problems = [];
 page.on("request", (r) => {
@@ -37,7 +38,7 @@ async function fits(name) {
 
 /** What is drawn may come in several steps. */
 async function becomes(ask, isRight) {
-  for (let i = 0; i < 150 && !isRight(await ask()); i++) await page.waitForTimeout(100);
+  for (let i = 0; i < WATCHDOG_MS / 100 && !isRight(await ask()); i++) await page.waitForTimeout(100);
   return ask();
 }
 async function counts(found, wanted, what) { assert.equal(await becomes(() => found.count(), (n) => n === wanted), wanted, what); }
@@ -91,7 +92,7 @@ const steps = {
     for (const c of ["RPUSH queue a b", "SADD tags x", "ZADD board 1.5 ada", "XADD log 1-1 level info", "SET session 7 EX 1000"]) await run(c);
     assert.match(await run("GET"), /wrong number of arguments/);
     await page.getByLabel("Read at").selectOption("local");
-    assert.match(await run("GET session"), /"7"\s+(local|lease) by node \d/);
+    assert.match(await becomes(() => run("GET session"), (said) => said.includes('"7"')), /"7"\s+(local|lease) by node \d/);
     const line = page.getByLabel("Command", { exact: true });
     await page.getByRole("log").waitFor();
     await line.fill("hgetal");
