@@ -35,10 +35,10 @@ def move(suite, keys):
         begun = time.monotonic()
         with Writer(source.port, keys) as writer:
             wait_until(lambda: writer.count > 100, "writes go on")
-            code, out, complaint = run_import(*words, "--switch", "--pause", 86400, seconds=36000)
+            code, out, complaint = run_import(*words, "--switch", "--pause", 86400, watchdog=36000)
         suite.say(f"switched after {time.monotonic() - begun:.0f} s and {writer.count} writes: {out.strip()}")
         expect(code == 0, f"{code} {complaint[-2000:]}")
-        code, out, complaint = run_import(*words, "--verify", seconds=36000)  # the source still waits
+        code, out, complaint = run_import(*words, "--verify", watchdog=36000)  # the source still waits
         suite.say(out.strip())
         expect(code == 0, f"{code} {complaint[-2000:]}")
 

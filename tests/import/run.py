@@ -3,6 +3,7 @@
 
 VALKEY_SERVER names a valkey-server (or one is in PATH); without it that case is skipped.
 """
+import contextlib
 import os
 import random
 import shutil
@@ -11,9 +12,10 @@ import subprocess
 import threading
 import time
 
-from sources import (DIE_WITH_PARENT, READS, Redis, Writer, binary, contents, expect, expect_same, fill, free_port, plain,
-                     run_import, start_quorate, wait_until)
-from lib.report import Skip, run_cases
+from sources import (DIE_WITH_PARENT, READS, Redis, Writer, binary, contents, disconnect, expect, expect_same, fill, free_port,
+                     plain, run_import, start_quorate, wait_until)
+from lib.report import WATCHDOG, Skip, run_cases
+from lib.resp import Closed
 
 LONG = bool(os.environ.get("LONG"))
 
@@ -28,7 +30,7 @@ def now_ms():
 
 
 def expect_equal(source, node, databases=range(16)):
-    with source.client() as there, node.client(30) as here:
+    with source.client() as there, node.client() as here:
         expect_same(contents(there, databases), contents(here, databases), now_ms())
 
 
@@ -72,6 +74,8 @@ def goes_on_whatever_is_killed(directory):
             for turn in range(12 if LONG else 6):
                 with open(f"{directory}/importer.log", "wb") as log:
                     importer = subprocess.Popen([*DIE_WITH_PARENT, binary(), "import", *words], stdout=log, stderr=log)
+                if turn == 0:
+                    wait_until(lambda: os.path.exists(f"{directory}/state/before"), "the importer has taken its directory")
                 time.sleep(r.uniform(0.2, 3))  # any moment will do
                 if turn % 3 == 1:
                     c.must("CLIENT", "KILL", "TYPE", "REPLICA")
@@ -83,7 +87,7 @@ def goes_on_whatever_is_killed(directory):
                 expect(importer.poll() is None, f"it ended by itself: {read(f'{directory}/importer.log')}")
                 expect(turn or "at work already" in run_import(*words)[2], "two of them at once")
                 importer.send_signal(signal.SIGKILL if turn % 2 else signal.SIGTERM)
-                importer.wait(30)
+                importer.wait(WATCHDOG)
                 if turn == 3:  # far more than the backlog: another snapshot has to come
                     c.must("CONFIG", "SET", "repl-backlog-size", "16kb")
                     c.pipeline([("SET", "pad", b"x" * 20000)] * 5)
@@ -113,7 +117,7 @@ def a_full_disk_is_waited_for(directory):
         wait_until(lambda: here.call("LLEN", "l") == 3000 or importer.poll() is not None, "it goes on")
         expect(here.call("LRANGE", "l", 0, -1) == c.call("LRANGE", "l", 0, -1), read(f"{directory}/full.log"))
         importer.terminate()
-        importer.wait(30)
+        importer.wait(WATCHDOG)
 
 
 def a_file_that_was_exchanged_is_refused(directory):
@@ -129,10 +133,13 @@ def a_file_that_was_exchanged_is_refused(directory):
                 c.must("SAVE")
 
         save("old")
-        importer = subprocess.Popen([*DIE_WITH_PARENT, binary(), "import", *words], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        wait_until(lambda: os.path.exists(f"{state}/state"), "it has begun", every=0.001)
-        importer.kill()
-        importer.wait()
+        with cluster.node(1).client() as c:
+            c.must("CLIENT", "PAUSE", WATCHDOG * 1000, "WRITE")  # the import cannot finish before it is killed
+            importer = subprocess.Popen([*DIE_WITH_PARENT, binary(), "import", *words], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+            wait_until(lambda: os.path.exists(f"{state}/state"), "it has begun")
+            importer.kill()
+            importer.wait()
+            c.must("CLIENT", "UNPAUSE")
         with open(path, "rb") as f:
             old = f.read()
         save("newer")
@@ -175,7 +182,7 @@ def a_cluster_moves_with_all_its_masters(directory):
             for m in masters:
                 with m.client() as c:
                     there.update(contents(c, [0]))
-            with node.client(30) as c:
+            with node.client() as c:
                 expect_same(there, contents(c, [0]), now_ms())
             expect(len(there) >= 2000, f"{len(there)} keys")
     finally:
@@ -189,24 +196,21 @@ def groups_that_read_until_the_switch(directory):
         streams = [f"x{i}" for i in range(3000)]
         c.pipeline([("XADD", x, f"{i}-1", "a", i) for x in streams for i in (1, 2)])
         c.pipeline([("XGROUP", "CREATE", x, "g", 0) for x in streams])
-        over = threading.Event()
+        consumer = source.client()
+        consumer_id = consumer.must("CLIENT", "ID")
 
         def read_them():
-            with source.client(4) as reader:
-                try:
-                    for x in streams:
-                        reader.must("XREADGROUP", "GROUP", "g", "me", "COUNT", 1, "STREAMS", x, ">")
-                        if over.wait(0.0005):
-                            return
-                except TimeoutError:  # it is paused
-                    pass
+            with consumer, contextlib.suppress(Closed):
+                for x in streams:
+                    consumer.must("XREADGROUP", "GROUP", "g", "me", "COUNT", 1, "STREAMS", x, ">")
+                    time.sleep(0.0005)
 
         reader = threading.Thread(target=read_them)
         reader.start()
         try:
             code, out, complaint = run_import(f"redis://127.0.0.1:{source.port}", "--to", f"127.0.0.1:{cluster.node(1).redis_port}", "--switch")
         finally:
-            over.set()
+            disconnect(source.port, consumer_id)
             reader.join()
         expect(code == 0 and "same keys" in out, f"{code} {out} {complaint}")
         expect_equal(source, cluster.node(1), [0])
@@ -223,7 +227,7 @@ def a_keyspace_of_many_partitions_takes_it_too(directory):
             code, out, complaint = run_import(f"redis://127.0.0.1:{source.port}", "--to", f"127.0.0.1:{node.redis_port}",
                                               "--keyspace", "many", "--switch")
         expect(code == 0 and "same keys" in out, f"{code} {out} {complaint}")
-        with source.client() as there, node.client(30) as here:
+        with source.client() as there, node.client() as here:
             here.must("SELECT", "many")
             mine = {}
             cursor = b"0"
@@ -326,7 +330,7 @@ def an_export_is_loaded_by_redis(directory):
             there = f"{directory}/second"
             os.makedirs(there)
             done = subprocess.run([binary(), "export", f"{there}/dump.rdb", "--node", f"127.0.0.1:{node.admin_port}"],
-                                  capture_output=True, text=True, timeout=60, check=False)
+                                  capture_output=True, text=True, timeout=WATCHDOG, check=False)
             expect(done.returncode == 0 and os.listdir(there) == ["dump.rdb"], f"{done}")
             with Redis(there) as target, target.client() as back:
                 expect_same(contents(c), contents(back), now_ms())
@@ -334,7 +338,7 @@ def an_export_is_loaded_by_redis(directory):
             here.must("HSET", "timed", "f", "v")
             here.must("HEXPIRE", "timed", 1000, "FIELDS", 1, "f")
             done = subprocess.run([binary(), "export", f"{there}/dump.rdb", "--node", f"127.0.0.1:{node.admin_port}"],
-                                  capture_output=True, text=True, timeout=60, check=False)
+                                  capture_output=True, text=True, timeout=WATCHDOG, check=False)
             expect(done.returncode == 1 and "1 fields" in done.stderr, f"{done}")
 
 

@@ -8,8 +8,8 @@ import threading
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import DIE_WITH_PARENT, Cluster, binary, port_range
-from lib.report import Skip, expect, wait_until
+from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, Cluster, binary, port_range
+from lib.report import SCRIPT_WATCHDOG, WATCHDOG, Skip, expect, wait_until
 from lib.resp import Client, Closed, RespError
 
 def free_port(taken=set()):
@@ -28,7 +28,7 @@ def free_port(taken=set()):
 
 
 def start_quorate(directory, nodes=1, flags=()):
-    cluster = Cluster(directory, nodes, flags=flags)
+    cluster = Cluster(directory, nodes, flags=[*LONG_REQUEST_TIMEOUT, *flags])
     for node in cluster.nodes:
         node.redis_port, node.peer_port, node.admin_port = free_port(), free_port(), free_port()
     cluster.start()
@@ -61,7 +61,7 @@ class Redis:
             expect(self.process.poll() is None, f"{self.program} ended, its log is {self.dir}/log")
             return False
 
-    def client(self, timeout=30.0):
+    def client(self, timeout=WATCHDOG):
         return Client("127.0.0.1", self.port, timeout)
 
     def stop(self):
@@ -100,12 +100,20 @@ def fill(client, count, databases=(0, 5), seed=1):
                 expect(not isinstance(reply, RespError), f"{reply}")
 
 
+def disconnect(port, client_id):
+    """Nothing more of this client is done, also if the server has paused it."""
+    with Client("127.0.0.1", port) as c:
+        c.must("CLIENT", "KILL", "ID", client_id)
+
+
 class Writer:
-    """Writes of all kinds, of few hot keys and of many, until the server takes no more for a moment or it is told to end."""
+    """Writes of all kinds, of few hot keys and of many, until it is told to end."""
 
     def __init__(self, port, keys=3000, single=False):
         self.port, self.keys, self.single = port, keys, single  # single: one key each, as in a cluster
-        self.count, self.over, self.error = 0, False, None
+        self.count = 0
+        self.client = Client("127.0.0.1", port, SCRIPT_WATCHDOG)  # a switch pauses it
+        self.id = self.client.must("CLIENT", "ID")
         self.thread = threading.Thread(target=self._run, daemon=True)
 
     def _request(self, r):
@@ -127,22 +135,22 @@ class Writer:
     def _run(self):
         r = random.Random(self.port)
         try:
-            with Client("127.0.0.1", self.port, 4) as c:
+            with self.client as c:
                 for i in range(3):
                     c.call("XGROUP", "CREATE", f"x{{hot}}{i}", "g", "0", "MKSTREAM")
-                while not self.over:
+                while True:
                     c.pipeline([self._request(r) for _ in range(20)])
                     self.count += 20
                     time.sleep(0.015)  # a source that is faster than the keyspace never ends
-        except (TimeoutError, Closed) as end:
-            self.error = end  # it is paused
+        except (TimeoutError, Closed):
+            pass
 
     def __enter__(self):
         self.thread.start()
         return self
 
     def __exit__(self, *_):
-        self.over = True
+        disconnect(self.port, self.id)
         self.thread.join()
 
 
@@ -221,8 +229,8 @@ def expect_same(there, here, now_ms):
             expect(False, f"{place}: {difference(a, b).lstrip()}")
 
 
-def run_import(*words, seconds=150, **env):
+def run_import(*words, watchdog=5 * WATCHDOG, **env):
     """(exit status, what it printed, what it complained)"""
-    done = subprocess.run([*DIE_WITH_PARENT, binary(), "import", *map(str, words)], capture_output=True, text=True, timeout=seconds,
+    done = subprocess.run([*DIE_WITH_PARENT, binary(), "import", *map(str, words)], capture_output=True, text=True, timeout=watchdog,
                           stdin=subprocess.DEVNULL, check=False, env={**os.environ, **env})
     return done.returncode, done.stdout, done.stderr
