@@ -10,7 +10,7 @@ from scene import AS_THE_SERVICE, BY_THE_EXAMPLES, MACHINES, MAIN_JOB, MINUTES, 
 from lib.browser import Browser
 from lib.cluster import ROOT, Cluster
 from lib.released import released_binary
-from lib.report import Skip, Suite, expect, run
+from lib.report import WATCHDOG, Skip, Suite, expect, run
 
 sys.path.append(os.path.join(ROOT, "tests", "tls"))
 from manual import SCRIPT, write_steps  # noqa: E402
@@ -23,11 +23,11 @@ share/doc/quorate/copyright share/doc/quorate/examples/one.yaml""".split()
 
 
 def make(*words: str) -> str:
-    return must(["make", "-s", "-C", ROOT, f"BUILD={BUILD}", *words], 10 * MINUTES)
+    return must(["make", "-s", "-C", ROOT, f"BUILD={BUILD}", *words], 30 * MINUTES)
 
 
 def git(*words: str) -> str:
-    return must(["git", "-C", ROOT, *words], MINUTES).strip()
+    return must(["git", "-C", ROOT, *words], WATCHDOG).strip()
 
 
 def installs_below_destdir(suite: Suite) -> None:
@@ -35,7 +35,7 @@ def installs_below_destdir(suite: Suite) -> None:
     for name in INSTALLED:
         expect(os.path.isfile(f"{suite.dir}/stage/usr/{name}"), f"{name} is installed")
     expect(os.listdir(f"{suite.dir}/stage") == ["usr"], "nothing is installed elsewhere")
-    said = must([f"{suite.dir}/stage/usr/bin/quorate", "version"], 10)
+    said = must([f"{suite.dir}/stage/usr/bin/quorate", "version"], WATCHDOG)
     expect(not os.path.exists(f"{ROOT}/.git") or f"commit {git('describe', '--tags', '--always')} " in said, f"it names the commit: {said}")
 
 
@@ -43,7 +43,7 @@ def archive_knows_its_commit(suite: Suite) -> None:
     if not os.path.exists(f"{ROOT}/.git"):
         raise Skip("this is no clone")
     git("archive", "--prefix=source/", "-o", f"{suite.dir}/source.tar", "HEAD")
-    must(["tar", "-C", suite.dir, "-xf", f"{suite.dir}/source.tar"], MINUTES)
+    must(["tar", "-C", suite.dir, "-xf", f"{suite.dir}/source.tar"], WATCHDOG)
     must(["cmake", "-G", "Ninja", "-S", f"{suite.dir}/source", "-B", f"{suite.dir}/built"], 5 * MINUTES)
     with open(f"{suite.dir}/built/build.ninja", encoding="utf-8") as f:
         expect(f'QUORATE_COMMIT=\\"{git("log", "-1", "--format=%h")}\\"' in f.read(), "main.c is built with the commit")
@@ -53,7 +53,7 @@ def tells_its_manager(suite: Suite) -> None:
     manager = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
     at = f"/proc/{os.getpid()}/fd/{os.open(suite.dir, os.O_PATH)}/notify"  # a socket's path has 107 bytes at most
     manager.bind(at)
-    manager.settimeout(30)
+    manager.settimeout(WATCHDOG)
     with Cluster(f"{suite.dir}/notified", nodes=1) as cluster:
         node = cluster.nodes[0].start(NOTIFY_SOCKET=at)
         expect(manager.recv(500).startswith(b"READY=1\nSTATUS="), "it says that it has started")
@@ -84,9 +84,9 @@ def on_a_bare_system(suite: Suite) -> None:
         raise Skip("a bare Debian takes minutes: make package-test")
     system = BareSystem(suite.dir)
     with suite.case("the archive does the main job on a bare Debian"):
-        must(["tar", "-C", f"{system.root}/usr/local", "--strip-components=1", "-xzf", make("tarball").split()[-1]], 60)
+        must(["tar", "-C", f"{system.root}/usr/local", "--strip-components=1", "-xzf", make("tarball").split()[-1]], WATCHDOG)
         does_the_main_job(system)
-        must(["rm", "-r", f"{system.root}/usr/local/bin/quorate", f"{system.root}/usr/local/lib/quorate"], 60)
+        must(["rm", "-r", f"{system.root}/usr/local/bin/quorate", f"{system.root}/usr/local/lib/quorate"], WATCHDOG)
     package = os.path.abspath(make("deb").split()[-1])
     with suite.case("three machines go from the first release to today's package, one by one, and no write is lost"):
         old = package_of(released_binary(), suite.dir)

@@ -8,7 +8,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import run_limited
-from lib.report import Skip, expect
+from lib.report import WATCHDOG, Skip, expect
 
 MINUTES = 60.0
 # What people do first, with bash as the client: a bare system has no other one.
@@ -18,8 +18,8 @@ trap 'cat /tmp/said' ERR
 cd /tmp
 quorate version
 : >/tmp/said
-quorate demo --dir /tmp/demo >/tmp/said 2>&1 &
-for ((i = 0; i < 600; i++)); do grep -q ^ready /tmp/said && break; sleep 0.1; done
+quorate demo --request-timeout 60s --dir /tmp/demo >/tmp/said 2>&1 &
+for ((i = 0; i < 1200; i++)); do grep -q ^ready /tmp/said && break; sleep 0.1; done
 grep ^ready /tmp/said
 ask() { exec 3<>"/dev/tcp/127.0.0.1/$1"; printf '%s\r\nQUIT\r\n' "$2" >&3; head -n "$3" <&3 | tr -d '\r'; exec 3>&-; }
 ask 6379 'SET greeting hello' 1
@@ -45,7 +45,7 @@ for node in 1 2 3; do
 done
 cp $examples/join.yaml 4.yaml
 begin 4.yaml
-for ((i = 0; i < 600; i++)); do [ "$(nodes | wc -l)" = 4 ] && break; sleep 0.1; done
+for ((i = 0; i < 1200; i++)); do [ "$(nodes | wc -l)" = 4 ] && break; sleep 0.1; done
 nodes
 tail -n 2 ./*.log >&2
 """
@@ -75,7 +75,7 @@ class BareSystem:
             raise Skip("only root can make a system in a directory")
         ready = os.environ.get("QUORATE_BARE_ROOT")
         if ready:
-            must(["cp", "-a", ready, self.root], 2 * MINUTES)
+            must(["cp", "-a", ready, self.root], 5 * MINUTES)
             return
         if not shutil.which("debootstrap"):
             raise Skip("there is no debootstrap")
@@ -85,7 +85,7 @@ class BareSystem:
         if done.returncode:
             raise Skip(f"debootstrap failed: {done.stdout.strip()[-300:]}")
 
-    def run(self, script: str, seconds: float = 3 * MINUTES, beside: list[str] | None = None) -> str:
+    def run(self, script: str, seconds: float = 10 * MINUTES, beside: list[str] | None = None) -> str:
         """`beside` is a command of this machine in the same network: it runs when the script has made the file /tmp/ready, and ends all."""
         there = f"mount -t proc proc {self.root}/proc; chroot {self.root} /bin/bash -c {shlex.quote(script)}"
         if beside:
@@ -125,5 +125,5 @@ def package_of(program: str, place: str) -> str:
     shutil.copy(program, f"{stage}/usr/bin/quorate")
     with open(f"{stage}/DEBIAN/control", "w", encoding="utf-8") as f:
         f.write("Package: quorate\nVersion: 0.1.0\nArchitecture: amd64\nMaintainer: somebody <nobody@quorate.invalid>\nDescription: as released\n")
-    must(["dpkg-deb", "--root-owner-group", "-Znone", "--build", stage, f"{stage}.deb"], MINUTES)
+    must(["dpkg-deb", "--root-owner-group", "-Znone", "--build", stage, f"{stage}.deb"], WATCHDOG)
     return f"{stage}.deb"

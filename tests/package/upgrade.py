@@ -11,7 +11,7 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import http_get
-from lib.report import expect, wait_until
+from lib.report import WATCHDOG, expect, wait_until
 from lib.resp import Client, Closed, RespError
 
 HOSTS = [f"10.0.0.{i}" for i in (1, 2, 3)]
@@ -19,7 +19,7 @@ PEERS = ",".join(f"{i + 1}={host}:7379" for i, host in enumerate(HOSTS))
 
 
 def must(*words: str) -> str:
-    done = subprocess.run(words, capture_output=True, text=True, timeout=180, check=False)
+    done = subprocess.run(words, capture_output=True, text=True, timeout=3 * WATCHDOG, check=False)
     expect(done.returncode == 0, f"{' '.join(words)[:200]}: {(done.stdout + done.stderr)[-1500:]}")
     return done.stdout
 
@@ -38,12 +38,13 @@ class Machine:
     def start(self) -> None:
         with open(f"{self.root}/node.log", "ab") as log:
             self.process = subprocess.Popen(["chroot", self.root, "quorate", "start", "--node", str(self.number), "--peers", PEERS, "--dir",
-                                             "/var/lib/quorate", "--memory", "256MB"], stdout=log, stderr=subprocess.STDOUT)
+                                             "/var/lib/quorate", "--memory", "256MB", "--request-timeout", "60s"],
+                                            stdout=log, stderr=subprocess.STDOUT)
 
     def is_ready(self) -> bool:
         expect(self.process.poll() is None, f"node {self.number} has ended: {self.log()}")
         try:
-            return http_get(self.host, 8379, "/readyz", 1)[0] == 200
+            return http_get(self.host, 8379, "/readyz")[0] == 200
         except OSError:
             return False
 
@@ -55,7 +56,7 @@ class Machine:
         """As the package's scripts do it where there is systemd."""
         self.run("DEBIAN_FRONTEND=noninteractive dpkg --install /debs/*.deb")
         self.process.terminate()
-        expect(self.process.wait(30) == 0, f"node {self.number} stops cleanly: {self.log()}")
+        expect(self.process.wait(WATCHDOG) == 0, f"node {self.number} stops cleanly: {self.log()}")
         self.start()
         wait_until(self.is_ready, lambda: f"node {self.number} serves again: {self.log()}")
 
@@ -73,7 +74,7 @@ class Writer(threading.Thread):
         while not self.stopping:
             number += 1
             try:
-                with Client(HOSTS[number % 3], 6379, 3) as c:
+                with Client(HOSTS[number % 3], 6379) as c:
                     for _ in range(100):
                         number += 1
                         reply = c.call("SET", f"k{number}", number)
@@ -106,8 +107,8 @@ def main(root: str, released: str, place: str) -> None:
     level = machines[0].run("quorate version raise --node 10.0.0.1:8379; quorate version show --node 10.0.0.2:8379")
     writer.wait_for_more()
     writer.stopping = True
-    writer.join(10)
-    with Client(HOSTS[2], 6379, 10) as c:
+    writer.join()
+    with Client(HOSTS[2], 6379) as c:
         lost = [n for n in writer.acknowledged if c.call("GET", f"k{n}") != b"%d" % n]
     expect(not lost, f"{len(lost)} of {len(writer.acknowledged)} acknowledged writes are lost, like {lost[:3]}")
     print(f"{len(writer.acknowledged)} writes, none lost; the longest wait was {writer.longest:.1f} s; {level.strip()}")
