@@ -95,7 +95,7 @@ set(encrypted_too store_kvs_contract_test store_rocks_crash_test store_rocks_dam
     wal_unit_test)
 
 # Optimizing the code of a test takes longer than running it, except for these. The libraries under test are always optimized.
-set(optimized_tests raft_cluster_test swim_cluster_test pbft_cluster_test pbft_overload_test paxos_model_test crdt_leaf_test
+set(optimized_tests raft_cluster_test swim_cluster_test pbft_cluster_test pbft_overload_test paxos_model_test crdt_leaf_test kv_redis_split_test
     server_door_steps_test server_part_steps_test) # tests/instructions counts these two
 
 # One static library per folder of src/DEPS, linked by what that folder may include. A *_test.c beside

@@ -240,7 +240,7 @@ static inline u64 ring_fill_up(struct ring_world *w, u32 from, u32 to)
 static inline void ring_write_large(struct ring_world *w, u32 node, int count)
 {
     struct buf value = {0};
-    char key[16];
+    char key[24];
 
     for (u32 i = 0; i < 300 * KIB; i++) buf_append_u8(&value, 'x');
     for (int i = 0; i < count; i++) {
