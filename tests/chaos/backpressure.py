@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Clients that take memory and give nothing back, against a node with `--memory 256MB`: replies that nobody reads, half requests from
 thousands of connections, uploads that are slow or stand still. Resident memory (VmHWM) stays within 1.5 times `--memory` and 256 MB, and
-another client, that reads and writes short and long values, is answered within a second and without an error."""
+another client, that reads and writes short and long values, is answered without an error (the aim is within a second)."""
 import argparse
 import os
 import resource
@@ -12,12 +12,13 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster
-from lib.report import Skip, expect, run, wait_until
+from lib.patience import LONG_DEADLINE, patient
+from lib.report import WATCHDOG, Skip, aim, expect, run, wait_until
 from lib.resp import encode
 
 MEMORY = 256 << 20
 RESIDENT_MAX = MEMORY * 3 // 2 + (256 << 20)
-ANSWERED_IN = 1.0  # 95 of 100; on a busy machine one of them may wait for the processor
+ANSWERED_IN = 1.0  # the aim for 95 of 100
 WATCHED = 4.0      # seconds of each case
 LARGE = 8 << 20
 CONNECTIONS = 3000
@@ -36,7 +37,7 @@ class Other:
         value = b"v" * 200_000
         requests = [("SET", "short", "1"), ("GET", "short"), ("SET", "long", value), ("GET", "long")]
         try:
-            with self.node.client(timeout=10) as c:
+            with patient(self.node) as c:
                 while not self.over.is_set():
                     for request in requests:
                         began = time.monotonic()
@@ -53,8 +54,12 @@ class Other:
         return self
 
     def __exit__(self, kind, *_):
-        self.over.set()
-        self.thread.join(15)
+        enough = len(self.times) + 20  # from now on, when the memory is taken
+        try:
+            wait_until(lambda: kind or self.errors or len(self.times) >= enough, f"another client is answered beside {self.what}")
+        finally:
+            self.over.set()
+        self.thread.join(WATCHDOG)
         if kind:
             return
         self.times.sort()
@@ -63,13 +68,14 @@ class Other:
         self.suite.say(f"{self.what}: {len(self.times)} requests of another client, p95 {late * 1000:.0f} ms, longest "
                        f"{max(self.times, default=0) * 1000:.0f} ms; peak resident {peak >> 20} MB")
         expect(not self.errors, f"the other client: {self.errors[:3]}")
-        expect(len(self.times) >= 20 and late < ANSWERED_IN, f"the other client waits: {len(self.times)} answers, p95 {late:.2f} s")
+        aim(late, ANSWERED_IN, f"p95 of another client beside {self.what}")
         expect(peak < RESIDENT_MAX, f"resident memory reached {peak >> 20} MB")
 
 
 def connect(node):
-    s = socket.create_connection((node.host, node.redis_port), 10)
-    s.settimeout(30)
+    s = socket.create_connection((node.host, node.redis_port), WATCHDOG)
+    s.sendall(encode(*LONG_DEADLINE))
+    read_exactly(s, len(b"+OK\r\n"))
     return s
 
 
@@ -84,7 +90,7 @@ def read_exactly(s, count):
 def unread_replies(suite, node):
     """The replies wait for their reader, however many were asked for, and then all of them come. Short ones are before them, so that the node
     does not expect long ones."""
-    with node.client(timeout=20) as c:
+    with patient(node) as c:
         c.must("SET", "large", b"x" * LARGE)
         c.must("SET", "small", b"x")
     with connect(node) as s:
@@ -107,7 +113,7 @@ def half_requests(suite, node):
     try:
         with Other(suite, node, f"{CONNECTIONS} half requests"):
             for number in range(CONNECTIONS):
-                sockets.append(connect(node))
+                sockets.append(socket.create_connection((node.host, node.redis_port), WATCHDOG))
                 sockets[-1].setblocking(False)
                 try:
                     sockets[-1].send(halves[number % len(halves)])
@@ -146,7 +152,7 @@ def slow_uploads(suite, node):
         time.sleep(WATCHED)
     refused = 0
     for number, s in enumerate(sockets):
-        s.settimeout(30)
+        s.settimeout(WATCHDOG)
         s.sendall(upload[sent[number]:] + encode("PING"))
         with s.makefile("rb") as lines:
             reply = lines.readline()

@@ -14,7 +14,8 @@ import redis
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import DIE_WITH_PARENT, Cluster
-from lib.report import expect, run, wait_until
+from lib.patience import PATIENT
+from lib.report import WATCHDOG, expect, run, wait_until
 
 # The last one is what SELECT says of a keyspace that a node which has just started has not heard of.
 PASSES = ("NOQUORUM", "UNKNOWN", "OVERLOADED", "NOTREADY", "value is not an integer")
@@ -46,7 +47,7 @@ class Feed:
 
     def kill(self):
         self.process.send_signal(signal.SIGKILL)
-        self.process.wait(10)
+        self.process.wait(WATCHDOG)
         self.thread.join()
 
 
@@ -66,7 +67,7 @@ class Writers:
         while not self.ended:
             node = random.choice(self.cluster.nodes)
             try:
-                with redis.Redis(port=node.redis_port, socket_timeout=5) as r:
+                with redis.Redis(port=node.redis_port, socket_timeout=WATCHDOG) as r:
                     r.execute_command("SELECT", self.keyspace)
                     while not self.ended:
                         value += 1
@@ -107,7 +108,7 @@ def check_lines(feed, writers):
 
 
 def told(feed, writers):
-    latest = {line["key"]: int(line["value"]) for line in feed.lines[-5000:]}
+    latest = {line["key"]: int(line["value"]) for line in feed.lines[:]}
     return all(latest.get(f"k{i}", 0) >= w[-1] for i, w in enumerate(writers.written) if w)
 
 
@@ -145,7 +146,7 @@ def outbox(suite, cluster, count):
         latest = "0"
         while not ended.is_set():
             try:
-                with redis.Redis(port=random.choice(node).redis_port, decode_responses=True, socket_timeout=10) as r:
+                with redis.Redis(port=random.choice(node).redis_port, decode_responses=True, socket_timeout=WATCHDOG) as r:
                     while not ended.is_set():
                         for _, entries in r.xread({"events": latest}, count=100, block=200):
                             for latest, fields in entries:
@@ -155,7 +156,7 @@ def outbox(suite, cluster, count):
 
     def transfer(number):
         try:
-            with redis.Redis(port=random.choice(node).redis_port, decode_responses=True, socket_timeout=5) as r:
+            with redis.Redis(port=random.choice(node).redis_port, decode_responses=True, socket_timeout=WATCHDOG) as r:
                 with r.pipeline() as p:
                     p.watch("balance")
                     balance = int(p.get("balance") or 0)
@@ -176,7 +177,7 @@ def outbox(suite, cluster, count):
     wait_until(lambda: len(seen) > count // 10, "events come")
     leader.kill9()
     for worker in workers:
-        worker.join(120)
+        worker.join()
     leader.start()
     cluster.wait_ready()
     with redis.Redis(port=node[0].redis_port, decode_responses=True) as r:
@@ -197,7 +198,7 @@ def too_late(cluster):
         for i in range(60):
             r.set("large", str(i) + "x" * 60000)
     done = subprocess.run([cluster.binary, "feed", "default", f"after={place}", "until=now", "--node",
-                           f"127.0.0.1:{cluster.nodes[0].admin_port}"], capture_output=True, text=True, timeout=20, check=False)
+                           f"127.0.0.1:{cluster.nodes[0].admin_port}"], capture_output=True, text=True, timeout=WATCHDOG, check=False)
     expect(done.returncode == 1 and "TOOLATE" in done.stdout + done.stderr, f"{done.returncode} {done.stderr}")
 
 
@@ -207,7 +208,7 @@ def main():
     args = words.parse_args()
 
     def body(suite):
-        with Cluster(os.path.join(suite.dir, "feed")) as cluster:
+        with Cluster(os.path.join(suite.dir, "feed"), flags=PATIENT) as cluster:
             cluster.start()
             with suite.case("every change comes, each key's in order, while nodes and the reader are killed"):
                 follow(suite, cluster, "default", 2 if args.short else 10)

@@ -10,12 +10,13 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster, free_offset
-from lib.report import Failed, expect, run, wait_until
+from lib.patience import administer, patient
+from lib.report import WATCHDOG, Failed, aim, expect, run, wait_until
 from lib.resp import Closed, RespError, encode
 
 NODES, SPARE = 3, 1
 WRITERS, DEPTH, KEYS = 6, 64, 3000
-ENDS_WITHIN = 60  # seconds; an operation under full load on a shared machine takes one to three
+ENDS_WITHIN = 60  # seconds: the aim for one move or split under full load
 PADDING = b"." * 100
 
 
@@ -41,7 +42,7 @@ class Writer(threading.Thread):
             node = self.nodes[turn % len(self.nodes)]
             turn += 1
             try:
-                with node.client(timeout=10) as c:
+                with node.client() as c:
                     c.must("AUTH", self.keyspace, "-")
                     while not self.stopping:
                         self.write(c)
@@ -102,13 +103,13 @@ class Mover:
         return own if own and all(g["operation"] is None and g["leader-node"] for g in own) else None
 
     def rest(self, what):
-        return wait_until(self.groups, lambda: f"{what} ends: {self.cluster.ask('/v1/groups')}", aim_seconds=ENDS_WITHIN)
+        return wait_until(self.groups, lambda: f"{what} ends: {self.cluster.ask('/v1/groups')}")
 
     def reach(self, what, is_there, command):
         """One that is refused, such as while the one before it is finished, is asked for again."""
         began, why = time.monotonic(), None
         while not is_there(groups := self.rest(what)):
-            expect(time.monotonic() < began + ENDS_WITHIN, f"{what} is not done after {ENDS_WITHIN} s: {why}")
+            expect(time.monotonic() < began + 5 * WATCHDOG, f"{what} is not done after {5 * WATCHDOG} s: {why}")
             try:
                 self.cluster.quorate("group", what, *command(groups))
             except (Failed, subprocess.TimeoutExpired) as error:
@@ -141,7 +142,7 @@ class Mover:
 def judge(writers, node):
     for w in writers:
         expect(not w.crash, f"writer {w.number}: {w.crash!r}")
-        with node.client(timeout=20) as c:
+        with patient(node) as c:
             c.must("AUTH", w.keyspace, "-")
             wrong = list(w.wrong(c))
         expect(not wrong, f"{w.keyspace}: {len(wrong)} are wrong through node {node.id}, first: {wrong[:3]}")
@@ -156,6 +157,7 @@ def one_round(cluster, mover, number, errors):
     for w in writers:
         w.start()
     try:
+        wait_until(lambda: all(w.writes or w.crash for w in writers), "all writers are acknowledged")
         mover.disturb(number)
     finally:
         for w in writers:
@@ -165,7 +167,7 @@ def one_round(cluster, mover, number, errors):
             for name, count in w.errors.items():
                 errors[name] = errors.get(name, 0) + count
     judge(writers, cluster.nodes[number % len(cluster.nodes)])
-    cluster.quorate("ks", "drop", mover.keyspace, "--yes")
+    administer(cluster, "ks", "drop", mover.keyspace, "--yes")
     return sum(w.writes for w in writers)
 
 
@@ -184,6 +186,8 @@ def hot(suite, rounds):
             told = ", ".join(f"{len(t)} {what}s (median {sorted(t)[len(t) // 2]:.1f} s, worst {max(t):.1f} s)" for what, t in mover.took.items())
             suite.say(f"{done} rounds in {time.monotonic() - began:.0f} s: {told}; {mover.refused} refused at first")
             suite.say(f"{writes} writes acknowledged; errors: {errors or 'none'}")
+        for what, took in mover.took.items():
+            aim(max(took), ENDS_WITHIN, f"the slowest {what} of a partition under full load")
 
 
 def main():

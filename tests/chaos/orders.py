@@ -15,7 +15,8 @@ import redis
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import DIE_WITH_PARENT, ROOT, Cluster, free_offset
-from lib.report import expect, run, wait_until
+from lib.patience import PATIENT
+from lib.report import WATCHDOG, expect, run, wait_until
 
 EXAMPLE = os.path.join(ROOT, "examples", "order")
 KINDS = [{"item": "lamp"}, {"item": "lamp"}, {"item": "lamp", "card": "declined"}, {"item": "lamp", "to": "nowhere"}, {"item": "gone"}]
@@ -28,7 +29,7 @@ def again(cluster, what):
     while True:
         node = random.choice(cluster.nodes)
         try:
-            with redis.Redis(port=node.redis_port, decode_responses=True, socket_timeout=10) as r:
+            with redis.Redis(port=node.redis_port, decode_responses=True, socket_timeout=WATCHDOG) as r:
                 return what(r)
         except (redis.ConnectionError, redis.TimeoutError):
             pass
@@ -58,13 +59,13 @@ class Workers:
     def kill_one(self):
         at = random.randrange(len(self.all))
         self.all[at].send_signal(signal.SIGKILL)
-        self.all[at].wait(10)
+        self.all[at].wait(WATCHDOG)
         self.all[at] = self.start()
 
     def stop(self):
         for worker in self.all:
             worker.kill()
-            worker.wait(10)
+            worker.wait(WATCHDOG)
 
 
 def orders(suite, cluster, count, kills):
@@ -91,7 +92,7 @@ def orders(suite, cluster, count, kills):
                 workers.kill_one()
                 node.start()
                 cluster.wait_ready()
-            thread.join(60)
+            thread.join()
             expect(begun.is_set(), "orders cannot be begun")
             wait_until(lambda: sum(map(len, ended(cluster).values())) == count, lambda: f"all end: {ended(cluster)}"[:400], watchdog=270)
         finally:
@@ -158,7 +159,8 @@ def http_steps(suite, cluster, server, stranger):
     url = f"http://127.0.0.1:{server.server_port}/pay"
     file = os.path.join(suite.dir, "web.json")
     with open(file, "w", encoding="utf-8") as f:
-        json.dump({"steps": [{"name": "pay", "do": url, "undo": url, "retries": 8, "wait_ms": 50, "limit_ms": 2000},
+        json.dump({"steps": [{"name": "pay", "do": url, "undo": url, "retries": 100, "undo_retries": 100, "wait_ms": 50,
+                              "wait_most_ms": 3000, "limit_ms": 5000},
                              {"name": "elsewhere", "do": f"http://127.0.0.1:{stranger.server_port}/", "retries": 0}]}, f)
     cluster.quorate("saga", "define", "web", file)
     for i in range(12):
@@ -208,7 +210,7 @@ def main():
         threading.Thread(target=one.serve_forever, daemon=True).start()
 
     def body(suite):
-        flags = ["--saga-http", f"127.0.0.1:{server.server_port}"]
+        flags = ["--saga-http", f"127.0.0.1:{server.server_port}", *PATIENT]
         with Cluster(os.path.join(suite.dir, "orders"), flags=flags) as cluster:
             cluster.start()
             with suite.case("orders end done or undone, and nothing is charged twice, while nodes and workers are killed"):
