@@ -11,11 +11,12 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import ROOT, Cluster, binary_path, run_limited
 from lib.history import History
 from lib.load import Load, judge
-from lib.report import Failed, Skip, expect, run, wait_until
-from lib.resp import Closed, RespError
+from lib.patience import PATIENT
+from lib.report import SCRIPT_WATCHDOG, Failed, Skip, expect, run, wait_until
+from lib.resp import Closed
 
 SMALL = ["--value-max", "256KB", "--wal-segment", "2MB", "--log-keep", "1MB", "--checkpoint-dirty", "64KB",
-         "--checkpoint-every", "100ms", "--memory", "64MB"]
+         "--checkpoint-every", "100ms", "--memory", "64MB", *PATIENT]
 
 
 def faults_binary(suite, may_build):
@@ -28,7 +29,7 @@ def faults_binary(suite, may_build):
     started = time.monotonic()
     for words in (["cmake", "-S", ROOT, "-B", folder, "-G", "Ninja", "-DQUORATE_FAULTS=ON"],
                   ["ninja", "-C", folder, "quorate"]):
-        done = run_limited(words, 900)
+        done = run_limited(words, SCRIPT_WATCHDOG)
         if done.returncode:
             raise Failed(f"{' '.join(words)}: {(done.stdout + done.stderr)[-1500:]}")
     suite.say(f"built {path} in {time.monotonic() - started:.0f} s")
@@ -47,7 +48,7 @@ def run_script(node, turn, acknowledged, maybe, pipeline):
     """Write until the node dies or the script is over. What is acknowledged, and what may be done."""
     waiting = []
     try:
-        with node.client(timeout=8) as c:
+        with node.client() as c:
             items = list(script(turn))
             for at in range(0, len(items), pipeline):
                 waiting = items[at : at + pipeline]
@@ -60,13 +61,13 @@ def run_script(node, turn, acknowledged, maybe, pipeline):
                     if reply == "OK":
                         acknowledged[key] = value
                         maybe[key] = maybe[key][maybe[key].index(value) + 1 :]
-    except (Closed, TimeoutError):
+    except Closed:
         return False
     return True
 
 
 def verify_all(node, acknowledged, maybe):
-    with node.client(timeout=8) as c:
+    with node.client() as c:
         for key in {**acknowledged, **maybe}:
             got = c.must("GET", key)
             fine = [acknowledged[key]] if key in acknowledged else [None]
@@ -79,7 +80,7 @@ def verify_all(node, acknowledged, maybe):
                 maybe[key] = []
 
 
-def wait_up(node, seconds=10):
+def wait_up(node):
     """Serves, or has ended. True if it serves."""
     wait_until(lambda: not node.alive() or node.is_ready(), "the node serves or ends", every=0.005)
     return node.alive()
@@ -121,15 +122,14 @@ def one_node(suite, faulty, name, variable, ks, extra=None, must_fail=True):
 
 def dies_soon(node):
     """The script is over; a fault that struck in its last moments shows at once."""
-    try:
-        with node.client(timeout=1) as c:
-            return isinstance(c.call("GET", "k0"), RespError) and not node.alive()
-    except (Closed, TimeoutError):
-        pass
-    try:
-        node.wait_dead()
-    except Failed:
-        pass
+    def answers():
+        try:
+            with node.client() as c:
+                c.call("GET", "k0")
+        except Closed:
+            return False
+        return True
+    wait_until(lambda: not node.alive() or answers(), "the node answers or ends")
     return not node.alive()
 
 

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Hashes, sets, sorted sets and lists of many elements, together larger than `--memory`: they are whole on every node,
-after a restart of all (under 5 s), after their partition was split, and on a node that joined and took replicas."""
+after a restart of all (the aim is 5 s), after their partition was split, and on a node that joined and took replicas."""
 import argparse
 import os
 import sys
@@ -8,6 +8,7 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster
+from lib.patience import PATIENT, administer
 from lib.report import aim, expect, run, wait_until
 
 MEMORY_MB = 64
@@ -39,19 +40,19 @@ def write_all(client, count: int) -> None:
         for key in range(KEYS):
             for start in range(0, count, 500):
                 commands = [element(kind, key, i) for i in range(start, min(start + 500, count))]
-                for reply in client.pipeline(commands, timeout=30):
+                for reply in client.pipeline(commands):
                     expect(isinstance(reply, int), f"{commands[0][0]} answered {reply!r}")
 
 
 def check_all(node, count: int) -> None:
     """Lengths, and elements from the whole of each value."""
-    with node.client(timeout=30) as client:
+    with node.client() as client:
         for kind in KINDS:
             for key in range(KEYS):
                 length = client.call(LENGTH[kind], f"{kind}:{key}")
                 expect(length == count, f"node {node.id}: {kind}:{key} has {length} elements, not {count}")
                 probes = [probe(kind, key, i) for i in range(0, count, max(1, count // 200))]
-                for (command, wanted), got in zip(probes, client.pipeline([p[0] for p in probes], timeout=30)):
+                for (command, wanted), got in zip(probes, client.pipeline([p[0] for p in probes])):
                     got = got.encode() if isinstance(got, str) else got
                     expect(got == wanted, f"node {node.id}: {command} answers {got!r:.80}")
 
@@ -88,19 +89,19 @@ def main() -> None:
     count = 6_000 if args.short else 60_000
 
     def body(suite) -> None:
-        with Cluster(os.path.join(suite.dir, "cluster"), flags=["--memory", f"{MEMORY_MB}MB"]) as cluster:
+        with Cluster(os.path.join(suite.dir, "cluster"), flags=["--memory", f"{MEMORY_MB}MB", *PATIENT]) as cluster:
             leader = cluster.start()
             with suite.case(f"{len(KINDS) * KEYS} values of {count} elements are written and read on every node"):
-                with leader.client(timeout=30) as client:
+                with leader.client() as client:
                     write_all(client, count)
                 for n in cluster.nodes:
                     check_all(n, count)
-            with suite.case("after a restart of all nodes they are whole, and it takes under 5 s"):
+            with suite.case("after a restart of all nodes they are whole"):
                 took = restart_all(cluster, count)
                 suite.say(f"{took:.2f} s")
-                aim(took, RESTART_MAX, "all nodes serve again")
+                aim(took, RESTART_MAX, "all nodes restart with large collections")
             with suite.case("their partition is split, and each half has its values with all their elements"):
-                cluster.quorate("group", "split", str(groups(cluster)[0]["id"]))
+                administer(cluster, "group", "split", str(wait_until(lambda: groups(cluster), "the groups are listed")[0]["id"]))
                 wait_until(lambda: is_split(cluster), "both halves are led")
                 for n in cluster.nodes:
                     check_all(n, count)

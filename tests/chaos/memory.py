@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """`--memory 256MB` and data larger than that: 2 GB of values are written and read back exactly, each node's resident
-memory stays under 512 MB all the time (VmHWM), and a restart takes under 5 s."""
+memory stays under 512 MB all the time (VmHWM), and the nodes restart (the aim is 5 s)."""
 import argparse
 import os
 import random
@@ -9,7 +9,8 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster
-from lib.report import Failed, Skip, aim, expect, run, wait_until
+from lib.patience import PATIENT
+from lib.report import WATCHDOG, Failed, Skip, aim, expect, run, wait_until
 from lib.resp import RespError
 
 RESIDENT_MAX_KB = 512 * 1024
@@ -57,16 +58,16 @@ def write_all(client, total):
 
 
 def write_batch(client, batch):
-    end = time.monotonic() + 60
+    end = time.monotonic() + WATCHDOG
     while batch:
-        replies = client.pipeline([("SET", k, value_of(k, s)) for k, s in batch], timeout=30)
+        replies = client.pipeline([("SET", k, value_of(k, s)) for k, s in batch])
         again = []
         for item, reply in zip(batch, replies):
             if isinstance(reply, RespError):
                 expect(reply.name in ("OVERLOADED", "UNKNOWN", "NOQUORUM"), f"SET answered {reply!r}")
                 again.append(item)
         if again and time.monotonic() > end:
-            raise Failed(f"writes are refused for 60 s: {replies[-1]!r}")
+            raise Failed(f"writes are refused for {WATCHDOG} s: {replies[-1]!r}")
         batch = again
 
 
@@ -78,7 +79,7 @@ def read_all(client, total):
             batch.append((key, size))
             room -= size
         if key is None or room <= 0 or len(batch) >= 512:
-            replies = client.pipeline([("GET", k) for k, _ in batch], timeout=30)
+            replies = client.pipeline([("GET", k) for k, _ in batch])
             for (k, s), got in zip(batch, replies):
                 expect(got == value_of(k, s), f"{k} of {s} bytes reads back as {got!r:.60}")
                 bytes_read += s
@@ -106,7 +107,7 @@ def restart_time(cluster, nodes, key, size):
 
     def answers():
         try:
-            with nodes[0].client(timeout=2) as c:
+            with nodes[0].client() as c:
                 return c.call("GET", key) == value_of(key, size)
         except Exception:  # pylint: disable=broad-except
             return False
@@ -125,7 +126,7 @@ def main():
         space = os.statvfs(suite.dir)
         if space.f_bavail * space.f_frsize < total * 3 * 4:
             raise Skip(f"{suite.dir} has less than {total * 12 >> 30} GB free")
-        with Cluster(os.path.join(suite.dir, "cluster"), flags=["--memory", "256MB"]) as cluster:
+        with Cluster(os.path.join(suite.dir, "cluster"), flags=["--memory", "256MB", *PATIENT]) as cluster:
             leader = cluster.start()
             first_key, first_size = next(iter(plan(total)))
             with suite.case(f"{total / (1 << 30):g} GB of values are written with --memory 256MB"):
@@ -141,11 +142,11 @@ def main():
                         done = read_all(c, total)
                     suite.say(f"node {n.id}: {done / (time.monotonic() - started) / 1e6:.0f} MB/s")
                 check_resident(suite, cluster, "after reading")
-            with suite.case("a restart of one node, and of all, takes under 5 s"):
+            with suite.case("one node restarts, and then all"):
                 one = restart_time(cluster, [cluster.followers()[0]], first_key, first_size)
                 every = restart_time(cluster, cluster.nodes, first_key, first_size)
                 suite.say(f"one node {one:.2f} s, all three {every:.2f} s")
-                aim(max(one, every), RESTART_MAX, "a restart")
+                aim(max(one, every), RESTART_MAX, "a restart with more data than memory")
             with suite.case("after the restart everything is there"):
                 with cluster.leader().client() as c:
                     read_all(c, total)

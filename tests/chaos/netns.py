@@ -67,7 +67,7 @@ def plans():
 def one_cut(suite, cluster, net, load, plan):
     leader = cluster.leader()
     followers = [n for n in cluster.nodes if n is not leader]
-    term = leader.own_row()["term"]
+    term = wait_until(leader.own_row, "the leader tells its term")["term"]
     serving = plan(net, leader, followers)
     seconds = cluster.first_write(serving, "cut") if serving else 0.0
     busy = time.monotonic() + 2.0  # the load runs on against the cut for a while: the test's input
@@ -77,10 +77,10 @@ def one_cut(suite, cluster, net, load, plan):
     healed = cluster.first_write(cluster.nodes, "healed")
     for n in cluster.nodes:
         cluster.wait_caught_up(n)
-    now_term = cluster.leader().own_row()["term"]
+    now_term = wait_until(cluster.leader().own_row, "the leader tells its term")["term"]
     suite.say(f"{plan.__name__.replace('_', ' ')}: writes after {seconds * 1000:.0f} ms, after healing through "
               f"all in {healed * 1000:.0f} ms, terms +{now_term - term}")
-    aim(seconds, RECOVER_MAX, f"{plan.__name__}: writes on the side of the quorum")
+    aim(seconds, RECOVER_MAX, f"links cut, {plan.__name__.replace('_', ' ')}: writes on the side of the quorum")
     return now_term - term
 
 

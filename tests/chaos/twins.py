@@ -14,10 +14,11 @@ import time
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import reshape
 from lib.cluster import DIE_WITH_PARENT, Cluster, free_offset
-from lib.report import Failed, Skip, expect, run, wait_until
+from lib.patience import patient
+from lib.report import WATCHDOG, Failed, Skip, expect, run, wait_until
 from lib.resp import Client, Closed, RespError
 
-RETRIABLE = {"NOQUORUM", "UNKNOWN", "OVERLOADED", "NOTREADY"}
+RETRIABLE = {"NOQUORUM", "UNKNOWN", "OVERLOADED", "NOTREADY", "BUSY"}
 # Small logs and early checkpoints: nodes that were away get snapshots.
 COMPACTING = ["--memory", "128MB", "--value-max", "1MB", "--wal-segment", "8MB", "--log-keep", "1MB", "--checkpoint-dirty", "512KB", "--checkpoint-every", "2s"]
 PADDING = [0, 0, 0, 3, 20, 70, 70, 200]
@@ -115,7 +116,10 @@ class Worker:
 
     def connect(self):
         if not self.client:
-            self.client = self.r.choice(self.test.cluster.nodes).client(timeout=4)
+            try:
+                self.client = self.r.choice(self.test.cluster.nodes).client(timeout=self.test.give_up)
+            except AssertionError as refused:  # a node that has just started does not know the keyspace yet
+                raise Closed(str(refused)) from refused
         return self.client
 
     def away(self):
@@ -126,7 +130,7 @@ class Worker:
 
     def ask(self, *words):
         """Until it is answered: for reads, and calls of a session."""
-        end = time.monotonic() + 60
+        end = time.monotonic() + WATCHDOG
         while True:
             try:
                 reply = self.connect().call(*words)
@@ -136,7 +140,7 @@ class Worker:
                 reply = error
             self.away()
             if time.monotonic() > end:
-                raise Failed(f"no answer to {words[0]} for a minute, last {reply!r:.200}")
+                raise Failed(f"no answer to {words[0]} for {WATCHDOG} s, last {reply!r:.200}")
 
     def open_session(self):
         self.session, self.seq = self.ask("Q.SESSION", "OPEN", "TTL", "3600"), 0
@@ -153,7 +157,7 @@ class Twin(Worker):
         self.open_session()
         commands = Commands(self.test.seed * 77 + self.number, f"t{self.number}")
         last = collections.deque(maxlen=6)
-        with Client("127.0.0.1", self.test.redis_port, 20) as redis:
+        with Client("127.0.0.1", self.test.redis_port) as redis:
             while not self.test.ended:
                 if self.r.random() < 0.5:
                     command = commands.write()
@@ -253,6 +257,7 @@ class Test:
     def __init__(self, cluster, redis_port, seed, pause):
         self.cluster, self.redis_port, self.seed, self.pause = cluster, redis_port, seed, pause
         self.ended = self.drained = False
+        self.give_up = 4  # seconds, while nodes are paused
         self.wrong, self.sent, self.taken = [], [], []
         self.queues = [f"{kind}queue{i}" for i in range(3) for kind in "lz"]
         self.counts = collections.Counter()
@@ -263,25 +268,28 @@ class Test:
 
     def judge(self, twins):
         """After the last disturbance: nothing was wrong, no job is missing or taken twice, and the replicas are the same."""
+        self.give_up = WATCHDOG
+        wait_until(lambda: self.wrong or self.counts["compared"] >= 1000 and self.counts["pairs read"] >= 20 and len(self.taken) >= 50,
+                   lambda: f"the clients have done enough: {dict(self.counts)}, {len(self.taken)} jobs")
         self.ended = True
         for w in self.workers:
             if not isinstance(w, Taker):
-                w.thread.join(90)
+                w.thread.join(WATCHDOG)
                 expect(not w.thread.is_alive(), f"{type(w).__name__} {w.number} does not come to its end")
-        with self.cluster.nodes[0].client() as c:
+        with patient(self.cluster.nodes[0]) as c:
             wait_until(lambda: not sum(c.must("EXISTS", q) for q in self.queues), "the queues are emptied")
         self.drained = True
         for w in self.workers:
-            w.thread.join(20)
+            w.thread.join(WATCHDOG)
         expect(not self.wrong, "\n    ".join(self.wrong))
         twice = [job for job, times in collections.Counter(self.taken).items() if times > 1]
         expect(not twice, f"{len(twice)} jobs were taken twice, such as {twice[:5]}")
         missing = set(self.sent) - set(self.taken)
         expect(len(missing) <= self.counts["takes without an answer"], f"{len(missing)} of {len(self.sent)} jobs are missing, such as {sorted(missing)[:5]}")
-        with Client("127.0.0.1", self.redis_port, 20) as redis:
+        with Client("127.0.0.1", self.redis_port) as redis:
             keys = sorted(redis.must("KEYS", "*"))
             for node in self.cluster.nodes:
-                with node.client(timeout=20) as c:
+                with patient(node) as c:
                     for key in keys:
                         kind = redis.must("TYPE", key)
                         command = {"hash": ["HGETALL", key], "list": ["LRANGE", key, 0, -1], "set": ["SMEMBERS", key],

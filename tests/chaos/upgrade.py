@@ -3,6 +3,7 @@
 of its groups, goes back to the released one, comes forward again and is raised to the newest level: under clients whose
 history is checked, in three keyspaces. Nothing that was acknowledged is missing, and no call of a session runs twice."""
 import argparse
+import contextlib
 import os
 import random
 import sys
@@ -13,8 +14,9 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster, Node
 from lib.history import History
 from lib.load import Load, read_back
+from lib.patience import PATIENT, administer
 from lib.released import RELEASED, released_binary
-from lib.report import Failed, expect, run, wait_until
+from lib.report import WATCHDOG, Failed, expect, run, wait_until
 from lib.resp import Closed, RespError
 
 KEYSPACES = (None, "orders", "events", "quick")  # the default one, one cut by slots, one by keys, one in memory
@@ -49,7 +51,7 @@ class Counter:
             node = self.nodes[turn % len(self.nodes)]
             turn += 1
             try:
-                with node.client(timeout=3) as c:
+                with node.client() as c:
                     reply = c.call(*words)
                 if not isinstance(reply, RespError) or reply.name not in RETRIABLE:
                     return reply
@@ -72,7 +74,7 @@ class Counter:
 
     def stop(self):
         self.stopping = True
-        self.thread.join(60)
+        self.thread.join(WATCHDOG)
         expect(not self.wrong, self.wrong)
         expect(self._ask("GET", "once") == str(self.calls).encode(), f"not {self.calls} after so many calls")
 
@@ -93,7 +95,7 @@ class Clients:
         self.counter.start()
         return self
 
-    def go_on(self, seconds=40):
+    def go_on(self):
         """Every living node acknowledges writes into every keyspace, asked only now."""
         living = [n.id for n in self.cluster.nodes if n.serving()]
         before = [dict(load.acks) for load in self.loads]
@@ -150,21 +152,22 @@ def groups(cluster, keyspace):
 
 def reshape(cluster, clients, number):
     """What an operator may do while programs differ: split and merge a group, make and drop a keyspace."""
-    before = groups(cluster, "orders")
-    cluster.quorate("group", "split", str(before[0]["id"]))
+    before = wait_until(lambda: groups(cluster, "orders"), "the groups are listed")
+    administer(cluster, "group", "split", str(before[0]["id"]))
     wait_until(lambda: len(groups(cluster, "orders")) == len(before) + 1, "a group is split", every=0.2)
     clients.go_on()
     cluster.make_keyspace(f"short{number}", "partitions=hash:2")
     wait_until(lambda: all(g["leader-node"] for g in groups(cluster, f"short{number}")), "a new keyspace is led", every=0.2)
-    cluster.quorate("ks", "drop", f"short{number}")
-    cluster.quorate("group", "merge", str(before[0]["id"]))
+    administer(cluster, "ks", "drop", f"short{number}")
+    administer(cluster, "group", "merge", str(before[0]["id"]))
     wait_until(lambda: len(groups(cluster, "orders")) == len(before) and
                not any(g["operation"] for g in groups(cluster, "orders")), "it is merged again", every=0.2)
     clients.go_on()
 
 
 def serves(cluster):
-    return min(row["version-max"] for row in cluster.ask("/v1/nodes?leader=1")["nodes"])
+    answer = cluster.ask("/v1/nodes?leader=1")
+    return min(row["version-max"] for row in answer["nodes"]) if answer else 0
 
 
 def forth_and_back(suite, old, short, seed):
@@ -199,7 +202,7 @@ def forth_and_back(suite, old, short, seed):
             for n in chance.sample(cluster.nodes, 3):
                 restart_with(cluster, clients, n, new)
             wait_until(lambda: serves(cluster) > 1, "the core knows what the nodes serve")
-            cluster.quorate("version", "raise")
+            administer(cluster, "version", "raise")
             suite.say(cluster.quorate("version", "show").strip().splitlines()[-1])
             reshape(cluster, clients, 3)
             kill_some(cluster, clients, chance, kills)
@@ -234,7 +237,7 @@ def any_write(chance):
 def held(node):
     """{database: {key: [value, end]}} as this node's own replica has it."""
     found = {}
-    with node.client(timeout=10) as c:
+    with node.client() as c:
         c.must("CLIENT", "LEVEL", "local")
         for db in range(3):
             c.must("SELECT", str(db))
@@ -247,7 +250,7 @@ def held(node):
 def replicas_agree(suite, old, seed, writes):
     """Two programs apply the same log, led by one and by the other: a rule that changed between them shows here."""
     chance = random.Random(seed)
-    cluster = Cluster(os.path.join(suite.dir, "agree"), flags=COMPACTING)
+    cluster = Cluster(os.path.join(suite.dir, "agree"), flags=COMPACTING + PATIENT)
     cluster.nodes = [Versioned(cluster, n) for n in (1, 2, 3)]
     with cluster:
         for n, program in zip(cluster.nodes, (old, cluster.binary, old)):
@@ -256,17 +259,16 @@ def replicas_agree(suite, old, seed, writes):
         group = None
         for turn in range(4):
             to = cluster.node(1 + turn % 2)
-            wait_until(lambda: groups(cluster, "default"), "the map is known")
-            group = groups(cluster, "default")[0]["id"]
+            group = wait_until(lambda: groups(cluster, "default"), "the map is known")[0]["id"]
 
             def leads(to=to):
-                cluster.quorate("group", "transfer", str(group), f"to={to.id}")
+                with contextlib.suppress(Failed):  # that node may be behind for a moment
+                    cluster.quorate("group", "transfer", str(group), f"to={to.id}")
                 return cluster.leader() is to
             wait_until(leads, f"node {to.id} leads", every=0.5)
-            with cluster.node(3).client(timeout=10) as c:
+            with cluster.node(3).client() as c:
                 for _ in range(writes // 4 // 50):
                     c.pipeline([any_write(chance) for _ in range(50)])
-        time.sleep(0.2)  # what ends soon has ended
         states = {}
 
         def equal():
@@ -284,7 +286,7 @@ def members_of(cluster, keyspace):
 
 def stands_still_and_goes_on(suite, old):
     """Five released nodes found a cluster, and a drain stands still: the map and the groups have counted replica numbers apart."""
-    cluster = Cluster(os.path.join(suite.dir, "founders"), 5)
+    cluster = Cluster(os.path.join(suite.dir, "founders"), 5, PATIENT)
     cluster.nodes = [Versioned(cluster, n + 1) for n in range(5)]
     with cluster:
         for n in cluster.nodes:
@@ -296,7 +298,7 @@ def stands_still_and_goes_on(suite, old):
         with cluster.node(1).client() as c:
             for i in range(200):
                 c.must("SET", f"k{i}", f"v{i}")
-        cluster.quorate("node", "drain", str(leaving))
+        cluster.drain(leaving)
         time.sleep(5)  # the input of this test: it has not moved on by then, and never will
         stood = [k for k in ("core", "default") if leaving in members_of(cluster, k)]
         suite.say(f"after 5 s still on node {leaving}: {', '.join(stood) or 'nothing'}")
