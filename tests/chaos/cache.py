@@ -9,8 +9,7 @@ import threading
 from typing import List
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import Cluster, Node
-from lib.patience import PATIENT
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, Node
 from lib.report import Suite, expect, run, wait_until
 from lib.resp import Closed, RespError, encode
 
@@ -119,7 +118,7 @@ def main() -> None:
     args = words.parse_args()
 
     def body(suite: Suite) -> None:
-        with Cluster(os.path.join(suite.dir, "nodes"), flags=PATIENT) as cluster:
+        with Cluster(os.path.join(suite.dir, "nodes"), flags=LONG_REQUEST_TIMEOUT) as cluster:
             cluster.start()
             with cluster.nodes[0].client() as client:
                 client.must("CONFIG", "SET", "maxmemory", str(LIMIT), "maxmemory-policy", "allkeys-lru")

@@ -8,15 +8,14 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import ROOT, Cluster, binary_path, run_limited
+from lib.cluster import LONG_REQUEST_TIMEOUT, ROOT, Cluster, binary_path, run_limited
 from lib.history import History
 from lib.load import Load, judge
-from lib.patience import PATIENT
 from lib.report import SCRIPT_WATCHDOG, Failed, Skip, expect, run, wait_until
 from lib.resp import Closed
 
 SMALL = ["--value-max", "256KB", "--wal-segment", "2MB", "--log-keep", "1MB", "--checkpoint-dirty", "64KB",
-         "--checkpoint-every", "100ms", "--memory", "64MB", *PATIENT]
+         "--checkpoint-every", "100ms", "--memory", "64MB", *LONG_REQUEST_TIMEOUT]
 
 
 def faults_binary(suite, may_build):

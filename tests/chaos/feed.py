@@ -13,8 +13,7 @@ import threading
 import redis
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import DIE_WITH_PARENT, Cluster
-from lib.patience import PATIENT
+from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, Cluster
 from lib.report import WATCHDOG, expect, run, wait_until
 
 # The last one is what SELECT says of a keyspace that a node which has just started has not heard of.
@@ -208,7 +207,7 @@ def main():
     args = words.parse_args()
 
     def body(suite):
-        with Cluster(os.path.join(suite.dir, "feed"), flags=PATIENT) as cluster:
+        with Cluster(os.path.join(suite.dir, "feed"), flags=LONG_REQUEST_TIMEOUT) as cluster:
             cluster.start()
             with suite.case("every change comes, each key's in order, while nodes and the reader are killed"):
                 follow(suite, cluster, "default", 2 if args.short else 10)

@@ -12,8 +12,7 @@ import time
 import redis
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import Cluster
-from lib.patience import PATIENT
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
 from lib.report import WATCHDOG, expect, run, wait_until
 
 WORKERS = 8  # of each kind
@@ -169,7 +168,7 @@ def main():
 
     def body(suite):
         # A BRPOP whose leader dies waits for the next one, however long that takes: of one that is given up nobody knows what it took.
-        with Cluster(os.path.join(suite.dir, "jobs"), flags=PATIENT) as cluster:
+        with Cluster(os.path.join(suite.dir, "jobs"), flags=LONG_REQUEST_TIMEOUT) as cluster:
             cluster.start()
             with suite.case("clients that wait are served in the order in which they came"):
                 order(cluster, 12)

@@ -7,8 +7,8 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import Cluster
-from lib.patience import PATIENT, administer
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
+from lib.patience import administer
 from lib.report import aim, expect, run, wait_until
 
 MEMORY_MB = 64
@@ -89,7 +89,7 @@ def main() -> None:
     count = 6_000 if args.short else 60_000
 
     def body(suite) -> None:
-        with Cluster(os.path.join(suite.dir, "cluster"), flags=["--memory", f"{MEMORY_MB}MB", *PATIENT]) as cluster:
+        with Cluster(os.path.join(suite.dir, "cluster"), flags=["--memory", f"{MEMORY_MB}MB", *LONG_REQUEST_TIMEOUT]) as cluster:
             leader = cluster.start()
             with suite.case(f"{len(KINDS) * KEYS} values of {count} elements are written and read on every node"):
                 with leader.client() as client:

@@ -11,8 +11,7 @@ import threading
 import redis
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import DIE_WITH_PARENT, Cluster
-from lib.patience import PATIENT
+from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, Cluster
 from lib.report import WATCHDOG, expect, run, wait_until
 
 LONG_MS = 3600000  # a lease that does not expire during the test
@@ -185,7 +184,7 @@ def main():
     args = words.parse_args()
 
     def body(suite):
-        with Cluster(os.path.join(suite.dir, "locks"), flags=PATIENT) as cluster:
+        with Cluster(os.path.join(suite.dir, "locks"), flags=LONG_REQUEST_TIMEOUT) as cluster:
             cluster.start()
             with suite.case("a holder that was stopped past its lease writes late, and is refused"):
                 overtaken(cluster)

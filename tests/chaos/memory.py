@@ -8,8 +8,7 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import Cluster
-from lib.patience import PATIENT
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
 from lib.report import WATCHDOG, Failed, Skip, aim, expect, run, wait_until
 from lib.resp import RespError
 
@@ -126,7 +125,7 @@ def main():
         space = os.statvfs(suite.dir)
         if space.f_bavail * space.f_frsize < total * 3 * 4:
             raise Skip(f"{suite.dir} has less than {total * 12 >> 30} GB free")
-        with Cluster(os.path.join(suite.dir, "cluster"), flags=["--memory", "256MB", *PATIENT]) as cluster:
+        with Cluster(os.path.join(suite.dir, "cluster"), flags=["--memory", "256MB", *LONG_REQUEST_TIMEOUT]) as cluster:
             leader = cluster.start()
             first_key, first_size = next(iter(plan(total)))
             with suite.case(f"{total / (1 << 30):g} GB of values are written with --memory 256MB"):

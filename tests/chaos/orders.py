@@ -14,8 +14,7 @@ import threading
 import redis
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import DIE_WITH_PARENT, ROOT, Cluster, free_offset
-from lib.patience import PATIENT
+from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, ROOT, Cluster, free_offset
 from lib.report import WATCHDOG, expect, run, wait_until
 
 EXAMPLE = os.path.join(ROOT, "examples", "order")
@@ -210,7 +209,7 @@ def main():
         threading.Thread(target=one.serve_forever, daemon=True).start()
 
     def body(suite):
-        flags = ["--saga-http", f"127.0.0.1:{server.server_port}", *PATIENT]
+        flags = ["--saga-http", f"127.0.0.1:{server.server_port}", *LONG_REQUEST_TIMEOUT]
         with Cluster(os.path.join(suite.dir, "orders"), flags=flags) as cluster:
             cluster.start()
             with suite.case("orders end done or undone, and nothing is charged twice, while nodes and workers are killed"):

@@ -13,8 +13,8 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import DIE_WITH_PARENT, Cluster, http_get
-from lib.patience import LONG_DEADLINE, PATIENT, administer
+from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, Cluster, http_get
+from lib.patience import LONG_DEADLINE, administer
 from lib.report import WATCHDOG, Skip, aim, expect, run, wait_until
 from lib.resp import Client, RespError, encode
 
@@ -202,7 +202,7 @@ def main():
     def body(suite):
         if not shutil.which("redis-benchmark"):
             raise Skip("there is no redis-benchmark")
-        with Cluster(os.path.join(suite.dir, "cluster"), flags=["--memory", "512MB", *PATIENT]) as cluster:  # redis-benchmark ends at an error
+        with Cluster(os.path.join(suite.dir, "cluster"), flags=["--memory", "512MB", *LONG_REQUEST_TIMEOUT]) as cluster:  # redis-benchmark ends at an error
             node = cluster.start()
             number = make_keyspaces(cluster, node)
             suite.say("milliseconds: p50/p99/max")

@@ -8,8 +8,7 @@ import threading
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import Cluster
-from lib.patience import PATIENT
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
 from lib.report import WATCHDOG, expect, run, wait_until
 from lib.resp import RespError
 
@@ -104,7 +103,7 @@ def main():
     args = words.parse_args()
 
     def body(suite):
-        with Cluster(os.path.join(suite.dir, "cluster"), flags=[*PATIENT, "--entry-time", "1h"]) as cluster:
+        with Cluster(os.path.join(suite.dir, "cluster"), flags=[*LONG_REQUEST_TIMEOUT, "--entry-time", "1h"]) as cluster:
             cluster.start()
             for i in range(1 if args.short else 5):
                 with suite.case(f"a script goes on when its leader dies, and runs once ({i + 1})"):

@@ -8,8 +8,7 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import Cluster
-from lib.patience import PATIENT
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
 from lib.report import WATCHDOG, Failed, expect, run, wait_until
 from lib.resp import Closed, RespError, encode
 
@@ -196,7 +195,7 @@ def main():
     def body(suite):
         chance = random.Random(args.seed)
         suite.say(f"seed {args.seed}")
-        with Cluster(os.path.join(suite.dir, "cluster"), flags=COMPACTING + PATIENT) as cluster:
+        with Cluster(os.path.join(suite.dir, "cluster"), flags=COMPACTING + LONG_REQUEST_TIMEOUT) as cluster:
             cluster.start()
             callers = [Caller(cluster, f"count{i}") for i in range(20)]
             with suite.case("a call whose reply is cut, repeated through any node, is applied once"):

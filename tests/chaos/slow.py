@@ -12,10 +12,10 @@ import threading
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import Cluster
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
 from lib.history import History
 from lib.load import Load
-from lib.patience import PATIENT, administer
+from lib.patience import administer
 from lib.report import WATCHDOG, aim, expect, run, wait_until
 
 PERIOD, SHARE = 0.2, 0.01
@@ -152,7 +152,7 @@ def main():
     each = total / rounds / 3.5
 
     def body(suite):
-        flags = ["--memory", "128MB", "--value-max", "1MB", "--log-keep", "4MB", *PATIENT]
+        flags = ["--memory", "128MB", "--value-max", "1MB", "--log-keep", "4MB", *LONG_REQUEST_TIMEOUT]
         with Cluster(os.path.join(suite.dir, "cluster"), flags=flags) as cluster:
             leader = cluster.start()
             administer(cluster, "ks", "pin", "default", f"node={leader.id}")

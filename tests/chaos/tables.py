@@ -12,13 +12,13 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib import walfile
-from lib.cluster import Cluster, run_limited
-from lib.patience import PATIENT, administer
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, run_limited
+from lib.patience import administer
 from lib.report import Failed, expect, run, wait_until
 from lib.resp import Closed, RespError
 
 IN_THE_STORE_SOON = ["--checkpoint-dirty", "256KB", "--checkpoint-every", "300ms", "--log-keep", "1MB", "--wal-segment", "2MB",
-                     "--value-max", "256KB", "--memory", "64MB", *PATIENT]
+                     "--value-max", "256KB", "--memory", "64MB", *LONG_REQUEST_TIMEOUT]
 FOOTER = 53  # bytes, of a RocksDB table
 GROUP = 2  # the default keyspace's
 VALUE = "v" * 200

@@ -11,10 +11,10 @@ import threading
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import Cluster, Node
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, Node
 from lib.history import History
 from lib.load import Load, read_back
-from lib.patience import PATIENT, administer
+from lib.patience import administer
 from lib.released import RELEASED, released_binary
 from lib.report import WATCHDOG, Failed, expect, run, wait_until
 from lib.resp import Closed, RespError
@@ -250,7 +250,7 @@ def held(node):
 def replicas_agree(suite, old, seed, writes):
     """Two programs apply the same log, led by one and by the other: a rule that changed between them shows here."""
     chance = random.Random(seed)
-    cluster = Cluster(os.path.join(suite.dir, "agree"), flags=COMPACTING + PATIENT)
+    cluster = Cluster(os.path.join(suite.dir, "agree"), flags=COMPACTING + LONG_REQUEST_TIMEOUT)
     cluster.nodes = [Versioned(cluster, n) for n in (1, 2, 3)]
     with cluster:
         for n, program in zip(cluster.nodes, (old, cluster.binary, old)):
@@ -286,7 +286,7 @@ def members_of(cluster, keyspace):
 
 def stands_still_and_goes_on(suite, old):
     """Five released nodes found a cluster, and a drain stands still: the map and the groups have counted replica numbers apart."""
-    cluster = Cluster(os.path.join(suite.dir, "founders"), 5, PATIENT)
+    cluster = Cluster(os.path.join(suite.dir, "founders"), 5, LONG_REQUEST_TIMEOUT)
     cluster.nodes = [Versioned(cluster, n + 1) for n in range(5)]
     with cluster:
         for n in cluster.nodes:

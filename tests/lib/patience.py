@@ -1,8 +1,7 @@
 """For steps that are not about timeouts. On a busy machine a request may take longer than the default of 1.5 s, or meet an election."""
 from lib.report import WATCHDOG, Failed, wait_until
 
-PATIENT = ["--request-timeout", "60s"]  # flags of a node; the highest value that it takes
-LONG_DEADLINE = ("CLIENT", "DEADLINE", WATCHDOG * 1000)  # the same for one connection
+LONG_DEADLINE = ("CLIENT", "DEADLINE", WATCHDOG * 1000)  # like cluster.LONG_REQUEST_TIMEOUT, for one connection
 
 # What the command line prints when a request met an election or a timeout.
 TRANSIENT = ("NOQUORUM", "NOTREADY", "UNKNOWN", "timed out", "does not answer")
