@@ -10,7 +10,8 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster
-from lib.report import WATCHDOG, aim, expect, run_cases, wait_until
+from lib.patience import LONG_DEADLINE
+from lib.report import aim, expect, run_cases, wait_until
 from lib.resp import Closed, RespError
 
 LONG = int(os.environ.get("LONG") or 0)
@@ -36,11 +37,6 @@ def open_bank(cluster):
     wait_until(lambda: says(node, "MSET", *pairs) == "OK", "all accounts have money")
 
 
-def be_patient(client):
-    """Only transfers keep the default request timeout, so that some of them are refused or have an unknown outcome."""
-    client.must("CLIENT", "DEADLINE", WATCHDOG * 1000 // 2)
-
-
 def says(node, *words):
     """One answer, errors and lost connections as values."""
     try:
@@ -48,7 +44,7 @@ def says(node, *words):
             selected = c.call("SELECT", KEYSPACE)
             if selected != "OK":
                 return selected
-            be_patient(c)
+            c.call(*LONG_DEADLINE)
             return c.call(*words)
     except (Closed, OSError) as lost:
         return lost
@@ -113,7 +109,7 @@ class Auditor(Loop):
 
     def step(self, client):
         keys = [account(i) for i in range(ACCOUNTS)]
-        be_patient(client)
+        client.call(*LONG_DEADLINE)  # transfers keep the default, so that some are refused or have an unknown outcome
         if self.number % 2:
             held = client.call("MGET", *keys)
         else:
