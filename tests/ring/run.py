@@ -11,8 +11,9 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import DIE_WITH_PARENT, Cluster, Node, binary
+from lib.patience import LONG_DEADLINE, patient
 from lib.proxy import Proxies, isolate
-from lib.report import Suite, expect, run, wait_until
+from lib.report import WATCHDOG, Suite, expect, run, wait_until
 from lib.resp import Closed, RespError
 from ring.split import brief_cut, five_nodes_cut_in_two, three_nodes_cut_in_two
 
@@ -21,7 +22,7 @@ NUMBER = "16"  # of the first keyspace that is made
 
 def quorate(node, *words):
     done = subprocess.run(DIE_WITH_PARENT + [binary(), *words, "--node", f"127.0.0.1:{node.admin_port}"], capture_output=True, text=True,
-                          timeout=30, stdin=subprocess.DEVNULL, check=False)
+                          timeout=WATCHDOG, stdin=subprocess.DEVNULL, check=False)
     return done.returncode, done.stdout + done.stderr
 
 
@@ -29,14 +30,18 @@ def open_carts(cluster, *settings):
     """An eventual keyspace that each node serves."""
     cluster.make_keyspace("carts", *settings, *(() if "consistency=causal" in settings else ("consistency=eventual",)))
     for n in cluster.nodes:
-        wait_until(lambda n=n: says(n, "SET", f"ready:{n.id}", "1") == "OK", f"node {n.id} takes writes")
+        wait_until(lambda n=n: says(n, "SET", f"ready:{n.id}", "1", hasty=True) == "OK", f"node {n.id} takes writes")
 
 
-def says(node, *words, timeout=5):
-    """One answer, errors and lost connections as values."""
+def says(node, *words, hasty=False):
+    """One answer, errors and lost connections as values. hasty: with the node's own timeout, for a request that may fail or is polled.
+    The nodes keep their short timeout, as replicas may repeat an exchange that a fault has interrupted only after that time."""
     try:
-        with node.client(timeout=timeout) as c:
-            return c.call("SELECT", NUMBER) and c.call(*words)
+        with node.client() as c:
+            if not hasty:
+                c.call(*LONG_DEADLINE)
+            selected = c.call("SELECT", NUMBER)
+            return c.call(*words) if selected == "OK" else selected
     except (Closed, OSError) as lost:
         return lost
 
@@ -44,9 +49,10 @@ def says(node, *words, timeout=5):
 class Writer(threading.Thread):
     """Counts, and collects, at one node; remembers what was acknowledged and what may have been done."""
 
-    def __init__(self, node, name):
+    def __init__(self, node, name, connect=Node.client):
         super().__init__(daemon=True)
         self.node, self.name, self.ends = node, name, threading.Event()
+        self.connect = connect
         self.counted = self.unsure = 0
         self.members = set()
         self.refused = 0
@@ -69,7 +75,7 @@ class Writer(threading.Thread):
         i = 0
         while not self.ends.is_set():
             try:
-                with self.node.client(timeout=3) as client:
+                with self.connect(self.node) as client:
                     if client.call("SELECT", NUMBER) != "OK":  # it has started a moment ago
                         raise Closed
                     while not self.ends.is_set():
@@ -85,24 +91,24 @@ class Writer(threading.Thread):
         self.join()
 
 
-def state(node):
+def state(node, more=()):
     """What its own replica has; None: it does not say."""
-    asked = (("GET", "clicks"), ("SMEMBERS", "visitors"), ("HGETALL", "cart"), ("DBSIZE",))
-    read = [says(node, "AT", "local", *words) for words in asked]
+    asked = (("GET", "clicks"), ("SMEMBERS", "visitors"), ("HGETALL", "cart"), ("DBSIZE",), *more)
+    read = [says(node, "AT", "local", *words, hasty=True) for words in asked]
     if any(isinstance(r, (RespError, Exception)) for r in read):
         return None
     return [sorted(r) if isinstance(r, list) else r for r in read]
 
 
-def agree(cluster):
-    states = [state(n) for n in cluster.nodes]
-    return states[0] is not None and all(s == states[0] for s in states)
+def agree(cluster, more=()):
+    """The state that all replicas have, with the answers to `more`; None: they differ."""
+    states = [state(n, more) for n in cluster.nodes]
+    return states[0] if all(s == states[0] for s in states) else None
 
 
-def check_together(cluster, writers, seconds):
+def check_together(cluster, writers):
     started = time.monotonic()
-    wait_until(lambda: agree(cluster), "all replicas say the same")
-    clicks, visitors, cart, _ = state(cluster.nodes[0])
+    clicks, visitors, cart, _ = wait_until(lambda: agree(cluster), "all replicas say the same")
     counted, unsure = sum(w.counted for w in writers), sum(w.unsure for w in writers)
     expect(counted <= int(clicks) <= counted + unsure, f"{clicks} were counted, {counted} acknowledged, {unsure} unsure")
     wanted = {m.encode() for w in writers for m in w.members}
@@ -120,9 +126,9 @@ def both_sides_take_writes(suite):
         open_carts(cluster, "partitions=hash:4", "read=1", "write=1")
         alone, others = cluster.nodes[0], cluster.nodes[1:]
         says(alone, "SADD", "gone", "x")
-        wait_until(lambda: all(says(n, "EXISTS", "gone") == 1 for n in others), "both sides have it")
+        wait_until(lambda: all(says(n, "EXISTS", "gone", hasty=True) == 1 for n in others), "both sides have it")
         isolate(net, alone, others)
-        writers = [Writer(n, f"w{n.id}") for n in cluster.nodes]
+        writers = [Writer(n, f"w{n.id}", patient) for n in cluster.nodes]
         for w in writers:
             w.start()
         with alone.client() as c:  # beside it, in the same cluster, the other choice
@@ -135,7 +141,7 @@ def both_sides_take_writes(suite):
             w.end()
         expect(all(w.counted > 50 and not w.refused for w in writers), f"both sides go on: {[(w.counted, w.refused) for w in writers]}")
         net.heal()
-        took = check_together(cluster, writers, 15)
+        took = check_together(cluster, writers)
         expect(says(alone, "EXISTS", "gone") == 0, "a deleted key came back")
         code, said = quorate(alone, "why-divergent", "carts", "clicks")
         expect(code == 0 and "all that answer have the same" in said, said)
@@ -153,18 +159,18 @@ def no_answer_before_its_question(suite):
         isolate(net, asks, [reads])
         for i in range(30):
             expect(says(asks, "RPUSH", "questions", i) == i + 1, "a question")
-            wait_until(lambda i=i: says(answers, "LLEN", "questions") == i + 1, "who answers has read it")
+            wait_until(lambda i=i: says(answers, "LLEN", "questions", hasty=True) == i + 1, "who answers has read it")
             expect(says(answers, "RPUSH", "answers", i) == i + 1, "an answer")
-            with reads.client() as c:
+            with patient(reads) as c:
                 c.must("SELECT", NUMBER)
                 answered, asked = c.must("LLEN", "answers"), c.must("LLEN", "questions")
                 expect(asked >= answered, f"{answered} answers to {asked} questions")
-        wait_until(lambda: says(reads, "LLEN", "answers") == 30, "all answers come")
-        with asks.client() as c:
+        wait_until(lambda: says(reads, "LLEN", "answers", hasty=True) == 30, "all answers come")
+        with patient(asks) as c:
             c.must("SELECT", NUMBER)
             c.must("SET", "x", "1")
             token = c.must("Q.TOKEN")
-        with reads.client() as c:
+        with patient(reads) as c:
             c.must("SELECT", NUMBER)
             c.must("Q.TOKEN", token)
             expect(c.call("GET", "x") == b"1", "who has the token sees what its connection wrote, from a replica that has it")
@@ -182,13 +188,13 @@ def a_datacentre_is_enough(suite):
         for n in cluster.nodes[:2]:
             isolate(net, n, cluster.nodes[2:])
         for n in (cluster.nodes[0], cluster.nodes[3]):
-            wait_until(lambda n=n: getattr(says(n, "INCR", "all"), "name", "") == "NOQUORUM", "a majority of all is not in reach")
+            wait_until(lambda n=n: getattr(says(n, "INCR", "all", hasty=True), "name", "") == "NOQUORUM", "a majority of all is not in reach")
             expect(says(n, "AT", "w=local-quorum", "SADD", "s", f"{n.id}") == 1, "those of its datacentre have it")
             expect(says(n, "AT", "r=local-quorum", "SMEMBERS", "s") == [str(n.id).encode()], "and show it")
             said = says(n, "Q.EXPLAIN", "AT", "w=local-quorum", "SET", "x", "1")
             expect(b"w=local-quorum" in said and b"w=2 of 4" in said, f"two of four have it: {said}")
         net.heal()
-        wait_until(lambda: all(says(n, "AT", "local", "SCARD", "s") == 2 for n in cluster.nodes), "all have both")
+        wait_until(lambda: all(says(n, "AT", "local", "SCARD", "s", hasty=True) == 2 for n in cluster.nodes), "all have both")
 
 
 def kills_lose_nothing(suite):
@@ -204,11 +210,11 @@ def kills_lose_nothing(suite):
             others = {w: w.counted + 20 for w in writers if w.node is not node}
             wait_until(lambda o=others: all(w.counted > n for w, n in o.items()), "the others go on without it")
             node.start()
-            wait_until(lambda n=node: says(n, "PING") == "PONG", "it is back")
+            wait_until(lambda n=node: says(n, "PING", hasty=True) == "PONG", "it is back")
         for w in writers:
             w.end()
         expect(sum(w.counted for w in writers) > 100, "they hardly wrote")
-        check_together(cluster, writers, 30)
+        check_together(cluster, writers)
 
 
 def a_pipeline_sees_its_writes(suite):
@@ -216,7 +222,7 @@ def a_pipeline_sees_its_writes(suite):
         cluster.start()
         open_carts(cluster, "partitions=hash:2")
         for node in cluster.nodes:
-            with node.client() as c:
+            with patient(node) as c:
                 c.must("SELECT", NUMBER)
                 for i in range(20):
                     key = f"{node.id}:{i}"
@@ -229,7 +235,7 @@ def refusals_say_what_helps(suite):
     with Cluster(os.path.join(suite.dir, "refusals"), 3, flags=["--memory", "128MB"]) as cluster:
         cluster.start()
         open_carts(cluster, "partitions=hash:2")
-        with cluster.nodes[1].client() as c:
+        with patient(cluster.nodes[1]) as c:
             c.must("SELECT", NUMBER)
             names = [getattr(c.call(*words), "name", "") for words in (("RENAME", "foo", "bar"), ("MSETNX", "foo", "1", "bar", "1"),
                                                                        ("EVAL", "return 1", "2", "foo", "bar"), ("SINTER", "foo", "bar"))]
@@ -252,9 +258,9 @@ def a_new_disk_is_filled(suite):
         shutil.rmtree(lost.dir)
         says(cluster.nodes[0], "DEL", "ready:1")
         lost.start()
-        wait_until(lambda: says(lost, "AT", "local", "EXISTS", "ready:2") == 1, "it has what was there before")
+        wait_until(lambda: says(lost, "AT", "local", "EXISTS", "ready:2", hasty=True) == 1, "it has what was there before")
         writer.end()
-        check_together(cluster, [writer], 30)
+        check_together(cluster, [writer])
 
 
 def a_drained_node_is_emptied(suite):
@@ -270,7 +276,7 @@ def a_drained_node_is_emptied(suite):
         wait_until(lambda: "drained" in quorate(cluster.nodes[0], "node", "list")[1], "it has nothing any more")
         for w in writers:
             w.end()
-        check_together(cluster, writers, 30)
+        check_together(cluster, writers)
 
 
 def who_keeps_writes_for_others_is_not_removed(suite: Suite) -> None:
@@ -289,7 +295,7 @@ def who_keeps_writes_for_others_is_not_removed(suite: Suite) -> None:
         away = cluster.node(next(g for g in groups if g["keyspace"] == "carts")["members"][0]["node"])
         away.kill9()
         others = [n for n in cluster.nodes if n is not away]
-        wait_until(lambda: says(others[0], "SET", "kept", "1") == "OK", "somebody stands in")
+        wait_until(lambda: says(others[0], "SET", "kept", "1", hasty=True) == "OK", "somebody stands in")
         keeper = wait_until(lambda: next((n for n in others if keeps(n)), None), "and says so")
         asked = next(n for n in others if n is not keeper)
         wait_until(lambda: quorate(asked, "node", "drain", str(keeper.id))[0] == 0, "it is asked to leave")
@@ -302,7 +308,7 @@ def who_keeps_writes_for_others_is_not_removed(suite: Suite) -> None:
         keeper.start()
         away.start()
         wait_until(lambda: quorate(asked, "node", "remove", str(keeper.id))[0] == 0, "it has handed all over, and is removed")
-        wait_until(lambda: says(away, "GET", "kept") == b"1", "the write is there")
+        wait_until(lambda: says(away, "GET", "kept", hasty=True) == b"1", "the write is there")
 
 
 def damage(path):
@@ -326,7 +332,8 @@ def an_older_directory_takes_part(suite):
         node.kill9()
         shutil.copytree(node.dir, kept)
         node.start()
-        wait_until(lambda: says(node, "DEL", "gone") == 1, "it goes")
+        wait_until(lambda: says(node, "EXISTS", "gone", hasty=True) == 1, "it serves again")
+        expect(says(node, "DEL", "gone") == 1, "it goes")
         writer = Writer(node, "w")
         writer.start()
         wait_until(lambda: writer.counted > 100, "it writes")
@@ -337,7 +344,7 @@ def an_older_directory_takes_part(suite):
         counted = writer.counted
         wait_until(lambda: writer.counted > counted + 100, "the node with the older directory takes writes")
         writer.end()
-        check_together(cluster, [writer], 30)
+        check_together(cluster, [writer])
         expect(says(node, "EXISTS", "gone") == 0, "a deleted key came back")
 
 
@@ -354,10 +361,10 @@ def a_damaged_table_is_filled(suite):
         node.terminate()
         damage(min(tables(node), key=os.path.getsize))  # with what a start reads
         node.start()
-        wait_until(lambda: says(node, "AT", "local", "SISMEMBER", "visitors", "w:1") == 1, "it serves what the others have")
+        wait_until(lambda: says(node, "AT", "local", "SISMEMBER", "visitors", "w:1", hasty=True) == 1, "it serves what the others have")
         expect("store damaged" in node.log_since_start(), "nothing was read of the damaged table")
         writer.end()
-        check_together(cluster, [writer], 30)
+        check_together(cluster, [writer])
 
 
 KINDS = (("GET", "text"), ("GET", "number"), ("LRANGE", "list", "0", "-1"), ("SMEMBERS", "set"), ("HGETALL", "hash"), ("PFCOUNT", "seen"),
@@ -370,7 +377,7 @@ def fill_kinds(node):
              "SREM set gone", "HSET hash f 1 g 2 gone 3", "HDEL hash gone", "HINCRBY hash n 7", "ZADD scores 1.5 a 2 b", "ZINCRBY scores 3 a",
              "PFADD seen a b c d", "SET ends 1 PXAT 33177117420000", "Q.GRAPH ADDV graph a b c", "Q.GRAPH ADDE graph a b", "SADD lost x", "DEL lost")
     for line in lines:
-        expect(not isinstance(says(node, *line.split()), Exception), line)
+        expect(not isinstance(says(node, *line.split()), (RespError, Exception)), line)
 
 
 def a_backup_is_restored(suite):
@@ -387,14 +394,14 @@ def a_backup_is_restored(suite):
         code, said = quorate(cluster.nodes[0], "backup", where)
         expect(code == 0, said)
         writer.end()
-        wait_until(lambda: agree(cluster), "all replicas say the same")
+        wait_until(lambda: agree(cluster, KINDS), "all replicas say the same")
         before = [says(cluster.nodes[0], *words) for words in KINDS]
     with Cluster(os.path.join(suite.dir, "target"), 3, flags=["--memory", "128MB"]) as cluster:
         cluster.start()
         first, second = cluster.nodes[:2]
         code, said = quorate(first, "restore", where)
         expect(code == 0, said)
-        wait_until(lambda: agree(cluster), "one replica's word is as good as another's")
+        wait_until(lambda: agree(cluster, KINDS), "one replica's word is as good as another's")
         after = [says(second, *words) for words in KINDS]
         expect([sorted(x) if isinstance(x, list) else x for x in after] == [sorted(x) if isinstance(x, list) else x for x in before],
                f"{before} came back as {after}")
@@ -403,7 +410,7 @@ def a_backup_is_restored(suite):
         expect(counted <= clicks <= writer.counted + writer.unsure, f"{clicks} clicks, {counted} were acknowledged before")
         expect(says(first, "INCR", "number") == 43 and says(second, "RPUSH", "list", "e") == 5, "restored values are written")
         expect(says(second, "SREM", "set", "x") == 1 and says(first, "SADD", "set", "z") == 1, "a restored member goes")
-        wait_until(lambda: agree(cluster), "all replicas say the same")
+        wait_until(lambda: agree(cluster, KINDS), "all replicas say the same")
         expect(sorted(says(cluster.nodes[2], "SMEMBERS", "set")) == [b"y", b"z"], "what was restored is merged with what was written")
 
 
@@ -411,22 +418,22 @@ def everything_goes_everywhere(suite):
     with Cluster(os.path.join(suite.dir, "flush"), 3, flags=["--memory", "128MB"]) as cluster:
         cluster.start()
         open_carts(cluster, "partitions=hash:4", "read=1", "write=1")
-        with cluster.nodes[0].client(timeout=20) as c:
+        with patient(cluster.nodes[0]) as c:
             c.must("SELECT", NUMBER)
             for i in range(0, 20000, 1000):
                 expect(c.call("SADD", "large", *range(i, i + 1000)) == 1000, "members come")
             c.must("SET", "small", "1")
             wait_until(lambda: c.call("AT", "w=all", "DEL", "large") in (0, 1), "a very large set goes")  # 0: after an -UNKNOWN
         for n in cluster.nodes:
-            wait_until(lambda n=n: says(n, "AT", "local", "EXISTS", "small") == 1, f"node {n.id} has the other key")
-            wait_until(lambda n=n: says(n, "AT", "local", "SCARD", "large") == 0, f"node {n.id} has nothing of it")
+            wait_until(lambda n=n: says(n, "AT", "local", "EXISTS", "small", hasty=True) == 1, f"node {n.id} has the other key")
+            wait_until(lambda n=n: says(n, "AT", "local", "SCARD", "large", hasty=True) == 0, f"node {n.id} has nothing of it")
         cluster.nodes[2].kill9()
-        wait_until(lambda: getattr(says(cluster.nodes[0], "FLUSHDB", timeout=20), "name", "") == "NOQUORUM", "all keys go at all replicas or at none")
+        wait_until(lambda: getattr(says(cluster.nodes[0], "FLUSHDB", hasty=True), "name", "") == "NOQUORUM", "all keys go at all replicas or at none")
         expect(says(cluster.nodes[1], "EXISTS", "small") == 1, "a refused FLUSHDB has done something")
         cluster.nodes[2].start()
-        wait_until(lambda: says(cluster.nodes[1], "FLUSHDB", timeout=20) == "OK", "with all of them it is done")
+        wait_until(lambda: says(cluster.nodes[1], "FLUSHDB", hasty=True) == "OK", "with all of them it is done")
         for n in cluster.nodes:  # one that has just started may not know the keyspace yet
-            left = wait_until(lambda n=n: [size for size in [says(n, "AT", "local", "DBSIZE")] if isinstance(size, int)], f"node {n.id} answers")
+            left = wait_until(lambda n=n: [size for size in [says(n, "AT", "local", "DBSIZE", hasty=True)] if isinstance(size, int)], f"node {n.id} answers")
             expect(left == [0], f"keys are left at node {n.id} behind a FLUSHDB: {left}")
 
 

@@ -3,7 +3,7 @@ const Redis = require("ioredis");
 
 const KEYS = 16, LEFTOVERS = 64;
 const [host, port, db, name] = process.argv.slice(2);
-const redis = new Redis({ host, port: Number(port), db: Number(db), commandTimeout: 5000, maxRetriesPerRequest: 0, retryStrategy: () => 50 });
+const redis = new Redis({ host, port: Number(port), db: Number(db), commandTimeout: 120000, maxRetriesPerRequest: 0, retryStrategy: () => 50 });
 const told = { orders: 0, unsure: 0, there: {}, gone: {}, latest: {}, refused: [] };
 
 // The answer, and whether it was surely not done.

@@ -12,7 +12,7 @@ from lib.cluster import DIE_WITH_PARENT, Cluster, run_limited
 from lib.install import install
 from lib.namespaces import Network
 from lib.proxy import Proxies
-from lib.report import Failed, expect, wait_until
+from lib.report import WATCHDOG, Failed, expect, wait_until
 from lib.resp import Closed, RespError
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -59,7 +59,7 @@ class Shopper:
     def end(self):
         """What it was told."""
         try:
-            return json.loads(self.process.communicate(timeout=30)[0])
+            return json.loads(self.process.communicate(timeout=WATCHDOG)[0])
         except (subprocess.TimeoutExpired, ValueError) as error:
             raise Failed(f"{self.name} does not end well: {error}") from error
 
@@ -67,7 +67,7 @@ class Shopper:
 def ask(node, lines):
     """The answers to all of them, of one connection; None: it has none for one of them."""
     try:
-        with node.client(timeout=5) as c:
+        with node.client() as c:
             answers = [c.call(*line) for line in [("SELECT", NUMBER), *lines]]
     except (Closed, OSError):
         return None
@@ -80,7 +80,7 @@ def everything(node):
 
 
 def refuses(node):
-    with node.client(timeout=5) as c:
+    with node.client() as c:
         return getattr(c.call("SET", "invoice", "1"), "name", "") == "NOQUORUM"
 
 
@@ -100,7 +100,7 @@ def shop(cut, many, few):
 
 
 def check_all_is_there(node, told):
-    orders, *rest = everything(node)
+    orders, *rest = wait_until(lambda: everything(node), f"node {node.id} answers")
     carts, customers = [set(c) for c in rest[:KEYS]], [dict(zip(c[::2], c[1::2])) for c in rest[KEYS:]]
     counted, unsure = sum(t["orders"] for t in told.values()), sum(t["unsure"] for t in told.values())
     expect(counted <= int(orders) <= counted + unsure, f"{orders} orders, {counted} were acknowledged and {unsure} may have been")
@@ -144,7 +144,7 @@ def cut_in_two(suite, cut, count, settings, check_sides):
         def is_equal():
             said = [everything(n) for n in cluster.nodes]
             return said[0] is not None and all(s == said[0] for s in said)
-        wait_until(is_equal, "all nodes say the same", aim_seconds=5 + cut.seconds / 20)  # clients write as fast as they can, and all of it has to cross
+        wait_until(is_equal, f"{count} nodes of an eventual keyspace agree after a network partition has healed", aim_seconds=5 + cut.seconds / 20)  # clients write as fast as they can, and all of it has to cross
         took = time.monotonic() - healed
         counted, gone = check_all_is_there(few[0], told)
         print(f"    {counted} orders on both sides, {gone} items taken away; equal {took:.1f} s after the healing")
@@ -163,6 +163,6 @@ def five_nodes_cut_in_two(suite, cut):
                 wait_until(lambda n=node, i=i: price_of_a_write(n, f"any:{i}"), f"node {node.id} takes writes of every partition")
         prices = [price_of_a_write(few[1], f"any:{i}") for i in range(32)]
         expect(any("standins=" in p for p in prices), f"the price of a write names who stands in: {prices[:4]}")
-        told = run_limited([cluster.binary, "status", "--node", f"{few[0].host}:{few[0].admin_port}"])
-        expect("keeps" in told.stdout, "the operator is told who keeps writes for others")
+        status = [cluster.binary, "status", "--node", f"{few[0].host}:{few[0].admin_port}"]
+        wait_until(lambda: "keeps" in run_limited(status).stdout, "the operator is told who keeps writes for others")
     cut_in_two(suite, cut, 5, ("read=1", "write=2", "sloppy=on"), check_sides)

@@ -6,6 +6,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster
+from lib.patience import patient
 from lib.proxy import Proxies, isolate
 from lib.report import Suite, expect, run, wait_until
 from lib.resp import RespError
@@ -17,7 +18,7 @@ def name(answer):
 
 
 def all_say(cluster, wanted, *words):
-    wait_until(lambda: all(says(n, "AT", "local", *words) == wanted for n in cluster.nodes), f"all say {wanted} to {words}")
+    wait_until(lambda: all(says(n, "AT", "local", *words, hasty=True) == wanted for n in cluster.nodes), f"all say {wanted} to {words}")
 
 
 def both_sides_write(suite):
@@ -31,7 +32,7 @@ def both_sides_write(suite):
         says(alone, "RPUSH", "log", "begin")
         says(alone, "Q.GRAPH", "ADDV", "friends", "ann", "bob", "eve")
         for words in (("GET", "cart"), ("LLEN", "log"), ("SCARD", "friends")):
-            wait_until(lambda w=words: says(others[0], "AT", "local", *w) == says(alone, "AT", "local", *w), "both sides have it")
+            wait_until(lambda w=words: says(others[0], "AT", "local", *w, hasty=True) == says(alone, "AT", "local", *w, hasty=True), "both sides have it")
         values, context = says(alone, "Q.GET", "cart")
         expect(values == [b"empty"], f"one value: {values}")
         isolate(net, alone, others)
@@ -41,7 +42,7 @@ def both_sides_write(suite):
         for i in range(5):
             expect(says(alone, "RPUSH", "log", f"a{i}") == i + 2, "a list grows on one side")
             expect(says(others[i % 2], "RPUSH", "log", f"b{i}") == i + 2, "and at two nodes of the other")
-            wait_until(lambda i=i: says(others[1 - i % 2], "LLEN", "log") == i + 2, "they hear of each other")
+            wait_until(lambda i=i: says(others[1 - i % 2], "LLEN", "log", hasty=True) == i + 2, "they hear of each other")
         expect(says(alone, "PFADD", "seen", "x", "y") == 1 and says(others[0], "PFADD", "seen", "y", "z") == 1, "both count")
         expect(says(alone, "Q.GRAPH", "ADDE", "friends", "ann", "bob") == 1, "an edge")
         expect(says(others[0], "Q.GRAPH", "DELV", "friends", "bob", "eve") == 2, "while its end is removed")
@@ -54,7 +55,7 @@ def both_sides_write(suite):
         expect(sides in ([b"a"] * 5 + [b"b"] * 5, [b"b"] * 5 + [b"a"] * 5), f"what a side pushed stays together: {sides}")
 
         def have(*wanted):
-            return all(isinstance(told, list) and sorted(told[0]) == [*wanted] for told in [says(n, "Q.GET", "cart") for n in cluster.nodes])
+            return all(isinstance(told, list) and sorted(told[0]) == [*wanted] for told in [says(n, "Q.GET", "cart", hasty=True) for n in cluster.nodes])
         wait_until(lambda: have(b"book", b"lamp"), "all have both values")
         all_say(cluster, says(alone, "GET", "cart"), "GET", "cart")
         context = says(alone, "Q.GET", "cart")[1]
@@ -86,12 +87,12 @@ def requests_choose(suite):
         for words in (("r=4", "GET", "x"), ("r=none", "GET", "x"), ("r=1", "SET", "x", "1"), ("w=1", "GET", "x")):
             expect(name(says(node, "AT", *words)) == "LEVEL", f"AT {words} is refused")
         lost.kill9()
-        wait_until(lambda: name(says(node, "AT", "w=all", "SET", "x", "3")) == "NOQUORUM", "not all are there")
-        expect(name(says(node, "AT", "r=all", "GET", "x")) == "NOQUORUM", "nor for a read")
+        wait_until(lambda: name(says(node, "AT", "w=all", "SET", "x", "3", hasty=True)) == "NOQUORUM", "not all are there")
+        expect(name(says(node, "AT", "r=all", "GET", "x", hasty=True)) == "NOQUORUM", "nor for a read")
         expect(says(node, "AT", "w=quorum", "SET", "x", "4") == "OK" and says(node, "AT", "r=quorum", "GET", "x") == b"4", "two are")
         cluster.nodes[1].kill9()
-        wait_until(lambda: says(node, "AT", "w=1", "SET", "x", "5") == "OK", "one is enough for who says so")
-        told = name(says(node, "SET", "x", "6"))
+        wait_until(lambda: says(node, "AT", "w=1", "SET", "x", "5", hasty=True) == "OK", "one is enough for who says so")
+        told = name(says(node, "SET", "x", "6", hasty=True))
         expect(told in ("NOQUORUM", "UNKNOWN"), "and for nobody else")
         expect(says(node, "AT", "r=1", "GET", "x") in ([b"5"] if told == "NOQUORUM" else [b"5", b"6"]), "it reads what it wrote")
 
@@ -133,7 +134,7 @@ def functions_merge(suite):
         told = says(alone, "FUNCTION", "LOAD", JOINED.replace("return table.concat(all, ',')", "return args[1]"))
         expect(name(told) == "NOMERGE" and "not commutative" in told, f"an order matters: {told}")
         expect(says(alone, "FUNCTION", "LOAD", JOINED) == b"carts", "it stands the trials")
-        wait_until(lambda: all("joined" in str(says(n, "AT", "local", "FUNCTION", "LIST")) for n in cluster.nodes), "all have it")
+        wait_until(lambda: all("joined" in str(says(n, "AT", "local", "FUNCTION", "LIST", hasty=True)) for n in cluster.nodes), "all have it")
         isolate(net, alone, others)
         for i in range(8):
             expect(says(alone, "SET", f"cart:{i}", "lamp,pen") == "OK" and says(others[0], "SET", f"cart:{i}", "book,pen") == "OK", "both sides write")
@@ -151,7 +152,7 @@ def every_command_is_answered(suite):
         cluster.start()
         open_carts(cluster, "partitions=hash:1")
         node, odd = cluster.nodes[0], []
-        with node.client(timeout=8) as c:
+        with patient(node) as c:
             c.must("SELECT", "16")
             for row in c.must("COMMAND"):
                 word, arity, flags = row[0].decode(), abs(row[1]), [f.decode() if isinstance(f, bytes) else str(f) for f in row[2]]
