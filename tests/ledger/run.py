@@ -9,7 +9,7 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import Cluster, binary
 from lib.ledger import FLAGS, HASTY, Agent, name, open_ledger, says, status, verify
-from lib.report import Suite, expect, run, wait_until
+from lib.report import SCRIPT_WATCHDOG, Suite, expect, run, wait_until
 from lib.resp import Client
 
 
@@ -60,7 +60,7 @@ def commands_run(suite: Suite) -> None:
 def agent_answers_as_redis_does(suite: Suite) -> None:
     with Cluster(os.path.join(suite.dir, "agent"), 4, flags=FLAGS, extra_ports=1) as cluster:
         cluster.start()
-        with Agent(cluster, open_ledger(cluster)) as agent, Client("127.0.0.1", agent.port, timeout=40) as client:
+        with Agent(cluster, open_ledger(cluster)) as agent, Client("127.0.0.1", agent.port) as client:
             for words in (("INCRBY", "to"), ("MSET", "a", "1", "b", "2"), ("HSET", "h", "f", "1"), ("PING",), ("SELECT", "3")):
                 told = [name(client.call(*one)) for one in (("MULTI",), ("DECR", "from"), words, ("EXEC",), ("GET", "from"))]
                 expect(told[3:] == ["EXECABORT", None], f"{words} spoils its transaction: {told}")
@@ -73,7 +73,7 @@ def agent_answers_as_redis_does(suite: Suite) -> None:
 def make_liar(cluster: Cluster) -> None:
     """The first node, which proposes first, is a program that lies."""
     folder = os.path.dirname(binary())
-    made = subprocess.run(["ninja", "-C", folder, "quorate_liar"], capture_output=True, text=True, timeout=600, check=False)
+    made = subprocess.run(["ninja", "-C", folder, "quorate_liar"], capture_output=True, text=True, timeout=SCRIPT_WATCHDOG, check=False)
     expect(made.returncode == 0, f"the program that lies: {made.stdout[-600:]}")
     command = cluster.nodes[0].command
     cluster.nodes[0].command = lambda: [os.path.join(folder, "quorate_liar") if word == cluster.binary else word for word in command()]
@@ -86,20 +86,21 @@ def one_lies(suite: Suite) -> None:
         cluster.start()
         id = open_ledger(cluster, honest)
         with Agent(cluster, id) as agent:
-            with Client("127.0.0.1", agent.port, timeout=20) as client:
+            with Client("127.0.0.1", agent.port) as client:
                 expect([client.call("INCR", "n") for _ in range(10)] == list(range(1, 11)), "the agent's answers are right")
+                expect(says(honest[0], "GET", "n") == b"10", "the member that is to prove it has it")
                 old = says(honest[0], "Q.PROOF", "n")
                 expect(client.call("SET", "n", "x") == "OK" and client.call("GET", "n") == b"x", "and stay so")
                 for words in (("SELECT", "3"), ("CLIENT", "TRACKING", "ON"), ("SUBSCRIBE", "news")):
                     expect(name(client.call(*words)) == "ERR", f"{words}: an agent says what it cannot do")
                 expect(client.call("SELECT", "ledger") == client.call("CLIENT", "SETNAME", "a") == "OK", "what libraries say at first")
+            expect([says(n, "GET", "n") for n in honest] == [b"x"] * 3, "honest members agree")
             batch = re.search(r"behind batch (\d+)", verify(suite.dir, id, old)).group(1)
             path = os.path.join(suite.dir, "older")
             with open(path, "wb") as file:
                 file.write(old)
             said = verify(suite.dir, id, says(honest[1], "Q.PROOF", "n", "SINCE", batch), "--extends", path)
             expect('"n" = "x"' in said, f"the ledger verifies, and goes on from what it was: {said}")
-            expect([says(n, "GET", "n") for n in honest] == [b"x"] * 3, "honest members agree")
         outside = cluster.add_node().start()
         wait_until(lambda: name(says(outside, "SET", "m", "0")) == "OK", "a node that is no member asks them for its clients")
         told = [says(outside, "INCR", "m") for _ in range(30)]
@@ -118,7 +119,7 @@ def all_lies(suite: Suite) -> None:
         cluster.start()
         count = 0
         with Agent(cluster, open_ledger(cluster, honest)) as agent:
-            with Client("127.0.0.1", agent.port, timeout=40) as client:
+            with Client("127.0.0.1", agent.port) as client:
                 for turn, kind in enumerate(KINDS):
                     liar.kill9()
                     liar.start(QUORATE_LIAR=kind)
