@@ -4,7 +4,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #define PUSHES 60
 #define MAILS  8
@@ -213,13 +212,6 @@ TEST(lists, leave_nothing_behind)
     ring_world_done(&w);
 }
 
-static double seconds(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t);
-    return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
-}
-
 /* Each pushes behind what it has heard of, and hears of the others' a little later: nobody looks at all that is there. */
 TEST(lists, that_are_long_grow_on_all_sides_at_once)
 {
@@ -231,7 +223,7 @@ TEST(lists, that_are_long_grow_on_all_sides_at_once)
     for (u32 i = 2; i < ARRAY_LEN(argv); i++) argv[i] = STR("x");
     for (u32 i = 0; i < 40; i++) ring_do(&w, &w.nodes[0], true, argv, ARRAY_LEN(argv));
     for (u32 i = 1; i < RING_NODES; i++) ring_fill_up(&w, 0, i);
-    double began = seconds();
+    u64 before = ring_rows_read(&w);
     for (u32 i = 0; i < 1000; i++) {
         for (u32 at = 0; at < RING_NODES; at++) {
             ring_say(&w, at, i % 3 ? "RPUSH l y" : "LPUSH l y");
@@ -242,7 +234,7 @@ TEST(lists, that_are_long_grow_on_all_sides_at_once)
             for (u32 to = 0; to < RING_NODES; to++)
                 if (to != at) ring_tell(&w, at, to, buf_str(&news[at]));
     }
-    CHECK(seconds() - began < 3);
+    CHECK(ring_rows_read(&w) - before < 3000 * 200); /* 200 rows for a push, of 20,000 */
     CHECK_STR(ring_say(&w, 0, "LLEN l"), ":23000\r\n");
     ring_come_together(&w);
     for (u32 i = 1; i < RING_NODES; i++) CHECK_EQ(ring_digest(&w, i), ring_digest(&w, 0));

@@ -3,7 +3,6 @@
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 enum { MEMBERS = 20000, AT_ONCE = 500 };
 
@@ -37,13 +36,6 @@ static void tell_all(struct ring_world *w, u32 from)
     buf_done(&news);
 }
 
-static double seconds(void)
-{
-    struct timespec t;
-    clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &t);
-    return (double)t.tv_sec + (double)t.tv_nsec / 1e9;
-}
-
 TEST(removals, of_a_very_large_key_rest_often_and_leave_nothing)
 {
     struct ring_world w;
@@ -55,16 +47,13 @@ TEST(removals, of_a_very_large_key_rest_often_and_leave_nothing)
     for (u32 i = 1; i < RING_NODES; i++) ring_fill_up(&w, 0, i);
     ring_come_together(&w);
     w.rests = 0;
-    double began = seconds();
     CHECK_STR(ring_say(&w, 1, "DEL large"), ":1\r\n");
-    print_message("%u members: %u rests, %.2f s\n", count, w.rests, seconds() - began);
     CHECK(w.rests >= count / 2000);
     CHECK(w.news.len < 1000);
     tell_all(&w, 1);
-    began = seconds();
+    u64 before = ring_rows_read(&w);
     for (u32 i = 0; i < 1000; i++) ring_say(&w, i % 2, "SADD large again");
-    CHECK(seconds() - began <
-          1); /* though the places of all that went are passed where they are looked at */
+    CHECK(ring_rows_read(&w) - before < 1000 * 10); /* the deleted rows are not scanned again */
     ring_say(&w, 0, "SREM large again");
     tell_all(&w, 0);
     ring_say(&w, 1, "SREM large again");

@@ -82,6 +82,18 @@ static inline void ring_world_done(struct ring_world *w)
     buf_done(&w->news);
 }
 
+/* Rows that all replicas have looked at so far: a measure of work that needs no clock. */
+static inline u64 ring_rows_read(const struct ring_world *w)
+{
+    u64 rows = 0;
+
+    for (u32 i = 0; i < RING_NODES; i++) {
+        const struct store_stats *s = store_stats(w->nodes[i].store);
+        rows += s->hits + s->misses + s->rows_scanned;
+    }
+    return rows;
+}
+
 static inline void ring_keep_row(void *context, str key, str value)
 {
     struct machine *m = context;

@@ -209,6 +209,7 @@ err store_scan_keys(struct store *s, u32 keyspace, str from, str to, u64 count, 
         enough |= ++visited >= count;
         merge_step(&m);
     }
+    s->stats.rows_scanned += visited + m.dead;
     extents_done(&bounds);
     return merge_close(&m);
 }

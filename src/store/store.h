@@ -195,6 +195,7 @@ size_t store_memory_bytes(const struct store *s);
 struct store_stats {
     u64 hits, misses, kvs_reads, evicted, checkpoints, checkpoint_rows, checkpoint_bytes;
     u64 rows_resident;
+    u64 rows_scanned; /* by store_scan_keys, deleted ones included */
     u64 dropped, freed; /* values that left with all their pages, or with their keyspace, and those whose memory tidy has freed */
 };
 const struct store_stats *store_stats(const struct store *s);
