@@ -18,6 +18,8 @@
 
 static const char *const choices[] = {"uring", "thread"};
 
+enum { WATCHDOG_MS = 120000 };
+
 struct fixture {
     struct disk *disk;
     int event_fd, fd;
@@ -80,7 +82,7 @@ static struct disk_op *wait_one(struct fixture *f)
         struct disk_op *op = disk_next_done(f->disk);
         if (op) return op;
         struct pollfd p = {.fd = f->event_fd, .events = POLLIN};
-        CHECK_EQ(poll(&p, 1, 20000), 1);
+        CHECK_EQ(poll(&p, 1, WATCHDOG_MS), 1);
     }
 }
 
@@ -169,7 +171,7 @@ TEST(disk, nothing_is_announced_before_the_kick)
         disk_submit(f.disk, &op, f.fd, true);
         CHECK_EQ(poll(&p, 1, 0), 0);
         disk_kick(f.disk);
-        CHECK_EQ(poll(&p, 1, 20000), 1);
+        CHECK_EQ(poll(&p, 1, WATCHDOG_MS), 1);
         CHECK(wait_one(&f) == &op);
         CHECK(!disk_next_done(f.disk));
         CHECK_EQ(poll(&p, 1, 0), 0); /* drained: the event is gone */

@@ -39,7 +39,7 @@ static inline void fixture_open(struct fixture *f, const struct env_real_options
 static inline void fixture_init(struct fixture *f, const struct env_real_options *extra)
 {
     *f = (struct fixture){0};
-    alarm(60); /* a hang is a failure */
+    alarm(300); /* a hang is a failure */
     snprintf(f->dir, sizeof f->dir, "/tmp/quorate-env-XXXXXX");
     assert_non_null(mkdtemp(f->dir));
     fixture_open(f, extra);

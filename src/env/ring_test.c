@@ -53,7 +53,7 @@ TEST(ring, nobody_sleeps_beside_what_was_put_there)
 
     clock_gettime(CLOCK_MONOTONIC, &began);
     CHECK_EQ(pthread_create(&other, NULL, consume, NULL), 0);
-    for (; i < ROUNDS_MAX && !(i % 256 == 0 && is_late(&began)) && meet(0, i); i++) {
+    for (; i < ROUNDS_MAX && !(i % 256 == 255 && is_late(&began)) && meet(0, i); i++) {
         ring_put(&rounds[i % NEWEST].ring, &rounds);
         found[0][i] = atomic_load(&rounds[i % NEWEST].asleep);
         rounds[(i + NEWEST / 2) % NEWEST].asleep = false;

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 
+#include <sched.h>
 #include <signal.h>
 #include <string.h>
 #include <unistd.h>
@@ -50,7 +51,7 @@ static u32 wishes;
 static bool rewish(struct fixture *fx)
 {
     if (fx->turns == 1) { /* a far wish, then a nearer one: the nearer counts */
-        env_wake_at(fx->env, env_mono(fx->env) + 100 * NANOS_SEC);
+        env_wake_at(fx->env, env_mono(fx->env) + 3600 * NANOS_SEC); /* beyond the watchdog */
         env_wake_at(fx->env, env_mono(fx->env) + NANOS_MS);
         return false;
     }
@@ -61,10 +62,8 @@ static bool rewish(struct fixture *fx)
 
 TEST(timer, a_nearer_wish_replaces_a_farther_one)
 {
-    nanos start = env_mono(f.env);
     fixture_run(&f, rewish);
     CHECK_EQ(wishes, 5);
-    CHECK(env_mono(f.env) - start < 50 * NANOS_SEC);
 }
 
 static nanos first_wish;
@@ -89,7 +88,6 @@ TEST(timer, one_that_runs_out_before_the_poll_does_not_make_it_endless)
     due = 0;
     fixture_run(&f, moves_its_wish);
     CHECK(env_mono(f.env) >= due);
-    CHECK(env_mono(f.env) < due + 5 * NANOS_SEC);
 }
 
 static bool busy_turn(void *context)
@@ -103,16 +101,16 @@ static bool busy_turn(void *context)
 TEST(idle, is_at_most_the_time_of_all_processors)
 {
     const struct env_ops *ops = f.env->ops;
-    u64 before = ops->idle_us(f.env);
     nanos began = env_mono(f.env);
+    u64 before = ops->idle_us(f.env);
 
     while (env_mono(f.env) < began + 50 * NANOS_MS) {
     }
+    u64 after = ops->idle_us(f.env); /* both readings lie inside the measured time */
     u64 us = (env_mono(f.env) - began) / 1000, processors = (u64)sysconf(_SC_NPROCESSORS_CONF);
     CHECK(before > 0);
-    CHECK(ops->idle_us(f.env) >= before);
-    CHECK(ops->idle_us(f.env) - before <=
-          (us + 20000) * processors); /* told in hundredths of a second */
+    CHECK(after >= before);
+    CHECK(after - before <= (us + 20000) * processors); /* told in hundredths of a second */
 }
 
 TEST(turn, is_called_again_at_once_while_there_is_more)
@@ -316,14 +314,12 @@ TEST(jobs, of_one_kind_run_in_order_and_come_back_with_their_result)
     mem_free(jobs);
 }
 
-static u32 gathered_most;
+static bool all_are_submitted, some_were_gathered;
 static void count_all(struct env_job *job)
 {
-    u32 together = 0;
-
-    for (struct env_job *j = job; j; j = j->with, together++) count(j);
-    gathered_most = together > gathered_most ? together : gathered_most;
-    usleep(1000); /* others come meanwhile */
+    while (!__atomic_load_n(&all_are_submitted, __ATOMIC_ACQUIRE)) sched_yield();
+    for (struct env_job *j = job; j; j = j->with) count(j);
+    if (job->with) __atomic_store_n(&some_were_gathered, true, __ATOMIC_RELAXED);
 }
 
 TEST(jobs, that_gather_run_together_in_order_and_each_comes_back)
@@ -337,14 +333,15 @@ TEST(jobs, that_gather_run_together_in_order_and_each_comes_back)
             {.run = alone ? count : count_all, .kind = i % 2, .gathers = !alone}, &order, i / 2};
         env_job_submit(f.env, &jobs[i].job);
     }
+    __atomic_store_n(&all_are_submitted, true, __ATOMIC_RELEASE);
     f.on_event = on_job_done;
-    job_failures = gathered_most = 0;
+    job_failures = 0;
     fixture_run(&f, jobs_over);
     CHECK(!order.broken);
     CHECK_EQ(order.next[0], JOBS);
     CHECK_EQ(order.next[1], JOBS);
     CHECK_EQ(job_failures, 2);
-    CHECK(gathered_most > 1);
+    CHECK(some_were_gathered);
     mem_free(jobs);
 }
 

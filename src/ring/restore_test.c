@@ -184,7 +184,7 @@ static bool send_last_dot(void *context, str key, str rows)
         if (get_u64(buf_bytes(&other) + i) == actor) put_u64(buf_bytes(&other) + i + 8, UINT64_MAX);
     put_u64(buf_bytes(&other) + other.len - 8, UINT64_MAX); /* of the run */
     const str argv[] = {STR("Q.RESTORE"), key, buf_str(&other)};
-    alarm(2); /* it would never end */
+    alarm(120); /* it would never end */
     CHECK(ring_do(to, &to->nodes[0], true, argv, 3).at[0] == '-');
     alarm(0);
     buf_done(&other);

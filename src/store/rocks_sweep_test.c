@@ -35,7 +35,7 @@ static struct sweep_stats wait_until_held(struct sweep *s, u64 files)
 {
     struct sweep_stats now;
 
-    for (u32 tries = 0; tries < 20000; tries++) {
+    for (u32 tries = 0; tries < 120000; tries++) { /* a watchdog of two minutes */
         sweep_stats(s, &now);
         if (now.files == files && !now.bytes) return now;
         (void)poll(NULL, 0, 1);

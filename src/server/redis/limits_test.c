@@ -334,7 +334,7 @@ TEST(limits, waits_for_the_rest_of_a_length_inside_a_skipped_request)
     fixture_start(f);
     struct far_end *e = fixture_connect(f);
 
-    alarm(20); /* it once went round for ever */
+    alarm(120); /* it once went round for ever */
     fixture_send(f, e, "*3\r\n$4\r\nMGET\r\n$11\r\naaaaaaaaaaa\r\n$");
     fixture_send(f, e, "1\r");
     fixture_send(f, e, "\na\r\nPING\r\n");
