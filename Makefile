@@ -40,7 +40,7 @@ tarball: build
 
 # Both of them on a bare Debian in a directory: as root, with debootstrap.
 package-test: setup-tests build
-	@LONG=1 BUILD=$(BUILD) tests/package/run.py
+	@BUILD=$(BUILD) tests/package/run.py
 
 # The quick suites, or those named: make test SUITES="unit chaos/kill9". tests/README.md describes the tiers.
 test: setup-tests build
@@ -69,7 +69,7 @@ fuzz: setup-tests
 mutants: setup-tests
 	@tests/mutants/run.sh --record $(ARGS)
 
-# Kills, pauses and cuts of real processes, the long version of what `make test` samples.
+# Kills, pauses and cuts of real processes, the long variants of what `make test-all` runs.
 chaos: setup-tests build
 	@LONG=1 $(RUN_TESTS) chaos
 

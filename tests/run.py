@@ -52,12 +52,10 @@ def find_suites() -> dict[str, Suite]:
     """Each tests/NAME/run.sh or run.py, and each script of tests/chaos as chaos/NAME."""
     programs = sorted(Path(ROOT).glob("tests/*/run.[sp][hy]"))
     suites = {path.parent.name: Suite(path.parent.name, (str(path),)) for path in programs}
-    suites.pop("chaos")
     length = () if os.environ.get("LONG") else ("--short",)
     for script in sorted(Path(ROOT).glob("tests/chaos/*.py")):
         name = f"chaos/{script.stem}"
-        if script.stem != "run":
-            suites[name] = Suite(name, (sys.executable, str(script), *length))
+        suites[name] = Suite(name, (sys.executable, str(script), *length))
     return suites
 
 

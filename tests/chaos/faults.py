@@ -11,19 +11,17 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import LONG_REQUEST_TIMEOUT, ROOT, Cluster, binary_path, run_limited
 from lib.history import History
 from lib.load import Load, judge
-from lib.report import SCRIPT_WATCHDOG, Failed, Skip, expect, run, wait_until
+from lib.report import SCRIPT_WATCHDOG, Failed, expect, run, wait_until
 from lib.resp import Closed
 
 SMALL = ["--value-max", "256KB", "--wal-segment", "2MB", "--log-keep", "1MB", "--checkpoint-dirty", "64KB",
          "--checkpoint-every", "100ms", "--memory", "64MB", *LONG_REQUEST_TIMEOUT]
 
 
-def faults_binary(suite, may_build):
+def faults_binary(suite):
     path = binary_path("QUORATE_FAULTS_BIN", "build-faults")
-    if os.access(path, os.X_OK) and not (may_build and "QUORATE_FAULTS_BIN" not in os.environ):
+    if "QUORATE_FAULTS_BIN" in os.environ:
         return path
-    if not may_build:
-        raise Skip(f"there is no {path}; `make chaos` builds it")
     folder = os.path.join(ROOT, "build-faults")
     started = time.monotonic()
     for words in (["cmake", "-S", ROOT, "-B", folder, "-G", "Ninja", "-DQUORATE_FAULTS=ON"],
@@ -168,12 +166,12 @@ def in_a_cluster(suite, faulty, rounds, seed):
 def main():
     words = argparse.ArgumentParser(description=__doc__)
     words.add_argument("--seed", type=int, default=int(time.time()))
-    words.add_argument("--short", action="store_true", help="few k, and only with a faults build at hand")
+    words.add_argument("--short", action="store_true", help="few k")
     args = words.parse_args()
 
     def body(suite):
         suite.say(f"seed {args.seed}")
-        faulty = faults_binary(suite, not args.short)
+        faulty = faults_binary(suite)
         writes = list(range(1, 9)) if args.short else list(range(1, 121))
         allocations = [1, 10, 100, 1000] if args.short else (
             list(range(1, 60)) + [int(60 * 1.09 ** i) for i in range(60)])

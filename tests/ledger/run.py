@@ -3,13 +3,12 @@
 `N passed, N failed, N skipped`."""
 import os
 import re
-import subprocess
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import Cluster, binary
+from lib.cluster import Cluster, build_target
 from lib.ledger import FLAGS, HASTY, Agent, name, open_ledger, says, status, verify
-from lib.report import SCRIPT_WATCHDOG, Suite, expect, run, wait_until
+from lib.report import Suite, expect, run, wait_until
 from lib.resp import Client
 
 
@@ -72,11 +71,9 @@ def agent_answers_as_redis_does(suite: Suite) -> None:
 
 def make_liar(cluster: Cluster) -> None:
     """The first node, which proposes first, is a program that lies."""
-    folder = os.path.dirname(binary())
-    made = subprocess.run(["ninja", "-C", folder, "quorate_liar"], capture_output=True, text=True, timeout=SCRIPT_WATCHDOG, check=False)
-    expect(made.returncode == 0, f"the program that lies: {made.stdout[-600:]}")
+    liar = build_target("quorate_liar")
     command = cluster.nodes[0].command
-    cluster.nodes[0].command = lambda: [os.path.join(folder, "quorate_liar") if word == cluster.binary else word for word in command()]
+    cluster.nodes[0].command = lambda: [liar if word == cluster.binary else word for word in command()]
 
 
 def one_lies(suite: Suite) -> None:

@@ -84,9 +84,7 @@ def main() -> None:
     words.add_argument("names", nargs="*", help="only these libraries (default: all)")
     names = words.parse_args().names
     suite = Suite("libraries")
-    makers: dict[str, Callable[[str], dict[str, list[str]]]] = {"JavaScript": node_js, "Python": python, "Go": go}
-    if names or os.environ.get("LONG"):  # three quarters of the time
-        makers["Java"] = java
+    makers: dict[str, Callable[[str], dict[str, list[str]]]] = {"JavaScript": node_js, "Python": python, "Go": go, "Java": java}
     with Cluster(os.path.join(suite.dir, "cluster"), flags=["--memory", "256MB"]) as cluster:
         cluster.start()
         for language, make in makers.items():

@@ -4,7 +4,6 @@ Ends with `N passed, N failed, N skipped`. QUORATE_BIN is the program; LONG=1 ba
 import json
 import os
 import random
-import subprocess
 import time
 
 from verbs import asked, done, has_map, led, make_keyspace, quorate, start
@@ -14,8 +13,8 @@ import encryption
 import users
 import window
 from chain import Load, judge, read_all
-from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, Cluster, Node, binary
-from lib.report import WATCHDOG, Skip, expect, run_cases, wait_until
+from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, Cluster, Node, build_target
+from lib.report import expect, run_cases, wait_until
 from lib.resp import RespError
 
 LONG = bool(os.environ.get("LONG"))
@@ -387,12 +386,7 @@ def a_node_that_stays_away_is_replaced(directory):
 
 def next_program():
     """The program as its next release would be, built beside the one that is tested."""
-    build = os.path.dirname(binary())
-    made = subprocess.run(["ninja", "-C", build, "quorate_next"], capture_output=True, text=True, timeout=15 * WATCHDOG, check=False)
-    program = os.path.join(build, "quorate_next")
-    if made.returncode or not os.path.exists(program):
-        raise Skip(f"there is no {program}: {(made.stdout + made.stderr)[-300:]}")
-    return program
+    return build_target("quorate_next")
 
 
 class Upgradable(Node):

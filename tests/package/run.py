@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""What `make install` puts where; what a service manager hears. With LONG=1 (`make package-test`) the Debian package and the
+"""What `make install` puts where; what a service manager hears. The Debian package and the
 archive do the main job on a bare Debian in a directory. Ends with `N passed, N failed, N skipped`."""
 import os
 import shlex
@@ -23,7 +23,7 @@ share/doc/quorate/copyright share/doc/quorate/examples/one.yaml""".split()
 
 
 def make(*words: str) -> str:
-    return must(["make", "-s", "-C", ROOT, f"BUILD={BUILD}", *words], 30 * MINUTES)
+    return must(["flock", BUILD, "make", "-s", "-C", ROOT, f"BUILD={BUILD}", *words], 30 * MINUTES)
 
 
 def git(*words: str) -> str:
@@ -80,8 +80,6 @@ def follows_the_manual(suite: Suite, system: BareSystem) -> None:
 
 
 def on_a_bare_system(suite: Suite) -> None:
-    if not os.environ.get("LONG"):
-        raise Skip("a bare Debian takes minutes: make package-test")
     system = BareSystem(suite.dir)
     with suite.case("the archive does the main job on a bare Debian"):
         must(["tar", "-C", f"{system.root}/usr/local", "--strip-components=1", "-xzf", make("tarball").split()[-1]], WATCHDOG)
