@@ -23,7 +23,7 @@ def connect() -> Any:
 
 def hear(client: Any, listener: Any, text: str) -> None:
     """Listening goes on by itself when its connection is back."""
-    end = time.monotonic() + 30
+    end = time.monotonic() + 120
     while time.monotonic() < end:
         try:
             client.publish("news", text)

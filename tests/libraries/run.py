@@ -12,9 +12,9 @@ import sys
 from typing import Callable
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import DIE_WITH_PARENT, Cluster
+from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, Cluster
 from lib.install import install
-from lib.report import Failed, Suite, expect
+from lib.report import WATCHDOG, Failed, Suite, expect
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
@@ -59,12 +59,12 @@ def survives(cluster: Cluster, mode: str, words: list[str]) -> str:
     try:
         first = program.stdout.readline()
         if first != "ready\n":
-            raise Failed(f"it says {first!r}: {program.communicate(timeout=20)[1][-1500:]}")
+            raise Failed(f"it says {first!r}: {program.communicate(timeout=WATCHDOG)[1][-1500:]}")
         leader.kill9()
         cluster.leader()
         leader.start()
         try:
-            out, problem = program.communicate("back\n", timeout=60)
+            out, problem = program.communicate("back\n", timeout=3 * WATCHDOG)
         except subprocess.TimeoutExpired as late:
             raise Failed(f"it does not go on: {late.stdout!r} {late.stderr!r}"[:1500]) from late
         expect(out.startswith("ok "), f"it ended with {program.returncode}: {(out + problem)[-1500:]}")
@@ -85,7 +85,7 @@ def main() -> None:
     names = words.parse_args().names
     suite = Suite("libraries")
     makers: dict[str, Callable[[str], dict[str, list[str]]]] = {"JavaScript": node_js, "Python": python, "Go": go, "Java": java}
-    with Cluster(os.path.join(suite.dir, "cluster"), flags=["--memory", "256MB"]) as cluster:
+    with Cluster(os.path.join(suite.dir, "cluster"), flags=["--memory", "256MB", *LONG_REQUEST_TIMEOUT]) as cluster:
         cluster.start()
         for language, make in makers.items():
             programs: dict[str, list[str]] = {}

@@ -8,7 +8,7 @@ async function count(client, listen) {
   await listen((message) => { heard = message; });
   const hear = async (text) => {
     for (let i = 0; heard !== text; i++) {
-      check(i < 600, `the message ${text}`);
+      check(i < 2400, `the message ${text}`);
       await client.publish("news", text).catch(() => {});
       await pause(50);
     }

@@ -2,7 +2,7 @@
 require 'sidekiq'
 require 'sidekiq/api'
 
-PLACE = { url: ENV.fetch('URL') }.freeze
+PLACE = { url: ENV.fetch('URL'), network_timeout: 120 }.freeze
 Sidekiq.configure_server { |c| c.redis = PLACE }
 Sidekiq.configure_client { |c| c.redis = PLACE }
 

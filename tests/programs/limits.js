@@ -5,7 +5,7 @@ const { RateLimiterRedis } = require('rate-limiter-flexible');
 
 async function main() {
   const client = new Redis(Number(process.argv[2]), '127.0.0.1');
-  const limiter = new RateLimiterRedis({ storeClient: client, points: 5, duration: 60, blockDuration: 90 });
+  const limiter = new RateLimiterRedis({ storeClient: client, points: 5, duration: 600, blockDuration: 900 });
 
   const tries = await Promise.allSettled(Array.from({ length: 20 }, () => limiter.consume('user')));
   assert.equal(tries.filter((t) => t.status === 'fulfilled').length, 5);

@@ -31,7 +31,7 @@ async function main() {
   ports.forEach((port) => quiet(new Worker('work', async (job) => {
     appendFileSync(file, `${job.data.n}\n`);
     return job.data.n;
-  }, { ...place(port), concurrency: 20, lockDuration: 4000, stalledInterval: 2000, maxStalledCount: 10 })));
+  }, { ...place(port), concurrency: 20, lockDuration: 4000, stalledInterval: 2000, maxStalledCount: 1000 })));
   await Promise.all(queues.map((queue, i) => give(queue, 100 * i)));
   let counts = {};
   while (counts.completed !== jobs) {

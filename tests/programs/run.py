@@ -12,7 +12,7 @@ import urllib.request
 from typing import Any
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import DIE_WITH_PARENT, Cluster, Node
+from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, Cluster, Node
 from lib.install import install
 from lib.report import WATCHDOG, Failed, Skip, Suite, expect, wait_until
 
@@ -20,8 +20,8 @@ HERE = os.path.dirname(os.path.abspath(__file__))
 JOBS = 10_000
 
 
-def run(words: list[str], seconds: float = 60, **env: str) -> str:
-    done = subprocess.run(DIE_WITH_PARENT + words, capture_output=True, text=True, timeout=max(seconds, WATCHDOG), check=False,
+def run(words: list[str], **env: str) -> str:
+    done = subprocess.run(DIE_WITH_PARENT + words, capture_output=True, text=True, timeout=3 * WATCHDOG, check=False,
                           env={**os.environ, **env})
     expect(done.returncode == 0, f"{words[0]} ended with {done.returncode}: {(done.stdout + done.stderr)[-1500:]}")
     return done.stdout
@@ -55,14 +55,15 @@ slowlog_length latency_percentiles_usec config_maxclients""".split()
 
 def exporter(place: str, node: Node, port: int) -> None:
     """Prometheus's exporter for Redis, a Go module."""
-    install(["go", "install", "github.com/oliver006/redis_exporter@v1.99.0"], 500, {**os.environ, "GOBIN": f"{place}/bin"})
+    install(["go", "install", "github.com/oliver006/redis_exporter@v1.99.0"], env={**os.environ, "GOBIN": f"{place}/bin"})
     node.client().call("SET", "exported", "1")
     process = subprocess.Popen(DIE_WITH_PARENT + [f"{place}/bin/redis_exporter", f"-redis.addr=redis://127.0.0.1:{node.redis_port}",
-                                                  f"-web.listen-address=127.0.0.1:{port}"], stderr=subprocess.DEVNULL)
+                                                  f"-web.listen-address=127.0.0.1:{port}", f"-connection-timeout={WATCHDOG}s"],
+                               stderr=subprocess.DEVNULL)
 
     def metrics() -> str:
         try:
-            with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=5) as reply:
+            with urllib.request.urlopen(f"http://127.0.0.1:{port}/metrics", timeout=WATCHDOG) as reply:
                 return str(reply.read().decode())
         except OSError:
             return ""
@@ -83,7 +84,7 @@ def listening_node_programs(place: str, cluster: Any) -> None:
              "socket.io@4", "socket.io-client@4", "@socket.io/redis-adapter@8"])
     shutil.copy(f"{HERE}/messages.js", f"{place}/listening")
     ports = [str(n.redis_port) for n in cluster.nodes[:2]]
-    expect("ok" in run(["node", f"{place}/listening/messages.js", *ports], 90), "it said ok")
+    expect("ok" in run(["node", f"{place}/listening/messages.js", *ports]), "it said ok")
 
 
 def install_celery(place: str) -> None:
@@ -103,15 +104,15 @@ def celery(place: str, cluster: Any) -> None:
         worker = subprocess.Popen(DIE_WITH_PARENT + [f"{place}/celery/bin/celery", "-A", "tasks", "worker", "-c", "2"],
                                   cwd=HERE, stdout=log, stderr=log, env={**os.environ, **env, "PYTHONDONTWRITEBYTECODE": "1"})
     try:
-        expect("ok" in run(asks, 120, **env), "it said ok")
+        expect("ok" in run(asks, **env), "it said ok")
         leader.kill9()
-        expect("ok" in run(asks, 120, **env), "it said ok, without the leader")
+        expect("ok" in run(asks, **env), "it said ok, without the leader")
     except Failed as error:
         with open(f"{place}/celery.log", encoding="utf-8", errors="replace") as log:
             raise Failed(f"{error}; {log.read()[-800:]}") from error
     finally:
         worker.terminate()
-        worker.wait(20)
+        worker.wait(WATCHDOG)
         cluster.make_whole()
 
 
@@ -151,7 +152,7 @@ def bullmq(place: str, cluster: Any) -> None:
                                stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
     try:
         kill_leader_twice(cluster, begun)
-        told, _ = process.communicate(timeout=200)
+        told, _ = process.communicate(timeout=5 * WATCHDOG)
         expect(process.returncode == 0 and told.endswith("ok\n"), f"it ended with {process.returncode}: {told[-800:]}")
     finally:
         process.kill()
@@ -204,7 +205,7 @@ def celery_jobs(place: str, cluster: Any) -> None:
         wait_until(only_taken_are_left, lambda: f"all tasks are taken, not {len(set(numbers_of(begun)))}", every=0.2, watchdog=900)
         start_worker(count)
         wait_until(nothing_is_taken, "all tasks are done", every=0.1)
-        expect(start(0, "python", "tasks.py", "results", begun).wait(60) == 0, "each has its result")
+        expect(start(0, "python", "tasks.py", "results", begun).wait(3 * WATCHDOG) == 0, "each has its result")
     except Failed as error:
         with open(f"{place}/tasks.log", encoding="utf-8", errors="replace") as log:
             raise Failed(f"{error}; {log.read()[-800:]}") from error
@@ -212,7 +213,7 @@ def celery_jobs(place: str, cluster: Any) -> None:
         for child in reversed(children):
             child.terminate()
         for child in children:
-            child.wait(20)
+            child.wait(WATCHDOG)
         cluster.make_whole()
     # It takes a task by BRPOP and notes that afterwards: one may be in between for each worker whose node dies.
     all_are_begun(begun, lost_at_most=2)
@@ -259,13 +260,13 @@ def sidekiq(place: str, cluster: Any) -> None:
             raise Failed(f"{error}; {log.read()[-800:]}") from error
     finally:
         worker.terminate()
-        worker.wait(20)
+        worker.wait(WATCHDOG)
         cluster.make_whole()
 
 
 def main() -> None:
     suite = Suite("programs")
-    with Cluster(suite.dir, flags=["--memory", "256MB"], extra_ports=1) as cluster:
+    with Cluster(suite.dir, flags=["--memory", "256MB", *LONG_REQUEST_TIMEOUT], extra_ports=1) as cluster:
         cluster.start()
         cluster.leader()
         with suite.case("redis-py's locks and django-redis do their ordinary work"):

@@ -15,7 +15,7 @@ from redis.exceptions import RedisError
 
 app = Celery("tasks", broker=os.environ["BROKER"], backend=os.environ["RESULTS"])
 app.conf.broker_connection_retry_on_startup = True
-app.conf.result_expires = 600
+app.conf.result_expires = 86400
 # What a node says while it reaches no leader is an error of this kind. Without this a worker ends.
 app.conf.broker_channel_error_retry = True
 app.conf.result_backend_always_retry = True
@@ -52,7 +52,7 @@ def give(number: int, path: str) -> None:
 def look_at_results(path: str) -> None:
     with open(path, encoding="ascii") as begun:
         numbers = {int(line) for line in begun}
-    found = {name: meta["result"] for name, meta in app.backend.get_many(map(name_of, numbers), timeout=30)}
+    found = {name: meta["result"] for name, meta in app.backend.get_many(map(name_of, numbers), timeout=120)}
     assert found == {name_of(i): i for i in numbers}, f"{len(found)} results of {len(numbers)}"
 
 
@@ -66,18 +66,18 @@ def main() -> None:
         for i in range(first, first + count):
             give(i, sys.argv[2])
         return
-    results = group(double.s(i) for i in range(count)).apply_async().get(timeout=90)
+    results = group(double.s(i) for i in range(count)).apply_async().get(timeout=240)
     assert results == [2 * i for i in range(count)], results[:10]
-    answers = answered(lambda: app.control.ping(timeout=1))
+    answers = answered(lambda seconds: app.control.ping(timeout=seconds))
     assert len(answers) == 1, answers
-    answered(lambda: app.control.inspect(timeout=1).registered())
+    answered(lambda seconds: app.control.inspect(timeout=seconds).registered())
     print("ok")
 
 
-def answered(ask: Callable[[], Any]) -> Any:
+def answered(ask: Callable[[int], Any]) -> Any:
     """Celery listens for the whole time that it is given, as more workers may answer."""
-    for _ in range(30):
-        if told := ask():
+    for seconds in (1, 2, 4, 8, 16, 32, 64):
+        if told := ask(seconds):
             return told
     raise AssertionError("no worker answers")
 

@@ -3,15 +3,26 @@ import re
 import subprocess
 import sys
 
-PORT = sys.argv[1]
+REDIS_CLI = ["timeout", "120", "stdbuf", "-oL", "redis-cli", "-p", sys.argv[1], "-n", "5"]
 
 
-def cli(*words: str, text: str | None = None, seconds: float = 0) -> str:
-    """Its output; those that never end are stopped after `seconds`."""
-    command = (["timeout", str(seconds)] if seconds else []) + ["stdbuf", "-oL", "redis-cli", "-p", PORT, "-n", "5", *words]
-    done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=60, check=False)
-    assert done.returncode in (0, 124 if seconds else 0), f"{words}: {done.stdout}{done.stderr}"
+def cli(*words: str, text: str | None = None) -> str:
+    done = subprocess.run([*REDIS_CLI, *words], input=text, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, f"{words}: {done.stdout}{done.stderr}"
     return done.stdout
+
+
+def watch(*words: str, until: str) -> str:
+    """The output of a view that never ends, up to this pattern."""
+    text = ""
+    with subprocess.Popen([*REDIS_CLI, *words], stdout=subprocess.PIPE, text=True) as view:
+        assert view.stdout
+        for line in view.stdout:
+            text += line
+            if re.search(until, text):
+                view.terminate()
+                return text
+    raise AssertionError(f"no {until} in {text}")
 
 
 def holds(text: str, *patterns: str) -> None:
@@ -29,8 +40,8 @@ def look_at_keys() -> None:
 
 
 def look_at_times() -> None:
-    holds(cli("--stat", seconds=2), r"keys +mem +clients", r"\n\d+ +\d")
-    holds(cli("--latency-history", "-i", "1", seconds=3), r"seconds range")
+    holds(watch("--stat", until=r"\n\d+ +\d"), r"keys +mem +clients")
+    watch("--latency-history", "-i", "1", until="seconds range")
     cli("CONFIG", "SET", "slowlog-log-slower-than", "0")
     cli("GET", "text")
     cli("CONFIG", "SET", "slowlog-log-slower-than", "10000")

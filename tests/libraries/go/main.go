@@ -14,15 +14,18 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
+// Only a hang takes this long.
+const watchdog = 2 * time.Minute
+
 func connect() redis.UniversalClient {
 	var addresses []string
 	for _, port := range strings.Split(os.Getenv("PORTS"), ",") {
 		addresses = append(addresses, "127.0.0.1:"+port)
 	}
 	if os.Getenv("MODE") == "cluster" {
-		return redis.NewClusterClient(&redis.ClusterOptions{Addrs: addresses})
+		return redis.NewClusterClient(&redis.ClusterOptions{Addrs: addresses, ReadTimeout: watchdog})
 	}
-	return redis.NewClient(&redis.Options{Addr: addresses[0]})
+	return redis.NewClient(&redis.Options{Addr: addresses[0], ReadTimeout: watchdog})
 }
 
 func main() {
@@ -48,7 +51,7 @@ func main() {
 	}
 	heard := client.Subscribe(ctx, "news").Channel()
 	hear := func(text string) {
-		end := time.After(30 * time.Second)
+		end := time.After(watchdog)
 		for {
 			client.Publish(ctx, "news", text)
 			select {

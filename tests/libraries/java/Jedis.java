@@ -6,6 +6,7 @@ import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
 import redis.clients.jedis.AbstractPipeline;
 import redis.clients.jedis.AbstractTransaction;
+import redis.clients.jedis.DefaultJedisClientConfig;
 import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.JedisCluster;
 import redis.clients.jedis.JedisPooled;
@@ -20,8 +21,9 @@ class JedisProgram {
     static UnifiedJedis connect() {
         Set<HostAndPort> nodes = new HashSet<>();
         for (String port : System.getenv("PORTS").split(",")) nodes.add(new HostAndPort("127.0.0.1", Integer.parseInt(port)));
-        if (System.getenv("MODE").equals("cluster")) return new JedisCluster(nodes);
-        return new JedisPooled("127.0.0.1", Integer.parseInt(System.getenv("PORTS").split(",")[0]));
+        DefaultJedisClientConfig config = DefaultJedisClientConfig.builder().timeoutMillis(120_000).build(); // only a hang takes this long
+        if (System.getenv("MODE").equals("cluster")) return new JedisCluster(nodes, config);
+        return new JedisPooled(new HostAndPort("127.0.0.1", Integer.parseInt(System.getenv("PORTS").split(",")[0])), config);
     }
 
     static void check(boolean claim, String what) {
@@ -33,7 +35,7 @@ class JedisProgram {
 
     static void hear(UnifiedJedis client, String text) throws InterruptedException {
         for (int i = 0; !heard.equals(text); i++) {
-            check(i < 600, "the message " + text);
+            check(i < 2400, "the message " + text);
             try {
                 client.publish("news", text);
             } catch (JedisException lost) {

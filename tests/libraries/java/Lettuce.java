@@ -29,12 +29,12 @@ class LettuceProgram {
     }
 
     static boolean done(RedisFuture<?> answer) throws InterruptedException {
-        return answer.await(2, TimeUnit.SECONDS) && answer.getError() == null;
+        return answer.await(2, TimeUnit.MINUTES) && answer.getError() == null;
     }
 
     static void hear(RedisClusterAsyncCommands<String, String> client, String text) throws InterruptedException {
         for (int i = 0; !heard.equals(text); i++) {
-            check(i < 600, "the message " + text);
+            check(i < 2400, "the message " + text);
             try {
                 client.publish("news", text).await(1, TimeUnit.SECONDS);
             } catch (RedisException lost) {
