@@ -1,104 +1,113 @@
-/* See exact.h. Series in 64 bits of mantissa and nothing but + - * / and square roots, whose every bit
- * IEEE 754 lays down; then one rounding to a double. Arguments are made small first: Muller,
+/* See exact.h. Series in 64 bits of mantissa (f80.h) and nothing but + - * / and square roots, whose
+ * every bit IEEE 754 lays down; then one rounding to a double. Arguments are made small first: Muller,
  * *Elementary Functions*, chapters 3 and 11. */
 #include "base/exact.h"
 
+#include "base/f80.h"
 #include "base/mutant.h"
-#include "base/types.h"
 
-#include <float.h>
 #include <math.h>
 
-_Static_assert(LDBL_MANT_DIG == 64,
-               "another format gives other last bits: its nodes are no members");
-
-typedef long double real;
-
 /* Two parts: multiples of the first one are exact. */
-#define LN2_HIGH  0x1.62e42fefa39efp-1L
-#define LN2_LOW   2.319046813846299615494855463875478650412e-17L
-#define LN10      2.302585092994045684017991454684364207601L
-#define PI        3.141592653589793238462643383279502884197L
-#define HALF_PI_1 0x1.921fb544p+0L
-#define HALF_PI_2 0x1.0b4611a6p-34L
-#define HALF_PI_3 0x1.3198a2ep-69L
-#define HALF_PI_4 8.478427660368899643958701469386701877552e-32L
+static const f80 LN2_HIGH = {0xb17217f7d1cf7800, -1, false};
+static const f80 LN2_LOW = {0xd5e4f1d9cc01f97b, -56, false};
+static const f80 LN10 = {0x935d8dddaaa8ac17, 1, false};
+static const f80 SQRT_HALF = {0xb504f333f9de647d, -1, false};
+static const f80 PI = {0xc90fdaa22168c235, 1, false};
+static const f80 HALF_PI_PARTS[] = {
+    {0xc90fdaa200000000, 0, false},
+    {0x85a308d300000000, -34, false},
+    {0x98cc517000000000, -69, false},
+    {0xdc1cd129024e088a, -104, false},
+};
 
-/* c[0] + c[1] x + c[2] x^2 ... */
-static real series(const real *c, int count, real x)
-{
-    real sum = c[--count];
+/* 1 / n to the nearest, as a constant; n < 2^62. */
+#define CEIL_LOG2(n) (63 - __builtin_clzll(2ULL * (n)-1))
+#define INVERSE(n)                                                                                 \
+    {                                                                                              \
+        (u64)((((unsigned __int128)1 << (63 + CEIL_LOG2(n))) + (n) / 2) / (n)), -CEIL_LOG2(n),     \
+            false                                                                                  \
+    }
 
-    while (count--) sum = sum * x + c[count];
-    return sum;
-}
-#define SERIES(c, x) series(c, (int)ARRAY_LEN(c), x)
+/* 1 / 0!, 1 / 1!, 1 / 2! ... */
+static const f80 INVERSE_FACTORIALS[] = {
+    INVERSE(1),
+    INVERSE(1),
+    INVERSE(2),
+    INVERSE(6),
+    INVERSE(24),
+    INVERSE(120),
+    INVERSE(720),
+    INVERSE(5040),
+    INVERSE(40320),
+    INVERSE(362880),
+    INVERSE(3628800),
+    INVERSE(39916800),
+    INVERSE(479001600),
+    INVERSE(6227020800),
+    INVERSE(87178291200),
+    INVERSE(1307674368000),
+    INVERSE(20922789888000),
+    INVERSE(355687428096000),
+    INVERSE(6402373705728000),
+    INVERSE(121645100408832000),
+    INVERSE(2432902008176640000),
+};
+
+static const f80 INVERSE_ODDS[] = {
+    INVERSE(1),  INVERSE(3),  INVERSE(5),  INVERSE(7),  INVERSE(9),  INVERSE(11), INVERSE(13),
+    INVERSE(15), INVERSE(17), INVERSE(19), INVERSE(21), INVERSE(23), INVERSE(25), INVERSE(27),
+};
+
+static f80 square(f80 x) { return f80_mul(x, x); }
+static f80 size_of(f80 x) { return f80_with_sign(x, false); }
+
+/* What x + y gives on x86-64. Of two NaNs, processors and compilers may pick either. */
+static double first_nan(double x, double y) { return isnan(x) ? x + x : y + y; }
 
 /* ---- exp and log ---- */
 
-static real exp_of(real x)
+static f80 exp_of(f80 x)
 {
-    static const real c[] = {
-        1,
-        1,
-        1 / 2.0L,
-        1 / 6.0L,
-        1 / 24.0L,
-        1 / 120.0L,
-        1 / 720.0L,
-        1 / 5040.0L,
-        1 / 40320.0L,
-        1 / 362880.0L,
-        1 / 3628800.0L,
-        1 / 39916800.0L,
-        1 / 479001600.0L,
-        1 / 6227020800.0L,
-        1 / 87178291200.0L,
-        1 / 1307674368000.0L,
-    };
-
-    if (x > 800) return INFINITY;
-    if (x < -800) return 0;
-    real k = rintl(x / LN2_HIGH);
-    return ldexpl(SERIES(c, x - k * LN2_HIGH - k * LN2_LOW), (int)k);
+    if (f80_is_less(f80_from_i64(800), size_of(x))) return x.negative ? F80_ZERO : F80_INFINITY;
+    f80 k = f80_rint(f80_div(x, LN2_HIGH));
+    f80 rest = f80_sub(f80_sub(x, f80_mul(k, LN2_HIGH)), f80_mul(k, LN2_LOW));
+    return f80_ldexp(f80_polynomial(INVERSE_FACTORIALS, 1, 16, rest), (i32)f80_to_i64(k));
 }
 
 /* x > 0. log((1 + s) / (1 - s)) = 2 (s + s^3 / 3 + s^5 / 5 ...) */
-static real log_of(real x)
+static f80 log_of(f80 x)
 {
-    static const real c[] = {
-        2,         2 / 3.0L,  2 / 5.0L,  2 / 7.0L,  2 / 9.0L,  2 / 11.0L, 2 / 13.0L,
-        2 / 15.0L, 2 / 17.0L, 2 / 19.0L, 2 / 21.0L, 2 / 23.0L, 2 / 25.0L, 2 / 27.0L,
-    };
-    int k;
-    real m = frexpl(x, &k);
+    i32 power = x.exponent + 1;
 
-    if (m < 0.707106781186547524L) m *= 2, k--;
-    real s = (m - 1) / (m + 1);
-    return k * LN2_HIGH + (k * LN2_LOW + s * SERIES(c, s * s));
+    if (f80_is_less(f80_ldexp(x, -power), SQRT_HALF)) power--;
+    f80 m = f80_ldexp(x, -power), k = f80_from_i64(power);
+    f80 s = f80_div(f80_sub(m, F80_ONE), f80_add(m, F80_ONE));
+    f80 log_m = f80_ldexp(f80_mul(s, f80_polynomial(INVERSE_ODDS, 1, 14, square(s))), 1);
+    return f80_add(f80_mul(k, LN2_HIGH), f80_add(f80_mul(k, LN2_LOW), log_m));
 }
 
-double exact_exp(double x) { return isnan(x) ? x : (double)exp_of(x); }
+double exact_exp(double x) { return isnan(x) ? x : f80_to_double(exp_of(f80_from_double(x))); }
 
-static double log_by(double x, real unit)
+static double log_by(double x, f80 unit)
 {
     if (isnan(x) || x == (double)INFINITY) return x;
     if (x == 0) return -(double)INFINITY;
-    return x < 0 ? -(double)NAN : (double)(log_of(x) / unit);
+    return x < 0 ? -(double)NAN : f80_to_double(f80_div(log_of(f80_from_double(x)), unit));
 }
 
-double exact_log(double x) { return log_by(x, 1); }
+double exact_log(double x) { return log_by(x, F80_ONE); }
 double exact_log10(double x) { return log_by(x, LN10); }
 
 /* ---- pow ---- */
 
-static real power_of(real x, real y) /* x > 0 */
+static f80 power_of(f80 x, double y) /* x > 0 */
 {
-    if (fabsl(y) > 64 || rintl(y) != y) return exp_of(y * log_of(x));
-    real result = 1;
-    for (u32 n = (u32)fabsl(y); n; n >>= 1, x *= x)
-        if (n & 1) result *= x;
-    return y < 0 ? 1 / result : result;
+    if (fabs(y) > 64 || rint(y) != y) return exp_of(f80_mul(f80_from_double(y), log_of(x)));
+    f80 result = F80_ONE;
+    for (u32 n = (u32)fabs(y); n; n >>= 1, x = square(x))
+        if (n & 1) result = f80_mul(result, x);
+    return y < 0 ? f80_div(F80_ONE, result) : result;
 }
 
 double exact_pow(double x, double y)
@@ -107,169 +116,139 @@ double exact_pow(double x, double y)
     bool is_integer = rint(y) == y;
 
     if (y == 0 || x == 1) return 1;
-    if (isnan(x) || isnan(y)) return x + y;
+    if (isnan(x) || isnan(y)) return first_nan(x, y);
     if (isinf(y)) return size == 1 ? 1 : (size > 1) == (y > 0) ? (double)INFINITY : 0;
     if (size == 0 || isinf(size))
         result = (size == 0) == (y > 0) ? 0 : (double)INFINITY;
     else if (x < 0 && !is_integer)
         return -(double)NAN;
     else
-        result = (double)power_of(size, y);
+        result = f80_to_double(power_of(f80_from_double(size), y));
     bool is_odd = is_integer && fabs(y) < 0x1p53 && fmod(y, 2) != 0;
     return is_odd && signbit(x) ? -result : result;
 }
 
 /* ---- sine and its kin ---- */
 
-static real sine(real x) /* up to a quarter of pi */
-{
-    static const real c[] = {
-        1,
-        -1 / 6.0L,
-        1 / 120.0L,
-        -1 / 5040.0L,
-        1 / 362880.0L,
-        -1 / 39916800.0L,
-        1 / 6227020800.0L,
-        -1 / 1307674368000.0L,
-        1 / 355687428096000.0L,
-        -1 / 121645100408832000.0L,
-    };
-    return x * SERIES(c, x * x);
-}
-
-static real cosine(real x)
-{
-    static const real c[] = {
-        1,
-        -1 / 2.0L,
-        1 / 24.0L,
-        -1 / 720.0L,
-        1 / 40320.0L,
-        -1 / 3628800.0L,
-        1 / 479001600.0L,
-        -1 / 87178291200.0L,
-        1 / 20922789888000.0L,
-        -1 / 6402373705728000.0L,
-        1 / 2432902008176640000.0L,
-    };
-    return SERIES(c, x * x);
-}
-
 struct angle {
-    real sine, cosine;
+    f80 rest; /* up to a quarter of pi */
+    i64 quarters;
 };
 
 /* Turned back by quarters. Above 2^31 of them the last digits are lost, the same everywhere. */
-static struct angle angle_of(real x)
+static struct angle angle_of(double radians)
 {
-    if (fabsl(x) > 0x1p31L) x = fmodl(x, 2 * PI);
-    real quarters = rintl(x / (PI / 2));
-    x = x - quarters * HALF_PI_1 - quarters * HALF_PI_2 - quarters * HALF_PI_3 -
-        quarters * HALF_PI_4;
-    real s = sine(x), c = cosine(x);
-    switch ((i64)quarters & 3) {
-    case 0: return (struct angle){s, c};
-    case 1: return (struct angle){c, -s};
-    case 2: return (struct angle){-s, -c};
-    default: return (struct angle){-c, s};
-    }
+    f80 x = f80_from_double(radians);
+
+    if (fabs(radians) > 0x1p31) x = f80_fmod(x, f80_ldexp(PI, 1));
+    f80 quarters = f80_rint(f80_div(x, f80_ldexp(PI, -1)));
+    for (size_t i = 0; i < ARRAY_LEN(HALF_PI_PARTS); i++)
+        x = f80_sub(x, f80_mul(quarters, HALF_PI_PARTS[i]));
+    return (struct angle){x, f80_to_i64(quarters)};
 }
+
+static f80 sine(struct angle a)
+{
+    f80 x = f80_negate(square(a.rest));
+    f80 value = a.quarters & 1 ? f80_polynomial(INVERSE_FACTORIALS, 2, 11, x)
+                               : f80_mul(a.rest, f80_polynomial(INVERSE_FACTORIALS + 1, 2, 10, x));
+    return a.quarters & 2 ? f80_negate(value) : value;
+}
+
+static f80 cosine(struct angle a) { return sine((struct angle){a.rest, a.quarters + 1}); }
 
 static bool has_no_angle(double x) { return isnan(x) || isinf(x); }
 
 double exact_sin(double x)
 {
     if (MUTANT(sine_of_the_library)) return sin(x);
-    return has_no_angle(x) ? -(double)NAN : x == 0 ? x : (double)angle_of(x).sine;
+    return has_no_angle(x) ? -(double)NAN : x == 0 ? x : f80_to_double(sine(angle_of(x)));
 }
-double exact_cos(double x) { return has_no_angle(x) ? -(double)NAN : (double)angle_of(x).cosine; }
+double exact_cos(double x)
+{
+    return has_no_angle(x) ? -(double)NAN : f80_to_double(cosine(angle_of(x)));
+}
 double exact_tan(double x)
 {
     if (has_no_angle(x)) return -(double)NAN;
     struct angle a = angle_of(x);
-    return x == 0 ? x : (double)(a.sine / a.cosine);
+    return x == 0 ? x : f80_to_double(f80_div(sine(a), cosine(a)));
 }
 
 /* ---- arc tangent and its kin ---- */
 
 /* Of y / x, both positive and not both 0: the angle is halved three times, then a series. */
-static real arc_of(real y, real x)
+static f80 arc_of(f80 y, f80 x)
 {
-    static const real c[] = {
-        1,          -1 / 3.0L, 1 / 5.0L,   -1 / 7.0L, 1 / 9.0L,
-        -1 / 11.0L, 1 / 13.0L, -1 / 15.0L, 1 / 17.0L, -1 / 19.0L,
-    };
+    bool is_steep = f80_is_less(x, y);
+    f80 t = is_steep ? f80_div(x, y) : f80_div(y, x);
 
-    if (y > x) return PI / 2 - arc_of(x, y); /* once */
-    real t = y / x;
-    for (int i = 0; i < 3; i++) t = t / (1 + sqrtl(1 + t * t));
-    return 8 * t * SERIES(c, t * t);
+    for (int i = 0; i < 3; i++)
+        t = f80_div(t, f80_add(F80_ONE, f80_sqrt(f80_add(F80_ONE, square(t)))));
+    f80 arc = f80_mul(f80_ldexp(t, 3), f80_polynomial(INVERSE_ODDS, 1, 10, f80_negate(square(t))));
+    return is_steep ? f80_sub(f80_ldexp(PI, -1), arc) : arc;
 }
 
-static real arc_tangent(real y, real x)
+static double arc_tangent(f80 y, f80 x)
 {
-    real a = fabsl(y), b = fabsl(x), arc;
+    f80 arc;
 
-    if (a == 0 && b == 0)
-        arc = 0;
-    else if (isinf(a) && isinf(b))
-        arc = PI / 4;
+    if (f80_is_zero(y) && f80_is_zero(x))
+        arc = F80_ZERO;
+    else if (!f80_is_finite(y) && !f80_is_finite(x))
+        arc = f80_ldexp(PI, -2);
     else
-        arc = arc_of(a, b);
-    if (signbit(x)) arc = PI - arc;
-    return signbit(y) ? -arc : arc;
+        arc = arc_of(size_of(y), size_of(x));
+    if (x.negative) arc = f80_sub(PI, arc);
+    return f80_to_double(f80_with_sign(arc, y.negative));
 }
 
 double exact_atan2(double y, double x)
 {
-    return isnan(x) || isnan(y) ? x + y : (double)arc_tangent(y, x);
+    return isnan(x) || isnan(y) ? first_nan(y, x)
+                                : arc_tangent(f80_from_double(y), f80_from_double(x));
 }
+
+/* sqrt(1 - x^2) */
+static f80 other_leg(f80 x) { return f80_sqrt(f80_mul(f80_sub(F80_ONE, x), f80_add(F80_ONE, x))); }
 
 double exact_asin(double x)
 {
     if (!(fabs(x) <= 1)) return isnan(x) ? x : (double)NAN;
-    return x == 0 ? x : (double)arc_tangent(x, sqrtl((1 - (real)x) * (1 + (real)x)));
+    f80 leg = f80_from_double(x);
+    return x == 0 ? x : arc_tangent(leg, other_leg(leg));
 }
 
 double exact_acos(double x)
 {
     if (!(fabs(x) <= 1)) return isnan(x) ? x : (double)NAN;
-    return (double)arc_tangent(sqrtl((1 - (real)x) * (1 + (real)x)), x);
+    f80 leg = f80_from_double(x);
+    return arc_tangent(other_leg(leg), leg);
 }
 
 /* ---- hyperbolic ---- */
 
-static real hyperbolic_sine(real x)
+static f80 hyperbolic_sine(double argument)
 {
-    static const real c[] = {
-        1,
-        1 / 6.0L,
-        1 / 120.0L,
-        1 / 5040.0L,
-        1 / 362880.0L,
-        1 / 39916800.0L,
-        1 / 6227020800.0L,
-        1 / 1307674368000.0L,
-        1 / 355687428096000.0L,
-    };
+    f80 x = f80_from_double(argument);
 
-    if (fabsl(x) < 0.5L) return x * SERIES(c, x * x);
-    real e = exp_of(x);
-    return (e - 1 / e) / 2;
+    if (fabs(argument) < 0.5)
+        return f80_mul(x, f80_polynomial(INVERSE_FACTORIALS + 1, 2, 9, square(x)));
+    f80 e = exp_of(x);
+    return f80_ldexp(f80_sub(e, f80_div(F80_ONE, e)), -1);
 }
 
-static real hyperbolic_cosine(real x)
+static f80 hyperbolic_cosine(double argument)
 {
-    real e = exp_of(fabsl(x));
-    return (e + 1 / e) / 2;
+    f80 e = exp_of(f80_from_double(fabs(argument)));
+    return f80_ldexp(f80_add(e, f80_div(F80_ONE, e)), -1);
 }
 
-double exact_sinh(double x) { return x == 0 || isnan(x) ? x : (double)hyperbolic_sine(x); }
-double exact_cosh(double x) { return isnan(x) ? x : (double)hyperbolic_cosine(x); }
+double exact_sinh(double x) { return x == 0 || isnan(x) ? x : f80_to_double(hyperbolic_sine(x)); }
+double exact_cosh(double x) { return isnan(x) ? x : f80_to_double(hyperbolic_cosine(x)); }
 double exact_tanh(double x)
 {
     if (x == 0 || isnan(x)) return x;
     if (fabs(x) > 30) return x > 0 ? 1 : -1;
-    return (double)(hyperbolic_sine(x) / hyperbolic_cosine(x));
+    return f80_to_double(f80_div(hyperbolic_sine(x), hyperbolic_cosine(x)));
 }

@@ -140,6 +140,50 @@ TEST(exact, last_bits_of_many_stay)
     if (all != 0x8fcc8e83361581fe) fail_msg("they give %llx", (unsigned long long)all);
 }
 
+static void mix(u64 *digest, double x)
+{
+    u64 bits;
+
+    memcpy(&bits, &x, sizeof bits);
+    *digest = (*digest ^ bits ^ bits >> 32) * 0x9e3779b97f4a7c15;
+}
+
+/* Any bits, a small integer, a special value, or a number of moderate size. */
+static double draw_any(struct prng *r)
+{
+    static const double special[] = {0.0,         -0.0,        (double)INFINITY, -(double)INFINITY,
+                                     (double)NAN, -(double)NAN};
+    u64 bits = prng_next(r);
+    double x;
+
+    memcpy(&x, &bits, sizeof x);
+    switch (prng_below(r, 8)) {
+    case 0: return x;
+    case 1: return (double)(bits % 141) - 70;
+    case 2: return special[bits % ARRAY_LEN(special)];
+    default: return ldexp((double)(i64)bits, (int)prng_below(r, 20) - 72);
+    }
+}
+
+/* The digest is that of release 8a6c1c4, which computed in the x87's long double. */
+TEST(exact, every_function_gives_the_bits_of_the_x87)
+{
+    static double (*const functions[])(double) = {exact_exp,  exact_log,  exact_log10, exact_sin,
+                                                  exact_cos,  exact_tan,  exact_asin,  exact_acos,
+                                                  exact_sinh, exact_cosh, exact_tanh};
+    struct prng r;
+    u64 digest = 0;
+
+    prng_init(&r, 9, 0);
+    for (int i = 0; i < 5 * SAMPLES; i++) {
+        double x = draw_any(&r), y = draw_any(&r);
+        for (size_t f = 0; f < ARRAY_LEN(functions); f++) mix(&digest, functions[f](x));
+        mix(&digest, exact_pow(x, y));
+        mix(&digest, exact_atan2(x, y));
+    }
+    CHECK_EQ(digest, 0x45843989392a070);
+}
+
 TEST_MAIN(RUN(exact, is_near_the_c_library), RUN(exact, knows_the_edges),
           RUN(exact, whole_powers_are_whole), RUN(exact, last_bits_stay),
-          RUN(exact, last_bits_of_many_stay))
+          RUN(exact, last_bits_of_many_stay), RUN(exact, every_function_gives_the_bits_of_the_x87))

@@ -1,15 +1,12 @@
 /* See blocking.h. */
 #include "kv/redis/blocking.h"
 
+#include "base/f80.h"
 #include "kv/redis/call.h"
 #include "kv/redis/lists.h"
 #include "kv/redis/streams.h"
 #include "kv/redis/zsets.h"
 #include "kv/waiting.h"
-
-#include <errno.h>
-#include <math.h>
-#include <stdlib.h>
 
 /* ---- for the door, and for the leader, who keeps those that wait ---- */
 
@@ -114,22 +111,14 @@ bool kv_blocking_of(const struct redis_command *cmd, const str *argv, u32 argc,
 
 bool kv_blocking_ms(str text, u64 *ms, const char **problem)
 {
-    char copy[256], *end = copy;
-    long double seconds = 0;
+    f80 seconds;
 
     *problem = "timeout is not a float or out of range";
-    if (!text.len || text.len >= sizeof copy) return false;
-    mem_copy(copy, text.at, text.len);
-    copy[text.len] = 0;
-    if (copy[0] == ' ' || (copy[0] >= '\t' && copy[0] <= '\r')) return false;
-    errno = 0;
-    seconds = strtold(copy, &end);
-    if ((size_t)(end - copy) != text.len || isnan(seconds)) return false;
-    if (errno == ERANGE && (isinf(seconds) || seconds == 0)) return false;
-    long double rounded = ceill(seconds * 1000);
+    if (text.len >= 256 || !f80_parse(text, &seconds)) return false;
+    f80 rounded = f80_ceil(f80_mul(seconds, f80_from_i64(1000)));
     *problem = "timeout is negative"; /* Redis says so of infinite ones, too */
-    if (rounded < 0 || rounded >= 0x1p63L) return false;
-    *ms = (u64)rounded;
+    if (f80_is_less(rounded, F80_ZERO) || f80_is_less(f80_from_i64(INT64_MAX), rounded)) return false;
+    *ms = (u64)f80_to_i64(rounded);
     return true;
 }
 

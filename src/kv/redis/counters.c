@@ -1,10 +1,8 @@
 /* INCR and its kin. */
 #include "kv/redis/call.h"
-#include "kv/redis/decimal.h"
 
+#include "base/f80.h"
 #include "base/mutant.h"
-
-#include <math.h>
 
 static void add(struct kv_call *c, i64 delta)
 {
@@ -49,9 +47,9 @@ void cmd_decrby(struct kv_call *c)
     add(c, -delta);
 }
 
-static bool get_float(struct kv_call *c, str text, long double *out)
+static bool get_float(struct kv_call *c, str text, f80 *out)
 {
-    bool good = decimal_read(text, out);
+    bool good = f80_parse(text, out);
 
     if (!good) resp_error(&c->w, "ERR value is not a valid float");
     return good;
@@ -61,18 +59,18 @@ void cmd_incrbyfloat(struct kv_call *c)
 {
     struct kv_row row;
     bool found;
-    long double value = 0, delta;
-    char text[DECIMAL_TEXT_MAX];
+    f80 value = F80_ZERO, delta;
+    char text[F80_TEXT_MAX];
 
     if (!kv_find_string(c, 1, &row, &found)) return;
     if (found && !get_float(c, row.value, &value)) return;
     if (!get_float(c, c->argv[2], &delta)) return;
-    value += delta;
-    if (isnan(value) || isinf(value)) {
+    value = f80_add(value, delta);
+    if (!f80_is_finite(value)) {
         resp_error(&c->w, "ERR increment would produce NaN or Infinity");
         return;
     }
-    str written = str_from(text, decimal_format(value, text));
+    str written = str_from(text, f80_format(value, text));
     view_put(c->view, c->db, c->argv[1], found ? &row : NULL, written, 0,
              found ? row.head.expire_us : 0);
     resp_bulk(&c->w, written);

@@ -1,8 +1,7 @@
 /* Fields of a hash, one or some: HSET, HGET and their kin. */
-#include "kv/redis/decimal.h"
 #include "kv/redis/hashes.h"
 
-#include <math.h>
+#include "base/f80.h"
 
 /* ---- writes ---- */
 
@@ -104,37 +103,37 @@ void cmd_hincrby(struct kv_call *c)
     value_close(&x);
 }
 
-static void add_float(struct kv_call *c, struct value *x, long double delta)
+static void add_float(struct kv_call *c, struct value *x, f80 delta)
 {
-    char text[DECIMAL_TEXT_MAX];
-    long double number = 0;
+    char text[F80_TEXT_MAX];
+    f80 number = F80_ZERO;
     str value;
     bool found;
 
     if (!kv_ok(c, hash_get(x, c->argv[2], &value, &found))) return;
-    if (found && !decimal_read(value, &number)) {
+    if (found && !f80_parse(value, &number)) {
         resp_error(&c->w, "ERR hash value is not a float");
         return;
     }
-    number += delta;
-    if (isnan(number) || isinf(number)) {
+    number = f80_add(number, delta);
+    if (!f80_is_finite(number)) {
         resp_error(&c->w, "ERR increment would produce NaN or Infinity");
         return;
     }
-    value = str_from(text, decimal_format(number, text));
+    value = str_from(text, f80_format(number, text));
     if (put_number(c, x, value)) resp_bulk(&c->w, value);
 }
 
 void cmd_hincrbyfloat(struct kv_call *c)
 {
     struct value x;
-    long double delta;
+    f80 delta;
 
-    if (!decimal_read(c->argv[3], &delta)) {
+    if (!f80_parse(c->argv[3], &delta)) {
         resp_error(&c->w, "ERR value is not a valid float");
         return;
     }
-    if (isinf(delta)) {
+    if (!f80_is_finite(delta)) {
         resp_error(&c->w, "ERR value is NaN or Infinity");
         return;
     }
