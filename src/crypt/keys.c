@@ -7,6 +7,7 @@
 
 #include <stdatomic.h>
 #include <sys/mman.h>
+#include <unistd.h>
 
 enum {
     FORMAT = 1,
@@ -14,7 +15,6 @@ enum {
         4096, /* the file has everything twice: a block that cannot be read costs nothing */
     SEALED_AT = 56,
     ROW_BYTES = 48,
-    PAGE_BYTES = 4096,
 };
 
 static const u8 magic[8] = {'Q', 'R', 'T', 'K', 'E', 'Y', 'S', '\n'};
@@ -29,11 +29,12 @@ struct keys {
 
 _Static_assert(SEALED_AT + KEYS_MAX * ROW_BYTES + 4 <= COPY_BYTES, "all keys fit in one copy");
 
-static size_t pages(void) { return (size_t)round_up(sizeof(struct keys), PAGE_BYTES); }
+static size_t page_bytes(void) { return (size_t)sysconf(_SC_PAGESIZE); }
+static size_t pages(void) { return (size_t)round_up(sizeof(struct keys), page_bytes()); }
 
 struct keys *keys_new(void)
 {
-    struct keys *k = mem_alloc_aligned(PAGE_BYTES, pages());
+    struct keys *k = mem_alloc_aligned(page_bytes(), pages());
 
     memset(k, 0, pages());
     (void)!mlock(k, pages()); /* beyond a limit of the system's they may be swapped */
