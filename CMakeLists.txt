@@ -21,6 +21,9 @@ add_compile_options(-Wall -Wextra -Wconversion -Wshadow -Werror -Wvla -fno-stric
                     $<$<COMPILE_LANGUAGE:C>:-Wstrict-prototypes> $<$<COMPILE_LANGUAGE:C>:-Wmissing-prototypes>
                     $<$<COMPILE_LANGUAGE:CXX>:-fno-rtti>) # as Debian's RocksDB
 add_compile_definitions(_GNU_SOURCE)
+if(NOT CMAKE_SYSTEM_PROCESSOR STREQUAL "x86_64")
+    add_compile_options(-fsigned-char) # as on x86-64: replicas must compare bytes alike
+endif()
 if(QUORATE_MUTANTS)
     add_compile_definitions(QUORATE_MUTANTS)
 endif()
@@ -47,10 +50,15 @@ pkg_check_modules(SSL REQUIRED IMPORTED_TARGET libssl>=3 libcrypto>=3)
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 pkg_check_modules(CRYPTO REQUIRED IMPORTED_TARGET libcrypto)
 
-# llhttp comes from Debian as C source; it is not ours, so our warnings do not apply.
-add_library(llhttp STATIC /usr/share/llhttp/api.c /usr/share/llhttp/http.c /usr/share/llhttp/llhttp.c)
-target_include_directories(llhttp SYSTEM PUBLIC /usr/share/include/llhttp)
-target_compile_options(llhttp PRIVATE -w)
+# Debian 13 has llhttp as a library. Debian 12 has it as C source, to which our warnings do not apply.
+pkg_check_modules(LLHTTP IMPORTED_TARGET libllhttp)
+if(LLHTTP_FOUND)
+    add_library(llhttp ALIAS PkgConfig::LLHTTP)
+else()
+    add_library(llhttp STATIC /usr/share/llhttp/api.c /usr/share/llhttp/http.c /usr/share/llhttp/llhttp.c)
+    target_include_directories(llhttp SYSTEM PUBLIC /usr/share/include/llhttp)
+    target_compile_options(llhttp PRIVATE -w)
+endif()
 
 # Debian's Lua, in the program itself. Where it calls these functions of C it calls ours
 # (src/script/limits.h): they count what they do, and answer the same on every machine.

@@ -19,8 +19,14 @@ finish() {
     exit 0
 }
 
+# Debian 13's packages for every Debian after 12; Debian 12's for other systems.
+release=12
+if grep -qsx ID=debian /etc/os-release && ! grep -qx 'VERSION_ID="12"' /etc/os-release; then release=13; fi
+
 packages=""
-for list in "$@"; do packages="$packages $(sed 's/#.*//' "tools/packages-$list.txt")"; done
+for list in "$@"; do
+    packages="$packages $(sed "s/#.*//; s/^$release: //; /^[0-9]*: /d" "tools/packages-$list.txt")"
+done
 if ! command -v dpkg-query >/dev/null; then
     echo "setup: this system has no dpkg; install the equivalents of: $(echo $packages)" >&2
     finish

@@ -15,13 +15,13 @@ DESTDIR='' cmake --install "$build" --prefix "$top" >/dev/null
 install -s "$build/quorate_portable" "$top/bin/quorate"
 mkdir -p "$top/lib/quorate" "$top/share/doc/quorate/libraries"
 
-# Which package a file is of, for its licence: those of Lua and llhttp are inside the program.
+# Which package a file is of, for its licence: those of Lua and of Debian 12's llhttp are inside the program.
 licence() {
     package=$(dpkg-query -S "*/$1" | sed "/^libx*32/d; s/[:,].*//; q")
     cp "/usr/share/doc/$package/copyright" "$top/share/doc/quorate/libraries/$package"
 }
 licence liblua5.1.a
-licence llhttp.c
+[ ! -e /usr/share/llhttp/llhttp.c ] || licence llhttp.c
 for library in $(ldd "$build/quorate_portable" | awk '$2 == "=>" {print $3}'); do
     case ${library##*/} in libc.so.* | libm.so.* | libpthread.so.* | libdl.so.* | librt.so.*) continue ;; esac
     install -m 644 "$library" "$top/lib/quorate/"

@@ -22,7 +22,7 @@ void ledger_text_put(const struct ledger_text *t, struct buf *out)
 {
     u8 kind = t->is_there ? ROW_TEXT : ROW_GONE;
 
-    buf_append_u8(out, t->names_before ? kind + 2 : kind);
+    buf_append_u8(out, (u8)(t->names_before ? kind + 2 : kind));
     buf_append_u64(out, t->batch);
     if (t->names_before) buf_append_str(out, digest_str(&t->before));
     if (!t->is_there) return;

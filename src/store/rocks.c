@@ -1,4 +1,4 @@
-/* RocksDB 7.8 behind kvs.h, through its C API: opening and reading. rocks_sst.c writes.
+/* RocksDB (7.8 or 9.10) behind kvs.h, through its C API: opening and reading. rocks_sst.c writes.
  *
  * The memtable and the write-ahead log stay empty: every change is an ingest of sorted files, which
  * is atomic and durable by the manifest's one record. The database is the default column family of
@@ -94,21 +94,19 @@ err rocks_look_into(const struct rocks *r, int fd, struct crypt_file *out, u64 *
 enum { OPEN_FILES_MAX = 256 };
 enum { INFO_LOG_HEADERS = 5 };         /* InfoLogLevel::HEADER_LEVEL */
 
-enum { ACCESS_HINT_NONE = 0 };         /* Options::AccessHint */
-
 /* Compactions and the log share the disk. Without this a compaction keeps it busy for 10 to 100 ms at a time: by what the kernel has
  * of a file when it is synced, and by space that was reserved for a file and goes back (a discard). */
 static rocksdb_options_t *be_gentle(rocksdb_options_t *o, const struct rocks_cipher *cipher)
 {
-    char texts[128], env[64] = "";
+    char texts[192], env[64] = "";
     rocksdb_options_set_bytes_per_sync(o, ROCKS_PIECE_BYTES);
     rocksdb_options_compaction_readahead_size(o, ROCKS_PIECE_BYTES);
-    rocksdb_options_set_access_hint_on_compaction_start(o, ACCESS_HINT_NONE); /* the kernel reads ahead nevertheless */
 
     char *text = NULL;
     rocksdb_options_t *gentle = rocksdb_options_create();
     if (cipher) rocks_cipher_option(cipher, env, sizeof env);
-    snprintf(texts, sizeof texts, "strict_bytes_per_sync=true;allow_fallocate=false;%s", env);
+    /* The kernel reads ahead without an access hint, too. RocksDB 9 gives none, and ignores that option. */
+    snprintf(texts, sizeof texts, "strict_bytes_per_sync=true;allow_fallocate=false;access_hint_on_compaction_start=NONE;%s", env);
     rocksdb_get_options_from_string(o, texts, gentle, &text);
     if (text) panic("RocksDB refuses its options: %s", text);
     rocksdb_options_destroy(o);

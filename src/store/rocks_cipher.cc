@@ -9,6 +9,7 @@
 #include <rocksdb/env.h>
 #include <rocksdb/file_system.h>
 #include <rocksdb/utilities/object_registry.h>
+#include <rocksdb/version.h>
 
 using namespace rocksdb;
 
@@ -16,6 +17,11 @@ namespace
 {
 using str_t = std::string;
 using debug = IODebugContext;
+#if ROCKSDB_MAJOR >= 9
+using read_callback = std::function<void(FSReadRequest &, void *)>;
+#else
+using read_callback = std::function<void(const FSReadRequest &, void *)>;
+#endif
 
 const size_t PIECE =
     256 * 1024; /* RocksDB's bytes are not ours to change: they are encrypted into a copy */
@@ -100,8 +106,7 @@ class random_file : public FSRandomAccessFileOwnerWrapper
     {
         return FSRandomAccessFile::MultiRead(all, count, o, d); /* one by one */
     }
-    IOStatus ReadAsync(FSReadRequest &r, const IOOptions &o,
-                       std::function<void(const FSReadRequest &, void *)> done, void *context,
+    IOStatus ReadAsync(FSReadRequest &r, const IOOptions &o, read_callback done, void *context,
                        void **handle, IOHandleDeleter *deleter, debug *d) override
     {
         return FSRandomAccessFile::ReadAsync(r, o, done, context, handle, deleter, d);

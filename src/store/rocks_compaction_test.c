@@ -76,13 +76,14 @@ static bool file_has(const char *dir, const char *prefix, const char *text)
 TEST(rocks, goes_to_the_disk_in_small_pieces)
 {
     static const char *const options[] = {"bytes_per_sync=1048576", "strict_bytes_per_sync=true",
-                                          "compaction_readahead_size=1048576", "access_hint_on_compaction_start=NONE",
-                                          "allow_fallocate=false"};
+                                          "compaction_readahead_size=1048576", "allow_fallocate=false"};
     struct test_dir dir;
     test_dir_make(&dir);
     struct kvs *k = open_rocks(&dir);
     for (u32 i = 0; i < ARRAY_LEN(options); i++)
         CHECK(file_has(test_dir_path(&dir, "db"), "OPTIONS-", options[i]));
+    if (file_has(test_dir_path(&dir, "db"), "OPTIONS-", "access_hint_on_compaction_start")) /* RocksDB 9 has none */
+        CHECK(file_has(test_dir_path(&dir, "db"), "OPTIONS-", "access_hint_on_compaction_start=NONE"));
     k->ops->close(k);
     test_dir_remove(&dir);
 }

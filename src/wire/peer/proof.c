@@ -6,7 +6,7 @@
 static void take(struct reader *r, u8 *out, size_t bytes)
 {
     const u8 *at = reader_take(r, bytes);
-    if (at) mem_copy(out, at, bytes);
+    if (!r->bad) mem_copy(out, at, bytes);
 }
 
 void challenge_encode(const struct challenge *c, struct buf *out)
