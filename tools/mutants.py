@@ -61,7 +61,7 @@ def folder_of(source):
 
 @functools.cache
 def source_texts():
-    return {source: source.read_text() for source in (ROOT / "src").rglob("*.c") if not source.name.endswith("_test.c")}
+    return {source: source.read_text() for source in (ROOT / "src").rglob("*.[ch]") if not source.name.endswith("_test.c")}
 
 
 def folders_with(text):
