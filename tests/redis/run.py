@@ -11,7 +11,7 @@ sys.path.insert(0, os.path.dirname(HERE))
 sys.path.insert(0, HERE)
 import exchange
 import transcript
-from lib.cluster import Cluster
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
 
 
 def main():
@@ -19,7 +19,7 @@ def main():
     files = sorted(glob.glob(os.path.join(HERE, "golden", "*.txt")))
     with tempfile.TemporaryDirectory(prefix="quorate-golden-") as directory:
         # Among so many requests one may meet an election: its reply comes later then, and is the same.
-        with Cluster(directory, flags=["--debug-commands", "--request-timeout", "120s"]) as cluster:
+        with Cluster(directory, flags=["--debug-commands", *LONG_REQUEST_TIMEOUT]) as cluster:
             cluster.start()
             leader = cluster.leader()
             for role, node in (("leader", leader), ("follower", cluster.followers()[0])):

@@ -3,11 +3,12 @@ import os
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from lib.cluster import LONG_REQUEST_TIMEOUT
 from lib.report import wait_until
 
 FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
 WRITTEN_AT = 1709251200  # 2024-03-01: the fixtures' clocks began there, so that they are older than any machine that reads them
-FLAGS = ["--memory", "64MB", "--value-max", "64KB", "--wal-segment", "2MB", "--log-keep", "1MB", "--request-timeout", "60s"]
+FLAGS = ["--memory", "64MB", "--value-max", "64KB", "--wal-segment", "2MB", "--log-keep", "1MB", *LONG_REQUEST_TIMEOUT]
 
 
 def clock(now, at):

@@ -8,11 +8,9 @@ import sys
 import threading
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import Cluster, http_get
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, http_get
 from lib.report import WATCHDOG, expect, run_cases, wait_until
 from lib.resp import Closed
-
-FLAGS = ["--request-timeout", "60s"]
 
 
 def request(node, method, path):
@@ -43,7 +41,7 @@ def connect(node):
 
 
 def first_commands_are_served(directory):
-    with Cluster(os.path.join(directory, "first"), 1, flags=FLAGS) as cluster:
+    with Cluster(os.path.join(directory, "first"), 1, flags=LONG_REQUEST_TIMEOUT) as cluster:
         node = cluster.node(1).start()
         with wait_until(lambda: connect(node), "the port is open", every=0.001) as client:
             replies = client.pipeline([("INFO", "cluster"), ("SET", "k", "v"),
@@ -55,7 +53,7 @@ def first_commands_are_served(directory):
 
 
 def ready_node_has_caught_up(directory):
-    with Cluster(os.path.join(directory, "missed"), flags=FLAGS) as cluster:
+    with Cluster(os.path.join(directory, "missed"), flags=LONG_REQUEST_TIMEOUT) as cluster:
         cluster.start()
         late = cluster.node(3)
         for turn in range(3):
@@ -72,7 +70,7 @@ def ready_node_has_caught_up(directory):
 
 
 def joined_node_takes_replicas(directory):
-    with Cluster(os.path.join(directory, "joined"), flags=FLAGS) as cluster:
+    with Cluster(os.path.join(directory, "joined"), flags=LONG_REQUEST_TIMEOUT) as cluster:
         cluster.start()
         joined = cluster.add_node().start()
         wait_until(joined.is_ready, "the new node is ready", every=0.001)
@@ -113,7 +111,7 @@ def routes_answer_without_a_map(directory):
 
 
 def routes_answer_during_splits(directory):
-    with Cluster(os.path.join(directory, "splits"), flags=FLAGS) as cluster:
+    with Cluster(os.path.join(directory, "splits"), flags=LONG_REQUEST_TIMEOUT) as cluster:
         cluster.start()
         cluster.make_keyspace("shop", "partitions=hash:1")
         done, failures = threading.Event(), []
