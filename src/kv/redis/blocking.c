@@ -117,7 +117,8 @@ bool kv_blocking_ms(str text, u64 *ms, const char **problem)
     if (text.len >= 256 || !f80_parse(text, &seconds)) return false;
     f80 rounded = f80_ceil(f80_mul(seconds, f80_from_i64(1000)));
     *problem = "timeout is negative"; /* Redis says so of infinite ones, too */
-    if (f80_is_less(rounded, F80_ZERO) || f80_is_less(f80_from_i64(INT64_MAX), rounded)) return false;
+    if (f80_is_less(rounded, F80_ZERO) || f80_is_less(f80_from_i64(INT64_MAX), rounded))
+        return false;
     *ms = (u64)f80_to_i64(rounded);
     return true;
 }

@@ -5,9 +5,9 @@
 
 #include <stdio.h>
 
-#define LOOK_EVERY (200 * NANOS_MS)
+#define LOOK_EVERY  (200 * NANOS_MS)
 #define FOUND_EVERY (20 * NANOS_MS) /* clients wait for the founding */
-#define ASK_TIME   (4 * NANOS_SEC) /* a joiner waits a little longer */
+#define ASK_TIME    (4 * NANOS_SEC) /* a joiner waits a little longer */
 
 /* The spec borrows the texts. */
 static struct core_node_spec spec_of(const struct doors *d, const u8 incarnation[16], u32 level_min,
