@@ -184,7 +184,7 @@ void group_ops_turn(struct cluster *c)
     for (u32 i = 0; i < c->placement.op_count && changes_has_room(c); i++) {
         struct partition *h = parts_find(c->parts, c->placement.ops[i]);
         struct group g = {.cluster = c, .map = core_part(map, c->placement.ops[i])};
-        if (!h || !h->part || !h->gateway || !g.map || changes_is_busy(c, h->id)) continue;
+        if (!h || !h->part || !g.map || changes_is_busy(c, h->id)) continue;
         if (core_is_ring(map, g.map)) {
             step_alone(&g, h);
             continue;
