@@ -59,6 +59,8 @@ static void one_world(u64 seed)
     struct world *w = run_begin(&o, seed);
     net_character(w->net)->slow_ppm = 0; /* a segment that takes a second costs a leader, with any disk */
     cluster_start(w);
+    for (u32 i = 0; i < w->nodes; i++)
+        w->hosts[i]->disk->character.slow_ppm = 0; /* one very slow write outlasts a request */
     world_run(w, 3 * NANOS_SEC);
     fill_up(w);
 
