@@ -20,13 +20,13 @@ from lib.cluster import DIE_WITH_PARENT, LANES, ROOT, binary_path
 
 # The suites of `make test`, longest first. Together they must stay within its budget.
 QUICK = [
-    "unit", "tidy", "sim", "instructions", "clients", "upkeep", "registers", "redis", "chaos/kill9",
-    "transactions", "bank", "history", "types", "startup", "released", "members",
+    "unit", "tidy", "sim", "instructions", "upkeep", "registers", "redis", "released",
+    "transactions", "bank", "chaos/jobs", "chaos/kill9", "history", "types", "startup", "members",
 ]
 # These keep every processor busy, so they run one after another, beside the others.
 COMPUTING = ["unit", "tidy", "sim", "instructions", "fuzz", "mutants", "portable"]
 # These start early in `make test-all`, or they would be left to run alone at the end.
-LONGEST = ["redis-tcl", "package", "ops", "programs", "chaos/upgrade", "chaos/sides", "ring", "tls"]
+LONGEST = ["redis-tcl", "package", "ops", "programs", "clients", "chaos/upgrade", "ring", "tls"]
 
 COUNTS = re.compile(r"(\d+) passed, (\d+) failed, (\d+) skipped")
 FAILURE = re.compile(r"^ *(FAILED|violation|replay)|\[  FAILED  \]|Assertion|ERROR: ")
