@@ -111,5 +111,12 @@ double script_lua_strtod(const char *text, char **end)
 unsigned long script_lua_strtoul(const char *text, char **end, int base)
 {
     charge_numeral(text);
+    /* glibc 2.38 and later skip "0b" in base 2, as C23 says. Earlier ones stop at the "b". */
+    const char *digits = text + strspn(text, " \t\n\v\f\r");
+    digits += *digits == '+' || *digits == '-';
+    if (base == 2 && digits[0] == '0' && (digits[1] == 'b' || digits[1] == 'B')) {
+        *end = (char *)digits + 1;
+        return 0;
+    }
     return strtoul(text, end, base);
 }

@@ -32,7 +32,7 @@ static u64 expect_results(struct script_engine *e, const char *body, const char 
     resp_bulk_text(&(struct resp_writer){&expected, 2}, results);
     buf_append_u8(&reply, 0);
     buf_append_u8(&expected, 0);
-    assert_string_equal(buf_bytes(&reply), buf_bytes(&expected));
+    assert_string_equal((char *)buf_bytes(&reply), (char *)buf_bytes(&expected));
     buf_done(&text);
     buf_done(&reply);
     buf_done(&expected);
@@ -198,7 +198,19 @@ TEST(steps, filler_strings_are_not_in_the_library)
     script_engine_free(e);
 }
 
-TEST_MAIN(RUN(steps, patterns_are_as_recorded), RUN(steps, strings_are_as_recorded),
+TEST(steps, tonumber_takes_no_binary_prefix_with_any_glibc)
+{
+    struct script_engine *e = script_engine_new();
+
+    expect_results(e,
+                   "return tonumber('0b11', 2), tonumber(' +0B1', 2), tonumber('011', 2), "
+                   "tonumber('0b1', 16)",
+                   "true nil nil 3 177");
+    script_engine_free(e);
+}
+
+TEST_MAIN(RUN(steps, tonumber_takes_no_binary_prefix_with_any_glibc),
+          RUN(steps, patterns_are_as_recorded), RUN(steps, strings_are_as_recorded),
           RUN(steps, tables_are_as_recorded), RUN(steps, numbers_are_as_recorded),
           RUN(steps, packed_values_are_as_recorded), RUN(steps, the_heap_is_as_recorded),
           RUN(steps, filler_strings_are_not_in_the_library))
