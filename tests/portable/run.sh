@@ -57,7 +57,8 @@ make_root() {
 
 # unit_tests BUILD PATTERN
 unit_tests() {
-    inside ctest --test-dir "$1" --tests-regex "$2" --no-tests=error --output-on-failure
+    inside ctest --test-dir "$1" --tests-regex "$2" --no-tests=error --parallel "$(nproc)" \
+        --output-on-failure
 }
 
 on_debian13() {
