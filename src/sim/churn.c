@@ -7,6 +7,7 @@
 #include "sim/faults.h"
 #include "sim/groups.h"
 #include "sim/host.h"
+#include "sim/levels.h"
 #include "sim/observe.h"
 
 #include <stdio.h>
@@ -327,7 +328,7 @@ static u32 cluster_level(const struct core *map) { return core_cluster(map)->ver
 /* Stopped by its operator, and started again by `level`'s program. */
 static void change_program(struct churn *c, struct host *h, u32 level_max)
 {
-    world_say(c->world, h, level_max ? "operator: the program of level 1 again" : "operator: today's program");
+    world_say(c->world, h, level_max ? "operator: the older program again" : "operator: today's program");
     h->config.level_max = level_max;
     host_push(h, &(struct env_event){.kind = ENV_STOP});
 }
@@ -349,19 +350,19 @@ static bool upgrade(struct churn *c, const struct core *map, bool back)
 {
     struct world *w = c->world;
 
-    if (!w->options->upgrade || cluster_level(map) > 1) return false;
+    if (!w->options->upgrade || cluster_level(map) > levels_old(w)) return false;
     for (u32 i = 0; i < w->nodes; i++) /* a spare machine has what it will be started with */
         if (w->hosts[i]->parked && !back) w->hosts[i]->config.level_max = 0;
-    if (!back && all_serve(w, map, 2)) {
-        struct core_command cmd = {.op = CORE_VERSION_RAISE, .version = 2};
+    if (!back && all_serve(w, map, QUORATE_LEVEL_MAX)) {
+        struct core_command cmd = {.op = CORE_VERSION_RAISE, .version = QUORATE_LEVEL_MAX};
         c->raises = true;
-        churn_ask(c, &cmd, "raise the level to", 2);
+        churn_ask(c, &cmd, "raise the level to", QUORATE_LEVEL_MAX);
         return true;
     }
     struct host *h = w->hosts[prng_below(world_chance(w, CHANCE_MEMBERS), w->nodes)];
     for (u32 i = 0; i < w->nodes && (!is_member(h) || !h->config.level_max != back); i++) h = w->hosts[h->id % w->nodes];
     if (!is_member(h) || !h->config.level_max != back || (back && c->raises)) return false;
-    change_program(c, h, back ? 1 : 0);
+    change_program(c, h, back ? levels_old(w) : 0);
     return true;
 }
 
@@ -587,7 +588,7 @@ bool churn_is_done(const struct world *w)
     const struct sim_config *mine = w->options->config;
     if (mine && c->told < mine->setting_count + mine->keyspace_count) return false;
     if (!map || c->lost_count || is_paused(map) || is_asking(c)) return false;
-    if (w->options->upgrade && cluster_level(map) < 2) return false;
+    if (w->options->upgrade && cluster_level(map) < QUORATE_LEVEL_MAX) return false;
     for (u32 i = 0; i < w->nodes; i++)
         if (c->stations[i].returning || c->stations[i].retires_at || is_removed(map, c->stations[i].node)) return false;
     return true;

@@ -7,6 +7,7 @@
 #include "sim/engine.h"
 #include "sim/faults.h"
 #include "sim/host.h"
+#include "sim/levels.h"
 #include "sim/lock_ages.h"
 #include "sim/members.h"
 #include "sim/net.h"
@@ -42,7 +43,7 @@ void cluster_make_nodes(struct world *w)
         struct host *h = host_new(w, i + 1, true);
         h->config = common;
         h->config.self = i < w->founders ? i + 1 : 0;
-        h->config.level_max = w->options->upgrade ? 1 : 0;
+        h->config.level_max = w->options->upgrade ? levels_old(w) : 0;
         if (mine && mine->rack_count)
             snprintf(h->config.rack, sizeof h->config.rack, "%.63s", mine->racks[i % mine->rack_count]);
         if (racks) snprintf(h->config.rack, sizeof h->config.rack, "r%u", i % 3);

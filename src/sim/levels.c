@@ -9,6 +9,11 @@
 enum { AT_TYPE = 4, AT_DST = 32, AT_DST_BOOT = 36 }; /* docs/formats/peer.md */
 enum { PONG_BYTES = 20 };
 
+u32 levels_old(const struct world *w)
+{
+    return 1 + (u32)(w->seed % (QUORATE_LEVEL_MAX - 1));
+}
+
 /* The frames of 899dde3. */
 static bool is_of_level_1(u16 type, const u8 *frame)
 {

@@ -33,7 +33,7 @@ void sim_print_help(void)
           "  --memory          as --cluster, and the keyspaces made have durability=memory; nodes crash a minority at a\n"
           "                    time, or all in a power cut\n"
           "  --eventual        as --cluster, and the keyspaces made always take writes, on both sides of long cuts\n"
-          "  --upgrade         as --cluster, and its nodes begin with a program of level 1: one by one they get today's,\n"
+          "  --upgrade         as --cluster, and its nodes begin with an older program: one by one they get today's,\n"
           "                    and the older one again, until all are new and the level is raised\n"
           "  --transactions    as --cluster, and its clients read and write several partitions at one moment\n"
           "  --past            as --transactions, in keyspaces with history: clients read what was, all of one moment. Clocks\n"

@@ -416,14 +416,14 @@ def a_cluster_is_upgraded_node_by_node(directory):
                 n.program = new
                 n.start()
                 wait_until(n.is_ready, f"node {n.id} serves with the new program")
-                wait_until(lambda n=n: knows(one, n.id) == 3, f"the core knows what node {n.id} serves")
+                wait_until(lambda n=n: knows(one, n.id) == 4, f"the core knows what node {n.id} serves")
                 load.goes_on()
                 code, _, said = quorate("version", "raise", node=one)
                 if n is three:
                     expect(code == 0, f"all are new, and it is refused: {said}")
                 else:
                     expect(code == 1 and "VERSION" in said and "install a program" in said, f"raised too early: {code} {said}")
-            expect("level 3" in done("version", "show", node=three), "the level is not 3")
+            expect("level 4" in done("version", "show", node=three), "the level is not 4")
             load.goes_on()
             three.terminate()
             three.program = None
