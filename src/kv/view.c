@@ -47,6 +47,7 @@ void view_begin_again(struct view *v)
                        .now_us = v->now_us,
                        .ver = v->ver,
                        .seed = v->seed,
+                       .old_rules = v->old_rules,
                        .recuts = v->recuts,
                        .ver_before = v->ver_before,
                        .clock_before = v->clock_before,

@@ -17,6 +17,7 @@ struct view_marks { /* which old rows are kept, to go back to */
 struct view {
     struct kv *kv;
     bool applying;                /* may write; else a reader, which leaves the store as it is */
+    bool old_rules;               /* the entry has apply_ver 1: docs/formats/entry.md */
     u64 now_us;                   /* the entry's time, or a reader's */
     u64 ver;                      /* of what is changed */
     u64 seed;                     /* of all chance */

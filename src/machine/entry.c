@@ -100,6 +100,11 @@ err entry_decode(str bytes, struct entry *out)
 
 u8 entry_op(str bytes) { return bytes.len > AT_OP ? bytes.at[AT_OP] : 0; }
 
+void entry_set_apply_ver(u8 *bytes, u8 apply_ver)
+{
+    bytes[AT_APPLY_VER] = apply_ver;
+}
+
 void entry_stamp(u8 *bytes, size_t len, u64 hlc, u64 seed)
 {
     assert(len >= ENTRY_HEADER_BYTES);

@@ -6,7 +6,11 @@
 
 #define ENTRY_HEADER_BYTES 64
 #define ENTRY_FMT 1
-#define ENTRY_APPLY_VER 1
+/* Versions of the apply rules. Senders write the first; the leader stamps the newest one that the
+ * cluster's level allows, so every replica applies an entry by the same rules. */
+#define ENTRY_APPLY_VER     1
+#define ENTRY_APPLY_VER_2   2 /* from level 3 on */
+#define ENTRY_APPLY_VER_MAX ENTRY_APPLY_VER_2
 
 enum entry_op {
     ENTRY_COMMAND = 1,
@@ -80,6 +84,9 @@ u32 entry_op_level(u8 op);
 void entry_stamp(u8 *bytes, size_t len, u64 hlc, u64 seed);
 
 void entry_set_flag(u8 *bytes, u8 flag, bool on); /* likewise */
+void entry_set_apply_ver(u8 *bytes, u8 apply_ver); /* likewise */
+/* The newest apply rules that a log may ask for while the cluster works at this level. */
+static inline u8 entry_apply_ver_at(u32 level) { return level >= 3 ? ENTRY_APPLY_VER_2 : ENTRY_APPLY_VER; }
 
 /* On its way to the leader `first_hlc` is an age: how long ago, by the one clock of its gateway, the request was first sent and
  * may have run. The leader turns it into a time of its log. */

@@ -21,7 +21,7 @@ bool part_is_newer(const struct part *p, str entry, char what[PART_NEWER_TEXT_MA
         snprintf(what, PART_NEWER_TEXT_MAX, "operation %u of entries", entry.at[AT_OPERATION]);
         return true;
     }
-    if (entry.at[AT_RULES] > ENTRY_APPLY_VER) {
+    if (entry.at[AT_RULES] > ENTRY_APPLY_VER_MAX) {
         snprintf(what, PART_NEWER_TEXT_MAX, "rules %u of applying entries", entry.at[AT_RULES]);
         return true;
     }

@@ -117,6 +117,7 @@ u64 stamp_ahead_max_us(const struct part *p); /* what a log is ahead beyond that
 u64 stamp_lead_us(struct part *p);   /* stamps are so far ahead of the cluster's time now */
 u64 stamp_last_hlc(const struct part *p); /* given, or applied */
 u64 stamp_next(struct part *p, u64 time_us); /* the hybrid time of one more entry */
+u8 stamp_apply_ver(const struct part *p); /* the apply rules of one more entry */
 void stamp_entry(struct part *p, struct rcbuf *entry, u64 time_us, nanos now);
 void stamp_note_applied(struct part *p);
 void stamp_on_became_leader(struct part *p);

@@ -101,6 +101,12 @@ static u64 time_of_outcome(const struct part *p, const struct rcbuf *entry, u64 
     return u64_max(time_us, p->machine->ops->not_before_us(p->machine, &e));
 }
 
+u8 stamp_apply_ver(const struct part *p)
+{
+    if (!p->host.level || MUTANT(apply_ver_ignores_the_level)) return ENTRY_APPLY_VER_MAX;
+    return entry_apply_ver_at(p->host.level(p->host.context));
+}
+
 void stamp_entry(struct part *p, struct rcbuf *entry, u64 time_us, nanos now)
 {
     if (UNLIKELY(entry_is_of_txn(entry_op(rcbuf_str(entry))))) time_us = time_of_outcome(p, entry, time_us);
@@ -110,6 +116,7 @@ void stamp_entry(struct part *p, struct rcbuf *entry, u64 time_us, nanos now)
 
     if (before_jump) age += p->stamp.jump_us;
     entry_stamp(entry->data, entry->len, hlc, prng_next(&p->submit.seeds));
+    entry_set_apply_ver(entry->data, stamp_apply_ver(p));
     entry_set_first(entry->data, hlc - u64_min(hlc, hlc_from_us(age)));
 }
 

@@ -56,6 +56,19 @@ static bool is_mended(struct fixture *f)
     return machine_ahead_us(part_machine(one_of(f)->part)) != 0;
 }
 
+TEST(stamp, entries_get_the_apply_rules_of_the_clusters_level)
+{
+    struct seen s;
+    struct one *o = begin(&s, 2);
+
+    run(o, "before 1");
+    CHECK_EQ(s.e.apply_ver, ENTRY_APPLY_VER);
+    level = 3;
+    run(o, "after 1");
+    CHECK_EQ(s.e.apply_ver, ENTRY_APPLY_VER_2);
+    one_free(o);
+}
+
 TEST(stamp, behind_a_stamp_from_the_future_time_is_right_again)
 {
     struct seen s;
@@ -230,7 +243,8 @@ TEST(stamp, a_leader_whose_clock_is_wrong_tries_to_hand_over_until_it_is_right)
     one_free(o);
 }
 
-TEST_MAIN(RUN(stamp, a_leader_whose_clock_is_wrong_tries_to_hand_over_until_it_is_right),
+TEST_MAIN(RUN(stamp, entries_get_the_apply_rules_of_the_clusters_level),
+          RUN(stamp, a_leader_whose_clock_is_wrong_tries_to_hand_over_until_it_is_right),
           RUN(stamp, behind_a_stamp_from_the_future_time_is_right_again),
           RUN(stamp, a_wrong_time_that_stamped_nothing_leaves_nothing),
           RUN(stamp, a_new_leader_finds_in_its_log_how_far_stamps_are_ahead),

@@ -11,7 +11,7 @@ u64 ticks_under_way(const struct part *p, u64 now_us)
 static err propose_entry(struct part *p, struct entry *e, const struct part_waiter *from,
                          u64 *index)
 {
-    e->apply_ver = ENTRY_APPLY_VER;
+    e->apply_ver = stamp_apply_ver(p);
     /* Older replicas stop at an operation of a later level. */
     assert(!p->host.level || entry_op_level(e->op) <= p->host.level(p->host.context));
     struct rcbuf *data = entry_make(e);

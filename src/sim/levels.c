@@ -68,7 +68,9 @@ void levels_entry(struct world *w, str bytes)
     struct entry e;
 
     if (!w->options->upgrade || !bytes.len || entry_decode(bytes, &e)) return;
-    bool known = entry_op_level(e.op) <= 1 && e.apply_ver == 1 && (e.op != ENTRY_TICK || is_plain_tick(e.body));
+    bool known = entry_op_level(e.op) <= 1 && (e.op != ENTRY_TICK || is_plain_tick(e.body));
     if (!known && level_of(w) < 2)
         world_violation(w, "an entry with operation %u is in a log, which a program of level 1 does not know", e.op);
+    if (e.apply_ver > ENTRY_APPLY_VER && e.apply_ver > entry_apply_ver_at(level_of(w)))
+        world_violation(w, "an entry with apply_ver %u is in a log at level %u", e.apply_ver, level_of(w));
 }

@@ -60,9 +60,10 @@ err kv_apply(struct machine *base, const struct entry *e, u64 ver, struct buf *o
                         .no_memory = e->flags & ENTRY_NO_MEMORY};
 
     if (UNLIKELY(m->long_entry)) return kv_long_entry_go_on(m, out);
-    if (e->apply_ver == 0 || e->apply_ver > ENTRY_APPLY_VER) return ERR_UNSUPPORTED;
+    if (e->apply_ver == 0 || e->apply_ver > ENTRY_APPLY_VER_MAX) return ERR_UNSUPPORTED;
     m->script_read = false;
     view_begin_entry(&v, m->kv, e->hlc, ver, e->seed);
+    v.old_rules = e->apply_ver < ENTRY_APPLY_VER_2;
     if (MUTANT(expiry_by_the_nodes_clock)) v.now_us = u64_max(v.now_us, m->reader_now_us);
     if (may_be_long(m, e)) {
         v.is_short = true;

@@ -200,7 +200,7 @@ TEST(apply, stops_at_what_it_does_not_understand)
     CHECK_EQ(kv_apply(f.machine, &e, 3, &f.out), ERR_MALFORMED);
     e.op = ENTRY_SESSION_OPEN;
     CHECK_EQ(kv_apply(f.machine, &e, 4, &f.out), ERR_MALFORMED);
-    e.apply_ver = ENTRY_APPLY_VER + 1;
+    e.apply_ver = ENTRY_APPLY_VER_MAX + 1;
     CHECK_EQ(kv_apply(f.machine, &e, 5, &f.out), ERR_UNSUPPORTED);
     CHECK_EQ(f.out.len, 0);
     fixture_done(&f);
