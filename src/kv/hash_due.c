@@ -109,6 +109,7 @@ static err settle(struct value *x, const struct kv_row *row, bool *left)
                         then; /* as a key that has expired by one clock and not by the other */
         return e;
     }
+    if (!view_removes_expired(v, x->key)) return OK;
     if (*left) return remove_due(x, due);
     view_remove(v, x->db, x->key, row);
     return OK;

@@ -60,6 +60,41 @@ static u64 cost_of(const struct old_row *row)
     return ROW_COSTS + row->all.len + row->name.len + pages * PAGE_COSTS;
 }
 
+/* ---- the index ---- */
+
+/* The last `until` of a name, if it is after `until`; else `until`. */
+static u64 last_until(const struct history *h, str name, u64 until)
+{
+    struct past_place place;
+    struct old_row later;
+
+    while (past_find(&h->index, name, until, &place) && old_row_at(h, place, &later))
+        until = later.until;
+    return until;
+}
+
+/* False: the index has a row of that name and stamp, and keeps it. */
+static bool index_add(struct history *h, const struct old_row *row, struct past_place place)
+{
+    u64 last = row->until < h->newest ? last_until(h, row->name, row->until) : row->until;
+
+    if (last > row->until) (void)past_add(&h->damaged, row->name, last, place);
+    h->newest = u64_max(h->newest, row->until);
+    return past_add(&h->index, row->name, row->until, place);
+}
+
+static void index_remove(struct history *h, const struct old_row *row)
+{
+    past_remove(&h->index, row->name, row->until);
+    if (UNLIKELY(h->damaged.rows)) past_remove(&h->damaged, row->name, row->until);
+}
+
+static void index_done(struct history *h)
+{
+    past_done(&h->index);
+    past_done(&h->damaged);
+}
+
 /* ---- the head ---- */
 
 static void put_head(struct history *h)
@@ -90,7 +125,7 @@ void history_free(struct history *h)
 {
     if (!h) return;
     kept_log_done(&h->log);
-    past_done(&h->index);
+    index_done(h);
     buf_done(&h->row);
     mem_free(h);
 }
@@ -118,7 +153,7 @@ static void drop_piece(struct kv *kv, const struct kept_piece *piece)
         if (row.what == OLD_LIFE)
             free_life(kv, &row);
         else
-            past_remove(&h->index, row.name, row.until);
+            index_remove(h, &row);
     }
     kept_log_drop(&h->log, piece->number);
 }
@@ -176,7 +211,7 @@ void history_forget(struct kv *kv)
     struct old_row row;
 
     if (LIKELY(!h) || !h->set.window_us) return;
-    past_done(&h->index);
+    index_done(h);
     for (u32 at = 0; kept_log_next(&h->log, &at, &piece); at = 0) {
         struct reader r = reader_of(piece.entries);
         while (old_row_next(&r, &row))
@@ -244,7 +279,7 @@ static void add(struct history *h, const struct old_row *row)
     struct past_place place = {latest.len ? h->log.latest_number : h->log.latest_number + 1,
                                (u32)latest.len};
     /* An entry may change a row again and again: the first time counts, and comes first. */
-    if (row->what != OLD_LIFE && !past_add(&h->index, row->name, row->until, place)) return;
+    if (row->what != OLD_LIFE && !index_add(h, row, place)) return;
     (void)kept_log_append(&h->log, kept.all);
     h->bytes += cost_of(&kept);
     h->latest = u64_max(place.at ? h->latest : 0, row->until);
@@ -315,6 +350,12 @@ static bool read_row(void *context, str name, str *value, bool *found)
     struct past_place place;
     struct old_row row;
 
+    if (UNLIKELY(kv->history->damaged.rows) &&
+        past_find(&kv->history->damaged, name, kv->past, &place)) {
+        kv->history->met_damage = true;
+        *found = false;
+        return true;
+    }
     if (!past_find(&kv->history->index, name, kv->past, &place)) return false;
     bool is_there = old_row_at(kv->history, place, &row);
     assert(is_there); /* the index was made from it */
@@ -398,7 +439,7 @@ err history_restore(struct kv *kv, str key, str value)
     while (old_row_next(&r, &row)) {
         struct past_place place = {h->log.latest_number, (u32)(row.all.at - entries.at)};
         if (!is_good(&row)) return ERR_CORRUPT;
-        if (row.what != OLD_LIFE) (void)past_add(&h->index, row.name, row.until, place);
+        if (row.what != OLD_LIFE) (void)index_add(h, &row, place);
         h->latest = u64_max(h->latest, row.until);
         h->bytes += cost_of(&row);
     }

@@ -18,6 +18,11 @@
 struct history {
     struct kept_log log;
     struct past index;
+    /* Rows that were recorded out of order, as apply rules 1 can: each name with the stamp before
+     * which its versions do not fit together. Derived from the log, like the index. */
+    struct past damaged;
+    bool met_damage; /* by the read in progress */
+    u64 newest;      /* the greatest `until` of all rows */
     struct keep_past set;
     u64 bytes;      /* that it takes, of set.bytes_max */
     u64 floor;      /* moments before it cannot be asked for */

@@ -98,6 +98,11 @@ struct kv_prepared *kv_lock_holder(const struct kv_txns *t, str key, bool writes
     return kv_lock_holder_but(t, key, writes, NULL);
 }
 
+bool kv_lock_is_shared(const struct kv_txns *t, str key)
+{
+    return kv_lock_holder(t, key, true) && !kv_lock_holder(t, key, false);
+}
+
 struct kv_prepared *kv_prepared_add(struct kv_txns *t, const struct kv_prepared *as)
 {
     struct kv_prepared *p = mem_zalloc(sizeof *p);

@@ -22,13 +22,18 @@ struct kv_lock {
     str key; /* the holder's */
 };
 
+/* Bits of kv_prepared.flags above those of the entry. */
+enum kv_prepared_flags {
+    KV_PREPARED_RULES_2 = BIT(7), /* its PREPARE had apply_ver 2, and so its commit has */
+};
+
 struct kv_prepared {
     struct kv_txid id;
     u64 started;      /* its age: the older one goes first */
     u64 ver;          /* of its PREPARE; */
     u64 hlc;          /* its stamp, as others have it: kv_told */
     u64 now_us, seed; /* its commands run again as they ran there */
-    u8 flags;         /* of the entry */
+    u8 flags;         /* of the entry, and enum kv_prepared_flags */
     u32 anchor;       /* the keyspace of ... */
     str anchor_key;   /* ... the key with which the outcome is kept */
     str body;         /* an EXEC's, without watches */
@@ -95,6 +100,9 @@ struct kv_prepared *kv_lock_holder(const struct kv_txns *t, str key, bool writes
 /* Another one than `but`; NULL: whoever it is. */
 struct kv_prepared *kv_lock_holder_but(const struct kv_txns *t, str key, bool writes,
                                        const struct kv_txid *but);
+
+/* The key is locked, and only by transactions that read it. */
+bool kv_lock_is_shared(const struct kv_txns *t, str key);
 
 /* Copies what `as` borrows; it holds no keys yet. */
 struct kv_prepared *kv_prepared_add(struct kv_txns *t, const struct kv_prepared *as);

@@ -9,6 +9,7 @@
 #include "kv/history.h"
 #include "kv/notes.h"
 #include "kv/pieces.h"
+#include "kv/prepared.h"
 #include "kv/segments.h"
 #include "kv/undo.h"
 #include "machine/feed.h"
@@ -217,6 +218,14 @@ static void expire_row(struct view *v, u8 db, str key, const struct kv_row *row)
     view_tell_gone(v, FEED_EXPIRED, db, key);
 }
 
+/* A commit enters the history at the transaction's timestamp, which may be older than entries
+ * applied since its PREPARE. So neither it nor those entries may change a key that they share. */
+bool view_removes_expired(const struct view *v, str key)
+{
+    if (!v->applying) return false;
+    return v->old_rules || !kv_lock_is_shared(v->kv->txns, key);
+}
+
 bool view_find(struct view *v, u8 db, str key, struct kv_row *row)
 {
     assert(db < KV_DATABASES);
@@ -226,7 +235,7 @@ bool view_find(struct view *v, u8 db, str key, struct kv_row *row)
         if (LIKELY(!(row->head.flags & HEAD_TIMED))) return true;
         return hash_settle(v, db, key, row) && view_find_any(v, db, key, row);
     }
-    if (v->applying) expire_row(v, db, key, row);
+    if (view_removes_expired(v, key)) expire_row(v, db, key, row);
     return false;
 }
 

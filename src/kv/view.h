@@ -62,6 +62,10 @@ void view_end(struct view *v);
  * view_find is then gone, too, so copy a value (view_keep_value) before looking for another key. */
 bool view_find(struct view *v, u8 db, str key, struct kv_row *row);
 
+/* Whether this view deletes the key, or fields of it, once they have expired. Otherwise it only
+ * hides them. */
+bool view_removes_expired(const struct view *v, str key);
+
 /* What lies there, be its time over or not; nothing is removed, and no tick asked for. */
 bool view_find_any(struct view *v, u8 db, str key, struct kv_row *row);
 

@@ -19,7 +19,7 @@ struct kv_fixture {
     struct machine *machine;
     struct kv *kv; /* the machine's */
     u64 ver, now_us;
-    u8 db, proto;
+    u8 db, proto, apply_ver;
     struct resp_parser words;
     struct buf body, out, line;
 };
@@ -28,6 +28,7 @@ static inline void fixture_open(struct kv_fixture *f, const struct kv_options *o
 {
     f->machine = kv_machine_new(kv_new(f->store, options));
     f->kv = kv_machine_kv(f->machine);
+    f->apply_ver = ENTRY_APPLY_VER_MAX;
 }
 
 static inline void fixture_init(struct kv_fixture *f)
@@ -85,7 +86,7 @@ static inline void fixture_add_command(struct kv_fixture *f, str line)
 static inline str fixture_apply(struct kv_fixture *f, enum entry_op op)
 {
     struct entry e = {
-        .apply_ver = ENTRY_APPLY_VER,
+        .apply_ver = f->apply_ver,
         .op = (u8)op,
         .flags = f->proto == 3 ? ENTRY_RESP3 : 0,
         .hlc = hlc_from_us(++f->now_us),

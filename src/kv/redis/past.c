@@ -19,6 +19,7 @@ bool kv_past_enter(struct machine *base, const struct entry *e, struct buf *out,
     struct resp_writer w = {out, e->flags & ENTRY_RESP3 ? 3 : 2};
 
     *need_tick = false;
+    if (kv->history && !kv_read_goes_on(base)) kv->history->met_damage = false;
     switch (history_enter(kv, e->hlc)) {
     case HISTORY_HAS_IT: return true;
     case HISTORY_TO_COME: *need_tick = true; return false;
@@ -28,6 +29,21 @@ bool kv_past_enter(struct machine *base, const struct entry *e, struct buf *out,
     resp_error(&w, "NOHISTORY this keyspace does not keep what was: quorate ks set NAME history=1h "
                    "begins with it");
     return false;
+}
+
+err kv_past_leave(struct machine *base, const struct entry *e, err failed, struct buf *out,
+                  size_t from)
+{
+    struct kv *kv = kv_machine_of(base)->kv;
+    struct resp_writer w = {out, e->flags & ENTRY_RESP3 ? 3 : 2};
+    bool is_damaged = failed ? failed == ERR_CORRUPT : kv->history->met_damage;
+
+    history_leave(kv);
+    if (LIKELY(!is_damaged) || kv_read_goes_on(base)) return failed;
+    buf_truncate(out, from);
+    resp_error(&w, "NOHISTORY the history of a key that this reads is damaged at that moment; ask "
+                   "for a later one");
+    return OK;
 }
 
 bool kv_past_has(const struct redis_command *cmd)

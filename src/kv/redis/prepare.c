@@ -380,7 +380,7 @@ static void keep(struct kv_call *c, const struct entry *e, const struct txn_prep
                              .hlc = kv_told(v->kv, v->kv->clock),
                              .now_us = v->now_us,
                              .seed = v->seed,
-                             .flags = e->flags,
+                             .flags = e->flags | (v->old_rules ? 0 : KV_PREPARED_RULES_2),
                              .anchor = p->anchor,
                              .anchor_key = p->anchor_key,
                              .others = p->others,
@@ -418,12 +418,21 @@ static err prepare(struct kv_call *c, const struct entry *e)
 
 /* ---- outcomes ---- */
 
+/* The leader stamps a commit after the transaction's timestamp, unless history was switched on
+ * while the commit was in the log. Later entries must not precede it in the history. */
+static u64 commit_stamp(const struct view *v, u64 hlc)
+{
+    u64 stamp = kv_stamp(v->kv, hlc);
+    return v->old_rules ? stamp : u64_min(stamp, v->kv->clock);
+}
+
 /* As PREPARE ran them, and now it stays, from the moment `hlc` on. */
 static err carry_out(struct kv_call *c, struct kv_prepared *p, u64 hlc)
 {
     struct view *v = c->view;
     size_t before = c->w.out->len;
 
+    v->old_rules = !(p->flags & KV_PREPARED_RULES_2);
     v->now_us = p->now_us;
     v->seed = p->seed;
     v->steps = v->settled = 0;
@@ -434,7 +443,7 @@ static err carry_out(struct kv_call *c, struct kv_prepared *p, u64 hlc)
     err e = kv_run_exec(c, p->body);
     buf_truncate(c->w.out, before);
     buf_clear(&v->kv->notes);
-    if (!e && UNLIKELY(v->kv->has_history)) history_take(v, kv_stamp(v->kv, hlc));
+    if (!e && UNLIKELY(v->kv->has_history)) history_take(v, commit_stamp(v, hlc));
     if (!e) kv_prepared_release(v->kv->txns, p);
     return e;
 }

@@ -76,6 +76,17 @@ static inline str tell(struct kv_fixture *f, enum entry_op op, u8 number, u8 out
     return fixture_apply(f, op);
 }
 
+/* Commits it with this timestamp. */
+static inline void commit_at(struct kv_fixture *f, u8 number, u64 at_us)
+{
+    struct txn_resolve x = {
+        .id = id_of(number), .outcome = TXN_COMMITTED, .hlc = hlc_from_us(at_us)};
+
+    buf_clear(&f->body);
+    txn_put_resolve(&x, &f->body);
+    fixture_apply(f, ENTRY_RESOLVE);
+}
+
 static inline u64 digest(struct kv_fixture *f)
 {
     u64 d;

@@ -1,5 +1,4 @@
 /* Reads between entries: they leave the state as it is. */
-#include "kv/history.h"
 #include "kv/redis/past.h"
 
 #include "base/assert.h"
@@ -36,7 +35,7 @@ err kv_read(struct machine *base, const struct entry *e, u64 now_us, u64 seed, s
 {
     if (LIKELY(!(e->flags & ENTRY_PAST))) return read_now(base, e, now_us, seed, out, need_tick);
     if (!kv_past_enter(base, e, out, need_tick)) return OK;
+    size_t from = out->len;
     err failed = read_now(base, e, now_us, seed, out, need_tick);
-    history_leave(kv_machine_of(base)->kv);
-    return failed;
+    return kv_past_leave(base, e, failed, out, from);
 }
