@@ -2,6 +2,7 @@
  * exchanging their ids, and neither looks at a row. */
 #include "kv/history.h"
 #include "kv/segments.h"
+#include "kv/undo.h"
 #include "machine/feed.h"
 
 /* The database stops showing what it shows now: remember for the WATCH of an absent key when the
@@ -26,22 +27,38 @@ static void drop_rows(struct kv *kv, u8 db)
     }
 }
 
-bool kv_flush(struct kv *kv, u8 first, u32 count)
+/* The rows stay in the store until the flush is final. */
+static void note_flush(struct view *v, u8 db)
 {
+    struct kv *kv = v->kv;
+    struct database_undo undo = {
+        .meter_was_partial = kv->meter.is_partial, .db = db, .next_keyspace = kv->next_keyspace};
+
+    kv_db_copy(kv, &kv->dbs[db], &undo.flushed);
+    undo_note_database(v, &undo);
+}
+
+bool view_flush(struct view *v, u8 first, u32 count)
+{
+    struct kv *kv = v->kv;
     const struct kv_options *o = &kv->options;
     u32 left = o->keyspace_count - (kv->next_keyspace - o->keyspace_first), wanted = 0;
+    bool is_final = !undo_covers_databases(v);
 
     for (u32 db = first; db < first + count; db++) wanted += kv->dbs[db].keys > 0;
     if (wanted > left) return false;
-    if (wanted) history_forget(kv);
+    if (wanted && is_final) history_forget(kv);
     for (u32 db = first; db < first + count; db++) {
         struct kv_db *d = &kv->dbs[db];
         if (d->keys == 0) continue;
+        if (is_final)
+            drop_rows(kv, (u8)db);
+        else
+            note_flush(v, (u8)db);
         lose_contents(d);
-        drop_rows(kv, (u8)db);
         d->created_ver = 0;
         kv_db_renew(kv, d, kv->next_keyspace++);
-        if (store_was_cut(kv->store)) kv_own(kv, false);
+        if (is_final && store_was_cut(kv->store)) kv_own(kv, false);
     }
     if (kv->meter.is_partial) kv_meter_begin(kv);
     if (wanted) tell_all(kv, FEED_ELEMENTS);
@@ -49,20 +66,59 @@ bool kv_flush(struct kv *kv, u8 first, u32 count)
     return true;
 }
 
-void kv_swap(struct kv *kv, u8 a, u8 b)
+static void exchange(struct kv_db *a, struct kv_db *b)
 {
+    struct kv_db kept = *a;
+
+    *a = *b;
+    *b = kept;
+}
+
+void view_swap(struct view *v, u8 a, u8 b)
+{
+    struct kv *kv = v->kv;
     struct kv_db *first = &kv->dbs[a], *second = &kv->dbs[b];
 
-    history_forget(kv);
+    if (undo_covers_databases(v))
+        undo_note_database(v, &(struct database_undo){.is_swap = true,
+                                                      .meter_was_partial = kv->meter.is_partial,
+                                                      .db = a,
+                                                      .other = b,
+                                                      .gone_ver = first->gone_ver,
+                                                      .other_gone_ver = second->gone_ver});
+    else
+        history_forget(kv);
     lose_contents(first);
     lose_contents(second);
-    struct kv_db kept = *first;
-    *first = *second;
-    *second = kept;
+    exchange(first, second);
     /* What was lost stays with the number, all else goes with the contents. */
-    second->gone_ver = first->gone_ver;
-    first->gone_ver = kept.gone_ver;
+    u64 gone_ver = first->gone_ver;
+    first->gone_ver = second->gone_ver;
+    second->gone_ver = gone_ver;
     if (kv->meter.is_partial) kv_meter_begin(kv);
     tell_all(kv, FEED_ELEMENTS);
     tell_all(kv, FEED_CHANGED);
+}
+
+void database_restore(struct kv *kv, struct database_undo *d)
+{
+    if (d->is_swap) {
+        exchange(&kv->dbs[d->db], &kv->dbs[d->other]);
+        kv->dbs[d->db].gone_ver = d->gone_ver;
+        kv->dbs[d->other].gone_ver = d->other_gone_ver;
+    } else {
+        kv_db_done(&kv->dbs[d->db]);
+        kv->dbs[d->db] = d->flushed;
+        kv->next_keyspace = d->next_keyspace;
+    }
+    if (d->meter_was_partial || kv->meter.is_partial) kv_meter_begin(kv);
+}
+
+void database_discard(struct kv *kv, struct database_undo *d)
+{
+    if (d->is_swap) return;
+    exchange(&kv->dbs[d->db], &d->flushed); /* drop_rows walks the partition's own databases */
+    drop_rows(kv, d->db);
+    exchange(&kv->dbs[d->db], &d->flushed);
+    kv_db_done(&d->flushed);
 }

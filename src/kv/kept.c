@@ -120,6 +120,16 @@ static void forget_gone(struct kept *k)
     k->count = left;
 }
 
+void kept_replace(struct kept *k, const struct kept *from, u8 letter)
+{
+    str first = str_from(&letter, 1), key, value;
+
+    for (u32 at = 0; kept_next(k, &at, first, &key, &value) && key.at[0] == letter;)
+        kept_remove(k, key);
+    for (u32 at = 0; kept_next(from, &at, first, &key, &value) && key.at[0] == letter;)
+        kept_put(k, key, value);
+}
+
 void kept_each(struct kept *k, enum machine_rows which, machine_row_fn fn, void *context)
 {
     if (which == MACHINE_ROWS_CHANGED) forget_gone(k); /* the checkpoint before has ended well */

@@ -25,6 +25,9 @@ bool kept_next(const struct kept *k, u32 *at, str key, str *row_key, str *row_va
 /* Each row of the other one that is not here. */
 void kept_unite(struct kept *k, const struct kept *with);
 
+/* The rows whose keys begin with `letter` become those of `from`. */
+void kept_replace(struct kept *k, const struct kept *from, u8 letter);
+
 /* What machine_ops has of the same names. */
 void kept_each(struct kept *k, enum machine_rows which, machine_row_fn fn, void *context);
 void kept_restore(struct kept *k, str key, str value);

@@ -17,7 +17,7 @@ struct kv_options {
     struct span span; /* at first; slot_last 0 and not by_key: all; by_key: all */
     /* The store's keyspace ids this state machine may give out; count 0: from 1 on. Sixteen are
      * taken at once (by a split's child none: its rows lie where they were), and one by each
-     * kv_flush of a database that holds something. */
+     * view_flush of a database that holds something. */
     u32 keyspace_first, keyspace_count;
     /* These decide replies, so they must be the same on all nodes of a group. */
     size_t value_bytes_max; /* 16 MiB: proto-max-bulk-len as we document it */
@@ -82,11 +82,6 @@ MUST_USE err kv_find_expired(struct kv *kv, u64 now_us, u32 rows, struct buf *ti
                              u32 *found);
 
 /* ---- Whole databases ---- */
-
-/* `count` databases from `first` on hold nothing any more. False: there are not enough keyspace ids
- * left, and nothing was done. */
-bool kv_flush(struct kv *kv, u8 first, u32 count);
-void kv_swap(struct kv *kv, u8 a, u8 b); /* two different ones */
 
 /* ---- Which keys are ours ---- */
 

@@ -97,6 +97,13 @@ void pieces_done(struct kv_db *d)
     d->piece_count = d->piece_cap = 0;
 }
 
+void pieces_copy(const struct kv_db *d, struct kv_db *out)
+{
+    out->pieces = mem_copy_of(d->pieces, d->piece_count * sizeof *d->pieces);
+    out->piece_cap = d->piece_count;
+    for (u32 i = 0; i < d->piece_count; i++) out->pieces[i].from = key_copy(d->pieces[i].from);
+}
+
 void pieces_renew(struct kv_db *d, u32 keyspace)
 {
     struct kv_piece labels = {.label = d->pieces[0].label,

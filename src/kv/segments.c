@@ -69,6 +69,21 @@ void kv_db_cover(struct kv_db *d, const struct span *span, u32 keyspace)
     d->segments[0] = (struct kv_segment){keyspace, span->slot_first, span->slot_last};
 }
 
+static void *copy_array(const void *items, size_t count, size_t item_bytes)
+{
+    return items ? mem_copy_of(items, count * item_bytes) : NULL;
+}
+
+void kv_db_copy(const struct kv *kv, const struct kv_db *d, struct kv_db *out)
+{
+    size_t slots = (size_t)kv->span.slot_last - kv->span.slot_first + 1;
+
+    *out = *d;
+    out->segments = copy_array(d->segments, d->segment_count, sizeof *d->segments);
+    out->slots = copy_array(d->slots, slots, sizeof *d->slots);
+    if (d->pieces) pieces_copy(d, out);
+}
+
 void kv_db_done(struct kv_db *d)
 {
     mem_free(d->segments);

@@ -21,6 +21,7 @@ bool kv_db_place(const struct kv *kv, u8 db, u32 *at, struct kv_place *out);
 
 void kv_db_renew(struct kv *kv, struct kv_db *d, u32 keyspace); /* it is empty, under this id */
 void kv_db_cover(struct kv_db *d, const struct span *span, u32 keyspace); /* by one segment */
+void kv_db_copy(const struct kv *kv, const struct kv_db *d, struct kv_db *out);
 void kv_db_done(struct kv_db *d);
 
 /* Tell the store of a partition that was cut what it has now. */

@@ -6,6 +6,7 @@
 #include "base/assert.h"
 #include "base/hash.h"
 #include "base/mutant.h"
+#include "kv/history.h"
 #include "kv/pieces.h"
 #include "kv/segments.h"
 #include "machine/feed.h"
@@ -168,14 +169,50 @@ void undo_drop_later(struct view *v, u32 keyspace, const struct store_life *life
 /* From the latest to the first: their order does not matter, and only sizes at the end are known. */
 static void drop_lives(struct view *v)
 {
-    struct buf *b = &v->kv->undo;
+    struct buf rest = v->kv->undo;
     size_t start;
 
-    for (; v->drops && b->len; buf_truncate(b, start)) {
-        struct undone u = latest(b, &start);
+    for (; v->drops && rest.len; rest.len = start) {
+        struct undone u = latest(&rest, &start);
         if (u.kind == UNDO_LIFE) store_drop_life(v->kv->store, u.keyspace, &u.life, u.page);
     }
     v->drops = false;
+}
+
+/* ---- whole databases ---- */
+
+void undo_note_database(struct view *v, const struct database_undo *d)
+{
+    note(v, &(struct undone){.kind = UNDO_DATABASE, .bytes = str_from(d, sizeof *d)});
+    v->has_databases = true;
+}
+
+static struct database_undo database_of(const struct undone *u)
+{
+    struct database_undo d;
+
+    assert(u->bytes.len == sizeof d);
+    mem_copy(&d, u->bytes.at, sizeof d);
+    return d;
+}
+
+/* After the lives, also those of the history: their pages may lie in a flushed database. */
+static void discard_databases(struct view *v)
+{
+    struct buf rest = v->kv->undo;
+    size_t start;
+    bool flushed = false;
+
+    for (; v->has_databases && rest.len; rest.len = start) {
+        struct undone u = latest(&rest, &start);
+        if (u.kind != UNDO_DATABASE) continue;
+        struct database_undo d = database_of(&u);
+        history_forget(v->kv);
+        database_discard(v->kv, &d);
+        flushed |= !d.is_swap;
+    }
+    if (flushed && store_was_cut(v->kv->store)) kv_own(v->kv, false);
+    v->has_databases = false;
 }
 
 void undo_forget(struct view *v)
@@ -183,6 +220,7 @@ void undo_forget(struct view *v)
     size_t before = v->kv->undo.len;
 
     drop_lives(v);
+    discard_databases(v);
     buf_clear(&v->kv->undo);
     v->forgotten += before;
 }
@@ -281,6 +319,10 @@ void view_back(struct view *v, u64 mark)
         struct undone u = latest(b, &start);
         if (u.kind == UNDO_HEAD) restore_head(v, &u);
         if (u.kind == UNDO_PAGE) restore_page(v, &u);
+        if (u.kind == UNDO_DATABASE) {
+            struct database_undo d = database_of(&u);
+            database_restore(v->kv, &d);
+        }
         struct feed *f = u.db ? &v->kv->recorded : v->kv->feed;
         if (u.kind == UNDO_FEED && f) feed_back(f, u.page, u.life.n);
     }

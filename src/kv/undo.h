@@ -4,7 +4,7 @@
 #include "kv/state.h"
 #include "kv/view.h"
 
-enum undo_kind { UNDO_HEAD, UNDO_PAGE, UNDO_LIFE, UNDO_FEED };
+enum undo_kind { UNDO_HEAD, UNDO_PAGE, UNDO_LIFE, UNDO_FEED, UNDO_DATABASE };
 
 struct undone {
     u8 kind, db;
@@ -27,6 +27,25 @@ void undo_note_page(struct view *v, u32 keyspace, const struct store_life *life,
                     str bytes);
 /* Its head goes now; its pages when the view ends, unless it goes back. */
 void undo_drop_later(struct view *v, u32 keyspace, const struct store_life *life, u64 pages_max);
+
+/* Whether a flush or swap can be undone like any other change. */
+static inline bool undo_covers_databases(const struct view *v)
+{
+    return v->marks.on && !v->old_rules;
+}
+
+struct database_undo { /* what a flush or a swap replaced */
+    bool is_swap, meter_was_partial;
+    u8 db, other;
+    u32 next_keyspace;
+    u64 gone_ver, other_gone_ver; /* of a swap */
+    struct kv_db flushed;         /* owned; its rows are still in the store */
+};
+void undo_note_database(struct view *v, const struct database_undo *d);
+/* databases.c. Each note ends in one of these two. */
+void database_restore(struct kv *kv, struct database_undo *d);
+void database_discard(struct kv *kv, struct database_undo *d);
+
 /* Where they were noted; the notes stay. */
 void undo_forget_pages(struct view *v);
 /* What was done stays: marks from before lead here. */

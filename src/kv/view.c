@@ -91,6 +91,7 @@ void view_end(struct view *v)
 
 bool view_settle(struct view *v)
 {
+    if (undo_covers_databases(v)) return true;
     if (v->is_short) return v->is_long = true, false;
     if (v->kv->has_history) history_take(v, v->kv->clock); /* it needs the notes, and their pages */
     undo_forget(v);

@@ -31,6 +31,7 @@ struct view {
     u64 ver_before, ver_base_before, clock_before; /* of the state when it began */
     bool spent;       /* the request took too many steps: it goes back to its mark */
     bool drops;       /* lives end with this view */
+    bool has_databases; /* in its undo log: flushed or swapped ones */
     bool is_settling; /* steps are not the request's: hash_settle */
     u32 settled;      /* fields removed that were due */
     struct view_marks marks;
@@ -120,9 +121,13 @@ void view_back(struct view *v, u64 mark);
 /* Nobody goes back to the latest mark any more, perhaps to one before: `marks` as they were then. What was kept for this one alone
  * goes: a script may change the same rows a million times. */
 void view_unmark(struct view *v, const struct view_marks *before);
-/* Before a whole database is emptied or exchanged: nobody goes back behind this. False: one that may have to
+/* Before a whole database is emptied or exchanged. Under apply rules 1 nobody goes back behind this. False: one that may have to
  * begin anew must not, so return at once. */
 MUST_USE bool view_settle(struct view *v);
+/* `count` databases from `first` on hold nothing any more. False: there are not enough keyspace ids
+ * left, and nothing was done. */
+bool view_flush(struct view *v, u8 first, u32 count);
+void view_swap(struct view *v, u8 a, u8 b); /* two different ones */
 
 /* Whether what WATCH saw still holds. */
 bool view_watch_holds(struct view *v, u8 db, bool exists, u64 ver, str key);

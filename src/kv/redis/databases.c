@@ -17,7 +17,7 @@ static void flush(struct kv_call *c, u8 first, u32 count)
     if (!get_flush_mode(c)) return;
     if (!view_settle(c->view)) return;
     kv_reads_forget(c->machine);
-    if (kv_flush(c->machine->kv, first, count)) {
+    if (view_flush(c->view, first, count)) {
         for (u32 i = 0; i < count; i++)
             notes_add(c->view, &(struct note){.kind = NOTE_DATABASE, .db = (u8)(first + i)});
         kv_reply_ok(c);
@@ -44,7 +44,7 @@ void cmd_swapdb(struct kv_call *c)
     if (!view_settle(c->view)) return;
     kv_reads_forget(c->machine);
     if (a != b) {
-        kv_swap(c->machine->kv, (u8)a, (u8)b);
+        view_swap(c->view, (u8)a, (u8)b);
         notes_add(c->view, &(struct note){.kind = NOTE_DATABASE, .db = (u8)a});
         notes_add(c->view, &(struct note){.kind = NOTE_DATABASE, .db = (u8)b});
     }

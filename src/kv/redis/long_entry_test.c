@@ -19,7 +19,7 @@ static void begin(struct kv_fixture *f, u64 turn_steps)
 
 static struct entry entry_of(struct kv_fixture *f, enum entry_op op)
 {
-    return (struct entry){.apply_ver = ENTRY_APPLY_VER,
+    return (struct entry){.apply_ver = f->apply_ver,
                           .op = (u8)op,
                           .hlc = hlc_from_us(f->now_us),
                           .seed = f->ver,
@@ -214,7 +214,7 @@ TEST(long_entry, that_is_forgotten_can_begin_again)
     fixture_done(&b);
 }
 
-/* What cannot be taken back stays on all of them, so they stop at the same step. */
+/* Under apply rules 1, what cannot be taken back stays on all of them, so they stop at the same step. */
 TEST(long_entry, that_emptied_a_database_ends_only_behind_its_last_step)
 {
     struct kv_fixture f[2];
@@ -222,6 +222,7 @@ TEST(long_entry, that_emptied_a_database_ends_only_behind_its_last_step)
 
     for (u32 i = 0; i < 2; i++) {
         begin(&f[i], TURN * (i + 1));
+        f[i].apply_ver = ENTRY_APPLY_VER;
         keep(&f[i], HOUR_US, 64 * MIB);
         apply(&f[i], "Q.FEED BEGIN");
         apply(&f[i], "SET a 1");
@@ -251,6 +252,7 @@ TEST(long_entry, that_emptied_a_database_tells_what_stays)
     struct machine_work w;
 
     begin(&f, TURN);
+    f.apply_ver = ENTRY_APPLY_VER;
     CHECK_STR(apply(&f, "Q.FEED BEGIN 1mb"), "+OK\r\n");
     apply(&f, "SET a 1");
     add(&f, "EVAL \"redis.call('set', 'c', 2) redis.call('flushdb') redis.call('set', 'b', 3) "

@@ -431,16 +431,21 @@ static err carry_out(struct kv_call *c, struct kv_prepared *p, u64 hlc)
 {
     struct view *v = c->view;
     size_t before = c->w.out->len;
+    u64 steps_max = v->steps_max;
 
     v->old_rules = !(p->flags & KV_PREPARED_RULES_2);
     v->now_us = p->now_us;
     v->seed = p->seed;
     v->steps = v->settled = 0;
+    /* Under rules 2 the commit does not delete expired fields that the PREPARE did, so its steps
+     * may differ. */
+    v->steps_max = v->old_rules ? steps_max : UINT64_MAX;
     c->w.proto = p->flags & ENTRY_RESP3 ? 3 : 2;
     c->no_memory = p->flags & ENTRY_NO_MEMORY;
     c->told_ver = p->ver;
     (void)view_mark(v); /* as there: steps are counted alike */
     err e = kv_run_exec(c, p->body);
+    v->steps_max = steps_max;
     buf_truncate(c->w.out, before);
     buf_clear(&v->kv->notes);
     if (!e && UNLIKELY(v->kv->has_history)) history_take(v, commit_stamp(v, hlc));

@@ -5,6 +5,7 @@
 #include "kv/redis/locks.h"
 #include "kv/redis/notices.h"
 #include "kv/redis/past.h"
+#include "kv/redis/stopped.h"
 #include "kv/state.h"
 
 #include "base/assert.h"
@@ -126,6 +127,7 @@ err kv_run_command(struct kv_call *c, str body)
 struct measured {
     u64 args; /* in all */
     bool writes, may_be_long, is_fenced;
+    bool changes_functions;
 };
 
 /* One pass over the body before anything is changed: is it well-formed, and what is in it? */
@@ -147,6 +149,8 @@ static err measure(str body, struct measured *m)
         const struct redis_command *row = command_of(&kv_commands, cmd.argv, cmd.argc);
         m->args += cmd.argc;
         m->writes |= row && row->flags & CMD_WRITE;
+        m->changes_functions |= row && row->flags & CMD_WRITE && !command_has_keys(row) &&
+                                !strncmp(row->name, "function|", 9);
         m->is_fenced |= row && row->run == cmd_fence;
         m->may_be_long |= row && kv_may_stop_halfway(row) &&
                           (!(row->flags & CMD_FAST) || cmd.argc > SHORT_ARGS);
@@ -170,17 +174,81 @@ static bool watches_hold(struct view *v, struct reader *r)
     return hold;
 }
 
+static void run_next(struct kv_call *c, struct reader *r)
+{
+    struct entry_command cmd;
+
+    err e = entry_decode_command(r, &cmd);
+    assert(e == OK);
+    c->argv = cmd.argv;
+    c->argc = cmd.argc;
+    c->db = cmd.db;
+    c->command = NULL;
+    struct auth_user *asker = asker_of(&cmd);
+    c->asker = asker;
+    if (view_charge(c->view, 0))
+        kv_run(c);
+    else
+        kv_reply_too_many_steps(c);
+    c->asker = NULL;
+    auth_user_free(asker);
+    entry_command_done(&cmd);
+    c->machine->nth++;
+}
+
+/* The commands of an EXEC, and their array. False: with `may_stop`, one of them met a limit, and
+ * its error is the whole reply. */
+static bool run_all(struct kv_call *c, struct reader *r, u32 count, bool may_stop)
+{
+    struct view *v = c->view;
+    size_t start = c->w.out->len, max = kv_reply_bytes_max(c->machine->kv);
+
+    resp_array(&c->w, count);
+    for (; count && !v->failed && !v->need_tick && !v->is_over; count--) {
+        size_t before = c->w.out->len;
+        run_next(c, r);
+        str reply = str_from(buf_bytes(c->w.out) + before, c->w.out->len - before);
+        if (may_stop && UNLIKELY(kv_reply_is_stop(reply))) {
+            kv_reply_stop(&c->w, start, before);
+            return false;
+        }
+        if (c->w.out->len - start <= max) continue;
+        buf_truncate(c->w.out, before);
+        resp_errorf(&c->w,
+                    "TOOBIG limit=command.reply-bytes the replies of this transaction have "
+                    "more than %zu bytes; this "
+                    "command was done and its reply dropped",
+                    max);
+    }
+    return true;
+}
+
+/* The undo log covers keys, but not functions. Scripts that were cached stay cached. */
+static void run_all_or_none(struct kv_call *c, struct reader *r, u32 count, bool changes_functions)
+{
+    struct kv_machine *m = c->machine;
+    struct kept functions = {0};
+    size_t messages = m->messages.len;
+    u64 mark = view_mark(c->view);
+
+    if (changes_functions) kept_replace(&functions, &m->kept, 'f');
+    if (!run_all(c, r, count, true) || c->view->is_over) {
+        view_back(c->view, mark);
+        buf_truncate(&m->messages, messages);
+        if (changes_functions) kept_replace(&m->kept, &functions, 'f');
+    }
+    kept_done(&functions);
+}
+
 err kv_run_exec(struct kv_call *c, str body)
 {
     struct reader r = reader_of(body);
-    struct entry_command cmd;
     struct measured m;
-    size_t start = c->w.out->len, max = kv_reply_bytes_max(c->machine->kv);
 
     err e = measure(body, &m);
     if (e) return e;
     if (m.writes && !c->view->applying) return ERR_INVALID;
-    if (c->view->is_short && m.may_be_long) { /* its commands keep no old rows for each other's sake */
+    if (c->view->is_short && m.may_be_long) { /* it begins anew as a long entry */
         c->view->is_long = true;
         return OK;
     }
@@ -201,33 +269,11 @@ err kv_run_exec(struct kv_call *c, str body)
     /* What held when the client was told of it holds: since then the lock's time may be over. */
     if (m.is_fenced && !c->told_ver && !locks_hold(c, r, count)) return c->view->failed;
     c->locks_held = m.is_fenced;
-    resp_array(&c->w, count);
-    for (; count && !c->view->failed && !c->view->need_tick && !c->view->is_over; count--) {
-        e = entry_decode_command(&r, &cmd);
-        assert(e == OK);
-        c->argv = cmd.argv;
-        c->argc = cmd.argc;
-        c->db = cmd.db;
-        struct auth_user *asker = asker_of(&cmd);
-        c->asker = asker;
-        size_t before = c->w.out->len;
-        if (view_charge(c->view, 0))
-            kv_run(c);
-        else
-            kv_reply_too_many_steps(c);
-        if (c->w.out->len - start > max) {
-            buf_truncate(c->w.out, before);
-            resp_errorf(&c->w,
-                        "TOOBIG limit=command.reply-bytes the replies of this transaction have "
-                        "more than %zu bytes; this "
-                        "command was done and its reply dropped",
-                        max);
-        }
-        c->asker = NULL;
-        auth_user_free(asker);
-        entry_command_done(&cmd);
-        c->machine->nth++;
-    }
+    /* A commit never stops: its PREPARE has passed every limit. */
+    if (m.writes && !c->view->old_rules && !c->told_ver)
+        run_all_or_none(c, &r, count, m.changes_functions);
+    else
+        (void)run_all(c, &r, count, false);
     return c->view->failed;
 }
 

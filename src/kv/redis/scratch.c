@@ -11,6 +11,7 @@ struct scratch {
     struct store *store;
     struct machine *machine;
     u64 ver;
+    u8 apply_ver;
     u64 ahead_us; /* its stamps never go back; the times it is asked for may */
 };
 
@@ -20,6 +21,7 @@ struct scratch *scratch_new(size_t value_bytes_max, u64 step_budget)
     struct store_options so = {.part = 1, .memory_bytes_max = SIZE_MAX / 2};
     struct kv_options ko = {.value_bytes_max = value_bytes_max, .step_budget = step_budget};
 
+    s->apply_ver = ENTRY_APPLY_VER;
     s->image = kvs_image_new();
     s->kvs = kvs_memory_open(s->image);
     s->store = store_new(s->kvs, &so);
@@ -36,6 +38,8 @@ void scratch_free(struct scratch *s)
     kvs_image_free(s->image);
     mem_free(s);
 }
+
+void scratch_use_newest_rules(struct scratch *s) { s->apply_ver = ENTRY_APPLY_VER_MAX; }
 
 struct machine *scratch_machine(struct scratch *s) { return s->machine; }
 
@@ -69,7 +73,7 @@ err scratch_apply(struct scratch *s, u64 now_us, struct entry *e, struct buf *re
 {
     err failed = tell_time(s, now_us);
     if (failed) return failed;
-    e->apply_ver = ENTRY_APPLY_VER;
+    e->apply_ver = s->apply_ver;
     e->hlc = hlc_from_us(now_us + s->ahead_us);
     return s->machine->ops->apply(s->machine, e, ++s->ver, reply);
 }

@@ -7,6 +7,7 @@
 #include "kv/redis/prepare.h"
 #include "kv/redis/rights_question.h"
 #include "kv/redis/samples.h"
+#include "kv/redis/stopped.h"
 #include "kv/state.h"
 #include "machine/parcel.h"
 
@@ -272,9 +273,7 @@ static const char *what_is_left(bool settled)
 
 static void reply_locked(struct kv_call *c, bool settled)
 {
-    resp_errorf(&c->w,
-                "TRYAGAIN a transaction has a key that the script uses and KEYS does not name; %s",
-                what_is_left(settled));
+    resp_errorf(&c->w, KV_SCRIPT_MET_LOCK "; %s", what_is_left(settled));
 }
 
 static void reply_end(struct kv_call *c, enum script_end end, bool settled)
@@ -344,7 +343,7 @@ bool kv_script_run(struct kv_call *c, const struct kv_script *which)
                        .reply_bytes_max = kv_reply_bytes_max(c->machine->kv)};
     u64 mark = v->applying ? view_mark(v) : 0;
     u32 settles = v->settles;
-    size_t messages = c->machine->messages.len;
+    size_t messages = c->machine->messages.len, from = c->w.out->len;
 
     if (no_memory && which->has_flags) {
         resp_error(&c->w, "OOM allow-oom flag is not set on the script, can not run it when used "
@@ -353,10 +352,14 @@ bool kv_script_run(struct kv_call *c, const struct kv_script *which)
     }
     enum script_end end = script_run(engine, &s, &host, &c->w);
     v->steps = h.before + script_steps(engine) / STEPS_PER_STEP;
-    if (end > SCRIPT_NOT_COMPILED && v->applying) {
+    /* One of its commands met a limit, and the script did not catch the error. */
+    bool is_stopped = end == SCRIPT_DONE && !v->old_rules &&
+                      kv_reply_is_stop(str_from(buf_bytes(c->w.out) + from, c->w.out->len - from));
+    if ((end > SCRIPT_NOT_COMPILED || is_stopped) && v->applying) {
         view_back(v, mark);
         buf_truncate(&c->machine->messages, messages);
     }
+    if (UNLIKELY(is_stopped)) kv_reply_stop(&c->w, from, from);
     if (UNLIKELY(h.met_lock)) {
         reply_locked(c, v->settles != settles);
         return true;

@@ -187,6 +187,7 @@ TEST(scripts, say_what_stays_when_they_have_emptied_a_database)
     struct kv_fixture f;
 
     fixture_init(&f);
+    f.apply_ver = ENTRY_APPLY_VER;
     apply(&f, "SET a 1");
     str reply = apply(
         &f, "EVAL \"redis.call('flushdb') redis.call('set','b','1') while true do end\" 0");
@@ -203,8 +204,8 @@ TEST(scripts, of_a_transaction_share_its_steps)
 
     fixture_init(&f);
     str reply = exec(&f, NULL, 0, lines, 4);
-    CHECK(reply.len > 4 && !memcmp(reply.at, "*4\r\n+OK\r\n-TOOBIG", 16));
-    CHECK_STR(apply(&f, "GET before"), "$1\r\n1\r\n");
+    CHECK(reply.len > 7 && !memcmp(reply.at, "-TOOBIG", 7));
+    CHECK_STR(apply(&f, "GET before"), "$-1\r\n");
     fixture_done(&f);
 }
 
