@@ -202,6 +202,7 @@ static struct together *together_new(struct slot *s, bool all_new, bool writes)
                             .all_new = all_new,
                             .only_reads = !writes,
                             .past = c->asked.past,
+                            .by_quorum = s->req.level.kind == LEVEL_QUORUM,
                             .deadline = d->self->now + redis_client_patience(c),
                             .context = s,
                             .done = on_done};

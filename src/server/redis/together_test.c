@@ -380,7 +380,41 @@ TEST(together, a_copy_that_lacks_a_reply_is_none)
     }
 }
 
-TEST_MAIN(RUN(together, a_copy_that_lacks_a_reply_is_none),
+/* Answers all requests, and counts the reads among them that would trust a lease. */
+static u32 serve_and_count_leases(struct fixture *f)
+{
+    u32 leases = 0;
+
+    for (u32 i = 0; i < f->request_count; i++) {
+        const struct gateway_request *r = f->requests[i];
+        leases += r->kind != GATEWAY_WRITE && r->level.kind != LEVEL_QUORUM;
+        fixture_serve_one(f, i);
+    }
+    f->request_count = 0;
+    return leases;
+}
+
+TEST(together, reads_at_level_quorum_trust_no_lease)
+{
+    const char *const reads[] = {
+        "AT quorum MGET foo bar\r\n",
+        "AT quorum SUNION foo bar\r\n",
+        "CLIENT LEVEL quorum\r\nMULTI\r\nGET foo\r\nGET bar\r\nEXEC\r\n",
+        "MULTI\r\nGET foo\r\nEXEC\r\n",
+    };
+    struct together_fixture t = open_all();
+
+    fixture_open_keyspace(t.f);
+    for (u32 i = 0; i < ARRAY_LEN(reads); i++) {
+        fixture_send(t.f, t.e, reads[i]);
+        CHECK(t.f->request_count > 0);
+        CHECK_EQ(serve_and_count_leases(t.f), 0);
+    }
+    cluster_close(&t.cf);
+}
+
+TEST_MAIN(RUN(together, reads_at_level_quorum_trust_no_lease),
+          RUN(together, a_copy_that_lacks_a_reply_is_none),
           RUN(together, values_that_no_entry_takes_are_not_sent),
           RUN(together, an_exec_is_answered_when_all_have_said_yes),
           RUN(together, it_holds_from_one_moment_on_everywhere),

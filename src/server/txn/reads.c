@@ -60,11 +60,17 @@ static void on_read(struct gateway_request *req, const struct gateway_reply *rep
     if (!--t->unanswered) read_votes(t);
 }
 
+static struct level level_of(const struct txn_spec *spec)
+{
+    if (spec->past) return (struct level){LEVEL_LOCAL, 0};
+    return (struct level){spec->by_quorum ? LEVEL_QUORUM : LEVEL_LEASE, 0};
+}
+
 static void ask_read(struct member *m, enum gateway_kind kind, struct rcbuf *entry)
 {
     m->req = (struct gateway_request){.kind = kind,
                                       .entry = entry,
-                                      .level = {m->txn->spec.past ? LEVEL_LOCAL : LEVEL_LEASE, 0},
+                                      .level = level_of(&m->txn->spec),
                                       .deadline = m->txn->spec.deadline,
                                       .done = on_read,
                                       .moved = txn_is_moved};

@@ -125,6 +125,7 @@ static struct txn *begin_inner(struct txn *t, const struct txn_spec *as,
 {
     struct txn_spec spec = *as;
 
+    spec.by_quorum = t->spec.by_quorum;
     spec.deadline = t->spec.deadline;
     spec.context = t;
     spec.done = done;

@@ -45,6 +45,7 @@ struct txn_spec {
     bool all_new;       /* refused if any of its keys exists */
     bool only_reads;    /* and nothing is watched */
     u64 past;           /* the same, of the state at this hybrid time; 0: of now */
+    bool by_quorum;     /* its reads trust no lease */
     bool all_right;     /* refused if any of its commands fails */
     bool tells_watches; /* only_reads: what would watch the keys from when they were read */
     nanos deadline;

@@ -501,7 +501,8 @@ static void exec_submit(struct call *call, struct transaction *t)
     struct slot *s = redis_slot_push(c, t->commands.len + t->watches.len);
     buf_append_str(&redis_calls_more(s)->inner, buf_str(&t->numbers));
     if (!together) redis_calls_entry_tells(s);
-    s->req.level = (struct level){0}; /* what it watched was the leader's word, so is this */
+    /* What it watched was the leader's word, so is this. */
+    if (!level_is_linearizable(s->req.level)) s->req.level = (struct level){0};
     if (t->local_count) {
         keep_plan(s, t);
         s->finish = finish_exec;
