@@ -413,7 +413,42 @@ TEST(together, reads_at_level_quorum_trust_no_lease)
     cluster_close(&t.cf);
 }
 
-TEST_MAIN(RUN(together, reads_at_level_quorum_trust_no_lease),
+static struct txn_prepare prepare_of(struct together_fixture *t, u32 i)
+{
+    struct txn_prepare p;
+
+    CHECK_OK(txn_prepare_decode(fixture_entry(t->f, i).body, &p));
+    return p;
+}
+
+/* Either of the two may be dropped after the reply. The other one must still learn the outcome. */
+TEST(together, over_two_keyspaces_the_default_one_decides)
+{
+    struct together_fixture t = open_all();
+    u64 anchor = cluster_part(&t.cf, CORE_KEYSPACE_DEFAULT, 0);
+
+    fixture_send(t.f, t.e, "MULTI\r\nDEL bar\r\nSELECT 17\r\nSET bar 1\r\nEXEC\r\n");
+    CHECK_GOT(t.e, "+OK\r\n+QUEUED\r\n+QUEUED\r\n+QUEUED\r\n");
+    CHECK_EQ(t.f->request_count, 3);
+    CHECK_EQ(t.f->asked_part[0], anchor);
+    for (u32 i = 0; i < 3; i++) {
+        CHECK_EQ(prepare_of(&t, i).anchor, CORE_KEYSPACE_DEFAULT);
+        CHECK_EQ(prepare_of(&t, i).others.len, 0); /* no recovery depends on their votes */
+    }
+    fixture_vote(t.f, 0, 4096, "*0\r\n");
+    fixture_vote(t.f, 1, 4096, "*1\r\n:1\r\n");
+    fixture_vote(t.f, 2, 4096, "*1\r\n+OK\r\n");
+    CHECK_GOT(t.e, "");
+    CHECK(t.f->asked_part[3] == anchor && fixture_entry(t.f, 3).op == ENTRY_DECIDE);
+    fixture_answer(t.f, 3, "c");
+    CHECK_GOT(t.e, "*3\r\n:1\r\n+OK\r\n+OK\r\n");
+    CHECK(is_asked(&t, 4, 1, ENTRY_RESOLVE));
+    CHECK_EQ(t.f->asked_part[5], cluster_part(&t.cf, 17, 0));
+    cluster_close(&t.cf);
+}
+
+TEST_MAIN(RUN(together, over_two_keyspaces_the_default_one_decides),
+          RUN(together, reads_at_level_quorum_trust_no_lease),
           RUN(together, a_copy_that_lacks_a_reply_is_none),
           RUN(together, values_that_no_entry_takes_are_not_sent),
           RUN(together, an_exec_is_answered_when_all_have_said_yes),

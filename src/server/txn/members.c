@@ -124,10 +124,25 @@ static struct member *place_command(struct txn *t, u32 keyspace, str command, en
     return *how == TOGETHER ? m : NULL;
 }
 
+/* A keyspace can be dropped at any time, with the votes and the decision that it holds. So a
+ * transaction over several keyspaces keeps its decision in the default one, which is never dropped,
+ * and the votes alone do not commit it. */
+static bool needs_safe_anchor(const struct txn *t)
+{
+    if (!t->spans_keyspaces || t->spec.only_reads || t->locks || !t->command_count) return false;
+    const struct core *map = routes_map(t->txns->routes);
+    /* With durability=memory a power cut would lose the decision, which is worse. */
+    return !core_keyspace(map, CORE_KEYSPACE_DEFAULT)->settings[CORE_DURABILITY];
+}
+
 enum spread txn_place(struct txn *t)
 {
     struct reader r = reader_of(buf_str(&t->commands));
-    enum spread how = place_watches(t);
+    enum spread how = TOGETHER;
+
+    t->has_safe_anchor = needs_safe_anchor(t);
+    if (t->has_safe_anchor) (void)member_of(t, CORE_KEYSPACE_DEFAULT, 0, STR(""), &how);
+    if (how == TOGETHER) how = place_watches(t);
 
     t->places = mem_zalloc_array(t->command_count + 1, sizeof *t->places);
     for (u32 i = 0; i < t->command_count && how == TOGETHER; i++) {

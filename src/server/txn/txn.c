@@ -36,10 +36,21 @@ static void add(struct buf *to, u32 keyspace, str bytes)
     buf_append_str(to, bytes);
 }
 
-void txn_add_watch(struct txn *t, u32 keyspace, str watch) { add(&t->watches, keyspace, watch); }
+static void note_keyspace(struct txn *t, u32 keyspace)
+{
+    if (!t->keyspace) t->keyspace = keyspace;
+    t->spans_keyspaces |= keyspace != t->keyspace;
+}
+
+void txn_add_watch(struct txn *t, u32 keyspace, str watch)
+{
+    note_keyspace(t, keyspace);
+    add(&t->watches, keyspace, watch);
+}
 
 void txn_add_command(struct txn *t, u32 keyspace, str command)
 {
+    note_keyspace(t, keyspace);
     add(&t->commands, keyspace, command);
     t->command_count++;
 }
@@ -205,6 +216,17 @@ static bool is_unknown(enum outcome_kind kind)
     return kind == OUTCOME_UNKNOWN || kind == OUTCOME_FORGOTTEN || kind == OUTCOME_REPLY_LOST;
 }
 
+/* The others are written to `others`, which the result borrows. */
+static struct decided decision_of(const struct txn *t, struct buf *others)
+{
+    struct decided d = {.id = t->id};
+
+    put_others(t, others);
+    d.others = buf_str(others);
+    for (u32 i = 0; i < t->member_count; i++) d.hlc = u64_max(d.hlc, t->members[i].prepared);
+    return d;
+}
+
 static void on_decided(struct gateway_request *req, const struct gateway_reply *reply)
 {
     struct member *m = CONTAINER_OF(req, struct member, req);
@@ -217,6 +239,10 @@ static void on_decided(struct gateway_request *req, const struct gateway_reply *
         let_go(t);
         begin_anew(t);
     } else {
+        struct buf others = {0};
+        struct decided d = decision_of(t, &others);
+        if (others.len) farewell(t->txns, m->part, &d, true);
+        buf_done(&others);
         txn_end_done(t);
     }
 }
@@ -231,22 +257,19 @@ static void keep_locks(struct txn *t)
     for (u32 i = 0; i < l->count; i++) l->parts[i] = t->members[i].part;
 }
 
-/* All have said yes. Where there are several it has happened by that, and the decision is written behind the answer. */
+/* All have said yes. Where the anchor knows the others it has happened by that, and the decision is written behind the answer. */
 static void decide(struct txn *t)
 {
     struct member *anchor = &t->members[0];
     struct buf others = {0}, body = {0};
-    struct decided d = {.id = t->id};
 
     if (t->locks) {
         keep_locks(t);
         txn_end_done(t);
         return;
     }
-    put_others(t, &others);
-    d.others = buf_str(&others);
-    for (u32 i = 0; i < t->member_count; i++) d.hlc = u64_max(d.hlc, t->members[i].prepared);
-    if (others.len) {
+    struct decided d = decision_of(t, &others);
+    if (others.len && !t->has_safe_anchor) {
         errand_decide(t->txns, &d, anchor->keyspace, anchor->key);
         txn_end_done(t);
     } else if (!txn_has_all(t)) {
@@ -362,13 +385,14 @@ static void ask_vote(struct member *m, u8 flags)
     struct buf body = {0}, exec = {0}, others = {0};
 
     txn_put_exec(m, &exec);
-    if (m == t->members && !t->locks) put_others(t, &others);
+    if (m == t->members && !t->locks && !t->has_safe_anchor) put_others(t, &others);
+    bool is_heir = t->is_heir && (m->watch_count || m->command_count); /* not a bare anchor */
     struct txn_prepare p = {
         .id = t->id,
         .started = t->started,
         .flags = flags | (t->spec.all_new ? TXN_ALL_NEW : 0) |
                  (t->spec.all_right ? TXN_ALL_RIGHT : 0) | (t->locks ? TXN_LOCKS_ALL : 0) |
-                 (t->is_heir ? TXN_IS_HEIR : 0) | (t->is_weighed ? TXN_IS_WEIGHED : 0),
+                 (is_heir ? TXN_IS_HEIR : 0) | (t->is_weighed ? TXN_IS_WEIGHED : 0),
         .anchor = t->members[0].keyspace,
         .anchor_key = t->members[0].key,
         .others = buf_str(&others),

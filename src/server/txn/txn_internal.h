@@ -59,6 +59,10 @@ struct txn {
     struct txn_spec spec;
     struct buf watches, commands; /* each: keyspace:u32 | len:u32 | bytes */
     u32 command_count;
+    u32 keyspace;         /* of its first watch or command */
+    bool spans_keyspaces; /* it has others, too */
+    /* The anchor of this try is in the default keyspace, and only its DECIDE commits: members.c. */
+    bool has_safe_anchor;
     u64 started; /* its age, over all tries */
     struct kv_txid id;
     struct member *members; /* of this try; the first is the anchor */
