@@ -80,10 +80,19 @@ u64 kv_txns_first(const struct kv_txns *t)
 /* Of a name in all databases: MOVE and COPY write another one than their own. */
 static u64 hash_of(str key) { return hash64(key.at, key.len); }
 
+struct kv_prepared *kv_whole_holder(const struct kv_txns *t)
+{
+    if (!kv_txns_hold(t)) return NULL;
+    struct kv_prepared *first = CONTAINER_OF(t->prepared.next, struct kv_prepared, link);
+    return first->flags & KV_PREPARED_WHOLE ? first : NULL;
+}
+
 struct kv_prepared *kv_lock_holder_but(const struct kv_txns *t, str key, bool writes,
                                        const struct kv_txid *but)
 {
     if (!kv_txns_hold(t)) return NULL;
+    struct kv_prepared *whole = kv_whole_holder(t);
+    if (whole) return whole;
     for (struct hash_link *l = hash_table_find(&t->locks, hash_of(key)); l;
          l = hash_table_next(l)) {
         const struct kv_lock *k = CONTAINER_OF(l, struct kv_lock, in_table);
@@ -145,7 +154,7 @@ void kv_prepared_hold(struct kv_txns *t, struct kv_prepared *p, u8 db, str key, 
 
 bool kv_prepared_holds(const struct kv_prepared *p, str key)
 {
-    bool holds = false;
+    bool holds = p->flags & KV_PREPARED_WHOLE;
 
     for (u32 i = 0; i < p->lock_count && !holds; i++) holds = str_equal(p->locks[i].key, key);
     return holds;

@@ -24,6 +24,7 @@ struct kv_lock {
 
 /* Bits of kv_prepared.flags above those of the entry. */
 enum kv_prepared_flags {
+    KV_PREPARED_WHOLE = BIT(6),   /* it locks every key; no other one is prepared beside it */
     KV_PREPARED_RULES_2 = BIT(7), /* its PREPARE had apply_ver 2, and so its commit has */
 };
 
@@ -95,6 +96,8 @@ bool kv_txn_is_never(const struct kv_txns *t, const struct kv_txid *id);
 /* As far as that is noted; NULL: it was not. */
 const struct kv_never *kv_txn_committed(const struct kv_txns *t, const struct kv_txid *id);
 
+/* The transaction that locks the whole partition; NULL: none does. */
+struct kv_prepared *kv_whole_holder(const struct kv_txns *t);
 /* Who holds a key, of whichever database, so that this cannot be done meanwhile; NULL: nobody. */
 struct kv_prepared *kv_lock_holder(const struct kv_txns *t, str key, bool writes);
 /* Another one than `but`; NULL: whoever it is. */

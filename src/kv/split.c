@@ -133,6 +133,7 @@ bool kv_can_merge(const struct kv *left, const struct kv *right)
     /* No keyspace id may serve two databases (after a SWAPDB that only one of them saw): what is
      * dropped, is dropped by id. */
     if (left->span.by_key != right->span.by_key || !kv_ids_are_apart(left, right)) return false;
+    if (kv_whole_holder(left->txns)) return false; /* its flush would take the right's keys, too */
     if (left->span.by_key) return left->span.to.len && str_equal(left->span.to, right->span.from);
     return left->span.slot_last + 1 == right->span.slot_first;
 }

@@ -71,7 +71,9 @@ static bool is_for_a_span(u8 op, str body)
 {
     enum { WORD = 1 + 4 + 4 }; /* behind db, argc and the word's length */
     size_t len = sizeof KV_FOR - 1;
+    struct txn_prepare p;
 
+    if (op == ENTRY_PREPARE) return !txn_prepare_decode(body, &p) && p.flags & TXN_WHOLE;
     return op == ENTRY_COMMAND && body.len > WORD + len && get_u32(body.at + WORD - 4) == len &&
            mem_equal(body.at + WORD, KV_FOR, len);
 }

@@ -284,6 +284,8 @@ static u8 judge(struct kv_call *c, const struct txn_prepare *p, const struct kv_
     const struct kv_txns *t = kv->txns;
 
     if (kv_txn_is_never(t, &p->id)) return TXN_NEVER;
+    if (kv_whole_holder(t)) return TXN_LATER;
+    if (p->flags & TXN_WHOLE) return kv_txns_drain(kv, false) ? TXN_YES : TXN_LATER;
     if (t && kv->clock < t->drain_until && !MUTANT(drain_ignored)) return TXN_LATER;
     if (t && t->bytes + p->exec.len > KV_PREPARED_BYTES_MAX && t->prepared_count) return TXN_FULL;
     if (p->flags & TXN_IS_HEIR && !kv_prepared_find(t, &p->heir_of)) return TXN_WATCHED;
@@ -368,6 +370,7 @@ static void hold_keys(struct kv_call *c, struct kv_prepared *held, const struct 
         if (writes && UNLIKELY(kv->feed != NULL)) view_tell_change(c->view, key);
     }
     exec_keys_leave(&k);
+    if (p->flags & TXN_WHOLE) view_tell_change(c->view, (str){0}); /* of all keys */
 }
 
 static void keep(struct kv_call *c, const struct entry *e, const struct txn_prepare *p)
@@ -380,7 +383,8 @@ static void keep(struct kv_call *c, const struct entry *e, const struct txn_prep
                              .hlc = kv_told(v->kv, v->kv->clock),
                              .now_us = v->now_us,
                              .seed = v->seed,
-                             .flags = e->flags | (v->old_rules ? 0 : KV_PREPARED_RULES_2),
+                             .flags = e->flags | (v->old_rules ? 0 : KV_PREPARED_RULES_2) |
+                                      (p->flags & TXN_WHOLE ? KV_PREPARED_WHOLE : 0),
                              .anchor = p->anchor,
                              .anchor_key = p->anchor_key,
                              .others = p->others,
@@ -400,6 +404,8 @@ static err prepare(struct kv_call *c, const struct entry *e)
 
     err failed = txn_prepare_decode(e->body, &p);
     if (failed) return failed;
+    /* Its driver knows of level 3, even if the leader did not yet; rules 1 cannot undo a flush. */
+    if (p.flags & TXN_WHOLE) c->view->old_rules = false;
     u8 vote = judge(c, &p, &holder);
     buf_append_u8(c->w.out, vote);
     if (vote == TXN_YES) {

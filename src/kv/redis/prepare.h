@@ -33,6 +33,8 @@ enum txn_flags {
     TXN_IS_HEIR = 16,
     /* It writes what came of commands that may run where no memory is left, so it may take some. */
     TXN_IS_WEIGHED = 32,
+    /* Level 3. It locks the whole partition, for one command that names its span (covers.h). */
+    TXN_WHOLE = 64,
 };
 
 enum txn_vote {

@@ -583,7 +583,45 @@ TEST(prepare, a_key_that_is_written_and_then_read_is_shared_with_nobody)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(prepare, a_key_that_is_written_and_then_read_is_shared_with_nobody),
+#define FLUSH_ALL_SLOTS "q.for slots 0 16383 FLUSHDB"
+
+TEST(prepare, a_flush_locks_the_whole_partition_until_its_outcome)
+{
+    struct kv_fixture f;
+
+    fixture_init(&f);
+    apply(&f, "SET a 5");
+    for (u8 number = 1; number <= 2; number++) {
+        CHECK_EQ(prepare(&f, number, 10, TXN_WHOLE, FLUSH_ALL_SLOTS), TXN_YES);
+        CHECK_STR(replies_of(&f), "*1\r\n+OK\r\n");
+        restart(&f);
+        CHECK_STR(read_now(&f, "GET a"), "$1\r\n5\r\n");
+        CHECK(waits(&f, "GET other", MACHINE_ADMITS) && waits(&f, "DBSIZE", MACHINE_ADMITS));
+        CHECK_EQ(prepare(&f, 9, 5, 0, "SET other 1"), TXN_LATER);
+        tell(&f, ENTRY_RESOLVE, number, number == 1 ? TXN_ABORTED : TXN_COMMITTED);
+        CHECK(str_equal(read_now(&f, "DBSIZE"), number == 1 ? STR(":1\r\n") : STR(":0\r\n")));
+        CHECK(!waits(&f, "SET a 1", MACHINE_ADMITS));
+    }
+    fixture_done(&f);
+}
+
+TEST(prepare, a_flush_waits_for_open_transactions_and_keeps_new_ones_out)
+{
+    struct kv_fixture f;
+
+    fixture_init(&f);
+    CHECK_EQ(prepare(&f, 1, 10, 0, "SET a 1"), TXN_YES);
+    CHECK_EQ(prepare(&f, 2, 11, TXN_WHOLE, FLUSH_ALL_SLOTS), TXN_LATER);
+    CHECK_EQ(prepare(&f, 3, 12, 0, "SET b 1"), TXN_LATER);
+    tell(&f, ENTRY_RESOLVE, 1, TXN_COMMITTED);
+    CHECK_EQ(prepare(&f, 4, 11, TXN_WHOLE, "q.for slots 0 8191 FLUSHDB"), TXN_YES);
+    CHECK(!kv_covers(f.kv, ENTRY_PREPARE, buf_str(&f.body))); /* it would not have been applied */
+    fixture_done(&f);
+}
+
+TEST_MAIN(RUN(prepare, a_flush_locks_the_whole_partition_until_its_outcome),
+          RUN(prepare, a_flush_waits_for_open_transactions_and_keeps_new_ones_out),
+          RUN(prepare, a_key_that_is_written_and_then_read_is_shared_with_nobody),
           RUN(prepare, a_commit_is_remembered_behind_a_merge_with_who_said_never),
           RUN(prepare, what_is_prepared_is_told_and_not_done),
           RUN(prepare, a_command_of_a_newer_program_stops_an_older_one),

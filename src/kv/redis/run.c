@@ -177,13 +177,14 @@ static bool watches_hold(struct view *v, struct reader *r)
 static void run_next(struct kv_call *c, struct reader *r)
 {
     struct entry_command cmd;
+    struct span span;
 
     err e = entry_decode_command(r, &cmd);
     assert(e == OK);
     c->argv = cmd.argv;
     c->argc = cmd.argc;
     c->db = cmd.db;
-    c->command = NULL;
+    (void)kv_for_take(&c->argv, &c->argc, &span); /* of a PREPARE with TXN_WHOLE */
     struct auth_user *asker = asker_of(&cmd);
     c->asker = asker;
     if (view_charge(c->view, 0))

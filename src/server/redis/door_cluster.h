@@ -47,7 +47,7 @@ static inline struct core_node_spec cluster_node(u32 id)
                                    .redis = str_of(redis[id - 1]),
                                    .admin = STR("10.0.0.1:8379"),
                                    .version_min = 1,
-                                   .version_max = 2};
+                                   .version_max = QUORATE_LEVEL_MAX};
 }
 
 static inline u32 cluster_create(struct cluster_fixture *cf, const char *name,

@@ -91,11 +91,15 @@ bool redis_together_never(const struct client *c)
     return c->keyspace->is_ring || c->keyspace->is_register;
 }
 
-bool redis_together_may(struct client *c)
+bool redis_has_level(const struct client *c, u32 level)
 {
     const struct core *map = routes_map(c->door->routes);
-    return map && core_cluster(map)->version >= 2 && !redis_client_keeps(c) &&
-           !redis_together_never(c);
+    return map && core_cluster(map)->version >= level;
+}
+
+bool redis_together_may(struct client *c)
+{
+    return redis_has_level(c, 2) && !redis_client_keeps(c) && !redis_together_never(c);
 }
 
 /* What it has seen and written counts as its connection's. */
@@ -193,25 +197,23 @@ void redis_together_leave(struct slot *s)
     s->together = NULL;
 }
 
-static struct together *together_new(struct slot *s, bool all_new, bool writes)
+/* `spec` has what depends on the request; the connection gives the rest. */
+static struct together *together_new(struct slot *s, struct txn_spec spec)
 {
     struct client *c = s->client;
     struct redis_door *d = c->door;
     struct together *g = s->together = mem_zalloc(sizeof *g);
-    struct txn_spec spec = {.entry_flags = redis_client_entry_flags(c),
-                            .all_new = all_new,
-                            .only_reads = !writes,
-                            .past = c->asked.past,
-                            .by_quorum = s->req.level.kind == LEVEL_QUORUM,
-                            .deadline = d->self->now + redis_client_patience(c),
-                            .context = s,
-                            .done = on_done};
 
+    spec.entry_flags = redis_client_entry_flags(c);
+    spec.by_quorum = s->req.level.kind == LEVEL_QUORUM;
+    spec.deadline = d->self->now + redis_client_patience(c);
+    spec.context = s;
+    spec.done = on_done;
     g->slot = s;
     g->txn = txn_new(d->txns, &spec);
-    g->is_new = all_new;
+    g->is_new = spec.all_new;
     g->share = redis_turn_ask(c, GATEWAY_WRITE, s->request_bytes);
-    s->is_write = writes;
+    s->is_write = !spec.only_reads;
     redis_slot_hold(s);
     return g;
 }
@@ -242,22 +244,46 @@ static void add_alone(struct together *g, const struct redis_command *cmd,
 void redis_together_move(struct slot *s, const struct redis_command *cmd,
                          const struct entry_command *args)
 {
-    add_alone(together_new(s, false, true), cmd, args);
+    add_alone(together_new(s, (struct txn_spec){0}), cmd, args);
     begin_if_first(s);
+}
+
+/* A transaction has no session, and tells no cost. */
+static bool is_plain(const struct call *call, const struct entry *header)
+{
+    static const struct session_id none;
+
+    return !call->client->asked.explains &&
+           mem_equal(header->session.bytes, none.bytes, sizeof none.bytes);
+}
+
+bool redis_together_flush(const struct call *call, const struct entry *header)
+{
+    struct client *c = call->client;
+    const struct redis_command *cmd = call->command;
+    struct entry_command args = {
+        .db = c->settings.db, .argc = call->argc, .argv = (str *)call->argv};
+
+    if (cmd->run != cmd_flushdb && cmd->run != cmd_flushall) return false;
+    if (!redis_has_level(c, 3) || redis_together_never(c) || !is_plain(call, header)) return false;
+    struct slot *s = redis_slot_push(c, call->request_bytes);
+    s->call.command = cmd;
+    add_alone(together_new(s, (struct txn_spec){.is_whole = true, .all_right = true}), cmd, &args);
+    begin_if_first(s);
+    return true;
 }
 
 bool redis_together_submit(const struct call *call, const struct entry *header)
 {
-    static const struct session_id none;
     struct client *c = call->client;
     const struct redis_command *cmd = call->command;
     const struct cut *cut = cut_of(cmd, call->argc);
 
-    if (!redis_together_may(c) || c->asked.explains) return false;
-    if (!mem_equal(header->session.bytes, none.bytes, sizeof none.bytes))
-        return false; /* it may come again */
+    if (!redis_together_may(c) || !is_plain(call, header)) return false;
     struct slot *s = redis_slot_push(c, call->request_bytes);
-    struct together *g = together_new(s, cut && cut->all_new, cmd->flags & CMD_WRITE);
+    struct together *g = together_new(s, (struct txn_spec){.all_new = cut && cut->all_new,
+                                                           .only_reads = !(cmd->flags & CMD_WRITE),
+                                                           .past = c->asked.past});
     struct entry_command args = {
         .db = c->settings.db, .argc = call->argc, .argv = (str *)call->argv};
     s->call.command = cmd;
@@ -286,7 +312,8 @@ static void add_queued(struct together *g, u32 keyspace, struct reader *commands
 
 void redis_together_exec(struct slot *s, const struct transaction *t)
 {
-    struct together *g = together_new(s, false, t->writes || t->watch_count);
+    struct together *g = together_new(
+        s, (struct txn_spec){.only_reads = !t->writes && !t->watch_count});
     struct reader watches = reader_of(buf_str(&t->watches)),
                   commands = reader_of(buf_str(&t->commands));
     struct reader keyspaces = reader_of(buf_str(&t->keyspaces)); /* none: the connection's */

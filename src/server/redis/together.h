@@ -11,12 +11,16 @@ struct entry_command;
 struct redis_command;
 struct transaction;
 
+/* The cluster is known to work at this format level, or a higher one. */
+bool redis_has_level(const struct client *c, u32 level);
 /* Not in an eventual keyspace, nor for a client that keeps copies of what it reads. */
 bool redis_together_may(struct client *c);
 /* This keyspace refuses every transaction, wherever its keys are: its partitions say why. */
 bool redis_together_never(const struct client *c);
 /* One whose own keys lie apart. False: it may not, and nothing was done. */
 bool redis_together_submit(const struct call *call, const struct entry *header);
+/* FLUSHDB or FLUSHALL of several partitions. False: it is neither or may not, and nothing was done. */
+bool redis_together_flush(const struct call *call, const struct entry *header);
 /* A BLMOVE or the like in a slot that is there: its reply, perhaps null, goes to `finish`. */
 void redis_together_move(struct slot *s, const struct redis_command *cmd,
                          const struct entry_command *args);

@@ -44,6 +44,34 @@ struct rcbuf *txn_entry(u8 op, u8 flags, str body)
 
 /* ---- who takes part ---- */
 
+static struct member *add_member(struct txn *t, const struct partition *h, u32 keyspace)
+{
+    t->members = mem_grow(t->members, t->member_count, &t->member_cap, sizeof *t->members);
+    struct member *m = &t->members[t->member_count++];
+    *m = (struct member){.txn = t,
+                         .gateway = h->gateway,
+                         .part = h->id,
+                         .keyspace = keyspace,
+                         .mark = {.part = h->id}};
+    return m;
+}
+
+enum spread txn_place_everywhere(struct txn *t, u32 keyspace)
+{
+    struct routes *r = t->txns->routes;
+    u64 part;
+
+    routes_look(r);
+    struct keyspace_routes *k = routes_hold(r, keyspace);
+    u32 count = routes_count(r, k);
+    for (u32 at = 0; at < count; at++) {
+        const struct partition *h = routes_at(r, k, at, &part);
+        if (h) (void)add_member(t, h, keyspace);
+    }
+    routes_release(k);
+    return count && t->member_count == count ? TOGETHER : NOWHERE;
+}
+
 static struct member *member_of(struct txn *t, u32 keyspace, u8 db, str key, enum spread *how)
 {
     u64 part;
@@ -56,15 +84,9 @@ static struct member *member_of(struct txn *t, u32 keyspace, u8 db, str key, enu
         *how = NOWHERE;
         return NULL;
     }
-    t->members = mem_grow(t->members, t->member_count, &t->member_cap, sizeof *t->members);
-    struct member *m = &t->members[t->member_count++];
-    *m = (struct member){.txn = t,
-                         .gateway = h->gateway,
-                         .part = part,
-                         .keyspace = keyspace,
-                         .db = db,
-                         .key = key,
-                         .mark = {.part = part}};
+    struct member *m = add_member(t, h, keyspace);
+    m->db = db;
+    m->key = key;
     return m;
 }
 
@@ -140,6 +162,7 @@ enum spread txn_place(struct txn *t)
     struct reader r = reader_of(buf_str(&t->commands));
     enum spread how = TOGETHER;
 
+    if (t->spec.is_whole) return txn_place_whole(t);
     t->has_safe_anchor = needs_safe_anchor(t);
     if (t->has_safe_anchor) (void)member_of(t, CORE_KEYSPACE_DEFAULT, 0, STR(""), &how);
     if (how == TOGETHER) how = place_watches(t);
@@ -187,6 +210,7 @@ bool txn_is_moved(const struct gateway_request *req)
     u8 db;
 
     if (entry_op(rcbuf_str(req->entry)) == ENTRY_DECIDE) return moved;
+    if (m->txn->spec.is_whole) return moved || txn_span_has_changed(m);
     txn_put_exec(m, &exec);
     struct exec_keys k = exec_keys(buf_str(&exec));
     while (!moved && exec_next_key(&k, &db, &key, &writes))

@@ -58,6 +58,7 @@ void txn_add_command(struct txn *t, u32 keyspace, str command)
 static void members_done(struct txn *t)
 {
     for (u32 i = 0; i < t->member_count; i++) {
+        buf_done(&t->members[i].own_key);
         buf_done(&t->members[i].watches);
         buf_done(&t->members[i].commands);
         buf_done(&t->members[i].replies);
@@ -392,7 +393,8 @@ static void ask_vote(struct member *m, u8 flags)
         .started = t->started,
         .flags = flags | (t->spec.all_new ? TXN_ALL_NEW : 0) |
                  (t->spec.all_right ? TXN_ALL_RIGHT : 0) | (t->locks ? TXN_LOCKS_ALL : 0) |
-                 (is_heir ? TXN_IS_HEIR : 0) | (t->is_weighed ? TXN_IS_WEIGHED : 0),
+                 (is_heir ? TXN_IS_HEIR : 0) | (t->is_weighed ? TXN_IS_WEIGHED : 0) |
+                 (t->spec.is_whole ? TXN_WHOLE : 0),
         .anchor = t->members[0].keyspace,
         .anchor_key = t->members[0].key,
         .others = buf_str(&others),

@@ -34,7 +34,8 @@ struct member { /* a partition that takes part in a try */
     u64 part;
     u32 keyspace;
     u8 db;   /* of all its keys, if it has no other part than to be read */
-    str key; /* one of its, the transaction's */
+    str key; /* one of its, the transaction's, or own_key */
+    struct buf own_key;
     u32 watch_count, command_count;
     struct buf watches, commands;
     u8 vote;      /* 0: none, it failed */
@@ -89,6 +90,8 @@ void txn_give_up(struct txn *t); /* this try: not all have said yes */
 /* members.c */
 enum spread { TOGETHER, APART, NOWHERE };
 enum spread txn_place(struct txn *t); /* makes the members of this try */
+/* A member for every partition of a keyspace, without keys or commands. */
+enum spread txn_place_everywhere(struct txn *t, u32 keyspace);
 void txn_put_exec(const struct member *m, struct buf *out);
 void txn_ask(struct member *m, u8 op, str body,
              void (*done)(struct gateway_request *req, const struct gateway_reply *reply));
@@ -96,6 +99,10 @@ void txn_ask(struct member *m, u8 op, str body,
 bool txn_has_all(const struct txn *t);
 bool txn_is_moved(const struct gateway_request *req); /* are all its keys where they were? */
 void txn_note_answer(struct member *m, const struct gateway_reply *reply);
+
+/* whole.c */
+enum spread txn_place_whole(struct txn *t);      /* txn_place, with spec.is_whole */
+bool txn_span_has_changed(const struct member *m); /* since then, by this node's map */
 
 /* reads.c */
 void txn_read_all(struct txn *t);
