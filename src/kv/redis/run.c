@@ -197,9 +197,9 @@ static void run_next(struct kv_call *c, struct reader *r)
     c->machine->nth++;
 }
 
-/* The commands of an EXEC, and their array. False: with `may_stop`, one of them met a limit, and
- * its error is the whole reply. */
-static bool run_all(struct kv_call *c, struct reader *r, u32 count, bool may_stop)
+/* The commands of an EXEC, and their array. False: `stops`, which may be NULL, held for the reply of
+ * one of them, and that error is the whole reply. */
+static bool run_all(struct kv_call *c, struct reader *r, u32 count, bool (*stops)(str reply))
 {
     struct view *v = c->view;
     size_t start = c->w.out->len, max = kv_reply_bytes_max(c->machine->kv);
@@ -209,7 +209,7 @@ static bool run_all(struct kv_call *c, struct reader *r, u32 count, bool may_sto
         size_t before = c->w.out->len;
         run_next(c, r);
         str reply = str_from(buf_bytes(c->w.out) + before, c->w.out->len - before);
-        if (may_stop && UNLIKELY(kv_reply_is_stop(reply))) {
+        if (stops && UNLIKELY(stops(reply))) {
             kv_reply_stop(&c->w, start, before);
             return false;
         }
@@ -233,12 +233,20 @@ static void run_all_or_none(struct kv_call *c, struct reader *r, u32 count, bool
     u64 mark = view_mark(c->view);
 
     if (changes_functions) kept_replace(&functions, &m->kept, 'f');
-    if (!run_all(c, r, count, true) || c->view->is_over) {
+    if (!run_all(c, r, count, kv_reply_is_stop) || c->view->is_over) {
         view_back(c->view, mark);
         buf_truncate(&m->messages, messages);
         if (changes_functions) kept_replace(&m->kept, &functions, 'f');
     }
     kept_done(&functions);
+}
+
+/* Reads are of use one by one, but a script that needs other keys runs again with all of them. */
+static bool stops_reads(str reply)
+{
+    enum kv_script_need need = kv_script_need_of(reply);
+
+    return need == KV_NEEDS_OTHER_KEYS || need == KV_NEEDS_LOCKED_KEY;
 }
 
 err kv_run_exec(struct kv_call *c, str body)
@@ -271,10 +279,12 @@ err kv_run_exec(struct kv_call *c, str body)
     if (m.is_fenced && !c->told_ver && !locks_hold(c, r, count)) return c->view->failed;
     c->locks_held = m.is_fenced;
     /* A commit never stops: its PREPARE has passed every limit. */
-    if (m.writes && !c->view->old_rules && !c->told_ver)
+    if (c->view->old_rules || c->told_ver)
+        (void)run_all(c, &r, count, NULL);
+    else if (m.writes)
         run_all_or_none(c, &r, count, m.changes_functions);
     else
-        (void)run_all(c, &r, count, false);
+        (void)run_all(c, &r, count, stops_reads);
     return c->view->failed;
 }
 

@@ -7,6 +7,7 @@
 #include "kv/redis/prepare.h"
 #include "kv/redis/rights_question.h"
 #include "kv/redis/samples.h"
+#include "kv/redis/sort_pattern.h"
 #include "kv/redis/stopped.h"
 #include "kv/state.h"
 #include "machine/parcel.h"
@@ -23,6 +24,7 @@ struct host {
     bool read_only;
     bool no_memory; /* nothing that takes some may be its first change */
     bool met_lock;  /* of a transaction over partitions, on a key that KEYS had not named */
+    bool left_partition; /* it used a key of another one */
 };
 
 struct script_engine *kv_script_engine(struct kv_machine *m)
@@ -125,10 +127,25 @@ static bool is_ours(const struct kv_call *c, const struct redis_command *cmd)
 
     if (LIKELY(kv_has_all_keys(kv) && !kv->lacks)) return true;
     if (!command_has_keys(cmd)) return !cmd->group || cmd->flags & CMD_ANYWHERE;
+    /* Copies of single keys have no ranges, and their versions make no tokens. */
+    if (kv->lacks && (cmd->run == cmd_q_scan || cmd->run == cmd_q_lock)) return false;
     struct key_walk k = command_keys(cmd, c->argv, c->argc);
     for (u32 at; command_next_key(&k, &at);)
         if (!kv_has_key(kv, c->argv[at])) return false;
     return true;
+}
+
+/* Whether the command uses a key of another partition, which a transaction could fetch. */
+static bool has_key_elsewhere(const struct kv_call *c, const struct redis_command *cmd)
+{
+    const struct kv *kv = c->machine->kv;
+
+    if (LIKELY(kv_has_all_keys(kv)) || !command_has_keys(cmd)) return false;
+    for (u32 at = 0; cmd->run == cmd_sort && sort_next_pattern(c->argv, c->argc, &at);) {
+        struct sort_pattern pattern = sort_pattern_of(c->argv[at]);
+        if (!sort_pattern_is_ours(kv, &pattern)) return true;
+    }
+    return !is_ours(c, cmd);
 }
 
 /* NULL: its asker may do it himself, too. */
@@ -178,7 +195,6 @@ static const char *why_not(const struct host *h, const struct kv_call *c,
         return "ERR Write commands are not allowed from read-only scripts.";
     if (cmd->flags & CMD_DENYOOM && h->no_memory)
         return "OOM command not allowed when used memory > 'maxmemory'.";
-    if (!is_ours(c, cmd)) return "ERR Script attempted to access a non local key in a cluster node";
     return NULL;
 }
 
@@ -215,6 +231,12 @@ static bool call(void *context, const str *argv, u32 argc, u8 proto, struct buf 
     const struct redis_command *cmd = find(argv, argc);
     const char *refusal = why_not(h, &c, cmd);
 
+    if (!refusal && !v->old_rules && UNLIKELY(has_key_elsewhere(&c, cmd)) &&
+        !MUTANT(script_stops_at_another_partition)) {
+        h->left_partition = true; /* no pcall catches this: the script runs again, elsewhere */
+        return false;
+    }
+    if (!refusal && !is_ours(&c, cmd)) refusal = KV_SCRIPT_NOT_LOCAL;
     if (!cmd && str_is_word(argv[0], "pubsub")) {
         /* Redis lets scripts use it. Who brings such a script is told what it lacks. */
         resp_errorf(&c.w, "ERR unknown command '%.*s': not supported yet, see docs/redis.md",
@@ -360,6 +382,10 @@ bool kv_script_run(struct kv_call *c, const struct kv_script *which)
         buf_truncate(&c->machine->messages, messages);
     }
     if (UNLIKELY(is_stopped)) kv_reply_stop(&c->w, from, from);
+    if (UNLIKELY(h.left_partition)) {
+        resp_error(&c->w, KV_SCRIPT_NOT_LOCAL "; nothing was done");
+        return true;
+    }
     if (UNLIKELY(h.met_lock)) {
         reply_locked(c, v->settles != settles);
         return true;

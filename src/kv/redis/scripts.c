@@ -7,6 +7,7 @@
 #include "kv/redis/libraries.h"
 #include "kv/redis/machine.h"
 #include "kv/redis/scripts.h"
+#include "kv/redis/stopped.h"
 
 enum { BODY_FMT = 1, BODY_HEAD_BYTES = 10, KEY_BYTES = 1 + SCRIPT_SHA_TEXT };
 enum { GUESTS_MAX = 500 }; /* bodies that came with an EVAL */
@@ -168,7 +169,7 @@ static void eval_by_sha(struct kv_call *c, bool read_only)
     if (read_sha(c->argv[1], &sha) && kept_find(&c->machine->kept, key_of(&sha, &key), &value))
         (void)run(c, text_of(value), &sha, keys, read_only);
     else
-        resp_error(&c->w, "NOSCRIPT No matching script. Please use EVAL.");
+        resp_error(&c->w, KV_NO_SCRIPT);
 }
 
 void cmd_evalsha(struct kv_call *c) { eval_by_sha(c, false); }
@@ -176,7 +177,7 @@ void cmd_evalsha_ro(struct kv_call *c) { eval_by_sha(c, true); }
 
 /* ---- SCRIPT ---- */
 
-void cmd_script_load(struct kv_call *c)
+static void load(struct kv_call *c, bool stays)
 {
     struct script_shebang head;
     struct script_sha sha;
@@ -186,11 +187,16 @@ void cmd_script_load(struct kv_call *c)
     script_sha_of(text, &sha);
     str body = str_from(text.at + head.bytes, text.len - head.bytes);
     if (!script_check(kv_script_engine(c->machine), body, &sha, &c->w)) return;
-    if (keep(c, text, &sha, true))
+    if (keep(c, text, &sha, stays))
         resp_bulk(&c->w, str_from(sha.text, SCRIPT_SHA_TEXT));
     else
         kv_scripts_reply_full(&c->w);
 }
+
+void cmd_script_load(struct kv_call *c) { load(c, true); }
+
+/* Q.TXN SCRIPT text: as if an EVAL had brought it. */
+void cmd_q_txn_script(struct kv_call *c) { load(c, false); }
 
 void cmd_script_exists(struct kv_call *c)
 {

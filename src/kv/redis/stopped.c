@@ -1,18 +1,28 @@
 /* See stopped.h. */
 #include "kv/redis/stopped.h"
 
+#include "base/mutant.h"
+
 #include <string.h>
 
 static bool is_error(str reply, const char *text)
 {
     size_t len = strlen(text);
 
-    return reply.len > len && reply.at[0] == '-' && mem_equal(reply.at + 1, text, len);
+    return reply.len >= 1 + len && reply.at[0] == '-' && mem_equal(reply.at + 1, text, len);
 }
 
 bool kv_reply_is_stop(str reply)
 {
-    return is_error(reply, "TOOBIG limit=") || is_error(reply, KV_SCRIPT_MET_LOCK);
+    return is_error(reply, "TOOBIG limit=") || is_error(reply, KV_SCRIPT_MET_LOCK) ||
+           (is_error(reply, KV_SCRIPT_NOT_LOCAL) && !MUTANT(script_stops_at_another_partition));
+}
+
+enum kv_script_need kv_script_need_of(str reply)
+{
+    if (is_error(reply, KV_SCRIPT_NOT_LOCAL "; nothing was done")) return KV_NEEDS_OTHER_KEYS;
+    if (is_error(reply, KV_SCRIPT_MET_LOCK "; nothing was done")) return KV_NEEDS_LOCKED_KEY;
+    return is_error(reply, KV_NO_SCRIPT "\r\n") ? KV_NEEDS_TEXT : KV_NEEDS_NOTHING;
 }
 
 void kv_reply_stop(struct resp_writer *w, size_t from, size_t at)

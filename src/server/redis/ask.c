@@ -8,6 +8,7 @@
 #include "server/redis/gather.h"
 #include "server/redis/place.h"
 #include "server/redis/pubsub/awaited.h"
+#include "server/redis/script_retry.h"
 #include "server/redis/together.h"
 
 /* The time of a request ran out, and that of what was received behind it meanwhile runs out with
@@ -61,6 +62,9 @@ static void take_answer(struct slot *s, const struct gateway_reply *reply)
     if (UNLIKELY(redis_again_on_answer(s, reply))) return;
     if (UNLIKELY(reply->moved) && (!s->finish || s->price.form) &&
         redis_slot_ask_elsewhere(s, reply->moved))
+        return;
+    if (UNLIKELY(reply->bytes.len && reply->bytes.at[0] == '-') &&
+        redis_script_retry(s, reply->bytes))
         return;
     note_time_out(s, reply);
     if (UNLIKELY(s->tracking.keeps)) redis_tracking_answered(s, reply);

@@ -14,6 +14,7 @@
 #include "server/redis/monitor.h"
 #include "server/redis/place.h"
 #include "server/redis/rights.h"
+#include "server/redis/script_retry.h"
 #include "server/redis/together.h"
 #include "server/redis/unsupported.h"
 
@@ -378,6 +379,7 @@ static void submit_to(struct partition *h, const struct call *call, const struct
     s->call.command = cmd; /* of AT and its kin the inner one */
     redis_calls_entry_tells(s);
     s->is_lookup = !is_write && cmd->keys.first == 1 && cmd->keys.last == 1;
+    if (UNLIKELY(cmd->flags & CMD_AS_SCRIPT)) redis_script_hold(s, call, h->id);
     if (answers_briefly(call)) redis_slot_expect_short(s);
     if (UNLIKELY(c->asked.explains || c->settings.price || traces_are_on(c->door->traces)))
         redis_price_want(s);

@@ -14,6 +14,32 @@ static inline struct cluster_fixture cluster_open(void)
     return cf;
 }
 
+/* At the newest level, and every partition has a keyspace that holds just its own keys. */
+static inline struct cluster_fixture cluster_open_serving(void)
+{
+    struct cluster_fixture cf = cluster_new_at(QUORATE_LEVEL_MAX);
+
+    fixture_start(cf.f);
+    fixture_open_keyspace(cf.f);
+    for (u32 i = 0; i < cf.f->part_count; i++) {
+        const struct core_part *p = core_part(cf.core, cf.f->parts[i]->partition.id);
+        if (p && p->keyspace == ORDERS)
+            CHECK(kv_set_slots(kv_machine_kv(cf.f->parts[i]->machine), p->slot_first, p->slot_last));
+    }
+    return cf;
+}
+
+/* Sends the requests, and serves all that follows from them. Nothing waits for a lock here. */
+static inline void cluster_run(struct cluster_fixture *cf, struct far_end *e, const char *requests)
+{
+    fixture_send(cf->f, e, requests);
+    for (u32 idle = 0; idle < 4; idle = cf->f->request_count ? 0 : idle + 1) {
+        fixture_serve(cf->f);
+        cf->f->self.now += 40 * NANOS_MS; /* for those that sleep between two tries */
+        fixture_turn(cf->f);
+    }
+}
+
 static inline void cluster_close(struct cluster_fixture *cf)
 {
     fixture_free(cf->f);

@@ -295,6 +295,16 @@ bool redis_together_submit(const struct call *call, const struct entry *header)
     return true;
 }
 
+static void add_watches(struct together *g, u32 keyspace, struct reader *watches, u32 count)
+{
+    for (; count; count--) {
+        const u8 *from = watches->at;
+        reader_str(watches, 1 + 1 + 8);
+        reader_str(watches, reader_u32(watches));
+        txn_add_watch(g->txn, keyspace, str_from(from, (size_t)(watches->at - from)));
+    }
+}
+
 static void add_queued(struct together *g, u32 keyspace, struct reader *commands)
 {
     struct entry_command c;
@@ -310,6 +320,20 @@ static void add_queued(struct together *g, u32 keyspace, struct reader *commands
     entry_command_done(&c);
 }
 
+void redis_together_retry(struct slot *s, const struct entry *e, bool is_apart)
+{
+    struct together *g = together_new(s, (struct txn_spec){.is_apart = is_apart,
+                                                           .only_reads = !s->is_write,
+                                                           .past = e->flags & ENTRY_PAST ? e->hlc : 0});
+    struct reader r = reader_of(e->body);
+    u32 keyspace = s->ask.keyspace;
+
+    g->is_exec = e->op == ENTRY_EXEC;
+    if (g->is_exec) add_watches(g, keyspace, &r, reader_u32(&r));
+    for (u32 count = g->is_exec ? reader_u32(&r) : 1; count; count--) add_queued(g, keyspace, &r);
+    begin_if_first(s);
+}
+
 void redis_together_exec(struct slot *s, const struct transaction *t)
 {
     struct together *g = together_new(
@@ -320,12 +344,7 @@ void redis_together_exec(struct slot *s, const struct transaction *t)
     u32 keyspace = s->client->keyspace->id;
 
     g->is_exec = true;
-    for (u32 i = 0; i < t->watch_count; i++) {
-        const u8 *from = watches.at;
-        reader_str(&watches, 1 + 1 + 8);
-        reader_str(&watches, reader_u32(&watches));
-        txn_add_watch(g->txn, keyspace, str_from(from, (size_t)(watches.at - from)));
-    }
+    add_watches(g, keyspace, &watches, t->watch_count);
     for (u32 i = 0; i < t->command_count; i++)
         add_queued(g, t->home ? reader_u32(&keyspaces) : keyspace, &commands);
     begin_if_first(s);

@@ -26,6 +26,8 @@ void redis_together_move(struct slot *s, const struct redis_command *cmd,
                          const struct entry_command *args);
 /* An EXEC; the slot is new, and knows how its array becomes the reply. */
 void redis_together_exec(struct slot *s, const struct transaction *t);
+/* The COMMAND or EXEC that the slot has sent to one partition, which did nothing of it. */
+void redis_together_retry(struct slot *s, const struct entry *e, bool is_apart);
 
 /* The slot is the first of its connection's that is not answered. */
 void redis_together_begin(struct slot *s);

@@ -447,7 +447,31 @@ TEST(together, over_two_keyspaces_the_default_one_decides)
     cluster_close(&t.cf);
 }
 
-TEST_MAIN(RUN(together, over_two_keyspaces_the_default_one_decides),
+TEST(together, a_flush_prepares_in_every_partition)
+{
+    struct together_fixture t = {.cf = cluster_open_serving()};
+
+    t.f = t.cf.f;
+    t.e = fixture_connect(t.f);
+    cluster_run(&t.cf, t.e, "SELECT 16\r\nMSET foo 1 bar 2\r\nFLUSHDB never\r\nDBSIZE\r\n");
+    CHECK_GOT(t.e, "+OK\r\n+OK\r\n-ERR syntax error\r\n:2\r\n");
+    fixture_send(t.f, t.e, "FLUSHDB\r\n");
+    CHECK_EQ(t.f->request_count, 4);
+    struct reader others = reader_of(prepare_of(&t, 0).others);
+    for (u32 i = 0; i < 4; i++) {
+        CHECK(is_asked(&t, i, i, ENTRY_PREPARE) && prepare_of(&t, i).flags & TXN_WHOLE);
+        if (i) CHECK_EQ(reader_u32(&others), ORDERS);
+        str key = i ? reader_str(&others, reader_u32(&others)) : prepare_of(&t, 0).anchor_key;
+        CHECK(kv_has_key(kv_machine_kv(fixture_machine_of(t.f, i)), key)); /* recovery finds it */
+    }
+    cluster_run(&t.cf, t.e, "");
+    cluster_run(&t.cf, t.e, "DBSIZE\r\n");
+    CHECK_GOT(t.e, "+OK\r\n:0\r\n");
+    cluster_close(&t.cf);
+}
+
+TEST_MAIN(RUN(together, a_flush_prepares_in_every_partition),
+          RUN(together, over_two_keyspaces_the_default_one_decides),
           RUN(together, reads_at_level_quorum_trust_no_lease),
           RUN(together, a_copy_that_lacks_a_reply_is_none),
           RUN(together, values_that_no_entry_takes_are_not_sent),

@@ -90,6 +90,13 @@ static struct member *member_of(struct txn *t, u32 keyspace, u8 db, str key, enu
     return m;
 }
 
+struct member *txn_place_key(struct txn *t, u32 keyspace, str key)
+{
+    enum spread how = TOGETHER;
+
+    return member_of(t, keyspace, 0, key, &how);
+}
+
 static enum spread place_watches(struct txn *t)
 {
     struct reader r = reader_of(buf_str(&t->watches));
@@ -137,6 +144,7 @@ static struct member *place_command(struct txn *t, u32 keyspace, str command, en
         place = (u32)(m - t->members);
         found = true;
     }
+    t->has_evalsha |= row->run == cmd_evalsha || row->run == cmd_evalsha_ro;
     t->has_scripts |= (row->flags & CMD_AS_SCRIPT) || sort_reads_others(row, c.argv, c.argc) ||
                       row->run == cmd_q_scan; /* it reads keys that nobody locks */
     if (*how == TOGETHER && sort_pattern_elsewhere(row, c.argv, c.argc).at) *how = APART;
@@ -160,12 +168,11 @@ static bool needs_safe_anchor(const struct txn *t)
 enum spread txn_place(struct txn *t)
 {
     struct reader r = reader_of(buf_str(&t->commands));
-    enum spread how = TOGETHER;
 
     if (t->spec.is_whole) return txn_place_whole(t);
     t->has_safe_anchor = needs_safe_anchor(t);
-    if (t->has_safe_anchor) (void)member_of(t, CORE_KEYSPACE_DEFAULT, 0, STR(""), &how);
-    if (how == TOGETHER) how = place_watches(t);
+    if (t->has_safe_anchor && !txn_place_key(t, CORE_KEYSPACE_DEFAULT, STR(""))) return NOWHERE;
+    enum spread how = place_watches(t);
 
     t->places = mem_zalloc_array(t->command_count + 1, sizeof *t->places);
     for (u32 i = 0; i < t->command_count && how == TOGETHER; i++) {

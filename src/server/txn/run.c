@@ -101,8 +101,11 @@ static bool want_keys(struct txn *t)
     while (next_command(&w)) {
         may &= w.row->run != cmd_q_lock && w.row->run != cmd_q_scan;
         struct key_walk k = command_keys(w.row, w.c.argv, w.c.argc);
-        while (command_next_key(&k, &at))
+        bool has_key = false;
+        for (; command_next_key(&k, &at); has_key = true)
             read_set_want(&t->run->keys, w.keyspace, w.c.db, w.c.argv[at]);
+        if (!has_key && w.row->flags & CMD_AS_SCRIPT) /* the first copy needs a partition to ask */
+            read_set_want(&t->run->keys, w.keyspace, w.c.db, STR(""));
     }
     return may;
 }
@@ -132,11 +135,6 @@ static struct txn *begin_inner(struct txn *t, const struct txn_spec *as,
     struct txn *inner = txn_new(t->txns, &spec);
     inner->started = t->started;
     return inner;
-}
-
-static bool is_by_sha(const struct redis_command *row)
-{
-    return row->run == cmd_evalsha || row->run == cmd_evalsha_ro;
 }
 
 static bool is_function(const struct redis_command *row)
@@ -178,10 +176,8 @@ static void copy_keys(struct txn *t)
         ask(inner, c->keyspace, c->db, ends, ARRAY_LEN(ends));
     }
     while (next_command(&w)) {
-        const str show[] = {STR("script"), STR("show"), w.c.argc > 1 ? w.c.argv[1] : STR("")},
-                  dump[] = {STR("function"), STR("dump")};
-        if (is_by_sha(w.row)) ask(inner, w.keyspace, 0, show, ARRAY_LEN(show));
-        if (is_function(w.row)) ask(inner, w.keyspace, 0, dump, ARRAY_LEN(dump));
+        const str dump[] = {STR("function"), STR("dump")};
+        if (is_function(w.row)) ask(inner, w.keyspace, w.c.db, dump, ARRAY_LEN(dump));
     }
     if (locks) ask_for_watched(t, inner);
     txn_begin(inner);
@@ -235,11 +231,13 @@ static err take_copies(struct txn *t, str replies, str *error)
         e = workplace_put(place, t->run->keys.all[i], value, ends);
     }
     while (next_command(&w)) {
-        str text = is_by_sha(w.row) || is_function(w.row) ? next_reply(&replies) : (str){0};
+        str text = is_function(w.row) ? next_reply(&replies) : (str){0};
         if (e || !resp_take_bulk(&text, &whole, &value)) continue; /* the script will say so */
-        e = is_by_sha(w.row) ? workplace_learn(place, w.keyspace, value)
-                             : workplace_learn_functions(place, w.keyspace, value);
+        e = workplace_learn_functions(place, w.keyspace, value);
     }
+    struct reader scripts = reader_of(buf_str(&t->scripts.all));
+    for (u32 keyspace; !e && txn_next_script(&scripts, &keyspace, &value);)
+        e = workplace_learn(place, keyspace, value);
     return e;
 }
 

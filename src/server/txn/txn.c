@@ -2,6 +2,7 @@
 #include "server/txn/txn_internal.h"
 
 #include "base/bytes.h"
+#include "kv/redis/stopped.h"
 #include "machine/parcel.h"
 #include "server/txn/workplace.h"
 #include "wire/resp/resp.h"
@@ -9,6 +10,7 @@
 #include <stdio.h>
 
 #define READ_TRIES 3 /* then it locks what it reads */
+#define LOCK_TRIES 3
 #define SLEEP_MIN  NANOS_MS
 #define SLEEP_BITS 5 /* up to so many times double */
 #define REMEMBERED                                                                                 \
@@ -55,9 +57,10 @@ void txn_add_command(struct txn *t, u32 keyspace, str command)
     t->command_count++;
 }
 
-static void members_done(struct txn *t)
+void txn_forget_members(struct txn *t)
 {
     for (u32 i = 0; i < t->member_count; i++) {
+        if (t->members[i].is_under_way) gateway_cancel(t->members[i].gateway, &t->members[i].req);
         buf_done(&t->members[i].own_key);
         buf_done(&t->members[i].watches);
         buf_done(&t->members[i].commands);
@@ -67,17 +70,18 @@ static void members_done(struct txn *t)
     mem_free(t->places);
     t->members = NULL;
     t->places = NULL;
-    t->member_count = t->member_cap = 0;
+    t->member_count = t->member_cap = t->unanswered = 0;
 }
 
 static void txn_free(struct txn *t)
 {
-    members_done(t);
+    txn_forget_members(t);
     txn_run_free(t->txns, t->run);
     list_remove(&t->link);
     list_remove(&t->asleep);
     buf_done(&t->watches);
     buf_done(&t->commands);
+    buf_done(&t->scripts.all);
     mem_free(t);
 }
 
@@ -120,9 +124,20 @@ static void end_plainly(struct txn *t, enum txn_end how)
     txn_end(t, &(struct txn_result){.end = how});
 }
 
+/* A script that met a lock tries again in its partition. If that keeps happening, or if it needs
+ * keys of others, it runs here. */
 static void end_denied(struct txn *t, str error)
 {
-    txn_end(t, &(struct txn_result){.end = TXN_DENIED, .replies = error});
+    enum kv_script_need need = kv_script_need_of(error);
+
+    if (need == KV_NEEDS_LOCKED_KEY && t->tries <= LOCK_TRIES) {
+        txn_sleep_and_try_again(t);
+    } else if (need == KV_NEEDS_LOCKED_KEY || need == KV_NEEDS_OTHER_KEYS) {
+        t->spec.is_apart = true;
+        txn_try_again(t, 0);
+    } else {
+        txn_end(t, &(struct txn_result){.end = TXN_DENIED, .replies = error});
+    }
 }
 
 static void end_failed(struct txn *t, struct outcome why)
@@ -190,7 +205,7 @@ static void let_go(struct txn *t)
 
 void txn_try_again(struct txn *t, nanos later)
 {
-    members_done(t);
+    txn_forget_members(t);
     t->wake_at = t->txns->self->now + later;
     list_push(&t->txns->sleeping, &t->asleep);
 }
@@ -495,12 +510,19 @@ static void begin_try(struct txn *t)
     name_try(t);
     t->by_db = t->spec.only_reads && !t->spec.past &&
                (t->tries <= READ_TRIES || t->spec.tells_watches);
-    enum spread how = t->run ? APART : txn_place(t);
+    enum spread how = t->run || t->spec.is_apart ? APART : txn_place(t);
+    if (!t->scripts.is_done && (how == APART || (how == TOGETHER && t->has_evalsha))) {
+        txn_forget_members(t);
+        if (txn_find_scripts(t)) return;
+        if (how == TOGETHER) how = txn_place(t);
+    }
     bool alone = t->member_count == 1 && !t->spec.all_new && !t->spec.all_right && !t->locks;
     if (how == NOWHERE) {
         end_plainly(t, TXN_NO_PLACE);
+    } else if (t->scripts.missing && t->command_count == 1 && !t->watches.len) {
+        txn_end(t, &(struct txn_result){.end = TXN_DONE, .replies = STR("-" KV_NO_SCRIPT "\r\n")});
     } else if (how == APART) {
-        members_done(t);
+        txn_forget_members(t);
         txn_run(t);
     } else if (t->spec.past) {
         txn_read_past(t);
@@ -560,14 +582,7 @@ struct txns *txns_new(struct self *self, const struct map *map, struct parts *pa
 void txns_free(struct txns *ts)
 {
     if (!ts) return;
-    LIST_EACH_SAFE(l, &ts->all)
-    {
-        struct txn *t = CONTAINER_OF(l, struct txn, link);
-        for (u32 i = 0; i < t->member_count; i++)
-            if (t->members[i].is_under_way)
-                gateway_cancel(t->members[i].gateway, &t->members[i].req);
-        txn_free(t);
-    }
+    LIST_EACH_SAFE(l, &ts->all) txn_free(CONTAINER_OF(l, struct txn, link));
     errands_free(ts);
     rescue_free(ts);
     workplace_free(ts->workplace);

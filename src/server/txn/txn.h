@@ -44,6 +44,7 @@ struct txn_spec {
     u8 entry_flags;
     bool all_new;       /* refused if any of its keys exists */
     bool is_whole;      /* its one command runs in every partition of its keyspace; level 3 */
+    bool is_apart;      /* a script of it is known to use keys of several partitions */
     bool only_reads;    /* and nothing is watched */
     u64 past;           /* the same, of the state at this hybrid time; 0: of now */
     bool by_quorum;     /* its reads trust no lease */

@@ -55,6 +55,13 @@ struct
     u32 count;  /* 0: there are none */
 };
 
+struct txn_scripts { /* those that a transaction names: scripts.c */
+    struct buf all;  /* of each script: keyspace:u32 | SHA-1 | len:u32 | text, if it was found */
+    size_t next;     /* where in txn.commands the search stands */
+    bool is_done, saw_moved;
+    u32 missing; /* no partition has them */
+};
+
 struct txn {
     struct txns *txns;
     struct txn_spec spec;
@@ -73,6 +80,8 @@ struct txn {
     u64 contested; /* the partition that refused the latest try: it is asked first, and may let wait; 0: none */
     bool has_begun, asked_all, has_scripts;
     bool by_db; /* its members are of one database each, so one partition may be two of them */
+    bool has_evalsha;
+    struct txn_scripts scripts;
     struct txn_run *run;     /* its commands run here; NULL: where their keys lie */
     struct txn_locks *locks; /* it is not decided: its locks are told here, and stay. NULL: it is */
     struct kv_txid heir_of;  /* with is_heir: whose locks it gets */
@@ -83,6 +92,7 @@ struct txn {
 
 void txn_end(struct txn *t, const struct txn_result *r);
 void txn_end_done(struct txn *t); /* with the replies of its members */
+void txn_forget_members(struct txn *t); /* and cancels what they were asked */
 void txn_try_again(struct txn *t, nanos later);
 void txn_sleep_and_try_again(struct txn *t);
 void txn_give_up(struct txn *t); /* this try: not all have said yes */
@@ -90,6 +100,8 @@ void txn_give_up(struct txn *t); /* this try: not all have said yes */
 /* members.c */
 enum spread { TOGETHER, APART, NOWHERE };
 enum spread txn_place(struct txn *t); /* makes the members of this try */
+/* A member for the partition of this key; NULL: this node does not know it. */
+struct member *txn_place_key(struct txn *t, u32 keyspace, str key);
 /* A member for every partition of a keyspace, without keys or commands. */
 enum spread txn_place_everywhere(struct txn *t, u32 keyspace);
 void txn_put_exec(const struct member *m, struct buf *out);
@@ -99,6 +111,13 @@ void txn_ask(struct member *m, u8 op, str body,
 bool txn_has_all(const struct txn *t);
 bool txn_is_moved(const struct gateway_request *req); /* are all its keys where they were? */
 void txn_note_answer(struct member *m, const struct gateway_reply *reply);
+
+/* scripts.c */
+/* Sees to it that each script's partition has its text, and notes the texts.
+ * True: that takes requests, and the transaction tries again behind them. It has no members. */
+bool txn_find_scripts(struct txn *t);
+/* Walks over txn.scripts.all; scripts without a text are left out. */
+bool txn_next_script(struct reader *r, u32 *keyspace, str *text);
 
 /* whole.c */
 enum spread txn_place_whole(struct txn *t);      /* txn_place, with spec.is_whole */

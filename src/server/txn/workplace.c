@@ -142,7 +142,11 @@ void workplace_leave(struct workplace *w)
     }
     for (u32 i = 0; i < w->count; i++) {
         struct room *r = w->rooms[i];
-        if (!r->rows || scratch_bytes(r->rows) < BYTES_MAX) continue;
+        if (!r->rows) continue;
+        const str flush[] = {STR("script"), STR("flush")}; /* a client's would not reach these */
+        err e = call(w, r, 0, flush, ARRAY_LEN(flush), &reply);
+        assert(!e);
+        if (scratch_bytes(r->rows) < BYTES_MAX) continue;
         scratch_free(r->rows);
         r->rows = NULL;
     }

@@ -16,9 +16,14 @@ static const char make[] =
     "if redis.call('setnx', KEYS[1], '1') == 1 then for i = 1, tonumber(ARGV[1]) do "
     "redis.call('rpush', KEYS[2 + i % (#KEYS - 1)], i) end end return 1";
 
-/* To a list by its key, from one that only the script names: if that is elsewhere, nothing moves. */
+/* To a list by its key, from one that only the script names: if that is elsewhere, nothing moves
+ * below level 3. */
 static const char fetch[] = "local r = redis.pcall('lmove', ARGV[1], KEYS[1], 'left', 'right') "
                             "return type(r) == 'table' and 'elsewhere' or r";
+
+/* The other way, in two steps: the element is in no list between them. */
+static const char give[] = "local e = redis.call('lpop', KEYS[1]) "
+                           "return e and redis.call('rpush', ARGV[1], e)";
 
 static u32 choose_db(struct client *c) { return churn_keyspace(c->host->world, &c->chance); }
 
@@ -70,8 +75,9 @@ static void move_by_script(struct client *c)
     char from[24], to[24];
     str a = name_of(c, prng_below(&c->chance, LISTS), from),
         b = name_of(c, prng_below(&c->chance, LISTS), to);
+    bool gives = !c->host->world->options->upgrade && chance_one_in(&c->chance, 2);
 
-    CLIENT_SEND(c, TAG_MOVED, NO_PLACE, STR("EVAL"), str_of(fetch), STR("1"), b, a);
+    CLIENT_SEND(c, TAG_MOVED, NO_PLACE, STR("EVAL"), str_of(gives ? give : fetch), STR("1"), b, a);
 }
 
 static void turn(struct client *c)

@@ -4,6 +4,7 @@
 #include "server/redis/dispatch.h"
 #include "server/redis/place.h"
 #include "server/redis/rights.h"
+#include "server/redis/script_retry.h"
 
 static bool is_of_locks(const struct redis_command *cmd)
 {
@@ -126,6 +127,7 @@ static void run(struct call *call)
     struct slot *s = redis_slot_push(c, call->request_bytes);
     s->call.command = cmd;
     s->finish = finish;
+    if (cmd->flags & CMD_AS_SCRIPT && redis_scripts_may_spread(c)) redis_slot_hold(s);
     redis_slot_ask(s, p.partition, cmd->flags & CMD_WRITE ? GATEWAY_WRITE : GATEWAY_READ,
                    entry_of(call, cmd));
 }

@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "kv/redis/call.h"
 #include "kv/redis/outcome.h"
 #include "kv/redis/sort_pattern.h"
 #include "part/status.h"
@@ -16,6 +17,7 @@
 #include "server/redis/place.h"
 #include "server/redis/pubsub/publish.h"
 #include "server/redis/rights.h"
+#include "server/redis/script_retry.h"
 #include "server/redis/together.h"
 
 struct transaction *redis_transaction_of(struct client *c)
@@ -183,6 +185,8 @@ void redis_transaction_add(struct client *c, const struct redis_command *cmd, co
     t->command_count++;
     if (t->home) buf_append_u32(&t->keyspaces, c->keyspace->id);
     t->writes |= (cmd->flags & CMD_WRITE) != 0;
+    t->has_scripts |= (cmd->flags & CMD_AS_SCRIPT) != 0;
+    t->has_evalsha |= cmd->run == cmd_evalsha || cmd->run == cmd_evalsha_ro;
     add_step(c, cmd, STEP_DATA);
 }
 
@@ -487,7 +491,10 @@ static void exec_submit(struct call *call, struct transaction *t)
     bool is_read = !t->writes && t->watch_count == 0;
     struct place p = t->home ? (struct place){.verdict = PLACE_APART} : place_of(c, t);
 
-    bool together = p.verdict == PLACE_APART && redis_together_may(c);
+    bool may_spread = t->has_scripts && redis_scripts_may_spread(c);
+    /* NOSCRIPT would be one command's error, so a transaction fetches the texts before it runs. */
+    bool together = p.verdict == PLACE_APART ? redis_together_may(c)
+                                             : p.verdict == PLACE_HERE && may_spread && t->has_evalsha;
     if (!leaves_keyspaces_whole(t, &call->w)) return;
     if (p.verdict != PLACE_HERE && !together) {
         redis_place_refuse(c, &p, &call->w);
@@ -514,6 +521,7 @@ static void exec_submit(struct call *call, struct transaction *t)
         redis_together_exec(s, t);
         return;
     }
+    if (may_spread) redis_slot_hold(s);
     redis_slot_ask(s, p.partition, is_read ? GATEWAY_READ : GATEWAY_WRITE, exec_entry(c, t));
 }
 

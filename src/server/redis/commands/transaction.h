@@ -16,7 +16,7 @@ enum { STEP_DATA = 'd', STEP_LOCAL = 'l' };
 struct transaction {
     bool open;  /* between MULTI and EXEC; otherwise only keys are watched */
     bool dirty; /* a command was refused: EXEC will be refused */
-    bool writes;
+    bool writes, has_scripts, has_evalsha;
     bool publishes;    /* or subscribes */
     u64 users_version; /* access.h, when its first command was queued */
     u8 db;             /* of the next queued command: SELECT may be queued */

@@ -15,6 +15,7 @@
 #include "server/redis/gather.h"
 #include "server/redis/place.h"
 #include "server/redis/rights.h"
+#include "server/redis/script_retry.h"
 
 bool redis_is_whole(const struct redis_command *cmd)
 {
@@ -95,14 +96,15 @@ static bool take_kill(struct gather_result *g, u64 part, str reply)
     return take_first(g, part, reply);
 }
 
-/* Arrays of :0 and :1, of the same length: what one partition lacks would have to be sent again. */
-static bool take_and(struct gather_result *g, u64 part, str reply)
+/* Arrays of :0 and :1, of the same length. One partition is enough where EVALSHA fetches a text from
+ * it; otherwise what one of them lacks would have to be sent again. */
+static bool take_exists(struct gather_result *g, u64 part, str reply)
 {
-    u8 *all = buf_bytes(&g->items);
+    u8 *all = buf_bytes(&g->items), decides = redis_scripts_may_spread(g->slot->client) ? '1' : '0';
 
     if (g->items.len != reply.len) return take_first(g, part, reply);
     for (size_t i = 0; i < reply.len; i++)
-        if (reply.at[i] == '0') all[i] = '0';
+        if (reply.at[i] == decides) all[i] = decides;
     return true;
 }
 
@@ -156,7 +158,7 @@ static const struct gather_rule rules[] = {
     {"function|kill", GATEWAY_READ, take_kill, give_first, "-NOTBUSY"},
     {"script|kill", GATEWAY_READ, take_kill, give_first, "-NOTBUSY"},
     {"script|load", GATEWAY_WRITE, take_first, give_first, NULL},
-    {"script|exists", GATEWAY_READ, take_and, give_first, NULL},
+    {"script|exists", GATEWAY_READ, take_exists, give_first, NULL},
     {"script|flush", GATEWAY_WRITE, take_ok, give_ok, NULL},
 };
 

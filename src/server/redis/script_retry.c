@@ -1,0 +1,75 @@
+/* See script_retry.h. */
+#include "server/redis/script_retry.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "kv/redis/call.h"
+#include "kv/redis/stopped.h"
+#include "part/session.h"
+#include "server/redis/commands/transaction.h"
+#include "server/redis/dispatch.h"
+#include "server/redis/door_state.h"
+#include "server/redis/together.h"
+
+#define SENT_SCRIPTS 256
+
+bool redis_scripts_may_spread(struct client *c)
+{
+    return routes_count(c->door->routes, c->keyspace) > 1 && redis_has_level(c, 3) &&
+           redis_together_may(c);
+}
+
+static bool has_hash_tag(str key)
+{
+    const u8 *open = key.len ? memchr(key.at, '{', key.len) : NULL;
+    const u8 *close = open ? memchr(open, '}', (size_t)(key.at + key.len - open)) : NULL;
+
+    return close && close > open + 1;
+}
+
+/* Whether this connection has sent the partition this SHA-1 before: it has the text by now. */
+static bool note_sent(struct client *c, str sha, u64 part)
+{
+    u64 hash = hash_mix(hash64(sha.at, sha.len), part);
+
+    if (!c->sent_scripts) c->sent_scripts = mem_zalloc_array(SENT_SCRIPTS, sizeof *c->sent_scripts);
+    u32 *seen = &c->sent_scripts[hash % SENT_SCRIPTS], mark = (u32)(hash >> 32) | 1;
+    bool was_sent = *seen == mark;
+    *seen = mark;
+    return was_sent;
+}
+
+void redis_script_hold(struct slot *s, const struct call *call, u64 part)
+{
+    const struct redis_command *cmd = call->command;
+    struct key_walk k = command_keys(cmd, call->argv, call->argc);
+    bool by_sha = cmd->run == cmd_evalsha || cmd->run == cmd_evalsha_ro;
+    u32 at;
+
+    if (!command_has_keys(cmd) || !redis_scripts_may_spread(s->client)) return;
+    bool stays = command_next_key(&k, &at) && has_hash_tag(call->argv[at]);
+    if (!stays || (by_sha && !note_sent(s->client, call->argv[1], part))) redis_slot_hold(s);
+}
+
+bool redis_script_retry(struct slot *s, str reply)
+{
+    struct client *c = s->client;
+    enum kv_script_need need = kv_script_need_of(reply);
+    struct entry e;
+
+    if (LIKELY(need == KV_NEEDS_NOTHING)) return false;
+    routes_look(c->door->routes);
+    if (need == KV_NEEDS_TEXT && !redis_scripts_may_spread(c)) return false;
+    if (need == KV_NEEDS_TEXT && c->queue.barrier != s) { /* it was flushed, or evicted */
+        mem_free(c->sent_scripts);
+        c->sent_scripts = NULL;
+    }
+    bool is_last = s->link.next == &c->queue.slots;
+    bool is_claim = c->tx && c->tx->thinker; /* a read of Q.TXN stays in its partition */
+    err bad = entry_decode(rcbuf_str(s->req.entry), &e);
+    assert(!bad); /* this node wrote it */
+    if (!is_last || is_claim || session_is_client(&e.session) || !redis_together_may(c))
+        return false;
+    redis_together_retry(s, &e, need == KV_NEEDS_OTHER_KEYS);
+    return true;
+}

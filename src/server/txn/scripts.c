@@ -1,0 +1,241 @@
+/* A script that one partition of a keyspace has seen is known to all of them. A partition keeps
+ * only the texts that it was sent, so a transaction first goes through its scripts, one by one:
+ *
+ *   1. It asks the script's own partition, that of its first key. Most often the text is there.
+ *   2. For an EVALSHA it then asks all partitions, and takes the first text that comes.
+ *   3. It gives the text to the script's own partition, so that the next call ends at step 1. */
+#include "server/txn/txn_internal.h"
+
+#include "kv/redis/call.h"
+#include "script/script.h"
+
+/* A partition without a quorum must not use up the time of the request. */
+#define SEARCH_FOR (500 * NANOS_MS)
+
+typedef void (*answer_fn)(struct gateway_request *req, const struct gateway_reply *reply);
+
+struct script_use {
+    u32 keyspace;
+    struct script_sha sha;
+    str text;   /* of an EVAL; at NULL: an EVALSHA */
+    str key;    /* its first one; empty: it has none */
+    size_t end; /* of its command, in txn.commands */
+};
+
+/* ---- the scripts of a transaction ---- */
+
+static bool next_record(struct reader *r, u32 *keyspace, str *sha, str *text)
+{
+    if (!reader_left(r)) return false;
+    *keyspace = reader_u32(r);
+    *sha = reader_str(r, SCRIPT_SHA_TEXT);
+    *text = reader_str(r, reader_u32(r));
+    return true;
+}
+
+bool txn_next_script(struct reader *r, u32 *keyspace, str *text)
+{
+    str sha;
+
+    while (next_record(r, keyspace, &sha, text))
+        if (text->len) return true;
+    return false;
+}
+
+static bool is_recorded(const struct txn *t, const struct script_use *use)
+{
+    struct reader r = reader_of(buf_str(&t->scripts.all));
+    u32 keyspace;
+    str sha, text;
+
+    while (next_record(&r, &keyspace, &sha, &text))
+        if (keyspace == use->keyspace && mem_equal(sha.at, use->sha.text, sha.len)) return true;
+    return false;
+}
+
+static void record(struct txn *t, const struct script_use *use, str text)
+{
+    buf_append_u32(&t->scripts.all, use->keyspace);
+    buf_append(&t->scripts.all, use->sha.text, SCRIPT_SHA_TEXT);
+    buf_append_u32(&t->scripts.all, (u32)text.len);
+    buf_append_str(&t->scripts.all, text);
+    t->scripts.next = use->end;
+}
+
+/* False: the command names no script that a partition keeps. EVAL_RO leaves no text anywhere. */
+static bool use_of(str command, struct script_use *out)
+{
+    struct reader r = reader_of(command);
+    struct entry_command c;
+    u32 at;
+
+    err bad = entry_decode_command(&r, &c);
+    assert(!bad); /* the frontend wrote it */
+    const struct redis_command *row = command_of(&kv_commands, c.argv, c.argc);
+    bool by_text = row->run == cmd_eval;
+    bool by_sha = (row->run == cmd_evalsha || row->run == cmd_evalsha_ro) &&
+                  c.argv[1].len == SCRIPT_SHA_TEXT;
+    if (by_text) script_sha_of(c.argv[1], &out->sha);
+    if (by_sha) mem_copy(out->sha.text, c.argv[1].at, SCRIPT_SHA_TEXT);
+    out->text = by_text ? c.argv[1] : (str){0};
+    struct key_walk k = command_keys(row, c.argv, c.argc);
+    out->key = command_next_key(&k, &at) ? c.argv[at] : STR("");
+    entry_command_done(&c);
+    return by_text || by_sha;
+}
+
+/* The first script that is not recorded yet. False: there is none. */
+static bool current_use(struct txn *t, struct script_use *out)
+{
+    struct reader r = reader_of(buf_str(&t->commands));
+
+    reader_str(&r, t->scripts.next);
+    while (reader_left(&r)) {
+        out->keyspace = reader_u32(&r);
+        str command = reader_str(&r, reader_u32(&r));
+        out->end = t->commands.len - reader_left(&r);
+        if (use_of(command, out) && !is_recorded(t, out)) return true;
+        t->scripts.next = out->end;
+    }
+    return false;
+}
+
+/* ---- requests ---- */
+
+static void ask(struct member *m, enum gateway_kind kind, const str argv[3], nanos deadline,
+                answer_fn done)
+{
+    struct buf body = {0};
+
+    entry_encode_command(0, argv, 3, &body);
+    m->req = (struct gateway_request){.kind = kind,
+                                      .entry = txn_entry(ENTRY_COMMAND, 0, buf_str(&body)),
+                                      .deadline = u64_min(deadline, m->txn->spec.deadline),
+                                      .done = done,
+                                      .moved = txn_is_moved};
+    m->is_under_way = true;
+    m->txn->unanswered++;
+    gateway_submit(m->gateway, &m->req);
+    buf_done(&body);
+}
+
+static void ask_for(struct member *m, const struct script_use *use, nanos deadline, answer_fn done)
+{
+    const str argv[] = {STR("script"), use->text.at ? STR("exists") : STR("show"),
+                        str_from(use->sha.text, SCRIPT_SHA_TEXT)};
+
+    ask(m, GATEWAY_READ, argv, deadline, done);
+}
+
+/* The transaction of an answer, and the script that it is about. */
+static struct txn *take_answer(struct gateway_request *req, const struct gateway_reply *reply,
+                               struct script_use *use)
+{
+    struct member *m = CONTAINER_OF(req, struct member, req);
+
+    txn_note_answer(m, reply);
+    m->txn->unanswered--;
+    bool is_open = current_use(m->txn, use);
+    assert(is_open); /* only an answer records a script */
+    return m->txn;
+}
+
+static bool text_of(const struct gateway_reply *reply, str *text)
+{
+    str bytes = reply->bytes, whole;
+
+    return !reply->failed && !reply->outcome.kind && resp_take_bulk(&bytes, &whole, text);
+}
+
+/* On to the next script. This was no try at the keys. */
+static void go_on(struct txn *t)
+{
+    t->tries--;
+    txn_try_again(t, 0);
+}
+
+/* Whatever came of it: the transaction has the text, and the next call would search again. */
+static void on_given(struct gateway_request *req, const struct gateway_reply *reply)
+{
+    struct member *m = CONTAINER_OF(req, struct member, req);
+
+    txn_note_answer(m, reply);
+    go_on(m->txn);
+}
+
+static void give(struct txn *t, const struct script_use *use, str text)
+{
+    const str argv[] = {STR("q.txn"), STR("script"), text};
+
+    record(t, use, text);
+    txn_forget_members(t);
+    struct member *m = txn_place_key(t, use->keyspace, use->key);
+    if (m && core_cluster(routes_map(t->txns->routes))->version >= 3)
+        ask(m, GATEWAY_WRITE, argv, NANOS_NEVER, on_given);
+    else
+        go_on(t);
+}
+
+static void on_searched(struct gateway_request *req, const struct gateway_reply *reply)
+{
+    struct script_use use;
+    struct txn *t = take_answer(req, reply, &use);
+    str text;
+
+    t->scripts.saw_moved |= reply->outcome.kind == OUTCOME_MOVED;
+    if (text_of(reply, &text)) {
+        give(t, &use, text);
+    } else if (!t->unanswered && t->scripts.saw_moved) {
+        txn_sleep_and_try_again(t);
+    } else if (!t->unanswered) {
+        record(t, &use, STR(""));
+        t->scripts.missing++;
+        go_on(t);
+    }
+}
+
+static void search(struct txn *t, const struct script_use *use)
+{
+    txn_forget_members(t);
+    t->scripts.saw_moved = false;
+    if (txn_place_everywhere(t, use->keyspace) == NOWHERE) {
+        txn_sleep_and_try_again(t);
+        return;
+    }
+    for (u32 i = 0; i < t->member_count; i++)
+        ask_for(&t->members[i], use, t->txns->self->now + SEARCH_FOR, on_searched);
+}
+
+static void on_asked(struct gateway_request *req, const struct gateway_reply *reply)
+{
+    struct script_use use;
+    struct txn *t = take_answer(req, reply, &use);
+    str text = use.text;
+
+    if (reply->outcome.kind == OUTCOME_MOVED) {
+        txn_sleep_and_try_again(t);
+    } else if (reply->failed || reply->outcome.kind) {
+        txn_end(t, &(struct txn_result){.end = TXN_FAILED, .outcome = reply->outcome});
+    } else if (text.at ? str_equal(reply->bytes, STR("*1\r\n:1\r\n")) : text_of(reply, &text)) {
+        record(t, &use, text);
+        go_on(t);
+    } else if (use.text.at) {
+        give(t, &use, use.text);
+    } else {
+        search(t, &use);
+    }
+}
+
+bool txn_find_scripts(struct txn *t)
+{
+    struct script_use use;
+
+    t->scripts.is_done = !current_use(t, &use);
+    if (t->scripts.is_done) return false;
+    struct member *m = txn_place_key(t, use.keyspace, use.key);
+    if (m)
+        ask_for(m, &use, NANOS_NEVER, on_asked);
+    else
+        txn_end(t, &(struct txn_result){.end = TXN_NO_PLACE});
+    return true;
+}
