@@ -50,6 +50,7 @@ struct kv_call {
     u8 db;
     bool by_script;
     u64 told_ver;                  /* of the run that the client heard of, if it is another one */
+    size_t last_reply;             /* where in w.out that of an EXEC's command before begins */
     bool locks_held;               /* of an EXEC, by all its FENCE commands */
     const struct auth_user *asker; /* NULL: who may do everything */
     bool no_memory;                /* a script is told so where it would write more */

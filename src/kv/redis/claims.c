@@ -5,6 +5,8 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "kv/redis/call.h"
+#include "kv/redis/stopped.h"
+#include "script/script.h"
 
 #define CLAIMS_MAX   65536 /* what is beyond is not claimed */
 #define LASTS_US_MAX (60 * 1000 * 1000ull)
@@ -219,4 +221,16 @@ void cmd_q_txn_release(struct kv_call *c)
     if (!is_asked(c)) return;
     claims_release(&c->machine->claims, c->argv[2]);
     kv_reply_ok(c);
+}
+
+/* Q.TXN SAW sha1, in an EXEC behind a read: its error stops the EXEC. */
+void cmd_q_txn_saw(struct kv_call *c)
+{
+    struct script_sha sha;
+
+    script_sha_of(str_from(buf_bytes(c->w.out) + c->last_reply, c->w.out->len - c->last_reply), &sha);
+    if (str_equal(c->argv[2], str_from(sha.text, SCRIPT_SHA_TEXT)))
+        kv_reply_ok(c);
+    else
+        resp_error(&c->w, KV_READ_CHANGED);
 }

@@ -12,7 +12,7 @@ static const char *const first_writes[] = {
 
 u32 command_level(const struct redis_command *cmd)
 {
-    if (!strcmp(cmd->name, "q.txn|script")) return 3;
+    if (!strcmp(cmd->name, "q.txn|saw") || !strcmp(cmd->name, "q.txn|script")) return 3;
     if (!strcmp(cmd->name, "client|tracking")) return 2; /* leaders of level 1 tell nobody what changed */
     if (!strcmp(cmd->name, "fence")) return 2; /* it decides whether writes of its EXEC are done */
     if (!(cmd->flags & CMD_WRITE) || !strncmp(cmd->name, "q.session|", 10)) return 1;

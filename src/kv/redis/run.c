@@ -127,7 +127,7 @@ err kv_run_command(struct kv_call *c, str body)
 struct measured {
     u64 args; /* in all */
     bool writes, may_be_long, is_fenced;
-    bool changes_functions;
+    bool changes_functions, checks_reads;
 };
 
 /* One pass over the body before anything is changed: is it well-formed, and what is in it? */
@@ -151,6 +151,7 @@ static err measure(str body, struct measured *m)
         m->writes |= row && row->flags & CMD_WRITE;
         m->changes_functions |= row && row->flags & CMD_WRITE && !command_has_keys(row) &&
                                 !strncmp(row->name, "function|", 9);
+        m->checks_reads |= row && row->run == cmd_q_txn_saw;
         m->is_fenced |= row && row->run == cmd_fence;
         m->may_be_long |= row && kv_may_stop_halfway(row) &&
                           (!(row->flags & CMD_FAST) || cmd.argc > SHORT_ARGS);
@@ -208,6 +209,7 @@ static bool run_all(struct kv_call *c, struct reader *r, u32 count, bool (*stops
     for (; count && !v->failed && !v->need_tick && !v->is_over; count--) {
         size_t before = c->w.out->len;
         run_next(c, r);
+        c->last_reply = before;
         str reply = str_from(buf_bytes(c->w.out) + before, c->w.out->len - before);
         if (stops && UNLIKELY(stops(reply))) {
             kv_reply_stop(&c->w, start, before);
@@ -278,10 +280,12 @@ err kv_run_exec(struct kv_call *c, str body)
     /* What held when the client was told of it holds: since then the lock's time may be over. */
     if (m.is_fenced && !c->told_ver && !locks_hold(c, r, count)) return c->view->failed;
     c->locks_held = m.is_fenced;
+    /* Its sender knows of level 3, even if the leader did not yet. */
+    if (m.checks_reads) c->view->old_rules = false;
     /* A commit never stops: its PREPARE has passed every limit. */
     if (c->view->old_rules || c->told_ver)
         (void)run_all(c, &r, count, NULL);
-    else if (m.writes)
+    else if (m.writes || m.checks_reads)
         run_all_or_none(c, &r, count, m.changes_functions);
     else
         (void)run_all(c, &r, count, stops_reads);

@@ -15,6 +15,7 @@ static bool is_error(str reply, const char *text)
 bool kv_reply_is_stop(str reply)
 {
     return is_error(reply, "TOOBIG limit=") || is_error(reply, KV_SCRIPT_MET_LOCK) ||
+           is_error(reply, KV_READ_CHANGED) ||
            (is_error(reply, KV_SCRIPT_NOT_LOCAL) && !MUTANT(script_stops_at_another_partition));
 }
 

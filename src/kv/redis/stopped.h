@@ -8,6 +8,7 @@
 #define KV_SCRIPT_MET_LOCK                                                                         \
     "TRYAGAIN a transaction has a key that the script uses and KEYS does not name"
 #define KV_SCRIPT_NOT_LOCAL "ERR Script attempted to access a non local key in a cluster node"
+#define KV_READ_CHANGED     "ABORTED by=a-write what it has read was changed since"
 #define KV_NO_SCRIPT        "NOSCRIPT No matching script. Please use EVAL."
 
 bool kv_reply_is_stop(str reply);

@@ -173,7 +173,68 @@ TEST(thinking, commits_nothing_if_a_read_has_lost_its_key_when_its_client_has_hu
     cluster_close(&t.cf);
 }
 
-TEST_MAIN(RUN(thinking, is_as_old_as_the_clusters_time_says),
+/* A transaction reads, another client runs `other`, and then the transaction writes and commits. */
+static bool commits(const char *select, const char *read, const char *other, const char *write)
+{
+    struct cluster_fixture cf = cluster_open_serving();
+    struct far_end *e = fixture_connect(cf.f), *second = fixture_connect(cf.f);
+
+    cluster_run(&cf, second, select);
+    cluster_run(&cf, second, "RPUSH {foo}ids 1 2\r\nMSET {foo}:1 10 {foo}:2 20\r\n");
+    cluster_run(&cf, e, select);
+    cluster_run(&cf, e, "Q.TXN BEGIN\r\n");
+    buf_clear(&e->got);
+    cluster_run(&cf, e, read);
+    CHECK(memmem(buf_bytes(&e->got), e->got.len, "20", 2));
+    cluster_run(&cf, second, other);
+    cluster_run(&cf, e, write);
+    buf_clear(&e->got);
+    cluster_run(&cf, e, "Q.TXN COMMIT\r\n");
+    bool is_done = buf_bytes(&e->got)[0] == '*';
+    CHECK_GOT(e, !is_done  ? "-ABORTED by=a-write what it has read was changed since; nothing was done\r\n"
+                 : *write ? "*1\r\n+OK\r\n"
+                          : "*0\r\n");
+    cluster_close(&cf);
+    return is_done;
+}
+
+TEST(thinking, validates_reads_of_keys_that_they_do_not_name)
+{
+    const char *const reads[] = {
+        "SORT_RO {foo}ids BY nosort GET {foo}:*\r\n",
+        "EVAL_RO \"return redis.call('get', KEYS[1] .. 2)\" 1 {foo}:\r\n",
+    };
+    const char *const writes[] = {"SET {foo}:2 19\r\n", "SET bar 19\r\n", ""};
+
+    for (u32 i = 0; i < ARRAY_LEN(reads); i++)
+        for (u32 j = 0; j < ARRAY_LEN(writes); j++) {
+            CHECK(commits("SELECT 16\r\n", reads[i], "INCR {foo}:3\r\n", writes[j]));
+            CHECK(!commits("SELECT 16\r\n", reads[i], "INCR {foo}:2\r\n", writes[j]));
+        }
+}
+
+TEST(thinking, validates_a_range_also_against_new_keys)
+{
+    const char *scan = "Q.SCAN {foo}: {foo};\r\n", *write = "SET {foo}:2 19\r\n";
+
+    CHECK(commits("SELECT 18\r\n", scan, "INCR elsewhere\r\n", write));
+    CHECK(!commits("SELECT 18\r\n", scan, "INCR {foo}:2\r\n", write));
+    CHECK(!commits("SELECT 18\r\n", scan, "INCR {foo}:3\r\n", write));
+}
+
+TEST(thinking, refuses_such_reads_below_level_3)
+{
+    struct thinking_fixture t = begin();
+
+    fixture_send(t.f, t.e, "SORT_RO foo BY nosort GET {foo}*\r\n");
+    CHECK(got_begins(t.e, "-ERR in Q.TXN, a read of keys that it does not name"));
+    cluster_close(&t.cf);
+}
+
+TEST_MAIN(RUN(thinking, validates_reads_of_keys_that_they_do_not_name),
+          RUN(thinking, validates_a_range_also_against_new_keys),
+          RUN(thinking, refuses_such_reads_below_level_3),
+          RUN(thinking, is_as_old_as_the_clusters_time_says),
           RUN(thinking, reads_at_once_and_writes_when_it_is_committed),
           RUN(thinking, is_told_who_has_its_key_and_does_nothing_more),
           RUN(thinking, does_nothing_if_what_it_has_read_was_changed),

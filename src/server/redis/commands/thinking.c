@@ -3,6 +3,10 @@
 
 #include "base/mem.h"
 #include "env/env.h"
+#include "kv/redis/call.h"
+#include "kv/redis/sort_pattern.h"
+#include "kv/redis/stopped.h"
+#include "script/script.h"
 #include "server/redis/commands/transaction.h"
 #include "server/redis/commands/watch.h"
 #include "server/redis/dispatch.h"
@@ -188,6 +192,35 @@ static void answer_lost(struct slot *s, str reply)
     buf_done(&out);
 }
 
+/* Versions of the keys that it names do not tell whether its reply is still the same. */
+static bool reads_other_keys(const struct redis_command *cmd, const str *argv, u32 argc)
+{
+    if (cmd->flags & CMD_WRITE) return false;
+    return cmd->flags & CMD_AS_SCRIPT || cmd->run == cmd_q_scan || sort_reads_others(cmd, argv, argc);
+}
+
+/* If the slot's read is such a one, COMMIT runs it again and compares the replies. */
+static void plan_reread(struct slot *s, str answer)
+{
+    struct client *c = s->client;
+    struct reader r = reader_of(buf_str(&s->bytes));
+    struct entry_command read;
+    struct script_sha sha;
+
+    err e = entry_decode_command(&r, &read); /* the keys */
+    assert(e == OK);
+    entry_command_done(&read);
+    if (!reader_left(&r)) return;
+    e = entry_decode_command(&r, &read);
+    assert(e == OK);
+    script_sha_of(answer, &sha);
+    const str saw[] = {STR("q.txn"), STR("saw"), str_from(sha.text, SCRIPT_SHA_TEXT)};
+    redis_transaction_add_first(c, command_of(&kv_commands, saw, ARRAY_LEN(saw)), saw, ARRAY_LEN(saw));
+    redis_transaction_add_first(c, s->call.command, read.argv, read.argc);
+    c->tx->thinker->rereads++;
+    entry_command_done(&read);
+}
+
 static void finish_read(struct slot *s, const struct gateway_reply *reply)
 {
     str claim, answer;
@@ -200,6 +233,7 @@ static void finish_read(struct slot *s, const struct gateway_reply *reply)
     } else if (!redis_watch_take(s->client, buf_str(&s->bytes), text_of(claim))) {
         redis_slot_answer(s, STR("-NOQUORUM what was read can not be understood\r\n"));
     } else {
+        plan_reread(s, answer);
         buf_clear(&s->bytes);
         redis_slot_answer(s, answer);
     }
@@ -270,10 +304,9 @@ static void ask(const struct call *call, const struct place *p)
     s->finish = writes ? finish_write : finish_read;
     s->req.level = (struct level){0}; /* only the leader knows claims */
     struct rcbuf *entry = claim_entry(t, call, writes, &keys);
-    if (writes)
+    if (!writes) buf_append_str(&s->bytes, buf_str(&keys));
+    if (writes || reads_other_keys(call->command, call->argv, call->argc))
         entry_encode_command(c->settings.db, call->argv, call->argc, &s->bytes);
-    else
-        buf_append_str(&s->bytes, buf_str(&keys));
     buf_done(&keys);
     put_part(t, p->part, call->argv[first]);
     redis_slot_decide(s); /* what follows may be COMMIT */
@@ -291,6 +324,9 @@ static const char *problem_of(const struct call *call)
     if (!command_next_key(&k, &at)) return "ERR a command in Q.TXN names its keys";
     if (call->client->tx->thinker->keys + call->argc > CLAIMED_MAX)
         return "ERR a transaction that thinks may name 1024 keys";
+    if (reads_other_keys(cmd, call->argv, call->argc) && !redis_has_level(call->client, 3))
+        return "ERR in Q.TXN, a read of keys that it does not name needs level 3 of the cluster: "
+               "`quorate version raise`";
     return NULL;
 }
 
@@ -369,21 +405,37 @@ void door_q_txn_abort(struct call *call)
     if (is_thinking(call)) end_with(call, STR("+OK\r\n"));
 }
 
+/* The array without the replies of the reads that were repeated, and of their checks. */
+static str without_rereads(str reply, u32 rereads, struct buf *room)
+{
+    i64 count;
+    str rest;
+
+    if (!rereads || !resp_take_number(reply, '*', &count, &rest)) return reply;
+    for (u32 i = 0; i < 2 * rereads; i++) {
+        size_t bytes = resp_value_length(rest);
+        rest = str_from(rest.at + bytes, rest.len - bytes);
+    }
+    resp_array(&(struct resp_writer){room, 2}, (size_t)count - 2 * (size_t)rereads);
+    buf_append_str(room, rest);
+    return buf_str(room);
+}
+
 static void finish_commit(struct slot *s, const struct gateway_reply *reply)
 {
-    struct buf kept = s->bytes;
+    struct buf kept = s->bytes, room = {0};
     struct reader r = reader_of(buf_str(&kept));
     str bytes = reply->bytes;
     bool changed = bytes.len > 1 &&
                    (bytes.at[0] == '_' || (bytes.at[0] == '*' && bytes.at[1] == '-'));
 
     s->bytes = (struct buf){0};
+    u32 rereads = reader_u32(&r);
     str name = reader_str(&r, reader_u32(&r));
     release(s->client, name, str_from(r.at, reader_left(&r)));
-    redis_slot_answer(
-        s, changed
-               ? STR("-ABORTED by=a-write what it has read was changed since; nothing was done\r\n")
-               : bytes);
+    redis_slot_answer(s, changed ? STR("-" KV_READ_CHANGED "; nothing was done\r\n")
+                                 : without_rereads(bytes, rereads, &room));
+    buf_done(&room);
     buf_done(&kept);
 }
 
@@ -407,6 +459,8 @@ void door_q_txn_commit(struct call *call)
     door_exec(call);
     if (call->later && c->queue.count > before) {
         struct slot *s = CONTAINER_OF(c->queue.slots.prev, struct slot, link);
+        buf_consume(&redis_calls_more(s)->inner, (size_t)t->rereads * 2 * sizeof(u16)); /* uncounted */
+        buf_append_u32(&s->bytes, t->rereads);
         buf_append_u32(&s->bytes, (u32)strlen(t->name));
         buf_append_text(&s->bytes, t->name);
         buf_append_str(&s->bytes, buf_str(&t->parts));

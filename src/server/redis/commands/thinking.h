@@ -13,6 +13,7 @@ struct thinker {
     u64 started_us, until_us; /* by the cluster's time: its age, and how long claims last */
     nanos until;
     u32 keys;         /* claimed */
+    u32 rereads;      /* reads that COMMIT repeats, in front of the writes */
     struct buf over;  /* why nothing of it will be done, as a reply; empty: it goes on */
     struct buf parts; /* where: part:u64 | len:u32 | one of its keys */
 };

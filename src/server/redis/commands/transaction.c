@@ -190,6 +190,29 @@ void redis_transaction_add(struct client *c, const struct redis_command *cmd, co
     add_step(c, cmd, STEP_DATA);
 }
 
+/* The bytes from `from` on move to the front. */
+static void move_to_front(struct buf *b, size_t from)
+{
+    struct buf moved = {0};
+
+    buf_append(&moved, buf_bytes(b) + from, b->len - from);
+    buf_append(&moved, buf_bytes(b), from);
+    buf_done(b);
+    *b = moved;
+}
+
+void redis_transaction_add_first(struct client *c, const struct redis_command *cmd, const str *argv,
+                                 u32 argc)
+{
+    struct transaction *t = c->tx;
+    size_t commands = t->commands.len, numbers = t->numbers.len;
+
+    assert(!t->local_count && !t->home);
+    redis_transaction_add(c, cmd, argv, argc);
+    move_to_front(&t->commands, commands);
+    move_to_front(&t->numbers, numbers);
+}
+
 void redis_transaction_queue(struct call *call)
 {
     struct client *c = call->client;

@@ -47,6 +47,9 @@ void redis_transaction_queue(struct call *call);
 /* A command on keys, which may be queued, is the next of the transaction's. */
 void redis_transaction_add(struct client *c, const struct redis_command *cmd, const str *argv,
                            u32 argc);
+/* Likewise, but in front of all others. Only for a transaction without commands of the connection. */
+void redis_transaction_add_first(struct client *c, const struct redis_command *cmd, const str *argv,
+                                 u32 argc);
 void redis_transaction_drop(struct client *c);
 u32 redis_transaction_length(const struct client *c); /* commands queued */
 u32 redis_transaction_watches(const struct client *c);
