@@ -6,8 +6,8 @@
 
 #define ENTRY_HEADER_BYTES 64
 #define ENTRY_FMT 1
-/* Versions of the apply rules. Senders write the first; the leader stamps the newest one that the
- * cluster's level allows, so every replica applies an entry by the same rules. */
+/* Versions of the apply rules. An entry carries the newest one that its sender or its leader knows
+ * the cluster's level to allow, so every replica applies an entry by the same rules. */
 #define ENTRY_APPLY_VER     1
 #define ENTRY_APPLY_VER_2   2 /* from level 3 on */
 #define ENTRY_APPLY_VER_MAX ENTRY_APPLY_VER_2
@@ -84,7 +84,8 @@ u32 entry_op_level(u8 op);
 void entry_stamp(u8 *bytes, size_t len, u64 hlc, u64 seed);
 
 void entry_set_flag(u8 *bytes, u8 flag, bool on); /* likewise */
-void entry_set_apply_ver(u8 *bytes, u8 apply_ver); /* likewise */
+u8 entry_apply_ver(const u8 *bytes);
+void entry_set_apply_ver(u8 *bytes, u8 apply_ver);
 /* The newest apply rules that a log may ask for while the cluster works at this level. */
 static inline u8 entry_apply_ver_at(u32 level) { return level >= 3 ? ENTRY_APPLY_VER_2 : ENTRY_APPLY_VER; }
 

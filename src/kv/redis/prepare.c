@@ -404,8 +404,6 @@ static err prepare(struct kv_call *c, const struct entry *e)
 
     err failed = txn_prepare_decode(e->body, &p);
     if (failed) return failed;
-    /* Its driver knows of level 3, even if the leader did not yet; rules 1 cannot undo a flush. */
-    if (p.flags & TXN_WHOLE) c->view->old_rules = false;
     u8 vote = judge(c, &p, &holder);
     buf_append_u8(c->w.out, vote);
     if (vote == TXN_YES) {

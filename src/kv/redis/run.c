@@ -280,8 +280,6 @@ err kv_run_exec(struct kv_call *c, str body)
     /* What held when the client was told of it holds: since then the lock's time may be over. */
     if (m.is_fenced && !c->told_ver && !locks_hold(c, r, count)) return c->view->failed;
     c->locks_held = m.is_fenced;
-    /* Its sender knows of level 3, even if the leader did not yet. */
-    if (m.checks_reads) c->view->old_rules = false;
     /* A commit never stops: its PREPARE has passed every limit. */
     if (c->view->old_rules || c->told_ver)
         (void)run_all(c, &r, count, NULL);

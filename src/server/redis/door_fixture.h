@@ -254,7 +254,7 @@ static inline void fixture_serve_one(struct fixture *f, u32 i)
         e = fixture_entry(f, i);
         e.hlc = hlc_from_us(++f->wall_us);
         e.seed = f->index;
-        e.apply_ver = entry_apply_ver_at(f->map ? core_cluster(f->map)->version : 1);
+        if (!e.apply_ver) e.apply_ver = ENTRY_APPLY_VER; /* a leader that knows of no level */
     }
     if (f->requests[i]->kind != GATEWAY_WAIT && fixture_finds_nothing(m, f->requests[i], &e)) {
         fixture_tell(f, i, (struct outcome){.kind = OUTCOME_OK, .number = e.hlc});
