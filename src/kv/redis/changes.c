@@ -9,6 +9,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/mutant.h"
+#include "kv/prepared.h"
 #include "kv/redis/call.h"
 #include "kv/state.h"
 #include "machine/feed.h"
@@ -22,6 +23,9 @@ enum { FMT = 1, HEAD_LEN = 33, HEAD_LEN_BEFORE = 17, PIECE_KEY = 9, ENTRY_HEAD =
 #define VALUE_MAX   (64 * KIB) /* longer ones are told by their length alone, */
 #define VALUES_MAX  (4 * MIB)  /* and those of an entry behind so many bytes of changes */
 #define ENTRY_MORE  (32 * MIB) /* than four values, and it is not kept: no frame takes its row */
+#define TXN_NTH_BITS 17 /* places that a transaction has for each slot of a partition */
+/* A place that was told is older than the BEGIN of another partition by less than this. */
+#define BEGIN_MARGIN_US (250 * 1000ull)
 
 /* ---- places ---- */
 
@@ -94,10 +98,40 @@ static struct change_place next_place(const struct changes *l, const struct kv *
     return place;
 }
 
+/* A transaction's changes are placed by its timestamp, unless places have run ahead of the clock. */
+static bool is_placed_by_its_stamp(const struct changes *l, const struct kv_prepared *p)
+{
+    return p->flags & KV_PREPARED_RULES_2 && hlc_us(p->hlc) > hlc_us(l->floor);
+}
+
+u64 changes_settled_hlc(const struct changes *l, const struct kv *kv)
+{
+    u64 hlc = UINT64_MAX;
+
+    if (!kv_txns_hold(kv->txns)) return hlc;
+    LIST_EACH(at, &kv->txns->prepared)
+    {
+        const struct kv_prepared *p = CONTAINER_OF(at, struct kv_prepared, link);
+        if (is_placed_by_its_stamp(l, p)) hlc = u64_min(hlc, p->hlc);
+    }
+    return hlc;
+}
+
+/* All participants use the same time and origin. They count from different numbers, so that each
+ * change has a place of its own. The time is behind every PREPARE, and before every commit. */
+static struct change_place place_of_txn(const struct kv *kv, const struct kv_txid *id, u64 hlc)
+{
+    u32 first = kv_span(kv)->by_key ? origin_of(kv) >> 1 : origin_of(kv) << TXN_NTH_BITS;
+
+    return (struct change_place){hlc + 1, (u32)hash64(id->bytes, KV_TXID_BYTES) | BIT(31), first};
+}
+
 struct change_place changes_end_place(const struct changes *l, const struct kv *kv)
 {
-    u64 told = kv_told(kv, kv->clock);
+    u64 told = kv_told(kv, kv->clock), settled = changes_settled_hlc(l, kv);
 
+    if (settled != UINT64_MAX)
+        return (struct change_place){settled, CHANGE_PLACE_LAST, CHANGE_PLACE_LAST};
     if (told > l->floor && told >= l->last.hlc)
         return (struct change_place){told, CHANGE_PLACE_LAST, CHANGE_PLACE_LAST};
     if (l->last.hlc > l->floor) return l->last;
@@ -233,6 +267,15 @@ static u64 free_first(const struct changes *l, u64 hlc)
     return hlc;
 }
 
+static void latest_has_grown(struct changes *l)
+{
+    l->is_newer = true;
+    if (l->latest.len < PIECE_BYTES) return;
+    put_latest(l);
+    buf_done(&l->latest);
+    drop_oldest(l, l->bytes_max);
+}
+
 static void append(struct changes *l, str entry, u64 hlc, struct change_place last)
 {
     if (!l->latest.len) {
@@ -240,12 +283,58 @@ static void append(struct changes *l, str entry, u64 hlc, struct change_place la
         l->latest_first = free_first(l, hlc);
     }
     buf_append_str(&l->latest, entry);
-    l->is_newer = true;
     l->last = last;
-    if (l->latest.len < PIECE_BYTES) return;
-    put_latest(l);
-    buf_done(&l->latest);
-    drop_oldest(l, l->bytes_max);
+    latest_has_grown(l);
+}
+
+static bool begins_before(str entries, const struct change_place *place)
+{
+    struct reader r = reader_of(entries);
+    struct changes_entry e;
+
+    return changes_next_entry(&r, &e) && change_place_compare(&e.first, place) < 0;
+}
+
+/* A piece with these entries, and the new one at its place among them. */
+static void put_with(str entries, str entry, const struct change_place *place, struct buf *out)
+{
+    struct reader r = reader_of(entries);
+    struct changes_entry e;
+    size_t before = 0;
+
+    while (changes_next_entry(&r, &e) && change_place_compare(&e.first, place) < 0)
+        before += e.all.len;
+    buf_append_u8(out, FMT);
+    buf_append(out, entries.at, before);
+    buf_append_str(out, entry);
+    buf_append(out, entries.at + before, entries.len - before);
+}
+
+/* An entry before the last one goes into the last piece that begins before it, or into the first. */
+static void insert(struct changes *l, str entry, const struct change_place *place)
+{
+    struct buf piece = {0};
+    u8 key[PIECE_KEY];
+    u64 first = l->latest_first, next_first;
+    str entries = {0}, next;
+
+    if (l->latest.len) entries = str_from(buf_bytes(&l->latest) + 1, l->latest.len - 1);
+    if (!begins_before(entries, place))
+        for (u32 at = 0, n = 0; changes_next_piece(l, &at, &next_first, &next); n++) {
+            if (n && !begins_before(next, place)) break;
+            first = next_first;
+            entries = next;
+        }
+    if (!entries.len) return; /* all pieces were dropped: `gone` is behind this place */
+    put_with(entries, entry, place, &piece);
+    if (l->latest.len && first == l->latest_first) {
+        buf_done(&l->latest);
+        l->latest = piece;
+        latest_has_grown(l);
+        return;
+    }
+    kept_put(&l->rows, piece_key(first, key), buf_str(&piece));
+    buf_done(&piece);
 }
 
 void changes_done(struct changes *l)
@@ -316,7 +405,8 @@ void changes_note(struct kv_call *c, str event, u8 db, str key)
     buf_done(&rest);
 }
 
-void changes_take(struct kv_machine *m)
+/* `p`: the transaction that made them, with the timestamp `hlc`; NULL: the entry did. */
+static void take(struct kv_machine *m, const struct kv_prepared *p, u64 hlc)
 {
     struct kv *kv = m->kv;
     struct changes *l = &m->changes;
@@ -327,7 +417,8 @@ void changes_take(struct kv_machine *m)
     if (!kv->recorded.count || !kv->records) return;
     changes_open(l);
     follow_time(l, kv);
-    struct change_place place = next_place(l, kv);
+    bool is_txn = p && is_placed_by_its_stamp(l, p) && hlc < kv_told(kv, kv->clock);
+    struct change_place place = is_txn ? place_of_txn(kv, &p->id, hlc) : next_place(l, kv);
     buf_clear(out);
     buf_append_u64(out, place.hlc);
     buf_append_u32(out, place.origin);
@@ -336,12 +427,22 @@ void changes_take(struct kv_machine *m)
     buf_append_u32(out, 0);
     while (feed_next(&r, &e)) buf_append_str(out, e.subject);
     put_u32(buf_bytes(out) + ENTRY_HEAD - 4, (u32)(out->len - ENTRY_HEAD));
-    place.nth += kv->recorded.count - 1;
-    append(l, buf_str(out), place.hlc, place);
+    struct change_place last = {place.hlc, place.origin, place.nth + kv->recorded.count - 1};
+    if (change_place_compare(&place, &l->last) > 0)
+        append(l, buf_str(out), place.hlc, last);
+    else
+        insert(l, buf_str(out), &place);
     if (out->len > 4 * kv_options(kv)->value_bytes_max + ENTRY_MORE) drop_oldest(l, 0);
     feed_clear(&kv->recorded);
     if (out->cap > MIB) buf_done(out);
     if (kv->recorded.bytes.cap > MIB) buf_done(&kv->recorded.bytes);
+}
+
+void changes_take(struct kv_machine *m) { take(m, NULL, 0); }
+
+void changes_take_txn(struct kv_machine *m, const struct kv_prepared *p, u64 hlc)
+{
+    take(m, p, hlc);
 }
 
 /* ---- rows ---- */
@@ -477,12 +578,16 @@ void changes_unite(struct kv_machine *left, struct kv_machine *right)
 
 /* ---- how much is kept ---- */
 
-void changes_begin(struct kv_machine *m, u64 bytes_max)
+void changes_begin(struct kv_machine *m, u64 bytes_max, bool old_rules)
 {
     struct changes *l = &m->changes;
+    u64 told = kv_told(m->kv, m->kv->clock);
 
     changes_open(l);
     follow_time(l, m->kv);
+    /* An older place is of another feed, as before a restore: what followed it was not recorded. */
+    if (!m->kv->records && !old_rules)
+        l->gone = u64_max(l->gone, told - u64_min(told, hlc_from_us(BEGIN_MARGIN_US)));
     l->bytes_max = bytes_max;
     m->kv->records = true;
     put_head(l);

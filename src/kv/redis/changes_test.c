@@ -1,5 +1,5 @@
 /* Changes that are kept for who follows them. */
-#include "kv/redis/kv_fixture.h"
+#include "kv/redis/prepare_fixture.h"
 
 static bool has(str all, const char *text)
 {
@@ -272,6 +272,11 @@ static struct changes *changes_of(struct kv_fixture *f)
     return &kv_machine_of(f->machine)->changes;
 }
 
+static void drop_a_piece(struct kv_fixture *f)
+{
+    for (u64 gone = changes_of(f)->gone; changes_of(f)->gone == gone;) set_long(f, 1);
+}
+
 static str read_from(struct kv_fixture *f, const char *place)
 {
     char ask[100];
@@ -298,7 +303,7 @@ TEST(changes, of_which_a_part_was_read_are_missed_by_name)
     CHECK(resp_take_number(rest, '*', &parts, &rest) && resp_take_bulk(&rest, &whole, &text));
     snprintf(place, sizeof place, "%.*s", STR_ARG(text));
     CHECK(has(read_from(&f, place), "$1\r\nb\r\n"));
-    while (!changes_of(&f)->gone) set_long(&f, 1);
+    drop_a_piece(&f);
     CHECK(has(read_from(&f, place), "-TOOLATE "));
     fixture_done(&f);
 }
@@ -568,7 +573,7 @@ TEST(changes, that_are_gone_leave_the_store_behind_a_merge)
     set_long(&f, 2);
     f.machine->ops->rows(f.machine, MACHINE_ROWS_CHANGED, save_row, &first);
     CHECK(first.is_there);
-    while (!changes_of(&f)->gone) set_long(&f, 1);
+    drop_a_piece(&f);
     changes_unite(kv_machine_of(f.machine), kv_machine_of(g.machine));
     f.machine->ops->rows(f.machine, MACHINE_ROWS_CHANGED, save_row, &first);
     CHECK(!first.is_there);
@@ -635,7 +640,74 @@ TEST(changes, of_one_entry_that_no_snapshot_could_carry_are_missed_by_name)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(changes, of_one_entry_that_no_snapshot_could_carry_are_missed_by_name),
+/* Its other partitions use the same place, whenever they commit. */
+TEST(changes, of_a_transaction_stand_at_its_timestamp)
+{
+    struct kv_fixture f;
+    struct buf told = {0};
+    char place[64] = "0";
+
+    begin(&f);
+    apply(&f, "SET before 1");
+    CHECK_EQ(prepare(&f, 1, 10, 0, "SET first 1"), TXN_YES);
+    u64 first_us = f.now_us;
+    apply(&f, "SET between 1");
+    CHECK_EQ(prepare(&f, 2, 11, 0, "SET second 1"), TXN_YES);
+    u64 second_us = f.now_us;
+    apply(&f, "SET after 1");
+    commit_at(&f, 2, second_us);
+    read_behind(&f, place, &told);
+    CHECK_STR(buf_str(&told), "set:before"); /* the first one may still come before the rest */
+    commit_at(&f, 1, first_us);
+    check_told(&f, place, "set:first set:between set:second set:after");
+    buf_done(&told);
+    fixture_done(&f);
+}
+
+TEST(changes, of_a_transaction_may_enter_a_full_piece)
+{
+    struct kv_fixture f;
+    struct buf wanted = {0};
+
+    begin(&f);
+    for (u32 i = 0; i < 6; i++) {
+        if (i == 3) CHECK_EQ(prepare(&f, 1, 10, 0, "SET txn 1"), TXN_YES);
+        apply(&f, "SETRANGE big 40000 x");
+        buf_append_text(&wanted, i == 3 ? "set:txn setrange:big " : "setrange:big ");
+    }
+    commit_at(&f, 1, f.now_us - 3);
+    apply(&f, "SET last 1");
+    buf_append(&wanted, "set:last", sizeof "set:last");
+    check_told(&f, "0", (const char *)buf_bytes(&wanted));
+    buf_done(&wanted);
+    fixture_done(&f);
+}
+
+/* As on a cluster that was restored from a backup. */
+TEST(changes, behind_a_place_from_before_the_feed_began_are_gone)
+{
+    struct kv_fixture old, restored;
+    struct buf told = {0};
+    char place[64] = "0", line[100];
+
+    begin(&old);
+    apply(&old, "SET seen 1");
+    read_behind(&old, place, &told);
+    fixture_init(&restored);
+    restored.now_us = old.now_us + 1000000;
+    apply(&restored, "SET missed 1");
+    apply(&restored, "Q.FEED BEGIN");
+    snprintf(line, sizeof line, "Q.FEED READ %s", place);
+    CHECK(has(read_now(&restored, line), "-TOOLATE"));
+    buf_done(&told);
+    fixture_done(&old);
+    fixture_done(&restored);
+}
+
+TEST_MAIN(RUN(changes, of_a_transaction_stand_at_its_timestamp),
+          RUN(changes, of_a_transaction_may_enter_a_full_piece),
+          RUN(changes, behind_a_place_from_before_the_feed_began_are_gone),
+          RUN(changes, of_one_entry_that_no_snapshot_could_carry_are_missed_by_name),
           RUN(changes, are_passed_by_in_short_turns),
           RUN(changes, are_told_by_the_time_also_where_stamps_are_ahead_of_it),
           RUN(changes, go_on_at_the_time_behind_a_merge_with_stamps_ahead_of_it),

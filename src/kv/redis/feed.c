@@ -23,7 +23,7 @@ void cmd_q_feed_begin(struct kv_call *c)
         resp_error(&c->w, "ERR a partition keeps from 1mb to 1gb of changes");
         return;
     }
-    changes_begin(c->machine, (u64)bytes);
+    changes_begin(c->machine, (u64)bytes, c->view->old_rules);
     kv_reply_ok(c);
 }
 
@@ -109,13 +109,15 @@ static void read_changes(struct reading *f)
     u64 first;
     str entries;
     bool more = changes_next_piece(l, &at, &first, &entries), goes_on = true;
+    u64 settled = changes_settled_hlc(l, f->call->machine->kv);
     struct changes_entry e;
 
     while (more && goes_on) {
         struct reader r = reader_of(entries);
         more = changes_next_piece(l, &at, &first, &entries);
         if (more && first < f->after.hlc) continue; /* all before is */
-        while (goes_on && changes_next_entry(&r, &e)) goes_on = read_entry(f, &e);
+        while (goes_on && changes_next_entry(&r, &e) && e.first.hlc <= settled)
+            goes_on = read_entry(f, &e);
     }
     if (goes_on) f->upto = changes_end_place(l, f->call->machine->kv);
 }

@@ -153,10 +153,10 @@ static bool txn_of(const struct machine *m, const struct entry *e, struct machin
     return true;
 }
 
-/* Only readers of the past look at the moment of a transaction. Elsewhere a log whose time is wrong would take others along for nothing. */
+/* Only readers of the past and of the feed look at the moment of a transaction. Elsewhere a log whose time is wrong would take others along for nothing. */
 static u64 not_before_us(const struct machine *m, const struct entry *e)
 {
-    return kv_of(m)->has_history ? txn_not_before_us(e) : 0;
+    return kv_of(m)->has_history || kv_of(m)->records ? txn_not_before_us(e) : 0;
 }
 
 static u64 oldest_txn(const struct machine *m) { return kv_txns_oldest(kv_of(m)->txns); }

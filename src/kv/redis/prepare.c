@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "kv/redis/call.h"
+#include "kv/redis/changes_rows.h"
 #include "kv/redis/covers.h"
 #include "kv/history.h"
 #include "kv/redis/sort_pattern.h"
@@ -101,7 +102,7 @@ bool exec_next_key(struct exec_keys *k, u8 *db, str *key, bool *writes)
 
 static bool is_about_all(const struct redis_command *cmd)
 {
-    static const char *const names[] = {"dbsize", "flushall",  "flushdb", "keys",
+    static const char *const names[] = {"dbsize", "flushall",  "flushdb", "keys",  "q.feed|read",
                                         "q.scan", "randomkey", "scan",    "swapdb"};
 
     for (u32 i = 0; i < ARRAY_LEN(names); i++)
@@ -453,6 +454,7 @@ static err carry_out(struct kv_call *c, struct kv_prepared *p, u64 hlc)
     buf_truncate(c->w.out, before);
     buf_clear(&v->kv->notes);
     if (!e && UNLIKELY(v->kv->has_history)) history_take(v, commit_stamp(v, hlc));
+    if (!e && !v->old_rules) changes_take_txn(c->machine, p, hlc);
     if (!e) kv_prepared_release(v->kv->txns, p);
     return e;
 }
