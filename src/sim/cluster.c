@@ -75,7 +75,7 @@ void cluster_make_clients(struct world *w)
     if (w->cluster && w->options->workloads && sim_list_has(w->options->workloads, "tokens")) chosen[count++] = &workload_tokens;
     for (u32 row = 0; workload_at(row); row++) {
         bool is_asked_for = workload_at(row) == &workload_flags || workload_at(row) == &workload_past ||
-                            workload_at(row) == &workload_persist;
+                            workload_at(row) == &workload_persist || workload_at(row) == &workload_flushes;
         if (is_asked_for && !w->options->workloads) continue;
         if (workload_at(row) == &workload_spread) continue; /* without a cluster there is one keyspace */
         if (workload_at(row) == &workload_carts || workload_at(row) == &workload_bank || workload_at(row) == &workload_appends) continue;

@@ -177,7 +177,7 @@ static bool take_word(struct sim_options *o, const char *name)
     if (strcmp(name, "--eventual") == 0) return o->cluster = o->eventual = true;
     if (strcmp(name, "--upgrade") == 0) return o->cluster = o->upgrade = true;
     if (strcmp(name, "--transactions") == 0) {
-        o->workloads = "appends,bank,persist,spread,tokens";
+        o->workloads = "appends,bank,flushes,persist,spread,tokens";
         return o->cluster = o->transactions = true;
     }
     if (strcmp(name, "--past") == 0) {

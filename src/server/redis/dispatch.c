@@ -340,7 +340,9 @@ static void submit_elsewhere(const struct call *call, const struct entry *header
         redis_reply_end(c, &refusal, call->request_bytes);
         return;
     }
-    if (p->verdict == PLACE_EVERYWHERE && redis_together_flush(call, header)) return;
+    if (p->verdict == PLACE_EVERYWHERE && !MUTANT(flush_partition_by_partition) &&
+        redis_together_flush(call, header))
+        return;
     if (p->verdict == PLACE_EVERYWHERE && redis_submit_whole(call, header)) return;
     if (p->verdict == PLACE_APART && redis_submit_cut(call, header)) return;
     if (p->verdict == PLACE_APART && redis_together_submit(call, header)) return;

@@ -28,6 +28,7 @@ extern const struct workload workload_bank; /* MULTI/EXEC over partitions: sums 
 extern const struct workload workload_appends; /* likewise: lists and registers that tell the order of all transactions */
 extern const struct workload workload_tokens; /* likewise: LMOVE, BLMOVE, scripts */
 extern const struct workload workload_persist; /* likewise: keys that expire meanwhile */
+extern const struct workload workload_flushes; /* likewise: MSET beside FLUSHDB */
 extern const struct workload workload_past; /* reads of one moment, then and later: with --past */
 extern const struct workload workload_messages; /* PUBLISH and SUBSCRIBE */
 
