@@ -374,9 +374,11 @@ bool kv_script_run(struct kv_call *c, const struct kv_script *which)
     }
     enum script_end end = script_run(engine, &s, &host, &c->w);
     v->steps = h.before + script_steps(engine) / STEPS_PER_STEP;
-    /* One of its commands met a limit, and the script did not catch the error. */
+    /* One of its commands met a limit, and the script did not catch the error. Or its own reply is
+     * the one upon which a gateway runs it again. */
+    str reply = str_from(buf_bytes(c->w.out) + from, c->w.out->len - from);
     bool is_stopped = end == SCRIPT_DONE && !v->old_rules &&
-                      kv_reply_is_stop(str_from(buf_bytes(c->w.out) + from, c->w.out->len - from));
+                      (kv_reply_is_stop(reply) || kv_script_need_of(reply) == KV_NEEDS_TEXT);
     if ((end > SCRIPT_NOT_COMPILED || is_stopped) && v->applying) {
         view_back(v, mark);
         buf_truncate(&c->machine->messages, messages);

@@ -193,7 +193,20 @@ TEST(stopped, flushes_that_stay_end_as_under_rules_1)
     fixture_done(&f[1]);
 }
 
+TEST(stopped, a_script_that_answers_noscript_is_not_run_twice)
+{
+    struct kv_fixture f;
+
+    begin(&f, ENTRY_APPLY_VER_2);
+    str reply = apply(&f, "EVAL \"redis.call('incr', 'to') return {err='" KV_NO_SCRIPT "'}\" 0");
+    CHECK_STR(reply, "-" KV_NO_SCRIPT "; nothing was done\r\n");
+    CHECK_EQ(kv_script_need_of(reply), KV_NEEDS_NOTHING);
+    check_unchanged(&f);
+    fixture_done(&f);
+}
+
 TEST_MAIN(RUN(stopped, the_step_limit_undoes_an_exec),
+          RUN(stopped, a_script_that_answers_noscript_is_not_run_twice),
           RUN(stopped, rules_1_keep_what_came_before_the_limit),
           RUN(stopped, the_step_limit_refuses_a_prepare),
           RUN(stopped, a_commit_follows_the_rules_of_its_prepare),
