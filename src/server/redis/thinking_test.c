@@ -222,18 +222,25 @@ TEST(thinking, validates_a_range_also_against_new_keys)
     CHECK(!commits("SELECT 18\r\n", scan, "INCR {foo}:3\r\n", write));
 }
 
-TEST(thinking, refuses_such_reads_below_level_3)
+TEST(thinking, serves_such_reads_below_level_3)
 {
     struct thinking_fixture t = begin();
 
-    fixture_send(t.f, t.e, "SORT_RO foo BY nosort GET {foo}*\r\n");
-    CHECK(got_begins(t.e, "-ERR in Q.TXN, a read of keys that it does not name"));
+    fixture_send(t.f, t.e, "EVAL_RO \"return 5\" 1 foo\r\n");
+    CHECK_EQ(t.f->request_count, 1);
+    fixture_answer_index(t.f, 0, STR("*2\r\n" VERSION ":5\r\n"), 0);
+    CHECK_GOT(t.e, ":5\r\n");
+    fixture_send(t.f, t.e, "SET foo 6\r\n");
+    fixture_answer_index(t.f, 1, STR(VERSION), 0);
+    fixture_send(t.f, t.e, "Q.TXN COMMIT\r\n");
+    str body = fixture_entry(t.f, 2).body;
+    CHECK(!memmem(body.at, body.len, "q.txn", 5)); /* 8a6c1c4 has no Q.TXN SAW */
     cluster_close(&t.cf);
 }
 
 TEST_MAIN(RUN(thinking, validates_reads_of_keys_that_they_do_not_name),
           RUN(thinking, validates_a_range_also_against_new_keys),
-          RUN(thinking, refuses_such_reads_below_level_3),
+          RUN(thinking, serves_such_reads_below_level_3),
           RUN(thinking, is_as_old_as_the_clusters_time_says),
           RUN(thinking, reads_at_once_and_writes_when_it_is_committed),
           RUN(thinking, is_told_who_has_its_key_and_does_nothing_more),

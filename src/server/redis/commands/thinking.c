@@ -305,7 +305,7 @@ static void ask(const struct call *call, const struct place *p)
     s->req.level = (struct level){0}; /* only the leader knows claims */
     struct rcbuf *entry = claim_entry(t, call, writes, &keys);
     if (!writes) buf_append_str(&s->bytes, buf_str(&keys));
-    if (writes || reads_other_keys(call->command, call->argv, call->argc))
+    if (writes || (reads_other_keys(call->command, call->argv, call->argc) && redis_has_level(c, 3)))
         entry_encode_command(c->settings.db, call->argv, call->argc, &s->bytes);
     buf_done(&keys);
     put_part(t, p->part, call->argv[first]);
@@ -324,9 +324,6 @@ static const char *problem_of(const struct call *call)
     if (!command_next_key(&k, &at)) return "ERR a command in Q.TXN names its keys";
     if (call->client->tx->thinker->keys + call->argc > CLAIMED_MAX)
         return "ERR a transaction that thinks may name 1024 keys";
-    if (reads_other_keys(cmd, call->argv, call->argc) && !redis_has_level(call->client, 3))
-        return "ERR in Q.TXN, a read of keys that it does not name needs level 3 of the cluster: "
-               "`quorate version raise`";
     return NULL;
 }
 
