@@ -20,6 +20,7 @@ struct copies *copies_new(struct gateway *front)
     struct copies *c = mem_zalloc(sizeof *c);
 
     c->front = front;
+    c->nearest = front->self->config.self; /* nodes without a replica spread over those with one */
     list_init(&c->calls);
     list_init(&c->batches);
     (void)copies_look_at_map(c);
@@ -86,6 +87,7 @@ static void leave_order(struct call *k)
     struct gateway_order *o = k->turn.order;
     struct turn *next;
 
+    call_dequeue(k);
     turn_end(&k->turn);
     while ((next = turn_next(o))) begin(CONTAINER_OF(next, struct call, turn));
 }
@@ -122,6 +124,7 @@ void call_answer(struct call *k, const struct gateway_reply *reply)
     struct rcbuf *entry = r->entry;
 
     if (!reply->failed) note_copies(k);
+    turn_note_reply(k->turn.order, reply, k->copies->front->self->now);
     leave_order(k);
     k->client = NULL;
     r->state = 0;
@@ -138,7 +141,7 @@ void call_refuse(struct call *k, enum outcome_kind kind)
 void call_submit_own(struct call *k, enum gateway_kind kind, struct rcbuf *entry)
 {
     nanos deadline = k->own.deadline;
-    bool reads = kind == GATEWAY_READ; /* behind what its connection wrote before */
+    bool reads = kind == GATEWAY_READ && !k->removes; /* behind what its connection wrote before */
 
     k->own = (struct gateway_request){.kind = kind,
                                       .entry = entry,
@@ -225,30 +228,40 @@ static u32 readers_of(const struct copies *c, const struct gateway_request *r)
     return r->level.kind == LEVEL_QUORUM ? c->majority : copies_readers(c);
 }
 
+/* Directly behind a request that succeeded it has as much time as a new one. */
+static void limit_held(struct call *k)
+{
+    const struct self *self = k->copies->front->self;
+    nanos timeout = self->config.request_timeout;
+    nanos deadline = turn_deadline(k->turn.order, k->held_until, timeout);
+
+    if (!k->client->deadline && deadline < self->now + timeout) k->client->deadline = deadline;
+}
+
 static void begin(struct call *k)
 {
     struct copies *c = k->copies;
     struct gateway_request *r = k->client;
     struct copy *at = copies_nearest(c);
-    bool writes = r->kind == GATEWAY_WRITE, looks = k->turn.looks || !writes;
+    bool writes = r->kind == GATEWAY_WRITE, looks = k->turn.looks || k->removes || !writes;
 
+    if (k->held_until) limit_held(k);
     copies_find_standins(c, c->front->self->now);
     if (!at && !looks) at = copies_standin(c);
     k->at = at ? at : &c->all[0];
     k->own.deadline = r->deadline;
     parts_touch(c->front->parts, c->front->partition);
-    bool is_refused = !at ||
-                      (looks &&
-                       !quorum_is(copies_in_reach(c, false, k->is_local && !writes), k->want)) ||
-                      (writes && !quorum_is(copies_in_reach(c, true, k->is_local), k->writes));
-    if (is_refused || r->kind == GATEWAY_WAIT) /* by the next turn, never inside this call */
+    k->is_refused = !at ||
+                    (looks &&
+                     !quorum_is(copies_in_reach(c, false, k->is_local && !writes), k->want)) ||
+                    (writes && !quorum_is(copies_in_reach(c, true, k->is_local), k->writes));
+    if (k->is_refused || r->kind == GATEWAY_WAIT) /* by the next turn, never inside this call */
         k->own.deadline = c->front->self->now;
-    if (!is_refused && k->sees)
-        call_see(k);
-    else if (!is_refused && k->turn.looks)
+    if (k->turn.changes) call_enqueue(k);
+    if (!k->is_refused && !k->sees && (k->turn.looks || k->removes))
         call_look(k);
     else
-        call_execute(k);
+        call_execute_in_order(k);
 }
 
 void copies_submit(struct copies *c, struct gateway_request *r)
@@ -282,18 +295,18 @@ void copies_submit(struct copies *c, struct gateway_request *r)
                        .writes = must_have,
                        .is_local = r->copies == COPIES_LOCAL_QUORUM && !removes_all,
                        .sees = sees,
+                       .removes = removes,
                        .hears_all = removes_all};
     bool goes_alone = sees && (want > 1 || !copies_sees_here(c, r->order));
-    k->turn = (struct turn){.order = r->order,
-                            .looks = sees ? goes_alone : removes || (!writes && want > 1)};
+    k->turn = (struct turn){.order = r->order, .looks = sees ? goes_alone : !writes && want > 1};
     k->turn.changes = sees || writes || !k->turn.looks;
     list_push(&c->calls, &k->link);
     r->call = k;
     r->state = REQUEST_SENT;
     if (turn_begin(&k->turn))
         begin(k);
-    else if (!r->deadline) /* it has no more time than others */
-        r->deadline = c->front->self->now + c->front->self->config.request_timeout;
+    else
+        k->held_until = c->front->self->now + c->front->self->config.request_timeout;
 }
 
 /* What is on its way goes on, and is nobody's. */

@@ -4,6 +4,8 @@
 #include "server/gateway/copies_internal.h"
 #include "server/gateway/program_order.h"
 
+enum call_stage { CALL_UNORDERED, CALL_QUEUED, CALL_READY, CALL_EXECUTING }; /* copies_order.c */
+
 /* A client's request. It outlives him until all others have answered. */
 struct call {
     struct copies *copies;
@@ -21,6 +23,13 @@ struct call {
     u64 waits_behind;  /* the epoch that was known when it began to */
     bool has_waited, has_asked_others;
     struct turn turn; /* looks: others have to agree on what it sees */
+    nanos
+        held_until; /* its deadline by the time of its submission, if it is held and has none of its own */
+    enum call_stage stage;
+    struct list queue_link;
+    u64 serial;      /* among the executed requests of its connection */
+    bool removes;    /* a write that first reads what a quorum has of its keys */
+    bool is_refused; /* too few replicas are in reach */
     u32 want, under_way;
     u32 writes;       /* so many have to have what it changes */
     u32 agreed;       /* so many saw the same, when what they had was put together */
@@ -87,6 +96,14 @@ void call_execute(struct call *k); /* one does */
 /* The client's own entry is at work: it is that request's until it is done. */
 bool call_has_entry(const struct call *k);
 void call_look(struct call *k); /* copies_looks.c */
+
+/* ---- copies_order.c ---- */
+
+void call_enqueue(struct call *k); /* behind the earlier requests of its connection */
+void call_execute_in_order(struct call *k);
+/* Its replica did nothing. False: a later request of its connection may have run, so it must not be retried. */
+bool call_may_change_replica(struct call *k);
+void call_dequeue(struct call *k); /* it is answered or cancelled */
 
 /* ---- copies_see.c ---- */
 

@@ -35,6 +35,7 @@ struct copies {
     struct ledgers *ledgers;     /* likewise, of a ledger */
     struct copy all[CORE_MEMBERS_MAX + 1 + STANDINS_MAX]; /* one may have left */
     u32 count;
+    u32 nearest;                 /* the place of the one that executed last */
     u64 map_epoch, epoch;        /* of the map, and of the partition in it */
     u64 fence_at;                /* who knows older members does not count on this node's replica */
     u32 reads, writes, majority; /* so many must agree, or have it */

@@ -16,7 +16,7 @@ static void end_look(struct call *k)
 {
     if (k->turn.changes) {
         k->want = k->writes;
-        call_execute(k);
+        call_execute_in_order(k);
     } else {
         k->told.bytes = buf_str(&k->reply);
         call_answer(k, &k->told);

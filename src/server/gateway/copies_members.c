@@ -296,18 +296,19 @@ static bool is_better(const struct copies *c, const struct copy *at, const struc
     return is_late(c, best) && !is_late(c, at);
 }
 
-/* This node's own, else one in its datacentre, else any in reach. */
+/* This node's own, else one in its datacentre, else any in reach. The choice stays until another one is better: a write supersedes only what
+ * its replica has seen, and pipelined requests overlap only at one replica. */
 struct copy *copies_nearest(struct copies *c)
 {
     struct copy *best = NULL;
 
     for (u32 i = 0; i < c->count; i++) {
-        struct copy *at = &c->all[(i + c->front->partition->near_turn) % c->count];
+        struct copy *at = &c->all[(i + c->nearest) % c->count];
         if (!at->in_new || at->lacks || !copies_is_in_reach(c, at)) continue;
         if (at->node == c->front->self->config.self) return at;
         if (!best || is_better(c, at, best)) best = at;
     }
-    if (best) c->front->partition->near_turn++;
+    if (best) c->nearest = (u32)(best - c->all);
     return best;
 }
 

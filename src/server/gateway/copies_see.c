@@ -19,6 +19,17 @@ bool copies_must_see(const struct copies *c, const struct gateway_request *r)
     return c->is_causal || (reads && level_has_memory(r->level));
 }
 
+static bool lacks_causes(struct part *part)
+{
+    struct ring_stats stats;
+    struct dots causes = {0};
+
+    bool lacks = ring_machine_stats(part_machine(part), &stats) &&
+                 ring_machine_waits_for(part_machine(part), &causes);
+    dots_done(&causes);
+    return lacks;
+}
+
 /* May it go out beside others of its connection? They run in their order at one copy alone. */
 bool copies_sees_here(const struct copies *c, const struct gateway_order *o)
 {
@@ -27,6 +38,7 @@ bool copies_sees_here(const struct copies *c, const struct gateway_order *o)
     struct dots mine = {0};
 
     if (!part || !at || at->node != c->front->self->config.self) return false;
+    if (c->is_causal && lacks_causes(part)) return false;
     if (!o || !o->saw.count) return true;
     ring_machine_clock(part_machine(part), &mine);
     bool has = dots_covers(&mine, &o->saw);
@@ -88,11 +100,12 @@ static void see_elsewhere(struct call *k)
     nanos now = c->front->self->now;
 
     k->tried |= 1u << (k->at - c->all);
-    struct copy *at = find_untried(k);
+    bool may_retry = call_may_change_replica(k);
+    struct copy *at = may_retry ? find_untried(k) : NULL;
     if (at) {
         k->at = at;
         see(k);
-    } else if (now >= k->gives_up_at) {
+    } else if (!may_retry || now >= k->gives_up_at) {
         copies_lack(c, &k->need);
         call_answer(k, &(struct gateway_reply){
                            .outcome = {.kind = OUTCOME_STALE, .number = OUTCOME_AGE_UNKNOWN},

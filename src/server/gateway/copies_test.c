@@ -76,7 +76,7 @@ TEST(copies, a_read_sees_what_its_connection_wrote_before_and_nothing_it_wrote_l
     CHECK(w.count == 6 && w.asked[5].kind == GATEWAY_WRITE);
     gateway_cancel(w.g, &last.req);
     gateway_cancel(w.g, &later.req);
-    CHECK(!order.held_count && !order.looks && !order.changes);
+    CHECK(!order.queues && !order.looks && !order.changes);
     world_close();
 }
 
@@ -462,6 +462,32 @@ TEST(copies, a_call_of_a_clients_session_is_that_call_at_its_replica)
     world_close();
 }
 
+/* The later one may have run at the replica that lacked something for the earlier one. */
+TEST(copies, a_causal_write_is_not_retried_behind_a_later_one)
+{
+    struct gateway_order order = {0};
+    struct buf is_behind = {0};
+    struct op first, second;
+
+    ring_open(3, 1, 2);
+    ring->is_causal = true;
+    say(&first, GATEWAY_WRITE, &order);
+    say(&second, GATEWAY_WRITE, &order);
+    turn(0);
+    CHECK_EQ(w.count, 2);
+    buf_append_u64(&is_behind, 0);
+    buf_append_u8(&is_behind, true);
+    buf_append_u32(&is_behind, 0);
+    reply(0, buf_str(&is_behind));
+    CHECK(first.done == 1 && strstr(first.reply, "STALE"));
+    reply(1, buf_str(&is_behind));
+    turn(0);
+    CHECK(!second.done && w.count == 3 && w.asked[2].at != 1); /* the last one is */
+    gateway_fail_all(w.g);
+    buf_done(&is_behind);
+    world_close();
+}
+
 /* Each element of a short command has its key and its dot in them. */
 TEST(copies, news_that_no_entry_takes_are_left_to_the_exchange)
 {
@@ -484,7 +510,8 @@ TEST(copies, news_that_no_entry_takes_are_left_to_the_exchange)
     world_close();
 }
 
-TEST_MAIN(RUN(copies, news_that_no_entry_takes_are_left_to_the_exchange),
+TEST_MAIN(RUN(copies, a_causal_write_is_not_retried_behind_a_later_one),
+          RUN(copies, news_that_no_entry_takes_are_left_to_the_exchange),
           RUN(copies, a_call_of_a_clients_session_is_that_call_at_its_replica),
           RUN(copies, tell_all_who_wait_when_their_partition_is_gone),
           RUN(copies, a_read_fetches_from_each_that_says_otherwise),

@@ -44,9 +44,11 @@ struct gateway_order {
     bool near_here; /* all of those at this node's own */
     bool lost;      /* what it has seen before is not known: its next such read is the leader's */
     /* copies.c: reads on which replicas agree, all others, and who waits for the other kind */
-    u32 looks, changes, held_count;
+    u32 looks, changes;
     u32 least_copies; /* that one of its writes had when it was answered; 0: there was none */
-    struct list held;
+    node_id executes_at; /* copies_order.c: the replica of its latest request */
+    struct order_queues *queues; /* program_order.h; NULL: no request is under way */
+    nanos answered_at; /* when one of them last succeeded: a held request's timeout runs from then */
     struct dots saw; /* where each replica has a log of its own: what it has seen and made. Its owner frees them */
 };
 

@@ -1,6 +1,8 @@
 /* See ledgers.h. */
 #include "server/gateway/ledgers_internal.h"
 
+#include "server/gateway/program_order.h"
+
 #ifdef QUORATE_LIAR /* tests/ledger/liar.c: a target of its own */
 bool liar_lets(struct ledgers *l, u8 to, struct buf *frame);
 void liar_fetched(struct buf *frame, size_t from);
@@ -182,8 +184,8 @@ void ledgers_answer_one(struct ledgers *l, struct asked *a, const struct gateway
 {
     struct gateway_request *r = a->client;
 
-    (void)l;
     if (r) {
+        if (a->number) turn_note_reply(r->order, reply, ledgers_self(l)->now);
         if (r->order && a->number && !a->kind) r->order->changes--;
         a->client = NULL;
         r->state = 0;
@@ -446,6 +448,9 @@ static void expire(struct ledgers *l, nanos now)
     LIST_EACH_SAFE(at, &l->queue)
     {
         struct asked *a = CONTAINER_OF(at, struct asked, link);
+        if (a->client && !a->client->deadline)
+            a->deadline = turn_deadline(a->client->order, a->deadline,
+                                        ledgers_self(l)->config.request_timeout);
         if (now >= a->deadline) refuse(l, a, OUTCOME_NO_QUORUM);
     }
     LIST_EACH_SAFE(at, &l->sent) /* only here and by an answer somebody leaves it */

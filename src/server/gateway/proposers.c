@@ -210,7 +210,7 @@ void proposers_cancel(struct proposers *p, struct gateway_request *r)
 void proposers_hasten(struct proposers *p, struct gateway_request *r, nanos deadline)
 {
     if (!r->asked) return;
-    r->asked->deadline = u64_min(r->asked->deadline, deadline);
+    r->deadline = r->asked->deadline = u64_min(r->asked->deadline, deadline);
     p->next = u64_min(p->next, deadline);
 }
 

@@ -32,6 +32,9 @@ void asked_leave_order(struct asked *a)
     while ((next = turn_next(o))) {
         struct asked *held = CONTAINER_OF(next, struct asked, turn);
         if (held->key) held->key->held--;
+        if (!held->client->deadline)
+            held->deadline = turn_deadline(o, held->deadline,
+                                           proposers_self(a->all)->config.request_timeout);
         asked_begin(held);
     }
 }
@@ -46,6 +49,7 @@ void asked_answer(struct asked *a, const struct gateway_reply *reply)
     if (chosen) chosen(a->context, !reply->failed && !reply->outcome.kind);
     if (!r) return;
     a->client = NULL;
+    turn_note_reply(a->turn.order, reply, proposers_self(a->all)->now);
     asked_leave_order(a);
     r->state = 0;
     r->asked = NULL;

@@ -398,7 +398,27 @@ TEST(proposers, keep_the_register_of_a_request_that_waits_for_its_turn)
     close_registers();
 }
 
-TEST_MAIN(RUN(moving, needs_more_than_half_of_an_even_number_of_members),
+TEST(proposers, a_held_request_has_its_time_from_the_answer_before_it)
+{
+    struct gateway_order order = {0};
+    struct op first, second;
+
+    open_registers();
+    submit_words(&first, GATEWAY_WRITE, &order, "incr", "a");
+    submit_words(&second, GATEWAY_READ, &order, "get", "b");
+    turn(0);
+    agree(0);
+    w.self.now += w.self.config.request_timeout; /* the acceptors take that long */
+    agree(3);
+    CHECK(first.done == 1 && !first.failed);
+    CHECK_EQ(second.done, 0);
+    agree(6);
+    CHECK_STR(str_of(second.reply), "$-1\r\n");
+    close_registers();
+}
+
+TEST_MAIN(RUN(proposers, a_held_request_has_its_time_from_the_answer_before_it),
+          RUN(moving, needs_more_than_half_of_an_even_number_of_members),
           RUN(forgetting, waits_for_each_member),
           RUN(proposers, take_a_state_that_is_none_for_no_answer),
           RUN(forgetting, asks_nobody_who_has_left_meanwhile),
