@@ -186,10 +186,12 @@ static bool send_merged(void *context, str key, str rows)
     struct restore_rows *r = context;
     struct buf *c = &r->command;
 
-    buf_append_text(c, key.len ? "*3\r\n" : "*4\r\n");
+    bool has_parts = key.len && ring_restore_has_new_rows(rows);
+    buf_append_text(c, key.len && !has_parts ? "*3\r\n" : "*4\r\n");
     restore_put_arg(c, key.len ? STR("Q.RESTORE") : STR("FUNCTION"));
     if (!key.len) restore_put_arg(c, STR("LOAD"));
     restore_put_arg(c, key.len ? key : STR("REPLACE"));
+    if (has_parts) restore_put_arg(c, STR("PARTS"));
     restore_put_arg(c, rows);
     return loader_put(r->loader, c);
 }

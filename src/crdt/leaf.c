@@ -3,10 +3,12 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "base/search.h"
+#include "crdt/times.h"
 
 #include <math.h>
 
 #define FMT            1
+#define FMT_TIMED      2
 #define HAS_LATER      1
 #define REGISTER_BYTES 28 /* at least */
 #define AMOUNT_BYTES   56
@@ -135,7 +137,7 @@ void leaf_forget_later(struct leaf *l, const struct dots *clock)
 
 /* ---- changes ---- */
 
-static void raise_floor(struct leaf_amount *a, struct dot by, u64 counter, union leaf_number sum)
+void leaf_raise_floor(struct leaf_amount *a, struct dot by, u64 counter, union leaf_number sum)
 {
     if (2 * counter <= a->floor_at || MUTANT(ring_removal_leaves_counts)) return;
     a->floor_at = 2 * counter;
@@ -147,7 +149,7 @@ void leaf_remove(struct leaf *l, struct dot by)
 {
     l->register_count = 0;
     for (u32 i = 0; i < l->amount_count; i++)
-        raise_floor(&l->amounts[i], by, l->amounts[i].dot.counter, l->amounts[i].sum);
+        leaf_raise_floor(&l->amounts[i], by, l->amounts[i].dot.counter, l->amounts[i].sum);
 }
 
 static struct leaf_amount *find_amount(struct leaf *l, u64 actor, u32 *at)
@@ -174,10 +176,13 @@ static void remove_amount_read(struct leaf *l, struct dot by, const struct dots 
             return; /* it came and went */
         a = insert_amount(l, at, *read);
     } else if (a->dot.counter < read->dot.counter) {
-        a->dot = read->dot;
-        a->sum = read->sum;
+        struct leaf_amount newer = *read;
+        newer.floor_at = a->floor_at;
+        newer.floor_by = a->floor_by;
+        newer.floor = a->floor;
+        *a = newer;
     }
-    raise_floor(a, by, read->dot.counter, read->sum);
+    leaf_raise_floor(a, by, read->dot.counter, read->sum);
 }
 
 void leaf_context(const struct leaf *l, const struct dots *my_clock, struct dots *out)
@@ -265,11 +270,24 @@ bool leaf_add_real(struct leaf *l, struct dot dot, double by)
 
 /* ---- bytes ---- */
 
+static void encode_times(const struct leaf_amount *a, struct buf *out)
+{
+    buf_append_u64(out, a->hlc);
+    buf_append_u8(out, (u8)a->mark_count);
+    for (u32 i = 0; i < a->mark_count; i++) {
+        buf_append_u64(out, a->marks[i].hlc);
+        buf_append_u64(out, a->marks[i].counter);
+        buf_append(out, &a->marks[i].sum, 8);
+    }
+}
+
 void leaf_encode(const struct leaf *l, struct buf *out)
 {
+    bool is_timed = leaf_has_times(l);
+
     assert(l->register_count <= UINT16_MAX);
     assert(l->amount_count <= UINT16_MAX);
-    buf_append_u8(out, FMT);
+    buf_append_u8(out, is_timed ? FMT_TIMED : FMT);
     buf_append_u8(out, l->later.count ? HAS_LATER : 0);
     buf_append_u16(out, (u16)l->register_count);
     buf_append_u16(out, (u16)l->amount_count);
@@ -290,6 +308,7 @@ void leaf_encode(const struct leaf *l, struct buf *out)
         buf_append_u64(out, a->floor_by.counter);
         buf_append(out, &a->sum, 8);
         buf_append(out, &a->floor, 8);
+        if (is_timed) encode_times(a, out);
     }
     if (l->later.count) dots_encode(&l->later, out);
 }
@@ -315,7 +334,24 @@ static bool read_register(struct reader *r, struct leaf *out)
     return true;
 }
 
-static bool read_amount(struct reader *r, struct leaf *out)
+static bool read_times(struct reader *r, struct leaf_amount *a)
+{
+    a->hlc = reader_u64(r);
+    a->mark_count = reader_u8(r);
+    if (a->mark_count > LEAF_MARKS_MAX || (a->mark_count && !a->hlc)) return false;
+    for (u32 i = 0; i < a->mark_count; i++) {
+        a->marks[i].hlc = reader_u64(r);
+        a->marks[i].counter = reader_u64(r);
+        a->marks[i].sum.whole = (i64)reader_u64(r);
+    }
+    for (u32 i = 0; i < a->mark_count; i++) {
+        struct leaf_mark next = leaf_mark_at(a, i + 1);
+        if (a->marks[i].hlc > next.hlc || a->marks[i].counter >= next.counter) return false;
+    }
+    return true;
+}
+
+static bool read_amount(struct reader *r, bool is_timed, struct leaf *out)
 {
     struct leaf_amount new = {0};
 
@@ -326,6 +362,7 @@ static bool read_amount(struct reader *r, struct leaf *out)
     new.floor_by.counter = reader_u64(r);
     new.sum.whole = (i64)reader_u64(r);
     new.floor.whole = (i64)reader_u64(r);
+    if (is_timed && !read_times(r, &new)) return false;
     if (r->bad || !new.dot.counter) return false;
     if (out->amount_count && out->amounts[out->amount_count - 1].dot.actor >= new.dot.actor)
         return false;
@@ -338,13 +375,14 @@ static err read_all(struct reader *r, struct leaf *out)
     u8 fmt = reader_u8(r), flags = reader_u8(r);
     u32 registers = reader_u16(r), amounts = reader_u16(r);
 
-    if (r->bad || fmt != FMT || (flags & ~HAS_LATER)) return ERR_MALFORMED;
+    if (r->bad || (fmt != FMT && fmt != FMT_TIMED) || (flags & ~HAS_LATER)) return ERR_MALFORMED;
     if ((size_t)registers * REGISTER_BYTES + (size_t)amounts * AMOUNT_BYTES > reader_left(r))
         return ERR_MALFORMED;
     for (u32 i = 0; i < registers; i++)
         if (!read_register(r, out)) return ERR_MALFORMED;
     for (u32 i = 0; i < amounts; i++)
-        if (!read_amount(r, out)) return ERR_MALFORMED;
+        if (!read_amount(r, fmt == FMT_TIMED, out)) return ERR_MALFORMED;
+    if (fmt == FMT_TIMED && !leaf_has_times(out)) return ERR_MALFORMED;
     if (!(flags & HAS_LATER)) return OK;
     err e = dots_decode(r, &out->later);
     return e ? e : out->later.count ? OK : ERR_MALFORMED; /* one way to write each leaf */

@@ -2,10 +2,12 @@
  * the one way to put two of them together. Every type is made of leaves under the same join; what a
  * client sees of them is a view (value.h) and decides nothing.
  *
- *     leaf     := fmt:u8=1 | flags:u8 | registers:u16 | amounts:u16
+ *     leaf     := fmt:u8 | flags:u8 | registers:u16 | amounts:u16
  *                 | registers * register | amounts * amount | [flag 1: later:dots]
  *     register := dot | hlc:u64 | len:u32 | value                        ascending by dot
  *     amount   := dot | floor_at:u64 | floor_by:dot | sum:8 | floor:8    ascending by actor
+ *                 | [fmt 2: hlc:u64 | count:u8 | count * mark]           fmt 1: no amount has a time
+ *     mark     := hlc:u64 | counter:u64 | sum:8                          ascending (times.h)
  *     dot      := actor:u64 | counter:u64
  *
  * A *register* is a value that was written; there are several where writers did not know of each
@@ -35,12 +37,29 @@ union leaf_number {
     double real;
 };
 
+#define LEAF_MARKS_MAX 8
+
+struct
+    leaf_mark { /* up to this counter, and by this time, an actor's increments came to this sum */
+    u64 hlc, counter;
+    union leaf_number sum;
+};
+
 struct leaf_amount {
     struct dot dot; /* its latest increment */
     u64 floor_at;
     struct dot floor_by; /* the SET or DEL; zero: there was none */
     union leaf_number sum, floor;
+    u64 hlc; /* of its latest increment; 0: that was made before level 3 */
+    u32 mark_count;
+    struct leaf_mark marks[LEAF_MARKS_MAX];
 };
+
+/* The amount's end is the mark behind its last one. */
+static inline struct leaf_mark leaf_mark_at(const struct leaf_amount *a, u32 at)
+{
+    return at < a->mark_count ? a->marks[at] : (struct leaf_mark){a->hlc, a->dot.counter, a->sum};
+}
 
 struct leaf { /* zero is what nobody ever wrote */
     struct leaf_register *registers;
@@ -80,6 +99,7 @@ void leaf_forget_later(struct leaf *l,
 
 /* All that is known here goes: registers, and what amounts have. */
 void leaf_remove(struct leaf *l, struct dot by);
+void leaf_raise_floor(struct leaf_amount *a, struct dot by, u64 counter, union leaf_number sum);
 void leaf_remove_seen(struct leaf *l, const struct dots *seen); /* registers alone */
 /* What whoever reads this leaf has seen: a later write of his may take it away. */
 void leaf_context(const struct leaf *l, const struct dots *my_clock, struct dots *out);

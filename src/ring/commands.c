@@ -188,7 +188,12 @@ void ring_open(struct ring_call *c, str key, struct ring_key *k)
 bool ring_open_for_write(struct ring_call *c, str key, u8 shape, struct ring_key *k)
 {
     ring_open(c, key, k);
-    if (k->had_type && !k->type) {
+    if (c->ring->has_generations) {
+        bool sets_string = shape == RING_STRING &&
+                           c->entry->flags & ENTRY_LATEST; /* voids older TTLs */
+        k->may_open = !k->type && !sets_string;
+        k->item_count = c->item_count;
+    } else if (k->had_type && !k->type) {
         ring_remove_ended(c, buf_str(&k->prefix), k->end_us);
         ring_key_close(c, k);
         ring_open(c, key, k);

@@ -19,10 +19,10 @@ static bool put(struct ring_call *c, struct ring_key *k, u8 shape, str element, 
     struct ring_element e;
 
     ring_load(c, buf_str(&k->prefix), shape, element, &e);
-    bool is_new = !leaf_exists(&e.leaf);
+    bool is_new = !ring_is_live(c, &e.leaf);
     struct dot dot = ring_next_dot(c->ring);
     leaf_remove(&e.leaf, dot);
-    leaf_write(&e.leaf, dot, c->entry->hlc, value);
+    leaf_write(&e.leaf, dot, ring_stamp(c), value);
     ring_change(c, &e, dot);
     ring_element_done(&e);
     return is_new;
@@ -81,14 +81,15 @@ void ring_remove_elements(struct ring_call *c)
     i64 removed = 0;
 
     if (!ring_open_for_write(c, c->argv[1], shape, &k)) return;
+    k.may_open = false;
     for (u32 i = 2; i < c->argc && !c->failed; i++) {
         struct ring_element e;
         ring_load(c, buf_str(&k.prefix), shape, c->argv[i], &e);
-        if (leaf_exists(&e.leaf)) {
+        if (leaf_exists(&e.leaf)) { /* a hidden one too: a renewal must not bring it back */
             struct dot dot = ring_next_dot(c->ring);
+            removed += ring_is_live(c, &e.leaf);
             leaf_remove(&e.leaf, dot);
             ring_change(c, &e, dot);
-            removed++;
         }
         ring_element_done(&e);
     }
@@ -154,6 +155,16 @@ double ring_score(const struct leaf *l)
     return written + leaf_sum_real(l);
 }
 
+static double live_score(const struct ring_call *c, const struct leaf *l)
+{
+    struct leaf live = {0};
+
+    ring_copy_live(c, l, &live);
+    double score = ring_score(&live);
+    leaf_done(&live);
+    return score;
+}
+
 static void add_to_score(struct ring_call *c, str amount, str member)
 {
     struct ring_key k;
@@ -164,17 +175,18 @@ static void add_to_score(struct ring_call *c, str amount, str member)
     if (!get_score(c, amount, &by)) return;
     if (!ring_open_for_write(c, c->argv[1], RING_ZSET, &k)) return;
     ring_load(c, buf_str(&k.prefix), RING_ZSET, member, &e);
-    double sum = ring_score(&e.leaf) + by;
+    double sum = live_score(c, &e.leaf) + by;
     if (sum != sum) {
         resp_error(&c->w, "ERR resulting score is not a number (NaN)");
     } else {
         struct dot dot = ring_next_dot(c->ring);
-        if (c->entry->flags & ENTRY_LATEST || isinf(sum) || !leaf_add_real(&e.leaf, dot, by)) {
+        if (c->entry->flags & ENTRY_LATEST || isinf(sum) ||
+            !ring_increment(c, &e, dot, (union leaf_number){.real = by})) {
             memcpy(bytes, &sum, 8);
             leaf_remove(&e.leaf, dot);
-            leaf_write(&e.leaf, dot, c->entry->hlc, str_from(bytes, 8));
+            leaf_write(&e.leaf, dot, ring_stamp(c), str_from(bytes, 8));
         }
-        resp_double(&c->w, ring_score(&e.leaf)); /* rounded as readers will have it */
+        resp_double(&c->w, live_score(c, &e.leaf)); /* rounded as readers will have it */
         ring_change(c, &e, dot);
     }
     ring_element_done(&e);
@@ -187,7 +199,7 @@ static bool has_other_score(struct ring_call *c, struct ring_key *k, str member,
 {
     struct ring_element e;
 
-    ring_load(c, buf_str(&k->prefix), RING_ZSET, member, &e);
+    ring_load_live(c, buf_str(&k->prefix), RING_ZSET, member, &e);
     bool has = leaf_exists(&e.leaf) && ring_score(&e.leaf) != score;
     ring_element_done(&e);
     return has;

@@ -1,4 +1,4 @@
-/* When keys end that several wrote who had not heard of each other. */
+/* When keys end that several wrote who had not heard of each other: ttl_test.c has what level 3 changes. */
 #include "base/bytes.h"
 #include "ring/ring_fixture.h"
 
@@ -139,10 +139,11 @@ TEST(ends, go_by_the_right_time_behind_a_stamp_from_the_future)
     ring_world_done(&w);
 }
 
-/* Node 3 has not heard of the end, and writes behind it. */
+/* At level 2, node 3 has not heard of the end, and writes behind it. */
 static void write_behind_an_end(struct ring_world *w, const char *old, const char *new)
 {
     ring_world_init(w, 1);
+    memset(w->apply_vers, ENTRY_APPLY_VER, sizeof w->apply_vers);
     ring_say(w, 0, old);
     ring_come_together(w);
     ring_say(w, 0, "EXPIRE k 10");
@@ -173,7 +174,7 @@ TEST(ends, an_end_takes_nothing_that_was_written_behind_it)
     }
 }
 
-/* Amounts have no time: docs/design/ring.md, Open. */
+/* Amounts of level 2 have no time, and its logs are replayed as they were applied. */
 TEST(ends, what_was_counted_behind_an_end_goes_with_the_key)
 {
     static const struct {

@@ -24,7 +24,7 @@ static bool has_vertex(struct ring_call *c, str prefix, str name)
 {
     struct ring_element e;
 
-    ring_load(c, prefix, RING_VERTEX, name, &e);
+    ring_load_live(c, prefix, RING_VERTEX, name, &e);
     bool is_there = leaf_exists(&e.leaf);
     ring_element_done(&e);
     return is_there;
@@ -36,11 +36,11 @@ static bool change(struct ring_call *c, str prefix, u8 shape, str name, bool add
     struct ring_element e;
 
     ring_load(c, prefix, shape, name, &e);
-    bool was_there = leaf_exists(&e.leaf);
+    bool was_there = ring_is_live(c, &e.leaf);
     if (was_there || adds) {
         struct dot dot = ring_next_dot(c->ring);
         leaf_remove(&e.leaf, dot);
-        if (adds) leaf_write(&e.leaf, dot, c->entry->hlc, STR(""));
+        if (adds) leaf_write(&e.leaf, dot, ring_stamp(c), STR(""));
         ring_change(c, &e, dot);
     }
     ring_element_done(&e);
@@ -73,7 +73,7 @@ static bool visit(void *context, str row, str value)
     str from = str_from(name.at + 2, from_len),
         to = str_from(from.at + from_len, name.len - 2 - from_len);
     bool is_ours = str_equal(from, e->vertex) || (e->both_ends && str_equal(to, e->vertex));
-    if (!is_ours || !leaf_exists(&e->leaf)) return true;
+    if (!is_ours || !ring_is_live(e->call, &e->leaf)) return true;
     str told = e->both_ends ? name : to;
     buf_append_u32(&e->found, (u32)told.len);
     buf_append_str(&e->found, told);

@@ -1,5 +1,5 @@
 /* Commands on keys of any type, and on all of them. */
-#include "ring/ring_internal.h"
+#include "ring/ttl.h"
 
 #include "base/bytes.h"
 #include "base/glob.h"
@@ -36,7 +36,11 @@ void ring_set_end(struct ring_call *c, struct ring_key *k, u64 end_us)
     struct ring_element about;
     u8 value[8];
 
-    if (!end_us && !k->end_us) return;
+    if (!end_us && !k->end_us && !k->has_deadline) return;
+    if (c->ring->has_generations) {
+        ttl_set(c, k, end_us ? end_us : TTL_NEVER);
+        return;
+    }
     put_u64(value, end_us ? end_us : UINT64_MAX);
     ring_load(c, buf_str(&k->prefix), RING_ABOUT, STR(""), &about);
     struct dot dot = ring_next_dot(c->ring);
@@ -100,7 +104,7 @@ void ring_persist(struct ring_call *c)
 
     ring_open(c, c->argv[1], &k);
     bool ends = k.type && k.end_us;
-    if (ends) ring_set_end(c, &k, 0);
+    if (k.type) ring_set_end(c, &k, 0);
     resp_integer(&c->w, ends);
     ring_key_close(c, &k);
 }
@@ -114,6 +118,7 @@ struct walk {
     struct buf last, key, items; /* the prefix that was looked at last; its key; replies */
     struct buf about_of, about;  /* a prefix, and what is known of its key */
     struct leaf leaf;
+    u64 horizon;          /* of that key, once `about` has been read and emptied */
     u64 found, count_max; /* keys, and after so many enough */
     struct buf rows;      /* prefixes of keys, for who writes behind the walk */
     bool is_enough;
@@ -149,12 +154,30 @@ static void note_about(struct walk *w, str prefix, str about)
     buf_append_str(&w->about, about);
 }
 
+/* The key's string, if it has one, is the first row behind its TTL records. */
+static void hide_expired(struct walk *w, str prefix, u8 shape)
+{
+    struct reader r = reader_of(buf_str(&w->about));
+    struct leaf about = {0};
+
+    if (!str_equal(buf_str(&w->about_of), prefix)) return;
+    if (w->about.len) {
+        if (leaf_decode(&r, &about)) w->call->failed = ERR_CORRUPT;
+        u64 string_hlc = shape == RING_STRING ? ring_written_at(&w->leaf) : 0;
+        w->horizon = ttl_view_of(&about, string_hlc, w->call->now_us).horizon;
+        buf_clear(&w->about);
+        leaf_done(&about);
+    }
+    leaf_hide_before(&w->leaf, w->horizon);
+}
+
 /* The key whose first element is in w->leaf. */
 static bool has_ended(struct walk *w, str prefix, u8 shape)
 {
     struct reader r = reader_of(buf_str(&w->about));
     struct leaf about = {0};
 
+    if (w->call->ring->has_generations) return false;
     if (w->with_ended || !str_equal(buf_str(&w->about_of), prefix)) return false;
     if (leaf_decode(&r, &about)) w->call->failed = ERR_CORRUPT;
     u64 end_us = ring_end_of(&about, shape == RING_STRING ? ring_written_at(&w->leaf) : 0);
@@ -191,6 +214,7 @@ static bool visit(void *context, str row, str value)
         return true;
     }
     if (leaf_decode(&r, &w->leaf)) w->call->failed = ERR_CORRUPT;
+    if (w->call->ring->has_generations) hide_expired(w, prefix, row.at[len]);
     if (!ring_shows(row.at[len], &w->leaf)) return !w->call->failed;
     set_last(w, prefix);
     if (is_of_type(w, row.at[len]) && !has_ended(w, prefix, row.at[len])) take_key(w, prefix);

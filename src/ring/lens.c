@@ -17,7 +17,7 @@
 struct lens {
     struct scratch *keys;
     struct {
-        u64 hash, changes;
+        u64 hash, changes, horizon;
     } known[KNOWN]; /* keys, by hash, and how many changes there had been */
 };
 
@@ -109,6 +109,7 @@ static bool copy_row(void *context, str row, str value)
 
     if (row.at[k->prefix] != k->type) return true;
     if (leaf_decode(&r, &k->leaf)) k->call->failed = ERR_CORRUPT;
+    leaf_hide_before(&k->leaf, k->call->horizon);
     if (!leaf_exists(&k->leaf)) return !k->call->failed;
     if (k->type == RING_SKETCH) {
         struct buf sketch = {0};
@@ -240,10 +241,15 @@ static void copy_keys(struct ring_call *c, const struct redis_command *cmd, bool
 
     while (command_next_key(&k, &at) && !c->failed) {
         u64 hash = hash64(c->argv[at].at, c->argv[at].len);
+        struct ring_key key;
+        ring_open(c, c->argv[at], &key);
+        buf_done(&key.prefix);
         bool is_known = r->lens->known[hash % KNOWN].hash == hash &&
+                        r->lens->known[hash % KNOWN].horizon == c->horizon &&
                         r->lens->known[hash % KNOWN].changes == r->changes;
         if (!is_known || anew) copy_key(c, r->lens, c->argv[at]);
         r->lens->known[hash % KNOWN].hash = hash;
+        r->lens->known[hash % KNOWN].horizon = c->horizon;
         r->lens->known[hash % KNOWN].changes = r->changes;
     }
 }

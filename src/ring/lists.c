@@ -168,6 +168,11 @@ static struct piece *piece_at(const struct list_view *v, u32 i)
     return &right->pieces[right->order[i - left->count]];
 }
 
+static bool is_live(const struct list_view *v, const struct piece *p)
+{
+    return !p->is_anchor && p->hlc >= v->call->horizon;
+}
+
 static str text_of(const struct list_view *v, const struct piece *p)
 {
     return str_from(buf_bytes(&v->texts) + p->at, p->len);
@@ -180,7 +185,7 @@ void ring_list_each(struct ring_call *c, str prefix, ring_text_fn fn, void *cont
     view_open(c, prefix, &v);
     for (u32 i = 0; i < view_count(&v) && !c->failed; i++) {
         const struct piece *p = piece_at(&v, i);
-        if (!p->is_anchor) fn(context, text_of(&v, p));
+        if (is_live(&v, p)) fn(context, text_of(&v, p));
     }
     view_done(&v);
 }
@@ -266,11 +271,12 @@ static struct one_tail *know_tail(struct ring_call *c, str prefix)
     struct one_tail *t = list_tail_of(c->ring, prefix);
     struct list_view v;
 
-    if (t->is_known) return t;
+    if (t->is_known && t->horizon == c->horizon) return t;
     view_open(c, prefix, &v);
     t->is_known = !c->failed;
+    t->horizon = c->horizon;
     t->length = 0;
-    for (u32 i = 0; i < view_count(&v); i++) t->length += !piece_at(&v, i)->is_anchor;
+    for (u32 i = 0; i < view_count(&v); i++) t->length += is_live(&v, piece_at(&v, i));
     for (u32 i = 0; i < 2; i++) look_at_side(&v.sides[i], &t->sides[i]);
     view_done(&v);
     return t;
@@ -289,7 +295,7 @@ static void put(struct ring_call *c, str prefix, bool is_right, const struct seq
     make_value(p, anchor, text, &value);
     ring_load(c, prefix, RING_LIST, str_from(name, sizeof name), &e);
     leaf_remove(&e.leaf, dot);
-    leaf_write(&e.leaf, dot, c->entry->hlc, buf_str(&value));
+    leaf_write(&e.leaf, dot, ring_stamp(c), buf_str(&value));
     ring_change(c, &e, dot);
     ring_element_done(&e);
     buf_done(&value);
@@ -331,7 +337,7 @@ static i64 choose(struct list_view *v, i64 wanted, str text)
 
     for (u32 i = 0; i < count && found < most; i++) {
         struct piece *p = piece_at(v, wanted < 0 ? count - 1 - i : i);
-        p->goes = !p->is_anchor && str_equal(text_of(v, p), text);
+        p->goes = is_live(v, p) && str_equal(text_of(v, p), text);
         found += p->goes;
     }
     return found;
@@ -352,7 +358,7 @@ void ring_list_anchor(struct ring_call *c, struct ring_element *e)
     buf_append(&value, e->leaf.registers[0].value.at, HEAD_BYTES);
     buf_bytes(&value)[0] = true;
     leaf_remove(&e->leaf, dot);
-    leaf_write(&e->leaf, dot, c->entry->hlc, buf_str(&value));
+    leaf_write(&e->leaf, dot, ring_stamp(c), buf_str(&value));
     ring_change(c, e, dot);
     buf_done(&value);
 }

@@ -1,5 +1,5 @@
 /* The replica as src/part sees it. */
-#include "ring/ring_internal.h"
+#include "ring/ttl.h"
 
 #include "base/hash.h"
 #include "base/mem.h"
@@ -8,6 +8,7 @@
 
 #define FMT        2  /* 1: without what settled last */
 #define FMT_AHEAD  3  /* behind a stamp from the future */
+#define FMT_TTL    4  /* as FMT_AHEAD, with has_generations */
 #define NODE_SHIFT 44 /* an actor is a node, and 44 bits of chance */
 
 /* Stamps may be ahead of the time they tell (docs/design/time.md). Commands see that time alone: other replicas' stamps are ahead by other amounts. */
@@ -29,6 +30,7 @@ static void machine_free(struct machine *m)
 
     ring_work_free(r);
     cleared_free(r);
+    hidden_free(r);
     lens_free(r->lens);
     lens_free(r->functions);
     ring_tails_free(r->tails);
@@ -51,8 +53,9 @@ static void state_encode(const struct machine *m, struct buf *out)
     const u64 numbers[] = {r->hlc,         r->term,    r->actor,     r->keys, r->abouts,
                            r->collections, r->indexed, r->expecting, r->fence};
 
-    buf_append_u8(out, ahead_us(m) ? FMT_AHEAD : FMT);
-    if (ahead_us(m)) buf_append_u64(out, ahead_us(m));
+    u8 fmt = r->has_generations ? FMT_TTL : ahead_us(m) ? FMT_AHEAD : FMT;
+    buf_append_u8(out, fmt);
+    if (fmt >= FMT_AHEAD) buf_append_u64(out, ahead_us(m));
     for (u32 i = 0; i < ARRAY_LEN(numbers); i++) buf_append_u64(out, numbers[i]);
     dots_encode(&r->clock, out);
     dots_encode(&r->stable, out);
@@ -83,13 +86,16 @@ static err state_decode(struct machine *m, str bytes)
     ring_tails_free(r->tails);
     r->tails = NULL;
     cleared_free(r);
+    hidden_free(r);
+    r->has_generations = false;
     lens_free(r->functions);
     r->functions = NULL;
     sums_decode(r, &(struct reader){0}, true);
     if (!bytes.len) return OK;
     u8 fmt = reader_u8(&in);
-    if (!fmt || fmt > FMT_AHEAD) return ERR_UNSUPPORTED;
-    if (fmt == FMT_AHEAD) stamped_of(m)->ahead_us = reader_u64(&in);
+    if (!fmt || fmt > FMT_TTL) return ERR_UNSUPPORTED;
+    r->has_generations = fmt == FMT_TTL;
+    if (fmt >= FMT_AHEAD) stamped_of(m)->ahead_us = reader_u64(&in);
     for (u32 i = 0; i < ARRAY_LEN(numbers); i++) *numbers[i] = reader_u64(&in);
     if (ahead_us(m) > hlc_us(r->hlc)) return ERR_CORRUPT;
     err e = dots_decode(&in, &r->clock);
@@ -178,6 +184,7 @@ static err apply(struct machine *m, const struct entry *e, u64 ver, struct buf *
     r->has_put_off = false;
     if (ring_works(r)) return ring_work_go_on(r, out);
     r->hlc = u64_max(r->hlc, e->hlc);
+    if (!r->has_generations && e->apply_ver >= ENTRY_APPLY_VER_2) ttl_enable(r);
     if (e->op == ENTRY_TICK && entry_tells_ahead(e->body, &ahead))
         stamped_of(m)->ahead_us = u64_min(ahead, hlc_us(r->hlc));
     if (e->op == ENTRY_TICK || e->op == ENTRY_EVICT) return OK; /* they have no chance in them */
@@ -293,6 +300,8 @@ bool ring_machine_stats(const struct machine *m, struct ring_stats *out)
     if (m->ops != &ring_ops) return false;
     *out = (struct ring_stats){
         .keys = r->keys, .indexed = r->indexed, .expecting = r->expecting, .abouts = r->abouts};
+    out->is_unsettled = r->indexed || r->expecting ||
+                        (r->has_generations && r->abouts && !dots_covers(&r->stable, &r->clock));
     return true;
 }
 

@@ -95,7 +95,7 @@ static void mend_row(struct ring_call *c, str row, const struct leaf *theirs, bo
     struct ring_key k;
     struct ring_element mine;
 
-    ring_key_open(c, str_from(row.at, ring_prefix_of(row)), &k);
+    ring_key_open_stored(c, str_from(row.at, ring_prefix_of(row)), &k);
     ring_load_row(c, row, &mine);
     if (in_place) leaf_clear(&mine.leaf);
     leaf_join(&mine.leaf, &nothing, NULL, theirs, &nothing);

@@ -207,7 +207,7 @@ static void join_sound(struct ring_call *c, const struct news *n, const struct r
         c->ring->keys += (u64)(i64)join_element(c, n, i->row, theirs, &i->own);
         return;
     }
-    ring_key_open(c, str_from(i->row.at, ring_prefix_of(i->row)), &k);
+    ring_key_open_stored(c, str_from(i->row.at, ring_prefix_of(i->row)), &k);
     if (i->kind == ITEM_REMOVAL) {
         removals_join(c, i);
         dots_join(&c->ring->clock, &i->own);
@@ -246,7 +246,7 @@ static void join_absent(struct ring_call *c, const struct news *n, str row)
     static const struct dots none;
     struct ring_key k;
 
-    ring_key_open(c, str_from(row.at, ring_prefix_of(row)), &k);
+    ring_key_open_stored(c, str_from(row.at, ring_prefix_of(row)), &k);
     (void)join_element(c, n, row, &nothing, &none);
     ring_key_close(c, &k);
 }

@@ -3,6 +3,9 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "ring/news_internal.h"
+#include "ring/ttl.h"
+
+#include <stdlib.h>
 
 #define ROWS_BYTES  (64 * KIB) /* of one command */
 #define CHANCE_BITS 44
@@ -15,6 +18,8 @@ struct ring_restore {
     struct buf items, key;
     struct list_rows *list; /* of that key; NULL: it has been no list so far */
     struct leaf leaf;
+    u64 limits[TTL_LIMITS_MAX]; /* of that key's TTL records */
+    u32 limit_count;
 };
 
 struct ring_restore *ring_restore_new(u64 chance, ring_restore_fn fn, void *context)
@@ -68,6 +73,53 @@ static err put_row(struct ring_restore *r, str row, const struct leaf *l, const 
     return r->items.len < ROWS_BYTES ? OK : send(r);
 }
 
+static int earlier_first(const void *a, const void *b)
+{
+    const struct leaf_mark *x = a, *y = b;
+    return x->hlc < y->hlc ? -1 : x->hlc > y->hlc;
+}
+
+/* What was added from mark to mark, with the time of the later one. Returns how many. */
+static u32 list_increments(const struct leaf *l, bool is_real, struct leaf_mark *out)
+{
+    u32 count = 0;
+
+    for (u32 i = 0; i < l->amount_count; i++) {
+        const struct leaf_amount *a = &l->amounts[i];
+        union leaf_number before = a->floor;
+        for (u32 k = 0; k <= a->mark_count; k++) {
+            const struct leaf_mark mark = leaf_mark_at(a, k);
+            if (2 * mark.counter <= a->floor_at) continue;
+            out[count].hlc = u64_max(mark.hlc, 1);
+            if (is_real)
+                out[count++].sum.real = mark.sum.real - before.real;
+            else
+                out[count++].sum.whole = (i64)((u64)mark.sum.whole - (u64)before.whole);
+            before = mark.sum;
+        }
+    }
+    return count;
+}
+
+/* The increments of all actors become those of one, and stay on their sides of the key's deadlines. */
+static void add_timed(struct ring_restore *r, bool is_real, struct leaf *new, struct dots *own)
+{
+    static const struct dots none;
+    struct leaf_mark *all = mem_zalloc_array((size_t)r->leaf.amount_count * (LEAF_MARKS_MAX + 1),
+                                             sizeof *all);
+    struct leaf_timing timing = {
+        .limits = r->limits, .limit_count = r->limit_count, .stable = &none};
+    u32 count = list_increments(&r->leaf, is_real, all);
+
+    qsort(all, count, sizeof *all, earlier_first);
+    for (u32 i = 0; i < count; i++) {
+        struct dot dot = {r->actor, r->counter + 1};
+        timing.hlc = all[i].hlc;
+        if (leaf_add_timed(new, dot, all[i].sum, is_real, &timing)) dots_add(own, next_dot(r));
+    }
+    mem_free(all);
+}
+
 /* Every value under a dot of its own; of what was added the sum. */
 static err put_renamed(struct ring_restore *r, str row, u8 shape)
 {
@@ -80,7 +132,9 @@ static err put_renamed(struct ring_restore *r, str row, u8 shape)
         leaf_write(&new, dot, l->registers[i].hlc, l->registers[i].value);
         dots_add(&own, dot);
     }
-    if (l->amount_count) {
+    if (leaf_has_times(l)) {
+        add_timed(r, shape == RING_ZSET, &new, &own);
+    } else if (l->amount_count) {
         struct dot dot = next_dot(r);
         if (shape == RING_ZSET) {
             bool is_finite = leaf_add_real(&new, dot, leaf_sum_real(l));
@@ -153,9 +207,11 @@ err ring_restore_row(struct ring_restore *r, str row, str value)
         if (e) return e;
         buf_clear(&r->prefix);
         buf_append(&r->prefix, row.at, prefix);
+        r->limit_count = 0;
     }
     u8 shape = row.at[prefix];
     if (ring_is_gone_row(row)) return OK;
+    if (shape == RING_ABOUT) r->limit_count = ttl_limits_of(&r->leaf, r->limits);
     if (shape == RING_FUNCTION) return put_library(r);
     if (shape == RING_LIST) {
         if (!r->list) r->list = list_rows_new();
@@ -166,6 +222,22 @@ err ring_restore_row(struct ring_restore *r, str row, str value)
 }
 
 err ring_restore_end(struct ring_restore *r) { return end_key(r); }
+
+bool ring_restore_has_new_rows(str rows)
+{
+    struct reader in = reader_of(rows);
+    struct ring_item i = {0};
+    struct leaf leaf = {0};
+    bool has = false;
+
+    while (!has && reader_left(&in) && !ring_next_item(&in, &i)) {
+        struct reader value = reader_of(i.value);
+        has = i.kind == ITEM_ELEMENT && !leaf_decode(&value, &leaf) && ttl_is_new_row(i.row, &leaf);
+    }
+    dots_done(&i.own);
+    leaf_done(&leaf);
+    return has;
+}
 
 /* ---- a replica that is told ---- */
 
@@ -185,7 +257,7 @@ static bool is_own(const struct ring_item *i, const struct leaf *l)
     for (u32 k = 0; k < i->own.count; k++) is &= is_run(&i->own.runs[k]);
     for (u32 k = 0; k < l->register_count; k++) is &= dots_has(&i->own, l->registers[k].dot);
     for (u32 k = 0; k < l->amount_count; k++) is &= dots_has(&i->own, l->amounts[k].dot);
-    return is && dots_count(&i->own) == l->register_count + l->amount_count;
+    return is && (leaf_has_times(l) || dots_count(&i->own) == l->register_count + l->amount_count);
 }
 
 static bool may_restore(const struct ring_item *i, str prefix, struct leaf *l)
@@ -198,7 +270,7 @@ static bool may_restore(const struct ring_item *i, str prefix, struct leaf *l)
            is_own(i, l) && ring_is_of_shape(i->row, l);
 }
 
-void ring_q_restore(struct ring_call *c)
+static void restore_rows(struct ring_call *c, str rows)
 {
     struct buf prefix = {0};
     struct leaf leaf = {0};
@@ -207,7 +279,7 @@ void ring_q_restore(struct ring_call *c)
 
     ring_prefix(c->argv[1], &prefix);
     for (u32 pass = 0; pass < 2 && is_whole; pass++) { /* all of them, or none */
-        struct reader r = reader_of(c->argv[2]);
+        struct reader r = reader_of(rows);
         while (reader_left(&r) && is_whole && !c->failed) {
             is_whole = !ring_next_item(&r, &i) && may_restore(&i, buf_str(&prefix), &leaf);
             if (pass && is_whole) ring_join_item(c, &i);
@@ -221,4 +293,22 @@ void ring_q_restore(struct ring_call *c)
     dots_done(&i.own);
     leaf_done(&leaf);
     buf_done(&prefix);
+}
+
+/* Q.RESTORE key rows, or from level 3 on Q.RESTORE key PARTS part...: older programs refuse that. */
+void ring_q_restore(struct ring_call *c)
+{
+    struct buf rows = {0};
+    bool has_parts = c->argc > 3;
+
+    if (has_parts && !str_is_word(c->argv[2], "parts")) {
+        resp_error(&c->w, "ERR syntax error");
+        return;
+    }
+    for (u32 i = has_parts ? 3 : 2; i < c->argc; i++) buf_append_str(&rows, c->argv[i]);
+    if (!c->ring->has_generations && (has_parts || ring_restore_has_new_rows(buf_str(&rows))))
+        resp_error(&c->w, "ERR these rows need format level 3: quorate version raise");
+    else
+        restore_rows(c, buf_str(&rows));
+    buf_done(&rows);
 }

@@ -14,11 +14,13 @@ struct sink {
 
 static void restore_key(struct sink *s, str key, str rows)
 {
-    const str argv[] = {STR("Q.RESTORE"), key, rows};
+    bool has_parts = ring_restore_has_new_rows(rows);
+    const str argv[] = {STR("Q.RESTORE"), key, has_parts ? STR("PARTS") : rows, rows};
     struct buf news = {0};
     str told;
 
-    str reply = spread_open(ring_do(s->to, &s->to->nodes[s->node], true, argv, 3), &told);
+    str reply = spread_open(ring_do(s->to, &s->to->nodes[s->node], true, argv, 3 + has_parts),
+                            &told);
     CHECK_STR(reply, "+OK\r\n");
     buf_append_str(&news, told);
     for (u32 i = 0; i < RING_NODES && s->spreads; i++)
@@ -121,6 +123,59 @@ TEST(restore, brings_every_type_back_however_often_it_is_sent)
     ring_come_together(&to);
     CHECK_STR(ring_say(&to, 0, "SISMEMBER set x"), ":0\r\n");
     CHECK_EQ(ring_digest(&to, 0), ring_digest(&to, 2));
+    ring_world_done(&from);
+    ring_world_done(&to);
+}
+
+TEST(restore, keeps_increments_on_their_sides_of_a_deadline)
+{
+    struct ring_world from, to;
+    struct sink s = {.to = &to, .times = 1, .spreads = true};
+
+    ring_world_init(&from, 1);
+    ring_world_init(&to, 2);
+    for (u32 i = 0; i < 4; i++) {
+        ring_say(&from, i % 2, i < 2 ? "INCRBY k 100" : "INCR k");
+        ring_come_together(&from);
+        if (i != 1) continue;
+        ring_say(&from, 0, "EXPIRE k 1");
+        to.now_us = from.now_us += 2000000;
+    }
+    restore(&from, &s);
+    CHECK_STR(ring_say(&to, 2, "GET k"), "$1\r\n2\r\n");
+    ring_world_done(&from);
+    ring_world_done(&to);
+}
+
+static bool is_refused(void *context, str key, str rows)
+{
+    struct ring_world *to = context;
+    const str argv[] = {STR("Q.RESTORE"), key, STR("PARTS"), rows};
+
+    CHECK(ring_restore_has_new_rows(rows));
+    CHECK(ring_do(to, &to->nodes[0], true, argv, 4).at[0] == '-');
+    CHECK_EQ(ring_row_bytes(to, 0), 0);
+    return true;
+}
+
+TEST(restore, brings_no_rows_of_level_3_to_level_2)
+{
+    const u64 all = STORE_EXACT | UINT64_MAX >> 1;
+    struct ring_world from, to;
+    struct ring_restore *r = ring_restore_new(1, is_refused, &to);
+    struct buf next = {0};
+    bool more;
+
+    ring_world_init(&from, 1);
+    ring_world_init(&to, 2);
+    to.apply_vers[0] = ENTRY_APPLY_VER;
+    ring_say(&from, 0, "INCR k");
+    CHECK_OK(
+        store_scan_keys(from.nodes[0].store, 7, STR(""), STR(""), all, put_row, r, &next, &more));
+    CHECK_OK(ring_restore_end(r));
+    CHECK_EQ(to.nodes[0].index, 1);
+    ring_restore_free(r);
+    buf_done(&next);
     ring_world_done(&from);
     ring_world_done(&to);
 }
@@ -246,7 +301,9 @@ TEST(restore, takes_no_row_that_is_none_of_its_type)
     ring_world_done(&w);
 }
 
-TEST_MAIN(RUN(restore, takes_no_row_that_is_none_of_its_type),
+TEST_MAIN(RUN(restore, keeps_increments_on_their_sides_of_a_deadline),
+          RUN(restore, brings_no_rows_of_level_3_to_level_2),
+          RUN(restore, takes_no_row_that_is_none_of_its_type),
           RUN(restore, takes_no_dot_behind_which_there_is_none),
           RUN(restore, brings_every_type_back_however_often_it_is_sent),
           RUN(restore, takes_no_dots_of_a_node))

@@ -26,8 +26,9 @@ struct ring_world {
     struct ring_node nodes[RING_NODES];
     struct prng chance;
     u64 now_us;
-    u8 flags;  /* of entries */
-    u32 rests; /* of entries that took longer than a turn */
+    u8 flags;                  /* of entries */
+    u8 apply_vers[RING_NODES]; /* that each node stamps */
+    u32 rests;                 /* of entries that took longer than a turn */
     struct resp_parser words;
     struct buf line, out, news;
 };
@@ -66,6 +67,7 @@ static inline void ring_world_init(struct ring_world *w, u64 seed)
     resp_parser_init(&w->words, 64 * MIB, 0);
     for (u32 i = 0; i < RING_NODES; i++) {
         w->nodes[i].id = i + 1;
+        w->apply_vers[i] = ENTRY_APPLY_VER_MAX;
         ring_node_open(&w->nodes[i]);
     }
 }
@@ -122,7 +124,7 @@ static inline str ring_do(struct ring_world *w, struct ring_node *n, bool writes
     bool need_tick;
 
     entry_encode_command(0, argv, argc, &body);
-    struct entry e = {.apply_ver = ENTRY_APPLY_VER,
+    struct entry e = {.apply_ver = w->apply_vers[n->id - 1],
                       .op = ENTRY_COMMAND,
                       .flags = w->flags,
                       .hlc = hlc_from_us(++w->now_us),

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "auth/auth.h"
+#include "crdt/times.h"
 #include "crdt/value.h"
 #include "kv/redis/command.h"
 #include "merkle/merkle.h"
@@ -35,6 +36,8 @@ struct ring {
     u64 actor; /* who makes dots in this term */
     u64 fence; /* the newest epoch of its members that it was told */
     u64 lacks; /* not 0: what was acknowledged here is lost, and has not all come again */
+    /* TTLs follow the rules of level 3 (ttl.h). Set for ever by the first entry or row of that level. */
+    bool has_generations;
     struct dots clock;
     struct dots
         owed; /* not empty: causes of what is here that may have yet to come; nothing is shown until then */
@@ -70,6 +73,7 @@ struct ring {
     } latest;
     struct lens *lens;
     struct ring_cleared *cleared; /* cleared.c; NULL: no large key has gone */
+    struct ring_hidden *hidden;   /* hidden.c; NULL: no large key has hidden rows */
     struct ring_work *work;       /* long.c; NULL: no entry has been long yet */
     struct ring_tails *tails;     /* tails.c */
     struct lens
@@ -100,7 +104,14 @@ struct ring_call { /* a command at work */
     u32 item_count;
     bool may_write;          /* it is an entry of the log */
     const struct dots *lost; /* rows expect these no longer; NULL: they do */
+    u64 horizon; /* of the key that was opened last: earlier writes are hidden (ttl.h) */
 };
+
+/* The timestamp of a write to that key. */
+static inline u64 ring_stamp(const struct ring_call *c)
+{
+    return u64_max(c->entry->hlc, c->horizon);
+}
 
 /* ---- rows.c: keys and elements ----
  *
@@ -116,6 +127,11 @@ struct ring_key {
     u8 type;           /* a shape; 0: there is no such key */
     u64 end_us;        /* 0: never */
     bool had_type;     /* when it was opened, whether it had ended or not */
+    bool has_deadline; /* some generation has one, also if `end_us` is 0 */
+    u64 string_hlc;    /* as in struct ttl_view */
+    /* A write found no live key. If the call has more items than this when the key is closed, it has opened a generation. */
+    bool may_open;
+    u32 item_count;
 };
 
 void ring_prefix(str key, struct buf *out);
@@ -129,6 +145,8 @@ u64 ring_end_of(const struct leaf *about, u64 since);
 u64 ring_written_at(const struct leaf *string); /* `since`; of other types it is 0 */
 /* What is known of a key, and whether it was counted; ring_key_close counts it anew. */
 void ring_key_open(struct ring_call *c, str prefix, struct ring_key *k);
+void ring_key_open_stored(struct ring_call *c, str prefix,
+                          struct ring_key *k); /* without a look at TTLs */
 void ring_key_close(struct ring_call *c, struct ring_key *k);
 /* There are no rows of other types: this one says alone whether its key is there. */
 bool ring_is_lone_string(const struct ring *r, str row);
@@ -145,6 +163,13 @@ struct ring_element {
 bool ring_shows(u8 shape, const struct leaf *l);
 void ring_load(struct ring_call *c, str prefix, u8 shape, str element, struct ring_element *e);
 void ring_load_row(struct ring_call *c, str row, struct ring_element *e);
+/* Without its hidden writes: for reading only. */
+void ring_load_live(struct ring_call *c, str prefix, u8 shape, str element, struct ring_element *e);
+void ring_copy_live(const struct ring_call *c, const struct leaf *l, struct leaf *out);
+static inline bool ring_is_live(const struct ring_call *c, const struct leaf *l)
+{
+    return c->horizon ? leaf_has_since(l, c->horizon) : leaf_exists(l);
+}
 void ring_store(struct ring_call *c, struct ring_element *e);
 void ring_element_done(struct ring_element *e);
 /* Something of it goes when all replicas have what it knows of. Who has it by a change finds it by that in the index; a row that expects more,
@@ -335,6 +360,9 @@ void ring_set_end(struct ring_call *c, struct ring_key *k,
                   u64 end_us);                               /* 0: it has none any more */
 void ring_keep_end(struct ring_call *c, struct ring_key *k); /* of a string that was written anew */
 bool ring_add(struct ring_call *c, struct ring_element *e, i64 by); /* and reply */
+/* ttl.c: to the element's amount, which is real in a sorted set. False: see leaf_add_real. */
+bool ring_increment(struct ring_call *c, struct ring_element *e, struct dot dot,
+                    union leaf_number by);
 double ring_score(const struct leaf *l);
 
 /* ---- the handlers ---- */

@@ -1,4 +1,4 @@
-#include "ring/ring_internal.h"
+#include "ring/ttl.h"
 
 #include "base/bytes.h"
 #include "base/mem.h"
@@ -84,6 +84,18 @@ void ring_load(struct ring_call *c, str prefix, u8 shape, str element, struct ri
     buf_done(&row);
 }
 
+void ring_load_live(struct ring_call *c, str prefix, u8 shape, str element, struct ring_element *e)
+{
+    ring_load(c, prefix, shape, element, e);
+    leaf_hide_before(&e->leaf, c->horizon);
+}
+
+void ring_copy_live(const struct ring_call *c, const struct leaf *l, struct leaf *out)
+{
+    leaf_copy(out, l);
+    leaf_hide_before(out, c->horizon);
+}
+
 static void count_row(struct ring *r, str row, int by)
 {
     u8 shape = row.at[ring_prefix_of(row)];
@@ -96,9 +108,7 @@ static void count_row(struct ring *r, str row, int by)
 bool ring_never_ends(const struct leaf *about)
 {
     for (u32 i = 0; i < about->register_count; i++)
-        if (about->registers[i].value.len != 8 ||
-            get_u64(about->registers[i].value.at) != UINT64_MAX)
-            return false;
+        if (ttl_record_of(&about->registers[i], 0).deadline_us != TTL_NEVER) return false;
     return about->register_count != 0;
 }
 
@@ -141,6 +151,8 @@ void ring_store(struct ring_call *c, struct ring_element *e)
 
     r->changes++;
     latest_note(r, row);
+    if (!r->has_generations && ttl_is_new_row(row, &e->leaf)) ttl_enable(r);
+    if (r->hidden) hidden_note_write(r, row);
     if (e->had_later != has_later) ring_mark(c, row, ring_is_unsettled(row, &e->leaf));
     e->had_later = has_later;
     if (e->had_row != has_row) count_row(r, row, has_row ? 1 : -1);
@@ -275,18 +287,40 @@ bool ring_is_lone_string(const struct ring *r, str row)
            ring_prefix_of(row) + 1 == row.len;
 }
 
-void ring_key_open(struct ring_call *c, str prefix, struct ring_key *k)
+void ring_key_open_stored(struct ring_call *c, str prefix, struct ring_key *k)
 {
+    c->horizon = 0;
     *k = (struct ring_key){0};
     buf_append_str(&k->prefix, prefix);
     k->type = find_type(c, prefix);
     k->had_type = k->type != 0;
+}
+
+static void hide_expired(struct ring_call *c, struct ring_key *k)
+{
+    const struct ttl_view view = ttl_view_of_key(c, k);
+
+    c->horizon = view.horizon;
+    if (k->type && view.horizon) k->type = hidden_live_type(c, buf_str(&k->prefix));
+    k->end_us = k->type ? view.end_us : 0;
+    k->has_deadline = view.has_deadline;
+    k->string_hlc = view.string_hlc;
+}
+
+void ring_key_open(struct ring_call *c, str prefix, struct ring_key *k)
+{
+    ring_key_open_stored(c, prefix, k);
+    if (c->ring->has_generations) {
+        hide_expired(c, k);
+        return;
+    }
     k->end_us = k->type ? find_end(c, prefix, k->type) : 0;
     if (k->end_us && k->end_us <= c->now_us) k->type = 0;
 }
 
 void ring_key_close(struct ring_call *c, struct ring_key *k)
 {
+    if (k->may_open && c->item_count > k->item_count) ttl_open_generation(c, k);
     bool has_type = c->failed ? k->had_type : find_type(c, buf_str(&k->prefix)) != 0;
 
     c->ring->keys += (u64)((i64)has_type - (i64)k->had_type);

@@ -23,24 +23,45 @@ bool ring_sketch(const struct leaf *l, struct buf *out)
     return true;
 }
 
-static void put(struct ring_call *c, struct ring_element *e, str sketch)
+/* Replaces the sketches of `old`, which are some of the element's. */
+static void put(struct ring_call *c, struct ring_element *e, const struct leaf *old, u64 hlc,
+                str sketch)
 {
     struct dot dot = ring_next_dot(c->ring);
+    struct dots replaced = {0};
 
-    leaf_remove(&e->leaf, dot);
-    leaf_write(&e->leaf, dot, c->entry->hlc, sketch);
+    for (u32 i = 0; i < old->register_count; i++) dots_add(&replaced, old->registers[i].dot);
+    leaf_remove_seen(&e->leaf, &replaced);
+    leaf_write(&e->leaf, dot, hlc, sketch);
     ring_change(c, e, dot);
+    dots_done(&replaced);
+}
+
+/* Each expired generation leaves a sketch until the sweep. The row keeps their union instead. */
+static void unite_hidden(struct ring_call *c, struct ring_element *e, struct buf *united)
+{
+    struct leaf hidden = {0};
+
+    for (u32 i = 0; i < e->leaf.register_count; i++) {
+        const struct leaf_register *r = &e->leaf.registers[i];
+        if (r->hlc < c->horizon) leaf_write(&hidden, r->dot, r->hlc, r->value);
+    }
+    if (hidden.register_count > 1 && ring_sketch(&hidden, united))
+        put(c, e, &hidden, leaf_newest(&hidden), buf_str(united));
+    leaf_done(&hidden);
 }
 
 void ring_pfadd(struct ring_call *c)
 {
     struct ring_key k;
     struct ring_element e;
-    struct buf sketch = {0};
+    struct leaf live = {0};
+    struct buf sketch = {0}, united = {0};
 
     if (!ring_open_for_write(c, c->argv[1], RING_SKETCH, &k)) return;
     ring_load(c, buf_str(&k.prefix), RING_SKETCH, STR(""), &e);
-    bool is_fine = ring_sketch(&e.leaf, &sketch), changed = !leaf_exists(&e.leaf);
+    ring_copy_live(c, &e.leaf, &live);
+    bool is_fine = ring_sketch(&live, &sketch), changed = !leaf_exists(&live);
     for (u32 i = 2; i < c->argc && is_fine; i++) {
         enum hll_change what = hll_add(&sketch, c->argv[i]);
         is_fine = what != HLL_CORRUPT;
@@ -48,7 +69,8 @@ void ring_pfadd(struct ring_call *c)
     }
     if (is_fine && changed) {
         hll_forget_count(&sketch);
-        put(c, &e, buf_str(&sketch));
+        put(c, &e, &live, ring_stamp(c), buf_str(&sketch));
+        unite_hidden(c, &e, &united);
     }
     if (is_fine)
         resp_integer(&c->w, changed);
@@ -56,5 +78,7 @@ void ring_pfadd(struct ring_call *c)
         resp_error(&c->w, "INVALIDOBJ Corrupted HLL object detected");
     ring_element_done(&e);
     ring_key_close(c, &k);
+    leaf_done(&live);
     buf_done(&sketch);
+    buf_done(&united);
 }

@@ -11,7 +11,7 @@ static void put(struct ring_call *c, struct ring_key *k, str value)
     ring_load(c, buf_str(&k->prefix), RING_STRING, STR(""), &e);
     struct dot dot = ring_next_dot(c->ring);
     leaf_remove(&e.leaf, dot);
-    leaf_write(&e.leaf, dot, c->entry->hlc, value);
+    leaf_write(&e.leaf, dot, ring_stamp(c), value);
     ring_change(c, &e, dot);
     ring_element_done(&e);
 }
@@ -45,7 +45,8 @@ static void set(struct ring_call *c, str key, str value, u64 end_us, bool keeps_
     ring_open(c, key, &k);
     if (k.had_type && k.type != RING_STRING) {
         ring_remove(c, buf_str(&k.prefix));
-        k.end_us = 0;
+        if (!keeps_end || !c->ring->has_generations) k.end_us = 0;
+        k.has_deadline = false;
     }
     put(c, &k, value);
     if (keeps_end)
@@ -146,7 +147,7 @@ static void reply_sketch(struct ring_call *c, const struct ring_key *k)
     struct ring_element e;
     struct buf sketch = {0};
 
-    ring_load(c, buf_str(&k->prefix), RING_SKETCH, STR(""), &e);
+    ring_load_live(c, buf_str(&k->prefix), RING_SKETCH, STR(""), &e);
     if (ring_sketch(&e.leaf, &sketch))
         resp_bulk(&c->w, buf_str(&sketch));
     else
@@ -164,7 +165,7 @@ void ring_get(struct ring_call *c)
 
     ring_open(c, c->argv[1], &k);
     if (k.type == RING_STRING) {
-        ring_load(c, buf_str(&k.prefix), RING_STRING, STR(""), &e);
+        ring_load_live(c, buf_str(&k.prefix), RING_STRING, STR(""), &e);
         resp_bulk(&c->w, ring_text(c, &e.leaf, digits, &merged));
         buf_done(&merged);
         ring_element_done(&e);
@@ -206,9 +207,13 @@ void ring_getex(struct ring_call *c)
 /* Increments of both sides count. The reply is what this side knows, so it is no number of its own. */
 bool ring_add(struct ring_call *c, struct ring_element *e, i64 by)
 {
+    struct leaf live = {0};
     i64 now, sum;
 
-    if (!leaf_whole(&e->leaf, &now)) {
+    if (c->horizon) ring_copy_live(c, &e->leaf, &live);
+    bool is_whole = leaf_whole(c->horizon ? &live : &e->leaf, &now);
+    leaf_done(&live);
+    if (!is_whole) {
         resp_error(&c->w, "ERR value is not an integer or out of range");
         return false;
     }
@@ -221,12 +226,12 @@ bool ring_add(struct ring_call *c, struct ring_element *e, i64 by)
         char digits[LEAF_DIGITS];
         int len = snprintf(digits, sizeof digits, "%" PRId64, sum);
         leaf_remove(&e->leaf, dot);
-        leaf_write(&e->leaf, dot, c->entry->hlc, str_from(digits, (size_t)len));
+        leaf_write(&e->leaf, dot, ring_stamp(c), str_from(digits, (size_t)len));
         ring_change(c, e, dot);
         resp_integer(&c->w, sum);
         return true;
     }
-    leaf_add_whole(&e->leaf, dot, by);
+    (void)ring_increment(c, e, dot, (union leaf_number){.whole = by});
     ring_change(c, e, dot);
     resp_integer(&c->w, sum);
     return true;

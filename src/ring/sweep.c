@@ -1,5 +1,5 @@
 /* Keys whose time is over go, whether anybody asks for them or not. See ring.h for when that is safe. */
-#include "ring/ring_internal.h"
+#include "ring/ttl.h"
 
 #include "base/bytes.h"
 
@@ -31,7 +31,9 @@ static bool visit(void *context, str row, str value)
 
     if (row.at[prefix] == RING_ABOUT && row.len == prefix + 1) {
         if (leaf_decode(&r, &l->leaf)) l->call->failed = ERR_CORRUPT;
-        if (has_past_end(l->call, &l->leaf)) {
+        const struct ring *ring = l->call->ring;
+        if (ring->has_generations ? ttl_sweep_is_due(ring, &l->leaf, l->call->now_us)
+                                  : has_past_end(l->call, &l->leaf)) {
             buf_append_u32(l->keys, (u32)prefix);
             buf_append(l->keys, row.at, prefix);
         }
@@ -88,6 +90,10 @@ void ring_end(struct ring_call *c)
         if (keys.bad) {
             c->failed = ERR_MALFORMED;
             return;
+        }
+        if (c->ring->has_generations) {
+            ttl_sweep_key(c, prefix);
+            continue;
         }
         ring_key_open(c, prefix, &k);
         ring_load(c, prefix, RING_ABOUT, STR(""), &about);

@@ -175,6 +175,10 @@ void ring_list_changed(struct ring *r, str row, const struct leaf *l, enum ring_
     u64 key = hash64(row.at, ring_prefix_of(row));
     struct one_tail *t = &r->tails->lists[key % TAILS_KNOWN];
     if (t->key != key || !t->is_known) return;
+    if (t->horizon && (before != RING_NOTHING || leaf_has_before(l, t->horizon))) {
+        t->is_known = false; /* the element may be a hidden one */
+        return;
+    }
     t->length += (now == RING_SHOWN) - (before == RING_SHOWN);
     bool may_know = (before == RING_NOTHING && now == RING_SHOWN) ||
                     (before == RING_SHOWN && now == RING_ANCHOR);

@@ -20,8 +20,9 @@ struct tail {
 
 struct one_tail {
     bool is_known;
-    u64 key; /* a hash of its prefix */
-    i64 length;
+    u64 key;    /* a hash of its prefix */
+    i64 length; /* of the elements that are live by this horizon (ttl.h) */
+    u64 horizon;
     struct tail sides[2];
 };
 

@@ -31,6 +31,12 @@ static const struct type types[] = {
      {"RPUSH k:%u %u", "LPUSH k:%u %u", "RPUSH k:%u a b %u", "LPUSH k:%u a %u", "LREM k:%u 0 a",
       "LREM k:%u 1 %u", "DEL k:%u"}},
     {"hyperloglog", {"PFADD k:%u %u", "PFADD k:%u a b %u", "DEL k:%u", "PFADD k:%u c"}},
+    {"session",
+     {"HSET k:%u f%u 1", "HINCRBY k:%u f%u 3", "HDEL k:%u f%u", "PEXPIRE k:%u 1%u00",
+      "PEXPIRE k:%u 1", "PERSIST k:%u", "DEL k:%u"}},
+    {"rate limiter",
+     {"INCR k:%u", "INCRBY k:%u %u", "PEXPIRE k:%u 1%u00", "PEXPIRE k:%u 1", "SET k:%u %u PX 1",
+      "DEL k:%u"}},
     {"graph",
      {"Q.GRAPH ADDV k:%u a %u", "Q.GRAPH ADDE k:%u a %u", "Q.GRAPH ADDE k:%u %u 1",
       "Q.GRAPH DELV k:%u %u", "Q.GRAPH DELV k:%u a", "Q.GRAPH DELE k:%u a %u", "DEL k:%u"}},
@@ -52,6 +58,7 @@ static void operate(struct ring_world *w, const struct type *t, u32 key, struct 
     char line[80];
 
     while (count < ARRAY_LEN(t->lines) && t->lines[count]) count++;
+    w->now_us += prng_below(&w->chance, 1000000);
     out->from = (u32)prng_below(&w->chance, RING_NODES);
     snprintf(line, sizeof line, t->lines[prng_below(&w->chance, count)], key,
              (u32)prng_below(&w->chance, 3));
@@ -113,7 +120,12 @@ static void run_type(const struct type *t)
     for (u64 seed = 1; seed <= cases / AT_ONCE; seed++) {
         struct ring_world w;
         ring_world_init(&w, seed);
-        for (u32 i = 0; i < AT_ONCE; i++) run_case(&w, t, i, all);
+        if (seed % 4 == 0) memset(w.apply_vers, ENTRY_APPLY_VER, sizeof w.apply_vers);
+        for (u32 i = 0; i < AT_ONCE; i++) {
+            if (i == AT_ONCE / 2)
+                w.apply_vers[0] = ENTRY_APPLY_VER_2; /* one node learns of level 3 */
+            run_case(&w, t, i, all);
+        }
         check_all_same(&w, t, seed);
         ring_world_done(&w);
     }

@@ -80,11 +80,14 @@ void ring_q_get(struct ring_call *c)
         resp_error(&c->w, RING_WRONG_TYPE);
     } else {
         ring_load(c, buf_str(&k.prefix), RING_STRING, STR(""), &e);
+        struct leaf live = {0};
+        ring_copy_live(c, &e.leaf, &live);
         resp_array(&c->w, 2);
         if (k.type)
-            put_values(c, &e.leaf);
+            put_values(c, &live);
         else
             resp_array(&c->w, 0);
+        leaf_done(&live);
         put_context(c, &e.leaf);
         ring_element_done(&e);
     }
@@ -140,18 +143,19 @@ static void replace(struct ring_call *c, const struct ring_context *context, con
 
     if (!ring_open_for_write(c, c->argv[1], RING_STRING, &k)) return;
     ring_load(c, buf_str(&k.prefix), RING_STRING, STR(""), &e);
-    bool was_there = leaf_exists(&e.leaf);
+    bool was_there = ring_is_live(c, &e.leaf);
+    k.may_open = false; /* as SET, it voids older TTLs */
     if (!value || has_room(c, &e.leaf, context, *value)) {
         struct dot dot = ring_next_dot(c->ring);
         leaf_remove_read(&e.leaf, dot, &c->ring->clock, &context->seen, &context->amounts);
-        if (value) leaf_write(&e.leaf, dot, c->entry->hlc, *value);
+        if (value) leaf_write(&e.leaf, dot, ring_stamp(c), *value);
         ring_change(c, &e, dot);
         if (value && ends->keeps) ring_keep_end(c, &k);
         if (value && !ends->keeps) ring_set_end(c, &k, ends->end_us);
         if (value)
             resp_simple(&c->w, "OK");
         else
-            resp_integer(&c->w, was_there && !leaf_exists(&e.leaf));
+            resp_integer(&c->w, was_there && !ring_is_live(c, &e.leaf));
     }
     ring_element_done(&e);
     ring_key_close(c, &k);

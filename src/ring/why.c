@@ -24,7 +24,7 @@ static str text_of(u8 shape, str value, char text[40])
 {
     double score;
 
-    if (value.len != 8 || (shape != RING_ABOUT && shape != RING_ZSET)) return value;
+    if (shape == RING_ABOUT ? value.len < 8 : shape != RING_ZSET || value.len != 8) return value;
     memcpy(&score, value.at, 8);
     u64 end_us = get_u64(value.at);
     if (shape == RING_ZSET)

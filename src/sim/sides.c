@@ -34,6 +34,7 @@ void sides_free(struct sides *s)
         dots_done(&s->heards[i].surely);
         dots_done(&s->heards[i].perhaps);
     }
+    sides_ttl_free(s);
     mem_free(s->items);
     mem_free(s->effects);
     mem_free(s->heards);
@@ -152,9 +153,15 @@ static void on_command(struct side *r, const struct entry *e, const str *argv, u
         return;
     }
     while (at < ARRAY_LEN(verbs) && !str_is_word(argv[0], verbs[at].name)) at++;
-    if (at == ARRAY_LEN(verbs) || !number || number >= s->asked_count) return;
+    bool has_ttl = argc > 1 && sides_ttl_is_key(argv[1]);
+    if (!has_ttl && (at == ARRAY_LEN(verbs) || !number || number >= s->asked_count)) return;
     dots_copy(&new, now);
     dots_remove(&new, &r->clock);
+    if (has_ttl) {
+        if (new.count) sides_ttl_note(r, e, argv, argc, new.runs[0]);
+        dots_done(&new);
+        return;
+    }
     s->asked[number].was_done |= new.count != 0;
     s->asked[number].was_idle |= new.count == 0;
     if (new.count > 1)

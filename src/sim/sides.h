@@ -38,6 +38,11 @@ u32 sides_look_at(struct world *w, u32 keyspace, i64 seen);
 i64 sides_causes_of(const struct world *w, u32 number, u32 keyspace);
 void sides_saw(struct world *w, u32 read, i64 sum);
 
+/* Keys that begin like this have TTLs: sets that get SADD, PEXPIRE and PERSIST, and counters that get INCRBY and PEXPIRE. Their writes have no
+ * number of sides_ask. */
+#define SIDES_SESSION "session:"
+#define SIDES_LIMITER "limiter:"
+
 /* At rest: each replica of the map runs, has what the others have, and remembers no change any more. Else false, and why. */
 bool sides_rest(const struct world *w, const struct core *map, char *why, size_t size);
 bool sides_are_equal(const struct world *w); /* their clocks, as far as they run */

@@ -378,6 +378,7 @@ void sides_final(struct world *w)
         }
         world_trace(w, mine);
         if (is_first) final_part(w, r, times_stayed);
+        if (is_first) sides_ttl_final(r);
     }
     judge_answers(w, times_stayed);
     mem_free(times_stayed);

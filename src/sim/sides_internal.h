@@ -61,4 +61,16 @@ struct sides {
     u32 asked_count, asked_cap;
     struct seen *reads;
     u32 read_count, read_cap;
+    struct ttl_op *ttl_ops;
+    u32 ttl_count, ttl_cap;
 };
+
+/* ---- sides_ttl.c ---- */
+
+struct entry;
+bool sides_ttl_is_key(str key);
+/* A command on such a key has made these changes. */
+void sides_ttl_note(struct side *r, const struct entry *e, const str *argv, u32 argc,
+                    struct dot_run dots);
+void sides_ttl_final(const struct side *at); /* of its partition */
+void sides_ttl_free(struct sides *s);

@@ -293,9 +293,7 @@ void tidy_turn(struct copies *c, nanos now)
 
     if (c->tidy.is_under_way || now < c->tidy.at || !part) return;
     c->tidy.at = now + TIDY_EVERY;
-    if (!own || !ring_machine_stats(part_machine(part), &stats) ||
-        (!stats.indexed && !stats.expecting))
-        return;
+    if (!own || !ring_machine_stats(part_machine(part), &stats) || !stats.is_unsettled) return;
     ring_machine_clock(part_machine(part), &mine);
     if (find_stable(c, &mine, &stable)) {
         dots_encode(&stable, &bytes);
@@ -316,8 +314,7 @@ nanos tidy_deadline(const struct copies *c)
     struct ring_stats stats;
 
     if (c->tidy.is_under_way || !part) return NANOS_NEVER;
-    bool has_more = ring_machine_stats(part_machine(part), &stats) &&
-                    (stats.indexed || stats.expecting);
+    bool has_more = ring_machine_stats(part_machine(part), &stats) && stats.is_unsettled;
     return has_more ? c->tidy.at : NANOS_NEVER;
 }
 

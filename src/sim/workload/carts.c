@@ -10,8 +10,10 @@
 #define KEYS     3 /* of each type; the first is never deleted */
 #define ELEMENTS 6
 #define WORD     48
-#define READ     (1u << 30) /* in a tag: the read of this number */
-#define NOTE     (1u << 29) /* the read of the note */
+#define READ     (1u << 30)      /* in a tag: the read of this number */
+#define NOTE     (1u << 29)      /* the read of the note */
+#define TTL      (1u << 28)      /* a write to a key with a TTL */
+#define PERIOD   (2 * NANOS_SEC) /* of a session or a rate limiter */
 
 struct carts {
     i64 counter,
@@ -101,6 +103,24 @@ static void read_set(struct client *c)
                 STR("SMEMBERS"), str_of(key));
 }
 
+/* The key of this period gets short TTLs, and the session of the period before is made permanent. Writes go on to keys of earlier periods. */
+static void write_with_ttl(struct client *c)
+{
+    bool is_session = chance_one_in(&c->chance, 2);
+    u64 age = prng_below(&c->chance, 4), period = c->host->world->now / PERIOD + 3 - age;
+    char key[WORD], number[24];
+
+    snprintf(key, sizeof key, "%s%u:%llu", is_session ? SIDES_SESSION : SIDES_LIMITER, c->db,
+             (unsigned long long)period);
+    snprintf(number, sizeof number, "%u", (u32)prng_between(&c->chance, 1, 1000000000));
+    CLIENT_SEND(c, TTL, NO_PLACE, is_session ? STR("SADD") : STR("INCRBY"), str_of(key),
+                str_of(number));
+    if (age == 0)
+        CLIENT_SEND(c, TTL, NO_PLACE, STR("PEXPIRE"), str_of(key),
+                    is_session ? STR("1500") : STR("500"));
+    if (age == 1 && is_session) CLIENT_SEND(c, TTL, NO_PLACE, STR("PERSIST"), str_of(key));
+}
+
 static void turn(struct client *c)
 {
     static const char types[] = "nsh";
@@ -121,6 +141,8 @@ static void turn(struct client *c)
             read_note(c);
         else if (chance_one_in(&c->chance, 8))
             write_note(c);
+        else if (chance_one_in(&c->chance, 5))
+            write_with_ttl(c);
         else if (chance_one_in(&c->chance, 25))
             remove_key(c, type);
         else
@@ -170,10 +192,11 @@ static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
     (void)place;
     if (reply_is_error(r, "ERR") && memmem(r->text.at, r->text.len, "dropped",
                                            7)) { /* it has joined, and its map is older: not done */
-        if (!(tag & (READ | NOTE))) sides_answered(c->host->world, tag, HISTORY_FAILED);
+        if (!(tag & (READ | NOTE | TTL))) sides_answered(c->host->world, tag, HISTORY_FAILED);
         client_hang_up(c);
         return;
     }
+    if (tag & TTL) return;
     if (tag & NOTE) {
         on_note(c, r);
         return;
