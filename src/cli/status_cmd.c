@@ -75,7 +75,9 @@ static void add_group(struct survey *s, u32 g, struct table *t)
     table_cell(t, "%s", nodes);
     if (led) {
         table_cell(t, "%s", units_bytes(json_get_u64(l, led, "bytes")).at);
-        table_cell(t, "%lu", survey_lag(l, led));
+        u64 ms;
+        bool has_leader = !str_equal(json_get_str(j, g, "leader"), STR("none"));
+        table_cell(t, "%lu", has_leader ? survey_lag(l, led) : survey_lag_of_members(s, id, &ms));
     } else {
         table_cell(t, "-");
         table_cell(t, "-");
@@ -134,6 +136,14 @@ static void print_moves(const struct survey *s)
     if (running || wanted) printf("; quorate rebalance status\n");
 }
 
+static void print_conflicts(const struct survey *s)
+{
+    struct buf line = {0};
+
+    if (survey_say_conflicts(s, &line)) printf("%.*s\n", STR_ARG(buf_str(&line)));
+    buf_done(&line);
+}
+
 static void print_json(const struct verb_call *call)
 {
     static const char *const paths[] = {"/v1/cluster", "/v1/nodes?leader=1", "/v1/groups?leader=1",
@@ -162,6 +172,7 @@ static void print_all(struct survey *s)
     printf("\n");
     print_groups(s);
     print_moves(s);
+    print_conflicts(s);
     print_warnings(s);
 }
 

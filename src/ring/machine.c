@@ -300,6 +300,8 @@ bool ring_machine_stats(const struct machine *m, struct ring_stats *out)
     if (m->ops != &ring_ops) return false;
     *out = (struct ring_stats){
         .keys = r->keys, .indexed = r->indexed, .expecting = r->expecting, .abouts = r->abouts};
+    out->conflicts = r->conflicts;
+    out->overwritten = r->overwritten;
     out->is_unsettled = r->indexed || r->expecting ||
                         (r->has_generations && r->abouts && !dots_covers(&r->stable, &r->clock));
     return true;

@@ -135,6 +135,9 @@ void ring_change(struct ring_call *c, struct ring_element *e, struct dot dot)
     struct buf leaf = {0};
 
     if (c->failed) return;
+    if (e->leaf.register_count == 1 && e->leaf.registers[0].dot.actor == dot.actor &&
+        e->leaf.registers[0].dot.counter == dot.counter)
+        c->ring->overwritten += e->losers;
     leaf_forget_later(&e->leaf, &c->ring->clock);
     ring_store(c, e);
     leaf_encode(&e->leaf, &leaf);
@@ -175,6 +178,7 @@ static int join_element(struct ring_call *c, const struct news *n, str row,
     dots_join(&c->ring->clock, own);
     leaf_forget_later(&mine.leaf, &c->ring->clock);
     bool has = leaf_exists(&mine.leaf);
+    c->ring->conflicts += ring_losers(row, &mine.leaf) > mine.losers;
     if (!c->failed) ring_store(c, &mine);
     if (!own->count && ring_is_unsettled(row, &mine.leaf)) ring_mark(c, row, true);
     ring_element_done(&mine);

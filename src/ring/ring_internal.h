@@ -65,6 +65,8 @@ struct ring {
     u64 expecting;     /* rows with something that is to come later */
     u64 bytes;         /* of rows */
     u64 changes;       /* since this process began: lens.c */
+    u64 conflicts;     /* concurrent values that were received */
+    u64 overwritten;   /* and that a write discarded, unseen by any reader of the latest */
     bool has_put_off;  /* the latest entry lacked something here, and did nothing */
     struct latest {    /* latest.c */
         u64 applying;  /* the entry at work */
@@ -157,8 +159,11 @@ struct ring_element {
     bool had_row, had_later, was_shown;
     size_t stored; /* bytes of the leaf in the store */
     u64 hash;      /* of the row in the store; 0: not computed */
+    u32 losers;    /* ring_losers when it was loaded */
     u8 shown;      /* enum ring_shown, of a list's row as it is stored */
 };
+/* The concurrent values in a row that differ from the one that clients see. */
+u32 ring_losers(str row, const struct leaf *l);
 /* Is there something for clients in this row? Of leaves that exist not all have it. */
 bool ring_shows(u8 shape, const struct leaf *l);
 void ring_load(struct ring_call *c, str prefix, u8 shape, str element, struct ring_element *e);

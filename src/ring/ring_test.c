@@ -489,6 +489,24 @@ TEST(ring, people_see_each_version_of_a_key)
     ring_world_done(&w);
 }
 
+TEST(ring, conflicts_and_overwritten_values_are_counted)
+{
+    struct ring_world w;
+    struct ring_stats s;
+
+    ring_world_init(&w, 1);
+    for (u32 i = 0; i < 2; i++) {
+        ring_say(&w, i, i ? "SET a 1" : "SET a 2");
+        ring_say(&w, i, "SET same 1");
+        ring_say(&w, i, "INCR n");
+    }
+    ring_come_together(&w);
+    CHECK(ring_machine_stats(w.nodes[0].machine, &s) && s.conflicts == 1 && !s.overwritten);
+    ring_say(&w, 0, "MSET a 3 same 2 a 4");
+    CHECK(ring_machine_stats(w.nodes[0].machine, &s) && s.conflicts == 1 && s.overwritten == 1);
+    ring_world_done(&w);
+}
+
 /* ---- anything ---- */
 
 static const char *const lines[] = {"SET k%u %u",
@@ -585,7 +603,8 @@ TEST(ring, all_replicas_come_to_the_same)
     for (u32 i = 0; i < 8; i++) buf_done(&late[i]);
 }
 
-TEST_MAIN(RUN(ring, both_sides_are_put_together), RUN(ring, news_have_what_a_command_wrote_last),
+TEST_MAIN(RUN(ring, conflicts_and_overwritten_values_are_counted),
+          RUN(ring, both_sides_are_put_together), RUN(ring, news_have_what_a_command_wrote_last),
           RUN(ring, news_of_a_write_behind_an_end_have_both), RUN(ring, answers_as_redis_does),
           RUN(ring, a_time_to_live_that_is_none_is_refused_and_takes_nothing_away),
           RUN(ring, no_option_of_scan_or_flushdb_is_passed_over),

@@ -56,6 +56,18 @@ static void note(struct ring_call *c, err e)
     if (e && !c->failed) c->failed = e;
 }
 
+u32 ring_losers(str row, const struct leaf *l)
+{
+    u32 count = 0;
+
+    if (l->register_count < 2) return 0;
+    u8 shape = row.at[ring_prefix_of(row)];
+    const struct leaf_register *winner = leaf_winner(l);
+    for (u32 i = 0; i < l->register_count; i++)
+        count += !str_equal(l->registers[i].value, winner->value);
+    return shape >= RING_STRING && shape <= RING_ZSET ? count : 0;
+}
+
 void ring_load_row(struct ring_call *c, str row, struct ring_element *e)
 {
     str value;
@@ -69,6 +81,7 @@ void ring_load_row(struct ring_call *c, str row, struct ring_element *e)
     struct reader r = reader_of(buf_str(&e->bytes));
     note(c, leaf_decode(&r, &e->leaf) ? ERR_CORRUPT : OK);
     e->had_later = e->leaf.later.count != 0;
+    e->losers = ring_losers(row, &e->leaf);
     if (row.at[ring_prefix_of(row)] == RING_LIST) e->shown = (u8)ring_list_shows(&e->leaf);
     e->was_shown = c->ring->cleared && ring_shows(row.at[ring_prefix_of(row)], &e->leaf);
 }

@@ -144,7 +144,8 @@ static void replace(struct ring_call *c, const struct ring_context *context, con
     if (!ring_open_for_write(c, c->argv[1], RING_STRING, &k)) return;
     ring_load(c, buf_str(&k.prefix), RING_STRING, STR(""), &e);
     bool was_there = ring_is_live(c, &e.leaf);
-    k.may_open = false; /* as SET, it voids older TTLs */
+    if (c->entry->flags & ENTRY_SIBLINGS) e.losers = 0; /* Q.GET has shown them */
+    k.may_open = false;                                 /* as SET, it voids older TTLs */
     if (!value || has_room(c, &e.leaf, context, *value)) {
         struct dot dot = ring_next_dot(c->ring);
         leaf_remove_read(&e.leaf, dot, &c->ring->clock, &context->seen, &context->amounts);

@@ -107,6 +107,40 @@ u64 survey_lag(const struct json *local, u32 group)
     return most;
 }
 
+u64 survey_lag_of_members(struct survey *s, u64 group, u64 *ms)
+{
+    u64 most = 0, first = 0, last = UINT64_MAX; /* batches that members of a ledger have executed */
+
+    *ms = 0;
+    for (u32 i = rows_from(s, group, 0); i < s->row_count && s->rows[i].group == group; i++) {
+        const struct json *j = &s->each[s->rows[i].node].local;
+        u32 peers = json_get(j, s->rows[i].item, "peers");
+        most = u64_max(most, survey_lag(j, s->rows[i].item));
+        first = u64_max(first, json_get_u64(j, s->rows[i].item, "executed"));
+        last = u64_min(last, json_get_u64(j, s->rows[i].item, "executed"));
+        for (u32 p = peers ? json_each(j, peers, 0) : 0; p; p = json_each(j, peers, p))
+            if (!json_get_true(j, p, "learner") && survey_local(s, json_get_u64(j, p, "node")))
+                *ms = u64_max(*ms, json_get_u64(j, p, "behind-ms"));
+    }
+    return first ? first - last : most;
+}
+
+/* Each replica counts a conflict; a value is overwritten at one. */
+bool survey_say_conflicts(const struct survey *s, struct buf *out)
+{
+    u64 conflicts = 0, overwritten = 0;
+
+    for (u32 i = 0; i < s->count; i++) {
+        if (!s->each[i].answers) continue;
+        conflicts = u64_max(conflicts, json_get_u64(&s->each[i].local, 0, "conflicts"));
+        overwritten += json_get_u64(&s->each[i].local, 0, "overwritten");
+    }
+    if (conflicts || overwritten)
+        buf_printf(out, "eventual keyspaces since the nodes started: up to %lu conflicts at a node, %lu concurrent values overwritten unread",
+                   conflicts, overwritten);
+    return conflicts || overwritten;
+}
+
 struct survey_voters survey_voters_of(struct survey *s, u32 group)
 {
     const struct json *j = &s->groups;

@@ -54,3 +54,7 @@ struct survey_voters survey_voters_of(struct survey *s, u32 group);
 bool survey_needs_loss(const struct survey_voters *v);
 /* Entries that the slowest voter of a led group is behind. */
 u64 survey_lag(const struct json *local, u32 group);
+/* The same for a group without a leader, as the member sees it that is furthest ahead; *ms: for how long, of nodes that answer. */
+u64 survey_lag_of_members(struct survey *s, u64 group, u64 *ms);
+/* One sentence about concurrent writes. False: there were none. */
+bool survey_say_conflicts(const struct survey *s, struct buf *out);

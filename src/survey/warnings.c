@@ -8,6 +8,7 @@
 #include <string.h>
 
 enum { LAG_WORTH_A_WORD = 10000, LOSS_WORTH_A_WORD_MS = 1000 };
+enum { LAG_WORTH_A_WORD_MS = 10000 };   /* of a replica of an eventual keyspace */
 enum { AHEAD_WORTH_A_WORD_MS = 60000 }; /* less is caught up with */
 enum {
     SLOW_WRITE_US = 100000,
@@ -86,6 +87,20 @@ static void warn_of_disk(const struct json *j, u32 n, const struct json *l, stru
         json_get_u64(l, 0, "log-write-age-ms") < SLOW_WRITE_SHOWN_MS)
         warn(w, WARNING_NOTE, "node %lu: its latest write to the log took %lu ms", id,
              json_get_u64(l, 0, "log-write-us") / 1000);
+}
+
+static void warn_of_resync(const struct json *l, u64 id, struct warnings *w)
+{
+    u64 count = json_get_u64(l, 0, "resyncing");
+    str starting = json_get_str(l, 0, "starting");
+
+    if (count)
+        warn(w, WARNING_TROUBLE,
+             "node %lu: %lu of its replicas lost data and are not resynced yet; stop no other node "
+             "and replace no other disk meanwhile",
+             id, count);
+    else if (starting.len)
+        warn(w, WARNING_NOTE, "node %lu is not ready: %.*s", id, STR_ARG(starting));
 }
 
 static void warn_of_clocks(const struct json *l, u64 id, struct warnings *w)
@@ -231,6 +246,7 @@ static void warn_of_nodes(const struct survey *s, struct warnings *w)
         warn_of_silence(j, n, l, w);
         warn_of_disk(j, n, l, w);
         if (!l) continue;
+        warn_of_resync(l, id, w);
         warn_of_clocks(l, id, w);
         warn_of_certificates(l, id, w);
         if (level > now)
@@ -352,6 +368,18 @@ static bool warn_of_few(struct survey *s, u32 g, struct warnings *w)
     return is_silent || is_lost;
 }
 
+static bool warn_of_slow_repair(struct survey *s, u32 g, struct warnings *w)
+{
+    u64 id = json_get_u64(&s->groups, g, "id"), ms = 0, lag = survey_lag_of_members(s, id, &ms);
+
+    if (ms > LAG_WORTH_A_WORD_MS)
+        warn(w, WARNING_TROUBLE,
+             "group %lu (%.*s): a replica lacks %s changes, and has been behind for %s", id,
+             STR_ARG(json_get_str(&s->groups, g, "keyspace")), units_count(lag).at,
+             units_ms(ms).at);
+    return ms > LAG_WORTH_A_WORD_MS || survey_voters_of(s, g).lost;
+}
+
 /* Members of a ledger are who its members say, so nothing mends this by itself. */
 static bool warn_of_outsiders(struct survey *s, u32 g, struct warnings *w)
 {
@@ -386,6 +414,7 @@ static bool warn_of_group(struct survey *s, u32 g, struct warnings *w)
 
     bool has_outsiders = !has_leader && warn_of_outsiders(s, g, w);
     if ((!has_leader && warn_of_few(s, g, w)) || has_outsiders) return true;
+    if (!has_leader && warn_of_slow_repair(s, g, w)) return true;
     if (has_leader &&
         (!json_get_u64(j, g, "leader-node") || (!led && s->count < SURVEY_NODES_MAX))) {
         warn_of_no_leader(s, g, w);

@@ -252,7 +252,38 @@ TEST(warnings, tell_that_a_ledgers_move_waits_for_its_members)
     mem_free(w);
 }
 
-TEST_MAIN(RUN(warnings, tell_that_a_ledgers_move_waits_for_its_members),
+TEST(warnings, tell_of_a_replica_that_resyncs_or_stays_behind)
+{
+    static const char *const locals[] = {
+        "{\"groups\":[{\"id\":4,\"peers\":[{\"node\":2,\"behind\":7,\"behind-ms\":20000}]}]}",
+        "{\"conflicts\":3,\"overwritten\":2,\"groups\":[{\"id\":4},{\"id\":5,\"executed\":9}]}",
+        "{\"resyncing\":1,\"groups\":[{\"id\":4,\"recovering\":true},{\"id\":5,\"executed\":4}]}"};
+    struct survey *s = mem_zalloc(sizeof *s);
+    struct warnings *w = mem_zalloc(sizeof *w);
+
+    CHECK_OK(json_parse(&s->nodes, STR("{\"nodes\":[{\"id\":1},{\"id\":2},{\"id\":3}]}")));
+    CHECK_OK(json_parse(&s->groups, STR("{\"groups\":[{\"id\":4,\"keyspace\":\"a\","
+                                        "\"leader\":\"none\"," MEMBERS "}]}")));
+    for (u32 i = 0; i < ARRAY_LEN(locals); i++) {
+        s->each[s->count++] = (struct survey_node){.id = i + 1, .answers = true};
+        CHECK_OK(json_parse(&s->each[i].local, str_of(locals[i])));
+    }
+    warnings_take(s, w);
+    CHECK_EQ(w->count, 2);
+    CHECK(strstr(w->rows[0].text, "node 3: 1 of its replicas lost data"));
+    CHECK(strstr(w->rows[1].text, "group 4 (a): a replica lacks 7 changes"));
+    u64 ms;
+    CHECK_EQ(survey_lag_of_members(s, 5, &ms), 5); /* of a ledger */
+    struct buf line = {0};
+    CHECK(survey_say_conflicts(s, &line) && memmem(buf_bytes(&line), line.len, "3 conflicts", 11));
+    buf_done(&line);
+    survey_done(s);
+    mem_free(s);
+    mem_free(w);
+}
+
+TEST_MAIN(RUN(warnings, tell_of_a_replica_that_resyncs_or_stays_behind),
+          RUN(warnings, tell_that_a_ledgers_move_waits_for_its_members),
           RUN(why, full_disks_are_named_where_nobody_leads),
           RUN(why, a_ledger_counts_who_has_a_vote),
           RUN(why, clocks_are_named_where_they_stop_a_keyspace),

@@ -10,7 +10,7 @@ static void put_peer(struct buf *out, const struct node_group_peer *p)
     bool first = true;
 
     buf_append_u8(out, '{');
-    json_put_number(out, &first, "replica", p->replica);
+    if (p->replica) json_put_number(out, &first, "replica", p->replica);
     json_put_number(out, &first, "node", p->node);
     json_put_number(out, &first, "behind", p->behind);
     json_put_number(out, &first, "behind-ms", p->behind_ms);
@@ -64,6 +64,7 @@ static void put_group(struct buf *out, const struct node_group *g)
     json_put_number(out, &first, "last-term", g->last_term);
     put_durability(out, &first, g);
     if (g->outside) json_put_bool(out, &first, "outside", true);
+    if (g->executed) json_put_number(out, &first, "executed", g->executed);
     if (g->obstacle) json_put_text(out, &first, "obstacle", str_of(g->obstacle));
     if (g->ahead_us >= 1000) json_put_number(out, &first, "time-ahead-ms", g->ahead_us / 1000);
     if (g->peer_count) {
@@ -130,6 +131,10 @@ void admin_get_local(struct admin_request *r)
     json_put_number(out, &first, "disk-bytes", l.disk_bytes);
     json_put_bool(out, &first, "disk-full", l.disk_full);
     if (l.standins) json_put_number(out, &first, "standins-bytes", l.standins_bytes);
+    if (l.unready_reason) json_put_text(out, &first, "starting", str_of(l.unready_reason));
+    if (l.resyncing) json_put_number(out, &first, "resyncing", l.resyncing);
+    if (l.conflicts) json_put_number(out, &first, "conflicts", l.conflicts);
+    if (l.overwritten) json_put_number(out, &first, "overwritten", l.overwritten);
     if (l.damaged_file) json_put_text(out, &first, "damaged-file", str_of(l.damaged_file));
     json_put_bool(out, &first, "clock-wrong", l.clock_is_wrong);
     json_put_bool(out, &first, "clock-disputed", l.clock_is_disputed);

@@ -5,6 +5,8 @@
 #include "survey/warnings.h"
 #include "survey/why.h"
 
+#include <stdio.h>
+
 enum { GROUPS_SHOWN = 4096 };
 
 struct work { /* of a node, in a keyspace: counters since its start */
@@ -97,6 +99,13 @@ static void put_warnings(struct judge *j, bool *first)
     u32 count = 0;
 
     warnings_take(&j->look.survey, w);
+    struct buf conflicts = {0};
+    if (w->count < WARNINGS_MAX && survey_say_conflicts(&j->look.survey, &conflicts)) {
+        struct warning *note = &w->rows[w->count++];
+        note->kind = WARNING_NOTE;
+        snprintf(note->text, sizeof note->text, "%.*s", STR_ARG(buf_str(&conflicts)));
+    }
+    buf_done(&conflicts);
     json_put_name(out, first, "warnings");
     buf_append_u8(out, '[');
     for (u32 i = 0; i < w->count; i++) {
@@ -305,10 +314,12 @@ static void put_groups(struct judge *j, const u32 *places, bool *first)
         const struct look_group *g = &l->groups[i];
         str leader = json_get_str(&l->survey.groups, g->item, "leader");
         bool is_led = g->has_lease && !str_equal(leader, STR("none"));
+        u64 ms, lag = g->led ? survey_lag(g->local, g->led) : 0;
+        if (str_equal(leader, STR("none")))
+            lag = survey_lag_of_members(&j->look.survey, g->id, &ms);
         buf_printf(j->out, "%s[%lu,%u,%lu,\"%s\",%lu,%lu", i ? "," : "", g->id, places[i],
                    is_led ? g->leader : 0, state_of(g),
-                   g->led ? json_get_u64(g->local, g->led, "bytes") : 0,
-                   g->led ? survey_lag(g->local, g->led) : 0);
+                   g->led ? json_get_u64(g->local, g->led, "bytes") : 0, lag);
         put_members(j->out, &l->survey.groups, g->item, "voter");
         put_members(j->out, &l->survey.groups, g->item, "learner");
         buf_append_u8(j->out, ']');

@@ -44,7 +44,9 @@ static void get_ready(struct admin_request *q)
     struct node_view view;
 
     node_view(d->node, &view);
-    if (view.serving) {
+    struct node_local local = {0};
+    if (view.serving) node_local(d->node, &local);
+    if (view.serving && !local.is_refilling) {
         buf_append_text(&r->body, "ok\n");
         return;
     }
@@ -65,6 +67,8 @@ static void get_ready(struct admin_request *q)
                         "no leader is known: a majority of the nodes must be up and connected\n");
     else if (view.unready_reason)
         buf_printf(&r->body, "%s\n", view.unready_reason);
+    else if (local.is_refilling)
+        buf_printf(&r->body, "%u replicas of this node lost data and are being resynced\n", local.resyncing);
     else if (view.leader == view.self)
         buf_append_text(&r->body, "this node leads, but no majority has confirmed it lately\n");
     else
@@ -131,7 +135,7 @@ static const struct route {
     {.path = "/readyz",
      .right = ADMIN_RIGHT_NONE,
      .get = get_ready,
-     .what = "200 while the node has the cluster map and serves every command"},
+     .what = "200 while the node has the cluster map and its data, and serves every command"},
     {.path = "/v1/alerts",
      .post = admin_post_alert,
      .what = "text=TEXT key=KEY level=LEVEL: a checker found a violation; logged and counted"},

@@ -417,6 +417,7 @@ void copies_turn(struct copies *c, nanos now)
         gateway_turn(c->all[i].gateway, now);
         if (c->all[i].exchange) exchange_turn(c->all[i].exchange, now);
     }
+    lag_turn(c, now);
     tidy_turn(c, now);
     lost_turn(c, now);
     ended_turn(c, now);

@@ -31,6 +31,15 @@ bool copies_lost_promises(struct gateway *front);
 /* Ask again until one replica may. Of other partitions the leader's does. */
 bool copies_may_back_up(struct gateway *front);
 
+struct copy_lag { /* of another replica of an eventual partition, behind this node's */
+    node_id node;
+    u64 changes;
+    nanos age; /* of the oldest of them, at least */
+    bool is_learner, resyncs;
+};
+u32 copies_lags(const struct gateway *front, struct copy_lag *out,
+                u32 max); /* how many; 0 for other partitions */
+
 void copies_turn(struct copies *c, nanos now);
 nanos copies_deadline(const struct copies *c);
 bool copies_is_idle(const struct copies *c);

@@ -19,6 +19,8 @@ struct copy { /* a replica, here or at another node */
     nanos said_at; /* 0: never */
     struct dots then; /* backup_copy.c: what it had when a backup began */
     nanos then_at;
+    struct dots sample; /* copies_lag.c: what this node's replica had at `sampled_at` */
+    nanos sampled_at;
     bool is_member, in_old,
         in_new; /* of the partition; of those that count, as they are and as they will be */
     bool goes;
@@ -54,6 +56,7 @@ struct copies {
     u64 ready_at; /* entry of this node's replica: it counts when that is on disk */
     u64 spread;   /* writes whose news went out, since it began */
     nanos backup_asked_at;
+    nanos lag_at;          /* of the next sample */
     struct dots waits_for; /* causes that this node's replica lacks, and what is in `wanted` */
     nanos waits_since;
     struct dots wanted;  /* connections saw it, and no copy in reach had it */
@@ -134,6 +137,10 @@ void copies_lack(struct copies *c, const struct dots *seen); /* no copy in reach
 void copies_forget_lost(const struct copies *c, struct dots *seen); /* what nobody has any more */
 void lost_turn(struct copies *c, nanos now);
 nanos lost_deadline(const struct copies *c);
+
+/* ---- copies_lag.c ---- */
+
+void lag_turn(struct copies *c, nanos now);
 
 /* ---- verify.c ---- */
 

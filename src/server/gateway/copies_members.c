@@ -38,6 +38,7 @@ void copy_done(struct copy *at)
     exchange_free(at->exchange);
     dots_done(&at->said);
     dots_done(&at->then);
+    dots_done(&at->sample);
 }
 
 /* Nobody asks it for anything then but its exchange, which soon hears when it has all again. */

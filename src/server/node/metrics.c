@@ -5,6 +5,7 @@
 #include "server/node/keyspace_metrics.h"
 #include "server/node/node_state.h"
 #include "server/node/process_metrics.h"
+#include "server/node/resync.h"
 #include "server/node/space.h"
 #include "server/node/tls_metrics.h"
 #include "server/self/limits.h"
@@ -289,6 +290,7 @@ void node_metrics(struct node *n, struct buf *out)
     wal_metrics(n, &t, out);
     store_metrics(&t, out);
     standin_metrics(n, out);
+    resync_metrics(n, out);
     damage_metrics(n, out);
     space_metrics(n, out);
     encryption_metrics(n, out);

@@ -84,6 +84,10 @@ struct node_local {
     const char *damaged_file;               /* node_damaged_file */
     u32 standins; /* replicas that keep so many bytes for members that are away */
     u64 standins_bytes;
+    const char *unready_reason; /* cluster_unready_reason */
+    u32 resyncing;              /* replicas that lost acknowledged data and do not have it again yet */
+    bool is_refilling;          /* and some of them get it without an operator: the node is not ready */
+    u64 unconfirmed, conflicts, overwritten; /* of eventual replicas: struct ring_stats */
     u32 group_count;
 };
 struct node_group_peer { /* of a group that is led here */
@@ -108,6 +112,7 @@ struct node_group {
     bool memory, abandoned; /* struct part_durability */
     bool recovering;        /* it does not vote: new, damaged, or */
     bool crashed;           /* stopped uncleanly while entries counted in memory */
+    u64 executed;           /* of a ledger: batches */
     bool outside;           /* of a ledger: it is none of the members, whatever the map says */
     u64 loss_entries;                   /* a leader's: what a power cut everywhere would lose now */
     nanos loss_age;

@@ -1,8 +1,9 @@
 /* A node's own numbers, for `quorate status` and `quorate top`. */
 #include "machine/entry.h"
 #include "part/status.h"
-#include "registers/registers.h"
+#include "server/gateway/copies.h"
 #include "server/node/node_state.h"
+#include "server/node/resync.h"
 
 static struct door_counts counts_of_doors(const struct node *n)
 {
@@ -73,6 +74,8 @@ void node_local(const struct node *n, struct node_local *out)
                                .damaged_file = host_damaged_file(&n->host),
                                .group_count = parts_count(n->host.parts)};
     out->standins = node_standins(n, &out->standins_bytes);
+    out->unready_reason = n->cluster ? cluster_unready_reason(n->cluster) : NULL;
+    resync_count(n, out);
     if (n->self.env->ops->disk_space) n->self.env->ops->disk_space(n->self.env, &out->disk_free, &out->disk_bytes);
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
         struct partition *h = parts_at(n->host.parts, i);
@@ -149,8 +152,23 @@ u64 node_alerts(const struct node *n)
     return n->alerts;
 }
 
-static void see_peers(struct part *p, struct node_group *out)
+/* The other replicas of an eventual partition are in no Raft group with this one. */
+static void see_eventual_peers(const struct partition *h, struct node_group *out)
 {
+    struct copy_lag lags[RAFT_MEMBERS_MAX];
+    u32 count = h->gateway ? copies_lags(h->gateway, lags, RAFT_MEMBERS_MAX - out->peer_count) : 0;
+
+    for (u32 i = 0; i < count; i++)
+        out->peers[out->peer_count++] = (struct node_group_peer){.node = lags[i].node,
+                                                                 .behind = lags[i].changes,
+                                                                 .behind_ms = lags[i].age / NANOS_MS,
+                                                                 .learner = lags[i].is_learner,
+                                                                 .impaired = lags[i].resyncs};
+}
+
+static void see_peers(const struct partition *h, struct node_group *out)
+{
+    struct part *p = h->part;
     struct raft *r = part_raft(p);
     const struct raft_config *c = raft_config(r);
 
@@ -169,6 +187,7 @@ static void see_peers(struct part *p, struct node_group *out)
             .snapshot = s.state == 2,
         };
     }
+    see_eventual_peers(h, out);
 }
 
 u64 node_replication_lag_ms(const struct node *n)
@@ -179,7 +198,7 @@ u64 node_replication_lag_ms(const struct node *n)
         struct partition *h = parts_at(n->host.parts, i);
         struct node_group g = {0};
         if (!h->part || !raft_is_leader(part_raft(h->part))) continue;
-        see_peers(h->part, &g);
+        see_peers(h, &g);
         for (u32 p = 0; p < g.peer_count; p++) most = u64_max(most, g.peers[p].behind_ms);
     }
     return most;
@@ -193,8 +212,7 @@ bool node_group(const struct node *n, u32 i, struct node_group *out)
     struct raft *r = part_raft(h->part);
     const struct part_stats *s = part_stats(h->part);
     struct part_durability d = part_durability(h->part);
-    struct register_stats registers;
-    bool is_damaged = part_is_damaged(h->part) || (registers_machine_stats(part_machine(h->part), &registers) && registers.lacks);
+    bool is_damaged = resync_lacks_rows(h->part);
     struct raft_recovery_status recovery = raft_recovery_status(r);
     *out = (struct node_group){.id = h->id,
                                .role = (u32)raft_role(r),
@@ -223,8 +241,9 @@ bool node_group(const struct node *n, u32 i, struct node_group *out)
                                .obstacle = n->cluster ? cluster_obstacle(n->cluster, h->id) : NULL};
     out->outside = h->gateway && gateway_is_outside_ledger(h->gateway);
     out->recovering |= out->outside;
+    out->executed = resync_ledger_executed(h->part);
     /* Where keys do not end by the log's time, nothing has to be mended. */
     if (part_machine(h->part)->ops->ahead_us) out->ahead_us = part_ahead_us(h->part);
-    if (raft_is_leader(r)) see_peers(h->part, out);
+    if (raft_is_leader(r)) see_peers(h, out);
     return true;
 }

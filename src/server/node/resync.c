@@ -1,0 +1,109 @@
+/* The replicas of this node that are being resynced, and the counters of its eventual replicas. */
+#include "server/node/resync.h"
+
+#include "ledger/ledger.h"
+#include "part/status.h"
+#include "registers/registers.h"
+#include "ring/ring.h"
+#include "server/node/node_state.h"
+#include "server/self/metric.h"
+
+bool resync_lacks_rows(struct part *part)
+{
+    struct register_stats registers;
+    struct ring_stats ring;
+    const struct machine *m = part_machine(part);
+
+    if (registers_machine_stats(m, &registers) && registers.lacks) return true;
+    return part_is_damaged(part) || (ring_machine_stats(m, &ring) && ring_machine_lacks(m));
+}
+
+u64 resync_ledger_executed(struct part *part)
+{
+    struct ledger_position position = {0};
+
+    if (ledger_is_machine(part_machine(part))) ledger_position(part_machine(part), &position);
+    return position.executed;
+}
+
+/* A Raft voter that was on this node's earlier disk, and whether the others can replace it. */
+static bool has_lost_voter(const struct node *n, const struct core *map, const struct core_part *p,
+                           bool *is_replaceable)
+{
+    static const struct core_uuid nil;
+    u32 voters = 0, left = 0;
+    bool has = false;
+
+    for (u32 i = 0; i < p->member_count && !core_is_ring(map, p); i++) {
+        const struct core_member *m = &p->members[i];
+        const struct core_node *row = core_node(map, m->node);
+        const u8 *disk = m->node == n->self.config.self ? n->self.identity.incarnation
+                         : row                          ? row->incarnation.bytes
+                                                        : nil.bytes;
+        if (m->role != CORE_VOTER) continue;
+        bool is_lost = !mem_equal(m->incarnation.bytes, nil.bytes, sizeof nil.bytes) &&
+                       !mem_equal(m->incarnation.bytes, disk, sizeof nil.bytes);
+        has |= is_lost && m->node == n->self.config.self;
+        voters++;
+        left += !is_lost;
+    }
+    *is_replaceable = left > voters / 2 && !core_cluster(map)->settings[CORE_PAUSED];
+    return has;
+}
+
+void resync_count(const struct node *n, struct node_local *out)
+{
+    const struct core *map = map_newest(node_map(n));
+    struct ring_stats ring;
+
+    for (u32 i = 0; i < parts_count(n->host.parts); i++) {
+        const struct partition *h = parts_at(n->host.parts, i);
+        const struct core_part *p = map && core_cluster(map) ? core_part(map, h->id) : NULL;
+        bool is_replaceable = false;
+        bool is_lost = p && has_lost_voter(n, map, p, &is_replaceable);
+        bool is_ring = h->part && ring_machine_stats(part_machine(h->part), &ring);
+        bool lacks = h->part && resync_lacks_rows(h->part);
+        out->resyncing += is_lost || lacks;
+        out->is_refilling |= (is_lost && is_replaceable) || (is_ring && lacks);
+        if (!is_ring) continue;
+        out->unconfirmed += ring.indexed;
+        out->conflicts += ring.conflicts;
+        out->overwritten += ring.overwritten;
+    }
+}
+
+static void ledger_metrics(const struct node *n, struct buf *out)
+{
+    bool has_head = false;
+
+    for (u32 i = 0; i < parts_count(n->host.parts); i++) {
+        const struct partition *h = parts_at(n->host.parts, i);
+        if (!h->part || !ledger_is_machine(part_machine(h->part))) continue;
+        if (!has_head)
+            metric_head(out, "ledger_executed_batches", "gauge",
+                        "Batches that this member has executed; members differ by their lag.");
+        has_head = true;
+        buf_printf(out, "quorate_ledger_executed_batches{group=\"%llu\"} %llu\n",
+                   (unsigned long long)h->id, (unsigned long long)resync_ledger_executed(h->part));
+    }
+}
+
+void resync_metrics(const struct node *n, struct buf *out)
+{
+    struct node_local l = {0};
+
+    resync_count(n, &l);
+    ledger_metrics(n, out);
+    metric_gauge(out, "replicas_resyncing",
+                 "Replicas of this node that lost acknowledged data and do not have it again yet.",
+                 l.resyncing);
+    metric_gauge(out, "eventual_unconfirmed_changes",
+                 "Changes in eventual replicas here that some other replica has not confirmed.",
+                 l.unconfirmed);
+    metric_counter(out, "eventual_conflicts_total",
+                   "Times a replica here received a value written concurrently with another one.",
+                   l.conflicts);
+    metric_counter(out, "eventual_overwritten_total",
+                   "Concurrent values that a write here discarded without having read them.",
+                   l.overwritten);
+}
