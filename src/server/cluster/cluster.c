@@ -16,6 +16,7 @@ struct cluster *cluster_new(struct replica_host *host, struct peers *peers, stru
     c->controller.plan = mem_zalloc(sizeof *c->controller.plan);
     for (u32 i = 0; i < JOINS_MAX; i++) c->membership.joins[i].cluster = c;
     changes_init(c);
+    saved_map_open(c);
     return c;
 }
 
@@ -24,6 +25,7 @@ void cluster_free(struct cluster *c)
     if (!c) return;
     controller_free(c);
     op_ages_free(c);
+    core_free(c->saved_map.found);
     mem_free(c->placement.births);
     mem_free(c->placement.ops);
     mem_free(c->reports.groups);
@@ -70,6 +72,7 @@ void cluster_turn(struct cluster *c, nanos now)
     c->now = now;
     map_turn(c->map);
     placement_turn(c);
+    saved_map_turn(c);
     membership_turn(c);
     readiness_turn(c);
     group_ops_turn(c);

@@ -112,6 +112,14 @@ struct cluster {
         u64 start_epoch; /* of the cluster map at some moment after this start; 0: not read yet */
     } readiness;
 
+    struct {                /* saved_map.c */
+        struct core *found; /* in the file at the start, until `use_at` */
+        nanos use_at, save_at;
+        bool has_file;
+        u64 epoch; /* of the file */
+        u32 key;   /* that encrypts it; 0: none */
+    } saved_map;
+
     struct { /* group_ops.c */
         nanos next_at;
     } ops;
@@ -201,6 +209,10 @@ void membership_on_join(struct cluster *c, u64 ticket, str body);
 void forming_tell(struct cluster *c);
 void forming_note_past(struct cluster *c);
 void forming_tell_strangers(struct cluster *c); /* who is named and no member */
+
+/* saved_map.c */
+void saved_map_open(struct cluster *c);
+void saved_map_turn(struct cluster *c);
 
 /* readiness.c */
 void readiness_turn(struct cluster *c);

@@ -87,6 +87,20 @@ void map_keep(struct map *m)
     m->busy = false; /* what was asked for is about an older one */
 }
 
+void map_adopt(struct map *m, struct core *saved)
+{
+    if (epoch_of(saved) <= map_epoch(m)) {
+        core_free(saved);
+        return;
+    }
+    core_free(m->copy);
+    core_free(m->next);
+    m->copy = saved;
+    m->next = NULL;
+    m->busy = false;
+    m->restarts++;
+}
+
 /* A map that only a newer program reads: to go on with the one before would be to work for a cluster that there is no more. */
 static void refuse_newer(struct map *m, err e)
 {

@@ -40,5 +40,6 @@ node_id map_core_leader(const struct map *m); /* 0: unknown */
 void map_serve(struct map *m, node_id to, str body);  /* FRAME_MAP_PULL */
 void map_take(struct map *m, node_id from, str body); /* FRAME_MAP */
 void map_keep(struct map *m); /* the replica of the core here goes: its state is the copy from now on */
+void map_adopt(struct map *m, struct core *saved); /* takes it over: it is the copy, if it is newer than the map */
 void map_turn(struct map *m);
 nanos map_deadline(const struct map *m);

@@ -1,0 +1,148 @@
+/* The cluster map in the node's file `map` (docs/formats/identity.md).
+ *
+ * A replica of an eventual keyspace serves without any other node, but not without a map. After a
+ * restart a node has none, or the old one of its metadata replica's last checkpoint. So a node with
+ * such a replica saves each map. It uses the saved one only if no other node has brought one as new
+ * soon after its start, and then as any node uses a map that may be old. */
+#include "server/cluster/cluster_internal.h"
+
+#include "base/bytes.h"
+#include "base/crc.h"
+#include "crypt/keys.h"
+
+#define FILE_NAME  "map"
+#define FORMAT     1
+#define BYTES_MAX  (256 * MIB)
+#define USE_AFTER  (2 * NANOS_SEC)
+#define SAVE_EVERY (500 * NANOS_MS)
+
+enum { AT_FORMAT = 8, AT_CLUSTER = 12, AT_KEY = 28, AT_NONCE = 32, AT_TAG = 44, AT_PAGE = 60 };
+static const char magic[] = "QRTMAP  ";
+
+static void derive(const struct key *key, u8 out[CIPHER_KEY_BYTES])
+{
+    cipher_derive(key->files, "cluster map", FILE_NAME, sizeof FILE_NAME - 1, out);
+}
+
+/* ---- at the start ---- */
+
+static bool unseal(const struct keys *keys, u8 *file, size_t page_bytes)
+{
+    const struct key *key = keys ? keys_find(keys, get_u32(file + AT_KEY)) : NULL;
+    u8 secret[CIPHER_KEY_BYTES];
+
+    if (!key) return false;
+    derive(key, secret);
+    bool is_open = cipher_unseal(keys_cipher(keys), secret, file + AT_NONCE, file + AT_PAGE,
+                                 page_bytes, file + AT_TAG);
+    cipher_forget(secret, sizeof secret);
+    return is_open;
+}
+
+static struct core *decode(const struct self *self, struct buf *bytes)
+{
+    u8 *file = buf_bytes(bytes);
+
+    if (bytes->len < AT_PAGE + 4 || !mem_equal(file, magic, AT_FORMAT)) return NULL;
+    size_t end = bytes->len - 4;
+    if (get_u32(file + end) != crc32c(file, end) || get_u32(file + AT_FORMAT) != FORMAT)
+        return NULL;
+    if (!mem_equal(file + AT_CLUSTER, self->identity.cluster_id, AT_KEY - AT_CLUSTER)) return NULL;
+    if (get_u32(file + AT_KEY) && !unseal(self->identity.disk_keys.keys, file, end - AT_PAGE))
+        return NULL;
+    struct core *map = core_new(NULL);
+    if (!core_copy_take(map, str_from(file + AT_PAGE, end - AT_PAGE)) && !core_copy_done(map) &&
+        core_cluster(map))
+        return map;
+    core_free(map);
+    return NULL;
+}
+
+void saved_map_open(struct cluster *c)
+{
+    struct buf bytes = {0};
+
+    err e = env_file_read(c->env, FILE_NAME, BYTES_MAX, &bytes);
+    c->saved_map.has_file = e != ERR_NOT_FOUND;
+    c->saved_map.found = e ? NULL : decode(c->self, &bytes);
+    c->saved_map.use_at = c->self->now + USE_AFTER;
+    if (c->saved_map.found) {
+        c->saved_map.epoch = core_cluster(c->saved_map.found)->epoch;
+        c->saved_map.key = get_u32(buf_bytes(&bytes) + AT_KEY);
+    } else if (c->saved_map.has_file) {
+        env_log(c->env, LOG_WARN, "the file `map` cannot be read, and will be written anew");
+    }
+    buf_done(&bytes);
+}
+
+/* ---- saving ---- */
+
+static const struct key *newest_key(const struct cluster *c)
+{
+    const struct keys *keys = c->self->identity.disk_keys.keys;
+    return keys ? keys_newest(keys) : NULL;
+}
+
+static err save(struct cluster *c, const struct key *key)
+{
+    u8 header[AT_PAGE] = {0}, secret[CIPHER_KEY_BYTES];
+    struct buf bytes = {0};
+
+    mem_copy(header, magic, AT_FORMAT);
+    put_u32(header + AT_FORMAT, FORMAT);
+    mem_copy(header + AT_CLUSTER, c->self->identity.cluster_id, AT_KEY - AT_CLUSTER);
+    buf_append(&bytes, header, sizeof header);
+    core_page(map_newest(c->map), 0, 0, 0, SIZE_MAX, &bytes);
+    if (key) {
+        u8 *file = buf_bytes(&bytes);
+        put_u32(file + AT_KEY, key->id);
+        put_u64(file + AT_NONCE, env_random(c->env));
+        put_u32(file + AT_NONCE + 8, (u32)env_random(c->env));
+        derive(key, secret);
+        cipher_seal(keys_cipher(c->self->identity.disk_keys.keys), secret, file + AT_NONCE,
+                    file + AT_PAGE, bytes.len - AT_PAGE, file + AT_TAG);
+        cipher_forget(secret, sizeof secret);
+    }
+    buf_append_u32(&bytes, crc32c(buf_bytes(&bytes), bytes.len));
+    err e = env_file_replace_private(c->env, FILE_NAME, buf_str(&bytes));
+    buf_done(&bytes);
+    return e;
+}
+
+static bool has_eventual_replica(const struct cluster *c)
+{
+    for (u32 i = 0; i < c->replicas->count; i++)
+        if (c->replicas->rows[i].machine == REPLICA_RING) return true;
+    return false;
+}
+
+/* The metadata service is right also if its map is older, as after `--accept-loss`. */
+static void use_found(struct cluster *c)
+{
+    if (!c->readiness.start_epoch) {
+        map_adopt(c->map, c->saved_map.found);
+    } else {
+        core_free(c->saved_map.found);
+        if (c->saved_map.epoch > u64_max(c->readiness.start_epoch, map_epoch(c->map)))
+            c->saved_map.epoch = 0;
+    }
+    c->saved_map.found = NULL;
+}
+
+void saved_map_turn(struct cluster *c)
+{
+    if (c->saved_map.found && c->now >= c->saved_map.use_at) use_found(c);
+    if (c->now < c->saved_map.save_at) return;
+    const struct key *key = newest_key(c);
+    u32 key_id = key ? key->id : 0;
+    u64 epoch = map_epoch(c->map);
+    if (epoch < c->saved_map.epoch || (epoch == c->saved_map.epoch && key_id == c->saved_map.key))
+        return;
+    c->saved_map.save_at = c->now + SAVE_EVERY;
+    if (!epoch || self_is_full(c->self) || (!c->saved_map.has_file && !has_eventual_replica(c)))
+        return;
+    if (!self_saved(c->self, save(c, key), "the cluster map cannot be written")) return;
+    c->saved_map.has_file = true;
+    c->saved_map.epoch = epoch;
+    c->saved_map.key = key_id;
+}
