@@ -335,7 +335,9 @@ static bool others_have_quorums(struct core_call *call, const struct core_node *
             if (m->role != CORE_VOTER || m->node == lost->id || core_replica_is_lost(c, p, m)) continue;
             left += core_find_node(c, m->node)->state != CORE_REMOVED;
         }
-        if (left >= voters / 2 + 1) continue;
+        /* One replica of an eventual keyspace can fill others. Older programs refuse this. */
+        bool needs_one = c->cluster.version >= 3 && core_is_of_rings(core_find_keyspace(c, p->keyspace));
+        if (left >= (needs_one ? 1 : voters / 2 + 1)) continue;
         core_refuse(
             call, CORE_UNSAFE,
             "partition %llu would keep %u of its %u voters and lose its quorum: bring node %u "

@@ -56,6 +56,7 @@ bool planner_is_lost(const struct planner *p, const struct seen_part *s, const s
 bool planner_lives(const struct planner *p, const struct seen_part *s, const struct core_member *m);
 bool part_caught_up(const struct seen_part *s, u32 replica);
 bool planner_quorum_holds(const struct planner *p, const struct seen_part *s, u32 in, u32 out);
+bool planner_may_repair(const struct planner *p, const struct seen_part *s);
 u32 planner_racks_of(struct planner *p, const struct seen_part *s, u32 without,
                      const struct seen_node *with);
 bool planner_is_full(const struct planner *p); /* no more steps fit in this plan */

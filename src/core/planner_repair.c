@@ -149,7 +149,7 @@ static void repair(struct planner *p, struct seen_part *s)
 
     if (!lost && s->voters >= s->wanted) return;
     if (lost && s->voters > s->wanted) return; /* the surplus pass takes it away */
-    if (!planner_quorum_holds(p, s, 0, 0)) {
+    if (!planner_may_repair(p, s)) {
         plan_block(
             p,
             "partition %llu has %u of %u voters up and cannot change its members: bring a node "

@@ -311,7 +311,72 @@ TEST(planner, a_full_disk_gets_no_replica)
     world_done(&w);
 }
 
-TEST_MAIN(RUN(planner, says_nothing_where_all_is_well),
+static void raise_to_level_3(struct world *w)
+{
+    u32 count;
+    const struct core_node *const *nodes = core_nodes(w->f.core, &count);
+
+    for (u32 i = 0; i < count; i++) {
+        if (nodes[i]->state == CORE_REMOVED) continue;
+        CHECK_EQ(DO(&w->f, .op = CORE_NODE_UPDATE, .node = nodes[i]->id,
+                    .mask = CORE_UPDATE_VERSIONS, .node_count = 1,
+                    .nodes = {{.incarnation = nodes[i]->incarnation,
+                               .version_min = 1,
+                               .version_max = 3}}),
+                 CORE_OK);
+    }
+    CHECK_EQ(DO(&w->f, .op = CORE_VERSION_RAISE, .version = 3), CORE_OK);
+}
+
+/* The keyspace has replicas on nodes 4, 5 and one founder. Nodes 4 and 5 have long been silent. */
+static bool copies_last_replica(const char *quorum, bool are_removed)
+{
+    struct world w;
+    u32 count;
+    bool copies = false;
+
+    world_init(&w, 1, 3);
+    CHECK_EQ(DO(&w.f, .op = CORE_VERSION_RAISE, .version = 2), CORE_OK);
+    for (u32 i = 0; i < 2; i++) world_join(&w, "");
+    CHECK_EQ(DO(&w.f, .op = CORE_KS_CREATE, .name = STR("carts"), .row_count = 4,
+                .rows = {{STR("partitions"), STR("hash:1")},
+                         {STR("consistency"), STR("eventual")},
+                         {STR("read"), str_of(quorum)},
+                         {STR("write"), str_of(quorum)}}),
+             CORE_OK);
+    const struct core_part *const *parts = core_parts(w.f.core, &count);
+    u64 part = parts[count - 1]->id;
+    w.facts.paused = true; /* groups begin, and nothing moves */
+    world_round(&w);
+    w.facts.paused = false;
+    for (u32 node = 4; node <= 5; node++) {
+        CHECK(core_part_member_on(core_part(w.f.core, part), node));
+        w.alive[node] = false;
+        w.silent_ms[node] = 3600000;
+    }
+    if (are_removed) {
+        CHECK_EQ(DO(&w.f, .op = CORE_NODE_REMOVE, .node = 4, .flags = CORE_FORCE), CORE_OK);
+        CHECK_EQ(DO(&w.f, .op = CORE_NODE_REMOVE, .node = 5, .flags = CORE_FORCE), CORE_UNSAFE);
+        raise_to_level_3(&w);
+        CHECK_EQ(DO(&w.f, .op = CORE_NODE_REMOVE, .node = 5, .flags = CORE_FORCE), CORE_OK);
+    }
+    world_see(&w);
+    core_plan_make(w.f.core, &w.facts, &w.plan);
+    for (u32 i = 0; i < w.plan.count; i++)
+        copies |= w.plan.steps[i].part == part && w.plan.steps[i].kind == CORE_PLAN_MOVE;
+    world_done(&w);
+    return copies;
+}
+
+TEST(planner, the_last_replica_of_an_eventual_partition_is_copied)
+{
+    CHECK(copies_last_replica("1", false));
+    CHECK(!copies_last_replica("2", false)); /* the silent ones may have acknowledged writes */
+    CHECK(copies_last_replica("2", true));
+}
+
+TEST_MAIN(RUN(planner, the_last_replica_of_an_eventual_partition_is_copied),
+          RUN(planner, says_nothing_where_all_is_well),
           RUN(planner, a_node_that_comes_back_in_time_moves_nothing),
           RUN(planner, a_node_that_stays_away_is_replaced_if_there_is_a_spare),
           RUN(planner, a_group_without_quorum_is_left_alone),

@@ -3,6 +3,7 @@
 #include "core/planner_internal.h"
 
 #include "base/search.h"
+#include "core/reads.h"
 
 #define WEIGHT_LEAST  (4 * MIB) /* of an empty partition: it costs something too */
 #define DISK_FULL_PCT 85        /* no replica goes where the disk would be fuller */
@@ -91,7 +92,7 @@ static void see_move(struct planner *p, const struct seen_part *s)
     p->out->moves_running++;
     /* A group without a quorum moves nothing for now; were it counted, it would keep the places
      * from those whose repair is possible. */
-    if (s->live < s->voters / 2 + 1 || s->is_ledger) return;
+    if ((s->live < s->voters / 2 + 1 && !planner_may_repair(p, s)) || s->is_ledger) return;
     struct seen_node *in = planner_node(p, core_part_member(s->part, op->in)->node);
     const struct core_member *leader = core_part_member(s->part, s->part->leader);
     in->moving++;
@@ -196,6 +197,22 @@ bool planner_quorum_holds(const struct planner *p, const struct seen_part *s, u3
         }
     }
     return voters > 0 && live >= voters / 2 + 1;
+}
+
+/* An eventual partition needs no majority to be copied. But where reads are promised to see every
+ * acknowledged write, only an operator can give up those that silent nodes may have. */
+bool planner_may_repair(const struct planner *p, const struct seen_part *s)
+{
+    const struct core_keyspace *k = core_find_keyspace(p->core, s->part->keyspace);
+
+    if (planner_quorum_holds(p, s, 0, 0)) return true;
+    if (!s->live || !core_is_of_rings(k)) return false;
+    for (u32 i = 0; i < s->part->member_count; i++) {
+        const struct seen_node *n = planner_node(p, s->part->members[i].node);
+        bool is_given_up = core_quorums_overlap(k) ? n->node->state == CORE_REMOVED : n->gone;
+        if (!n->alive && !is_given_up) return false;
+    }
+    return true;
 }
 
 /* On how many racks are the members, without one replica and with one more node? */

@@ -294,6 +294,13 @@ u32 core_reads(const struct core_keyspace *k)
     return (u32)(reads ? reads : k->settings[CORE_REPLICAS] / 2 + 1);
 }
 
+bool core_quorums_overlap(const struct core_keyspace *k)
+{
+    u64 replicas = k->settings[CORE_REPLICAS], writes = k->settings[CORE_WRITE];
+
+    return !k->settings[CORE_SLOPPY] && core_reads(k) + (writes ? writes : replicas / 2 + 1) > replicas;
+}
+
 /* ---- as people read them ---- */
 
 static void print_value(const struct setting *s, u64 value, struct buf *out)

@@ -24,7 +24,8 @@ struct copy { /* a replica, here or at another node */
     bool is_member, in_old,
         in_new; /* of the partition; of those that count, as they are and as they will be */
     bool goes;
-    bool is_near; /* in this node's datacentre */
+    bool is_removed; /* its node is: what it alone had is given up */
+    bool is_near;    /* in this node's datacentre */
     bool
         stands_in; /* for members that are away: its copy of a write counts, and nobody reads there */
     struct exchange *exchange; /* NULL: it is this node's */
@@ -45,7 +46,8 @@ struct copies {
     u32 waiting;                 /* calls, for a newer map */
     u32 seeing;                  /* for a copy that has what their connections saw */
     bool is_causal, is_sloppy;
-    nanos standins_at; /* who they are is found out again */
+    bool quorums_overlap; /* core_quorums_overlap */
+    nanos standins_at;    /* who they are is found out again */
     struct list calls;
     struct list batches; /* that have left */
     bool swaps;          /* the map says that its members change, and both count */

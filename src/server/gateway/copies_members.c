@@ -8,6 +8,7 @@
 #include "server/gateway/copies_calls.h"
 
 #include "base/bytes.h"
+#include "core/reads.h"
 #include "part/status.h"
 #include "registers/registers.h"
 #include "ring/ring.h"
@@ -168,6 +169,7 @@ static void note_places(struct copies *c, const struct core *map)
     for (u32 i = 0; i < c->count; i++) {
         const struct core_node *n = core_node(map, c->all[i].node);
         c->all[i].is_near = n && self && str_equal(core_datacentre(n), core_datacentre(self));
+        c->all[i].is_removed = !n || n->state == CORE_REMOVED;
     }
 }
 
@@ -224,6 +226,7 @@ bool copies_look_at_map(struct copies *c)
     c->reads = k->settings[CORE_READ] ? (u32)k->settings[CORE_READ] : c->majority;
     c->writes = k->settings[CORE_WRITE] ? (u32)k->settings[CORE_WRITE] : c->majority;
     c->is_sloppy = k->settings[CORE_SLOPPY] != 0;
+    c->quorums_overlap = core_quorums_overlap(k);
     c->standins_at = 0;
     c->is_causal = k->settings[CORE_CONSISTENCY] == CORE_CAUSAL;
     c->swaps = is_swapped(&p->op);
@@ -402,7 +405,7 @@ static bool is_whole_again(struct copies *c)
         if (!at->in_old || at->node == c->front->self->config.self) continue;
         bool has = at->said_at && dots_covers(&mine, &at->said);
         others++;
-        heard += has;
+        heard += has || at->is_removed;
         witnesses += has && !at->lacks;
         if (!has && at->exchange) exchange_soon(at->exchange);
     }
@@ -488,7 +491,7 @@ bool copies_has_caught_up(struct gateway *front, u64 fence)
     struct copies *c = front->copies;
     struct part *part = front->partition->part;
     struct dots mine = {0};
-    u32 members = 0, known = 0;
+    u32 members = 0, known = 0, away = 0, removed = 0;
     bool waits_for_all = true;
 
     if (!c || !part || c->epoch < fence) return false;
@@ -501,6 +504,8 @@ bool copies_has_caught_up(struct gateway *front, u64 fence)
         bool has = is_own ? ring_machine_fence(part_machine(part)) >= fence && !own_lacks(c)
                           : is_known(at, fence, &mine);
         known += has;
+        away += !copies_is_in_reach(c, at);
+        removed += at->is_removed && !copies_is_in_reach(c, at);
         if (at->goes && !copies_is_in_reach(c, at))
             waits_for_all = false; /* a dead one is not waited for */
         if (!has && at->exchange) exchange_soon(at->exchange);
@@ -510,6 +515,8 @@ bool copies_has_caught_up(struct gateway *front, u64 fence)
         needed = members + 1 - (least < members ? least : members);
     if (!waits_for_all && needed == members)
         needed--; /* what it alone had is lost if it never comes back */
+    u32 given_up = !waits_for_all && !c->quorums_overlap ? away : removed; /* planner_may_repair */
+    if (given_up && given_up < members) needed = (u32)u64_min(needed, members - given_up);
     bool is_ready = is_on_disk(c, members && known >= needed);
     if (fence) is_ready = is_nobody_alone(c, is_ready);
     return MUTANT(ring_moves_unready) || is_ready;
