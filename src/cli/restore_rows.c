@@ -5,6 +5,7 @@
 #include "base/assert.h"
 #include "env/env_real.h"
 #include "ring/restore.h"
+#include "wire/resp/resp.h"
 
 enum {
     ELEMENTS_MAX = 500, /* of one command */
@@ -181,17 +182,49 @@ static bool restore_collection(struct restore_rows *r, const struct backup_row *
 
 /* ---- Eventual keyspaces ---- */
 
+/* Rows are larger than their values, and so may be larger than an argument can be. */
+static bool learn_argument_max(struct restore_rows *r)
+{
+    const str words[] = {STR("CONFIG"), STR("GET"), STR("proto-max-bulk-len")};
+    struct buf reply = {0};
+    i64 bytes = 0;
+    str whole, text;
+
+    loader_words(&r->command, words, ARRAY_LEN(words));
+    bool is_answered = loader_ask(r->loader, &r->command, &reply);
+    str rest = buf_str(&reply);
+    while (rest.len && rest.at[0] != '$') rest = str_from(rest.at + 1, rest.len - 1);
+    while (resp_take_bulk(&rest, &whole, &text))
+        if (!str_to_i64(text, &bytes)) bytes = 0;
+    r->argument_bytes_max = bytes > 0 ? (u64)bytes : COMMAND_BYTES; /* the least --value-max */
+    buf_done(&reply);
+    return is_answered;
+}
+
+static void put_parts(struct buf *c, str key, str rows, size_t part_bytes)
+{
+    buf_printf(c, "*%zu\r\n", 3 + (rows.len + part_bytes - 1) / part_bytes);
+    restore_put_arg(c, STR("Q.RESTORE"));
+    restore_put_arg(c, key);
+    restore_put_arg(c, STR("PARTS"));
+    for (size_t at = 0; at < rows.len; at += part_bytes)
+        restore_put_arg(c, str_from(rows.at + at, size_min(part_bytes, rows.len - at)));
+}
+
 static bool send_merged(void *context, str key, str rows)
 {
     struct restore_rows *r = context;
     struct buf *c = &r->command;
 
-    bool has_parts = key.len && ring_restore_has_new_rows(rows);
-    buf_append_text(c, key.len && !has_parts ? "*3\r\n" : "*4\r\n");
+    if (!r->argument_bytes_max && !learn_argument_max(r)) return false;
+    if (key.len && (rows.len > r->argument_bytes_max || ring_restore_has_new_rows(rows))) {
+        put_parts(c, key, rows, r->argument_bytes_max);
+        return loader_put(r->loader, c);
+    }
+    buf_append_text(c, key.len ? "*3\r\n" : "*4\r\n");
     restore_put_arg(c, key.len ? STR("Q.RESTORE") : STR("FUNCTION"));
     if (!key.len) restore_put_arg(c, STR("LOAD"));
     restore_put_arg(c, key.len ? key : STR("REPLACE"));
-    if (has_parts) restore_put_arg(c, STR("PARTS"));
     restore_put_arg(c, rows);
     return loader_put(r->loader, c);
 }

@@ -9,6 +9,7 @@ struct restore_rows {
     struct loader *loader;
     struct buf later; /* [bytes:u32 command]* */
     struct buf command;
+    u64 argument_bytes_max;    /* of the cluster; 0: it was not asked yet */
     struct ring_restore *ring; /* NULL: no row of an eventual keyspace has come */
 };
 

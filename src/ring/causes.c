@@ -116,6 +116,7 @@ void ring_see(struct ring_call *c)
     c->is_long = inner.is_long;
     c->items = inner.items;
     c->item_count = inner.item_count;
+    c->restores = inner.restores;
     buf_done(&body);
 }
 

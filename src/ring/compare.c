@@ -69,16 +69,20 @@ static void put_ranges(struct ring_call *c, str from, struct ranges *r)
 
 void ring_rows(struct ring_call *c)
 {
-    struct reader in = reader_of(c->argc == 2 ? c->argv[1] : STR(""));
+    struct reader in = reader_of(c->argc > 1 ? c->argv[1] : STR(""));
+    struct reader about = reader_of(c->argc > 2 ? c->argv[2] : STR(""));
+    struct dots has = {0};
+    struct sibling_choice choice = {.round = reader_u32(&about)};
     struct buf news = {0}, next = {0};
     struct ranges r = {0};
 
     u32 bytes = reader_u32(&in);
     str from = reader_str(&in, reader_left(&in));
     if (in.bad) c->failed = ERR_MALFORMED;
+    if (c->argc > 2 && !dots_decode(&about, &has)) choice.has = &has;
     bool more = !c->failed;
     if (more && bytes) {
-        more = ring_put_rows(c, from, bytes, &news, &next);
+        more = ring_put_rows(c, from, bytes, &choice, &news, &next);
         from = buf_str(&next);
     }
     if (more) put_ranges(c, from, &r);
@@ -89,6 +93,8 @@ void ring_rows(struct ring_call *c)
     ring_put_str(c->w.out, from);
     buf_append_u32(c->w.out, r.count);
     buf_append_str(c->w.out, buf_str(&r.bytes));
+    dots_done(&has);
+    dots_done(&choice.omitted);
     buf_done(&r.bytes);
     buf_done(&news);
     buf_done(&next);
@@ -203,6 +209,12 @@ void ring_filling_ask(const struct ring_filling *f, struct buf *argument)
 {
     buf_append_u32(argument, f->rows_bytes);
     buf_append_str(argument, buf_str(&f->from));
+}
+
+void ring_filling_describe(u32 round, const struct dots *clock, struct buf *argument)
+{
+    buf_append_u32(argument, round);
+    dots_encode(clock, argument);
 }
 
 err ring_filling_read(struct ring_filling *f, str reply)

@@ -454,10 +454,11 @@ static int compare_items(const void *a, const void *b)
     return order ? order : (int)x->kind - (int)y->kind;
 }
 
-/* An element that many dots changed is told once, as it is now. */
-static u32 put_elements(struct ring_call *c, struct ring_item *items, u32 count, size_t bytes_max,
-                        struct buf *out)
+/* An element that many dots changed is told once, as it is now. With a `choice` they fit in one entry of a log, and some may be left out. */
+static u32 put_elements(struct ring_call *c, struct ring_item *items, u32 count,
+                        struct sibling_choice *choice, struct buf *out)
 {
+    size_t bytes_max = choice ? c->ring->options.value_bytes_max : SIZE_MAX;
     u32 told = 0;
 
     for (u32 i = 0; i < count && !c->failed && out->len <= bytes_max; i++) {
@@ -474,15 +475,25 @@ static u32 put_elements(struct ring_call *c, struct ring_item *items, u32 count,
         if (it->kind == ITEM_ELEMENT) {
             struct ring_element e;
             ring_load_row(c, it->row, &e);
+            if (choice) siblings_fit(c->ring, &e.leaf, choice);
+            if (choice && choice->omitted.count) dots_remove(&it->own, &choice->omitted);
             leaf_encode(&e.leaf, &leaf);
             it->value = buf_str(&leaf);
             ring_element_done(&e);
         }
-        ring_put_item(out, it);
+        bool fits = !told || it->row.len + it->value.len <= bytes_max;
+        if (fits) ring_put_item(out, it);
         buf_done(&leaf);
+        if (!fits) break;
         told++;
     }
     return told;
+}
+
+/* For a replica of a causal keyspace, which must wait for the values that were left out of other news. */
+static void put_clock_alone(const struct ring *r, struct buf *out)
+{
+    put_news(out, &(struct news){.clock = r->clock}, STR(""));
 }
 
 /* The clock is of the end of the call, and so have the elements to be: what it changed before a later change of the same element would be
@@ -495,12 +506,18 @@ void ring_put_news(struct ring_call *c, struct buf *out)
     struct reader r = reader_of(buf_str(&c->items));
     struct buf items = {0};
 
-    if (c->item_count == 1) {
+    if (c->restores) { /* a row may come in several commands, and be too large for one entry */
+        n.clock = (struct dots){0};
+        n.items = r;
+        ring_note(c, own_of(&n, &r, &n.clock));
+        put_news(out, &n, buf_str(&c->items));
+        dots_done(&n.clock);
+    } else if (c->item_count == 1) {
         put_news(out, &n, buf_str(&c->items));
     } else {
         for (u32 i = 0; i < c->item_count; i++) ring_note(c, ring_next_item(&r, &all[i]));
         qsort(all, c->item_count, sizeof *all, compare_items);
-        n.count = put_elements(c, all, c->item_count, SIZE_MAX, &items);
+        n.count = put_elements(c, all, c->item_count, NULL, &items);
         put_news(out, &n, buf_str(&items));
     }
     for (u32 i = 0; i < c->item_count; i++) dots_done(&all[i].own);
@@ -522,11 +539,16 @@ static void put_changes(struct ring_call *c, const struct dots *wanted)
     }
     qsort(all, entries.count, sizeof *all, compare_items);
     /* It becomes one entry of a log; what is left out is still missing there, and asked for again. */
-    struct news n = {
-        .clock = c->ring->clock,
-        .count = put_elements(c, all, entries.count, c->ring->options.value_bytes_max, &items)};
+    struct sibling_choice choice = {.wanted = wanted};
+    struct news n = {.count = put_elements(c, all, entries.count, &choice, &items)};
+    dots_copy(&n.clock, &c->ring->clock);
+    dots_remove(&n.clock, &choice.omitted);
     buf_append_u8(c->w.out, entries.count == dots_count(wanted));
+    if (choice.omitted.count)
+        put_clock_alone(c->ring, c->w.out); /* first: ring_news_head reads it */
     put_news(c->w.out, &n, buf_str(&items));
+    dots_done(&n.clock);
+    dots_done(&choice.omitted);
     for (u32 i = 0; i < entries.count; i++) dots_done(&all[i].own);
     mem_free(all);
     buf_done(&items);
@@ -561,32 +583,45 @@ struct page {
     struct buf items;
     u32 count;
     size_t bytes_max;
+    struct ring_call *call;
+    struct sibling_choice *choice; /* NULL: rows are sent whole */
 };
 
 static bool collect_page(void *context, str row, str value)
 {
     struct page *p = context;
+    struct buf some = {0};
 
+    if (p->choice && value.len > p->call->ring->options.value_bytes_max) {
+        struct reader r = reader_of(value);
+        struct leaf leaf = {0};
+        ring_note(p->call, leaf_decode(&r, &leaf) ? ERR_CORRUPT : OK);
+        siblings_fit(p->call->ring, &leaf, p->choice);
+        leaf_encode(&leaf, &some);
+        value = buf_str(&some);
+        leaf_done(&leaf);
+    }
     ring_put_item(&p->items, &(struct ring_item){.row = row, .value = value});
+    buf_done(&some);
     p->count++;
     return p->items.len < p->bytes_max;
 }
 
-bool ring_put_rows(struct ring_call *c, str from, size_t bytes_max, struct buf *out,
-                   struct buf *next)
+bool ring_put_rows(struct ring_call *c, str from, size_t bytes_max, struct sibling_choice *choice,
+                   struct buf *out, struct buf *next)
 {
     const u64 all = STORE_EXACT | UINT64_MAX >> 1;
-    struct page p = {.bytes_max = bytes_max};
+    struct page p = {.bytes_max = bytes_max, .call = c, .choice = choice};
     bool more = false;
 
     ring_note(c, store_scan_keys(c->ring->store, c->ring->options.keyspace_first, from, STR(""),
                                  all, collect_page, &p, next, &more));
-    struct news n = {.clock = c->ring->clock,
-                     .is_range = true,
-                     .from = from,
-                     .to = buf_str(next),
-                     .count = p.count};
+    struct news n = {.is_range = true, .from = from, .to = buf_str(next), .count = p.count};
+    dots_copy(&n.clock, &c->ring->clock);
+    dots_remove(&n.clock, &choice->omitted);
     put_news(out, &n, buf_str(&p.items));
+    if (choice->omitted.count) put_clock_alone(c->ring, out);
+    dots_done(&n.clock);
     buf_done(&p.items);
     return more;
 }

@@ -48,6 +48,17 @@ void ring_names_of(struct ring_call *c, str from, str to, struct ring_names *out
 /* It is stored, and others have to know: under this dot, by which it is found. */
 void ring_tell_change(struct ring_call *c, u8 kind, str row, str value, struct dot dot);
 
+/* ---- siblings.c ---- */
+
+struct sibling_choice {
+    const struct dots *wanted; /* by the receiver; NULL: see `has` */
+    const struct dots *has;    /* its clock; NULL: not known */
+    u32 round;
+    struct dots omitted; /* so far; the caller frees them */
+};
+/* Leaves values out of a leaf that is to be sent, until it is about as large as one value may be. */
+void siblings_fit(const struct ring *r, struct leaf *l, struct sibling_choice *choice);
+
 /* ---- sound.c ---- */
 
 bool ring_are_dots(const struct ring *r, const struct dots *dots);

@@ -126,11 +126,19 @@ static err put_renamed(struct ring_restore *r, str row, u8 shape)
     struct leaf new = {0};
     struct dots own = {0};
     const struct leaf *l = &r->leaf;
+    size_t bytes = 0;
+    err e = OK;
 
     for (u32 i = 0; i < l->register_count; i++) {
         struct dot dot = next_dot(r);
         leaf_write(&new, dot, l->registers[i].hlc, l->registers[i].value);
         dots_add(&own, dot);
+        bytes += l->registers[i].value.len;
+        if (bytes < ROWS_BYTES) continue;
+        bytes = 0;
+        if (!e) e = put_row(r, row, &new, &own); /* together they may be too large for a request */
+        leaf_clear(&new);
+        dots_clear(&own);
     }
     if (leaf_has_times(l)) {
         add_timed(r, shape == RING_ZSET, &new, &own);
@@ -144,7 +152,7 @@ static err put_renamed(struct ring_restore *r, str row, u8 shape)
         }
         dots_add(&own, dot);
     }
-    err e = put_row(r, row, &new, &own);
+    if (!e && own.count) e = put_row(r, row, &new, &own);
     leaf_done(&new);
     dots_done(&own);
     return e;
@@ -277,6 +285,7 @@ static void restore_rows(struct ring_call *c, str rows)
     struct ring_item i = {0};
     bool is_whole = true;
 
+    c->restores = true;
     ring_prefix(c->argv[1], &prefix);
     for (u32 pass = 0; pass < 2 && is_whole; pass++) { /* all of them, or none */
         struct reader r = reader_of(rows);

@@ -18,7 +18,7 @@
  *     ring.doubt LEAF          a write: a leaf of its hash tree has other rows than were written
  *     ring.clock               a read: the dots whose effect is here
  *     ring.pull DOTS           a read: news of what these dots changed
- *     ring.rows FROM           a read: rows from one on, and sums of those behind them (compare.c)
+ *     ring.rows FROM RECEIVER  a read: rows from one on, and sums of those behind them (compare.c)
  *     ring.fill ROWS           a write: the answer to that, at who lacks more than anybody remembers
  *     ring.look COMMAND        a read: its fence:u64, what it sees as a number:u64, then its reply
  *     ring.sum COMMAND         a read: the first two alone
@@ -75,6 +75,8 @@ struct ring_filling {   /* zero begins */
 };
 void ring_filling_done(struct ring_filling *f);
 void ring_filling_ask(const struct ring_filling *f, struct buf *argument); /* of `ring.rows` */
+/* Its second argument: the other one's clock, and a number that changes from one pass over all rows to the next. */
+void ring_filling_describe(u32 round, const struct dots *clock, struct buf *argument);
 MUST_USE err ring_filling_read(struct ring_filling *f, str reply);
 /* `is_over`: it has all there were; `clock` is borrowed from the reply, as of `ring.clock`. */
 MUST_USE err ring_filling_told(struct ring_filling *f, str reply, bool *is_over, str *clock);

@@ -29,6 +29,7 @@ struct ring_world {
     u8 flags;                  /* of entries */
     u8 apply_vers[RING_NODES]; /* that each node stamps */
     u32 rests;                 /* of entries that took longer than a turn */
+    size_t entry_bytes_max;    /* of the writes so far */
     struct resp_parser words;
     struct buf line, out, news;
 };
@@ -134,6 +135,7 @@ static inline str ring_do(struct ring_world *w, struct ring_node *n, bool writes
     struct machine_work work;
     buf_clear(&w->out);
     if (writes) {
+        w->entry_bytes_max = size_max(w->entry_bytes_max, body.len);
         CHECK_OK(n->machine->ops->apply(n->machine, &e, ++n->index, &w->out));
         for (; n->machine->ops->works(n->machine, &work); w->rests++)
             CHECK_OK(n->machine->ops->apply(n->machine, &e, n->index, &w->out));
@@ -226,12 +228,16 @@ static inline u64 ring_bring_rows(struct ring_world *w, u32 from, u32 to, const 
     bool is_over = false;
     u64 bytes = 0;
     str clock;
+    struct dots has = {0};
+    struct buf receiver = {0};
 
+    ring_machine_clock(w->nodes[to].machine, &has);
+    ring_filling_describe(0, &has, &receiver);
     while (!is_over) {
         buf_clear(&message);
         ring_filling_ask(&f, &message);
-        const str ask[] = {STR("ring.rows"), buf_str(&message)};
-        str reply = ring_do(w, &w->nodes[from], false, ask, 2);
+        const str ask[] = {STR("ring.rows"), buf_str(&message), buf_str(&receiver)};
+        str reply = ring_do(w, &w->nodes[from], false, ask, 3);
         CHECK_OK(ring_filling_read(&f, reply));
         buf_clear(&message);
         buf_append_str(&message, reply);
@@ -241,6 +247,8 @@ static inline u64 ring_bring_rows(struct ring_world *w, u32 from, u32 to, const 
         bytes += message.len + reply.len;
     }
     ring_filling_done(&f);
+    dots_done(&has);
+    buf_done(&receiver);
     buf_done(&message);
     return bytes;
 }

@@ -104,6 +104,7 @@ struct ring_call { /* a command at work */
     bool is_long;                  /* nothing was done: it is to run so that it may */
     struct buf items;              /* news so far */
     u32 item_count;
+    bool restores;           /* its items say nothing of other dots than their own */
     bool may_write;          /* it is an entry of the log */
     const struct dots *lost; /* rows expect these no longer; NULL: they do */
     u64 horizon; /* of the key that was opened last: earlier writes are hidden (ttl.h) */
@@ -229,8 +230,9 @@ enum ring_gaps {
 enum ring_gaps ring_gaps_of(const struct ring_call *c); /* by the word behind the news */
 void ring_join_news(struct ring_call *c, str news, enum ring_gaps gaps);
 /* About so many bytes of rows; `next` is where others go on. False: there are none. */
-bool ring_put_rows(struct ring_call *c, str from, size_t bytes_max, struct buf *out,
-                   struct buf *next);
+struct sibling_choice;
+bool ring_put_rows(struct ring_call *c, str from, size_t bytes_max, struct sibling_choice *choice,
+                   struct buf *out, struct buf *next);
 void ring_merge(struct ring_call *c);
 void ring_forget(struct ring_call *c);
 void ring_expect_no_more(struct ring_call *c,

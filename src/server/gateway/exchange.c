@@ -29,6 +29,7 @@ struct exchange {
     struct dots mine;
     u64 sum;                     /* of its rows */
     struct ring_filling filling; /* with all rows */
+    u32 round;                   /* of those */
     bool mends;                  /* those, as both have the same dots and other rows */
 };
 
@@ -53,12 +54,9 @@ static void rest(struct exchange *x, bool found)
     x->next_at = now + x->every;
 }
 
-static void ask(struct exchange *x, enum phase phase, node_id whom, enum gateway_kind kind,
-                const char *word, str argument)
+static void ask_words(struct exchange *x, enum phase phase, node_id whom, enum gateway_kind kind,
+                      const str *argv, u32 argc)
 {
-    /* A causal keyspace shows nothing of what has come in pieces before all of it has. */
-    const str argv[] = {str_of(word), argument, STR("open")};
-    u32 argc = !argument.at ? 1 : kind == GATEWAY_WRITE && x->copies->is_causal ? 3 : 2;
     struct gateway *to = copies_of(x->copies, whom);
 
     if (!to) { /* this node's replica has gone meanwhile */
@@ -71,6 +69,16 @@ static void ask(struct exchange *x, enum phase phase, node_id whom, enum gateway
     gateway_submit(to, &x->req);
 }
 
+static void ask(struct exchange *x, enum phase phase, node_id whom, enum gateway_kind kind,
+                const char *word, str argument)
+{
+    /* A causal keyspace shows nothing of what has come in pieces before all of it has. */
+    const str argv[] = {str_of(word), argument, STR("open")};
+    u32 argc = !argument.at ? 1 : kind == GATEWAY_WRITE && x->copies->is_causal ? 3 : 2;
+
+    ask_words(x, phase, whom, kind, argv, argc);
+}
+
 static void ask_them(struct exchange *x)
 {
     ask(x, ASKED_THEM, x->with, GATEWAY_READ, "ring.clock", (str){0});
@@ -78,10 +86,13 @@ static void ask_them(struct exchange *x)
 
 static void read_rows(struct exchange *x, node_id self)
 {
-    struct buf from = {0};
+    struct buf from = {0}, receiver = {0};
 
     ring_filling_ask(&x->filling, &from);
-    ask(x, READ_ROWS, self, GATEWAY_READ, "ring.rows", buf_str(&from));
+    ring_filling_describe(x->round, &other_of(x)->said, &receiver);
+    const str argv[] = {STR("ring.rows"), buf_str(&from), buf_str(&receiver)};
+    ask_words(x, READ_ROWS, self, GATEWAY_READ, argv, ARRAY_LEN(argv));
+    buf_done(&receiver);
     buf_done(&from);
 }
 
@@ -89,6 +100,7 @@ static void fill_it(struct exchange *x, bool mends)
 {
     ring_filling_done(&x->filling);
     x->mends = mends;
+    x->round++;
     read_rows(x, x->copies->front->self->config.self);
 }
 
