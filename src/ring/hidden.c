@@ -74,7 +74,7 @@ static bool visit(void *context, str row, str value)
     return false;
 }
 
-u8 hidden_live_type(struct ring_call *c, str prefix)
+static u8 find_live(struct ring_call *c, str prefix, struct buf *row)
 {
     struct ring *r = c->ring;
     struct hidden_key *k = find(r, prefix);
@@ -92,8 +92,16 @@ u8 hidden_live_type(struct ring_call *c, str prefix)
         set_row(&k->live_from, buf_str(&s.found));
         k->horizon = c->horizon;
     }
+    if (row) set_row(row, buf_str(&s.found));
     buf_done(&end);
     buf_done(&s.found);
     leaf_done(&s.leaf);
     return s.type;
+}
+
+u8 hidden_live_type(struct ring_call *c, str prefix) { return find_live(c, prefix, NULL); }
+
+void ring_first_live_row(struct ring_call *c, const struct ring_key *k, struct buf *out)
+{
+    (void)find_live(c, buf_str(&k->prefix), out);
 }

@@ -14,6 +14,11 @@ void latest_note(struct ring *r, str row)
     r->latest.by_place[get_u64be(row.at) % PLACES] = r->latest.applying;
 }
 
+u64 latest_of(const struct ring *r, str key)
+{
+    return r->latest.by_place ? r->latest.by_place[store_position(key) % PLACES] : 0;
+}
+
 /* What replicas tell each other may be about all keys, but for reads on which they agree. */
 static bool is_about_keys(const str **argv, u32 *argc, struct key_walk *out)
 {

@@ -1,5 +1,6 @@
 /* Commands that read see keys as Redis has them: those that one names are copied into a keyspace in memory, and it answers. So every one
- * of them works, and says what Redis says. A key that is read again is copied again only if something was written since. */
+ * of them works, and says what Redis says. A key that is read again is copied again only if it was written since. Of a command that names
+ * elements only those are copied (scope.c). */
 #include "ring/ring_internal.h"
 
 #include "base/bytes.h"
@@ -17,7 +18,7 @@
 struct lens {
     struct scratch *keys;
     struct {
-        u64 hash, changes, horizon;
+        u64 hash, changes, written, horizon;
     } known[KNOWN]; /* keys, by hash, and how many changes there had been */
 };
 
@@ -149,7 +150,28 @@ static void copy_end(struct ring_call *c, struct lens *l, str key, u64 end_us)
     if (e && !c->failed) c->failed = e;
 }
 
-static void copy_key(struct ring_call *c, struct lens *l, str key)
+/* With the first live element, so that the key is there with its type. */
+static void copy_scope(struct copy *k, const struct ring_key *at, const struct ring_scope *scope)
+{
+    struct ring_scope own = *scope;
+    struct buf row = {0};
+
+    if (at->type == RING_LIST) {
+        add(k, STR(""));
+        return;
+    }
+    ring_first_live_row(k->call, at, &row);
+    ring_visit_row(k->call, buf_str(&row), copy_row, k);
+    if (own.shape == RING_SET && at->type == RING_VERTEX) own.shape = RING_VERTEX;
+    for (u32 i = 0; i < own.count; i++) {
+        ring_scope_row(&own, buf_str(&at->prefix), i, &row);
+        ring_visit_row(k->call, buf_str(&row), copy_row, k);
+    }
+    buf_done(&row);
+}
+
+/* `scope` NULL: all of it. */
+static void copy_key(struct ring_call *c, struct lens *l, str key, const struct ring_scope *scope)
 {
     const str argv[] = {STR("del"), key};
     struct copy *k = mem_zalloc(sizeof *k);
@@ -161,7 +183,9 @@ static void copy_key(struct ring_call *c, struct lens *l, str key)
     ring_open(c, key, &at);
     *k = (struct copy){.call = c, .lens = l, .key = key, .prefix = at.prefix.len, .type = at.type};
     ring_prefix_end(buf_str(&at.prefix), &end);
-    if (at.type == RING_LIST)
+    if (at.type && scope)
+        copy_scope(k, &at, scope);
+    else if (at.type == RING_LIST)
         ring_list_each(c, buf_str(&at.prefix), copy_text, k);
     else if (at.type)
         ring_each_row(c, buf_str(&at.prefix), buf_str(&end), copy_row, k);
@@ -217,7 +241,7 @@ bool lens_change(struct ring_call *c, struct buf *value)
     struct buf told = {0};
     size_t from = c->w.out->len;
 
-    copy_key(c, l, c->argv[1]);
+    copy_key(c, l, c->argv[1], NULL);
     err e = c->failed ? c->failed : lens_apply(l, c->now_us, c->argv, c->argc, c->w.out);
     bool is_done = !e && buf_bytes(c->w.out)[from] != '-';
     if (is_done) e = lens_apply(l, c->now_us, get, ARRAY_LEN(get), &told);
@@ -237,6 +261,7 @@ static void copy_keys(struct ring_call *c, const struct redis_command *cmd, bool
 {
     struct ring *r = c->ring;
     struct key_walk k = command_keys(cmd, c->argv, c->argc);
+    const struct ring_scope scope = ring_scope_of(c->argv, c->argc);
     u32 at;
 
     while (command_next_key(&k, &at) && !c->failed) {
@@ -246,9 +271,12 @@ static void copy_keys(struct ring_call *c, const struct redis_command *cmd, bool
         buf_done(&key.prefix);
         bool is_known = r->lens->known[hash % KNOWN].hash == hash &&
                         r->lens->known[hash % KNOWN].horizon == c->horizon &&
+                        r->lens->known[hash % KNOWN].written == latest_of(r, c->argv[at]) &&
                         r->lens->known[hash % KNOWN].changes == r->changes;
-        if (!is_known || anew) copy_key(c, r->lens, c->argv[at]);
-        r->lens->known[hash % KNOWN].hash = hash;
+        if (is_known && !anew) continue;
+        copy_key(c, r->lens, c->argv[at], scope.kind == SCOPE_ALL ? NULL : &scope);
+        r->lens->known[hash % KNOWN].hash = scope.kind == SCOPE_ALL ? hash : 0;
+        r->lens->known[hash % KNOWN].written = latest_of(r, c->argv[at]);
         r->lens->known[hash % KNOWN].horizon = c->horizon;
         r->lens->known[hash % KNOWN].changes = r->changes;
     }
@@ -260,6 +288,20 @@ static void ask(struct ring_call *c, bool *needs_time)
 
     if (!c->failed)
         c->failed = m->ops->read(m, c->entry, c->now_us, c->entry->seed, c->w.out, needs_time);
+}
+
+/* False: the key is of another type or not there, which the lens answers. */
+static bool reply_count(struct ring_call *c)
+{
+    const struct ring_scope scope = ring_scope_of(c->argv, c->argc);
+    struct ring_key k;
+
+    if (scope.kind != SCOPE_COUNT || c->argc != 2) return false;
+    ring_open(c, c->argv[1], &k);
+    bool is_counted = k.type == scope.shape || (k.type == RING_VERTEX && scope.shape == RING_SET);
+    if (is_counted) resp_integer(&c->w, totals_of(c, buf_str(&k.prefix), true).live[k.type]);
+    buf_done(&k.prefix);
+    return is_counted;
 }
 
 void lens_read(struct ring_call *c)
@@ -277,6 +319,7 @@ void lens_read(struct ring_call *c)
                           "keyspace (consistency=linearizable)");
         return;
     }
+    if (reply_count(c)) return;
     ready(r);
     copy_keys(c, cmd, false);
     ask(c, &needs_time);

@@ -31,6 +31,7 @@ static void machine_free(struct machine *m)
     ring_work_free(r);
     cleared_free(r);
     hidden_free(r);
+    totals_free(r);
     lens_free(r->lens);
     lens_free(r->functions);
     ring_tails_free(r->tails);
@@ -87,6 +88,7 @@ static err state_decode(struct machine *m, str bytes)
     r->tails = NULL;
     cleared_free(r);
     hidden_free(r);
+    totals_free(r);
     r->has_generations = false;
     lens_free(r->functions);
     r->functions = NULL;
@@ -300,6 +302,7 @@ bool ring_machine_stats(const struct machine *m, struct ring_stats *out)
     if (m->ops != &ring_ops) return false;
     *out = (struct ring_stats){
         .keys = r->keys, .indexed = r->indexed, .expecting = r->expecting, .abouts = r->abouts};
+    out->rows_scanned = r->rows_scanned;
     out->conflicts = r->conflicts;
     out->overwritten = r->overwritten;
     out->is_unsettled = r->indexed || r->expecting ||

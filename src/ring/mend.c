@@ -81,6 +81,7 @@ void ring_doubt(struct ring_call *c)
     if (written != there) {
         merkle_add(&s->tree, leaf, there - written);
         s->total += there - written;
+        totals_free(c->ring);
         s->rows = count_all(c); /* some may have gone */
         s->doubts[leaf / 64] |= (u64)1 << leaf % 64;
     }

@@ -124,11 +124,11 @@ MUST_USE err ring_machine_versions(struct machine *m, str key, ring_version_fn f
 
 struct ring_stats {
     u64 keys;
-    u64 indexed;                /* changes that some replica may not have */
-    u64 expecting;              /* rows with changes that are to come */
-    u64 abouts;                 /* rows that may say when a key ends */
-    u64 conflicts, overwritten; /* since this process began */
-    bool is_unsettled;          /* something waits for `ring.forget` */
+    u64 indexed;                              /* changes that some replica may not have */
+    u64 expecting;                            /* rows with changes that are to come */
+    u64 abouts;                               /* rows that may say when a key ends */
+    u64 conflicts, overwritten, rows_scanned; /* since this process began */
+    bool is_unsettled;                        /* something waits for `ring.forget` */
 };
 /* Look at about so many rows, behind those of the look before: are they what was written? True: not in this leaf. */
 bool ring_machine_find_rot(struct machine *m, u32 rows, u32 *leaf);

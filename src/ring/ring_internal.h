@@ -64,7 +64,8 @@ struct ring {
     u64 indexed;       /* dots that some replica may not have */
     u64 expecting;     /* rows with something that is to come later */
     u64 bytes;         /* of rows */
-    u64 changes;       /* since this process began: lens.c */
+    u64 changes;       /* of how all keys are shown: lens.c */
+    u64 rows_scanned;  /* by commands, since this process began */
     u64 conflicts;     /* concurrent values that were received */
     u64 overwritten;   /* and that a write discarded, unseen by any reader of the latest */
     bool has_put_off;  /* the latest entry lacked something here, and did nothing */
@@ -75,6 +76,7 @@ struct ring {
     } latest;
     struct lens *lens;
     struct ring_cleared *cleared; /* cleared.c; NULL: no large key has gone */
+    struct ring_totals *totals;   /* totals.c; NULL: no large key was read */
     struct ring_hidden *hidden;   /* hidden.c; NULL: no large key has hidden rows */
     struct ring_work *work;       /* long.c; NULL: no entry has been long yet */
     struct ring_tails *tails;     /* tails.c */
@@ -403,8 +405,41 @@ void ring_randomkey(struct ring_call *c);
 
 /* ---- latest.c ---- */
 
-void latest_note(struct ring *r, str row); /* the entry at work changes it */
+void latest_note(struct ring *r, str row);    /* the entry at work changes it */
+u64 latest_of(const struct ring *r, str key); /* changes whenever the key does */
 void latest_read(struct ring *r, const str *argv, u32 argc);
+
+/* ---- scope.c ---- */
+
+enum ring_scope_kind {
+    SCOPE_ALL,
+    SCOPE_COUNT,   /* all rows, of which it replies the number */
+    SCOPE_KEY,     /* its TTL records, and its first live row */
+    SCOPE_ELEMENTS /* its TTL records, its type, and the elements that it names */
+};
+struct ring_scope {
+    enum ring_scope_kind kind;
+    u8 shape;
+    const str *elements;
+    u32 count;
+};
+struct ring_scope ring_scope_of(const str *argv, u32 argc);
+void ring_scope_row(const struct ring_scope *scope, str prefix, u32 at,
+                    struct buf *out); /* of an element */
+void ring_visit_row(struct ring_call *c, str row, ring_row_fn fn,
+                    void *context); /* if it is there */
+void ring_first_live_row(struct ring_call *c, const struct ring_key *k,
+                         struct buf *out); /* hidden.c; k has a type */
+
+/* ---- totals.c ---- */
+
+struct key_totals {
+    u64 digest;
+    i64 live[RING_SHAPES]; /* by c->horizon, if they were asked for */
+};
+struct key_totals totals_of(struct ring_call *c, str prefix, bool needs_counts);
+void totals_note_write(struct ring *r, str row, str value, int sign);
+void totals_free(struct ring *r);
 
 /* ---- look.c ---- */
 

@@ -156,19 +156,29 @@ void ring_mark(struct ring_call *c, str row, bool is_unsettled)
     buf_done(&mark);
 }
 
+/* An element that is stored twice no longer has the bytes of its row. */
+static void note_replaced(struct ring_call *c, str row, bool had_row)
+{
+    str value;
+
+    if (had_row)
+        note(c, store_get(c->ring->store, c->ring->options.keyspace_first, row, &value, &had_row));
+    if (had_row && !c->failed) totals_note_write(c->ring, row, value, -1);
+}
+
 void ring_store(struct ring_call *c, struct ring_element *e)
 {
     struct ring *r = c->ring;
     str row = buf_str(&e->row);
     bool has_row = !leaf_is_empty(&e->leaf), has_later = e->leaf.later.count != 0;
 
-    r->changes++;
     latest_note(r, row);
     if (!r->has_generations && ttl_is_new_row(row, &e->leaf)) ttl_enable(r);
     if (r->hidden) hidden_note_write(r, row);
     if (e->had_later != has_later) ring_mark(c, row, ring_is_unsettled(row, &e->leaf));
     e->had_later = has_later;
     if (e->had_row != has_row) count_row(r, row, has_row ? 1 : -1);
+    if (r->totals) note_replaced(c, row, e->had_row);
     if (e->had_row) {
         r->bytes -= u64_min(r->bytes, row.len + e->stored);
         sums_remove(r, row, e->hash ? e->hash : ring_row_hash(row, buf_str(&e->bytes)));
@@ -178,6 +188,7 @@ void ring_store(struct ring_call *c, struct ring_element *e)
         leaf_encode(&e->leaf, &r->scratch);
         e->hash = ring_row_hash(row, buf_str(&r->scratch));
         sums_add(r, row, e->hash);
+        if (r->totals) totals_note_write(r, row, buf_str(&r->scratch), 1);
         store_put(r->store, r->options.keyspace_first, row, buf_str(&r->scratch), (str){0});
         e->stored = r->scratch.len;
         r->bytes += row.len + e->stored;
@@ -193,6 +204,7 @@ void ring_store(struct ring_call *c, struct ring_element *e)
     if (row.at[ring_prefix_of(row)] == RING_FUNCTION) {
         lens_free(r->functions);
         r->functions = NULL;
+        r->changes++;
     }
     if (row.at[ring_prefix_of(row)] != RING_LIST) return;
     ring_list_changed(r, row, &e->leaf, e->shown);
@@ -206,15 +218,30 @@ void ring_element_done(struct ring_element *e)
     leaf_done(&e->leaf);
 }
 
+struct scan {
+    struct ring *ring;
+    ring_row_fn fn;
+    void *context;
+};
+
+static bool scan_row(void *context, str row, str value)
+{
+    struct scan *s = context;
+
+    s->ring->rows_scanned++;
+    return s->fn(s->context, row, value);
+}
+
 void ring_each_row(struct ring_call *c, str from, str to, ring_row_fn fn, void *context)
 {
+    struct scan scan = {c->ring, fn, context};
     const u64 all = STORE_EXACT | UINT64_MAX >> 1;
     struct buf next = {0};
     bool more;
 
     if (!c->failed)
-        note(c, store_scan_keys(c->ring->store, c->ring->options.keyspace_first, from, to, all, fn,
-                                context, &next, &more));
+        note(c, store_scan_keys(c->ring->store, c->ring->options.keyspace_first, from, to, all,
+                                scan_row, &scan, &next, &more));
     buf_done(&next);
 }
 
