@@ -220,9 +220,32 @@ TEST(compare, rows_that_rotted_are_taken_from_others)
     ring_world_done(&w);
 }
 
+/* Three values of the maximum size are sent one at a time. */
+TEST(compare, mending_keeps_the_values_that_the_sender_left_out)
+{
+    struct ring_world w;
+    struct buf value = {0};
+
+    ring_world_init(&w, 1);
+    memset(buf_reserve(&value, MIB), 'a', MIB);
+    buf_extend(&value, MIB);
+    const str argv[] = {STR("SET"), STR("{k}large"), buf_str(&value)};
+    for (u32 i = 0; i < RING_NODES; i++) ring_do(&w, &w.nodes[i], true, argv, ARRAY_LEN(argv));
+    ring_say(&w, 0, "SET {k}small value");
+    ring_come_together(&w);
+    u64 good = ring_digest(&w, 0);
+    spoil(&w, 0, "{k}small", "zzz");
+    CHECK_EQ(doubt_all(&w, 0), 1);
+    ring_bring_rows(&w, 1, 0, "ring.mend");
+    CHECK_EQ(ring_digest(&w, 0), good);
+    buf_done(&value);
+    ring_world_done(&w);
+}
+
 TEST_MAIN(RUN(compare, ten_differences_cost_less_than_a_megabyte),
           RUN(compare, who_missed_many_writes_has_the_same_rows_at_once),
           RUN(compare, a_member_of_a_large_set_is_found_too),
           RUN(compare, who_lost_everything_gets_it_in_long_messages),
           RUN(compare, replicas_that_wrote_apart_come_together_by_sums),
-          RUN(compare, rows_that_rotted_are_taken_from_others))
+          RUN(compare, rows_that_rotted_are_taken_from_others),
+          RUN(compare, mending_keeps_the_values_that_the_sender_left_out))

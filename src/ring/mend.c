@@ -90,7 +90,19 @@ void ring_doubt(struct ring_call *c)
 
 /* ---- rows of another replica ---- */
 
-static void mend_row(struct ring_call *c, str row, const struct leaf *theirs, bool in_place)
+static void clear_except(struct leaf *l, const struct dots *kept)
+{
+    u32 left = 0;
+
+    for (u32 i = 0; i < l->register_count; i++)
+        if (dots_has(kept, l->registers[i].dot)) l->registers[left++] = l->registers[i];
+    leaf_clear(l);
+    l->register_count = left;
+}
+
+/* With `kept`, their row replaces mine except for the values with those dots. */
+static void mend_row(struct ring_call *c, str row, const struct leaf *theirs,
+                     const struct dots *kept)
 {
     static const struct dots nothing;
     struct ring_key k;
@@ -98,7 +110,7 @@ static void mend_row(struct ring_call *c, str row, const struct leaf *theirs, bo
 
     ring_key_open_stored(c, str_from(row.at, ring_prefix_of(row)), &k);
     ring_load_row(c, row, &mine);
-    if (in_place) leaf_clear(&mine.leaf);
+    if (kept) clear_except(&mine.leaf, kept);
     leaf_join(&mine.leaf, &nothing, NULL, theirs, &nothing);
     if (!c->failed) ring_store(c, &mine);
     ring_element_done(&mine);
@@ -112,6 +124,20 @@ static bool yields(const struct ring *r, const struct ring_portion *p, str row)
     return sums_doubts(r, leaf) && !ring_portion_doubts(p, leaf);
 }
 
+/* The values that did not fit in this portion (siblings.c). Their dots are in this replica's clock,
+ * so a row without them would tell other replicas that they were removed. */
+static err find_omitted(const struct ring_portion *p, struct dots *out)
+{
+    struct dots sent = {0};
+    u64 fence;
+
+    err e = ring_news_head(p->news, &fence, &sent);
+    dots_copy(out, &p->clock);
+    dots_remove(out, &sent);
+    dots_done(&sent);
+    return e;
+}
+
 static void mend_range(struct ring_call *c, const struct ring_portion *p)
 {
     static const struct leaf nothing;
@@ -119,13 +145,15 @@ static void mend_range(struct ring_call *c, const struct ring_portion *p)
     struct ring_names mine = {0};
     struct leaf theirs = {0};
     struct ring_item i = {0};
+    struct dots omitted = {0};
 
     ring_note(c, ring_range_decode(p->news, &range));
+    ring_note(c, find_omitted(p, &omitted));
     if (!c->failed) ring_names_of(c, range.from, range.to, &mine);
     struct reader at = reader_of(buf_str(&mine.bytes));
     for (u32 k = 0; k < mine.count && !c->failed; k++) {
         str row = ring_next_str(&at);
-        if (yields(c->ring, p, row)) mend_row(c, row, &nothing, true);
+        if (yields(c->ring, p, row)) mend_row(c, row, &nothing, &omitted);
     }
     for (u32 k = 0; k < range.count && !c->failed; k++) {
         ring_note(c, ring_next_item(&range.items, &i));
@@ -133,9 +161,10 @@ static void mend_range(struct ring_call *c, const struct ring_portion *p)
         if (!c->failed) ring_note(c, leaf_decode(&r, &theirs));
         if (!c->failed && !ring_is_element(c->ring, &i, &theirs)) ring_note(c, ERR_MALFORMED);
         if (!c->failed && !ring_portion_doubts(p, ring_leaf_of(i.row)))
-            mend_row(c, i.row, &theirs, false);
+            mend_row(c, i.row, &theirs, NULL);
     }
     leaf_done(&theirs);
+    dots_done(&omitted);
     dots_done(&i.own);
     buf_done(&mine.bytes);
 }
