@@ -22,7 +22,7 @@ static const char magic[] = "QUORBAK1";
 enum {
     FMT = 1,
     FMT_SEALED = 2,
-    FMT_MAX = 4, /* of a manifest */
+    FMT_MAX = 5, /* of a manifest */
     HEADER_BYTES = 36,
     BLOCK_HEAD = 12,
     ROW_HEAD = 18,

@@ -3,6 +3,7 @@
 Ends with `N passed, N failed, N skipped`."""
 
 import itertools
+import json
 import os
 import sys
 import threading
@@ -145,6 +146,9 @@ def largest_values_are_restored(directory):
         expect(says(cluster.node(1), "ev", "HSET", "hash", *fields) == 3000, "the hash is written")
         expect(says(cluster.node(1), "ev", "INCRBY", "count", 5) == 5, "the counter is written")
         cluster.quorate("backup", backup)
+    with open(os.path.join(backup, "manifest.json")) as file:
+        manifest = json.load(file)["manifest"]
+    expect(manifest["format"] == 5, "programs of level 2 would accept this backup")
     with Cluster(os.path.join(directory, "target"), flags=flags) as cluster:
         cluster.start()
         cluster.quorate("restore", backup)
