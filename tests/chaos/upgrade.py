@@ -15,7 +15,7 @@ from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, Node
 from lib.history import History
 from lib.load import Load, read_back
 from lib.patience import administer
-from lib.released import RELEASED, released_binary
+from lib.released import RELEASED, raise_level, released_binary
 from lib.report import WATCHDOG, Failed, expect, run, wait_until
 from lib.resp import Closed, RespError
 
@@ -165,12 +165,8 @@ def reshape(cluster, clients, number):
     clients.go_on()
 
 
-def serves(cluster):
-    answer = cluster.ask("/v1/nodes?leader=1")
-    return min(row["version-max"] for row in answer["nodes"]) if answer else 0
-
-
-def forth_and_back(suite, old, short, seed):
+def forth_and_back(suite, release, short, seed, workload=Clients):
+    old = released_binary(release)
     chance = random.Random(seed)
     kills = 1 if short else 6
     cluster = Cluster(os.path.join(suite.dir, "upgrade"), flags=COMPACTING)
@@ -185,7 +181,7 @@ def forth_and_back(suite, old, short, seed):
         cluster.make_keyspace("events", "partitions=range")
         cluster.make_keyspace("quick", "durability=memory")
         wait_until(lambda: all(g["leader-node"] for name in KEYSPACES[1:] for g in groups(cluster, name)), "all groups are led")
-        clients = Clients(suite, cluster, seed).start()
+        clients = workload(suite, cluster, seed).start()
         try:
             clients.go_on()
             order = chance.sample(cluster.nodes, 3)
@@ -198,12 +194,10 @@ def forth_and_back(suite, old, short, seed):
             for n in chance.sample(cluster.nodes, 3):
                 restart_with(cluster, clients, n, old)
             kill_some(cluster, clients, chance, kills)
-            suite.say(f"back to {RELEASED}")
+            suite.say(f"back to {release}")
             for n in chance.sample(cluster.nodes, 3):
                 restart_with(cluster, clients, n, new)
-            wait_until(lambda: serves(cluster) > 1, "the core knows what the nodes serve")
-            administer(cluster, "version", "raise")
-            suite.say(cluster.quorate("version", "show").strip().splitlines()[-1])
+            suite.say(f"raised to level {raise_level(cluster)}")
             reshape(cluster, clients, 3)
             kill_some(cluster, clients, chance, kills)
         finally:
@@ -247,7 +241,7 @@ def held(node):
     return found
 
 
-def replicas_agree(suite, old, seed, writes):
+def replicas_agree(suite, old, seed, writes, commands=lambda chance: [any_write(chance)]):
     """Two programs apply the same log, led by one and by the other: a rule that changed between them shows here."""
     chance = random.Random(seed)
     cluster = Cluster(os.path.join(suite.dir, "agree"), flags=COMPACTING + LONG_REQUEST_TIMEOUT)
@@ -268,7 +262,7 @@ def replicas_agree(suite, old, seed, writes):
             wait_until(leads, f"node {to.id} leads", every=0.5)
             with cluster.node(3).client() as c:
                 for _ in range(writes // 4 // 50):
-                    c.pipeline([any_write(chance) for _ in range(50)])
+                    c.pipeline([command for _ in range(50) for command in commands(chance)])
         states = {}
 
         def equal():
@@ -324,7 +318,7 @@ def main():
         suite.say(f"seed {args.seed}")
         old = released_binary()
         with suite.case(f"a rolling restart from {RELEASED} to today's program, back, forth and a raised level lose nothing"):
-            forth_and_back(suite, old, args.short, args.seed)
+            forth_and_back(suite, RELEASED, args.short, args.seed)
         with suite.case(f"replicas of {RELEASED} and of today's program hold the same after the same log"):
             replicas_agree(suite, old, args.seed, 4000 if args.short else 40000)
         with suite.case(f"a drain that stood still under {RELEASED} goes on by today's program alone"):

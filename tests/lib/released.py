@@ -1,12 +1,17 @@
-"""The program as it was released, whose clusters, directories and clients every later one goes on with. It is built from this
-repository's own history; QUORATE_RELEASED names one that is there already."""
+"""The programs as they were released, whose clusters, directories and clients every later one goes on with. Each is built from this
+repository's own history, unless its environment variable names a ready binary."""
+import functools
 import os
 import subprocess
+import tempfile
 
-from lib.cluster import ROOT
-from lib.report import Skip
+from lib.cluster import ROOT, Cluster
+from lib.patience import administer
+from lib.report import Skip, wait_until
 
-RELEASED = "899dde3"
+RELEASED = "899dde3"  # the first release, of format level 1
+LEVEL_2 = "8a6c1c4"
+VARIABLES = {RELEASED: "QUORATE_RELEASED", LEVEL_2: "QUORATE_RELEASED_8A6C1C4"}
 BUILD_SECONDS = 1800
 
 
@@ -14,28 +19,49 @@ def _run(words, seconds, **options):
     return subprocess.run(words, capture_output=True, text=True, timeout=seconds, check=False, **options)
 
 
-def _sources(into):
+def _sources(release, into):
     """The tree of that commit; a checkout without history has none."""
-    if _run(["git", "-C", ROOT, "rev-parse", "--verify", "--quiet", f"{RELEASED}^{{commit}}"], 20).returncode:
-        raise Skip(f"the released program is {RELEASED}, which this checkout's history does not have; QUORATE_RELEASED names a built one")
+    if _run(["git", "-C", ROOT, "rev-parse", "--verify", "--quiet", f"{release}^{{commit}}"], 20).returncode:
+        raise Skip(f"the released program is {release}, which this checkout's history does not have; {VARIABLES[release]} names a built one")
     os.makedirs(into, exist_ok=True)
-    packed = subprocess.run(["git", "-C", ROOT, "archive", RELEASED], stdout=subprocess.PIPE, timeout=60, check=True)
+    packed = subprocess.run(["git", "-C", ROOT, "archive", release], stdout=subprocess.PIPE, timeout=60, check=True)
     subprocess.run(["tar", "-x", "-C", into], input=packed.stdout, timeout=60, check=True)
 
 
-def released_binary():
+def released_binary(release=RELEASED):
     """Built once, in a folder of its own beside the other builds."""
-    given = os.environ.get("QUORATE_RELEASED")
+    given = os.environ.get(VARIABLES[release])
     if given:
         return os.path.abspath(given)
-    place = os.path.join(ROOT, f"build-{RELEASED}")
+    place = os.path.join(ROOT, f"build-{release}")
     program = os.path.join(place, "out", "quorate")
     if os.access(program, os.X_OK):
         return program
-    _sources(os.path.join(place, "source"))
+    _sources(release, os.path.join(place, "source"))
     made = _run(["cmake", "-S", os.path.join(place, "source"), "-B", os.path.join(place, "out"), "-G", "Ninja"], 120)
     if not made.returncode:
         made = _run(["ninja", "-C", os.path.join(place, "out"), "quorate"], BUILD_SECONDS)
     if made.returncode or not os.access(program, os.X_OK):
         raise Skip(f"the released program cannot be built here: {(made.stdout + made.stderr)[-300:]}")
     return program
+
+
+@functools.cache
+def newest_level(program):
+    """The highest format level that this binary supports: a new cluster starts at it."""
+    with tempfile.TemporaryDirectory() as directory, Cluster(directory, 1, ["--memory", "128MB"], binary_file=program) as cluster:
+        cluster.start()
+        return wait_until(lambda: (cluster.ask("/v1/version") or {}).get("version"), "a new cluster tells its level")
+
+
+def raise_level(cluster):
+    """Raise the cluster to the newest level of its binary, and wait until every node knows. Returns that level."""
+    level = newest_level(cluster.binary)
+
+    def supported():
+        answer = cluster.ask("/v1/nodes?leader=1")
+        return answer and all(row["version-max"] == level for row in answer["nodes"])
+    wait_until(supported, f"the metadata service knows that all nodes support level {level}", every=0.1)
+    administer(cluster, "version", "raise")
+    wait_until(lambda: all((n.ask("/v1/version") or {}).get("version") == level for n in cluster.nodes), f"all nodes work at level {level}", every=0.1)
+    return level
