@@ -4,7 +4,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import LONG_REQUEST_TIMEOUT
-from lib.report import wait_until
+from lib.report import expect, wait_until
 
 FAKETIME = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1"
 WRITTEN_AT = 1709251200  # 2024-03-01: the fixtures' clocks began there, so that they are older than any machine that reads them
@@ -65,3 +65,33 @@ def shape(node):
             "nodes": {str(n["id"]): [n["state"], n["rack"]] for n in nodes},
             "groups": [{key: g[key] for key in g if key in ("id", "keyspace", "slot-first", "slot-last", "from", "to", "pinned-node")}
                        | {"members": sorted([m["replica"], m["node"]] for m in g["members"])} for g in groups]}
+
+
+def differing(found, wanted, where=""):
+    """Where two trees differ, the first few places."""
+    if isinstance(found, dict) and isinstance(wanted, dict):
+        keys = sorted(set(found) | set(wanted))
+        return [d for k in keys for d in differing(found.get(k), wanted.get(k), f"{where}/{k}")][:5]
+    return [] if found == wanted else [f"{where}: {found!r:.150}, was {wanted!r:.150}"]
+
+
+def expect_equal(found, wanted, what):
+    places = differing(found, wanted)
+    expect(not places, f"{what}: {places}")
+
+
+def expect_sessions(node, sessions):
+    """A call that was answered before the program changed is not run again."""
+    with node.client() as c:
+        for session, seq, command, reply in sessions:
+            again = c.call("Q.SESSION", "CALL", session, str(seq), *command)
+            expect(again == reply, f"call {seq} of a session answered {reply!r}, and now {again!r}")
+
+
+def is_known(shaped, wanted):
+    """Members a later program adds to an answer are no difference."""
+    if isinstance(wanted, dict):
+        return {k: is_known(shaped[k], v) if k in shaped else None for k, v in wanted.items()}
+    if isinstance(wanted, list) and isinstance(shaped, list) and len(shaped) == len(wanted):
+        return [is_known(s, w) for s, w in zip(shaped, wanted)]
+    return shaped

@@ -8,8 +8,9 @@ import subprocess
 import tempfile
 import time
 
+import check_level2
 import contract
-from content import FAKETIME, FLAGS, WRITTEN_AT, clock, rows, shape
+from content import FAKETIME, FLAGS, WRITTEN_AT, clock, differing, expect_equal, expect_sessions, is_known, rows, shape
 from lib.cluster import ROOT, Cluster, binary, run_limited
 from lib.report import Skip, expect, run_cases, wait_until
 
@@ -31,36 +32,6 @@ def unpacked(directory, name, nodes):
     for n in cluster.nodes:
         n.env = clock(now, WRITTEN_AT + 5 * DAY)
     return cluster, expected
-
-
-def differing(found, wanted, where=""):
-    """Where two trees differ, the first few places."""
-    if isinstance(found, dict) and isinstance(wanted, dict):
-        keys = sorted(set(found) | set(wanted))
-        return [d for k in keys for d in differing(found.get(k), wanted.get(k), f"{where}/{k}")][:5]
-    return [] if found == wanted else [f"{where}: {found!r:.150}, was {wanted!r:.150}"]
-
-
-def expect_equal(found, wanted, what):
-    places = differing(found, wanted)
-    expect(not places, f"{what}: {places}")
-
-
-def expect_sessions(node, sessions):
-    """A call that was answered before the program changed is not run again."""
-    with node.client() as c:
-        for session, seq, command, reply in sessions:
-            again = c.call("Q.SESSION", "CALL", session, str(seq), *command)
-            expect(again == reply, f"call {seq} of a session answered {reply!r}, and now {again!r}")
-
-
-def is_known(shaped, wanted):
-    """Members a later program adds to an answer are no difference."""
-    if isinstance(wanted, dict):
-        return {k: is_known(shaped[k], v) if k in shaped else None for k, v in wanted.items()}
-    if isinstance(wanted, list) and isinstance(shaped, list) and len(shaped) == len(wanted):
-        return [is_known(s, w) for s, w in zip(shaped, wanted)]
-    return shaped
 
 
 def a_directory_of_one_node(directory):
@@ -116,13 +87,13 @@ def a_backup(directory):
 
 
 def the_contract(directory):
-    with open(os.path.join(HERE, "data", "contract.json"), encoding="ascii") as f:
-        released = json.load(f)
     with Cluster(os.path.join(directory, "contract"), 1) as cluster:
         cluster.start()
         today = contract.collect(cluster, os.path.join(ROOT, "docs/formats/errors.md"))
-    lost = contract.missing(today, released)
-    expect(not lost, f"{len(lost)} things that programs may rely on are not as released: {lost[:12]}")
+    for name in "contract.json", "8a6c1c4/contract.json":
+        with open(os.path.join(HERE, "data", name), encoding="ascii") as f:
+            lost = contract.missing(today, json.load(f))
+        expect(not lost, f"{len(lost)} things that programs may rely on are not as in {name}: {lost[:12]}")
 
 
 CASES = [
@@ -130,6 +101,7 @@ CASES = [
     ("a directory of one released node is whole", a_directory_of_one_node),
     ("the directories of a released cluster are whole", directories_of_a_cluster),
     ("a released backup is restored", a_backup),
+    *check_level2.CASES,
 ]
 
 
