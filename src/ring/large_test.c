@@ -219,7 +219,23 @@ TEST(scope, read_repair_of_one_field_moves_that_field)
     ring_world_done(&w);
 }
 
-TEST_MAIN(RUN(siblings, come_as_deltas_that_fit_in_an_entry),
+TEST(scope, replicas_agree_while_one_has_dropped_the_record_of_a_new_key)
+{
+    struct ring_world w;
+
+    ring_world_init(&w, 1);
+    ring_say(&w, 0, "SADD s a");
+    for (u32 i = 1; i < RING_NODES; i++) ring_push(&w, 0, i);
+    ring_tidy(&w, 0);
+    CHECK(ring_row_bytes(&w, 0) < ring_row_bytes(&w, 1));
+    CHECK_EQ(sum_at(&w, 0, "SMEMBERS s"), sum_at(&w, 1, "SMEMBERS s"));
+    CHECK_EQ(sum_at(&w, 0, "SISMEMBER s a"), sum_at(&w, 1, "SISMEMBER s a"));
+    CHECK(sum_at(&w, 0, "EXPIRE s 10") != sum_at(&w, 1, "EXPIRE s 10"));
+    ring_world_done(&w);
+}
+
+TEST_MAIN(RUN(scope, replicas_agree_while_one_has_dropped_the_record_of_a_new_key),
+          RUN(siblings, come_as_deltas_that_fit_in_an_entry),
           RUN(siblings, come_to_an_empty_replica_in_entries_that_fit),
           RUN(siblings, are_restored_one_by_one), RUN(scope, a_point_read_does_not_scan_its_key),
           RUN(scope, read_repair_of_one_field_moves_that_field))

@@ -62,6 +62,23 @@ static bool is_narrow(struct ring_call *c, str key, const struct ring_scope *sco
     return k.type != RING_VERTEX;
 }
 
+/* Replicas drop a TTL row without a deadline at different times, and no read sees it. Only a command
+ * that sets a deadline has to, because it replaces the records. */
+static u64 sum_of_idle_records(struct ring_call *c, str key, const struct ring_scope *scope)
+{
+    struct ring_element about;
+    struct buf prefix = {0};
+
+    if (!c->ring->has_generations || !c->ring->abouts || scope->sets_deadline) return 0;
+    ring_prefix(key, &prefix);
+    ring_load(c, buf_str(&prefix), RING_ABOUT, STR(""), &about);
+    bool is_idle = ring_never_ends(&about.leaf);
+    u64 sum = is_idle ? ring_row_hash(buf_str(&about.row), buf_str(&about.bytes)) : 0;
+    ring_element_done(&about);
+    buf_done(&prefix);
+    return sum;
+}
+
 static u64 sum_of(struct ring_call *c)
 {
     struct key_walk k;
@@ -71,6 +88,7 @@ static u64 sum_of(struct ring_call *c)
 
     if (!keys_of(c, &k, &scope)) return 0;
     while (command_next_key(&k, &at) && !c->failed) {
+        sum -= sum_of_idle_records(c, k.argv[at], &scope);
         /* Before level 3 the other replica may be of a program that sums all rows. */
         if (c->ring->has_generations && is_narrow(c, k.argv[at], &scope)) {
             sum += sum_of_scope(c, k.argv[at], &scope);

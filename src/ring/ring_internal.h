@@ -420,6 +420,7 @@ enum ring_scope_kind {
 struct ring_scope {
     enum ring_scope_kind kind;
     u8 shape;
+    bool sets_deadline;
     const str *elements;
     u32 count;
 };

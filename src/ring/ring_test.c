@@ -464,7 +464,6 @@ static void note_version(void *context, const struct ring_version *v)
 {
     struct buf *out = context;
 
-    if (strcmp(v->type, "end") == 0) return;
     if (v->hlc)
         buf_printf(out, "%s %.*s=%.*s; ", v->type, STR_ARG(v->element), STR_ARG(v->value));
     else

@@ -35,6 +35,15 @@ static const struct scope_row {
     {"llen", SCOPE_COUNT, RING_LIST},
 };
 
+static bool sets_deadline(str command)
+{
+    static const char *const names[] = {"expire", "pexpire", "expireat", "pexpireat", "getex"};
+
+    for (u32 i = 0; i < ARRAY_LEN(names); i++)
+        if (str_is_word(command, names[i])) return true;
+    return false;
+}
+
 struct ring_scope ring_scope_of(const str *argv, u32 argc)
 {
     for (u32 i = 0; i < ARRAY_LEN(scopes) && argc > 1; i++) {
@@ -45,7 +54,7 @@ struct ring_scope ring_scope_of(const str *argv, u32 argc)
                                    .elements = argv + 2,
                                    .count = s->kind == SCOPE_ELEMENTS ? argc - 2 : 0};
     }
-    return (struct ring_scope){.kind = SCOPE_ALL};
+    return (struct ring_scope){.kind = SCOPE_ALL, .sets_deadline = argc && sets_deadline(argv[0])};
 }
 
 void ring_scope_row(const struct ring_scope *scope, str prefix, u32 at, struct buf *out)

@@ -50,6 +50,8 @@ static bool tell_row(void *context, str row, str value)
     if (ring_is_gone_row(row)) return true;
     if (shape == RING_LIST) v.element = (str){0}; /* its place, which is no text */
     t->failed = leaf_decode(&r, &t->leaf) ? ERR_CORRUPT : OK;
+    /* No deadline is no difference: replicas drop these records at different times. */
+    if (shape == RING_ABOUT && ring_never_ends(&t->leaf)) return true;
     for (u32 i = 0; i < t->leaf.register_count && !t->failed; i++) {
         const struct leaf_register *w = &t->leaf.registers[i];
         v.value = text_of(shape, w->value, text);
