@@ -74,15 +74,11 @@ void resync_count(const struct node *n, struct node_local *out)
 
 static void ledger_metrics(const struct node *n, struct buf *out)
 {
-    bool has_head = false;
-
+    metric_head(out, "ledger_executed_batches", "gauge",
+                "Batches that this member has executed; members differ by their lag.");
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
         const struct partition *h = parts_at(n->host.parts, i);
         if (!h->part || !ledger_is_machine(part_machine(h->part))) continue;
-        if (!has_head)
-            metric_head(out, "ledger_executed_batches", "gauge",
-                        "Batches that this member has executed; members differ by their lag.");
-        has_head = true;
         buf_printf(out, "quorate_ledger_executed_batches{group=\"%llu\"} %llu\n",
                    (unsigned long long)h->id, (unsigned long long)resync_ledger_executed(h->part));
     }
