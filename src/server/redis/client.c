@@ -132,7 +132,6 @@ void redis_client_free(struct client *c)
     mem_free(c->lib_name);
     mem_free(c->lib_version);
     mem_free(c->address);
-    mem_free(c->sent_scripts);
     mem_free(c);
 }
 

@@ -90,7 +90,6 @@ struct client { /* a struct is written by the file named beside it, all else by 
     struct list monitor;           /* monitor.c: in the door's list; empty: it did not ask */
     struct list paused;            /* pause.c: likewise, while its next request is held */
     struct transaction *tx;        /* commands/transaction.c; NULL: no MULTI, nothing watched */
-    u32 *sent_scripts;             /* script_retry.c; owned, NULL: none */
     const char *last_command;      /* dispatch.c */
     const struct redis_command *found; /* the latest name's row: mostly the next one is the same */
 };

@@ -67,6 +67,7 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     struct buf exec;              /* commands/transaction.c: a reply that is put together */
     struct stale_read stale_read; /* sample_commands.c */
     struct remembered remembered; /* commands/remembered.c */
+    u32 sent_scripts[4096];       /* script_retry.c: by hash of connection, partition and SHA-1 */
     struct redis_stats stats;     /* stats.c */
     struct calls calls;           /* calls.c */
     struct slow_log slow_log;     /* slow_log.c */

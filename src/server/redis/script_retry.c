@@ -2,7 +2,6 @@
 #include "server/redis/script_retry.h"
 
 #include "base/hash.h"
-#include "base/mem.h"
 #include "kv/redis/call.h"
 #include "kv/redis/stopped.h"
 #include "part/session.h"
@@ -11,7 +10,7 @@
 #include "server/redis/door_state.h"
 #include "server/redis/together.h"
 
-#define SENT_SCRIPTS 256
+#include <string.h>
 
 bool redis_scripts_may_spread(struct client *c)
 {
@@ -30,10 +29,10 @@ static bool has_hash_tag(str key)
 /* Whether this connection has sent the partition this SHA-1 before: it has the text by now. */
 static bool note_sent(struct client *c, str sha, u64 part)
 {
-    u64 hash = hash_mix(hash64(sha.at, sha.len), part);
+    struct redis_door *d = c->door;
+    u64 hash = hash_mix(hash_mix(hash64(sha.at, sha.len), part), c->id);
+    u32 *seen = &d->sent_scripts[hash % ARRAY_LEN(d->sent_scripts)], mark = (u32)(hash >> 32) | 1;
 
-    if (!c->sent_scripts) c->sent_scripts = mem_zalloc_array(SENT_SCRIPTS, sizeof *c->sent_scripts);
-    u32 *seen = &c->sent_scripts[hash % SENT_SCRIPTS], mark = (u32)(hash >> 32) | 1;
     bool was_sent = *seen == mark;
     *seen = mark;
     return was_sent;
@@ -60,10 +59,8 @@ bool redis_script_retry(struct slot *s, str reply)
     if (LIKELY(need == KV_NEEDS_NOTHING)) return false;
     routes_look(c->door->routes);
     if (need == KV_NEEDS_TEXT && !redis_scripts_may_spread(c)) return false;
-    if (need == KV_NEEDS_TEXT && c->queue.barrier != s) { /* it was flushed, or evicted */
-        mem_free(c->sent_scripts);
-        c->sent_scripts = NULL;
-    }
+    if (need == KV_NEEDS_TEXT && c->queue.barrier != s) /* it was flushed, or evicted */
+        memset(c->door->sent_scripts, 0, sizeof c->door->sent_scripts);
     bool is_last = s->link.next == &c->queue.slots;
     bool is_claim = c->tx && c->tx->thinker; /* a read of Q.TXN stays in its partition */
     err bad = entry_decode(rcbuf_str(s->req.entry), &e);
