@@ -63,7 +63,7 @@ static void record(struct txn *t, const struct script_use *use, str text)
 }
 
 /* False: the command names no script that a partition keeps. EVAL_RO leaves no text anywhere. */
-static bool use_of(str command, struct script_use *out)
+static bool use_of(const struct txn *t, str command, struct script_use *out)
 {
     struct reader r = reader_of(command);
     struct entry_command c;
@@ -72,7 +72,7 @@ static bool use_of(str command, struct script_use *out)
     err bad = entry_decode_command(&r, &c);
     assert(!bad); /* the frontend wrote it */
     const struct redis_command *row = command_of(&kv_commands, c.argv, c.argc);
-    bool by_text = row->run == cmd_eval;
+    bool by_text = row->run == cmd_eval && t->scripts.may_give;
     bool by_sha = (row->run == cmd_evalsha || row->run == cmd_evalsha_ro) &&
                   c.argv[1].len == SCRIPT_SHA_TEXT;
     if (by_text) script_sha_of(c.argv[1], &out->sha);
@@ -94,7 +94,7 @@ static bool current_use(struct txn *t, struct script_use *out)
         out->keyspace = reader_u32(&r);
         str command = reader_str(&r, reader_u32(&r));
         out->end = t->commands.len - reader_left(&r);
-        if (use_of(command, out) && !is_recorded(t, out)) return true;
+        if (use_of(t, command, out) && !is_recorded(t, out)) return true;
         t->scripts.next = out->end;
     }
     return false;
@@ -170,7 +170,7 @@ static void give(struct txn *t, const struct script_use *use, str text)
     record(t, use, text);
     txn_forget_members(t);
     struct member *m = txn_place_key(t, use->keyspace, use->key);
-    if (m && core_cluster(routes_map(t->txns->routes))->version >= 3)
+    if (m && t->scripts.may_give)
         ask(m, GATEWAY_WRITE, argv, NANOS_NEVER, on_given);
     else
         go_on(t);
@@ -230,6 +230,7 @@ bool txn_find_scripts(struct txn *t)
 {
     struct script_use use;
 
+    t->scripts.may_give = core_cluster(routes_map(t->txns->routes))->version >= 3;
     t->scripts.is_done = !current_use(t, &use);
     if (t->scripts.is_done) return false;
     struct member *m = txn_place_key(t, use.keyspace, use.key);
