@@ -134,7 +134,8 @@ static bool covers(const struct machine *m, const struct entry *e)
     return kv_covers(kv_of(m), e->op, e->body);
 }
 
-static bool waits(const struct machine *m, const struct entry *e, enum machine_asks asks, u64 *since)
+static bool waits(const struct machine *m, const struct entry *e, enum machine_asks asks,
+                  u64 *since)
 {
     return kv_waits_for_txn(kv_of(m), e, asks, since);
 }
@@ -257,7 +258,11 @@ static void keys(const struct machine *m, const struct entry *e, bool read, mach
                  void *context)
 {
     bool by_script = kv_machine_of(m)->script_read;
+    struct txn_prepare p;
 
+    /* Locks of the whole partition share the empty key, by which the leader queues them. */
+    if (!read && e->op == ENTRY_PREPARE && !txn_prepare_decode(e->body, &p) && p.flags & TXN_WHOLE)
+        fn(context, STR(""));
     kv_each_key(e,
                 !read       ? KV_ALL_KEYS
                 : by_script ? KV_KEYS_READ

@@ -206,6 +206,8 @@ static bool prepare_waits(const struct kv *kv, str body)
 
     if (txn_prepare_decode(body, &p)) return false;
     if (kv_prepared_find(kv->txns, &p.id)) return false; /* sent again: it would wait for itself */
+    /* Each of these locks the first partition before any other, so they form no circle either. */
+    if (p.flags & TXN_WHOLE) return kv_whole_holder(kv->txns) != NULL;
     struct exec_keys k = exec_keys(p.exec);
     while (may && exec_next_key(&k, &db, &key, &writes)) {
         const struct kv_prepared *holder = holder_for(kv, &p, key, writes);

@@ -619,7 +619,37 @@ TEST(prepare, a_flush_waits_for_open_transactions_and_keeps_new_ones_out)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(prepare, a_flush_locks_the_whole_partition_until_its_outcome),
+static void count_key(void *context, str key)
+{
+    (void)key;
+    ++*(u32 *)context;
+}
+
+TEST(prepare, a_flush_waits_for_another_flush_of_any_age)
+{
+    struct kv_fixture f;
+    u64 since = 0;
+    u32 keys = 0;
+
+    fixture_init(&f);
+    CHECK_EQ(prepare(&f, 1, 10, TXN_WHOLE, FLUSH_ALL_SLOTS), TXN_YES);
+    CHECK_EQ(prepare(&f, 2, 11, TXN_WHOLE, FLUSH_ALL_SLOTS), TXN_LATER);
+    struct buf body = {0};
+    buf_append_str(&body, buf_str(&f.body));
+    const struct entry second = {.op = ENTRY_PREPARE, .body = buf_str(&body)};
+    CHECK(kv_waits_for_txn(f.kv, &second, MACHINE_ADMITS, &since));
+    f.machine->ops->keys(f.machine, &second, false, count_key, &keys);
+    CHECK_EQ(keys, 1); /* the leader holds it behind one that is only proposed */
+    tell(&f, ENTRY_RESOLVE, 1, TXN_COMMITTED);
+    CHECK(!kv_waits_for_txn(f.kv, &second, MACHINE_ADMITS, &since));
+    CHECK_EQ(prepare(&f, 3, 12, 0, "SET a 1"), TXN_YES);
+    CHECK(!kv_waits_for_txn(f.kv, &second, MACHINE_ADMITS, &since)); /* that may wait for it */
+    buf_done(&body);
+    fixture_done(&f);
+}
+
+TEST_MAIN(RUN(prepare, a_flush_waits_for_another_flush_of_any_age),
+          RUN(prepare, a_flush_locks_the_whole_partition_until_its_outcome),
           RUN(prepare, a_flush_waits_for_open_transactions_and_keeps_new_ones_out),
           RUN(prepare, a_key_that_is_written_and_then_read_is_shared_with_nobody),
           RUN(prepare, a_commit_is_remembered_behind_a_merge_with_who_said_never),

@@ -456,14 +456,19 @@ TEST(together, a_flush_prepares_in_every_partition)
     cluster_run(&t.cf, t.e, "SELECT 16\r\nMSET foo 1 bar 2\r\nFLUSHDB never\r\nDBSIZE\r\n");
     CHECK_GOT(t.e, "+OK\r\n+OK\r\n-ERR syntax error\r\n:2\r\n");
     fixture_send(t.f, t.e, "FLUSHDB\r\n");
-    CHECK_EQ(t.f->request_count, 4);
+    CHECK_EQ(t.f->request_count, 1); /* flushes queue at the first partition */
+    CHECK(prepare_of(&t, 0).flags & TXN_MAY_WAIT);
+    struct rcbuf *first = rcbuf_ref(t.f->requests[0]->entry); /* `others` borrows from it */
     struct reader others = reader_of(prepare_of(&t, 0).others);
     for (u32 i = 0; i < 4; i++) {
         CHECK(is_asked(&t, i, i, ENTRY_PREPARE) && prepare_of(&t, i).flags & TXN_WHOLE);
         if (i) CHECK_EQ(reader_u32(&others), ORDERS);
         str key = i ? reader_str(&others, reader_u32(&others)) : prepare_of(&t, 0).anchor_key;
         CHECK(kv_has_key(kv_machine_kv(fixture_machine_of(t.f, i)), key)); /* recovery finds it */
+        if (!i) fixture_serve_one(t.f, 0);
+        CHECK_EQ(t.f->request_count, 4);
     }
+    rcbuf_unref(first);
     cluster_run(&t.cf, t.e, "");
     cluster_run(&t.cf, t.e, "DBSIZE\r\n");
     CHECK_GOT(t.e, "+OK\r\n:0\r\n");

@@ -443,10 +443,11 @@ static bool is_too_long(const struct txn *t)
     return false;
 }
 
-/* Where others had its keys it waits for them first, before it holds anything. */
+/* Where others had its keys it waits for them first, before it holds anything. All flushes of a keyspace queue at its first
+ * partition. */
 static void prepare(struct txn *t)
 {
-    u64 first = t->contested;
+    u64 first = t->spec.is_whole ? t->members[0].part : t->contested;
 
     t->contested = 0;
     for (u32 i = 0; i < t->member_count; i++) {
