@@ -459,7 +459,24 @@ TEST(ttl, sessions_and_rate_limiters_lose_no_write)
     }
 }
 
-TEST_MAIN(RUN(ttl, a_write_that_overtakes_the_sweep_shows_nothing_that_expired),
+TEST(ttl, float_increments_under_lww_begin_anew_after_expiry)
+{
+    struct ring_world w;
+
+    ring_world_init(&w, 1);
+    w.flags = ENTRY_LATEST;
+    ring_say(&w, 0, "INCRBYFLOAT s 1e17");
+    ring_say(&w, 0, "ZINCRBY z 1e17 m");
+    check_at(&w, 0, "EXPIRE s 10", ":1\r\n");
+    check_at(&w, 0, "EXPIRE z 10", ":1\r\n");
+    w.now_us += 60 * SECOND_US;
+    check_at(&w, 0, "INCRBYFLOAT s 1", "$1\r\n1\r\n");
+    check_at(&w, 0, "ZINCRBY z 1 m", "$1\r\n1\r\n");
+    ring_world_done(&w);
+}
+
+TEST_MAIN(RUN(ttl, float_increments_under_lww_begin_anew_after_expiry),
+          RUN(ttl, a_write_that_overtakes_the_sweep_shows_nothing_that_expired),
           RUN(ttl, a_write_at_a_stale_replica_leaves_a_renewed_key),
           RUN(ttl, writes_after_an_unheard_deadline_count_and_earlier_ones_do_not),
           RUN(ttl, a_new_generation_has_no_ttl_of_one_that_its_writer_did_not_see),
