@@ -112,25 +112,37 @@ static bool take_context(struct ring_call *c, str text, struct ring_context *out
     return false;
 }
 
-/* Only as many as a reader can be shown. */
-static bool has_room(struct ring_call *c, const struct leaf *l, const struct ring_context *context,
-                     str value)
+/* Only as many as a reader can be shown. *unseen: the values that stay beside the new one. */
+static bool has_room(const struct ring_call *c, const struct leaf *l,
+                     const struct ring_context *context, str value, u32 *unseen)
 {
     size_t bytes = value.len;
-    u32 count = 1;
 
+    *unseen = 0;
     for (u32 i = 0; i < l->register_count; i++) {
         if (dots_has(&context->seen, l->registers[i].dot)) continue;
         bytes += l->registers[i].value.len;
-        count++;
+        ++*unseen;
     }
-    if (count <= SIBLINGS_MAX && (count == 1 || bytes <= c->ring->options.value_bytes_max))
-        return true;
+    return *unseen < SIBLINGS_MAX && (!*unseen || bytes <= c->ring->options.value_bytes_max);
+}
+
+/* Expired values stay while there is room, because a renewal may yet arrive. */
+static bool make_room(struct ring_call *c, struct leaf *l, const struct ring_context *context,
+                      str value)
+{
+    u32 unseen, live = 0;
+
+    if (has_room(c, l, context, value, &unseen)) return true;
+    for (u32 i = 0; i < l->register_count; i++)
+        if (l->registers[i].hlc >= c->horizon) l->registers[live++] = l->registers[i];
+    l->register_count = live;
+    if (has_room(c, l, context, value, &unseen)) return true;
     resp_errorf(
         &c->w,
         "TOOBIG %u values of this key were written beside each other, which this context "
         "has not seen; nothing was done: Q.GET it, and write one value with the new context",
-        count - 1);
+        unseen);
     return false;
 }
 
@@ -146,7 +158,7 @@ static void replace(struct ring_call *c, const struct ring_context *context, con
     bool was_there = ring_is_live(c, &e.leaf);
     if (c->entry->flags & ENTRY_SIBLINGS) e.losers = 0; /* Q.GET has shown them */
     k.may_open = false;                                 /* as SET, it voids older TTLs */
-    if (!value || has_room(c, &e.leaf, context, *value)) {
+    if (!value || make_room(c, &e.leaf, context, *value)) {
         struct dot dot = ring_next_dot(c->ring);
         leaf_remove_read(&e.leaf, dot, &c->ring->clock, &context->seen, &context->amounts);
         if (value) leaf_write(&e.leaf, dot, ring_stamp(c), *value);

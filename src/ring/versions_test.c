@@ -251,7 +251,33 @@ TEST(versions, are_one_where_the_latest_is_wanted)
     ring_world_done(&w);
 }
 
-TEST_MAIN(RUN(versions, are_those_that_no_writer_had_read),
+TEST(versions, that_expired_do_not_count_towards_the_limit)
+{
+    struct ring_world w;
+    char context[4000], line[4100];
+    u64 bytes = 0;
+
+    ring_world_init(&w, 1);
+    w.flags = ENTRY_SIBLINGS;
+    take_context(ring_say(&w, 0, "Q.GET k"), context);
+    snprintf(line, sizeof line, "Q.SET k old CONTEXT %s PX 1", context);
+    for (u32 i = 1; i <= 300; i++) {
+        say(&w, 0, line, "+OK");
+        w.now_us += 5000;
+        say(&w, 0, "EXISTS k", ":0");
+        if (i == 100) bytes = ring_row_bytes(&w, 0);
+    }
+    CHECK(ring_row_bytes(&w, 0) <= bytes);
+    snprintf(line, sizeof line, "Q.SET k new CONTEXT %s", context);
+    for (u32 i = 0; i < 100; i++) say(&w, 0, line, "+OK");
+    say(&w, 0, line, "-TOOBIG 100 values");
+    ring_come_together(&w);
+    say(&w, 1, "Q.GET k", "*2\r\n*1\r\n$3\r\nnew\r\n");
+    ring_world_done(&w);
+}
+
+TEST_MAIN(RUN(versions, that_expired_do_not_count_towards_the_limit),
+          RUN(versions, are_those_that_no_writer_had_read),
           RUN(versions, do_not_grow_while_readers_and_writers_take_turns),
           RUN(versions, of_another_key_or_cluster_are_refused),
           RUN(versions, leave_what_was_counted_beside_them),
