@@ -8,6 +8,7 @@
 #include "server/redis/commands/transaction.h"
 #include "server/redis/dispatch.h"
 #include "server/redis/door_state.h"
+#include "server/redis/price.h"
 #include "server/redis/together.h"
 
 #include <string.h>
@@ -57,6 +58,7 @@ bool redis_script_retry(struct slot *s, str reply)
     struct entry e;
 
     if (LIKELY(need == KV_NEEDS_NOTHING)) return false;
+    if (s->price.form == PRICE_WRAPPED) return false; /* a transaction has no cost to explain */
     routes_look(c->door->routes);
     if (need == KV_NEEDS_TEXT && !redis_scripts_may_spread(c)) return false;
     if (need == KV_NEEDS_TEXT && c->queue.barrier != s) /* it was flushed, or evicted */

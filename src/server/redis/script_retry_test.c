@@ -2,6 +2,8 @@
  * `foo` is in 2, `bar` in 1. */
 #include "server/redis/door_orders.h"
 
+#include "kv/redis/stopped.h"
+
 #define COUNT     "\"return redis.call('incr', KEYS[1])\""
 #define COUNT_SHA "2bab3b661081db58bd2341920e0ba7cf5dc77b25"
 #define TAKE      "\"local id = redis.call('lpop', KEYS[1]) redis.call('set', ARGV[1], id) return id\""
@@ -101,7 +103,27 @@ TEST(script_retry, a_script_over_partitions_is_kept_and_flushed_like_any_other)
     cluster_close(&t.cf);
 }
 
-TEST_MAIN(RUN(script_retry, a_script_runs_over_the_keys_that_it_turns_out_to_need),
+TEST(script_retry, an_explained_script_stays_in_its_partition)
+{
+    struct scripts_fixture t = begin();
+
+    CHECK(replies(&t, "RPUSH foo a\r\n", ":1\r\n"));
+    fixture_send(t.cf.f, t.e, "Q.EXPLAIN EVAL " TAKE " 1 foo bar\r\n");
+    CHECK_EQ(t.cf.f->request_count, 1);
+    struct gateway_request *req = t.cf.f->requests[0];
+    struct rcbuf *entry = req->entry;
+    t.cf.f->requests[0] = NULL;
+    req->done(
+        req, &(struct gateway_reply){.bytes = STR("-" KV_SCRIPT_NOT_LOCAL "; nothing was done\r\n"),
+                                     .cost = &(struct cost){.served_by = 1}});
+    rcbuf_unref(entry);
+    cluster_run(&t.cf, t.e, "");
+    CHECK(got_begins(t.e, "*38\r\n$5\r\nreply\r\n-" KV_SCRIPT_NOT_LOCAL));
+    cluster_close(&t.cf);
+}
+
+TEST_MAIN(RUN(script_retry, an_explained_script_stays_in_its_partition),
+          RUN(script_retry, a_script_runs_over_the_keys_that_it_turns_out_to_need),
           RUN(script_retry, so_does_a_function),
           RUN(script_retry, what_cannot_run_as_a_transaction_leaves_nothing),
           RUN(script_retry, a_script_that_one_partition_has_seen_is_known_to_all),
