@@ -6,6 +6,7 @@
 
 #define COUNT     "\"return redis.call('incr', KEYS[1])\""
 #define COUNT_SHA "2bab3b661081db58bd2341920e0ba7cf5dc77b25"
+#define EMPTY_SHA "da39a3ee5e6b4b0d3255bfef95601890afd80709"
 #define TAKE      "\"local id = redis.call('lpop', KEYS[1]) redis.call('set', ARGV[1], id) return id\""
 #define NOSCRIPT  "-NOSCRIPT No matching script. Please use EVAL.\r\n"
 
@@ -122,7 +123,17 @@ TEST(script_retry, an_explained_script_stays_in_its_partition)
     cluster_close(&t.cf);
 }
 
-TEST_MAIN(RUN(script_retry, an_explained_script_stays_in_its_partition),
+TEST(script_retry, an_empty_script_is_found)
+{
+    struct scripts_fixture t = begin();
+
+    CHECK(replies(&t, "SCRIPT LOAD \"\"\r\n", "$40\r\n" EMPTY_SHA "\r\n"));
+    CHECK(replies(&t, "EVALSHA " EMPTY_SHA " 2 foo bar\r\n", "$-1\r\n"));
+    cluster_close(&t.cf);
+}
+
+TEST_MAIN(RUN(script_retry, an_empty_script_is_found),
+          RUN(script_retry, an_explained_script_stays_in_its_partition),
           RUN(script_retry, a_script_runs_over_the_keys_that_it_turns_out_to_need),
           RUN(script_retry, so_does_a_function),
           RUN(script_retry, what_cannot_run_as_a_transaction_leaves_nothing),

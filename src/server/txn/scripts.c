@@ -29,7 +29,7 @@ static bool next_record(struct reader *r, u32 *keyspace, str *sha, str *text)
     if (!reader_left(r)) return false;
     *keyspace = reader_u32(r);
     *sha = reader_str(r, SCRIPT_SHA_TEXT);
-    *text = reader_str(r, reader_u32(r));
+    *text = reader_u8(r) ? reader_str(r, reader_u32(r)) : (str){0};
     return true;
 }
 
@@ -38,7 +38,7 @@ bool txn_next_script(struct reader *r, u32 *keyspace, str *text)
     str sha;
 
     while (next_record(r, keyspace, &sha, text))
-        if (text->len) return true;
+        if (text->at) return true;
     return false;
 }
 
@@ -53,12 +53,16 @@ static bool is_recorded(const struct txn *t, const struct script_use *use)
     return false;
 }
 
+/* text.at NULL: no partition has it. An empty text is a script like any other. */
 static void record(struct txn *t, const struct script_use *use, str text)
 {
     buf_append_u32(&t->scripts.all, use->keyspace);
     buf_append(&t->scripts.all, use->sha.text, SCRIPT_SHA_TEXT);
-    buf_append_u32(&t->scripts.all, (u32)text.len);
-    buf_append_str(&t->scripts.all, text);
+    buf_append_u8(&t->scripts.all, text.at != NULL);
+    if (text.at) {
+        buf_append_u32(&t->scripts.all, (u32)text.len);
+        buf_append_str(&t->scripts.all, text);
+    }
     t->scripts.next = use->end;
 }
 
@@ -188,7 +192,7 @@ static void on_searched(struct gateway_request *req, const struct gateway_reply 
     } else if (!t->unanswered && t->scripts.saw_moved) {
         txn_sleep_and_try_again(t);
     } else if (!t->unanswered) {
-        record(t, &use, STR(""));
+        record(t, &use, (str){0});
         t->scripts.missing++;
         go_on(t);
     }

@@ -56,7 +56,7 @@ struct
 };
 
 struct txn_scripts { /* those that a transaction names: scripts.c */
-    struct buf all;  /* of each script: keyspace:u32 | SHA-1 | len:u32 | text, if it was found */
+    struct buf all;  /* of each script: keyspace:u32 | SHA-1 | found:u8 | if so, len:u32 | text */
     size_t next;     /* where in txn.commands the search stands */
     bool is_done, saw_moved;
     bool may_give; /* texts to partitions: from level 3 on */
