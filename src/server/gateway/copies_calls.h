@@ -30,6 +30,7 @@ struct call {
     u64 serial;      /* among the executed requests of its connection */
     bool removes;    /* a write that first reads what a quorum has of its keys */
     bool is_refused; /* too few replicas are in reach */
+    bool is_stale;   /* that read began before another replica had answered earlier requests */
     u32 want, under_way;
     u32 writes;       /* so many have to have what it changes */
     u32 agreed;       /* so many saw the same, when what they had was put together */

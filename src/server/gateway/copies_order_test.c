@@ -41,15 +41,30 @@ static void send_line(const char *line)
     say_words(&ops[op_count++], writes ? GATEWAY_WRITE : GATEWAY_READ, &order, argv, argc);
 }
 
-/* The replica serves the oldest request that was sent to it. */
-static void serve(node_id node)
+/* The oldest request that was sent to the replica; w.count: there is none. */
+static u32 oldest_at(node_id node)
 {
     u32 which = 0;
+
+    while (which < w.count && w.asked[which].at != node) which++;
+    return which;
+}
+
+static void forget(u32 which)
+{
+    CHECK(which < w.count);
+    rcbuf_unref(w.asked[which].entry);
+    w.count--;
+    memmove(&w.asked[which], &w.asked[which + 1], (w.count - which) * sizeof w.asked[0]);
+}
+
+static void serve(node_id node)
+{
+    u32 which = oldest_at(node);
     struct entry e;
     struct entry_command c;
     struct buf out = {0};
 
-    while (which < w.count && w.asked[which].at != node) which++;
     if (which == w.count) return;
     const struct asked a = w.asked[which];
     CHECK_OK(entry_decode(rcbuf_str(a.entry), &e));
@@ -60,9 +75,7 @@ static void serve(node_id node)
     reply(which, buf_str(&out));
     entry_command_done(&c);
     buf_done(&out);
-    rcbuf_unref(a.entry);
-    w.count--;
-    memmove(&w.asked[which], &w.asked[which + 1], (w.count - which) * sizeof a);
+    forget(which);
 }
 
 static void serve_any(nanos delay)
@@ -150,7 +163,32 @@ TEST(order, a_pipeline_that_stands_still_fails_within_one_timeout)
     close_cluster();
 }
 
-TEST_MAIN(RUN(order, a_pipeline_has_the_replies_of_one_replica),
+TEST(order, a_removal_sees_an_earlier_write_that_its_replica_missed)
+{
+    open_cluster(1);
+    prefer(2);
+    send_line("SET k 1");
+    prefer(1);
+    send_line("DEL other");
+    send_line("DEL k");
+    turn(0);
+    for (u32 i = 0; i < 2; i++) { /* these two replicas agree that there is no key */
+        serve(FIRST);
+        serve(FIRST + 1);
+    }
+    serve(FIRST + 2);
+    turn(0);
+    forget(oldest_at(FIRST + 1)); /* the delta of the SET */
+    send_line("GET k");
+    serve_all(0);
+    CHECK_STR(str_of(ops[0].reply), "+OK\r\n");
+    CHECK_STR(str_of(ops[2].reply), ":1\r\n");
+    CHECK_STR(str_of(ops[3].reply), "$-1\r\n");
+    close_cluster();
+}
+
+TEST_MAIN(RUN(order, a_removal_sees_an_earlier_write_that_its_replica_missed),
+          RUN(order, a_pipeline_has_the_replies_of_one_replica),
           RUN(order, a_pipeline_keeps_its_order_while_the_nearest_replica_changes),
           RUN(order, removals_compare_their_keys_at_the_same_time),
           RUN(order, a_long_pipeline_does_not_time_out_while_it_advances),
