@@ -18,7 +18,7 @@ static const struct refusal refusals[] = {
     {"getset getdel", true,
      "Q.GET, then Q.SET or Q.DEL with its context, take away exactly what was read"},
     {"eval evalsha fcall function|flush function|restore "
-     "script|flush script|load",
+     "script|flush script|load q.txn|script",
      true, "scripts need one order of all writes: use " LINEARIZABLE},
     {"append setrange setbit bitfield", false,
      "SET the whole value, or give the keyspace conflict=lww, where the later one stays"},
