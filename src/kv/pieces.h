@@ -11,7 +11,7 @@ str pieces_end(const struct kv *kv, const struct kv_db *d, u32 at);
 void pieces_count(struct kv_db *d, str key, struct kv_change by);
 /* One piece without keys; labels: those it begins with, NULL: 0. */
 void pieces_cover(struct kv_db *d, u32 keyspace, const struct kv_piece *labels, u64 label_end);
-void pieces_renew(struct kv_db *d, u32 keyspace); /* the same, and no cursor is misled */
+void pieces_renew(struct kv_db *d, u32 keyspace);           /* the same, and no cursor is misled */
 void pieces_copy(const struct kv_db *d, struct kv_db *out); /* out gets its own */
 void pieces_done(struct kv_db *d);
 /* After a change of this key's row: its piece may have become too large or too small. An err is the

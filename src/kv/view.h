@@ -29,11 +29,11 @@ struct view {
     bool is_long;  /* it has to */
     bool is_over;  /* it was stopped: nothing of it is to stay */
     u64 ver_before, ver_base_before, clock_before; /* of the state when it began */
-    bool spent;       /* the request took too many steps: it goes back to its mark */
-    bool drops;       /* lives end with this view */
+    bool spent;         /* the request took too many steps: it goes back to its mark */
+    bool drops;         /* lives end with this view */
     bool has_databases; /* in its undo log: flushed or swapped ones */
-    bool is_settling; /* steps are not the request's: hash_settle */
-    u32 settled;      /* fields removed that were due */
+    bool is_settling;   /* steps are not the request's: hash_settle */
+    u32 settled;        /* fields removed that were due */
     struct view_marks marks;
     u64 forgotten;                /* bytes of undo.c before its present ones */
     u32 settles;                  /* calls of view_settle */

@@ -19,11 +19,11 @@
 #include <stdlib.h>
 
 enum { FMT = 1, HEAD_LEN = 33, HEAD_LEN_BEFORE = 17, PIECE_KEY = 9, ENTRY_HEAD = 24 };
-#define PIECE_BYTES (64 * KIB)
-#define VALUE_MAX   (64 * KIB) /* longer ones are told by their length alone, */
-#define VALUES_MAX  (4 * MIB)  /* and those of an entry behind so many bytes of changes */
-#define ENTRY_MORE  (32 * MIB) /* than four values, and it is not kept: no frame takes its row */
-#define TXN_NTH_BITS 17 /* places that a transaction has for each slot of a partition */
+#define PIECE_BYTES  (64 * KIB)
+#define VALUE_MAX    (64 * KIB) /* longer ones are told by their length alone, */
+#define VALUES_MAX   (4 * MIB)  /* and those of an entry behind so many bytes of changes */
+#define ENTRY_MORE   (32 * MIB) /* than four values, and it is not kept: no frame takes its row */
+#define TXN_NTH_BITS 17         /* places that a transaction has for each slot of a partition */
 /* A place that was told is older than the BEGIN of another partition by less than this. */
 #define BEGIN_MARGIN_US (250 * 1000ull)
 

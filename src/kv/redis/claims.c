@@ -228,7 +228,8 @@ void cmd_q_txn_saw(struct kv_call *c)
 {
     struct script_sha sha;
 
-    script_sha_of(str_from(buf_bytes(c->w.out) + c->last_reply, c->w.out->len - c->last_reply), &sha);
+    script_sha_of(str_from(buf_bytes(c->w.out) + c->last_reply, c->w.out->len - c->last_reply),
+                  &sha);
     if (str_equal(c->argv[2], str_from(sha.text, SCRIPT_SHA_TEXT)))
         kv_reply_ok(c);
     else

@@ -22,8 +22,8 @@ struct host {
     const struct script_engine *engine;
     u8 db; /* SELECT in a script is its own */
     bool read_only;
-    bool no_memory; /* nothing that takes some may be its first change */
-    bool met_lock;  /* of a transaction over partitions, on a key that KEYS had not named */
+    bool no_memory;      /* nothing that takes some may be its first change */
+    bool met_lock;       /* of a transaction over partitions, on a key that KEYS had not named */
     bool left_partition; /* it used a key of another one */
 };
 

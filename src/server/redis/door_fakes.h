@@ -606,7 +606,8 @@ static inline void fixture_answer_index(struct fixture *f, u32 i, str bytes, u64
 {
     struct gateway_request *req = f->requests[i];
     bool failed = bytes.len > 1 && bytes.at[0] == '-' &&
-                  ((bytes.at[1] == 'N' && bytes.at[3] != 'S') || bytes.at[1] == 'U' || /* not NOSCRIPT */
+                  ((bytes.at[1] == 'N' && bytes.at[3] != 'S') ||
+                   bytes.at[1] == 'U' || /* not NOSCRIPT */
                    (bytes.at[1] == 'O' && bytes.at[2] == 'V'));
     struct gateway_reply reply = {.bytes = bytes, .index = index, .hlc = index, .failed = failed};
 

@@ -24,7 +24,8 @@ static inline struct cluster_fixture cluster_open_serving(void)
     for (u32 i = 0; i < cf.f->part_count; i++) {
         const struct core_part *p = core_part(cf.core, cf.f->parts[i]->partition.id);
         if (p && p->keyspace == ORDERS)
-            CHECK(kv_set_slots(kv_machine_kv(cf.f->parts[i]->machine), p->slot_first, p->slot_last));
+            CHECK(
+                kv_set_slots(kv_machine_kv(cf.f->parts[i]->machine), p->slot_first, p->slot_last));
     }
     return cf;
 }

@@ -191,9 +191,10 @@ static bool commits(const char *select, const char *read, const char *other, con
     buf_clear(&e->got);
     cluster_run(&cf, e, "Q.TXN COMMIT\r\n");
     bool is_done = buf_bytes(&e->got)[0] == '*';
-    CHECK_GOT(e, !is_done  ? "-ABORTED by=a-write what it has read was changed since; nothing was done\r\n"
-                 : *write ? "*1\r\n+OK\r\n"
-                          : "*0\r\n");
+    CHECK_GOT(
+        e, !is_done ? "-ABORTED by=a-write what it has read was changed since; nothing was done\r\n"
+           : *write ? "*1\r\n+OK\r\n"
+                    : "*0\r\n");
     cluster_close(&cf);
     return is_done;
 }

@@ -322,9 +322,10 @@ static void add_queued(struct together *g, u32 keyspace, struct reader *commands
 
 void redis_together_retry(struct slot *s, const struct entry *e, bool is_apart)
 {
-    struct together *g = together_new(s, (struct txn_spec){.is_apart = is_apart,
-                                                           .only_reads = !s->is_write,
-                                                           .past = e->flags & ENTRY_PAST ? e->hlc : 0});
+    struct together *g = together_new(
+        s, (struct txn_spec){.is_apart = is_apart,
+                             .only_reads = !s->is_write,
+                             .past = e->flags & ENTRY_PAST ? e->hlc : 0});
     struct reader r = reader_of(e->body);
     u32 keyspace = s->ask.keyspace;
 

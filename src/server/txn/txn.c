@@ -403,18 +403,18 @@ static void ask_vote(struct member *m, u8 flags)
     txn_put_exec(m, &exec);
     if (m == t->members && !t->locks && !t->has_safe_anchor) put_others(t, &others);
     bool is_heir = t->is_heir && (m->watch_count || m->command_count); /* not a bare anchor */
-    struct txn_prepare p = {
-        .id = t->id,
-        .started = t->started,
-        .flags = flags | (t->spec.all_new ? TXN_ALL_NEW : 0) |
-                 (t->spec.all_right ? TXN_ALL_RIGHT : 0) | (t->locks ? TXN_LOCKS_ALL : 0) |
-                 (is_heir ? TXN_IS_HEIR : 0) | (t->is_weighed ? TXN_IS_WEIGHED : 0) |
-                 (t->spec.is_whole ? TXN_WHOLE : 0),
-        .anchor = t->members[0].keyspace,
-        .anchor_key = t->members[0].key,
-        .others = buf_str(&others),
-        .heir_of = t->heir_of,
-        .exec = buf_str(&exec)};
+    struct txn_prepare p = {.id = t->id,
+                            .started = t->started,
+                            .flags = flags | (t->spec.all_new ? TXN_ALL_NEW : 0) |
+                                     (t->spec.all_right ? TXN_ALL_RIGHT : 0) |
+                                     (t->locks ? TXN_LOCKS_ALL : 0) | (is_heir ? TXN_IS_HEIR : 0) |
+                                     (t->is_weighed ? TXN_IS_WEIGHED : 0) |
+                                     (t->spec.is_whole ? TXN_WHOLE : 0),
+                            .anchor = t->members[0].keyspace,
+                            .anchor_key = t->members[0].key,
+                            .others = buf_str(&others),
+                            .heir_of = t->heir_of,
+                            .exec = buf_str(&exec)};
     txn_prepare_encode(&p, &body);
     txn_ask(m, ENTRY_PREPARE, buf_str(&body), on_vote);
     buf_done(&others);

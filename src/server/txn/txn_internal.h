@@ -60,7 +60,7 @@ struct txn_scripts { /* those that a transaction names: scripts.c */
     size_t next;     /* where in txn.commands the search stands */
     bool is_done, saw_moved;
     bool may_give; /* texts to partitions: from level 3 on */
-    u32 missing; /* no partition has them */
+    u32 missing;   /* no partition has them */
 };
 
 struct txn {
@@ -92,7 +92,7 @@ struct txn {
 };
 
 void txn_end(struct txn *t, const struct txn_result *r);
-void txn_end_done(struct txn *t); /* with the replies of its members */
+void txn_end_done(struct txn *t);       /* with the replies of its members */
 void txn_forget_members(struct txn *t); /* and cancels what they were asked */
 void txn_try_again(struct txn *t, nanos later);
 void txn_sleep_and_try_again(struct txn *t);
@@ -121,7 +121,7 @@ bool txn_find_scripts(struct txn *t);
 bool txn_next_script(struct reader *r, u32 *keyspace, str *text);
 
 /* whole.c */
-enum spread txn_place_whole(struct txn *t);      /* txn_place, with spec.is_whole */
+enum spread txn_place_whole(struct txn *t);        /* txn_place, with spec.is_whole */
 bool txn_span_has_changed(const struct member *m); /* since then, by this node's map */
 
 /* reads.c */

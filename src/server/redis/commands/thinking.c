@@ -196,7 +196,8 @@ static void answer_lost(struct slot *s, str reply)
 static bool reads_other_keys(const struct redis_command *cmd, const str *argv, u32 argc)
 {
     if (cmd->flags & CMD_WRITE) return false;
-    return cmd->flags & CMD_AS_SCRIPT || cmd->run == cmd_q_scan || sort_reads_others(cmd, argv, argc);
+    return cmd->flags & CMD_AS_SCRIPT || cmd->run == cmd_q_scan ||
+           sort_reads_others(cmd, argv, argc);
 }
 
 /* If the slot's read is such a one, COMMIT runs it again and compares the replies. */
@@ -215,7 +216,8 @@ static void plan_reread(struct slot *s, str answer)
     assert(e == OK);
     script_sha_of(answer, &sha);
     const str saw[] = {STR("q.txn"), STR("saw"), str_from(sha.text, SCRIPT_SHA_TEXT)};
-    redis_transaction_add_first(c, command_of(&kv_commands, saw, ARRAY_LEN(saw)), saw, ARRAY_LEN(saw));
+    redis_transaction_add_first(c, command_of(&kv_commands, saw, ARRAY_LEN(saw)), saw,
+                                ARRAY_LEN(saw));
     redis_transaction_add_first(c, s->call.command, read.argv, read.argc);
     c->tx->thinker->rereads++;
     entry_command_done(&read);
@@ -305,7 +307,8 @@ static void ask(const struct call *call, const struct place *p)
     s->req.level = (struct level){0}; /* only the leader knows claims */
     struct rcbuf *entry = claim_entry(t, call, writes, &keys);
     if (!writes) buf_append_str(&s->bytes, buf_str(&keys));
-    if (writes || (reads_other_keys(call->command, call->argv, call->argc) && redis_has_level(c, 3)))
+    if (writes ||
+        (reads_other_keys(call->command, call->argv, call->argc) && redis_has_level(c, 3)))
         entry_encode_command(c->settings.db, call->argv, call->argc, &s->bytes);
     buf_done(&keys);
     put_part(t, p->part, call->argv[first]);
@@ -456,7 +459,8 @@ void door_q_txn_commit(struct call *call)
     door_exec(call);
     if (call->later && c->queue.count > before) {
         struct slot *s = CONTAINER_OF(c->queue.slots.prev, struct slot, link);
-        buf_consume(&redis_calls_more(s)->inner, (size_t)t->rereads * 2 * sizeof(u16)); /* uncounted */
+        buf_consume(&redis_calls_more(s)->inner,
+                    (size_t)t->rereads * 2 * sizeof(u16)); /* uncounted */
         buf_append_u32(&s->bytes, t->rereads);
         buf_append_u32(&s->bytes, (u32)strlen(t->name));
         buf_append_text(&s->bytes, t->name);

@@ -516,8 +516,9 @@ static void exec_submit(struct call *call, struct transaction *t)
 
     bool may_spread = t->has_scripts && redis_scripts_may_spread(c);
     /* NOSCRIPT would be one command's error, so a transaction fetches the texts before it runs. */
-    bool together = p.verdict == PLACE_APART ? redis_together_may(c)
-                                             : p.verdict == PLACE_HERE && may_spread && t->has_evalsha;
+    bool together = p.verdict == PLACE_APART
+                        ? redis_together_may(c)
+                        : p.verdict == PLACE_HERE && may_spread && t->has_evalsha;
     if (!leaves_keyspaces_whole(t, &call->w)) return;
     if (p.verdict != PLACE_HERE && !together) {
         redis_place_refuse(c, &p, &call->w);
