@@ -32,6 +32,7 @@ void kv_reply_stop(struct resp_writer *w, size_t from, size_t at)
     size_t len = 1;
     str reply = str_from(buf_bytes(w->out) + at, w->out->len - at);
 
+    assert(buf_bytes(w->out) && reply.len);
     /* What follows a semicolon is advice, or speaks of one command alone. */
     while (len < reply.len && reply.at[len] != ';' && reply.at[len] != '\r') len++;
     buf_append(&error, reply.at + 1, len - 1);

@@ -49,7 +49,7 @@ TEST(stopped, the_step_limit_undoes_an_exec)
     CHECK(is_undone(exec(&f, NULL, 0, lines, ARRAY_LEN(lines))));
     check_unchanged(&f);
     str feed = read_now(&f, "Q.FEED READ 0");
-    CHECK(!memmem(feed.at, feed.len, "from", 4));
+    CHECK(feed.at && !memmem(feed.at, feed.len, "from", 4));
     fixture_done(&f);
 }
 
@@ -186,7 +186,8 @@ TEST(stopped, flushes_that_stay_end_as_under_rules_1)
         u64 before_us = f[i].now_us;
         exec(&f[i], NULL, 0, whole_databases, ARRAY_LEN(whole_databases) - 1);
         CHECK_STR(read_now(&f[i], "KEYS *"), "*1\r\n$1\r\ns\r\n");
-        CHECK_EQ(past(&f[i], before_us, "GET to").at[0], '-');
+        str reply = past(&f[i], before_us, "GET to");
+        CHECK(reply.at && reply.at[0] == '-');
     }
     CHECK_EQ(digest(&f[0]), digest(&f[1]));
     fixture_done(&f[0]);
