@@ -188,6 +188,7 @@ def groups_that_were_split_are_backed_up_whole(directory):
         one = cluster.node(1)
         numbers = {"orders": make_keyspace(one, "orders", "partitions=hash:2"),
                    "events": make_keyspace(one, "events", "partitions=range")}
+        done("rebalance", "pause", node=one)  # or the planner merges the small halves again
         wrote = {}
         for name, number in numbers.items():
             with one.client() as c:

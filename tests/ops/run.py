@@ -249,13 +249,13 @@ def a_directory_of_keys_is_pinned(directory):
             return {(g["from"], g["to"]): g for g in asked("group", "list", "events", node=one)["groups"]}
         expect(set(groups()) == {("", "user:"), ("user:", "user;"), ("user;", "")}, f"groups: {sorted(groups())}")
         wait_until(lambda: groups()[("user:", "user;")]["leader-node"] == 2, "the directory is led by node 2", every=0.2)
-        other = next(g for span, g in groups().items() if span[0] == "")
+        other = groups()[("user:", "user;")]  # pinned: the planner may move the leader of any other group
         done("ks", "pin", "events", "zone:", f"group={other['id']}", node=one)  # beside another group
 
         def led_together():
             now = groups()
             leader = now[("zone:", "zone;")]["leader-node"]
-            return leader and leader == now[("", "user:")]["leader-node"]
+            return leader and leader == now[("user:", "user;")]["leader-node"]
         wait_until(led_together, "a directory is led where the group is", every=0.2)
         done("ks", "pin", "events", "user:", "node=2", node=one)  # again: nothing to cut
         with cluster.node(3).client() as c:
