@@ -26,7 +26,7 @@ QUICK = [
 # These keep every processor busy, so they run one after another, beside the others.
 COMPUTING = ["unit", "tidy", "sim", "instructions", "fuzz", "mutants", "portable"]
 # These start early in `make test-all`, or they would be left to run alone at the end.
-LONGEST = ["redis-tcl", "package", "ops", "programs", "clients", "libraries", "chaos/memory", "ring"]
+LONGEST = ["redis-tcl", "package", "ops", "programs", "clients", "libraries", "ring"]
 
 COUNTS = re.compile(r"(\d+) passed, (\d+) failed, (\d+) skipped")
 FAILURE = re.compile(r"^ *(FAILED|violation|replay)|\[  FAILED  \]|Assertion|ERROR: ")
