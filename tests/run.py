@@ -20,7 +20,7 @@ from lib.cluster import DIE_WITH_PARENT, LANES, ROOT, binary_path
 
 # The suites of `make test`, longest first. Together they must stay within its budget.
 QUICK = [
-    "unit", "tidy", "sim", "instructions", "upkeep", "registers", "redis", "released",
+    "unit", "tidy", "sim", "instructions", "redis", "upkeep", "registers", "released",
     "transactions", "bank", "chaos/jobs", "chaos/kill9", "history", "types", "startup", "members",
 ]
 # These keep every processor busy, so they run one after another, beside the others.
