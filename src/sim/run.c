@@ -201,11 +201,14 @@ static void run_healthy(struct world *w, nanos healed_at, nanos end)
     u64 newest = w->cluster ? 0 : observe_term_max(w);
     world_run(w, recovered_at);
     u64 term = w->cluster ? 0 : term_now(w); /* leaders are spread, so they move */
+    u32 leader = w->cluster ? 0 : observe_leader(w);
+    /* A machine that stood still takes its clock for slow, as a skewed one does. */
+    bool may_be_slow = faults_skew_clocks(w) || (leader && w->hosts[leader - 1]->stop_count);
     world_run(w, recovered_at + (end - recovered_at) / 2);
     if (!w->stopped) faults_heal(w, false);
     world_run(w, end);
     bool by_its_return = newest > term && term_now(w) <= newest + BALLOTS; /* of who stayed away in that term */
-    bool for_its_clock = faults_skew_clocks(w) && term_now(w) <= term + BALLOTS; /* who returned leads in place of a slow one */
+    bool for_its_clock = may_be_slow && term_now(w) <= term + BALLOTS; /* who returned leads in place of a slow one */
     if (!w->stopped && !w->cluster && (term == 0 || (term_now(w) != term && !by_its_return && !for_its_clock)))
         world_violation(w, "liveness: after recovery the leader does not stay: term %llu at %llu s, %llu at %llu s",
                         (unsigned long long)term, (unsigned long long)(recovered_at / NANOS_SEC),
