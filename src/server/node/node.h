@@ -161,6 +161,7 @@ struct traces *node_traces(const struct node *n);       /* those that are traced
 /* A node that is no founder knows neither keyspaces nor partitions until somebody has told it the map. */
 bool node_knows_map(const struct node *n);
 u64 node_time_us(const struct node *n); /* the cluster's, since 1970; its own wall clock's while that is not known */
+bool node_knows_time(const struct node *n); /* a majority has agreed on it since this start */
 size_t node_memory_used(const struct node *n);
 
 /* A checker of live traffic found a violation: it is logged as an error, and counted. */

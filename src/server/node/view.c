@@ -69,6 +69,11 @@ u64 node_time_us(const struct node *n)
     u64 us = walltime_us(n->host.walltime, 0, &exact);
     return us ? us : env_wall_us(n->self.env);
 }
+bool node_knows_time(const struct node *n)
+{
+    bool exact;
+    return walltime_us(n->host.walltime, 0, &exact) && exact;
+}
 struct peers *node_peers(const struct node *n)
 {
     return n->peers;

@@ -146,6 +146,7 @@ struct txns *node_txns(const struct node *n)
 }
 struct sample *node_sample(const struct node *n) { return &((struct fixture *)(void *)n)->sample; }
 struct traces *node_traces(const struct node *n) { return &((struct fixture *)(void *)n)->traces; }
+bool node_knows_time(const struct node *n) { return (void)n, true; }
 u64 node_time_us(const struct node *n) { return ((struct fixture *)(void *)n)->wall_us; }
 /* The core answers at once, and every node knows. */
 struct cluster *node_cluster(const struct node *n) { return (struct cluster *)(void *)n; }

@@ -141,6 +141,9 @@ static bool take_moment(struct call *call, str word, u64 *past)
         resp_errorf(&call->w,
                     "LEVEL '%.*s' is no moment; nothing was done. There are " MOMENT_WORDS,
                     (int)size_min(word.len, 64), (const char *)word.at);
+    else if (hlc_us(*past) > now_us + AHEAD_MAX_US && !node_knows_time(call->door->node))
+        resp_error(&call->w, "CLOCKUNSAFE this node does not know the cluster's time yet; nothing "
+                             "was done. Try again, or ask another node");
     else if (hlc_us(*past) > now_us + AHEAD_MAX_US)
         resp_errorf(&call->w, "LEVEL '%.*s' is yet to come; nothing was done",
                     (int)size_min(word.len, 64), (const char *)word.at);
