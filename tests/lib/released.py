@@ -7,7 +7,7 @@ import tempfile
 
 from lib.cluster import ROOT, Cluster
 from lib.patience import administer
-from lib.report import Skip, wait_until
+from lib.report import Failed, Skip, wait_until
 
 RELEASED = "899dde3"  # the first release, of format level 1
 LEVEL_2 = "8a6c1c4"
@@ -42,7 +42,7 @@ def released_binary(release=RELEASED):
     if not made.returncode:
         made = _run(["ninja", "-C", os.path.join(place, "out"), "quorate"], BUILD_SECONDS)
     if made.returncode or not os.access(program, os.X_OK):
-        raise Skip(f"the released program cannot be built here: {(made.stdout + made.stderr)[-300:]}")
+        raise Failed(f"the released program does not build: {(made.stdout + made.stderr)[-300:]}")
     return program
 
 
