@@ -9,6 +9,7 @@
 #ifdef QUORATE_FAULTS
 
 #include <signal.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -35,6 +36,17 @@ void faults_init(struct faults *f)
     if (how && strcmp(how, "after") == 0) f->kill_how = KILL_AFTER;
 }
 
+/* The test judges the node by the file: a node goes on without some of them. */
+static enum fault fail(int fd)
+{
+    char link[32], path[4096] = "";
+
+    snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+    (void)!readlink(link, path, sizeof path - 1);
+    fprintf(stderr, "injected into %s\n", path);
+    return FAULT_FAIL;
+}
+
 enum fault faults_on_write(struct faults *f, int fd, const void *data, size_t bytes, u64 offset)
 {
     u64 count = ++f->writes;
@@ -46,12 +58,12 @@ enum fault faults_on_write(struct faults *f, int fd, const void *data, size_t by
         if (written) (void)!pwrite(fd, data, written, (off_t)offset);
         raise(SIGKILL);
     }
-    return count == f->fail_write_at ? FAULT_FAIL : FAULT_NONE;
+    return count == f->fail_write_at ? fail(fd) : FAULT_NONE;
 }
 
-enum fault faults_on_sync(struct faults *f)
+enum fault faults_on_sync(struct faults *f, int fd)
 {
-    return ++f->syncs == f->fail_sync_at ? FAULT_FAIL : FAULT_NONE;
+    return ++f->syncs == f->fail_sync_at ? fail(fd) : FAULT_NONE;
 }
 
 #else

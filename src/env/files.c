@@ -136,7 +136,7 @@ err files_dir_sync(struct env *env, const char *path)
     if (fd < 0) return failed(env, "open", path);
 
     err e = OK;
-    if (faults_on_sync(&real_of(env)->faults) == FAULT_FAIL) e = ERR_IO;
+    if (faults_on_sync(&real_of(env)->faults, fd) == FAULT_FAIL) e = ERR_IO;
     else if (fsync(fd)) e = failed(env, "fsync", path);
     close(fd);
     return e;
@@ -329,7 +329,7 @@ err files_pwrite(struct env *env, struct file *f, u64 offset, const void *from, 
 
 err files_sync(struct env *env, struct file *f)
 {
-    if (faults_on_sync(&real_of(env)->faults) == FAULT_FAIL) return ERR_IO;
+    if (faults_on_sync(&real_of(env)->faults, f->fd) == FAULT_FAIL) return ERR_IO;
     return fdatasync(f->fd) ? failed(env, "fdatasync", "")
                             : OK; /* the size is data enough for it */
 }

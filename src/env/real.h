@@ -235,7 +235,7 @@ enum fault { FAULT_NONE, FAULT_FAIL };
 #ifdef QUORATE_FAULTS
 void faults_init(struct faults *f);
 enum fault faults_on_write(struct faults *f, int fd, const void *data, size_t bytes, u64 offset);
-enum fault faults_on_sync(struct faults *f);
+enum fault faults_on_sync(struct faults *f, int fd);
 #else
 static inline void faults_init(struct faults *f) { *f = (struct faults){0}; }
 static inline enum fault faults_on_write(struct faults *f, int fd, const void *data, size_t bytes,
@@ -244,9 +244,9 @@ static inline enum fault faults_on_write(struct faults *f, int fd, const void *d
     (void)f, (void)fd, (void)data, (void)bytes, (void)offset;
     return FAULT_NONE;
 }
-static inline enum fault faults_on_sync(struct faults *f)
+static inline enum fault faults_on_sync(struct faults *f, int fd)
 {
-    (void)f;
+    (void)f, (void)fd;
     return FAULT_NONE;
 }
 #endif

@@ -99,7 +99,7 @@ static void submit_write(struct env *env, struct disk_op *op)
     assert(op->bytes > 0);
     assert(op->bytes % 4096 == 0 && op->offset % 4096 == 0 && (uintptr_t)op->data % 4096 == 0);
     if (faults_on_write(&r->faults, f->fd, op->data, op->bytes, op->offset) == FAULT_FAIL ||
-        faults_on_sync(&r->faults) == FAULT_FAIL) {
+        faults_on_sync(&r->faults, f->fd) == FAULT_FAIL) {
         op->result = ERR_IO;
         list_push(&r->failed_ops, &op->link);
         return;

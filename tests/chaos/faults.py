@@ -4,6 +4,7 @@ stops with an error, nothing acknowledged is lost, and started again it goes on.
 import argparse
 import os
 import random
+import re
 import sys
 import time
 
@@ -95,6 +96,10 @@ def one_node(suite, faulty, name, variable, ks, extra=None, must_fail=True):
                 run_script(node, turn, acknowledged, maybe, 1 + turn % 4)
             if node.alive() and not dies_soon(node):
                 node.kill9()
+                hit = re.search(r"^injected into (.*)$", node.log_since_start(), re.M)
+                if hit:
+                    struck += 1
+                    expect(is_dispensable(node, hit[1]), f"{variable}={k}: the node goes on after an error of {hit[1]}")
             else:
                 struck += 1
                 expect(node.process.returncode != 0, f"{variable}={k}: the node ended with 0")
@@ -117,6 +122,11 @@ def one_node(suite, faulty, name, variable, ks, extra=None, must_fail=True):
         expect(struck == len(ks), f"only {struck} of {len(ks)} faults struck: they are not where they should be")
 
 
+def is_dispensable(node, path):
+    """Files that the node replaces whole and may fail to write, with the sync of its directory behind them (docs/formats/identity.md)."""
+    return os.path.relpath(path, os.path.realpath(node.dir)).split(".")[0] in ("promise", "events", "")
+
+
 def dies_soon(node):
     """The script is over; a fault that struck in its last moments shows at once."""
     def answers():
@@ -131,7 +141,7 @@ def dies_soon(node):
 
 
 def said_why(node):
-    words = node.log_since_start().lower()
+    words = re.sub(r"injected into .*", "", node.log_since_start()).lower()
     return any(w in words for w in ("memory", "i/o", "input/output", "disk", "eio", "failed", "panic"))
 
 
