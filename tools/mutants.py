@@ -36,6 +36,7 @@ class Row:
         self.seed = self.reason = None
         self.seeds, self.seconds = 0, 0.0
         self.test = None
+        self.hints = []  # more options of the simulator, from KNOWN
 
 
 def rows():
@@ -87,7 +88,7 @@ def run_piece(binary, row, first, last, options):
     if row.seed:
         return row, None, None, 0, 0.0
     command = [str(binary), "sim", "--seeds", f"{first}-{last}", "--until", options.until, "--jobs", "1",
-               "--fail-fast", "--mutant", row.name, *row.options]
+               "--fail-fast", "--mutant", row.name, *row.options, *row.hints]
     started = time.monotonic()
     done = subprocess.run(command, capture_output=True, text=True, errors="replace")
     seconds = time.monotonic() - started
@@ -147,26 +148,27 @@ def uncaught(table):
 
 
 def read_known():
-    """By mutant: the name of a unit test, or a seed."""
+    """By mutant: the name of a unit test, or a seed and the options of the simulator that make its mistake likely."""
     lines = KNOWN.read_text().splitlines() if KNOWN.exists() else []
-    return dict(line.split() for line in lines if not line.startswith("#"))
+    return {words[0]: words[1:] for words in map(str.split, lines) if words[0] != "#"}
 
 
 def record_known(table):
-    known = read_known() | {row.name: row.test or row.seed for row in table if row.test or row.seed}
-    lines = [f"{row.name} {known[row.name]}\n" for row in rows() if row.name in known]
-    KNOWN.write_text("# The unit test or the seed that last caught each mutant. Written by tools/mutants.py --record.\n" + "".join(lines))
+    known = read_known() | {row.name: [row.test] if row.test else [str(row.seed), *row.hints] for row in table if row.test or row.seed}
+    lines = [" ".join([row.name, *known[row.name]]) + "\n" for row in rows() if row.name in known]
+    KNOWN.write_text("# The unit test or the seed that last caught each mutant. Written by tools/mutants.py --record.\n"
+                     "# Options after a seed, like --faults lost-log, are added by hand. They are kept when the seed changes.\n" + "".join(lines))
 
 
 def try_known(pool, binary, table, options):
     known = read_known()
-    tests = {known[row.name] for row in table if not known.get(row.name, "0").isdigit()}
+    tests = {known[row.name][0] for row in table if row.name in known}
     targets = subprocess.check_output(["ninja", "-C", str(binary.parent), "-t", "targets", "all"], text=True)
     tests &= set(re.findall(r"^(\w+):", targets, re.M))  # one may have been renamed
     subprocess.run(["ninja", "-C", str(binary.parent), f"-j{options.jobs}", "quorate", *sorted(tests)], check=True, stdout=subprocess.DEVNULL)
 
     def try_row(row):
-        catcher = known.get(row.name, "")
+        catcher, *row.hints = known.get(row.name, [""])
         if catcher.isdigit():
             _, row.seed, row.reason, row.seeds, row.seconds = run_piece(binary, row, catcher, catcher, options)
         elif catcher in tests and catches(binary.parent / catcher, row):
@@ -176,7 +178,7 @@ def try_known(pool, binary, table, options):
     for row in pool.map(try_row, table):
         if row.reason:
             tell(row, row.reason)
-    ask_tests(pool, binary.parent, uncaught(table), options.jobs, QUICK_SECONDS)
+    ask_tests(pool, binary.parent, [row for row in uncaught(table) if not row.hints], options.jobs, QUICK_SECONDS)
 
 
 def tell(row, text):
