@@ -6,6 +6,8 @@
 
 #include "base/prng.h"
 
+#include <stdlib.h>
+
 enum { PARTS_MAX = 6, BLOCK = 1000, KEYS = 2500 };
 
 struct one {
@@ -242,4 +244,18 @@ static inline void flush_all_of(struct set *s, u8 db)
     s->ver++;
     apply_at(s, &s->whole, db, "FLUSHDB");
     for (u32 i = 0; i < s->count; i++) apply_at(s, &s->parts[i].f, db, "FLUSHDB");
+}
+
+/* How often a scan returned each key, by the number in its name. */
+struct met {
+    u8 times[KEYS];
+    u64 last;
+};
+
+static inline bool meet(void *context, str key, str value)
+{
+    struct met *m = context;
+    (void)value;
+    m->times[strtoul((const char *)key.at + 1, NULL, 10) % KEYS]++;
+    return true;
 }
