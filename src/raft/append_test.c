@@ -324,6 +324,24 @@ TEST(append, a_heal_meant_for_an_earlier_life_is_void)
     fixture_done(&f);
 }
 
+TEST(append, a_replica_that_applied_more_than_a_recovery_kept_refuses_the_new_log)
+{
+    for (u64 applied = 2; applied <= 3; applied++) {
+        struct fixture f =
+            fixture_new((struct fixture_setup){.log = "1/1 1/2 1/3", .applied = applied});
+        struct raft_message m = heartbeat(2, 2, "1/2", 2);
+        bool diverged = applied == 3;
+
+        m.append.recoveries.items[0] = (struct raft_recovery){.term = 2, .kept = pos_of("1/2")};
+        m.append.recoveries.count = 1;
+        receive(&f, m);
+        CHECK_EQ(held(&f, RAFT_APPEND_REPLY, 2)->append_reply.rejected, diverged);
+        CHECK_EQ(raft_is_abandoned(f.r), diverged);
+        CHECK_EQ(raft_hard_state(f.r)->impaired, diverged);
+        fixture_done(&f);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -351,6 +369,7 @@ int main(void)
         RUN(append, an_impaired_replica_is_healed_by_a_confirmed_leaders_commit_on_its_disk),
         RUN(append, a_commit_of_earlier_terms_heals_nobody),
         RUN(append, a_heal_meant_for_an_earlier_life_is_void),
+        RUN(append, a_replica_that_applied_more_than_a_recovery_kept_refuses_the_new_log),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -542,6 +542,19 @@ TEST(election, one_of_two_followers_is_enough_to_stay)
     fixture_done(&f);
 }
 
+/* Otherwise a replica with a stalled disk would raise the term of the others again and again. */
+TEST(election, a_candidate_does_not_campaign_again_before_its_term_is_saved)
+{
+    struct fixture f = with_log("1/1");
+    become_candidate(&f);
+    tick_after(&f, raft_deadline(f.r) - f.now);
+    CHECK(!sent(&f, RAFT_VOTE, 0) && !held(&f, RAFT_VOTE, 0));
+    saved(&f);
+    become_candidate(&f);
+    CHECK_EQ(raft_term(f.r), 3);
+    fixture_done(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -586,6 +599,7 @@ int main(void)
         RUN(election, who_should_not_lead_lets_others_go_first),
         RUN(election, a_leader_without_answers_steps_down),
         RUN(election, one_of_two_followers_is_enough_to_stay),
+        RUN(election, a_candidate_does_not_campaign_again_before_its_term_is_saved),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
