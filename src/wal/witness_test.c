@@ -329,6 +329,24 @@ TEST(witness, lags_by_a_tenth_of_a_second)
     rig_free(r);
 }
 
+/* Otherwise a crash between the two steps would make a recycled file look like a lost one. */
+TEST(witness, records_the_new_first_file_before_the_old_one_is_recycled)
+{
+    struct rig *r = log_of(20);
+
+    rig_release(r, 0, 20);
+    rig_flush(r);
+    CHECK_OK(rig_job(r)); /* file operations finish, the write of the witness does not */
+    restart(r);
+    is_whole(r);
+    rig_release(r, 0, 20);
+    CHECK_OK(rig_settle(r));
+    CHECK(!rig_file(r, 1));
+    restart(r);
+    is_whole(r);
+    rig_free(r);
+}
+
 TEST_MAIN(RUN(witness, a_log_that_lost_nothing_is_whole),
           RUN(witness, a_log_that_is_gone_is_missed), RUN(witness, the_last_files_are_missed),
           RUN(witness, a_log_is_new_until_something_is_in_it),
@@ -340,4 +358,5 @@ TEST_MAIN(RUN(witness, a_log_that_lost_nothing_is_whole),
           RUN(witness, a_node_that_is_alone_refuses_and_writes_nothing),
           RUN(witness, what_others_know_better_is_doubtful_from_the_next_start),
           RUN(witness, the_way_that_logs_came_never_falls), RUN(witness, keeps_notes_of_the_owner),
-          RUN(witness, lags_by_a_tenth_of_a_second))
+          RUN(witness, lags_by_a_tenth_of_a_second),
+          RUN(witness, records_the_new_first_file_before_the_old_one_is_recycled))
