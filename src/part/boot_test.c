@@ -545,6 +545,99 @@ TEST(boot, copies_of_applied_entries_do_not_take_the_place_of_later_ones)
     done(&x);
 }
 
+/* The replica may have acknowledged the entry that it can no longer read. */
+TEST(boot, a_replica_with_a_damaged_log_does_not_vote)
+{
+    struct fixture x = {.rig = rig_new(3), .image = kvs_image_new(), .expects_damage = true};
+
+    start(&x, false);
+    CHECK_OK(part_boot(x.part, x.rig->w));
+    write_entry(&x, 1);
+    u64 second_at = WAL_BLOCK + wal_durable(x.rig->w); /* after the header of the file */
+    write_entry(&x, 2);
+    CHECK_OK(rig_prove(x.rig));
+    crash(&x);
+    fake_rot(rig_file(x.rig, 1), second_at + 80, 0x10);
+    start(&x, false);
+    CHECK_OK(part_boot(x.part, x.rig->w));
+    CHECK_EQ(raft_last(x.part->raft).index, 1);
+    CHECK(raft_hard_state(x.part->raft)->impaired);
+    done(&x);
+}
+
+TEST(boot, a_failed_checkpoint_leaves_all_entries_in_the_log)
+{
+    struct raft_config founders = {0};
+    struct fixture x = {.rig = rig_new(3), .image = kvs_image_new(), .founders = &founders};
+    struct raft_proposal noop = {.kind = RAFT_NOOP};
+    struct raft_event propose = {.kind = RAFT_PROPOSE, .proposals = &noop, .count = 1};
+
+    raft_config_found(&founders, 4);
+    start(&x, false);
+    CHECK_OK(part_boot(x.part, x.rig->w));
+    turns(&x, 5);
+    for (u32 i = 0; i < 30; i++) { /* more than one file holds */
+        CHECK_OK(log_step(x.part, &propose));
+        turns(&x, 1);
+    }
+    u64 last = raft_last(x.part->raft).index;
+    kvs_image_fail(x.image, ERR_NO_SPACE);
+    part_checkpoint(x.part);
+    turns(&x, 5);
+    CHECK(x.part->checkpoint.no_space);
+    kvs_image_fail(x.image, OK);
+    crash(&x);
+    start(&x, false);
+    CHECK_OK(part_boot(x.part, x.rig->w));
+    CHECK_EQ(part_marker(x.part), 0);
+    CHECK_EQ(raft_last(x.part->raft).index, last);
+    done(&x);
+}
+
+/* From the leader of term 1 on node 1. Returns the reply. */
+static struct raft_append_reply receive_append(struct fixture *x, struct raft_append append)
+{
+    struct raft_message m = {.kind = RAFT_APPEND, .from = 1, .to = 4, .term = 1, .append = append};
+    struct frame f = {.type = FRAME_RAFT, .part = PART, .src_repl = 1, .dst_repl = 4};
+    struct buf body = {0};
+
+    raft_message_encode(&m, &body);
+    CHECK_OK(part_on_frame(x->part, 1, &f, buf_str(&body)));
+    buf_done(&body);
+    turns(x, 2);
+    CHECK_OK(raft_message_decode(buf_str(&x->frame), &m));
+    CHECK_EQ(m.kind, RAFT_APPEND_REPLY);
+    return m.append_reply;
+}
+
+/* Until the witness names this log, a start would accept the earlier log, which lacks new votes. */
+TEST(boot, a_replica_is_healed_only_after_its_log_is_trusted)
+{
+    struct raft_config founders = {0};
+    struct fixture x = {
+        .rig = rig_new(3), .image = kvs_image_new(), .founders = &founders, .expects_damage = true};
+    struct raft_entry noop = {.pos = {1, 1}, .kind = RAFT_NOOP};
+
+    raft_config_found(&founders, 1);
+    raft_config_found(&founders, 4);
+    x.rig->config.witness = "witness";
+    start(&x, false);
+    CHECK_OK(wal_distrust(x.rig->w, wal_mileage(x.rig->w) + 100000));
+    crash(&x);
+    start(&x, false);
+    CHECK_OK(part_boot(x.part, x.rig->w));
+    u64 life = receive_append(&x, (struct raft_append){.entries = &noop, .count = 1}).life;
+    struct raft_append heal = {.prev = noop.pos, .commit = 1, .life = life};
+    CHECK(wal_is_doubtful(x.rig->w));
+
+    receive_append(&x, heal);
+    CHECK(raft_hard_state(x.part->raft)->impaired);
+    CHECK(!wal_is_doubtful(x.rig->w));
+    receive_append(&x, heal);
+    CHECK(!raft_hard_state(x.part->raft)->impaired);
+    done(&x);
+}
+
 TEST_MAIN(RUN(boot, copies_of_applied_entries_do_not_take_the_place_of_later_ones),
           RUN(boot, a_replica_finds_its_entries_again),
           RUN(boot, commits_told_beside_an_install_are_not_learned),
@@ -563,4 +656,7 @@ TEST_MAIN(RUN(boot, copies_of_applied_entries_do_not_take_the_place_of_later_one
           RUN(boot, a_replica_made_behind_an_old_damage_finds_its_entries_again),
           RUN(boot, a_founder_that_comes_late_takes_no_entries_beside_its_child),
           RUN(boot, a_split_gives_the_child_all_sessions),
-          RUN(boot, rows_of_another_nodes_replica_are_refused))
+          RUN(boot, rows_of_another_nodes_replica_are_refused),
+          RUN(boot, a_replica_with_a_damaged_log_does_not_vote),
+          RUN(boot, a_failed_checkpoint_leaves_all_entries_in_the_log),
+          RUN(boot, a_replica_is_healed_only_after_its_log_is_trusted))

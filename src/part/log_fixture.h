@@ -17,7 +17,7 @@ struct fixture {
     const struct raft_config *founders; /* NULL: it joined */
     struct buf frame;
     u32 sent;
-    bool accepts_loss, has_siblings;
+    bool accepts_loss, has_siblings, expects_damage;
     const struct machine_ops *ops; /* NULL: texts_ops */
 };
 
@@ -87,7 +87,8 @@ FAKE void start(struct fixture *x, bool old_damage)
     CHECK_OK(part_new(env, x->store, texts_new(ops, x->store, 1), &po, &ph, &x->part));
     if (old_damage)
         part_on_damage(x->part, &(struct wal_damage){.lsn_from = 1, .lsn_to = 2, .accepted = true});
-    CHECK_OK(wal_open(env, &x->rig->config, on_replay, never_damaged, x->part, &x->rig->w));
+    CHECK_OK(wal_open(env, &x->rig->config, on_replay,
+                      x->expects_damage ? part_on_damage : never_damaged, x->part, &x->rig->w));
 }
 
 FAKE void crash(struct fixture *x)

@@ -127,7 +127,81 @@ TEST(merge, one_that_was_given_up_is_not_done_later)
     mem_free(p);
 }
 
+/* The right never reaches the end that this merge names, so the merge cannot be applied. */
+TEST(merge, is_not_reported_as_done_because_the_right_was_split_off_before)
+{
+    struct sim *s = new_neighbours();
+
+    s->plan.split = (struct part_split){
+        .child = 3, .block_first = 3 * TEXTS_BLOCK, .block_count = TEXTS_BLOCK, .slot = 4000};
+    plan_go(s, SPLITTING);
+    for (u32 i = 0; !s->splits; i++) {
+        step(s);
+        CHECK(i < 2000000);
+    }
+    s->plan.right = 3;
+    s->plan.merge = (struct part_merge){.right = 3, .final = {.term = 1, .index = 1000000}};
+    plan_go(s, MERGING);
+    for (u32 i = 0; i < 5000; i++) step(s);
+    CHECK(leader_of(s, 1)->merge.waits);
+    CHECK_EQ(s->merges, 0);
+    sim_free(s);
+}
+
+/* A new replica has no right neighbour, so it could never apply the merge entry. */
+TEST(merge, no_member_is_added_while_the_merge_is_in_the_log)
+{
+    struct sim *s = new_neighbours();
+    struct raft_config target = s->map[0].members;
+    struct raft_member learner = {.id = target.next, .node = NODES, .roles = RAFT_LEARNER};
+    char text[PART_CHANGE_TEXT_MAX];
+    u32 refusals = 0;
+
+    raft_config_put(&target, &learner);
+    target.next = learner.id + 1;
+    for (u32 i = 0; !s->merges; i++) {
+        if (s->plan.step == IDLE) plan_go(s, FREEZING);
+        step(s);
+        CHECK(i < 2000000);
+        struct part *left = leader_of(s, 1);
+        if (!left || raft_first(left->raft).index >= left->merge.at) continue;
+        CHECK_EQ(part_change_check(left, &target, text), RAFT_CHANGE_UNDER_WAY);
+        refusals++;
+    }
+    CHECK(refusals > 0);
+    CHECK_EQ(part_change_check(leader_of(s, 1), &target, text), RAFT_CHANGE_POSSIBLE);
+    sim_free(s);
+}
+
+static u64 woken; /* the partition of the latest call */
+
+static void note_wake(void *context, u64 part)
+{
+    (void)context;
+    woken = part;
+}
+
+/* An idle replica gets no turn, so it would never apply its last entries or write a checkpoint. */
+TEST(merge, the_left_wakes_the_right_that_it_waits_for)
+{
+    struct sim *s = new_neighbours();
+    struct part *left = leader_of(s, 1);
+
+    left->host.wake = note_wake;
+    s->plan.merge = (struct part_merge){.right = 2, .final = {.term = 1, .index = 1000000}};
+    plan_go(s, MERGING);
+    for (u32 i = 0; !left->merge.waits; i++) {
+        step(s);
+        CHECK(i < 2000000);
+    }
+    CHECK_EQ(woken, 2);
+    sim_free(s);
+}
+
 TEST_MAIN(RUN(merge, a_merged_partition_that_a_start_finds_again_writes_nothing),
           RUN(merge, is_not_begun_while_a_replica_is_silent),
           RUN(merge, with_one_whose_clock_was_ahead_leaves_no_stamp_below_it),
-          RUN(merge, one_that_was_given_up_is_not_done_later))
+          RUN(merge, one_that_was_given_up_is_not_done_later),
+          RUN(merge, is_not_reported_as_done_because_the_right_was_split_off_before),
+          RUN(merge, no_member_is_added_while_the_merge_is_in_the_log),
+          RUN(merge, the_left_wakes_the_right_that_it_waits_for))

@@ -85,6 +85,7 @@ static void chunk(struct fixture *x, u64 snap_id, u64 seq)
     buf_append_str(&rows, buf_str(&key));
     struct snapshot_chunk c = {
         .snap_id = snap_id, .index = 10 * snap_id, .index_term = 1, .seq = seq, .rows = buf_str(&rows)};
+    c.term = raft_term(x->p.raft);
     snapshot_chunk_encode(&c, &body);
     CHECK_OK(shipping_on_chunk(&x->p, 1, buf_str(&body)));
     buf_done(&key);
@@ -193,8 +194,26 @@ TEST(shipping, the_marker_may_come_in_a_later_chunk_but_before_all_other_rows)
     fixture_free(x);
 }
 
+/* Installing it would roll the state back. */
+TEST(shipping, a_snapshot_of_committed_entries_is_acknowledged_and_not_installed)
+{
+    struct fixture *x = fixture_new();
+
+    raft_boot_snapshot(x->p.raft, (struct log_pos){.term = 1, .index = 20});
+    raft_boot_done(x->p.raft, 20, NANOS_SEC);
+    for (u64 snap_id = 1; snap_id <= 3; snap_id++) { /* at the indexes 10, 20 and 30 */
+        bool is_newer = snap_id == 3;
+
+        chunk(x, snap_id, 0);
+        CHECK_EQ(x->ack.status, is_newer ? SNAPSHOT_WANT : SNAPSHOT_INSTALLED);
+        CHECK_EQ(x->p.shipping.in.install != NULL, is_newer);
+    }
+    fixture_free(x);
+}
+
 TEST_MAIN(RUN(shipping, no_checkpoint_begins_while_a_snapshot_is_installed),
           RUN(shipping, no_snapshot_is_installed_while_a_checkpoint_runs),
           RUN(shipping, the_marker_may_come_in_a_later_chunk_but_before_all_other_rows),
           RUN(shipping, chunks_are_taken_in_order_and_once),
-          RUN(shipping, chunks_of_two_snapshots_are_not_mixed))
+          RUN(shipping, chunks_of_two_snapshots_are_not_mixed),
+          RUN(shipping, a_snapshot_of_committed_entries_is_acknowledged_and_not_installed))

@@ -207,6 +207,8 @@ static inline void add_replica(struct host *h, u64 id, replica_id number, struct
                                bool founding);
 static inline void host_born(void *context, struct part *parent, u64 child)
 {
+    /* The child may vote from now on, so a restart must find it in the store. */
+    CHECK(part_marker(parent) >= parent->split.at);
     add_replica(context, child, parent->options.replica, parent, false);
 }
 
