@@ -490,6 +490,20 @@ TEST(peers, what_can_be_repeated_finds_no_room_in_a_long_queue)
     close_node_1();
 }
 
+/* Request numbers begin anew at each start, so an old reply could match a new request. */
+TEST(peers, a_reply_to_an_earlier_boot_is_not_sent)
+{
+    struct frame reply = {.type = FRAME_FORWARD_REPLY, .dst_boot = PEER_BOOT - 1};
+
+    open_node_1();
+    reach_node_2();
+    CHECK(peers_begin(fixture.peers, 2, &reply, false) == NULL);
+    reply.dst_boot = PEER_BOOT;
+    CHECK(peers_begin(fixture.peers, 2, &reply, false) != NULL);
+    peers_end(fixture.peers);
+    close_node_1();
+}
+
 /* ---- the cluster's secret ---- */
 
 static struct secrets secret_of(u8 byte, u64 generation)
@@ -686,7 +700,8 @@ TEST(proof, a_token_makes_nobody_a_member)
     close_node_1();
 }
 
-TEST_MAIN(RUN(peers, a_member_is_let_in), RUN(peers, a_member_is_connected_only_while_it_can_reply), RUN(peers, a_node_of_another_cluster_is_refused),
+TEST_MAIN(RUN(peers, a_reply_to_an_earlier_boot_is_not_sent),
+          RUN(peers, a_member_is_let_in), RUN(peers, a_member_is_connected_only_while_it_can_reply), RUN(peers, a_node_of_another_cluster_is_refused),
           RUN(peers, a_new_node_learns_its_cluster_where_it_dials),
           RUN(peers, a_certificate_that_names_a_node_is_good_for_no_other), RUN(peers, who_looks_for_another_node_is_refused), RUN(peers, a_node_that_was_removed_is_refused_and_told_so),
           RUN(peers, a_node_is_told_of_its_earlier_lives_before_all_else),
