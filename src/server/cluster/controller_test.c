@@ -1,6 +1,13 @@
 /* What the leader of the core believes of what it is told. */
 #include "server/cluster/lone_cluster.h"
 
+/* In place of the core's replica, which leads in term 2. */
+struct raft *part_raft(struct part *p) { return (void)p, NULL; }
+u64 raft_term(const struct raft *r) { return (void)r, 2; }
+bool raft_is_leader(const struct raft *r) { return (void)r, true; }
+err part_recover(struct part *p) { return (void)p, ERR_UNSUPPORTED; }
+void part_transfer(struct part *p, replica_id to) { (void)p, (void)to; }
+
 TEST(controller, an_old_leaders_report_does_not_replace_a_newer_ones)
 {
     struct cluster *c = lone_open();
@@ -82,7 +89,25 @@ TEST(controller, knows_whose_disk_is_full)
     lone_close();
 }
 
-TEST_MAIN(RUN(controller, a_range_of_long_keys_is_split_at_the_beginning_of_one),
+/* A node reports to a new leader once, and may do so before that leader's first turn. */
+TEST(controller, a_new_leader_keeps_reports_from_before_its_first_turn)
+{
+    struct cluster *c = lone_open();
+    struct partition core = {.id = PART_CORE};
+
+    lone.core = &core;
+    controller_see(c, 2, &(struct group_report){.part = ORDERS, .term = 5, .leader = 2});
+    controller_turn(c);
+    CHECK(c->controller.leads);
+    CHECK_EQ(c->controller.group_count, 1);
+    CHECK_EQ(lone.proposed_count, 1);
+    CHECK_EQ(lone.proposed[0].op, CORE_PART_LEADER);
+    mem_free(c->controller.node_facts);
+    lone_close();
+}
+
+TEST_MAIN(RUN(controller, a_new_leader_keeps_reports_from_before_its_first_turn),
+          RUN(controller, a_range_of_long_keys_is_split_at_the_beginning_of_one),
           RUN(controller, knows_whose_disk_is_full),
           RUN(controller, an_old_leaders_report_does_not_replace_a_newer_ones),
           RUN(controller, the_newest_report_is_the_one_that_counts),

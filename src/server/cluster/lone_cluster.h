@@ -31,6 +31,7 @@ static struct lone {
     u16 sent_type;
     bool is_cut_off; /* no frame leaves */
     bool follows;    /* another node leads the core */
+    struct partition *core; /* its replica here; NULL: none */
     struct peer_view heard[2]; /* nodes 2 and 3, as they were heard */
 } lone;
 
@@ -100,11 +101,11 @@ static inline void lone_close(void)
 /* ---- in place of map.c, host.c and changes.c ---- */
 
 const struct core *map_newest(const struct map *m) { return m->copy ? m->copy : lone_map.core; }
-struct core *map_core_here(const struct map *m) { return (void)m, NULL; }
+struct core *map_core_here(const struct map *m) { return (void)m, lone.core ? lone_map.core : NULL; }
 u64 map_epoch(const struct map *m) { return core_cluster(map_newest(m))->epoch; }
 bool map_is_founded(const struct map *m) { return (void)m, true; }
 bool map_leads_core(const struct map *m) { return (void)m, !lone.follows; }
-struct partition *map_core_partition(const struct map *m) { return (void)m, NULL; }
+struct partition *map_core_partition(const struct map *m) { return (void)m, lone.core; }
 node_id map_core_leader(const struct map *m) { return (void)m, 2; }
 
 bool host_clock_is_wrong(const struct replica_host *h) { return (void)h, false; }
