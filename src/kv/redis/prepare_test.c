@@ -648,7 +648,30 @@ TEST(prepare, a_flush_waits_for_another_flush_of_any_age)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(prepare, a_flush_waits_for_another_flush_of_any_age),
+/* A partition that never had the transaction would report it as aborted. */
+TEST(prepare, an_outcome_is_not_asked_of_a_partition_without_the_anchor_key)
+{
+    struct kv_fixture f;
+    struct buf child = {0};
+    struct store_extents x = {0};
+
+    fixture_init(&f);
+    CHECK_OK(kv_split(f.kv, 8000, STR(""), 50000, 100, &child, &x));
+    extents_done(&x);
+    buf_done(&child);
+    buf_clear(&f.body);
+    for (u32 i = 0; i < KV_TXID_BYTES; i++) buf_append_u8(&f.body, 1);
+    buf_append_str(&f.body, STR("foo")); /* slot 12182 */
+    CHECK(!kv_covers(f.kv, ENTRY_PREVENT, buf_str(&f.body)));
+    buf_truncate(&f.body, KV_TXID_BYTES);
+    buf_append_u8(&f.body, false);
+    buf_append_str(&f.body, STR("foo"));
+    CHECK(!kv_covers(f.kv, ENTRY_RECOVER, buf_str(&f.body)));
+    fixture_done(&f);
+}
+
+TEST_MAIN(RUN(prepare, an_outcome_is_not_asked_of_a_partition_without_the_anchor_key),
+          RUN(prepare, a_flush_waits_for_another_flush_of_any_age),
           RUN(prepare, a_flush_locks_the_whole_partition_until_its_outcome),
           RUN(prepare, a_flush_waits_for_open_transactions_and_keeps_new_ones_out),
           RUN(prepare, a_key_that_is_written_and_then_read_is_shared_with_nobody),

@@ -68,15 +68,6 @@ TEST(split, a_request_for_a_key_elsewhere_is_not_covered)
     fixture_add_command(&f, STR("GET {user1000}.following"));
     fixture_add_command(&f, STR("SET foo 1"));
     CHECK(!kv_covers(f.kv, ENTRY_EXEC, buf_str(&f.body)));
-    /* Who never had a transaction would call it aborted. */
-    buf_clear(&f.body);
-    for (u32 i = 0; i < KV_TXID_BYTES; i++) buf_append_u8(&f.body, 1);
-    buf_append_str(&f.body, STR("foo"));
-    CHECK(!kv_covers(f.kv, ENTRY_PREVENT, buf_str(&f.body)));
-    buf_truncate(&f.body, KV_TXID_BYTES);
-    buf_append_u8(&f.body, false);
-    buf_append_str(&f.body, STR("foo"));
-    CHECK(!kv_covers(f.kv, ENTRY_RECOVER, buf_str(&f.body)));
     fixture_done(&f);
 }
 
