@@ -221,13 +221,14 @@ def rows_outlive_a_log_that_lost_its_end(directory):
     data, offset = os.path.join(directory, "both"), free_offset(1)
     words = ["start", "--dir", data, *ports(offset)]
 
-    def written():
+    def written(key, size):
         with contextlib.suppress(Exception):
-            return Client("127.0.0.1", REDIS_PORT + offset).call("SET", "k", "v" * 5000) in (b"OK", "OK")
+            return Client("127.0.0.1", REDIS_PORT + offset).call("SET", key, "v" * size) in (b"OK", "OK")
         return False
 
     with running(directory, *words) as node:
-        wait_until(written, "a write is answered")
+        wait_until(lambda: written("k", 5000), "a write is answered")
+        wait_until(lambda: written("lost", 1), "the write that the log will lose is answered")
         ends = walfile.units(data)[-1].end_lsn
         wait_until(lambda: walfile.witnessed(data) >= ends, "the witness knows of it")
         expect(node.stop() == 0, "SIGTERM does not end it with 0")
