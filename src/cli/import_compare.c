@@ -375,7 +375,8 @@ bool import_compare_keys(struct import_feed *f, struct import_keys *keys, struct
 /* ---- keys that are only here ---- */
 
 struct asked {
-    u32 places[4096]; /* of the keys; 1: a master has it */
+    u32 places[4096]; /* of the keys; 1: it stays */
+    bool keeps_moved; /* those of other masters stay; else those that a master has */
     bool bad;
 };
 
@@ -385,7 +386,8 @@ static enum loader_verdict take_exists(void *context, const struct loader_reques
 
     if (reply.at[0] == '-' && memcmp(reply.at, "-MOVED", 6))
         return loader_error_passes(reply) ? LOADER_AGAIN : LOADER_FAILED;
-    a->places[r->tag] |= reply.at[0] == ':' && reply.len > 1 && reply.at[1] == '1';
+    bool exists = reply.at[0] == ':' && reply.len > 1 && reply.at[1] == '1';
+    a->places[r->tag] |= a->keeps_moved ? reply.at[0] == '-' : exists;
     return LOADER_DONE;
 }
 
@@ -434,7 +436,8 @@ static bool settle_more(struct import *m, u8 db, str keys, const struct asked *a
     return ok && (loader_drain(&m->to) || import_fail(m, "%s", m->to.problem));
 }
 
-bool import_compare_more(struct import *m, struct comparison *c)
+/* With `only`, all keys in the slots of that master count as such. */
+static bool find_more(struct import *m, const struct import_feed *only, struct comparison *c)
 {
     struct buf cursor = {0}, keys = {0};
     bool ok = true;
@@ -444,15 +447,23 @@ bool import_compare_more(struct import *m, struct comparison *c)
         if (!m->o.keyspace && there != db) continue;
         buf_clear(&cursor);
         do {
-            struct asked a = {0};
+            struct asked a = {.keeps_moved = only != NULL};
             buf_clear(&keys);
             ok = import_scan(&m->to, db, &cursor, &keys) || import_fail(m, "%s", m->to.problem);
             for (u32 i = 0; ok && i < m->feed_count; i++)
-                ok = ask_who_has(&m->feeds[i], there, buf_str(&keys), &a);
+                if (!only || only == &m->feeds[i])
+                    ok = ask_who_has(&m->feeds[i], there, buf_str(&keys), &a);
             ok = ok && settle_more(m, (u8)db, buf_str(&keys), &a, c);
         } while (ok && !str_equal(buf_str(&cursor), STR("0")));
     }
     buf_done(&cursor);
     buf_done(&keys);
     return ok;
+}
+
+bool import_compare_more(struct import *m, struct comparison *c) { return find_more(m, NULL, c); }
+
+bool import_remove_keys_of(struct import_feed *f)
+{
+    return find_more(f->import, f, &(struct comparison){.copies = true});
 }

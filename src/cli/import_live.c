@@ -218,7 +218,14 @@ static bool open_follow(struct import_feed *f)
     struct comparison c = {.copies = true};
     char path[IMPORT_PATH_MAX + 32];
 
-    if (!wait_for_snapshot(f) || !load(f)) return false;
+    if (!wait_for_snapshot(f)) return false;
+    /* The writes that follow a snapshot assume that no other key exists. */
+    if (f->state.again && !f->state.record_at && !m->o.dry_run) {
+        if (!import_remove_keys_of(f)) return false;
+        f->state.again = false;
+    }
+    if (!load(f)) return false;
+    /* An earlier release may have begun this load without removing them. */
     if (f->state.again && !import_compare_more(m, &c)) return false;
     f->state.again = false;
     replica_file(f, "writes", path);

@@ -6,6 +6,7 @@ VALKEY_SERVER names a valkey-server (or one is in PATH); without it that case is
 import contextlib
 import os
 import random
+import re
 import shutil
 import signal
 import subprocess
@@ -94,6 +95,39 @@ def goes_on_whatever_is_killed(directory):
             code, out, complaint = run_import(*words, "--switch")
         expect(code == 0 and "same keys" in out, f"{code} {out} {complaint}")
         expect_equal(source, cluster.node(1))
+
+
+def a_second_snapshot_leaves_nothing_of_the_first(directory):
+    """The key is gone when the second snapshot is taken, and is made again before that is loaded."""
+    with Redis(f"{directory}/again", "--repl-backlog-size", "16kb") as source, start_quorate(f"{directory}/to-again") as cluster, \
+            source.client() as c, cluster.node(1).client() as here:
+        words = [*DIE_WITH_PARENT, binary(), "import", f"redis://127.0.0.1:{source.port}", "--to", f"127.0.0.1:{cluster.node(1).redis_port}",
+                 "--dir", f"{directory}/again-state"]
+
+        def forks():
+            return int(re.search(rb"total_forks:(\d+)", c.must("INFO", "stats"))[1])
+
+        def has(element):
+            return element in here.call("LRANGE", "l", 0, -1)
+
+        with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as importer:
+            c.must("RPUSH", "l", "old")
+            wait_until(lambda: has(b"old"), "the list has come")
+            importer.terminate()
+        wait_until(lambda: b"connected_slaves:0" in c.must("INFO", "replication"), "the importer has left")
+        c.must("DEL", "l")
+        c.pipeline([("SET", f"pad{i}", b"x" * 20000) for i in range(10)])
+        c.must("CONFIG", "SET", "rdb-key-save-delay", 100000)
+        before = forks()
+        with subprocess.Popen(words, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as importer:
+            try:
+                # The source answers the refused PSYNC with a snapshot, which the importer drops.
+                wait_until(lambda: forks() == before + 2, "the snapshot that is loaded has begun")
+                c.must("RPUSH", "l", "new")
+                wait_until(lambda: has(b"new"), "the new list has come")
+            finally:
+                importer.terminate()
+        expect(not has(b"old"), "the element of the deleted list is still there")
 
 
 def a_full_disk_is_waited_for(directory):
@@ -346,6 +380,7 @@ CASES = [
     ("a running Redis moves with all its types under writes", moves_under_writes),
     ("a Valkey moves as well", valkey_moves_as_well),
     ("an import goes on whatever is killed", goes_on_whatever_is_killed),
+    ("a second snapshot leaves nothing of the first", a_second_snapshot_leaves_nothing_of_the_first),
     ("a full disk is waited for", a_full_disk_is_waited_for),
     ("a file that was exchanged is refused", a_file_that_was_exchanged_is_refused),
     ("a cluster moves with all its masters", a_cluster_moves_with_all_its_masters),
