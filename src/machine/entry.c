@@ -110,7 +110,6 @@ void entry_set_apply_ver(u8 *bytes, u8 apply_ver)
 void entry_stamp(u8 *bytes, size_t len, u64 hlc, u64 seed)
 {
     assert(len >= ENTRY_HEADER_BYTES);
-    bytes[AT_APPLY_VER] = ENTRY_APPLY_VER;
     put_u64(bytes + AT_HLC, hlc);
     put_u64(bytes + AT_SEED, seed);
 }

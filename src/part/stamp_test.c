@@ -69,6 +69,21 @@ TEST(stamp, entries_get_the_apply_rules_of_the_clusters_level)
     one_free(o);
 }
 
+TEST(stamp, a_leader_that_does_not_know_the_level_keeps_the_rules_of_the_sender)
+{
+    struct seen s;
+    struct one *o = begin(&s, 1);
+    struct rcbuf *entry = entry_make(&(struct entry){.apply_ver = ENTRY_APPLY_VER_2});
+
+    stamp_entry(o->part, entry, common_us, env_mono(o->f.env));
+    CHECK_EQ(entry_apply_ver(entry->data), ENTRY_APPLY_VER_2);
+    entry_set_apply_ver(entry->data, 0);
+    stamp_entry(o->part, entry, common_us, env_mono(o->f.env));
+    CHECK_EQ(entry_apply_ver(entry->data), ENTRY_APPLY_VER);
+    rcbuf_unref(entry);
+    one_free(o);
+}
+
 TEST(stamp, behind_a_stamp_from_the_future_time_is_right_again)
 {
     struct seen s;
@@ -244,6 +259,7 @@ TEST(stamp, a_leader_whose_clock_is_wrong_tries_to_hand_over_until_it_is_right)
 }
 
 TEST_MAIN(RUN(stamp, entries_get_the_apply_rules_of_the_clusters_level),
+          RUN(stamp, a_leader_that_does_not_know_the_level_keeps_the_rules_of_the_sender),
           RUN(stamp, a_leader_whose_clock_is_wrong_tries_to_hand_over_until_it_is_right),
           RUN(stamp, behind_a_stamp_from_the_future_time_is_right_again),
           RUN(stamp, a_wrong_time_that_stamped_nothing_leaves_nothing),
