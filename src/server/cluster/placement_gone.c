@@ -124,7 +124,11 @@ err cluster_forget_ledger(struct cluster *c, u64 part)
     struct partition *h = parts_find(c->parts, part);
 
     if (!h || !h->part || !row || row->machine != REPLICA_LEDGER) return ERR_NOT_FOUND;
-    if (core_part(map_newest(c->map), part)) return ERR_STALE;
+    /* After a start the map may be older than the ledger, and lack it for that reason. */
+    const struct core *map = map_newest(c->map);
+    bool is_known = core_cluster(map) && part < core_cluster(map)->next_part;
+    if (!is_known || core_part(map, part))
+        return ERR_STALE;
     placement_retire(c, h);
     return OK;
 }

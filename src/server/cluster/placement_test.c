@@ -265,6 +265,18 @@ TEST(placement, an_upper_half_of_the_default_keyspace_waits_for_its_split)
 
 /* ORDERS is cut again, and this node's replica of it comes to that only when the new partition's replica here, made in the
  * meantime, has gone: one of its number has voted. */
+TEST(placement, a_ledger_that_is_newer_than_the_map_is_not_forgotten)
+{
+    struct cluster *c = lone_open();
+    u64 part = core_cluster(map_newest(c->map))->next_part;
+
+    replicas_add(c->replicas, &(struct replica_row){.part = part, .machine = REPLICA_LEDGER});
+    parts_add_remote(c->parts, part)->part = (struct part *)(void *)&lone;
+    CHECK_EQ(cluster_forget_ledger(c, part), ERR_STALE);
+    CHECK(!replicas_find(c->replicas, part)->deleting);
+    lone_close();
+}
+
 TEST(placement, a_replica_that_was_removed_is_not_born_again)
 {
     struct cluster *c = lone_open();
@@ -331,6 +343,7 @@ TEST_MAIN(RUN(placement, a_founder_begins_with_the_members_as_founded),
           RUN(placement, a_list_of_members_is_kept_with_its_epoch),
           RUN(placement, a_node_tells_its_rack_where_the_map_has_another),
           RUN(placement, an_upper_half_of_the_default_keyspace_waits_for_its_split),
+          RUN(placement, a_ledger_that_is_newer_than_the_map_is_not_forgotten),
           RUN(placement, a_replica_that_was_removed_is_not_born_again),
           RUN(placement, the_upper_half_of_a_split_waits_for_the_lower),
           RUN(placement, a_node_that_was_removed_stops))
