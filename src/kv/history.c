@@ -95,6 +95,11 @@ static void index_done(struct history *h)
     past_done(&h->damaged);
 }
 
+bool kv_history_is_damaged(const struct kv *kv)
+{
+    return kv->history && kv->history->damaged.rows;
+}
+
 /* ---- the head ---- */
 
 static void put_head(struct history *h)

@@ -81,7 +81,10 @@ bool kv_may_expire(const struct kv *kv); /* some key, or a field, has a time to 
 MUST_USE err kv_find_expired(struct kv *kv, u64 now_us, u32 rows, struct buf *tick_body,
                              u32 *found);
 
-/* ---- Whole databases ---- */
+/* ---- History ---- */
+
+/* The history has versions out of order, as apply rules 1 can record them. */
+bool kv_history_is_damaged(const struct kv *kv);
 
 /* ---- Which keys are ours ---- */
 

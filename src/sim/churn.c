@@ -9,10 +9,13 @@
 #include "sim/host.h"
 #include "sim/levels.h"
 #include "sim/observe.h"
+#include "sim/swarm/keyspaces.h"
+#include "sim/swarm/swarm.h"
 
 #include <stdio.h>
 
 #define STEP_MEAN      (1200 * NANOS_MS)
+#define STEP_SWARM     (400 * NANOS_MS)
 #define STEP_CALM      (200 * NANOS_MS)
 #define ASK_PATIENCE   (5 * NANOS_SEC)
 #define ROLL_EVERY     (2 * NANOS_SEC)
@@ -49,6 +52,19 @@ static bool is_removed(const struct core *map, node_id id)
 }
 
 static bool is_paused(const struct core *map) { return core_cluster(map)->settings[CORE_PAUSED]; }
+
+bool churn_works_at(struct world *w, u32 level)
+{
+    struct churn *c = w->churn;
+    u32 least = UINT32_MAX;
+
+    for (u32 i = 0; i < w->nodes && c->level < level; i++) {
+        const struct core *map = map_of(w->hosts[i]);
+        if (map) least = (u32)u64_min(least, core_cluster(map)->version);
+    }
+    if (least != UINT32_MAX && least > c->level) c->level = least;
+    return c->level >= level;
+}
 
 static struct host *any_member(struct world *w)
 {
@@ -102,6 +118,9 @@ static void on_reply(struct cluster_request *r, const struct core_reply *reply, 
         world_say(c->world, h, "operator: %s %.*s", core_status_name((enum core_status)reply->status),
                   STR_ARG(reply->reason));
     if (reply && reply->status == CORE_OK && c->op == CORE_SETTINGS) c->tuned = true;
+    if (reply && reply->status == CORE_OK && c->op == CORE_KS_SET) swarm_reach(c->world, FEATURE_ALTER);
+    if (reply && reply->status == CORE_OK && c->op == CORE_KS_DROP) swarm_reach(c->world, FEATURE_DROP);
+    if (reply && reply->status == CORE_OK && c->op == CORE_VERSION_RAISE) swarm_reach(c->world, FEATURE_UPGRADE);
     if (reply && c->tells) note_told(c, reply);
     c->tells = false;
     c->asked = 0;
@@ -194,6 +213,7 @@ static void new_secret(struct churn *c)
 
     if (!h || node_level_max(&h->config) < 2) return;
     err e = peers_roll_secret(node_peers(h->node));
+    if (!e) swarm_reach(c->world, FEATURE_SECRET);
     world_say(c->world, h, "operator: a new secret for the cluster: %s", err_text(e));
 }
 
@@ -373,6 +393,7 @@ static void fire_stop(struct world *w, void *context, u64 arg)
     struct host *h = context;
     (void)arg;
     if (!h->up || h->parked || faults_are_over(w)) return;
+    swarm_reach(w, FEATURE_RESTART);
     world_say(w, h, "operator: rolling restart");
     host_push(h, &(struct env_event){.kind = ENV_STOP});
 }
@@ -426,6 +447,44 @@ static void trouble(struct churn *c, const struct core *map)
     else if (kind < 91) churn_split_any(c, map);
     else if (kind < 97) churn_merge_any(c, map);
     else if (c->lost_count) ask_node(c, CORE_NODE_REMOVE, CORE_FORCE, c->lost[0], "remove lost node");
+}
+
+/* A ledger's members change only by signed approvals, which this operator does not give. */
+static void change_members(struct churn *c, const struct core *map)
+{
+    struct world *w = c->world;
+    const struct core_node *up = any_node_in(w, map, CORE_UP), *drained = any_node_in(w, map, CORE_DRAINED);
+    struct host *spare = any_spare(w);
+    u64 kind = prng_below(world_chance(w, CHANCE_MEMBERS), 10);
+
+    if (kind < 5 && spare) join(c, spare);
+    else if (kind < 7 && drained) ask_node(c, CORE_NODE_REMOVE, 0, drained->id, "remove node");
+    else if (kind < 8 && drained) ask_node(c, CORE_NODE_UNDRAIN, 0, drained->id, "undrain node");
+    else if (kind >= 7 && up && !swarm_has(w, FEATURE_LEDGER)) ask_node(c, CORE_NODE_DRAIN, 0, up->id, "drain node");
+}
+
+/* One step of a swarm: an upgrade and missing keyspaces come first, then one of the drawn operations. */
+static void swarm_step(struct churn *c, const struct core *map)
+{
+    struct world *w = c->world;
+    struct prng *p = world_chance(w, CHANCE_MEMBERS);
+
+    if (chance_one_in(p, 2) && upgrade(c, map, chance_one_in(p, 6))) return;
+    if (churn_unbind_clocks(c, map) || (!chance_one_in(p, 4) && swarm_create_keyspace(c, map))) return;
+    if (c->lost_count && chance_one_in(p, 4)) {
+        ask_node(c, CORE_NODE_REMOVE, CORE_FORCE, c->lost[0], "remove lost node");
+        return;
+    }
+    switch (swarm_choose_operation(w, p)) {
+    case FEATURE_MOVE: change_members(c, map); break;
+    case FEATURE_SPLIT: churn_split_any(c, map); break;
+    case FEATURE_MERGE: churn_merge_any(c, map); break;
+    case FEATURE_ALTER: swarm_alter_keyspace(c); break;
+    case FEATURE_DROP: churn_drop_one(c, map); break;
+    case FEATURE_SECRET: new_secret(c); break;
+    case FEATURE_RESTART: roll(w); break;
+    default: break;
+    }
 }
 
 /* A node of the map that lives on no machine: its disk was lost before anybody had seen it. 0: none, or not known yet. */
@@ -510,7 +569,7 @@ static void fire_step(struct world *w, void *context, u64 arg)
 {
     struct churn *c = context;
     const struct core *map = churn_map(w);
-    bool stays = w->options->eventual && w->founders == w->nodes;
+    bool stays = w->options->eventual && w->founders == w->nodes && !w->swarm;
     bool over = faults_are_over(w) || w->options->calm || stays;
 
     (void)arg;
@@ -518,11 +577,11 @@ static void fire_step(struct world *w, void *context, u64 arg)
     if (map && !rescue_founder(c) && !is_asking(c)) {
         map = churn_map(w);
         join_all(c);
-        if (map && (tell_config(c) || churn_make_eventual(c, map) || churn_make_partitions(c, map))) map = NULL;
+        if (map && !w->swarm && (tell_config(c) || churn_make_eventual(c, map) || churn_make_partitions(c, map))) map = NULL;
         if (map && over) calm(c, map);
-        else if (map) trouble(c, map);
+        else if (map) (w->swarm ? swarm_step : trouble)(c, map);
     }
-    nanos wait = over ? STEP_CALM : chance_exponential(world_chance(w, CHANCE_MEMBERS), STEP_MEAN);
+    nanos wait = over ? STEP_CALM : chance_exponential(world_chance(w, CHANCE_MEMBERS), w->swarm ? STEP_SWARM : STEP_MEAN);
     world_at(w, w->now + wait, EVENT_MEMBERS, 0, fire_step, c, 0);
 }
 

@@ -3,6 +3,7 @@
  * while faults strike. */
 #pragma once
 
+#include "sim/swarm/features.h"
 #include "sim/world.h"
 
 struct core;
@@ -37,8 +38,12 @@ void churn_on_wiped(struct world *w, struct host *h);
 
 const struct core *churn_map(const struct world *w); /* the newest that a member knows; NULL: none has one */
 
+/* Has every running member seen the cluster at this level? Stays true from then on. */
+bool churn_works_at(struct world *w, u32 level);
+
 /* A made keyspace for a client to use, drawn by chance; 0: there is none. */
 u32 churn_keyspace(const struct world *w, struct prng *p);
+u32 churn_keyspace_of(const struct world *w, struct prng *p, feature_set kinds); /* of one of these kinds; 0: of any */
 bool churn_drops(const struct world *w, u32 keyspace); /* it is, or may be, on its way out */
 /* Its keyspace has no leader: what is read there rests on no clock, and no move of a leader excuses a refusal. */
 bool churn_has_no_leader(const struct world *w, str key);

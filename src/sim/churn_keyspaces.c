@@ -13,16 +13,22 @@ bool churn_drops(const struct world *w, u32 keyspace)
     return keyspace < KEYSPACES_MAX && w->churn->drops[keyspace];
 }
 
-u32 churn_keyspace(const struct world *w, struct prng *p)
+u32 churn_keyspace_of(const struct world *w, struct prng *p, feature_set kinds)
 {
     const struct core *map = churn_map(w);
     u32 count = 0, made[KEYSPACES_MAX], fit = 0;
     const struct core_keyspace *const *all = map ? core_keyspaces(map, &count) : NULL;
 
     for (u32 i = 0; i < count && fit < KEYSPACES_MAX; i++)
-        if (all[i]->id >= CORE_KEYSPACE_FIRST && !churn_drops(w, all[i]->id))
+        if (all[i]->id >= CORE_KEYSPACE_FIRST && !churn_drops(w, all[i]->id) &&
+            (!kinds || kinds & FEATURE_BIT(feature_of_keyspace(all[i]))))
             made[fit++] = all[i]->id;
     return fit ? made[prng_below(p, fit)] : 0;
+}
+
+u32 churn_keyspace(const struct world *w, struct prng *p)
+{
+    return churn_keyspace_of(w, p, 0);
 }
 
 bool churn_has_no_leader(const struct world *w, str key)
@@ -86,7 +92,7 @@ bool churn_make_eventual(struct churn *c, const struct core *map)
 }
 
 /* Then transactions are all that keeps an order over partitions. */
-static bool unbind_clocks(struct churn *c, const struct core *map)
+bool churn_unbind_clocks(struct churn *c, const struct core *map)
 {
     struct core_command cmd = {.op = CORE_SETTINGS,
                                .row_count = 1,
@@ -108,7 +114,7 @@ bool churn_make_partitions(struct churn *c, const struct core *map)
     char name[16], partitions[16];
 
     if (!c->world->options->transactions || churn_keyspaces_made(map)) return false;
-    if (unbind_clocks(c, map)) return true;
+    if (churn_unbind_clocks(c, map)) return true;
     snprintf(name, sizeof name, "k%u", c->made++);
     snprintf(partitions, sizeof partitions, "hash:%u", 3 + (u32)prng_below(p, 6));
     cmd.name = str_of(name);
@@ -151,6 +157,7 @@ static const struct core_part *any_made_part(struct churn *c, const struct core 
 {
     struct prng *p = world_chance(c->world, CHANCE_MEMBERS);
     u32 id = churn_keyspace(c->world, p);
+    if (c->world->swarm && (!id || chance_one_in(p, 3))) id = CORE_KEYSPACE_DEFAULT;
     const struct core_keyspace *k = id ? core_keyspace(map, id) : NULL;
 
     return k && k->part_count ? k->parts[prng_below(p, k->part_count)] : NULL;

@@ -2,7 +2,9 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "core/core.h"
 #include "sim/churn.h"
+#include "sim/swarm/swarm.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -19,6 +21,8 @@
 struct history *client_history(struct client *c) { return c->host->world->history; }
 nanos client_now(const struct client *c) { return host_now(c->host); }
 str client_text(struct client *c, u32 id) { return history_text(client_history(c), id); }
+
+u32 client_choose_keyspace(struct client *c) { return churn_keyspace_of(c->host->world, &c->chance, c->needs.kinds); }
 
 u32 client_key(struct client *c, const char *format, ...)
 {
@@ -240,6 +244,9 @@ static void on_connected(struct client *c)
     c->link = CLIENT_UP;
     c->next_at = client_now(c);
     c->db = 0;
+    const struct core *map = c->host->world->swarm ? churn_map(c->host->world) : NULL;
+    c->has_user = map && !c->auditing && core_user_named(map, false, STR(CLIENT_USER));
+    if (c->has_user) CLIENT_SEND(c, TAG_SELECT, NO_PLACE, STR("AUTH"), STR(CLIENT_USER), STR(CLIENT_PASSWORD));
     u32 db = c->auditing ? 0 : k->choose_db ? k->choose_db(c) : k->db;
     if (db) select_db(c, TAG_SELECT, db);
 }
@@ -265,10 +272,11 @@ static void on_reply(struct client *c, const struct reply *r)
     struct call call = c->calls[c->head];
     c->head = (c->head + 1) % CLIENT_CALLS_MAX;
     c->count--;
+    if (call.tag < TAG_AUDIT_SELECT && r->kind != REPLY_ERROR) swarm_on_success(c);
     if (call.tag == TAG_AUDIT)
         client_close_op(c, call.place, r);
     else if (call.tag == TAG_SELECT && r->kind == REPLY_ERROR)
-        client_hang_up(c); /* this node has not heard of that keyspace yet, or not any more */
+        client_hang_up(c); /* this node has not heard of that keyspace or user yet, or not any more */
     else if (call.tag != TAG_SELECT && call.tag != TAG_AUDIT_SELECT)
         c->workload->reply(c, call.tag, call.place, r);
     if (c->count == 0)
@@ -313,6 +321,8 @@ static bool client_program(struct host *h)
     if (c->link == CLIENT_UP && c->count == 0 && now >= c->next_at && !c->stopping) {
         if (c->auditing)
             audit_turn(c);
+        else if (c->needs.level && !churn_works_at(h->world, c->needs.level))
+            c->next_at = now + RETRY_MEAN;
         else
             c->workload->turn(c);
     }

@@ -6,9 +6,15 @@
 #include "check/history.h"
 #include "sim/host.h"
 #include "sim/reply.h"
+#include "sim/swarm/features.h"
 
 #define CLIENT_CALLS_MAX 64
 #define NO_PLACE UINT32_MAX
+
+/* Clients log in as this user once the cluster has it. The hash is the password's SHA-256. */
+#define CLIENT_USER "app"
+#define CLIENT_PASSWORD "the password of this world"
+#define CLIENT_HASH "f465d26f2e262d2e6758f81848085baebb494de0d91b55aee8c65789baadea45"
 
 struct client;
 
@@ -31,6 +37,11 @@ struct workload { /* one row of workload/table.c */
     void (*audit)(struct client *c, u32 tag, u32 key);
 };
 
+struct workload_needs { /* in a swarm */
+    feature_set kinds; /* of the keyspaces that it can use; 0: it stays in the default keyspace */
+    u32 level;         /* it begins when all nodes work at this level */
+};
+
 typedef const struct workload *(*workload_row_fn)(u32 row);
 
 struct call {
@@ -42,12 +53,14 @@ struct client {
     struct host *host;
     u32 number; /* from 1 */
     const struct workload *workload;
+    struct workload_needs needs; /* zero outside a swarm */
     void *state; /* owned */
     struct prng chance;
     struct stream stream;
     enum { CLIENT_DOWN, CLIENT_DIALLING, CLIENT_UP, CLIENT_CLOSING } link;
     u32 node; /* connected to */
     u32 db;   /* selected on this connection */
+    bool has_user; /* this connection has logged in */
     nanos retry_at, next_at, think_mean;
     struct call calls[CLIENT_CALLS_MAX]; /* a ring */
     u32 head, count;
@@ -71,6 +84,7 @@ void client_audit(struct client *c, workload_row_fn workloads);
 u32 client_db_of_key(str key);
 
 /* For workloads. */
+u32 client_choose_keyspace(struct client *c); /* one that the operator made; 0: there is none */
 struct history *client_history(struct client *c);
 nanos client_now(const struct client *c);
 u32 client_key(struct client *c, const char *format, ...) PRINTF_LIKE(2, 3); /* an interned text */

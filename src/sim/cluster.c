@@ -12,6 +12,9 @@
 #include "sim/members.h"
 #include "sim/net.h"
 #include "sim/settings.h"
+#include "sim/swarm/http_client.h"
+#include "sim/swarm/invariants.h"
+#include "sim/swarm/swarm.h"
 #include "sim/workload/table.h"
 
 #include <stdio.h>
@@ -27,6 +30,7 @@ void cluster_make_nodes(struct world *w)
 
     assert(w->nodes <= WORLD_NODES_MAX);
     settings_draw(w, &common);
+    swarm_configure(w, &common);
     const struct sim_config *mine = w->options->config;
     bool racks = w->cluster && chance_one_in(p, 3) && !mine;
     common.member_count = w->founders;
@@ -59,7 +63,7 @@ void cluster_make_nodes(struct world *w)
     net_set_peer_ports(w->net, PEER_PORT, w->nodes);
 }
 
-void cluster_make_clients(struct world *w)
+static void choose_clients(struct world *w)
 {
     struct prng *p = world_chance(w, CHANCE_SWARM);
     const struct workload *chosen[32];
@@ -75,7 +79,9 @@ void cluster_make_clients(struct world *w)
     if (w->cluster && w->options->workloads && sim_list_has(w->options->workloads, "tokens")) chosen[count++] = &workload_tokens;
     for (u32 row = 0; workload_at(row); row++) {
         bool is_asked_for = workload_at(row) == &workload_flags || workload_at(row) == &workload_past ||
-                            workload_at(row) == &workload_persist || workload_at(row) == &workload_flushes;
+                            workload_at(row) == &workload_persist || workload_at(row) == &workload_flushes ||
+                            workload_at(row) == &workload_batches || workload_at(row) == &workload_across ||
+                            workload_at(row) == &workload_pairs;
         if (is_asked_for && !w->options->workloads) continue;
         if (workload_at(row) == &workload_spread) continue; /* without a cluster there is one keyspace */
         if (workload_at(row) == &workload_carts || workload_at(row) == &workload_bank || workload_at(row) == &workload_appends) continue;
@@ -100,6 +106,11 @@ void cluster_make_clients(struct world *w)
         const struct workload *k = in_memory ? &workload_spread : chosen[i % count];
         w->clients[w->client_count++] = client_new(w, i + 1, k, think);
     }
+}
+
+void cluster_make_clients(struct world *w)
+{
+    (w->swarm ? swarm_make_clients : choose_clients)(w);
     for (u32 i = 0; i < w->nodes; i++) w->hosts[i]->config.open_kvs_context = w->hosts[i]->engine;
 }
 
@@ -110,6 +121,8 @@ void cluster_start(struct world *w)
     for (u32 i = 0; i < w->nodes; i++) host_start_at(w->hosts[i], prng_below(p, 300 * NANOS_MS));
     if (w->cluster) churn_start(w);
     for (u32 i = 0; i < w->client_count; i++) client_start(w->clients[i]);
+    if (w->swarm) w->http_client = http_client_start(w);
+    if (w->swarm) invariants_start(w);
     faults_start(w);
     if (w->lock_ages) lock_ages_start(w);
     members_start(w);

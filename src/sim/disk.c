@@ -13,6 +13,13 @@
 #define ALIGNMENT 4096
 #define ENGINE_STEP_BYTES (64 * KIB) /* what a checkpoint needs to find free */
 
+/* Ciphertext differs from run to run, because keys and salts come from the system's generator. */
+static void trace_written(struct host *h, const void *data, size_t bytes)
+{
+    if (h->config.read_master) world_trace(h->world, bytes);
+    else world_trace_bytes(h->world, data, bytes);
+}
+
 static struct disk *disk_of(struct env *env) { return CONTAINER_OF(env, struct host, env)->disk; }
 
 /* ---- inodes ---- */
@@ -162,7 +169,7 @@ static err file_pwrite(struct env *env, struct file *f, u64 offset, const void *
     assert(!f->read_only);
     u64 end = offset + bytes, len = f->inode->live.len;
     if (end > len && !disk_has_room(d, end - len)) return ERR_NO_SPACE;
-    world_trace_bytes(d->host->world, from, bytes);
+    trace_written(d->host, from, bytes);
     image_put(&f->inode->live, offset, from, bytes);
     inode_remember_unsynced(f->inode, offset, from, bytes);
     return OK;
@@ -320,7 +327,7 @@ static void disk_submit(struct env *env, struct disk_op *op)
     }
     assert(op->offset % ALIGNMENT == 0 && op->bytes % ALIGNMENT == 0 && op->bytes > 0);
     assert((uintptr_t)op->data % ALIGNMENT == 0);
-    world_trace_bytes(h->world, op->data, op->bytes);
+    trace_written(h, op->data, op->bytes);
     world_trace(h->world, op->offset);
     note_rotation(d, op->file->inode);
 

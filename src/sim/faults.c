@@ -567,7 +567,7 @@ bool faults_skew_clocks(const struct world *w) { return w->faults->enabled[row_n
 
 u64 faults_wall_error_us(const struct world *w) { return w->faults->wall_error_us; }
 static bool parts_clocks(const struct world *w) { return w->options->past && w->seed % 4 == 0; }
-bool faults_clocks_are_bound(const struct world *w) { return !w->options->past || w->seed % 8; }
+bool faults_clocks_are_bound(const struct world *w) { return w->options->past ? w->seed % 8 != 0 : !w->swarm; }
 
 /* ---- what a seed is made of ---- */
 
@@ -595,7 +595,7 @@ static void draw_network(struct faults *f, struct prng *p)
 }
 
 /* By these a node may die whatever the others do: not where a minority is all that may. */
-static const char kills[] = "io-crash,answer-crash,transfer,rotate-crash,wipe,hub,eio,read-eio,full,corrupt,lost-log,lost-rows,copied-back";
+static const char kills[] = "steps,io-crash,answer-crash,transfer,rotate-crash,wipe,hub,eio,read-eio,full,corrupt,lost-log,lost-rows,copied-back";
 
 /* What makes clocks differ by more than they are said to. */
 static const char untimely[] = "drift,skew,standstill,clock";
@@ -626,6 +626,7 @@ struct faults *faults_new(struct world *w)
     }
     for (u32 row = 0; row < ARRAY_LEN(rows) && w->options->memory; row++)
         f->enabled[row] &= !sim_list_has(kills, rows[row].name);
+    if (w->swarm && w->options->memory) f->enabled[row_named("power")] = false; /* only --memory can judge what that loses */
     if (w->options->upgrade) f->enabled[row_named("walls")] = false; /* at level 1 nodes do not tell each other the time */
     u32 skew = row_named("skew");
     if (!list) f->enabled[skew] = chance_one_in(p, SKEWED_ONE_IN);

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "sim/churn.h"
 #include "sim/sides.h"
+#include "sim/swarm/ledgers.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -172,6 +173,7 @@ bool groups_converged(const struct world *w, char *why, size_t size)
     for (u32 i = 0; i < w->nodes; i++)
         if (!w->hosts[i]->parked && !catalog_rests(&r, w->hosts[i])) return false;
     if (w->sides && !sides_rest(w, r.map, why, size)) return false;
+    if (!ledgers_converged(h->world, r.map, why, size)) return false;
     return planner_rests(&r, h);
 }
 

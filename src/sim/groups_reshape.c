@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "core/core.h"
 #include "machine/entry.h"
+#include "sim/swarm/swarm.h"
 
 static u8 *under_way(struct groups *g, u64 part)
 {
@@ -27,6 +28,9 @@ void groups_on_core_command(struct groups *g, str bytes, str answer)
     if (cmd.op != CORE_PART_DONE) return;
     w->split_count += *kind == CORE_OP_SPLIT;
     if (*kind == CORE_OP_MERGE) w->merged_at[w->merge_count++ % ARRAY_LEN(w->merged_at)] = w->now;
+    if (*kind == CORE_OP_SPLIT) swarm_reach(w, FEATURE_SPLIT);
+    if (*kind == CORE_OP_MERGE) swarm_reach(w, FEATURE_MERGE);
+    if (*kind == CORE_OP_MOVE) swarm_reach(w, FEATURE_MOVE);
     w->move_count += *kind == CORE_OP_MOVE || *kind == CORE_OP_REMOVE;
     *kind = CORE_OP_NONE;
 }

@@ -67,7 +67,10 @@ void levels_entry(struct world *w, str bytes)
 {
     struct entry e;
 
-    if (!w->options->upgrade || !bytes.len || entry_decode(bytes, &e)) return;
+    if (!bytes.len || entry_decode(bytes, &e)) return;
+    if (!w->options->upgrade && e.op == ENTRY_PREPARE && e.apply_ver < ENTRY_APPLY_VER_MAX)
+        world_violation(w, "a PREPARE has apply_ver %u in a cluster that was founded at the newest level", e.apply_ver);
+    if (!w->options->upgrade) return;
     bool known = entry_op_level(e.op) <= 1 && (e.op != ENTRY_TICK || is_plain_tick(e.body));
     if (!known && level_of(w) < 2)
         world_violation(w, "an entry with operation %u is in a log, which a program of level 1 does not know", e.op);

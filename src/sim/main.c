@@ -29,6 +29,7 @@ struct totals {
     u64 seeds, operations, faults, violations, undecided, splits, merges, moves;
     nanos simulated;
     u64 deaths[STEP_PLACES]; /* steps.h */
+    struct feature_pairs pairs;
 };
 
 static bool choose_mutant(const char *name)
@@ -74,6 +75,7 @@ static void print_replay(const struct sim_options *o, u64 seed)
            (unsigned long long)seed, (unsigned long long)seed, (unsigned long long)(o->until / NANOS_MS),
            mode_name(o->mode));
     if (o->config_path) printf(" --config %s", o->config_path);
+    else if (o->swarm) printf(" --swarm");
     else if (o->cluster) printf(o->memory ? " --memory" : o->eventual ? " --eventual" : o->upgrade ? " --upgrade" : o->past ? " --past" : o->transactions ? " --transactions" : " --cluster");
     if (o->plain) printf(" --plain");
     if (o->nodes) printf(" --nodes %u", o->nodes);
@@ -97,6 +99,7 @@ static void report(const struct sim_options *o, const struct run_result *r, stru
     t->moves += r->moves;
     t->simulated += r->simulated;
     for (u32 i = 0; i < STEP_PLACES; i++) t->deaths[i] += r->deaths[i];
+    feature_pairs_add(&t->pairs, r->reached);
     fputs(r->text, stdout);
     if (r->violations) print_replay(o, r->seed);
     printf("seed %llu trace-hash %016llx\n", (unsigned long long)r->seed, (unsigned long long)r->trace_hash);
@@ -236,6 +239,7 @@ int sim_main(int argc, char **argv)
         printf("%llu partitions split, %llu merged, %llu replicas moved\n", (unsigned long long)t.splits,
                (unsigned long long)t.merges, (unsigned long long)t.moves);
     if (o.transactions) steps_tell(t.deaths);
+    if (o.swarm) feature_pairs_print(&t.pairs);
     printf("%llu seeds, simulated %llus, %llu operations checked, %llu faults, %llu violations\n",
            (unsigned long long)t.seeds, (unsigned long long)(t.simulated / NANOS_SEC),
            (unsigned long long)t.operations, (unsigned long long)t.faults, (unsigned long long)t.violations);

@@ -13,6 +13,7 @@
 #include "sim/members.h"
 #include "sim/reactors.h"
 #include "sim/sides.h"
+#include "sim/swarm/swarm.h"
 
 #define DIGEST_EVERY 256      /* entries */
 #define CHECK_CORE_EVERY 4    /* turns */
@@ -334,6 +335,7 @@ void observe_end_of_life(struct world *w, struct host *h)
 
 void observe_wiped(struct world *w, struct host *h)
 {
+    sides_on_wiped(w, h);
     struct promise *m = &w->observer->promises[h->id];
     bool promised = m->durable || m->term || m->said_term;
 
@@ -402,7 +404,8 @@ bool observe_others_are_damaged(const struct world *w, u32 but)
 {
     const struct host *h = w->hosts[but - 1];
     if (w->cluster)
-        return !groups_can_do_without(w, h) || sides_need(w, h) || !acceptors_can_do_without(w, h);
+        return !groups_can_do_without(w, h) || sides_need(w, h) || !acceptors_can_do_without(w, h) ||
+               swarm_has(w, FEATURE_LEDGER);
     for (u32 id = 1; id <= w->nodes; id++)
         if (id != but && !w->observer->promises[id].whole) return true;
     return false;

@@ -38,6 +38,8 @@ void sim_print_help(void)
           "  --transactions    as --cluster, and its clients read and write several partitions at one moment\n"
           "  --past            as --transactions, in keyspaces with history: clients read what was, all of one moment. Clocks\n"
           "                    differ by less than clock-bound; of every fourth seed by much more: writes are refused, or clock-bound is 0\n"
+          "  --swarm           as --cluster, and each seed combines a random subset of all engines, workloads and operations;\n"
+          "                    the end lists the pairs of features that no seed reached. Seeds last 30s by default\n"
           "  --plain           no faults, and every node has the default settings, as most clusters have all day\n"
           "  --mode MODE       both: faults for 80% of the time, then every operation must finish (the default);\n"
           "                    safety: faults to the end; liveness: faults for half the time\n"
@@ -173,6 +175,7 @@ static bool take_word(struct sim_options *o, const char *name)
 {
     if (strcmp(name, "--verbose") == 0 || strcmp(name, "-v") == 0) return o->verbose = true;
     if (strcmp(name, "--cluster") == 0) return o->cluster = true;
+    if (strcmp(name, "--swarm") == 0) return o->cluster = o->swarm = true;
     if (strcmp(name, "--memory") == 0) return o->cluster = o->memory = true;
     if (strcmp(name, "--eventual") == 0) return o->cluster = o->eventual = true;
     if (strcmp(name, "--upgrade") == 0) return o->cluster = o->upgrade = true;
@@ -195,6 +198,8 @@ enum sim_parse sim_options_parse(struct sim_options *o, int argc, char **argv)
     static const char *const with_value[] = {"--seeds", "--until", "--jobs", "--nodes", "--reactors", "--founders", "--mode", "--faults",
                                              "--workloads", "--mutant", "--history", "--config", "--commit"};
 
+    for (int i = 1; i < argc; i++)
+        if (strcmp(argv[i], "--swarm") == 0) o->until = 30 * NANOS_SEC;
     for (int i = 1; i < argc; i++) {
         const char *name = argv[i];
         bool known = false;

@@ -16,6 +16,8 @@
 #include "sim/sides.h"
 #include "sim/standstill.h"
 #include "sim/steps.h"
+#include "sim/swarm/http_client.h"
+#include "sim/swarm/swarm.h"
 #include "sim/walls.h"
 #include "sim/windows.h"
 #include "sim/workload/table.h"
@@ -296,6 +298,7 @@ void run_end(struct world *w)
     net_free(w->net);
     for (u32 i = 0; i < w->host_count; i++) host_free(w->hosts[i]);
     for (u32 i = 0; i < w->client_count; i++) client_free(w->clients[i]);
+    http_client_free(w->http_client);
     faults_free(w->faults);
     observer_free(w->observer);
     groups_free(w->groups);
@@ -315,6 +318,12 @@ static void make_cluster(struct world *w)
     struct prng *p = world_chance(w, CHANCE_SWARM);
 
     w->cluster = true;
+    if (w->swarm) { /* a ledger needs four nodes */
+        w->nodes = o->nodes ? o->nodes : (u32)prng_between(p, 4, 6);
+        u32 least = swarm_has(w, FEATURE_LEDGER) ? 4 : 3, most = (u32)u64_min(w->nodes, WORLD_VOTERS_MAX);
+        w->founders = (u32)u64_min(most, o->founders ? o->founders : prng_between(p, least, 5));
+        return;
+    }
     if (o->eventual) {
         w->nodes = o->nodes ? o->nodes : chance_one_in(p, 3) ? 3 : 5;
         w->founders = o->founders ? o->founders : chance_one_in(p, 2) ? 3 : w->nodes; /* else others join, and partitions move */
@@ -329,6 +338,8 @@ struct world *run_begin(const struct sim_options *options, u64 seed)
 {
     struct world *w = world_new(options, seed);
 
+    if (options->swarm) swarm_draw(w);
+    options = w->options;
     bool five = chance_one_in(world_chance(w, CHANCE_SWARM), FIVE_NODES_ONE_IN);
     w->nodes = options->nodes ? options->nodes : five ? 5 : 3;
     w->founders = w->nodes;
@@ -369,6 +380,7 @@ void run_seed(const struct sim_options *options, u64 seed, struct run_result *ou
                                .violations = w->violation_count + f.violations,
                                .undecided = f.undecided,
                                .simulated = w->now};
+    if (w->swarm) out->reached = w->swarm->reached;
     if (w->steps) mem_copy(out->deaths, steps_deaths(w->steps), sizeof out->deaths);
     tell(w, &f, out);
     findings_done(&f);

@@ -3,6 +3,7 @@
 
 #include "sim/options.h"
 #include "sim/steps.h"
+#include "sim/swarm/features.h"
 
 #define RUN_TEXT_MAX 8192
 
@@ -10,6 +11,7 @@ struct run_result {
     u64 seed, trace_hash, events, operations, faults, violations, undecided;
     u64 splits, merges, moves;
     u32 deaths[STEP_PLACES]; /* steps.h */
+    feature_set reached;     /* with --swarm */
     nanos simulated;
     char text[RUN_TEXT_MAX]; /* the violations, for people */
 };

@@ -45,13 +45,13 @@ void sides_free(struct sides *s)
 
 /* ---- what clients ask ---- */
 
-u32 sides_ask(struct world *w)
+u32 sides_ask(struct world *w, u32 keyspace)
 {
     struct sides *s = w->sides;
 
     s->asked = mem_grow(s->asked, s->asked_count, &s->asked_cap, sizeof *s->asked);
     s->asked[s->asked_count] = (struct asked){
-        .at = w->now, .answered = NANOS_NEVER, .outcome = HISTORY_UNKNOWN};
+        .keyspace = keyspace, .at = w->now, .answered = NANOS_NEVER, .outcome = HISTORY_UNKNOWN};
     return s->asked_count++;
 }
 
@@ -238,10 +238,12 @@ void sides_look(struct world *w, struct host *h)
         struct partition *p = parts_at(node_parts(h->node), i);
         if (!p->part || !ring_machine_stats(part_machine(p->part), &stats)) continue;
         struct side *r = side_of(s, h->id, p->id);
-        if (r->part == p->part) continue;
-        r->part = p->part;
-        ring_machine_clock(part_machine(p->part), &r->clock);
-        part_observe(p->part, on_apply, r);
+        if (r->part != p->part) {
+            r->part = p->part;
+            ring_machine_clock(part_machine(p->part), &r->clock);
+            part_observe(p->part, on_apply, r);
+        }
+        sides_check_ready(r, h);
     }
 }
 

@@ -17,12 +17,13 @@ void sides_free(struct sides *s);
 /* Replicas of this host that came or went, as of its latest turn or start. */
 void sides_look(struct world *w, struct host *h);
 void sides_end_of_life(struct world *w, struct host *h);
+void sides_on_wiped(struct world *w, const struct host *h);
 
 /* An acknowledged write is on no other disk of a node that runs. */
 bool sides_need(const struct world *w, const struct host *h);
 
 /* A client asks for a write, whose last word ends with the number that this returns; and hears of it. Without answer it stays open. */
-u32 sides_ask(struct world *w);
+u32 sides_ask(struct world *w, u32 keyspace);
 void sides_answered(struct world *w, u32 number, enum history_outcome outcome);
 
 u32 sides_acknowledged(const struct world *w); /* so many writes */

@@ -7,6 +7,7 @@
 #include "part/status.h"
 #include "ring/ring.h"
 #include "server/node/node_state.h"
+#include "sim/churn.h"
 #include "sim/host.h"
 
 #include <stdarg.h>
@@ -74,7 +75,9 @@ bool sides_rest(const struct world *w, const struct core *map, char *why, size_t
     const struct core_part *const *parts = core_parts(map, &count);
 
     for (u32 i = 0; i < count; i++)
-        if (core_is_ring(map, parts[i]) && !part_rests(w, parts[i], why, size)) return false;
+        if (core_is_of_rings(core_keyspace(map, parts[i]->keyspace)) &&
+            !part_rests(w, parts[i], why, size))
+            return false;
     return true;
 }
 
@@ -100,6 +103,7 @@ void sides_check_answers(struct world *w, nanos since)
 
     for (u32 i = 1; i < s->asked_count; i++) {
         const struct asked *a = &s->asked[i];
+        if (churn_drops(w, a->keyspace)) continue;
         if (a->at < since || (a->outcome == HISTORY_OK && a->answered - a->at <= SOON)) continue;
         if (!late++) first = i;
     }
@@ -324,6 +328,7 @@ static void judge_answers(struct world *w, const u8 *times_stayed)
 
     for (u32 i = 1; i < s->asked_count && !w->stopped; i++) {
         const struct asked *a = &s->asked[i];
+        if (churn_drops(w, a->keyspace)) continue;
         if (a->outcome == HISTORY_OK && !times_stayed[i] && !a->was_idle)
             world_violation(w, "write %u was acknowledged at %llu ms, and is lost", i,
                             (unsigned long long)(a->answered / NANOS_MS));

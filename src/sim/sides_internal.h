@@ -32,11 +32,13 @@ struct side { /* a replica that runs */
     u64 id;
     struct part *part;
     struct dots clock, heard;
+    bool lost_data; /* with its disk, and has nothing of it again yet */
     struct sides *sides;
 };
 
 struct asked {
     nanos at, answered;
+    u32 keyspace;
     u8 outcome;
     bool was_done, was_idle; /* executed: it changed something; nothing */
     u32 adds_in;             /* what it adds to, as sides_adds says; 0: nothing that only grows */
@@ -64,6 +66,8 @@ struct sides {
     struct ttl_op *ttl_ops;
     u32 ttl_count, ttl_cap;
 };
+
+void sides_check_ready(struct side *r, const struct host *h); /* sides_ready.c */
 
 /* ---- sides_ttl.c ---- */
 

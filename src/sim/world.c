@@ -24,6 +24,7 @@ void world_free(struct world *w)
 {
     if (!w) return;
     buf_done(&w->no_memory);
+    mem_free(w->swarm);
     heap_done(&w->heap);
     mem_free(w->keys_seen);
     for (u32 i = 0; i < w->violation_count && i < WORLD_VIOLATIONS_MAX; i++)

@@ -24,6 +24,8 @@ struct steps;
 struct lock_ages;
 struct history;
 struct client;
+struct swarm;
+struct http_client;
 
 struct world {
     const struct sim_options *options;
@@ -48,6 +50,8 @@ struct world {
     struct steps *steps;         /* with a cluster: of transactions, where nodes die */
     struct lock_ages *lock_ages; /* the same */
     struct sides *sides; /* of keyspaces that always take writes; NULL: there are none */
+    struct swarm *swarm; /* owned; NULL without --swarm */
+    struct http_client *http_client; /* the same */
     struct history *history;
     struct client *clients[WORLD_HOSTS_MAX];
     u32 client_count;

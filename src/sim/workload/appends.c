@@ -38,8 +38,6 @@ struct appends {
     } txn;
 };
 
-static u32 choose_db(struct client *c) { return churn_keyspace(c->host->world, &c->chance); }
-
 static u32 any_key(struct client *c, char type, u64 of)
 {
     return client_key(c, "k%u:a%c%llu:%llu", c->db, type,
@@ -347,7 +345,7 @@ static void audit(struct client *c, u32 tag, u32 key)
 
 const struct workload workload_appends = {.name = "appends",
                                           .state_bytes = sizeof(struct appends),
-                                          .choose_db = choose_db,
+                                          .choose_db = client_choose_keyspace,
                                           .turn = turn,
                                           .reply = reply,
                                           .lost = lost,

@@ -19,8 +19,6 @@ struct bank {
     i64 balances[2];
 };
 
-static u32 choose_db(struct client *c) { return churn_keyspace(c->host->world, &c->chance); }
-
 static str account(const struct client *c, u64 number, char name[24])
 {
     int len = snprintf(name, 24, "k%u:acct:%llu", c->db, (unsigned long long)number);
@@ -189,7 +187,7 @@ static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
 
 const struct workload workload_bank = {.name = "bank",
                                        .state_bytes = sizeof(struct bank),
-                                       .choose_db = choose_db,
+                                       .choose_db = client_choose_keyspace,
                                        .turn = turn,
                                        .reply = reply,
                                        .lost = lost};

@@ -20,8 +20,6 @@ struct carts {
         set; /* what this connection has seen of the first ones: itself, or what they had come to for who wrote the note */
 };
 
-static u32 choose_db(struct client *c) { return churn_keyspace(c->host->world, &c->chance); }
-
 /* All that a command names is in one partition. */
 static void name_key(struct client *c, char type, u32 key, char out[WORD])
 {
@@ -39,7 +37,7 @@ static void send(struct client *c, const char *command, const char *key, const c
 static void remove_key(struct client *c, char type)
 {
     char key[WORD], beside[WORD + 12];
-    u32 id = sides_ask(c->host->world);
+    u32 id = sides_ask(c->host->world, c->db);
 
     name_key(c, type, 1 + (u32)prng_below(&c->chance, KEYS - 1), key);
     snprintf(beside, sizeof beside, "%s%u", key, id); /* a key that never was */
@@ -54,7 +52,7 @@ static void change(struct client *c, char type)
     u32 which = type == 'n' ? 0 : type == 's' ? 1 : 2, at = (u32)prng_below(&c->chance, KEYS);
     u32 how = (u32)prng_below(&c->chance,
                               which == 0 && at == 0 ? 2 : 3); /* the first counter only counts */
-    u32 id = sides_ask(c->host->world);
+    u32 id = sides_ask(c->host->world, c->db);
 
     name_key(c, type, at, key);
     snprintf(element, sizeof element, "e%u", (u32)prng_below(&c->chance, ELEMENTS));
@@ -68,7 +66,7 @@ static void change(struct client *c, char type)
 static void write_note(struct client *c)
 {
     char key[WORD], number[16];
-    u32 id = sides_ask(c->host->world);
+    u32 id = sides_ask(c->host->world, c->db);
 
     name_key(c, 't', 0, key);
     snprintf(number, sizeof number, "%u", id);
@@ -215,6 +213,6 @@ static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
 const struct workload workload_carts = {.name = "carts",
                                         .state_bytes = sizeof(struct carts),
                                         .lost = lost,
-                                        .choose_db = choose_db,
+                                        .choose_db = client_choose_keyspace,
                                         .turn = turn,
                                         .reply = reply};

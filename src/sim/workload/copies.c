@@ -36,7 +36,7 @@ static struct copy *copy_of(struct client *c, u32 key)
 
 static u32 choose_db(struct client *c)
 {
-    return chance_one_in(&c->chance, 2) ? 0 : churn_keyspace(c->host->world, &c->chance);
+    return chance_one_in(&c->chance, 2) ? 0 : client_choose_keyspace(c);
 }
 
 static u32 any_key(struct client *c)

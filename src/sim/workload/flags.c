@@ -17,7 +17,7 @@ static u32 choose_db(struct client *c)
     struct flags *s = c->state;
 
     s->expect = s->key = 0;
-    return churn_keyspace(c->host->world, &c->chance);
+    return client_choose_keyspace(c);
 }
 
 static void write_value(struct client *c, enum history_op op, const char *command, u32 key)

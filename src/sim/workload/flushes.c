@@ -9,8 +9,6 @@
 enum { KEYS = 6 };
 enum { TAG_OTHER, TAG_LOOK };
 
-static u32 choose_db(struct client *c) { return churn_keyspace(c->host->world, &c->chance); }
-
 static void send_to_all_keys(struct client *c, bool writes)
 {
     char names[KEYS][32], value[32];
@@ -53,9 +51,12 @@ static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
     if (client_outcome(c, r) != HISTORY_OK || tag != TAG_LOOK) return;
     for (u32 i = 1; i < r->count; i++)
         if (!str_equal(value_of(&r->items[i]), value_of(&r->items[0])))
-            world_violation(c->host->world, "client %u sees a part of an MSET or of a FLUSHDB",
-                            c->number);
+            world_violation(c->host->world,
+                            "client %u sees a part of an MSET or of a FLUSHDB: key 0 is '%.*s', "
+                            "key %u is '%.*s'",
+                            c->number, STR_ARG(value_of(&r->items[0])), i,
+                            STR_ARG(value_of(&r->items[i])));
 }
 
 const struct workload workload_flushes = {
-    .name = "flushes", .choose_db = choose_db, .turn = turn, .reply = reply};
+    .name = "flushes", .choose_db = client_choose_keyspace, .turn = turn, .reply = reply};

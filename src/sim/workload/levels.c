@@ -75,7 +75,7 @@ static void set(struct client *c, u32 key)
 
 static u32 choose_db(struct client *c)
 {
-    return chance_one_in(&c->chance, 2) ? 0 : churn_keyspace(c->host->world, &c->chance);
+    return chance_one_in(&c->chance, 2) ? 0 : client_choose_keyspace(c);
 }
 
 static u32 any_key(struct client *c)

@@ -10,7 +10,7 @@ enum tag { TAG_LOCK, TAG_RENEW, TAG_UNLOCK, TAG_WRITE, TAG_QUEUED, TAG_EXEC, TAG
 
 struct locks {
     u64 token;  /* 0: it holds none, as far as it knows */
-    u64 latest; /* that it was ever given */
+    u64 latest[LOCKS]; /* that it was ever given */
     u32 lock;
 };
 
@@ -95,10 +95,10 @@ static void take_token(struct client *c, const struct reply *r)
 
     if (r->kind != REPLY_INTEGER) return; /* others hold it */
     s->token = (u64)r->integer;
-    if (s->token <= s->latest)
+    if (s->token <= s->latest[s->lock])
         world_violation(c->host->world, "client %u: token %llu behind token %llu", c->number,
-                        (unsigned long long)s->token, (unsigned long long)s->latest);
-    s->latest = s->token;
+                        (unsigned long long)s->token, (unsigned long long)s->latest[s->lock]);
+    s->latest[s->lock] = s->token;
 }
 
 static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)

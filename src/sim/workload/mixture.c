@@ -1,14 +1,15 @@
 /* Many different commands in databases of their own. No client knows what to expect; the replicas must
  * agree with each other and with the witness that runs the log again. */
+#include "sim/workload/mixture.h"
 #include "sim/workload/table.h"
 
 #include <stdio.h>
 
 #define KEYS 24
-#define WORDS_MAX 7
+#define WORDS_MAX 10
 #define BYTES_MAX 600
 
-/* K: a key, V: a value, N: a small number, M: milliseconds; L S H Z: a list, set, hash, sorted set;
+/* K: a key, V: a value, N: a small number, M: milliseconds; L S H Z X: a list, set, hash, sorted set, stream;
  * B: a value of some hundred bytes, so that pages come and go */
 static const char *const commands[] = {
     "SET K V",        "SET K V EX N",  "SET K V KEEPTTL", "SET K V NX",    "SET K V XX GET", "GET K",
@@ -24,16 +25,24 @@ static const char *const commands[] = {
     "ZADD Z N V N B", "ZINCRBY Z N V", "ZREM Z V", "ZPOPMIN Z N", "ZPOPMAX Z", "ZRANGEBYSCORE Z N 30", "ZRANK Z V",
     "ZUNIONSTORE Z 2 Z Z", "ZREMRANGEBYRANK Z 2 N", "SORT L ALPHA STORE L", "SORT S BY nosort STORE L", "SORT Z ALPHA",
     "RENAME L L", "COPY S S REPLACE", "DEL L S H Z", "PEXPIRE H M", "PEXPIRE L M", "MOVE Z 6", "OBJECT ENCODING S",
+    "SETBIT K 100000 1", "BITCOUNT K", "HPEXPIRE H M FIELDS 2 V B", "HSETEX H PX N FIELDS 2 V V B V",
+    "HPERSIST H FIELDS 1 V", "HLEN H", "HGET H V", "XADD X MAXLEN N * V B", "XRANGE X - +",
     "PSETEX K M V",   "GETSET K V",    "OBJECT ENCODING K", "MOVE K 6",    "SWAPDB 5 6",     "FLUSHDB",
 };
 
-static void turn(struct client *c)
+static bool has_type(const char *command, char type)
+{
+    return strstr(command, (const char[]){' ', type, ' ', 0}) || strcmp(command + strlen(command) - 2, (const char[]){' ', type, 0}) == 0;
+}
+
+void mixture_send(struct client *c, char type)
 {
     char words[WORDS_MAX][BYTES_MAX];
     str argv[WORDS_MAX];
     u32 argc = 0;
     u64 row = prng_below(&c->chance, ARRAY_LEN(commands));
 
+    while (type && !has_type(commands[row], type)) row = prng_below(&c->chance, ARRAY_LEN(commands));
     if (row >= ARRAY_LEN(commands) - 2 && !chance_one_in(&c->chance, 20)) row = 0; /* emptying it often teaches little */
     for (const char *at = commands[row]; *at;) {
         size_t bytes = strcspn(at, " ");
@@ -41,7 +50,7 @@ static void turn(struct client *c)
         char *word = words[argc];
         if (bytes == 1 && *at == 'K') snprintf(word, sizeof words[0], "m:%llu", n);
         else if (bytes == 1 && *at == 'V') snprintf(word, sizeof words[0], n % 3 ? "v%u.%llu" : "%u%llu", c->number, n);
-        else if (bytes == 1 && strchr("LSHZ", *at)) snprintf(word, sizeof words[0], "m%c:%llu", *at, n % 6);
+        else if (bytes == 1 && strchr("LSHZX", *at)) snprintf(word, sizeof words[0], "m%c:%llu", *at, n % 6);
         else if (bytes == 1 && *at == 'B') snprintf(word, sizeof words[0], "%0*llu", (int)(n * n), n);
         else if (bytes == 1 && *at == 'N') snprintf(word, sizeof words[0], "%llu", n + 1);
         else if (bytes == 1 && *at == 'M') snprintf(word, sizeof words[0], "%llu", 20 + n * 100);
@@ -54,12 +63,15 @@ static void turn(struct client *c)
     client_send(c, 0, NO_PLACE, argc, argv);
 }
 
-static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
+void mixture_reply(struct client *c, u32 tag, u32 place, const struct reply *r)
 {
     (void)tag;
     (void)place;
-    if (reply_is_error(r, "ERR") || reply_is_error(r, "WRONGTYPE")) return; /* the command's own business */
+    if (reply_is_error(r, "ERR") || reply_is_error(r, "WRONGTYPE") || reply_is_error(r, "TOOBIG")) return; /* the command's own business */
+    if (reply_is_error(r, "CROSSSLOT") && c->host->world->swarm) return; /* SWAPDB and the like, over several partitions */
     (void)client_outcome(c, r);
 }
 
-const struct workload workload_mixture = {.name = "mixture", .db = 5, .turn = turn, .reply = reply};
+static void turn(struct client *c) { mixture_send(c, 0); }
+
+const struct workload workload_mixture = {.name = "mixture", .db = 5, .turn = turn, .reply = mixture_reply};

@@ -28,8 +28,6 @@ struct past {
     } seen;
 };
 
-static u32 choose_db(struct client *c) { return churn_keyspace(c->host->world, &c->chance); }
-
 static str name_of(const struct client *c, u32 db, u32 life, u32 key, char room[48])
 {
     int len = snprintf(room, 48, "k%u:past:%u:%u:%u", db, c->number, life, key);
@@ -183,7 +181,7 @@ static void lost(struct client *c) { begin_anew(c); }
 
 const struct workload workload_past = {.name = "past",
                                        .state_bytes = sizeof(struct past),
-                                       .choose_db = choose_db,
+                                       .choose_db = client_choose_keyspace,
                                        .turn = turn,
                                        .reply = reply,
                                        .lost = lost};

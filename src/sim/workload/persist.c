@@ -15,8 +15,6 @@ struct persist {
     enum { NOTHING, IS_SET, IS_GONE, IS_KEPT } state;
 };
 
-static u32 choose_db(struct client *c) { return churn_keyspace(c->host->world, &c->chance); }
-
 static void turn(struct client *c)
 {
     struct persist *s = c->state;
@@ -73,7 +71,7 @@ static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
 
 const struct workload workload_persist = {.name = "persist",
                                           .state_bytes = sizeof(struct persist),
-                                          .choose_db = choose_db,
+                                          .choose_db = client_choose_keyspace,
                                           .turn = turn,
                                           .reply = reply,
                                           .lost = lost};

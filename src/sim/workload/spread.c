@@ -13,8 +13,6 @@
 
 enum { TAG_REGISTER, TAG_FILLER };
 
-static u32 choose_db(struct client *c) { return churn_keyspace(c->host->world, &c->chance); }
-
 static u32 any_key(struct client *c)
 {
     unsigned long long number = prng_below(&c->chance, KEYS);
@@ -63,4 +61,4 @@ static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
     client_close_op(c, place, r);
 }
 
-const struct workload workload_spread = {.name = "spread", .choose_db = choose_db, .turn = turn, .reply = reply};
+const struct workload workload_spread = {.name = "spread", .choose_db = client_choose_keyspace, .turn = turn, .reply = reply};

@@ -29,6 +29,9 @@ extern const struct workload workload_appends; /* likewise: lists and registers 
 extern const struct workload workload_tokens; /* likewise: LMOVE, BLMOVE, scripts */
 extern const struct workload workload_persist; /* likewise: keys that expire meanwhile */
 extern const struct workload workload_flushes; /* likewise: MSET beside FLUSHDB */
+extern const struct workload workload_batches; /* likewise: the commands of the mixture */
+extern const struct workload workload_across; /* MULTI/EXEC over two keyspaces */
+extern const struct workload workload_pairs; /* MSET over partitions, as the feed shows it */
 extern const struct workload workload_past; /* reads of one moment, then and later: with --past */
 extern const struct workload workload_messages; /* PUBLISH and SUBSCRIBE */
 
@@ -36,3 +39,5 @@ extern const struct workload workload_levels;    /* GET at every level, sessions
 
 /* NULL: no such row. */
 const struct workload *workload_at(u32 row);
+struct workload_needs workload_needs(u32 row);
+u32 workload_row(const struct workload *k);

@@ -25,8 +25,6 @@ static const char fetch[] = "local r = redis.pcall('lmove', ARGV[1], KEYS[1], 'l
 static const char give[] = "local e = redis.call('lpop', KEYS[1]) "
                            "return e and redis.call('rpush', ARGV[1], e)";
 
-static u32 choose_db(struct client *c) { return churn_keyspace(c->host->world, &c->chance); }
-
 static str name_of(const struct client *c, u64 number, char name[24])
 {
     int len = number < LISTS
@@ -134,4 +132,4 @@ static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
 }
 
 const struct workload workload_tokens = {
-    .name = "tokens", .choose_db = choose_db, .turn = turn, .reply = reply};
+    .name = "tokens", .choose_db = client_choose_keyspace, .turn = turn, .reply = reply};
