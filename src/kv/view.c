@@ -224,7 +224,7 @@ static void expire_row(struct view *v, u8 db, str key, const struct kv_row *row)
 bool view_removes_expired(const struct view *v, str key)
 {
     if (!v->applying) return false;
-    return v->old_rules || !kv_lock_is_shared(v->kv->txns, key);
+    return v->old_rules || MUTANT(expiry_under_read_lock) || !kv_lock_is_shared(v->kv->txns, key);
 }
 
 bool view_find(struct view *v, u8 db, str key, struct kv_row *row)

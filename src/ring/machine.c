@@ -186,7 +186,9 @@ static err apply(struct machine *m, const struct entry *e, u64 ver, struct buf *
     r->has_put_off = false;
     if (ring_works(r)) return ring_work_go_on(r, out);
     r->hlc = u64_max(r->hlc, e->hlc);
-    if (!r->has_generations && e->apply_ver >= ENTRY_APPLY_VER_2) ttl_enable(r);
+    if (!r->has_generations && e->apply_ver >= ENTRY_APPLY_VER_2 &&
+        !MUTANT(ttl_without_generations))
+        ttl_enable(r);
     if (e->op == ENTRY_TICK && entry_tells_ahead(e->body, &ahead))
         stamped_of(m)->ahead_us = u64_min(ahead, hlc_us(r->hlc));
     if (e->op == ENTRY_TICK || e->op == ENTRY_EVICT) return OK; /* they have no chance in them */

@@ -456,7 +456,8 @@ static err carry_out(struct kv_call *c, struct kv_prepared *p, u64 hlc)
     buf_truncate(c->w.out, before);
     buf_clear(&v->kv->notes);
     if (!e && UNLIKELY(v->kv->has_history)) history_take(v, commit_stamp(v, hlc));
-    if (!e && !v->old_rules) changes_take_txn(c->machine, p, hlc);
+    if (!e && !v->old_rules && !MUTANT(feed_interleaves_transactions))
+        changes_take_txn(c->machine, p, hlc);
     if (!e) kv_prepared_release(v->kv->txns, p);
     return e;
 }

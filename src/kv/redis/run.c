@@ -9,6 +9,7 @@
 #include "kv/state.h"
 
 #include "base/assert.h"
+#include "base/mutant.h"
 
 #define SHORT_ARGS 100 /* of a command that looks at each once */
 
@@ -281,7 +282,7 @@ err kv_run_exec(struct kv_call *c, str body)
     if (m.is_fenced && !c->told_ver && !locks_hold(c, r, count)) return c->view->failed;
     c->locks_held = m.is_fenced;
     /* A commit never stops: its PREPARE has passed every limit. */
-    if (c->view->old_rules || c->told_ver)
+    if (c->view->old_rules || c->told_ver || MUTANT(exec_keeps_half_at_a_limit))
         (void)run_all(c, &r, count, NULL);
     else if (m.writes || m.checks_reads)
         run_all_or_none(c, &r, count, m.changes_functions);

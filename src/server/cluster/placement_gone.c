@@ -127,7 +127,7 @@ err cluster_forget_ledger(struct cluster *c, u64 part)
     /* After a start the map may be older than the ledger, and lack it for that reason. */
     const struct core *map = map_newest(c->map);
     bool is_known = core_cluster(map) && part < core_cluster(map)->next_part;
-    if (!is_known || core_part(map, part))
+    if ((!is_known && !MUTANT(ledger_forgotten_by_old_map)) || core_part(map, part))
         return ERR_STALE;
     placement_retire(c, h);
     return OK;

@@ -1,4 +1,5 @@
 /* Prometheus text of everything the node counts: one table per owner, base units in the names. */
+#include "base/mutant.h"
 #include "part/status.h"
 #include "server/node/cache_metrics.h"
 #include "server/node/encryption.h"
@@ -166,7 +167,7 @@ static void gateways_add_up(struct node *n, struct gateway_stats *sum)
     *sum = (struct gateway_stats){0};
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
         const struct gateway *gateway = parts_at(n->host.parts, i)->gateway;
-        if (!gateway) continue;
+        if (!gateway && !MUTANT(metrics_without_gateway)) continue;
         const struct gateway_stats *g = gateway_stats(gateway);
         sum->requests += g->requests;
         sum->forwarded += g->forwarded;

@@ -1,6 +1,7 @@
 /* The replicas of this node that are being resynced, and the counters of its eventual replicas. */
 #include "server/node/resync.h"
 
+#include "base/mutant.h"
 #include "ledger/ledger.h"
 #include "part/status.h"
 #include "registers/registers.h"
@@ -64,7 +65,8 @@ void resync_count(const struct node *n, struct node_local *out)
         bool is_ring = h->part && ring_machine_stats(part_machine(h->part), &ring);
         bool lacks = h->part && resync_lacks_rows(h->part);
         out->resyncing += is_lost || lacks;
-        out->is_refilling |= (is_lost && is_replaceable) || (is_ring && lacks);
+        out->is_refilling |= (is_lost && is_replaceable) || 
+                             (is_ring && lacks && !MUTANT(ready_with_empty_replica));
         if (!is_ring) continue;
         out->unconfirmed += ring.indexed;
         out->conflicts += ring.conflicts;

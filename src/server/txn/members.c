@@ -1,6 +1,7 @@
 /* Who takes part in a transaction, and how each is asked. */
 #include "server/txn/txn_internal.h"
 
+#include "base/mutant.h"
 #include "kv/redis/sort_pattern.h"
 
 #include <stdio.h>
@@ -170,7 +171,7 @@ enum spread txn_place(struct txn *t)
     struct reader r = reader_of(buf_str(&t->commands));
 
     if (t->spec.is_whole) return txn_place_whole(t);
-    t->has_safe_anchor = needs_safe_anchor(t);
+    t->has_safe_anchor = needs_safe_anchor(t) && !MUTANT(decision_in_dropped_keyspace);
     if (t->has_safe_anchor && !txn_place_key(t, CORE_KEYSPACE_DEFAULT, STR(""))) return NOWHERE;
     enum spread how = place_watches(t);
 
