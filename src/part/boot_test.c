@@ -382,6 +382,33 @@ TEST(boot, what_a_power_cut_would_lose_is_told)
     done(&x);
 }
 
+/* Does it commit while the disk says nothing? */
+static bool commits_in_memory(struct fixture *x, u8 op, u8 flags)
+{
+    struct entry e = {.apply_ver = ENTRY_APPLY_VER, .op = op, .flags = flags, .hlc = machine_clock_hlc(x->part->machine) + 1};
+    struct raft_proposal one = {.kind = RAFT_COMMAND, .data = entry_make(&e)};
+
+    CHECK_OK(log_step(x->part, &(struct raft_event){.kind = RAFT_PROPOSE, .proposals = &one, .count = 1}));
+    rcbuf_unref(one.data);
+    u64 index = raft_last(x->part->raft).index;
+    bool commits = raft_commit(x->part->raft) == index;
+    turns(x, 5);
+    CHECK_EQ(raft_commit(x->part->raft), index);
+    return commits;
+}
+
+TEST(boot, an_outcome_that_other_keyspaces_rely_on_waits_for_the_disk)
+{
+    struct raft_config founders = {0};
+    struct fixture x = alone_in_memory(&founders);
+
+    CHECK(commits_in_memory(&x, ENTRY_DECIDE, 0));
+    CHECK(!commits_in_memory(&x, ENTRY_DECIDE, ENTRY_ON_DISK));
+    CHECK(!commits_in_memory(&x, ENTRY_RECOVER, 0));
+    CHECK(commits_in_memory(&x, ENTRY_RESOLVE, 0));
+    done(&x);
+}
+
 /* A life in which the store came to have everything up to `reached`; then its rows are those of `marker`, and the log begins with `first`. */
 static struct fixture with_older_rows(u64 reached, u64 marker, u64 first, u64 last, u8 op)
 {
@@ -640,6 +667,7 @@ TEST(boot, a_replica_is_healed_only_after_its_log_is_trusted)
 
 TEST_MAIN(RUN(boot, copies_of_applied_entries_do_not_take_the_place_of_later_ones),
           RUN(boot, a_replica_finds_its_entries_again),
+          RUN(boot, an_outcome_that_other_keyspaces_rely_on_waits_for_the_disk),
           RUN(boot, commits_told_beside_an_install_are_not_learned),
           RUN(boot, a_replica_whose_rows_are_lost_or_older_does_not_vote),
           RUN(boot, a_loss_is_told_at_each_start_until_a_checkpoint_has_it),

@@ -8,10 +8,16 @@
 
 #define OPEN_MAX 1024 /* then the newest says the age of more */
 
-/* What other groups or the map rely on, and a recovery must not forget. Pure. */
+/* What other groups or the map rely on, and a recovery must not forget. A RECOVER may abort a transaction, which its other
+ * participants then release. Pure. */
 static bool waits_for_disk(const struct raft_entry *e)
 {
-    return e->kind == RAFT_COMMAND && e->data && entry_is_partitions(entry_op(rcbuf_str(e->data)));
+    struct entry decide;
+
+    if (e->kind != RAFT_COMMAND || !e->data) return false;
+    u8 op = entry_op(rcbuf_str(e->data));
+    if (op == ENTRY_DECIDE) return !entry_decode(rcbuf_str(e->data), &decide) && (decide.flags & ENTRY_ON_DISK);
+    return op == ENTRY_RECOVER || entry_is_partitions(op);
 }
 
 void memory_init(struct part *p)

@@ -475,7 +475,36 @@ TEST(together, a_flush_prepares_in_every_partition)
     cluster_close(&t.cf);
 }
 
-TEST_MAIN(RUN(together, a_flush_prepares_in_every_partition),
+/* The DECIDE of a transaction over "orders" and "alone", when "default" is in memory. */
+static u8 decide_flags_at(u32 level, u32 anchor)
+{
+    struct cluster_fixture cf = cluster_new_at(level);
+    struct together_fixture t = {.cf = cf, .f = cf.f};
+
+    cluster_do(&t.cf, &(struct core_command){.op = CORE_KS_SET,
+                                             .keyspace = CORE_KEYSPACE_DEFAULT,
+                                             .row_count = 1,
+                                             .rows = {{STR("durability"), STR("memory")}}});
+    fixture_start(t.f);
+    t.e = fixture_connect(t.f);
+    fixture_send(t.f, t.e, "SELECT 16\r\nMULTI\r\nSET bar 1\r\nSELECT 17\r\nSET bar 1\r\nEXEC\r\n");
+    u32 members = t.f->request_count;
+    for (u32 i = 0; i < members; i++) CHECK_EQ(prepare_of(&t, i).anchor, anchor);
+    for (u32 i = 0; i < members; i++) fixture_vote(t.f, i, 4096, "*1\r\n+OK\r\n");
+    struct entry decide = fixture_entry(t.f, members);
+    CHECK_EQ(decide.op, ENTRY_DECIDE);
+    cluster_close(&t.cf);
+    return decide.flags;
+}
+
+TEST(together, a_default_keyspace_in_memory_decides_on_disk_from_level_3_on)
+{
+    CHECK_EQ(decide_flags_at(3, CORE_KEYSPACE_DEFAULT), ENTRY_ON_DISK);
+    CHECK_EQ(decide_flags_at(2, ORDERS), 0);
+}
+
+TEST_MAIN(RUN(together, a_default_keyspace_in_memory_decides_on_disk_from_level_3_on),
+          RUN(together, a_flush_prepares_in_every_partition),
           RUN(together, over_two_keyspaces_the_default_one_decides),
           RUN(together, reads_at_level_quorum_trust_no_lease),
           RUN(together, a_copy_that_lacks_a_reply_is_none),

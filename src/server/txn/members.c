@@ -155,6 +155,12 @@ static struct member *place_command(struct txn *t, u32 keyspace, str command, en
     return *how == TOGETHER ? m : NULL;
 }
 
+/* Do all replicas know ENTRY_ON_DISK? */
+static bool can_decide_on_disk(const struct txn *t)
+{
+    return core_cluster(routes_map(t->txns->routes))->version >= 3;
+}
+
 /* A keyspace can be dropped at any time, with the votes and the decision that it holds. So a
  * transaction over several keyspaces keeps its decision in the default one, which is never dropped,
  * and the votes alone do not commit it. */
@@ -162,8 +168,9 @@ static bool needs_safe_anchor(const struct txn *t)
 {
     if (!t->spans_keyspaces || t->spec.only_reads || t->locks || !t->command_count) return false;
     const struct core *map = routes_map(t->txns->routes);
-    /* With durability=memory a power cut would lose the decision, which is worse. */
-    return !core_keyspace(map, CORE_KEYSPACE_DEFAULT)->settings[CORE_DURABILITY];
+    /* A decision that a power cut can lose would be worse. */
+    return can_decide_on_disk(t) ||
+           !core_keyspace(map, CORE_KEYSPACE_DEFAULT)->settings[CORE_DURABILITY];
 }
 
 enum spread txn_place(struct txn *t)
@@ -231,8 +238,13 @@ bool txn_is_moved(const struct gateway_request *req)
 void txn_ask(struct member *m, u8 op, str body,
              void (*done)(struct gateway_request *req, const struct gateway_reply *reply))
 {
+    u8 flags = m->txn->spec.entry_flags;
+
+    /* Whatever the durability of the default keyspace is now: it may change at any time. */
+    if (op == ENTRY_DECIDE && m->txn->has_safe_anchor && can_decide_on_disk(m->txn))
+        flags |= ENTRY_ON_DISK;
     m->req = (struct gateway_request){.kind = GATEWAY_WRITE,
-                                      .entry = txn_entry(op, m->txn->spec.entry_flags, body),
+                                      .entry = txn_entry(op, flags, body),
                                       .deadline = op == ENTRY_DECIDE ? 0 : m->txn->spec.deadline,
                                       .done = done,
                                       .moved = txn_is_moved};
