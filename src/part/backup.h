@@ -1,6 +1,7 @@
 /* The rows of a partition as of one stamp, for a backup that is consistent over many partitions:
  * cut.c, docs/formats/backup.md.
  *
+ *   0 part_cut_drain  on all of them, until no transaction over partitions is open
  *   1 part_cut_hold   on all of them: nothing is stamped anywhere
  *   2 part_cut_make   with T, the greatest stamp that any has given: each logs a barrier stamped
  *                     T + 1 and goes on
@@ -22,8 +23,14 @@ enum part_cut_state {
     PART_CUT_FAILED,  /* leadership, the disk or time were lost; begin again */
 };
 
-/* `id` names this attempt; no other has it. An earlier cut is given up. False: this one does not
- * lead, has no quorum in reach, or its machine knows no backups. */
+/* Refuses new PREPAREs until then, or until the barrier is logged. Other writes go on. A later call
+ * replaces the time, also by an earlier one.
+ *
+ *   is_drained   no transaction over partitions is open, so a hold would succeed
+ *   false        this replica does not lead, has no quorum in reach, or its machine has no backups */
+bool part_cut_drain(struct part *p, nanos until, bool *is_drained);
+/* `id` names this attempt; no other has it. An earlier cut is given up. False: as above, or a
+ * transaction is open; then the partition drains for a second, for a caller that tries again. */
 bool part_cut_hold(struct part *p, u64 id, nanos until, u64 *last_hlc);
 /* False: that hold has lapsed or was lost, or the stamp is not one to follow what was given. */
 bool part_cut_make(struct part *p, u64 id, u64 stamp);

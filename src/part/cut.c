@@ -3,6 +3,7 @@
 
 #define WRITE_PATIENCE (60 * NANOS_SEC)  /* from the barrier to its checkpoint */
 #define READ_PATIENCE  (120 * NANOS_SEC) /* from one piece of rows to the next */
+#define DRAIN_FOR      NANOS_SEC         /* after a hold that met an open transaction */
 #define STAMP_AHEAD_US 10000000 /* a stamp so far ahead of the time is no group's of this cluster */
 
 struct part_rows {
@@ -37,13 +38,27 @@ static bool has_open_txn(const struct part *p)
     return machine_oldest_txn(p->machine) || log_has_ahead(p, ENTRY_PREPARE);
 }
 
-bool part_cut_hold(struct part *p, u64 id, nanos until, u64 *last_hlc)
+static bool may_cut(struct part *p)
 {
     p->now = env_mono(p->env);
     if (!p->machine->ops->backup_row) return false;
-    if (!raft_is_leader(p->raft) || !raft_lease_holds(p->raft, p->now) || !stamp_is_ready(p) || merge_holds_stamps(p)) return false;
+    return raft_is_leader(p->raft) && raft_lease_holds(p->raft, p->now) && stamp_is_ready(p) && !merge_holds_stamps(p);
+}
+
+bool part_cut_drain(struct part *p, nanos until, bool *is_drained)
+{
+    bool may = may_cut(p);
+
+    p->cut.drain_until = may ? until : 0;
+    if (may) *is_drained = !has_open_txn(p);
+    return may;
+}
+
+bool part_cut_hold(struct part *p, u64 id, nanos until, u64 *last_hlc)
+{
+    if (!may_cut(p)) return false;
     if (UNLIKELY(has_open_txn(p)) && !MUTANT(backup_takes_half)) {
-        locked_drain(p);
+        p->cut.drain_until = p->now + DRAIN_FOR;
         return false;
     }
     give_up(p, PART_CUT_HELD);
@@ -84,6 +99,7 @@ bool part_cut_make(struct part *p, u64 id, u64 stamp)
     p->cut.index = index;
     p->cut.until = p->now + WRITE_PATIENCE;
     p->cut.frozen = false;
+    p->cut.drain_until = 0;
     return index != 0;
 }
 

@@ -14,7 +14,6 @@
 
 #define HASHES     1024
 #define LOOK_EVERY (5 * NANOS_MS)
-#define DRAIN_FOR  NANOS_SEC
 #define BY_LUCK_US 10000 /* most find their keys free within this, and nobody is refused for them */
 
 struct parked_write { /* others of its connection may come behind it */
@@ -32,8 +31,7 @@ struct locked {
     u16 wanted[HASHES];       /* and those of all that is parked */
     struct hash_table writes; /* those that are parked: struct parked_write */
     bool look_again;
-    nanos look_at;     /* for those whose time is up */
-    nanos drain_until; /* nothing new is prepared before */
+    nanos look_at; /* for those whose time is up */
 };
 
 void locked_own_entries(struct part *p)
@@ -179,15 +177,14 @@ static bool stands_back(struct part *p, const struct queued *q, struct machine_t
     return found;
 }
 
-void locked_drain(struct part *p) { locked_of(p)->drain_until = p->now + DRAIN_FOR; }
-
 /* Refused, not held: it may own what the others wait for. */
 const char *locked_refuses(struct part *p, const struct queued *q)
 {
     struct machine_txn txn;
+    bool drains = p->now < p->cut.drain_until;
 
-    if (LIKELY(!p->locked) || !is_prepare(q) || may_have_run(q)) return NULL;
-    if (p->now < p->locked->drain_until) return ENTRY_PREPARE_LATER;
+    if (LIKELY(!p->locked && !drains) || !is_prepare(q) || may_have_run(q)) return NULL;
+    if (drains) return ENTRY_PREPARE_LATER;
     return stands_back(p, q, &txn) && !txn.may_wait ? ENTRY_PREPARE_LOCKED : NULL;
 }
 

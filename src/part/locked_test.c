@@ -202,7 +202,7 @@ TEST(locked, one_that_was_sent_before_is_judged_by_the_log_alone)
     sent_us = 1;
     tell(o, ENTRY_PREPARE, 20, false, "b");
     CHECK_EQ(answer_to(o, 20), 'y');
-    locked_drain(o->part);
+    CHECK(part_cut_drain(o->part, NANOS_NEVER, &(bool){false}));
     tell(o, ENTRY_PREPARE, 30, false, "c");
     CHECK_EQ(answer_to(o, 30), 'y');
     sent_us = 0;
@@ -227,6 +227,52 @@ TEST(locked, a_backup_waits_for_what_is_about_to_be_prepared)
     CHECK(!part_cut_hold(o->part, 7, env_mono(o->f.env) + NANOS_SEC, &hlc));
     end(o, 10);
     CHECK(part_cut_hold(o->part, 7, env_mono(o->f.env) + NANOS_SEC, &hlc));
+    one_free(o);
+}
+
+static void no_backup_begin(const struct machine *m, struct buf *state, u64 *rows)
+{
+    (void)m, (void)state, *rows = 0;
+}
+
+static struct machine *make_letters_with_backups(struct store *store)
+{
+    static struct machine_ops ops;
+    struct machine *m = make_letters(store);
+
+    ops = *m->ops;
+    ops.backup_begin = no_backup_begin;
+    m->ops = &ops;
+    return m;
+}
+
+TEST(locked, a_backup_refuses_transactions_only_until_its_barrier)
+{
+    struct one *o = one_with(make_letters_with_backups);
+    nanos far = env_mono(o->f.env) + 3600 * NANOS_SEC;
+    bool is_drained;
+    u64 hlc;
+
+    memset(holders, 0, sizeof holders);
+    o->part->host.answer = note_answer;
+    tell(o, ENTRY_PREPARE, 10, false, "a");
+    CHECK_EQ(answer_to(o, 10), 'y');
+    CHECK(part_cut_drain(o->part, far, &is_drained) && !is_drained);
+    tell(o, ENTRY_PREPARE, 11, false, "b");
+    CHECK_EQ(answer_to(o, 11), ENTRY_PREPARE_LATER[0]);
+    end(o, 10);
+    CHECK(part_cut_drain(o->part, far, &is_drained) && is_drained);
+    CHECK(part_cut_hold(o->part, 7, far, &hlc));
+    CHECK(part_cut_make(o->part, 7, hlc));
+    tell(o, ENTRY_PREPARE, 12, false, "b");
+    CHECK_EQ(answer_to(o, 12), 'y');
+
+    CHECK(part_cut_drain(o->part, far, &is_drained));
+    CHECK(part_cut_drain(o->part, 0, &is_drained)); /* the backup gives up */
+    tell(o, ENTRY_PREPARE, 13, false, "c");
+    CHECK_EQ(answer_to(o, 13), 'y');
+    end(o, 12);
+    end(o, 13);
     one_free(o);
 }
 
@@ -340,5 +386,6 @@ TEST_MAIN(RUN(locked, a_write_waits_with_the_one_before_it_and_lets_others_pass)
           RUN(locked, who_waits_behind_a_read_goes_on_when_the_read_has_given_up),
           RUN(locked, later_transactions_stand_back_for_any_request_that_waits),
           RUN(locked, a_backup_waits_for_what_is_about_to_be_prepared),
+          RUN(locked, a_backup_refuses_transactions_only_until_its_barrier),
           RUN(locked, younger_ones_stand_back_for_an_older_one_that_waits),
           RUN(locked, one_that_was_sent_before_is_judged_by_the_log_alone))

@@ -75,7 +75,6 @@ void submit_count(struct part *p, const struct part_request *req); /* its bytes 
 bool locked_hold(struct part *p, struct queued *q); /* it has to wait, and does so now; its place in the queue is free */
 bool locked_would_hold(struct part *p, struct queued *q);
 /* Somebody needs a moment in which no transaction is open here: for a while no new one begins. */
-void locked_drain(struct part *p);
 const char *locked_refuses(struct part *p, const struct queued *q); /* the answer; NULL: it does not */
 void locked_on_proposed(struct part *p, struct rcbuf *data, u64 index);
 void locked_park(struct part *p, const struct queued *q);

@@ -343,7 +343,8 @@ struct part {
 
     struct { /* cut.c */
         enum part_cut_state state;
-        nanos until; /* the hold's end; then when the checkpoint has to be written */
+        nanos until;       /* the hold's end; then when the checkpoint has to be written */
+        nanos drain_until; /* nothing new is prepared before */
         u64 id, stamp, index, term;
         u64 lead;               /* stamps are so far ahead of the cluster's time here */
         bool frozen;            /* WRITING: the checkpoint holds exactly what is applied at index */

@@ -103,6 +103,12 @@ bool node_group(const struct node *n, u32 i, struct node_group *out)
                                .peers = {{.replica = 2, .node = 2, .behind = 7}}};
     return i == 0;
 }
+void node_backup_drain(struct node *n, nanos how_long, backup_each_fn each, void *context)
+{
+    fixture_of(n)->held_for = how_long;
+    each(context, &(struct backup_group){.group = 2, .is_drained = true});
+    each(context, &(struct backup_group){.group = 3});
+}
 void node_backup_hold(struct node *n, u64 id, nanos how_long, backup_each_fn each, void *context)
 {
     struct backup_group g = {.group = 2, .hlc = 1000 + id, .state = 1};

@@ -214,6 +214,7 @@ void admin_post_certificates(struct admin_request *r);
 
 /* backup_json.c */
 void admin_get_backup(struct admin_request *r);
+void admin_post_backup_drain(struct admin_request *r);
 void admin_post_backup_hold(struct admin_request *r);
 void admin_post_backup_cut(struct admin_request *r);
 void admin_post_backup_end(struct admin_request *r);

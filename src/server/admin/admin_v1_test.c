@@ -358,6 +358,10 @@ TEST(v1, holds_and_cuts_for_a_backup)
     struct world *w = world_open(1);
     const char *body;
 
+    CHECK_EQ(ask(w, "POST", "/v1/backup/drain", "for-ms=300", &body), 200);
+    CHECK_STR(str_of(body), "{\"node\":1,\"groups\":[{\"group\":2,\"state\":\"drained\"},"
+                            "{\"group\":3,\"state\":\"draining\"}]}\n");
+    CHECK_EQ(w->door->held_for, 300 * NANOS_MS);
     CHECK_EQ(ask(w, "POST", "/v1/backup/hold", "for-ms=900", &body), 400);
     CHECK_EQ(ask(w, "POST", "/v1/backup/hold", "id=7&for-ms=900", &body), 200);
     CHECK_STR(str_of(body), "{\"node\":1,\"groups\":[{\"group\":2,\"state\":\"held\",\"hlc\":1007,"

@@ -1,4 +1,4 @@
-/* /v1/backup: hold, cut, state, end; and the rows of a group's cut, block by block as the client
+/* /v1/backup: drain, hold, cut, state, end; and the rows of a group's cut, block by block as the client
  * takes them. */
 #include "server/admin/admin_internal.h"
 
@@ -31,6 +31,14 @@ static void put_group(void *context, const struct backup_group *g)
     buf_append_u8(w->out, '}');
 }
 
+static void put_drained(void *context, const struct backup_group *g)
+{
+    struct list_writer *w = context;
+
+    buf_printf(w->out, "%s{\"group\":%lu,\"state\":\"%s\"}", w->count++ ? "," : "", g->group,
+               g->is_drained ? "drained" : "draining");
+}
+
 static struct list_writer begin(struct admin_request *r)
 {
     bool first = true;
@@ -54,6 +62,16 @@ static bool take_u64(struct admin_request *r, const char *name, u64 *out)
     }
     admin_refuse(r->reply, 400, "INVALID", "%s=NUMBER is needed", name);
     return false;
+}
+
+void admin_post_backup_drain(struct admin_request *r)
+{
+    u64 for_ms;
+
+    if (!take_u64(r, "for-ms", &for_ms)) return;
+    struct list_writer w = begin(r);
+    node_backup_drain(r->door->node, u64_min(for_ms, 1000000) * NANOS_MS, put_drained, &w);
+    buf_append_text(w.out, "]}\n");
 }
 
 void admin_post_backup_hold(struct admin_request *r)

@@ -18,15 +18,32 @@ static struct partition *group_at(struct node *n, u32 i)
     return h->part && part_machine(h->part)->ops->backup_row ? h : NULL;
 }
 
+/* NULL: a backup does not take this replica. */
+static struct partition *source_at(struct node *n, u32 i)
+{
+    struct partition *h = group_at(n, i);
+    return h && h->gateway && copies_may_back_up(h->gateway) ? h : NULL;
+}
+
+void node_backup_drain(struct node *n, nanos how_long, backup_each_fn each, void *context)
+{
+    nanos until = env_mono(n->self.env) + u64_min(how_long, BACKUP_HOLD_MAX);
+
+    for (u32 i = 0; i < parts_count(n->host.parts); i++) {
+        struct partition *h = source_at(n, i);
+        struct backup_group g = {.group = h ? h->id : 0};
+        if (h && part_cut_drain(h->part, until, &g.is_drained)) each(context, &g);
+    }
+}
+
 void node_backup_hold(struct node *n, u64 id, nanos how_long, backup_each_fn each, void *context)
 {
     nanos until = env_mono(n->self.env) + u64_min(how_long, BACKUP_HOLD_MAX);
     u64 hlc;
 
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
-        struct partition *h = group_at(n, i);
-        if (!h || !h->gateway || !copies_may_back_up(h->gateway)) continue;
-        if (!part_cut_hold(h->part, id, until, &hlc)) continue;
+        struct partition *h = source_at(n, i);
+        if (!h || !part_cut_hold(h->part, id, until, &hlc)) continue;
         parts_touch(n->host.parts, h);
         tell(h, hlc, each, context);
     }
