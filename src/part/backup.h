@@ -27,7 +27,8 @@ enum part_cut_state {
  * replaces the time, also by an earlier one.
  *
  *   is_drained   no transaction over partitions is open, so a hold would succeed
- *   false        this replica does not lead, has no quorum in reach, or its machine has no backups */
+ *   false        this replica does not lead, has no quorum in reach, is about to be split or
+ *                merged, or its machine has no backups */
 bool part_cut_drain(struct part *p, nanos until, bool *is_drained);
 /* `id` names this attempt; no other has it. An earlier cut is given up. False: as above, or a
  * transaction is open; then the partition drains for a second, for a caller that tries again. */

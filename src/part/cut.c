@@ -42,6 +42,8 @@ static bool may_cut(struct part *p)
 {
     p->now = env_mono(p->env);
     if (!p->machine->ops->backup_row) return false;
+    /* The barrier has to find the span that the caller sees now. */
+    if (merge_is_frozen(p) || log_has_ahead(p, ENTRY_SPLIT) || log_has_ahead(p, ENTRY_FREEZE)) return false;
     return raft_is_leader(p->raft) && raft_lease_holds(p->raft, p->now) && stamp_is_ready(p) && !merge_holds_stamps(p);
 }
 
@@ -148,7 +150,10 @@ void cut_on_checkpoint(struct part *p, u64 index, bool written)
 
 void cut_turn(struct part *p)
 {
-    if (p->now < cut_deadline(p) && (p->cut.state != PART_CUT_HELD || is_held(p))) return;
+    /* A deposed leader may not hear for long what became of its barrier. */
+    bool is_lost = p->cut.state == PART_CUT_HELD ? !is_held(p) : p->cut.state == PART_CUT_LOGGED && !raft_is_leader(p->raft);
+
+    if (p->now < cut_deadline(p) && !is_lost) return;
     give_up(p, PART_CUT_FAILED);
 }
 

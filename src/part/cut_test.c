@@ -115,6 +115,20 @@ TEST(cut, holds_when_no_transaction_over_partitions_is_open)
     one_free(o);
 }
 
+/* The upper half would be in no group that the backup knows. */
+TEST(cut, does_not_hold_with_a_split_in_the_log)
+{
+    struct one *o = one_with(texts_with_backups);
+    struct part_split s = {.child = 3, .block_first = 2000, .block_count = 100, .slot = 8000};
+
+    CHECK(holds(o));
+    part_cut_end(o->part);
+    part_split(o->part, &s, &(struct part_waiter){0});
+    CHECK(log_has_ahead(o->part, ENTRY_SPLIT));
+    CHECK(!holds(o));
+    one_free(o);
+}
+
 TEST(cut, leaves_rows_to_read_when_the_partition_goes)
 {
     struct one *o = one_with(texts_with_backups);
@@ -250,6 +264,7 @@ TEST(cut, is_refused_where_the_machine_knows_no_backups)
 
 TEST_MAIN(RUN(cut, holds_what_was_stamped_before_it_and_nothing_later),
           RUN(cut, holds_when_no_transaction_over_partitions_is_open),
+          RUN(cut, does_not_hold_with_a_split_in_the_log),
           RUN(cut, leaves_rows_to_read_when_the_partition_goes),
           RUN(cut, waits_for_a_reader_who_says_that_he_comes),
           RUN(cut, tells_large_rows_piece_by_piece),

@@ -1,6 +1,7 @@
 #include "server/node/backup.h"
 
 #include "part/backup.h"
+#include "part/reshape.h"
 #include "server/gateway/copies.h"
 #include "server/node/node_state.h"
 
@@ -18,11 +19,23 @@ static struct partition *group_at(struct node *n, u32 i)
     return h->part && part_machine(h->part)->ops->backup_row ? h : NULL;
 }
 
+/* The cluster map shows a split or a merge only some time after the log has applied it. Until then
+ * a backup would not know of the keys that have left this partition. */
+static bool has_span_of_map(const struct node *n, const struct partition *h)
+{
+    const struct span *span = part_span(h->part);
+    const struct core *map = node_map(n) ? map_newest(node_map(n)) : NULL;
+    const struct core_part *p = map ? core_part(map, h->id) : NULL;
+
+    if (!span || !p) return true;
+    return spans_equal(span, &(struct span){p->is_range, p->slot_first, p->slot_last, p->from, p->to});
+}
+
 /* NULL: a backup does not take this replica. */
 static struct partition *source_at(struct node *n, u32 i)
 {
     struct partition *h = group_at(n, i);
-    return h && h->gateway && copies_may_back_up(h->gateway) ? h : NULL;
+    return h && h->gateway && has_span_of_map(n, h) && copies_may_back_up(h->gateway) ? h : NULL;
 }
 
 void node_backup_drain(struct node *n, nanos how_long, backup_each_fn each, void *context)
