@@ -13,11 +13,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+enum { CUTS_MAX = 10 }; /* that one backup reads from, each until a node fails */
+
 struct backup {
     const char *dir;
     struct backup_cut cut;
     u32 format; /* of the manifest: 1 where all values are strings */
     u64 bytes;  /* of its files */
+    bool wants_new_cut; /* the problem is a node's, and may pass */
     char problem[BACKUP_PROBLEM_MAX];
 };
 
@@ -25,6 +28,12 @@ static bool fail(struct backup *b, const char *problem)
 {
     snprintf(b->problem, sizeof b->problem, "%s", problem);
     return false;
+}
+
+static bool fail_for_now(struct backup *b, const char *problem)
+{
+    b->wants_new_cut = true;
+    return fail(b, problem);
 }
 
 /* ---- rows and manifest ---- */
@@ -51,7 +60,8 @@ static bool take_group(struct backup *b, const struct backup_group *g, struct pr
 {
     struct backup_writer w;
 
-    if (!backup_take_rows(&b->cut, g, b->dir, progress, &w)) return fail(b, w.problem);
+    if (!backup_take_rows(&b->cut, g, b->dir, progress, &w))
+        return w.broke_off ? fail_for_now(b, w.problem) : fail(b, w.problem);
     if (w.has_collections && b->format < 2) b->format = 2;
     /* A program of level 2 would take the TTL records of level 3 for no TTL. */
     if (g->is_eventual) b->format = json_get_u64(&b->cut.cluster, 0, "version") >= 3 ? 5 : 4;
@@ -149,7 +159,46 @@ static void remove_files(const struct backup *b)
     }
     snprintf(path, sizeof path, "%s/manifest.json.tmp", b->dir);
     unlink(path);
-    rmdir(b->dir);
+}
+
+/* A node that was asked in place of the leader may not have heard of a new key yet. */
+static bool has_all_keys(const struct json *written, const struct backup_keys *keys)
+{
+    u32 all = json_get(written, 0, "keyspaces"), found = 0;
+
+    for (u32 k = json_each(written, all, 0); k; k = json_each(written, all, k))
+        found += json_get_str(written, k, "backup-key").len &&
+                 backup_keys_of(keys, json_get_u64(written, k, "id"));
+    return found == keys->count;
+}
+
+/* False without a problem: it was told. */
+static bool keep_keys(struct backup *b, struct verb_call *call, struct backup_keys *keys)
+{
+    call->place = b->cut.place;
+    call->retries = true;
+    call->is_unanswered = false;
+    bool ok = backup_keys_take(keys, call, &b->cut.keyspaces) &&
+              backup_keys_write(call, call->keys_file);
+    if (ok ? has_all_keys(&call->answer, keys) : !call->is_unanswered) return ok;
+    return fail_for_now(b, "the cluster did not confirm the keys of the backup");
+}
+
+/* Rows of two cuts do not fit together, so a node that fails takes all files with it. */
+static bool take_all(struct backup *b, struct verb_call *call, struct backup_keys *keys)
+{
+    for (u32 cuts = 1;; cuts++) {
+        b->format = keys->cipher ? 3 : 1;
+        b->bytes = 0;
+        b->wants_new_cut = false;
+        b->problem[0] = 0;
+        if (!backup_cut_make(&b->cut)) return fail(b, b->cut.problem);
+        if ((!keys->cipher || keep_keys(b, call, keys)) && write_all(b)) return true;
+        remove_files(b);
+        if (!b->wants_new_cut || cuts == CUTS_MAX) return false;
+        if (!backup_cut_abandon(&b->cut)) return fail(b, b->cut.problem);
+        fprintf(stderr, "%s; beginning again with a new cut\n", b->problem);
+    }
 }
 
 /* Nobody shall have an encrypted backup and no key to it, the day the cluster is gone. */
@@ -201,8 +250,8 @@ static void print_json(const struct backup *b)
 
 static int backup_take(struct verb_call *call)
 {
-    struct backup b = {
-        .dir = call->words[0], .cut = {.place = call->place, .takes_eventual = true}, .format = 1};
+    struct backup b = {.dir = call->words[0],
+                       .cut = {.place = call->place, .takes_eventual = true}};
     struct backup_keys keys;
 
     if (strlen(b.dir) > BACKUP_PATH_MAX - 64) {
@@ -210,10 +259,7 @@ static int backup_take(struct verb_call *call)
         return 2;
     }
     if (!keys_are_kept(call) || !backup_keys_open(&keys, call)) return 2;
-    if (keys.cipher) {
-        b.cut.keys = &keys;
-        b.format = 3;
-    }
+    if (keys.cipher) b.cut.keys = &keys;
     if (mkdir(b.dir, 0750) != 0) {
         call_fail(call, "EXISTS",
                   "cannot make %s: %s; name a directory that does not exist yet, a backup "
@@ -223,15 +269,12 @@ static int backup_take(struct verb_call *call)
         return 1;
     }
     progress_hold_signals();
-    bool ok = backup_cut_make(&b.cut) || fail(&b, b.cut.problem);
-    bool has_keys = ok && backup_keys_take(&keys, call, &b.cut.keyspaces) &&
-                    (!keys.cipher || backup_keys_write(call, call->keys_file));
-    ok = has_keys && write_all(&b);
+    bool ok = take_all(&b, call, &keys);
     backup_cut_end(&b.cut);
     if (!ok) {
         if (b.problem[0])
             call_fail(call, "FAILED", "%s; nothing is left in %s, try again", b.problem, b.dir);
-        remove_files(&b);
+        rmdir(b.dir);
     } else if (call->json) {
         print_json(&b);
     } else {

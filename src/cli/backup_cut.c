@@ -1,22 +1,27 @@
 #include "cli/backup_cut.h"
 
 #include "base/mem.h"
+#include "cli/progress.h"
 #include "cli/values.h"
 #include "env/env_real.h"
 
 #include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <string.h>
+#include <unistd.h>
 
 enum {
-    LEADER_TRIES = 10,
-    LEADER_WAIT_MS = 300,
-    ATTEMPTS = 8,
+    ATTEMPTS_MS = 30000, /* for all of them */
+    QUIET_MS = 1000,     /* attempts that fail before are not told */
+    PAUSE_MS = 100,      /* after the first one; it grows, and so does the wait for transactions */
+    DRAIN_MS = 150,
+    GROWTH_MAX = 5,
+    DRAIN_LEASE_MS = 500, /* a node ends a drain by itself that is not renewed */
     HOLD_MS = 1000,
     CUT_PATIENCE_MS = 60000,
     ASK_MS = 3000,
-    KEEP_MS = 20000,
-    ANNOUNCED_MS = 500
+    KEEP_MS = 20000
 };
 
 const char *const backup_late_settings[] = {"maxmemory", "policy",        "samples",
@@ -47,8 +52,30 @@ static bool ask(struct backup_cut *c, const struct http_place *place, const char
             STR_ARG(buf_str(&a.body)));
     else if (!ok)
         say(c, "%s", a.problem);
+    c->status = a.status;
+    c->is_final |= a.status == 401 || a.status == 403;
     http_answer_done(&a);
     return ok;
+}
+
+/* The other nodes may lead all groups, so an attempt goes on without one that fails. */
+static bool ask_node(struct backup_cut *c, u32 n, const char *method, const char *path,
+                     struct json *out)
+{
+    struct backup_node *node = &c->nodes[n];
+
+    if (node->is_silent) return false;
+    node->is_silent = !ask(c, &node->place, method, path, out);
+    if (node->is_silent) snprintf(node->why, sizeof node->why, "; %.250s", c->problem);
+    return !node->is_silent;
+}
+
+/* The end of a sentence about a group that no node has named. */
+static const char *why_silent(const struct backup_cut *c)
+{
+    for (u32 n = 0; n < c->node_count; n++)
+        if (c->nodes[n].is_silent) return c->nodes[n].why;
+    return "";
 }
 
 /* ---- what there is ---- */
@@ -112,7 +139,6 @@ static void list_groups(struct backup_cut *c)
             .bytes = json_get_u64(j, g, "bytes") * u64_max(majority, 1),
             .is_eventual = is_eventual,
             .majority = majority};
-        c->has_eventual |= is_eventual;
     }
 }
 
@@ -121,7 +147,9 @@ static bool list_nodes(struct backup_cut *c, const struct json *j)
     u32 all = json_get(j, 0, "nodes");
     char address[NODE_HOST_MAX + 8];
 
+    mem_free(c->nodes);
     c->nodes = mem_zalloc_array(json_count(j, all) + 1, sizeof *c->nodes);
+    c->node_count = 0;
     for (u32 n = json_each(j, all, 0); n; n = json_each(j, all, n)) {
         struct backup_node *node = &c->nodes[c->node_count];
         if (json_get(j, n, "alive") && !json_get_true(j, n, "alive"))
@@ -136,26 +164,48 @@ static bool list_nodes(struct backup_cut *c, const struct json *j)
     return true;
 }
 
-/* The core's: another node may lack what was made just now. One that died is taken for the leader until there is another. */
-static bool ask_leader(struct backup_cut *c, const char *path, struct json *out)
+/* Another node may lack what was made just now. */
+bool backup_cut_ask(struct backup_cut *c, const char *path, struct json *out)
 {
-    for (u32 again = LEADER_TRIES; again--; poll(NULL, 0, LEADER_WAIT_MS))
-        if (ask(c, &c->place, "GET", path, out)) return true;
-    return false;
+    char at_leader[128];
+
+    snprintf(at_leader, sizeof at_leader, "%s?leader=1", path);
+    return ask(c, &c->place, "GET", at_leader, out);
 }
 
-bool backup_cut_look(struct backup_cut *c)
+static void forget_groups(struct backup_cut *c)
+{
+    mem_free(c->groups);
+    mem_free(c->others);
+    c->groups = NULL;
+    c->others = NULL;
+    c->group_count = c->other_count = 0;
+}
+
+/* What there is to cut. After a failure the next attempt begins at another node. */
+static bool look(struct backup_cut *c)
 {
     struct json nodes = {0};
 
-    backup_cut_done(c);
+    forget_groups(c);
     /* A keyspace that is made between these two is known, and its groups are not: hold sees that. */
-    bool ok = ask(c, &c->place, "GET", "/v1/cluster", &c->cluster) &&
-              ask_leader(c, "/v1/groups?leader=1", &c->map) &&
-              ask_leader(c, "/v1/keyspaces?leader=1", &c->keyspaces) &&
-              ask_leader(c, "/v1/nodes?leader=1", &nodes);
+    bool ok = backup_cut_ask(c, "/v1/cluster", &c->cluster) &&
+              backup_cut_ask(c, "/v1/groups", &c->map) &&
+              backup_cut_ask(c, "/v1/keyspaces", &c->keyspaces) &&
+              backup_cut_ask(c, "/v1/nodes", &nodes) && list_nodes(c, &nodes);
     if (ok) list_groups(c);
-    if (ok) ok = list_nodes(c, &nodes);
+    if (!ok && c->node_count) c->place = c->nodes[env_real_random() % c->node_count].place;
+    json_done(&nodes);
+    return ok;
+}
+
+/* The node that the operator named has to answer once. It may die afterwards. */
+static bool meet_nodes(struct backup_cut *c)
+{
+    struct json nodes = {0};
+    bool ok = ask(c, &c->place, "GET", "/v1/nodes", &nodes);
+
+    if (ok) (void)list_nodes(c, &nodes); /* the leader may know their addresses better */
     json_done(&nodes);
     return ok;
 }
@@ -165,16 +215,13 @@ void backup_cut_done(struct backup_cut *c)
     json_done(&c->cluster);
     json_done(&c->keyspaces);
     json_done(&c->map);
+    forget_groups(c);
     mem_free(c->nodes);
-    mem_free(c->groups);
-    mem_free(c->others);
     c->nodes = NULL;
-    c->groups = NULL;
-    c->others = NULL;
-    c->node_count = c->group_count = c->other_count = 0;
+    c->node_count = 0;
 }
 
-/* ---- hold, cut, wait ---- */
+/* ---- drain, hold, cut, wait ---- */
 
 static struct backup_group *group_of(struct backup_cut *c, u64 id)
 {
@@ -204,6 +251,7 @@ static bool is_cut_at(const struct backup_group *g, u32 node)
     return !g->majority && g->node == node;
 }
 
+/* The answer to a drain or a hold: the groups that this node can cut. */
 static bool take_held(struct backup_cut *c, u32 node, const struct json *j)
 {
     u32 all = json_get(j, 0, "groups");
@@ -212,7 +260,8 @@ static bool take_held(struct backup_cut *c, u32 node, const struct json *j)
         u64 id = json_get_u64(j, g, "group");
         struct backup_group *group = group_of(c, id);
         if (!is_known(c, id)) return say(c, "group %lu has just been made", id);
-        if (!group || !str_equal(json_get_str(j, g, "state"), STR("held"))) continue;
+        if (!group) continue;
+        c->draining += str_equal(json_get_str(j, g, "state"), STR("draining"));
         if (group->majority) {
             add_member(group, node);
             group->held = group->at_count >= group->majority;
@@ -232,30 +281,68 @@ static bool take_held(struct backup_cut *c, u32 node, const struct json *j)
     return true;
 }
 
-static bool hold(struct backup_cut *c, int for_ms)
+static bool ask_hold(struct backup_cut *c, u32 n, int for_ms, struct json *out)
+{
+    char path[128];
+
+    snprintf(path, sizeof path, "/v1/backup/hold?id=%lu&for-ms=%d", c->id, for_ms);
+    return ask_node(c, n, "POST", path, out);
+}
+
+/* A node of an older program drains when it is asked for a hold that it cannot give. */
+static bool ask_drain(struct backup_cut *c, u32 n, int for_ms, struct json *out)
+{
+    struct backup_node *node = &c->nodes[n];
+    char path[64];
+
+    if (node->is_silent) return false;
+    snprintf(path, sizeof path, "/v1/backup/drain?for-ms=%d", for_ms);
+    if (!node->is_older && ask_node(c, n, "POST", path, out)) return true;
+    /* To a user who may only back up, an unknown route is a forbidden one. */
+    if (!node->is_older && c->status != 404 && c->status != 403) return false;
+    node->is_older = true;
+    node->is_silent = c->is_final = false;
+    return ask_hold(c, n, 1, out);
+}
+
+/* Asks all nodes to drain or to hold. False: some group has no node that does. */
+static bool gather(struct backup_cut *c, int for_ms,
+                   bool (*ask_one)(struct backup_cut *c, u32 n, int for_ms, struct json *out))
 {
     struct json j = {0};
-    char path[128];
     bool ok = true;
 
-    c->stamp = 0;
+    c->stamp = c->draining = 0;
     for (u32 i = 0; i < c->group_count; i++) c->groups[i].held = false, c->groups[i].at_count = 0;
-    c->id = (env_real_random() >> 2) + 1;
-    snprintf(path, sizeof path, "/v1/backup/hold?id=%lu&for-ms=%d", c->id, for_ms);
-    for (u32 n = 0; n < c->node_count && ok; n++) {
-        ok = ask(c, &c->nodes[n].place, "POST", path, &j) && take_held(c, n, &j);
-    }
+    for (u32 n = 0; n < c->node_count && ok; n++)
+        ok = ask_one(c, n, for_ms, &j) ? take_held(c, n, &j) : !c->is_final;
     json_done(&j);
     for (u32 i = 0; i < c->group_count && ok; i++)
         if (!c->groups[i].held || c->groups[i].node == UINT32_MAX)
-            ok = say(c,
-                     c->groups[i].is_eventual
-                         ? "group %lu has no replica that has all that others have"
-                     : c->groups[i].majority
-                         ? "group %lu has no majority of replicas, or its members change"
-                         : "group %lu has no leader, or not one only",
-                     c->groups[i].id);
+            ok = say(
+                c,
+                c->groups[i].is_eventual
+                    ? "group %lu has no replica that has all that others have%s"
+                : c->groups[i].majority
+                    ? "group %lu has no majority of replicas, or its members change%s"
+                    : "group %lu has no leader, or not one only, or is being split or merged%s",
+                c->groups[i].id, why_silent(c));
     return ok;
+}
+
+/* Until no transaction over partitions is open. One whose coordinator has died takes longer than
+ * others should wait, so the attempt fails then. */
+static bool drain(struct backup_cut *c)
+{
+    nanos until = env_real_mono() + u64_min(++c->drains, GROWTH_MAX) * DRAIN_MS * NANOS_MS;
+
+    while (gather(c, DRAIN_LEASE_MS, ask_drain)) {
+        if (!c->draining) return true;
+        if (env_real_mono() > until)
+            return say(c, "%u groups have transactions that do not end", c->draining);
+        poll(NULL, 0, 2);
+    }
+    return false;
 }
 
 static bool cut(struct backup_cut *c)
@@ -266,9 +353,8 @@ static bool cut(struct backup_cut *c)
 
     snprintf(path, sizeof path, "/v1/backup/cut?id=%lu&stamp=%lu", c->id, c->stamp);
     for (u32 i = 0; i < c->group_count; i++) c->groups[i].at_count = 0;
-    for (u32 n = 0; n < c->node_count && ok; n++) {
-        ok = ask(c, &c->nodes[n].place, "POST", path, &j);
-        u32 all = ok ? json_get(&j, 0, "groups") : 0;
+    for (u32 n = 0; n < c->node_count; n++) {
+        u32 all = ask_node(c, n, "POST", path, &j) ? json_get(&j, 0, "groups") : 0;
         for (u32 g = all ? json_each(&j, all, 0) : 0; g; g = json_each(&j, all, g)) {
             struct backup_group *group = group_of(c, json_get_u64(&j, g, "group"));
             bool is_logged = str_equal(json_get_str(&j, g, "state"), STR("logged"));
@@ -286,30 +372,36 @@ static bool cut(struct backup_cut *c)
     return ok;
 }
 
-/* 1: all are ready; 0: not yet; -1: one is not, and will not be. */
+static bool has_cuts(const struct backup_cut *c, u32 node)
+{
+    for (u32 i = 0; i < c->group_count; i++)
+        if (is_cut_at(&c->groups[i], node)) return true;
+    return false;
+}
+
+/* 1: all are ready; 0: not yet; -1: one is not, and will not be. A group that its node no longer
+ * lists was merged or moved: reading its rows shows whether the node has kept them. */
 static int readiness(struct backup_cut *c)
 {
     struct json j = {0};
-    u32 ready = 0, wanted = 0;
-    int verdict = 0;
+    int verdict = 1;
 
-    for (u32 i = 0; i < c->group_count; i++)
-        wanted += c->groups[i].majority ? c->groups[i].at_count : 1;
-    for (u32 n = 0; n < c->node_count && verdict == 0; n++) {
-        if (!ask(c, &c->nodes[n].place, "GET", "/v1/backup", &j)) verdict = -1;
-        u32 all = verdict ? 0 : json_get(&j, 0, "groups");
-        for (u32 g = all ? json_each(&j, all, 0) : 0; g; g = json_each(&j, all, g)) {
+    for (u32 n = 0; n < c->node_count && verdict >= 0; n++) {
+        if (!has_cuts(c, n)) continue;
+        if (!ask_node(c, n, "GET", "/v1/backup", &j)) verdict = -1;
+        u32 all = verdict < 0 ? 0 : json_get(&j, 0, "groups");
+        for (u32 g = all ? json_each(&j, all, 0) : 0; g && verdict >= 0;
+             g = json_each(&j, all, g)) {
             struct backup_group *group = group_of(c, json_get_u64(&j, g, "group"));
             str state = json_get_str(&j, g, "state");
-            if (!group || !is_cut_at(group, n)) continue;
-            if (str_equal(state, STR("ready")) && json_get_u64(&j, g, "stamp") == c->stamp) ready++;
-            if (!str_equal(state, STR("failed"))) continue;
-            say(c, "group %lu lost its leader, or has no room for a checkpoint", group->id);
-            verdict = -1;
+            if (!group || !is_cut_at(group, n) || str_equal(state, STR("ready"))) continue;
+            verdict = str_equal(state, STR("failed")) ? -1 : 0;
+            if (verdict)
+                say(c, "group %lu lost its leader, or has no room for a checkpoint", group->id);
         }
     }
     json_done(&j);
-    return verdict ? verdict : ready == wanted;
+    return verdict;
 }
 
 static bool wait_for_cuts(struct backup_cut *c)
@@ -332,9 +424,10 @@ static bool is_same_cutting(struct backup_cut *c)
     static const char *const spans[] = {"id", "slot-first", "slot-last", "from", "to"};
     struct json now = {0};
     const struct json *was = &c->map;
-    bool same = ask_leader(c, "/v1/groups?leader=1", &now);
+    bool same = true;
 
-    u32 x = json_get(was, 0, "groups"), y = same ? json_get(&now, 0, "groups") : 0;
+    if (!backup_cut_ask(c, "/v1/groups", &now)) return false;
+    u32 x = json_get(was, 0, "groups"), y = json_get(&now, 0, "groups");
     u32 i = json_each(was, x, 0), k = y ? json_each(&now, y, 0) : 0;
     for (; same && i && k; i = json_each(was, x, i), k = json_each(&now, y, k))
         for (size_t s = 0; s < ARRAY_LEN(spans); s++)
@@ -345,9 +438,30 @@ static bool is_same_cutting(struct backup_cut *c)
     return same ? true : say(c, "partitions were split or merged meanwhile");
 }
 
-bool backup_cut_agree(struct backup_cut *c)
+/* Ends the holds and the drains of an attempt that failed. Its problem stays. */
+static void release(struct backup_cut *c)
 {
-    return hold(c, HOLD_MS) && cut(c) && wait_for_cuts(c) && is_same_cutting(c);
+    char problem[sizeof c->problem];
+    struct json j = {0};
+
+    memcpy(problem, c->problem, sizeof problem);
+    backup_cut_end(c);
+    for (u32 n = 0; n < c->node_count; n++) (void)ask_drain(c, n, 1, &j);
+    json_done(&j);
+    memcpy(c->problem, problem, sizeof problem);
+}
+
+/* The first round drains for no time. It finds silent nodes and groups without a leader before any
+ * client waits, and tells replicas of eventual keyspaces to fetch what they lack. */
+static bool agree(struct backup_cut *c)
+{
+    c->id = (env_real_random() >> 2) + 1;
+    if (!gather(c, 1, ask_drain)) return false;
+    if (drain(c) && gather(c, HOLD_MS, ask_hold) && cut(c) && is_same_cutting(c) &&
+        wait_for_cuts(c))
+        return true;
+    release(c);
+    return false;
 }
 
 void backup_cut_keep(struct backup_cut *c)
@@ -360,13 +474,15 @@ void backup_cut_keep(struct backup_cut *c)
     c->kept_at = now;
     snprintf(path, sizeof path, "/v1/backup?stamp=%lu", c->stamp);
     /* Who is gone is met when its rows are read. */
-    for (u32 n = 0; n < c->node_count; n++) (void)ask(c, &c->nodes[n].place, "GET", path, &j);
+    for (u32 n = 0; n < c->node_count; n++)
+        if (!c->nodes[n].is_silent) (void)ask(c, &c->nodes[n].place, "GET", path, &j);
     json_done(&j);
 }
 
 void backup_cut_end(const struct backup_cut *c)
 {
-    for (u32 n = 0; n < c->node_count; n++) {
+    for (u32 n = 0; n < c->node_count && !c->is_overtaken; n++) {
+        if (c->nodes[n].is_silent) continue;
         struct http_request q = {.place = c->nodes[n].place,
                                  .method = "POST",
                                  .path = "/v1/backup/end",
@@ -377,24 +493,46 @@ void backup_cut_end(const struct backup_cut *c)
     }
 }
 
-/* Replicas of eventual keyspaces bring each other what they lack before one of them is taken, and hear of it now. */
-static void announce(struct backup_cut *c)
+bool backup_cut_abandon(struct backup_cut *c)
 {
-    if (!c->has_eventual || c->is_announced) return;
-    c->is_announced = true;
-    (void)hold(c, 1);
-    poll(NULL, 0, ANNOUNCED_MS);
+    struct json j = {0};
+
+    for (u32 n = 0; n < c->node_count; n++) {
+        u32 all = ask_node(c, n, "GET", "/v1/backup", &j) ? json_get(&j, 0, "groups") : 0;
+        for (u32 g = all ? json_each(&j, all, 0) : 0; g; g = json_each(&j, all, g))
+            c->is_overtaken |= json_get_u64(&j, g, "stamp") > c->stamp ||
+                               str_equal(json_get_str(&j, g, "state"), STR("held"));
+    }
+    json_done(&j);
+    backup_cut_end(c);
+    return !c->is_overtaken || say(c, "another backup or export has begun meanwhile");
+}
+
+/* False: SIGINT or SIGTERM has come. */
+static bool pause_after(u32 attempt)
+{
+    struct pollfd stop = {.fd = progress_signals(), .events = POLLIN};
+    bool goes_on = poll(&stop, 1, (int)u64_min(attempt, GROWTH_MAX) * PAUSE_MS) <= 0;
+
+    close(stop.fd);
+    return goes_on;
 }
 
 bool backup_cut_make(struct backup_cut *c)
 {
-    for (u32 attempt = 1; attempt <= ATTEMPTS; attempt++) {
-        if (!backup_cut_look(c)) return false;
-        announce(c);
-        if (backup_cut_agree(c)) return true;
-        backup_cut_end(c);
-        fprintf(stderr, "no cut yet (%s); again\n", c->problem);
-        poll(NULL, 0, (int)(100 * attempt));
+    nanos began = env_real_mono();
+    char told[sizeof c->problem] = "";
+
+    c->drains = 0;
+    if (!c->node_count && !meet_nodes(c)) return false;
+    for (u32 attempt = 1; !look(c) || !agree(c); attempt++) {
+        u64 ms = (env_real_mono() - began) / NANOS_MS;
+        if (c->is_final || ms > ATTEMPTS_MS) return false;
+        if (ms > QUIET_MS && strcmp(told, c->problem) != 0) {
+            fprintf(stderr, "no cut yet (%s); again\n", c->problem);
+            memcpy(told, c->problem, sizeof told);
+        }
+        if (!pause_after(attempt)) return say(c, "stopped");
     }
-    return false;
+    return true;
 }

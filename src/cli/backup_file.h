@@ -23,6 +23,7 @@ struct backup_writer {
     u64 rows, row_bytes;
     bool ended; /* the block of totals was there, and fits */
     bool has_collections;
+    bool broke_off; /* the node failed, not the file: backup_rows.c */
     char problem[BACKUP_PROBLEM_MAX];
 };
 

@@ -119,6 +119,8 @@ bool backup_keys_take(struct backup_keys *k, struct verb_call *call, const struc
     u32 all = json_get(keyspaces, 0, "keyspaces");
 
     if (!k->cipher) return true;
+    if (k->at) cipher_forget(k->at, k->count * sizeof *k->at);
+    k->count = 0;
     for (u32 at = json_each(keyspaces, all, 0); at; at = json_each(keyspaces, all, at))
         if (!str_equal(json_get_str(keyspaces, at, "name"), STR("core")) &&
             !take_one(k, call, keyspaces, at))

@@ -54,7 +54,8 @@ static bool take_replica(struct backup_cut *c, const struct backup_group *g, u32
                  a.status == 200 ? a.problem : "its node has no cut any more");
         http_answer_done(&a);
     }
-    if (!ok && !t.writer.problem[0])
+    t.writer.broke_off = !ok && !t.writer.problem[0];
+    if (t.writer.broke_off)
         snprintf(t.writer.problem, sizeof t.writer.problem,
                  "the rows of group %lu broke off: %s; the log of that node says why", g->id, why);
     if (ok)

@@ -313,6 +313,8 @@ static bool take_answer(struct verb_call *call, struct http_answer *a)
 
     call->status = ok ? 0 : 1;
     json_done(&call->answer);
+    call->is_unanswered = a->status == 0 || !a->whole || a->status >= 500 || a->status == 307;
+    if (call->retries && call->is_unanswered) return false;
     if (a->status == 0) {
         call_fail(call, "UNREACHABLE", "%s%s", a->problem, dial_remedy(a->problem));
     } else if (!a->whole) {

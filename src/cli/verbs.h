@@ -37,6 +37,8 @@ struct verb_call {
     u32 row_count;
     struct json answer; /* of the last request */
     int status;
+    /* The caller tries again: a request that no node could answer is not told, and sets is_unanswered. */
+    bool retries, is_unanswered;
 };
 
 struct verb {

@@ -207,7 +207,7 @@ def make_leader(cluster, node):
 
 
 def backed_up(suite, cluster, keys):
-    """None that lacks something: it breaks off, and the next one has all."""
+    """None that lacks something: it breaks off, and begins again at another replica."""
     leader = leader_without_memory(cluster)
     file, before, place = flip(leader, "middle"), len(leader.log()), os.path.join(suite.dir, "backup")
     said = None
@@ -216,23 +216,19 @@ def backed_up(suite, cluster, keys):
         """After an election the backup reads a healthy replica, which shows nothing."""
         nonlocal said
         make_leader(cluster, leader)
-        try:
-            cluster.quorate("backup", place)
-        except Failed as refused:
-            said = str(refused)
-            return True
-        expect("store damaged: " not in leader.log()[before:], "a backup that met the damage succeeded")
-        shutil.rmtree(place)
-        return False
-    wait_until(reads_the_damaged_node, "a backup of damaged rows is refused")
-    expect(said and f"group {GROUP} broke off" in said and not os.path.exists(place), f"a backup of damaged rows: {said}")
+        shutil.rmtree(place, ignore_errors=True)
+        taken = run_limited([cluster.binary, "backup", place, "--node", f"127.0.0.1:{leader.admin_port}"])
+        said = taken.stderr
+        expect(taken.returncode == 0, f"a backup of damaged rows: {said}")
+        return "store damaged: " in leader.log()[before:]
+    wait_until(reads_the_damaged_node, "a backup meets the damage")
+    expect(f"group {GROUP} broke off" in said, f"a backup of damaged rows: {said}")
     wait_whole(cluster, keys, "backup")
     expect_named(leader, before, file, "backup")
-    cluster.quorate("backup", place)
     with open(os.path.join(place, "manifest.json"), encoding="utf-8") as f:
         rows = sum(g["rows"] for g in json.load(f)["manifest"]["groups"])
     expect(rows == keys, f"the backup has {rows} of {keys} keys")
-    suite.say(f"{file}: {said.splitlines()[-1]}; the next one has {rows} keys")
+    suite.say(f"{file}: {said.splitlines()[0]}; the backup has {rows} keys")
 
 
 def joining(suite, cluster, keys):
@@ -296,7 +292,7 @@ def main():
                     at_rest(suite, cluster, keys, kind)
             with suite.case("a node that runs mends it by itself"):
                 running(suite, cluster, keys)
-            with suite.case("a backup of damaged rows is refused"):
+            with suite.case("a backup of damaged rows begins again"):
                 backed_up(suite, cluster, keys)
             with suite.case("a node that joins has all keys"):
                 joining(suite, cluster, keys)

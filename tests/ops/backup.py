@@ -389,15 +389,13 @@ def a_damaged_backup_is_noticed(directory):
             expect(c.call("DBSIZE") == 500, "not all came back")
 
 
-def a_backup_while_nodes_die_is_whole_or_none(directory):
-    writers, rounds, whole = 4, 12 if LONG else 4, 0
+def a_backup_while_nodes_die_is_whole(directory):
+    writers, rounds = 4, 12 if LONG else 4
     with start(os.path.join(directory, "dying")) as cluster:
         number = make_keyspace(cluster.node(1), "orders", "partitions=hash:8")
         taken = []
         with Load(cluster, number, writers) as load:
-            for i in range(5 * rounds):
-                if i >= rounds and taken:  # any of them may fail, and one has to be restored
-                    break
+            for i in range(rounds):
                 load.goes_on()
                 victim = cluster.nodes[1 + i % 2]
                 where = os.path.join(directory, f"dying{i}")
@@ -410,10 +408,8 @@ def a_backup_while_nodes_die_is_whole_or_none(directory):
                     time.sleep(random.random() * 0.1)  # somewhere within
                 victim.kill9()
                 _, said = child.communicate(timeout=WATCHDOG)
-                if child.returncode == 0:
-                    taken.append((where, before, dict(load.issued)))
-                else:
-                    expect(not os.path.exists(where), f"a backup that failed ({said}) left something")
+                expect(child.returncode == 0, f"the backup failed: {said}")
+                taken.append((where, before, dict(load.issued)))
                 victim.start()
                 wait_until(victim.is_ready, f"node {victim.id} is back")
         expect(not load.errors, f"the load met errors: {load.errors[:3]}")
@@ -422,5 +418,3 @@ def a_backup_while_nodes_die_is_whole_or_none(directory):
             node = target.node(1)
             done("restore", where, "--accept-risk", node=node)
             judge(read_all(node, asked("ks", "show", "orders", node=node)["keyspace"]["id"]), load, before, issued, writers)
-            whole += 1
-    expect(whole > 0, "no backup came about")

@@ -8,6 +8,7 @@ import time
 
 from verbs import asked, done, has_map, led, make_keyspace, quorate, start
 import backup
+import backup_faults
 import doors
 import encryption
 import users
@@ -466,7 +467,8 @@ CASES = [
     ("a node that was away leaves nothing out of a backup", backup.a_node_that_was_away_leaves_nothing_out),
     ("a keyspace comes back with its settings and newer tokens", backup.a_keyspace_comes_back_with_its_settings_and_newer_tokens),
     ("a damaged backup is noticed", backup.a_damaged_backup_is_noticed),
-    ("a backup while nodes die is whole or none", backup.a_backup_while_nodes_die_is_whole_or_none),
+    ("a backup while nodes die is whole", backup.a_backup_while_nodes_die_is_whole),
+    *backup_faults.CASES,
     *users.CASES,
     ("a cluster is upgraded node by node under load", a_cluster_is_upgraded_node_by_node),
     *encryption.CASES,
