@@ -450,18 +450,24 @@ static size_t word_length(str text)
     return text.len;
 }
 
+str auth_rules_next_word(str *text)
+{
+    while (text->len && text->at[0] == ' ') *text = str_from(text->at + 1, text->len - 1);
+    if (!text->len) return *text;
+    str word = str_from(text->at, word_length(*text));
+    *text = str_from(text->at + word.len, text->len - word.len);
+    return word;
+}
+
 struct auth_rules *auth_rules_parse(str text)
 {
     struct auth_rules *r = auth_rules_new();
 
-    while (text.len) {
-        size_t len = text.at[0] == ' ' ? 0 : word_length(text);
-        if (len && auth_rules_take(r, str_from(text.at, len))) {
+    for (str word; (word = auth_rules_next_word(&text)).len;) {
+        if (auth_rules_take(r, word)) {
             auth_rules_free(r);
             return NULL;
         }
-        len += len < text.len && text.at[len] == ' ';
-        text = str_from(text.at + len, text.len - len);
     }
     return r;
 }

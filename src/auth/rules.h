@@ -68,6 +68,8 @@ struct auth_rules {
 
 struct auth_rules *auth_rules_new(void); /* off, and nothing is allowed */
 void auth_rules_free(struct auth_rules *r);
+/* Takes the first word off a text of rules; a selector in parentheses is one word. Empty: the end. */
+str auth_rules_next_word(str *text);
 /* Words with blanks between them. NULL: one makes no sense. */
 struct auth_rules *auth_rules_parse(str text);
 

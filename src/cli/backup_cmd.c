@@ -6,6 +6,7 @@
 #include "cli/progress.h"
 #include "cli/table.h"
 #include "cli/verbs.h"
+#include "core/core.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -15,11 +16,14 @@
 
 enum { CUTS_MAX = 10 }; /* that one backup reads from, each until a node fails */
 
+/* Members of the manifest that list files. */
+static const char *const file_lists[] = {"groups", "scripts", "users"};
+
 struct backup {
     const char *dir;
     struct backup_cut cut;
-    u32 format; /* of the manifest: 1 where all values are strings */
-    u64 bytes;  /* of its files */
+    u32 format;         /* of the manifest: 1 where all values are strings */
+    u64 bytes;          /* of its files */
     bool wants_new_cut; /* the problem is a node's, and may pass */
     char problem[BACKUP_PROBLEM_MAX];
 };
@@ -40,11 +44,10 @@ static bool fail_for_now(struct backup *b, const char *problem)
 
 static void put_file(struct buf *out, const struct backup_group *g, const struct backup_writer *w)
 {
-    char file[64];
+    const char *file = strrchr(w->path, '/') + 1;
     bool first = true;
 
-    snprintf(file, sizeof file, "group-%lu.rows", g->id);
-    buf_append_u8(out, '{');
+    buf_append_text(out, buf_bytes(out)[out->len - 1] == '[' ? "{" : ",{");
     json_put_number(out, &first, "group", g->id);
     json_put_number(out, &first, "keyspace", g->keyspace);
     json_put_text(out, &first, "file", str_of(file));
@@ -68,6 +71,65 @@ static bool take_group(struct backup *b, const struct backup_group *g, struct pr
     put_file(manifest, g, &w);
     b->bytes += w.bytes;
     return true;
+}
+
+/* Scripts or users. An empty file is not kept. */
+static bool list_extra(struct backup *b, bool is_taken, const struct backup_group *g,
+                       const struct backup_writer *w, const char *what, struct buf *manifest)
+{
+    if (w->is_unknown) {
+        fprintf(stderr, "%s are not in the backup: a node runs an older program\n", what);
+        return true;
+    }
+    if (!is_taken) return w->broke_off ? fail_for_now(b, w->problem) : fail(b, w->problem);
+    if (!w->rows) return unlink(w->path) == 0 || fail(b, strerror(errno));
+    put_file(manifest, g, w);
+    b->bytes += w->bytes;
+    return true;
+}
+
+static bool take_users(struct backup *b, struct buf *manifest)
+{
+    const struct backup_group core = {.id = CORE_GROUP, .keyspace = CORE_KEYSPACE_DEFAULT};
+    struct backup_writer w;
+
+    bool is_taken = backup_take_users(&b->cut, b->dir, &w);
+    return list_extra(b, is_taken, &core, &w, "users and roles", manifest);
+}
+
+/* Every partition has all that was loaded into its keyspace, so the first one is asked. Eventual
+ * keyspaces have their libraries among their rows, and registers have none. */
+static bool take_scripts(struct backup *b, struct progress *progress, struct buf *manifest)
+{
+    const struct json *j = &b->cut.keyspaces;
+    const struct backup_group *end = b->cut.groups + b->cut.group_count;
+    u32 all = json_get(j, 0, "keyspaces");
+    struct backup_writer w;
+    char what[128];
+
+    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
+        const struct backup_group *g = b->cut.groups;
+        while (g < end && g->keyspace != json_get_u64(j, k, "id")) g++;
+        if (g == end || g->is_eventual || g->majority) continue;
+        snprintf(what, sizeof what, "the functions of %.*s", STR_ARG(json_get_str(j, k, "name")));
+        bool is_taken = backup_take_scripts(&b->cut, g, b->dir, progress, &w);
+        if (!list_extra(b, is_taken, g, &w, what, manifest)) return false;
+    }
+    return true;
+}
+
+static void put_settings(struct buf *out, const struct json *cluster)
+{
+    u32 all = json_get(cluster, 0, "settings");
+    bool first = true;
+
+    buf_append_u8(out, '{');
+    for (u32 s = 0; s < CORE_CLUSTER_SETTINGS; s++) {
+        const char *name = core_setting_name(s);
+        if (json_get(cluster, all, name))
+            json_put_text(out, &first, name, json_get_str(cluster, all, name));
+    }
+    buf_append_u8(out, '}');
 }
 
 static void put_key(struct buf *out, const struct backup_key *key)
@@ -115,6 +177,8 @@ static void put_head(struct buf *out, const struct backup_cut *c)
     json_put_number(out, &first, "version", json_get_u64(&c->cluster, 0, "version"));
     json_put_number(out, &first, "stamp", c->stamp);
     json_put_number(out, &first, "unix-us", c->stamp >> 12);
+    json_put_name(out, &first, "settings");
+    put_settings(out, &c->cluster);
     json_put_name(out, &first, "keyspaces");
     buf_append_u8(out, '[');
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
@@ -130,18 +194,19 @@ static bool write_all(struct backup *b)
     struct backup_cut *c = &b->cut;
     struct progress progress;
     struct buf manifest = {0};
-    bool ok = true;
     u64 all = 0;
 
     for (u32 i = 0; i < c->group_count; i++) all += c->groups[i].bytes;
     buf_append_u8(&manifest, '{');
     put_head(&manifest, c);
-    buf_append_text(&manifest, ",\"groups\":[");
     progress_begin(&progress, "backup", all);
-    for (u32 i = 0; i < c->group_count && ok; i++) {
-        if (i) buf_append_u8(&manifest, ',');
+    buf_append_text(&manifest, ",\"users\":[");
+    bool ok = take_users(b, &manifest);
+    buf_append_text(&manifest, "],\"scripts\":[");
+    ok = ok && take_scripts(b, &progress, &manifest);
+    buf_append_text(&manifest, "],\"groups\":[");
+    for (u32 i = 0; i < c->group_count && ok; i++)
         ok = take_group(b, &c->groups[i], &progress, &manifest);
-    }
     buf_printf(&manifest, "],\"format\":%u}", b->format);
     progress_end(&progress);
     if (ok) ok = backup_manifest_write(b->dir, buf_str(&manifest), b->problem, sizeof b->problem);
@@ -156,7 +221,11 @@ static void remove_files(const struct backup *b)
     for (u32 i = 0; i < b->cut.group_count; i++) {
         snprintf(path, sizeof path, "%s/group-%lu.rows", b->dir, b->cut.groups[i].id);
         unlink(path);
+        snprintf(path, sizeof path, "%s/scripts-%lu.rows", b->dir, b->cut.groups[i].id);
+        unlink(path);
     }
+    snprintf(path, sizeof path, "%s/users-%d.rows", b->dir, (int)CORE_GROUP);
+    unlink(path);
     snprintf(path, sizeof path, "%s/manifest.json.tmp", b->dir);
     unlink(path);
 }
@@ -340,13 +409,18 @@ bool backup_verify(const char *dir, const struct backup_keys *k, u64 *keys, u64 
         fprintf(stderr, "%s\n", problem);
         return false;
     }
-    u32 groups = json_get(&j, root, "groups");
-    for (u32 g = json_each(&j, groups, 0); g; g = json_each(&j, groups, g))
-        *bytes += json_get_u64(&j, g, "file-bytes");
+    u64 stamp = json_get_u64(&j, root, "stamp");
+    for (size_t i = 0; i < ARRAY_LEN(file_lists); i++) {
+        u32 files = json_get(&j, root, file_lists[i]);
+        for (u32 g = files ? json_each(&j, files, 0) : 0; g; g = json_each(&j, files, g))
+            *bytes += json_get_u64(&j, g, "file-bytes");
+    }
     progress_begin(&progress, "verify", *bytes);
-    for (u32 g = json_each(&j, groups, 0); g; g = json_each(&j, groups, g))
-        ok = verify_file(dir, k, &j, g, json_get_u64(&j, root, "stamp"), keys, locked, &progress) &&
-             ok;
+    for (size_t i = 0; i < ARRAY_LEN(file_lists); i++) {
+        u32 files = json_get(&j, root, file_lists[i]);
+        for (u32 g = files ? json_each(&j, files, 0) : 0; g; g = json_each(&j, files, g))
+            ok = verify_file(dir, k, &j, g, stamp, keys, locked, &progress) && ok;
+    }
     progress_end(&progress);
     json_done(&j);
     return ok;

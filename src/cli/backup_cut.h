@@ -33,9 +33,9 @@ struct backup_cut {
     struct backup_group *groups;
     u64 *others; /* groups that are not in it: of the core, of keyspaces that are left out */
     u32 node_count, group_count, other_count;
-    u32 draining; /* groups that had a transaction open when they were last asked */
-    u32 drains;   /* attempts that waited for those */
-    u32 status;   /* of the latest answer; 0: there was none */
+    u32 draining;      /* groups that had a transaction open when they were last asked */
+    u32 drains;        /* attempts that waited for those */
+    u32 status;        /* of the latest answer; 0: there was none */
     bool is_final;     /* no further attempt can help */
     bool is_overtaken; /* the nodes have the cut of another backup */
     u64 id, stamp;
@@ -72,3 +72,7 @@ struct backup_writer;
 struct progress;
 bool backup_take_rows(struct backup_cut *c, const struct backup_group *g, const char *dir,
                       struct progress *progress, struct backup_writer *out);
+/* The same for its function libraries and scripts, and for the cluster's users and roles. */
+bool backup_take_scripts(struct backup_cut *c, const struct backup_group *g, const char *dir,
+                         struct progress *progress, struct backup_writer *out);
+bool backup_take_users(struct backup_cut *c, const char *dir, struct backup_writer *out);

@@ -26,6 +26,7 @@ enum {
     HEADER_BYTES = 36,
     BLOCK_HEAD = 12,
     ROW_HEAD = 18,
+    BLOCK_BYTES = 256 * 1024,
     BLOCK_BYTES_MAX = 256 << 20,
     MANIFEST_MAX = 64 << 20
 };
@@ -53,14 +54,14 @@ static bool write_all(struct backup_writer *w, const void *bytes, size_t count)
     return true;
 }
 
-bool backup_writer_open(struct backup_writer *w, const char *dir, u64 group, u32 keyspace,
-                        u64 stamp, const struct backup_keys *keys)
+bool backup_writer_open(struct backup_writer *w, const char *dir, const char *kind, u64 group,
+                        u32 keyspace, u64 stamp, const struct backup_keys *keys)
 {
     const struct backup_key *key = backup_keys_of(keys, keyspace);
     u8 header[HEADER_BYTES], seal[BACKUP_SEAL_BYTES];
 
     *w = (struct backup_writer){0};
-    snprintf(w->path, sizeof w->path, "%s/group-%lu.rows", dir, group);
+    snprintf(w->path, sizeof w->path, "%s/%s-%lu.rows", dir, kind, group);
     w->file = fopen(w->path, "wxe");
     if (!w->file) {
         say(w->problem, "cannot make %s: %s", w->path, strerror(errno));
@@ -138,6 +139,42 @@ bool backup_writer_take(struct backup_writer *w, str bytes)
     return true;
 }
 
+static bool put_block(struct backup_writer *w)
+{
+    u32 bytes = (u32)w->put.len;
+    u8 head[BLOCK_HEAD];
+
+    put_u32(head, bytes);
+    put_u32(head + 4, w->put_count);
+    put_u32(head + 8, crc32c_more(crc32c(head, 8), buf_bytes(&w->put), bytes));
+    bool ok = backup_writer_take(w, str_from(head, sizeof head)) &&
+              backup_writer_take(w, buf_str(&w->put));
+    buf_clear(&w->put);
+    w->put_count = 0;
+    return ok;
+}
+
+bool backup_writer_put(struct backup_writer *w, const struct backup_row *row)
+{
+    buf_append_u8(&w->put, row->type);
+    buf_append_u8(&w->put, row->db);
+    buf_append_u64(&w->put, row->expire_us);
+    buf_append_u32(&w->put, (u32)row->key.len);
+    buf_append_u32(&w->put, (u32)row->value.len);
+    buf_append_str(&w->put, row->key);
+    buf_append_str(&w->put, row->value);
+    w->put_count++;
+    return w->put.len < BLOCK_BYTES || put_block(w);
+}
+
+bool backup_writer_end(struct backup_writer *w)
+{
+    if (w->put_count && !put_block(w)) return false;
+    buf_append_u64(&w->put, w->rows);
+    buf_append_u64(&w->put, w->row_bytes);
+    return put_block(w);
+}
+
 bool backup_writer_close(struct backup_writer *w)
 {
     bool good = w->problem[0] == 0 && w->ended;
@@ -154,6 +191,7 @@ bool backup_writer_close(struct backup_writer *w)
     fclose(w->file);
     w->file = NULL;
     buf_done(&w->part);
+    buf_done(&w->put);
     buf_done(&w->sealed);
     return true;
 }
@@ -166,6 +204,7 @@ void backup_writer_abandon(struct backup_writer *w)
     }
     w->file = NULL;
     buf_done(&w->part);
+    buf_done(&w->put);
     buf_done(&w->sealed);
 }
 
@@ -308,6 +347,8 @@ bool backup_reader_next(struct backup_reader *r, struct backup_row *out)
     if (r->rows.bad) return damaged(r, "a row is damaged");
     r->row_count++;
     if (out->type == BACKUP_RING) return take_ring_row(r, out);
+    out->ends_key = false;
+    if (out->type >= BACKUP_LIBRARY && out->type <= BACKUP_ROLE) return true;
     struct backup_elements e;
     bool is_string = out->type == BACKUP_STRING || out->type == BACKUP_REGISTER;
     if (!is_string && !backup_elements_open(&e, out)) return damaged(r, "a value is damaged");

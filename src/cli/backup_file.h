@@ -16,6 +16,8 @@ struct backup_writer {
     FILE *file;
     char path[BACKUP_PATH_MAX];
     struct buf part; /* of a block that is not whole yet */
+    struct buf put;  /* rows of backup_writer_put that are in no block yet */
+    u32 put_count;
     struct backup_seal seal;
     struct buf sealed; /* a block, encrypted */
     u64 bytes;         /* of the file */
@@ -23,16 +25,21 @@ struct backup_writer {
     u64 rows, row_bytes;
     bool ended; /* the block of totals was there, and fits */
     bool has_collections;
-    bool broke_off; /* the node failed, not the file: backup_rows.c */
+    bool broke_off;  /* the node failed, not the file: backup_rows.c */
+    bool is_unknown; /* the node's program does not serve such rows */
     char problem[BACKUP_PROBLEM_MAX];
 };
 
-/* Encrypted, if keys has one of the keyspace; it may be NULL. False: problem says why. */
-bool backup_writer_open(struct backup_writer *w, const char *dir, u64 group, u32 keyspace,
-                        u64 stamp, const struct backup_keys *keys);
+/* The file KIND-GROUP.rows. Encrypted, if keys has one of the keyspace; it may be NULL. False: problem says why. */
+bool backup_writer_open(struct backup_writer *w, const char *dir, const char *kind, u64 group,
+                        u32 keyspace, u64 stamp, const struct backup_keys *keys);
 /* Bytes of blocks as a node sends them, in any pieces; each block is checked before it is written.
  */
 bool backup_writer_take(struct backup_writer *w, str bytes);
+/* Instead of that, for rows that no node sends: each of them, and then the end. */
+struct backup_row;
+bool backup_writer_put(struct backup_writer *w, const struct backup_row *row);
+bool backup_writer_end(struct backup_writer *w);
 /* Durable, or not: problem. */
 bool backup_writer_close(struct backup_writer *w);
 void backup_writer_abandon(struct backup_writer *w);
@@ -78,8 +85,12 @@ enum {
     BACKUP_SET,
     BACKUP_ZSET,
     BACKUP_STREAM,
-    BACKUP_RING,    /* a row of an eventual keyspace, as its store has it: ring/restore.h */
-    BACKUP_REGISTER /* what one replica accepted: backup_rows.c makes strings of them */
+    BACKUP_RING,     /* a row of an eventual keyspace, as its store has it: ring/restore.h */
+    BACKUP_REGISTER, /* what one replica accepted: backup_rows.c makes strings of them */
+    BACKUP_LIBRARY,  /* this one and the rest have files of their own: a name, and a text */
+    BACKUP_SCRIPT,
+    BACKUP_USER,
+    BACKUP_ROLE
 };
 
 /* A collection's elements, or a part of them, each as some texts (borrowed from the row). */

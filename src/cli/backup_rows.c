@@ -1,11 +1,11 @@
 /* The rows of a group, from the node that cut it. Of registers each replica has what it accepted itself: a majority of them is read, and of each key
  * the latest is what the backup has, as a plain string. Nothing accepted by a majority is missing then, as all of them were held at one time. */
 #include "base/assert.h"
-#include "base/crc.h"
 #include "base/mem.h"
 #include "cli/backup_cut.h"
 #include "cli/backup_file.h"
 #include "cli/progress.h"
+#include "core/core.h"
 #include "paxos/paxos.h"
 
 #include <errno.h>
@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { ROWS_MS = 30000, BLOCK_BYTES = 256 * 1024 };
+enum { ROWS_MS = 30000 };
 
 struct taking {
     struct backup_cut *cut;
@@ -31,8 +31,8 @@ static bool take_piece(void *context, str piece)
     return false;
 }
 
-/* Those of one replica. */
-static bool take_replica(struct backup_cut *c, const struct backup_group *g, u32 node,
+/* Those of one replica: its keys, or its scripts. */
+static bool take_replica(struct backup_cut *c, const struct backup_group *g, u32 node, bool scripts,
                          const char *dir, struct progress *progress, struct backup_writer *out)
 {
     struct taking t = {.cut = c, .progress = progress};
@@ -45,11 +45,14 @@ static bool take_replica(struct backup_cut *c, const struct backup_group *g, u32
                              .context = &t};
     struct http_answer a;
 
-    snprintf(path, sizeof path, "/v1/groups/%lu/rows?stamp=%lu", g->id, c->stamp);
-    bool ok = backup_writer_open(&t.writer, dir, g->id, (u32)g->keyspace, c->stamp, c->keys);
+    snprintf(path, sizeof path, "/v1/groups/%lu/%s?stamp=%lu", g->id, scripts ? "scripts" : "rows",
+             c->stamp);
+    bool ok = backup_writer_open(&t.writer, dir, scripts ? "scripts" : "group", g->id,
+                                 (u32)g->keyspace, c->stamp, c->keys);
     if (ok) {
         http_ask(&q, &a);
         ok = a.status == 200 && a.whole;
+        t.writer.is_unknown = a.status == 404;
         snprintf(why, sizeof why, "%s",
                  a.status == 200 ? a.problem : "its node has no cut any more");
         http_answer_done(&a);
@@ -81,9 +84,7 @@ struct merge {
     struct member at[BACKUP_MEMBERS_MAX];
     u32 count;
     struct backup_writer *out;
-    struct buf key, rows; /* being compared; of a block that is not whole yet */
-    u32 row_count;
-    u64 all_rows, all_bytes;
+    struct buf key; /* being compared */
 };
 
 static bool step(struct merge *m, struct member *at)
@@ -103,40 +104,17 @@ static bool step(struct merge *m, struct member *at)
     return false;
 }
 
-static bool put_block(struct merge *m)
-{
-    u32 bytes = (u32)m->rows.len;
-    u8 head[12];
-
-    backup_cut_keep(m->cut);
-    put_u32(head, bytes);
-    put_u32(head + 4, m->row_count);
-    put_u32(head + 8, crc32c_more(crc32c(head, 8), buf_bytes(&m->rows), bytes));
-    m->all_rows += m->row_count;
-    m->all_bytes += bytes;
-    m->row_count = 0;
-    bool ok = backup_writer_take(m->out, str_from(head, sizeof head)) &&
-              backup_writer_take(m->out, buf_str(&m->rows));
-    buf_clear(&m->rows);
-    return ok;
-}
-
 /* Behind the ballot: is it there, and its text. */
 static bool put_register(struct merge *m, const struct member *at)
 {
     str text = str_from(at->row.value.at + 17, at->row.value.len - 17);
     str key = str_from(at->row.key.at + 8, at->row.key.len - 8);
 
+    backup_cut_keep(m->cut);
     if (!at->row.value.at[16]) return true;
-    buf_append_u8(&m->rows, BACKUP_STRING);
-    buf_append_u8(&m->rows, 0);
-    buf_append_u64(&m->rows, at->row.expire_us);
-    buf_append_u32(&m->rows, (u32)key.len);
-    buf_append_u32(&m->rows, (u32)text.len);
-    buf_append_str(&m->rows, key);
-    buf_append_str(&m->rows, text);
-    m->row_count++;
-    return m->rows.len < BLOCK_BYTES || put_block(m);
+    struct backup_row row = {
+        .type = BACKUP_STRING, .expire_us = at->row.expire_us, .key = key, .value = text};
+    return backup_writer_put(m->out, &row);
 }
 
 static const struct member *find_first(struct merge *m)
@@ -167,11 +145,7 @@ static bool merge_all(struct merge *m)
             if (m->at[i].has_row && str_equal(m->at[i].row.key, buf_str(&m->key)))
                 ok = step(m, &m->at[i]);
     }
-    if (ok && m->row_count) ok = put_block(m);
-    u64 rows = m->all_rows, bytes = m->all_bytes;
-    buf_append_u64(&m->rows, rows);
-    buf_append_u64(&m->rows, bytes);
-    return ok && put_block(m);
+    return ok && backup_writer_end(m->out);
 }
 
 /* Each replica's own, in a directory of its own until they are one. */
@@ -190,7 +164,7 @@ static bool take_members(struct merge *m, struct backup_cut *c, const struct bac
             return false;
         }
         m->count++;
-        if (!take_replica(c, g, g->at[i], at->dir, progress, m->out)) return false;
+        if (!take_replica(c, g, g->at[i], false, at->dir, progress, m->out)) return false;
         if (!backup_reader_open(&at->reader, at->dir, str_of(file), c->keys)) {
             snprintf(m->out->problem, sizeof m->out->problem, "%s", at->reader.problem);
             return false;
@@ -210,7 +184,6 @@ static void drop_members(struct merge *m, u64 group)
         rmdir(m->at[i].dir);
     }
     buf_done(&m->key);
-    buf_done(&m->rows);
     mem_free(m);
 }
 
@@ -222,7 +195,7 @@ static bool take_registers(struct backup_cut *c, const struct backup_group *g, c
     m->out = out;
     m->cut = c;
     bool ok = take_members(m, c, g, dir, progress) &&
-              backup_writer_open(out, dir, g->id, (u32)g->keyspace, c->stamp, c->keys);
+              backup_writer_open(out, dir, "group", g->id, (u32)g->keyspace, c->stamp, c->keys);
     if (ok && merge_all(m))
         ok = backup_writer_close(out);
     else if (ok) {
@@ -237,5 +210,41 @@ bool backup_take_rows(struct backup_cut *c, const struct backup_group *g, const 
                       struct progress *progress, struct backup_writer *out)
 {
     return g->majority ? take_registers(c, g, dir, progress, out)
-                       : take_replica(c, g, g->node, dir, progress, out);
+                       : take_replica(c, g, g->node, false, dir, progress, out);
+}
+
+bool backup_take_scripts(struct backup_cut *c, const struct backup_group *g, const char *dir,
+                         struct progress *progress, struct backup_writer *out)
+{
+    return take_replica(c, g, g->node, true, dir, progress, out);
+}
+
+bool backup_take_users(struct backup_cut *c, const char *dir, struct backup_writer *out)
+{
+    struct json j = {0};
+
+    *out = (struct backup_writer){0};
+    if (!backup_cut_ask(c, "/v1/backup/users", &j)) {
+        snprintf(out->problem, sizeof out->problem, "%s", c->problem);
+        out->is_unknown = c->status == 404;
+        out->broke_off = !c->is_final;
+        json_done(&j);
+        return false;
+    }
+    mode_t mask = umask(S_IRWXO);
+    umask(mask | S_IRWXO); /* the file has the hashes of passwords */
+    bool ok = backup_writer_open(out, dir, "users", CORE_GROUP, CORE_KEYSPACE_DEFAULT, c->stamp,
+                                 c->keys);
+    umask(mask);
+    u32 all = json_get(&j, 0, "users");
+    for (u32 u = json_each(&j, all, 0); u && ok; u = json_each(&j, all, u)) {
+        struct backup_row row = {.type = json_get_true(&j, u, "role") ? BACKUP_ROLE : BACKUP_USER,
+                                 .key = json_get_str(&j, u, "name"),
+                                 .value = json_get_str(&j, u, "rules")};
+        ok = backup_writer_put(out, &row);
+    }
+    json_done(&j);
+    if (ok && backup_writer_end(out)) return backup_writer_close(out);
+    backup_writer_abandon(out);
+    return false;
 }

@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "cli/dial.h"
+#include "cli/who.h"
 #include "wire/resp/resp.h"
 
 #include <errno.h>
@@ -325,15 +326,15 @@ void loader_close(struct loader *l)
 bool redis_ask(const struct http_place *redis, u64 db, const char *command, i64 *number,
                char *problem, size_t size)
 {
-    struct buf in = {0};
-    char text[128];
+    struct buf in = {0}, out = {0};
     struct line l;
-    int lines = 0;
     bool ok = false;
 
     if (!line_dial(&l, redis, DIAL_MS, problem, size)) return false;
-    int len = snprintf(text, sizeof text, "SELECT %lu\r\n%s\r\n", db, command);
-    ok = line_send(&l, text, (size_t)len) == len;
+    int lines = -(int)who_enter(&out); /* a cluster without users refuses AUTH, and serves */
+    buf_printf(&out, "SELECT %lu\r\n%s\r\n", db, command);
+    ok = line_send(&l, buf_bytes(&out), out.len) == (ssize_t)out.len;
+    buf_done(&out);
     while (ok && lines < 2) {
         const u8 *end = in.len ? memmem(buf_bytes(&in), in.len, "\r\n", 2) : NULL;
         if (!end) {
@@ -346,7 +347,7 @@ bool redis_ask(const struct http_place *redis, u64 db, const char *command, i64 
             continue;
         }
         str line = str_from(buf_bytes(&in), (size_t)(end - buf_bytes(&in)));
-        if (line.len && line.at[0] == '-') {
+        if (lines >= 0 && line.len && line.at[0] == '-') {
             snprintf(problem, size, "%s:%u answers %.*s", redis->host, redis->port, STR_ARG(line));
             ok = false;
         } else if (++lines == 2) {

@@ -42,6 +42,7 @@ static const struct { /* with a value */
     {"--master-key-file", "FILE", VERB_KEYS, offsetof(struct verb_call, master_key_file), "of encrypted backups, as a node's"},
     {"--master-key-command", "COMMAND", VERB_KEYS, offsetof(struct verb_call, master_key_command), "... or what this command says"},
     {"--keys", "FILE", VERB_KEYS, offsetof(struct verb_call, keys_file), "the keys of the keyspaces, which no backup has"},
+    {"--only", "PART", VERB_ONLY, offsetof(struct verb_call, only), "of the backup: keyspaces, users or settings"},
     {"--ledger", "ID", VERB_PROOF, offsetof(struct verb_call, ledger), "the ledger it has to be of, as its members print it"},
     {"--extends", "FILE", VERB_PROOF, offsetof(struct verb_call, extends_file), "an older proof, whose history this one has to go on with"},
 };
@@ -395,9 +396,15 @@ bool call_find_redis(struct verb_call *call, struct http_place *out)
     return false;
 }
 
+bool call_post_plain(struct verb_call *call, const char *path, str body)
+{
+    struct http_request q = {.method = "POST", .path = path, .body = body, .timeout_ms = POST_TIMEOUT_MS};
+
+    return ask(call, &q);
+}
+
 bool call_post(struct verb_call *call, const char *path, const char *more)
 {
-    struct http_request q = {.method = "POST", .path = path, .timeout_ms = POST_TIMEOUT_MS};
     struct buf body = {0};
     bool good = true;
 
@@ -409,8 +416,7 @@ bool call_post(struct verb_call *call, const char *path, const char *more)
     if (!good) {
         call->status = refuse(call, "a setting is name=value, together at most 350 bytes");
     } else {
-        q.body = buf_str(&body);
-        good = ask(call, &q);
+        good = call_post_plain(call, path, buf_str(&body));
     }
     buf_done(&body);
     return good;

@@ -20,6 +20,7 @@ enum verb_flags {
     VERB_KEYS = BIT(8), /* of encrypted backups: --keys and a master key */
     VERB_MINUS = BIT(9), /* words may begin with one '-', as -@all */
     VERB_PROOF = BIT(10), /* of ledgers: --ledger and --extends */
+    VERB_ONLY = BIT(11), /* --only */
 };
 
 struct verb_call {
@@ -30,7 +31,7 @@ struct verb_call {
     bool probe;
     bool json, yes, dry_run, force, accept_risk, accept_loss;
     const char *master_key_file, *master_key_command, *keys_file; /* NULL: not given */
-    const char *ledger, *extends_file;
+    const char *ledger, *extends_file, *only;
     const char *words[VERB_WORDS_MAX];
     u32 word_count;
     const char *rows[VERB_ROWS_MAX]; /* name=value */
@@ -68,6 +69,8 @@ bool call_post_here(struct verb_call *call, const char *path);
 bool call_find_redis(struct verb_call *call, struct http_place *out);
 /* POST with the call's rows and flags and `more` (encoded, may be empty). */
 bool call_post(struct verb_call *call, const char *path, const char *more);
+/* The same without the call's rows and flags. */
+bool call_post_plain(struct verb_call *call, const char *path, str body);
 int call_status(const struct verb_call *call);
 /* Says what went wrong: with --json as JSON, as a node's own refusals are. Gives 1. */
 int call_fail(const struct verb_call *call, const char *error, const char *format, ...) PRINTF_LIKE(3, 4);

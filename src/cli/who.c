@@ -118,6 +118,13 @@ bool who_read_secret(const char *prompt, char *out, size_t size)
     return read && out[0];
 }
 
+void who_become(const char *user, const char *password)
+{
+    snprintf(who_here.user, sizeof who_here.user, "%s", user);
+    snprintf(who_here.password, sizeof who_here.password, "%s", password);
+    who_here.has_password = true;
+}
+
 static const char *name_now(void)
 {
     return who_here.user[0] ? who_here.user : getenv("QUORATE_USER");

@@ -8,6 +8,8 @@
 int who_take(char **args, int count);
 /* The address without what says who; its rest is in the text itself, or in `room`. */
 const char *who_take_from(const char *address, char *room, size_t size);
+/* From now on the command is this user, whatever was named. */
+void who_become(const char *user, const char *password);
 /* The password, at a terminal, where a user was named without one. */
 void who_ask(void);
 /* A line without its end; what is typed at a terminal is not shown. */

@@ -108,6 +108,7 @@ enum core_conflict {
 };
 
 /* Their names, and values as people write them ("hash:8", "yes", "300"). */
+void core_settings_default(u64 cluster[CORE_CLUSTER_SETTINGS]);
 const char *core_setting_name(enum core_cluster_setting s);
 void core_setting_print(enum core_cluster_setting s, u64 value, struct buf *out);
 const char *core_keyspace_setting_name(enum core_keyspace_setting s);

@@ -109,7 +109,6 @@ void core_do_user_drop(struct core_call *call);
 
 /* ---- settings.c ---- */
 
-void core_settings_default(u64 cluster[CORE_CLUSTER_SETTINGS]);
 /* Put the command's rows over `values`; a row that does not fit refuses the call. */
 bool core_settings_take(struct core_call *call, u64 values[CORE_CLUSTER_SETTINGS]);
 bool core_keyspace_settings_take(struct core_call *call, u64 values[CORE_KEYSPACE_SETTINGS],

@@ -226,6 +226,9 @@ struct machine_ops {
      *   told   false, and nothing is appended: the state does not have this row */
     err (*backup_row)(const struct machine_backup *b, u32 keyspace, str key, str value, u64 *from,
                       struct buf *out, bool *told);
+    /* Optional. One of the machine's own rows (`rows`), if it is a script or a function library
+     * that a backup keeps. `told` as above. */
+    err (*backup_script)(str key, str value, struct buf *out, bool *told);
 };
 
 struct machine { /* first member of each kind */

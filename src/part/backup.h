@@ -56,3 +56,6 @@ void part_rows_keep(struct part_rows *r, u64 stamp);
  *   ERR_STALE   the cut has another stamp, or is not whole */
 MUST_USE err part_rows_next(struct part_rows *r, u64 stamp, struct buf *cursor, size_t bytes,
                             struct buf *out, u32 *rows, bool *last);
+/* The same for the scripts and function libraries of the cut (machine.h: backup_script). */
+MUST_USE err part_scripts_next(struct part_rows *r, u64 stamp, struct buf *cursor, size_t bytes,
+                               struct buf *out, u32 *rows, bool *last);

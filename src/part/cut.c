@@ -303,3 +303,28 @@ err part_rows_next(struct part_rows *r, u64 stamp, struct buf *cursor, size_t by
     }
     return e;
 }
+
+err part_scripts_next(struct part_rows *r, u64 stamp, struct buf *cursor, size_t bytes, struct buf *out,
+                      u32 *rows, bool *last)
+{
+    struct buf chunk = {0};
+
+    *rows = 0;
+    if (r->stamp != stamp) return ERR_STALE;
+    r->until = env_mono(r->env) + READ_PATIENCE;
+    err e = store_snapshot_chunk(r->snapshot, cursor, bytes, &chunk, last);
+    for (struct reader in = reader_of(buf_str(&chunk)); !e && reader_left(&in);) {
+        u32 key_len = reader_u32(&in), value_len = reader_u32(&in);
+        str key = reader_str(&in, key_len), value = reader_str(&in, value_len), sub;
+        bool told = false;
+        u8 kind;
+        if (!r->machine->backup_script || !store_snapshot_local(key, &kind, &sub) || kind > ROW_MACHINE) {
+            *last = true;
+            break;
+        }
+        if (kind == ROW_MACHINE) e = r->machine->backup_script(sub, value, out, &told);
+        *rows += told;
+    }
+    buf_done(&chunk);
+    return e;
+}

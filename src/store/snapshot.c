@@ -100,6 +100,14 @@ bool store_snapshot_key(str encoded, u32 *keyspace, str *key)
     return true;
 }
 
+bool store_snapshot_local(str encoded, u8 *kind, str *sub)
+{
+    if (encoded.len <= LOCAL_PREFIX_BYTES || encoded.at[0] != ZONE_LOCAL) return false;
+    *kind = encoded.at[LOCAL_PREFIX_BYTES];
+    *sub = str_from(encoded.at + LOCAL_PREFIX_BYTES + 1, encoded.len - LOCAL_PREFIX_BYTES - 1);
+    return true;
+}
+
 bool store_snapshot_is_page(str encoded) { return encoded.len && encoded.at[0] == ZONE_PAGE; }
 
 err store_snapshot_page(struct store_snapshot *sn, u32 keyspace, const struct store_life *life, u64 page, struct buf *out)

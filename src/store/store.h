@@ -232,6 +232,7 @@ MUST_USE err store_snapshot_chunk(struct store_snapshot *sn, struct buf *cursor,
 
 /* A key of such a chunk: a head row's, of which keyspace and user key; false: it is no head row's. */
 bool store_snapshot_key(str encoded, u32 *keyspace, str *key);
+bool store_snapshot_local(str encoded, u8 *kind, str *sub); /* these come before all others */
 bool store_snapshot_is_page(str encoded); /* behind it come pages alone */
 
 /* One page, appended to `out`; the snapshot must have it. */

@@ -8,6 +8,7 @@ import time
 
 from verbs import asked, done, has_map, led, make_keyspace, quorate, start
 import backup
+import backup_cluster
 import backup_faults
 import doors
 import encryption
@@ -469,6 +470,7 @@ CASES = [
     ("a damaged backup is noticed", backup.a_damaged_backup_is_noticed),
     ("a backup while nodes die is whole", backup.a_backup_while_nodes_die_is_whole),
     *backup_faults.CASES,
+    *backup_cluster.CASES,
     *users.CASES,
     ("a cluster is upgraded node by node under load", a_cluster_is_upgraded_node_by_node),
     *encryption.CASES,

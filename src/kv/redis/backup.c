@@ -3,6 +3,8 @@
 #include "kv/redis/backup.h"
 
 #include "kv/kv.h"
+#include "kv/redis/libraries.h"
+#include "kv/redis/scripts.h"
 #include "kv/redis/types.h"
 
 #define PIECE_BYTES (64 * 1024)
@@ -121,4 +123,24 @@ err kv_backup_row(const struct machine_backup *b, u32 keyspace, str key, str val
     }
     put_u32(buf_bytes(out) + start + 14, (u32)(out->len - value_at));
     return e;
+}
+
+err kv_backup_script(str key, str value, struct buf *out, bool *told)
+{
+    enum { ROW_LIBRARY = 9, ROW_SCRIPT = 10 }; /* docs/formats/backup.md */
+
+    *told = false;
+    if (!key.len || (key.at[0] != 'f' && key.at[0] != 's')) return OK;
+    err e = kv_script_row_check(key, value);
+    if (e) return e;
+    bool is_library = key.at[0] == 'f';
+    str text = is_library ? library_row_text(key, value) : kv_script_loaded_text(value);
+    *told = text.at != NULL;
+    if (!*told) return OK;
+    size_t start = out->len;
+    put_head(out, 0, &(struct kv_head){.type = is_library ? ROW_LIBRARY : ROW_SCRIPT},
+             str_from(key.at + 1, key.len - 1));
+    put_u32(buf_bytes(out) + start + 14, (u32)text.len);
+    buf_append_str(out, text);
+    return OK;
 }

@@ -26,6 +26,14 @@ static void read_row(str key, str value, struct library *out)
     out->text = reader_str(&rest.functions, reader_left(&rest.functions));
 }
 
+str library_row_text(str key, str value)
+{
+    struct library l;
+
+    read_row(key, value, &l);
+    return l.text;
+}
+
 err library_check(str value)
 {
     struct reader r = reader_of(value);

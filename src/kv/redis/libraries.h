@@ -9,6 +9,7 @@
 #include "script/script.h"
 
 err library_check(str value); /* of a row that was read */
+str library_row_text(str key, str value);
 
 struct library {
     str name, text; /* borrowed from the row */

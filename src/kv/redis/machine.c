@@ -501,6 +501,7 @@ static const struct machine_ops kv_ops = {
     .bytes = bytes,
     .backup_begin = backup_begin,
     .backup_row = kv_backup_row,
+    .backup_script = kv_backup_script,
 };
 
 struct machine *kv_machine_new(struct kv *kv)

@@ -29,6 +29,8 @@ static str text_of(str value)
 }
 static bool is_guest(str value) { return value.at[1] == 0; }
 
+str kv_script_loaded_text(str value) { return is_guest(value) ? (str){0} : text_of(value); }
+
 err kv_script_row_check(str key, str value)
 {
     if (key.len && key.at[0] == 'f') return library_check(value);

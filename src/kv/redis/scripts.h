@@ -27,6 +27,7 @@ void kv_script_refuse_writer(struct kv_call *c); /* asked to run with a command 
 /* ---- Bodies: scripts.c ---- */
 
 str kv_script_text(const struct kept *k, str digits); /* of its SHA-1; at NULL: it is not known */
+str kv_script_loaded_text(str value); /* of a row; at NULL: it came only with an EVAL */
 MUST_USE err kv_script_row_check(str key, str value); /* of a kept row that was read */
 
 bool kv_script_is_short(struct resp_writer *w, str text); /* else the error is written */

@@ -76,6 +76,7 @@ bool access_wants_login(struct access *a, struct principal *p);
 
 struct access_wish {
     bool is_role, drops;
+    bool is_restored; /* from a backup: the words may name keyspaces and roles that are gone */
     str name;
     const str *words; /* auth/rules.h; passwords only as hashes */
     u32 count;

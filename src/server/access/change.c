@@ -57,7 +57,7 @@ static const char *take_words(const struct core *map, struct auth_rules *r, stru
         if (has_secret(word)) return "a password comes as its hash: quorate user makes it";
         if (w->is_role && is_for_users(word)) return "this belongs to a user, not to a role";
         const char *problem = auth_rules_take(r, word);
-        if (!problem) problem = find_unknown(map, word);
+        if (!problem && !w->is_restored) problem = find_unknown(map, word);
         if (problem) return problem;
     }
     return NULL;

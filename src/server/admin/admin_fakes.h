@@ -128,6 +128,11 @@ void node_backup_state(struct node *n, backup_each_fn each, void *context)
 }
 void node_backup_keep(struct node *n, u64 stamp) { (void)n, (void)stamp; }
 void node_backup_end(struct node *n) { (void)n; }
+err node_backup_scripts(struct node *n, u64 group, u64 stamp, struct buf *cursor, size_t bytes,
+                        struct buf *out, u32 *rows, bool *last)
+{
+    return node_backup_rows(n, group, stamp, cursor, bytes, out, rows, last);
+}
 /* Three blocks of `rows_bytes`; a stamp of 13 breaks off in the second. */
 err node_backup_rows(struct node *n, u64 group, u64 stamp, struct buf *cursor, size_t bytes,
                      struct buf *out, u32 *rows, bool *last)

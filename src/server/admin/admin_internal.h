@@ -219,6 +219,7 @@ void admin_post_backup_hold(struct admin_request *r);
 void admin_post_backup_cut(struct admin_request *r);
 void admin_post_backup_end(struct admin_request *r);
 void admin_get_rows(struct admin_request *r);
+void admin_get_scripts(struct admin_request *r);
 /* The next block of the client's stream of rows, as a chunk. False: it broke off. */
 bool admin_rows_next(struct admin_client *c);
 bool admin_rows_ended(const struct admin_client *c);
@@ -226,6 +227,7 @@ void admin_rows_free(struct admin_client *c);
 
 /* users.c: users and roles */
 void admin_get_users(struct admin_request *r);
+void admin_get_backup_users(struct admin_request *r);
 void admin_get_user(struct admin_request *r);
 void admin_get_role(struct admin_request *r);
 

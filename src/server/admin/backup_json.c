@@ -118,7 +118,7 @@ struct admin_rows {
     u64 group, stamp;
     struct buf cursor;
     u64 rows, bytes; /* so far, of rows */
-    bool ended;
+    bool of_scripts, ended;
 };
 
 void admin_get_rows(struct admin_request *r)
@@ -138,6 +138,12 @@ void admin_get_rows(struct admin_request *r)
     rows->stamp = stamp;
     r->client->rows = rows;
     r->reply->type = "application/octet-stream";
+}
+
+void admin_get_scripts(struct admin_request *r)
+{
+    admin_get_rows(r);
+    if (r->client->rows) r->client->rows->of_scripts = true;
 }
 
 /* A block of the file: docs/formats/backup.md. The last one has no rows, and the totals. */
@@ -161,8 +167,8 @@ bool admin_rows_next(struct admin_client *c)
     u32 rows = 0;
     bool last;
 
-    err e = node_backup_rows(c->door->node, s->group, s->stamp, &s->cursor, BLOCK_BYTES, &block,
-                             &rows, &last);
+    err e = (s->of_scripts ? node_backup_scripts : node_backup_rows)(
+        c->door->node, s->group, s->stamp, &s->cursor, BLOCK_BYTES, &block, &rows, &last);
     if (!e && rows) put_block(&c->stream.out, rows, buf_str(&block));
     s->rows += rows;
     s->bytes += block.len;

@@ -1,5 +1,5 @@
-/* Users and roles as people read and write them: rules in the words of auth/rules.h. Hashes of passwords stay here; that
- * there is one is told. */
+/* Users and roles as people read and write them: rules in the words of auth/rules.h. Hashes of passwords leave for a backup
+ * alone; others are told that there is one. */
 #include "base/hex.h"
 #include "server/access/access.h"
 #include "server/admin/commands.h"
@@ -101,6 +101,27 @@ void admin_get_users(struct admin_request *r)
     buf_append_text(out, "]}\n");
 }
 
+void admin_get_backup_users(struct admin_request *r)
+{
+    const struct core *map = admin_map(r);
+    struct buf *out = &r->reply->body;
+    u32 count;
+
+    if (!map) return;
+    const struct core_user *const *all = core_users(map, &count);
+    r->reply->type = "application/json";
+    buf_append_text(out, "{\"users\":[");
+    for (u32 i = 0; i < count; i++) {
+        bool first = true;
+        buf_append_text(out, i ? ",{" : "{");
+        json_put_text(out, &first, "name", core_str(&all[i]->name));
+        json_put_bool(out, &first, "role", all[i]->is_role);
+        json_put_text(out, &first, "rules", all[i]->rules);
+        buf_append_u8(out, '}');
+    }
+    buf_append_text(out, "]}\n");
+}
+
 static void get_one(struct admin_request *r, bool is_role)
 {
     const struct core *map = admin_map(r);
@@ -135,6 +156,7 @@ static bool make(struct admin_request *r, const struct core *map, struct core_co
     struct access_wish wish = {
         .is_role = is_role, .drops = drops, .name = name_of(r), .words = words};
 
+    wish.is_restored = !drops && str_equal(admin_param(r->params, "restore"), STR("1"));
     for (u32 i = 0; i < r->params->count && !drops; i++) {
         struct admin_param *p = &r->params->rows[i];
         if (!str_equal(p->name, STR("word"))) continue;

@@ -107,14 +107,30 @@ void node_backup_end(struct node *n)
     parts_drop_rows(n->host.parts);
 }
 
+static struct part_rows *rows_of(struct node *n, u64 group)
+{
+    struct partition *h = parts_find(n->host.parts, group);
+    struct part_rows *r = h && h->part ? part_cut_rows(h->part) : NULL;
+
+    return r ? r : parts_rows_left(n->host.parts, group);
+}
+
+static err check_read(struct node *n, err e)
+{
+    if (e && e != ERR_STALE) self_fail(&n->self, "a backup met rows that cannot be read", e); /* as any reader of them */
+    return e;
+}
+
 err node_backup_rows(struct node *n, u64 group, u64 stamp, struct buf *cursor, size_t bytes,
                      struct buf *out, u32 *rows, bool *last)
 {
-    struct partition *h = parts_find(n->host.parts, group);
+    struct part_rows *r = rows_of(n, group);
+    return r ? check_read(n, part_rows_next(r, stamp, cursor, bytes, out, rows, last)) : ERR_STALE;
+}
 
-    struct part_rows *r = h && h->part ? part_cut_rows(h->part) : NULL;
-    if (!r) r = parts_rows_left(n->host.parts, group);
-    err e = r ? part_rows_next(r, stamp, cursor, bytes, out, rows, last) : ERR_STALE;
-    if (e && e != ERR_STALE) self_fail(&n->self, "a backup met rows that cannot be read", e); /* as any reader of them */
-    return e;
+err node_backup_scripts(struct node *n, u64 group, u64 stamp, struct buf *cursor, size_t bytes,
+                        struct buf *out, u32 *rows, bool *last)
+{
+    struct part_rows *r = rows_of(n, group);
+    return r ? check_read(n, part_scripts_next(r, stamp, cursor, bytes, out, rows, last)) : ERR_STALE;
 }

@@ -32,3 +32,6 @@ void node_backup_end(struct node *n);
  * such cut. */
 MUST_USE err node_backup_rows(struct node *n, u64 group, u64 stamp, struct buf *cursor,
                               size_t bytes, struct buf *out, u32 *rows, bool *last);
+/* The same for the group's scripts and function libraries. */
+MUST_USE err node_backup_scripts(struct node *n, u64 group, u64 stamp, struct buf *cursor,
+                                 size_t bytes, struct buf *out, u32 *rows, bool *last);
