@@ -25,6 +25,7 @@
 #define CORE_KEYSPACES_MAX  1000
 #define CORE_NODE_ANY       UINT32_MAX /* of a pin that is to be none, where 0 says: as before */
 #define CORE_PARTS_MAX      100000
+#define CORE_PART_IDS_END   131072 /* ids are never reused, and a store has room for those below */
 #define CORE_HASH_PARTS_MAX 4096 /* of one keyspace, at its creation */
 #define CORE_VOTERS_MAX     7
 #define CORE_MEMBERS_MAX    8 /* and the replica that is being added */

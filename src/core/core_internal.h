@@ -161,6 +161,7 @@ struct core_member *core_part_add(struct core *c, struct core_part *p, const str
                                   enum core_role role);
 void core_part_remove(struct core *c, struct core_part *p, u32 replica);
 void core_op_clear(struct core_part *p);
+bool core_check_part_ids(struct core_call *call, u64 count); /* false: too few left, refused */
 bool core_move_hangs(
     const struct core *c,
     const struct core_part *p); /* nobody is left who could end it: it is to be undone */

@@ -152,6 +152,19 @@ static bool replicas_are_good(struct core_call *call, const u64 settings[CORE_KE
     return call->status == CORE_OK;
 }
 
+/* Programs of level 2 accept the command, so below level 3 this one does too. */
+bool core_check_part_ids(struct core_call *call, u64 count)
+{
+    const struct core *c = call->core;
+
+    if (c->cluster.version < 3 || c->cluster.next_part + count <= CORE_PART_IDS_END) return true;
+    core_refuse(call, CORE_LIMIT,
+                "a cluster creates at most %d partitions in its life (limit=cluster.group-ids), "
+                "and this one has created %llu: restore a backup into a new cluster",
+                CORE_PART_IDS_END - 1, (unsigned long long)c->cluster.next_part - 1);
+    return false;
+}
+
 void core_do_ks_create(struct core_call *call)
 {
     struct core *c = call->core;
@@ -187,6 +200,7 @@ void core_do_ks_create(struct core_call *call)
             CORE_KEYSPACES_MAX, CORE_PARTS_MAX, c->keyspace_count, c->part_count);
         return;
     }
+    if (!core_check_part_ids(call, parts)) return;
     if (!consistency_fits(call, settings) || !replicas_are_good(call, settings)) return;
     struct core_keyspace *k = core_make_keyspace(call, name, settings);
     buf_append_u32(&call->result, k->id);

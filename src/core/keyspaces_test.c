@@ -270,7 +270,30 @@ TEST(keyspaces, tell_the_name_of_their_lock_as_it_was_given)
     buf_done(&text);
 }
 
-TEST_MAIN(RUN(keyspaces, tell_the_name_of_their_lock_as_it_was_given),
+TEST(keyspaces, and_splits_are_refused_when_partition_ids_run_out)
+{
+    struct core_fixture f;
+
+    fixture_init(&f);
+    found(&f, 3);
+    f.core->cluster.version = 3;
+    f.core->cluster.next_part = CORE_PART_IDS_END - 2;
+    CHECK_EQ(DO(&f, .op = CORE_KS_CREATE, .name = STR("a"), .row_count = 1,
+                .rows = {{STR("partitions"), STR("hash:3")}}),
+             CORE_LIMIT);
+    CHECK(says(&f, "limit=cluster.group-ids"));
+    create(&f, "b", "hash:2", "3");
+    u64 last = CORE_PART_IDS_END - 1;
+    struct core_command split = {.op = CORE_PART_BEGIN, .kind = CORE_OP_SPLIT, .part = last,
+                                 .epoch = part_epoch(&f, last), .slot = 9000};
+    CHECK_EQ(fixture_do(&f, &split), CORE_LIMIT);
+    f.core->cluster.version = 2; /* replicas of the older program apply the same log */
+    CHECK_EQ(fixture_do(&f, &split), CORE_OK);
+    fixture_done(&f);
+}
+
+TEST_MAIN(RUN(keyspaces, and_splits_are_refused_when_partition_ids_run_out),
+          RUN(keyspaces, tell_the_name_of_their_lock_as_it_was_given),
           RUN(keyspaces, have_one_key_until_it_is_dropped),
           RUN(keyspaces, hash_partitions_tile_the_slots_and_spread),
           RUN(keyspaces, racks_are_told_apart),

@@ -133,7 +133,7 @@ static void begin_split(struct core_call *call, struct core_part *p)
         core_refuse(call, CORE_LIMIT, "a cluster has at most %d partitions", CORE_PARTS_MAX);
     else if (call->cmd->node != CORE_NODE_ANY)
         core_check_pin(call, call->cmd->node);
-    if (call->status) return;
+    if (call->status || !core_check_part_ids(call, 1)) return;
     u64 other = c->cluster.next_part++;
     begin(call, p,
           (struct core_op){.kind = CORE_OP_SPLIT,

@@ -65,6 +65,7 @@ static u32 shape_keyspace(struct planner *p, const struct core_keyspace *k, u32 
         if (!is_quiet(s)) continue;
         if (is_too_large(p, s)) {
             if (!middle_is_inside(s) || p->part_count >= CORE_PARTS_MAX) continue;
+            if (p->core->cluster.next_part >= CORE_PART_IDS_END) continue;
             struct core_plan_step *step = plan_add(
                 p, s, CORE_PLAN_SPLIT, CORE_WHY_SIZE,
                 "partition %llu has %llu MiB and %llu requests/s, over split-bytes or split-load: "

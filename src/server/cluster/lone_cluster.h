@@ -54,6 +54,11 @@ static inline void lone_begin_move(u32 to, u32 out)
     lone_step(CORE_PART_STEP, CORE_STEP_SWAP);
 }
 
+static inline void lone_use_up_partition_ids(void)
+{
+    ((struct core_cluster *)(uintptr_t)core_cluster(lone_map.core))->next_part = CORE_PART_IDS_END;
+}
+
 static inline void lone_join_node_4(void)
 {
     LONE_DO(.op = CORE_NODE_JOIN, .nodes = {lone_node(4)});
@@ -112,6 +117,7 @@ bool host_clock_is_wrong(const struct replica_host *h) { return (void)h, false; 
 bool host_is_blank(const struct replica_host *h) { return (void)h, false; }
 void host_place_of(u64 part, u32 *first, u32 *count)
 {
+    assert(part < PARTITIONS_MAX);
     *first = (u32)part;
     *count = 1;
 }

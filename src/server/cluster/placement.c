@@ -109,6 +109,21 @@ static u8 machine_of(const struct cluster *c, const struct core_part *p)
                                    : REPLICA_RING;
 }
 
+/* Below level 3 the map may name a partition for whose rows the store has no block of ids. */
+static bool has_block(struct cluster *c, const struct core_part *p)
+{
+    _Static_assert(CORE_PART_IDS_END <= PARTITIONS_MAX, "each id that is given out has a block");
+
+    if (p->id < CORE_PART_IDS_END) return true;
+    if (p->keyspace > c->placement.keyspace_without_ids)
+        env_log(c->env, LOG_ERROR,
+                "keyspace %u cannot run, as the cluster has used up its partition ids "
+                "(limit=cluster.group-ids): drop it",
+                p->keyspace);
+    c->placement.keyspace_without_ids = (u32)u64_max(c->placement.keyspace_without_ids, p->keyspace);
+    return false;
+}
+
 void placement_note_replica(struct cluster *c, const struct core_part *p,
                             const struct core_member *m)
 {
@@ -118,6 +133,7 @@ void placement_note_replica(struct cluster *c, const struct core_part *p,
     struct raft_config founders = {0};
     struct buf encoded = {0};
 
+    if (!has_block(c, p)) return;
     host_place_of(p->id, &row.keyspace_first, &row.keyspace_count);
     if (p->id == PART_CORE) row.machine = REPLICA_CORE;
     if (is_ring) row.machine = machine_of(c, p);

@@ -331,7 +331,21 @@ TEST(placement, a_node_that_was_removed_stops)
     lone_close();
 }
 
-TEST_MAIN(RUN(placement, a_founder_begins_with_the_members_as_founded),
+TEST(placement, a_partition_beyond_the_last_id_is_not_started)
+{
+    struct cluster *c = lone_open();
+
+    lone_use_up_partition_ids();
+    LONE_DO(.op = CORE_KS_CREATE, .name = STR("late"));
+    CHECK(core_part(lone_map.core, CORE_PART_IDS_END));
+    placement_turn(c);
+    CHECK(started(ORDERS));
+    CHECK(!started(CORE_PART_IDS_END));
+    lone_close();
+}
+
+TEST_MAIN(RUN(placement, a_partition_beyond_the_last_id_is_not_started),
+          RUN(placement, a_founder_begins_with_the_members_as_founded),
           RUN(placement, a_founder_that_comes_late_begins_with_the_members_as_founded),
           RUN(placement, the_catalog_says_which_replicas_have_run),
           RUN(placement, a_replica_of_another_disk_is_not_started), RUN(placement, an_older_map_is_not_carried_out),

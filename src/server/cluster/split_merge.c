@@ -72,7 +72,7 @@ void carry_split(struct cluster *c, const struct core_part *map, struct part *p)
     if (!r) return;
     if (span_ends_at(part_span(p), map->op.slot, map->op.key)) {
         tell_done(c, map);
-    } else if (r->gives_up) {
+    } else if (r->gives_up || map->op.other >= CORE_PART_IDS_END) {
         tell_core(c, map, CORE_PART_STEP, CORE_STEP_NONE);
     } else if (begin_asking(c, r, ASK_SPLIT, &to)) {
         struct part_split s = {.child = map->op.other, .slot = map->op.slot, .key = map->op.key};

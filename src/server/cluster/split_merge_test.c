@@ -190,7 +190,21 @@ TEST(reshape, a_merge_that_is_in_the_log_is_carried_to_its_end)
     lone_close();
 }
 
-TEST_MAIN(RUN(reshape, a_frozen_right_is_merged), RUN(reshape, a_right_that_does_not_come_to_its_end_is_let_go),
+TEST(reshape, a_split_beyond_the_last_id_is_given_up)
+{
+    struct cluster *c = lone_open();
+
+    lone_use_up_partition_ids();
+    LONE_DO(.op = CORE_PART_BEGIN, .kind = CORE_OP_SPLIT, .part = ORDERS, .epoch = left()->epoch, .slot = 100);
+    carry_split(c, left(), (struct part *)(void *)&parts);
+    CHECK_EQ(lone.proposed_count, 1);
+    CHECK_EQ(lone.proposed[0].op, CORE_PART_STEP);
+    CHECK_EQ(lone.proposed[0].step, CORE_STEP_NONE);
+    lone_close();
+}
+
+TEST_MAIN(RUN(reshape, a_split_beyond_the_last_id_is_given_up),
+          RUN(reshape, a_frozen_right_is_merged), RUN(reshape, a_right_that_does_not_come_to_its_end_is_let_go),
           RUN(reshape, a_new_leader_is_given_time_to_hear_of_all),
           RUN(reshape, a_replica_that_stays_silent_ends_the_merge),
           RUN(reshape, a_right_is_let_go_only_when_the_left_has_said_so),

@@ -94,6 +94,8 @@ static void see_map(const struct node *n, struct limits_now *out)
     set(out, LIMIT_CLUSTER_NODES, CORE_NODES_MAX, nodes, 0);
     set(out, LIMIT_CLUSTER_KEYSPACES, CORE_KEYSPACES_MAX, keyspaces, 0);
     set(out, LIMIT_CLUSTER_GROUPS, CORE_PARTS_MAX, parts, 0);
+    const struct core_cluster *cluster = map ? core_cluster(map) : NULL;
+    set(out, LIMIT_CLUSTER_GROUP_IDS, CORE_PART_IDS_END - 1, cluster ? cluster->next_part - 1 : 0, 0);
     out->at[LIMIT_GROUP_REPLICAS].value = CORE_MEMBERS_MAX;
 }
 

@@ -182,6 +182,9 @@ const struct limit_row limit_rows[LIMIT_COUNT] = {
                                  "keyspaces; making one more is refused"},
     [LIMIT_CLUSTER_GROUPS] = {"cluster.groups", "groups", CORE, FIXED,
                               "partitions of all keyspaces; a split or a keyspace more is refused"},
+    [LIMIT_CLUSTER_GROUP_IDS] =
+        {"cluster.group-ids", "groups", CORE, FIXED,
+         "partitions ever created, dropped ones included; a split or a keyspace more is refused"},
     [LIMIT_GROUP_REPLICAS] = {"group.replicas", "replicas", CORE, FIXED,
                               "replicas of one partition, with the one that is being added"},
 };
