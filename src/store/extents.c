@@ -214,7 +214,10 @@ static bool is_within(const struct store_extents *part, const struct store_exten
 void extents_subtract(struct store_extents *x, struct kvs_range gone)
 {
     struct store_extents left = {.generation = x->generation};
+    bool meets = false;
 
+    for (u32 i = 0; i < x->count && !meets; i++) meets = ranges_overlap(x->at[i].range, gone);
+    if (!meets) return;
     for (u32 i = 0; i < x->count; i++) {
         struct kvs_range r = x->at[i].range;
         bool is_rest = x->at[i].is_rest;

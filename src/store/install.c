@@ -11,13 +11,40 @@ err store_install_new(struct store *s, struct store_install **out)
     return OK;
 }
 
+/* What the install deletes: the store's rows, those that come, and the local rows of its victims. */
+static void add_replaced(const struct store_install *in, const struct store_extents *wanted,
+                         struct store_extents *ranges)
+{
+    struct kvs_range local;
+    struct buf b = {0};
+
+    extents_to_replace(in->store, wanted, in->victims, ranges);
+    local_range_put(&b, in->store->options.part, &local);
+    extents_add(ranges, local.lower, local.upper, false);
+    for (u32 i = 0; i < in->victims->count; i++) {
+        buf_clear(&b);
+        local_range_put(&b, in->victims->part[i], &local);
+        extents_add(ranges, local.lower, local.upper, false);
+    }
+    extents_add_pages(ranges);
+    buf_done(&b);
+}
+
+static err stage_over(struct kvs *kvs, struct store_extents *ranges, struct kvs_stage **out)
+{
+    store_extents_sort(ranges);
+    struct kvs_range *all = mem_zalloc_array(ranges->count, sizeof *all);
+    for (u32 i = 0; i < ranges->count; i++) all[i] = ranges->at[i].range;
+    err e = kvs->ops->stage_new(kvs, all, ranges->count, out);
+    mem_free(all);
+    return e;
+}
+
 /* The first row says which rows there are: that of the extents, if this store was ever cut. */
 static err begin(struct store_install *in, str key, str value)
 {
     struct store *s = in->store;
     struct store_extents wanted = {0}, ranges = {0};
-    struct kvs_range local;
-    struct buf b = {0};
     err e = OK;
 
     if (local_key_is_of(key, s->options.part) && key.at[LOCAL_PREFIX_BYTES] == LOCAL_EXTENTS) {
@@ -31,22 +58,9 @@ static err begin(struct store_install *in, str key, str value)
     }
     e = extents_claim(s, &wanted, in->victims);
     if (!e) {
-        extents_to_replace(s, &wanted, in->victims, &ranges);
-        local_range_put(&b, s->options.part, &local);
-        extents_add(&ranges, local.lower, local.upper, false);
-        for (u32 i = 0; i < in->victims->count; i++) {
-            buf_clear(&b);
-            local_range_put(&b, in->victims->part[i], &local);
-            extents_add(&ranges, local.lower, local.upper, false);
-        }
-        extents_add_pages(&ranges);
-        store_extents_sort(&ranges);
-        struct kvs_range *all = mem_zalloc_array(ranges.count, sizeof *all);
-        for (u32 i = 0; i < ranges.count; i++) all[i] = ranges.at[i].range;
-        e = s->kvs->ops->stage_new(s->kvs, all, ranges.count, &in->stage);
-        mem_free(all);
+        add_replaced(in, &wanted, &ranges);
+        e = stage_over(s->kvs, &ranges, &in->stage);
     }
-    buf_done(&b);
     extents_done(&wanted);
     extents_done(&ranges);
     return e;
@@ -96,8 +110,38 @@ static void run_install(struct env_job *job)
     struct store_install *in = CONTAINER_OF(job, struct store_install, job);
     struct kvs_stage *stage = in->stage;
     in->stage = NULL; /* the commit frees it */
-    if (stage && in->erases && in->store->kvs->ops->stage_hurry) in->store->kvs->ops->stage_hurry(stage);
     job->result = stage ? in->store->kvs->ops->stage_commit(stage) : in->begun;
+}
+
+/* One write for all that were gathered: checkpoints wait in the same queue. */
+static void run_erase(struct env_job *job)
+{
+    struct kvs *kvs = CONTAINER_OF(job, struct store_install, job)->store->kvs;
+    struct store_extents all = {0};
+    struct kvs_stage *stage;
+
+    for (struct env_job *j = job; j; j = j->with) {
+        const struct store_extents *x = CONTAINER_OF(j, struct store_install, job)->erased;
+        for (u32 i = 0; i < x->count; i++)
+            extents_add(&all, x->at[i].range.lower, x->at[i].range.upper, false);
+    }
+    err e = stage_over(kvs, &all, &stage);
+    if (!e && kvs->ops->stage_hurry) kvs->ops->stage_hurry(stage);
+    if (!e) e = kvs->ops->stage_commit(stage);
+    for (struct env_job *j = job; j; j = j->with) j->result = e;
+    extents_done(&all);
+}
+
+void store_install_prepare_erase(struct store_install *in)
+{
+    assert(!in->store->running);
+    assert(!in->store->installing);
+    assert(!in->stage);
+    in->erased = mem_zalloc(sizeof *in->erased);
+    add_replaced(in, &(struct store_extents){0}, in->erased);
+    in->store->installing = true;
+    in->job.run = run_erase;
+    in->job.gathers = true;
 }
 
 void store_install_prepare(struct store_install *in)
@@ -133,6 +177,8 @@ static void install_free(struct store_install *in)
     buf_done(&in->last_key);
     if (in->extents) extents_done(in->extents);
     mem_free(in->extents);
+    if (in->erased) extents_done(in->erased);
+    mem_free(in->erased);
     mem_free(in->victims);
     mem_free(in);
 }

@@ -196,7 +196,51 @@ TEST(install, stores_on_one_kvs_leave_each_other_alone)
     done(&b);
 }
 
-TEST_MAIN(RUN(install, an_install_replaces_everything_and_only_at_its_end),
+TEST(install, stores_that_are_erased_together_take_one_write)
+{
+    struct fixture f = fixture(MIB);
+    struct store *stores[3];
+    struct store_install *in[2];
+    struct buf key = {0}, marker = {0};
+    bool found;
+
+    for (u32 i = 0; i < 3; i++) {
+        struct store_options o = {.part = PART + 1 + i, .memory_bytes_max = MIB,
+                                  .keyspace_first = 100 * (i + 1), .keyspace_count = 100};
+        stores[i] = store_new(f.kvs, &o);
+        store_put(stores[i], o.keyspace_first, STR("k"), STR("v"), (str){0});
+        buf_clear(&key);
+        store_local_key(o.part, STORE_LOCAL_MARKER, (str){0}, &key);
+        struct store_checkpoint *c =
+            store_freeze(stores[i], &(struct kvs_row){.key = buf_str(&key), .value = STR("m")}, 1);
+        c->job.run(&c->job);
+        CHECK_OK(store_checkpoint_done(c));
+    }
+    for (u32 i = 0; i < 2; i++) {
+        CHECK_OK(store_install_new(stores[2 * i], &in[i]));
+        store_install_prepare_erase(in[i]);
+        CHECK(in[i]->job.gathers);
+    }
+    u64 version = f.kvs->ops->version(f.kvs);
+    in[1]->job.with = &in[0]->job;
+    in[1]->job.run(&in[1]->job);
+    CHECK_EQ(f.kvs->ops->version(f.kvs), version + 1);
+    for (u32 i = 0; i < 2; i++) CHECK_OK(store_install_done(in[i]));
+    for (u32 i = 0; i < 3; i++) {
+        str value;
+        CHECK_OK(store_local_get(stores[i], STORE_LOCAL_MARKER, (str){0}, &marker, &found));
+        CHECK_EQ(found, i == 1);
+        CHECK_OK(store_get(stores[i], 100 * (i + 1), STR("k"), &value, &found));
+        CHECK_EQ(found, i == 1);
+        store_free(stores[i]);
+    }
+    buf_done(&key);
+    buf_done(&marker);
+    done(&f);
+}
+
+TEST_MAIN(RUN(install, stores_that_are_erased_together_take_one_write),
+          RUN(install, an_install_replaces_everything_and_only_at_its_end),
           RUN(install, stores_on_one_kvs_leave_each_other_alone),
           RUN(install, an_install_aborted_leaves_the_old_rows),
           RUN(install, a_chunk_that_is_no_chunk_is_refused),

@@ -249,7 +249,7 @@ struct store_install {
     struct store_extents *extents;  /* of the snapshot; NULL: the whole block */
     struct store_victims *victims;
     err begun;
-    bool erases; /* set by who deletes a store for good: no crash brings its rows back into use */
+    struct store_extents *erased;   /* store_install_prepare_erase: the ranges to delete */
     struct buf last_key;
 };
 MUST_USE err store_install_new(struct store *s, struct store_install **out);
@@ -264,6 +264,8 @@ struct store_victims {
     u32 count;
 };
 const struct store_victims *store_install_victims(const struct store_install *in);
+/* In place of chunks and store_install_prepare: the job deletes the store for good, so no crash may bring its rows back into use. */
+void store_install_prepare_erase(struct store_install *in);
 bool store_install_may_commit(const struct store_install *in); /* ask just before store_install_prepare */
 void store_install_prepare(struct store_install *in);                  /* then submit in->job */
 MUST_USE err store_install_done(struct store_install *in);             /* frees */

@@ -81,6 +81,7 @@ struct cluster {
         u32 birth_count, birth_cap;
         nanos look_again_at;
         bool has_noted;      /* replicas are in the catalog that do not run yet */
+        bool has_noted_to_retire;
         bool starts_unsaved; /* replicas were started and the catalog does not say so yet */
         u64 started_lsn;
         nanos save_at, save_again_at; /* the latter: there was no space */
@@ -181,7 +182,8 @@ bool placement_save_catalog(
 /* placement_gone.c */
 void placement_look_again(struct cluster *c, nanos at);
 u32 placement_keyspace_of(const struct replica_row *row);
-void placement_retire(struct cluster *c, struct partition *h);
+void placement_retire(struct cluster *c, struct partition *h); /* notes it for the next function */
+void placement_retire_noted(struct cluster *c);
 void placement_forget_erased(struct cluster *c);
 void placement_forget_gone(struct cluster *c, const struct core *map);
 

@@ -371,6 +371,7 @@ static void carry_out_map(struct cluster *c, const struct core *map)
     if (is_saved(c, e, "the list of members cannot be written")) keep_epoch(c, map);
     for (u32 i = 0; i < count; i++) carry_out_part(c, parts[i]);
     placement_forget_gone(c, map);
+    placement_retire_noted(c);
     start_noted(c);
     carry_out_settings(c, map);
 }

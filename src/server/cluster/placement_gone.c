@@ -30,11 +30,26 @@ void placement_retire(struct cluster *c, struct partition *h)
         row->deleting = !MUTANT(deletion_not_noted);
         c->replicas->dirty = true;
     }
-    if (!placement_save_catalog(c)) return;
-    env_log(c->env, LOG_INFO, "partition %llu: replica %u is no member any more and is deleted",
-            (unsigned long long)h->id, row ? row->replica : 0);
-    if (h->id == PART_CORE) map_keep(c->map);
-    parts_retire(c->parts, h);
+    h->is_noted_to_retire = c->placement.has_noted_to_retire = true;
+}
+
+/* The catalog names a deletion before it begins. One write serves all: a drop may have thousands. */
+void placement_retire_noted(struct cluster *c)
+{
+    if (!c->placement.has_noted_to_retire) return;
+    c->placement.has_noted_to_retire = false;
+    bool is_saved = placement_save_catalog(c); /* if not, a later pass notes them again */
+    for (u32 i = 0; i < parts_count(c->parts); i++) {
+        struct partition *h = parts_at(c->parts, i);
+        if (!h->is_noted_to_retire) continue;
+        h->is_noted_to_retire = false;
+        if (!is_saved) continue;
+        const struct replica_row *row = replicas_find(c->replicas, h->id);
+        env_log(c->env, LOG_INFO, "partition %llu: replica %u is no member any more and is deleted",
+                (unsigned long long)h->id, row ? row->replica : 0);
+        if (h->id == PART_CORE) map_keep(c->map);
+        parts_retire(c->parts, h);
+    }
 }
 
 void placement_forget_erased(struct cluster *c)
@@ -52,6 +67,18 @@ void placement_forget_erased(struct cluster *c)
 }
 
 /* ---- partitions that are gone ---- */
+
+/* The lowest id of an upper half of a split that is under way; UINT64_MAX: there is none. */
+static u64 first_child_of_split(const struct core *map)
+{
+    u32 count;
+    const struct core_part *const *parts = core_parts(map, &count);
+    u64 first = UINT64_MAX;
+
+    for (u32 i = 0; i < count; i++)
+        if (parts[i]->op.kind == CORE_OP_SPLIT) first = u64_min(first, parts[i]->op.other);
+    return first;
+}
 
 /* The upper half of a split has its number before it is in the map. */
 static bool is_child_of_split(const struct core *map, u64 id)
@@ -130,16 +157,18 @@ err cluster_forget_ledger(struct cluster *c, u64 part)
     if ((!is_known && !MUTANT(ledger_forgotten_by_old_map)) || core_part(map, part))
         return ERR_STALE;
     placement_retire(c, h);
+    placement_retire_noted(c);
     return OK;
 }
 
 void placement_forget_gone(struct cluster *c, const struct core *map)
 {
-    u64 next = core_cluster(map)->next_part;
+    u64 next = core_cluster(map)->next_part, first_child = first_child_of_split(map);
 
     for (u32 i = 0; i < parts_count(c->parts); i++) {
         struct partition *h = parts_at(c->parts, i);
-        if (h->id >= next || core_part(map, h->id) || is_child_of_split(map, h->id)) continue;
+        if (h->id >= next || core_part(map, h->id)) continue;
+        if (h->id >= first_child && is_child_of_split(map, h->id)) continue;
         if (h->part && (is_kept(c, h) || was_merged_away(c, map, h))) {
             continue;
         } else if (h->part) {

@@ -344,7 +344,28 @@ TEST(placement, a_partition_beyond_the_last_id_is_not_started)
     lone_close();
 }
 
-TEST_MAIN(RUN(placement, a_partition_beyond_the_last_id_is_not_started),
+TEST(placement, a_dropped_keyspace_costs_one_write_of_the_catalog)
+{
+    struct cluster *c = lone_open();
+    u32 retiring = 0;
+
+    LONE_DO(.op = CORE_KS_CREATE, .name = STR("wide"), .row_count = 1,
+            .rows = {{STR("partitions"), STR("hash:8")}});
+    placement_turn(c);
+    host_what_was_started();
+    later(c);
+    u32 saves = lone.saves;
+    LONE_DO(.op = CORE_KS_DROP, .keyspace = core_keyspace_named(lone_map.core, STR("wide"))->id,
+            .name = STR("wide"));
+    later(c);
+    for (u32 i = 0; i < lone.partition_count; i++) retiring += lone.partitions[i].retiring;
+    CHECK_EQ(retiring, 8);
+    CHECK_EQ(lone.saves, saves + 1);
+    lone_close();
+}
+
+TEST_MAIN(RUN(placement, a_dropped_keyspace_costs_one_write_of_the_catalog),
+          RUN(placement, a_partition_beyond_the_last_id_is_not_started),
           RUN(placement, a_founder_begins_with_the_members_as_founded),
           RUN(placement, a_founder_that_comes_late_begins_with_the_members_as_founded),
           RUN(placement, the_catalog_says_which_replicas_have_run),

@@ -47,6 +47,7 @@ struct partition {
 
     /* On its way out: retire.c, and placement.c for gone_at. */
     nanos gone_at;       /* since then the map does not name it; 0: it does */
+    bool is_noted_to_retire; /* within one pass over the map, until the catalog is saved */
     bool retiring;       /* its replica is no member any more */
     bool was_merged;     /* its neighbour has taken it in: it has no rows of its own */
     bool erased;         /* the replica that was here is gone, with its rows */

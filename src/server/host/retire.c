@@ -71,8 +71,7 @@ void retire_erase(struct parts *ps, struct partition *h)
         return;
     }
     h->erase = in;
-    in->erases = true;
-    store_install_prepare(in);
+    store_install_prepare_erase(in);
     in->job.owner = h;
     env_job_submit(ps->env, &in->job);
 }
