@@ -175,7 +175,7 @@ static void boot_push(struct part *p, struct boot_log *b, const struct wal_repla
         .data = r->payload.len ? rcbuf_from(r->payload) : NULL,
     };
     b->bytes += r->payload.len;
-    while (b->count > 1 && b->bytes > p->options.log_bytes_keep &&
+    while (b->count > 1 && b->bytes > checkpoint_keep_bytes(p) &&
            boot_at(b, 0)->pos.index <= p->checkpoint.marker.index)
         boot_pop_first(b);
 }

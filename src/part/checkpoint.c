@@ -104,6 +104,30 @@ static u64 bytes_since_marker(const struct part *p)
     return now > p->checkpoint.marker_bytes ? now - p->checkpoint.marker_bytes : 0;
 }
 
+u64 part_tail_demand(const struct part *p)
+{
+    return u64_max(raft_tail_bytes(p->raft), bytes_since_marker(p) / 2);
+}
+
+void part_set_tail_share(struct part *p, u64 bytes) { p->checkpoint.tail_share = bytes; }
+
+/* A follower needs the entries written while its snapshot travels, or it needs snapshots for ever. Four travel to a node at a time. */
+static u64 tail_share(const struct part *p)
+{
+    u64 least = p->now < p->shipping.catch_up_until ? p->options.raft.tail_bytes_max / 4 : 0;
+    return u64_max(p->checkpoint.tail_share, least);
+}
+
+u64 checkpoint_keep_bytes(const struct part *p)
+{
+    return u64_min(p->options.log_bytes_keep, tail_share(p) / 8);
+}
+
+bool checkpoint_tail_exceeds(const struct part *p, u32 shares)
+{
+    return raft_tail_bytes(p->raft) / shares > tail_share(p);
+}
+
 /* The log has other partitions' entries, too: what keeps it long may not be here, and one checkpoint after the other would not help. */
 static bool log_is_too_long(const struct part *p)
 {
@@ -122,8 +146,8 @@ static bool is_due(const struct part *p)
     return store_dirty_bytes(p->store) >= p->options.checkpoint_dirty_bytes ||
            p->now >= p->checkpoint.last_at + p->options.checkpoint_every ||
            log_is_too_long(p) ||
-           bytes_since_marker(p) > 12 * p->options.log_bytes_keep ||
-           raft_tail_bytes(p->raft) > 6 * p->options.log_bytes_keep;
+           bytes_since_marker(p) > 12 * checkpoint_keep_bytes(p) ||
+           raft_tail_bytes(p->raft) > 6 * checkpoint_keep_bytes(p);
 }
 
 static void compact(struct part *p, u64 to)
@@ -150,9 +174,10 @@ static u64 cut_place(const struct part *p, u64 limit, u64 floor, u64 keep)
  * lag behind, entries stay, and with them the limit on what the next start has to read. */
 static void drop_shared(struct part *p)
 {
-    u64 keep = p->options.log_bytes_keep / 4;
+    u64 keep = checkpoint_keep_bytes(p) / 4;
 
     if (raft_tail_bytes(p->raft) <= 2 * keep || bytes_since_marker(p) > 16 * p->options.log_bytes_keep) return;
+    if (bytes_since_marker(p) / 4 > tail_share(p)) return;
     u64 limit = u64_min(u64_min(raft_shared(p->raft), raft_durable(p->raft)), u64_min(p->apply.reported, shipping_pins(p)));
     compact(p, cut_place(p, limit, 0, keep));
 }
@@ -160,11 +185,11 @@ static void drop_shared(struct part *p)
 err checkpoint_turn(struct part *p)
 {
     checkpoint_start_held(p);
+    drop_shared(p); /* first: after a cut of the share it may save a checkpoint */
     if (is_due(p) && (!store_drops_among_others(p->store) || part_gathered(p))) freeze(p);
     /* What a snapshot under way has kept may go when it ends, though nothing new is checkpointed.
      */
-    if (p->checkpoint.wanted || raft_tail_bytes(p->raft) > 6 * p->options.log_bytes_keep) checkpoint_compact(p);
-    drop_shared(p);
+    if (p->checkpoint.wanted || raft_tail_bytes(p->raft) > 6 * checkpoint_keep_bytes(p)) checkpoint_compact(p);
     renew_turn(p);
     return OK;
 }
@@ -184,7 +209,7 @@ void checkpoint_compact(struct part *p)
     p->checkpoint.wanted = false; /* who still finds no room says so again */
     u64 floor = u64_min(merge_log_floor(p), p->apply.reported);
     limit = u64_max(u64_min(limit, p->apply.reported), floor);
-    compact(p, cut_place(p, limit, floor, p->options.log_bytes_keep));
+    compact(p, cut_place(p, limit, floor, checkpoint_keep_bytes(p)));
 }
 
 void checkpoint_found_space(struct part *p)
@@ -251,7 +276,8 @@ err checkpoint_on_job(struct part *p)
 bool checkpoint_lacks_space(const struct part *p)
 {
     return p->checkpoint.no_space && (store_dirty_bytes(p->store) > p->options.dirty_bytes_max / 2 ||
-                                      raft_tail_bytes(p->raft) > p->options.raft.tail_bytes_max / 2);
+                                      raft_tail_bytes(p->raft) > p->options.raft.tail_bytes_max / 2 ||
+                                      checkpoint_tail_exceeds(p, 1));
 }
 
 void part_checkpoint(struct part *p)

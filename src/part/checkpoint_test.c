@@ -125,7 +125,44 @@ TEST(checkpoint, sessions_of_one_that_found_no_space_are_in_the_next)
     one_free(o);
 }
 
-TEST_MAIN(RUN(checkpoint, the_members_of_a_marker_are_those_of_its_entries),
+TEST(checkpoint, a_replica_fits_its_log_into_its_share)
+{
+    struct one *o = one_new();
+    u64 share = 16 * KIB;
+
+    submit(o, 'a', 2000);
+    fixture_run(&o->f, has_answers);
+    CHECK(raft_tail_bytes(o->part->raft) > 4 * share);
+    CHECK_EQ(part_stats(o->part)->checkpoints, 0);
+    part_set_tail_share(o->part, share);
+    submit(o, 'b', 1);
+    fixture_run(&o->f, has_answers);
+    CHECK(part_stats(o->part)->tail_full > 0); /* the write waited for the checkpoint */
+    CHECK(part_tail_demand(o->part) < share);
+    one_free(o);
+}
+
+TEST(checkpoint, a_follower_that_takes_a_snapshot_keeps_its_log_beyond_the_share)
+{
+    struct one *o = one_new();
+
+    submit(o, 'a', 1);
+    fixture_run(&o->f, has_answers);
+    checkpoint(o);
+    shipping_begin(o->part, 9);
+    turn(o);
+    part_set_tail_share(o->part, 16 * KIB);
+    for (char letter = 'b'; letter <= 'c'; letter++) {
+        submit(o, letter, 2000);
+        fixture_run(&o->f, has_answers);
+    }
+    CHECK(raft_first(o->part->raft).index <= o->part->shipping.out[0].index);
+    one_free(o);
+}
+
+TEST_MAIN(RUN(checkpoint, a_follower_that_takes_a_snapshot_keeps_its_log_beyond_the_share),
+          RUN(checkpoint, a_replica_fits_its_log_into_its_share),
+          RUN(checkpoint, the_members_of_a_marker_are_those_of_its_entries),
           RUN(checkpoint, entries_that_all_members_have_leave_memory_before_it),
           RUN(checkpoint, waits_for_readers_of_the_state_as_it_was),
           RUN(checkpoint, sessions_of_one_that_found_no_space_are_in_the_next))

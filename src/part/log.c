@@ -137,7 +137,7 @@ static bool has_backlog(const struct part *p)
 {
     bool shrinks = raft_commit(p->raft) > p->apply.applied ||
                    p->checkpoint.marker.index < p->apply.applied || p->checkpoint.running;
-    bool is_long = raft_tail_bytes(p->raft) >= 2 * p->options.raft.tail_bytes_max;
+    bool is_long = raft_tail_bytes(p->raft) >= 2 * p->options.raft.tail_bytes_max || checkpoint_tail_exceeds(p, 4);
 
     return p->shipping.in.committing || (is_long && shrinks);
 }

@@ -19,6 +19,7 @@ err part_new(struct env *env, struct store *store, struct machine *machine,
     p->options = *options;
     p->host = *host;
     p->machine = machine;
+    part_set_tail_share(p, UINT64_MAX);
     p->sessions = session_table_new();
     prng_init(&p->submit.seeds, env_random(env), options->self);
     members_init(p);

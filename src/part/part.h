@@ -287,6 +287,10 @@ void part_transfer(struct part *p, replica_id to); /* leadership, if that one ca
 void part_resign(struct part *p);                  /* to any other, before a clean stop */
 /* A checkpoint soon, though none is due: all partitions together hold too much. */
 void part_checkpoint(struct part *p);
+/* The node's log tails have one budget. A replica demands its tail, or half of what its next start would read into memory if that is
+ * more. With a share it checkpoints and compacts as if that were its tail_bytes_max, and takes no writes beyond twice the share. */
+u64 part_tail_demand(const struct part *p);
+void part_set_tail_share(struct part *p, u64 bytes);
 /* A clean stop: checkpoint what is applied; true when done. */
 bool part_stopping(struct part *p);
 

@@ -299,6 +299,8 @@ bool checkpoint_owns(const struct part *p, const struct env_job *job);
 err checkpoint_on_job(struct part *p);
 void checkpoint_compact(struct part *p);
 void checkpoint_found_space(struct part *p); /* or it is over */
+u64 checkpoint_keep_bytes(const struct part *p); /* log_bytes_keep, or less under a tail share */
+bool checkpoint_tail_exceeds(const struct part *p, u32 shares);
 bool checkpoint_lacks_space(const struct part *p);
 
 /* renew.c */

@@ -280,6 +280,7 @@ struct part {
         struct store_checkpoint *running;
         struct log_pos running_pos, marker; /* marker: what the store holds durably */
         u64 running_bytes, marker_bytes;    /* raft_log_bytes when they were frozen */
+        u64 tail_share;                     /* part_set_tail_share */
         nanos last_at;
         bool stopping;
         bool wanted;   /* a write waits for room in the tail */
@@ -355,5 +356,7 @@ struct part {
         struct outgoing *out; /* owned; RAFT_MEMBERS_MAX of them, or NULL: none yet */
         struct incoming in;
         u64 next_snap_id;
+        replica_id catches_up; /* was sent a snapshot last, and needs the log behind it ... */
+        nanos catch_up_until;  /* ... until then at most */
     } shipping;
 };

@@ -11,6 +11,7 @@
 #define RESEND_AFTER  (500 * NANOS_MS)
 #define GIVE_UP_AFTER (20 * NANOS_SEC)
 #define WAIT_MORE     (300 * NANOS_MS) /* for a place among the snapshots of this node */
+#define CATCH_UP_TIME (5 * NANOS_SEC)
 #define FILLERS_MAX   1024 /* at a time: it asks again */
 #define WINDOW        ARRAY_LEN(((struct outgoing *)0)->window)
 
@@ -158,6 +159,8 @@ static err outgoing_turn(struct part *p, struct outgoing *o)
         outgoing_end(p, o, true, true);
         return OK;
     }
+    p->shipping.catches_up = o->to;
+    p->shipping.catch_up_until = p->now + CATCH_UP_TIME;
     bool resend = p->now >= o->resend_at;
     for (u32 i = 0; i < WINDOW; i++) {
         struct sent_chunk *c = &o->window[i];
@@ -442,8 +445,18 @@ static void forget_places(struct part *p)
     p->shipping.out = NULL;
 }
 
+static void watch_catch_up(struct part *p)
+{
+    struct raft_peer_status s;
+
+    if (LIKELY(p->now >= p->shipping.catch_up_until)) return;
+    if (!raft_peer_status(p->raft, p->shipping.catches_up, &s) || s.match >= p->apply.applied)
+        p->shipping.catch_up_until = 0;
+}
+
 err shipping_turn(struct part *p)
 {
+    watch_catch_up(p);
     bool leader = raft_is_leader(p->raft);
 
     for (u32 i = 0; i < places(p); i++) {

@@ -378,6 +378,11 @@ err submit_turn(struct part *p)
         } else {
             bool progress = false;
             if (!accepts || p->apply.stalled) break;
+            if (UNLIKELY(checkpoint_tail_exceeds(p, 2))) {
+                p->checkpoint.wanted = true;
+                held_by(p, "memory.log-tails", &p->stats.tail_full);
+                break;
+            }
             enum evict_verdict room = UNLIKELY(p->evict.set.bytes_max) ? evict_make_room(p, q) : EVICT_ROOM;
             if (room == EVICT_FULL) {
                 refuse(p, q, PART_NO_MEMORY);

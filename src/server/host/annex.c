@@ -212,6 +212,8 @@ static void take_sight(struct annex *a, const struct slip *s)
     str rows;
     const struct sight *seen = slip_head(s, sizeof *seen, &rows);
 
+    for (u32 i = 0; seen->tail_share < a->sight.tail_share && i < a->schedule.count; i++)
+        schedule_touch(&a->schedule, a->schedule.heap[i]);
     a->sight = *seen;
     a->budget.bytes_max = seen->budget;
     if (seen->count > a->row_cap) {
@@ -253,7 +255,8 @@ struct lodger_state annex_state(const struct partition *h)
 {
     return (struct lodger_state){.leader = part_leader(h->lodger.part),
                                  .lacks_memory = part_lacks_memory(h->lodger.part),
-                                 .busy = part_is_busy(h->lodger.part)};
+                                 .busy = part_is_busy(h->lodger.part),
+                                 .tail_demand = part_tail_demand(h->lodger.part)};
 }
 
 void annex_take_in(struct annex *a, struct partition *h)
@@ -298,8 +301,11 @@ static void tell_state(struct annex *a, struct partition *h)
 {
     const struct lodger_state *t = &h->lodger.told;
     struct lodger_state s = annex_state(h);
+    u64 slack = t->tail_demand / 8 + TAIL_SHARE_MIN / 2;
+    bool is_near = s.tail_demand <= t->tail_demand + slack && t->tail_demand <= s.tail_demand + slack;
 
-    if (s.leader == t->leader && s.lacks_memory == t->lacks_memory && s.busy == t->busy) return;
+    if (is_near && s.leader == t->leader && s.lacks_memory == t->lacks_memory && s.busy == t->busy)
+        return;
     h->lodger.told = s;
     say(a, SLIP_STATE, h, &s, sizeof s);
 }
@@ -313,6 +319,7 @@ static void take_turn(struct annex *a, struct partition *h)
         return;
     }
     a->at_work = h;
+    part_set_tail_share(h->lodger.part, a->sight.tail_share);
     err e = part_turn(h->lodger.part, &again);
     a->at_work = NULL;
     if (e) {

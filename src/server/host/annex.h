@@ -24,6 +24,7 @@ struct sight { /* what replicas ask their node */
     u32 level;
     nanos busy_after;
     size_t budget; /* bytes that its stores may have */
+    u64 tail_share;
     u32 count;     /* of rows, behind it */
 };
 

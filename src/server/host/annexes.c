@@ -84,6 +84,7 @@ static void show(struct parts *ps, struct annex *a)
     struct sight s = {.judge = *walltime_judge(host->walltime),
                       .level = of->level(of->context),
                       .busy_after = of->busy_after(of->context),
+                      .tail_share = ps->tails.share,
                       .count = 1 + live_peers(live, nodes + 1)};
 
     share_budget(ps);
@@ -197,6 +198,7 @@ static void take_state(struct parts *ps, const struct slip *s)
 
     s->of->lodging.state = *(const struct lodger_state *)slip_head(s, sizeof(struct lodger_state),
                                                                    &none);
+    tail_budget_count(&ps->tails, &s->of->tail_demand, s->of->lodging.state.tail_demand);
     parts_touch(ps, s->of);
     parts_note_worked(ps, s->of);
 }

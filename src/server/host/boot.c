@@ -146,6 +146,7 @@ err host_open_store(struct replica_host *host, const struct part_host *calls,
     explain_keys(e, problem, size);
     if (e) return e;
     host->parts = parts_new(host->self->env, host->kvs, c->memory_bytes / 5 * 2, calls, ways);
+    tail_budget_init(parts_tail_budget(host->parts), host_tails_bytes_max(&host->self->config));
     e = c->fixed_members ? add_fixed(host, problem, size) : add_replicas(host, problem, size);
     if (!e) e = mending_end(host);
     if (e && !problem[0]) snprintf(problem, size, "cannot read the state store: %s", err_text(e));

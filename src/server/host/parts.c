@@ -18,6 +18,7 @@ struct parts *parts_new(struct env *env, struct kvs *kvs, size_t memory_bytes_ma
     ps->ways = *ways;
     ps->host.scratch = &ps->scratch;
     ps->budget.bytes_max = memory_bytes_max;
+    tail_budget_init(&ps->tails, UINT64_MAX);
     schedule_init(&ps->schedule);
     list_init(&ps->worked);
     return ps;
@@ -195,8 +196,13 @@ const char *partition_busy(const struct partition *h)
 
 void parts_on_replay(void *parts, const struct wal_replayed *r)
 {
-    struct partition *h = parts_find(parts, r->frame.part);
-    if (h && h->part) part_on_replay(h->part, r);
+    struct parts *ps = parts;
+    struct partition *h = parts_find(ps, r->frame.part);
+
+    if (!h || !h->part) return;
+    /* Of entries that are checkpointed a replica keeps an eighth of its share. */
+    part_set_tail_share(h->part, 8 * u64_min(ps->tails.bytes_max / ps->count, UINT64_MAX / 8));
+    part_on_replay(h->part, r);
 }
 
 /* Nobody knows whose frames the damaged bytes held. */
@@ -289,8 +295,10 @@ static err take_turn(struct parts *ps, struct partition *h, nanos now, bool *mor
         schedule_wake_at(&ps->schedule, &h->turn, at);
         return OK;
     }
+    part_set_tail_share(h->part, ps->tails.share);
     err e = part_turn(h->part, more);
     if (e) return e;
+    tail_budget_count(&ps->tails, &h->tail_demand, part_tail_demand(h->part));
     parts_note_worked(ps, h);
     if (h->gateway) at = ps->ways.deadline(h->gateway); /* answers have changed it */
     if (part_waits_for_log(h->part)) schedule_wait_for_log(&ps->schedule, &h->turn);
@@ -319,6 +327,19 @@ static void make_room(struct parts *ps, nanos now)
     ps->pressed_at = now;
     part_checkpoint(most->part);
     parts_touch(ps, most);
+}
+
+static u64 tail_demand_at(const void *parts, u32 i)
+{
+    return ((const struct parts *)parts)->items[i]->tail_demand;
+}
+
+/* Replicas on other reactors learn the share with their next sight. */
+static void share_tails(struct parts *ps, nanos now)
+{
+    if (!tail_budget_adjust(&ps->tails, now, ps->count, ps, tail_demand_at)) return;
+    for (u32 i = 0; i < ps->count; i++)
+        if (ps->items[i]->tail_demand > ps->tails.share / 2) parts_touch(ps, ps->items[i]);
 }
 
 void parts_checkpoint(struct parts *ps)
@@ -373,12 +394,17 @@ err parts_turn(struct parts *ps, nanos now, bool *more)
     list_splice(&batch, &ps->schedule.ready); /* those who waited go first */
     list_splice(&ps->schedule.ready, &batch);
     if (ps->budget.bytes > ps->budget.bytes_max) make_room(ps, now);
+    share_tails(ps, now);
     retire_drop_rows(ps, now);
     *more |= !list_is_empty(&ps->schedule.ready);
     return OK;
 }
 
-nanos parts_deadline(const struct parts *ps) { return u64_min(schedule_deadline(&ps->schedule), annexes_deadline(ps)); }
+nanos parts_deadline(const struct parts *ps)
+{
+    nanos at = u64_min(schedule_deadline(&ps->schedule), annexes_deadline(ps));
+    return u64_min(at, tail_budget_deadline(&ps->tails));
+}
 
 err parts_on_job(struct parts *ps, struct env_job *job)
 {
@@ -411,5 +437,7 @@ void parts_budget(const struct parts *ps, u64 *bytes_max, u64 *bytes, u64 *excee
     *bytes = ps->budget.bytes + annexes_budget_used(ps);
     *exceeded = ps->presses;
 }
+
+struct tail_budget *parts_tail_budget(struct parts *ps) { return &ps->tails; }
 
 struct snapshot_slots *parts_snapshot_slots(struct parts *ps) { return &ps->snapshots; }

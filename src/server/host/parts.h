@@ -7,6 +7,7 @@
 #include "part/part.h"
 #include "server/host/schedule.h"
 #include "server/host/snapshot_slots.h"
+#include "server/host/tail_budget.h"
 #include "server/self/self.h"
 
 #define PART_CORE    1 /* the cluster's own metadata */
@@ -27,6 +28,7 @@ struct lodger_state { /* of a replica that another reactor runs: what is asked o
     node_id leader;
     bool lacks_memory;
     const char *busy; /* part_is_busy */
+    u64 tail_demand;  /* part_tail_demand, roughly */
 };
 
 /* A partition as it is here: `h`, beside the core_part `p`, which is what the map says of it. */
@@ -56,6 +58,7 @@ struct partition {
     struct store_install *erase; /* the job that deletes its rows */
 
     u64 checkpoint_to; /* parts_checkpoint asked for one of this entry; 0: never */
+    u64 tail_demand;   /* as counted in the budget of log tails */
 
     struct scheduled turn;
     struct list worked; /* among those of parts_worked */
@@ -201,6 +204,7 @@ bool parts_checkpoint_is_under_way(struct parts *ps);
 /* ---- limits ---- */
 
 struct snapshot_slots *parts_snapshot_slots(struct parts *ps); /* on their way from here */
+struct tail_budget *parts_tail_budget(struct parts *ps); /* unlimited until tail_budget_init */
 size_t parts_memory(struct parts *ps);
 /* The front tables' budget: how much of it is used, and how often it was exceeded. */
 void parts_budget(const struct parts *ps, u64 *bytes_max, u64 *bytes, u64 *exceeded);

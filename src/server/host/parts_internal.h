@@ -25,6 +25,7 @@ struct parts {
     u64 presses;      /* times it was looked for room */
     nanos pressed_at; /* when a checkpoint was last asked for to make room */
 
+    struct tail_budget tails;
     struct snapshot_slots snapshots;
 
     struct annexes {          /* annexes.c */

@@ -22,6 +22,7 @@ static void free_part(struct parts *ps, struct partition *h)
     }
     part_free(h->part);
     h->part = NULL;
+    tail_budget_count(&ps->tails, &h->tail_demand, 0);
 }
 
 struct part_rows *parts_rows_left(struct parts *ps, u64 id)

@@ -135,6 +135,8 @@ void node_limits(struct node *n, struct limits_now *out)
     }
     parts_budget(n->host.parts, &budget, &used, &exceeded);
     set(out, LIMIT_MEMORY_TABLES, budget, used, exceeded);
+    const struct tail_budget *tails = parts_tail_budget(n->host.parts);
+    set(out, LIMIT_MEMORY_LOG_TAILS, tails->bytes_max, tails->bytes, tails->exceeded);
     set(out, LIMIT_MEMORY_NODE, n->self.config.memory_bytes, node_memory_used(n), 0);
     see_wal(n, out);
     see_peers(n, out);

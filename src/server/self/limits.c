@@ -55,6 +55,10 @@ const struct limit_row limit_rows[LIMIT_COUNT] = {
     [LIMIT_MEMORY_TABLES] =
         {"memory.tables", "bytes", NODE, MEMORY,
          "front tables of all partitions; above it clean rows go and checkpoints are made early"},
+    [LIMIT_MEMORY_LOG_TAILS] =
+        {"memory.log-tails", "bytes", NODE, MEMORY,
+         "log entries of all partitions in memory; above it the longest logs are checkpointed and "
+         "cut; at twice their share writes wait, then -OVERLOADED"},
     [LIMIT_MEMORY_LARGE_REQUESTS] =
         {"memory.large-requests", "bytes", DOOR, MEMORY,
          "large requests that are arriving, as far as they have come; the rest waits, unread; half "
