@@ -171,10 +171,11 @@ static void hand_over(struct planner *p, struct seen_part *s, const struct core_
 }
 
 static bool may_lead(const struct planner *p, const struct seen_part *s,
-                     const struct core_member *m)
+                     const struct core_member *from, const struct core_member *m)
 {
     const struct seen_node *n = planner_node(p, m->node);
 
+    if (n->slow_disk && !planner_node(p, from->node)->slow_disk) return false; /* it would hand back */
     return m->role == CORE_VOTER && n->alive && !n->leaving && !n->full && !n->wrong_clock && part_caught_up(s, m->replica);
 }
 
@@ -185,7 +186,7 @@ static void balance_leader(struct planner *p, struct seen_part *s, const struct 
 
     for (u32 i = 0; i < s->part->member_count; i++) {
         const struct core_member *m = &s->part->members[i];
-        if (m == from || !may_lead(p, s, m)) continue;
+        if (m == from || !may_lead(p, s, from, m)) continue;
         if (!best || planner_node(p, m->node)->leaders < planner_node(p, best->node)->leaders)
             best = m;
     }
@@ -215,7 +216,7 @@ void plan_leaders(struct planner *p)
             plan_transfer_away(p, s, from, CORE_WHY_FULL, "the disk of the leader's node is full"))
             continue;
         pinned = s->part->prefer_node ? core_part_member_on(s->part, s->part->prefer_node) : NULL;
-        if (pinned && may_lead(p, s, pinned)) {
+        if (pinned && may_lead(p, s, from, pinned)) {
             if (pinned != from) hand_over(p, s, from, pinned, CORE_WHY_PIN, "it is pinned there");
             continue;
         }

@@ -14,6 +14,7 @@ struct seen_node {
     bool placeable; /* new replicas may come */
     bool full;      /* its disk is: it leads only if nobody else can */
     bool wrong_clock; /* no leader goes there */
+    bool slow_disk;
     u64 silent_ms;
     u64 room;    /* bytes that may still come; UINT64_MAX: not known */
     u64 load;    /* bytes of its replicas, as they will be when all moves have ended */

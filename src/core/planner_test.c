@@ -375,7 +375,27 @@ TEST(planner, the_last_replica_of_an_eventual_partition_is_copied)
     CHECK(copies_last_replica("2", true));
 }
 
-TEST_MAIN(RUN(planner, the_last_replica_of_an_eventual_partition_is_copied),
+TEST(planner, a_slow_disk_gets_no_leaders_back_unless_all_are_slow)
+{
+    struct world w;
+
+    world_init(&w, 1, 3);
+    create(&w.f, "orders", "hash:12", "3");
+    world_settle(&w, 100);
+    w.full[2] = true; /* takes its leaders away */
+    world_round(&w);
+    w.full[2] = false;
+    w.slow_disk[2] = true;
+    for (u32 i = 0; i < 20; i++) world_round(&w);
+    CHECK_EQ(world_leaders(&w, 2), 0);
+    w.slow_disk[1] = w.slow_disk[3] = true;
+    CHECK(world_settle(&w, 100) < 100);
+    CHECK(world_leaders(&w, 2) > 0);
+    world_done(&w);
+}
+
+TEST_MAIN(RUN(planner, a_slow_disk_gets_no_leaders_back_unless_all_are_slow),
+          RUN(planner, the_last_replica_of_an_eventual_partition_is_copied),
           RUN(planner, says_nothing_where_all_is_well),
           RUN(planner, a_node_that_comes_back_in_time_moves_nothing),
           RUN(planner, a_node_that_stays_away_is_replaced_if_there_is_a_spare),

@@ -47,6 +47,7 @@ static void see_node(struct planner *p, struct seen_node *n, const struct core_n
     n->leaving = n->gone || node->state == CORE_DRAINING || node->state == CORE_DRAINED;
     n->full = n->alive && f->full && !MUTANT(core_plan_ignores_full_disks);
     n->wrong_clock = f && f->wrong_clock;
+    n->slow_disk = f && f->slow_disk;
     n->placeable = n->alive && node->state == CORE_UP && !f->busy && !n->full;
     n->room = UINT64_MAX;
     if (f && f->disk_bytes) {

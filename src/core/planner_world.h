@@ -15,6 +15,7 @@ struct world {
     struct core_fixture f;
     struct prng r;
     bool alive[WORLD_NODES], busy[WORLD_NODES], full[WORLD_NODES], wrong_clock[WORLD_NODES];
+    bool slow_disk[WORLD_NODES];
     u64 silent_ms[WORLD_NODES];
     u64 disk_bytes;
     u64 bytes[WORLD_PARTS]; /* by partition id */
@@ -68,6 +69,7 @@ static inline void world_see(struct world *w)
                                                    .busy = w->busy[n[i]->id],
                                                    .full = w->full[n[i]->id],
                                                    .wrong_clock = w->wrong_clock[n[i]->id],
+                                                   .slow_disk = w->slow_disk[n[i]->id],
                                                    .silent_ms = w->silent_ms[n[i]->id],
                                                    .disk_bytes = w->disk_bytes};
     for (u32 i = 0; i < parts; i++) {

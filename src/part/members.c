@@ -24,13 +24,20 @@ static u64 support_given(void *context, replica_id id)
     return node && node != p->options.self ? p->host.support_given(p->host.context, node) : 0;
 }
 
+static bool disk_is_slow(void *context, replica_id id)
+{
+    const struct part *p = context;
+    return part_disk_is_slow(p, members_node(p, id));
+}
+
 void members_init(struct part *p)
 {
     struct part_options *o = &p->options;
     if (!o->replica) o->replica = o->self;
     o->raft.self = o->replica;
     if (p->host.support_from)
-        o->raft.liveness = (struct raft_liveness){.context = p, .from = support_from, .given = support_given};
+        o->raft.liveness = (struct raft_liveness){.context = p, .from = support_from, .given = support_given,
+                                                  .disk_is_slow = disk_is_slow};
 }
 
 static bool is_known(const u8 incarnation[16])

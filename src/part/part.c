@@ -208,7 +208,12 @@ static bool clock_is_wrong(const struct part *p, node_id node)
     return p->host.clock_is_wrong && p->host.clock_is_wrong(p->host.context, node);
 }
 
-void part_resign(struct part *p)
+bool part_disk_is_slow(const struct part *p, node_id node)
+{
+    return p->host.disk_is_slow && p->host.disk_is_slow(p->host.context, node);
+}
+
+replica_id part_successor(const struct part *p, bool any_disk)
 {
     replica_id best = 0;
     u64 best_match = 0;
@@ -220,11 +225,20 @@ void part_resign(struct part *p)
         replica_id id = c->members[i].id;
         if (!(c->members[i].roles & RAFT_VOTER) || !raft_peer_status(p->raft, id, &s)) continue;
         if (clock_is_wrong(p, c->members[i].node)) continue;
+        if (!any_disk && part_disk_is_slow(p, c->members[i].node)) continue;
         if (s.state != 1 || s.match < best_match || (s.match == best_match && s.heard_at < best_heard)) continue;
         best = id;
         best_match = s.match;
         best_heard = s.heard_at;
     }
+    return best;
+}
+
+void part_resign(struct part *p)
+{
+    replica_id best = part_successor(p, false);
+
+    if (!best) best = part_successor(p, true);
     if (best && raft_is_leader(p->raft)) part_transfer(p, best);
 }
 

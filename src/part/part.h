@@ -159,6 +159,8 @@ struct part_host {
     u64 (*clock_error_us)(void *context);
     /* A node whose wall clock is wrong should lead nothing while another can. Optional: none is. */
     bool (*clock_is_wrong)(void *context, node_id node);
+    /* Of this node: it should hand leadership over. Of another one: that would be no better. Optional: no disk is. */
+    bool (*disk_is_slow)(void *context, node_id node);
 
     /* What an entry did to keys, before its answer: FEED_NOTICE events among others. Each entry is told by the leader that
      * wrote it, or by nobody. Optional: nobody is told. */

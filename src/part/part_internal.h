@@ -108,6 +108,10 @@ void sweep_rest(struct part *p); /* nothing can be removed now */
 void sweep_turn(struct part *p);
 void sweep_on_became_leader(struct part *p);
 
+/* part.c */
+bool part_disk_is_slow(const struct part *p, node_id node);
+replica_id part_successor(const struct part *p, bool any_disk); /* who could lead next; 0: nobody */
+
 /* stamp.c */
 bool stamp_is_ready(struct part *p); /* the time is known */
 u64 stamp_common_us(struct part *p); /* the cluster's, for who does not lead; 0: not known */

@@ -199,19 +199,20 @@ static void mend(struct part *p)
     p->host.log(p->host.context, LOG_WARN, line);
 }
 
-/* ---- a node whose clock is wrong ---- */
+/* ---- a node whose clock is wrong, or whose disk stalls ---- */
 
 static void hold_back(struct part *p)
 {
     bool wrong = p->host.clock_is_wrong && p->host.clock_is_wrong(p->host.context, p->options.self) &&
                  !MUTANT(wrong_clock_leads);
-    struct raft_event ev = {.kind = RAFT_HOLD_BACK, .full = wrong};
+    bool is_unfit = wrong || part_disk_is_slow(p, p->options.self);
+    struct raft_event ev = {.kind = RAFT_HOLD_BACK, .full = is_unfit};
 
-    if (wrong != p->stamp.holds_back) log_step_or_fail(p, &ev);
-    p->stamp.holds_back = wrong;
-    if (!wrong || !raft_is_leader(p->raft) || p->now < p->stamp.resign_at) return;
+    if (is_unfit != p->stamp.holds_back) log_step_or_fail(p, &ev);
+    p->stamp.holds_back = is_unfit;
+    if (!is_unfit || !raft_is_leader(p->raft) || p->now < p->stamp.resign_at) return;
     p->stamp.resign_at = p->now + RESIGN_EVERY;
-    part_resign(p);
+    if (wrong || part_successor(p, false)) part_resign(p);
 }
 
 void stamp_turn(struct part *p, bool accepts)

@@ -190,10 +190,10 @@ bool commit_is_current(const struct raft *r)
     return r->marks.commit + 1 >= r->leading.term_start;
 }
 
-bool commit_disk_is_stalled(const struct raft *r)
+bool commit_disk_is_stalled(const struct raft *r, u32 timeouts)
 {
     const struct marks *k = &r->marks;
-    return k->staged > k->durable && r->now - k->disk_moved_at >= r->options.election_timeout_max;
+    return k->staged > k->durable && r->now - k->disk_moved_at >= timeouts * r->options.election_timeout_max;
 }
 
 /* A full disk is given what finds room in the last of its space; the rest waits in the tail. */

@@ -285,6 +285,7 @@ struct raft_liveness {
     void *context;
     struct raft_support (*from)(void *context, replica_id id); /* by its node, of ours */
     u64 (*given)(void *context, replica_id id); /* the epoch in which our node supports its; 0: it does not */
+    bool (*disk_is_slow)(void *context, replica_id id); /* of its node, lately. NULL: no disk is */
 };
 
 struct raft_options {

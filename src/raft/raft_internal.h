@@ -318,7 +318,7 @@ u64 commit_stages_upto(const struct raft *r); /* where this step's room ends; th
 u64 commit_room(const struct raft *r);        /* of the step's room, what unstaged entries leave */
 bool commit_has_own_term(const struct raft *r);
 bool commit_is_current(const struct raft *r); /* no earlier leader committed anything beyond the commit index */
-bool commit_disk_is_stalled(const struct raft *r); /* nothing finished for an election timeout */
+bool commit_disk_is_stalled(const struct raft *r, u32 timeouts); /* nothing finished for so many election timeouts */
 
 /* read.c */
 bool read_has_room(const struct raft *r);

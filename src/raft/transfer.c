@@ -94,6 +94,16 @@ static bool others_have_space(const struct raft *r)
     return joint_has(r->membership.quorum, replicate_roomy_others(r));
 }
 
+/* Of slow disks now one is ahead, now another. Leadership would go round, unless the own one has really stopped. */
+static bool has_better_disk(const struct raft *r, replica_id id)
+{
+    enum { STOPPED_AFTER_TIMEOUTS = 5 };
+    const struct raft_liveness *l = &r->options.liveness;
+
+    return !l->disk_is_slow || !l->disk_is_slow(l->context, id) ||
+           commit_disk_is_stalled(r, STOPPED_AFTER_TIMEOUTS);
+}
+
 /* A leader whose disk is full can only serve reads, and one whose disk stands still applies
  * nothing, though the others could: hand over to the most advanced of them. A stalled disk is
  * judged against theirs, so that nothing moves when all stand still. */
@@ -104,12 +114,13 @@ static void hand_over_if_disk_fails(struct raft *r)
     u64 most = full ? 0 : r->marks.durable + 1;
 
     if (!full && MUTANT(leads_with_a_stalled_disk)) return;
-    if (r->transfer.target || (full ? !others_have_space(r) : !commit_disk_is_stalled(r))) return;
+    if (r->transfer.target || (full ? !others_have_space(r) : !commit_disk_is_stalled(r, 1))) return;
     for (u32 slot = 0; slot < r->membership.count; slot++) {
         const struct progress *p = &r->leading.peers[slot];
         if (slot == r->membership.self || !membership_is_voter(&r->membership, slot)) continue;
         if (p->full || p->impaired || !replicate_heard_recently(r, slot)) continue;
         if (p->match < most || (full && p->acked_sent <= r->election.full_since)) continue;
+        if (!full && !has_better_disk(r, r->membership.ids[slot])) continue;
         best = r->membership.ids[slot];
         most = p->match + 1;
     }

@@ -214,7 +214,28 @@ TEST(transfer, a_leader_keeps_leading_when_no_disk_works)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(transfer, tells_a_target_that_has_everything_to_campaign),
+static bool all_are_slow(void *context, replica_id id) { return (void)context, (void)id, true; }
+
+TEST(transfer, a_slow_disk_takes_over_only_from_one_that_has_stopped)
+{
+    struct fixture_setup setup = {.log = "1/1", .options = default_options()};
+    setup.options.liveness.disk_is_slow = all_are_slow;
+    struct fixture f = fixture_new(setup);
+    become_settled_leader(&f);
+    CHECK_OK(propose(&f, 1, 10));
+    for (u32 i = 0; i < 49; i++) {
+        tick_after(&f, 60 * MS);
+        CHECK(!sent(&f, RAFT_TIMEOUT_NOW, 3));
+        receive(&f, ack(2, &f, 2));
+        receive(&f, ack(3, &f, 3));
+    }
+    tick_after(&f, 60 * MS);
+    CHECK(sent(&f, RAFT_TIMEOUT_NOW, 3));
+    fixture_done(&f);
+}
+
+TEST_MAIN(RUN(transfer, a_slow_disk_takes_over_only_from_one_that_has_stopped),
+          RUN(transfer, tells_a_target_that_has_everything_to_campaign),
           RUN(transfer, waits_until_the_target_has_caught_up_and_takes_no_proposals),
           RUN(transfer, ends_the_lease_for_the_rest_of_the_term),
           RUN(transfer, steps_down_when_nothing_comes_of_it),

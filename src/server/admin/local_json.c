@@ -130,6 +130,7 @@ void admin_get_local(struct admin_request *r)
     json_put_number(out, &first, "disk-free", l.disk_free);
     json_put_number(out, &first, "disk-bytes", l.disk_bytes);
     json_put_bool(out, &first, "disk-full", l.disk_full);
+    if (l.disk_slow) json_put_bool(out, &first, "disk-slow", true);
     if (l.standins) json_put_number(out, &first, "standins-bytes", l.standins_bytes);
     if (l.unready_reason) json_put_text(out, &first, "starting", str_of(l.unready_reason));
     if (l.resyncing) json_put_number(out, &first, "resyncing", l.resyncing);

@@ -73,6 +73,7 @@ static struct live_support on_support_from(void *context, node_id node)
 }
 static u64 on_support_given(void *context, node_id node) { return row_of(context, node)->given; }
 static bool on_clock(void *context, node_id node) { return row_of(context, node)->clock_is_wrong; }
+static bool on_disk(void *context, node_id node) { return row_of(context, node)->disk_is_slow; }
 static u32 on_level(void *context) { return ((const struct annex *)context)->sight.level; }
 static nanos on_busy_after(void *context)
 {
@@ -415,6 +416,7 @@ struct annex *annex_new(struct parts *parts, node_id self, u32 reactor)
                                   .silence = on_silence,
                                   .time_us = on_time,
                                   .clock_is_wrong = on_clock,
+                                  .disk_is_slow = on_disk,
                                   .clock_error_us = on_clock_error,
                                   .level = on_level,
                                   .busy_after = on_busy_after,

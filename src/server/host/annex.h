@@ -13,7 +13,7 @@
 
 struct sight_row { /* a node, as its peers' replicas have to know it */
     node_id node;
-    bool clock_is_wrong;
+    bool clock_is_wrong, disk_is_slow;
     bool is_choked; /* long answers to it have no way (part_host.wants) */
     struct live_support from;
     u64 given;

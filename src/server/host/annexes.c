@@ -93,7 +93,8 @@ static void show(struct parts *ps, struct annex *a)
     buf_append(b, &s, sizeof s);
     for (u32 i = 0; i < s.count; i++) {
         struct sight_row row = {.node = nodes[i],
-                                .clock_is_wrong = of->clock_is_wrong(of->context, nodes[i])};
+                                .clock_is_wrong = of->clock_is_wrong(of->context, nodes[i]),
+                                .disk_is_slow = of->disk_is_slow(of->context, nodes[i])};
         if (i) row.from = live_received(live, nodes[i]);
         if (i) row.given = live_given(live, nodes[i]);
         if (i) row.is_choked = !of->wants(of->context, 0, &(struct part_waiter){.node = nodes[i]});

@@ -4,6 +4,7 @@
 
 #include "server/host/parts.h"
 #include "server/host/replicas.h"
+#include "server/host/slow_disk.h"
 #include "server/host/support.h"
 #include "server/host/walltime.h"
 #include "server/self/self.h"
@@ -14,6 +15,7 @@ struct replica_host {
     struct walltime *walltime;
     struct kvs *kvs;
     struct wal *wal;
+    struct slow_disk disk; /* of the log */
     struct parts *parts;
     struct replicas replicas;                    /* the catalog */
     parts_machine_fn machines[REPLICA_MACHINES]; /* who makes them, by enum replica_machine */
@@ -51,5 +53,6 @@ void host_erase(struct replica_host *host, const struct replica_row *row);
 /* The founding replicas have and had nothing. */
 bool host_is_blank(const struct replica_host *host);
 bool host_clock_is_wrong(const struct replica_host *host); /* others should lead */
+void host_watch_disk(struct replica_host *host);           /* behind each turn's wal_flush */
 /* Of the store, while replicas are refilled whose rows in it could not be read; else NULL. */
 const char *host_damaged_file(const struct replica_host *host);

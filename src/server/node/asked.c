@@ -119,6 +119,13 @@ bool node_on_clock(void *context, node_id node)
            (peers_marks(n->peers, node) & STATUS_CLOCK_WRONG);
 }
 
+bool node_on_slow_disk(void *context, node_id node)
+{
+    const struct node *n = context;
+    if (node == n->self.config.self) return n->host.disk.is_stalling;
+    return peers_marks(n->peers, node) & STATUS_DISK_SLOW;
+}
+
 void node_set_busy_after(struct node *n, nanos after) { n->self.busy_after = after; }
 
 const char *node_busy_with(const struct partition *p) { return partition_busy(p); }

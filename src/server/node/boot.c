@@ -87,6 +87,7 @@ static err open_state(struct node *n, char *problem, size_t size)
                              .silence = node_on_silence,
                              .time_us = node_on_time,
                              .clock_is_wrong = node_on_clock,
+                             .disk_is_slow = node_on_slow_disk,
                              .clock_error_us = node_on_clock_error,
                              .level = node_on_level,
                              .busy_after = node_on_busy_after,

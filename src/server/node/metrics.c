@@ -294,6 +294,8 @@ void node_metrics(struct node *n, struct buf *out)
     resync_metrics(n, out);
     damage_metrics(n, out);
     space_metrics(n, out);
+    metric_gauge(out, "disk_slow", "1 while writes to the log stall: nodes with faster disks lead.",
+                 n->host.disk.is_slow);
     encryption_metrics(n, out);
     reactor_metrics(n, out);
     for (u32 i = 0; i < n->door_count; i++)

@@ -125,6 +125,7 @@ static void tell_status(struct node *n)
                        .blank = host_is_blank(&n->host),
                        .mileage = wal_mileage(n->host.wal),
                        .marks = (self_is_full(&n->self) ? STATUS_DISK_FULL : 0u) |
+                                (n->host.disk.is_slow ? STATUS_DISK_SLOW : 0u) |
                                 (host_clock_is_wrong(&n->host) ? STATUS_CLOCK_WRONG : 0u)};
 
     u64 epoch = n->cluster ? map_epoch(&n->map) : 0;
@@ -315,6 +316,7 @@ bool node_turn(struct node *n)
     }
     tell_status(n);
     wal_flush(n->host.wal, n->self.now);
+    host_watch_disk(&n->host);
     peers_flush(n->peers);
     for (u32 i = 0; i < n->door_count; i++)
         if (n->doors[i].ops->flush) n->doors[i].ops->flush(n->doors[i].door);

@@ -74,6 +74,7 @@ struct node_local {
     u64 disk_free, disk_bytes; /* 0: not known */
     nanos log_write, log_write_age, log_write_max;
     bool disk_full; /* it leads only what no other can */
+    bool disk_slow; /* host/slow_disk.h */
     bool clock_is_wrong, clock_is_disputed; /* clock/judge.h */
     bool clock_is_slow;                     /* its monotonic one, beyond what leases allow for ... */
     node_id clock_outrun_by;                /* ... or that of this node is fast; 0: neither */

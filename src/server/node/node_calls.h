@@ -40,6 +40,7 @@ nanos node_on_silence(void *context, node_id node);
 u64 node_on_time(void *context, u64 past_us, bool *exact);
 u64 node_on_clock_error(void *context);
 bool node_on_clock(void *context, node_id node);
+bool node_on_slow_disk(void *context, node_id node);
 u32 node_on_level(void *context);
 void node_on_refused(void *context, const char *why, const char *from);
 nanos node_on_busy_after(void *context);

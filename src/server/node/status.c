@@ -64,6 +64,7 @@ void node_local(const struct node *n, struct node_local *out)
                                .log_write_age = env_mono(n->self.env) - log->last_write_at,
                                .log_write_max = log->max_write_ns,
                                .disk_full = self_is_full(&n->self),
+                               .disk_slow = n->host.disk.is_slow,
                                .clock_is_wrong = clock_judge_is_wrong(walltime_judge(n->host.walltime), 0),
                                .clock_is_slow = outrun_by && is_slow,
                                .clock_outrun_by = outrun_by,

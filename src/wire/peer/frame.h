@@ -97,6 +97,7 @@ MUST_USE err hello_decode(str body, struct hello *out);
 enum status_mark {
     STATUS_DISK_FULL = BIT(0), /* it found no space: others should lead */
     STATUS_CLOCK_WRONG = BIT(1), /* the same for its wall clock's sake */
+    STATUS_DISK_SLOW = BIT(2),   /* its log's writes were late: it should be given no leadership */
 };
 
 struct status { /* what a node tells the others of itself, several times a second */
