@@ -103,6 +103,17 @@ groups:
             Others of the same partition wait meanwhile. SLOWLOG GET shows which commands they are: let each do less, in several calls. SCRIPT KILL
             ends one that runs.
 
+      - alert: QuorateSagaParked
+        expr: quorate_sagas_parked > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} sagas could not be undone, and wait for a person"
+          description: >-
+            `quorate status` names the keyspace. `quorate saga list state=parked keyspace=NAME` and `quorate saga show ID` tell which compensation
+            failed. Remove the cause and run `quorate saga retry ID`, or undo the step by hand and add `settled=yes`.
+
       - alert: QuorateCertificateEnds
         expr: quorate_tls_certificate_ends_soon == 1 or quorate_tls_certificate_refused == 1
         for: 10m

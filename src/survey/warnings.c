@@ -332,8 +332,14 @@ static bool warn_of_led(const struct json *l, u32 led, u64 id, str keyspace, str
 {
     u64 lag = survey_lag(l, led), window = json_get_u64(l, led, "loss-window-ms"),
         ahead = json_get_u64(l, led, "time-ahead-ms");
+    u64 parked = json_get_u64(l, led, "sagas-parked");
     str obstacle = json_get_str(l, led, "obstacle");
 
+    if (parked)
+        warn(w, WARNING_NOTE,
+             "keyspace %.*s has %lu parked saga%s, which could not be undone: quorate saga list "
+             "state=parked keyspace=%.*s",
+             STR_ARG(keyspace), parked, parked == 1 ? "" : "s", STR_ARG(keyspace));
     if (lag > LAG_WORTH_A_WORD)
         warn(w, WARNING_TROUBLE, "group %lu (%.*s): a replica is %s entries behind", id,
              STR_ARG(keyspace), units_count(lag).at);

@@ -35,6 +35,10 @@ tests:
         values: '600-0.1x60'
       - series: 'quorate_limit_reached_total{job="quorate",instance="well",limit="client.pipeline-requests"}'
         values: '0+5x60'
+      - series: 'quorate_sagas_parked{job="quorate",instance="well"}'
+        values: '0x60'
+      - series: 'quorate_sagas_parked{job="quorate",instance="parked"}'
+        values: '1x60'
       - series: 'up{job="quorate",instance="down"}'
         values: '0x60'
       - series: 'quorate_serving{job="quorate",instance="no-quorum"}'
@@ -88,6 +92,8 @@ tests:
           - labels: 'ALERTS{alertname="QuorateClockWrong",alertstate="firing",severity="warning",job="quorate",instance="slow"}'
             value: 1
           - labels: 'ALERTS{alertname="QuorateClockWrong",alertstate="firing",severity="warning",job="quorate",instance="disputed"}'
+            value: 1
+          - labels: 'ALERTS{alertname="QuorateSagaParked",alertstate="firing",severity="warning",job="quorate",instance="parked"}'
             value: 1
           - labels: 'ALERTS{alertname="QuorateLongScripts",alertstate="firing",severity="warning",job="quorate",instance="scripts"}'
             value: 1

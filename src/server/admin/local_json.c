@@ -65,6 +65,7 @@ static void put_group(struct buf *out, const struct node_group *g)
     put_durability(out, &first, g);
     if (g->outside) json_put_bool(out, &first, "outside", true);
     if (g->executed) json_put_number(out, &first, "executed", g->executed);
+    if (g->sagas_parked) json_put_number(out, &first, "sagas-parked", g->sagas_parked);
     if (g->obstacle) json_put_text(out, &first, "obstacle", str_of(g->obstacle));
     if (g->ahead_us >= 1000) json_put_number(out, &first, "time-ahead-ms", g->ahead_us / 1000);
     if (g->peer_count) {

@@ -8,6 +8,7 @@
 struct feed;
 struct frame;
 struct node;
+struct node_group;
 struct limits_now;
 
 struct door_counts { /* what a node says of its clients */
@@ -37,5 +38,6 @@ struct door_ops {
 
     void (*counts)(const void *door, struct door_counts *out);
     void (*limits)(const void *door, struct limits_now *out); /* sets the rows that are counted at the door */
+    void (*group)(const void *door, struct node_group *out);  /* adds what it knows of the group `out->id` */
     void (*metrics)(const void *door, struct buf *out);       /* Prometheus text */
 };

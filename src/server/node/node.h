@@ -114,6 +114,7 @@ struct node_group {
     bool recovering;        /* it does not vote: new, damaged, or */
     bool crashed;           /* stopped uncleanly while entries counted in memory */
     u64 executed;           /* of a ledger: batches */
+    u64 sagas_parked;       /* a leader's */
     bool outside;           /* of a ledger: it is none of the members, whatever the map says */
     u64 loss_entries;                   /* a leader's: what a power cut everywhere would lose now */
     nanos loss_age;

@@ -246,5 +246,7 @@ bool node_group(const struct node *n, u32 i, struct node_group *out)
     /* Where keys do not end by the log's time, nothing has to be mended. */
     if (part_machine(h->part)->ops->ahead_us) out->ahead_us = part_ahead_us(h->part);
     if (raft_is_leader(r)) see_peers(h, out);
+    for (u32 k = 0; k < n->door_count; k++)
+        if (n->doors[k].ops->group) n->doors[k].ops->group(n->doors[k].door, out);
     return true;
 }

@@ -14,4 +14,7 @@ struct saga_ask {
 bool saga_ask(struct saga_ask *a, struct node *node, u64 part, enum gateway_kind kind,
               const str *argv, u32 argc,
               void (*done)(struct gateway_request *req, const struct gateway_reply *reply));
+/* The reply is the number of parked sagas. False as above. */
+bool saga_ask_parked(struct saga_ask *a, struct node *node, u64 part,
+                     void (*done)(struct gateway_request *req, const struct gateway_reply *reply));
 void saga_ask_cancel(struct saga_ask *a);

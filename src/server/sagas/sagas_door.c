@@ -9,12 +9,14 @@
 #include "server/node/node.h"
 #include "server/sagas/ask.h"
 #include "server/sagas/calls.h"
+#include "server/self/metric.h"
 #include "wire/resp/resp.h"
 
 #include <stdio.h>
 
 #define LOOK_EVERY   (50 * NANOS_MS) /* for what is due in a partition */
 #define SEARCH_EVERY NANOS_SEC       /* for partitions that have sagas */
+#define COUNT_EVERY  NANOS_SEC       /* the parked sagas of a partition */
 #define ROOM_MOST    16              /* calls that one partition may hand out at a time */
 #define REST         (5 * NANOS_SEC) /* of a partition without this library, or without a quorum */
 
@@ -24,6 +26,8 @@ struct watched { /* a partition that is led here, and may have sagas */
     struct conductor *conductor;
     u64 part;
     nanos next_at; /* while nothing is asked */
+    nanos count_at;
+    u64 parked;
     u32 room;      /* for calls, that it was promised */
     bool is_gone;  /* it is led elsewhere */
 };
@@ -152,6 +156,23 @@ static void on_due(struct gateway_request *req, const struct gateway_reply *repl
         w->next_at = now + (ms > 0 ? u64_min((u64)ms * NANOS_MS, LOOK_EVERY) : LOOK_EVERY);
 }
 
+static void on_counted(struct gateway_request *req, const struct gateway_reply *reply)
+{
+    struct watched *w = CONTAINER_OF(req, struct watched, ask.req);
+    i64 count;
+    str rest;
+
+    w->ask.gateway = NULL;
+    w->count_at = w->conductor->self->now + COUNT_EVERY;
+    if (!reply->failed && resp_take_number(reply->bytes, ':', &count, &rest)) w->parked = (u64)count;
+}
+
+/* Before a look, which follows at once. */
+static void count_parked(struct watched *w)
+{
+    if (!saga_ask_parked(&w->ask, w->conductor->node, w->part, on_counted)) w->is_gone = true;
+}
+
 /* Without room for calls time brings the rest all the same. */
 static void look(struct watched *w)
 {
@@ -217,7 +238,11 @@ static void conductor_flush(void *door)
     LIST_EACH_SAFE(l, &c->watched)
     {
         struct watched *w = CONTAINER_OF(l, struct watched, link);
-        if (!w->ask.gateway && !w->is_gone && now >= w->next_at) look(w);
+        if (w->ask.gateway || w->is_gone || now < w->next_at) continue;
+        if (now >= w->count_at)
+            count_parked(w);
+        else
+            look(w);
     }
     calls_turn(&c->calls);
 }
@@ -244,7 +269,24 @@ static void conductor_on_event(void *door, const struct env_event *ev)
 static void put_metrics(const void *door, struct buf *out)
 {
     const struct conductor *c = door;
+    u64 parked = 0;
+
+    for (const struct list *l = c->watched.next; l != &c->watched; l = l->next)
+        parked += CONTAINER_OF(l, struct watched, link)->parked;
+    metric_gauge(out, "sagas_parked",
+                 "Sagas that could not be undone and wait for a person, in partitions led here.",
+                 parked);
     calls_metrics(&c->calls, out);
+}
+
+static void describe_group(const void *door, struct node_group *out)
+{
+    const struct conductor *c = door;
+
+    for (const struct list *l = c->watched.next; l != &c->watched; l = l->next) {
+        const struct watched *w = CONTAINER_OF(l, struct watched, link);
+        if (w->part == out->id) out->sagas_parked = w->parked;
+    }
 }
 
 const struct door_ops sagas_door_ops = {.name = "sagas",
@@ -254,4 +296,5 @@ const struct door_ops sagas_door_ops = {.name = "sagas",
                                         .on_event = conductor_on_event,
                                         .flush = conductor_flush,
                                         .deadline = conductor_deadline,
+                                        .group = describe_group,
                                         .metrics = put_metrics};
