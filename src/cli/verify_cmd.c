@@ -132,7 +132,7 @@ static void print_json(const struct proof *p)
     buf_append_u8(&out, '{');
     json_put_text(&out, &first, "ledger", buf_str(&id));
     json_put_number(&out, &first, "batch", p->latest.index);
-    json_put_number(&out, &first, "time_us", p->latest.time_us);
+    json_put_number(&out, &first, "time_us", ledger_wall_us(p->latest.time_us));
     json_put_name(&out, &first, "signed_by");
     buf_append_u8(&out, '[');
     put_members(p, p->signers, &out, ",");

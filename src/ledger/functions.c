@@ -51,7 +51,7 @@ bool functions_take(const struct entry_command *words)
 static str ask(struct ledger *l, const str *argv, u32 argc)
 {
     struct functions *f = l->functions;
-    const struct scratch_call c = {.now_us = l->at.time_us, .argv = argv, .argc = argc};
+    const struct scratch_call c = {.now_us = ledger_wall_us(l->at.time_us), .argv = argv, .argc = argc};
 
     buf_clear(&f->told);
     err e = scratch_write(f->keys, &c, &f->told);
@@ -146,7 +146,7 @@ static void run_entry(struct ledger *l, const struct entry *e, struct buf *reply
 
     l->chance = hash_mix(l->chance, l->at.executed);
     call.seed = l->chance;
-    if (!scratch_apply(l->functions->keys, l->at.time_us, &call, reply)) return;
+    if (!scratch_apply(l->functions->keys, ledger_wall_us(l->at.time_us), &call, reply)) return;
     buf_truncate(reply, from);
     resp_error(&w, "ERR this command makes no sense");
 }

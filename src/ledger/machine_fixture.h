@@ -14,6 +14,7 @@ struct fixture {
     struct machine *machine;
     struct buf reply;
     u64 index, number, step_us; /* between two batches; 0: a second */
+    u64 shift_us;               /* added to the time of batches */
 };
 
 static inline void setup(struct fixture *f)
@@ -105,7 +106,8 @@ static inline void run_batch(struct fixture *f, const struct digest *requests, u
     u8 index[8];
 
     struct rcbuf *batch = pbft_batch_encode(
-        &(struct pbft_batch){.time_us = 1000000 + (f->step_us ? f->step_us : 1000000) * f->index++,
+        &(struct pbft_batch){.time_us = f->shift_us + 1000000 +
+                                        (f->step_us ? f->step_us : 1000000) * f->index++,
                              .flags = flags,
                              .count = count,
                              .requests = requests});

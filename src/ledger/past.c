@@ -124,10 +124,36 @@ static bool is_old(struct ledger *l, u64 index, u64 since_us)
            get_u64(header.at + 8) < since_us;
 }
 
+/* The first batch, up to `high`, that is kept and not older than this. */
+static u64 first_since(struct ledger *l, u64 since_us, u64 high)
+{
+    u64 low = oldest_header(l);
+
+    while (low < high) {
+        u64 middle = low + (high - low) / 2;
+        if (is_old(l, middle, since_us))
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+/* Times of different eras tell no age. Until an era has lasted for the whole span, what the one before it kept at its end stays. */
 static u64 since(struct ledger *l, const struct ledger_statement *newest)
 {
-    u64 span_us = law_in_force(l)->history_s * 1000000ull;
-    return span_us && newest->time_us > span_us ? newest->time_us - span_us : 0;
+    u64 span_us = law_in_force(l)->history_s * 1000000ull, now_us = newest->time_us;
+    struct name name;
+    str header;
+
+    while (span_us && now_us >= LEDGER_ERA) {
+        u64 first = first_since(l, ledger_era_start(now_us), newest->index);
+        if (is_old(l, first, now_us - span_us) ||
+            !ledger_find_row(&l->base, LEDGER_ROW_HEADER, index_name(&name, first - 1), &header))
+            break;
+        now_us = get_u64(header.at + 8);
+    }
+    return span_us && now_us > span_us ? now_us - span_us : 0;
 }
 
 u64 ledger_kept_from(struct machine *m)
@@ -136,15 +162,7 @@ u64 ledger_kept_from(struct machine *m)
     struct ledger_statement newest;
 
     if (!past_newest_signed(l, &newest)) return 1;
-    u64 since_us = since(l, &newest), low = oldest_header(l), high = newest.index;
-    while (low < high) {
-        u64 middle = low + (high - low) / 2;
-        if (is_old(l, middle, since_us))
-            low = middle + 1;
-        else
-            high = middle;
-    }
-    return u64_max(low, 1);
+    return u64_max(first_since(l, since(l, &newest), newest.index), 1);
 }
 
 /* ---- What is older ---- */

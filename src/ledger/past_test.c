@@ -247,6 +247,38 @@ TEST(state, comes_to_who_was_away_for_longer)
     end(&new);
 }
 
-TEST_MAIN(RUN(past, stays_as_long_as_the_members_say), RUN(past, stays_for_ever_unless_they_say_so),
+TEST(past, is_not_lost_when_time_is_set_back)
+{
+    struct signed_ledger l;
+
+    begin(&l, KEPT);
+    l.f.shift_us = 86400 * (u64)1000000;
+    run_many(&l, 50);
+    for (u64 era = 1; era <= 2; era++) {
+        l.f.shift_us = era * LEDGER_ERA;
+        run_many(&l, KEPT / 2);
+        CHECK_EQ(ledger_kept_from(l.f.machine), 50 - KEPT);
+        check_past(&l, "k5", 47, 46);
+    }
+    run_many(&l, 40);
+    CHECK_EQ(ledger_kept_from(l.f.machine), 100 - KEPT);
+    CHECK(rows_of(&l, LEDGER_ROW_HEADER) <= 2 * KEPT);
+    end(&l);
+}
+
+TEST(past, keys_expire_by_the_wall_clock_in_a_later_era)
+{
+    struct signed_ledger l;
+
+    begin(&l, KEPT);
+    l.f.shift_us = LEDGER_ERA;
+    CHECK_STR(run_words(&l.f, "set k v exat 4"), "+OK\r\n");
+    CHECK_STR(run_words(&l.f, "pttl k"), ":2000\r\n");
+    end(&l);
+}
+
+TEST_MAIN(RUN(past, keys_expire_by_the_wall_clock_in_a_later_era),
+          RUN(past, is_not_lost_when_time_is_set_back),
+          RUN(past, stays_as_long_as_the_members_say), RUN(past, stays_for_ever_unless_they_say_so),
           RUN(requests, that_come_again_outlive_their_first_batch),
           RUN(state, comes_to_who_was_away_for_longer))

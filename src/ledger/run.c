@@ -185,7 +185,7 @@ static err run_on_text(struct ledger *l, const struct entry *e, struct buf *repl
     buf_append_str(&l->text, was.text);
     *s = (struct register_state){
         .is_there = was.is_there, .end_us = was.end_us, .text = buf_str(&l->text)};
-    if (!failed && runner_run(l->runner, s, l->at.time_us, e, reply)) {
+    if (!failed && runner_run(l->runner, s, ledger_wall_us(l->at.time_us), e, reply)) {
         const struct ledger_text now = {
             .is_there = s->is_there, .end_us = s->end_us, .text = s->text};
         failed = text_change(l, buf_str(&key), &was, &now);

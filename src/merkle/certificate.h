@@ -44,6 +44,11 @@ struct ledger_config { /* borrows the bytes that it was read from */
     str writers;      /* LEDGER_WRITER_BYTES each: key:32 | rights:u8 = 1 */
 };
 
+/* A ledger's `time_us` is era:11 | microseconds since 1970:53. It only grows: when the members set their time back, the era goes up. */
+#define LEDGER_ERA ((u64)1 << 53)
+static inline u64 ledger_wall_us(u64 time_us) { return time_us % LEDGER_ERA; }
+static inline u64 ledger_era_start(u64 time_us) { return time_us - ledger_wall_us(time_us); }
+
 struct ledger_statement { /* what all is behind batch `index` */
     u64 index, time_us;
     struct digest history, state, config;

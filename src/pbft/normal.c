@@ -1,4 +1,5 @@
 /* A batch on its way: proposed, accepted, prepared, committed, executed (§2.3.2 of the thesis). */
+#include "merkle/certificate.h"
 #include "pbft/pbft_internal.h"
 
 #define CLOCKS_APART_US 10000000u
@@ -228,12 +229,24 @@ static bool ends_rightly(struct pbft *p, const struct pbft_batch *b)
     return b->flags & PBFT_MARKED && w && w->is_config;
 }
 
-/* Above the batch before it, and near our own clock. While that is behind, as all clocks were ahead before, time goes on by its smallest step. */
+/* This member's clock as a batch tells it: in the next era, if the ledger's time is ahead of it by more than `lead_us`. */
+static u64 own_time(const struct pbft *p, u64 lead_us)
+{
+    u64 era = ledger_era_start(p->time_us);
+    bool sets_back = p->may_set_back && ledger_wall_us(p->time_us) > p->wall_us + lead_us &&
+                     era <= UINT64_MAX - LEDGER_ERA;
+
+    return era + (sets_back ? LEDGER_ERA : 0) + u64_min(p->wall_us, LEDGER_ERA - 1);
+}
+
+/* Above the batch before it, and near our own clock. While that is behind, time goes on by its smallest step, or is set back in a new era.
+ * No lying primary gets the ledger ahead by more than CLOCKS_APART_US, so none can have it set back while the clocks are right. */
 static bool is_timely(const struct pbft *p, u64 time_us)
 {
-    u64 apart = time_us > p->wall_us ? time_us - p->wall_us : p->wall_us - time_us;
-    return time_us > p->time_us &&
-           (apart <= CLOCKS_APART_US || (time_us == p->time_us + 1 && time_us > p->wall_us));
+    u64 own = own_time(p, CLOCKS_APART_US), apart = time_us > own ? time_us - own : own - time_us;
+    bool is_smallest_step = time_us == p->time_us + 1 && ledger_wall_us(time_us) > p->wall_us;
+
+    return time_us > p->time_us && (apart <= CLOCKS_APART_US || is_smallest_step);
 }
 
 /* A primary that breaks these rules waits in vain, until the requests behind it have waited for too long. Where others have voted in
@@ -326,7 +339,8 @@ void propose_waiting(struct pbft *p)
 
     while (may_propose(p)) {
         struct pbft_slot *s = slot_at(p, p->accepted + 1);
-        struct pbft_batch b = {.time_us = u64_max(p->wall_us, p->time_us + 1),
+        u64 own = own_time(p, 2 * (u64)CLOCKS_APART_US); /* then all honest backups agree */
+        struct pbft_batch b = {.time_us = u64_max(own, p->time_us + 1),
                                .requests = requests};
         bool is_config = false, is_due = false;
         bool marks = p->wrote && p->now - p->marked_at >= p->options.mark_every;

@@ -115,6 +115,7 @@ err pbft_step(struct pbft *p, const struct pbft_event *event, struct pbft_action
     pace_note_time(p, event->now);
     p->now = event->now;
     p->wall_us = event->wall_us;
+    p->may_set_back = event->may_set_back;
     p->out = out;
     clear_actions(out);
     switch (event->kind) {

@@ -77,6 +77,7 @@ struct pbft {
     u32 members;
     nanos now;
     u64 wall_us;
+    bool may_set_back;
     struct pbft_actions *out;
 
     struct pbft_hard_state hard, saved; /* view_change.c */

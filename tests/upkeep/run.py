@@ -151,6 +151,8 @@ def clocks_were_ahead(folder: str) -> None:
             cluster.start()
             for n in cluster.nodes:
                 wait_until(lambda n=n: says(n, "SET", "back", str(n.id)) == "OK", f"node {n.id} writes by the right time")
+            expect(says(cluster.nodes[0], "SET", "lock", "me", "PX", "100") == "OK", "a key with a TTL")
+            wait_until(lambda: says(cluster.nodes[1], "GET", "lock") is None, "it expires")
             agent.kill()
             agent.start()
             with Client("127.0.0.1", agent.port) as client:

@@ -1,0 +1,122 @@
+/* Which times a primary proposes and a backup accepts, in a ledger that begins at a given time. */
+#include "base/test.h"
+#include "merkle/certificate.h"
+#include "pbft/pbft.h"
+
+#define SECOND ((u64)1000000)
+#define WALL   (1700000000 * SECOND)
+#define AHEAD  (WALL + 86400 * SECOND)
+
+struct member {
+    struct pbft *core;
+    struct pbft_actions *out;
+    bool may_set_back;
+    nanos now;
+};
+
+static bool has_request(void *context, const struct digest *hash)
+{
+    (void)context, (void)hash;
+    return true;
+}
+
+static struct rcbuf *no_batch(void *context, const struct digest *hash)
+{
+    (void)context, (void)hash;
+    return NULL;
+}
+
+/* Member 0 is the primary. */
+static struct member start(u8 self, u64 time_us, bool may_set_back)
+{
+    struct member m = {mem_zalloc(pbft_bytes()), mem_zalloc(sizeof *m.out), may_set_back,
+                       NANOS_SEC};
+    struct pbft_options options = {.self = self,
+                                   .f = 1,
+                                   .patience = NANOS_SEC,
+                                   .order_within = NANOS_SEC / 5,
+                                   .tell_every = NANOS_SEC / 5,
+                                   .gather = NANOS_MS,
+                                   .mark_every = NANOS_SEC,
+                                   .mark_batches = 8,
+                                   .window = 16,
+                                   .ahead = 4,
+                                   .view_batches = 1000,
+                                   .store = {NULL, has_request, no_batch}};
+
+    pbft_init(m.core, &options, &(struct pbft_boot){.time_us = time_us}, NANOS_SEC);
+    return m;
+}
+
+static void stop(struct member *m)
+{
+    pbft_done(m->core);
+    mem_free(m->core);
+    mem_free(m->out);
+}
+
+/* The first message of this kind that the event makes the member send; NULL: none. */
+static const struct pbft_message *step(struct member *m, struct pbft_event event, u8 kind)
+{
+    event.now = m->now += 10 * NANOS_MS;
+    event.wall_us = WALL;
+    event.may_set_back = m->may_set_back;
+    CHECK_OK(pbft_step(m->core, &event, m->out));
+    for (u32 i = 0; i < m->out->send_after_save.count; i++)
+        if (m->out->send_after_save.items[i].kind == kind) return &m->out->send_after_save.items[i];
+    return NULL;
+}
+
+static u64 proposed(u64 ledger_us, bool may_set_back)
+{
+    struct member m = start(0, ledger_us, may_set_back);
+    struct pbft_event request = {.kind = PBFT_REQUEST, .hash = {{1}}, .bytes = 100};
+    struct pbft_batch batch = {0};
+
+    const struct pbft_message *sent = step(&m, request, PBFT_PROPOSE);
+    if (!sent) sent = step(&m, (struct pbft_event){.kind = PBFT_TICK}, PBFT_PROPOSE);
+    CHECK(sent && pbft_batch_decode(rcbuf_str(sent->batch), &batch) == OK);
+    stop(&m);
+    return batch.time_us;
+}
+
+static bool accepts(u64 ledger_us, u64 time_us, bool may_set_back)
+{
+    struct member m = start(1, ledger_us, may_set_back);
+    struct pbft_message proposal = {.kind = PBFT_PROPOSE, .index = 1};
+
+    proposal.batch = pbft_batch_encode(&(struct pbft_batch){.time_us = time_us});
+    digest_of(rcbuf_str(proposal.batch), &proposal.hash);
+    struct pbft_event event = {.kind = PBFT_RECEIVED, .message = &proposal};
+    bool prepares = step(&m, event, PBFT_PREPARE) != NULL;
+    rcbuf_unref(proposal.batch);
+    stop(&m);
+    return prepares;
+}
+
+TEST(normal, time_that_is_far_ahead_is_set_back_in_a_new_era)
+{
+    CHECK_EQ(proposed(AHEAD, true), LEDGER_ERA + WALL);
+    CHECK(accepts(AHEAD, LEDGER_ERA + WALL, true));
+    CHECK_EQ(proposed(LEDGER_ERA + WALL - SECOND, true), LEDGER_ERA + WALL);
+    CHECK(accepts(LEDGER_ERA + WALL - SECOND, LEDGER_ERA + WALL, true));
+}
+
+TEST(normal, time_stands_still_where_a_member_may_not_know_eras)
+{
+    CHECK_EQ(proposed(AHEAD, false), AHEAD + 1);
+    CHECK(!accepts(AHEAD, LEDGER_ERA + WALL, false));
+    CHECK(accepts(AHEAD, AHEAD + 1, true));
+}
+
+TEST(normal, a_primary_cannot_set_time_back_against_the_clocks_of_backups)
+{
+    CHECK(!accepts(WALL + 10 * SECOND, LEDGER_ERA + WALL, true));
+    CHECK(!accepts(AHEAD, LEDGER_ERA + WALL - 60 * SECOND, true));
+    CHECK(!accepts(AHEAD, 2 * LEDGER_ERA + WALL, true));
+    CHECK(!accepts(LEDGER_ERA + WALL - 60 * SECOND, LEDGER_ERA + WALL - 60 * SECOND + 1, true));
+}
+
+TEST_MAIN(RUN(normal, time_that_is_far_ahead_is_set_back_in_a_new_era),
+          RUN(normal, time_stands_still_where_a_member_may_not_know_eras),
+          RUN(normal, a_primary_cannot_set_time_back_against_the_clocks_of_backups))
