@@ -26,6 +26,7 @@ void cluster_free(struct cluster *c)
     controller_free(c);
     op_ages_free(c);
     core_free(c->saved_map.found);
+    buf_done(&c->saved_map.save.bytes);
     mem_free(c->placement.births);
     mem_free(c->placement.ops);
     mem_free(c->reports.groups);

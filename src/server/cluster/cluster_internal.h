@@ -60,6 +60,14 @@ struct group_seen { /* what the leader of a group told last */
     struct buf middle; /* a key that halves it; empty: not told */
 };
 
+struct map_save { /* a job that writes the file `map`; job.run NULL: none is under way */
+    struct env_job job;
+    struct env *env;
+    struct buf bytes;
+    u64 epoch;
+    u32 key;
+};
+
 struct cluster {
     struct self *self;
     struct env *env;
@@ -120,6 +128,7 @@ struct cluster {
         bool has_file;
         u64 epoch; /* of the file */
         u32 key;   /* that encrypts it; 0: none */
+        struct map_save save;
     } saved_map;
 
     struct { /* group_ops.c */

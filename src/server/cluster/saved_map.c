@@ -14,6 +14,7 @@
 #define FORMAT     1
 #define BYTES_MAX  (256 * MIB)
 #define USE_AFTER  (2 * NANOS_SEC)
+#define JOB_KIND   0x6d617020u /* "map ": beside checkpoints */
 #define SAVE_EVERY (500 * NANOS_MS)
 
 enum { AT_FORMAT = 8, AT_CLUSTER = 12, AT_KEY = 28, AT_NONCE = 32, AT_TAG = 44, AT_PAGE = 60 };
@@ -83,7 +84,7 @@ static const struct key *newest_key(const struct cluster *c)
     return keys ? keys_newest(keys) : NULL;
 }
 
-static err save(struct cluster *c, const struct key *key)
+static struct buf encode(struct cluster *c, const struct key *key)
 {
     u8 header[AT_PAGE] = {0}, secret[CIPHER_KEY_BYTES];
     struct buf bytes = {0};
@@ -104,9 +105,26 @@ static err save(struct cluster *c, const struct key *key)
         cipher_forget(secret, sizeof secret);
     }
     buf_append_u32(&bytes, crc32c(buf_bytes(&bytes), bytes.len));
-    err e = env_file_replace_private(c->env, FILE_NAME, buf_str(&bytes));
-    buf_done(&bytes);
-    return e;
+    return bytes;
+}
+
+static void run_save(struct env_job *job)
+{
+    struct map_save *save = CONTAINER_OF(job, struct map_save, job);
+    job->result = env_file_replace_private(save->env, FILE_NAME, buf_str(&save->bytes));
+}
+
+void cluster_on_job_done(struct cluster *c)
+{
+    struct map_save *save = &c->saved_map.save;
+
+    if (self_saved(c->self, save->job.result, "the cluster map cannot be written")) {
+        c->saved_map.has_file = true;
+        c->saved_map.epoch = save->epoch;
+        c->saved_map.key = save->key;
+    }
+    buf_done(&save->bytes);
+    *save = (struct map_save){0};
 }
 
 static bool has_eventual_replica(const struct cluster *c)
@@ -132,7 +150,7 @@ static void use_found(struct cluster *c)
 void saved_map_turn(struct cluster *c)
 {
     if (c->saved_map.found && c->now >= c->saved_map.use_at) use_found(c);
-    if (c->now < c->saved_map.save_at) return;
+    if (c->now < c->saved_map.save_at || c->saved_map.save.job.run) return;
     const struct key *key = newest_key(c);
     u32 key_id = key ? key->id : 0;
     u64 epoch = map_epoch(c->map);
@@ -141,8 +159,10 @@ void saved_map_turn(struct cluster *c)
     c->saved_map.save_at = c->now + SAVE_EVERY;
     if (!epoch || self_is_full(c->self) || (!c->saved_map.has_file && !has_eventual_replica(c)))
         return;
-    if (!self_saved(c->self, save(c, key), "the cluster map cannot be written")) return;
-    c->saved_map.has_file = true;
-    c->saved_map.epoch = epoch;
-    c->saved_map.key = key_id;
+    c->saved_map.save = (struct map_save){.job = {.run = run_save, .owner = c, .kind = JOB_KIND},
+                                          .env = c->env,
+                                          .bytes = encode(c, key),
+                                          .epoch = epoch,
+                                          .key = key_id};
+    env_job_submit(c->env, &c->saved_map.save.job);
 }

@@ -29,6 +29,10 @@ static void take_job(struct node *n, const struct env_event *ev)
         return;
     }
     if (space_takes_job(n, ev->job) || encryption_takes_job(n, ev->job)) return;
+    if (n->cluster && ev->job->owner == n->cluster) {
+        cluster_on_job_done(n->cluster);
+        return;
+    }
     if (access_owns_job(n->access, ev->job)) {
         access_on_job_done(n->access, ev->job);
         return;

@@ -1,0 +1,49 @@
+/* The env of this test has no files: the event loop must leave them to the job. */
+#include "server/cluster/lone_cluster.h"
+
+static struct env_job *submitted;
+
+static void submit(struct env *env, struct env_job *job)
+{
+    (void)env;
+    CHECK(!submitted);
+    submitted = job;
+}
+
+void map_adopt(struct map *m, struct core *saved) { (void)m, (void)saved; }
+
+static void turn(struct cluster *c)
+{
+    c->now += NANOS_SEC;
+    saved_map_turn(c);
+}
+
+static void end_job(struct cluster *c)
+{
+    submitted->result = OK;
+    submitted = NULL;
+    cluster_on_job_done(c);
+}
+
+TEST(saved_map, is_written_by_one_job_at_a_time_until_the_file_has_the_newest_map)
+{
+    static const struct env_ops ops = {.log = lone_log, .job_submit = submit};
+    struct env env = {.ops = &ops};
+    struct cluster *c = lone_open();
+
+    c->env = &env;
+    replicas_add(c->replicas, &(struct replica_row){.part = ORDERS, .machine = REPLICA_RING});
+    turn(c);
+    CHECK(submitted);
+    lone_join_node_4();
+    turn(c);
+    end_job(c);
+    turn(c);
+    CHECK(submitted);
+    end_job(c);
+    turn(c);
+    CHECK(!submitted);
+    lone_close();
+}
+
+TEST_MAIN(RUN(saved_map, is_written_by_one_job_at_a_time_until_the_file_has_the_newest_map))
