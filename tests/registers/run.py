@@ -189,8 +189,14 @@ def lost_promises(suite: Suite, name: str, lose: object, grows: bool = False) ->
         before = {g["id"]: max(m["replica"] for m in g["members"] if m["node"] == node.id) for g in groups(cluster)}
         node.kill9()
         lose(node, kept)
+        is_empty = not os.path.exists(node.dir)
         node.start()
         began = time.monotonic()
+        if is_empty:
+            wait_until(node.is_ready, "it is ready")
+            voters = [(g["id"], m["replica"]) for g in node.ask("/v1/groups?keyspace=flags")["groups"] for m in g["members"]
+                      if m["node"] == node.id and m["role"] == "voter"]
+            expect(all(replica > before[group] for group, replica in voters), f"it is ready with lost replicas: {voters}")
 
         def is_back() -> bool:
             return all(not g["operation"] and [m for m in g["members"] if m["node"] == node.id and m["replica"] > before[g["id"]]] for g in groups(cluster))

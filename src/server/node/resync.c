@@ -27,15 +27,42 @@ u64 resync_ledger_executed(struct part *part)
     return position.executed;
 }
 
-/* A Raft voter that was on this node's earlier disk, and whether the others can replace it. */
-static bool has_lost_voter(const struct node *n, const struct core *map, const struct core_part *p,
-                           bool *is_replaceable)
+/* A replica of registers that lost its promises is moved to its own node (cluster/remaking.c). */
+static bool is_made_anew(const struct core_part *p, const struct core_member *m)
 {
+    if (p->op.kind != CORE_OP_MOVE || p->op.out != m->replica) return false;
+    for (u32 i = 0; i < p->member_count; i++)
+        if (p->members[i].replica == p->op.in) return p->members[i].node == m->node;
+    return false;
+}
+
+static bool is_voter(const struct core_part *p, node_id node)
+{
+    for (u32 i = 0; i < p->member_count; i++)
+        if (p->members[i].node == node && p->members[i].role == CORE_VOTER) return true;
+    return false;
+}
+
+static bool takes_ledger_state(struct part *part)
+{
+    const struct machine *m = part_machine(part);
+    u64 behind;
+    bool is_empty;
+
+    return ledger_is_machine(m) && ledger_is_taking(m, &behind, &is_empty);
+}
+
+/* A voter of Raft or of registers on this node that lost what it promised, and whether the others
+ * can replace it. `lacks`: the replica that runs here says so. */
+static bool has_lost_voter(const struct node *n, const struct core *map, const struct core_part *p,
+                           bool lacks, bool *is_replaceable)
+{
+    bool is_registers = core_is_of_registers(core_keyspace(map, p->keyspace));
     static const struct core_uuid nil;
     u32 voters = 0, left = 0;
     bool has = false;
 
-    for (u32 i = 0; i < p->member_count && !core_is_ring(map, p); i++) {
+    for (u32 i = 0; i < p->member_count && (is_registers || !core_is_ring(map, p)); i++) {
         const struct core_member *m = &p->members[i];
         const struct core_node *row = core_node(map, m->node);
         const u8 *disk = m->node == n->self.config.self ? n->self.identity.incarnation
@@ -44,6 +71,8 @@ static bool has_lost_voter(const struct node *n, const struct core *map, const s
         if (m->role != CORE_VOTER) continue;
         bool is_lost = !mem_equal(m->incarnation.bytes, nil.bytes, sizeof nil.bytes) &&
                        !mem_equal(m->incarnation.bytes, disk, sizeof nil.bytes);
+        if (is_registers)
+            is_lost |= is_made_anew(p, m) || (lacks && m->node == n->self.config.self);
         has |= is_lost && m->node == n->self.config.self;
         voters++;
         left += !is_lost;
@@ -61,11 +90,13 @@ void resync_count(const struct node *n, struct node_local *out)
         const struct partition *h = parts_at(n->host.parts, i);
         const struct core_part *p = map && core_cluster(map) ? core_part(map, h->id) : NULL;
         bool is_replaceable = false;
-        bool is_lost = p && has_lost_voter(n, map, p, &is_replaceable);
         bool is_ring = h->part && ring_machine_stats(part_machine(h->part), &ring);
         bool lacks = h->part && resync_lacks_rows(h->part);
-        out->resyncing += is_lost || lacks;
-        out->is_refilling |= (is_lost && is_replaceable) || 
+        bool is_lost = p && has_lost_voter(n, map, p, lacks, &is_replaceable);
+        bool takes = p && h->part && takes_ledger_state(h->part) &&
+                     is_voter(p, n->self.config.self);
+        out->resyncing += is_lost || lacks || takes;
+        out->is_refilling |= (is_lost && is_replaceable) || takes ||
                              (is_ring && lacks && !MUTANT(ready_with_empty_replica));
         if (!is_ring) continue;
         out->unconfirmed += ring.indexed;
