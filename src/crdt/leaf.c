@@ -278,6 +278,7 @@ static void encode_times(const struct leaf_amount *a, struct buf *out)
         buf_append_u64(out, a->marks[i].hlc);
         buf_append_u64(out, a->marks[i].counter);
         buf_append(out, &a->marks[i].sum, 8);
+        buf_append(out, &a->marks[i].since, 8);
     }
 }
 
@@ -343,6 +344,7 @@ static bool read_times(struct reader *r, struct leaf_amount *a)
         a->marks[i].hlc = reader_u64(r);
         a->marks[i].counter = reader_u64(r);
         a->marks[i].sum.whole = (i64)reader_u64(r);
+        a->marks[i].since = (union leaf_number){.whole = (i64)reader_u64(r)}.real;
     }
     for (u32 i = 0; i < a->mark_count; i++) {
         struct leaf_mark next = leaf_mark_at(a, i + 1);

@@ -7,7 +7,7 @@
  *     register := dot | hlc:u64 | len:u32 | value                        ascending by dot
  *     amount   := dot | floor_at:u64 | floor_by:dot | sum:8 | floor:8    ascending by actor
  *                 | [fmt 2: hlc:u64 | count:u8 | count * mark]           fmt 1: no amount has a time
- *     mark     := hlc:u64 | counter:u64 | sum:8                          ascending (times.h)
+ *     mark     := hlc:u64 | counter:u64 | sum:8 | since:f64              ascending (times.h)
  *     dot      := actor:u64 | counter:u64
  *
  * A *register* is a value that was written; there are several where writers did not know of each
@@ -43,6 +43,9 @@ struct
     leaf_mark { /* up to this counter, and by this time, an actor's increments came to this sum */
     u64 hlc, counter;
     union leaf_number sum;
+    /* Of doubles: the later increments, added up from zero. The difference of two sums would be
+     * rounded to their size. Of whole numbers it is 0. */
+    double since;
 };
 
 struct leaf_amount {
@@ -58,7 +61,8 @@ struct leaf_amount {
 /* The amount's end is the mark behind its last one. */
 static inline struct leaf_mark leaf_mark_at(const struct leaf_amount *a, u32 at)
 {
-    return at < a->mark_count ? a->marks[at] : (struct leaf_mark){a->hlc, a->dot.counter, a->sum};
+    if (at < a->mark_count) return a->marks[at];
+    return (struct leaf_mark){.hlc = a->hlc, .counter = a->dot.counter, .sum = a->sum};
 }
 
 struct leaf { /* zero is what nobody ever wrote */

@@ -16,6 +16,12 @@ static bool is_above_floor(const struct leaf_amount *a, struct leaf_mark mark)
     return 2 * mark.counter > a->floor_at;
 }
 
+/* The value of a double is the `since` of the mark at its floor (leaf_amount_real). */
+static bool holds_value(const struct leaf_amount *a, struct leaf_mark mark, bool is_real)
+{
+    return is_real && 2 * mark.counter == a->floor_at && !leaf_amount_is_gone(a);
+}
+
 /* ---- increments ---- */
 
 struct marks { /* those that an amount had, its former end, and its new end */
@@ -69,8 +75,11 @@ bool leaf_add_timed(struct leaf *l, struct dot dot, union leaf_number by, bool i
     struct leaf_amount *a = amount_of(l, dot.actor);
     struct marks m = {0};
 
-    for (u32 i = 0; a && i <= a->mark_count; i++)
-        if (is_above_floor(a, leaf_mark_at(a, i))) m.all[m.count++] = leaf_mark_at(a, i);
+    for (u32 i = 0; a && i <= a->mark_count; i++) {
+        struct leaf_mark mark = leaf_mark_at(a, i);
+        if (is_real) mark.since += by.real;
+        if (is_above_floor(a, mark) || holds_value(a, mark, is_real)) m.all[m.count++] = mark;
+    }
     if (!is_real)
         leaf_add_whole(l, dot, by.whole);
     else if (!leaf_add_real(l, dot, by.real))
@@ -80,7 +89,7 @@ bool leaf_add_timed(struct leaf *l, struct dot dot, union leaf_number by, bool i
     m.all[m.count++] = leaf_mark_at(a, a->mark_count);
 
     for (u32 at = 0; at + 1 < m.count;) {
-        if (is_useful(&m, at, dot.actor, timing))
+        if (holds_value(a, m.all[at], is_real) || is_useful(&m, at, dot.actor, timing))
             at++;
         else
             drop(&m, at);

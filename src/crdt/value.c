@@ -51,12 +51,18 @@ static __int128 sum_of(const struct leaf *l)
 
 i64 leaf_sum_whole(const struct leaf *l) { return limited(sum_of(l)); }
 
+double leaf_amount_real(const struct leaf_amount *a)
+{
+    for (u32 i = 0; i < a->mark_count; i++)
+        if (2 * a->marks[i].counter == a->floor_at) return a->marks[i].since;
+    return a->sum.real - a->floor.real;
+}
+
 double leaf_sum_real(const struct leaf *l)
 {
     double sum = 0;
 
-    for (u32 i = 0; i < l->amount_count; i++)
-        sum += l->amounts[i].sum.real - l->amounts[i].floor.real;
+    for (u32 i = 0; i < l->amount_count; i++) sum += leaf_amount_real(&l->amounts[i]);
     return sum != sum ? 0 : fmax(-DBL_MAX, fmin(sum, DBL_MAX));
 }
 

@@ -15,6 +15,7 @@ bool leaf_register_wins(const struct leaf_register *a, const struct leaf_registe
 /* What was added and not taken away. Both stop at the ends of their range: neither is infinite. */
 i64 leaf_sum_whole(const struct leaf *l);
 double leaf_sum_real(const struct leaf *l);
+double leaf_amount_real(const struct leaf_amount *a); /* one actor's share; it may be infinite */
 
 /* A number, if the winner is one or there is none: it, and what was added beside it. */
 bool leaf_whole(const struct leaf *l, i64 *out);

@@ -91,7 +91,9 @@ static u32 list_increments(const struct leaf *l, bool is_real, struct leaf_mark 
             const struct leaf_mark mark = leaf_mark_at(a, k);
             if (2 * mark.counter <= a->floor_at) continue;
             out[count].hlc = u64_max(mark.hlc, 1);
-            if (is_real)
+            if (is_real && k && 2 * a->marks[k - 1].counter >= a->floor_at)
+                out[count++].sum.real = a->marks[k - 1].since - mark.since;
+            else if (is_real)
                 out[count++].sum.real = mark.sum.real - before.real;
             else
                 out[count++].sum.whole = (i64)((u64)mark.sum.whole - (u64)before.whole);

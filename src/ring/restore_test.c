@@ -301,7 +301,25 @@ TEST(restore, takes_no_row_that_is_none_of_its_type)
     ring_world_done(&w);
 }
 
-TEST_MAIN(RUN(restore, keeps_increments_on_their_sides_of_a_deadline),
+TEST(restore, does_not_round_a_score_to_an_expired_one)
+{
+    struct ring_world from, to;
+    struct sink s = {.to = &to, .times = 1, .spreads = true};
+
+    ring_world_init(&from, 1);
+    ring_world_init(&to, 2);
+    ring_say(&from, 0, "ZINCRBY z 1e17 m");
+    ring_say(&from, 0, "EXPIRE z 1");
+    to.now_us = from.now_us += 2000000;
+    ring_say(&from, 0, "ZINCRBY z 1 m");
+    restore(&from, &s);
+    CHECK_STR(ring_say(&to, 2, "ZSCORE z m"), "$1\r\n1\r\n");
+    ring_world_done(&from);
+    ring_world_done(&to);
+}
+
+TEST_MAIN(RUN(restore, does_not_round_a_score_to_an_expired_one),
+          RUN(restore, keeps_increments_on_their_sides_of_a_deadline),
           RUN(restore, brings_no_rows_of_level_3_to_level_2),
           RUN(restore, takes_no_row_that_is_none_of_its_type),
           RUN(restore, takes_no_dot_behind_which_there_is_none),

@@ -2,6 +2,7 @@
  *
  *     RING_CASES=1000000 build/ring_ttl_test     more random histories */
 #include "base/bytes.h"
+#include "crdt/leaf.h"
 #include "kv/redis/scratch.h"
 #include "ring/ring_fixture.h"
 
@@ -475,7 +476,48 @@ TEST(ttl, float_increments_under_lww_begin_anew_after_expiry)
     ring_world_done(&w);
 }
 
-TEST_MAIN(RUN(ttl, float_increments_under_lww_begin_anew_after_expiry),
+TEST(ttl, a_score_is_not_rounded_to_the_size_of_an_expired_one)
+{
+    struct ring_world w;
+
+    ring_world_init(&w, 1);
+    for (u32 generation = 0; generation < 3 * LEAF_MARKS_MAX; generation++) {
+        check_at(&w, 0, "ZINCRBY z 0.25 m", "$4\r\n0.25\r\n");
+        ring_say(&w, 0, "ZINCRBY z 1e17 m");
+        check_at(&w, 0, "EXPIRE z 10", ":1\r\n");
+        w.now_us += 60 * SECOND_US;
+    }
+    check_at(&w, 0, "ZINCRBY z 1 m", "$1\r\n1\r\n");
+    ring_come_together(&w);
+    check_all(&w, "ZSCORE z m", "$1\r\n1\r\n");
+    sweep_all(&w);
+    for (u32 i = 0; i < 2 * LEAF_MARKS_MAX; i++) { /* more than there are marks */
+        w.now_us += 60 * SECOND_US;
+        ring_say(&w, 0, "ZINCRBY z 1 m");
+    }
+    ring_come_together(&w);
+    check_all(&w, "ZSCORE z m", "$2\r\n17\r\n");
+    ring_world_done(&w);
+}
+
+TEST(ttl, a_score_is_not_rounded_by_a_deadline_that_its_writer_had_not_heard_of)
+{
+    struct ring_world w;
+
+    ring_world_init(&w, 1);
+    ring_say(&w, 2, "ZINCRBY z 1e17 m");
+    ring_come_together(&w);
+    check_at(&w, 0, "EXPIRE z 10", ":1\r\n");
+    w.now_us += 60 * SECOND_US;
+    ring_say(&w, 2, "ZINCRBY z 1 m");
+    ring_come_together(&w);
+    check_all(&w, "ZSCORE z m", "$1\r\n1\r\n");
+    ring_world_done(&w);
+}
+
+TEST_MAIN(RUN(ttl, a_score_is_not_rounded_to_the_size_of_an_expired_one),
+          RUN(ttl, a_score_is_not_rounded_by_a_deadline_that_its_writer_had_not_heard_of),
+          RUN(ttl, float_increments_under_lww_begin_anew_after_expiry),
           RUN(ttl, a_write_that_overtakes_the_sweep_shows_nothing_that_expired),
           RUN(ttl, a_write_at_a_stale_replica_leaves_a_renewed_key),
           RUN(ttl, writes_after_an_unheard_deadline_count_and_earlier_ones_do_not),

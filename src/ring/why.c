@@ -66,7 +66,7 @@ static bool tell_row(void *context, str row, str value)
         if (leaf_amount_is_gone(a)) continue;
         v.dot = a->dot;
         v.added = a->sum.whole - a->floor.whole;
-        if (shape == RING_ZSET) v.added = (i64)(a->sum.real - a->floor.real);
+        if (shape == RING_ZSET) v.added = (i64)leaf_amount_real(a);
         t->fn(t->context, &v);
     }
     return !t->failed;
