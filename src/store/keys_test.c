@@ -55,6 +55,9 @@ TEST(keys, only_the_first_tag_counts_and_only_if_it_holds_a_byte)
     CHECK(store_slot(STR("a{}{abc}")) != store_slot(STR("abc"))); /* empty: the whole key counts */
     CHECK(store_slot(STR("a{abc")) != store_slot(STR("abc")));
     CHECK(store_slot(STR("}abc{")) != store_slot(STR("abc")));
+    CHECK(store_has_hash_tag(STR("{a}")) && store_has_hash_tag(STR("x{{a}}")));
+    CHECK(!store_has_hash_tag(STR("a{}{abc}")) && !store_has_hash_tag(STR("}abc{")));
+    CHECK(!store_has_hash_tag(STR("")));
 }
 
 TEST(keys, a_head_key_is_zone_keyspace_position_and_the_raw_key)

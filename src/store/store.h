@@ -275,3 +275,4 @@ void store_install_abort(struct store_install *in);                    /* frees 
 /* Position of a key in its keyspace: slot << 48 | hash48 (slot: CRC-16/XMODEM mod SLOTS with {tag}). */
 u64 store_position(str key);
 u16 store_slot(str key);
+bool store_has_hash_tag(str key); /* a {tag} chooses its slot */

@@ -10,6 +10,7 @@
 #include "server/redis/door_state.h"
 #include "server/redis/price.h"
 #include "server/redis/together.h"
+#include "store/store.h"
 
 #include <string.h>
 
@@ -17,14 +18,6 @@ bool redis_scripts_may_spread(struct client *c)
 {
     return routes_count(c->door->routes, c->keyspace) > 1 && redis_has_level(c, 3) &&
            redis_together_may(c);
-}
-
-static bool has_hash_tag(str key)
-{
-    const u8 *open = key.len ? memchr(key.at, '{', key.len) : NULL;
-    const u8 *close = open ? memchr(open, '}', (size_t)(key.at + key.len - open)) : NULL;
-
-    return close && close > open + 1;
 }
 
 /* Whether this connection has sent the partition this SHA-1 before: it has the text by now. */
@@ -47,7 +40,7 @@ void redis_script_hold(struct slot *s, const struct call *call, u64 part)
     u32 at;
 
     if (!command_has_keys(cmd) || !redis_scripts_may_spread(s->client)) return;
-    bool stays = command_next_key(&k, &at) && has_hash_tag(call->argv[at]);
+    bool stays = command_next_key(&k, &at) && store_has_hash_tag(call->argv[at]);
     if (!stays || (by_sha && !note_sent(s->client, call->argv[1], part))) redis_slot_hold(s);
 }
 
