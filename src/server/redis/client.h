@@ -35,6 +35,7 @@ struct clients {            /* of the door */
 
 struct client_settings { /* what commands have set for the connection; RESET takes it all back */
     u8 db, proto;
+    bool by_number; /* the latest SELECT was of the keyspace's number */
     bool has_level;
     struct level level; /* of its reads */
     nanos patience;     /* how long a request may take; 0: as long as the node lets it */

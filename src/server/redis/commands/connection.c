@@ -35,6 +35,7 @@ static bool enter_keyspace(struct call *call, u32 keyspace)
     }
     redis_client_enter(c, keyspace);
     c->settings.db = 0;
+    c->settings.by_number = false;
     return true;
 }
 
@@ -92,6 +93,7 @@ void door_select(struct call *call)
     if (keyspace) {
         if (!redis_may_enter(call, keyspace) || !enter_keyspace(call, keyspace)) return;
         call->client->settings.db = 0;
+        call->client->settings.by_number = is_number;
         resp_simple(&call->w, "OK");
     } else if ((!is_number || db >= CORE_KEYSPACE_FIRST) && reply_map_awaited(call)) {
         return;
@@ -104,6 +106,7 @@ void door_select(struct call *call)
         resp_error(&call->w, "ERR DB index is out of range");
     } else {
         call->client->settings.db = (u8)db;
+        call->client->settings.by_number = false;
         resp_simple(&call->w, "OK");
     }
 }

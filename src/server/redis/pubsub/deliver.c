@@ -3,6 +3,7 @@
 
 #include "base/glob.h"
 #include "server/redis/door_state.h"
+#include "server/redis/pubsub/event_channel.h"
 
 struct wording {
     const struct message *message;
@@ -28,8 +29,12 @@ static str words_for(const struct wording *m, u8 proto)
     return buf_str(out);
 }
 
+/* A pattern that matches both names of a notification (event_channel.h) gets it once, under the
+ * number that its client has selected. */
+enum audience { ALL, SELECTED_BY_NUMBER, SELECTED_OTHERWISE };
+
 static u32 push_to(struct redis_door *d, const struct channel *ch, const struct message *m,
-                   bool by_pattern)
+                   bool by_pattern, enum audience audience)
 {
     struct wording words = {m, by_pattern ? ch : NULL, d->wording};
     u32 count = 0;
@@ -40,18 +45,21 @@ static u32 push_to(struct redis_door *d, const struct channel *ch, const struct 
     {
         struct client *c = CONTAINER_OF(l, struct subscription, of_channel)->client;
         if (c->gone || c->closed) continue;
+        if (audience == (c->settings.by_number ? SELECTED_OTHERWISE : SELECTED_BY_NUMBER)) continue;
         redis_push(c, words_for(&words, c->settings.proto));
         count++;
     }
     return count;
 }
 
-u32 messages_deliver(struct redis_door *d, const struct message *m)
+/* `other_name` is empty, or the channel's other name: patterns that match it too serve `if_both`. */
+static u32 deliver(struct redis_door *d, const struct message *m, str other_name,
+                   enum audience if_both)
 {
     const struct subscriptions *s = &d->subscriptions;
     const struct channel *ch = subscriptions_find(s, m->keyspace, (enum channel_kind)m->kind,
                                                   m->channel);
-    u32 count = ch ? push_to(d, ch, m, false) : 0;
+    u32 count = ch ? push_to(d, ch, m, false, ALL) : 0;
 
     if (m->kind == CHANNEL_PLAIN && s->counts[CHANNEL_PATTERN]) {
         const struct keyspace_channels *k = subscriptions_in(s, m->keyspace);
@@ -59,11 +67,27 @@ u32 messages_deliver(struct redis_door *d, const struct message *m)
         LIST_EACH(l, &k->of[CHANNEL_PATTERN])
         {
             ch = CONTAINER_OF(l, struct channel, of_keyspace);
-            if (glob_match(channel_name(ch), m->channel)) count += push_to(d, ch, m, true);
+            if (!glob_match(channel_name(ch), m->channel)) continue;
+            bool matches_both = other_name.len && glob_match(channel_name(ch), other_name);
+            count += push_to(d, ch, m, true, matches_both ? if_both : ALL);
         }
     }
     for (u32 i = 0; i < ARRAY_LEN(d->wording); i++)
         if (d->wording[i].cap > MIB) buf_done(&d->wording[i]);
+    return count;
+}
+
+u32 messages_deliver(struct redis_door *d, const struct message *m)
+{
+    struct message numbered = *m;
+    struct buf name = {0};
+
+    bool has_two_names = m->keyspace >= CORE_KEYSPACE_FIRST && m->kind == CHANNEL_PLAIN &&
+                         event_channel_renumber(m->channel, 0, m->keyspace, &name);
+    numbered.channel = buf_str(&name);
+    u32 count = deliver(d, m, numbered.channel, SELECTED_OTHERWISE);
+    if (has_two_names) count += deliver(d, &numbered, m->channel, SELECTED_BY_NUMBER);
+    buf_done(&name);
     return count;
 }
 

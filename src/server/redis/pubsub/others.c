@@ -7,6 +7,7 @@
 #include "server/node/node_calls.h"
 #include "server/redis/door_state.h"
 #include "server/redis/pubsub/deliver.h"
+#include "server/redis/pubsub/event_channel.h"
 
 #define LEVEL       2         /* that brought these frames */
 #define SWEEP_EVERY NANOS_SEC /* who subscribes again soon need not wait */
@@ -63,10 +64,15 @@ static u32 connected(struct redis_door *d, node_id out[NODE_MEMBERS_MAX])
 
 /* ---- classes ---- */
 
-/* All patterns of a keyspace are one class. */
+/* All patterns of a keyspace are one class, and so are both names of a notification channel. */
 static u32 class_of(u32 keyspace, enum channel_kind kind, str name)
 {
+    struct buf first = {0};
+
+    if (kind == CHANNEL_PLAIN && event_channel_renumber(name, keyspace, 0, &first))
+        name = buf_str(&first);
     u64 hash = kind == CHANNEL_PATTERN ? 0 : hash64(name.at, name.len);
+    buf_done(&first);
     return (u32)hash_mix(hash, (u64)keyspace << 8 | kind) % LISTENS_CLASSES;
 }
 
