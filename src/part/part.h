@@ -99,7 +99,8 @@ struct part_request {
 
 void part_submit(struct part *p, struct part_request *req);
 /* `index` of a WRITE that would block if it found nothing. The leader may then say so, by its state and without the log:
- * PART_TOLD, OUTCOME_OK, `number` is the ticket. */
+ * PART_TOLD, OUTCOME_OK, `number` is the ticket. From level 3 on, `bound` may be 1 + the place of a key: an element of it is
+ * reserved, as if a BLOCK with this request's number had been woken. */
 #define PART_WOULD_BLOCK     UINT64_MAX
 #define PART_WAITS_BYTES_MAX (32 * MIB) /* what all BLOCKs of a partition may take */
 #define PART_HELD_BYTES_MAX                                                                        \

@@ -244,8 +244,8 @@ void reads_refuse_all(struct part *p, enum part_status status);
 
 /* waits.c. With p->waits NULL none of them but the first has anything to do. */
 void waits_admit(struct part *p, struct part_request *req); /* takes over the entry */
-/* A write that would block finds nothing, as one can see without running it: it is answered, and its entry gone. */
-bool waits_find_nothing(struct part *p, struct part_request *req);
+/* Of a WRITE with PART_WOULD_BLOCK. True: it does not enter the log, and `out` is its answer. */
+bool waits_answer_try(struct part *p, const struct part_request *req, struct outcome *out);
 void waits_remove(struct part *p, const struct part_waiter *who);
 void waits_on_pop(struct part *p, const struct part_waiter *who, u64 woken_by); /* it has come, */
 void waits_on_pop_done(struct part *p, const struct part_waiter *who, u64 woken_by); /* and is answered */

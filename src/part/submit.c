@@ -111,6 +111,17 @@ static bool refuses_length(struct part *p, struct part_request *req)
     return true;
 }
 
+static bool is_try(const struct part_request *req)
+{
+    return req->index == PART_WOULD_BLOCK && req->kind == PART_WRITE;
+}
+
+/* Since it came, a transaction that held its keys may have woken clients that came earlier. */
+static bool may_overtake(const struct part *p, const struct queued *q)
+{
+    return UNLIKELY(p->waits != NULL) && is_try(&q->req);
+}
+
 void part_submit(struct part *p, struct part_request *req)
 {
     if (UNLIKELY(p->work.entry) && work_answers(p, req)) return;
@@ -131,9 +142,11 @@ void part_submit(struct part *p, struct part_request *req)
         track_admit(p, req);
         return;
     }
-    if (UNLIKELY(req->index == PART_WOULD_BLOCK) && req->kind == PART_WRITE) {
-        if (waits_find_nothing(p, req)) return;
-        req->index = 0;
+    struct outcome told;
+    if (UNLIKELY(is_try(req)) && waits_answer_try(p, req, &told)) {
+        rcbuf_unref(req->entry);
+        part_answer(p, &req->from, PART_TOLD, 0, part_tell(p, &told));
+        return;
     }
     if (UNLIKELY(p->waits) && req->kind == PART_WRITE) waits_on_pop(p, &req->from, req->index);
     if (req->kind == PART_WRITE) entry_set_flag(req->entry->data, ENTRY_NO_MEMORY, false); /* an earlier leader's word */
@@ -280,6 +293,7 @@ static err propose_some(struct part *p, bool *progress)
         if (q->req.kind != PART_WRITE) break;
         if (p->now >= q->req.deadline || !can_keep_reply(p, q)) break;
         if (i && (prepares || locked_refuses(p, q) || locked_would_hold(p, q))) break;
+        if (i && may_overtake(p, q)) break;
         if (UNLIKELY(p->past.bound_us) && i && past_refuses(p, q->req.entry)) break;
         prepares = entry_op(rcbuf_str(q->req.entry)) == ENTRY_PREPARE;
         bytes += q->req.entry->len + 128;
@@ -352,6 +366,7 @@ err submit_turn(struct part *p)
 
     while (p->submit.queue.count) {
         struct queued *q = fifo_first(&p->submit.queue);
+        struct outcome told;
         const char *no;
         if (!leader) {
             refuse(p, q, PART_NOT_LEADER);
@@ -368,6 +383,8 @@ err submit_turn(struct part *p)
             queue_pop(p);
         } else if (q->req.kind != PART_WRITE) {
             admit_read(p, q);
+        } else if (may_overtake(p, q) && waits_answer_try(p, &q->req, &told)) {
+            refuse_with(p, q, PART_TOLD, part_tell(p, &told));
         } else if (raft_is_read_only(p->raft)) {
             refuse(p, q, PART_DISK_FULL);
         } else if (UNLIKELY(p->past.bound_us) && past_refuses(p, q->req.entry)) {

@@ -7,6 +7,9 @@
  * there are elements, in the order of their tickets. Each of these clients has its element to itself until its write, which
  * names the BLOCK, has run. One that finds nothing all the same blocks again with its old ticket.
  *
+ * While clients wait for one of its subjects, a new command does not enter the log, where it could take their elements. The leader
+ * tells it that nothing is there, or reserves an element for it as for a woken client.
+ *
  * Nobody is trusted to come back: a place ends after LIFE and is asked for again, and who does not take its element within
  * PATIENCE loses it to the next. */
 #include "base/bytes.h"
@@ -22,6 +25,7 @@ struct subject {
     struct list places;        /* struct place, by ticket */
     struct list *latest;       /* behind this one the next is probably put */
     u32 taken;                 /* elements that woken ones have not taken yet */
+    bool is_in_use;            /* look_at has it: it is not freed */
     u32 name, len;             /* events call it by the first `name` bytes */
     u8 bytes[];
 };
@@ -101,7 +105,7 @@ static struct subject *subject_of(struct waits *w, struct subject_bytes bytes)
 
 static void subject_let_go(struct waits *w, struct subject *s)
 {
-    if (s->taken || !list_is_empty(&s->places)) return;
+    if (s->taken || s->is_in_use || !list_is_empty(&s->places)) return;
     hash_table_remove(&w->subjects, &s->in_table);
     w->bytes -= sizeof *s + s->len;
     mem_free(s);
@@ -192,38 +196,69 @@ static struct wait *wait_new(struct part *p, const struct part_request *req, str
 
 /* ---- waking ---- */
 
-static void wake(struct part *p, struct place *place)
+static void reserve(struct part *p, struct wait *wait, struct subject *s)
 {
-    struct wait *wait = place->wait;
-    struct subject *s = place->subject;
-    u32 at = (u32)(place - wait->places);
-    u8 bytes[4];
-
     s->taken++;
     wait->woken_by = s;
     wait->until = p->now + PATIENCE;
     list_remove(&wait->by_time);
     list_push(&p->waits->woken, &wait->by_time);
+}
+
+static void wake(struct part *p, struct place *place)
+{
+    struct wait *wait = place->wait;
+    u32 at = (u32)(place - wait->places);
+    u8 bytes[4];
+
+    reserve(p, wait, place->subject);
     for (u32 i = 0; i < wait->count; i++) leave_place(p->waits, &wait->places[i]);
     put_u32(bytes, at);
     part_answer(p, &wait->who, PART_WOKEN, 0, str_from(bytes, sizeof bytes));
 }
 
-/* As many as there are elements that nobody else was woken for. */
+static u64 elements_of(struct part *p, const struct subject *s)
+{
+    u64 count;
+
+    err e = p->machine->ops->available(p->machine, str_from(s->bytes, s->len), &count);
+    if (e) p->failed = e;
+    return e || count == MACHINE_NOT_THIS ? 0 : count;
+}
+
+/* Are there more unreserved elements than clients in front of this place? */
+static bool is_served(struct part *p, const struct place *place)
+{
+    const struct subject *s = place->subject;
+    u64 available = elements_of(p, s), needed = (u64)s->taken + 1;
+
+    for (const struct list *l = s->places.next; l != &place->link && needed <= available;
+         l = l->next)
+        needed++;
+    return needed <= available;
+}
+
+/* One entry may fill several keys of a client, which gets the first one that it has named. */
+static struct place *preferred(struct part *p, struct place *served)
+{
+    struct place *place = served->wait->places;
+
+    while (place != served && !is_served(p, place)) place++;
+    return place;
+}
+
+/* As many as there are elements that nobody else was woken for. It may free `s`. */
 static void look_at(struct part *p, struct subject *s)
 {
-    u64 available;
+    bool looks = !list_is_empty(&s->places) && !work_is_under_way(p);
+    u64 available = looks ? elements_of(p, s) : 0;
 
-    if (list_is_empty(&s->places) || work_is_under_way(p)) return;
-    err e = p->machine->ops->available(p->machine, str_from(s->bytes, s->len), &available);
-    if (e) {
-        p->failed = e;
-        return;
-    }
-    if (available == MACHINE_NOT_THIS) return;
     if (MUTANT(wake_one_too_many) && available) available++;
+    s->is_in_use = true;
     while (available > s->taken && !list_is_empty(&s->places))
-        wake(p, CONTAINER_OF(list_first(&s->places), struct place, link));
+        wake(p, preferred(p, CONTAINER_OF(list_first(&s->places), struct place, link)));
+    s->is_in_use = false;
+    subject_let_go(p->waits, s);
 }
 
 /* What it was woken for is taken, or left to the next. */
@@ -236,7 +271,6 @@ static void end_claim(struct part *p, struct wait *wait)
     if (!s) return;
     s->taken--;
     look_at(p, s);
-    subject_let_go(p->waits, s);
 }
 
 static void begin(struct part *p)
@@ -280,28 +314,46 @@ static void admit(struct part *p, const struct part_request *req, const struct e
         look_at(p, wait->places[i].subject);
 }
 
-/* Nothing of any subject, and nothing else either. */
-static bool all_are_empty(struct part *p, const struct entry *e)
+static bool may_reserve(const struct part *p, const struct part_request *req)
 {
-    struct buf subjects = {0};
-    u64 count = 0;
+    bool is_understood = !p->host.level || p->host.level(p->host.context) >= 3;
 
-    err bad = p->machine->ops->subjects(p->machine, e, &subjects);
-    struct reader r = reader_of(buf_str(&subjects));
-    while (!bad && !count && reader_left(&r)) {
+    return is_understood && p->waits->bytes <= PART_WAITS_BYTES_MAX &&
+           !wait_find(p->waits, &req->from);
+}
+
+/* False: the command is to run. Else *reserved is 0, or 1 + the place of the subject of which an element is now reserved for it. */
+static bool judge_try(struct part *p, const struct part_request *req, str subjects, u32 *reserved)
+{
+    struct subject_bytes first = {0};
+    bool others_wait = false;
+    u32 at = 0;
+
+    *reserved = 0;
+    for (struct reader r = reader_of(subjects); reader_left(&r);) {
         struct subject_bytes b = next_subject(&r);
-        bad = p->machine->ops->available(p->machine, b.all, &count);
         const struct subject *s = p->waits ? subject_find(p->waits, b) : NULL;
-        if (s && count <= s->taken) count = 0; /* those who were woken have them to themselves */
+        u64 count;
+        at++;
+        others_wait |= s != NULL;
+        if (*reserved) continue;
+        if (p->machine->ops->available(p->machine, b.all, &count) || count == MACHINE_NOT_THIS)
+            return false;
+        if (s ? count <= s->taken || !list_is_empty(&s->places) : !count) continue;
+        first = b;
+        *reserved = at;
     }
-    buf_done(&subjects);
-    return !bad && !count;
+    if (!*reserved) return true;
+    if (!others_wait || !may_reserve(p, req)) return false;
+    p->now = env_mono(p->env);
+    reserve(p, wait_new(p, req, (str){0}), subject_of(p->waits, first));
+    return true;
 }
 
 /* A read of the applied state, as read.c has them: under the lease, behind its connection's own write. */
-bool waits_find_nothing(struct part *p, struct part_request *req)
+bool waits_answer_try(struct part *p, const struct part_request *req, struct outcome *out)
 {
-    struct outcome nothing = {.kind = OUTCOME_OK};
+    struct buf subjects = {0};
     struct entry e;
     u64 since = 0;
 
@@ -310,12 +362,14 @@ bool waits_find_nothing(struct part *p, struct part_request *req)
     if (!p->machine->ops->subjects || merge_is_frozen(p) || !ticks_may_stamp(p)) return false;
     if (entry_decode(rcbuf_str(req->entry), &e) || !machine_covers(p->machine, &e)) return false;
     if (e.after && !session_has_run(p->sessions, &e.session, e.after)) return false;
-    if (machine_waits(p->machine, &e, MACHINE_ADMITS, &since) || !all_are_empty(p, &e))
-        return false;
-    nothing.number = stamp_next(p, stamp_time_us(p)); /* the ticket, as if it were the next entry */
-    rcbuf_unref(req->entry);
-    part_answer(p, &req->from, PART_TOLD, 0, part_tell(p, &nothing));
-    return true;
+    if (machine_waits(p->machine, &e, MACHINE_ADMITS, &since)) return false;
+    *out = (struct outcome){.kind = OUTCOME_OK};
+    bool answers = !p->machine->ops->subjects(p->machine, &e, &subjects) &&
+                   judge_try(p, req, buf_str(&subjects), &out->bound);
+    buf_done(&subjects);
+    /* The ticket, as if it were the next entry. */
+    if (answers) out->number = stamp_next(p, stamp_time_us(p));
+    return answers;
 }
 
 void waits_admit(struct part *p, struct part_request *req)

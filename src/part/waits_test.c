@@ -13,7 +13,6 @@ static struct world {
     struct env env;
     struct feed *feed;
     u64 elements[NAMES]; /* of "a", "b" ... */
-    u64 ticket;          /* in the latest answer */
     struct buf heard; /* "3.0 ": client 3 was woken for its first name; "3!7 ": it got status 7 */
 } w;
 
@@ -49,8 +48,6 @@ static void take_answer(void *context, const struct part_answer *a)
     unsigned long long number = a->to.number;
 
     (void)context;
-    struct outcome o = {0};
-    if (a->status == PART_TOLD && !outcome_decode(a->reply, &o)) w.ticket = o.number;
     if (a->status == PART_WOKEN)
         buf_printf(&w.heard, "%llu.%u ", number, get_u32(a->reply.at));
     else
@@ -136,15 +133,23 @@ static void pass(nanos time)
 }
 
 /* A write that would block, and what the leader can say without running it. */
-static bool finds_nothing(u64 number, const char *names, u64 *ticket)
+static bool is_answered(u64 number, const char *names, struct outcome *out)
 {
     struct entry e = {.apply_ver = ENTRY_APPLY_VER, .op = ENTRY_COMMAND, .body = str_of(names)};
     struct part_request r = {.kind = PART_WRITE, .from = client(number), .entry = entry_make(&e)};
 
-    bool answered = waits_find_nothing(&w.p, &r);
-    if (!answered) rcbuf_unref(r.entry);
-    *ticket = w.ticket;
+    bool answered = waits_answer_try(&w.p, &r, out);
+    rcbuf_unref(r.entry);
     return answered;
+}
+
+static bool finds_nothing(u64 number, const char *names, u64 *ticket)
+{
+    struct outcome o = {0};
+
+    bool answered = is_answered(number, names, &o);
+    *ticket = o.number;
+    return answered && !o.bound;
 }
 
 /* ---- */
@@ -325,7 +330,7 @@ TEST(waits, an_empty_queue_is_told_without_the_log_to_each_with_a_ticket_of_its_
     push('b', 1);
     CHECK(heard("1.1 "));
     CHECK(finds_nothing(3, "ab", &first)); /* it is the woken one's */
-    w.elements[1] = 2;
+    push('b', 2); /* one for the second client, and one more */
     CHECK(!finds_nothing(3, "ab", &first));
     w.elements[1] = MACHINE_NOT_THIS; /* another type: the command has an error for that */
     CHECK(!finds_nothing(3, "ab", &first));
@@ -378,7 +383,48 @@ TEST(waits, what_all_of_them_hold_is_bounded_by_name)
     world_close();
 }
 
-TEST_MAIN(RUN(waits, one_element_wakes_one_client_and_the_first_that_came),
+TEST(waits, a_new_command_takes_no_element_of_a_woken_client)
+{
+    struct outcome o;
+
+    world_open();
+    push('c', 5);
+    CHECK(!is_answered(9, "ac", &o)); /* nobody waits: it runs */
+    block(1, 1, "a");
+    push('a', 2);
+    CHECK(heard("1.0 "));
+    CHECK(is_answered(2, "ba", &o) && o.bound == 2); /* the element that is left over */
+    CHECK(is_answered(3, "ba", &o) && o.bound == 0);
+    CHECK(is_answered(4, "abc", &o) && o.bound == 3);
+    block(3, o.number, "ba");
+    pop(1, 'a');
+    CHECK(heard(""));
+    pass(NANOS_SEC); /* client 2 does not come for it */
+    CHECK(heard("3.1 "));
+    world_close();
+}
+
+TEST(waits, a_client_gets_the_first_of_its_keys_that_an_entry_has_filled)
+{
+    world_open();
+    block(1, 1, "a");
+    block(2, 2, "ab");
+    block(3, 3, "ab");
+    w.elements[0] = 2; /* the event for "b" comes first */
+    push('b', 2);
+    CHECK(heard("2.0 3.1 "));
+    push('a', 0);
+    CHECK(heard("1.0 "));
+    block(4, 4, "cd");
+    w.elements[2] = 1;
+    push('d', 1); /* nobody is left who waits for "d" */
+    CHECK(heard("4.0 "));
+    world_close();
+}
+
+TEST_MAIN(RUN(waits, a_client_gets_the_first_of_its_keys_that_an_entry_has_filled),
+          RUN(waits, a_new_command_takes_no_element_of_a_woken_client),
+          RUN(waits, one_element_wakes_one_client_and_the_first_that_came),
           RUN(waits, a_client_with_an_old_ticket_has_its_old_place),
           RUN(waits, what_came_before_the_wait_wakes_at_once),
           RUN(waits, a_client_is_woken_for_one_of_its_names),

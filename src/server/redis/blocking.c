@@ -4,12 +4,14 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "kv/redis/blocking.h"
+#include "server/node/node_calls.h"
 #include "server/redis/place.h"
 #include "server/redis/together.h"
 
 #include <stdio.h>
 
 #define LOOK_AGAIN (10 * NANOS_MS)
+#define WAKE_TIME  (250 * NANOS_MS) /* the least that a move waits for an element that is there */
 
 #define STREAM_ID_TEXT 48
 
@@ -38,7 +40,9 @@ struct block {
     u64 ticket;         /* the hybrid time of the first try that found nothing; 0: none did yet */
     u32 next, tried;    /* keys from `next` on are to be tried; up to `tried` they are under way */
     enum block_end end; /* said while a try was under way */
-    bool was_woken;
+    bool has_begun, asks_length, was_woken;
+    struct buf streams; /* what earlier partitions have replied, without the number of streams */
+    u32 stream_count;
     struct { /* a move over partitions: what it was woken for is its own until its try has ended */
         u64 number, part; /* 0: nothing */
     } claim;
@@ -72,6 +76,7 @@ void redis_block_cancel(struct slot *s)
     list_remove(&b->parted);
     entry_command_done(&b->args);
     buf_done(&b->bytes);
+    buf_done(&b->streams);
     mem_free(b->ids);
     mem_free(b);
 }
@@ -90,6 +95,20 @@ static void answer_null(struct block *b)
     struct resp_writer w = {&out, b->slot->client->settings.proto};
 
     resp_null_array(&w);
+    answer(b, buf_str(&out));
+    buf_done(&out);
+}
+
+static void answer_streams(struct block *b)
+{
+    struct buf out = {0};
+    struct resp_writer w = {&out, b->slot->client->settings.proto};
+
+    if (w.proto >= 3)
+        resp_map(&w, b->stream_count);
+    else
+        resp_array(&w, b->stream_count);
+    buf_append_str(&out, buf_str(&b->streams));
     answer(b, buf_str(&out));
     buf_done(&out);
 }
@@ -160,10 +179,28 @@ static bool is_apart(const struct block *b)
            redis_place(c, b->command, b->args.argv, b->args.argc).verdict == PLACE_APART;
 }
 
-static void try_apart(struct block *b)
+static void read_key(struct block *b, u32 key, const str *argv, u32 argc)
 {
-    b->tried = b->shape.count;
-    redis_together_move(b->slot, b->command, &b->args);
+    struct client *c = b->slot->client;
+    const struct entry header = {.op = ENTRY_COMMAND, .flags = redis_client_entry_flags(c)};
+    u64 part;
+    struct partition *h = partition_of(b, key, &part);
+
+    if (h)
+        redis_slot_ask(b->slot, h, GATEWAY_READ,
+                       redis_command_entry(c->door, false, &header, b->args.db, argv, argc));
+    else
+        answer_outcome(b, (struct outcome){.kind = OUTCOME_NO_QUORUM});
+}
+
+/* A transaction would overtake the clients that wait, so such a move always gets in line. It asks
+ * for the length first, which tells a wrong type, and whether there is an element to wait for. */
+static void ask_for_length(struct block *b)
+{
+    const str argv[] = {STR("LLEN"), b->args.argv[b->shape.first]};
+
+    b->asks_length = true;
+    read_key(b, 0, argv, ARRAY_LEN(argv));
 }
 
 /* The next one in line may have what is left. */
@@ -185,7 +222,7 @@ static void try_next(struct block *b)
 
     if (is_apart(b)) {
         mem_free(keys);
-        try_apart(b);
+        ask_for_length(b);
         return;
     }
     for (b->tried = b->next; b->tried < b->shape.count; b->tried++) {
@@ -195,6 +232,8 @@ static void try_next(struct block *b)
     }
     if (h)
         try_keys(b, h, keys, count, GATEWAY_WOULD_BLOCK);
+    else if (b->stream_count)
+        answer_streams(b);
     else
         answer_outcome(b, (struct outcome){.kind = OUTCOME_NO_QUORUM});
     mem_free(keys);
@@ -210,21 +249,12 @@ static str *id_of(struct block *b, u32 key)
 /* The last entry's, which is as good: what comes will be above both. */
 static void ask_for_id(struct block *b, u32 key)
 {
-    struct client *c = b->slot->client;
-    const struct entry header = {.op = ENTRY_COMMAND, .flags = redis_client_entry_flags(c)};
     const str argv[] = {STR("XREVRANGE"), b->args.argv[b->shape.first + key],
                         STR("+"),         STR("-"),
                         STR("COUNT"),     STR("1")};
-    u64 part;
-    struct partition *h = partition_of(b, key, &part);
 
     b->asked_id = key;
-    if (!h) {
-        answer_outcome(b, (struct outcome){.kind = OUTCOME_NO_QUORUM});
-        return;
-    }
-    redis_slot_ask(b->slot, h, GATEWAY_READ,
-                   redis_command_entry(c->door, false, &header, b->args.db, argv, ARRAY_LEN(argv)));
+    read_key(b, key, argv, ARRAY_LEN(argv));
 }
 
 /* Tries begin when all are known. */
@@ -409,6 +439,77 @@ static bool has_lost_its_group(const struct block *b, str reply)
     return lost && b->was_woken && b->shape.group;
 }
 
+static void on_length(struct block *b, const struct gateway_reply *reply)
+{
+    const struct redis_door *d = b->slot->client->door;
+    i64 length;
+    str rest;
+
+    b->asks_length = false;
+    if (reply->moved) {
+        try_next(b);
+    } else if (!resp_take_number(reply->bytes, ':', &length, &rest)) {
+        answer(b, reply->bytes);
+    } else {
+        b->ticket = u64_max(reply->hlc + 1, hlc_from_us(node_time_us(d->node)));
+        if (length) b->deadline = u64_max(b->deadline, d->self->now + WAKE_TIME);
+        wait_for_any(b);
+    }
+}
+
+/* The leader has reserved an element of one of the keys that were tried. Streams are all read. */
+static void take_reserved(struct block *b, u32 place)
+{
+    u32 first = b->shape.has_ids ? b->next : b->next + place;
+    u32 count = b->shape.has_ids ? b->tried - b->next : 1;
+    u32 *keys = mem_zalloc_array(count, sizeof *keys);
+    u64 part;
+    struct partition *h = partition_of(b, first, &part);
+
+    for (u32 i = 0; i < count; i++) keys[i] = first + i;
+    if (h)
+        try_keys(b, h, keys, count, b->slot->req.number);
+    else
+        wait_for_any(b);
+    mem_free(keys);
+}
+
+/* XREAD and XREADGROUP reply with the streams of all partitions. False: this is an error. */
+static bool add_streams(struct block *b, str reply)
+{
+    i64 count;
+    str rest;
+
+    if (!resp_take_number(reply, '*', &count, &rest) &&
+        !resp_take_number(reply, '%', &count, &rest))
+        return false;
+    buf_append_str(&b->streams, rest);
+    b->stream_count += (u32)count;
+    return true;
+}
+
+/* Entries that a group has delivered are not hidden behind a later partition's refusal. */
+static void answer_last(struct block *b, const struct gateway_reply *reply)
+{
+    if (b->stream_count && b->shape.group && reply->outcome.kind != OUTCOME_UNKNOWN)
+        answer_streams(b);
+    else
+        answer(b, reply->bytes);
+}
+
+static void try_rest(struct block *b)
+{
+    bool has_room = b->streams.len < b->slot->client->door->config->value_bytes_max;
+
+    b->next = b->tried;
+    if (b->next < b->shape.count && !b->end && has_room)
+        try_next(b);
+    else if (b->stream_count)
+        answer_streams(b);
+    else
+        wait_for_any(b);
+}
+
 static void on_tried(struct slot *s, const struct gateway_reply *reply)
 {
     struct block *b = s->block;
@@ -416,6 +517,10 @@ static void on_tried(struct slot *s, const struct gateway_reply *reply)
     end_claim(b);
     if (b->asked_id < b->shape.count) {
         on_id(b, reply);
+        return;
+    }
+    if (b->asks_length) {
+        on_length(b, reply);
         return;
     }
     if (reply->moved && !b->was_woken) { /* its keys have been parted, or are elsewhere */
@@ -427,17 +532,18 @@ static void on_tried(struct slot *s, const struct gateway_reply *reply)
                STR("-NOGROUP the consumer group this client was blocked on no longer exists\r\n"));
         return;
     }
-    if (!is_nothing(reply) && !can_wait_on(b, reply)) {
-        answer(b, reply->bytes);
+    if (!is_nothing(reply) && !can_wait_on(b, reply) &&
+        !(b->shape.has_ids && add_streams(b, reply->bytes))) {
+        answer_last(b, reply);
         return;
     }
     if (!b->was_woken)
         b->ticket = u64_max(b->ticket, reply->outcome.kind ? reply->outcome.number : reply->hlc);
-    b->next = b->tried;
-    if (b->next < b->shape.count && !b->end)
-        try_next(b);
+    u32 reserved = reply->outcome.kind == OUTCOME_OK ? reply->outcome.bound : 0;
+    if (reserved && reserved <= b->tried - b->next)
+        take_reserved(b, reserved - 1);
     else
-        wait_for_any(b);
+        try_rest(b);
 }
 
 static void take_from(struct block *b, u32 key, u64 woken_by)
@@ -447,11 +553,16 @@ static void take_from(struct block *b, u32 key, u64 woken_by)
 
     b->was_woken = true;
     redis_calls_wait(b->slot, false);
+    if (is_read(b)) { /* it takes nothing from others, so it reads all of its streams */
+        b->next = 0;
+        try_next(b);
+        return;
+    }
     b->next = b->tried = b->shape.count;
     if (is_apart(b)) {
         b->claim.number = woken_by;
         b->claim.part = part;
-        try_apart(b);
+        redis_together_move(b->slot, b->command, &b->args);
         return;
     }
     if (h)
@@ -526,7 +637,15 @@ void redis_block_submit(struct call *call)
     s->block = b;
     s->finish = on_tried;
     redis_slot_hold(s);
-    find_ids(b);
+    if (is_read(b) || list_first(&c->queue.slots) == &s->link) redis_block_begin(s);
+}
+
+void redis_block_begin(struct slot *s)
+{
+    if (s->block->has_begun) return;
+    s->block->has_begun = true;
+    routes_look(s->client->door->routes);
+    find_ids(s->block);
 }
 
 static struct block *block_of(const struct client *c)

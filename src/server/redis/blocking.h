@@ -14,6 +14,9 @@ struct block; /* of one command: slot.block */
  * where redis_together_may. */
 bool redis_block_is_meant(const struct call *call, bool *moves);
 void redis_block_submit(struct call *call);
+/* All earlier requests of the connection are answered: a push among them has woken the clients
+ * that wait, so this command cannot overtake them. It may answer the slot. */
+void redis_block_begin(struct slot *s);
 
 bool redis_client_is_blocked(const struct client *c);
 /* It waits no longer: null, as if its time were up, or an error. False: it does not wait. */

@@ -366,11 +366,11 @@ TEST(blocking, reads_what_comes_behind_the_last_entry)
     fixture_answer(f, 2, "*-1\r\n");
     CHECK(asked(f, 3, GATEWAY_BLOCK, "XREAD COUNT 1 BLOCK 0 STREAMS a b c 5-6 7 0-0"));
     wake(f, 3, 2);
-    CHECK(asked(f, 4, GATEWAY_READ, "XREAD COUNT 1 BLOCK 0 STREAMS c 0-0"));
+    CHECK(asked(f, 4, GATEWAY_READ, "XREAD COUNT 1 BLOCK 0 STREAMS a b c 5-6 7 0-0"));
     fixture_answer(f, 4, "*-1\r\n"); /* it was removed meanwhile */
     CHECK(asked(f, 5, GATEWAY_BLOCK, "XREAD COUNT 1 BLOCK 0 STREAMS a b c 5-6 7 0-0"));
     wake(f, 5, 0);
-    CHECK(asked(f, 6, GATEWAY_READ, "XREAD COUNT 1 BLOCK 0 STREAMS a 5-6"));
+    CHECK(asked(f, 6, GATEWAY_READ, "XREAD COUNT 1 BLOCK 0 STREAMS a b c 5-6 7 0-0"));
     fixture_answer(f, 6, "*1\r\n");
     CHECK_GOT(e, "*1\r\n");
     fixture_send(f, e, "XREAD BLOCK 0 STREAMS a $\r\n");
@@ -394,7 +394,58 @@ TEST(blocking, says_that_a_group_is_gone)
     cluster_close(&cf);
 }
 
-TEST_MAIN(RUN(blocking, reads_what_comes_behind_the_last_entry),
+TEST(blocking, streams_of_all_partitions_come_in_one_reply)
+{
+    struct cluster_fixture cf = cluster_open();
+    struct fixture *f = cf.f;
+    struct far_end *e = client_in(&cf, "16");
+
+    fixture_send(f, e, "XREAD BLOCK 0 STREAMS foo bar b 0 0 0\r\n");
+    fixture_answer(f, 0, "*1\r\n+foo\r\n");
+    fixture_answer(f, 1, "*-1\r\n");
+    fixture_answer(f, 2, "*1\r\n+b\r\n");
+    CHECK_GOT(e, "*2\r\n+foo\r\n+b\r\n");
+    fixture_send(f, e, "XREADGROUP GROUP g c BLOCK 0 STREAMS foo bar b > > >\r\n");
+    fixture_answer(f, 3, "*1\r\n+foo\r\n");
+    fixture_answer(f, 4, "*1\r\n+bar\r\n");
+    refuse(f, 5, OUTCOME_NO_QUORUM);
+    CHECK_GOT(e, "*2\r\n+foo\r\n+bar\r\n"); /* they are delivered */
+    cluster_close(&cf);
+}
+
+TEST(blocking, takes_the_element_that_the_leader_has_reserved)
+{
+    struct cluster_fixture cf = cluster_open();
+    struct fixture *f = cf.f;
+    struct far_end *e = client_in(&cf, "17");
+
+    fixture_send(f, e, "BLPOP a b c 0\r\n");
+    f->requests[0]->number = 77;
+    fixture_tell(f, 0, (struct outcome){.kind = OUTCOME_OK, .number = 700, .bound = 2});
+    CHECK(asked(f, 1, GATEWAY_WRITE, "BLPOP b 0") && f->requests[1]->index == 77);
+    fixture_answer(f, 1, "+taken\r\n");
+    CHECK_GOT(e, "+taken\r\n");
+    cluster_close(&cf);
+}
+
+TEST(blocking, begins_when_a_push_in_front_of_it_is_answered)
+{
+    struct cluster_fixture cf = cluster_open();
+    struct fixture *f = cf.f;
+    struct far_end *e = client_in(&cf, "17");
+
+    fixture_send(f, e, "LPUSH a x\r\nBLPOP a 0\r\n");
+    CHECK_EQ(f->request_count, 1);
+    fixture_answer(f, 0, ":1\r\n");
+    CHECK(asked(f, 1, GATEWAY_WRITE, "BLPOP a 0"));
+    fixture_hang_up(f, e);
+    cluster_close(&cf);
+}
+
+TEST_MAIN(RUN(blocking, begins_when_a_push_in_front_of_it_is_answered),
+          RUN(blocking, takes_the_element_that_the_leader_has_reserved),
+          RUN(blocking, streams_of_all_partitions_come_in_one_reply),
+          RUN(blocking, reads_what_comes_behind_the_last_entry),
           RUN(blocking, says_that_a_group_is_gone),
           RUN(blocking, info_counts_those_whom_client_unblock_would_find),
           RUN(blocking, takes_what_is_there_or_waits_for_it),

@@ -221,7 +221,7 @@ static inline void fixture_let_time_pass(struct fixture *f, const struct gateway
     f->self.now = r->deadline;
 }
 
-/* As waits_find_nothing in src/part: the leader sees that by its state. */
+/* As waits_answer_try in src/part: the leader sees that by its state. */
 static inline bool fixture_finds_nothing(struct machine *m, const struct gateway_request *r,
                                          const struct entry *e)
 {

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "machine/parcel.h"
+#include "server/redis/blocking.h"
 #include "server/redis/door_state.h"
 #include "server/redis/pubsub/publish.h"
 #include "server/redis/together.h"
@@ -187,6 +188,10 @@ static void drain_queue(struct client *c)
     while ((at = list_first(&c->queue.slots))) {
         struct slot *s = CONTAINER_OF(at, struct slot, link);
         if (UNLIKELY(s->together != NULL)) redis_together_begin(s);
+        if (UNLIKELY(s->block != NULL)) {
+            redis_block_begin(s);
+            break;
+        }
         if (!s->ready) break;
         str reply = s->bytes.len ? buf_str(&s->bytes) : str_from(s->inline_bytes, s->inline_len);
         send_reply(c, s, reply);

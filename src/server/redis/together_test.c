@@ -176,21 +176,18 @@ TEST(together, reads_lock_nothing_and_are_of_one_moment)
 TEST(together, a_move_over_partitions_waits_where_it_takes_from)
 {
     struct together_fixture t = open_all();
-    struct gateway_reply absent = {.bytes = str_from("\0\7\0\0\0\0\0\0\0", 9)},
-                         woken = {.bytes = str_from("\0\0\0\0", 4)};
+    struct gateway_reply woken = {.bytes = str_from("\0\0\0\0", 4)};
 
     fixture_send(t.f, t.e, "BLMOVE foo bar LEFT RIGHT 0\r\n");
-    for (u32 i = 0; i < 2; i++) answer_with(&t, i, &absent);
-    fixture_turn(t.f);
-    for (u32 i = 2; i < 4; i++) fixture_answer(t.f, i, "*2\r\n$-1\r\n:-2\r\n");
-    fixture_turn(t.f);
+    CHECK(fixture_asked(t.f, 0, 0, "LLEN foo"));
+    fixture_answer(t.f, 0, ":1\r\n"); /* the element may be that of a client that waits */
     CHECK_GOT(t.e, "");
-    CHECK_EQ(t.f->request_count, 5);
-    CHECK_EQ(t.f->requests[4]->kind, GATEWAY_BLOCK);
-    CHECK(is_asked(&t, 4, 2, ENTRY_COMMAND));
-    answer_with(&t, 4, &woken);
+    CHECK_EQ(t.f->request_count, 2);
+    CHECK_EQ(t.f->requests[1]->kind, GATEWAY_BLOCK);
+    CHECK(is_asked(&t, 1, 2, ENTRY_COMMAND));
+    answer_with(&t, 1, &woken);
     fixture_turn(t.f);
-    CHECK_EQ(t.f->requests[5]->kind, GATEWAY_VERSIONS);
+    CHECK_EQ(t.f->requests[2]->kind, GATEWAY_VERSIONS);
     cluster_close(&t.cf);
 }
 
