@@ -11,6 +11,7 @@
 #include "wire/resp/resp.h"
 
 struct auth_user;
+struct rehearsal;
 
 /* A keyspace's rows, and what its commands keep between two turns. */
 struct kv_machine {
@@ -50,6 +51,7 @@ struct kv_call {
     u8 db;
     bool by_script;
     u64 told_ver;                  /* of the run that the client heard of, if it is another one */
+    struct rehearsal *rehearsal;   /* of a PREPARE's commands; else NULL */
     size_t last_reply;             /* where in w.out that of an EXEC's command before begins */
     bool locks_held;               /* of an EXEC, by all its FENCE commands */
     const struct auth_user *asker; /* NULL: who may do everything */

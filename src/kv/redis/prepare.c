@@ -6,8 +6,10 @@
 #include "kv/redis/changes_rows.h"
 #include "kv/redis/covers.h"
 #include "kv/history.h"
+#include "kv/redis/rehearsal.h"
 #include "kv/redis/sort_pattern.h"
 #include "kv/state.h"
+#include "machine/parcel.h"
 
 void txn_prepare_encode(const struct txn_prepare *p, struct buf *out)
 {
@@ -142,7 +144,8 @@ static bool command_waits(const struct kv *kv, const struct entry_command *c,
     (void)kv_for_take(&argv, &argc, &span);
     const struct redis_command *cmd = command_of(&kv_commands, argv, argc);
     if (!cmd) return false;
-    if (is_about_all(cmd)) return waits_for_all(kv, cmd, asks, since);
+    if (is_about_all(cmd) || rehearsal_needs_functions(kv->txns, cmd))
+        return waits_for_all(kv, cmd, asks, since);
     struct key_walk k = command_keys(cmd, argv, argc);
     for (u32 at; command_next_key(&k, &at);)
         if (kv_lock_holder(kv->txns, argv[at], cmd->flags & CMD_WRITE)) return true;
@@ -188,9 +191,8 @@ static bool is_older(const struct txn_prepare *p, const struct kv_prepared *hold
     return p->started < holder->started;
 }
 
-/* Who else holds a key that it needs; NULL: nobody. */
-static const struct kv_prepared *holder_for(const struct kv *kv, const struct txn_prepare *p,
-                                            str key, bool writes)
+const struct kv_prepared *txn_holder_for(const struct kv *kv, const struct txn_prepare *p, str key,
+                                         bool writes)
 {
     return kv_lock_holder_but(kv->txns, key, writes || p->flags & TXN_LOCKS_ALL,
                               p->flags & TXN_IS_HEIR ? &p->heir_of : NULL);
@@ -210,7 +212,7 @@ static bool prepare_waits(const struct kv *kv, str body)
     if (p.flags & TXN_WHOLE) return kv_whole_holder(kv->txns) != NULL;
     struct exec_keys k = exec_keys(p.exec);
     while (may && exec_next_key(&k, &db, &key, &writes)) {
-        const struct kv_prepared *holder = holder_for(kv, &p, key, writes);
+        const struct kv_prepared *holder = txn_holder_for(kv, &p, key, writes);
         if (!holder) continue;
         meets = true;
         may = p.flags & TXN_MAY_WAIT || is_older(&p, holder) || MUTANT(younger_waits);
@@ -263,7 +265,7 @@ static const struct kv_prepared *find_holder(const struct kv *kv, const struct t
     u8 db;
 
     while (!holder && exec_next_key(&k, &db, &key, &writes))
-        holder = holder_for(kv, p, key, writes);
+        holder = txn_holder_for(kv, p, key, writes);
     exec_keys_leave(&k);
     return holder;
 }
@@ -330,7 +332,6 @@ static err rehearse(struct kv_call *c, str exec, u8 flags, u8 *vote)
     if (e) return e;
     view_back(v, mark);
     buf_clear(&v->kv->notes);
-    buf_clear(&c->machine->messages);
     str reply = str_from(buf_bytes(c->w.out) + before, c->w.out->len - before);
     if (reply.len && reply.at[0] == '-') *vote = TXN_REFUSED;
     str error = flags & TXN_ALL_RIGHT ? first_error(reply) : (str){0};
@@ -359,20 +360,28 @@ static str without_watches(str exec, struct buf *room)
     return buf_str(room);
 }
 
-static void hold_keys(struct kv_call *c, struct kv_prepared *held, const struct txn_prepare *p)
+static void hold_key(struct kv_call *c, struct kv_prepared *held, u8 flags, u8 db, str key,
+                     bool writes)
 {
     struct kv *kv = c->machine->kv;
+
+    kv_prepared_hold(kv->txns, held, db, key, writes || flags & TXN_LOCKS_ALL);
+    /* Who keeps a copy drops it now, before anybody can be told of the outcome. */
+    if (writes && UNLIKELY(kv->feed != NULL)) view_tell_change(c->view, key);
+}
+
+static void hold_keys(struct kv_call *c, struct kv_prepared *held, const struct txn_prepare *p)
+{
     struct exec_keys k = exec_keys(p->exec);
+    struct reader used = reader_of(buf_str(&c->rehearsal->keys));
     bool writes;
     str key;
     u8 db;
 
-    while (exec_next_key(&k, &db, &key, &writes)) {
-        kv_prepared_hold(kv->txns, held, db, key, writes || p->flags & TXN_LOCKS_ALL);
-        /* Who keeps a copy drops it now, before anybody can be told of the outcome. */
-        if (writes && UNLIKELY(kv->feed != NULL)) view_tell_change(c->view, key);
-    }
+    while (exec_next_key(&k, &db, &key, &writes)) hold_key(c, held, p->flags, db, key, writes);
     exec_keys_leave(&k);
+    while (rehearsal_next_key(&used, &db, &key, &writes))
+        hold_key(c, held, p->flags, db, key, writes);
     if (p->flags & TXN_WHOLE) view_tell_change(c->view, (str){0}); /* of all keys */
 }
 
@@ -399,6 +408,26 @@ static void keep(struct kv_call *c, const struct entry *e, const struct txn_prep
     buf_done(&room);
 }
 
+/* What scripts publish travels in the vote, and the coordinator sends it if the transaction commits. */
+static err run_for_vote(struct kv_call *c, const struct entry *e, const struct txn_prepare *p,
+                        u8 *vote)
+{
+    struct rehearsal rehearsal = {.prepare = p};
+    struct buf *messages = &c->machine->messages;
+    size_t before = c->w.out->len;
+
+    c->rehearsal = &rehearsal;
+    err failed = rehearse(c, p->exec, p->flags, vote);
+    if (!failed && *vote == TXN_YES) {
+        if (messages->len) parcel_close(c->w.out, before, buf_str(messages));
+        keep(c, e, p);
+    }
+    c->rehearsal = NULL;
+    buf_clear(messages);
+    buf_done(&rehearsal.keys);
+    return failed;
+}
+
 static err prepare(struct kv_call *c, const struct entry *e)
 {
     struct txn_prepare p;
@@ -412,11 +441,10 @@ static err prepare(struct kv_call *c, const struct entry *e)
     if (vote == TXN_YES) {
         u64 hlc = kv_told(c->machine->kv, c->machine->kv->clock);
         buf_append_u64(c->w.out, hlc);
-        failed = rehearse(c, p.exec, p.flags, &vote);
+        failed = run_for_vote(c, e, &p, &vote);
     }
     if (failed) return failed;
     buf_bytes(c->w.out)[at] = vote;
-    if (vote == TXN_YES) keep(c, e, &p);
     if (vote != TXN_LOCKED) return OK;
     buf_append_u64(c->w.out, holder->started);
     buf_append(c->w.out, holder->id.bytes, KV_TXID_BYTES);
@@ -455,6 +483,7 @@ static err carry_out(struct kv_call *c, struct kv_prepared *p, u64 hlc)
     v->steps_max = steps_max;
     buf_truncate(c->w.out, before);
     buf_clear(&v->kv->notes);
+    buf_clear(&c->machine->messages);
     if (!e && UNLIKELY(v->kv->has_history)) history_take(v, commit_stamp(v, hlc));
     if (!e && !v->old_rules && !MUTANT(feed_interleaves_transactions))
         changes_take_txn(c->machine, p, hlc);

@@ -38,7 +38,7 @@ enum txn_flags {
 };
 
 enum txn_vote {
-    TXN_YES = 'y',     /* hlc:u64, and the replies of its commands, as an EXEC's */
+    TXN_YES = 'y',     /* hlc:u64, and the replies of its commands, as an EXEC's, with their messages */
     TXN_WATCHED = 'w', /* a watched key has changed */
     TXN_LOCKED = 'l',  /* started:u64 | txid of who holds a key */
     TXN_LATER = 'd',   /* somebody waits until nothing is prepared here */
@@ -98,6 +98,10 @@ bool txn_next_resolve(struct reader *r,
 u64 txn_not_before_us(const struct entry *e);
 /* Are those keys ours that a RESOLVE or RECOVER says? */
 bool txn_covers(const struct kv *kv, u8 op, str body);
+
+/* Who else holds a key that the PREPARE needs; NULL: nobody. */
+const struct kv_prepared *txn_holder_for(const struct kv *kv, const struct txn_prepare *p, str key,
+                                         bool writes);
 
 struct kv_call;
 MUST_USE err kv_apply_txn(struct kv_call *c, const struct entry *e);

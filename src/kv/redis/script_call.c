@@ -5,6 +5,7 @@
 #include "base/mutant.h"
 #include "kv/redis/covers.h"
 #include "kv/redis/prepare.h"
+#include "kv/redis/rehearsal.h"
 #include "kv/redis/rights_question.h"
 #include "kv/redis/samples.h"
 #include "kv/redis/sort_pattern.h"
@@ -205,6 +206,20 @@ static bool meets_lock(const struct kv_call *c)
            kv_command_waits_for_txn(c->machine->kv, c->db, c->argv, c->argc);
 }
 
+/* False: the script ends, and is undone. A commit has the locks that its rehearsal found it to need. */
+static bool may_use_keys(struct host *h, const struct kv_call *c, const struct redis_command *cmd)
+{
+    enum kv_script_need need = KV_NEEDS_NOTHING;
+
+    if (UNLIKELY(h->caller->rehearsal != NULL))
+        need = rehearsal_admit(h->caller->rehearsal, c, cmd);
+    else if (!h->caller->told_ver && UNLIKELY(meets_lock(c)))
+        need = KV_NEEDS_LOCKED_KEY;
+    h->met_lock = need == KV_NEEDS_LOCKED_KEY;
+    h->left_partition = need == KV_NEEDS_OTHER_KEYS;
+    return need == KV_NEEDS_NOTHING;
+}
+
 static void tell(const struct kv_call *c, const struct redis_command *cmd, u8 db, size_t from)
 {
     const struct kv_script_watch *w = c->machine->watch;
@@ -247,8 +262,7 @@ static bool call(void *context, const str *argv, u32 argc, u8 proto, struct buf 
         c.command = cmd;
         cmd->run(&c);
         h->db = c.db;
-    } else if (UNLIKELY(meets_lock(&c))) {
-        h->met_lock = true;
+    } else if (!may_use_keys(h, &c, cmd)) {
         return false;
     } else {
         c.machine->script_read |= (cmd->flags & CMD_READONLY) != 0;
@@ -256,7 +270,7 @@ static bool call(void *context, const str *argv, u32 argc, u8 proto, struct buf 
         view_tire(v, CALL_STEPS);
         kv_run(&c);
     }
-    tell(&c, cmd, c.db, from);
+    if (!h->caller->rehearsal) tell(&c, cmd, c.db, from);
     *steps = (v->steps - before) * STEPS_PER_STEP;
     return !v->failed && !v->need_tick && !v->is_long && view_charge(v, 0);
 }

@@ -146,8 +146,8 @@ static struct member *place_command(struct txn *t, u32 keyspace, str command, en
         found = true;
     }
     t->has_evalsha |= row->run == cmd_evalsha || row->run == cmd_evalsha_ro;
-    t->has_scripts |= (row->flags & CMD_AS_SCRIPT) || sort_reads_others(row, c.argv, c.argc) ||
-                      row->run == cmd_q_scan; /* it reads keys that nobody locks */
+    t->has_scripts |= (row->flags & CMD_AS_SCRIPT) != 0;
+    t->reads_unnamed |= sort_reads_others(row, c.argv, c.argc) || row->run == cmd_q_scan;
     if (*how == TOGETHER && sort_pattern_elsewhere(row, c.argv, c.argc).at) *how = APART;
     struct member *m = found || *how != TOGETHER ? &t->members[place]
                                                  : any_member(t, keyspace, c.db, how);
@@ -192,8 +192,8 @@ enum spread txn_place(struct txn *t)
         m->command_count++;
         t->places[i] = (u32)(m - t->members);
     }
-    /* What a script publishes leaves with its reply, which a vote is not. */
-    return how == TOGETHER && t->has_scripts && t->member_count > 1 ? APART : how;
+    bool needs_copies = t->reads_unnamed || (t->has_scripts && !txn_may_prepare_scripts(t));
+    return how == TOGETHER && needs_copies && t->member_count > 1 ? APART : how;
 }
 
 /* ---- asking ---- */

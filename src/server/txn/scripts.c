@@ -42,13 +42,13 @@ bool txn_next_script(struct reader *r, u32 *keyspace, str *text)
     return false;
 }
 
-static bool is_recorded(const struct txn *t, const struct script_use *use)
+static bool find_record(const struct txn *t, const struct script_use *use, str *text)
 {
     struct reader r = reader_of(buf_str(&t->scripts.all));
     u32 keyspace;
-    str sha, text;
+    str sha;
 
-    while (next_record(&r, &keyspace, &sha, &text))
+    while (next_record(&r, &keyspace, &sha, text))
         if (keyspace == use->keyspace && mem_equal(sha.at, use->sha.text, sha.len)) return true;
     return false;
 }
@@ -92,16 +92,60 @@ static bool use_of(const struct txn *t, str command, struct script_use *out)
 static bool current_use(struct txn *t, struct script_use *out)
 {
     struct reader r = reader_of(buf_str(&t->commands));
+    str text;
 
     reader_str(&r, t->scripts.next);
     while (reader_left(&r)) {
         out->keyspace = reader_u32(&r);
         str command = reader_str(&r, reader_u32(&r));
         out->end = t->commands.len - reader_left(&r);
-        if (use_of(t, command, out) && !is_recorded(t, out)) return true;
+        if (use_of(t, command, out) && !find_record(t, out, &text)) return true;
         t->scripts.next = out->end;
     }
     return false;
+}
+
+/* ---- scripts in a PREPARE (kv/redis/rehearsal.h) ---- */
+
+bool txn_may_prepare_scripts(const struct txn *t)
+{
+    return core_cluster(routes_map(t->txns->routes))->version >= 3 && !t->spec.past &&
+           !t->scripts.missing;
+}
+
+static void put_with_text(str command, str text, struct buf *out)
+{
+    struct reader r = reader_of(command);
+    struct entry_command c;
+
+    err bad = entry_decode_command(&r, &c);
+    assert(!bad); /* the frontend wrote it */
+    c.argv[0] = str_is_word(c.argv[0], "evalsha") ? STR("eval") : STR("eval_ro");
+    c.argv[1] = text;
+    entry_encode_command(c.db, c.argv, c.argc, out);
+    if (c.rights.len) entry_add_rights(out, 0, c.rights);
+    entry_command_done(&c);
+}
+
+void txn_inline_scripts(struct txn *t)
+{
+    struct buf before = t->commands, with_text = {0};
+    struct script_use use;
+    str text;
+
+    t->commands = (struct buf){0};
+    t->command_count = 0;
+    t->has_evalsha = false;
+    for (struct reader r = reader_of(buf_str(&before)); reader_left(&r);) {
+        use.keyspace = reader_u32(&r);
+        str command = reader_str(&r, reader_u32(&r));
+        buf_clear(&with_text);
+        if (use_of(t, command, &use) && !use.text.at && find_record(t, &use, &text) && text.at)
+            put_with_text(command, text, &with_text);
+        txn_add_command(t, use.keyspace, with_text.len ? buf_str(&with_text) : command);
+    }
+    buf_done(&with_text);
+    buf_done(&before);
 }
 
 /* ---- requests ---- */

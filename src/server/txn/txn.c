@@ -153,15 +153,32 @@ static void skip_line(struct reader *r)
     }
 }
 
+void txn_take_messages(struct reader *from, u32 up_to, u32 command, struct buf *out)
+{
+    struct reader r = *from;
+    struct parcel_message m;
+
+    while (parcel_next(&r, &m) && m.command <= up_to) {
+        m.command = command;
+        parcel_put(out, &m);
+        *from = r;
+    }
+}
+
 /* In the order of the commands. False: they are not as they have to be. */
-static bool join_replies(struct txn *t, struct buf *out)
+static bool join_replies(struct txn *t, struct buf *out, struct buf *messages)
 {
     for (u32 i = 0; i < t->member_count; i++) {
-        t->members[i].next = reader_of(buf_str(&t->members[i].replies));
-        skip_line(&t->members[i].next); /* how many there are */
+        struct member *m = &t->members[i];
+        str own;
+        m->next = reader_of(parcel_open(buf_str(&m->replies), &own));
+        m->messages = reader_of(own);
+        skip_line(&m->next); /* how many there are */
     }
     for (u32 i = 0; i < t->command_count; i++) {
-        struct reader *r = &t->members[t->places[i]].next;
+        struct member *m = &t->members[t->places[i]];
+        struct reader *r = &m->next;
+        txn_take_messages(&m->messages, m->joined++, i, messages);
         size_t bytes = resp_value_length(str_from(r->at, reader_left(r)));
         if (!bytes) return false;
         buf_append_str(out, reader_str(r, bytes));
@@ -169,19 +186,20 @@ static bool join_replies(struct txn *t, struct buf *out)
     return true;
 }
 
-static void end_done(struct txn *t, str messages)
+void txn_end_done(struct txn *t)
 {
-    struct buf replies = {0};
-    struct txn_result r = {.end = TXN_DONE, .messages = messages};
+    struct buf replies = {0}, messages = {0};
+    struct txn_result r = {.end = TXN_DONE};
 
-    if (!join_replies(t, &replies))
+    if (join_replies(t, &replies, &messages))
+        r.messages = buf_str(&messages);
+    else
         r = (struct txn_result){.end = TXN_FAILED, .outcome = {.kind = OUTCOME_REPLY_LOST}};
     r.replies = buf_str(&replies);
     txn_end(t, &r);
     buf_done(&replies);
+    buf_done(&messages);
 }
-
-void txn_end_done(struct txn *t) { end_done(t, (str){0}); }
 
 /* ---- the decision ---- */
 
@@ -478,8 +496,8 @@ static void on_plain(struct gateway_request *req, const struct gateway_reply *re
     } else if (bytes.len > 1 && (bytes.at[0] == '_' || bytes.at[1] == '-')) {
         end_plainly(t, TXN_CHANGED);
     } else {
-        buf_append_str(&m->replies, bytes);
-        end_done(t, messages);
+        buf_append_str(&m->replies, reply->bytes);
+        txn_end_done(t);
     }
 }
 
@@ -509,13 +527,19 @@ static void begin_try(struct txn *t)
     t->tries++;
     t->asked_all = false;
     name_try(t);
-    t->by_db = t->spec.only_reads && !t->spec.past &&
+    t->by_db = t->spec.only_reads && !t->spec.past && !t->has_scripts &&
                (t->tries <= READ_TRIES || t->spec.tells_watches);
     enum spread how = t->run || t->spec.is_apart ? APART : txn_place(t);
     if (!t->scripts.is_done && (how == APART || (how == TOGETHER && t->has_evalsha))) {
         txn_forget_members(t);
         if (txn_find_scripts(t)) return;
         if (how == TOGETHER) how = txn_place(t);
+    }
+    if (how == TOGETHER && t->has_scripts && t->member_count > 1 && (t->has_evalsha || t->by_db)) {
+        txn_forget_members(t);
+        txn_inline_scripts(t);
+        t->by_db = false; /* versions would not cover the keys that a script does not declare */
+        how = txn_place(t);
     }
     bool alone = t->member_count == 1 && !t->spec.all_new && !t->spec.all_right && !t->locks;
     if (how == NOWHERE) {

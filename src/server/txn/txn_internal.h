@@ -44,7 +44,8 @@ struct member { /* a partition that takes part in a try */
     char name[48]; /* its */
     bool is_under_way, was_asked;
     struct buf replies;
-    struct reader next; /* of them */
+    struct reader next, messages; /* of them */
+    u32 joined;                   /* so many of them were taken */
     struct txn_mark mark;
 };
 
@@ -80,6 +81,7 @@ struct txn {
     u32 tries;
     u64 contested; /* the partition that refused the latest try: it is asked first, and may let wait; 0: none */
     bool has_begun, asked_all, has_scripts;
+    bool reads_unnamed; /* a command reads keys that no PREPARE would lock */
     bool by_db; /* its members are of one database each, so one partition may be two of them */
     bool has_evalsha;
     struct txn_scripts scripts;
@@ -93,6 +95,8 @@ struct txn {
 
 void txn_end(struct txn *t, const struct txn_result *r);
 void txn_end_done(struct txn *t);       /* with the replies of its members */
+/* Moves the messages of the commands up to `up_to`, which become those of `command`. */
+void txn_take_messages(struct reader *from, u32 up_to, u32 command, struct buf *out);
 void txn_forget_members(struct txn *t); /* and cancels what they were asked */
 void txn_try_again(struct txn *t, nanos later);
 void txn_sleep_and_try_again(struct txn *t);
@@ -117,6 +121,9 @@ void txn_note_answer(struct member *m, const struct gateway_reply *reply);
 /* Sees to it that each script's partition has its text, and notes the texts.
  * True: that takes requests, and the transaction tries again behind them. It has no members. */
 bool txn_find_scripts(struct txn *t);
+bool txn_may_prepare_scripts(const struct txn *t); /* else they run on copies */
+/* Each EVALSHA becomes an EVAL: a partition may forget a text between PREPARE and commit. */
+void txn_inline_scripts(struct txn *t);
 /* Walks over txn.scripts.all; scripts without a text are left out. */
 bool txn_next_script(struct reader *r, u32 *keyspace, str *text);
 
