@@ -126,8 +126,10 @@ static struct member *any_member(struct txn *t, u32 keyspace, u8 db, enum spread
     return member_of(t, keyspace, db, STR(""), how);
 }
 
-/* The one partition of a command; NULL: *how says why there is none. */
-static struct member *place_command(struct txn *t, u32 keyspace, str command, enum spread *how)
+/* The one partition of a command; NULL: *how says why there is none. Q.TXN SAW checks the reply of
+ * the command in front of it, so it goes to that one's member, `before`. */
+static struct member *place_command(struct txn *t, u32 keyspace, str command, u32 before,
+                                    enum spread *how)
 {
     struct entry_command c;
     struct reader r = reader_of(command);
@@ -149,6 +151,10 @@ static struct member *place_command(struct txn *t, u32 keyspace, str command, en
     t->has_scripts |= (row->flags & CMD_AS_SCRIPT) != 0;
     t->reads_unnamed |= sort_reads_others(row, c.argv, c.argc) || row->run == cmd_q_scan;
     if (*how == TOGETHER && sort_pattern_elsewhere(row, c.argv, c.argc).at) *how = APART;
+    if (row->run == cmd_q_txn_saw && before < t->member_count) {
+        place = before;
+        found = true;
+    }
     struct member *m = found || *how != TOGETHER ? &t->members[place]
                                                  : any_member(t, keyspace, c.db, how);
     entry_command_done(&c);
@@ -186,7 +192,7 @@ enum spread txn_place(struct txn *t)
     for (u32 i = 0; i < t->command_count && how == TOGETHER; i++) {
         u32 keyspace = reader_u32(&r);
         str command = reader_str(&r, reader_u32(&r));
-        struct member *m = place_command(t, keyspace, command, &how);
+        struct member *m = place_command(t, keyspace, command, i ? t->places[i - 1] : 0, &how);
         if (!m) break;
         buf_append_str(&m->commands, command);
         m->command_count++;
