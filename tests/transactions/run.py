@@ -258,7 +258,72 @@ def full_memory_lets_things_go(folder):
             expect(c.call("SCARD", "{s}from") == 98 and c.call("SCARD", "{t}to") == 1, "each was done once")
 
 
-CASES = [("a move waits over partitions", a_move_waits_over_partitions),
+def large_values_stay_where_they_are(folder):
+    """Each of these keys is too large to be copied to another partition."""
+    with Cluster(os.path.join(folder, "large"), 1, flags=FLAGS) as cluster:
+        cluster.start()
+        node = cluster.nodes[0]
+        make(node, "eight", "hash:8")
+        with node.client() as c, node.client() as listener:
+            for client in (c, listener):
+                client.call("SELECT", "eight")
+            for number in range(18):
+                filler = random.Random(number).randbytes(1 << 20)
+                c.must("RPUSH", "{a}list", filler)
+                c.must("SADD", "{a}set", filler)
+                c.must("XADD", "{a}stream", f"1-{number}", "f", filler)
+            c.must("LPUSH", "{a}list", *"654321")
+            c.must("SADD", "{a}set", "m")
+            c.must("XADD", "{a}stream", "2-0", "f", "v")
+            listener.call("SUBSCRIBE", "news")
+            script = c.must("SCRIPT", "LOAD", "redis.call('publish', 'news', ARGV[1]) return redis.call('llen', '{a}list')")
+
+            def exec_of(*commands):
+                return c.pipeline([("MULTI",), *commands, ("EXEC",)])[-1]
+
+            replies = [c.call("LMOVE", "{a}list", "{b}to", "LEFT", "RIGHT"),
+                       c.call("BLMOVE", "{a}list", "{b}to", "LEFT", "RIGHT", 0),
+                       c.call("RPOPLPUSH", "{b}to", "{a}list"),
+                       c.call("LMPOP", 2, "{b}none", "{a}list", "LEFT"),
+                       c.call("SMOVE", "{a}set", "{b}set", "m"),
+                       c.call("XREAD", "STREAMS", "{b}none", "{a}stream", 0, "1-17"),
+                       exec_of(("INCR", "{b}n"), ("EVALSHA", script, 1, "{a}key", "first")),
+                       exec_of(("LMOVE", "{a}list", "{b}to", "LEFT", "RIGHT"), ("LMOVE", "{a}list", "{c}to", "LEFT", "RIGHT"),
+                               ("EVALSHA", script, 1, "{a}key", "second"))]
+            expect(replies == [b"1", b"2", b"2", [b"{a}list", [b"2"]], 1, [[b"{a}stream", [[b"2-0", [b"f", b"v"]]]]], [1, 22], [b"3", b"4", 20]],
+                   f"each takes what it needs: {replies}")
+            c.call("PUBLISH", "news", "last")
+            expect([listener.receive()[2] for _ in range(3)] == [b"first", b"second", b"last"], "a script publishes once")
+
+
+def workers_take_each_element_once(folder):
+    with Cluster(os.path.join(folder, "workers"), 1, flags=FLAGS) as cluster:
+        cluster.start()
+        node = cluster.nodes[0]
+        make(node, "eight", "hash:8")
+        taken = [[] for _ in range(8)]
+
+        def work(number):
+            with node.client() as c:
+                c.call("SELECT", "eight")
+                while (element := c.call("LMOVE", "queue", f"worker{number}", "LEFT", "RIGHT")) is not None:
+                    taken[number].append(element)
+
+        with node.client() as c:
+            c.call("SELECT", "eight")
+            c.must("RPUSH", "queue", *range(200))
+            workers = [threading.Thread(target=work, args=(number,)) for number in range(len(taken))]
+            for worker in workers:
+                worker.start()
+            for worker in workers:
+                worker.join()
+            expect(taken == [c.call("LRANGE", f"worker{number}", 0, -1) for number in range(len(taken))], f"each has what it was told: {taken}")
+            expect(sorted(int(element) for own in taken for element in own) == list(range(200)), "none is lost or doubled")
+
+
+CASES = [("large values stay where they are", large_values_stay_where_they_are),
+         ("workers take each element once", workers_take_each_element_once),
+         ("a move waits over partitions", a_move_waits_over_partitions),
          ("the oldest gets through", the_oldest_gets_through),
          ("full memory lets things go", full_memory_lets_things_go),
          ("a command gets through where others write", a_command_gets_through_where_others_write),

@@ -1,32 +1,19 @@
-/* Transactions with a command whose keys lie in several partitions. All their commands run on this node, on copies of the keys
- * (workplace.h). Then the partitions are told what these have become, by a second transaction that is void if a key is not any more
- * what was copied; then all of it begins anew.
+/* Transactions with a command whose keys lie in several partitions. Unless plan.c can do without, all their commands run
+ * on this node, on copies of the keys (workplace.h). Then the partitions are told what these have become, by a second transaction that is void if
+ * a key is not any more what was copied; then all of it begins anew.
  *
  * Where that has happened some times, the keys are locked before they are copied, and the second transaction gets these locks: it is
  * void only if somebody took this node for dead meanwhile. */
-#include "server/txn/txn_internal.h"
+#include "server/txn/run.h"
 
 #include "kv/redis/call.h"
 #include "machine/parcel.h"
-#include "server/txn/workplace.h"
 
 #define COPIES_MAX 65536
 #define FREE_TRIES 3 /* without locks */
 
-struct txn_run {
-    struct read_set keys;
-    u64 seed;            /* of all tries: a script that asks for chance asks for the same keys */
-    struct buf watches;  /* of the copies: keyspace:u32 | len:u32 | bytes */
-    struct buf replies;  /* of the commands, one behind the other */
-    struct buf messages; /* that they publish */
-    struct txn_mark *marks;
-    u32 mark_count, mark_cap;
-    struct txn_locks locks; /* on the keys, before they were copied */
-    bool no_memory;         /* a partition had none left: commands run by the rules for that */
-};
-
 /* Where its heir has them nothing is left. */
-static void let_keys_go(struct txns *ts, struct txn_run *run)
+void run_unlock(struct txns *ts, struct txn_run *run)
 {
     for (u32 i = 0; i < run->locks.count; i++)
         errand_resolve(ts, run->locks.parts[i], &run->locks.id, TXN_ABORTED, 0);
@@ -36,7 +23,8 @@ static void let_keys_go(struct txns *ts, struct txn_run *run)
 void txn_run_free(struct txns *ts, struct txn_run *run)
 {
     if (!run) return;
-    let_keys_go(ts, run);
+    run_unlock(ts, run);
+    plan_free(run->plan);
     mem_free(run->locks.parts);
     read_set_done(&run->keys);
     buf_done(&run->watches);
@@ -52,7 +40,7 @@ const struct txn_mark *txn_run_marks(const struct txn_run *run, u32 *count)
     return run ? run->marks : NULL;
 }
 
-static void note_marks(struct txn_run *run, const struct txn_result *r)
+void run_note_marks(struct txn_run *run, const struct txn_result *r)
 {
     for (u32 i = 0; i < r->mark_count; i++) {
         run->marks = mem_grow(run->marks, run->mark_count, &run->mark_cap, sizeof *run->marks);
@@ -62,20 +50,12 @@ static void note_marks(struct txn_run *run, const struct txn_result *r)
 
 /* ---- the transaction's commands ---- */
 
-struct command_walk { /* of all; its keyspace, and the command as it is and taken apart */
-    struct reader r;
-    u32 left, keyspace;
-    str bytes;
-    struct entry_command c;
-    const struct redis_command *row;
-};
-
-static struct command_walk commands_of(const struct txn *t)
+struct command_walk run_commands_of(const struct txn *t)
 {
     return (struct command_walk){.r = reader_of(buf_str(&t->commands)), .left = t->command_count};
 }
 
-static bool next_command(struct command_walk *w)
+bool run_next_command(struct command_walk *w)
 {
     if (w->row) entry_command_done(&w->c);
     w->row = NULL;
@@ -94,11 +74,11 @@ static bool next_command(struct command_walk *w)
 /* False: a command needs the partition itself: a lock's token is the version of its entry, and a range has keys that are not known here. */
 static bool want_keys(struct txn *t)
 {
-    struct command_walk w = commands_of(t);
+    struct command_walk w = run_commands_of(t);
     bool may = true;
     u32 at;
 
-    while (next_command(&w)) {
+    while (run_next_command(&w)) {
         may &= w.row->run != cmd_q_lock && w.row->run != cmd_q_scan;
         struct key_walk k = command_keys(w.row, w.c.argv, w.c.argc);
         bool has_key = false;
@@ -123,8 +103,8 @@ static void ask(struct txn *inner, u32 keyspace, u8 db, const str *argv, u32 arg
     buf_done(&command);
 }
 
-static struct txn *begin_inner(struct txn *t, const struct txn_spec *as,
-                               void (*done)(void *context, const struct txn_result *r))
+struct txn *run_new_inner(struct txn *t, const struct txn_spec *as,
+                          void (*done)(void *context, const struct txn_result *r))
 {
     struct txn_spec spec = *as;
 
@@ -160,12 +140,12 @@ static void ask_for_watched(const struct txn *t, struct txn *inner)
 static void copy_keys(struct txn *t)
 {
     bool locks = t->tries > FREE_TRIES && !t->spec.past;
-    struct txn *inner = begin_inner(t,
-                                    &(struct txn_spec){.only_reads = !locks,
-                                                       .tells_watches = !locks && !t->spec.past,
-                                                       .past = t->spec.past},
-                                    on_copied);
-    struct command_walk w = commands_of(t);
+    struct txn *inner = run_new_inner(t,
+                                      &(struct txn_spec){.only_reads = !locks,
+                                                         .tells_watches = !locks && !t->spec.past,
+                                                         .past = t->spec.past},
+                                      on_copied);
+    struct command_walk w = run_commands_of(t);
 
     if (locks) inner->locks = &t->run->locks;
 
@@ -175,7 +155,7 @@ static void copy_keys(struct txn *t)
         ask(inner, c->keyspace, c->db, dump, ARRAY_LEN(dump));
         ask(inner, c->keyspace, c->db, ends, ARRAY_LEN(ends));
     }
-    while (next_command(&w)) {
+    while (run_next_command(&w)) {
         const str dump[] = {STR("function"), STR("dump")};
         if (is_function(w.row)) ask(inner, w.keyspace, w.c.db, dump, ARRAY_LEN(dump));
     }
@@ -192,9 +172,13 @@ void txn_run(struct txn *t)
             txn_end(t, &(struct txn_result){.end = TXN_SPREAD});
             return;
         }
+        if (!t->spec.is_apart) t->run->plan = plan_new(t);
     }
-    let_keys_go(t->txns, t->run);
-    copy_keys(t);
+    run_unlock(t->txns, t->run);
+    if (t->run->plan)
+        plan_try(t);
+    else
+        copy_keys(t);
 }
 
 /* ---- running ---- */
@@ -214,7 +198,7 @@ static bool is_dropped(str reply) { return reply.len > 7 && mem_equal(reply.at, 
 static err take_copies(struct txn *t, str replies, str *error)
 {
     struct workplace *place = t->txns->workplace;
-    struct command_walk w = commands_of(t);
+    struct command_walk w = run_commands_of(t);
     str whole, value, rest;
     err e = OK;
     i64 ends = 0;
@@ -230,7 +214,7 @@ static err take_copies(struct txn *t, str replies, str *error)
         (void)resp_take_number(time, ':', &ends, &rest);
         e = workplace_put(place, t->run->keys.all[i], value, ends);
     }
-    while (next_command(&w)) {
+    while (run_next_command(&w)) {
         str text = is_function(w.row) ? next_reply(&replies) : (str){0};
         if (e || !resp_take_bulk(&text, &whole, &value)) continue; /* the script will say so */
         e = workplace_learn_functions(place, w.keyspace, value);
@@ -276,7 +260,7 @@ static err run_some(struct txn *t, u32 keyspace, str commands, u32 count, u32 be
 
 static err run_commands(struct txn *t, bool *done)
 {
-    struct command_walk w = commands_of(t);
+    struct command_walk w = run_commands_of(t);
     struct buf some = {0};
     u32 keyspace = 0, count = 0, before = 0;
     err e = OK;
@@ -284,7 +268,7 @@ static err run_commands(struct txn *t, bool *done)
     buf_clear(&t->run->replies);
     buf_clear(&t->run->messages);
     *done = true;
-    while (next_command(&w)) {
+    while (run_next_command(&w)) {
         if (count && w.keyspace != keyspace && *done && !e) {
             e = run_some(t, keyspace, buf_str(&some), count, before, done);
             before += count;
@@ -314,7 +298,7 @@ static void end_done(struct txn *t)
                                     .messages = buf_str(&t->run->messages)});
 }
 
-static void add_watches(struct txn *inner, str watches)
+void run_add_watches(struct txn *inner, str watches)
 {
     struct reader r = reader_of(watches);
 
@@ -339,10 +323,10 @@ static void on_checked(void *context, const struct txn_result *r)
  * left says so; where each command may run all the same, they do that again, and what comes of it is written. */
 static bool may_do_without_memory(struct txn *t, const struct txn_result *r)
 {
-    struct command_walk w = commands_of(t);
+    struct command_walk w = run_commands_of(t);
     bool may = r->end == TXN_FAILED && r->outcome.kind == OUTCOME_NO_MEMORY && !t->run->no_memory;
 
-    while (next_command(&w)) may &= !(w.row->flags & CMD_DENYOOM);
+    while (run_next_command(&w)) may &= !(w.row->flags & CMD_DENYOOM);
     return may;
 }
 
@@ -350,8 +334,8 @@ static void on_written(void *context, const struct txn_result *r)
 {
     struct txn *t = context;
 
-    note_marks(t->run, r);
-    let_keys_go(t->txns, t->run);
+    run_note_marks(t->run, r);
+    run_unlock(t->txns, t->run);
     if (r->end == TXN_DONE) {
         end_done(t);
     } else if (may_do_without_memory(t, r)) {
@@ -360,8 +344,8 @@ static void on_written(void *context, const struct txn_result *r)
     } else if (r->end != TXN_CHANGED) {
         txn_end(t, r);
     } else if (t->watches.len) {
-        struct txn *inner = begin_inner(t, &(struct txn_spec){0}, on_checked);
-        add_watches(inner, buf_str(&t->watches));
+        struct txn *inner = run_new_inner(t, &(struct txn_spec){0}, on_checked);
+        run_add_watches(inner, buf_str(&t->watches));
         txn_begin(inner);
     } else {
         txn_sleep_and_try_again(t);
@@ -371,7 +355,7 @@ static void on_written(void *context, const struct txn_result *r)
 /* What tells the partitions; NULL: nothing has changed, and all of it was so when it was copied. */
 static err make_changes(struct txn *t, struct txn **out)
 {
-    struct txn *inner = begin_inner(t, &(struct txn_spec){.all_right = true}, on_written);
+    struct txn *inner = run_new_inner(t, &(struct txn_spec){.all_right = true}, on_written);
     struct buf command = {0};
     err e = OK;
 
@@ -389,8 +373,8 @@ static err make_changes(struct txn *t, struct txn **out)
             ask(inner, c->keyspace, c->db, exists, ARRAY_LEN(exists));
     }
     buf_done(&command);
-    add_watches(inner, buf_str(&t->watches));
-    if (!MUTANT(copies_not_validated)) add_watches(inner, buf_str(&t->run->watches));
+    run_add_watches(inner, buf_str(&t->watches));
+    if (!MUTANT(copies_not_validated)) run_add_watches(inner, buf_str(&t->run->watches));
     *out = inner;
     if (!e && (inner->command_count || t->watches.len)) return OK;
     txn_leave(inner);
@@ -441,7 +425,7 @@ static void on_copied(void *context, const struct txn_result *r)
     struct txn_run *run = t->run;
     str error = {0};
 
-    note_marks(run, r);
+    run_note_marks(run, r);
     if (r->end == TXN_CHANGED) { /* while they were read: a try in vain, too */
         txn_try_again(t, 0);
         return;
@@ -460,7 +444,7 @@ static void on_copied(void *context, const struct txn_result *r)
     case END_REFUSED: txn_end(t, &(struct txn_result){.end = TXN_DENIED, .replies = error}); break;
     case WRITE: txn_begin(inner); break;
     case COPY_MORE:
-        let_keys_go(t->txns, run);
+        run_unlock(t->txns, run);
         copy_keys(t);
         break;
     }

@@ -530,6 +530,10 @@ static void begin_try(struct txn *t)
     t->by_db = t->spec.only_reads && !t->spec.past && !t->has_scripts &&
                (t->tries <= READ_TRIES || t->spec.tells_watches);
     enum spread how = t->run || t->spec.is_apart ? APART : txn_place(t);
+    if (how == APART && t->never_copies) {
+        end_plainly(t, TXN_SPREAD);
+        return;
+    }
     if (!t->scripts.is_done && (how == APART || (how == TOGETHER && t->has_evalsha))) {
         txn_forget_members(t);
         if (txn_find_scripts(t)) return;
@@ -541,7 +545,8 @@ static void begin_try(struct txn *t)
         t->by_db = false; /* versions would not cover the keys that a script does not declare */
         how = txn_place(t);
     }
-    bool alone = t->member_count == 1 && !t->spec.all_new && !t->spec.all_right && !t->locks;
+    bool alone = t->member_count == 1 && !t->spec.all_new && !t->spec.all_right && !t->locks &&
+                 !t->is_heir;
     if (how == NOWHERE) {
         end_plainly(t, TXN_NO_PLACE);
     } else if (t->scripts.missing && t->command_count == 1 && !t->watches.len) {

@@ -84,6 +84,7 @@ struct txn {
     bool reads_unnamed; /* a command reads keys that no PREPARE would lock */
     bool by_db; /* its members are of one database each, so one partition may be two of them */
     bool has_evalsha;
+    bool never_copies; /* an inner one of plan.c: it ends with TXN_SPREAD instead */
     struct txn_scripts scripts;
     struct txn_run *run;     /* its commands run here; NULL: where their keys lie */
     struct txn_locks *locks; /* it is not decided: its locks are told here, and stay. NULL: it is */

@@ -1,0 +1,44 @@
+/* A transaction with a command whose keys lie in several partitions. The coordinator carries it out
+ * by inner transactions: of single-key commands where it can (plan.c), else on copies (run.c). */
+#pragma once
+
+#include "server/txn/txn_internal.h"
+#include "server/txn/workplace.h"
+
+struct plan;
+
+struct txn_run {
+    struct plan *plan; /* NULL: the commands run on copies */
+    struct read_set keys;
+    u64 seed;            /* of all tries: a script that asks for chance asks for the same keys */
+    struct buf watches;  /* of the copies: keyspace:u32 | len:u32 | bytes */
+    struct buf replies;  /* of the commands, one behind the other */
+    struct buf messages; /* that they publish */
+    struct txn_mark *marks;
+    u32 mark_count, mark_cap;
+    struct txn_locks locks; /* on the keys, before they were copied */
+    bool no_memory;         /* a partition had none left: commands run by the rules for that */
+};
+
+struct command_walk { /* of all; its keyspace, and the command as it is and taken apart */
+    struct reader r;
+    u32 left, keyspace;
+    str bytes;
+    struct entry_command c;
+    const struct redis_command *row;
+};
+
+struct command_walk run_commands_of(const struct txn *t);
+bool run_next_command(struct command_walk *w); /* a walk has to go to its end */
+
+/* An inner transaction, as old as `t` and with its deadline. `done` gets `t` as its context. */
+struct txn *run_new_inner(struct txn *t, const struct txn_spec *as,
+                          void (*done)(void *context, const struct txn_result *r));
+void run_add_watches(struct txn *inner, str watches);
+void run_note_marks(struct txn_run *run, const struct txn_result *r);
+void run_unlock(struct txns *ts, struct txn_run *run);
+
+/* plan.c */
+struct plan *plan_new(struct txn *t); /* NULL: a command needs copies */
+void plan_free(struct plan *p);       /* NULL is accepted */
+void plan_try(struct txn *t);
