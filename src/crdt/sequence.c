@@ -29,7 +29,7 @@ int sequence_compare(const struct sequence_place *a, const struct sequence_place
     return order ? order : compare_numbers(a->counter, b->counter);
 }
 
-static int compare_roots(const struct sequence_place *a, const struct sequence_place *b)
+int sequence_compare_roots(const struct sequence_place *a, const struct sequence_place *b)
 {
     int order = compare_numbers(a->rank, b->rank);
     return order ? order : compare_runs(a->run, b->run);
@@ -38,7 +38,7 @@ static int compare_roots(const struct sequence_place *a, const struct sequence_p
 int sequence_compare_siblings(const struct sequence_place *a, const struct sequence_place *b)
 {
     int order = compare_numbers(b->behind, a->behind);
-    return order ? order : compare_roots(a, b);
+    return order ? order : sequence_compare_roots(a, b);
 }
 
 /* Those of a parent stand together. */
@@ -47,7 +47,7 @@ static int compare_children(const void *a, const void *b)
     const struct run *x = a, *y = b;
 
     if (x->parent != y->parent) return x->parent < y->parent ? -1 : 1;
-    return x->parent == NONE ? compare_roots(x->head, y->head)
+    return x->parent == NONE ? sequence_compare_roots(x->head, y->head)
                              : sequence_compare_siblings(x->head, y->head);
 }
 

@@ -22,6 +22,9 @@ struct sequence_place {
 /* By run and counter, as sequence_order wants them. */
 int sequence_compare(const struct sequence_place *a, const struct sequence_place *b);
 
+/* Of two runs whose parent is not there, or that have none. */
+int sequence_compare_roots(const struct sequence_place *a, const struct sequence_place *b);
+
 /* Of two runs with the same parent, or none: behind a later element first, as the run itself goes on before what others put behind an earlier one. */
 int sequence_compare_siblings(const struct sequence_place *a, const struct sequence_place *b);
 

@@ -1,7 +1,7 @@
 /* Commands that read see keys as Redis has them: those that one names are copied into a keyspace in memory, and it answers. So every one
  * of them works, and says what Redis says. A key that is read again is copied again only if it was written since. Of a command that names
- * elements only those are copied (scope.c). */
-#include "ring/ring_internal.h"
+ * elements only those are copied (scope.c). A large key keeps a copy of its own, which follows its writes (mirrors.h). */
+#include "ring/mirrors.h"
 
 #include "base/bytes.h"
 #include "base/hash.h"
@@ -36,6 +36,8 @@ void lens_free(struct lens *l)
     scratch_free(l->keys);
     mem_free(l);
 }
+
+size_t lens_bytes(const struct lens *l) { return scratch_bytes(l->keys); }
 
 /* ---- a key is copied ---- */
 
@@ -170,32 +172,72 @@ static void copy_scope(struct copy *k, const struct ring_key *at, const struct r
     buf_done(&row);
 }
 
+static struct copy *copy_new(struct ring_call *c, struct lens *l, str key, const struct ring_key *at)
+{
+    struct copy *k = mem_zalloc(sizeof *k);
+
+    *k = (struct copy){.call = c, .lens = l, .key = key, .prefix = at->prefix.len, .type = at->type};
+    return k;
+}
+
+static void copy_finish(struct copy *k)
+{
+    flush(k);
+    buf_done(&k->texts);
+    leaf_done(&k->leaf);
+    mem_free(k);
+}
+
+void lens_copy_all(struct ring_call *c, struct lens *l, str key, const struct ring_key *at)
+{
+    struct copy *k = copy_new(c, l, key, at);
+    struct buf end = {0};
+
+    ring_prefix_end(buf_str(&at->prefix), &end);
+    if (at->type == RING_LIST)
+        ring_list_each(c, buf_str(&at->prefix), copy_text, k);
+    else
+        ring_each_row(c, buf_str(&at->prefix), buf_str(&end), copy_row, k);
+    copy_finish(k);
+    buf_done(&end);
+}
+
+/* All are removed first: those that are live come again. */
+void lens_copy_rows(struct ring_call *c, struct lens *l, str key, const struct ring_key *at, str rows)
+{
+    str remove = at->type == RING_HASH   ? STR("hdel")
+                 : at->type == RING_ZSET ? STR("zrem")
+                                         : STR("srem");
+    struct copy *k = copy_new(c, l, key, at);
+
+    for (struct reader r = reader_of(rows); reader_left(&r) && !c->failed;) {
+        str row = reader_str(&r, reader_u32(&r));
+        const str argv[] = {remove, key, str_from(row.at + k->prefix + 1, row.len - k->prefix - 1)};
+        c->failed = apply(c, l, argv, ARRAY_LEN(argv));
+    }
+    for (struct reader r = reader_of(rows); reader_left(&r) && !c->failed;)
+        ring_visit_row(c, reader_str(&r, reader_u32(&r)), copy_row, k);
+    copy_finish(k);
+}
+
 /* `scope` NULL: all of it. */
 static void copy_key(struct ring_call *c, struct lens *l, str key, const struct ring_scope *scope)
 {
     const str argv[] = {STR("del"), key};
-    struct copy *k = mem_zalloc(sizeof *k);
     struct ring_key at;
-    struct buf end = {0};
 
     err e = apply(c, l, argv, ARRAY_LEN(argv));
     if (e && !c->failed) c->failed = e;
     ring_open(c, key, &at);
-    *k = (struct copy){.call = c, .lens = l, .key = key, .prefix = at.prefix.len, .type = at.type};
-    ring_prefix_end(buf_str(&at.prefix), &end);
-    if (at.type && scope)
+    if (at.type && scope) {
+        struct copy *k = copy_new(c, l, key, &at);
         copy_scope(k, &at, scope);
-    else if (at.type == RING_LIST)
-        ring_list_each(c, buf_str(&at.prefix), copy_text, k);
-    else if (at.type)
-        ring_each_row(c, buf_str(&at.prefix), buf_str(&end), copy_row, k);
-    flush(k);
+        copy_finish(k);
+    } else if (at.type) {
+        lens_copy_all(c, l, key, &at);
+    }
     if (at.type && at.end_us) copy_end(c, l, key, at.end_us);
-    buf_done(&end);
     buf_done(&at.prefix);
-    buf_done(&k->texts);
-    leaf_done(&k->leaf);
-    mem_free(k);
 }
 
 /* ---- */
@@ -215,13 +257,13 @@ static bool reads_keys_that_values_name(const struct ring_call *c, const struct 
     return found;
 }
 
-static bool is_graph(struct ring_call *c, str key)
+static u8 type_of(struct ring_call *c, str key)
 {
     struct ring_key k;
 
     ring_open(c, key, &k);
     buf_done(&k.prefix);
-    return k.type == RING_VERTEX;
+    return k.type;
 }
 
 static struct lens *ready(struct ring *r)
@@ -257,23 +299,34 @@ bool lens_change(struct ring_call *c, struct buf *value)
     return is_done && !c->failed;
 }
 
+/* Whole, and as it is now. */
+static bool is_copied(struct ring_call *c, str name)
+{
+    const struct ring *r = c->ring;
+    u64 hash = hash64(name.at, name.len);
+    struct ring_key key;
+
+    ring_open(c, name, &key);
+    buf_done(&key.prefix);
+    return r->lens->known[hash % KNOWN].hash == hash &&
+           r->lens->known[hash % KNOWN].horizon == c->horizon &&
+           r->lens->known[hash % KNOWN].written == latest_of(r, name) &&
+           r->lens->known[hash % KNOWN].changes == r->changes;
+}
+
 static void copy_keys(struct ring_call *c, const struct redis_command *cmd, bool anew)
 {
     struct ring *r = c->ring;
     struct key_walk k = command_keys(cmd, c->argv, c->argc);
-    const struct ring_scope scope = ring_scope_of(c->argv, c->argc);
+    struct ring_scope scope = ring_scope_of(c->argv, c->argc);
     u32 at;
 
+    /* All lists have the same encoding. */
+    if (c->argc == 3 && str_is_word(c->argv[0], "object") && type_of(c, c->argv[2]) == RING_LIST)
+        scope.kind = SCOPE_KEY;
     while (command_next_key(&k, &at) && !c->failed) {
         u64 hash = hash64(c->argv[at].at, c->argv[at].len);
-        struct ring_key key;
-        ring_open(c, c->argv[at], &key);
-        buf_done(&key.prefix);
-        bool is_known = r->lens->known[hash % KNOWN].hash == hash &&
-                        r->lens->known[hash % KNOWN].horizon == c->horizon &&
-                        r->lens->known[hash % KNOWN].written == latest_of(r, c->argv[at]) &&
-                        r->lens->known[hash % KNOWN].changes == r->changes;
-        if (is_known && !anew) continue;
+        if (is_copied(c, c->argv[at]) && !anew) continue;
         copy_key(c, r->lens, c->argv[at], scope.kind == SCOPE_ALL ? NULL : &scope);
         r->lens->known[hash % KNOWN].hash = scope.kind == SCOPE_ALL ? hash : 0;
         r->lens->known[hash % KNOWN].written = latest_of(r, c->argv[at]);
@@ -282,12 +335,25 @@ static void copy_keys(struct ring_call *c, const struct redis_command *cmd, bool
     }
 }
 
-static void ask(struct ring_call *c, bool *needs_time)
+bool lens_answer(struct ring_call *c, struct lens *l)
 {
-    struct machine *m = lens_machine(c->ring->lens);
+    struct machine *m = lens_machine(l);
+    bool needs_time = false;
 
     if (!c->failed)
-        c->failed = m->ops->read(m, c->entry, c->now_us, c->entry->seed, c->w.out, needs_time);
+        c->failed = m->ops->read(m, c->entry, c->now_us, c->entry->seed, c->w.out, &needs_time);
+    return !needs_time;
+}
+
+static bool read_large_key(struct ring_call *c, const struct redis_command *cmd)
+{
+    struct key_walk k = command_keys(cmd, c->argv, c->argc);
+    u32 at, other;
+
+    if (ring_scope_of(c->argv, c->argc).kind != SCOPE_ALL || !command_next_key(&k, &at) ||
+        command_next_key(&k, &other))
+        return false;
+    return !is_copied(c, c->argv[at]) && mirrors_read(c, c->argv[at]);
 }
 
 /* False: the key is of another type or not there, which the lens answers. */
@@ -308,9 +374,8 @@ void lens_read(struct ring_call *c)
 {
     struct ring *r = c->ring;
     const struct redis_command *cmd = command_of(&kv_commands, c->argv, c->argc);
-    bool needs_time = false;
 
-    if (str_is_word(c->argv[0], "type") && is_graph(c, c->argv[1])) {
+    if (str_is_word(c->argv[0], "type") && type_of(c, c->argv[1]) == RING_VERTEX) {
         resp_simple(&c->w, "graph");
         return;
     }
@@ -321,9 +386,9 @@ void lens_read(struct ring_call *c)
     }
     if (reply_count(c)) return;
     ready(r);
+    if (read_large_key(c, cmd)) return;
     copy_keys(c, cmd, false);
-    ask(c, &needs_time);
-    if (!needs_time) return;
+    if (lens_answer(c, r->lens)) return;
     copy_keys(c, cmd, true); /* one has ended since: the copies are of then */
-    ask(c, &needs_time);
+    (void)lens_answer(c, r->lens);
 }

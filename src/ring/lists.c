@@ -8,6 +8,7 @@
  * have heard, and nothing is behind it, it goes too (`ring_sweep_list`).
  *
  * A push has to know the last element, and says how many there are. That is found by looking at all, and remembered (tails.h). */
+#include "ring/mirrors.h"
 #include "ring/tails.h"
 
 #include "base/bytes.h"
@@ -89,16 +90,23 @@ struct list_view {
     struct leaf leaf;
 };
 
+/* An element's, if there is one beside anchors. NULL: the leaf has none. */
+static const struct leaf_register *shown_register(const struct leaf *l)
+{
+    const struct leaf_register *w = l->register_count ? &l->registers[0] : NULL;
+
+    for (u32 i = 1; i < l->register_count && is_anchor(w); i++) w = &l->registers[i];
+    return w;
+}
+
 static void add_piece(struct list_view *v, str name, const struct leaf *l,
                       const struct dots *stable)
 {
     struct piece p = {.at = v->texts.len, .is_stable = true};
-    const struct leaf_register *w = l->register_count ? &l->registers[0] : NULL;
+    const struct leaf_register *w = shown_register(l);
 
-    for (u32 i = 0; i < l->register_count; i++) {
-        if (is_anchor(w)) w = &l->registers[i];
+    for (u32 i = 0; i < l->register_count; i++)
         p.is_stable &= dots_has(stable, l->registers[i].dot);
-    }
     if (!w || !list_read_row(name, w->value, &p.place)) return; /* of who knows another form */
     p.is_anchor = is_anchor(w);
     p.hlc = w->hlc;
@@ -188,6 +196,50 @@ void ring_list_each(struct ring_call *c, str prefix, ring_text_fn fn, void *cont
         if (is_live(&v, p)) fn(context, text_of(&v, p));
     }
     view_done(&v);
+}
+
+/* ---- by position (mirrors.h) ---- */
+
+void list_index_build(struct ring_call *c, str prefix, struct sequence_index sides[2])
+{
+    struct list_view v;
+
+    view_open(c, prefix, &v);
+    for (u32 i = 0; i < 2; i++) {
+        for (u32 k = 0; k < v.sides[i].count; k++) {
+            const struct piece *p = &v.sides[i].pieces[v.sides[i].order[k]];
+            sequence_index_append(&sides[i], &p->place, is_live(&v, p));
+        }
+    }
+    view_done(&v);
+}
+
+bool list_index_add(struct sequence_index sides[2], str name, const struct leaf *l, u64 horizon)
+{
+    const struct leaf_register *w = shown_register(l);
+    struct sequence_place p;
+
+    return w && list_read_row(name, w->value, &p) &&
+           sequence_index_insert(&sides[name.at[0]], &p, !is_anchor(w) && w->hlc >= horizon);
+}
+
+void list_index_reply(struct ring_call *c, str prefix, const struct sequence_index sides[2], u32 at)
+{
+    const u32 left = sides[0].count;
+    const bool is_right = at >= left;
+    const struct sequence_place p = sequence_index_at(&sides[is_right],
+                                                      is_right ? at - left : left - 1 - at);
+    struct ring_element e;
+    u8 name[NAME_BYTES];
+
+    make_name(is_right, &p, name);
+    ring_load(c, prefix, RING_LIST, str_from(name, sizeof name), &e);
+    const struct leaf_register *w = shown_register(&e.leaf);
+    if (w && w->value.len >= HEAD_BYTES)
+        resp_bulk(&c->w, str_from(w->value.at + HEAD_BYTES, w->value.len - HEAD_BYTES));
+    else
+        resp_null(&c->w); /* the store has lost the row, and repair has yet to bring it back */
+    ring_element_done(&e);
 }
 
 /* ---- out of a backup ---- */

@@ -1,4 +1,5 @@
 /* The replica as src/part sees it. */
+#include "ring/mirrors.h"
 #include "ring/ttl.h"
 
 #include "base/hash.h"
@@ -32,6 +33,7 @@ static void machine_free(struct machine *m)
     cleared_free(r);
     hidden_free(r);
     totals_free(r);
+    mirrors_free(r);
     lens_free(r->lens);
     lens_free(r->functions);
     ring_tails_free(r->tails);
@@ -89,6 +91,7 @@ static err state_decode(struct machine *m, str bytes)
     cleared_free(r);
     hidden_free(r);
     totals_free(r);
+    mirrors_free(r);
     r->has_generations = false;
     lens_free(r->functions);
     r->functions = NULL;

@@ -3,6 +3,7 @@
  * other rows than that doubts the leaf they are in, and takes the rows of another one for his. Where nobody has doubts, each takes what the other one has and he has not.
  *
  * Nothing of this happens while anything is written: what somebody has not heard of yet would be taken for wrong. */
+#include "ring/mirrors.h"
 #include "ring/news_internal.h"
 
 #include "base/bytes.h"
@@ -82,6 +83,7 @@ void ring_doubt(struct ring_call *c)
         merkle_add(&s->tree, leaf, there - written);
         s->total += there - written;
         totals_free(c->ring);
+        mirrors_free(c->ring);
         s->rows = count_all(c); /* some may have gone */
         s->doubts[leaf / 64] |= (u64)1 << leaf % 64;
     }

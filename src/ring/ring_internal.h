@@ -77,6 +77,7 @@ struct ring {
     struct lens *lens;
     struct ring_cleared *cleared; /* cleared.c; NULL: no large key has gone */
     struct ring_totals *totals;   /* totals.c; NULL: no large key was read */
+    struct ring_mirrors *mirrors; /* mirrors.h; NULL: no large key was read */
     struct ring_hidden *hidden;   /* hidden.c; NULL: no large key has hidden rows */
     struct ring_work *work;       /* long.c; NULL: no entry has been long yet */
     struct ring_tails *tails;     /* tails.c */

@@ -1,3 +1,4 @@
+#include "ring/mirrors.h"
 #include "ring/ttl.h"
 
 #include "base/bytes.h"
@@ -175,6 +176,7 @@ void ring_store(struct ring_call *c, struct ring_element *e)
     latest_note(r, row);
     if (!r->has_generations && ttl_is_new_row(row, &e->leaf)) ttl_enable(r);
     if (r->hidden) hidden_note_write(r, row);
+    if (r->mirrors) mirrors_note_write(r, row, &e->leaf, e->shown);
     if (e->had_later != has_later) ring_mark(c, row, ring_is_unsettled(row, &e->leaf));
     e->had_later = has_later;
     if (e->had_row != has_row) count_row(r, row, has_row ? 1 : -1);
