@@ -260,7 +260,7 @@ def full_memory_lets_things_go(folder):
 
 def large_values_stay_where_they_are(folder):
     """Each of these keys is too large to be copied to another partition."""
-    with Cluster(os.path.join(folder, "large"), 1, flags=FLAGS) as cluster:
+    with Cluster(os.path.join(folder, "large"), 1, flags=[*FLAGS, "--value-max", "256KB"]) as cluster:
         cluster.start()
         node = cluster.nodes[0]
         make(node, "eight", "hash:8")
@@ -268,7 +268,7 @@ def large_values_stay_where_they_are(folder):
             for client in (c, listener):
                 client.call("SELECT", "eight")
             for number in range(18):
-                filler = random.Random(number).randbytes(1 << 20)
+                filler = random.Random(number).randbytes(200_000)
                 c.must("RPUSH", "{a}list", filler)
                 c.must("SADD", "{a}set", filler)
                 c.must("XADD", "{a}stream", f"1-{number}", "f", filler)
@@ -291,7 +291,7 @@ def large_values_stay_where_they_are(folder):
                        exec_of(("LMOVE", "{a}list", "{b}to", "LEFT", "RIGHT"), ("LMOVE", "{a}list", "{c}to", "LEFT", "RIGHT"),
                                ("EVALSHA", script, 1, "{a}key", "second"))]
             expect(replies == [b"1", b"2", b"2", [b"{a}list", [b"2"]], 1, [[b"{a}stream", [[b"2-0", [b"f", b"v"]]]]], [1, 22], [b"3", b"4", 20]],
-                   f"each takes what it needs: {replies}")
+                   f"each takes what it needs: {str(replies)[:2000]}")
             c.call("PUBLISH", "news", "last")
             expect([listener.receive()[2] for _ in range(3)] == [b"first", b"second", b"last"], "a script publishes once")
 
@@ -321,7 +321,41 @@ def workers_take_each_element_once(folder):
             expect(sorted(int(element) for own in taken for element in own) == list(range(200)), "none is lost or doubled")
 
 
-CASES = [("large values stay where they are", large_values_stay_where_they_are),
+def scripts_in_transactions_are_serializable(folder):
+    """A script counts in a key that it does not declare, while others write that key directly."""
+    script = "local n = redis.call('incr', '{a}count') redis.call('rpush', KEYS[1], n) return n"
+    with Cluster(os.path.join(folder, "scripts"), 1, flags=FLAGS) as cluster:
+        cluster.start()
+        node = cluster.nodes[0]
+        make(node, "eight", "hash:8")
+        told = [[] for _ in range(6)]
+
+        def count(number):
+            with node.client() as c:
+                c.call("SELECT", "eight")
+                for _ in range(40):
+                    if number % 3:
+                        commands = [("MULTI",), ("EVAL", script, 1, f"{{a}}{number}"), ("INCR", f"{{b}}{number}"), ("EXEC",)]
+                        told[number].append(c.pipeline(commands)[-1][0])
+                    else:
+                        told[number].append(c.call("INCR", "{a}count"))
+
+        clients = [threading.Thread(target=count, args=(number,)) for number in range(len(told))]
+        for client in clients:
+            client.start()
+        for client in clients:
+            client.join()
+        expect(sorted(n for own in told for n in own) == list(range(1, 241)), f"each number is given once: {told}")
+        with node.client() as c:
+            c.call("SELECT", "eight")
+            for number in (1, 2, 4, 5):
+                expect([int(n) for n in c.call("LRANGE", f"{{a}}{number}", 0, -1)] == told[number], "the commit did what the vote said")
+            c.pipeline([("MULTI",), ("SET", "{a}x", 1), ("SET", "{b}x", 1), ("FUNCTION", "FLUSH")])
+            expect(isinstance(c.call("EXEC"), RespError), "no PREPARE changes the functions that another one calls")
+
+
+CASES = [("scripts in transactions are serializable", scripts_in_transactions_are_serializable),
+         ("large values stay where they are", large_values_stay_where_they_are),
          ("workers take each element once", workers_take_each_element_once),
          ("a move waits over partitions", a_move_waits_over_partitions),
          ("the oldest gets through", the_oldest_gets_through),
