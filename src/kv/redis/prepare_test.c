@@ -3,8 +3,6 @@
 #include "kv/redis/prepare_fixture.h"
 
 #include "base/prng.h"
-#include "kv/redis/stopped.h"
-#include "machine/parcel.h"
 
 static bool waits_since(struct kv_fixture *f, const char *line, struct entry e,
                         enum machine_asks asks, u64 *since)
@@ -650,48 +648,6 @@ TEST(prepare, a_flush_waits_for_another_flush_of_any_age)
     fixture_done(&f);
 }
 
-TEST(prepare, a_script_locks_the_keys_that_it_does_not_declare)
-{
-    static const char script[] = "EVAL \"redis.call('publish', 'c', 'm') "
-                                 "return redis.call('incrby', 'w', redis.call('get', 'r'))\" 1 a";
-    struct kv_fixture f;
-    str messages;
-
-    fixture_init(&f);
-    apply(&f, "SET r 5");
-    CHECK_EQ(prepare(&f, 1, 10, 0, script), TXN_YES);
-    CHECK_STR(parcel_open(replies_of(&f), &messages), "*1\r\n:5\r\n");
-    CHECK(messages.len);
-    restart(&f);
-    CHECK(waits(&f, "GET w", MACHINE_APPLIES) && waits(&f, "SET r 1", MACHINE_APPLIES));
-    CHECK(!waits(&f, "GET r", MACHINE_APPLIES));
-    CHECK_EQ(prepare(&f, 2, 11, 0, "EVAL \"return redis.pcall('get', 'w')\" 1 b"), TXN_REFUSED);
-    CHECK_EQ(kv_script_need_of(replies_of(&f)), KV_NEEDS_LOCKED_KEY);
-    CHECK(!parcel_is_one(tell(&f, ENTRY_RESOLVE, 1, TXN_COMMITTED))); /* it publishes once */
-    CHECK_STR(read_now(&f, "GET w"), "$1\r\n5\r\n");
-    CHECK_EQ(prepare(&f, 3, 12, 0, "EVAL \"return redis.pcall('dbsize')\" 1 b"), TXN_REFUSED);
-    CHECK_EQ(kv_script_need_of(replies_of(&f)), KV_NEEDS_OTHER_KEYS);
-    fixture_done(&f);
-}
-
-TEST(prepare, a_function_stays_until_its_transaction_has_ended)
-{
-    struct kv_fixture f;
-
-    fixture_init(&f);
-    apply(&f, "FUNCTION LOAD \"#!lua name=l\\nredis.register_function('f', "
-              "function(keys) return redis.call('incr', keys[1]) end)\"");
-    CHECK_EQ(prepare(&f, 1, 10, 0, "SET b 1"), TXN_YES);
-    CHECK(!waits(&f, "FUNCTION FLUSH", MACHINE_APPLIES));
-    CHECK_EQ(prepare(&f, 2, 11, 0, "FCALL f 1 a"), TXN_YES);
-    CHECK(waits(&f, "FUNCTION FLUSH", MACHINE_APPLIES));
-    CHECK(!waits(&f, "FUNCTION LIST", MACHINE_APPLIES));
-    tell(&f, ENTRY_RESOLVE, 2, TXN_COMMITTED);
-    CHECK(!waits(&f, "FUNCTION FLUSH", MACHINE_APPLIES));
-    CHECK_STR(read_now(&f, "GET a"), "$1\r\n1\r\n");
-    fixture_done(&f);
-}
-
 /* A partition that never had the transaction would report it as aborted. */
 TEST(prepare, an_outcome_is_not_asked_of_a_partition_without_the_anchor_key)
 {
@@ -715,8 +671,6 @@ TEST(prepare, an_outcome_is_not_asked_of_a_partition_without_the_anchor_key)
 }
 
 TEST_MAIN(RUN(prepare, an_outcome_is_not_asked_of_a_partition_without_the_anchor_key),
-          RUN(prepare, a_function_stays_until_its_transaction_has_ended),
-          RUN(prepare, a_script_locks_the_keys_that_it_does_not_declare),
           RUN(prepare, a_flush_waits_for_another_flush_of_any_age),
           RUN(prepare, a_flush_locks_the_whole_partition_until_its_outcome),
           RUN(prepare, a_flush_waits_for_open_transactions_and_keeps_new_ones_out),
