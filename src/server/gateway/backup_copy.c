@@ -59,3 +59,8 @@ bool copies_may_back_up(struct gateway *front)
     dots_done(&mine);
     return may;
 }
+
+void copies_note_cut(struct gateway *front)
+{
+    if (front->copies) front->copies->backup_asked_at = 0;
+}

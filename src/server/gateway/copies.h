@@ -30,6 +30,8 @@ bool copies_lost_promises(struct gateway *front);
 
 /* Ask again until one replica may. Of other partitions the leader's does. */
 bool copies_may_back_up(struct gateway *front);
+/* The replica was cut. The next backup has to catch up with the others again. */
+void copies_note_cut(struct gateway *front);
 
 struct copy_lag { /* of another replica of an eventual partition, behind this node's */
     node_id node;

@@ -606,6 +606,20 @@ TEST(copies, who_comes_or_stands_in_is_in_no_backup)
     close_replicas();
 }
 
+TEST(copies, each_backup_asks_the_other_replicas_what_they_have)
+{
+    open_replicas();
+    w.g->self->now += NANOS_SEC;
+    CHECK(copies_may_back_up(w.g));
+    ring->all[1].then_at = 1; /* it has answered */
+    CHECK(copies_may_back_up(w.g));
+    CHECK_EQ(ring->all[1].then_at, 1);
+    copies_note_cut(w.g);
+    (void)copies_may_back_up(w.g);
+    CHECK_EQ(ring->all[1].then_at, 0);
+    close_replicas();
+}
+
 TEST(copies, a_replica_that_left_stays_until_others_have_what_it_has)
 {
     open_replicas();
@@ -734,6 +748,7 @@ TEST_MAIN(RUN(copies, who_lost_something_is_no_witness_for_another_one),
           RUN(copies, who_stands_in_and_was_full_counts_when_it_has_room_and_is_brought_nothing),
           RUN(copies, a_replica_that_comes_counts_when_it_has_what_was_acknowledged),
           RUN(copies, who_comes_or_stands_in_is_in_no_backup),
+          RUN(copies, each_backup_asks_the_other_replicas_what_they_have),
           RUN(copies, a_replica_that_left_stays_until_others_have_what_it_has),
           RUN(copies, who_stood_in_for_a_dead_member_and_takes_its_place_does_not_wait_for_it),
           RUN(copies, causes_are_waited_for_while_a_member_may_have_them),

@@ -69,7 +69,7 @@ void node_backup_cut(struct node *n, u64 id, u64 stamp, backup_each_fn each, voi
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
         struct partition *h = group_at(n, i);
         if (!h || part_cut_state(h->part, &before, &index) != PART_CUT_HELD) continue;
-        part_cut_make(h->part, id, stamp);
+        if (part_cut_make(h->part, id, stamp) && h->gateway) copies_note_cut(h->gateway);
         parts_touch(n->host.parts, h);
         tell(h, 0, each, context);
     }
