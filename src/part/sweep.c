@@ -62,7 +62,9 @@ static u32 sweep(struct part *p, u32 rows)
     struct buf body = {0};
     u32 found = 0;
 
+    store_sweep_begin(p->store);
     err e = p->machine->ops->find_expired(p->machine, now_us, rows, &body, &found);
+    store_sweep_end(p->store);
     if (e) p->failed = e;
     struct reader keys = reader_of(buf_str(&body));
     reader_u32(&keys);

@@ -107,10 +107,17 @@ static bool forget_row(struct store *s, struct keyspace *ks, struct place at)
     return true;
 }
 
+static void count_write(struct store *s, str head, str body)
+{
+    s->stats.rows_written++;
+    s->stats.bytes_written += head.len + body.len;
+}
+
 static void write_row(struct store *s, enum row_kind kind, struct keyspace *ks, u64 position,
                       str key, str head, str body)
 {
     struct place at = table_locate(ks, position, key);
+    count_write(s, head, body);
     if (UNLIKELY(s->moments.active)) moments_keep(s, ks, at, position, key);
     if (at.found && kind == ROW_VALUE && put_in_place(s, ks, table_row(at), head, body)) return;
     if (kind == ROW_TOMBSTONE && forget_row(s, ks, at)) return;
@@ -263,8 +270,10 @@ void store_page_put(struct store *s, u32 keyspace, const struct store_life *life
     struct page_name name = name_page(s, keyspace, life, page);
     struct keyspace *ks = store_pages_ensure(s, keyspace);
     struct row *r = s->moments.active ? NULL : recent_find(ks, name.position, name.key);
-    if (r && put_in_place(s, ks, r, head, body)) return;
-    write_row(s, ROW_VALUE, ks, name.position, name.key, head, body);
+    if (r && put_in_place(s, ks, r, head, body))
+        count_write(s, head, body);
+    else
+        write_row(s, ROW_VALUE, ks, name.position, name.key, head, body);
 }
 
 void store_page_delete(struct store *s, u32 keyspace, const struct store_life *life, u64 page)

@@ -8,6 +8,7 @@
 enum { DEAD_PER_ROW = 16, DEAD_MIN = 1024 };
 
 struct merge {
+    struct store_stats *stats;
     str end; /* encoded: rows from there on are behind the end */
     struct table_walk walk;
     struct kvs_walk below;
@@ -44,6 +45,7 @@ static bool front_is_next(const struct merge *m)
 static void merge_step(struct merge *m)
 {
     int order = !m->front.len ? 1 : !m->back.len ? -1 : str_compare(m->front, m->back);
+    m->stats->rows_scanned++;
     if (order <= 0) walk_next(&m->walk);
     if (order >= 0) kvs_walk_next(&m->below);
     merge_look(m);
@@ -75,7 +77,7 @@ static void merge_skip_dead(struct merge *m, u64 dead_max)
 /* Encoded rows of [start, end), all of this keyspace. Both are borrowed. */
 static void merge_open(struct merge *m, struct store *s, struct keyspace *ks, str start, str end)
 {
-    *m = (struct merge){.end = end, .is_complete = ks->complete};
+    *m = (struct merge){.stats = &s->stats, .end = end, .is_complete = ks->complete};
     walk_seek(&m->walk, ks, start);
     if (!m->is_complete) kvs_walk_begin(&m->below, s->kvs, NULL, start, end);
     merge_look(m);
@@ -209,7 +211,6 @@ err store_scan_keys(struct store *s, u32 keyspace, str from, str to, u64 count, 
         enough |= ++visited >= count;
         merge_step(&m);
     }
-    s->stats.rows_scanned += visited + m.dead;
     extents_done(&bounds);
     return merge_close(&m);
 }

@@ -96,6 +96,11 @@ size_t store_memory_bytes(const struct store *s)
 
 const struct store_stats *store_stats(const struct store *s) { return &s->stats; }
 
+static u64 reads(const struct store_stats *t) { return t->hits + t->misses + t->rows_scanned; }
+
+void store_sweep_begin(struct store *s) { s->stats.sweep_reads -= reads(&s->stats); }
+void store_sweep_end(struct store *s) { s->stats.sweep_reads += reads(&s->stats); }
+
 /* ---- invariants ---- */
 
 static u64 check_keyspace(const struct store *s, struct keyspace *ks)

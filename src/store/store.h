@@ -195,10 +195,15 @@ size_t store_memory_bytes(const struct store *s);
 struct store_stats {
     u64 hits, misses, kvs_reads, evicted, checkpoints, checkpoint_rows, checkpoint_bytes;
     u64 rows_resident;
-    u64 rows_scanned; /* by store_scan_keys, deleted ones included */
+    u64 rows_scanned; /* deleted ones included */
+    u64 sweep_reads;  /* of hits, misses and rows_scanned */
+    u64 rows_written, bytes_written; /* puts and deletes; bytes of their values */
     u64 dropped, freed; /* values that left with all their pages, or with their keyspace, and those whose memory tidy has freed */
 };
 const struct store_stats *store_stats(const struct store *s);
+/* Around a periodic search for expired keys: what it reads counts among sweep_reads, too. */
+void store_sweep_begin(struct store *s);
+void store_sweep_end(struct store *s);
 
 /* A checkpoint: freeze the dirty generation together with the partition-local rows (marker, sessions:
  * encoded keys and values, copied), in O(local rows); run the job off the reactor; tell the store.

@@ -385,9 +385,12 @@ void ended_turn(struct copies *c, nanos now)
     if (now < c->sweep.at || !may_sweep(c)) return;
     c->sweep.at = now + LOOK_EVERY;
     u64 before_us = own ? known_to_us(c, now) : 0;
-    if (!before_us || ring_machine_find_ended(part_machine(c->front->partition->part), before_us,
-                                              LOOK_ROWS, &keys))
-        return; /* a store that cannot be read tells its partition by itself */
+    if (!before_us) return;
+    const struct partition *h = c->front->partition;
+    store_sweep_begin(h->store);
+    err e = ring_machine_find_ended(part_machine(h->part), before_us, LOOK_ROWS, &keys);
+    store_sweep_end(h->store);
+    if (e) return; /* a store that cannot be read tells its partition by itself */
     put_u64(limit, before_us);
     const str argv[] = {STR("ring.end"), str_from(limit, sizeof limit), buf_str(&keys)};
     if (keys.len) {

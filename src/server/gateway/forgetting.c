@@ -204,7 +204,9 @@ void forgetting_turn(struct forgetting *f, nanos now)
     struct bygone *found[AT_ONCE];
 
     if (now < f->at || f->count || !has_any(f)) return;
+    store_sweep_begin(front->partition->store);
     err e = registers_machine_find_past(part_machine(front->partition->part), &look);
+    store_sweep_end(front->partition->store);
     if (e) self_fail(front->self, "registers whose time has come cannot be read", e);
     u32 count = f->count;
     f->at = now + (count == AT_ONCE ? LOOK_SOON : LOOK_EVERY);

@@ -78,6 +78,10 @@ static void add_up(struct totals *t, const struct partition *h)
     t->store.hits += st->hits;
     t->store.misses += st->misses;
     t->store.kvs_reads += st->kvs_reads;
+    t->store.rows_scanned += st->rows_scanned;
+    t->store.sweep_reads += st->sweep_reads;
+    t->store.rows_written += st->rows_written;
+    t->store.bytes_written += st->bytes_written;
     t->store.evicted += st->evicted;
     t->store.rows_resident += st->rows_resident;
     t->store.checkpoint_rows += st->checkpoint_rows;
@@ -157,6 +161,13 @@ static void store_metrics(const struct totals *t, struct buf *out)
     COUNTER("store_hits_total", "Reads served by the front table.", s->hits);
     COUNTER("store_misses_total", "Reads that found no row.", s->misses);
     COUNTER("store_engine_reads_total", "Reads that went to the storage engine.", s->kvs_reads);
+    COUNTER("store_scanned_rows_total", "Rows that scans passed, deleted ones included.",
+            s->rows_scanned);
+    COUNTER("store_sweep_reads_total",
+            "Of hits, misses and scanned rows, those of the search for expired keys.",
+            s->sweep_reads);
+    COUNTER("store_written_rows_total", "Rows put or deleted.", s->rows_written);
+    COUNTER("store_written_bytes_total", "Bytes of the values of those rows.", s->bytes_written);
     COUNTER("store_evicted_total", "Clean rows evicted.", s->evicted);
     COUNTER("store_checkpoint_rows_total", "Rows written by checkpoints.", s->checkpoint_rows);
     COUNTER("store_checkpoint_bytes_total", "Bytes written by checkpoints.", s->checkpoint_bytes);
