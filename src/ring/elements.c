@@ -3,6 +3,7 @@
 #include "ring/ring_internal.h"
 
 #include "kv/geo.h"
+#include "kv/redis/command.h"
 #include "kv/redis/zsets.h"
 
 #include <math.h>
@@ -34,7 +35,7 @@ void ring_hset(struct ring_call *c)
     i64 added = 0;
 
     if (c->argc % 2) {
-        resp_errorf(&c->w, "ERR wrong number of arguments for '%.*s' command", STR_ARG(c->argv[0]));
+        command_reply_arity(&c->w, command_of(&kv_commands, c->argv, c->argc));
         return;
     }
     if (!ring_open_for_write(c, c->argv[1], RING_HASH, &k)) return;

@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/glob.h"
+#include "kv/redis/command.h"
 
 void ring_del(struct ring_call *c)
 {
@@ -58,7 +59,8 @@ void ring_keep_end(struct ring_call *c, struct ring_key *k)
 
 void ring_refuse_end(struct ring_call *c)
 {
-    resp_errorf(&c->w, "ERR invalid expire time in '%.*s' command", STR_ARG(c->argv[0]));
+    resp_errorf(&c->w, "ERR invalid expire time in '%s' command",
+                command_of(&kv_commands, c->argv, c->argc)->name);
 }
 
 /* EXPIRE and its kin differ by unit, and by where they count from. */

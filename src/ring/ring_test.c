@@ -351,6 +351,16 @@ TEST(ring, no_command_fails_on_a_key_of_any_type)
     ring_world_done(&w);
 }
 
+TEST(ring, errors_name_a_command_in_lower_case)
+{
+    struct ring_world w;
+
+    ring_world_init(&w, 1);
+    check_says(&w, "SETEX k 0 v", "-ERR invalid expire time in 'setex' command");
+    check_says(&w, "HSET k f v g", "-ERR wrong number of arguments for 'hset' command");
+    ring_world_done(&w);
+}
+
 /* Of every command that writes: what it does here, or what does it instead. */
 TEST(ring, knows_what_to_say_to_every_command)
 {
@@ -610,6 +620,7 @@ TEST_MAIN(RUN(ring, conflicts_and_overwritten_values_are_counted),
           RUN(ring, a_score_that_was_replaced_leaves_no_trace),
           RUN(ring, zadd_counts_what_it_changed_and_adds),
           RUN(ring, no_command_fails_on_a_key_of_any_type),
+          RUN(ring, errors_name_a_command_in_lower_case),
           RUN(ring, knows_what_to_say_to_every_command),
           RUN(ring, takes_the_latest_of_whole_strings_where_that_is_wanted),
           RUN(ring, names_of_keys_are_for_who_may_see_them),
