@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/mem.h"
+#include "kv/redis/machine.h"
 #include "kv/redis/rights_question.h"
 #include "kv/redis/scratch.h"
 
@@ -20,6 +21,7 @@ struct lens {
     struct {
         u64 hash, changes, written, horizon;
     } known[KNOWN]; /* keys, by hash, and how many changes there had been */
+    u64 script_keys; /* not 0: it holds only the keys of a script, whose names have this hash */
 };
 
 struct lens *lens_new(const struct ring *r)
@@ -283,6 +285,7 @@ bool lens_change(struct ring_call *c, struct buf *value)
     struct buf told = {0};
     size_t from = c->w.out->len;
 
+    l->script_keys = 0;
     copy_key(c, l, c->argv[1], NULL);
     err e = c->failed ? c->failed : lens_apply(l, c->now_us, c->argv, c->argc, c->w.out);
     bool is_done = !e && buf_bytes(c->w.out)[from] != '-';
@@ -335,13 +338,65 @@ static void copy_keys(struct ring_call *c, const struct redis_command *cmd, bool
     }
 }
 
+/* ---- scripts see the keys that they declare, and no others ---- */
+
+static bool is_script(const struct redis_command *cmd) { return cmd->categories & ACL_SCRIPTING; }
+
+struct script_reads {
+    const struct ring_call *call;
+    const struct redis_command *command;
+    bool has_undeclared;
+};
+
+static void note_missing(void *context, u8 db, str key)
+{
+    struct script_reads *reads = context;
+    struct key_walk k = command_keys(reads->command, reads->call->argv, reads->call->argc);
+
+    (void)db;
+    for (u32 at; command_next_key(&k, &at);)
+        if (str_equal(reads->call->argv[at], key)) return;
+    reads->has_undeclared = true;
+}
+
+/* A copy that an earlier command left would be read in place of the key. */
+static void drop_other_copies(struct ring_call *c, const struct redis_command *cmd)
+{
+    struct lens *l = c->ring->lens;
+    struct key_walk k = command_keys(cmd, c->argv, c->argc);
+    u64 names = 1;
+
+    if (!is_script(cmd)) {
+        l->script_keys = 0;
+        return;
+    }
+    for (u32 at; command_next_key(&k, &at);)
+        names = hash_mix(names, hash64(c->argv[at].at, c->argv[at].len)) | 1;
+    if (l->script_keys == names) return;
+    err e = apply(c, l, (const str[]){STR("flushall")}, 1);
+    if (e && !c->failed) c->failed = e;
+    memset(l->known, 0, sizeof l->known);
+    l->script_keys = names;
+}
+
+/* ---- */
+
 bool lens_answer(struct ring_call *c, struct lens *l)
 {
+    struct script_reads reads = {.call = c, .command = command_of(&kv_commands, c->argv, c->argc)};
     struct machine *m = lens_machine(l);
+    size_t from = c->w.out->len;
     bool needs_time = false;
 
-    if (!c->failed)
-        c->failed = m->ops->read(m, c->entry, c->now_us, c->entry->seed, c->w.out, &needs_time);
+    if (c->failed) return true;
+    if (is_script(reads.command)) kv_is_copy(kv_machine_kv(m), note_missing, &reads);
+    c->failed = m->ops->read(m, c->entry, c->now_us, c->entry->seed, c->w.out, &needs_time);
+    kv_is_copy(kv_machine_kv(m), NULL, NULL);
+    if (reads.has_undeclared && !needs_time) {
+        buf_truncate(c->w.out, from);
+        resp_error(&c->w, "ERR in an eventual or causal keyspace a script reads only the keys "
+                          "that its call declares");
+    }
     return !needs_time;
 }
 
@@ -387,6 +442,7 @@ void lens_read(struct ring_call *c)
     if (reply_count(c)) return;
     ready(r);
     if (read_large_key(c, cmd)) return;
+    drop_other_copies(c, cmd);
     copy_keys(c, cmd, false);
     if (lens_answer(c, r->lens)) return;
     copy_keys(c, cmd, true); /* one has ended since: the copies are of then */

@@ -361,6 +361,24 @@ TEST(ring, errors_name_a_command_in_lower_case)
     ring_world_done(&w);
 }
 
+#define GET_K "EVAL_RO \"return redis.call('get', 'k')\" "
+
+TEST(ring, a_script_reads_only_the_keys_that_it_declares)
+{
+    struct ring_world w;
+
+    ring_world_init(&w, 1);
+    check_says(&w, GET_K "1 k", "$-1\r\n");
+    ring_say(&w, 0, "SET k old");
+    check_says(&w, GET_K "1 other", "-ERR in an eventual");
+    check_says(&w, "STRLEN k", ":3"); /* this leaves a copy */
+    ring_say(&w, 0, "SET k new");
+    check_says(&w, GET_K "1 other", "-ERR in an eventual");
+    check_says(&w, GET_K "2 other k", "$3\r\nnew");
+    check_says(&w, GET_K "2 other k", "$3\r\nnew");
+    ring_world_done(&w);
+}
+
 /* Of every command that writes: what it does here, or what does it instead. */
 TEST(ring, knows_what_to_say_to_every_command)
 {
@@ -621,6 +639,7 @@ TEST_MAIN(RUN(ring, conflicts_and_overwritten_values_are_counted),
           RUN(ring, zadd_counts_what_it_changed_and_adds),
           RUN(ring, no_command_fails_on_a_key_of_any_type),
           RUN(ring, errors_name_a_command_in_lower_case),
+          RUN(ring, a_script_reads_only_the_keys_that_it_declares),
           RUN(ring, knows_what_to_say_to_every_command),
           RUN(ring, takes_the_latest_of_whole_strings_where_that_is_wanted),
           RUN(ring, names_of_keys_are_for_who_may_see_them),
