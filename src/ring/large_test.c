@@ -166,14 +166,16 @@ TEST(scope, a_point_read_does_not_scan_its_key)
         {"ZSCORE z 7", "$1\r\n1\r\n"}, {"EXISTS h l x", ":2\r\n"},
         {"TYPE l", "+list\r\n"},       {"TTL s", ":100\r\n"},
         {"HLEN h", ":1001\r\n"},       {"LLEN l", ":1000\r\n"},
-        {"SCARD s", ":1000\r\n"},      {"ZCARD z", ":1000\r\n"}};
+        {"SCARD s", ":1000\r\n"},      {"ZCARD z", ":1000\r\n"},
+        {"OBJECT REFCOUNT z", ":1\r\n"},
+        {"HTTL h FIELDS 2 7 x", "*2\r\n:-1\r\n:-2\r\n"}};
     struct ring_world w;
 
     ring_world_init(&w, 1);
     fill_keys(&w, 1000);
     ring_say(&w, 0, "EXPIRE s 100");
     for (u32 i = 0; i < ARRAY_LEN(reads); i++) {
-        if (i >= 8) ask(&w, 0, "ring.look", reads[i][0]); /* counts are cached */
+        if (i >= 8 && i < 12) ask(&w, 0, "ring.look", reads[i][0]); /* counts are cached */
         ring_say(&w, 0, "HSET h other v");
         u64 before = rows_read(&w);
         str said = ask(&w, 0, "ring.look", reads[i][0]);

@@ -12,6 +12,10 @@ static const struct scope_row {
     {"hexists", SCOPE_ELEMENTS, RING_HASH},
     {"hstrlen", SCOPE_ELEMENTS, RING_HASH},
     {"hdel", SCOPE_ELEMENTS, RING_HASH},
+    {"httl", SCOPE_ELEMENTS, RING_HASH}, /* FIELDS and the count are taken for fields too */
+    {"hpttl", SCOPE_ELEMENTS, RING_HASH},
+    {"hexpiretime", SCOPE_ELEMENTS, RING_HASH},
+    {"hpexpiretime", SCOPE_ELEMENTS, RING_HASH},
     {"sismember", SCOPE_ELEMENTS, RING_SET},
     {"smismember", SCOPE_ELEMENTS, RING_SET},
     {"srem", SCOPE_ELEMENTS, RING_SET},
@@ -44,8 +48,17 @@ static bool sets_deadline(str command)
     return false;
 }
 
+/* The other subcommands of OBJECT describe the whole value. */
+static bool is_object_of_key(const str *argv, u32 argc)
+{
+    return argc == 3 && str_is_word(argv[0], "object") &&
+           (str_is_word(argv[1], "idletime") || str_is_word(argv[1], "refcount") ||
+            str_is_word(argv[1], "freq"));
+}
+
 struct ring_scope ring_scope_of(const str *argv, u32 argc)
 {
+    if (is_object_of_key(argv, argc)) return (struct ring_scope){.kind = SCOPE_KEY};
     for (u32 i = 0; i < ARRAY_LEN(scopes) && argc > 1; i++) {
         const struct scope_row *s = &scopes[i];
         if (!str_is_word(argv[0], s->name)) continue;
