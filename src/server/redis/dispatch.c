@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "kv/redis/call.h"
 #include "kv/redis/levels.h"
 #include "registers/registers.h"
 #include "server/redis/blocking.h"
@@ -366,6 +367,8 @@ static struct partition *find_partition(const struct call *call, const struct en
     struct partition *h = c->settings.asked_map ? NULL : routes_only(c->door->routes, c->keyspace);
     if (LIKELY(h)) return h;
     struct place p = redis_place(c, call->command, call->argv, call->argc);
+    if (UNLIKELY(call->command->run == cmd_script_show) && redis_scripts_may_spread(c))
+        p.verdict = PLACE_EVERYWHERE; /* only the partition that ran an EVAL has its text */
     if (p.verdict == PLACE_HERE) return p.partition;
     submit_elsewhere(call, header, &p);
     return NULL;

@@ -132,7 +132,21 @@ TEST(script_retry, an_empty_script_is_found)
     cluster_close(&t.cf);
 }
 
+TEST(script_retry, script_show_finds_a_script_in_any_partition)
+{
+    static const char *const evals[] = {"EVAL \"\" 1 foo\r\n", "EVAL \"\" 1 bar\r\n"};
+
+    for (u32 i = 0; i < ARRAY_LEN(evals); i++) {
+        struct scripts_fixture t = begin();
+        CHECK(replies(&t, "SCRIPT SHOW " EMPTY_SHA "\r\n", "-NOSCRIPT No matching script.\r\n"));
+        CHECK(replies(&t, evals[i], "$-1\r\n"));
+        CHECK(replies(&t, "SCRIPT SHOW " EMPTY_SHA "\r\n", "$0\r\n\r\n"));
+        cluster_close(&t.cf);
+    }
+}
+
 TEST_MAIN(RUN(script_retry, an_empty_script_is_found),
+          RUN(script_retry, script_show_finds_a_script_in_any_partition),
           RUN(script_retry, an_explained_script_stays_in_its_partition),
           RUN(script_retry, a_script_runs_over_the_keys_that_it_turns_out_to_need),
           RUN(script_retry, so_does_a_function),

@@ -89,10 +89,10 @@ static void give_first(struct gather_result *g, struct resp_writer *w)
     buf_append_str(w->out, buf_str(&g->items));
 }
 
-/* Where something ran, it was ended; the others had nothing to end. */
-static bool take_kill(struct gather_result *g, u64 part, str reply)
+/* The partition that had a script to end or to show answers for all. */
+static bool take_success(struct gather_result *g, u64 part, str reply)
 {
-    if (reply.at[0] == '+') buf_clear(&g->items);
+    if (reply.at[0] != '-') buf_clear(&g->items);
     return take_first(g, part, reply);
 }
 
@@ -155,10 +155,11 @@ static const struct gather_rule rules[] = {
     {"function|flush", GATEWAY_WRITE, take_ok, give_ok, NULL},
     {"function|load", GATEWAY_WRITE, take_first, give_first, NULL},
     {"function|restore", GATEWAY_WRITE, take_ok, give_ok, NULL},
-    {"function|kill", GATEWAY_READ, take_kill, give_first, "-NOTBUSY"},
-    {"script|kill", GATEWAY_READ, take_kill, give_first, "-NOTBUSY"},
+    {"function|kill", GATEWAY_READ, take_success, give_first, "-NOTBUSY"},
+    {"script|kill", GATEWAY_READ, take_success, give_first, "-NOTBUSY"},
     {"script|load", GATEWAY_WRITE, take_first, give_first, NULL},
     {"script|exists", GATEWAY_READ, take_exists, give_first, NULL},
+    {"script|show", GATEWAY_READ, take_success, give_first, "-NOSCRIPT"},
     {"script|flush", GATEWAY_WRITE, take_ok, give_ok, NULL},
 };
 
