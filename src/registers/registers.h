@@ -62,6 +62,9 @@ MUST_USE err register_said_decode(str bytes, struct paxos_said *out); /* borrowe
 /* The one register that a request is about. False: there is none, and the refusal is replied. */
 bool register_of(const struct entry *e, struct buf *key, struct buf *refusal);
 
+struct redis_command;
+bool register_offers(const struct redis_command *cmd); /* when it names one key */
+
 struct resp_writer;
 void register_refuse_keys(const char *command, struct resp_writer *w);
 

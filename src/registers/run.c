@@ -45,7 +45,7 @@ static const char *const known[] = {
     "ttl",     "type",      "unlink",      "expiretime",
 };
 
-static bool is_known(const struct redis_command *cmd)
+bool register_offers(const struct redis_command *cmd)
 {
     for (u32 i = 0; i < ARRAY_LEN(known); i++)
         if (strcmp(cmd->name, known[i]) == 0) return true;
@@ -82,7 +82,7 @@ bool register_of(const struct entry *e, struct buf *key, struct buf *refusal)
         if (!count++) buf_append_str(key, words.argv[at]);
     if (count != 1)
         register_refuse_keys(cmd->name, &w);
-    else if (!is_known(cmd))
+    else if (!register_offers(cmd))
         resp_errorf(
             &w,
             "ERR '%s' is not offered where each key is agreed on by itself and holds a text: "

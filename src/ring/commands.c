@@ -116,6 +116,13 @@ bool ring_answers(const struct redis_command *cmd)
     return !(cmd->flags & CMD_WRITE) || find(str_from(cmd->name, len)) || ring_refuses(cmd->name);
 }
 
+bool ring_needs_lww(const char *name)
+{
+    const struct row *row = find(str_of(name));
+
+    return row && row->run == ring_rewrite;
+}
+
 void ring_refuse_condition(struct ring_call *c)
 {
     resp_error(

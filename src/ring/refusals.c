@@ -67,6 +67,14 @@ static const struct refusal *find(const char *name)
 
 bool ring_refuses(const char *name) { return find(name) != NULL; }
 
+const char *ring_refusal_code(const char *name)
+{
+    const struct refusal *r = find(name);
+
+    if (!r) return NULL;
+    return r->is_condition ? "NOCAS" : "NOMERGE";
+}
+
 void ring_refuse(struct ring_call *c)
 {
     const struct redis_command *cmd = command_of(&kv_commands, c->argv, c->argc);

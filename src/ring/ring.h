@@ -59,6 +59,8 @@ enum ring_needs ring_needs_of(str entry);
 struct redis_command;
 bool ring_answers(const struct redis_command *cmd);
 bool ring_refuses(const char *name); /* a command, by a row of its own */
+const char *ring_refusal_code(const char *name); /* "NOCAS" or "NOMERGE"; NULL: no such row */
+bool ring_needs_lww(const char *name);           /* it is refused unless conflict=lww */
 
 struct ring_page { /* what `ring.pull` answers */
     bool is_whole; /* every dot was there */

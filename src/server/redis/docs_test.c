@@ -1,5 +1,7 @@
 /* docs/redis.md lists the commands as their rows say. `make docs` writes the list anew. */
 #include "base/test.h"
+#include "registers/registers.h"
+#include "ring/ring.h"
 #include "server/redis/dispatch.h"
 #include "server/redis/unsupported.h"
 
@@ -115,6 +117,69 @@ static void append_refused(struct buf *out, const struct command_table *t)
     }
 }
 
+/* ---- What a kind of keyspace refuses. tests/differential reads this table. ---- */
+
+#define CRDTS   "eventual, causal"
+#define SCRIPTS "`EVAL` `EVAL_RO` `EVALSHA` `EVALSHA_RO` `FCALL` `FCALL_RO` "
+
+static bool has_code(const struct redis_command *row, const char *code)
+{
+    const char *found = ring_refusal_code(row->name);
+
+    return found && strcmp(found, code) == 0 && !ring_needs_lww(row->name);
+}
+
+static bool is_nocas(const struct redis_command *row) { return has_code(row, "NOCAS"); }
+static bool is_nomerge(const struct redis_command *row) { return has_code(row, "NOMERGE"); }
+static bool needs_lww(const struct redis_command *row) { return ring_needs_lww(row->name); }
+
+static const struct refusal {
+    const char *keyspaces;
+    const char *commands; /* and the rows that `selects` is true of */
+    bool (*selects)(const struct redis_command *row);
+    const char *when, *error;
+} refusals[] = {
+    {"linearizable, eventual", "`SWAPDB` ", NULL, "with several partitions", "`-CROSSSLOT`"},
+    {"linearizable", "`EXEC` ", NULL,
+     "with several partitions and a command about a whole database", "`-CROSSSLOT`"},
+    {"linearizable", "`FENCE` `Q.SESSION CALL` ", NULL, "with keys in several partitions",
+     "`-CROSSSLOT`"},
+    {"linearizable", SCRIPTS, NULL,
+     "in a pipeline, with a hash tag in the first key and an undeclared key in another partition",
+     "`-ERR Script attempted to access a non local key`"},
+    {CRDTS, "`EXEC` ", is_nocas, "always", "`-NOCAS`"},
+    {CRDTS, "`SET` `ZADD` `GEOADD` `EXPIRE` `EXPIREAT` `PEXPIRE` `PEXPIREAT` ", NULL,
+     "with `NX` `XX` `GT` `LT` `GET`", "`-NOCAS`"},
+    {CRDTS, "", is_nomerge, "always", "`-NOMERGE`"},
+    {CRDTS, "", needs_lww, "without `conflict=lww`", "`-NOMERGE`"},
+    {CRDTS, "`SORT_RO` ", NULL, "with `BY` `GET`", "`-ERR BY and GET of SORT`"},
+    {CRDTS, "`EVAL_RO` `EVALSHA_RO` `FCALL_RO` ", NULL, "if it reads an undeclared key",
+     "`-ERR in an eventual or causal keyspace`"},
+    {CRDTS, "`FUNCTION LOAD` ", NULL, "if a function is no merge function", "`-NOMERGE`"},
+    {"eventual", "all but `DEL` `EXISTS` `MGET` `MSET` `TOUCH` `UNLINK` ", NULL,
+     "with keys in several partitions", "`-CROSSSLOT`"},
+    {"registers", "all but `WATCH` ", register_offers, "always", "`-ONEKEY` `-ERR ... is not offered`"},
+    {"ledger", "all but `FCALL` `FCALL_RO` `FUNCTION` ", register_offers, "always", "`-ONEKEY`"},
+    {"registers, ledger", "`DEL` `EXISTS` `TOUCH` `UNLINK` ", NULL, "with several keys",
+     "`-ONEKEY`"},
+    {"ledger", "`FCALL` ", NULL, "if it writes an undeclared key, or a value that is no string",
+     "`-ERR on a ledger`"},
+    {"ledger", "`Q.SESSION OPEN` ", NULL, "always", "`-ERR a ledger has no sessions`"},
+    {CRDTS ", registers, ledger", "`Q.TXN BEGIN` ", NULL, "always", "`-ERR Q.TXN needs`"},
+    {CRDTS ", registers, ledger", "`CONFIG SET` ", NULL, "with `notify-keyspace-events`",
+     "`-ERR CONFIG SET failed`"},
+};
+
+static void append_refusal(struct buf *out, const struct refusal *r)
+{
+    buf_printf(out, "| %s | %s", r->keyspaces, r->commands);
+    for (u32 i = 0; r->selects && i < kv_commands.count; i++) {
+        const struct redis_command *row = &kv_commands.rows[i];
+        if (r->selects(row)) append_name(out, row->name, strlen(row->name));
+    }
+    buf_printf(out, "| %s | %s |\n", r->when, r->error);
+}
+
 static void append_lists(struct buf *out)
 {
     buf_append_text(out, "\n");
@@ -126,6 +191,9 @@ static void append_lists(struct buf *out)
     for (const struct unsupported *u = redis_unsupported; u->names; u++) append_unsupported(out, u);
     append_refused(out, &kv_commands);
     append_refused(out, &door_commands);
+    buf_append_text(out, "\nRefused by some kinds of keyspace, and nothing is done:\n\n"
+                         "| keyspace | commands | when | error |\n|---|---|---|---|\n");
+    for (size_t i = 0; i < ARRAY_LEN(refusals); i++) append_refusal(out, &refusals[i]);
     buf_append_text(out, "\n");
 }
 
