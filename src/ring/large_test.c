@@ -123,7 +123,7 @@ TEST(siblings, are_restored_one_by_one)
 /* A client's command behind a word of the gateway's. */
 static str ask(struct ring_world *w, u32 node, const char *word, const char *line)
 {
-    str argv[5] = {str_of(word)};
+    str argv[7] = {str_of(word)};
     u32 argc = 1;
 
     for (const char *at = line; *at; at += strspn(at, " ")) {
