@@ -284,8 +284,11 @@ TEST(keyspaces, and_splits_are_refused_when_partition_ids_run_out)
     CHECK(says(&f, "limit=cluster.group-ids"));
     create(&f, "b", "hash:2", "3");
     u64 last = CORE_PART_IDS_END - 1;
-    struct core_command split = {.op = CORE_PART_BEGIN, .kind = CORE_OP_SPLIT, .part = last,
-                                 .epoch = part_epoch(&f, last), .slot = 9000};
+    struct core_command split = {.op = CORE_PART_BEGIN,
+                                 .kind = CORE_OP_SPLIT,
+                                 .part = last,
+                                 .epoch = part_epoch(&f, last),
+                                 .slot = 9000};
     CHECK_EQ(fixture_do(&f, &split), CORE_LIMIT);
     f.core->cluster.version = 2; /* replicas of the older program apply the same log */
     CHECK_EQ(fixture_do(&f, &split), CORE_OK);

@@ -51,7 +51,8 @@ bool functions_take(const struct entry_command *words)
 static str ask(struct ledger *l, const str *argv, u32 argc)
 {
     struct functions *f = l->functions;
-    const struct scratch_call c = {.now_us = ledger_wall_us(l->at.time_us), .argv = argv, .argc = argc};
+    const struct scratch_call c = {
+        .now_us = ledger_wall_us(l->at.time_us), .argv = argv, .argc = argc};
 
     buf_clear(&f->told);
     err e = scratch_write(f->keys, &c, &f->told);

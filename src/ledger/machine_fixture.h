@@ -105,12 +105,11 @@ static inline void run_batch(struct fixture *f, const struct digest *requests, u
     struct digest hash;
     u8 index[8];
 
-    struct rcbuf *batch = pbft_batch_encode(
-        &(struct pbft_batch){.time_us = f->shift_us + 1000000 +
-                                        (f->step_us ? f->step_us : 1000000) * f->index++,
-                             .flags = flags,
-                             .count = count,
-                             .requests = requests});
+    struct rcbuf *batch = pbft_batch_encode(&(struct pbft_batch){
+        .time_us = f->shift_us + 1000000 + (f->step_us ? f->step_us : 1000000) * f->index++,
+        .flags = flags,
+        .count = count,
+        .requests = requests});
     digest_of(rcbuf_str(batch), &hash);
     keep_row(f, LEDGER_ROW_BATCH, digest_str(&hash), rcbuf_str(batch));
     put_u64(index, f->index);

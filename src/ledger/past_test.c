@@ -278,7 +278,7 @@ TEST(past, keys_expire_by_the_wall_clock_in_a_later_era)
 }
 
 TEST_MAIN(RUN(past, keys_expire_by_the_wall_clock_in_a_later_era),
-          RUN(past, is_not_lost_when_time_is_set_back),
-          RUN(past, stays_as_long_as_the_members_say), RUN(past, stays_for_ever_unless_they_say_so),
+          RUN(past, is_not_lost_when_time_is_set_back), RUN(past, stays_as_long_as_the_members_say),
+          RUN(past, stays_for_ever_unless_they_say_so),
           RUN(requests, that_come_again_outlive_their_first_batch),
           RUN(state, comes_to_who_was_away_for_longer))

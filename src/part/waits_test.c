@@ -330,7 +330,7 @@ TEST(waits, an_empty_queue_is_told_without_the_log_to_each_with_a_ticket_of_its_
     push('b', 1);
     CHECK(heard("1.1 "));
     CHECK(finds_nothing(3, "ab", &first)); /* it is the woken one's */
-    push('b', 2); /* one for the second client, and one more */
+    push('b', 2);                          /* one for the second client, and one more */
     CHECK(!finds_nothing(3, "ab", &first));
     w.elements[1] = MACHINE_NOT_THIS; /* another type: the command has an error for that */
     CHECK(!finds_nothing(3, "ab", &first));

@@ -340,8 +340,7 @@ void propose_waiting(struct pbft *p)
     while (may_propose(p)) {
         struct pbft_slot *s = slot_at(p, p->accepted + 1);
         u64 own = own_time(p, 2 * (u64)CLOCKS_APART_US); /* then all honest backups agree */
-        struct pbft_batch b = {.time_us = u64_max(own, p->time_us + 1),
-                               .requests = requests};
+        struct pbft_batch b = {.time_us = u64_max(own, p->time_us + 1), .requests = requests};
         bool is_config = false, is_due = false;
         bool marks = p->wrote && p->now - p->marked_at >= p->options.mark_every;
         b.count = pool_gather(p, requests, &is_config, &is_due);

@@ -96,8 +96,8 @@ enum pbft_event_kind {
 };
 
 struct pbft_event {
-    nanos now;   /* time enters here and nowhere else */
-    u64 wall_us; /* the same as people tell it: batches carry it */
+    nanos now;         /* time enters here and nowhere else */
+    u64 wall_us;       /* the same as people tell it: batches carry it */
     bool may_set_back; /* all members know eras (merkle/certificate.h) */
     enum pbft_event_kind kind;
     const struct pbft_message *message;

@@ -174,11 +174,13 @@ static void copy_scope(struct copy *k, const struct ring_key *at, const struct r
     buf_done(&row);
 }
 
-static struct copy *copy_new(struct ring_call *c, struct lens *l, str key, const struct ring_key *at)
+static struct copy *copy_new(struct ring_call *c, struct lens *l, str key,
+                             const struct ring_key *at)
 {
     struct copy *k = mem_zalloc(sizeof *k);
 
-    *k = (struct copy){.call = c, .lens = l, .key = key, .prefix = at->prefix.len, .type = at->type};
+    *k = (struct copy){
+        .call = c, .lens = l, .key = key, .prefix = at->prefix.len, .type = at->type};
     return k;
 }
 
@@ -205,7 +207,8 @@ void lens_copy_all(struct ring_call *c, struct lens *l, str key, const struct ri
 }
 
 /* All are removed first: those that are live come again. */
-void lens_copy_rows(struct ring_call *c, struct lens *l, str key, const struct ring_key *at, str rows)
+void lens_copy_rows(struct ring_call *c, struct lens *l, str key, const struct ring_key *at,
+                    str rows)
 {
     str remove = at->type == RING_HASH   ? STR("hdel")
                  : at->type == RING_ZSET ? STR("zrem")

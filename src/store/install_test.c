@@ -205,14 +205,16 @@ TEST(install, stores_that_are_erased_together_take_one_write)
     bool found;
 
     for (u32 i = 0; i < 3; i++) {
-        struct store_options o = {.part = PART + 1 + i, .memory_bytes_max = MIB,
-                                  .keyspace_first = 100 * (i + 1), .keyspace_count = 100};
+        struct store_options o = {.part = PART + 1 + i,
+                                  .memory_bytes_max = MIB,
+                                  .keyspace_first = 100 * (i + 1),
+                                  .keyspace_count = 100};
         stores[i] = store_new(f.kvs, &o);
         store_put(stores[i], o.keyspace_first, STR("k"), STR("v"), (str){0});
         buf_clear(&key);
         store_local_key(o.part, STORE_LOCAL_MARKER, (str){0}, &key);
-        struct store_checkpoint *c =
-            store_freeze(stores[i], &(struct kvs_row){.key = buf_str(&key), .value = STR("m")}, 1);
+        struct store_checkpoint *c = store_freeze(
+            stores[i], &(struct kvs_row){.key = buf_str(&key), .value = STR("m")}, 1);
         c->job.run(&c->job);
         CHECK_OK(store_checkpoint_done(c));
     }

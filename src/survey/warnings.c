@@ -85,7 +85,8 @@ static void warn_of_disk(const struct json *j, u32 n, const struct json *l, stru
              id, STR_ARG(file));
     if (json_get_true(l, 0, "disk-slow"))
         warn(w, WARNING_NOTE,
-             "node %lu: writes to its log stall, so nodes with faster disks lead; check its disk", id);
+             "node %lu: writes to its log stall, so nodes with faster disks lead; check its disk",
+             id);
     else if (json_get_u64(l, 0, "log-write-us") > SLOW_WRITE_US &&
              json_get_u64(l, 0, "log-write-age-ms") < SLOW_WRITE_SHOWN_MS)
         warn(w, WARNING_NOTE, "node %lu: its latest write to the log took %lu ms", id,

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
-"""Real nodes with many partitions, slow disks and parked sagas. Ends with `N passed, N failed, N skipped`."""
+"""Real nodes with many partitions, slow disks and parked sagas.
+Ends with `N passed, N failed, N skipped`."""
 import json
 import os
 import subprocess
@@ -7,12 +8,12 @@ import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-HERE = os.path.dirname(os.path.abspath(__file__))
-sys.path.insert(0, os.path.dirname(HERE))
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, Node
 from lib.report import expect, run_cases, wait_until
 
 MIB = 1 << 20
+SHIM = os.path.join(os.path.dirname(os.path.abspath(__file__)), "slow_disk.c")
 
 
 def local(node: Node) -> dict:
@@ -21,7 +22,8 @@ def local(node: Node) -> dict:
 
 def tails_share_a_budget(folder: str) -> None:
     """With a dead follower no entry is on all members, so only the budget cuts the logs."""
-    with Cluster(os.path.join(folder, "tails"), flags=["--memory", "96MB", "--value-max", "1MB", *LONG_REQUEST_TIMEOUT]) as cluster:
+    flags = ["--memory", "96MB", "--value-max", "1MB", *LONG_REQUEST_TIMEOUT]
+    with Cluster(os.path.join(folder, "tails"), flags=flags) as cluster:
         cluster.start()
         cluster.make_keyspace("wide", "partitions=hash:40")
         writer, other, dead = cluster.nodes
@@ -38,15 +40,17 @@ def tails_share_a_budget(folder: str) -> None:
         cluster.start()
         with dead.client() as client:
             wait_until(lambda: client.call("SELECT", "wide") == "OK", "the third node is back")
+            last = f"23{value}".encode()
             for i in range(0, 250, 10):
-                wait_until(lambda i=i: client.call("AT", "local", "GET", f"k{i}") == f"23{value}".encode(), "it catches up")
+                wait_until(lambda i=i: client.call("AT", "local", "GET", f"k{i}") == last,
+                           "it catches up")
 
 
 class SlowDisks(Cluster):
     def __init__(self, folder: str):
         super().__init__(folder, flags=["--io", "thread", *LONG_REQUEST_TIMEOUT])
         shim = os.path.join(folder, "slow_disk.so")
-        subprocess.run(["cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", shim, os.path.join(HERE, "slow_disk.c")], check=True)
+        subprocess.run(["cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", shim, SHIM], check=True)
         for node in self.nodes:
             node.env = {"LD_PRELOAD": shim, "SLOW_DISK_FILE": f"{node.dir}.delay"}
 
@@ -69,10 +73,11 @@ def slow_leader_hands_over(folder: str) -> None:
         cluster.make_keyspace("wide", "partitions=hash:9")
         slow = cluster.leader()
         cluster.delay(slow, 400)
-        wait_until(lambda: cluster.write() or not led_by(slow), lambda: f"node {slow.id} gives up groups {led_by(slow)}")
+        wait_until(lambda: cluster.write() or not led_by(slow),
+                   lambda: f"node {slow.id} gives up groups {led_by(slow)}")
         expect(slow.metric("disk_slow") == 1, "its metric says why")
         cluster.delay(slow, 0)
-        wait_until(lambda: slow.metric("disk_slow") == 0, "the disk counts as well again", every=0.5)
+        wait_until(lambda: slow.metric("disk_slow") == 0, "the disk is well again", every=0.5)
         wait_until(lambda: led_by(slow), "and the node gets leaders again")
 
 
@@ -87,19 +92,22 @@ def slow_disks_move_nothing(folder: str) -> None:
         for ms in (400, 900):  # below and above the longest election timeout
             for node in cluster.nodes:
                 cluster.delay(node, ms + 50 * (node.id - 2))
-            wait_until(lambda: cluster.write() or all(n.metric("disk_slow") for n in cluster.nodes), "all disks are slow")
+            wait_until(lambda: cluster.write() or all(n.metric("disk_slow") for n in cluster.nodes),
+                       "all disks are slow")
             term = cluster.leader().own_row()["term"]
             with ThreadPoolExecutor(6) as pool:
                 list(pool.map(write_after, [0.07 * (i % 5) for i in range(40)]))
             moves = cluster.leader().own_row()["term"] - term
-            expect(moves <= 1, f"leadership moved {moves} times with writes of {ms} ms")  # one: a busy machine's election
+            # A busy machine may cause one election.
+            expect(moves <= 1, f"leadership moved {moves} times with writes of {ms} ms")
 
 
 def parked_saga_is_shown(folder: str) -> None:
     with Cluster(os.path.join(folder, "sagas"), nodes=1, flags=LONG_REQUEST_TIMEOUT) as cluster:
         cluster.start()
         node, path = cluster.node(1), os.path.join(folder, "saga.json")
-        unanswered = {"name": "pay", "do": "pay", "undo": "refund", "retries": 0, "undo_retries": 0, "limit_ms": 10}
+        unanswered = {"name": "pay", "do": "pay", "undo": "refund",
+                      "retries": 0, "undo_retries": 0, "limit_ms": 10}
         with open(path, "w", encoding="utf-8") as file:
             json.dump({"steps": [unanswered]}, file)
         cluster.quorate("saga", "define", "order", path)
@@ -118,7 +126,7 @@ def parked_saga_is_shown(folder: str) -> None:
 if __name__ == "__main__":
     run_cases("limits", [
         ("the log tails of many partitions share one budget", tails_share_a_budget),
-        ("a leader with a slow disk hands over, and leads again when the disk is well", slow_leader_hands_over),
+        ("a leader with a slow disk hands over until the disk is well", slow_leader_hands_over),
         ("leadership stays where it is when all disks are slow", slow_disks_move_nothing),
         ("a parked saga shows in metrics and status", parked_saga_is_shown),
     ])

@@ -38,7 +38,7 @@ enum txn_flags {
 };
 
 enum txn_vote {
-    TXN_YES = 'y',     /* hlc:u64, and the replies of its commands, as an EXEC's, with their messages */
+    TXN_YES = 'y', /* hlc:u64, and the replies of its commands, as an EXEC's, with their messages */
     TXN_WATCHED = 'w', /* a watched key has changed */
     TXN_LOCKED = 'l',  /* started:u64 | txid of who holds a key */
     TXN_LATER = 'd',   /* somebody waits until nothing is prepared here */

@@ -88,7 +88,7 @@ struct cluster {
         struct birth *births; /* of splits: their replicas do not run yet */
         u32 birth_count, birth_cap;
         nanos look_again_at;
-        bool has_noted;      /* replicas are in the catalog that do not run yet */
+        bool has_noted; /* replicas are in the catalog that do not run yet */
         bool has_noted_to_retire;
         bool starts_unsaved; /* replicas were started and the catalog does not say so yet */
         u64 started_lsn;

@@ -120,7 +120,8 @@ static bool has_block(struct cluster *c, const struct core_part *p)
                 "keyspace %u cannot run, as the cluster has used up its partition ids "
                 "(limit=cluster.group-ids): drop it",
                 p->keyspace);
-    c->placement.keyspace_without_ids = (u32)u64_max(c->placement.keyspace_without_ids, p->keyspace);
+    c->placement.keyspace_without_ids = (u32)u64_max(c->placement.keyspace_without_ids,
+                                                     p->keyspace);
     return false;
 }
 

@@ -303,7 +303,8 @@ static void tell_state(struct annex *a, struct partition *h)
     const struct lodger_state *t = &h->lodger.told;
     struct lodger_state s = annex_state(h);
     u64 slack = t->tail_demand / 8 + TAIL_SHARE_MIN / 2;
-    bool is_near = s.tail_demand <= t->tail_demand + slack && t->tail_demand <= s.tail_demand + slack;
+    bool is_near = s.tail_demand <= t->tail_demand + slack &&
+                   t->tail_demand <= s.tail_demand + slack;
 
     if (is_near && s.leader == t->leader && s.lacks_memory == t->lacks_memory && s.busy == t->busy)
         return;

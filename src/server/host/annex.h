@@ -25,7 +25,7 @@ struct sight { /* what replicas ask their node */
     nanos busy_after;
     size_t budget; /* bytes that its stores may have */
     u64 tail_share;
-    u32 count;     /* of rows, behind it */
+    u32 count; /* of rows, behind it */
 };
 
 struct annex {

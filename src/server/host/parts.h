@@ -48,12 +48,12 @@ struct partition {
     u32 near_turn;       /* whom to ask next, of those who have a replica */
 
     /* On its way out: retire.c, and placement.c for gone_at. */
-    nanos gone_at;       /* since then the map does not name it; 0: it does */
+    nanos gone_at;           /* since then the map does not name it; 0: it does */
     bool is_noted_to_retire; /* within one pass over the map, until the catalog is saved */
-    bool retiring;       /* its replica is no member any more */
-    bool was_merged;     /* its neighbour has taken it in: it has no rows of its own */
-    bool erased;         /* the replica that was here is gone, with its rows */
-    bool waits_to_erase; /* there was no space: tried again at erase_at */
+    bool retiring;           /* its replica is no member any more */
+    bool was_merged;         /* its neighbour has taken it in: it has no rows of its own */
+    bool erased;             /* the replica that was here is gone, with its rows */
+    bool waits_to_erase;     /* there was no space: tried again at erase_at */
     nanos erase_at;
     struct store_install *erase; /* the job that deletes its rows */
 

@@ -28,8 +28,8 @@ struct watched { /* a partition that is led here, and may have sagas */
     nanos next_at; /* while nothing is asked */
     nanos count_at;
     u64 parked;
-    u32 room;      /* for calls, that it was promised */
-    bool is_gone;  /* it is led elsewhere */
+    u32 room;     /* for calls, that it was promised */
+    bool is_gone; /* it is led elsewhere */
 };
 
 struct conductor {
@@ -164,7 +164,8 @@ static void on_counted(struct gateway_request *req, const struct gateway_reply *
 
     w->ask.gateway = NULL;
     w->count_at = w->conductor->self->now + COUNT_EVERY;
-    if (!reply->failed && resp_take_number(reply->bytes, ':', &count, &rest)) w->parked = (u64)count;
+    if (!reply->failed && resp_take_number(reply->bytes, ':', &count, &rest))
+        w->parked = (u64)count;
 }
 
 /* Before a look, which follows at once. */

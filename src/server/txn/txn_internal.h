@@ -95,7 +95,7 @@ struct txn {
 };
 
 void txn_end(struct txn *t, const struct txn_result *r);
-void txn_end_done(struct txn *t);       /* with the replies of its members */
+void txn_end_done(struct txn *t); /* with the replies of its members */
 /* Moves the messages of the commands up to `up_to`, which become those of `command`. */
 void txn_take_messages(struct reader *from, u32 up_to, u32 command, struct buf *out);
 void txn_forget_members(struct txn *t); /* and cancels what they were asked */
