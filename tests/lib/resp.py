@@ -75,7 +75,7 @@ class Parser:
             return RespError(line.decode(errors="replace")), after
         if kind == b":":
             return int(line), after
-        if kind == b"$":
+        if kind in b"$=":
             length = int(line)
             if length < 0:
                 return None, after
@@ -83,6 +83,8 @@ class Parser:
                 self.needed = after + length + 2 - self.at
                 return self.INCOMPLETE, at
             return bytes(self.bytes[after : after + length]), after + length + 2
+        if kind == b",":
+            return float(line), after
         if kind == b"_":
             return None, after
         if kind in b"*>%~":

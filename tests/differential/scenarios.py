@@ -1,0 +1,186 @@
+"""Parts of the stream in which a command needs the reply of another one, or a second client.
+Their keys and their other commands are drawn from the same seed."""
+from lib.refusals import Call
+from lib.report import wait_until
+from lib.resp import RespError, encode
+from pair import REFUSED, Difference, Pair, Side
+from stream import KEYS, KEYS_OF, Stream, plain, transaction
+
+
+def scan(pair: Pair, stream: Stream) -> None:
+    """A whole iteration finds the same keys."""
+    call = stream.call("scan")
+    options = (*call.words[2:], "COUNT", stream.random.choice((1, 5, 100)))
+    if pair.is_refused(call, pair.tested.pipeline([call])[0]):
+        return
+
+    def iterate(side: Side) -> list:
+        cursor, keys = side.client.must("SCAN", 0, *options)
+        while cursor != b"0":
+            cursor, more = side.client.must("SCAN", cursor, *options)
+            keys += more
+        return sorted(keys)
+    pair.compare(call, *map(iterate, pair.sides))
+
+
+def dump_and_restore(pair: Pair, stream: Stream) -> None:
+    source = stream.random.choice(sorted(pair.state) or KEYS)
+    payload, = pair.run(plain("DUMP", source))
+    if payload is not REFUSED and payload.reference:
+        ttl = stream.random.choice((0, stream.deadline(1000, False)))
+        pair.run(plain("RESTORE", stream.random.choice(KEYS), ttl, payload, "REPLACE"))
+    payload, = pair.run(Call("function|dump", ("FUNCTION", "DUMP")))
+    if payload is not REFUSED:
+        pair.run(Call("function|restore", ("FUNCTION", "RESTORE", payload, "REPLACE")))
+
+
+def expiry(pair: Pair, stream: Stream) -> None:
+    """A key or a field really expires, and the next batch runs over what is left of it."""
+    key, hash_key = stream.random.choice(sorted(pair.state) or KEYS), KEYS_OF["hash"][0]
+    if not pair.accepts(plain("PEXPIRE", key, 1)):
+        return
+    for side in pair.sides:
+        wait_until(lambda s=side: s.client.call("EXISTS", key) == 0, f"{key} expires", every=0.002)
+    if pair.accepts(plain("HPEXPIRE", hash_key, 1, "FIELDS", 1, "a")):
+        for side in pair.sides:
+            wait_until(lambda s=side: s.client.call("HEXISTS", hash_key, "a") != 1,
+                       "the field expires", every=0.002)
+
+
+def watch(pair: Pair, stream: Stream) -> None:
+    keys = tuple(stream.random.sample(KEYS_OF["string"], 2))
+    pair.run(*(plain("SET", key, "watched") for key in keys))
+    if not pair.accepts(Call("watch", ("WATCH", *keys), keys)):
+        return
+    between = stream.random.choice(([], [plain("SET", keys[1], "changed")],
+                                    [plain("SET", keys[1], "changed"), plain("UNWATCH")]))
+    pair.run(*between, transaction(stream.call("set"), stream.call("incr")), plain("UNWATCH"))
+
+
+def discard(pair: Pair, stream: Stream) -> None:
+    pair.run(plain("MULTI"), stream.call("incr"), plain("DISCARD"))
+
+
+def lock(pair: Pair, stream: Stream) -> None:
+    key = stream.random.choice(KEYS_OF["string"])
+    _, token = pair.run(plain("DEL", key), plain("Q.LOCK", key, 10**9))
+    if token is REFUSED:
+        return
+    write = plain("INCR", stream.random.choice(KEYS_OF["number"]))
+    fenced = Call("fence", ("FENCE", key, token, *write.words), (key,), (write,))
+    pair.run(plain("Q.LOCK", key, 10**9), plain("Q.RENEW", key, token, 10**9), fenced,
+             plain("Q.UNLOCK", key, token), plain("Q.UNLOCK", key, token), plain("DEL", key))
+
+
+def session(pair: Pair, stream: Stream) -> None:
+    """The second call with a number repeats the first one's reply."""
+    number, = pair.run(Call("q.session|open", ("Q.SESSION", "OPEN")))
+    if number is REFUSED:
+        return
+    inner = stream.call(stream.random.choice(("incr", "append", "rpush", "smove")))
+    call = Call("q.session|call", ("Q.SESSION", "CALL", number, 1, *inner.words), (), (inner,))
+    pair.run(call, call, Call("q.session|close", ("Q.SESSION", "CLOSE", number)))
+
+
+def interactive_transaction(pair: Pair, stream: Stream) -> None:
+    for end in ("COMMIT", "ABORT"):
+        if not pair.accepts(Call("q.txn|begin", ("Q.TXN", "BEGIN", "MS", 60_000))):
+            return
+        pair.run(*map(stream.call, ("get", "lrange", "incr", "rpush")),
+                 Call(f"q.txn|{end.lower()}", ("Q.TXN", end)))
+
+
+def limit(pair: Pair, stream: Stream) -> None:
+    """A transaction that one of the product's own limits stops leaves nothing. The
+    reference has the same limits, so equal replies would prove nothing here."""
+    debit, credit = stream.random.sample(KEYS_OF["number"], 2)
+    text = stream.random.choice(KEYS_OF["string"])
+    if not pair.accepts(transaction(plain("SET", text, "x" * 2000), plain("SET", debit, 100))):
+        return
+    costly = Call("lcs", ("LCS", text, text, "LEN"), (text,))  # a quarter of an entry's steps
+    calls = [plain("DECR", debit), *[costly] * 5, plain("INCR", credit)]
+    call = transaction(*calls)
+    reply = pair.tested.pipeline([call])[0][-1]
+    if not isinstance(reply, RespError):
+        raise Difference("limit", f"{call} should stop as a whole, and replied {reply!r:.300}")
+    pair.recent.append(call)
+    pair.run(plain("GET", debit), plain("DEL", text))
+
+
+def blocked_clients(pair: Pair, stream: Stream) -> None:
+    """Clients block, one after the other. Another one then pushes an element for each and pops
+    in the same pipeline. Each side must serve in arrival order, and leave nothing to the pusher."""
+    is_list = stream.random.random() < 0.6
+    key, empty, destination = stream.random.sample(KEYS_OF["list" if is_list else "zset"], 3)
+
+    def draw_pop(timeout: str) -> Call:
+        keys = stream.random.choice(((key,), (empty, key), (key, empty)))
+        return stream.random.choice((
+            Call("blpop", ("BLPOP", *keys, timeout), keys),
+            Call("blmpop", ("BLMPOP", timeout, len(keys), *keys, "LEFT"), keys),
+            Call("blmove", ("BLMOVE", key, destination, "LEFT", "RIGHT", timeout),
+                 (key, destination)),
+        ) if is_list else (
+            Call("bzpopmin", ("BZPOPMIN", *keys, timeout), keys),
+            Call("bzmpop", ("BZMPOP", timeout, len(keys), *keys, "MIN"), keys),
+        ))
+
+    if not pair.accepts(*(plain("DEL", each) for each in (key, empty, destination)),
+                        draw_pop("0.001")):
+        return
+    pops = [draw_pop("0") for _ in range(stream.random.randint(1, 3))]
+    elements = [f"element-{at}" for at in range(len(pops))]
+    push = plain("RPUSH", key, *elements) if is_list else plain(
+        "ZADD", key, *(word for each in enumerate(elements) for word in each))
+    late = draw_pop("0.001")
+    pair.recent += [*pops, push, late]
+    found, expected = (serve_blocked(side, pops, push, late) for side in pair.sides)
+    for pop, element, reply, reference in zip(pops, elements, found, expected, strict=True):
+        if element not in repr(reply):
+            raise Difference("order", f"{pop} should get {element}, and got {reply}")
+        pair.compare(pop, reply, reference)
+
+
+def serve_blocked(side: Side, pops: list[Call], push: Call, late: Call) -> list:
+    waiters = []
+    try:
+        for pop in pops:
+            waiters.append(side.connect())
+            number = waiters[-1].must("CLIENT", "ID")
+            waiters[-1].send_bytes(encode(*pop.words))
+            wait_until(lambda n=number: b" flags=b " in side.client.must("CLIENT", "LIST", "ID", n),
+                       f"{pop} blocks", every=0.002)
+        taken = side.pipeline([push, late])[1][0]
+        if taken is not None:
+            raise Difference("order", f"{late} overtook {len(pops)} blocked clients ({side.role})")
+        return [waiter.receive() for waiter in waiters]
+    finally:
+        for waiter in waiters:
+            waiter.close()
+
+
+def read_the_past(pair: Pair, stream: Stream) -> None:
+    """With history, the state of a moment stays readable behind further writes."""
+    if not any(setting.startswith("history=") for setting in pair.configuration.settings):
+        return
+    expected = pair.reference.read_state()
+    seconds, microseconds = map(int, pair.tested.client.must("TIME"))
+    pair.run(*stream.batch(10))
+    found = pair.tested.read_state(("AT", f"ts:{seconds}.{microseconds:06}"))
+    pair.compare_keys("past", found, expected, KEYS)
+
+
+# Each scenario, and the commands that only it sends.
+SCENARIOS = {
+    scan: "scan",
+    dump_and_restore: "restore function|restore",
+    expiry: "",
+    watch: "watch unwatch exec",
+    discard: "multi discard",
+    lock: "q.lock q.renew q.unlock fence",
+    session: "q.session|open q.session|call q.session|close",
+    interactive_transaction: "q.txn|begin q.txn|commit q.txn|abort",
+    limit: "",
+    blocked_clients: "",
+    read_the_past: "",
+}
