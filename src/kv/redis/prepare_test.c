@@ -536,6 +536,20 @@ TEST(prepare, a_failing_command_refuses_all_if_asked_to)
     fixture_done(&f);
 }
 
+TEST(prepare, a_limit_refuses_also_where_the_commands_only_read)
+{
+    const char *reads[9]; /* each takes an eighth of the step budget */
+    struct kv_fixture f;
+
+    for (u32 i = 0; i < ARRAY_LEN(reads); i++) reads[i] = "LCS a a LEN";
+    fixture_init(&f);
+    apply(&f, "SETRANGE a 1999 x");
+    const struct txn_prepare p = {.id = id_of(1), .started = 10};
+    CHECK_EQ(prepare_all(&f, p, reads, ARRAY_LEN(reads)), TXN_REFUSED);
+    CHECK(mem_equal(replies_of(&f).at, "-TOOBIG", 7));
+    fixture_done(&f);
+}
+
 TEST(prepare, an_heir_gets_the_locks_of_the_one_that_read)
 {
     struct kv_fixture f;
@@ -699,4 +713,5 @@ TEST_MAIN(RUN(prepare, an_outcome_is_not_asked_of_a_partition_without_the_anchor
           RUN(prepare, what_all_have_prepared_is_aborted_by_nobody_who_asks),
           RUN(prepare, the_anchor_does_not_answer_for_a_neighbour_that_was_merged),
           RUN(prepare, outcomes_keep_their_moment_behind_a_merge_with_stamps_ahead_of_it),
+          RUN(prepare, a_limit_refuses_also_where_the_commands_only_read),
           RUN(prepare, a_failing_command_refuses_all_if_asked_to))

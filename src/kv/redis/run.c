@@ -284,7 +284,7 @@ err kv_run_exec(struct kv_call *c, str body)
     /* A commit never stops: its PREPARE has passed every limit. */
     if (c->view->old_rules || c->told_ver || MUTANT(exec_keeps_half_at_a_limit))
         (void)run_all(c, &r, count, NULL);
-    else if (m.writes || m.checks_reads)
+    else if (m.writes || m.checks_reads || c->rehearsal) /* another participant may write */
         run_all_or_none(c, &r, count, m.changes_functions);
     else
         (void)run_all(c, &r, count, stops_reads);
