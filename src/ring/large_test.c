@@ -161,14 +161,13 @@ static void fill_keys(struct ring_world *w, u32 count)
 TEST(scope, a_point_read_does_not_scan_its_key)
 {
     static const char *const reads[][2] = {
-        {"HGET h 7", "$1\r\nv\r\n"},   {"HMGET h 7 x", "*2\r\n$1\r\nv\r\n$-1\r\n"},
-        {"SISMEMBER s 7", ":1\r\n"},   {"SISMEMBER s x", ":0\r\n"},
-        {"ZSCORE z 7", "$1\r\n1\r\n"}, {"EXISTS h l x", ":2\r\n"},
-        {"TYPE l", "+list\r\n"},       {"TTL s", ":100\r\n"},
-        {"HLEN h", ":1001\r\n"},       {"LLEN l", ":1000\r\n"},
-        {"SCARD s", ":1000\r\n"},      {"ZCARD z", ":1000\r\n"},
-        {"OBJECT REFCOUNT z", ":1\r\n"},
-        {"HTTL h FIELDS 2 7 x", "*2\r\n:-1\r\n:-2\r\n"}};
+        {"HGET h 7", "$1\r\nv\r\n"},     {"HMGET h 7 x", "*2\r\n$1\r\nv\r\n$-1\r\n"},
+        {"SISMEMBER s 7", ":1\r\n"},     {"SISMEMBER s x", ":0\r\n"},
+        {"ZSCORE z 7", "$1\r\n1\r\n"},   {"EXISTS h l x", ":2\r\n"},
+        {"TYPE l", "+list\r\n"},         {"TTL s", ":100\r\n"},
+        {"HLEN h", ":1001\r\n"},         {"LLEN l", ":1000\r\n"},
+        {"SCARD s", ":1000\r\n"},        {"ZCARD z", ":1000\r\n"},
+        {"OBJECT REFCOUNT z", ":1\r\n"}, {"HTTL h FIELDS 2 7 x", "*2\r\n:-1\r\n:-2\r\n"}};
     struct ring_world w;
 
     ring_world_init(&w, 1);

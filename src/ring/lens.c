@@ -20,7 +20,7 @@ struct lens {
     struct scratch *keys;
     struct {
         u64 hash, changes, written, horizon;
-    } known[KNOWN]; /* keys, by hash, and how many changes there had been */
+    } known[KNOWN];  /* keys, by hash, and how many changes there had been */
     u64 script_keys; /* not 0: it holds only the keys of a script, whose names have this hash */
 };
 
