@@ -335,7 +335,6 @@ void observe_end_of_life(struct world *w, struct host *h)
 
 void observe_wiped(struct world *w, struct host *h)
 {
-    sides_on_wiped(w, h);
     struct promise *m = &w->observer->promises[h->id];
     bool promised = m->durable || m->term || m->said_term;
 

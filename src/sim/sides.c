@@ -238,12 +238,10 @@ void sides_look(struct world *w, struct host *h)
         struct partition *p = parts_at(node_parts(h->node), i);
         if (!p->part || !ring_machine_stats(part_machine(p->part), &stats)) continue;
         struct side *r = side_of(s, h->id, p->id);
-        if (r->part != p->part) {
-            r->part = p->part;
-            ring_machine_clock(part_machine(p->part), &r->clock);
-            part_observe(p->part, on_apply, r);
-        }
-        sides_check_ready(r, h);
+        if (r->part == p->part) continue;
+        r->part = p->part;
+        ring_machine_clock(part_machine(p->part), &r->clock);
+        part_observe(p->part, on_apply, r);
     }
 }
 

@@ -17,7 +17,6 @@ void sides_free(struct sides *s);
 /* Replicas of this host that came or went, as of its latest turn or start. */
 void sides_look(struct world *w, struct host *h);
 void sides_end_of_life(struct world *w, struct host *h);
-void sides_on_wiped(struct world *w, const struct host *h);
 
 /* An acknowledged write is on no other disk of a node that runs. */
 bool sides_need(const struct world *w, const struct host *h);

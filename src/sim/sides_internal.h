@@ -32,7 +32,6 @@ struct side { /* a replica that runs */
     u64 id;
     struct part *part;
     struct dots clock, heard;
-    bool lost_data; /* with its disk, and has nothing of it again yet */
     struct sides *sides;
 };
 
@@ -66,8 +65,6 @@ struct sides {
     struct ttl_op *ttl_ops;
     u32 ttl_count, ttl_cap;
 };
-
-void sides_check_ready(struct side *r, const struct host *h); /* sides_ready.c */
 
 /* ---- sides_ttl.c ---- */
 

@@ -1,7 +1,6 @@
 /* The replicas of this node that are being resynced, and the counters of its eventual replicas. */
 #include "server/node/resync.h"
 
-#include "base/mutant.h"
 #include "ledger/ledger.h"
 #include "part/status.h"
 #include "registers/registers.h"
@@ -96,8 +95,7 @@ void resync_count(const struct node *n, struct node_local *out)
         bool takes = p && h->part && takes_ledger_state(h->part) &&
                      is_voter(p, n->self.config.self);
         out->resyncing += is_lost || lacks || takes;
-        out->is_refilling |= (is_lost && is_replaceable) || takes ||
-                             (is_ring && lacks && !MUTANT(ready_with_empty_replica));
+        out->is_refilling |= (is_lost && is_replaceable) || (is_ring && lacks) || takes;
         if (!is_ring) continue;
         out->unconfirmed += ring.indexed;
         out->conflicts += ring.conflicts;
