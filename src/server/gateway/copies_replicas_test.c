@@ -137,6 +137,7 @@ static void open_replicas(void)
     ring_world_init(&sim.world, 1);
     ring_open(RING_NODES, 2, 2);
     w.machine = sim.world.nodes[0].machine;
+    w.partition.store = sim.world.nodes[0].store;
 }
 
 static void close_replicas(void)

@@ -19,7 +19,7 @@ static void open_registers(void)
     world_open();
     image = kvs_image_new();
     kvs = kvs_memory_open(image);
-    store = store_new(kvs, &so);
+    store = w.partition.store = store_new(kvs, &so);
     w.machine = registers_machine_new(store, &(struct register_options){.keyspace_first = 7});
     copies = w.g->copies = copies_new(w.g);
     copies->majority = 2;
