@@ -39,7 +39,8 @@ void churn_ask(struct churn *c, const struct core_command *cmd, const char *what
 u32 churn_keyspaces_made(const struct core *map);
 /* The only one of its kind, unless its making was lost. False: it is there. */
 bool churn_make_eventual(struct churn *c, const struct core *map);
-bool churn_unbind_clocks(struct churn *c, const struct core *map); /* false: clock-bound is as this seed wants it */
+bool churn_unbind_clocks(struct churn *c,
+                         const struct core *map); /* false: clock-bound is as this seed wants it */
 bool churn_make_partitions(struct churn *c, const struct core *map);
 void churn_make_one(struct churn *c, u32 partitions); /* 0: cut by key ranges */
 void churn_drop_one(struct churn *c, const struct core *map);

@@ -26,10 +26,7 @@ u32 churn_keyspace_of(const struct world *w, struct prng *p, feature_set kinds)
     return fit ? made[prng_below(p, fit)] : 0;
 }
 
-u32 churn_keyspace(const struct world *w, struct prng *p)
-{
-    return churn_keyspace_of(w, p, 0);
-}
+u32 churn_keyspace(const struct world *w, struct prng *p) { return churn_keyspace_of(w, p, 0); }
 
 bool churn_has_no_leader(const struct world *w, str key)
 {

@@ -151,15 +151,14 @@ static bool contains(str text, const char *word)
 /* The answer to an unknown path has a line for each route, which begins `  METHOD /path`. */
 static void learn_routes(struct http_client *c, str body)
 {
-    struct buf text = {0};
+    char *text = mem_zalloc(body.len + 1);
 
-    buf_append_str(&text, body);
-    buf_append_u8(&text, 0);
-    for (const char *line = (const char *)buf_bytes(&text); (line = strstr(line, "\n  ")); line++) {
+    mem_copy(text, body.at, body.len);
+    for (const char *line = text; (line = strstr(line, "\n  ")); line++) {
         assert(c->route_count < ROUTES_MAX);
         c->route_count += sscanf(line, "%*s %47s", c->routes[c->route_count]) == 1;
     }
-    buf_done(&text);
+    mem_free(text);
 }
 
 static void check_json(struct http_client *c, str body)
@@ -177,7 +176,7 @@ static void check_json(struct http_client *c, str body)
 static str check_reply(struct http_client *c, str reply)
 {
     struct world *w = c->host->world;
-    const u8 *gap = reply.len ? memmem(reply.at, reply.len, "\r\n\r\n", 4) : NULL;
+    const u8 *gap = reply.at ? memmem(reply.at, reply.len, "\r\n\r\n", 4) : NULL;
     char length[48];
 
     if (!gap) return STR("");

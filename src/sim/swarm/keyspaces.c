@@ -11,8 +11,8 @@ static const char *const settings_of_kind[FEATURE_KINDS] = {
     [FEATURE_RANGE] = "partitions=range",
     [FEATURE_MEMORY] = "partitions=hash:2|range durability=memory",
     [FEATURE_HISTORY] = "partitions=hash:2|hash:4|range history=1s|20s",
-    [FEATURE_CACHE] = "partitions=hash:1|hash:3|range maxmemory=24kb|64kb "
-                      "policy=volatile-lru|volatile-lfu|volatile-random|volatile-ttl",
+    [FEATURE_CACHE] = ("partitions=hash:1|hash:3|range maxmemory=24kb|64kb "
+                       "policy=volatile-lru|volatile-lfu|volatile-random|volatile-ttl"),
     [FEATURE_EVENTUAL] = "partitions=hash:1|hash:3 consistency=eventual read=1|2 sloppy=on|off",
     [FEATURE_CAUSAL] = "partitions=hash:1 consistency=causal read=1|2",
     [FEATURE_REGISTERS] = "partitions=hash:1|hash:3 leader=none",

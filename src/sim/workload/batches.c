@@ -7,7 +7,7 @@
 enum { COMMANDS_MAX = 4, SWITCH_ONE_IN = 40 };
 enum { TAG_OTHER, TAG_EXEC };
 
-/* Each client prefers one type of keys, so that rare sequences on that type do occur. */
+/* Each seed prefers one type of keys, so that rare sequences on that type do occur. */
 static char preferred_type(const struct client *c)
 {
     static const char types[] = "KHLHSKZHX";
@@ -25,7 +25,7 @@ static void turn(struct client *c)
     CLIENT_SEND(c, TAG_OTHER, NO_PLACE, STR("SELECT"), STR("5"));
     if (is_transaction) CLIENT_SEND(c, TAG_OTHER, NO_PLACE, STR("MULTI"));
     for (u64 left = prng_between(&c->chance, 1, COMMANDS_MAX); left; left--)
-        mixture_send(c, chance_one_in(&c->chance, 4) ? 0 : preferred_type(c));
+        mixture_send(c, (char)(chance_one_in(&c->chance, 4) ? 0 : preferred_type(c)));
     if (is_transaction) CLIENT_SEND(c, TAG_EXEC, NO_PLACE, STR("EXEC"));
 }
 

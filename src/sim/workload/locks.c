@@ -9,7 +9,7 @@
 enum tag { TAG_LOCK, TAG_RENEW, TAG_UNLOCK, TAG_WRITE, TAG_QUEUED, TAG_EXEC, TAG_PING };
 
 struct locks {
-    u64 token;  /* 0: it holds none, as far as it knows */
+    u64 token;         /* 0: it holds none, as far as it knows */
     u64 latest[LOCKS]; /* that it was ever given */
     u32 lock;
 };

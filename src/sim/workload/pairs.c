@@ -54,10 +54,7 @@ static void take_change(struct client *c, const struct reply *change)
     s->open[0] = 0;
 }
 
-static void lost(struct client *c)
-{
-    *(struct follower *)c->state = (struct follower){0};
-}
+static void lost(struct client *c) { *(struct follower *)c->state = (struct follower){0}; }
 
 static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
 {
