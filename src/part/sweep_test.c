@@ -3,7 +3,7 @@
 
 #include "base/bytes.h"
 
-enum { KEYS = 60000 }; /* at the pace of a keyspace at rest they take longer than a test may */
+enum { KEYS = 60000 };
 
 static u64 common_us;
 
@@ -19,6 +19,7 @@ struct things {
     struct machine base;
     u64 clock, until_us;
     u32 left, name_bytes;
+    u32 found_first, found_max; /* by one search */
 };
 
 static struct things *things_of(const struct machine *m)
@@ -51,6 +52,8 @@ static err things_expired(struct machine *m, u64 now_us, u32 rows, struct buf *t
     struct things *t = things_of(m);
 
     *found = now_us < t->until_us ? 0 : (u32)u64_min(rows, t->left);
+    if (!t->found_first) t->found_first = *found;
+    t->found_max = (u32)u64_max(t->found_max, *found);
     buf_append_u32(tick_body, *found);
     for (u32 i = 0; i < *found; i++) {
         buf_append_u8(tick_body, 0);
@@ -99,6 +102,7 @@ TEST(sweep, a_busy_cache_that_expires_at_once_is_gone_soon)
     common_us += 1000000;
     fixture_run(&o->f, has_none);
     CHECK(o->part->stats.ticks < KEYS / 8);
+    CHECK(t->found_max > t->found_first); /* the searches have grown */
     one_free(o);
 }
 
