@@ -124,7 +124,8 @@ def cost_of(test, seconds_max):
 
 def catches(test, row, seconds_max=TEST_SECONDS_MAX):
     cost = cost_of(test, seconds_max)
-    return cost is not None and run_test(test, {"QUORATE_MUTANT": row.name}, int(10 + 4 * cost))[0] is False
+    mutated = {"QUORATE_MUTANT": row.name, "CMOCKA_TEST_ABORT": "1"}  # or each further case may wait for its watchdog
+    return cost is not None and run_test(test, mutated, int(10 + 4 * cost))[0] is False
 
 
 def run_tests(directory, row, seconds_max):
