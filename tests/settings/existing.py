@@ -1,0 +1,85 @@
+"""Settings whose effect a test of another suite asserts."""
+import re
+from dataclasses import dataclass
+from pathlib import Path
+
+from lib.cluster import ROOT
+
+
+@dataclass(frozen=True)
+class Existing:
+    settings: str  # separated by spaces
+    file: str
+    case: str  # the claim of a process test, or the name of a unit test
+    spelled: str = ""  # the setting in that file, if it has another form there
+
+    def problems(self) -> list[str]:
+        path = Path(ROOT, self.file)
+        if not path.exists():
+            return [f"there is no {self.file}"]
+        text = path.read_text()
+        case = f", {self.case})" if path.suffix == ".c" else f'"{self.case}"'
+        found = [] if case in text else [f"{self.file} has no case {self.case!r}"]
+        return found + [f"{self.file} does not mention {name}"
+                        for name in (self.spelled or self.settings).split()
+                        if not re.search(rf"(?<![\w-]){re.escape(name)}(?![\w-])", text)]
+
+
+EXISTING = [
+    Existing("replace-after", "tests/ops/run.py",
+             "a node that stays away is replaced, one that comes back is not"),
+    Existing("moves-per-node moves-at-once", "src/core/planner_sim_test.c",
+             "comes_to_rest_in_a_good_place_whatever_happened"),
+    Existing("paused", "src/core/planner_test.c",
+             "paused_it_ends_what_it_began_and_begins_nothing"),
+    Existing("split-bytes merge-bytes", "tests/ops/run.py",
+             "a range of keys splits, moves and merges"),
+
+    Existing("durability", "tests/chaos/loss.py", "all nodes killed at once: down by name, "
+             "recovered by an operator, and what was on disk is there"),
+    Existing("require-fence", "tests/chaos/locks.py",
+             "with require-fence a keyspace takes writes by the lock's holder alone"),
+    Existing("sloppy", "tests/ring/run.py",
+             "a node that keeps writes for others is not removed before it has handed them over"),
+    Existing("conflict", "tests/types/run.py",
+             "a function of the user's own makes one value of those of both sides"),
+    Existing("leader", "tests/registers/run.py",
+             "commands on one key run at any node, once; others are refused by name"),
+    Existing("history", "tests/history/run.py", "what is not kept is refused by name"),
+
+    Existing("--dir --node --cluster-id", "tests/cli/run.py", "a directory has one owner"),
+    Existing("--peers", "tests/cli/run.py", "nodes whose value limits differ refuse each other"),
+    Existing("--join", "tests/cli/run.py", "who joins founds nothing by itself"),
+    Existing("--redis-port --peer-port --admin-port", "tests/cli/run.py",
+             "variables and a file set the same names"),
+    Existing("--config", "tests/cli/run.py", "variables and a file set the same names",
+             spelled="QUORATE_CONFIG"),
+    Existing("--log-format --log-file", "tests/cli/words.py",
+             "a log is JSON where that was asked for, and rotates"),
+    Existing("--rack", "tests/ops/run.py",
+             "founders are replaced like others, and their racks count"),
+    Existing("--datacentre", "tests/ring/run.py",
+             "a datacentre that is cut off goes on with its own replicas, for who asks for that"),
+    Existing("--cluster-secret-file", "tests/ops/doors.py",
+             "nodes ask each other for the secret once there are users"),
+    Existing("--audit-file", "tests/ops/doors.py",
+             "the audit log tells who did what, and that it is whole"),
+    Existing("--insecure", "src/server/self/guard_test.c",
+             "a_new_node_serves_its_own_machine_unless_told_otherwise", spelled="is_insecure"),
+    Existing("--master-key-file", "tests/ops/encryption.py",
+             "nothing that is stored can be found on an encrypted disk"),
+    Existing("--master-key-command", "tests/ops/encryption.py",
+             "only the right master key opens a node"),
+    Existing("--memory", "tests/chaos/backpressure.py",
+             "replies that nobody reads wait before they are made"),
+    Existing("--tls", "tests/tls/run.py", "a cluster goes over to TLS node by node, under load"),
+    Existing("--tls-cert --tls-key --tls-ca", "tests/tls/run.py",
+             "another authority's node and a user's certificate are no members",
+             spelled="node_flags"),
+    Existing("--tls-auth-clients", "tests/tls/run.py",
+             "who shows no certificate where one is asked for is refused"),
+    Existing("--saga-http --trace-sample", "tests/tls/outside.py",
+             "outside the cluster only who proves its name is called"),
+    Existing("--trace-to", "tests/metrics/run.py",
+             "a traced request is told to a collector with its price"),
+]

@@ -1,0 +1,140 @@
+"""Effects of the settings of `quorate ks`. The control is a keyspace without the setting."""
+from effects import Rig, create_keyspace, error_name, shows
+from lib.keyspaces import Keyspace
+from lib.patience import administer
+from lib.report import expect, wait_until
+from lib.resp import Client
+
+KIB = "x" * 1024
+
+
+def local_groups(keyspace: Keyspace) -> list[dict]:
+    """The replicas of the keyspace, as the nodes that run them report them."""
+    ids = {group["id"] for group in keyspace.groups()}
+    return [group for node in keyspace.cluster.nodes
+            for group in (node.ask("/v1/local") or {"groups": []})["groups"] if group["id"] in ids]
+
+
+@shows("partitions")
+def writes_spread_over_that_many_groups(rig: Rig) -> None:
+    for settings, wanted in ((), 1), (("partitions=hash:4",), 4):
+        keyspace = rig.keyspace(*settings)
+        client = rig.connect(keyspace)
+        for i in range(40):
+            client.must("SET", f"key:{i}", "value")
+        writes = [group["writes"] for group in local_groups(keyspace)]
+        expect(len(writes) == wanted and min(writes) >= 5, f"{settings}: writes are {writes}")
+
+
+@shows("replicas", "f")
+def that_many_nodes_run_a_replica(rig: Rig) -> None:
+    cluster = rig.cluster(7, "--election-timeout", "2s")
+    cluster.start()
+    for settings, wanted in (((), 3), (("replicas=5",), 5), (("consistency=byzantine",), 4),
+                             (("consistency=byzantine", "f=2"), 7)):
+        keyspace = create_keyspace(cluster, *settings)
+        wait_until(lambda k=keyspace, n=wanted: len(local_groups(k)) == n,
+                   f"{settings}: {wanted} nodes run a replica", every=0.2)
+
+
+@shows("consistency", "level", "read", "write")
+def one_node_of_three_serves_what_needs_no_majority(rig: Rig) -> None:
+    cluster = rig.cluster(3, "--election-timeout", "1s")
+    cluster.start()
+    get, put, eventual = ("GET", "key"), ("SET", "other", "value"), "consistency=eventual"
+    served = {(): [], ("level=local",): [get], (eventual,): [], (eventual, "read=1"): [get],
+              (eventual, "write=1"): [put]}
+    keyspaces = {settings: create_keyspace(cluster, *settings) for settings in served}
+    clients = {settings: rig.connect(keyspace) for settings, keyspace in keyspaces.items()}
+    for client in clients.values():
+        wait_until(lambda c=client: c.call("SET", "key", "value") == "OK", "the key is written")
+        wait_until(lambda c=client: c.call("AT", "local", *get) == b"value", "node 1 has the key")
+    for node in cluster.nodes[1:]:
+        node.kill9()
+    for settings, client in clients.items():
+        for command in served[settings]:
+            reply = client.call(*command)
+            expect(reply in (b"value", "OK"), f"{settings}: {command} answers {reply!r}")
+        client.must("CLIENT", "DEADLINE", 100)
+        for command in {get, put}.difference(served[settings]):  # a lease may last a moment more
+            wait_until(lambda c=client, words=command: error_name(c.call(*words)) == "NOQUORUM",
+                       f"{settings}: {command} needs a majority")
+
+
+@shows("value-bytes-max")
+def a_larger_value_is_refused(rig: Rig) -> None:
+    rig.connect(rig.keyspace()).must("SET", "key", KIB + "x")
+    client = rig.connect(rig.keyspace("value-bytes-max=1024"))
+    client.must("SET", "key", KIB)
+    reply = client.call("SET", "key", KIB + "x")
+    expect(error_name(reply) == "TOOBIG", f"a value of 1025 bytes answers {reply!r}")
+
+
+def write_400_kib(client: Client) -> set[str | None]:
+    """The errors of the writes. Key i expires before key i + 1."""
+    return {error_name(reply) for first in range(0, 400, 20) for reply in client.pipeline(
+        [("SET", f"key:{i}", KIB, "EX", 100000 + 1000 * i) for i in range(first, first + 20)])}
+
+
+@shows("maxmemory")
+def a_full_keyspace_refuses_writes(rig: Rig) -> None:
+    for settings, wanted in ((), {None}), (("maxmemory=100kb",), {None, "OOM"}):
+        errors = write_400_kib(rig.connect(rig.keyspace(*settings)))
+        expect(errors == wanted, f"{settings}: the errors are {errors}")
+
+
+@shows("policy")
+def a_full_keyspace_evicts_instead(rig: Rig) -> None:
+    keyspace = rig.keyspace("maxmemory=100kb")
+    client = rig.connect(keyspace)
+    write_400_kib(client)
+    reply, keys = client.call("SET", "new", KIB), client.must("KEYS", "*")
+    expect(error_name(reply) == "OOM", f"without a policy a write answers {reply!r}")
+    administer(keyspace.cluster, "ks", "set", keyspace.name, "policy=volatile-random")
+    wait_until(lambda: client.call("SET", "new", KIB) == "OK", "a write is taken")
+    wait_until(lambda: client.must("EXISTS", *keys) < len(keys), "a key is evicted")
+
+
+@shows("samples")
+def more_samples_choose_better_victims(rig: Rig) -> None:
+    """Over 100 of 400 keys are evicted. One sample picks about half of them from the 200 that
+    expire last, and 64 samples almost none. Either is over six standard deviations from 15%."""
+    def wrong_share(samples: int) -> float:
+        keyspace = rig.keyspace("policy=volatile-ttl", f"samples={samples}")
+        client = rig.connect(keyspace)
+        write_400_kib(client)
+        used = rig.plain.metric(f'keyspace_used_bytes{{keyspace="{keyspace.name}"}}')
+        administer(keyspace.cluster, "ks", "set", keyspace.name, f"maxmemory={int(used * 0.7)}")
+        wait_until(lambda: client.call("SET", "new", "1") == "OK" and client.must("DBSIZE") < 300,
+                   "keys are evicted")
+        kept = client.pipeline([("EXISTS", f"key:{i}") for i in range(400)])
+        return kept[200:].count(0) / kept.count(0)
+
+    one, many = wrong_share(1), wrong_share(64)
+    expect(many < 0.15 < one, f"wrong victims: {one:.0%} with one sample, {many:.0%} with 64")
+
+
+@shows("notify")
+def only_the_chosen_events_are_published(rig: Rig) -> None:
+    """E$ is the events of strings, and El those of lists."""
+    for letters, wanted in ("E$", b"string"), ("El", b"list"):
+        keyspace = rig.keyspace(f"notify={letters}")
+        writer, listener = rig.connect(keyspace), rig.connect(keyspace)
+        listener.must("PSUBSCRIBE", "__keyevent@*")
+        for _ in range(2):
+            writer.must("SET", "string", "value")
+            writer.must("RPUSH", "list", "value")
+        keys = [listener.receive()[-1] for _ in range(2)]
+        expect(keys == [wanted, wanted], f"notify={letters} publishes events of {keys}")
+
+
+@shows("history-bytes")
+def old_versions_beyond_it_are_dropped(rig: Rig) -> None:
+    for settings, wanted in ((), b"first"), (("history-bytes=1mb",), "NOHISTORY"):
+        client = rig.connect(rig.keyspace("history=1h", *settings))
+        client.must("SET", "key", "first")
+        seconds, microseconds = map(int, client.must("TIME"))
+        for i in range(100):
+            client.must("SET", "key", f"{i}{KIB * 30}")
+        reply = client.call("AT", f"ts:{seconds}.{microseconds:06}", "GET", "key")
+        expect((error_name(reply) or reply) == wanted, f"{settings}: the past reads {reply!r:.80}")
