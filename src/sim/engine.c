@@ -31,6 +31,11 @@ static err sim_get(struct kvs *k, str key, struct buf *out, bool *found)
     return inner(k)->ops->get(inner(k), key, out, found);
 }
 
+static err sim_snapshot_get(struct kvs *k, struct kvs_snapshot *s, str key, struct buf *out, bool *found)
+{
+    return inner(k)->ops->snapshot_get(inner(k), s, key, out, found);
+}
+
 static struct kvs_snapshot *sim_snapshot_new(struct kvs *k) { return inner(k)->ops->snapshot_new(inner(k)); }
 static void sim_snapshot_free(struct kvs *k, struct kvs_snapshot *s) { inner(k)->ops->snapshot_free(inner(k), s); }
 
@@ -164,6 +169,7 @@ err engine_open(void *engine, const struct keys *keys, struct kvs **out, char *p
     e->ops.get = sim_get;
     e->ops.snapshot_new = sim_snapshot_new;
     e->ops.snapshot_free = sim_snapshot_free;
+    e->ops.snapshot_get = sim_snapshot_get;
     e->ops.iter_new = sim_iter_new;
     e->ops.version = sim_version;
     e->ops.ingest = sim_ingest;
