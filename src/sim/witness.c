@@ -151,7 +151,8 @@ void witness_run(struct world *w, const struct witness_log *log)
     struct kv_options ko = {.span.by_key = log->by_key,
                             .value_bytes_max = w->hosts[0]->config.value_bytes_max,
                             .step_budget = w->hosts[0]->config.entry_steps,
-                            .turn_steps = WITNESS_TURN_STEPS};
+                            /* Under apply rules 1 a script's result can depend on them. */
+                            .turn_steps = w->options->upgrade ? w->hosts[0]->config.turn_steps : WITNESS_TURN_STEPS};
     struct buf reply = {0};
     u64 digest = 0;
     bool well = true;

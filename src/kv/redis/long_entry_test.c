@@ -79,6 +79,19 @@ static const char *const loop =
     "EVAL \"for i = 1, 20000 do redis.call('hset', KEYS[1], i % 500, i) end "
     "redis.call('set', 'last', 'x') return redis.call('hlen', KEYS[1])\" 1 h";
 
+TEST(long_entry, goes_on_at_whichever_step_of_a_script_its_first_turn_ends)
+{
+    for (u64 turn = TURN; turn < TURN + 20; turn++) {
+        struct kv_fixture f;
+        begin(&f, turn);
+        f.apply_ver = ENTRY_APPLY_VER_2;
+        add(&f, "EVAL \"for i = 1, 100 do redis.call('incr', 'n') end return 1\" 0");
+        CHECK(run_all(&f, ENTRY_COMMAND) > 0);
+        CHECK_STR(buf_str(&f.out), ":1\r\n");
+        fixture_done(&f);
+    }
+}
+
 /* SADD s 0 1 2 ... */
 static void add_members(struct kv_fixture *f, u32 count)
 {
@@ -405,4 +418,5 @@ TEST_MAIN(RUN(long_entry, leaves_the_same_past_as_one_that_never_rests),
           RUN(long_entry, that_is_stopped_leaves_the_same_scripts_everywhere),
           RUN(long_entry, that_is_stopped_leaves_the_same_pieces_everywhere),
           RUN(long_entry, may_be_a_transaction),
+          RUN(long_entry, goes_on_at_whichever_step_of_a_script_its_first_turn_ends),
           RUN(long_entry, answers_who_asks_for_it_or_for_its_end))

@@ -406,7 +406,8 @@ bool kv_script_run(struct kv_call *c, const struct kv_script *which)
         reply_locked(c, v->settles != settles);
         return true;
     }
-    v->is_long |= v->is_short && end == SCRIPT_OUT_OF_STEPS;
+    bool is_spent_by_call = end == SCRIPT_STOPPED && v->steps > v->steps_max && !v->old_rules;
+    v->is_long |= v->is_short && (end == SCRIPT_OUT_OF_STEPS || is_spent_by_call);
     if (v->is_long || v->is_over) return false;
     reply_end(c, end, v->settles != settles);
     return end != SCRIPT_NOT_COMPILED;
