@@ -4,7 +4,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from lib.keyspaces import Configuration
-from lib.refusals import Call
+from lib.refusals import Call, scripts_whole_database
 from stream import KEYS_OF, LIBRARY, SCRIPTS, SHAS, plain, script, transaction
 
 
@@ -20,11 +20,6 @@ def is_crdt(configuration: Configuration) -> bool:
     return configuration.kind in ("eventual", "causal")
 
 
-def scripts_whole_database(call: Call) -> bool:
-    return any(not inner.all_keys() for each in call.walk() if each.name != "exec"
-               for inner in each.inner) and call.name != "at"
-
-
 def mixes_sketch_and_string(call: Call) -> bool:
     rewrites = ("append", "bitfield", "decr", "decrby", "incr", "incrby", "incrbyfloat", "setbit",
                 "setrange")
@@ -33,12 +28,6 @@ def mixes_sketch_and_string(call: Call) -> bool:
 
 
 KNOWN = [
-    Known("in a script, a command about a whole database fails, and earlier writes stay",
-          lambda c: c.is_partitioned or is_crdt(c) or c.kind == "ledger", scripts_whole_database,
-          (plain("SET", "a:string", 1),
-           Call("function|load", ("FUNCTION", "LOAD", LIBRARY)),
-           script("eval_ro", SCRIPTS[1], (), Call("keys", ("KEYS", "*"))),
-           script("fcall", "run", (), Call("keys", ("KEYS", "*"))))),
     Known("in a MULTI, SCRIPT SHOW asks only one partition",
           lambda c: c.is_partitioned and c.kind == "linearizable",
           lambda call: any(inner.name == "script|show" for inner in call.inner),
@@ -47,9 +36,9 @@ KNOWN = [
               transaction(Call("script|show", ("SCRIPT", "SHOW", SHAS[0])))))),
     Known("a HyperLogLog is a type of its own: commands that change a string answer -WRONGTYPE",
           is_crdt, mixes_sketch_and_string, (plain("PFADD", "a:hll"), plain("INCR", "a:hll"))),
-    Known("a function reads an undeclared key as missing",
+    Known("a function sees only the keys that its call declares (docs/design/ledger.md)",
           lambda c: c.kind == "ledger",
-          lambda call: any(each.name.startswith("fcall") and (
+          lambda call: scripts_whole_database(call) or any(each.name.startswith("fcall") and (
               each.all_keys() > set(each.keys) or any("sort" in i.name for i in each.inner))
               for each in call.walk()),
           (plain("SET", "a:string", 1), Call("function|load", ("FUNCTION", "LOAD", LIBRARY)),

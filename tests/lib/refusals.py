@@ -35,6 +35,11 @@ def may_span_partitions(call: Call) -> bool:
         each.name.startswith("sort") for each in call.walk())  # its patterns name keys
 
 
+def scripts_whole_database(call: Call) -> bool:
+    return any(not inner.all_keys() for each in call.walk() if each.name not in ("exec", "at")
+               for inner in each.inner)
+
+
 # The conditions of the table that are prose.
 CONDITIONS = {
     "with several keys": lambda call: len(call.keys) > 1,
@@ -44,6 +49,9 @@ CONDITIONS = {
         lambda call: any(not inner.all_keys() for inner in call.inner),
     "in a pipeline, with a hash tag in the first key and an undeclared key in another partition":
         lambda call: "{" in "".join(call.keys[:1]) and may_span_partitions(call),
+    "with several partitions, if a script calls a command about a whole database":
+        scripts_whole_database,
+    "if a script calls a command about a whole database": scripts_whole_database,
     "if it reads an undeclared key":
         lambda call: (call.all_keys() > set(call.keys)
                       or any(inner.name == "sort_ro" for inner in call.inner)),

@@ -26,6 +26,7 @@ struct host {
     bool no_memory;      /* nothing that takes some may be its first change */
     bool met_lock;       /* of a transaction over partitions, on a key that KEYS had not named */
     bool left_partition; /* it used a key of another one */
+    const struct redis_command *unavailable; /* it called this, which needs all keys in one place */
 };
 
 struct script_engine *kv_script_engine(struct kv_machine *m)
@@ -149,6 +150,15 @@ static bool has_key_elsewhere(const struct kv_call *c, const struct redis_comman
     return !is_ours(c, cmd);
 }
 
+/* False: the script ends and is undone, and no pcall catches that. */
+static bool is_within_reach(struct host *h, const struct kv_call *c,
+                            const struct redis_command *cmd)
+{
+    h->left_partition = has_key_elsewhere(c, cmd);
+    if (!h->left_partition && !is_ours(c, cmd)) h->unavailable = cmd;
+    return !h->left_partition && !h->unavailable;
+}
+
 /* NULL: its asker may do it himself, too. */
 static const char *why_not_he(const struct auth_user *asker, const struct redis_command *cmd,
                               const str *argv, u32 argc)
@@ -246,11 +256,9 @@ static bool call(void *context, const str *argv, u32 argc, u8 proto, struct buf 
     const struct redis_command *cmd = find(argv, argc);
     const char *refusal = why_not(h, &c, cmd);
 
-    if (!refusal && !v->old_rules && UNLIKELY(has_key_elsewhere(&c, cmd)) &&
-        !MUTANT(script_stops_at_another_partition)) {
-        h->left_partition = true; /* no pcall catches this: the script runs again, elsewhere */
+    if (!refusal && !v->old_rules && !MUTANT(script_stops_at_another_partition) &&
+        UNLIKELY(!is_within_reach(h, &c, cmd)))
         return false;
-    }
     if (!refusal && !is_ours(&c, cmd)) refusal = KV_SCRIPT_NOT_LOCAL;
     if (!cmd && str_is_word(argv[0], "pubsub")) {
         /* Redis lets scripts use it. Who brings such a script is told what it lacks. */
@@ -400,6 +408,13 @@ bool kv_script_run(struct kv_call *c, const struct kv_script *which)
     if (UNLIKELY(is_stopped)) kv_reply_stop(&c->w, from, from);
     if (UNLIKELY(h.left_partition)) {
         resp_error(&c->w, KV_SCRIPT_NOT_LOCAL "; nothing was done");
+        return true;
+    }
+    if (UNLIKELY(h.unavailable != NULL)) {
+        resp_errorf(&c->w,
+                    KV_SCRIPT_NOT_LOCAL ": a script can call '%s' only in a linearizable keyspace "
+                                        "with one partition; nothing was done",
+                    h.unavailable->name);
         return true;
     }
     if (UNLIKELY(h.met_lock)) {

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-static bool is_error(str reply, const char *text)
+bool kv_reply_is_error(str reply, const char *text)
 {
     size_t len = strlen(text);
 
@@ -14,16 +14,20 @@ static bool is_error(str reply, const char *text)
 
 bool kv_reply_is_stop(str reply)
 {
-    return is_error(reply, "TOOBIG limit=") || is_error(reply, KV_SCRIPT_MET_LOCK) ||
-           is_error(reply, KV_READ_CHANGED) ||
-           (is_error(reply, KV_SCRIPT_NOT_LOCAL) && !MUTANT(script_stops_at_another_partition));
+    return kv_reply_is_error(reply, "TOOBIG limit=") ||
+           kv_reply_is_error(reply, KV_SCRIPT_MET_LOCK) ||
+           kv_reply_is_error(reply, KV_READ_CHANGED) ||
+           (kv_reply_is_error(reply, KV_SCRIPT_NOT_LOCAL) &&
+            !MUTANT(script_stops_at_another_partition));
 }
 
 enum kv_script_need kv_script_need_of(str reply)
 {
-    if (is_error(reply, KV_SCRIPT_NOT_LOCAL "; nothing was done")) return KV_NEEDS_OTHER_KEYS;
-    if (is_error(reply, KV_SCRIPT_MET_LOCK "; nothing was done")) return KV_NEEDS_LOCKED_KEY;
-    return is_error(reply, KV_NO_SCRIPT "\r\n") ? KV_NEEDS_TEXT : KV_NEEDS_NOTHING;
+    if (kv_reply_is_error(reply, KV_SCRIPT_NOT_LOCAL "; nothing was done"))
+        return KV_NEEDS_OTHER_KEYS;
+    if (kv_reply_is_error(reply, KV_SCRIPT_MET_LOCK "; nothing was done"))
+        return KV_NEEDS_LOCKED_KEY;
+    return kv_reply_is_error(reply, KV_NO_SCRIPT "\r\n") ? KV_NEEDS_TEXT : KV_NEEDS_NOTHING;
 }
 
 void kv_reply_stop(struct resp_writer *w, size_t from, size_t at)

@@ -11,6 +11,7 @@
 #define KV_READ_CHANGED     "ABORTED by=a-write what it has read was changed since"
 #define KV_NO_SCRIPT        "NOSCRIPT No matching script. Please use EVAL."
 
+bool kv_reply_is_error(str reply, const char *text); /* and its text begins like this */
 bool kv_reply_is_stop(str reply);
 
 /* Replies by which a partition says that it did nothing, and that a node can still run the request

@@ -66,6 +66,10 @@ TEST(script_retry, what_cannot_run_as_a_transaction_leaves_nothing)
     cluster_run(&t.cf, t.e,
                 "EVAL \"redis.call('set', KEYS[1], 1) redis.call('dbsize')\" 1 foo\r\n");
     CHECK(got_begins(t.e, "-ERR Script attempted to access a non local key"));
+    cluster_run(&t.cf, t.e,
+                "EVAL \"redis.call('set', KEYS[1], 1) redis.pcall('keys', '*')\" 1 foo\r\n");
+    CHECK(got_begins(t.e, "-ERR Script attempted to access a non local key in a cluster node: a "
+                          "script can call 'keys' only"));
     CHECK(replies(&t, "EXISTS foo\r\nRPUSH {foo}l a\r\n", ":0\r\n:1\r\n"));
     /* A tag lets the next request pass it. */
     CHECK(replies(&t, "EVAL " TAKE " 1 {foo}l bar\r\nLLEN {foo}l\r\n",

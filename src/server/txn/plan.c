@@ -179,16 +179,11 @@ static void end_done(struct txn *t, const struct txn_result *r)
                                     .messages = buf_str(&t->run->messages)});
 }
 
-static bool starts_with(str reply, str start)
-{
-    return reply.len >= start.len && mem_equal(reply.at, start.at, start.len);
-}
-
 /* If a watch of the client has failed, the next probe says so. */
 static void on_committed(void *context, const struct txn_result *r)
 {
     struct txn *t = context;
-    bool is_stale = r->end == TXN_DENIED && starts_with(r->replies, STR("-" KV_READ_CHANGED));
+    bool is_stale = r->end == TXN_DENIED && kv_reply_is_error(r->replies, KV_READ_CHANGED);
 
     run_note_marks(t->run, r);
     if (r->end == TXN_DONE) t->run->locks.count = 0; /* the commit has taken them over */
