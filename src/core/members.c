@@ -84,6 +84,23 @@ void core_seat_founders(struct core_call *call, struct core_part *p)
     core_save_part(call, p);
 }
 
+/* A founder's replica has no incarnation, and a split hands that on. Only the two groups that a node
+ * starts by itself are refilled on a new disk. The others would come back empty, and vote. */
+void core_bind_founder_to_disk(struct core_call *call, const struct core_node *n)
+{
+    static const struct core_uuid nil;
+    const struct core_keyspace *k = core_find_keyspace(call->core, CORE_KEYSPACE_DEFAULT);
+
+    for (u32 i = 0; i < k->part_count; i++) {
+        struct core_part *p = k->parts[i];
+        struct core_member *m = core_part_member_on(p, n->id);
+        bool is_refilled = i == 0 && p->op.kind != CORE_OP_SPLIT;
+        if (!m || is_refilled || memcmp(&m->incarnation, &nil, sizeof nil) != 0) continue;
+        m->incarnation = n->incarnation;
+        core_save_part(call, p);
+    }
+}
+
 void core_part_remove(struct core *c, struct core_part *p, u32 replica)
 {
     struct core_member *m = core_part_member(p, replica);

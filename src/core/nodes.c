@@ -240,6 +240,8 @@ void core_do_node_update(struct core_call *call)
     }
     if (!core_check_spec(call, &s)) return;
     if (mask & CORE_UPDATE_INCARNATION && is_another_nodes(call, n, &s.incarnation)) return;
+    if (!uuid_is(&n->incarnation, &s.incarnation) && call->core->cluster.version >= 3)
+        core_bind_founder_to_disk(call, n);
     struct core_node before = *n;
     take_spec(n, &s, mask);
     if (mask & CORE_UPDATE_INCARNATION) n->incarnation = s.incarnation;

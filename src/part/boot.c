@@ -424,7 +424,8 @@ err part_boot(struct part *p, struct wal *wal)
     /* An empty log may have had a past that voted and acknowledged, also when it was not this start that found
      * the directory empty: a crash may have come before anything was written. */
     bool empty = !b->saw_anything && p->checkpoint.marker.index == 0;
-    bool fresh = p->joins || p->options.fresh; /* who joins has a new number: it never promised anything */
+    bool has_new_number = p->joins && !p->options.refills; /* it never promised anything */
+    bool fresh = has_new_number || p->options.fresh;
     if (empty && !fresh && !MUTANT(blank_disk_votes)) impair(b);
     /* Votes and entries it gave may be among what is lost. Nor may a new replica promise anything in a log that may still go for
      * the one that was here. */

@@ -198,7 +198,7 @@ struct part_options {
     bool fresh;
     /* Others have logs of their own: they count on nothing that this one promised, and bring it what it lacks. */
     bool has_siblings;
-    bool refills; /* with siblings: it was on another disk */
+    bool refills; /* it may have been on another disk */
     /* Nobody can refill this replica, and an operator goes on with what is left of it. */
     bool accepts_loss;
     bool has_lost_rows; /* perhaps: of those that are there it takes stock */

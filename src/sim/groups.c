@@ -367,10 +367,11 @@ static void look_for_gone(struct world *w, struct host *h)
 {
     for (u32 i = 0; i < w->groups->count; i++) {
         struct group *g = w->groups->items[i];
-        struct part *p = groups_part(h, g->part);
         for (u32 k = 0; k < g->seat_count; k++) {
             struct seat *s = g->seats[k];
-            if (s->host != h->id || (s->gone && !s->on) || (p && s->part == p)) continue;
+            if (s->host != h->id || (s->gone && !s->on)) continue;
+            if (s->emptied && s->nameless && !s->on) continue; /* it may yet be refilled */
+            if (s->part && s->part == groups_part(h, g->part)) continue;
             if (!h->went_back)
                 note_gone(s);
             else if (s->on)
@@ -487,7 +488,7 @@ void groups_wiped(struct world *w, struct host *h)
         for (u32 k = 0; k < w->groups->items[i]->seat_count; k++) {
             struct seat *s = w->groups->items[i]->seats[k];
             if (s->host != h->id || s->gone) continue;
-            s->emptied |= has_promised(s);
+            s->emptied |= has_promised(s) || (s->nameless && s->group->part > PART_DEFAULT);
             if (!s->nameless || h->config.seed_count) note_gone(s);
             forget_promises(s);
         }

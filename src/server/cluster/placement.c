@@ -21,12 +21,27 @@
 #define SAVE_AGAIN NANOS_SEC        /* what found no space */
 #define LOOK_AGAIN (200 * NANOS_MS) /* at what waits for another replica here */
 
-static bool is_of_this_disk(const struct cluster *c, const struct core_member *m)
+static bool has_incarnation(const struct core_member *m)
 {
     static const struct core_uuid nil;
 
-    return mem_equal(m->incarnation.bytes, nil.bytes, 16) ||
+    return !mem_equal(m->incarnation.bytes, nil.bytes, sizeof nil.bytes);
+}
+
+static bool is_of_this_disk(const struct cluster *c, const struct core_member *m)
+{
+    return !has_incarnation(m) ||
            mem_equal(m->incarnation.bytes, c->self->identity.incarnation, 16);
+}
+
+/* Until the map knows that this node has a new disk, it does not say which of a founder's replicas
+ * were lost with the old one (core_bind_founder_to_disk). */
+static bool names_old_disk(const struct cluster *c)
+{
+    const struct core *map = map_newest(c->map);
+    const struct core_node *n = map ? core_node(map, c->self->config.self) : NULL;
+
+    return !n || !mem_equal(n->incarnation.bytes, c->self->identity.incarnation, 16);
 }
 
 static const struct core_member *member_here(const struct cluster *c, const struct core_part *p)
@@ -152,6 +167,9 @@ void placement_note_replica(struct cluster *c, const struct core_part *p,
         raft_config_encode(&founders, &encoded);
         row.founders = buf_str(&encoded);
     }
+    /* Below level 3 the map does not say whether this replica of a founder ran on an earlier disk. */
+    row.started = !row.founders.len && !has_incarnation(m) &&
+                  core_cluster(map_newest(c->map))->version < 3;
     replicas_add(c->replicas, &row);
     buf_done(&encoded);
     c->placement.has_noted = true;
@@ -292,7 +310,8 @@ static void carry_out_part(struct cluster *c, const struct core_part *p)
         if (gone && !is_needed) placement_retire(c, h);
         if (!gone && row && core_is_ring(map_newest(c->map), p)) note_siblings(c, p, row);
     } else if (m && !h->store && !replicas_find(c->replicas, p->id)) {
-        if (!core_is_ring(map_newest(c->map), p) && comes_by_split(c, p))
+        bool may_be_lost = p->id > PART_DEFAULT && !has_incarnation(m) && names_old_disk(c);
+        if (may_be_lost || (!core_is_ring(map_newest(c->map), p) && comes_by_split(c, p)))
             c->placement.look_again_at = c->now + LOOK_AGAIN;
         else
             placement_note_replica(c, p, m);
@@ -410,13 +429,26 @@ void cluster_on_born(struct cluster *c, u64 parent, u64 child)
     c->placement.births[c->placement.birth_count++] = (struct birth){parent, child};
 }
 
+static bool has_births(const struct cluster *c)
+{
+    return c->placement.birth_count && !is_old_map(c, map_epoch(c->map)) && !names_old_disk(c);
+}
+
+/* The map gives this replica to an earlier disk of this node. */
+static bool was_lost(const struct cluster *c, const struct core_part *p, replica_id id)
+{
+    for (u32 i = 0; p && i < p->member_count; i++)
+        if (p->members[i].replica == id) return !is_of_this_disk(c, &p->members[i]);
+    return false;
+}
+
 /* An upper half is durable here, with a marker that says all of it; the catalog and the table do
  * not know it yet. If the node stops before they do, the map names it, and the marker is found. */
 static void take_births(struct cluster *c)
 {
     const struct core *map = map_newest(c->map);
 
-    if (!c->placement.birth_count || is_old_map(c, map_epoch(c->map))) return;
+    if (!has_births(c)) return;
     for (u32 i = 0; i < c->placement.birth_count; i++) {
         const struct replica_row *parent = replicas_find(c->replicas,
                                                          c->placement.births[i].parent);
@@ -433,6 +465,7 @@ static void take_births(struct cluster *c)
          * has voted, and went. */
         const struct core_part *p = core_part(map, child);
         row.deleting = p && was_let_go(p, row.replica) && !MUTANT(removed_replica_born_again);
+        row.deleting |= was_lost(c, p ? p : core_part(map, parent->part), row.replica);
         host_place_of(child, &row.keyspace_first, &row.keyspace_count);
         replicas_add(c->replicas, &row);
     }
@@ -495,7 +528,7 @@ nanos placement_deadline(const struct cluster *c)
                    ? u64_max(c->placement.save_at, c->placement.save_again_at)
                    : NANOS_NEVER;
 
-    if (c->placement.birth_count && !is_old_map(c, map_epoch(c->map))) return c->now;
+    if (has_births(c)) return c->now;
     at = u64_min(at, c->placement.look_again_at);
     bool is_due = map_is_founded(c->map) && is_new_map(c) && !is_old_map(c, map_epoch(c->map));
     return is_due ? u64_min(at, c->placement.next_at) : at;

@@ -241,6 +241,14 @@ TEST(placement, a_node_tells_its_rack_where_the_map_has_another)
     lone_close();
 }
 
+static u64 split_default(const struct cluster *c)
+{
+    LONE_DO(.op = CORE_PART_BEGIN, .kind = CORE_OP_SPLIT, .part = PART_DEFAULT, .epoch = core_part(map_newest(c->map), PART_DEFAULT)->epoch, .slot = 8192);
+    LONE_DO(.op = CORE_PART_STEP, .part = PART_DEFAULT, .epoch = core_part(map_newest(c->map), PART_DEFAULT)->epoch, .step = CORE_STEP_PREPARED);
+    LONE_DO(.op = CORE_PART_DONE, .part = PART_DEFAULT, .epoch = core_part(map_newest(c->map), PART_DEFAULT)->epoch);
+    return core_lookup_slot(lone_map.core, CORE_KEYSPACE_DEFAULT, 8192)->id;
+}
+
 /* The row of a founding replica is older than the map, and names no keyspace. */
 TEST(placement, an_upper_half_of_the_default_keyspace_waits_for_its_split)
 {
@@ -249,10 +257,7 @@ TEST(placement, an_upper_half_of_the_default_keyspace_waits_for_its_split)
 
     replicas_add(&lone.host.replicas, &founding);
     parts_add_remote(NULL, PART_DEFAULT)->part = (struct part *)(void *)&lone;
-    LONE_DO(.op = CORE_PART_BEGIN, .kind = CORE_OP_SPLIT, .part = PART_DEFAULT, .epoch = core_part(map_newest(c->map), PART_DEFAULT)->epoch, .slot = 8192);
-    LONE_DO(.op = CORE_PART_STEP, .part = PART_DEFAULT, .epoch = core_part(map_newest(c->map), PART_DEFAULT)->epoch, .step = CORE_STEP_PREPARED);
-    LONE_DO(.op = CORE_PART_DONE, .part = PART_DEFAULT, .epoch = core_part(map_newest(c->map), PART_DEFAULT)->epoch);
-    const u64 child = core_lookup_slot(lone_map.core, CORE_KEYSPACE_DEFAULT, 8192)->id;
+    const u64 child = split_default(c);
     is_before_its_split = true;
     placement_turn(c);
     CHECK(started(ORDERS));
@@ -263,8 +268,43 @@ TEST(placement, an_upper_half_of_the_default_keyspace_waits_for_its_split)
     lone_close();
 }
 
-/* ORDERS is cut again, and this node's replica of it comes to that only when the new partition's replica here, made in the
- * meantime, has gone: one of its number has voted. */
+/* The default keyspace is split, and then this founder gets an empty disk. Returns the upper half. */
+static u64 split_and_replace_disk(struct cluster *c, u32 level)
+{
+    struct core_node_spec replaced = lone_node(1);
+
+
+    replaced.version_max = level;
+    ((struct core_cluster *)(uintptr_t)core_cluster(lone_map.core))->version = level;
+    u64 child = split_default(c);
+    replaced.incarnation.bytes[0] = lone.self.identity.incarnation[0] = 9;
+    placement_turn(c);
+    host_what_was_started();
+    later(c);
+    CHECK(!started(child)); /* the map does not know of the new disk yet */
+    LONE_DO(.op = CORE_NODE_UPDATE, .node = 1, .mask = CORE_UPDATE_INCARNATION | CORE_UPDATE_VERSIONS, .nodes = {replaced});
+    return child;
+}
+
+TEST(placement, a_founders_new_disk_does_not_vote_in_an_upper_half)
+{
+    struct cluster *c = lone_open();
+    u64 child = split_and_replace_disk(c, 3);
+
+    later(c);
+    cluster_on_born(c, PART_DEFAULT, child); /* from the log of the lower half */
+    later(c);
+    CHECK(started(PART_DEFAULT) && !started(child));
+    CHECK_EQ(lone.erased, 1);
+    lone_close();
+
+    c = lone_open();
+    child = split_and_replace_disk(c, 2);
+    later(c);
+    CHECK(started(child)->started); /* so its empty log counts as lost */
+    lone_close();
+}
+
 TEST(placement, a_ledger_that_is_newer_than_the_map_is_not_forgotten)
 {
     struct cluster *c = lone_open();
@@ -277,6 +317,8 @@ TEST(placement, a_ledger_that_is_newer_than_the_map_is_not_forgotten)
     lone_close();
 }
 
+/* ORDERS is cut again, and this node's replica of it comes to that only when the new partition's replica here, made in the
+ * meantime, has gone: one of its number has voted. */
 TEST(placement, a_replica_that_was_removed_is_not_born_again)
 {
     struct cluster *c = lone_open();
@@ -378,6 +420,7 @@ TEST_MAIN(RUN(placement, a_dropped_keyspace_costs_one_write_of_the_catalog),
           RUN(placement, a_list_of_members_is_kept_with_its_epoch),
           RUN(placement, a_node_tells_its_rack_where_the_map_has_another),
           RUN(placement, an_upper_half_of_the_default_keyspace_waits_for_its_split),
+          RUN(placement, a_founders_new_disk_does_not_vote_in_an_upper_half),
           RUN(placement, a_ledger_that_is_newer_than_the_map_is_not_forgotten),
           RUN(placement, a_replica_that_was_removed_is_not_born_again),
           RUN(placement, the_upper_half_of_a_split_waits_for_the_lower),

@@ -87,7 +87,7 @@ static struct part_options options_of_row(struct replica_host *host, const struc
     o.members = founders;
     o.has_siblings = replicas_has_siblings(row);
     o.raft.is_alone = row->machine >= REPLICA_RING;
-    o.refills = row->refills;
+    o.refills = row->refills || (row->started && !row->founders.len);
     o.slot_first = row->slot_first;
     o.slot_last = row->slot_last;
     /* A member named at the start has no incarnation: its disk may be another than before. */
