@@ -32,7 +32,8 @@ static struct sampled describe_command(const str *argv, u32 argc)
 
 /* ---- requests ---- */
 
-static void tell_begin(struct slot *s, u8 db, const str *key, const struct sampled *what)
+static void tell_begin(struct slot *s, u32 keyspace, u8 db, const str *key,
+                       const struct sampled *what)
 {
     struct client *c = s->client;
     struct sample *sample = c->door->sample;
@@ -40,7 +41,7 @@ static void tell_begin(struct slot *s, u8 db, const str *key, const struct sampl
     if (!s->sample.id) s->sample.id = ++sample->last_id;
     sample_begins(sample, &(struct sample_request){.id = s->sample.id,
                                                    .client = c->id,
-                                                   .keyspace = c->keyspace->id,
+                                                   .keyspace = keyspace,
                                                    .database = db,
                                                    .level = s->req.level,
                                                    .op = what->op,
@@ -48,14 +49,15 @@ static void tell_begin(struct slot *s, u8 db, const str *key, const struct sampl
                                                    .value = what->has_value ? &what->value : NULL});
 }
 
-static void look_at_command(struct slot *s, const struct entry_command *c, bool is_alone)
+static void look_at_command(struct slot *s, u32 keyspace, const struct entry_command *c,
+                            bool is_alone)
 {
     struct redis_door *d = s->client->door;
     const struct redis_command *cmd = c->argc ? command_of(&kv_commands, c->argv, c->argc) : NULL;
     struct sampled what = is_alone ? describe_command(c->argv, c->argc)
                                    : (struct sampled){.op = "other"};
     struct sampled other = {.op = "other"};
-    bool writes = s->req.kind == GATEWAY_WRITE && !(cmd && !(cmd->flags & CMD_WRITE));
+    bool writes = s->req.kind != GATEWAY_READ && !(cmd && !(cmd->flags & CMD_WRITE));
 
     bool is_get = str_equal(str_of(what.op), STR("get"));
     if (is_get && d->stale_read.key.len && str_equal(buf_str(&d->stale_read.key), c->argv[1]))
@@ -66,7 +68,7 @@ static void look_at_command(struct slot *s, const struct entry_command *c, bool 
     u32 at;
     bool more = command_next_key(&k, &at);
     if (!more) { /* about the whole database */
-        tell_begin(s, c->db, NULL, &other);
+        tell_begin(s, keyspace, c->db, NULL, &other);
         return;
     }
     rest = k;
@@ -74,7 +76,7 @@ static void look_at_command(struct slot *s, const struct entry_command *c, bool 
     for (; more; more = command_next_key(&k, &at)) {
         if (!sample_has_key(d->sample, c->argv[at])) continue;
         s->sample.follows = is_one && !str_equal(str_of(what.op), STR("other"));
-        tell_begin(s, c->db, &c->argv[at], s->sample.follows ? &what : &other);
+        tell_begin(s, keyspace, c->db, &c->argv[at], s->sample.follows ? &what : &other);
     }
 }
 
@@ -87,7 +89,7 @@ static void look_at_exec(struct slot *s, struct reader *r)
     for (u32 count = reader_u32(r); count && !r->bad; count--) {
         struct entry_command c;
         if (entry_decode_command(r, &c)) return;
-        look_at_command(s, &c, false);
+        look_at_command(s, s->client->keyspace->id, &c, false);
         entry_command_done(&c);
     }
 }
@@ -104,19 +106,28 @@ void redis_sample_begin(struct slot *s, str entry)
     struct entry_command c;
     struct entry e;
 
-    sample_is_on(s->client->door->sample); /* or not any more */
-    if (s->sample.id || s->req.kind > GATEWAY_READ || gateway_is_ring(s->ask.gateway) ||
-        entry_decode(entry, &e))
-        return;
+    sample_is_on(s->client->door->sample);                            /* or not any more */
+    bool is_ring = s->ask.gateway && gateway_is_ring(s->ask.gateway); /* a gather has no gateway */
+    if (s->sample.id || s->req.kind > GATEWAY_READ || is_ring || entry_decode(entry, &e)) return;
     struct reader r = reader_of(e.body);
     if (e.op == ENTRY_EXEC) {
         look_at_exec(s, &r);
     } else if (e.op == ENTRY_COMMAND && !entry_decode_command(&r, &c)) {
         /* A call of a client's session may have run before: what it does here is not known. */
-        look_at_command(s, &c,
+        look_at_command(s, s->client->keyspace->id, &c,
                         !is_clients_session(&e.session) || MUTANT(sample_follows_session_calls));
         entry_command_done(&c);
     }
+}
+
+void redis_sample_transaction(struct slot *s, u32 keyspace, str command)
+{
+    struct reader r = reader_of(command);
+    struct entry_command c;
+
+    if (!s->is_write || entry_decode_command(&r, &c)) return;
+    look_at_command(s, keyspace, &c, false);
+    entry_command_done(&c);
 }
 
 /* ---- answers ---- */

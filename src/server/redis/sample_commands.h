@@ -21,6 +21,8 @@ struct stale_read { /* DEBUG STALE-READ */
 };
 
 void redis_sample_begin(struct slot *s, str entry);
+/* Likewise for each command of a transaction over partitions. */
+void redis_sample_transaction(struct slot *s, u32 keyspace, str command);
 /* Returns what is to be answered: of DEBUG STALE-READ's key an older reply. */
 str redis_sample_end(struct slot *s, str reply);
 /* From now on this door answers GETs of the key with the reply that the next one gets. Empty: no

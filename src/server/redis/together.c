@@ -11,6 +11,7 @@
 #include "server/redis/door_state.h"
 #include "server/redis/place.h"
 #include "server/redis/rights.h"
+#include "server/redis/sample_commands.h"
 #include "server/txn/txn.h"
 
 struct together {
@@ -31,6 +32,13 @@ static void note_join(struct together *g, enum cut_join join, u32 parts)
     g->commands++;
 }
 
+static void add_command(struct together *g, u32 keyspace, str command)
+{
+    if (UNLIKELY(redis_door_is_sampled(g->slot->client->door)))
+        redis_sample_transaction(g->slot, keyspace, command);
+    txn_add_command(g->txn, keyspace, command);
+}
+
 static void add_cut(struct together *g, u32 keyspace, const struct cut *cut,
                     const struct entry_command *c)
 {
@@ -41,7 +49,7 @@ static void add_cut(struct together *g, u32 keyspace, const struct cut *cut,
                              cut->step == 2 ? c->argv[i + 1] : (str){0}};
         buf_clear(&part);
         entry_encode_command(c->db, argv, 1 + cut->step, &part);
-        txn_add_command(g->txn, keyspace, buf_str(&part));
+        add_command(g, keyspace, buf_str(&part));
     }
     buf_done(&part);
     note_join(g, cut->join, (c->argc - 1) / cut->step);
@@ -225,7 +233,7 @@ static void begin_if_first(struct slot *s)
 
 static void add_whole(struct together *g, u32 keyspace, str command)
 {
-    txn_add_command(g->txn, keyspace, command);
+    add_command(g, keyspace, command);
     note_join(g, CUT_ONE, 1);
 }
 

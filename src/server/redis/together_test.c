@@ -500,7 +500,28 @@ TEST(together, a_default_keyspace_in_memory_decides_on_disk_from_level_3_on)
     CHECK_EQ(decide_flags_at(2, ORDERS), 0);
 }
 
-TEST_MAIN(RUN(together, a_default_keyspace_in_memory_decides_on_disk_from_level_3_on),
+/* `quorate check --online` would else take a read of its value for a violation. */
+TEST(together, the_online_checker_hears_of_writes_over_partitions)
+{
+    struct cluster_fixture cf = cluster_open_serving();
+    struct far_end *e = fixture_connect(cf.f);
+    struct buf told = {0};
+
+    sample_start(&cf.f->sample, 1, 10);
+    cluster_run(&cf, e, "SELECT 16\r\nDBSIZE\r\nMSET foo 1 bar 2\r\n");
+    CHECK(fixture_got(e, "+OK\r\n:0\r\n+OK\r\n"));
+    sample_tell(&cf.f->sample, 0, &told);
+    buf_append_u8(&told, 0);
+    const char *events = (const char *)buf_bytes(&told);
+    CHECK(strstr(events, "\"op\":\"other\",\"space\":\"16/0\",\"key\":\"foo\""));
+    CHECK(strstr(events, "\"op\":\"other\",\"space\":\"16/0\",\"key\":\"bar\""));
+    CHECK(strstr(events, "\"outcome\":\"ok\""));
+    buf_done(&told);
+    cluster_close(&cf);
+}
+
+TEST_MAIN(RUN(together, the_online_checker_hears_of_writes_over_partitions),
+          RUN(together, a_default_keyspace_in_memory_decides_on_disk_from_level_3_on),
           RUN(together, a_flush_prepares_in_every_partition),
           RUN(together, over_two_keyspaces_the_default_one_decides),
           RUN(together, reads_at_level_quorum_trust_no_lease),
