@@ -165,7 +165,7 @@ const struct noun ks_noun = {
     "  quorate ks create events partitions=range replicas=3\n"
     "  quorate ks list\n"
     "  quorate ks pin events user: node=2\n"
-    "  quorate ks set orders value-bytes-max=32MB\n"
+    "  quorate ks set orders value-bytes-max=1048576\n"
     "  quorate ks drop orders --dry-run\n"};
 
 int ks_main(int argc, char **argv)

@@ -70,11 +70,10 @@ static u64 keyspace_number(struct verb_call *call, str name, bool *found)
 
 static bool create(struct restore *r, u32 k)
 {
-    static const char *const settings[] = {"partitions", "consistency",     "replicas",
-                                           "durability", "value-bytes-max", "level",
-                                           "leader"};
-    static const char *const eventual[] = {
-        "partitions", "consistency", "replicas", "value-bytes-max", "read", "write", "conflict"};
+    static const char *const settings[] = {"partitions", "consistency", "replicas",
+                                           "durability", "level",       "leader"};
+    static const char *const eventual[] = {"partitions", "consistency", "replicas",
+                                           "read",       "write",       "conflict"};
     const struct json *j = &r->manifest;
     bool is_eventual = backup_is_eventual(j, k);
     const char *const *names = is_eventual ? eventual : settings;
@@ -112,7 +111,9 @@ static void put_if_other(const struct restore *r, u32 k, const char *name, const
 }
 
 /* Settings that a keyspace gets before its keys, and that can be changed. */
-static const char *const early_settings[] = {"durability", "value-bytes-max", "level", NULL};
+static const char *const early_settings[] = {"durability", "level", NULL};
+/* After its keys, which may be older than the limit. */
+static const char *const limit_settings[] = {"value-bytes-max", NULL};
 
 /* Whoever made it has chosen them. */
 static void tell_settings(const struct restore *r, u32 k)
@@ -121,6 +122,7 @@ static void tell_settings(const struct restore *r, u32 k)
     struct buf others = {0};
 
     for (const char *const *s = early_settings; *s; s++) put_if_other(r, k, *s, " ", &others);
+    for (const char *const *s = limit_settings; *s; s++) put_if_other(r, k, *s, " ", &others);
     for (const char *const *s = backup_late_settings; *s; s++) put_if_other(r, k, *s, " ", &others);
     if (others.len)
         fprintf(stderr,
@@ -411,6 +413,7 @@ static bool restore(struct restore *r, u64 bytes)
         if (!is_wanted(r, k)) continue;
         if (to[i].made && !to[i].number && !set_settings(r, k, early_settings)) return false;
         if (!load_keyspace(r, k, to[i].number) || !load_scripts(r, k, to[i].number)) return false;
+        if (to[i].made && !set_settings(r, k, limit_settings)) return false;
         if (to[i].made && !set_settings(r, k, backup_late_settings)) return false;
     }
     progress_end(&r->progress);

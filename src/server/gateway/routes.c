@@ -97,6 +97,9 @@ static void make_of_map(struct keyspace_routes *k, const struct core_keyspace *f
     k->is_range = from->settings[CORE_PARTITIONS] == 0;
     k->name = from->name;
     k->fence = from->settings[CORE_FENCE];
+    u64 defaults[CORE_KEYSPACE_SETTINGS], bytes_max = from->settings[CORE_VALUE_BYTES_MAX];
+    core_keyspace_settings_default(defaults);
+    k->value_bytes_max = bytes_max == defaults[CORE_VALUE_BYTES_MAX] ? 0 : bytes_max;
     if (!level_from_u64(from->settings[CORE_LEVEL], &k->level)) k->level = (struct level){0}; /* strongest */
     k->is_ring = core_is_of_rings(from);
     k->is_ledger = core_is_of_ledger(from);

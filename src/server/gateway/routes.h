@@ -35,6 +35,7 @@ struct keyspace_routes {
     bool is_range;
     struct level level; /* of its reads, unless they ask for another */
     u64 fence;          /* the lock whose holder alone may write; 0: everybody */
+    u64 value_bytes_max; /* of an argument of a write; 0: only --value-max holds */
     bool is_ring;       /* consistency=eventual */
     bool is_ledger;     /* consistency=byzantine */
     bool is_register;   /* leader=none, or a ledger: commands are about one key */
@@ -87,6 +88,12 @@ static inline u64 routes_fence(struct routes *r, struct keyspace_routes *k)
 {
     if (UNLIKELY(k->version != r->version)) routes_refresh(r, k);
     return k->fence;
+}
+
+static inline u64 routes_value_bytes_max(struct routes *r, struct keyspace_routes *k)
+{
+    if (UNLIKELY(k->version != r->version)) routes_refresh(r, k);
+    return k->value_bytes_max;
 }
 
 /* How many partitions; 0: there is no such keyspace (any more). */

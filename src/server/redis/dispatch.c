@@ -19,6 +19,8 @@
 #include "server/redis/together.h"
 #include "server/redis/unsupported.h"
 
+#include <stdio.h>
+
 enum { ENTRY_BLOCK_BYTES = 64 * 1024 };
 
 static const struct redis_command rows[] = {
@@ -224,6 +226,26 @@ static bool may_run(struct call *call)
     return may;
 }
 
+/* The keyspace's value-bytes-max is about what a write stores, not about the text of a script. */
+static bool fits_keyspace(struct call *call, u64 bytes_max)
+{
+    const struct redis_command *cmd = call->command;
+    bool stores = cmd->flags & CMD_WRITE && (command_has_keys(cmd) || cmd->serve);
+    char text[256];
+
+    if (!stores && cmd->run != cmd_fence) return true;
+    for (u32 i = cmd->flags & CMD_AS_SCRIPT ? 2 : 1; i < call->argc; i++) {
+        if (call->argv[i].len <= bytes_max) continue;
+        snprintf(text, sizeof text,
+                 "TOOBIG limit=client.value-bytes value of %zu bytes is over the limit of %llu "
+                 "(value-bytes-max of the keyspace); nothing was done, store it in parts",
+                 call->argv[i].len, (unsigned long long)bytes_max);
+        call->door->stats.too_big++;
+        return refuse_with(call, text);
+    }
+    return true;
+}
+
 /* Existence, subcommand, arity, permission. The subcommand takes its container's place in the call.
  * False: the error is replied. */
 static bool check_call(struct call *call)
@@ -253,7 +275,8 @@ static bool check_call(struct call *call)
         return refuse_listener(call);
     if (call->command->flags & CMD_NO_MULTI && redis_transaction_is_open(call->client))
         return refuse_with(call, "ERR Command not allowed inside a transaction");
-    return true;
+    u64 bytes_max = routes_value_bytes_max(call->door->routes, call->client->keyspace);
+    return LIKELY(!bytes_max) || fits_keyspace(call, bytes_max);
 }
 
 void redis_reply_bad_subcommand(struct call *call, const char *container)
