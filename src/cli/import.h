@@ -195,7 +195,6 @@ bool import_look_again(struct import *m, struct import_keys *doubtful);
 bool import_compare_more(struct import *m, struct comparison *c);
 /* Deletes every key that this master's earlier snapshot and writes have brought. */
 bool import_remove_keys_of(struct import_feed *f);
-bool import_count_keys(struct loader *l, u64 db, u64 *out);
 /* The next keys: [bytes:u32 key]*, appended. *cursor is empty before the first ones, and 0 behind the last. */
 bool import_scan(struct loader *l, u64 db, struct buf *cursor, struct buf *keys);
 

@@ -106,7 +106,7 @@ bool import_note_before(struct import *m)
     m->goes_on = ok && keys_read(m->o.dir, "before", &m->before);
     if (m->goes_on) return true;
     for (u32 db = 0; ok && db < (m->o.keyspace ? 1 : IMPORT_DATABASES); db++) {
-        ok = import_count_keys(&m->to, db, &count) ||
+        ok = loader_count_keys(&m->to, db, &count) ||
              import_fail(m, "the keyspace does not say how many keys it has: %s", m->to.problem);
         if (ok && count) ok = note_db(m, (u8)db);
     }

@@ -129,24 +129,6 @@ bool import_ask(struct loader *l, const str *words, u32 count, struct buf *reply
     return ok;
 }
 
-bool import_count_keys(struct loader *l, u64 db, u64 *out)
-{
-    struct buf reply = {0};
-    str rest;
-    i64 count = 0;
-
-    l->db = db;
-    bool ok = import_ask(l, (str[]){STR("DBSIZE")}, 1, &reply);
-    if (ok) buf_append_text(&reply, "\r\n");
-    if (ok && reply.len && *(const char *)buf_bytes(&reply) == '-')
-        snprintf(l->problem, sizeof l->problem, "%.*s", (int)reply.len - 3,
-                 (const char *)buf_bytes(&reply) + 1);
-    ok = ok && resp_take_number(buf_str(&reply), ':', &count, &rest);
-    buf_done(&reply);
-    *out = (u64)count;
-    return ok;
-}
-
 /* ---- the masters of a cluster ---- */
 
 static void add_master(struct import *m, const struct import_source *like, str address)

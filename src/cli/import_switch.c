@@ -171,11 +171,11 @@ static bool count_both(struct import *m, u64 *there, u64 *here)
     for (u32 i = 0; i < m->feed_count; i++)
         for (u32 d = 0; d < IMPORT_DATABASES; d++) {
             if (!import_db(m, d, &db) || (d && m->feed_count > 1)) continue;
-            if (!import_count_keys(&feed_of(m, i)->ask, d, &count))
+            if (!loader_count_keys(&feed_of(m, i)->ask, d, &count))
                 return import_fail(m, "the source does not say how many keys it has");
             *there += count;
             if (i) continue;
-            if (!import_count_keys(&m->to, db, &count))
+            if (!loader_count_keys(&m->to, db, &count))
                 return import_fail(m, "the keyspace does not say how many keys it has");
             *here += count;
         }

@@ -4,7 +4,9 @@
 #include "cli/pin.h"
 #include "cli/table.h"
 #include "cli/verbs.h"
+#include "cli/who.h"
 #include "core/core.h"
+#include "kv/kv.h"
 
 #include <unistd.h>
 
@@ -94,18 +96,35 @@ static int ks_set(struct verb_call *call)
     return call_command(call, path, "", "keyspace %s is changed\n", call->words[0]);
 }
 
+/* In all its databases; an eventual keyspace has one. -1: they cannot be counted just now. */
+static i64 count_keys(struct verb_call *call, u64 id, bool has_databases)
+{
+    struct http_place redis;
+    struct loader l;
+    u64 all = 0, keys;
+
+    if (!call_find_redis(call, &redis)) return -1;
+    loader_open(&l, &redis, 0);
+    l.patience_max = 10;
+    l.enter_count = who_enter(&l.enter);
+    loader_enter_keyspace(&l, id);
+    bool ok = true;
+    for (u64 db = 0; ok && db < (has_databases ? KV_DATABASES : 1); db++, all += keys)
+        ok = loader_count_keys(&l, db, &keys);
+    loader_close(&l);
+    return ok ? (i64)all : -1;
+}
+
 /* What would go with it, as far as it can be told: a keyspace without a leader has keys, too. */
 static bool confirm_drop(struct verb_call *call)
 {
-    char path[300], problem[512], question[400];
-    struct http_place redis;
-    i64 keys = -1;
+    char path[300], question[400];
 
     if (!path_of(call, path, sizeof path, "") || !call_get(call, path)) return false;
     u32 keyspace = json_get(&call->answer, 0, "keyspace");
     u64 id = json_get_u64(&call->answer, keyspace, "id");
     const char *backups = json_get_str(&call->answer, keyspace, "backup-key").len ? " Nobody can read its encrypted backups then." : "";
-    if (call_find_redis(call, &redis) && !redis_ask(&redis, id, "DBSIZE", &keys, problem, sizeof problem)) keys = -1;
+    i64 keys = count_keys(call, id, str_equal(json_get_str(&call->answer, keyspace, "consistency"), STR("linearizable")));
     if (keys < 0) snprintf(question, sizeof question, "Drop keyspace %s with everything in it?%s", call->words[0], backups);
     else snprintf(question, sizeof question, "Drop keyspace %s with its %ld keys?%s", call->words[0], keys, backups);
     return call_confirm(call, question);

@@ -3,7 +3,6 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "cli/dial.h"
-#include "cli/who.h"
 #include "wire/resp/resp.h"
 
 #include <errno.h>
@@ -45,6 +44,16 @@ void loader_words(struct buf *out, const str *words, u32 count)
         buf_append_str(out, words[i]);
         buf_append_text(out, "\r\n");
     }
+}
+
+void loader_enter_keyspace(struct loader *l, u64 number)
+{
+    char text[24];
+
+    if (!number) return;
+    snprintf(text, sizeof text, "%lu", number);
+    loader_words(&l->enter, (str[]){STR("SELECT"), str_of(text)}, 2);
+    l->enter_count++;
 }
 
 /* ---- connections ---- */
@@ -323,42 +332,22 @@ void loader_close(struct loader *l)
     buf_done(&l->enter);
 }
 
-bool redis_ask(const struct http_place *redis, u64 db, const char *command, i64 *number,
-               char *problem, size_t size)
+bool loader_count_keys(struct loader *l, u64 db, u64 *out)
 {
-    struct buf in = {0}, out = {0};
-    struct line l;
-    bool ok = false;
+    struct buf command = {0}, reply = {0};
+    i64 count = 0;
+    str rest;
 
-    if (!line_dial(&l, redis, DIAL_MS, problem, size)) return false;
-    int lines = -(int)who_enter(&out); /* a cluster without users refuses AUTH, and serves */
-    buf_printf(&out, "SELECT %lu\r\n%s\r\n", db, command);
-    ok = line_send(&l, buf_bytes(&out), out.len) == (ssize_t)out.len;
-    buf_done(&out);
-    while (ok && lines < 2) {
-        const u8 *end = in.len ? memmem(buf_bytes(&in), in.len, "\r\n", 2) : NULL;
-        if (!end) {
-            ssize_t got = line_ready(&l, POLLIN, 5000)
-                              ? line_receive(&l, buf_reserve(&in, 4096), 4096)
-                              : 0;
-            if (got < 0 && errno == EAGAIN) continue; /* of a record, not all has come */
-            ok = got > 0;
-            if (ok) buf_extend(&in, (size_t)got);
-            continue;
-        }
-        str line = str_from(buf_bytes(&in), (size_t)(end - buf_bytes(&in)));
-        if (lines >= 0 && line.len && line.at[0] == '-') {
-            snprintf(problem, size, "%s:%u answers %.*s", redis->host, redis->port, STR_ARG(line));
-            ok = false;
-        } else if (++lines == 2) {
-            ok = line.len > 1 && line.at[0] == ':' &&
-                 str_to_i64(str_from(line.at + 1, line.len - 1), number);
-        }
-        if (lines < 2) buf_consume(&in, line.len + 2);
-    }
-    if (!ok && !problem[0])
-        snprintf(problem, size, "%s:%u does not answer %s", redis->host, redis->port, command);
-    line_close(&l);
-    buf_done(&in);
+    l->db = db;
+    loader_words(&command, (str[]){STR("DBSIZE")}, 1);
+    bool ok = loader_ask(l, &command, &reply);
+    if (ok && buf_bytes(&reply)[0] == '-')
+        snprintf(l->problem, sizeof l->problem, "%.*s", (int)reply.len - 1,
+                 (const char *)buf_bytes(&reply) + 1);
+    buf_append_text(&reply, "\r\n");
+    ok = ok && resp_take_number(buf_str(&reply), ':', &count, &rest);
+    buf_done(&command);
+    buf_done(&reply);
+    *out = (u64)count;
     return ok;
 }

@@ -52,6 +52,9 @@ struct loader {
 #define LOADER_SLICE_MS 200
 
 void loader_open(struct loader *l, const struct http_place *redis, u64 db);
+/* Each connection selects this keyspace, after what `enter` has so far; 0: the default one.
+ * `db` is then one of that keyspace's databases. */
+void loader_enter_keyspace(struct loader *l, u64 number);
 void loader_close(struct loader *l);
 /* Takes the bytes of one command. False: it failed for good. */
 bool loader_put(struct loader *l, struct buf *command);
@@ -76,6 +79,4 @@ void loader_words(struct buf *out, const str *words, u32 count);
 /* One command behind all others, and its reply, which may be an error that does not pass. False: there is none; problem. */
 bool loader_ask(struct loader *l, struct buf *command, struct buf *reply);
 
-/* One command and its reply, an integer or a status, in a connection of its own. False: problem. */
-bool redis_ask(const struct http_place *redis, u64 db, const char *command, i64 *number,
-               char *problem, size_t size);
+bool loader_count_keys(struct loader *l, u64 db, u64 *out); /* by DBSIZE. False: problem */

@@ -15,8 +15,8 @@
 #include "cli/verbs.h"
 #include "cli/who.h"
 #include "core/core.h"
+#include "kv/kv.h"
 
-#include <poll.h>
 #include <stdarg.h>
 #include <string.h>
 
@@ -147,13 +147,37 @@ static bool set_settings(struct restore *r, u32 k, const char *const *names)
     return ok;
 }
 
+static void open_loader(const struct restore *r, struct loader *l, u64 number, u8 db)
+{
+    loader_open(l, &r->redis, db);
+    if (!r->users.is_open) l->enter_count = who_enter(&l->enter);
+    loader_enter_keyspace(l, number);
+}
+
+static bool is_empty(struct restore *r, str name, u64 number)
+{
+    struct loader loader;
+    u64 keys = 0;
+    bool ok = true;
+
+    open_loader(r, &loader, number, 0);
+    for (u8 db = 0; db < KV_DATABASES && ok; db++) {
+        ok = loader_count_keys(&loader, db, &keys) || refuse(r, "%s", loader.problem);
+        if (ok && keys)
+            ok = refuse(r,
+                        "keyspace %.*s holds %lu keys already (SELECT %lu): restore into a cluster "
+                        "that does not have it, or empty it (FLUSHALL, quorate ks drop)",
+                        STR_ARG(name), keys, db ? db : number);
+    }
+    loader_close(&loader);
+    return ok;
+}
+
 /* It exists, and holds nothing. *made: it gets the settings of the backup. */
 static bool prepare(struct restore *r, u32 k, u64 *number, bool *made)
 {
     str name = json_get_str(&r->manifest, k, "name");
-    char problem[512] = "";
     bool found;
-    i64 keys;
 
     if (!call_get(r->call, "/v1/keyspaces")) return false;
     *number = keyspace_number(r->call, name, &found);
@@ -176,30 +200,7 @@ static bool prepare(struct restore *r, u32 k, u64 *number, bool *made)
                       "keyspace %.*s is there already, and nobody can count its keys: drop it, or "
                       "write over what it holds (--accept-risk)",
                       STR_ARG(name));
-    for (u64 db = *number; db < (*number ? *number + 1 : 16); db++) {
-        bool asked = false;
-        for (u32 attempt = 0; attempt < 50 && !asked;
-             attempt++) { /* a new keyspace elects its leaders first */
-            problem[0] = 0;
-            asked = redis_ask(&r->redis, db, counts ? "DBSIZE" : "EXISTS a", &keys, problem,
-                              sizeof problem);
-            if (!asked) poll(NULL, 0, 100);
-        }
-        if (!asked) return refuse(r, "%s", problem);
-        if (keys == 0 || !counts) continue;
-        return refuse(r,
-                      "keyspace %.*s holds %ld keys already (SELECT %lu): restore into a cluster "
-                      "that does not have it, or empty it "
-                      "(FLUSHALL, quorate ks drop)",
-                      STR_ARG(name), keys, db);
-    }
-    return true;
-}
-
-static void open_loader(const struct restore *r, struct loader *l, u64 number)
-{
-    loader_open(l, &r->redis, number);
-    if (!r->users.is_open) l->enter_count = who_enter(&l->enter);
+    return !counts || is_empty(r, name, *number);
 }
 
 /* The rows of one database out of a group's file. */
@@ -212,7 +213,7 @@ static bool load_db(struct restore *r, str file, u8 db, u64 number, bool *others
     u64 before = 0;
     bool ok = backup_reader_open(&reader, r->dir, file, &r->secrets);
 
-    open_loader(r, &loader, number);
+    open_loader(r, &loader, number, db);
     while (ok && backup_reader_next(&reader, &row)) {
         if (row.db != db) {
             *others |= row.db > db;
@@ -254,9 +255,9 @@ static bool load_keyspace(struct restore *r, u32 k, u64 number)
     for (u32 g = json_each(j, groups, 0); g; g = json_each(j, groups, g)) {
         bool others = true;
         if (json_get_u64(j, g, "keyspace") != id) continue;
-        for (u8 db = 0; db < 16 && others; db++) {
+        for (u8 db = 0; db < KV_DATABASES && others; db++) {
             others = false;
-            if (!load_db(r, json_get_str(j, g, "file"), db, number + db, &others)) return false;
+            if (!load_db(r, json_get_str(j, g, "file"), db, number, &others)) return false;
         }
     }
     return true;
@@ -273,7 +274,7 @@ static bool load_scripts(struct restore *r, u32 k, u64 number)
         struct backup_reader reader;
         struct loader loader;
         if (json_get_u64(j, f, "keyspace") != json_get_u64(j, k, "id")) continue;
-        open_loader(r, &loader, number);
+        open_loader(r, &loader, number, 0);
         ok = backup_reader_open(&reader, r->dir, json_get_str(j, f, "file"), &r->secrets) &&
              restore_scripts(&r->scripts, json_get_str(j, k, "name"), &reader, &loader);
         if (!ok) refuse(r, "%s", reader.problem[0] ? reader.problem : loader.problem);

@@ -37,11 +37,13 @@ CONFIGURATIONS = [
 
 
 class Keyspace:
-    def __init__(self, cluster: Cluster, name: str, configuration: Configuration, *settings: str):
+    def __init__(self, cluster: Cluster, name: str, configuration: Configuration, *settings: str,
+                 exists: bool = False):
         self.cluster, self.name, self.configuration = cluster, name, configuration
-        cluster.make_keyspace(name, *configuration.settings, *settings)
-        for key in configuration.split_at:
-            self.split(key)
+        if not exists:
+            cluster.make_keyspace(name, *configuration.settings, *settings)
+            for key in configuration.split_at:
+                self.split(key)
         self.number = wait_until(self.describe, f"keyspace {name} is in the map")["id"]
 
     def describe(self) -> dict | None:
