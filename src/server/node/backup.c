@@ -3,6 +3,7 @@
 #include "part/backup.h"
 #include "part/reshape.h"
 #include "server/gateway/copies.h"
+#include "server/gateway/routes.h"
 #include "server/node/node_state.h"
 
 static void tell(const struct partition *h, u64 hlc, backup_each_fn each, void *context)
@@ -28,7 +29,8 @@ static bool has_span_of_map(const struct node *n, const struct partition *h)
     const struct core_part *p = map ? core_part(map, h->id) : NULL;
 
     if (!span || !p) return true;
-    return spans_equal(span, &(struct span){p->is_range, p->slot_first, p->slot_last, p->from, p->to});
+    struct span of_map = routes_span(p);
+    return spans_equal(span, &of_map);
 }
 
 /* NULL: a backup does not take this replica. */
