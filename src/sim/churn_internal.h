@@ -22,9 +22,10 @@ struct churn {
     bool drops[KEYSPACES_MAX]; /* by id: a drop was asked */
     u32 made;                  /* names given so far */
     bool tuned;
-    bool raises; /* the cluster's level was asked to rise */
-    u32 level;   /* that every running member has seen, at least */
-    u32 told;    /* of the lines of --config */
+    bool raises;    /* the cluster's level was asked to rise */
+    u32 level;      /* that every running member has seen, at least */
+    u32 level_seen; /* the highest that any node has seen */
+    u32 told;       /* of the lines of --config */
 
     struct cluster_request request; /* one at a time */
     u32 asked, asked_boot;          /* the host it is under way at, in that life; 0: none */

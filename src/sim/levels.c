@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "machine/entry.h"
 #include "server/cluster/cluster.h"
+#include "sim/churn_internal.h"
 #include "sim/host.h"
 #include "wire/peer/frame.h"
 
@@ -39,16 +40,19 @@ void levels_frame(struct world *w, const u8 *frame)
         world_violation(w, "a frame of type %u leaves for n%u, whose program serves level 1", type, to->id);
 }
 
-static u32 level_of(const struct world *w)
+void levels_turn(struct world *w, const struct host *h)
 {
-    u32 level = 1;
+    const struct core *map = node_cluster(h->node) ? map_newest(node_map(h->node)) : NULL;
 
-    for (u32 i = 0; i < w->nodes; i++) {
-        const struct host *h = w->hosts[i];
-        const struct core *map = h->node && node_cluster(h->node) ? map_newest(node_map(h->node)) : NULL;
-        if (map && core_cluster(map) && core_cluster(map)->version > level) level = core_cluster(map)->version;
-    }
-    return level;
+    if (map && core_cluster(map)) w->churn->level_seen = (u32)u64_max(w->churn->level_seen, core_cluster(map)->version);
+}
+
+/* The highest that any node has seen, also if that node is down now. */
+static u32 level_of(struct world *w)
+{
+    for (u32 i = 0; i < w->nodes; i++)
+        if (w->hosts[i]->node) levels_turn(w, w->hosts[i]);
+    return (u32)u64_max(w->churn->level_seen, 1);
 }
 
 /* A TICK's keys, and nothing behind them. */

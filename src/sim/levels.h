@@ -8,5 +8,6 @@
 
 /* The level of the program that the nodes start with. Seeds alternate between the released ones. */
 u32 levels_old(const struct world *w);
+void levels_turn(struct world *w, const struct host *h);
 void levels_frame(struct world *w, const u8 *frame); /* as it leaves */
 void levels_entry(struct world *w, str entry);       /* as it is applied */

@@ -9,6 +9,7 @@
 #include "sim/faults.h"
 #include "sim/host.h"
 #include "sim/net.h"
+#include "sim/levels.h"
 #include "sim/observe.h"
 #include "sim/reactors.h"
 #include "sim/settings.h"
@@ -52,6 +53,8 @@ static bool node_program(struct host *h)
     }
     observe_turn(w, h);
     sides_look(w, h);
+    sides_check_refill(w, h);
+    levels_turn(w, h);
     duties_watch(w, h);
     if (node_failure(h->node)) {
         char why[200];

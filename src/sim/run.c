@@ -149,6 +149,7 @@ static bool moves_explain_refusals(const struct world *w, nanos begun_at)
     u32 begun = 0, refused = 0;
 
     for (u32 i = 0; i < h->count; i++) {
+        if (lacks_memory(w, history_text(h, h->items[i].key))) continue;
         begun += h->items[i].invoked >= begun_at;
         refused += h->items[i].invoked >= begun_at && is_refused_by_a_move(w, &h->items[i]);
     }

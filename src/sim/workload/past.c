@@ -9,6 +9,7 @@
  * the operator has set clock-bound to 0 nobody promises that order: transactions are whole there, and what was read stays. */
 #include "sim/workload/table.h"
 
+#include "server/node/node_state.h"
 #include "sim/churn.h"
 #include "sim/faults.h"
 
@@ -17,7 +18,7 @@
 enum { TAG_QUEUED, TAG_FIRST, TAG_SECOND, TAG_MOVED, TAG_TIME, TAG_LOOK, TAG_AGAIN };
 enum { FIRST, SECOND, RICH, POOR, KEYS };
 
-struct past {
+struct past_reader {
     u32 db, life;    /* keys have other names when something is not known of them */
     i64 answered[2]; /* of the first key, and of the second: fewer by one while that is owed */
     struct {         /* a moment, and what was read of it */
@@ -36,7 +37,7 @@ static str name_of(const struct client *c, u32 db, u32 life, u32 key, char room[
 
 static void count_up(struct client *c, u32 tag, u32 key)
 {
-    const struct past *p = c->state;
+    const struct past_reader *p = c->state;
     char room[48];
 
     CLIENT_SEND(c, tag, NO_PLACE, STR("INCR"), name_of(c, p->db, p->life, key, room));
@@ -44,7 +45,7 @@ static void count_up(struct client *c, u32 tag, u32 key)
 
 static void move(struct client *c)
 {
-    const struct past *p = c->state;
+    const struct past_reader *p = c->state;
     char from[48], to[48], amount[16];
 
     snprintf(amount, sizeof amount, "%llu", (unsigned long long)prng_between(&c->chance, 1, 100));
@@ -58,7 +59,7 @@ static void move(struct client *c)
 
 static void look(struct client *c, u32 tag)
 {
-    const struct past *p = c->state;
+    const struct past_reader *p = c->state;
     char rooms[KEYS][48];
     str argv[3 + KEYS] = {STR("AT"), str_of(p->seen.word), STR("MGET")};
 
@@ -68,16 +69,27 @@ static void look(struct client *c, u32 tag)
 
 static void begin_anew(struct client *c)
 {
-    struct past *p = c->state;
+    struct past_reader *p = c->state;
 
     p->life++;
     p->db = c->db;
     p->answered[FIRST] = p->answered[SECOND] = 0;
 }
 
+/* A node answers TIME also while its clock is too uncertain for writes. */
+static bool has_safe_clock(const struct client *c)
+{
+    const struct host *h = c->host->world->hosts[c->node - 1];
+    const struct core *map = churn_map(c->host->world);
+
+    if (!map || !h->up || !h->node || node_is_joining(h->node)) return false;
+    u64 error_us = clock_judge_error_us(walltime_judge(h->node->host.walltime), h->node->self.now);
+    return error_us <= core_cluster(map)->settings[CORE_CLOCK_BOUND] * 1000 / 2;
+}
+
 static void turn(struct client *c)
 {
-    struct past *p = c->state;
+    struct past_reader *p = c->state;
     u64 dice = prng_below(&c->chance, 100);
 
     if (!c->db || chance_one_in(&c->chance, 60)) {
@@ -92,6 +104,7 @@ static void turn(struct client *c)
         40) { /* mostly right behind a write, as a clock that is behind would name a moment before it */
         p->seen.is_named = false;
         memcpy(p->seen.least, p->answered, sizeof p->answered);
+        if (!has_safe_clock(c)) p->seen.least[FIRST] = p->seen.least[SECOND] = 0;
         CLIENT_SEND(c, TAG_TIME, NO_PLACE, STR("TIME"));
     } else if (p->answered[FIRST] > p->answered[SECOND]) {
         count_up(c, TAG_SECOND, SECOND);
@@ -104,7 +117,7 @@ static void turn(struct client *c)
 
 static void note_time(struct client *c, const struct reply *r)
 {
-    struct past *p = c->state;
+    struct past_reader *p = c->state;
     i64 us = 0;
 
     if (r->kind != REPLY_ARRAY || r->count != 2 || !str_to_i64(r->items[1].text, &us)) return;
@@ -118,7 +131,7 @@ static void note_time(struct client *c, const struct reply *r)
 
 static void check(struct client *c, const i64 v[KEYS])
 {
-    const struct past *p = c->state;
+    const struct past_reader *p = c->state;
     struct world *w = c->host->world;
 
     if (v[RICH] + v[POOR])
@@ -139,7 +152,7 @@ static void check(struct client *c, const i64 v[KEYS])
 
 static void note_seen(struct client *c, const struct reply *r, bool again)
 {
-    struct past *p = c->state;
+    struct past_reader *p = c->state;
     i64 values[KEYS] = {0};
 
     if (client_outcome(c, r) != HISTORY_OK || r->count != KEYS) {
@@ -158,7 +171,7 @@ static void note_seen(struct client *c, const struct reply *r, bool again)
 
 static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
 {
-    struct past *p = c->state;
+    struct past_reader *p = c->state;
 
     (void)place;
     if (reply_is_error(r, "ERR") && churn_drops(c->host->world, c->db)) { /* it was dropped */
@@ -180,7 +193,7 @@ static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
 static void lost(struct client *c) { begin_anew(c); }
 
 const struct workload workload_past = {.name = "past",
-                                       .state_bytes = sizeof(struct past),
+                                       .state_bytes = sizeof(struct past_reader),
                                        .choose_db = client_choose_keyspace,
                                        .turn = turn,
                                        .reply = reply,
