@@ -78,11 +78,7 @@ static void choose_clients(struct world *w)
         chosen[count] = chosen[count + 1] = &workload_appends, count += 2;
     if (w->cluster && w->options->workloads && sim_list_has(w->options->workloads, "tokens")) chosen[count++] = &workload_tokens;
     for (u32 row = 0; workload_at(row); row++) {
-        bool is_asked_for = workload_at(row) == &workload_flags || workload_at(row) == &workload_past ||
-                            workload_at(row) == &workload_persist || workload_at(row) == &workload_flushes ||
-                            workload_at(row) == &workload_batches || workload_at(row) == &workload_across ||
-                            workload_at(row) == &workload_pairs;
-        if (is_asked_for && !w->options->workloads) continue;
+        if (workload_is_on_request(row) && !w->options->workloads) continue;
         if (workload_at(row) == &workload_spread) continue; /* without a cluster there is one keyspace */
         if (workload_at(row) == &workload_carts || workload_at(row) == &workload_bank || workload_at(row) == &workload_appends) continue;
         if (workload_at(row) == &workload_tokens) continue;

@@ -40,4 +40,5 @@ extern const struct workload workload_levels;    /* GET at every level, sessions
 /* NULL: no such row. */
 const struct workload *workload_at(u32 row);
 struct workload_needs workload_needs(u32 row);
+bool workload_is_on_request(u32 row); /* outside a swarm it runs only if --workloads names it */
 u32 workload_row(const struct workload *k);
