@@ -6,8 +6,10 @@
 #include "base/str.h"
 #include "sim/commit.h"
 #include "sim/run.h"
+#include "sim/swarm/swarm.h"
 
 #include <errno.h>
+#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,7 +23,7 @@
 
 struct child { /* one seed under way in its own process */
     pid_t pid; /* 0: free */
-    u64 seed;
+    u64 seed, place; /* its place among the seeds that run */
     FILE *result, *errors; /* temporary files, shared with the child */
 };
 
@@ -168,19 +170,28 @@ static struct child *child_of(struct child *children, u32 count, pid_t pid)
     return NULL;
 }
 
+/* The first seed from `seed` on that is to run; beyond o->seed_last: none. */
+static u64 next_seed(const struct sim_options *o, u64 seed)
+{
+    while (seed <= o->seed_last && !swarm_wants_seed(o, seed)) seed++;
+    return seed;
+}
+
 /* Run seeds in o->jobs processes; results are told in the order of the seeds. */
 static bool run_forked(const struct sim_options *o, struct totals *t)
 {
-    u64 seeds = o->seed_last - o->seed_first + 1, started = 0, told = 0;
+    u64 seeds = o->seed_last - o->seed_first + 1, started = 0, told = 0, seed = next_seed(o, o->seed_first);
     u32 running = 0;
     struct child *children = mem_zalloc_array(o->jobs, sizeof *children);
     struct run_result **results = mem_zalloc_array(seeds, sizeof *results);
     bool well = true;
 
-    while (well && (running > 0 || (started < seeds && !(o->stop_at_first && t->violations)))) {
+    while (well && (running > 0 || (seed <= o->seed_last && !(o->stop_at_first && t->violations)))) {
         struct child *slot = running < o->jobs ? child_of(children, o->jobs, 0) : NULL;
-        if (slot && started < seeds && !(o->stop_at_first && t->violations)) {
-            well = child_start(o, o->seed_first + started++, slot);
+        if (slot && seed <= o->seed_last && !(o->stop_at_first && t->violations)) {
+            well = child_start(o, seed, slot);
+            slot->place = started++;
+            seed = next_seed(o, seed + 1);
             running++;
             continue;
         }
@@ -189,9 +200,8 @@ static bool run_forked(const struct sim_options *o, struct totals *t)
         if (pid < 0 && errno == EINTR) continue;
         struct child *c = pid > 0 ? child_of(children, o->jobs, pid) : NULL;
         if (!c) continue;
-        u64 place = c->seed - o->seed_first;
-        results[place] = mem_zalloc(sizeof **results);
-        child_finish(c, status, results[place]);
+        results[c->place] = mem_zalloc(sizeof **results);
+        child_finish(c, status, results[c->place]);
         running--;
         for (; told < seeds && results[told]; told++) {
             report(o, results[told], t);
@@ -207,7 +217,7 @@ static void run_here(const struct sim_options *o, struct totals *t)
 {
     struct run_result *r = mem_zalloc(sizeof *r);
 
-    for (u64 seed = o->seed_first; seed <= o->seed_last; seed++) {
+    for (u64 seed = next_seed(o, o->seed_first); seed <= o->seed_last; seed = next_seed(o, seed + 1)) {
         run_checked(o, seed, r);
         report(o, r, t);
         if (o->stop_at_first && t->violations) break;
@@ -230,6 +240,9 @@ int sim_main(int argc, char **argv)
     }
     if (o.commit) return commit_main(&o);
     if (o.mutant && !choose_mutant(o.mutant)) return 2;
+    /* Simulated files come and go all the time. The kernel would clear their pages each time. */
+    (void)mallopt(M_MMAP_THRESHOLD, 32 * (int)MIB);
+    (void)mallopt(M_TRIM_THRESHOLD, 1024 * (int)MIB);
     if (o.jobs == 0)
         run_here(&o, &t);
     else if (!run_forked(&o, &t))

@@ -40,6 +40,7 @@ void sim_print_help(void)
           "                    differ by less than clock-bound; of every fourth seed by much more: writes are refused, or clock-bound is 0\n"
           "  --swarm           as --cluster, and each seed combines a random subset of all engines, workloads and operations;\n"
           "                    the end lists the pairs of features that no seed reached. Seeds last 30s by default\n"
+          "  --with LIST       of a swarm: skip the seeds that do not draw all of these features\n"
           "  --plain           no faults, and every node has the default settings, as most clusters have all day\n"
           "  --mode MODE       both: faults for 80% of the time, then every operation must finish (the default);\n"
           "                    safety: faults to the end; liveness: faults for half the time\n"
@@ -58,6 +59,8 @@ void sim_print_help(void)
     for (u32 i = 0; faults_name(i); i++) printf(" %s", faults_name(i));
     fputs("\nworkloads:", stdout);
     for (u32 i = 0; workload_at(i); i++) printf(" %s", workload_at(i)->name);
+    fputs("\nfeatures: the workloads, and", stdout);
+    for (u32 i = 0; i < FEATURE_WORKLOADS; i++) printf(" %s", feature_name(i));
     fputs("\n\n"
           "exit: 0 no violation, 1 some, 2 wrong options\n"
           "\n"
@@ -130,6 +133,8 @@ static bool parse_mode(const char *text, enum sim_mode *out)
 
 static const char *workload_name(u32 row) { return workload_at(row) ? workload_at(row)->name : NULL; }
 
+static const char *any_feature_name(u32 row) { return row < feature_count() ? feature_name(row) : NULL; }
+
 /* Is every word of the list a name? "none" is, alone. */
 static bool parse_list(const char *text, const char *(*name_of)(u32 row), const char **out)
 {
@@ -157,6 +162,7 @@ bool sim_options_set(struct sim_options *o, const char *name, const char *value)
     if (strcmp(name, "--mode") == 0) return parse_mode(value, &o->mode);
     if (strcmp(name, "--faults") == 0) return parse_list(value, faults_name, &o->faults);
     if (strcmp(name, "--workloads") == 0) return parse_list(value, workload_name, &o->workloads);
+    if (strcmp(name, "--with") == 0) return parse_list(value, any_feature_name, &o->features);
     if (strcmp(name, "--commit") == 0) {
         o->commit = value;
         return strcmp(value, "2pc") == 0 || strcmp(value, "3pc") == 0;
@@ -196,7 +202,7 @@ static bool take_word(struct sim_options *o, const char *name)
 enum sim_parse sim_options_parse(struct sim_options *o, int argc, char **argv)
 {
     static const char *const with_value[] = {"--seeds", "--until", "--jobs", "--nodes", "--reactors", "--founders", "--mode", "--faults",
-                                             "--workloads", "--mutant", "--history", "--config", "--commit"};
+                                             "--workloads", "--with", "--mutant", "--history", "--config", "--commit"};
 
     for (int i = 1; i < argc; i++)
         if (strcmp(argv[i], "--swarm") == 0) o->until = 30 * NANOS_SEC;
@@ -219,6 +225,10 @@ enum sim_parse sim_options_parse(struct sim_options *o, int argc, char **argv)
     }
     if (o->nodes > WORLD_VOTERS_MAX && !o->cluster) {
         fprintf(stderr, "quorate sim: one group has at most %d members; more nodes need --cluster\n", WORLD_VOTERS_MAX);
+        return SIM_USAGE;
+    }
+    if (o->features && !o->swarm) {
+        fputs("quorate sim: --with needs --swarm\n", stderr);
         return SIM_USAGE;
     }
     return SIM_RUN;

@@ -4,18 +4,6 @@
 #include "sim/swarm/swarm.h"
 #include "sim/workload/table.h"
 
-static feature_set drawn_by(u64 seed)
-{
-    struct sim_options options;
-
-    sim_options_defaults(&options);
-    struct world *w = world_new(&options, seed);
-    swarm_draw(w);
-    feature_set drawn = w->swarm->drawn;
-    world_free(w);
-    return drawn;
-}
-
 TEST(swarm, a_pair_counts_only_if_one_seed_reached_both)
 {
     struct feature_pairs pairs = {0};
@@ -32,14 +20,14 @@ TEST(swarm, seeds_draw_every_pair_of_features)
 {
     struct feature_pairs pairs = {0};
 
-    for (u64 seed = 1; seed <= 2000; seed++) feature_pairs_add(&pairs, drawn_by(seed));
+    for (u64 seed = 1; seed <= 2000; seed++) feature_pairs_add(&pairs, swarm_features_of(seed));
     CHECK_EQ(feature_pairs_missing(&pairs), 0);
 }
 
 TEST(swarm, every_drawn_workload_has_a_keyspace_and_every_keyspace_a_workload)
 {
     for (u64 seed = 1; seed <= 2000; seed++) {
-        feature_set drawn = drawn_by(seed), used = 0;
+        feature_set drawn = swarm_features_of(seed), used = 0;
         for (u32 row = 0; workload_at(row); row++) {
             feature_set kinds = workload_needs(row).kinds;
             if (!(drawn & FEATURE_BIT(FEATURE_WORKLOADS + row))) continue;

@@ -58,6 +58,24 @@ static feature_set draw_features(struct prng *p)
     return drawn;
 }
 
+feature_set swarm_features_of(u64 seed)
+{
+    struct prng p;
+
+    prng_init(&p, seed, CHANCE_SWARM);
+    return draw_features(&p);
+}
+
+bool swarm_wants_seed(const struct sim_options *o, u64 seed)
+{
+    feature_set drawn = o->features ? swarm_features_of(seed) : 0;
+
+    for (u32 feature = 0; o->features && feature < feature_count(); feature++)
+        if (sim_list_has(o->features, feature_name(feature)) && !(drawn & FEATURE_BIT(feature)))
+            return false;
+    return true;
+}
+
 void swarm_draw(struct world *w)
 {
     struct swarm *s = w->swarm = mem_zalloc(sizeof *s);

@@ -14,6 +14,9 @@ struct swarm {
     feature_set reached; /* the features that had an effect in this run */
 };
 
+feature_set swarm_features_of(u64 seed);
+bool swarm_wants_seed(const struct sim_options *o, u64 seed); /* by --with */
+
 /* Draws the features, sets w->swarm, and points w->options at the options of this seed. */
 void swarm_draw(struct world *w);
 /* Applies the drawn limits and the master key to the settings that all nodes share. */
