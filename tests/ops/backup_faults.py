@@ -139,7 +139,7 @@ def a_backup_survives_faults(directory):
         done("settings", "merge-bytes=0", "paused=yes", node=one)
 
         def take(name, fault, node):
-            where, flags = os.path.join(directory, name), key_flags(directory, name)
+            where, flags = os.path.join(directory, f"beside-{name}"), key_flags(directory, name)
             before = dict(load.acknowledged)
             with backup_after_its_cut(node, where, flags) as finish:
                 fault()
