@@ -47,7 +47,7 @@ test: setup-tests build
 	@$(RUN_TESTS) $(SUITES)
 
 test-all: setup-tests build
-	@$(RUN_TESTS) --all
+	@$(RUN_TESTS) --all $(SUITES)
 
 # make stress SUITES="bank upkeep" N=20: each suite N times, beside one busy process for each processor.
 stress: setup-tests build

@@ -139,7 +139,7 @@ def report(results: list[Result], seconds: float) -> int:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("names", nargs="*", metavar="SUITE", help="like unit, chaos or chaos/kill9")
-    parser.add_argument("--all", action="store_true", help="every suite")
+    parser.add_argument("--all", action="store_true", help="every suite, the named ones first")
     parser.add_argument("--repeat", type=int, default=1, metavar="N", help="run each suite N times")
     parser.add_argument("--busy", type=int, default=0, metavar="N", help="beside N busy processes")
     parser.add_argument("--lanes", type=int, default=3, choices=range(1, LANES),
@@ -147,7 +147,7 @@ def main() -> int:
     args = parser.parse_args()
 
     suites = find_suites()
-    names = args.names or ([*LONGEST, *COMPUTING, *suites] if args.all else QUICK)
+    names = [*args.names, *LONGEST, *COMPUTING, *suites] if args.all else args.names or QUICK
     chosen = select(names, suites) * args.repeat
     started = time.monotonic()
     spin = [*DIE_WITH_PARENT, "sh", "-c", "while :; do :; done"]
