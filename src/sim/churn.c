@@ -479,7 +479,7 @@ static void swarm_step(struct churn *c, const struct core *map)
     case FEATURE_MOVE: change_members(c, map); break;
     case FEATURE_SPLIT: churn_split_any(c, map); break;
     case FEATURE_MERGE: churn_merge_any(c, map); break;
-    case FEATURE_ALTER: swarm_alter_keyspace(c); break;
+    case FEATURE_ALTER: (chance_one_in(p, 4) ? tune : swarm_alter_keyspace)(c); break;
     case FEATURE_DROP: churn_drop_one(c, map); break;
     case FEATURE_SECRET: new_secret(c); break;
     case FEATURE_RESTART: roll(w); break;

@@ -620,6 +620,7 @@ struct faults *faults_new(struct world *w)
         nanos mean = rows[row].mean ? spread(p, rows[row].mean / 4, rows[row].mean * 4) : 0;
         if (w->options->memory && rows[row].strike == strike_crash) mean /= 8; /* mostly nobody can be spared */
         if (w->options->memory && rows[row].strike == power_strike) mean /= 32;
+        if (w->swarm && rows[row].strike == strike_wipe) mean /= 8; /* its seeds are short */
         if (w->options->eventual && rows[row].strike == strike_partition) drawn = true;
         f->enabled[row] = list ? sim_list_has(list, rows[row].name) : drawn;
         f->mean[row] = mean;

@@ -341,6 +341,7 @@ void observe_wiped(struct world *w, struct host *h)
     h->went_back = h->knows = false;
     if (w->cluster) {
         groups_wiped(w, h);
+        sides_wiped(w, h);
         return;
     }
     forget_promise(m);

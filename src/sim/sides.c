@@ -23,6 +23,7 @@ static void side_free(struct side *r)
 {
     dots_done(&r->clock);
     dots_done(&r->heard);
+    dots_done(&r->lost);
     mem_free(r);
 }
 
@@ -239,6 +240,9 @@ void sides_look(struct world *w, struct host *h)
         if (!p->part || !ring_machine_stats(part_machine(p->part), &stats)) continue;
         struct side *r = side_of(s, h->id, p->id);
         if (r->part == p->part) continue;
+        const struct replica_row *row = replicas_find(&h->node->host.replicas, p->id);
+        if (!row || row->replica != r->replica) dots_clear(&r->lost); /* a move fills a new one */
+        r->replica = row ? row->replica : 0;
         r->part = p->part;
         ring_machine_clock(part_machine(p->part), &r->clock);
         part_observe(p->part, on_apply, r);

@@ -18,6 +18,10 @@ void sides_free(struct sides *s);
 void sides_look(struct world *w, struct host *h);
 void sides_end_of_life(struct world *w, struct host *h);
 
+/* sides_refill.c: the host's disk is empty now; it has finished a turn. */
+void sides_wiped(struct world *w, const struct host *h);
+void sides_check_refill(struct world *w, const struct host *h);
+
 /* An acknowledged write is on no other disk of a node that runs. */
 bool sides_need(const struct world *w, const struct host *h);
 

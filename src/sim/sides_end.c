@@ -138,12 +138,6 @@ static bool dots_touch(const struct dots *d, struct dot_run run)
     return any;
 }
 
-static bool dots_have(const struct dots *d, struct dot_run run)
-{
-    return dots_has(d, (struct dot){run.actor, run.first}) &&
-           dots_has(d, (struct dot){run.actor, run.last});
-}
-
 static int compare_effects(const void *a, const void *b)
 {
     const struct effect *x = *(const struct effect *const *)a,

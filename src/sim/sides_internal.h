@@ -32,6 +32,8 @@ struct side { /* a replica that runs */
     u64 id;
     struct part *part;
     struct dots clock, heard;
+    u64 replica;      /* its number in the cluster map */
+    struct dots lost; /* acknowledged writes that went with its disk, until it has them again */
     struct sides *sides;
 };
 
@@ -65,6 +67,12 @@ struct sides {
     struct ttl_op *ttl_ops;
     u32 ttl_count, ttl_cap;
 };
+
+static inline bool dots_have(const struct dots *d, struct dot_run run)
+{
+    return dots_has(d, (struct dot){run.actor, run.first}) &&
+           dots_has(d, (struct dot){run.actor, run.last});
+}
 
 /* ---- sides_ttl.c ---- */
 

@@ -37,12 +37,6 @@ u32 sides_look_at(struct world *w, u32 keyspace, i64 seen)
     return s->read_count++;
 }
 
-static bool dots_have(const struct dots *d, struct dot_run run)
-{
-    return dots_has(d, (struct dot){run.actor, run.first}) &&
-           dots_has(d, (struct dot){run.actor, run.last});
-}
-
 i64 sides_causes_of(const struct world *w, u32 number, u32 keyspace)
 {
     const struct sides *s = w->sides;
