@@ -2,7 +2,8 @@
 #include "kv/hash_parts.h"
 #include "kv/state.h"
 
-#define SETTLED_MAX 1000 /* that one entry removes */
+#define SETTLED_MAX     1000 /* that one entry removes */
+#define STEPS_PER_FIELD 500  /* fewer are removed under the small step budgets of the simulator */
 
 err hash_count_due(struct value *x, u64 now_us, u64 *out)
 {
@@ -82,14 +83,15 @@ static err remove_first(struct value *x, struct buf *field)
 static err remove_due(struct value *x, u64 due)
 {
     struct view *v = x->view;
+    u64 budget = kv_options(v->kv)->step_budget;
+    u64 most = budget ? u64_min(SETTLED_MAX, 1 + budget / STEPS_PER_FIELD) : SETTLED_MAX;
     struct buf field = {0};
     err e = OK;
 
     if (value_is_flat(x)) {
         e = hash_rewrite(x, false);
     } else {
-        for (; due && v->settled < SETTLED_MAX && !e; due--, v->settled++)
-            e = remove_first(x, &field);
+        for (; due && v->settled < most && !e; due--, v->settled++) e = remove_first(x, &field);
     }
     buf_done(&field);
     return e ? e : value_save(x);

@@ -3,14 +3,18 @@
 #include "sim/workload/mixture.h"
 #include "sim/workload/table.h"
 
+#include "base/assert.h"
+#include "kv/redis/command.h"
+
 #include <stdio.h>
 
 #define KEYS 24
-#define WORDS_MAX 10
+#define WORDS_MAX 56
 #define BYTES_MAX 600
 
 /* K: a key, V: a value, N: a small number, M: milliseconds; L S H Z X: a list, set, hash, sorted set, stream;
- * B: a value of some hundred bytes, so that pages come and go */
+ * B: a value of some hundred bytes, so that pages come and go; T: one of two texts in one partition, whose LCS takes many steps */
+#define TIMES_8(words) words words words words words words words words
 static const char *const commands[] = {
     "SET K V",        "SET K V EX N",  "SET K V KEEPTTL", "SET K V NX",    "SET K V XX GET", "GET K",
     "APPEND K V",     "STRLEN K",      "SETRANGE K N V",  "GETRANGE K 0 N", "INCRBY K N",    "DECRBY K N",
@@ -25,8 +29,10 @@ static const char *const commands[] = {
     "ZADD Z N V N B", "ZINCRBY Z N V", "ZREM Z V", "ZPOPMIN Z N", "ZPOPMAX Z", "ZRANGEBYSCORE Z N 30", "ZRANK Z V",
     "ZUNIONSTORE Z 2 Z Z", "ZREMRANGEBYRANK Z 2 N", "SORT L ALPHA STORE L", "SORT S BY nosort STORE L", "SORT Z ALPHA",
     "RENAME L L", "COPY S S REPLACE", "DEL L S H Z", "PEXPIRE H M", "PEXPIRE L M", "MOVE Z 6", "OBJECT ENCODING S",
-    "SETBIT K 100000 1", "BITCOUNT K", "HPEXPIRE H M FIELDS 2 V B", "HSETEX H PX N FIELDS 2 V V B V",
+    "SETBIT K 100000 1", "BITCOUNT K", "HPEXPIRE H M FIELDS 2 V B",
     "HPERSIST H FIELDS 1 V", "HLEN H", "HGET H V", "XADD X MAXLEN N * V B", "XRANGE X - +",
+    ("HSET H" TIMES_8(" B V B V B V")), ("HPEXPIRE H N FIELDS 24" TIMES_8(" B B B")),
+    "SETRANGE T 80 V", "LCS T T LEN",
     "PSETEX K M V",   "GETSET K V",    "OBJECT ENCODING K", "MOVE K 6",    "SWAPDB 5 6",     "FLUSHDB",
 };
 
@@ -35,7 +41,7 @@ static bool has_type(const char *command, char type)
     return strstr(command, (const char[]){' ', type, ' ', 0}) || strcmp(command + strlen(command) - 2, (const char[]){' ', type, 0}) == 0;
 }
 
-void mixture_send(struct client *c, char type)
+bool mixture_send(struct client *c, char type, u32 collections)
 {
     char words[WORDS_MAX][BYTES_MAX];
     str argv[WORDS_MAX];
@@ -50,7 +56,8 @@ void mixture_send(struct client *c, char type)
         char *word = words[argc];
         if (bytes == 1 && *at == 'K') snprintf(word, sizeof words[0], "m:%llu", n);
         else if (bytes == 1 && *at == 'V') snprintf(word, sizeof words[0], n % 3 ? "v%u.%llu" : "%u%llu", c->number, n);
-        else if (bytes == 1 && strchr("LSHZX", *at)) snprintf(word, sizeof words[0], "m%c:%llu", *at, n % 6);
+        else if (bytes == 1 && strchr("LSHZX", *at)) snprintf(word, sizeof words[0], "m%c:%llu", *at, n % collections);
+        else if (bytes == 1 && *at == 'T') snprintf(word, sizeof words[0], "m{T}:%llu", n % 2);
         else if (bytes == 1 && *at == 'B') snprintf(word, sizeof words[0], "%0*llu", (int)(n * n), n);
         else if (bytes == 1 && *at == 'N') snprintf(word, sizeof words[0], "%llu", n + 1);
         else if (bytes == 1 && *at == 'M') snprintf(word, sizeof words[0], "%llu", 20 + n * 100);
@@ -61,6 +68,9 @@ void mixture_send(struct client *c, char type)
         while (*at == ' ') at++;
     }
     client_send(c, 0, NO_PLACE, argc, argv);
+    const struct redis_command *command = command_of(&kv_commands, argv, argc);
+    assert(command);
+    return command->flags & CMD_WRITE;
 }
 
 void mixture_reply(struct client *c, u32 tag, u32 place, const struct reply *r)
@@ -72,6 +82,6 @@ void mixture_reply(struct client *c, u32 tag, u32 place, const struct reply *r)
     (void)client_outcome(c, r);
 }
 
-static void turn(struct client *c) { mixture_send(c, 0); }
+static void turn(struct client *c) { (void)mixture_send(c, 0, MIXTURE_COLLECTIONS); }
 
 const struct workload workload_mixture = {.name = "mixture", .db = 5, .turn = turn, .reply = mixture_reply};

@@ -23,6 +23,8 @@ static void write_pair(struct client *c)
     (void)snprintf(value, sizeof value, "pair %u.%llu", c->number, (unsigned long long)++c->values);
     CLIENT_SEND(c, TAG_OTHER, NO_PLACE, STR("MSET"), str_of(keys[0]), str_of(value),
                 str_of(keys[1]), str_of(value));
+    if (chance_one_in(&c->chance, 2)) /* it runs while the participants learn the decision */
+        CLIENT_SEND(c, TAG_OTHER, NO_PLACE, STR("SET"), str_of(keys[0]), STR("single"));
 }
 
 static void turn(struct client *c)
