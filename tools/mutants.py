@@ -4,7 +4,7 @@ seed of `quorate sim` finds it. One row per mutant of src/sim/mutants.def and sr
 
 Rows below the lines that say so are run with --cluster, --memory, --eventual, --upgrade, --transactions, --past, --reactors 3 or --swarm. All rows get the same first seeds, then those not yet caught get more. Rows that --seeds-first seeds did not catch
 are given to the unit tests of the part they are in; what those catch is told apart. The rest get seeds up to the
-budget. With --known each row is first tried with the unit test or the seed that tests/mutants/known.txt
+budget. No unit test is sought for rows of --swarm. With --known each row is first tried with the unit test, the suite or the seed that tests/mutants/known.txt
 names for it, then with the quick unit tests, and only then hunted; --record rewrites that file. A row is told when it is decided: its kind, the seed, the
 seeds and seconds it took, and what found it. The last line is `N caught, N missed`; exit 1 if a safety mutant
 is missed."""
@@ -18,6 +18,8 @@ import resource
 import signal
 import subprocess
 import sys
+import tempfile
+import threading
 import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
@@ -27,6 +29,7 @@ KNOWN = ROOT / "tests/mutants/known.txt"
 TEST_SECONDS_MAX = 400
 QUICK_SECONDS = 1  # of processor time, without a mutant
 MODES = ("--cluster", "--memory", "--eventual", "--upgrade", "--transactions", "--past", "--reactors 3", "--swarm")  # "with MODE" in a line: the rows below it
+SUITE_PORTS = threading.Lock()  # suites with real processes use the same ones
 PIECE = 10  # seeds of one process of the simulator: what may run in vain on one core when another finds it
 
 
@@ -87,7 +90,7 @@ def run_piece(binary, row, first, last, options):
     """(row, first seed with a violation or None, what it was, seeds run, processor seconds)"""
     if row.seed:
         return row, None, None, 0, 0.0
-    command = [str(binary), "sim", "--seeds", f"{first}-{last}", "--until", options.until, "--jobs", "1",
+    command = [str(binary), "sim", "--seeds", f"{first}-{last}", *(["--until", options.until] if options.until else []), "--jobs", "1",
                "--fail-fast", "--mutant", row.name, *row.options, *row.hints]
     started = time.monotonic()
     done = subprocess.run(command, capture_output=True, text=True, errors="replace")
@@ -128,6 +131,16 @@ def catches(test, row, seconds_max=TEST_SECONDS_MAX):
     return cost is not None and run_test(test, mutated, int(10 + 4 * cost))[0] is False
 
 
+def suite_catches(suite, arguments, binary, row):
+    """The suite passes with this build of the server, and fails with the mutant."""
+    def status(**mutant):
+        with SUITE_PORTS, tempfile.TemporaryDirectory() as scratch:
+            environment = {**os.environ, "QUORATE_BIN": str(binary), "TMPDIR": scratch, **mutant}
+            return subprocess.run([suite, *arguments], env=environment, capture_output=True).returncode
+
+    return status() == 0 and status(QUORATE_MUTANT=row.name) == 1
+
+
 def run_tests(directory, row, seconds_max):
     """(row, the cheapest test that passes without the mutant and fails with it, or None)"""
     tests = [test for folder in folders_with(f"MUTANT({row.name})") for test in directory.glob(f"{folder}_*_test")]
@@ -136,6 +149,7 @@ def run_tests(directory, row, seconds_max):
 
 
 def ask_tests(pool, directory, table, jobs, seconds_max=TEST_SECONDS_MAX):
+    table = [row for row in table if "--swarm" not in row.options]
     if table:
         build_tests(directory, jobs, table)
     for done in concurrent.futures.as_completed([pool.submit(run_tests, directory, row, seconds_max) for row in table]):
@@ -149,15 +163,15 @@ def uncaught(table):
 
 
 def read_known():
-    """By mutant: the name of a unit test, or a seed and the options of the simulator that make its mistake likely."""
+    """By mutant: the name of a unit test; a suite and its arguments; or a seed and the options of the simulator that make its mistake likely."""
     lines = KNOWN.read_text().splitlines() if KNOWN.exists() else []
     return {words[0]: words[1:] for words in map(str.split, lines) if words[0] != "#"}
 
 
 def record_known(table):
-    known = read_known() | {row.name: [row.test] if row.test else [str(row.seed), *row.hints] for row in table if row.test or row.seed}
+    known = read_known() | {row.name: row.test.split() if row.test else [str(row.seed), *row.hints] for row in table if row.test or row.seed}
     lines = [" ".join([row.name, *known[row.name]]) + "\n" for row in rows() if row.name in known]
-    KNOWN.write_text("# The unit test or the seed that last caught each mutant. Written by tools/mutants.py --record.\n"
+    KNOWN.write_text("# The unit test, the suite or the seed that last caught each mutant. Written by tools/mutants.py --record.\n"
                      "# Options after a seed, like --faults lost-log, are added by hand. They are kept when the seed changes.\n" + "".join(lines))
 
 
@@ -172,6 +186,10 @@ def try_known(pool, binary, table, options):
         catcher, *row.hints = known.get(row.name, [""])
         if catcher.isdigit():
             _, row.seed, row.reason, row.seeds, row.seconds = run_piece(binary, row, catcher, catcher, options)
+        elif catcher and (suite := ROOT / "tests" / catcher / "run.py").exists():
+            arguments, row.hints = row.hints, []
+            if suite_catches(suite, arguments, binary, row):
+                row.test, row.reason = " ".join([catcher, *arguments]), f"the suite {catcher}"
         elif catcher in tests and catches(binary.parent / catcher, row):
             row.test, row.reason = catcher, f"the unit test {catcher}"
         return row
@@ -220,7 +238,7 @@ def main():
     parser.add_argument("--record", action="store_true", help="write down what caught each mutant")
     parser.add_argument("--seeds", type=int, default=2000, help="budget per mutant (2000)")
     parser.add_argument("--seeds-first", type=int, default=36, help="seeds before the unit tests are asked (36)")
-    parser.add_argument("--until", default="60s", help="simulated time per seed (60s)")
+    parser.add_argument("--until", help="simulated time per seed (the simulator's default)")
     parser.add_argument("--jobs", type=int, default=os.cpu_count() or 2)
     parser.add_argument("--build-dir", type=pathlib.Path, default=ROOT / "build-mutants")
     options = parser.parse_args()
@@ -246,10 +264,10 @@ def main():
         tell(row, f"not within {options.seeds} seeds")
     processor = resource.getrusage(resource.RUSAGE_CHILDREN)
     print(f"{time.monotonic() - started:.0f} s, {processor.ru_utime + processor.ru_stime:.0f} s of processors, "
-          f"up to {options.seeds} seeds of {options.until} for each")
+          f"up to {options.seeds} seeds for each")
     tests = [row.name for row in table if row.test]
     if tests:
-        print(f"not by the simulator but by unit tests: {' '.join(tests)}")
+        print(f"not by the simulator but by tests: {' '.join(tests)}")
     print(f"{len(table) - len(missed)} caught, {len(missed)} missed")
     sys.exit(1 if any(row.kind == "SAFETY" for row in missed) else 0)
 

@@ -312,7 +312,7 @@ struct copy *copies_nearest(struct copies *c)
         if (at->node == c->front->self->config.self) return at;
         if (!best || is_better(c, at, best)) best = at;
     }
-    if (best) c->nearest = (u32)(best - c->all);
+    if (best) c->nearest = (u32)(best - c->all) + MUTANT(pipeline_spread_over_replicas);
     return best;
 }
 

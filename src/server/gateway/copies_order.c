@@ -46,7 +46,8 @@ static void execute_ready(struct gateway_order *o)
         struct call *k = CONTAINER_OF(list_first(&o->queues->queued), struct call, queue_link);
         if (k->stage != CALL_READY) return;
         node_id replica = replica_of(k);
-        bool is_same = replica && replica == o->executes_at;
+        bool is_same = (replica && replica == o->executes_at) ||
+                       MUTANT(pipeline_spread_over_replicas);
         if (o->queues->executing && !is_same) return;
         if (!is_same) batches_send(k->copies); /* the deltas of earlier writes go ahead of it */
         if (!is_same && o->queues->executed) repeat_comparisons(o->queues);

@@ -1,6 +1,7 @@
 /* The replicas of this node that are being resynced, and the counters of its eventual replicas. */
 #include "server/node/resync.h"
 
+#include "base/mutant.h"
 #include "ledger/ledger.h"
 #include "part/status.h"
 #include "registers/registers.h"
@@ -15,7 +16,8 @@ bool resync_lacks_rows(struct part *part)
     const struct machine *m = part_machine(part);
 
     if (registers_machine_stats(m, &registers) && registers.lacks) return true;
-    return part_is_damaged(part) || (ring_machine_stats(m, &ring) && ring_machine_lacks(m));
+    if (part_is_damaged(part)) return true;
+    return ring_machine_stats(m, &ring) && ring_machine_lacks(m) && !MUTANT(ready_while_refilling);
 }
 
 u64 resync_ledger_executed(struct part *part)
