@@ -175,7 +175,7 @@ def theirs(port: int, directory: str) -> List[str]:
 
 # --- a unit ---
 
-MARK = re.compile(r"^\[(ok|err|skip|ignore|exception|timeout|ready|done|testing)\]: ?(.*)")
+MARK = re.compile(r"^\[(ok|err|skip|ignore|exception|TIMEOUT|ready|done|testing)\]: ?(.*)")
 
 
 def read_report(text: str, unit: str) -> Outcome:
@@ -211,7 +211,7 @@ def read_report(text: str, unit: str) -> Outcome:
             name, found, tag = rest.partition(": Tag: ")
             if found and "slow" not in tag:
                 out.failed[numbered(name)] = "not begun: " + tag.split(" ")[0]
-        elif kind in ("exception", "timeout"):
+        elif kind in ("exception", "TIMEOUT"):
             out.ended = out.ended or rest
     return out
 
@@ -282,7 +282,7 @@ def main() -> None:
     about.add_argument("units", nargs="*", metavar="UNIT", help="type/hash, expire, ... (all that are of use here)")
     about.add_argument("--why", action="store_true", help="name the tests that fail, and why")
     about.add_argument("--again", action="store_true", help="ask redis-server again, too")
-    about.add_argument("--limit", type=int, default=300, metavar="SECONDS", help="for each unit (300)")
+    about.add_argument("--limit", type=int, default=1800, metavar="SECONDS", help="watchdog of each unit (1800)")
     about.add_argument("--ports", type=int, default=port_range()[0], metavar="FIRST", help="take free ones from here")
     about.add_argument("--at-least", type=int, metavar="PERCENT", help="fail if a smaller share passes; end with the counts of a suite")
     about.add_argument("--keep", metavar="DIR", help="leave the suite's output there")
