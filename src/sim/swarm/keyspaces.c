@@ -80,6 +80,9 @@ static void create(struct churn *c, enum feature kind)
     add_settings(p, &cmd, settings_of_kind[kind]);
     if (FEATURE_BIT(kind) & KINDS_EVENTUAL)
         add_settings(p, &cmd, faults_lose_disks(c->world) ? "write=2|3" : "write=1|2|3");
+    for (u32 i = 0; i < cmd.row_count; i++)
+        world_say(c->world, NULL, "%s: %.*s=%.*s", name, STR_ARG(cmd.rows[i].name),
+                  STR_ARG(cmd.rows[i].value));
     churn_ask(c, &cmd, name, kind);
 }
 
