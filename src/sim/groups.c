@@ -10,6 +10,7 @@
 #include "sim/disk.h"
 #include "sim/reactors.h"
 #include "sim/steps.h"
+#include "sim/swarm/invariants.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -182,6 +183,7 @@ static void on_apply(void *context, u64 index, u64 term, str entry, str reply)
     u32 op = entry_op_of(entry);
     g->reshaped |= op >= ENTRY_SPLIT && op <= ENTRY_MERGE_CANCEL;
     levels_entry(g->world, entry);
+    invariants_on_apply(g->world, g->part, s->part);
     if (op == ENTRY_FREEZE) g->is_frozen = true;
     if (op == ENTRY_UNFREEZE) g->is_frozen = false;
     if (s->applied && index <= s->applied) group_say(s, "applies index %llu again", (unsigned long long)index);

@@ -7,7 +7,7 @@
 #include "sim/heap.h"
 #include "sim/options.h"
 
-#define WORLD_HOSTS_MAX 40
+#define WORLD_HOSTS_MAX 44
 #define WORLD_NODES_MAX 15
 #define WORLD_VOTERS_MAX 7 /* of a group: more nodes need a cluster */
 #define WORLD_VIOLATIONS_MAX 8

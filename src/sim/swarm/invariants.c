@@ -1,7 +1,9 @@
 #include "sim/swarm/invariants.h"
 
 #include "kv/kv.h"
+#include "kv/prepared.h"
 #include "kv/redis/machine.h"
+#include "kv/view.h"
 #include "part/status.h"
 #include "server/node/node_state.h"
 #include "sim/host.h"
@@ -28,6 +30,33 @@ static void check(struct world *w, void *context, u64 arg)
             check_history_order(w, h, parts_at(node_parts(h->node), k));
     }
     world_at(w, w->now + CHECK_EVERY, EVENT_MEMBERS, 0, check, context, arg);
+}
+
+static u64 version_of(struct kv *kv, const struct kv_lock *lock)
+{
+    struct kv_row row;
+    struct view v;
+
+    view_begin_read(&v, kv, 0, 0);
+    u64 version = view_find_any(&v, lock->db, lock->key, &row) ? row.head.mod_ver : 0;
+    view_end(&v);
+    return version;
+}
+
+/* No entry changes a key that a transaction has locked, not even to remove what has expired. */
+void invariants_on_apply(struct world *w, u64 id, struct part *replica)
+{
+    struct kv *kv = w->swarm && !w->options->upgrade ? kv_machine_kv(part_machine(replica)) : NULL;
+
+    if (!kv || !kv_txns_hold(kv_txns(kv))) return;
+    LIST_EACH(l, &kv_txns(kv)->prepared)
+    {
+        const struct kv_prepared *p = CONTAINER_OF(l, struct kv_prepared, link);
+        for (u32 i = 0; i < p->lock_count; i++)
+            if (version_of(kv, &p->locks[i]) > p->ver)
+                world_violation(w, "partition %llu: %.*s has changed under a transaction's lock",
+                                (unsigned long long)id, STR_ARG(p->locks[i].key));
+    }
 }
 
 void invariants_start(struct world *w) { check(w, NULL, 0); }

@@ -1,6 +1,9 @@
-/* Invariants that a swarm checks inside the nodes, a few times in each simulated second. */
+/* Invariants that a swarm checks inside the nodes. */
 #pragma once
 
 #include "sim/world.h"
 
+struct part;
+
 void invariants_start(struct world *w);
+void invariants_on_apply(struct world *w, u64 id, struct part *replica); /* after each entry */

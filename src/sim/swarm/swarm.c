@@ -6,7 +6,8 @@
 #include "sim/client.h"
 #include "sim/workload/table.h"
 
-enum { CLIENTS_PER_WORKLOAD = 2, WORKLOADS_MAX = 12 };
+/* Random commands seldom meet on one key, so batches has more clients. */
+enum { CLIENTS_PER_WORKLOAD = 2, CLIENTS_OF_BATCHES = 6, WORKLOADS_MAX = 12 };
 
 static u32 any_of(struct prng *p, feature_set set)
 {
@@ -120,7 +121,9 @@ void swarm_make_clients(struct world *w)
 
     for (u32 row = 0; workload_at(row); row++) {
         if (!has_workload(w->swarm->drawn, workload_at(row))) continue;
-        for (u32 i = 0; i < CLIENTS_PER_WORKLOAD; i++) {
+        u32 count = workload_at(row) == &workload_batches ? CLIENTS_OF_BATCHES
+                                                          : CLIENTS_PER_WORKLOAD;
+        for (u32 i = 0; i < count; i++) {
             struct client *c = client_new(w, w->client_count + 1, workload_at(row), think);
             c->needs = workload_needs(row);
             w->clients[w->client_count++] = c;
