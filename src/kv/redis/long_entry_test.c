@@ -81,11 +81,12 @@ static const char *const loop =
 
 TEST(long_entry, goes_on_at_whichever_step_of_a_script_its_first_turn_ends)
 {
-    for (u64 turn = TURN; turn < TURN + 20; turn++) {
+    for (u64 turn = 3 * TURN; turn < 4 * TURN; turn++) {
         struct kv_fixture f;
         begin(&f, turn);
         f.apply_ver = ENTRY_APPLY_VER_2;
-        add(&f, "EVAL \"for i = 1, 100 do redis.call('incr', 'n') end return 1\" 0");
+        add(&f, "EVAL \"local v = string.rep('x', 20000) "
+                "for i = 1, 20 do redis.call('set', 'k', v) end return 1\" 0");
         CHECK(run_all(&f, ENTRY_COMMAND) > 0);
         CHECK_STR(buf_str(&f.out), ":1\r\n");
         fixture_done(&f);

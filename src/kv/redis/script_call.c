@@ -395,6 +395,7 @@ bool kv_script_run(struct kv_call *c, const struct kv_script *which)
         return false;
     }
     enum script_end end = script_run(engine, &s, &host, &c->w);
+    bool is_spent_by_call = end == SCRIPT_STOPPED && v->steps > v->steps_max && !v->old_rules;
     v->steps = h.before + script_steps(engine) / STEPS_PER_STEP;
     /* One of its commands met a limit, and the script did not catch the error. Or its own reply is
      * the one upon which a gateway runs it again. */
@@ -421,7 +422,6 @@ bool kv_script_run(struct kv_call *c, const struct kv_script *which)
         reply_locked(c, v->settles != settles);
         return true;
     }
-    bool is_spent_by_call = end == SCRIPT_STOPPED && v->steps > v->steps_max && !v->old_rules;
     v->is_long |= v->is_short && (end == SCRIPT_OUT_OF_STEPS || is_spent_by_call);
     if (v->is_long || v->is_over) return false;
     reply_end(c, end, v->settles != settles);
