@@ -28,6 +28,11 @@ def mixes_sketch_and_string(call: Call) -> bool:
 
 
 KNOWN = [
+    Known("in a read-only script, a command about a whole database fails by itself",
+          lambda c: c.is_partitioned or is_crdt(c),
+          lambda call: any(each.name.endswith("_ro") and scripts_whole_database(each)
+                           for each in call.walk()),
+          (script("eval_ro", SCRIPTS[1], (), Call("keys", ("KEYS", "*"))),)),
     Known("in a MULTI, SCRIPT SHOW asks only one partition",
           lambda c: c.is_partitioned and c.kind == "linearizable",
           lambda call: any(inner.name == "script|show" for inner in call.inner),

@@ -51,7 +51,6 @@ CONDITIONS = {
         lambda call: "{" in "".join(call.keys[:1]) and may_span_partitions(call),
     "with several partitions, if a script calls a command about a whole database":
         scripts_whole_database,
-    "if a script calls a command about a whole database": scripts_whole_database,
     "if it reads an undeclared key":
         lambda call: (call.all_keys() > set(call.keys)
                       or any(inner.name == "sort_ro" for inner in call.inner)),

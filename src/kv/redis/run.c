@@ -247,8 +247,9 @@ static void run_all_or_none(struct kv_call *c, struct reader *r, u32 count, bool
 /* Reads are of use one by one, but a script that needs other keys runs again with all of them. */
 static bool stops_reads(str reply)
 {
-    return kv_reply_is_error(reply, KV_SCRIPT_NOT_LOCAL) ||
-           kv_script_need_of(reply) == KV_NEEDS_LOCKED_KEY;
+    enum kv_script_need need = kv_script_need_of(reply);
+
+    return need == KV_NEEDS_OTHER_KEYS || need == KV_NEEDS_LOCKED_KEY;
 }
 
 err kv_run_exec(struct kv_call *c, str body)

@@ -150,12 +150,13 @@ static bool has_key_elsewhere(const struct kv_call *c, const struct redis_comman
     return !is_ours(c, cmd);
 }
 
-/* False: the script ends and is undone, and no pcall catches that. */
+/* False: the script ends and is undone, and no pcall catches that. A read-only script has
+ * nothing to undo, so there an unavailable command fails by itself. */
 static bool is_within_reach(struct host *h, const struct kv_call *c,
                             const struct redis_command *cmd)
 {
     h->left_partition = has_key_elsewhere(c, cmd);
-    if (!h->left_partition && !is_ours(c, cmd)) h->unavailable = cmd;
+    if (!h->left_partition && !h->read_only && !is_ours(c, cmd)) h->unavailable = cmd;
     return !h->left_partition && !h->unavailable;
 }
 
