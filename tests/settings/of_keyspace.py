@@ -66,8 +66,9 @@ def a_larger_value_is_refused(rig: Rig) -> None:
     rig.connect(rig.keyspace()).must("SET", "key", KIB + "x")
     client = rig.connect(rig.keyspace("value-bytes-max=1024"))
     client.must("SET", "key", KIB)
-    reply = client.call("SET", "key", KIB + "x")
-    expect(error_name(reply) == "TOOBIG", f"a value of 1025 bytes answers {reply!r}")
+    for prefix in ((), ("Q.EXPLAIN",)):
+        reply = client.call(*prefix, "SET", "key", KIB + "x")
+        expect(error_name(reply) == "TOOBIG", f"a value of 1025 bytes answers {reply!r}")
 
 
 def write_400_kib(client: Client) -> set[str | None]:

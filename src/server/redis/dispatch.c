@@ -152,10 +152,32 @@ static void say_too_new(const struct call *call, const struct redis_command *cmd
                     cmd->name, command_level(cmd));
 }
 
+enum { ERROR_TEXT_BYTES = 256 };
+
+/* The keyspace's value-bytes-max is about what a write stores, not about the text of a script. */
+static bool has_long_value(struct client *c, const struct redis_command *cmd, const str *argv,
+                           u32 argc, char error[ERROR_TEXT_BYTES])
+{
+    u64 bytes_max = routes_value_bytes_max(c->door->routes, c->keyspace);
+
+    if (LIKELY(!bytes_max) || !(cmd->flags & CMD_WRITE) || !command_has_keys(cmd)) return false;
+    for (u32 i = cmd->flags & CMD_AS_SCRIPT ? 2 : 1; i < argc; i++) {
+        if (argv[i].len <= bytes_max) continue;
+        snprintf(error, ERROR_TEXT_BYTES,
+                 "TOOBIG limit=client.value-bytes value of %zu bytes is over the limit of %llu "
+                 "(value-bytes-max of the keyspace); nothing was done, store it in parts",
+                 argv[i].len, (unsigned long long)bytes_max);
+        c->door->stats.too_big++;
+        return true;
+    }
+    return false;
+}
+
 const struct redis_command *redis_inner_command(struct call *call, u32 from)
 {
     const str *argv = call->argv + from;
     const struct redis_command *cmd = command_of(&kv_commands, argv, call->argc - from);
+    char error[ERROR_TEXT_BYTES];
 
     if (!cmd)
         resp_errorf(&call->w, "ERR %s is of commands on keys only, not '%.*s'", call->command->name,
@@ -164,6 +186,8 @@ const struct redis_command *redis_inner_command(struct call *call, u32 from)
         resp_errorf(&call->w, "ERR wrong number of arguments for '%s' command", cmd->name);
     else if (is_too_new(call, cmd))
         say_too_new(call, cmd, &call->w);
+    else if (has_long_value(call->client, cmd, argv, call->argc - from, error))
+        resp_error(&call->w, error);
     else if (redis_rights_allow(call, cmd, argv, call->argc - from, &call->w) &&
              redis_fence_lets(call, cmd, argv,
                               redis_is_fenced(call->command, call->argc) ? call->argv[1] : STR(""),
@@ -226,26 +250,6 @@ static bool may_run(struct call *call)
     return may;
 }
 
-/* The keyspace's value-bytes-max is about what a write stores, not about the text of a script. */
-static bool fits_keyspace(struct call *call, u64 bytes_max)
-{
-    const struct redis_command *cmd = call->command;
-    bool stores = cmd->flags & CMD_WRITE && (command_has_keys(cmd) || cmd->serve);
-    char text[256];
-
-    if (!stores && cmd->run != cmd_fence) return true;
-    for (u32 i = cmd->flags & CMD_AS_SCRIPT ? 2 : 1; i < call->argc; i++) {
-        if (call->argv[i].len <= bytes_max) continue;
-        snprintf(text, sizeof text,
-                 "TOOBIG limit=client.value-bytes value of %zu bytes is over the limit of %llu "
-                 "(value-bytes-max of the keyspace); nothing was done, store it in parts",
-                 call->argv[i].len, (unsigned long long)bytes_max);
-        call->door->stats.too_big++;
-        return refuse_with(call, text);
-    }
-    return true;
-}
-
 /* Existence, subcommand, arity, permission. The subcommand takes its container's place in the call.
  * False: the error is replied. */
 static bool check_call(struct call *call)
@@ -275,8 +279,10 @@ static bool check_call(struct call *call)
         return refuse_listener(call);
     if (call->command->flags & CMD_NO_MULTI && redis_transaction_is_open(call->client))
         return refuse_with(call, "ERR Command not allowed inside a transaction");
-    u64 bytes_max = routes_value_bytes_max(call->door->routes, call->client->keyspace);
-    return LIKELY(!bytes_max) || fits_keyspace(call, bytes_max);
+    char error[ERROR_TEXT_BYTES];
+    if (UNLIKELY(has_long_value(call->client, call->command, call->argv, call->argc, error)))
+        return refuse_with(call, error);
+    return true;
 }
 
 void redis_reply_bad_subcommand(struct call *call, const char *container)
