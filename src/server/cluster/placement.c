@@ -44,6 +44,16 @@ static bool names_old_disk(const struct cluster *c)
     return !n || !mem_equal(n->incarnation.bytes, c->self->identity.incarnation, 16);
 }
 
+/* Below level 3 the map did not note which replicas a founder lost with a disk. It had only this
+ * one if its row is as the cluster was founded. */
+static bool may_have_new_disk(const struct cluster *c)
+{
+    enum { FOUNDING_EPOCH = 1 };
+
+    return names_old_disk(c) ||
+           core_node(map_newest(c->map), c->self->config.self)->changed > FOUNDING_EPOCH;
+}
+
 static const struct core_member *member_here(const struct cluster *c, const struct core_part *p)
 {
     node_id self = c->self->config.self;
@@ -167,9 +177,7 @@ void placement_note_replica(struct cluster *c, const struct core_part *p,
         raft_config_encode(&founders, &encoded);
         row.founders = buf_str(&encoded);
     }
-    /* Below level 3 the map does not say whether this replica of a founder ran on an earlier disk. */
-    row.started = !row.founders.len && !has_incarnation(m) &&
-                  core_cluster(map_newest(c->map))->version < 3;
+    row.started = !row.founders.len && !has_incarnation(m) && may_have_new_disk(c);
     replicas_add(c->replicas, &row);
     buf_done(&encoded);
     c->placement.has_noted = true;

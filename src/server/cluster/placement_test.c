@@ -264,7 +264,7 @@ TEST(placement, an_upper_half_of_the_default_keyspace_waits_for_its_split)
     CHECK(!started(child));
     is_before_its_split = false; /* and no replica here would make one */
     later(c);
-    CHECK(started(child));
+    CHECK(started(child) && !started(child)->started);
     lone_close();
 }
 
@@ -300,6 +300,7 @@ TEST(placement, a_founders_new_disk_does_not_vote_in_an_upper_half)
 
     c = lone_open();
     child = split_and_replace_disk(c, 2);
+    ((struct core_cluster *)(uintptr_t)core_cluster(lone_map.core))->version = 3;
     later(c);
     CHECK(started(child)->started); /* so its empty log counts as lost */
     lone_close();
