@@ -48,10 +48,9 @@ void loader_words(struct buf *out, const str *words, u32 count)
 
 void loader_enter_keyspace(struct loader *l, u64 number)
 {
-    char text[24];
+    char text[24] = "default"; /* SELECT 0 would stay in the user's home keyspace */
 
-    if (!number) return;
-    snprintf(text, sizeof text, "%lu", number);
+    if (number) snprintf(text, sizeof text, "%lu", number);
     loader_words(&l->enter, (str[]){STR("SELECT"), str_of(text)}, 2);
     l->enter_count++;
 }
