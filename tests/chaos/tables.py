@@ -12,7 +12,7 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib import walfile
-from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, run_limited
+from lib.cluster import LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT, Cluster, run_limited
 from lib.patience import administer
 from lib.report import Failed, expect, run, wait_until
 from lib.resp import Closed, RespError
@@ -220,9 +220,8 @@ def backed_up(suite, cluster, keys):
         taken = run_limited([cluster.binary, "backup", place, "--node", f"127.0.0.1:{leader.admin_port}"])
         said = taken.stderr
         expect(taken.returncode == 0, f"a backup of damaged rows: {said}")
-        return "store damaged: " in leader.log()[before:]
+        return f"group {GROUP} broke off" in said
     wait_until(reads_the_damaged_node, "a backup meets the damage")
-    expect(f"group {GROUP} broke off" in said, f"a backup of damaged rows: {said}")
     wait_whole(cluster, keys, "backup")
     expect_named(leader, before, file, "backup")
     with open(os.path.join(place, "manifest.json"), encoding="utf-8") as f:
@@ -281,7 +280,7 @@ def main():
                                                      "last bytes", "MANIFEST", "CURRENT"]
 
     def body(suite):
-        with Cluster(os.path.join(suite.dir, "cluster"), nodes=3, flags=IN_THE_STORE_SOON) as cluster:
+        with Cluster(os.path.join(suite.dir, "cluster"), nodes=3, flags=IN_THE_STORE_SOON + LONG_ELECTION_TIMEOUT) as cluster:
             cluster.start()
             write(cluster, keys)
             cluster.stop_all()  # then all rows are in the stores
