@@ -11,6 +11,7 @@ import time
 from lib.cluster import DIE_WITH_PARENT, Cluster, run_limited
 from lib.install import install
 from lib.namespaces import Network
+from lib.patience import administer
 from lib.proxy import Proxies
 from lib.report import WATCHDOG, Failed, expect, wait_until
 from lib.resp import Closed, RespError
@@ -117,12 +118,23 @@ def check_all_is_there(node, told):
     return counted, sum(len(items) for t in told.values() for items in t["gone"].values())
 
 
+def replicate_default_everywhere(cluster):
+    """Two of three replicas may lie on the small side of a cut, and that side would take writes."""
+    def is_everywhere():
+        groups = (cluster.ask("/v1/groups") or {}).get("groups", [])
+        return any(g["keyspace"] == "default" and not g["operation"] and len(g["members"]) == len(cluster.nodes) for g in groups)
+
+    administer(cluster, "ks", "set", "default", f"replicas={len(cluster.nodes)}")
+    wait_until(is_everywhere, "the default keyspace has a replica on each node", every=0.1)
+
+
 def cut_in_two(suite, cut, count, settings, check_sides):
     cluster = Cluster(os.path.join(suite.dir, f"cut{count}"), count, flags=["--memory", "128MB"], extra_ports=count * (count - 1))
     net = cut.network.take(cluster) if cut.network else Proxies(cluster)
     many, few = cluster.nodes[:count // 2 + 1], cluster.nodes[count // 2 + 1:]
     with cluster:
         cluster.start()
+        replicate_default_everywhere(cluster)
         cluster.make_keyspace("shop", "consistency=eventual", "partitions=hash:8", *settings)
         for node in cluster.nodes:
             wait_until(lambda n=node: everything(n), f"node {node.id} serves it")
