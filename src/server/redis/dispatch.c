@@ -160,7 +160,7 @@ static bool has_long_value(struct client *c, const struct redis_command *cmd, co
 {
     u64 bytes_max = routes_value_bytes_max(c->door->routes, c->keyspace);
 
-    if (LIKELY(!bytes_max) || !(cmd->flags & CMD_WRITE) || !command_has_keys(cmd)) return false;
+    if (!bytes_max || !(cmd->flags & CMD_WRITE) || !command_has_keys(cmd)) return false;
     for (u32 i = cmd->flags & CMD_AS_SCRIPT ? 2 : 1; i < argc; i++) {
         if (argv[i].len <= bytes_max) continue;
         snprintf(error, ERROR_TEXT_BYTES,
@@ -250,6 +250,16 @@ static bool may_run(struct call *call)
     return may;
 }
 
+/* False: the refusal is replied. */
+static bool check_values(struct call *call)
+{
+    char error[ERROR_TEXT_BYTES];
+
+    if (has_long_value(call->client, call->command, call->argv, call->argc, error))
+        return refuse_with(call, error);
+    return true;
+}
+
 /* Existence, subcommand, arity, permission. The subcommand takes its container's place in the call.
  * False: the error is replied. */
 static bool check_call(struct call *call)
@@ -279,9 +289,8 @@ static bool check_call(struct call *call)
         return refuse_listener(call);
     if (call->command->flags & CMD_NO_MULTI && redis_transaction_is_open(call->client))
         return refuse_with(call, "ERR Command not allowed inside a transaction");
-    char error[ERROR_TEXT_BYTES];
-    if (UNLIKELY(has_long_value(call->client, call->command, call->argv, call->argc, error)))
-        return refuse_with(call, error);
+    if (UNLIKELY(routes_value_bytes_max(call->door->routes, call->client->keyspace)))
+        return check_values(call);
     return true;
 }
 
