@@ -3,8 +3,11 @@
 #include "cli/who.h"
 
 #include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <poll.h>
 #include <stdio.h>
+#include <sys/socket.h>
 
 enum {
     DIAL_MS = 300,
@@ -133,6 +136,8 @@ bool agent_dial(struct agent *a, struct member *m)
     if (now_ms() < m->dial_at) return false;
     m->dial_at = now_ms() + AGAIN_MS;
     if (!line_dial(&m->line, &m->place, DIAL_MS, a->problem, sizeof a->problem)) return false;
+    /* The kernel ends a connection whose peer is gone: a waiting request is sent each second. */
+    (void)setsockopt(m->line.fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &(u32){ANEW_MS}, sizeof(u32));
     u32 entered = who_enter(&out);
     put_words(&out, select, 2);
     put_words(&out, ask, 2);
@@ -236,6 +241,12 @@ static bool is_any_open(const struct agent *a)
     return false;
 }
 
+/* A member keeps no long answer, so a new connection would lose the one that is due on this one. */
+static bool is_answer_due(const struct member *m)
+{
+    return m->in.len || m->current == m->answered + 1;
+}
+
 /* To all members, again and again: it runs once. */
 const struct buf *agent_ask(struct agent *a, str request)
 {
@@ -261,7 +272,7 @@ const struct buf *agent_ask(struct agent *a, str request)
         if (now_ms() >= anew) {
             anew = now_ms() + ANEW_MS;
             for (u32 i = 0; i < a->member_count; i++)
-                if (!a->members[i].in.len) dial_again(&a->members[i]);
+                if (!is_answer_due(&a->members[i])) dial_again(&a->members[i]);
         }
         for (u32 i = 0; i < a->member_count; i++)
             if (a->members[i].line.is_open)

@@ -126,9 +126,35 @@ def many_clients(folder: str) -> None:
                 expect(told == ["OK", "QUEUED", "QUEUED", ["OK", 2], b"2"], f"a transaction: {told}")
                 client.must("SET", "long", "x" * 1_000_000)
                 told = client.pipeline([("GET", "long")] * 10)
-                expect([len(t) for t in told] == [1_000_000] * 10, "long answers")
+                expect([len(t) for t in told] == [1_000_000] * 10, f"long answers: {told[-1]!r:.200}")
                 told = name(client.call("SET", "long", "x" * 1_100_000))
                 expect(told == "ERR" and client.call("PING") == "PONG", f"a command that is too long: {told}")
+
+
+def sockets_of(pid: int) -> set[str]:
+    files = (os.path.realpath(f"/proc/{pid}/fd/{fd}") for fd in os.listdir(f"/proc/{pid}/fd"))
+    return {os.path.basename(file) for file in files if "socket:" in file}
+
+
+def slow_long_answer(folder: str) -> None:
+    """Members keep no long answer, so it arrives on the connection of its request or not at all."""
+    with Cluster(os.path.join(folder, "slow"), 4, flags=FLAGS, extra_ports=1) as cluster:
+        cluster.start()
+        with Agent(cluster, open_ledger(cluster)) as agent, Client("127.0.0.1", agent.port) as client:
+            client.must("SET", "long", "x" * 100_000)
+            for n in cluster.nodes:
+                wait_until(lambda n=n: says(n, "STRLEN", "long") == 100_000, f"node {n.id} has the value")
+            for n in cluster.nodes:
+                n.pause()
+            before = sockets_of(agent.process.pid)
+            client.send("GET", "long")
+            time.sleep(4)  # the input: after 3 s an agent replaces connections on which no answer is due
+            kept = before & sockets_of(agent.process.pid)
+            for n in cluster.nodes:
+                n.resume()
+            expect(len(kept) >= 4, f"it listens, and keeps the client and the two members that it needs: {kept} of {before}")
+            told = client.receive()
+            expect(told == b"x" * 100_000, f"the answer: {told!r:.200}")
 
 
 def clocks_were_ahead(folder: str) -> None:
@@ -406,6 +432,7 @@ CASES = [
     ("members that keep little of the past: what is not kept is named, and who lacks it takes the state over", limited_past),
     ("an agent without permission writes in vain", writers_are_named),
     ("clients of an agent get their own answers, however many they are", many_clients),
+    ("an agent waits for the long answer of slow members", slow_long_answer),
     ("all clocks were an hour ahead: ledgers and agents go on", clocks_were_ahead),
     ("nodes are restarted one by one, and clients of an agent do not notice", one_by_one),
     ("two members lose their disks one after the other: agents and proofs follow their successors", members_change),
