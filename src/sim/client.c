@@ -330,7 +330,8 @@ static bool client_program(struct host *h)
 
     if (c->link == CLIENT_DOWN) wake = c->retry_at;
     if (c->link == CLIENT_UP && c->count > 0) wake = c->calls[c->head].sent_at + REPLY_TIMEOUT;
-    if (c->link == CLIENT_UP && c->count == 0 && !c->stopping) wake = u64_max(c->next_at, now + 1);
+    if (c->link == CLIENT_UP && c->count == 0 && !c->stopping && !(c->auditing && client_is_idle(c)))
+        wake = u64_max(c->next_at, now + 1);
     env_wake_at(&h->env, wake);
     return false;
 }
