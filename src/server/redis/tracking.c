@@ -384,7 +384,9 @@ void redis_tracking_turn(struct redis_door *d)
     if (LIKELY(!t->client_count)) {
         bool idle = !list_is_empty(&t->keeper.sessions) &&
                     (d->stopping || d->self->now >= t->idle_since + IDLE_MAX);
-        if (idle) keeper_leave(&t->keeper);
+        if (!idle) return;
+        keeper_leave(&t->keeper);
+        t->idle_since = d->self->now; /* a session stays in the list until its leader is found */
         return;
     }
     redis_tracking_look(d);

@@ -229,7 +229,22 @@ TEST(tracking, reads_of_an_eventual_keyspace_are_refused_while_it_is_on)
     fixture_free(f);
 }
 
-TEST_MAIN(RUN(tracking, who_has_read_a_key_is_told_once_when_it_changes),
+TEST(tracking, a_session_that_cannot_end_yet_does_not_keep_the_node_busy)
+{
+    struct fixture *f = fixture_open();
+    struct list session;
+
+    list_init(&session);
+    list_push(&f->door->tracking.keeper.sessions, &session);
+    f->self.now += 3600 * NANOS_SEC;
+    fixture_turn(f);
+    CHECK(redis_tracking_deadline(f->door) > f->self.now);
+    list_remove(&session);
+    fixture_free(f);
+}
+
+TEST_MAIN(RUN(tracking, a_session_that_cannot_end_yet_does_not_keep_the_node_busy),
+          RUN(tracking, who_has_read_a_key_is_told_once_when_it_changes),
           RUN(tracking, a_client_hears_of_its_own_write_behind_the_reply),
           RUN(tracking, a_key_that_changed_while_its_value_was_on_the_way_is_void_behind_it),
           RUN(tracking, what_is_told_of_a_prefix_comes_again_behind_values_that_may_be_older),
