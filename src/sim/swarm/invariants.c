@@ -7,8 +7,10 @@
 #include "part/status.h"
 #include "server/node/node_state.h"
 #include "sim/host.h"
+#include "sim/swarm/swarm.h"
 
 #define CHECK_EVERY (200 * NANOS_MS)
+#define TURNS_MAX   30000 /* between two checks; a busy loop takes a turn every microsecond */
 
 /* The versions of each key are recorded in the order of their timestamps. Level 2 breaks this. */
 static void check_history_order(struct world *w, const struct host *h, struct partition *p)
@@ -21,10 +23,22 @@ static void check_history_order(struct world *w, const struct host *h, struct pa
                         (unsigned long long)p->id);
 }
 
+/* A deadline that has passed, and that no turn moves on, keeps a real processor fully busy. */
+static void check_no_busy_loop(struct world *w, const struct host *h)
+{
+    u64 *last = &w->swarm->turns_seen[h->id - 1];
+
+    if (h->turn_number - *last > TURNS_MAX)
+        world_violation(w, "n%u is in a busy loop: %llu turns in 200 ms", h->id,
+                        (unsigned long long)(h->turn_number - *last));
+    *last = h->turn_number;
+}
+
 static void check(struct world *w, void *context, u64 arg)
 {
     for (u32 i = 0; i < w->nodes; i++) {
         const struct host *h = w->hosts[i];
+        check_no_busy_loop(w, h);
         if (!h->up || !h->node || node_is_joining(h->node)) continue;
         for (u32 k = 0; k < parts_count(node_parts(h->node)); k++)
             check_history_order(w, h, parts_at(node_parts(h->node), k));
