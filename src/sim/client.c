@@ -118,6 +118,8 @@ enum history_outcome client_outcome(struct client *c, const struct reply *r)
     for (size_t i = 0; i < ARRAY_LEN(refusals); i++)
         if (reply_is_error(r, refusals[i])) return HISTORY_FAILED;
     if (str_equal(r->text, STR("ERR max number of clients reached"))) return HISTORY_FAILED; /* of connections that a cut has kept open */
+    /* A node that is cut off, or has just restarted, may not know that the level was raised. */
+    if (c->host->world->options->upgrade && memmem(r->text.at, r->text.len, "needs level", 11)) return HISTORY_FAILED;
     world_violation(c->host->world, "client %u (%s) got an error that nothing explains: -%.*s", c->number,
                     c->workload->name, STR_ARG(r->text));
     return HISTORY_UNKNOWN;
