@@ -8,6 +8,8 @@
 
 /* Random commands seldom meet on one key, so batches has more clients. */
 enum { CLIENTS_PER_WORKLOAD = 2, CLIENTS_OF_BATCHES = 6, WORKLOADS_MAX = 12 };
+/* One long script takes the real time of hundreds of commands, so those clients pause longer. */
+enum { SCRIPTS_THINK_FACTOR = 8 };
 
 static u32 any_of(struct prng *p, feature_set set)
 {
@@ -123,8 +125,9 @@ void swarm_make_clients(struct world *w)
         if (!has_workload(w->swarm->drawn, workload_at(row))) continue;
         u32 count = workload_at(row) == &workload_batches ? CLIENTS_OF_BATCHES
                                                           : CLIENTS_PER_WORKLOAD;
+        nanos pause = workload_at(row) == &workload_scripts ? SCRIPTS_THINK_FACTOR * think : think;
         for (u32 i = 0; i < count; i++) {
-            struct client *c = client_new(w, w->client_count + 1, workload_at(row), think);
+            struct client *c = client_new(w, w->client_count + 1, workload_at(row), pause);
             c->needs = workload_needs(row);
             w->clients[w->client_count++] = c;
         }
