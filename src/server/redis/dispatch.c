@@ -152,32 +152,11 @@ static void say_too_new(const struct call *call, const struct redis_command *cmd
                     cmd->name, command_level(cmd));
 }
 
-enum { ERROR_TEXT_BYTES = 256 };
-
-/* The keyspace's value-bytes-max is about what a write stores, not about the text of a script. */
-static bool has_long_value(struct client *c, const struct redis_command *cmd, const str *argv,
-                           u32 argc, char error[ERROR_TEXT_BYTES])
-{
-    u64 bytes_max = routes_value_bytes_max(c->door->routes, c->keyspace);
-
-    if (!bytes_max || !(cmd->flags & CMD_WRITE) || !command_has_keys(cmd)) return false;
-    for (u32 i = cmd->flags & CMD_AS_SCRIPT ? 2 : 1; i < argc; i++) {
-        if (argv[i].len <= bytes_max) continue;
-        snprintf(error, ERROR_TEXT_BYTES,
-                 "TOOBIG limit=client.value-bytes value of %zu bytes is over the limit of %llu "
-                 "(value-bytes-max of the keyspace); nothing was done, store it in parts",
-                 argv[i].len, (unsigned long long)bytes_max);
-        c->door->stats.too_big++;
-        return true;
-    }
-    return false;
-}
-
 const struct redis_command *redis_inner_command(struct call *call, u32 from)
 {
     const str *argv = call->argv + from;
     const struct redis_command *cmd = command_of(&kv_commands, argv, call->argc - from);
-    char error[ERROR_TEXT_BYTES];
+    char error[OVERSIZE_ERROR_BYTES];
 
     if (!cmd)
         resp_errorf(&call->w, "ERR %s is of commands on keys only, not '%.*s'", call->command->name,
@@ -186,7 +165,7 @@ const struct redis_command *redis_inner_command(struct call *call, u32 from)
         resp_errorf(&call->w, "ERR wrong number of arguments for '%s' command", cmd->name);
     else if (is_too_new(call, cmd))
         say_too_new(call, cmd, &call->w);
-    else if (has_long_value(call->client, cmd, argv, call->argc - from, error))
+    else if (redis_oversize_value(call->client, cmd, argv, call->argc - from, error))
         resp_error(&call->w, error);
     else if (redis_rights_allow(call, cmd, argv, call->argc - from, &call->w) &&
              redis_fence_lets(call, cmd, argv,
@@ -253,9 +232,9 @@ static bool may_run(struct call *call)
 /* False: the refusal is replied. */
 static bool check_values(struct call *call)
 {
-    char error[ERROR_TEXT_BYTES];
+    char error[OVERSIZE_ERROR_BYTES];
 
-    if (has_long_value(call->client, call->command, call->argv, call->argc, error))
+    if (redis_oversize_value(call->client, call->command, call->argv, call->argc, error))
         return refuse_with(call, error);
     return true;
 }

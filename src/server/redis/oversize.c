@@ -5,6 +5,8 @@
 #include "server/redis/commands/transaction.h"
 #include "server/redis/door_state.h"
 
+#include <stdio.h>
+
 #define REDIS_BULK_MAX (512 * MIB)
 
 /* The length in a whole `$<digits>\r\n` at the start of input; *bytes is the line's. */
@@ -109,4 +111,23 @@ bool redis_oversize_skip(struct client *c)
         c->skip.bytes = (u64)length + 2;
     }
     return in->len < before;
+}
+
+/* The keyspace's value-bytes-max is about what a write stores, not about the text of a script. */
+bool redis_oversize_value(struct client *c, const struct redis_command *cmd, const str *argv,
+                          u32 argc, char error[OVERSIZE_ERROR_BYTES])
+{
+    u64 bytes_max = routes_value_bytes_max(c->door->routes, c->keyspace);
+
+    if (!bytes_max || !(cmd->flags & CMD_WRITE) || !command_has_keys(cmd)) return false;
+    for (u32 i = cmd->flags & CMD_AS_SCRIPT ? 2 : 1; i < argc; i++) {
+        if (argv[i].len <= bytes_max) continue;
+        snprintf(error, OVERSIZE_ERROR_BYTES,
+                 "TOOBIG limit=client.value-bytes value of %zu bytes is over the limit of %llu "
+                 "(value-bytes-max of the keyspace); nothing was done, store it in parts",
+                 argv[i].len, (unsigned long long)bytes_max);
+        c->door->stats.too_big++;
+        return true;
+    }
+    return false;
 }

@@ -2,9 +2,10 @@
  * come, so the connection and what is pipelined behind it go on. */
 #pragma once
 
-#include "base/types.h"
+#include "base/str.h"
 
 struct client;
+struct redis_command;
 
 struct skip { /* the rest of a refused request */
     bool on;
@@ -20,3 +21,9 @@ bool redis_oversize_begin(struct client *c);
 bool redis_oversize_give_up(struct client *c);
 /* Drop the next input of the request being skipped. false: the rest has not come yet. */
 bool redis_oversize_skip(struct client *c);
+
+enum { OVERSIZE_ERROR_BYTES = 256 };
+
+/* true: an argument is over the keyspace's value-bytes-max, and `error` has the refusal. */
+bool redis_oversize_value(struct client *c, const struct redis_command *cmd, const str *argv,
+                          u32 argc, char error[OVERSIZE_ERROR_BYTES]);
