@@ -360,6 +360,8 @@ const struct core_keyspace *const *core_keyspaces(const struct core *c, u32 *cou
 const struct core_part *const *core_parts(const struct core *c, u32 *count);
 
 bool core_is_ring(const struct core *c, const struct core_part *p); /* its replicas have a log each */
+u32 core_part_leader_node(const struct core_part *p);    /* 0: the map knows no leader */
+bool core_member_has_incarnation(const struct core_member *m); /* false: a founder, on whichever disk */
 static inline bool core_is_of_rings(const struct core_keyspace *k)
 {
     u64 c = k->settings[CORE_CONSISTENCY];

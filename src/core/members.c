@@ -16,14 +16,27 @@ struct core_member *core_part_member_on(const struct core_part *p, u32 node)
     return NULL;
 }
 
+u32 core_part_leader_node(const struct core_part *p)
+{
+    for (u32 i = 0; i < p->member_count; i++)
+        if (p->members[i].replica == p->leader) return p->members[i].node;
+    return 0;
+}
+
+bool core_member_has_incarnation(const struct core_member *m)
+{
+    static const struct core_uuid nil;
+
+    return memcmp(&m->incarnation, &nil, sizeof nil) != 0;
+}
+
 /* The disk it was on was replaced: what it promised is lost with it. */
 bool core_member_is_lost(const struct core *c, const struct core_member *m)
 {
-    static const struct core_uuid nil;
     const struct core_node *n = core_find_node(c, m->node);
 
-    return memcmp(&m->incarnation, &nil, sizeof nil) != 0 &&
-           memcmp(&m->incarnation, &n->incarnation, sizeof nil) != 0;
+    return core_member_has_incarnation(m) &&
+           memcmp(&m->incarnation, &n->incarnation, sizeof n->incarnation) != 0;
 }
 
 bool core_replica_is_lost(const struct core *c, const struct core_part *p, const struct core_member *m)
@@ -84,18 +97,17 @@ void core_seat_founders(struct core_call *call, struct core_part *p)
     core_save_part(call, p);
 }
 
-/* A founder's replica has no incarnation, and a split hands that on. Only the two groups that a node
+/* A founder's replica has no incarnation, and a split below level 3 hands that on. Only the two groups that a node
  * starts by itself are refilled on a new disk. The others would come back empty, and vote. */
 void core_bind_founder_to_disk(struct core_call *call, const struct core_node *n)
 {
-    static const struct core_uuid nil;
     const struct core_keyspace *k = core_find_keyspace(call->core, CORE_KEYSPACE_DEFAULT);
 
     for (u32 i = 0; i < k->part_count; i++) {
         struct core_part *p = k->parts[i];
         struct core_member *m = core_part_member_on(p, n->id);
         bool is_refilled = i == 0 && p->op.kind != CORE_OP_SPLIT;
-        if (!m || is_refilled || memcmp(&m->incarnation, &nil, sizeof nil) != 0) continue;
+        if (!m || is_refilled || core_member_has_incarnation(m)) continue;
         m->incarnation = n->incarnation;
         core_save_part(call, p);
     }

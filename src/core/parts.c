@@ -299,6 +299,12 @@ static void done_split(struct core_call *call, struct core_part *p)
     upper->next_replica = p->next_replica + 1; /* so that its members never look like founders: it has a past */
     upper->member_count = p->member_count;
     memcpy(upper->members, p->members, sizeof upper->members);
+    /* A founder that joins the upper half with an empty log may vote only if the map can tell
+     * that no earlier disk of its node has voted there. */
+    for (u32 i = 0; i < upper->member_count && c->cluster.version >= 3; i++) {
+        struct core_member *m = &upper->members[i];
+        if (!core_member_has_incarnation(m)) m->incarnation = core_find_node(c, m->node)->incarnation;
+    }
     upper->prefer_node = p->op.upper_prefers ? p->op.upper_prefers : p->prefer_node;
     if (upper->prefer_node == CORE_NODE_ANY) upper->prefer_node = 0;
     p->to = str_copy(p->op.key);

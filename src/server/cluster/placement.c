@@ -21,16 +21,9 @@
 #define SAVE_AGAIN NANOS_SEC        /* what found no space */
 #define LOOK_AGAIN (200 * NANOS_MS) /* at what waits for another replica here */
 
-static bool has_incarnation(const struct core_member *m)
-{
-    static const struct core_uuid nil;
-
-    return !mem_equal(m->incarnation.bytes, nil.bytes, sizeof nil.bytes);
-}
-
 static bool is_of_this_disk(const struct cluster *c, const struct core_member *m)
 {
-    return !has_incarnation(m) ||
+    return !core_member_has_incarnation(m) ||
            mem_equal(m->incarnation.bytes, c->self->identity.incarnation, 16);
 }
 
@@ -177,7 +170,7 @@ void placement_note_replica(struct cluster *c, const struct core_part *p,
         raft_config_encode(&founders, &encoded);
         row.founders = buf_str(&encoded);
     }
-    row.started = !row.founders.len && !has_incarnation(m) && may_have_new_disk(c);
+    row.started = !row.founders.len && !core_member_has_incarnation(m) && may_have_new_disk(c);
     replicas_add(c->replicas, &row);
     buf_done(&encoded);
     c->placement.has_noted = true;
@@ -234,13 +227,6 @@ static void note_op(struct cluster *c, u64 part)
     c->placement.ops[c->placement.op_count++] = part;
 }
 
-static node_id leader_of(const struct core_part *p)
-{
-    for (u32 i = 0; i < p->member_count; i++)
-        if (p->members[i].replica == p->leader) return p->members[i].node;
-    return 0;
-}
-
 /* A replica here still has these rows: it is behind its split, which will make this one of
  * itself. A founder that has not started yet reads its log from the beginning, so it may come to
  * such a split; only who is as founded itself has none before it. */
@@ -265,7 +251,7 @@ static struct partition *keep_way(struct cluster *c, const struct core_part *p)
 
     if (!h) h = parts_add_remote(c->parts, p->id);
     if (!h->gateway) h->gateway = gateway_new(c->self, c->peers, c->parts, c->map, h);
-    if (p->leader) h->leader_hint = leader_of(p);
+    if (p->leader) h->leader_hint = core_part_leader_node(p);
     return h;
 }
 
@@ -318,7 +304,8 @@ static void carry_out_part(struct cluster *c, const struct core_part *p)
         if (gone && !is_needed) placement_retire(c, h);
         if (!gone && row && core_is_ring(map_newest(c->map), p)) note_siblings(c, p, row);
     } else if (m && !h->store && !replicas_find(c->replicas, p->id)) {
-        bool may_be_lost = p->id > PART_DEFAULT && !has_incarnation(m) && names_old_disk(c);
+        bool may_be_lost = p->id > PART_DEFAULT && !core_member_has_incarnation(m) &&
+                           names_old_disk(c);
         if (may_be_lost || (!core_is_ring(map_newest(c->map), p) && comes_by_split(c, p)))
             c->placement.look_again_at = c->now + LOOK_AGAIN;
         else

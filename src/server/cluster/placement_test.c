@@ -306,6 +306,23 @@ TEST(placement, a_founders_new_disk_does_not_vote_in_an_upper_half)
     lone_close();
 }
 
+/* Two such replicas of four would otherwise leave the upper half without a quorum for ever. */
+TEST(placement, a_founders_first_disk_votes_in_an_upper_half_whose_split_it_missed)
+{
+    struct cluster *c = lone_open();
+    struct core_node_spec upgraded = lone_node(1);
+
+    upgraded.version_max = 3;
+    ((struct core_cluster *)(uintptr_t)core_cluster(lone_map.core))->version = 3;
+    LONE_DO(.op = CORE_NODE_UPDATE, .node = 1, .mask = CORE_UPDATE_VERSIONS, .nodes = {upgraded});
+    u64 child = split_default(c);
+    placement_turn(c);
+    host_what_was_started();
+    later(c);
+    CHECK(started(child) && !started(child)->started);
+    lone_close();
+}
+
 TEST(placement, a_ledger_that_is_newer_than_the_map_is_not_forgotten)
 {
     struct cluster *c = lone_open();
@@ -421,6 +438,7 @@ TEST_MAIN(RUN(placement, a_dropped_keyspace_costs_one_write_of_the_catalog),
           RUN(placement, a_list_of_members_is_kept_with_its_epoch),
           RUN(placement, a_node_tells_its_rack_where_the_map_has_another),
           RUN(placement, an_upper_half_of_the_default_keyspace_waits_for_its_split),
+          RUN(placement, a_founders_first_disk_votes_in_an_upper_half_whose_split_it_missed),
           RUN(placement, a_founders_new_disk_does_not_vote_in_an_upper_half),
           RUN(placement, a_ledger_that_is_newer_than_the_map_is_not_forgotten),
           RUN(placement, a_replica_that_was_removed_is_not_born_again),

@@ -87,20 +87,37 @@ void carry_split(struct cluster *c, const struct core_part *map, struct part *p)
  * Both groups are led from one node, so that the end of the right is known where the left is
  * asked. */
 
+static bool begin_transfer(const struct cluster *c, struct split_merge *r)
+{
+    if (r->asked == ASK_TRANSFER && c->now < r->asked_at + TRANSFER_AGAIN) return false;
+    r->asked = ASK_TRANSFER;
+    r->asked_at = c->now;
+    return true;
+}
+
+/* This node has no replica of the right, as after a disk was replaced, and none is made while the
+ * merge is under way. The node that leads the right takes the merge over. */
+static void hand_over(struct cluster *c, struct split_merge *r, const struct core_part *map,
+                      struct part *left, const struct core_part *right)
+{
+    node_id leader = core_part_leader_node(right);
+
+    if (!begin_transfer(c, r) || leader == c->self->config.self) return;
+    for (u32 i = 0; i < map->member_count; i++)
+        if (map->members[i].node == leader) part_transfer(left, map->members[i].replica);
+    touch_part(c, map->id);
+}
+
 static void fetch_leadership(struct cluster *c, struct split_merge *r,
                              const struct core_part *right)
 {
     struct frame f = {.type = FRAME_TRANSFER, .part = right->id};
-    node_id self = c->self->config.self, leader = 0;
+    node_id self = c->self->config.self, leader = core_part_leader_node(right);
     replica_id here = 0;
 
-    if (r->asked == ASK_TRANSFER && c->now < r->asked_at + TRANSFER_AGAIN) return;
-    r->asked = ASK_TRANSFER;
-    r->asked_at = c->now;
-    for (u32 i = 0; i < right->member_count; i++) {
+    if (!begin_transfer(c, r)) return;
+    for (u32 i = 0; i < right->member_count; i++)
         if (right->members[i].node == self) here = right->members[i].replica;
-        if (right->members[i].replica == right->leader) leader = right->members[i].node;
-    }
     if (!here || !leader || leader == self) return;
     struct buf *out = peers_begin(c->peers, leader, &f, true);
     if (!out) return;
@@ -154,7 +171,9 @@ void carry_merge(struct cluster *c, const struct core_part *map, struct part *le
     if (!r || !right_map) return;
     if (span_ends_at(part_span(left), (u16)(right_map->slot_last + 1), right_map->to)) {
         tell_done(c, map);
-    } else if (!h || !h->part || !raft_is_leader(part_raft(h->part))) {
+    } else if (!h || !h->part) {
+        hand_over(c, r, map, left, right_map);
+    } else if (!raft_is_leader(part_raft(h->part))) {
         fetch_leadership(c, r, right_map);
     } else if (r->gives_up) {
         give_up(c, r, map, left, h->part);

@@ -5,6 +5,7 @@
 static struct {
     bool is_frozen;
     u32 freezes, merges, cancels, unfreezes;
+    replica_id transferred_to;
     struct log_pos cancelled;
     struct part_waiter to; /* who waits for the latest */
 } parts;
@@ -21,6 +22,7 @@ struct log_pos part_frozen_at(const struct part *p)
 }
 err part_final_decode(str reply, struct log_pos *out) { return (void)reply, (void)out, OK; }
 void part_split(struct part *p, const struct part_split *s, const struct part_waiter *w) { (void)p, (void)s, (void)w; }
+void part_transfer(struct part *p, replica_id to) { (void)p, parts.transferred_to = to; }
 void part_freeze(struct part *right, u64 left, const struct part_waiter *w)
 {
     (void)right, (void)left;
@@ -203,7 +205,21 @@ TEST(reshape, a_split_beyond_the_last_id_is_given_up)
     lone_close();
 }
 
-TEST_MAIN(RUN(reshape, a_split_beyond_the_last_id_is_given_up),
+TEST(split_merge, a_leader_without_a_replica_of_the_right_hands_the_merge_over)
+{
+    struct cluster *c = merging();
+    const struct core_part *right = core_part(lone_map.core, left()->op.other);
+
+    LONE_DO(.op = CORE_PART_LEADER, .part = right->id, .term = 2, .replica = lone_replica_on(3));
+    lone.partitions[1].part = NULL;
+    turn(c, NANOS_SEC);
+    CHECK_EQ(parts.transferred_to, lone_replica_on(3));
+    CHECK_EQ(parts.freezes, 0);
+    lone_close();
+}
+
+TEST_MAIN(RUN(split_merge, a_leader_without_a_replica_of_the_right_hands_the_merge_over),
+          RUN(reshape, a_split_beyond_the_last_id_is_given_up),
           RUN(reshape, a_frozen_right_is_merged), RUN(reshape, a_right_that_does_not_come_to_its_end_is_let_go),
           RUN(reshape, a_new_leader_is_given_time_to_hear_of_all),
           RUN(reshape, a_replica_that_stays_silent_ends_the_merge),
