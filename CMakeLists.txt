@@ -106,6 +106,16 @@ set(encrypted_too store_kvs_contract_test store_rocks_crash_test store_rocks_dam
 set(optimized_tests raft_cluster_test swim_cluster_test pbft_cluster_test pbft_overload_test paxos_model_test crdt_leaf_test kv_redis_split_test
     server_door_steps_test server_part_steps_test) # tests/instructions counts these two
 
+# Each of the 340 test programs would copy the debug information of its libraries: a tenth of the time of `make test`.
+# Test programs keep it with sanitizers and with -DCMAKE_BUILD_TYPE=Debug.
+add_library(test_options INTERFACE)
+if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo" AND NOT QUORATE_SANITIZE)
+    include(CheckLinkerFlag)
+    check_linker_flag(C -fuse-ld=gold HAS_GOLD)
+    target_compile_options(test_options INTERFACE -g0)
+    target_link_options(test_options INTERFACE LINKER:--strip-debug $<$<BOOL:${HAS_GOLD}>:-fuse-ld=gold>)
+endif()
+
 # One static library per folder of src/DEPS, linked by what that folder may include. A *_test.c beside
 # a source is one cmocka program; a *_fuzz.c one harness.
 file(STRINGS src/DEPS deps_lines REGEX "^[a-z/]+:")
@@ -144,7 +154,7 @@ foreach(line IN LISTS deps_lines)
     foreach(test IN LISTS tests)
         get_filename_component(test_name ${test} NAME_WE)
         add_executable(${name}_${test_name} ${test})
-        target_link_libraries(${name}_${test_name} q_${name} PkgConfig::CMOCKA)
+        target_link_libraries(${name}_${test_name} q_${name} PkgConfig::CMOCKA test_options)
         if(NOT "${name}_${test_name}" IN_LIST optimized_tests)
             target_compile_options(${name}_${test_name} PRIVATE -O0)
         endif()
