@@ -41,8 +41,12 @@ static const char put_consumer[] =
     "if redis.call('EXISTS', k) == 0 then return 0 end "
     "redis.pcall('XGROUP', 'CREATE', k, g, '0') "
     "if #ARGV == 2 then return redis.call('XGROUP', 'CREATECONSUMER', k, g, c) end "
-    "return #redis.call('XCLAIM', k, g, c, 0, ARGV[3], 'TIME', ARGV[4], 'RETRYCOUNT', ARGV[5], "
-    "'FORCE', 'JUSTID')";
+    "local claim = {'XCLAIM', k, g, c, 0, ARGV[3], 'TIME', ARGV[4], 'RETRYCOUNT', ARGV[5], "
+    "'FORCE', 'JUSTID'} "
+    "if #redis.call(unpack(claim)) == 1 then return 1 end "
+    /* The entry was deleted while it was pending. Below level 3 the option is refused. */
+    "claim[#claim] = 'Q.DELETED' "
+    "return #redis.pcall(unpack(claim))";
 
 struct made_stream {
     struct restore_rows *to;

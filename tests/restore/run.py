@@ -44,9 +44,12 @@ def fill(keyspace: Keyspace, table: dict[str, Command], seed: int) -> dict:
         side.pipeline([call for call in calls if not any(
             each.name in ("flushall", "flushdb", "swapdb") for each in call.walk())])
         expect(len(side.read_state()) > 3, f"the stream left {keyspace.name} almost empty")
-        for database in (0, 1):  # a restore leaves out pending entries that were deleted
-            side.client.pipeline([("SELECT", database), *(
-                ("XAUTOCLAIM", key, group, "c", 10**12, 0) for key in KEYS for group in "gh")])
+        if keyspace.configuration.kind == "linearizable":  # an entry that is pending and deleted
+            for words in (("DEL", KEYS[0]), ("XADD", KEYS[0], "1-1", "f", "v"),
+                          ("XGROUP", "CREATE", KEYS[0], "g", 0),
+                          ("XREADGROUP", "GROUP", "g", "c", "STREAMS", KEYS[0], ">"),
+                          ("XDEL", KEYS[0], "1-1")):
+                side.client.must(*words)
     return describe(keyspace)
 
 

@@ -9,9 +9,10 @@ struct claim {
     struct stream_consumer to;
     bool knows_to; /* looked for when the first entry goes to it */
     bool just_id, force, changed;
-    i64 idle;     /* what was given later stays where it is */
-    i64 given_ms; /* -1: now */
-    i64 times;    /* -1: one more */
+    bool keeps_deleted; /* Q.DELETED: an entry that is gone becomes pending too, for a restore */
+    i64 idle;           /* what was given later stays where it is */
+    i64 given_ms;       /* -1: now */
+    i64 times;          /* -1: one more */
     struct stream_id last;
     size_t start;
 };
@@ -101,6 +102,8 @@ static bool get_options(struct claim *k, u32 at)
             k->force = true;
         } else if (str_is_word(word, "justid")) {
             k->just_id = true;
+        } else if (str_is_word(word, "q.deleted") && !c->view->old_rules) {
+            k->keeps_deleted = k->just_id = true;
         } else if (more && str_is_word(word, "idle")) {
             good = get_number(c, ++at, "IDLE", &k->given_ms);
             if (good && __builtin_sub_overflow(now, k->given_ms, &k->given_ms)) k->given_ms = now;
@@ -125,10 +128,11 @@ static bool claim_one(struct claim *k, struct stream_id id, u32 *count)
 {
     struct stream_pending p;
     u32 place;
-    bool there, is_pending;
+    bool there = false, is_pending;
     err e = stream_pending_find(&k->x, &k->g, id, &p, &is_pending);
 
     if (!e) e = stream_find(&k->x, id, &place, &there);
+    there = there || k->keeps_deleted;
     if (!e && !there && is_pending) e = forget(k, &p);
     if (e || !there || (!is_pending && !k->force)) return kv_ok(k->c, e);
     if (is_pending && !is_idle(k, &p)) return true;
