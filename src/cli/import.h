@@ -207,6 +207,8 @@ bool import_set_groups(struct import_feed *f, const struct import_keys *keys);
 
 /* ---- import_times.c ---- */
 
+/* Holds all deadlines again: a switch that failed has released them. */
+bool import_hold_times(struct import *m);
 /* All that end later than near_until get their own times; the others are noted in m->near. 0: all get them. */
 bool import_release_times(struct import *m, u64 near_until_ms);
 /* Likewise of those in m->near alone. */

@@ -202,6 +202,15 @@ static bool copy(struct batch *b, const struct looked *k)
     return ok;
 }
 
+/* A key that expires between the four reads of a comparison is missing from some of them. */
+static bool has_expired(const struct looked *k)
+{
+    i64 now_ms = (i64)(env_real_wall_us() / 1000);
+
+    return k->end_ms != -1 && k->end_ms <= now_ms && k->end_here_ms != -1 &&
+           k->end_here_ms <= now_ms;
+}
+
 static bool settle(struct batch *b, struct looked *k)
 {
     struct import *m = b->m;
@@ -219,6 +228,7 @@ static bool settle(struct batch *b, struct looked *k)
         c->same += k->there;
         return true;
     }
+    if (!c->copies && !c->doubtful && has_expired(k)) return true; /* a verdict: nobody renews it */
     c->other++;
     if (c->copies) {
         if (k->there && !rdb_head_type(k->type)) {

@@ -318,6 +318,7 @@ bool import_server(struct import *m)
     for (u32 i = 0; ok && m->o.dry_run && i < m->feed_count; i++)
         ok = wait_for_snapshot(&m->feeds[i]) && load(&m->feeds[i]);
     if (m->o.dry_run) return ok;
+    if (ok && m->goes_on) ok = import_hold_times(m);
     for (u32 i = 0; ok && i < m->feed_count; i++) ok = open_follow(&m->feeds[i]);
     return ok && follow_until_stopped(m);
 }

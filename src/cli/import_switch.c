@@ -194,6 +194,7 @@ static bool check_counts(struct import *m)
     if (!import_compare_more(m, &more)) return false;
     for (u32 i = 0; i < m->feed_count; i++)
         if (!import_compare_source(feed_of(m, i), &rest)) return false;
+    if (rest.other) fprintf(stderr, "%.*s", STR_ARG(buf_str(&m->told)));
     return !rest.other ||
            import_fail(m, "%lu keys are different at the end; the same command compares again",
                        rest.other);

@@ -93,6 +93,25 @@ static bool release(struct times *t, u64 near_until_ms)
     return loader_drain(&m->to) || import_fail(m, "%s", m->to.problem);
 }
 
+/* Of t->keys, except those that the keyspace had before the import. */
+static bool hold(struct times *t, u64 near_until_ms)
+{
+    struct import *m = t->m;
+    u64 at = 0;
+
+    (void)near_until_ms;
+    if (!ask_times(t)) return false;
+    m->to.take = NULL;
+    for (struct reader r = reader_of(buf_str(&t->keys)); reader_left(&r); at++) {
+        str key = reader_str(&r, reader_u32(&r));
+        i64 ms = (i64)get_u64(buf_bytes(&t->ends) + 8 * at);
+        if (ms < 0 || ms >= IMPORT_HELD_MS || import_keys_find(&m->before, t->db, key)) continue;
+        if (!set_time(m, key, ms + IMPORT_HELD_MS)) return false;
+    }
+    buf_clear(&t->keys);
+    return loader_drain(&m->to) || import_fail(m, "%s", m->to.problem);
+}
+
 /* ---- all keys ---- */
 
 /* [cursor, [key ...]] */
@@ -133,7 +152,7 @@ static bool is_at_end(const struct buf *cursor)
     return cursor->len == 1 && buf_bytes(cursor)[0] == '0';
 }
 
-bool import_release_times(struct import *m, u64 near_until_ms)
+static bool change_all(struct import *m, bool (*change)(struct times *, u64), u64 near_until_ms)
 {
     struct times t = {.m = m};
     struct buf cursor = {0};
@@ -144,14 +163,23 @@ bool import_release_times(struct import *m, u64 near_until_ms)
         buf_clear(&cursor);
         do {
             ok = import_scan(&m->to, db, &cursor, &t.keys) || import_fail(m, "%s", m->to.problem);
-            ok = ok && release(&t, near_until_ms);
+            ok = ok && change(&t, near_until_ms);
         } while (ok && !is_at_end(&cursor));
     }
-    m->near_until_ms = near_until_ms;
-    m->holds_times = near_until_ms > 0;
     buf_done(&cursor);
     buf_done(&t.keys);
     buf_done(&t.ends);
+    return ok;
+}
+
+bool import_hold_times(struct import *m) { return change_all(m, hold, 0); }
+
+bool import_release_times(struct import *m, u64 near_until_ms)
+{
+    bool ok = change_all(m, release, near_until_ms);
+
+    m->near_until_ms = near_until_ms;
+    m->holds_times = near_until_ms > 0;
     return ok;
 }
 

@@ -56,6 +56,24 @@ def moves_under_writes(directory, program="redis-server", nodes=1):
             expect(c.must("FCALL", "twice", 0, 21) == 42, "its function is there")
 
 
+def a_failed_switch_holds_deadlines_again(directory):
+    """A key that expired here would miss the write that renews it at the source."""
+    with Redis(f"{directory}/held") as source, start_quorate(f"{directory}/to-held") as cluster, \
+            source.client() as c, cluster.node(1).client() as here:
+        words = [f"redis://127.0.0.1:{source.port}", "--to", f"127.0.0.1:{cluster.node(1).redis_port}", "--dir", f"{directory}/held-state"]
+        c.must("SET", "k", "v", "EX", 10**6)
+        deadline = c.must("PEXPIRETIME", "k")
+        code, out, complaint = run_import(*words, "--switch", "--pause", 1)
+        expect(code == 1 and here.must("PEXPIRETIME", "k") == deadline, f"{code} {out} {complaint}")
+        with subprocess.Popen([*DIE_WITH_PARENT, binary(), "import", *words], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as importer:
+            try:
+                wait_until(lambda: here.must("PEXPIRETIME", "k") > deadline, "the deadline is held")
+            finally:
+                importer.terminate()
+        code, out, complaint = run_import(*words, "--switch")
+        expect(code == 0 and here.must("PEXPIRETIME", "k") == deadline, f"{code} {out} {complaint}")
+
+
 def valkey_moves_as_well(directory):
     program = os.environ.get("VALKEY_SERVER") or shutil.which("valkey-server")
     if not program:
@@ -381,6 +399,7 @@ CASES = [
     ("a Valkey moves as well", valkey_moves_as_well),
     ("an import goes on whatever is killed", goes_on_whatever_is_killed),
     ("a second snapshot leaves nothing of the first", a_second_snapshot_leaves_nothing_of_the_first),
+    ("a failed switch holds deadlines again", a_failed_switch_holds_deadlines_again),
     ("a full disk is waited for", a_full_disk_is_waited_for),
     ("a file that was exchanged is refused", a_file_that_was_exchanged_is_refused),
     ("a cluster moves with all its masters", a_cluster_moves_with_all_its_masters),
