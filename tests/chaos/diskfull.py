@@ -193,6 +193,8 @@ def started_full(suite, cluster):
     members = os.path.join(node.dir, "members")
 
     def is_noted():
+        if not os.path.exists(members):  # a founder writes it when the members first change
+            return False
         with open(members, "rb") as f:
             return str(newcomer.peer_port).encode() in f.read()
     wait_until(is_noted, "the node with the full disk notes the new member")
