@@ -161,6 +161,13 @@ static bool are_together(const struct core_part *a, const struct core_part *b)
     return true;
 }
 
+static bool has_lost_member(const struct core *c, const struct core_part *p)
+{
+    for (u32 i = 0; i < p->member_count; i++)
+        if (core_member_is_lost(c, &p->members[i])) return true;
+    return false;
+}
+
 static void begin_merge(struct core_call *call, struct core_part *p)
 {
     struct core_part *right = core_find_part(call->core, call->cmd->other);
@@ -174,6 +181,14 @@ static void begin_merge(struct core_call *call, struct core_part *p)
     if (!are_together(p, right)) {
         core_refuse(call, CORE_UNSAFE,
                     "partitions %llu and %llu are not on the same nodes: move them together first",
+                    (unsigned long long)p->id, (unsigned long long)right->id);
+        return;
+    }
+    /* The merge could not end, and no replica is replaced while it is under way. */
+    if (call->core->cluster.version >= 3 &&
+        (has_lost_member(call->core, p) || has_lost_member(call->core, right))) {
+        core_refuse(call, CORE_UNSAFE,
+                    "partition %llu or %llu has lost a replica with a disk: wait until it is replaced",
                     (unsigned long long)p->id, (unsigned long long)right->id);
         return;
     }
@@ -284,6 +299,17 @@ static void done_move(struct core_call *call, struct core_part *p)
     if (node) core_note_drained(call, node);
 }
 
+/* A founder that joins the upper half with an empty log may vote only if the map can tell that no
+ * earlier disk has voted there. A node that changed since the split began may have had another. */
+static void bind_to_disks(const struct core *c, struct core_part *upper, u64 begun)
+{
+    for (u32 i = 0; i < upper->member_count; i++) {
+        struct core_member *m = &upper->members[i];
+        const struct core_node *n = core_find_node(c, m->node);
+        if (!core_member_has_incarnation(m) && n->changed < begun) m->incarnation = n->incarnation;
+    }
+}
+
 static void done_split(struct core_call *call, struct core_part *p)
 {
     struct core *c = call->core;
@@ -299,12 +325,7 @@ static void done_split(struct core_call *call, struct core_part *p)
     upper->next_replica = p->next_replica + 1; /* so that its members never look like founders: it has a past */
     upper->member_count = p->member_count;
     memcpy(upper->members, p->members, sizeof upper->members);
-    /* A founder that joins the upper half with an empty log may vote only if the map can tell
-     * that no earlier disk of its node has voted there. */
-    for (u32 i = 0; i < upper->member_count && c->cluster.version >= 3; i++) {
-        struct core_member *m = &upper->members[i];
-        if (!core_member_has_incarnation(m)) m->incarnation = core_find_node(c, m->node)->incarnation;
-    }
+    if (c->cluster.version >= 3) bind_to_disks(c, upper, p->op.begun);
     upper->prefer_node = p->op.upper_prefers ? p->op.upper_prefers : p->prefer_node;
     if (upper->prefer_node == CORE_NODE_ANY) upper->prefer_node = 0;
     p->to = str_copy(p->op.key);

@@ -234,6 +234,30 @@ TEST(parts, a_newer_term_says_who_leads)
     fixture_done(&f);
 }
 
+/* Node 1 gets a new disk during a split at level 2, and node 2 after the split at level 3. */
+TEST(parts, an_upper_half_is_bound_to_the_disks_that_saw_all_of_its_split)
+{
+    struct core_fixture f;
+
+    fixture_init(&f);
+    found(&f, 3);
+    for (u32 id = 1; id <= 3; id++)
+        CHECK_EQ(DO(&f, .op = CORE_NODE_UPDATE, .node = id, .mask = CORE_UPDATE_VERSIONS,
+                    .nodes = {{.incarnation = {{(u8)id, 0xAA}}, .version_min = 1, .version_max = 3}}), CORE_OK);
+    CHECK_EQ(DO(&f, .op = CORE_VERSION_RAISE, .version = 2), CORE_OK);
+    CHECK_EQ(DO(&f, .op = CORE_PART_BEGIN, .part = 2, .epoch = part_epoch(&f, 2), .kind = CORE_OP_SPLIT, .slot = 100), CORE_OK);
+    CHECK_EQ(DO(&f, .op = CORE_NODE_UPDATE, .node = 1, .mask = CORE_UPDATE_INCARNATION, .nodes = {{.incarnation = {{91}}}}), CORE_OK);
+    CHECK_EQ(DO(&f, .op = CORE_VERSION_RAISE, .version = 3), CORE_OK);
+    CHECK_EQ(DO(&f, .op = CORE_PART_STEP, .part = 2, .epoch = part_epoch(&f, 2), .step = CORE_STEP_PREPARED), CORE_OK);
+    CHECK_EQ(DO(&f, .op = CORE_PART_DONE, .part = 2, .epoch = part_epoch(&f, 2)), CORE_OK);
+    CHECK(!core_member_has_incarnation(&core_part(f.core, 3)->members[0]));
+    CHECK(core_member_has_incarnation(&core_part(f.core, 3)->members[1]));
+
+    CHECK_EQ(DO(&f, .op = CORE_NODE_UPDATE, .node = 2, .mask = CORE_UPDATE_INCARNATION, .nodes = {{.incarnation = {{92}}}}), CORE_OK);
+    CHECK_EQ(DO(&f, .op = CORE_PART_BEGIN, .part = 2, .epoch = part_epoch(&f, 2), .kind = CORE_OP_MERGE, .other = 3), CORE_UNSAFE);
+    fixture_done(&f);
+}
+
 TEST(parts, a_split_of_slots_and_a_merge_back)
 {
     struct core_fixture f;
@@ -383,5 +407,6 @@ TEST_MAIN(RUN(parts, a_move_goes_step_by_step),
           RUN(parts, a_replica_of_registers_that_lost_its_promises_is_made_anew_on_its_node),
           RUN(parts, a_move_without_a_leader_goes_back_when_who_comes_was_removed),
           RUN(parts, a_stale_report_gets_the_fresh_entry), RUN(parts, a_newer_term_says_who_leads),
+          RUN(parts, an_upper_half_is_bound_to_the_disks_that_saw_all_of_its_split),
           RUN(parts, a_split_of_slots_and_a_merge_back), RUN(parts, key_ranges_split_where_told),
           RUN(parts, what_is_cut_off_is_pinned_at_once), RUN(parts, the_core_is_never_split))
