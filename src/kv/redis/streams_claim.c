@@ -132,7 +132,7 @@ static bool claim_one(struct claim *k, struct stream_id id, u32 *count)
     err e = stream_pending_find(&k->x, &k->g, id, &p, &is_pending);
 
     if (!e) e = stream_find(&k->x, id, &place, &there);
-    there = there || k->keeps_deleted;
+    there = there || (k->keeps_deleted && (id.ms || id.seq)); /* no entry ever has the id 0-0 */
     if (!e && !there && is_pending) e = forget(k, &p);
     if (e || !there || (!is_pending && !k->force)) return kv_ok(k->c, e);
     if (is_pending && !is_idle(k, &p)) return true;

@@ -86,5 +86,23 @@ TEST(streams, what_takes_too_many_steps_gives_nothing)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(streams, a_long_backlog_comes_in_parts), RUN(streams, long_entries_come_in_parts),
+TEST(streams, a_deleted_entry_can_be_made_pending_from_level_3)
+{
+    struct kv_fixture f;
+
+    fixture_init(&f);
+    add_many(&f, 2, 1);
+    apply(&f, "XGROUP CREATE s g $");
+    apply(&f, "XDEL s 1");
+    CHECK_STR(apply(&f, "XCLAIM s g c 0 1 FORCE JUSTID"), "*0\r\n");
+    CHECK_STR(apply(&f, "XCLAIM s g c 0 0 1 FORCE Q.DELETED"), "*1\r\n$3\r\n1-0\r\n");
+    CHECK_STR(apply(&f, "XACK s g 1"), ":1\r\n");
+    f.apply_ver = 1;
+    CHECK_STR(apply(&f, "XCLAIM s g c 0 1 FORCE Q.DELETED"),
+              "-ERR Unrecognized XCLAIM option 'Q.DELETED'\r\n");
+    fixture_done(&f);
+}
+
+TEST_MAIN(RUN(streams, a_deleted_entry_can_be_made_pending_from_level_3),
+          RUN(streams, a_long_backlog_comes_in_parts), RUN(streams, long_entries_come_in_parts),
           RUN(streams, what_takes_too_many_steps_gives_nothing))
