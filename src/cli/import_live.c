@@ -313,6 +313,8 @@ bool import_server(struct import *m)
                 m->feeds[0].replica->problem);
         for (u32 i = 0; i < m->feed_count; i++) replica_stop(&m->feeds[i]);
         m->holds_times = false;
+        /* An earlier run may have followed the source, and held the deadlines. */
+        if (m->goes_on && !m->o.dry_run && !import_release_times(m, 0)) return false;
         return import_by_passes(m);
     }
     for (u32 i = 0; ok && m->o.dry_run && i < m->feed_count; i++)

@@ -22,6 +22,7 @@ struct times {
     struct buf keys; /* [bytes:u32 key]* */
     struct buf ends; /* i64 each, in their order */
     u8 db;
+    u64 near_until_ms; /* of a release: earlier deadlines stay held; 0: none does */
 };
 
 static enum loader_verdict take_time(void *context, const struct loader_request *r, str reply)
@@ -71,10 +72,10 @@ static bool set_time(struct import *m, str key, i64 ms)
 }
 
 /* Of t->keys. */
-static bool release(struct times *t, u64 near_until_ms)
+static bool release(struct times *t)
 {
     struct import *m = t->m;
-    u64 at = 0;
+    u64 at = 0, near_until_ms = t->near_until_ms;
 
     if (!t->keys.len) return true;
     if (!ask_times(t)) return false;
@@ -93,19 +94,36 @@ static bool release(struct times *t, u64 near_until_ms)
     return loader_drain(&m->to) || import_fail(m, "%s", m->to.problem);
 }
 
-/* Of t->keys, except those that the keyspace had before the import. */
-static bool hold(struct times *t, u64 near_until_ms)
+/* A key that the keyspace had before follows the source only if the import has replaced it. */
+static bool follows_source(struct import *m, u8 db, str key)
+{
+    struct buf reply = {0};
+    bool is_there = false;
+
+    if (!import_keys_find(&m->before, db, key)) return true;
+    for (u32 i = 0; i < m->feed_count && !is_there && m->o.on_conflict == CONFLICT_REPLACE; i++) {
+        struct loader *source = &m->feeds[i].ask;
+        source->db = m->o.source.db >= 0 ? (u64)m->o.source.db : db;
+        buf_clear(&reply);
+        is_there = !import_ask(source, (str[]){STR("EXISTS"), key}, 2, &reply) ||
+                   !memcmp(buf_bytes(&reply), ":1", 2);
+    }
+    buf_done(&reply);
+    return is_there;
+}
+
+/* Of t->keys. */
+static bool hold(struct times *t)
 {
     struct import *m = t->m;
     u64 at = 0;
 
-    (void)near_until_ms;
     if (!ask_times(t)) return false;
     m->to.take = NULL;
     for (struct reader r = reader_of(buf_str(&t->keys)); reader_left(&r); at++) {
         str key = reader_str(&r, reader_u32(&r));
         i64 ms = (i64)get_u64(buf_bytes(&t->ends) + 8 * at);
-        if (ms < 0 || ms >= IMPORT_HELD_MS || import_keys_find(&m->before, t->db, key)) continue;
+        if (ms < 0 || ms >= IMPORT_HELD_MS || !follows_source(m, t->db, key)) continue;
         if (!set_time(m, key, ms + IMPORT_HELD_MS)) return false;
     }
     buf_clear(&t->keys);
@@ -152,9 +170,9 @@ static bool is_at_end(const struct buf *cursor)
     return cursor->len == 1 && buf_bytes(cursor)[0] == '0';
 }
 
-static bool change_all(struct import *m, bool (*change)(struct times *, u64), u64 near_until_ms)
+static bool change_all(struct import *m, bool (*change)(struct times *), u64 near_until_ms)
 {
-    struct times t = {.m = m};
+    struct times t = {.m = m, .near_until_ms = near_until_ms};
     struct buf cursor = {0};
     bool ok = true;
 
@@ -163,7 +181,7 @@ static bool change_all(struct import *m, bool (*change)(struct times *, u64), u6
         buf_clear(&cursor);
         do {
             ok = import_scan(&m->to, db, &cursor, &t.keys) || import_fail(m, "%s", m->to.problem);
-            ok = ok && change(&t, near_until_ms);
+            ok = ok && change(&t);
         } while (ok && !is_at_end(&cursor));
     }
     buf_done(&cursor);
@@ -185,7 +203,7 @@ bool import_release_times(struct import *m, u64 near_until_ms)
 
 bool import_release_near(struct import *m, u64 near_until_ms)
 {
-    struct times t = {.m = m};
+    struct times t = {.m = m, .near_until_ms = near_until_ms};
     struct import_keys near = m->near;
     bool ok = true;
 
@@ -197,9 +215,9 @@ bool import_release_near(struct import *m, u64 near_until_ms)
             if (k->db != db) continue;
             buf_append_u32(&t.keys, k->len);
             buf_append(&t.keys, k->bytes, k->len);
-            if (++count % SCANNED == 0) ok = release(&t, near_until_ms);
+            if (++count % SCANNED == 0) ok = release(&t);
         }
-        ok = ok && release(&t, near_until_ms);
+        ok = ok && release(&t);
     }
     import_keys_done(&near);
     m->near_until_ms = near_until_ms;

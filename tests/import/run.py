@@ -61,15 +61,20 @@ def a_failed_switch_holds_deadlines_again(directory):
     with Redis(f"{directory}/held") as source, start_quorate(f"{directory}/to-held") as cluster, \
             source.client() as c, cluster.node(1).client() as here:
         words = [f"redis://127.0.0.1:{source.port}", "--to", f"127.0.0.1:{cluster.node(1).redis_port}", "--dir", f"{directory}/held-state"]
-        c.must("SET", "k", "v", "EX", 10**6)
+        words += ["--on-conflict", "replace"]
+        for client, key in ((c, "k"), (c, "both"), (here, "both"), (here, "own")):
+            client.must("SET", key, "v", "EX", 10**6)
+        own = here.must("PEXPIRETIME", "own")
         deadline = c.must("PEXPIRETIME", "k")
         code, out, complaint = run_import(*words, "--switch", "--pause", 1)
         expect(code == 1 and here.must("PEXPIRETIME", "k") == deadline, f"{code} {out} {complaint}")
         with subprocess.Popen([*DIE_WITH_PARENT, binary(), "import", *words], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as importer:
             try:
-                wait_until(lambda: here.must("PEXPIRETIME", "k") > deadline, "the deadline is held")
+                wait_until(lambda: all(here.must("TTL", key) > 10**7 for key in ("k", "both")), "the deadlines are held")
             finally:
                 importer.terminate()
+        expect(here.must("PEXPIRETIME", "own") == own, "a key that the source lacks keeps its deadline")
+        c.must("ACL", "SETUSER", "default", "-psync", "-sync", "-replconf")  # so the last run goes by comparison
         code, out, complaint = run_import(*words, "--switch")
         expect(code == 0 and here.must("PEXPIRETIME", "k") == deadline, f"{code} {out} {complaint}")
 
