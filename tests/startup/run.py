@@ -86,12 +86,20 @@ def admin_routes(node):
     return listed
 
 
+def write_checkpoint(node):
+    with node.client() as client:
+        wait_until(lambda: "started" in str(client.call("BGREWRITEAOF")), "a checkpoint begins")
+        wait_until(lambda: b"aof_rewrite_in_progress:0" in client.must("INFO", "persistence"),
+                   "the checkpoint ends")
+
+
 def routes_answer_without_a_map(directory):
     with Cluster(os.path.join(directory, "routes")) as cluster:
         cluster.start()
+        node = cluster.node(1)
+        write_checkpoint(node)  # without any map, a node knows no users and refuses most routes
         cluster.make_keyspace("shop", "partitions=hash:2")
         cluster.make_keyspace("carts", "consistency=eventual")
-        node = cluster.node(1)
         routes = admin_routes(node)
         groups = [str(group["id"]) for group in node.ask("/v1/groups")["groups"]]
         wait_until(lambda: len(node.ask("/v1/local")["groups"]) == len(groups),
