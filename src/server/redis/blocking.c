@@ -37,6 +37,7 @@ struct block {
     char (*ids)[STREAM_ID_TEXT]; /* owned, one for each key, in place of "$" */
     u32 asked_id; /* of this key the last id is asked for; the keys' count: of none */
     nanos deadline;
+    nanos wake_time;    /* how long a move waits for an element that it has seen; 0: it saw none */
     u64 ticket;         /* the hybrid time of the first try that found nothing; 0: none did yet */
     u32 next, tried;    /* keys from `next` on are to be tried; up to `tried` they are under way */
     enum block_end end; /* said while a try was under way */
@@ -451,8 +452,9 @@ static void on_length(struct block *b, const struct gateway_reply *reply)
     } else if (!resp_take_number(reply->bytes, ':', &length, &rest)) {
         answer(b, reply->bytes);
     } else {
-        b->ticket = u64_max(reply->hlc + 1, hlc_from_us(node_time_us(d->node)));
-        if (length) b->deadline = u64_max(b->deadline, d->self->now + WAKE_TIME);
+        if (!b->wake_time) b->ticket = u64_max(reply->hlc + 1, hlc_from_us(node_time_us(d->node)));
+        b->wake_time = length ? u64_max(WAKE_TIME, 2 * b->wake_time) : 0;
+        b->deadline = u64_max(b->deadline, d->self->now + b->wake_time);
         wait_for_any(b);
     }
 }
@@ -571,6 +573,20 @@ static void take_from(struct block *b, u32 key, u64 woken_by)
         wait_for_any(b);
 }
 
+/* A slow leader must not make a move answer nil while the list has an element. */
+static void time_out(struct block *b)
+{
+    const struct client *c = b->slot->client;
+
+    if (!b->wake_time || c->gone || c->ended || c->door->stopping) {
+        answer_null(b);
+        return;
+    }
+    redis_calls_wait(b->slot, false);
+    b->next = 0;
+    try_next(b);
+}
+
 static void on_woken(struct gateway_request *req, const struct gateway_reply *reply)
 {
     struct block_ask *a = CONTAINER_OF(req, struct block_ask, req);
@@ -589,7 +605,7 @@ static void on_woken(struct gateway_request *req, const struct gateway_reply *re
     else if (key < b->shape.count)
         take_from(b, key, number);
     else
-        answer_null(b); /* its time is up */
+        time_out(b);
 }
 
 /* ---- from outside ---- */

@@ -191,6 +191,23 @@ TEST(together, a_move_over_partitions_waits_where_it_takes_from)
     cluster_close(&t.cf);
 }
 
+TEST(together, a_move_over_partitions_times_out_only_when_it_has_seen_the_list_empty)
+{
+    struct together_fixture t = open_all();
+    struct gateway_reply timed_out = {0};
+
+    fixture_send(t.f, t.e, "BLMOVE foo bar LEFT RIGHT 0.001\r\n");
+    fixture_answer(t.f, 0, ":1\r\n");
+    t.f->self.now += NANOS_SEC;
+    answer_with(&t, 1, &timed_out);
+    fixture_turn(t.f);
+    CHECK_GOT(t.e, "");
+    CHECK(fixture_asked(t.f, 2, 0, "LLEN foo"));
+    fixture_answer(t.f, 2, ":0\r\n");
+    CHECK_GOT(t.e, "*-1\r\n");
+    cluster_close(&t.cf);
+}
+
 /* Whatever is asked of two keys that do not exist. What would be written is void, unless they are locked. */
 static u32 answer_all(struct together_fixture *t)
 {
@@ -539,6 +556,7 @@ TEST_MAIN(RUN(together, the_online_checker_hears_of_writes_over_partitions),
           RUN(together, a_range_is_read_in_no_transaction_over_partitions),
           RUN(together, a_keyspace_that_is_not_known_yet_was_not_dropped),
           RUN(together, who_may_not_have_been_told_is_told_again),
+          RUN(together, a_move_over_partitions_times_out_only_when_it_has_seen_the_list_empty),
           RUN(together, a_move_over_partitions_waits_where_it_takes_from),
           RUN(together, keys_that_change_all_the_time_are_locked_before_they_are_copied),
           RUN(together, a_client_that_leaves_has_it_done_all_the_same))
