@@ -88,8 +88,9 @@ def take_safely(jobs, name):
             with jobs.connect(node) as r:
                 while not jobs.ended:
                     job = r.brpoplpush("jobs", mine, timeout=1)
-                    if job:
-                        finish(jobs, mine, job)
+                    if not job:
+                        break  # a move that a dead node passed on may commit after the LRANGE
+                    finish(jobs, mine, job)
         except (redis.ConnectionError, redis.TimeoutError, redis.ResponseError):
             time.sleep(0.02)
 

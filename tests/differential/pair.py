@@ -227,6 +227,10 @@ class Pair:
     def listen(self) -> None:
         words = ("CONFIG", "SET", "notify-keyspace-events", EVENT_CLASSES)
         if self.accepts(Call("config|set", words)):
+            for node in self.tested.keyspace.cluster.nodes:
+                with self.tested.keyspace.connect(node) as client:
+                    wait_until(lambda c=client: c.must("CONFIG", "GET", words[2])[1],
+                               f"node {node.id} knows that key events are on")
             for side in self.sides:
                 side.listen()
 

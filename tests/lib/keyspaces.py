@@ -1,6 +1,5 @@
 """The configurations of a keyspace that the differential test and the cost test run on."""
 import contextlib
-import json
 from dataclasses import dataclass
 
 from lib.cluster import Cluster, Node
@@ -50,8 +49,8 @@ class Keyspace:
         return (self.cluster.ask(f"/v1/keyspaces/{self.name}") or {}).get("keyspace")
 
     def groups(self) -> list[dict]:
-        groups = json.loads(self.cluster.quorate("group", "list", "--json"))["groups"]
-        return [group for group in groups if group["keyspace"] == self.name]
+        listed = wait_until(lambda: self.cluster.ask("/v1/groups?leader=1"), "a list of groups")
+        return [group for group in listed["groups"] if group["keyspace"] == self.name]
 
     def split(self, key: str) -> None:
         def is_split() -> bool:

@@ -6,7 +6,7 @@ from lib.report import WATCHDOG, Failed, wait_until
 LONG_DEADLINE = ("CLIENT", "DEADLINE", WATCHDOG * 1000)
 
 # What the command line prints when a request met an election or a timeout.
-TRANSIENT = ("NOQUORUM", "NOTREADY", "UNKNOWN", "timed out", "does not answer")
+TRANSIENT = ("NOQUORUM", "NOTREADY", "UNKNOWN", "timed out", "does not answer", "no HTTP answer")
 
 
 def patient(node):

@@ -66,8 +66,8 @@ def commands_run(suite: Suite) -> None:
         with a.client() as c:
             told = [name(c.call(*words)) for words in (("SELECT", "flags"), ("WATCH", "k"), ("MULTI",), ("SET", "k", "1"), ("EXEC",))]
             expect(told == ["OK", "OK", "OK", "QUEUED", "ONEKEY"], f"a transaction is refused: {told}")
-        told = [explained(a, "SET", "price", str(i)) for i in range(3)]
-        expect([t[b"round-trips"] for t in told[1:]] == [1, 1], f"a write again takes one round: {told}")
+        wait_until(lambda: [explained(a, "SET", "price", str(i))[b"round-trips"] for i in range(3)][1:] == [1, 1],
+                   "a write again takes one round")  # a round begins anew when a disk is slow
         wait_until(lambda: explained(b, "GET", "price")[b"round-trips"] == 1, "and so does a read, when the third replica has it, too")
         row = wait_until(lambda: [line for line in cluster.quorate("group", "list", "flags").splitlines()[1:2] if "~" not in line], "nobody lags")[0].split()
         expect(row[1] == "flags" and row[3] == "-", f"nobody leads: {row}")

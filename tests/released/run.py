@@ -11,7 +11,7 @@ import time
 import check_level2
 import contract
 from content import FAKETIME, FLAGS, WRITTEN_AT, clock, differing, expect_equal, expect_sessions, is_known, rows, shape
-from lib.cluster import ROOT, Cluster, binary, run_limited
+from lib.cluster import LONG_REQUEST_TIMEOUT, ROOT, Cluster, binary, run_limited
 from lib.report import Skip, expect, run_cases, wait_until
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -87,7 +87,7 @@ def a_backup(directory):
 
 
 def the_contract(directory):
-    with Cluster(os.path.join(directory, "contract"), 1) as cluster:
+    with Cluster(os.path.join(directory, "contract"), 1, flags=LONG_REQUEST_TIMEOUT) as cluster:
         cluster.start()
         today = contract.collect(cluster, os.path.join(ROOT, "docs/formats/errors.md"))
     for name in "contract.json", "8a6c1c4/contract.json":

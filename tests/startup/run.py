@@ -100,6 +100,7 @@ def routes_answer_without_a_map(directory):
         write_checkpoint(node)  # without any map, a node knows no users and refuses most routes
         cluster.make_keyspace("shop", "partitions=hash:2")
         cluster.make_keyspace("carts", "consistency=eventual")
+        wait_until(lambda: node.ask("/v1/keyspaces/carts"), "node 1 knows both keyspaces")
         routes = admin_routes(node)
         groups = [str(group["id"]) for group in node.ask("/v1/groups")["groups"]]
         wait_until(lambda: len(node.ask("/v1/local")["groups"]) == len(groups),
