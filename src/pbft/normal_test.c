@@ -117,6 +117,32 @@ TEST(normal, a_primary_cannot_set_time_back_against_the_clocks_of_backups)
     CHECK(!accepts(LEDGER_ERA + WALL - 60 * SECOND, LEDGER_ERA + WALL - 60 * SECOND + 1, true));
 }
 
-TEST_MAIN(RUN(normal, time_that_is_far_ahead_is_set_back_in_a_new_era),
+/* A member measures round trips only while it waits for a request. */
+static u32 echoes_within_a_second(struct member *m)
+{
+    u32 count = 0;
+
+    for (u32 tick = 0; tick < 100; tick++) {
+        (void)step(m, (struct pbft_event){.kind = PBFT_TICK}, 0);
+        for (u32 i = 0; i < m->out->send.count; i++)
+            count += m->out->send.items[i].kind == PBFT_ECHO;
+    }
+    return count;
+}
+
+TEST(normal, a_backup_stops_waiting_for_a_withdrawn_request)
+{
+    struct member m = start(1, WALL, false);
+    const struct digest hash = {{7}};
+
+    (void)step(&m, (struct pbft_event){.kind = PBFT_REQUEST, .hash = hash, .bytes = 100}, 0);
+    CHECK(echoes_within_a_second(&m) > 0);
+    (void)step(&m, (struct pbft_event){.kind = PBFT_WITHDRAWN, .hash = hash}, 0);
+    CHECK_EQ(echoes_within_a_second(&m), 0);
+    stop(&m);
+}
+
+TEST_MAIN(RUN(normal, a_backup_stops_waiting_for_a_withdrawn_request),
+          RUN(normal, time_that_is_far_ahead_is_set_back_in_a_new_era),
           RUN(normal, time_stands_still_where_a_member_may_not_know_eras),
           RUN(normal, a_primary_cannot_set_time_back_against_the_clocks_of_backups))

@@ -122,6 +122,9 @@ err pbft_step(struct pbft *p, const struct pbft_event *event, struct pbft_action
     case PBFT_TICK: break;
     case PBFT_RECEIVED: on_message(p, event->message); break;
     case PBFT_REQUEST: e = pool_add(p, event); break;
+    case PBFT_WITHDRAWN:
+        pool_note_executed(p, &(struct pbft_batch){.count = 1, .requests = &event->hash});
+        break;
     case PBFT_MARK: marks_tell_own(p, &event->mark); break;
     case PBFT_FOUND: on_found(p, event->batch); break;
     case PBFT_RESTORED: marks_restored(p, &event->mark, event->time_us, event->is_config); break;

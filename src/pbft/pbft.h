@@ -93,6 +93,7 @@ enum pbft_event_kind {
     PBFT_MARK,    /* mark: the state behind a batch that was executed */
     PBFT_FOUND,   /* batch: one that out.fetch named, or any other */
     PBFT_RESTORED, /* mark, time_us, is_config of its batch: the state was taken over from others. All requests are forgotten: give in again those that still wait */
+    PBFT_WITHDRAWN, /* hash: that request can no longer run, so no primary has to propose it */
 };
 
 struct pbft_event {

@@ -482,6 +482,7 @@ void ledgers_turn(struct ledgers *l, nanos now)
     if (!l->core) found_turn(l, now);
     if (l->core || agent_is_ready(l)) send_waiting(l);
     agent_turn(l, now);
+    texts_drop_superseded(l, now);
     if (l->core && pbft_deadline(l->core) <= now)
         ledgers_step(l, (struct pbft_event){.kind = PBFT_TICK});
     if (l->core) follow_change(l);

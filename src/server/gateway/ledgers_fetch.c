@@ -40,7 +40,11 @@ void fetch_want(struct ledgers *l, const struct pbft_mark *mark)
 
 void fetch_missing(struct ledgers *l, const struct pbft_actions *out)
 {
-    if (out->fetch_count) ask_for_hashes(l, out->fetch, out->fetch_count, out->fetch_from_primary);
+    if (out->fetch_count) {
+        l->fetching_count = out->fetch_count;
+        mem_copy(l->fetching, out->fetch, out->fetch_count * sizeof *out->fetch);
+        ask_for_hashes(l, out->fetch, out->fetch_count, out->fetch_from_primary);
+    }
     if (out->restore) fetch_want(l, out->restore);
 }
 

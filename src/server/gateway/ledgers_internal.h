@@ -108,6 +108,8 @@ struct ledgers {
     u32 asked;
     struct digest lacks[PBFT_FETCH_MAX + 1]; /* and nothing else is taken */
     u32 lacking;
+    struct digest fetching[PBFT_FETCH_MAX]; /* what the core asked for last */
+    u32 fetching_count;
 
     /* ledgers_take.c */
     struct {
@@ -188,6 +190,7 @@ void ledgers_on_request(struct ledgers *l, str bytes, bool is_own);
 struct text *ledgers_text(struct ledgers *l, const struct digest *hash);
 void ledgers_tell_waiting(struct ledgers *l); /* the core has forgotten them */
 void texts_forget(struct ledgers *l, struct text *t);
+void texts_drop_superseded(struct ledgers *l, nanos now);
 void texts_send_again(struct ledgers *l, nanos now);
 
 /* ledgers_ask.c */

@@ -3,6 +3,7 @@
 
 #define AGAIN_EVERY     (300 * NANOS_MS)
 #define AGAIN_EVERY_MAX (5 * NANOS_SEC)
+#define CHECK_AFTER     (20 * NANOS_MS) /* well before a primary is suspected */
 
 struct text *ledgers_text(struct ledgers *l, const struct digest *hash)
 {
@@ -39,6 +40,13 @@ static bool is_agreed(struct ledgers *l, const struct digest *hash)
     return false;
 }
 
+static bool was_fetched(const struct ledgers *l, const struct digest *hash)
+{
+    for (u32 i = 0; i < l->fetching_count; i++)
+        if (digest_equal(&l->fetching[i], hash)) return true;
+    return false;
+}
+
 void ledgers_on_request(struct ledgers *l, str bytes, bool is_own)
 {
     struct ledger_request r;
@@ -56,7 +64,8 @@ void ledgers_on_request(struct ledgers *l, str bytes, bool is_own)
         return;
     bool has_run = ledger_has_run(ledgers_machine(l), &r.writer, r.number);
     if (has_run && is_own) ledgers_answer(l, &hash, STR("")); /* its answer was lost */
-    if (has_run && (is_own || !l->wanted.index)) return;
+    /* A batch may name a request that counts as run, and no member votes without its text. */
+    if (has_run && (is_own || !(l->wanted.index || was_fetched(l, &hash)))) return;
     struct text *t = mem_zalloc(sizeof *t);
     t->hash = hash;
     t->bytes = rcbuf_from(bytes);
@@ -91,6 +100,25 @@ void ledgers_tell_waiting(struct ledgers *l)
                                                 .hash = t->hash,
                                                 .bytes = t->bytes->len,
                                                 .is_config = t->is_config});
+    }
+}
+
+/* A request also counts as run when a later one of its writer acknowledges its number. Primaries
+ * ignore it then, and a member that went on waiting for it would suspect each of them. The core
+ * judges by the oldest request, so only that one is checked. */
+void texts_drop_superseded(struct ledgers *l, nanos now)
+{
+    struct ledger_request r;
+
+    for (struct list *at; l->core && !l->wanted.index && (at = list_first(&l->waiting_texts));) {
+        const struct text *t = CONTAINER_OF(at, struct text, link);
+        const struct digest hash = t->hash;
+        if (t->is_config || t->runs_in == l->life || now < t->since + CHECK_AFTER) return;
+        err e = ledger_request_decode(rcbuf_str(t->bytes), &r);
+        assert(!e);
+        if (!ledger_has_run(ledgers_machine(l), &r.writer, r.number)) return;
+        ledgers_answer(l, &hash, STR(""));
+        ledgers_step(l, (struct pbft_event){.kind = PBFT_WITHDRAWN, .hash = hash});
     }
 }
 
