@@ -10,6 +10,7 @@
 
 #define CUT_WAITS    (10 * NANOS_SEC)
 #define SILENT_AFTER NANOS_SEC
+#define NOT_MERGEABLE "it is not the right neighbour, the merge was given up, a flush is under way, or their databases were swapped apart"
 
 bool merge_is_frozen(const struct part *p) { return p->merge.frozen_at.index != 0; }
 
@@ -27,6 +28,7 @@ static void wait_for(struct part *p, const struct part_waiter *from)
     struct part_waiter before = p->merge.waiter;
 
     p->merge.waiter = *from;
+    p->merge.planned = 0;
     part_answer(p, &before, PART_LOST, 0, str_from("", 0));
 }
 
@@ -35,6 +37,7 @@ static void settle(struct part *p, enum part_status status, u64 index, str reply
     struct part_waiter to = p->merge.waiter;
 
     p->merge.waiter = (struct part_waiter){0};
+    p->merge.planned = 0;
     part_answer(p, &to, status, index, reply);
 }
 
@@ -56,12 +59,13 @@ void merge_propose(struct part *p, u8 op, str body, u64 asked, const struct part
 
 void merge_on_became_leader(struct part *p)
 {
+    if (p->merge.planned) settle(p, PART_LOST, 0, str_from("", 0));
     p->merge.logged = log_has_ahead(p, ENTRY_MERGE) ? raft_last(p->raft).index : 0;
 }
 
 bool merge_holds_stamps(const struct part *p)
 {
-    return UNLIKELY(p->merge.logged > p->apply.applied);
+    return UNLIKELY(p->merge.logged > p->apply.applied || p->merge.planned);
 }
 
 void merge_refuse(struct part *p, u64 asked, str why)
@@ -146,12 +150,42 @@ static bool is_cancelled(const struct part *p, const struct part_merge *m)
     return p->merge.cancelled == m->right && p->merge.cancelled_final >= m->final.index;
 }
 
+static struct part *local_right(struct part *p, u64 id)
+{
+    return p->host.replica ? p->host.replica(p->host.context, id) : NULL;
+}
+
 void part_merge(struct part *left, const struct part_merge *m, const struct part_waiter *from)
 {
+    wait_for(left, from);
+    left->merge.planned = m->right;
+    left->merge.planned_final = m->final;
+    left->merge.logged = raft_last(left->raft).index;
+}
+
+/* A MERGE that the two states refuse must stay out of the log: the right is unfrozen afterwards,
+ * and a replica that came to the entry later would wait for ever for the right to stand at F. So
+ * the leader holds writes until it has applied its log, and then compares the states itself. */
+static void propose_planned(struct part *p)
+{
+    struct part_merge m = {.right = p->merge.planned, .final = p->merge.planned_final};
+    struct part_waiter from = p->merge.waiter;
     struct buf body = {0};
 
-    put_body(m, &body);
-    merge_propose(left, ENTRY_MERGE, buf_str(&body), m->right, from);
+    if (!raft_is_leader(p->raft)) {
+        settle(p, PART_NOT_LEADER, 0, str_from("", 0));
+        return;
+    }
+    if (p->apply.applied < p->merge.logged || !part_gathered(p)) return;
+    const struct part *right = is_merged(p, &m) ? NULL : local_right(p, m.right);
+    if (right && p->machine->ops->merge && !p->machine->ops->can_merge(p->machine, right->machine)) {
+        settle(p, PART_REFUSED, 0, STR(NOT_MERGEABLE));
+        return;
+    }
+    p->merge.waiter = (struct part_waiter){0};
+    p->merge.planned = 0;
+    put_body(&m, &body);
+    merge_propose(p, ENTRY_MERGE, buf_str(&body), m.right, &from);
     buf_done(&body);
 }
 
@@ -226,11 +260,6 @@ static bool is_at_its_end(struct part *right, struct log_pos final)
     return true;
 }
 
-static struct part *local_right(struct part *p, u64 id)
-{
-    return p->host.replica ? p->host.replica(p->host.context, id) : NULL;
-}
-
 static bool can_take_rows(struct part *p)
 {
     if (store_can_take_rows(p->store) && !p->checkpoint.running && !p->split.child) return true;
@@ -267,7 +296,7 @@ err merge_apply(struct part *p, const struct entry *e, struct log_pos at, struct
     }
     if (refused) {
         *status = PART_REFUSED;
-        buf_append_text(reply, "it is not the right neighbour, the merge was given up, or their databases were swapped apart");
+        buf_append_text(reply, NOT_MERGEABLE);
         merge_refuse(p, m.right, buf_str(reply));
         return OK;
     }
@@ -368,7 +397,8 @@ void merge_turn(struct part *p)
         if (right && part_is_empty(right)) merge_release(p, p->merge.merged);
     }
     if (p->merge.at && raft_first(p->raft).index < p->merge.at && merge_log_floor(p)) checkpoint_compact(p);
-    if (!p->merge.waiter.number) return;
+    if (p->merge.planned) propose_planned(p);
+    if (p->merge.planned || !p->merge.waiter.number) return;
     if (!raft_is_leader(p->raft)) {
         settle(p, PART_LOST, 0, str_from("", 0));
     } else if (!p->merge.asked && merge_is_frozen(p)) {

@@ -148,6 +148,28 @@ TEST(merge, is_not_reported_as_done_because_the_right_was_split_off_before)
     sim_free(s);
 }
 
+/* The right is unfrozen after a refusal, so a replica that applied the entry later would wait for ever. */
+TEST(merge, one_that_the_states_refuse_is_not_logged)
+{
+    struct sim *s = new_neighbours();
+
+    s->plan.left = 2; /* partition 1 is not its right neighbour */
+    s->plan.right = 1;
+    for (u32 i = 0; s->plan.step != MERGING; i++) {
+        if (s->plan.step == IDLE) plan_go(s, FREEZING);
+        step(s);
+        CHECK(i < 2000000);
+    }
+    while (s->plan.step == MERGING) {
+        step(s);
+        struct part *left = leader_of(s, 2);
+        CHECK(!left || !log_has_ahead(left, ENTRY_MERGE));
+    }
+    CHECK_EQ(s->merges, 0);
+    check_end(s);
+    sim_free(s);
+}
+
 /* A new replica has no right neighbour, so it could never apply the merge entry. */
 TEST(merge, no_member_is_added_while_the_merge_is_in_the_log)
 {
@@ -203,5 +225,6 @@ TEST_MAIN(RUN(merge, a_merged_partition_that_a_start_finds_again_writes_nothing)
           RUN(merge, with_one_whose_clock_was_ahead_leaves_no_stamp_below_it),
           RUN(merge, one_that_was_given_up_is_not_done_later),
           RUN(merge, is_not_reported_as_done_because_the_right_was_split_off_before),
+          RUN(merge, one_that_the_states_refuse_is_not_logged),
           RUN(merge, no_member_is_added_while_the_merge_is_in_the_log),
           RUN(merge, the_left_wakes_the_right_that_it_waits_for))

@@ -332,8 +332,10 @@ struct part {
             merged_final; /* the left's: the latest of each, right and F */
         u64 at;           /* the index of the latest SPLIT or MERGE entry */
         u64 logged;       /* the log has a MERGE up to here, as far as is known to whoever leads */
-        u64 split_done;   /* child of the latest SPLIT applied here in this life */
-        u64 right;        /* taken in, but not in the store yet */
+        u64 planned; /* the right of a MERGE that is logged once `logged` is applied; 0: none */
+        struct log_pos planned_final;
+        u64 split_done; /* child of the latest SPLIT applied here in this life */
+        u64 right;      /* taken in, but not in the store yet */
         nanos since;
         bool waits;      /* apply stands before a MERGE */
         bool looks_back; /* the state was just loaded */
