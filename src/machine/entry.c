@@ -98,6 +98,13 @@ err entry_decode(str bytes, struct entry *out)
     return OK;
 }
 
+str entry_command_in(u8 op, str body)
+{
+    if (op == ENTRY_SESSION_OPEN && body.len > SESSION_TTL_BYTES)
+        return str_from(body.at + SESSION_TTL_BYTES, body.len - SESSION_TTL_BYTES);
+    return op == ENTRY_COMMAND ? body : (str){0};
+}
+
 u8 entry_op(str bytes) { return bytes.len > AT_OP ? bytes.at[AT_OP] : 0; }
 
 u8 entry_apply_ver(const u8 *bytes) { return bytes[AT_APPLY_VER]; }

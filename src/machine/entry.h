@@ -78,6 +78,9 @@ struct rcbuf *entry_make(const struct entry *e);
 void entry_encode_header(const struct entry *e, struct buf *out);
 MUST_USE err entry_decode(str bytes, struct entry *out);
 u8 entry_op(str bytes); /* of an encoded one, or 0 */
+#define SESSION_TTL_BYTES 8 /* at the start of a SESSION_OPEN's body */
+/* The one command in the body of a COMMAND or SESSION_OPEN; empty: there is none. */
+str entry_command_in(u8 op, str body);
 /* The cluster's level from which on a log may hold this operation; 0: this program does not know it. */
 u32 entry_op_level(u8 op);
 

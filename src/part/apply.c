@@ -17,7 +17,7 @@ static err run(struct part *p, const struct entry *e, u64 ver, struct buf *reply
 {
     switch (e->op) {
     case ENTRY_SESSION_OPEN: {
-        if (e->body.len != 8) return ERR_MALFORMED;
+        if (e->body.len < SESSION_TTL_BYTES) return ERR_MALFORMED;
         struct reader r = reader_of(e->body);
         bool opened = session_open(p->sessions, e, reader_u64(&r));
         tell(opened ? OUTCOME_OK : OUTCOME_SESSIONS_FULL, reply, status);

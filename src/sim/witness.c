@@ -82,7 +82,7 @@ static err replay_one(struct replay *r, const struct witness_log *log, const str
     }
     if (e->op == ENTRY_SESSION_OPEN) {
         struct reader body = reader_of(e->body);
-        *ran = session_open(r->sessions, e, reader_u64(&body));
+        *ran = machine_may_run(r->machine, e) && session_open(r->sessions, e, reader_u64(&body));
         outcome_encode(&(struct outcome){.kind = OUTCOME_OK}, reply);
         return OK;
     }

@@ -82,6 +82,10 @@ bool kv_covers(const struct kv *kv, u8 op, str body)
 {
     struct reader r = reader_of(body);
 
+    if (UNLIKELY(op == ENTRY_SESSION_OPEN)) {
+        r = reader_of(entry_command_in(op, body));
+        return commands_are_ours(kv, &r, reader_left(&r) != 0);
+    }
     if (LIKELY(kv_has_all_keys(kv)) && !is_for_a_span(op, body)) return true;
     if (op == ENTRY_COMMAND) return commands_are_ours(kv, &r, 1);
     struct txn_prepare prepare;

@@ -203,16 +203,19 @@ struct rcbuf *redis_entry_for(struct redis_door *d, str entry, u64 part)
 
     err bad = entry_decode(entry, &e);
     assert(!bad); /* we wrote it */
-    struct reader r = reader_of(e.body);
-    if (e.op != ENTRY_COMMAND || !span_of(d, part, &span)) return rcbuf_from(entry);
+    str command = entry_command_in(e.op, e.body);
+    struct reader r = reader_of(command);
+    if (!command.len || !span_of(d, part, &span)) return rcbuf_from(entry);
     bad = entry_decode_command(&r, &c);
     assert(!bad);
     str *argv = mem_zalloc_array(KV_FOR_WORDS + c.argc, sizeof *argv);
     kv_for_make(&span, &words);
     for (u32 i = 0; i < KV_FOR_WORDS; i++) argv[i] = words.words[i];
     for (u32 i = 0; i < c.argc; i++) argv[KV_FOR_WORDS + i] = c.argv[i];
+    size_t head = e.body.len - command.len;
+    buf_append(&out, e.body.at, head);
     entry_encode_command(c.db, argv, KV_FOR_WORDS + c.argc, &out);
-    if (c.rights.len) entry_add_rights(&out, 0, c.rights);
+    if (c.rights.len) entry_add_rights(&out, head, c.rights);
     e.body = buf_str(&out);
     struct rcbuf *made = entry_make(&e);
     buf_done(&out);
@@ -234,14 +237,14 @@ static bool is_other_span(struct redis_door *d, u64 part, const struct entry_com
 bool redis_entry_moved(struct redis_door *d, u64 part, enum gateway_kind kind,
                        const struct entry *e)
 {
-    struct reader r = reader_of(e->body);
+    struct reader r = reader_of(e->op == ENTRY_EXEC ? e->body : entry_command_in(e->op, e->body));
     struct entry_command c = {0};
     bool found = false;
     str key;
 
     if (e->op == ENTRY_EXEC)
         found = first_exec_key(&r, &c, &key);
-    else if (e->op == ENTRY_COMMAND && !entry_decode_command(&r, &c))
+    else if (reader_left(&r) && !entry_decode_command(&r, &c))
         found = first_key(&c, kind == GATEWAY_VERSIONS, &key);
     bool moved = (found && !routes_covers(d->routes, part, key)) || is_other_span(d, part, &c);
     entry_command_done(&c);

@@ -311,6 +311,34 @@ TEST(routing, what_was_sent_by_an_older_map_goes_on_to_the_new_place)
     cluster_close(&cf);
 }
 
+/* The upper half has copied its sessions by then, and would not know this one. */
+TEST(routing, a_session_is_not_opened_in_a_partition_that_was_split_since)
+{
+    struct cluster_fixture cf = cluster_open_serving();
+    struct far_end *e = fixture_connect(cf.f);
+    u64 first = cluster_part(&cf, ORDERS, 0);
+    struct machine *m = NULL, *other = NULL; /* of that span, and of another */
+    struct entry open;
+
+    for (u32 i = 0; i < cf.f->part_count; i++)
+        *(cf.f->parts[i]->partition.id == first ? &m : &other) = cf.f->parts[i]->machine;
+    fixture_send(cf.f, e, "SELECT 16\r\nQ.SESSION OPEN\r\n");
+    struct gateway_request *r = cf.f->requests[0];
+    CHECK_OK(entry_decode(rcbuf_str(r->entry), &open));
+    CHECK(m && machine_covers(m, &open) && !r->moved(r));
+    CHECK(other && !machine_covers(other, &open));
+    cluster_split(&cf, first, 1000, (str){0});
+    cluster_host_all(&cf);
+    routes_look(cf.f->door->routes);
+    CHECK(r->moved(r));
+    give_back(cf.f, 0);
+    for (u32 i = 1; i < 4; i++) fixture_answer(cf.f, i, "+OK\r\n");
+    CHECK_EQ(cf.f->request_count, 4 + 5);
+    for (u32 i = 4; i < 9; i++) fixture_answer(cf.f, i, "+OK\r\n");
+    CHECK_EQ(e->got.len, strlen("+OK\r\n$32\r\n\r\n") + 32);
+    cluster_close(&cf);
+}
+
 /* A partition was split: what is meant for all of it is not done for half of it, but again, for
  * both. */
 TEST(routing, what_is_about_all_begins_again_after_a_split)
@@ -431,6 +459,7 @@ TEST_MAIN(RUN(routing, a_new_command_waits_until_the_cluster_works_at_its_level)
           RUN(routing, a_dropped_keyspace_is_said_to_be),
           RUN(routing, a_split_moves_the_keys_of_the_upper_half),
           RUN(routing, what_was_sent_by_an_older_map_goes_on_to_the_new_place),
+          RUN(routing, a_session_is_not_opened_in_a_partition_that_was_split_since),
           RUN(routing, what_is_about_all_begins_again_after_a_split),
           RUN(routing, wait_is_about_all_partitions_written),
           RUN(routing, wait_does_not_fail_for_partitions_that_are_gone),

@@ -8,6 +8,7 @@
 #include "base/mutant.h"
 #include "server/redis/dispatch.h"
 #include "server/redis/gather.h"
+#include "server/redis/together.h"
 
 enum {
     SESSION_TTL_SECONDS = 3600,
@@ -73,6 +74,13 @@ static void finish_open(struct slot *s, const struct gateway_reply *reply)
     buf_done(&out);
 }
 
+/* From level 3 an OPEN names the span of each partition. A partition that was split since refuses
+ * it, so the session cannot miss an upper half that this node's map lacks. */
+static bool names_spans(const struct client *c)
+{
+    return redis_has_level(c, 3) && !redis_together_never(c);
+}
+
 /* In the only partition of the keyspace, or in all. */
 static void ask_all(struct slot *s, const struct gather_rule *rule, slot_finish_fn finish,
                     struct rcbuf *entry)
@@ -80,7 +88,8 @@ static void ask_all(struct slot *s, const struct gather_rule *rule, slot_finish_
     struct client *c = s->client;
     struct routes *r = c->door->routes;
     u64 part;
-    bool in_one = routes_count(r, c->keyspace) == 1 || MUTANT(session_opened_in_one_partition);
+    bool in_one = (routes_count(r, c->keyspace) == 1 && !names_spans(c)) ||
+                  MUTANT(session_opened_in_one_partition);
     struct partition *h = in_one ? routes_at(r, c->keyspace, 0, &part) : NULL;
 
     s->finish = finish;
@@ -103,7 +112,7 @@ static struct rcbuf *session_entry(const struct call *call, u8 op, const struct 
 void door_q_session_open(struct call *call)
 {
     i64 seconds = SESSION_TTL_SECONDS;
-    u8 ttl_ms[8];
+    struct buf body = {0};
 
     if (call->argc != 2 && (call->argc != 4 || !str_is_word(call->argv[2], "ttl"))) {
         resp_error(&call->w, "ERR syntax error");
@@ -127,9 +136,11 @@ void door_q_session_open(struct call *call)
     u64 end_us = node_time_us(call->door->node) + (u64)seconds * 1000000;
     put_u64(id->bytes, call->client->keyspace->is_register ? end_us : env_random(call->door->env));
     put_u64(id->bytes + 8, env_random(call->door->env) | (u64)1 << 63);
-    put_u64(ttl_ms, (u64)seconds * 1000);
+    buf_append_u64(&body, (u64)seconds * 1000);
+    if (names_spans(call->client)) entry_encode_command(0, &STR("open"), 1, &body);
     ask_all(s, &open_rule, finish_open,
-            session_entry(call, ENTRY_SESSION_OPEN, id, str_from(ttl_ms, sizeof ttl_ms)));
+            session_entry(call, ENTRY_SESSION_OPEN, id, buf_str(&body)));
+    buf_done(&body);
 }
 
 /* A close sent again, by this client or by the gateway, finds nothing any more: it is closed. */
