@@ -7,6 +7,7 @@
 #define WRITE_TIME                                                                                 \
     (60 * NANOS_SEC) /* the replica is here; without it the node has more to worry about */
 #define KEEP_BYTES MIB
+#define LOOK_AGAIN (50 * NANOS_MS)
 
 static void add_row(struct buf *rows, u32 *count, enum ledger_row kind, str name, str value)
 {
@@ -93,6 +94,7 @@ static void on_written(struct gateway_request *req, const struct gateway_reply *
         return;
     }
     if (failed) {
+        l->look_at = ledgers_self(l)->now + LOOK_AGAIN;
         disk_stop(l);
         return;
     }
@@ -153,6 +155,7 @@ void disk_look(struct ledgers *l)
 {
     const str words[] = {STR("ledger.keep")};
 
+    if (ledgers_self(l)->now < l->look_at) return;
     if (!list_is_empty(&l->units) || !copies_of(l->copies, ledgers_self(l)->config.self)) return;
     submit(l, copies_entry(words, 1), NULL, 0);
     CONTAINER_OF(list_first(&l->units), struct unit, link)->is_first = true;

@@ -66,6 +66,7 @@ struct ledgers {
     struct copies *copies;
     struct ledger_keys keys;
     bool has_keys, is_ready; /* ready: the replica has applied all that is in its log */
+    nanos look_at;           /* after a failed write, disk_look waits until then */
     bool is_wrong; /* its state is another one than the members signed: it takes part in nothing */
 
     /* ledgers_found.c */
