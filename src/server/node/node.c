@@ -10,6 +10,7 @@
 #define NEWS_EVERY      (20 * NANOS_MS) /* of the map: others follow it, or wait until all do */
 #define LOAD_EVERY      (1 * NANOS_SEC)
 #define STOP_WAIT       (3 * NANOS_SEC)
+#define STOP_LOOK_EVERY NANOS_MS
 
 static void take_disk(struct node *n, const struct env_event *ev)
 {
@@ -201,6 +202,8 @@ static bool parts_are_stopping(struct node *n)
     for (u32 i = 0; i < parts_count(n->host.parts); i++)
         if (parts_at(n->host.parts, i)->part)
             stopped &= part_stopping(parts_at(n->host.parts, i)->part);
+    if (n->self.now < n->next_stop_look) return stopped; /* a turn of one may wake another */
+    n->next_stop_look = n->self.now + STOP_LOOK_EVERY;
     parts_touch_all(n->host.parts);
     return stopped;
 }

@@ -47,7 +47,7 @@ struct node {
     struct bulkhead bulkhead;                 /* likewise */
     struct audit *audit;
     struct access *access;                    /* likewise */
-    nanos started_at, next_status_at, next_log_look;
+    nanos started_at, next_status_at, next_stop_look, next_log_look;
     struct {
         nanos since;
         u64 busy_us;
