@@ -286,6 +286,8 @@ void peers_answer_join(struct peers *p, u64 ticket, const struct join_reply *r)
             put_frame(p, &in->stream.out, FRAME_SECRET_GIVE, 0, 0, buf_str(&gift));
             buf_done(&gift);
         }
+        if (r->status == JOIN_DONE && !in->greeting.is_proven && r->node > p->admitted)
+            p->admitted = r->node;
         put_join_reply(p, in, 0, r);
         close_inbound(p, in, true);
         return;
@@ -419,6 +421,17 @@ nanos inbound_deadline(const struct peers *p)
         at = u64_min(at, silent_until(in));
     }
     return at;
+}
+
+bool inbound_admits_unproven(const struct peers *p)
+{
+    LIST_EACH(l, &p->inbound)
+    {
+        const struct inbound *in = CONTAINER_OF(l, struct inbound, link);
+        if (in->ticket && !in->closing && !in->greeting.is_proven) return true;
+    }
+    return p->admitted && !peer_find(p, p->admitted) &&
+           !p->handlers.is_removed(p->handlers.context, p->admitted);
 }
 
 void inbound_ask_again(struct peers *p)

@@ -106,6 +106,7 @@ struct peers {
     struct list inbound;
     u32 strangers; /* of them, not believed yet */
     u64 next_ticket;
+    node_id admitted; /* the latest node that joined without a proof; 0: none */
     struct prng prng;
     struct peers_stats stats;
     size_t frame_bytes_max;
@@ -169,6 +170,8 @@ void inbound_accept(struct peers *p, void *pending);
 void inbound_on_event(struct peers *p, struct inbound *in, const struct env_event *ev);
 void inbound_turn(struct peers *p);
 nanos inbound_deadline(const struct peers *p);
+/* Is a node joining that was asked for no proof, and is not among the peers yet? */
+bool inbound_admits_unproven(const struct peers *p);
 /* The secret counts from now on: members have to show it, and those who have not are let go. */
 void inbound_ask_again(struct peers *p);
 void inbound_end_unproven(struct peers *p);

@@ -1,6 +1,7 @@
 /* Who is let in, and by which way and how far frames queue. Node 1 is the test's, node 2 the peer. */
 #include "base/test.h"
-#include "server/peers/peers.h"
+#include "base/bytes.h"
+#include "server/peers/peers_internal.h"
 #include "server/peers/proof.h"
 #include "wire/peer/join.h"
 
@@ -677,6 +678,31 @@ TEST(proof, a_token_lets_a_node_join_until_it_expires_and_no_more)
     close_node_1();
 }
 
+/* The members would refuse the new node, and never give it the secret. */
+TEST(proof, is_not_required_until_a_node_that_joins_without_one_has_the_secret)
+{
+    static const struct secrets none;
+    struct frame have = {.type = FRAME_SECRET_HAVE};
+
+    open_node_1();
+    fixture.was_member = false;
+    ask_to_join(2, &none, NULL);
+    CHECK_EQ(fixture.joins, 1);
+    fixture.self.secrets.newest = secret_of(5, 1).newest;
+    struct secret_name name = secret_name_of(&fixture.self.secrets.newest);
+    have.req = name.generation;
+    have.part = get_u64(name.id);
+    spread_on_have(fixture.peers, peer_find(fixture.peers, 2), &have);
+    peers_agree(fixture.peers, true);
+    CHECK(!self_wants_proofs(&fixture.self));
+    peers_answer_join(fixture.peers, 1, &(struct join_reply){.status = JOIN_DONE, .node = 3});
+    peers_agree(fixture.peers, true);
+    CHECK(!self_wants_proofs(&fixture.self));
+    fixture.was_member = true; /* node 3 was removed again */
+    CHECK(!inbound_admits_unproven(fixture.peers));
+    close_node_1();
+}
+
 /* Who is let in by a token to join speaks for no member. */
 TEST(proof, a_token_makes_nobody_a_member)
 {
@@ -711,4 +737,5 @@ TEST_MAIN(RUN(peers, a_reply_to_an_earlier_boot_is_not_sent),
           RUN(peers, what_can_be_repeated_finds_no_room_in_a_long_queue), RUN(proof, lets_in_who_knows_the_secret_alone),
           RUN(proof, the_name_of_the_secret_is_no_proof), RUN(proof, cannot_be_repeated_on_another_connection),
           RUN(proof, cannot_be_sent_back_to_its_maker), RUN(proof, is_asked_of_who_is_dialled_too),
-          RUN(proof, a_token_lets_a_node_join_until_it_expires_and_no_more), RUN(proof, a_token_makes_nobody_a_member))
+          RUN(proof, a_token_lets_a_node_join_until_it_expires_and_no_more), RUN(proof, a_token_makes_nobody_a_member),
+          RUN(proof, is_not_required_until_a_node_that_joins_without_one_has_the_secret))

@@ -180,7 +180,7 @@ void peers_agree(struct peers *p, bool may)
 
     for (u32 i = 0; i < p->count && all; i++)
         all = p->peer[i]->gone || is_same(&p->peer[i]->secret, &mine);
-    if (!all) return;
+    if (!all || inbound_admits_unproven(p)) return; /* that node needs the secret, too */
     next.agreed = next.newest;
     if (!self_saved(p->self, secrets_save(p->env, &next),
                     "the file `" SECRET_FILE "` cannot be written"))
