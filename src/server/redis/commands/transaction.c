@@ -138,6 +138,11 @@ static bool queue_elsewhere(struct call *call, u32 keyspace, struct resp_writer 
     t->db = 0;
     is_fenced |= routes_fence(c->door->routes, c->keyspace) != 0;
     if (may && redis_together_may(c) && !is_fenced) return true;
+    if (!redis_has_level(c, 2)) {
+        resp_error(w, "CROSSSLOT a transaction over several keyspaces needs level 2, and this node "
+                      "knows of a lower one; nothing was done");
+        return false;
+    }
     resp_error(w, "CROSSSLOT a transaction over several keyspaces can be none of eventual ones, of "
                   "ledgers, of those with leader=none or require-fence, or of clients with CLIENT "
                   "TRACKING on; nothing was done");
