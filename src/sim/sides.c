@@ -8,6 +8,8 @@
 #include "part/status.h"
 #include "ring/ring.h"
 #include "server/node/node_state.h"
+#include "sim/churn.h"
+#include "sim/groups.h"
 #include "sim/host.h"
 
 struct sides *sides_new(struct world *w)
@@ -46,13 +48,32 @@ void sides_free(struct sides *s)
 
 /* ---- what clients ask ---- */
 
+/* The replicas of removed nodes stay in the map until their replacements have caught up. */
+static bool lacks_replicas(const struct world *w, u32 keyspace)
+{
+    const struct core *map = churn_map(w);
+    const struct core_keyspace *k = map ? core_keyspace(map, keyspace) : NULL;
+
+    for (u32 i = 0; k && i < k->part_count; i++) {
+        const struct core_part *p = k->parts[i];
+        u32 left = 0;
+        for (u32 m = 0; m < p->member_count; m++)
+            left += p->members[m].role == CORE_VOTER && groups_host(w, p->members[m].node);
+        if (left < k->settings[CORE_WRITE]) return true;
+    }
+    return false;
+}
+
 u32 sides_ask(struct world *w, u32 keyspace)
 {
     struct sides *s = w->sides;
 
     s->asked = mem_grow(s->asked, s->asked_count, &s->asked_cap, sizeof *s->asked);
-    s->asked[s->asked_count] = (struct asked){
-        .keyspace = keyspace, .at = w->now, .answered = NANOS_NEVER, .outcome = HISTORY_UNKNOWN};
+    s->asked[s->asked_count] = (struct asked){.keyspace = keyspace,
+                                              .at = w->now,
+                                              .answered = NANOS_NEVER,
+                                              .outcome = HISTORY_UNKNOWN,
+                                              .lacked_replicas = lacks_replicas(w, keyspace)};
     return s->asked_count++;
 }
 

@@ -103,7 +103,7 @@ void sides_check_answers(struct world *w, nanos since)
 
     for (u32 i = 1; i < s->asked_count; i++) {
         const struct asked *a = &s->asked[i];
-        if (churn_drops(w, a->keyspace)) continue;
+        if (churn_drops(w, a->keyspace) || a->lacked_replicas) continue;
         if (a->at < since || (a->outcome == HISTORY_OK && a->answered - a->at <= SOON)) continue;
         if (!late++) first = i;
     }

@@ -41,6 +41,7 @@ struct asked {
     nanos at, answered;
     u32 keyspace;
     u8 outcome;
+    bool lacked_replicas;    /* when it was asked: fewer were left than its keyspace's `write` */
     bool was_done, was_idle; /* executed: it changed something; nothing */
     u32 adds_in;             /* what it adds to, as sides_adds says; 0: nothing that only grows */
 };

@@ -144,7 +144,7 @@ static bool strike(struct steps *s, enum plan plan, struct host *h, const struct
     u32 place = place_of(s, plan);
     struct host *victim = victim_of(s, victim_at(place), id);
 
-    if (!victim || !victim->up) return false;
+    if (!victim || !victim->up || faults_are_over(s->world)) return false;
     world_say(s->world, victim, "dies at a step: %s, moment %u, as n%u takes it",
               step_names[step_at(place)], (u32)moment_at(place), h->id);
     s->armed[plan] = false;

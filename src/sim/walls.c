@@ -1,6 +1,8 @@
 #include "sim/walls.h"
 
 #include "server/node/node_calls.h"
+#include "server/node/node_state.h"
+#include "sim/groups.h"
 #include "sim/host.h"
 
 #define DAY_US       (86400 * 1000000ull)
@@ -69,6 +71,17 @@ void walls_heal(struct world *w, struct prng *p)
     }
 }
 
+/* A node that has found its own clock too slow for leases refuses leadership for a minute. */
+static bool has_fit_follower(const struct world *w, const struct raft_config *c)
+{
+    for (u32 i = 0; w->cluster && i < c->count; i++) {
+        const struct host *h = groups_host(w, c->members[i].node);
+        if (!(c->members[i].roles & RAFT_VOTER) || !h || h->clocks.wall_wrong_us) continue;
+        if (!host_clock_is_wrong(&h->node->host)) return true;
+    }
+    return !w->cluster;
+}
+
 /* A partition that a node with a wrong clock leads, though others could; 0: there is none. */
 static u64 led_by_wrong(const struct host *h)
 {
@@ -76,7 +89,9 @@ static u64 led_by_wrong(const struct host *h)
     struct parts *ps = node_parts(h->node);
     for (u32 k = 0; k < parts_count(ps); k++) {
         struct part *p = parts_at(ps, k)->part;
-        if (p && raft_is_leader(part_raft(p)) && raft_config_count(raft_config(part_raft(p)), RAFT_VOTER) >= 3) return part_id(p);
+        if (!p || !raft_is_leader(part_raft(p))) continue;
+        const struct raft_config *c = raft_config(part_raft(p));
+        if (raft_config_count(c, RAFT_VOTER) >= 3 && has_fit_follower(h->world, c)) return part_id(p);
     }
     return 0;
 }
