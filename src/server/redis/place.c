@@ -6,6 +6,7 @@
 #include "kv/redis/sort_pattern.h"
 #include "ring/ring.h"
 #include "server/redis/commands/cluster_map.h"
+#include "server/redis/together.h"
 
 enum { KEY_TEXT_MAX = 64 }; /* of a key that an error names */
 
@@ -91,15 +92,15 @@ struct place redis_place(struct client *c, const struct redis_command *cmd, cons
 static int shown_bytes(str key) { return (int)size_min(key.len, KEY_TEXT_MAX); }
 
 /* Transactions over several partitions will begin where this refuses. */
-static void refuse_apart(const struct keyspace_routes *k, const struct place *p,
-                         struct resp_writer *w)
+static void refuse_apart(const struct client *c, const struct place *p, struct resp_writer *w)
 {
     resp_errorf(
         w,
         "CROSSSLOT the keys '%.*s' and '%.*s' lie in different partitions of keyspace %.*s; "
-        "nothing was done. Give both the same {tag}, or use a keyspace with one partition",
+        "nothing was done. Give both the same {tag}, or use a keyspace with one partition%s",
         shown_bytes(p->one), (const char *)p->one.at, shown_bytes(p->other),
-        (const char *)p->other.at, STR_ARG(core_str(&k->name)));
+        (const char *)p->other.at, STR_ARG(core_str(&c->keyspace->name)),
+        redis_has_level(c, 2) ? "" : ". A command over partitions needs level 2");
 }
 
 bool redis_is_busy(const struct partition *p, struct outcome *why)
@@ -125,7 +126,7 @@ void redis_place_refuse(struct client *c, const struct place *p, struct resp_wri
     struct redis_address to;
 
     switch (p->verdict) {
-    case PLACE_APART: refuse_apart(k, p, w); break;
+    case PLACE_APART: refuse_apart(c, p, w); break;
     case PLACE_GONE:
         resp_error(w, "ERR the keyspace of this connection was dropped; SELECT another one, or "
                       "SELECT default");
