@@ -100,6 +100,13 @@ static bool is_transaction(const struct gateway_request *r)
     return entry_op(rcbuf_str(r->entry)) == ENTRY_EXEC;
 }
 
+/* A leader tells a blocking command's first try that nothing is there without logging it. Once the
+ * try was sent again as a plain write, that one may take an element, and only its reply counts. */
+static bool is_outdated(const struct gateway_request *r, const struct gateway_reply *reply)
+{
+    return r->in_log_maybe && r->index == GATEWAY_WOULD_BLOCK && reply->outcome.kind == OUTCOME_OK;
+}
+
 /* "Not done" ends a request only if no earlier send of it may be in a log; else the leader is asked again, until it is known or
  * the time is up. */
 static enum move move_of(struct gateway *g, struct gateway_request *r, const struct part_answer *a,
@@ -110,6 +117,7 @@ static enum move move_of(struct gateway *g, struct gateway_request *r, const str
     switch (a->status) {
     case PART_DONE:
     case PART_TOLD:
+        if (is_outdated(r, reply)) return ASK_AGAIN;
         if (gateway_order_is_ahead(r, a->hlc)) return REFUSE_TOKEN;
         return wait_is_over(g, r, reply->outcome.number) ? ANSWER : ASK_AGAIN;
     case PART_WOKEN: return ANSWER;

@@ -52,6 +52,32 @@ TEST(blocked, the_next_leader_is_told_the_old_ticket)
     world_close();
 }
 
+/* The second send may take an element, which nobody would receive. */
+TEST(blocked, nothing_from_the_old_leader_does_not_end_a_try_that_was_sent_again)
+{
+    struct op a = {.req = {.kind = GATEWAY_WRITE,
+                           .entry = some_entry(),
+                           .index = GATEWAY_WOULD_BLOCK,
+                           .done = on_done}};
+    struct buf nothing = {0};
+
+    world_open();
+    gateway_submit(w.g, &a.req);
+    turn(0);
+    w.leader = 3;
+    turn(NANOS_MS);
+    CHECK(asked(1, 3, PART_WRITE, a.req.number) && w.asked[1].index == 0);
+    outcome_encode(&(struct outcome){.kind = OUTCOME_OK}, &nothing);
+    gateway_on_answer(w.g, &(struct part_answer){.to = {1, 1, a.req.number},
+                                                 .status = PART_TOLD,
+                                                 .reply = buf_str(&nothing)});
+    CHECK_EQ(a.done, 0);
+    answer(&w.asked[1], PART_DONE, 1, "element");
+    CHECK(a.done == 1 && strcmp(a.reply, "element") == 0);
+    buf_done(&nothing);
+    world_close();
+}
+
 TEST(blocked, whoever_is_asked_to_look_again_does_so_at_once)
 {
     struct op a, read;
@@ -163,6 +189,7 @@ TEST(blocked, who_is_woken_in_the_call_is_not_looked_at_again)
 
 TEST_MAIN(RUN(blocked, a_wait_lasts_until_there_is_something),
           RUN(blocked, the_next_leader_is_told_the_old_ticket),
+          RUN(blocked, nothing_from_the_old_leader_does_not_end_a_try_that_was_sent_again),
           RUN(blocked, whoever_is_asked_to_look_again_does_so_at_once),
           RUN(blocked, a_silent_leader_is_asked_again),
           RUN(blocked, its_time_is_up_without_an_error_and_the_leader_is_told),
