@@ -274,18 +274,32 @@ static bool take_strangers_frame(struct peers *p, struct inbound *in, const stru
                                  : take_hello(p, in, f, body, bytes);
 }
 
+static void give_to_joiner(struct peers *p, struct inbound *in, const struct secrets *s)
+{
+    struct buf gift = {0};
+
+    secret_seal(p->env, s, &p->seal, in->public_key, &gift);
+    put_frame(p, &in->stream.out, FRAME_SECRET_GIVE, 0, 0, buf_str(&gift));
+    buf_done(&gift);
+}
+
+/* During a renewal some members know only the secret before, so that one goes first. */
+static void give_secrets(struct peers *p, struct inbound *in)
+{
+    const struct secrets *s = &p->self->secrets;
+
+    if (s->agreed.generation && s->agreed.generation != s->newest.generation)
+        give_to_joiner(p, in, &(struct secrets){.newest = s->agreed, .agreed = s->agreed});
+    give_to_joiner(p, in, s);
+}
+
 void peers_answer_join(struct peers *p, u64 ticket, const struct join_reply *r)
 {
     LIST_EACH(l, &p->inbound)
     {
         struct inbound *in = CONTAINER_OF(l, struct inbound, link);
         if (in->ticket != ticket || in->closing) continue;
-        if (r->status == JOIN_DONE && in->greeting.is_proven) {
-            struct buf gift = {0};
-            secret_seal(p->env, &p->self->secrets, &p->seal, in->public_key, &gift);
-            put_frame(p, &in->stream.out, FRAME_SECRET_GIVE, 0, 0, buf_str(&gift));
-            buf_done(&gift);
-        }
+        if (r->status == JOIN_DONE && in->greeting.is_proven) give_secrets(p, in);
         if (r->status == JOIN_DONE && !in->greeting.is_proven && r->node > p->admitted)
             p->admitted = r->node;
         put_join_reply(p, in, 0, r);

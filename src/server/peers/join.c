@@ -145,6 +145,16 @@ static bool take_proved(struct joiner *j, str body)
     return proved_decode(body, &proved) == OK && (proof_confirmed(&j->greeting, proved.hmac) || !j->secrets.newest.generation);
 }
 
+/* Of two, the first is the one that all members know. */
+static bool take_secret(struct joiner *j, str body)
+{
+    struct secret before = j->given.newest;
+
+    if (!j->greeting.is_proven || !secret_unseal(&j->seal, body, &j->given)) return false;
+    if (before.generation) j->given.agreed = before;
+    return true;
+}
+
 /* ---- the answer ---- */
 
 static void take_reply(struct joiner *j, const struct join_reply *r)
@@ -174,7 +184,7 @@ static bool take_frame(struct joiner *j, const struct frame *f, str body)
 
     if (f->type == FRAME_CHALLENGE) return take_challenge(j, body);
     if (f->type == FRAME_PROVED) return take_proved(j, body);
-    if (f->type == FRAME_SECRET_GIVE) return j->greeting.is_proven && secret_unseal(&j->seal, body, &j->given);
+    if (f->type == FRAME_SECRET_GIVE) return take_secret(j, body);
     if (f->type == FRAME_JOIN_REPLY && join_reply_decode(body, &r) == OK) take_reply(j, &r);
     return false;
 }

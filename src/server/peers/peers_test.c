@@ -678,6 +678,22 @@ TEST(proof, a_token_lets_a_node_join_until_it_expires_and_no_more)
     close_node_1();
 }
 
+TEST(proof, a_node_that_joins_during_a_renewal_gets_both_secrets)
+{
+    struct secrets known = secret_of(5, 1);
+    struct frame f;
+    str body, bytes;
+    u32 gifts = 0;
+
+    open_node_1();
+    fixture.self.secrets = (struct secrets){.newest = secret_of(6, 2).newest, .agreed = known.agreed};
+    ask_to_join(2, &known, NULL);
+    peers_answer_join(fixture.peers, 1, &(struct join_reply){.status = JOIN_DONE, .node = 3});
+    while (next_frame(fixture.accepted, &f, &body, &bytes)) gifts += f.type == FRAME_SECRET_GIVE;
+    CHECK_EQ(gifts, 2);
+    close_node_1();
+}
+
 /* The members would refuse the new node, and never give it the secret. */
 TEST(proof, is_not_required_until_a_node_that_joins_without_one_has_the_secret)
 {
@@ -738,4 +754,5 @@ TEST_MAIN(RUN(peers, a_reply_to_an_earlier_boot_is_not_sent),
           RUN(proof, the_name_of_the_secret_is_no_proof), RUN(proof, cannot_be_repeated_on_another_connection),
           RUN(proof, cannot_be_sent_back_to_its_maker), RUN(proof, is_asked_of_who_is_dialled_too),
           RUN(proof, a_token_lets_a_node_join_until_it_expires_and_no_more), RUN(proof, a_token_makes_nobody_a_member),
+          RUN(proof, a_node_that_joins_during_a_renewal_gets_both_secrets),
           RUN(proof, is_not_required_until_a_node_that_joins_without_one_has_the_secret))
