@@ -87,6 +87,22 @@ static void advance(struct pbft *p, const struct pbft_mark *to, u64 time_us)
     record(p, PBFT_STABLE, &s);
 }
 
+static bool sends_batch_up_to(const struct pbft_outbox *box, u64 index)
+{
+    for (u32 i = 0; i < box->count; i++)
+        if (box->items[i].batch && box->items[i].index <= index) return true;
+    return false;
+}
+
+/* Actions borrow batches from the slots, and the host reads them after the step. */
+static bool lends_batch_up_to(const struct pbft_actions *out, u64 index)
+{
+    if (out->execute.from && out->execute.from <= index) return true;
+    for (u32 i = 0; i < out->record_count; i++)
+        if (out->records[i].batch && out->records[i].index <= index) return true;
+    return sends_batch_up_to(&out->send, index) || sends_batch_up_to(&out->send_after_save, index);
+}
+
 void marks_settle(struct pbft *p)
 {
     const struct pbft_mark *certified = &p->marks.certified;
@@ -95,6 +111,7 @@ void marks_settle(struct pbft *p)
     const struct pbft_mark *own = find_mark(p, p->options.self, certified->index);
     if (!own) return; /* the host has not told it yet */
     if (digest_equal(&own->hash, &certified->hash)) {
+        if (lends_batch_up_to(p->out, certified->index)) return; /* a later step frees the slots */
         advance(p, certified, 0);
         p->accepted = u64_max(p->accepted, certified->index);
     } else if (!p->marks.restoring_since) {

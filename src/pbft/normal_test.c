@@ -1,4 +1,4 @@
-/* Which times a primary proposes and a backup accepts, in a ledger that begins at a given time. */
+/* One member, driven event by event: which times it proposes and accepts, and how it catches up. */
 #include "base/test.h"
 #include "merkle/certificate.h"
 #include "pbft/pbft.h"
@@ -27,7 +27,7 @@ static struct rcbuf *no_batch(void *context, const struct digest *hash)
 }
 
 /* Member 0 is the primary. */
-static struct member start(u8 self, u64 time_us, bool may_set_back)
+static struct member start_from(u8 self, const struct pbft_boot *boot, bool may_set_back)
 {
     struct member m = {mem_zalloc(pbft_bytes()), mem_zalloc(sizeof *m.out), may_set_back,
                        NANOS_SEC};
@@ -44,8 +44,13 @@ static struct member start(u8 self, u64 time_us, bool may_set_back)
                                    .view_batches = 1000,
                                    .store = {NULL, has_request, no_batch}};
 
-    pbft_init(m.core, &options, &(struct pbft_boot){.time_us = time_us}, NANOS_SEC);
+    pbft_init(m.core, &options, boot, NANOS_SEC);
     return m;
+}
+
+static struct member start(u8 self, u64 time_us, bool may_set_back)
+{
+    return start_from(self, &(struct pbft_boot){.time_us = time_us}, may_set_back);
 }
 
 static void stop(struct member *m)
@@ -142,7 +147,35 @@ TEST(normal, a_backup_stops_waiting_for_a_withdrawn_request)
     stop(&m);
 }
 
-TEST_MAIN(RUN(normal, a_backup_stops_waiting_for_a_withdrawn_request),
+static void receive_from(struct member *m, u8 from, struct pbft_message message)
+{
+    message.from = from;
+    (void)step(m, (struct pbft_event){.kind = PBFT_RECEIVED, .message = &message}, 0);
+}
+
+/* The host ran the batch in a state transfer, so the checkpoint is complete before the core executes it. */
+TEST(normal, a_checkpoint_keeps_a_batch_that_the_same_step_executes)
+{
+    struct member m = start(1, WALL - SECOND, false);
+    struct rcbuf *batch = pbft_batch_encode(
+        &(struct pbft_batch){.time_us = WALL, .flags = PBFT_MARKED});
+    struct pbft_message commit = {.kind = PBFT_COMMIT, .index = 1};
+    const struct pbft_message checkpoint = {.kind = PBFT_CHECKPOINT, .index = 1, .hash = {{9}}};
+
+    digest_of(rcbuf_str(batch), &commit.hash);
+    for (u8 i = 0; i < 4; i++) receive_from(&m, i, checkpoint);
+    for (u8 i = 0; i < 4; i++) receive_from(&m, i, commit);
+    (void)step(&m, (struct pbft_event){.kind = PBFT_FOUND, .batch = batch}, 0);
+    CHECK_EQ(m.out->execute.to, 1);
+    CHECK(pbft_batch_at(m.core, 1) == batch);
+    (void)step(&m, (struct pbft_event){.kind = PBFT_TICK}, 0);
+    CHECK_EQ(pbft_stable(m.core).index, 1);
+    rcbuf_unref(batch);
+    stop(&m);
+}
+
+TEST_MAIN(RUN(normal, a_checkpoint_keeps_a_batch_that_the_same_step_executes),
+          RUN(normal, a_backup_stops_waiting_for_a_withdrawn_request),
           RUN(normal, time_that_is_far_ahead_is_set_back_in_a_new_era),
           RUN(normal, time_stands_still_where_a_member_may_not_know_eras),
           RUN(normal, a_primary_cannot_set_time_back_against_the_clocks_of_backups))
