@@ -375,3 +375,20 @@ void send_again(struct pbft *p, u8 to, u64 from)
         m->hash = s->hash;
     }
 }
+
+/* The COMMITs that send_again omits: those from before a restart or of a view that this member has left. Each repeats a vote that is in
+ * the log, with the view in which it was given. */
+void send_logged_commits(struct pbft *p, u8 to, u64 from)
+{
+    u64 stable = p->marks.stable.index;
+
+    for (u64 i = stable + 1; i <= stable + p->options.window; i++) {
+        const struct pbft_slot *s = slot_at(p, i);
+        if (i <= from || !s->has_claim) continue;
+        if (p->entered && s->accepted && is_prepared_here(p, s)) continue;
+        struct pbft_message *m = send_saved(p, PBFT_COMMIT, to);
+        m->view = s->claim.view;
+        m->index = i;
+        m->hash = s->claim.hash;
+    }
+}

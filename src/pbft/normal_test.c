@@ -174,7 +174,42 @@ TEST(normal, a_checkpoint_keeps_a_batch_that_the_same_step_executes)
     stop(&m);
 }
 
-TEST_MAIN(RUN(normal, a_checkpoint_keeps_a_batch_that_the_same_step_executes),
+/* Member 1 restarts with batch 1 prepared in view 0. For ten seconds member 0 reports that it has executed nothing, and member 2 reports
+ * `other_executed`. Returns how often member 1 repeats its COMMIT to member 0. */
+static u32 commits_after_restart(struct pbft_hard_state hard, u64 executed, u64 other_executed)
+{
+    const struct pbft_record prepared = {.kind = PBFT_PREPARED, .index = 1, .hash = {{5}}};
+    const struct pbft_boot boot = {
+        .hard = hard, .executed = executed, .records = &prepared, .record_count = 1};
+    const struct pbft_message behind = {.kind = PBFT_STATE, .view = 3};
+    struct member m = start_from(1, &boot, false);
+    u32 count = 0;
+
+    for (u32 round = 0; round < 500; round++) {
+        receive_from(&m, 2, (struct pbft_message){.kind = PBFT_STATE, .executed = other_executed});
+        const struct pbft_message *sent = step(
+            &m, (struct pbft_event){.kind = PBFT_RECEIVED, .message = &behind}, PBFT_COMMIT);
+        if (!sent) continue;
+        CHECK(sent->to == 0 && sent->view == 0 && sent->index == 1);
+        CHECK(digest_equal(&sent->hash, &prepared.hash));
+        count++;
+    }
+    stop(&m);
+    return count;
+}
+
+TEST(normal, a_restarted_member_repeats_its_commits_to_one_that_stays_behind)
+{
+    const struct pbft_hard_state same_view = {0}, changing = {2, true};
+
+    CHECK_EQ(commits_after_restart(same_view, 1, 0), 1);
+    CHECK_EQ(commits_after_restart(same_view, 0, 1), 1);
+    CHECK_EQ(commits_after_restart(changing, 1, 0), 1);
+    CHECK_EQ(commits_after_restart(same_view, 0, 0), 0);
+}
+
+TEST_MAIN(RUN(normal, a_restarted_member_repeats_its_commits_to_one_that_stays_behind),
+          RUN(normal, a_checkpoint_keeps_a_batch_that_the_same_step_executes),
           RUN(normal, a_backup_stops_waiting_for_a_withdrawn_request),
           RUN(normal, time_that_is_far_ahead_is_set_back_in_a_new_era),
           RUN(normal, time_stands_still_where_a_member_may_not_know_eras),

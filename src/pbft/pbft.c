@@ -1,5 +1,7 @@
 #include "pbft/pbft_internal.h"
 
+#define BEHIND_PATIENCES 5 /* while requests wait, a view change helps a member sooner than this */
+
 /* ---- What leaves ---- */
 
 static struct pbft_message *put(struct pbft *p, struct pbft_outbox *box, u8 kind, u8 to)
@@ -55,6 +57,7 @@ static bool stands(struct pbft *p, const struct pbft_message *m)
 
     if (is_same && p->now - *since < p->options.tell_every / 2 + 2 * round_trip_of(p, m->from))
         return false;
+    if (!is_same) p->behind_since[m->from] = 0;
     p->told[m->from] = m->executed + 1;
     *since = p->now;
     return is_same;
@@ -68,6 +71,19 @@ bool may_help(struct pbft *p, nanos *last)
     return true;
 }
 
+/* True once per period in which the sender has executed nothing although some member is ahead of it. */
+static bool stays_behind(struct pbft *p, const struct pbft_message *m)
+{
+    nanos *since = &p->behind_since[m->from];
+    bool is_behind = p->executed > m->executed;
+
+    for (u32 i = 0; i < p->members; i++) is_behind = is_behind || p->told[i] > m->executed + 1;
+    if (!is_behind || !*since) *since = is_behind ? p->now : 0;
+    if (!is_behind || p->now - *since < BEHIND_PATIENCES * p->options.patience) return false;
+    *since = p->now;
+    return true;
+}
+
 static void on_state(struct pbft *p, const struct pbft_message *m)
 {
     if (!may_help(p, &p->helped_at[m->from])) return;
@@ -75,6 +91,7 @@ static void on_state(struct pbft *p, const struct pbft_message *m)
     if (m->view < p->hard.view || (m->view == p->hard.view && !m->entered)) tell_view(p, m->from);
     if (m->stable < p->marks.stable.index || (needs_help && marks_wait(p))) marks_tell(p, m->from);
     if (needs_help) send_again(p, m->from, m->executed);
+    if (stays_behind(p, m)) send_logged_commits(p, m->from, m->executed);
 }
 
 /* ---- The door ---- */

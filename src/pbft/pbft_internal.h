@@ -116,7 +116,8 @@ struct pbft {
     nanos told_at;
     u64 told[PBFT_MEMBERS_MAX]; /* one more than each had executed by its latest STATE, ... */
     nanos told_since[PBFT_MEMBERS_MAX];
-    nanos helped_at[PBFT_MEMBERS_MAX]; /* ... and when it was last sent again what it may lack */
+    nanos helped_at[PBFT_MEMBERS_MAX];    /* ... and when it was last sent again what it may lack */
+    nanos behind_since[PBFT_MEMBERS_MAX]; /* without progress, while another is ahead; 0: not so */
 };
 
 static inline u32 quorum(const struct pbft *p) /* of different members */
@@ -151,6 +152,7 @@ void accept_ready(struct pbft *p);
 bool may_propose(const struct pbft *p);
 void propose_waiting(struct pbft *p);
 void send_again(struct pbft *p, u8 to, u64 from);
+void send_logged_commits(struct pbft *p, u8 to, u64 from);
 
 /* waiting.c */
 void pool_init(struct pbft_pool *pool);
