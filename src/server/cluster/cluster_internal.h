@@ -171,7 +171,7 @@ struct cluster {
         struct core_plan *plan;
         bool leads, dirty;
         bool is_unwritten; /* there may be leaders that the map does not know */
-        u64 term;
+        u64 term;          /* in which it leads the core; 0: it does not */
         u64 planned_epoch;
         nanos next_at, plan_by, disks_at;
         u64 disks_full;                  /* which were: a sum over the nodes */

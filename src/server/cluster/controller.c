@@ -307,7 +307,11 @@ void controller_turn(struct cluster *c)
     u64 epoch = map_epoch(c->map);
 
     if (!map_leads_core(c->map) || !epoch || map != map_core_here(c->map)) {
-        if (c->controller.leads) forget_groups(c);
+        /* Nodes report once per term, so a leader whose replica is behind the map keeps them. */
+        if (c->controller.term && !map_leads_core(c->map)) {
+            forget_groups(c);
+            c->controller.term = 0;
+        }
         c->controller.leads = false;
         return;
     }

@@ -106,7 +106,28 @@ TEST(controller, a_new_leader_keeps_reports_from_before_its_first_turn)
     lone_close();
 }
 
-TEST_MAIN(RUN(controller, a_new_leader_keeps_reports_from_before_its_first_turn),
+/* A new leader may get a copy of the map before its own replica has applied as much. */
+TEST(controller, keeps_reports_while_its_replica_is_behind_the_map)
+{
+    struct cluster *c = lone_open();
+    struct partition core = {.id = PART_CORE};
+
+    lone.core = &core;
+    controller_see(c, 2, &(struct group_report){.part = ORDERS, .term = 5, .leader = 2});
+    controller_turn(c);
+    lone.core = NULL; /* the newest map is not the replica's */
+    controller_turn(c);
+    CHECK(!c->controller.leads);
+    CHECK_EQ(c->controller.group_count, 1);
+    lone.follows = true;
+    controller_turn(c);
+    CHECK_EQ(c->controller.group_count, 0);
+    mem_free(c->controller.node_facts);
+    lone_close();
+}
+
+TEST_MAIN(RUN(controller, keeps_reports_while_its_replica_is_behind_the_map),
+          RUN(controller, a_new_leader_keeps_reports_from_before_its_first_turn),
           RUN(controller, a_range_of_long_keys_is_split_at_the_beginning_of_one),
           RUN(controller, knows_whose_disk_is_full),
           RUN(controller, an_old_leaders_report_does_not_replace_a_newer_ones),
