@@ -10,6 +10,7 @@
 
 #define CUT_WAITS    (10 * NANOS_SEC)
 #define SILENT_AFTER NANOS_SEC
+#define REFREEZE_WAIT (250 * NANOS_MS) /* writes wait so long for a withdrawn FREEZE to come again */
 #define NOT_MERGEABLE "it is not the right neighbour, the merge was given up, a flush is under way, or their databases were swapped apart"
 
 bool merge_is_frozen(const struct part *p) { return p->merge.frozen_at.index != 0; }
@@ -65,7 +66,8 @@ void merge_on_became_leader(struct part *p)
 
 bool merge_holds_stamps(const struct part *p)
 {
-    return UNLIKELY(p->merge.logged > p->apply.applied || p->merge.planned);
+    return UNLIKELY(p->merge.logged > p->apply.applied || p->merge.planned ||
+                    p->now < p->merge.refreeze_until);
 }
 
 void merge_refuse(struct part *p, u64 asked, str why)
@@ -103,6 +105,7 @@ void part_freeze(struct part *right, u64 left, const struct part_waiter *from)
         part_answer(right, from, PART_REFUSED, 0, STR(PART_HAS_SILENT_REPLICA));
         return;
     }
+    right->merge.refreeze_until = 0;
     buf_append_u64(&body, left);
     merge_propose(right, ENTRY_FREEZE, buf_str(&body), 0, from);
     buf_done(&body);
@@ -120,6 +123,28 @@ err part_final_decode(str reply, struct log_pos *out)
 void part_unfreeze(struct part *right, const struct part_waiter *from)
 {
     ticks_operation(right, ENTRY_UNFREEZE, str_from("", 0), from);
+}
+
+bool merge_freeze_is_pending(const struct part *p)
+{
+    for (u64 i = raft_last(p->raft).index; i > p->apply.applied; i--) {
+        const struct raft_entry *e = raft_entry_at(p->raft, i);
+        if (e->kind != RAFT_COMMAND) continue;
+        u8 op = entry_op(rcbuf_str(e->data));
+        if (op == ENTRY_FREEZE || op == ENTRY_UNFREEZE) return op == ENTRY_FREEZE;
+    }
+    return false;
+}
+
+/* Writes are held until the freeze is requested again, so that a stream of long entries cannot
+ * put it off for ever. */
+bool merge_withdraw_freeze(struct part *p)
+{
+    static const struct part_waiter nobody;
+
+    if (!ticks_operation_ok(p, ENTRY_UNFREEZE, str_from("", 0), &nobody)) return false;
+    p->merge.logged = raft_last(p->raft).index;
+    return true;
 }
 
 static void put_body(const struct part_merge *m, struct buf *out)
@@ -233,6 +258,7 @@ err merge_apply_unfreeze(struct part *p, struct buf *reply, enum part_status *st
         buf_append_text(reply, "it was merged");
         return OK;
     }
+    if (p->merge.logged > p->apply.applied) p->merge.refreeze_until = p->now + REFREEZE_WAIT;
     settle(p, PART_LOST, 0, str_from("", 0));
     p->merge.frozen_at = (struct log_pos){0, 0};
     p->merge.left = 0;
@@ -405,7 +431,7 @@ void merge_turn(struct part *p)
         struct log_pos at = p->merge.frozen_at;
         struct buf reply = {0};
         if (p->checkpoint.marker.index < at.index || !store_is_quiet(p->store) || !others_have(p, at.index, 0) ||
-            raft_durable(p->raft) < at.index)
+            raft_durable(p->raft) < at.index || log_has_ahead(p, ENTRY_UNFREEZE))
             return;
         buf_append_u64(&reply, at.index);
         buf_append_u64(&reply, at.term);

@@ -173,6 +173,8 @@ bool merge_is_frozen(const struct part *p);
 bool merge_is_ready(struct part *p, const struct entry *e);
 /* What comes behind a MERGE is stamped when that is applied: the right may have had later stamps than the left knows. */
 bool merge_holds_stamps(const struct part *p);
+bool merge_freeze_is_pending(const struct part *p); /* the unapplied log leaves it frozen */
+bool merge_withdraw_freeze(struct part *p);         /* logs UNFREEZE; false: the log refused it */
 void merge_on_became_leader(struct part *p);
 err merge_apply_freeze(struct part *p, const struct entry *e, struct log_pos at, struct buf *reply,
                        enum part_status *status);

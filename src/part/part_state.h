@@ -331,7 +331,8 @@ struct part {
         u64 cancelled, cancelled_final, merged,
             merged_final; /* the left's: the latest of each, right and F */
         u64 at;           /* the index of the latest SPLIT or MERGE entry */
-        u64 logged;       /* the log has a MERGE up to here, as far as is known to whoever leads */
+        u64 logged;       /* the leader's: a MERGE or a withdrawn FREEZE is in the log up to here */
+        nanos refreeze_until; /* writes wait for a withdrawn FREEZE to be requested again */
         u64 planned; /* the right of a MERGE that is logged once `logged` is applied; 0: none */
         struct log_pos planned_final;
         u64 split_done; /* child of the latest SPLIT applied here in this life */

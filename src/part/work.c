@@ -110,17 +110,33 @@ static enum machine_stop why_it_ends(const struct part *p, const struct machine_
     return p->work.killers.count || p->work.killed ? MACHINE_KILLED : MACHINE_FORGET;
 }
 
+/* A merge commits the right's log only up to its FREEZE, so no entry before a FREEZE may depend
+ * on a GO_ON or END behind it: the FREEZE is withdrawn first. If the log has an unread GO_ON or END
+ * for this entry, an earlier leader may have reported the freeze as done, so this one waits. */
+static bool clear_freeze(struct part *p)
+{
+    struct entry e;
+    struct said s;
+
+    if (LIKELY(!merge_freeze_is_pending(p))) return true;
+    for (u64 i = p->work.scanned + 1; i <= raft_last(p->raft).index; i++)
+        if (is_about(p, i, &e, &s)) return false;
+    return merge_withdraw_freeze(p);
+}
+
 static void say(struct part *p, const struct machine_work *w)
 {
     static const struct part_waiter nobody;
     struct buf body = {0};
     enum machine_stop ends = why_it_ends(p, w);
-    u64 term = raft_term(p->raft), last = raft_last(p->raft).index;
+    u64 term = raft_term(p->raft);
 
     if (!raft_is_leader(p->raft)) return;
     if (p->host.level && p->host.level(p->host.context) < 2) return; /* not known again yet */
     if (p->work.asked > p->work.scanned && p->work.asked_term == term)
         return; /* it is on its way */
+    if (!clear_freeze(p)) return;
+    u64 last = raft_last(p->raft).index;
     buf_append_u64(&body, p->apply.applied + 1);
     buf_append_u64(&body, ends ? w->steps_max : w->steps_max + w->slice);
     if (ends) {

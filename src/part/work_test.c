@@ -305,6 +305,54 @@ TEST(work, ignores_an_end_of_another_length)
     one_free(o);
 }
 
+static void ask_freeze(struct one *o)
+{
+    part_freeze(o->part, 1, &(struct part_waiter){.node = 1, .boot = 1, .number = ++o->wanted});
+}
+
+/* A replica whose leader is gone learns from the merge that its log is committed up to the FREEZE,
+ * and no further. */
+TEST(work, withdraws_a_freeze_that_its_continuation_would_follow)
+{
+    struct one *o = begin();
+
+    ask(o, "slow 100", 0);
+    fixture_run(&o->f, is_begun);
+    ask_freeze(o);
+    fixture_run(&o->f, has_answers);
+    CHECK_EQ(last[1].status, PART_DONE);
+    CHECK_EQ(last[2].status, PART_LOST);
+    CHECK(!part_is_frozen(o->part));
+    CHECK(merge_holds_stamps(o->part));
+    ask_freeze(o);
+    fixture_run(&o->f, has_answers);
+    CHECK_EQ(last[3].status, PART_DONE);
+    CHECK_EQ(part_frozen_at(o->part).index, raft_last(o->part->raft).index);
+    one_free(o);
+}
+
+/* A new leader may reach the end of the budget before it knows that the GO_ON is committed. */
+TEST(work, keeps_a_freeze_that_follows_its_continuation)
+{
+    static const struct part_waiter nobody;
+    struct one *o = begin();
+    struct buf go_on = {0};
+
+    ask(o, "slow 50", 0);
+    fixture_run(&o->f, is_begun);
+    buf_append_u64(&go_on, part_applied(o->part) + 1);
+    buf_append_u64(&go_on, 60);
+    CHECK(ticks_operation_ok(o->part, ENTRY_GO_ON, buf_str(&go_on), &nobody));
+    ask_freeze(o);
+    slow.steps = FREE_STEPS + 1;
+    CHECK_EQ(work_next(o->part), WORK_WAITS);
+    fixture_run(&o->f, has_answers);
+    CHECK_EQ(last[2].status, PART_DONE);
+    CHECK(part_is_frozen(o->part));
+    buf_done(&go_on);
+    one_free(o);
+}
+
 static void hear_nothing(void *context, const struct part_answer *a)
 {
     (void)context, (void)a;
@@ -329,6 +377,8 @@ TEST_MAIN(RUN(work, goes_on_beyond_its_budget_as_the_log_says),
           RUN(work, refuses_whom_it_keeps_waiting_too_long),
           RUN(work, is_waited_for_by_who_asks_for_it_again_though_all_others_are_refused),
           RUN(work, ends_for_who_could_not_wait), RUN(work, ends_when_it_takes_longer_than_it_may),
+          RUN(work, withdraws_a_freeze_that_its_continuation_would_follow),
+          RUN(work, keeps_a_freeze_that_follows_its_continuation),
           RUN(work, ignores_an_end_of_another_length),
           RUN(work, answers_nobody_when_its_partition_goes),
           RUN(work, goes_on_though_the_log_in_memory_is_full))
