@@ -77,12 +77,23 @@ u32 sides_ask(struct world *w, u32 keyspace)
     return s->asked_count++;
 }
 
+static bool is_moving(const struct world *w, u32 keyspace)
+{
+    const struct core *map = churn_map(w);
+    const struct core_keyspace *k = map ? core_keyspace(map, keyspace) : NULL;
+
+    for (u32 i = 0; k && i < k->part_count; i++)
+        if (k->parts[i]->op.kind) return true;
+    return false;
+}
+
 void sides_answered(struct world *w, u32 number, enum history_outcome outcome)
 {
     struct asked *a = &w->sides->asked[number];
 
     a->answered = w->now;
     a->outcome = (u8)outcome;
+    a->met_move = outcome == HISTORY_FAILED && is_moving(w, a->keyspace);
 }
 
 u32 sides_acknowledged(const struct world *w)

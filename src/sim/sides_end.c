@@ -96,15 +96,20 @@ bool sides_are_equal(const struct world *w)
 
 /* ---- what clients were told ---- */
 
+/* A write that has chosen its replicas just before a move changes them is refused at once. */
+enum { REFUSED_BY_MOVES_MAX = 2 };
+
 void sides_check_answers(struct world *w, nanos since)
 {
     const struct sides *s = w->sides;
-    u32 late = 0, first = 0;
+    u32 late = 0, first = 0, refused = 0;
 
     for (u32 i = 1; i < s->asked_count; i++) {
         const struct asked *a = &s->asked[i];
         if (churn_drops(w, a->keyspace) || a->lacked_replicas) continue;
         if (a->at < since || (a->outcome == HISTORY_OK && a->answered - a->at <= SOON)) continue;
+        if (a->met_move && a->answered - a->at <= SOON && ++refused <= REFUSED_BY_MOVES_MAX)
+            continue;
         if (!late++) first = i;
     }
     if (late)

@@ -42,6 +42,7 @@ struct asked {
     u32 keyspace;
     u8 outcome;
     bool lacked_replicas;    /* when it was asked: fewer were left than its keyspace's `write` */
+    bool met_move;           /* it was refused while a replica of its keyspace was being moved */
     bool was_done, was_idle; /* executed: it changed something; nothing */
     u32 adds_in;             /* what it adds to, as sides_adds says; 0: nothing that only grows */
 };
