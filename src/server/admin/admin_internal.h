@@ -152,6 +152,7 @@ void admin_set_deadline(struct admin_client *c, nanos from_now);
 enum admin_right {
     ADMIN_RIGHT_BY_METHOD, /* READ, or WRITE of a POST */
     ADMIN_RIGHT_NONE,      /* probes: yes or no, to everybody */
+    ADMIN_RIGHT_LOGIN,     /* any user */
     ADMIN_RIGHT_READ,
     ADMIN_RIGHT_METRICS,
     ADMIN_RIGHT_WRITE,
@@ -162,7 +163,8 @@ enum admin_right {
 bool admin_login(struct admin_client *c);
 void admin_login_drop(struct admin_client *c);                   /* the client is gone */
 void admin_note(struct admin_client *c, u32 status); /* for the audit log: what was asked to change, and the answer */
-bool admin_may(struct admin_request *r, enum admin_right right); /* false: it is refused */
+/* `also`: BIT(right) of other rights that suffice. False: the request is refused. */
+bool admin_may(struct admin_request *r, enum admin_right right, u32 also);
 bool admin_is_served(
     struct admin_request
         *r); /* false: it comes from another machine, where there are no users yet */
@@ -188,11 +190,13 @@ void admin_get_keyspaces(struct admin_request *r);
 void admin_get_keyspace(struct admin_request *r);
 void admin_get_versions(struct admin_request *r);
 void admin_get_nodes(struct admin_request *r);
+void admin_get_addresses(struct admin_request *r);
 void admin_get_groups(struct admin_request *r);
 void admin_get_settings(struct admin_request *r);
 void admin_get_summary(struct admin_request *r);
 
 void admin_get_local(struct admin_request *r);  /* local_json.c */
+void admin_get_relay(struct admin_request *r);  /* relay.c */
 void admin_get_price(struct admin_request *r);  /* price_json.c */
 void admin_get_events(struct admin_request *r); /* events_json.c */
 void admin_get_limits(struct admin_request *r); /* limits_json.c */

@@ -189,40 +189,62 @@ static void refuse(struct admin_request *r, enum auth_reason reason, str what)
     }
 }
 
-/* Who only collects metrics needs no more than them. */
-static bool may_measure(struct admin_request *r)
-{
-    struct admin_client *c = r->client;
-    const struct auth_user *u = access_user(access_of(c), &c->principal);
-    struct auth_request q = auth_verb_request(AUTH_ADMIN_READ, (str){0});
-    struct auth_place place = principal_place(access_of(c), &c->principal);
-    struct auth_verdict v;
-
-    q.command = STR("admin.metrics");
-    return u && auth_may(u, &q, &place, &v);
-}
-
-bool admin_may(struct admin_request *r, enum admin_right right)
+static struct auth_request request_of(enum admin_right right, str keyspace)
 {
     static const enum auth_verb verbs[] = {[ADMIN_RIGHT_WRITE] = AUTH_ADMIN_WRITE,
                                            [ADMIN_RIGHT_USERS] = AUTH_ADMIN_USERS,
                                            [ADMIN_RIGHT_BACKUP] = AUTH_ADMIN_BACKUP,
                                            [ADMIN_RIGHT_READ] = AUTH_ADMIN_READ,
                                            [ADMIN_RIGHT_METRICS] = AUTH_ADMIN_READ};
+    struct auth_request q = auth_verb_request(verbs[right], keyspace);
+
+    if (right == ADMIN_RIGHT_METRICS) q.command = STR("admin.metrics");
+    return q;
+}
+
+/* Unlike access_may, this records no refusal. */
+static bool has_any_right(struct admin_request *r, u32 rights)
+{
+    struct admin_client *c = r->client;
+    const struct auth_user *u = access_user(access_of(c), &c->principal);
+    struct auth_place place = principal_place(access_of(c), &c->principal);
+    struct auth_verdict v;
+
+    for (u32 right = ADMIN_RIGHT_READ; u && right <= ADMIN_RIGHT_BACKUP; right++) {
+        struct auth_request q = request_of((enum admin_right)right, r->keyspace);
+        if (rights & BIT(right) && auth_may(u, &q, &place, &v)) return true;
+    }
+    return false;
+}
+
+/* Is it a user that may connect from this address, at this time? */
+static bool is_logged_in(struct admin_request *r)
+{
+    struct admin_client *c = r->client;
+    const struct auth_user *u = access_user(access_of(c), &c->principal);
+    struct auth_place place = principal_place(access_of(c), &c->principal);
+    struct auth_verdict v;
+
+    return u && auth_may_come(u, &place, &v);
+}
+
+bool admin_may(struct admin_request *r, enum admin_right right, u32 also)
+{
     struct admin_client *c = r->client;
     struct access *a = access_of(c);
     struct auth_verdict v;
 
     if (right == ADMIN_RIGHT_NONE || access_is_open(a)) return true;
-    bool is_look = right == ADMIN_RIGHT_READ || right == ADMIN_RIGHT_METRICS;
+    bool is_look = right <= ADMIN_RIGHT_METRICS;
     if (access_is_awaited(a) && is_look && !r->door->self->had_users)
         return true; /* as far as it knows there are none */
     if (c->login.reason) {
         refuse(r, c->login.reason, (str){0});
         return false;
     }
-    if (right == ADMIN_RIGHT_METRICS && may_measure(r)) return true;
-    struct auth_request q = auth_verb_request(verbs[right], r->keyspace);
+    if (right == ADMIN_RIGHT_LOGIN && is_logged_in(r)) return true;
+    if (has_any_right(r, also | (right == ADMIN_RIGHT_METRICS ? BIT(right) : 0))) return true;
+    struct auth_request q = request_of(is_look ? ADMIN_RIGHT_READ : right, r->keyspace);
     if (access_may(a, &c->principal, &q, &v)) return true;
     refuse(r, v.reason, q.command);
     return false;

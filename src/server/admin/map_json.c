@@ -223,6 +223,33 @@ void admin_get_nodes(struct admin_request *r)
     buf_append_text(out, "}\n");
 }
 
+void admin_get_addresses(struct admin_request *r)
+{
+    const struct core *map = admin_map(r);
+    bool first;
+    u32 count, put = 0;
+
+    if (!map) return;
+    const struct core_facts *facts = cluster_facts(node_cluster(r->door->node));
+    const struct core_node *const *all = core_nodes(map, &count);
+    struct buf *out = begin(r, map, &first);
+    json_put_number(out, &first, "self", r->door->self->config.self);
+    json_put_name(out, &first, "nodes");
+    buf_append_u8(out, '[');
+    for (u32 i = 0; i < count; i++) {
+        const struct core_node_fact *fact = fact_of_node(facts, all[i]->id);
+        if (all[i]->state == CORE_REMOVED) continue;
+        buf_append_text(out, put++ ? ",{" : "{");
+        first = true;
+        json_put_number(out, &first, "id", all[i]->id);
+        json_put_text(out, &first, "redis", core_str(&all[i]->redis));
+        json_put_text(out, &first, "admin", core_str(&all[i]->admin));
+        if (fact) json_put_bool(out, &first, "alive", fact->alive);
+        buf_append_u8(out, '}');
+    }
+    buf_append_text(out, "]}\n");
+}
+
 /* ---- groups: the partitions ---- */
 
 static const struct core_part_fact *fact_of_part(const struct core_facts *facts, u64 id)

@@ -165,7 +165,10 @@ void page_post_redis(struct admin_request *q)
     buf_init(&r->stream.out, 0);
     r->greetings = 1;
     log_in(r, q->params);
-    buf_printf(&r->requests, "SELECT %u\r\n", k->id == CORE_KEYSPACE_DEFAULT ? 0 : k->id);
+    if (k->id == CORE_KEYSPACE_DEFAULT) /* SELECT 0 would stay in the user's home keyspace */
+        buf_append_text(&r->requests, "SELECT default\r\n");
+    else
+        buf_printf(&r->requests, "SELECT %u\r\n", k->id);
     buf_append_str(&r->requests, requests);
     buf_append_text(&r->requests, "QUIT\r\n");
     admin_wait_begin(q->client, &r->wait);

@@ -153,7 +153,7 @@ TEST(page, requests_to_redis_go_as_they_are_and_replies_come_so)
     world_open(&w, 1);
     ask(&w, "POST /v1/redis", "", "keyspace=default&requests=PING%0d%0a");
     redis_event(&w, ENV_CONNECTED, "");
-    CHECK(str_equal(buf_str(&w.door->ends[1].got), STR("SELECT 0\r\nPING\r\nQUIT\r\n")));
+    CHECK(str_equal(buf_str(&w.door->ends[1].got), STR("SELECT default\r\nPING\r\nQUIT\r\n")));
     redis_event(&w, ENV_RECEIVED, "+OK\r\n+PONG\r\n+OK\r\n");
     buf_clear(&w.end->got);
     redis_event(&w, ENV_ENDED, "");
@@ -171,7 +171,7 @@ TEST(page, asks_redis_as_the_user_who_asks)
     redis_event(&w, ENV_CONNECTED, "");
     CHECK(str_equal(
         buf_str(&w.door->ends[1].got),
-        STR("*3\r\n$4\r\nAUTH\r\n$3\r\nada\r\n$3\r\nx y\r\nSELECT 0\r\nPING\r\nQUIT\r\n")));
+        STR("*3\r\n$4\r\nAUTH\r\n$3\r\nada\r\n$3\r\nx y\r\nSELECT default\r\nPING\r\nQUIT\r\n")));
     redis_event(&w, ENV_RECEIVED, "+OK\r\n-NOPERM not there\r\n-NOPERM\r\n+OK\r\n");
     buf_clear(&w.end->got);
     redis_event(&w, ENV_ENDED, "");

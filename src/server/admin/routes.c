@@ -106,9 +106,14 @@ static void get_config(struct admin_request *q)
     buf_append_text(out, "}\n");
 }
 
+/* A right includes what its tools must read: backup finds the groups, `group recover` the logs. */
+#define FOR_WRITE  BIT(ADMIN_RIGHT_WRITE)
+#define FOR_BACKUP BIT(ADMIN_RIGHT_BACKUP)
+
 static const struct route {
     const char *path; /* `*` is one segment, the request's name */
     enum admin_right right;
+    u32 also;            /* BIT(right) of others that suffice, except for a command of the core */
     bool is_of_keyspace; /* the one named there */
     void (*get)(struct admin_request *r);
     admin_make_fn make; /* POST: the command */
@@ -136,7 +141,12 @@ static const struct route {
      .right = ADMIN_RIGHT_NONE,
      .get = get_ready,
      .what = "200 while the node has the cluster map and its data, and serves every command"},
+    {.path = "/v1/addresses",
+     .right = ADMIN_RIGHT_LOGIN,
+     .get = admin_get_addresses,
+     .what = "the Redis and admin address of each node, for any user"},
     {.path = "/v1/alerts",
+     .also = FOR_BACKUP,
      .post = admin_post_alert,
      .what = "text=TEXT key=KEY level=LEVEL: a checker found a violation; logged and counted"},
     {.path = "/v1/backup",
@@ -164,10 +174,12 @@ static const struct route {
      .get = admin_get_backup_users,
      .what = "users and roles as they are stored, with the hashes of passwords"},
     {.path = "/v1/certificates",
+     .also = FOR_WRITE,
      .get = admin_get_certificates,
      .post = admin_post_certificates,
      .what = "this node's: when they end; POST reads their files again"},
     {.path = "/v1/cluster",
+     .also = FOR_WRITE | FOR_BACKUP,
      .told = true,
      .get = admin_get_summary,
      .what = "the cluster in numbers, and its settings"},
@@ -183,6 +195,7 @@ static const struct route {
      .get = admin_get_events,
      .what = "what happened in the cluster lately, in Lamport's order"},
     {.path = "/v1/groups",
+     .also = FOR_WRITE | FOR_BACKUP,
      .told = true,
      .get = admin_get_groups,
      .what = "partitions: span, members, leader, what is under way; keyspace=NAME, id=N"},
@@ -209,11 +222,13 @@ static const struct route {
      .post = admin_post_transfer,
      .what = "to=NODE: its leader hands over"},
     {.path = "/v1/keyspaces",
+     .also = FOR_WRITE | FOR_BACKUP,
      .told = true,
      .get = admin_get_keyspaces,
      .make = admin_make_ks_create,
      .what = "all of them; POST name=NAME and settings makes one"},
     {.path = "/v1/keyspaces/*",
+     .also = FOR_WRITE,
      .is_of_keyspace = true,
      .get = admin_get_keyspace,
      .make = admin_make_ks_set,
@@ -242,19 +257,25 @@ static const struct route {
      .what =
          "every limit of this node: what it is, how much of it is used, how often it was reached"},
     {.path = "/v1/local",
+     .also = FOR_WRITE,
      .told = true,
      .get = admin_get_local,
      .what = "this node itself: clients, memory, disk, its groups and who lags"},
     {.path = "/v1/nodes",
+     .also = FOR_WRITE | FOR_BACKUP,
      .told = true,
      .get = admin_get_nodes,
      .what = "nodes: addresses, state, what was heard of them; removed=1: all"},
     {.path = "/v1/nodes/*/drain", .make = admin_make_drain, .what = "its replicas go to others"},
+    {.path = "/v1/nodes/*/relay",
+     .get = admin_get_relay,
+     .what = "path=PATH: that node's status document, fetched by this one; * may be `leader`"},
     {.path = "/v1/nodes/*/remove",
      .make = admin_make_remove,
      .what = "for good; force=1: it is lost and will not come back"},
     {.path = "/v1/nodes/*/undrain", .make = admin_make_undrain, .what = "it takes replicas again"},
     {.path = "/v1/plan",
+     .also = FOR_WRITE,
      .told = true,
      .get = admin_get_plan,
      .what = "what the rebalancer would do next, what it cannot do, and the remedies"},
@@ -293,6 +314,7 @@ static const struct route {
      .make = admin_make_role_drop,
      .what = "its users lose what it gave"},
     {.path = "/v1/settings",
+     .also = FOR_WRITE,
      .get = admin_get_settings,
      .make = admin_make_settings,
      .what = "of the cluster; POST changes them"},
@@ -432,14 +454,19 @@ static bool is_allowed(struct admin_request *r, const struct route *route)
     if (right != ADMIN_RIGHT_NONE && !admin_is_served(r)) return false;
     if (right == ADMIN_RIGHT_BY_METHOD) right = r->is_post ? ADMIN_RIGHT_WRITE : ADMIN_RIGHT_READ;
     if (route && route->is_of_keyspace) r->keyspace = r->name;
-    return admin_may(r, right);
+    return admin_may(r, right, route && !(r->is_post && route->make) ? route->also : 0);
 }
 
 bool admin_tell(struct admin_door *d, str path, struct buf *out)
 {
-    struct admin_params none = {.count = 0};
+    struct admin_params params = {.count = 0};
     struct admin_reply reply = {.status = 200};
-    struct admin_request r = {.door = d, .path = path, .params = &none, .reply = &reply};
+    struct admin_request r = {.door = d, .path = path, .params = &params, .reply = &reply};
+    const u8 *query = path.len ? memchr(path.at, '?', path.len) : NULL;
+
+    if (query) r.path.len = (size_t)(query - path.at);
+    if (query && !admin_params_add(&params, str_from(query + 1, path.len - r.path.len - 1)))
+        return false;
     const struct route *route = find_route(&r);
 
     if (route && route->told) route->get(&r);
