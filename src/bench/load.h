@@ -25,6 +25,7 @@ struct load_options {
     struct load_place places[LOAD_PLACES_MAX]; /* connections are shared out among them */
     u32 place_count;
     const char *user, *pass;       /* NULL: no AUTH */
+    const char *keyspace;          /* NULL: no SELECT */
     const struct tls_options *tls; /* NULL: plain */
     u64 rate;                      /* requests a second of all connections; 0: a closed loop */
     u32 connections;

@@ -135,10 +135,12 @@ static void take_answer(struct load *l, struct load_conn *c, bool is_missing)
     bool is_error = c->line[0] == '-';
 
     if (c->state == LOAD_GREETS) {
-        char said[LOAD_LINE_MAX + 16];
-        snprintf(said, sizeof said, "answers AUTH with %.*s", (int)c->line_bytes,
+        char said[LOAD_LINE_MAX + 24];
+        snprintf(said, sizeof said, "answers %s with %.*s",
+                 l->options->keyspace && c->greetings == 1 ? "SELECT" : "AUTH", (int)c->line_bytes,
                  (const char *)c->line);
         said[strcspn(said, "\r\n")] = 0;
+        if (--c->greetings && !is_error) return;
         l->dialing--;
         become_idle(l, c);
         if (is_error) fail(l, c, said);
@@ -353,15 +355,21 @@ static void greet(struct load *l, struct load_conn *c)
 {
     const struct load_options *o = l->options;
 
-    if (!o->pass) {
+    c->greetings = (u8)((o->pass != NULL) + (o->keyspace != NULL));
+    if (!c->greetings) {
         l->dialing--;
         become_idle(l, c);
         return;
     }
     c->state = LOAD_GREETS;
-    buf_printf(&c->out, "*%d\r\n$4\r\nAUTH\r\n", o->user ? 3 : 2);
-    if (o->user) buf_printf(&c->out, "$%zu\r\n%s\r\n", strlen(o->user), o->user);
-    buf_printf(&c->out, "$%zu\r\n%s\r\n", strlen(o->pass), o->pass);
+    if (o->pass) {
+        buf_printf(&c->out, "*%d\r\n$4\r\nAUTH\r\n", o->user ? 3 : 2);
+        if (o->user) buf_printf(&c->out, "$%zu\r\n%s\r\n", strlen(o->user), o->user);
+        buf_printf(&c->out, "$%zu\r\n%s\r\n", strlen(o->pass), o->pass);
+    }
+    if (o->keyspace)
+        buf_printf(&c->out, "*2\r\n$6\r\nSELECT\r\n$%zu\r\n%s\r\n", strlen(o->keyspace),
+                   o->keyspace);
     flush(l, c);
 }
 

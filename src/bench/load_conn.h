@@ -31,6 +31,7 @@ struct load_conn {
     } batch;
     struct buf out;
     struct tls *tls; /* NULL: plain */
+    u8 greetings;    /* replies to AUTH and SELECT that are still to come */
     u8 line[LOAD_LINE_MAX];
     u32 line_bytes;
     u64 skip; /* bytes of a value that are still to come, and of its line's end */

@@ -10,46 +10,52 @@ enum { TIMEOUT_MS = 2000, LOCAL_TIMEOUT_MS = 1000, DEMO_NODES = 5 };
 
 /* ---- the cluster ---- */
 
-static bool get(const struct http_place *place, const char *path, u32 timeout_ms, struct json *out,
-                char *problem, size_t size, bool *reached)
+static bool get(const struct http_place *place, const char *path, u32 timeout_ms, struct json *out, struct http_answer *a)
 {
-    struct http_request q = {
-        .place = *place, .method = "GET", .path = path, .timeout_ms = timeout_ms};
-    struct http_answer a;
+    struct http_request q = {.place = *place, .method = "GET", .path = path, .timeout_ms = timeout_ms};
 
     *out = (struct json){0};
-    http_ask(&q, &a);
-    if (reached) *reached = a.reached;
-    bool ok = a.status == 200 && a.whole && json_parse(out, buf_str(&a.body)) == OK;
-    if (!ok && problem && a.status == 0) {
-        snprintf(problem, size, "%s", a.problem);
-    } else if (!ok && problem) {
-        struct json refusal = {0};
-        bool told = json_parse(&refusal, buf_str(&a.body)) == OK;
-        str reason = told ? json_get_str(&refusal, 0, "reason") : buf_str(&a.body);
-        while (reason.len && reason.at[reason.len - 1] == '\n') reason.len--;
-        snprintf(problem, size, "%s:%u answers %u: %.*s", q.place.host, q.place.port, a.status,
-                 STR_ARG(reason));
-        json_done(&refusal);
-    }
-    http_answer_done(&a);
-    return ok;
+    return http_ask_json(&q, out, a);
 }
 
 bool survey_get(const struct http_place *place, const char *path, struct json *out, char *problem, size_t size)
 {
-    return get(place, path, TIMEOUT_MS, out, problem, size, NULL);
+    struct http_answer a;
+    bool ok = get(place, path, TIMEOUT_MS, out, &a);
+
+    if (!ok && problem) snprintf(problem, size, "%s", a.problem);
+    return ok;
+}
+
+/* From the named node; sets the survey's error and problem. */
+static bool get_named(struct survey *s, const struct http_place *named, const char *path, struct json *out)
+{
+    struct http_answer a;
+
+    if (get(named, path, TIMEOUT_MS, out, &a)) return true;
+    s->error = a.refused ? "REFUSED" : "UNREACHABLE";
+    snprintf(s->problem, sizeof s->problem, "%s", a.problem);
+    return false;
+}
+
+static bool get_relayed(const struct http_place *named, u64 node, const char *path, struct json *out)
+{
+    char relay[1024];
+
+    return http_relay_path(node, path, relay, sizeof relay) && survey_get(named, relay, out, NULL, 0);
 }
 
 /* With the leader's facts where it is in reach; where it was not once, it is not waited for again. */
 static bool get_facts(struct survey *s, const struct http_place *place, const char *path, struct json *out)
 {
+    struct http_answer a = {0};
     char with_leader[64];
 
     snprintf(with_leader, sizeof with_leader, "%s?leader=1", path);
-    if (!s->leader_silent && get(place, with_leader, TIMEOUT_MS, out, NULL, 0, NULL)) return true;
+    if (!s->leader_silent && get(place, with_leader, TIMEOUT_MS, out, &a)) return true;
+    if (a.refused && get_relayed(place, 0, path, out)) return true;
     s->leader_silent = true;
-    return get(place, path, TIMEOUT_MS, out, s->problem, sizeof s->problem, NULL);
+    return get_named(s, place, path, out);
 }
 
 bool survey_place(const struct json *nodes, u32 node, struct http_place *out)
@@ -60,21 +66,40 @@ bool survey_place(const struct json *nodes, u32 node, struct http_place *out)
     return place_parse(address, out);
 }
 
-static void ask_node(struct survey *s, u32 node, bool also_silent)
+static bool get_of_node(const struct http_place *named, const struct json *nodes, u32 node, const char *path, u32 timeout_ms,
+                        struct json *out, struct http_answer *a)
+{
+    struct http_place place;
+
+    *a = (struct http_answer){.problem = "its admin address is not known"};
+    if (!survey_place(nodes, node, &place)) return false;
+    if (get(&place, path, timeout_ms, out, a)) return true;
+    return a->refused && get_relayed(named, json_get_u64(nodes, node, "id"), path, out);
+}
+
+bool survey_get_of_node(const struct http_place *named, const struct json *nodes, u32 node, const char *path, struct json *out,
+                        struct http_answer *a)
+{
+    return get_of_node(named, nodes, node, path, TIMEOUT_MS, out, a);
+}
+
+static void ask_node(struct survey *s, const struct http_place *named, u32 node, bool also_silent)
 {
     struct survey_node *n = &s->each[s->count++];
-    struct http_place place;
+    struct http_answer a;
 
     *n = (struct survey_node){.id = json_get_u64(&s->nodes, node, "id")};
     bool silent = json_get(&s->nodes, node, "alive") && !json_get_true(&s->nodes, node, "alive");
-    if ((silent && !also_silent) || !survey_place(&s->nodes, node, &place)) return;
-    n->answers = get(&place, "/v1/local", LOCAL_TIMEOUT_MS, &n->local, NULL, 0, &n->reached);
+    if (silent && !also_silent) return;
+    n->answers = get_of_node(named, &s->nodes, node, "/v1/local", LOCAL_TIMEOUT_MS, &n->local, &a);
+    n->reached = a.reached;
+    if (!n->answers && a.refused) snprintf(n->refusal, sizeof n->refusal, "%.199s", a.problem);
 }
 
 static bool take(struct survey *s, const struct http_place *place, bool also_silent)
 {
     *s = (struct survey){0};
-    bool ok = survey_get(place, "/v1/cluster", &s->cluster, s->problem, sizeof s->problem) &&
+    bool ok = get_named(s, place, "/v1/cluster", &s->cluster) &&
               get_facts(s, place, "/v1/nodes", &s->nodes) && get_facts(s, place, "/v1/groups", &s->groups) &&
               get_facts(s, place, "/v1/plan", &s->plan);
     if (!ok) {
@@ -84,7 +109,7 @@ static bool take(struct survey *s, const struct http_place *place, bool also_sil
     u32 nodes = json_get(&s->nodes, 0, "nodes");
     for (u32 n = json_each(&s->nodes, nodes, 0); n && s->count < SURVEY_NODES_MAX;
          n = json_each(&s->nodes, nodes, n))
-        ask_node(s, n, also_silent);
+        ask_node(s, place, n, also_silent);
     return true;
 }
 
@@ -117,7 +142,7 @@ static bool survey_somebody(struct look *l, struct verb_call *call, struct http_
 {
     *place = call->place;
     if (survey_take_all(&l->survey, place)) return true;
-    for (u16 i = 1; i < DEMO_NODES && !call->named; i++) {
+    for (u16 i = 1; i < DEMO_NODES && !call->named && strcmp(l->survey.error, "REFUSED") != 0; i++) {
         struct survey *s = mem_zalloc(sizeof *s);
         place->port = (u16)(call->place.port + i);
         bool taken = survey_take_all(s, place);
@@ -129,20 +154,20 @@ static bool survey_somebody(struct look *l, struct verb_call *call, struct http_
         mem_free(s);
         if (taken) return true;
     }
-    return !call_fail(call, "UNREACHABLE", "%s%s", l->survey.problem, dial_remedy(l->survey.problem));
+    return !call_fail(call, l->survey.error, "%s%s", l->survey.problem, dial_remedy(l->survey.problem));
 }
 
 /* Of each node that answers: whom does it not hear? */
-static void ask_who_hears_whom(struct look *l)
+static void ask_who_hears_whom(struct look *l, const struct http_place *named)
 {
     struct survey *s = &l->survey;
     u32 nodes = json_get(&s->nodes, 0, "nodes"), place = 0;
 
     for (u32 n = json_each(&s->nodes, nodes, 0); n && place < s->count; n = json_each(&s->nodes, nodes, n), place++) {
-        struct http_place at;
+        struct http_answer a;
         struct json view = {0};
-        if (!s->each[place].answers || !survey_place(&s->nodes, n, &at)) continue;
-        if (survey_get(&at, "/cluster", &view, s->problem, sizeof s->problem)) look_hear(l, place, &view);
+        if (!s->each[place].answers) continue;
+        if (survey_get_of_node(named, &s->nodes, n, "/cluster", &view, &a)) look_hear(l, place, &view);
         json_done(&view);
     }
 }
@@ -159,7 +184,8 @@ bool look_take(struct look *l, struct verb_call *call)
     if (!survey_get(&place, path, &l->answer, l->survey.problem, sizeof l->survey.problem))
         return !call_fail(call, "FAILED", "%s", l->survey.problem);
     l->keyspace = json_get(&l->answer, 0, "keyspace");
-    ask_who_hears_whom(l);
+    ask_who_hears_whom(l, &place);
+    call->place = place;
     look_at_groups(l, json_get_str(&l->answer, l->keyspace, "name"));
     call->status = 0;
     return true;

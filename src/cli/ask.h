@@ -22,5 +22,10 @@ bool survey_place(const struct json *nodes, u32 node, struct http_place *out);
 bool survey_get(const struct http_place *place, const char *path, struct json *out, char *problem,
                 size_t size);
 
+/* GET from an item of `nodes`. If that node refuses this client, the `named` node relays the
+ * request. False: `a` says why. */
+bool survey_get_of_node(const struct http_place *named, const struct json *nodes, u32 node,
+                        const char *path, struct json *out, struct http_answer *a);
+
 /* The keyspace that the call names, also when a majority is down. False: nobody answers, or there is no such keyspace; that is said. */
 bool look_take(struct look *l, struct verb_call *call);

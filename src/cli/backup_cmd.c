@@ -341,7 +341,9 @@ static int backup_take(struct verb_call *call)
     bool ok = take_all(&b, call, &keys);
     backup_cut_end(&b.cut);
     if (!ok) {
-        if (b.problem[0])
+        if (b.problem[0] && b.cut.is_refused)
+            call_fail(call, "REFUSED", "%s; nothing is left in %s", b.problem, b.dir);
+        else if (b.problem[0])
             call_fail(call, "FAILED", "%s; nothing is left in %s, try again", b.problem, b.dir);
         rmdir(b.dir);
     } else if (call->json) {

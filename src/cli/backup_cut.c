@@ -45,16 +45,11 @@ static bool ask(struct backup_cut *c, const struct http_place *place, const char
     struct http_request q = {.place = *place, .method = method, .path = path, .timeout_ms = ASK_MS};
     struct http_answer a;
 
-    http_ask(&q, &a);
-    bool ok = a.status == 200 && a.whole && json_parse(out, buf_str(&a.body)) == OK;
-    if (!ok && a.status)
-        say(c, "%s:%u answers %u: %.*s", place->host, place->port, a.status,
-            STR_ARG(buf_str(&a.body)));
-    else if (!ok)
-        say(c, "%s", a.problem);
+    bool ok = http_ask_json(&q, out, &a);
+    if (!ok) say(c, "%s", a.problem);
     c->status = a.status;
-    c->is_final |= a.status == 401 || a.status == 403;
-    http_answer_done(&a);
+    c->is_final |= a.refused;
+    c->is_refused |= a.refused;
     return ok;
 }
 

@@ -37,6 +37,7 @@ struct backup_cut {
     u32 drains;        /* attempts that waited for those */
     u32 status;        /* of the latest answer; 0: there was none */
     bool is_final;     /* no further attempt can help */
+    bool is_refused;   /* a node has refused this client */
     bool is_overtaken; /* the nodes have the cut of another backup */
     u64 id, stamp;
     nanos kept_at;                  /* backup_cut_keep */

@@ -54,7 +54,9 @@ static bool take_replica(struct backup_cut *c, const struct backup_group *g, u32
         ok = a.status == 200 && a.whole;
         t.writer.is_unknown = a.status == 404;
         snprintf(why, sizeof why, "%s",
-                 a.status == 200 ? a.problem : "its node has no cut any more");
+                 a.status == 200 || !a.status ? a.problem
+                 : a.refused                  ? "its node refuses this client now"
+                                              : "its node has no cut any more");
         http_answer_done(&a);
     }
     t.writer.broke_off = !ok && !t.writer.problem[0];

@@ -4,6 +4,7 @@
 #include "cli/commands.h"
 #include "cli/values.h"
 #include "cli/watch.h"
+#include "cli/who.h"
 #include "env/env_real.h"
 
 #include <poll.h>
@@ -41,17 +42,26 @@ static int take_options(struct online_options *o, int argc, char **argv)
     for (int i = 1; i < argc; i++) {
         const char *name = argv[i];
         if (strcmp(name, "--online") == 0) continue;
+        int taken = who_take(argv + i, argc - i);
+        if (taken < 0) return 2;
+        if (taken) {
+            i += taken - 1;
+            continue;
+        }
         const char *value = i + 1 < argc ? argv[++i] : "";
         if (strcmp(name, "--node") == 0) {
             if (w->seed_count == WATCH_SEEDS_MAX) return refuse("at most 8 nodes are named; the others are found");
             struct http_place *place = &w->seeds[w->seed_count++];
-            if (!place_parse(value, place)) return refuse("--node is HOST:PORT, an admin address");
+            char room[256];
+            if (!place_parse(who_take_from(value, room, sizeof room), place)) return refuse("--node is HOST:PORT, an admin address");
+            place_sets_others(place);
         } else if (strcmp(name, "--seconds") == 0) {
             if (!value_number(value, 1, SECONDS_MAX, &o->seconds)) return refuse("--seconds is a number from 1");
         } else if (strcmp(name, "--sample") == 0) {
             if (!take_rate(value, &w->rate)) return refuse("--sample is 1/N: every N-th key, 1/1 all of them");
         } else {
-            return refuse("it takes --node, --seconds and --sample");
+            fprintf(stderr, "quorate check --online: %s is not taken here; it takes --node, --seconds and --sample\n", name);
+            return 2;
         }
     }
     if (w->seed_count == 0) w->seeds[w->seed_count++] = (struct http_place){.host = "127.0.0.1", .port = ADMIN_PORT};

@@ -38,6 +38,7 @@ bool place_wants_tls(const struct http_place *to, struct tls_options *out);
 
 struct line { /* zero: there is none */
     bool is_open;
+    bool is_rejected; /* line_dial failed in TLS itself, so another attempt would fail as well */
     int fd;
     struct tls *tls; /* NULL: plain */
 };
@@ -46,6 +47,9 @@ struct line { /* zero: there is none */
 bool line_dial(struct line *l, const struct http_place *to, u32 timeout_ms, char *problem,
                size_t size);
 void line_close(struct line *l);
+/* After a failed send or receive. True: TLS ended with an error, such as the server's alert about
+ * the client certificate, which in TLS 1.3 follows the handshake; problem says which. */
+bool line_was_rejected(struct line *l, const struct http_place *to, char *problem, size_t size);
 /* As send(2) and recv(2) of a socket that does not block. What was taken to be sent may leave with a later call of any of these. */
 ssize_t line_send(struct line *l, const void *from, size_t size);
 ssize_t line_receive(struct line *l, void *to, size_t size);

@@ -12,7 +12,8 @@
 struct replica {
     u64 node;
     struct http_place place;
-    struct buf text; /* what it has, as lines */
+    struct buf text;            /* what it has, as lines */
+    struct http_answer failure; /* why it gave no answer */
     bool answers, has_replica;
 };
 
@@ -33,17 +34,14 @@ static void say_version(const struct json *j, u32 v, struct buf *out)
 static void ask(struct replica *r, const char *path)
 {
     struct http_request q = {.place = r->place, .method = "GET", .path = path, .timeout_ms = 3000};
-    struct http_answer a;
     struct json j = {0};
 
-    http_ask(&q, &a);
-    r->answers = a.status == 200 && a.whole && json_parse(&j, buf_str(&a.body)) == OK;
+    r->answers = http_ask_json(&q, &j, &r->failure);
     r->has_replica = r->answers && json_get_true(&j, 0, "has-replica");
     u32 all = r->answers ? json_get(&j, 0, "versions") : 0;
     for (u32 v = all ? json_each(&j, all, 0) : 0; v; v = json_each(&j, all, v))
         say_version(&j, v, &r->text);
     json_done(&j);
-    http_answer_done(&a);
 }
 
 static u32 list_nodes(struct verb_call *call, struct replica *out)
@@ -61,27 +59,56 @@ static u32 list_nodes(struct verb_call *call, struct replica *out)
     return count;
 }
 
+static void print_text(const struct replica *all, u32 count, bool same)
+{
+    for (const struct replica *r = all; r < all + count; r++) {
+        if (!r->answers && (r->failure.status || r->failure.refused))
+            printf("node %lu: %s\n", r->node, r->failure.problem);
+        else if (!r->answers)
+            printf("node %lu does not answer\n", r->node);
+        else if (r->has_replica)
+            printf("node %lu has %s\n%.*s", r->node, r->text.len ? "" : "nothing",
+                   STR_ARG(buf_str(&r->text)));
+    }
+    printf(
+        same ? "all that answer have the same\n"
+             : "they differ: what one lacks the others bring it, within seconds of a cut's end\n");
+}
+
+static void print_json(const struct replica *all, u32 count, bool same)
+{
+    struct buf out = {0};
+
+    for (const struct replica *r = all; r < all + count; r++) {
+        bool first = true;
+        buf_append_text(&out, r == all ? "{" : ",{");
+        json_put_number(&out, &first, "id", r->node);
+        json_put_bool(&out, &first, "has-replica", r->has_replica);
+        json_put_text(&out, &first, "versions", buf_str(&r->text));
+        if (!r->answers) json_put_text(&out, &first, "problem", str_of(r->failure.problem));
+        buf_append_u8(&out, '}');
+    }
+    printf("{\"same\":%s,\"nodes\":[%.*s]}\n", same ? "true" : "false", STR_ARG(buf_str(&out)));
+    buf_done(&out);
+}
+
 static int report(const struct verb_call *call, const struct replica *all, u32 count)
 {
-    const struct replica *first = NULL;
+    const struct replica *first = NULL, *refusing = NULL;
     bool same = true;
 
-    for (u32 i = 0; i < count; i++) {
-        const struct replica *r = &all[i];
-        if (!r->answers) printf("node %lu does not answer\n", r->node);
+    for (const struct replica *r = all; r < all + count; r++) {
+        if (r->failure.refused) refusing = r;
         if (!r->has_replica) continue;
-        printf("node %lu has %s\n%.*s", r->node, r->text.len ? "" : "nothing",
-               STR_ARG(buf_str(&r->text)));
         if (!first) first = r;
         same &= str_equal(buf_str(&r->text), buf_str(&first->text));
     }
+    if (!first && refusing) return call_fail(call, "REFUSED", "%s", refusing->failure.problem);
     if (!first)
         return call_fail(call, "NOSUCH",
                          "no node says that it has a replica of an eventual keyspace %s",
                          call->words[0]);
-    printf(
-        same ? "all that answer have the same\n"
-             : "they differ: what one lacks the others bring it, within seconds of a cut's end\n");
+    (call->json ? print_json : print_text)(all, count, same);
     return !same;
 }
 
@@ -95,7 +122,7 @@ static int divergent_run(struct verb_call *call)
     if (!url_put(keyspace, sizeof keyspace, call->words[0]) ||
         !url_put(key, sizeof key, call->words[1])) {
         status = call_fail(call, "ERR", "the key is too long to be asked for");
-    } else if (!call_get_here(call, "/v1/nodes")) {
+    } else if (!call_get_addresses(call)) {
         status = call_status(call);
     } else {
         snprintf(path, sizeof path, "/v1/keyspaces/%s/versions?key=%s", keyspace, key);
@@ -108,7 +135,7 @@ static int divergent_run(struct verb_call *call)
     return status;
 }
 
-static const struct verb verbs[] = {{NULL, "KEYSPACE KEY", "", 2, 2, 0, divergent_run}};
+static const struct verb verbs[] = {{NULL, "KEYSPACE KEY", "", 2, 2, VERB_TELLS, divergent_run}};
 
 const struct noun why_divergent_noun = {
     "why-divergent",

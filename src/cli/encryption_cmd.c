@@ -16,14 +16,8 @@ static bool ask_node(const struct http_place *place, const char *method, struct 
         .place = *place, .method = method, .path = "/v1/encryption", .timeout_ms = TIMEOUT_MS};
     struct http_answer a;
 
-    *out = (struct json){0};
-    http_ask(&q, &a);
-    bool told = a.whole && json_parse(out, buf_str(&a.body)) == OK;
-    str said = told ? json_get_str(out, 0, "reason") : str_of(a.problem);
-    snprintf(reason, size, "%.*s", STR_ARG(said));
-    bool ok = told && a.status == 200;
-    if (told && !ok && !reason[0]) snprintf(reason, size, "it answers %u", a.status);
-    http_answer_done(&a);
+    bool ok = http_ask_json(&q, out, &a);
+    snprintf(reason, size, "%s", ok ? "" : a.problem);
     return ok;
 }
 
@@ -59,7 +53,7 @@ static int each_node(struct verb_call *call, const char *method)
     for (u32 n = json_each(&call->answer, nodes, 0); n; n = json_each(&call->answer, nodes, n)) {
         struct http_place place;
         struct json j = {0};
-        char reason[256] = "its admin address is not known";
+        char reason[400] = "its admin address is not known";
         bool first = true;
         u64 id = json_get_u64(&call->answer, n, "id");
         bool ok = survey_place(&call->answer, n, &place) &&

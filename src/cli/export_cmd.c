@@ -21,7 +21,14 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { ENDS_AT_MS = 0xfc, DATABASE = 0xfe, END = 0xff, LEN_U64 = 0x81, BUFFERED = 1 << 20 };
+enum {
+    ENDS_AT_MS = 0xfc,
+    DATABASE = 0xfe,
+    END = 0xff,
+    FUNCTION = 0xf5,
+    LEN_U64 = 0x81,
+    BUFFERED = 1 << 20
+};
 
 struct export
 {
@@ -170,8 +177,9 @@ static bool put_group(struct export *x, struct backup_cut *c, const struct backu
     return ok;
 }
 
-/* Libraries of functions: FUNCTION DUMP has them as a dump file does. */
-static bool put_functions(struct export *x, const char *keyspace)
+/* From a node of an older program, whose cut has no libraries. FUNCTION DUMP has them as a dump
+ * file does. */
+static bool put_dumped_functions(struct export *x, const char *keyspace)
 {
     struct loader l;
     struct http_place redis;
@@ -179,9 +187,7 @@ static bool put_functions(struct export *x, const char *keyspace)
     str whole, payload = {0}, rest;
 
     if (!call_find_redis(x->call, &redis)) return false;
-    loader_open(&l, &redis, 0);
-    loader_words(&l.enter, (str[]){STR("SELECT"), str_of(keyspace)}, 2);
-    l.enter_count = 1;
+    loader_open_node(&l, &redis, str_of(keyspace));
     loader_words(&command, (str[]){STR("FUNCTION"), STR("DUMP")}, 2);
     bool ok = loader_ask(&l, &command, &reply) || refuse(x, "%s", l.problem);
     rest = buf_str(&reply);
@@ -192,6 +198,28 @@ static bool put_functions(struct export *x, const char *keyspace)
     loader_close(&l);
     buf_done(&command);
     buf_done(&reply);
+    return ok;
+}
+
+/* Every partition has all libraries of its keyspace, so any one is asked. */
+static bool put_functions(struct export *x, struct backup_cut *c, const struct backup_group *g,
+                          const char *keyspace, struct progress *progress)
+{
+    struct backup_writer w;
+    struct backup_reader r;
+    struct backup_row row;
+
+    if (!backup_take_scripts(c, g, x->dir, progress, &w))
+        return w.is_unknown ? put_dumped_functions(x, keyspace) : refuse(x, "%s", w.problem);
+    bool ok = backup_reader_open(&r, x->dir, str_of(strrchr(w.path, '/') + 1), NULL);
+    while (ok && backup_reader_next(&r, &row)) {
+        if (row.type != BACKUP_LIBRARY) continue;
+        buf_append_u8(&x->out, FUNCTION);
+        rdb_put_string(&x->out, row.value);
+    }
+    if (r.problem[0]) ok = refuse(x, "%s", r.problem);
+    backup_reader_close(&r);
+    unlink(w.path);
     return ok;
 }
 
@@ -251,11 +279,15 @@ static bool put_all(struct export *x, struct backup_cut *c, const char *name)
     x->now_us = c->stamp >> 12;
     buf_append_text(&x->out, "REDIS0010");
     /* Where there is no leader there are no functions. */
-    bool ok = backup_is_of_registers(&c->keyspaces, find_keyspace(c, str_of(name))) ||
-              put_functions(x, name);
+    bool lacks_functions = !backup_is_of_registers(&c->keyspaces, find_keyspace(c, str_of(name)));
+    bool ok = true;
     progress_begin(&progress, "export", all);
-    for (u32 i = 0; i < c->group_count && ok; i++)
-        if (c->groups[i].keyspace == keyspace) ok = put_group(x, c, &c->groups[i], &progress);
+    for (u32 i = 0; i < c->group_count && ok; i++) {
+        if (c->groups[i].keyspace != keyspace) continue;
+        if (lacks_functions) ok = put_functions(x, c, &c->groups[i], name, &progress);
+        lacks_functions = false;
+        ok = ok && put_group(x, c, &c->groups[i], &progress);
+    }
     progress_end(&progress);
     return ok && end_file(x);
 }
@@ -275,7 +307,9 @@ static int export_run(struct verb_call *call)
         refuse(&x, "cannot write %s: %s", x.part, strerror(errno));
         return 1;
     }
-    bool ok = (backup_cut_make(&cut) || refuse(&x, "%s", cut.problem)) && put_all(&x, &cut, name);
+    bool ok = backup_cut_make(&cut);
+    if (!ok) call_fail(call, cut.is_refused ? "REFUSED" : "FAILED", "%s", cut.problem);
+    ok = ok && put_all(&x, &cut, name);
     backup_cut_end(&cut);
     if (ok && call->json)
         printf("{\"keys\":%lu,\"bytes\":%lu,\"stamp\":%lu}\n", x.keys, x.written, cut.stamp);

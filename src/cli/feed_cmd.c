@@ -2,7 +2,6 @@
 #include "cli/commands.h"
 #include "cli/loader.h"
 #include "cli/verbs.h"
-#include "cli/who.h"
 
 #include "kv/redis/changes.h"
 #include "wire/resp/resp.h"
@@ -155,12 +154,10 @@ static bool write_place(struct feed_reader *f)
 
 static void open_loader(struct feed_reader *f, u32 first)
 {
-    loader_open(&f->loader, &f->nodes[first % f->node_count], 0);
+    loader_open_node(&f->loader, &f->nodes[first % f->node_count], str_of(f->call->words[0]));
     for (u32 i = 1; i < f->node_count; i++)
         f->loader.places[i] = f->nodes[(first + i) % f->node_count];
     f->loader.place_count = f->node_count;
-    f->loader.enter_count = 1 + who_enter(&f->loader.enter);
-    loader_words(&f->loader.enter, (str[]){STR("SELECT"), str_of(f->call->words[0])}, 2);
 }
 
 /* A node that has just started may not know the keyspace yet: then another one is asked. */
@@ -172,9 +169,10 @@ static bool ask(struct feed_reader *f, const str *words, u32 count, struct buf *
         bool ok = loader_ask(&f->loader, &command, reply);
         buf_done(&command);
         if (ok) return true;
-        if (try == TRIES && strstr(f->loader.problem, "not an integer")) /* what SELECT says */
-            return fail(f, "NOTFOUND", "there is no keyspace %s", f->call->words[0]);
-        if (try == TRIES) return fail(f, "UNREACHABLE", "%s", f->loader.problem);
+        if (try == TRIES && f->loader.failure == LOADER_NO_KEYSPACE)
+            return fail(f, "NOTFOUND", "%s", f->loader.problem);
+        if (try == TRIES || f->loader.failure == LOADER_REJECTED)
+            return fail(f, loader_error(&f->loader), "%s", f->loader.problem);
         loader_close(&f->loader);
         poll(NULL, 0, TRY_MS);
         open_loader(f, try);

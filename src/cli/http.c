@@ -4,6 +4,7 @@
 #include "cli/dial.h"
 #include "cli/who.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <poll.h>
 #include <stdarg.h>
@@ -221,12 +222,17 @@ void http_ask(struct http_request *q, struct http_answer *out)
     for (u32 i = 0; i <= REDIRECTS_MAX; i++) {
         struct head h = {0};
         struct line l;
-        if (!line_dial(&l, &q->place, q->timeout_ms, out->problem, sizeof out->problem)) return;
+        if (!line_dial(&l, &q->place, q->timeout_ms, out->problem, sizeof out->problem)) {
+            out->refused = l.is_rejected;
+            break;
+        }
         out->reached = true;
         if (send_request(&l, q))
             read_answer(&l, q, out, &h);
         else
             say(out, "%s:%u closed the connection", q->place.host, q->place.port);
+        out->refused = out->status ? out->status == 401 || out->status == 403 || out->status == 429
+                                   : line_was_rejected(&l, &q->place, out->problem, sizeof out->problem);
         line_close(&l);
         if ((out->status != 307 && out->status != 308) || !follow(q, h.location, path, sizeof path))
             break;
@@ -240,6 +246,61 @@ void http_answer_done(struct http_answer *a)
 {
     buf_done(&a->body);
     a->status = 0;
+}
+
+const char *http_error(const struct http_answer *a)
+{
+    if (a->refused) return "REFUSED";
+    return a->status ? "FAILED" : "UNREACHABLE";
+}
+
+bool http_ask_json(struct http_request *q, struct json *out, struct http_answer *a)
+{
+    http_ask(q, a);
+    json_done(out);
+    *out = (struct json){0};
+    bool is_json = a->whole && json_parse(out, buf_str(&a->body)) == OK;
+    bool ok = is_json && a->status == 200;
+    if (!ok && a->whole) {
+        str reason = is_json ? json_get_str(out, 0, "reason") : buf_str(&a->body);
+        while (reason.len && reason.at[reason.len - 1] == '\n') reason.len--;
+        say(a, "%s:%u %s %u: %.*s", q->place.host, q->place.port, a->refused ? "refuses with" : "answers", a->status,
+            STR_ARG(reason));
+    }
+    if (!ok) {
+        json_done(out);
+        *out = (struct json){0};
+    }
+    buf_done(&a->body);
+    return ok;
+}
+
+bool url_put(char *out, size_t size, const char *word)
+{
+    static const char hex[] = "0123456789ABCDEF";
+    size_t at = 0;
+
+    for (; *word; word++) {
+        u8 c = (u8)*word;
+        bool plain = isalnum(c) || c == '-' || c == '_' || c == '.';
+        if (at + 4 > size) return false;
+        if (plain) {
+            out[at++] = (char)c;
+        } else {
+            out[at++] = '%';
+            out[at++] = hex[c >> 4];
+            out[at++] = hex[c & 15];
+        }
+    }
+    out[at] = 0;
+    return true;
+}
+
+bool http_relay_path(u64 node, const char *path, char *out, size_t size)
+{
+    int used = node ? snprintf(out, size, "/v1/nodes/%lu/relay?path=", node) : snprintf(out, size, "/v1/nodes/leader/relay?path=");
+
+    return (size_t)used < size && url_put(out + used, size - (size_t)used, path);
 }
 
 u32 http_get(const char *host, u16 port, const char *path, int timeout_ms, char *body, size_t size)

@@ -6,6 +6,7 @@
 #include "cli/progress.h"
 #include "cli/table.h"
 #include "cli/values.h"
+#include "cli/who.h"
 #include "env/env_real.h"
 #include "wire/json/json.h"
 
@@ -215,6 +216,9 @@ static void print_help(void)
            "followed until the\n"
            "switch; killed at any moment, the same command goes on.\n\n"
            "    --to HOST:PORT[,...]    where nodes take Redis commands\n"
+           "    --user NAME             at the nodes, with --password-file FILE; or QUORATE_USER "
+           "and QUORATE_PASSWORD\n"
+           "    --tls-ca FILE           speak TLS to the nodes; --tls-cert and --tls-key log in\n"
            "    --keyspace NAME         not the default one\n"
            "    --switch                pause the source's writes, take the last ones, and end\n"
            "    --pause SECONDS         for how long at most (default: %d)\n"
@@ -224,7 +228,8 @@ static void print_help(void)
            "    --dir DIR               of its own, for the snapshot and writes that wait "
            "(default: one in /var/tmp)\n"
            "    --json                  an object a line\n\n"
-           "A password may stand in QUORATE_IMPORT_PASSWORD, where `ps` does not show it.\n\n"
+           "The source's password may stand in QUORATE_IMPORT_PASSWORD, where `ps` does not show "
+           "it.\n\n"
            "Examples:\n"
            "  quorate import redis://10.0.0.9:6379 --to 10.1.0.1:6379\n"
            "  quorate import redis://10.0.0.9:6379 --to 10.1.0.1:6379 --switch\n"
@@ -247,8 +252,9 @@ static int refuse(const char *format, ...)
 
 static bool read_to(const char *text, struct import_options *o)
 {
-    char one[NODE_HOST_MAX + 32];
+    char one[NODE_HOST_MAX + 32], room[LOADER_PLACES_MAX * sizeof one];
 
+    text = who_take_from(text, room, sizeof room);
     while (*text && o->to_count < LOADER_PLACES_MAX) {
         size_t len = strcspn(text, ",");
         snprintf(one, sizeof one, "%.*s", (int)len, text);
@@ -277,7 +283,7 @@ static int take_value(struct import_options *o, const char *flag, const char *va
 {
     u64 number;
 
-    if (!value) return refuse("%s wants a value", flag);
+    if (!value || !value[0]) return refuse("%s wants a value", flag);
     if (!strcmp(flag, "--to"))
         return read_to(value, o) ? 0
                                  : refuse("--to is HOST:PORT, where a node takes Redis commands");
@@ -302,7 +308,7 @@ static const char *const valued[] = {"--to", "--keyspace", "--on-conflict", "--p
 void import_print_names(void)
 {
     for (u32 i = 0; i < ARRAY_LEN(valued); i++) puts(valued[i]);
-    puts("--switch\n--verify\n--dry-run\n--json\n--help");
+    puts("--user\n--password-file\n--tls-ca\n--switch\n--verify\n--dry-run\n--json\n--help");
 }
 
 static bool take_switch(struct import_options *o, const char *arg)
@@ -320,15 +326,28 @@ static bool take_switch(struct import_options *o, const char *arg)
     return false;
 }
 
+/* From now on `ps` does not show it. */
+static void hide_password(char *url)
+{
+    char *at = strstr(url, "://"), *end = strrchr(url, '@');
+
+    for (at = at ? at + 3 : url; end && at < end; at++) *at = '*';
+}
+
 static int take_args(struct import_options *o, int argc, char **argv, const char **source)
 {
     for (int i = 1; i < argc; i++) {
         const char *flag = NULL;
         for (u32 v = 0; v < ARRAY_LEN(valued); v++)
             if (!strcmp(argv[i], valued[v])) flag = valued[v];
-        if (flag) {
+        int taken = who_take(argv + i, argc - i);
+        if (taken < 0) return 2;
+        if (taken) {
+            i += taken - 1;
+        } else if (flag) {
             int wrong = take_value(o, flag, ++i < argc ? argv[i] : NULL);
             if (wrong) return wrong;
+            if (!strcmp(flag, "--to")) hide_password(argv[i]);
         } else if (argv[i][0] == '-') {
             if (!take_switch(o, argv[i])) return refuse("%s is not taken here", argv[i]);
         } else if (*source) {
@@ -360,14 +379,6 @@ static void name_dir(struct import_options *o, const char *source)
     snprintf(o->dir, sizeof o->dir, "/var/tmp/quorate-import-%u-%016lx", getuid(),
              import_key_hash(0, buf_str(&all)));
     buf_done(&all);
-}
-
-/* From now on `ps` does not show it. */
-static void hide_password(char *url)
-{
-    char *at = strstr(url, "://"), *end = strrchr(url, '@');
-
-    for (at = at ? at + 3 : url; end && at < end; at++) *at = '*';
 }
 
 static void name_different(struct import *m, const struct import_keys *keys)

@@ -100,12 +100,11 @@ void import_open_source(struct import *m, const struct import_source *s, struct 
 
 void import_open_target(struct import *m, struct loader *l)
 {
-    loader_open(l, &m->o.to[0], 0);
+    loader_open_node(l, &m->o.to[0], str_of(m->o.keyspace ? m->o.keyspace : "default"));
     mem_copy(l->places, m->o.to, sizeof m->o.to);
     l->place_count = m->o.to_count;
     l->stop_fd = m->stop_fd;
     l->patience_max = 1500; /* a cluster may be started anew meanwhile */
-    if (m->o.keyspace) enter(l, (str[]){STR("SELECT"), str_of(m->o.keyspace)}, 2);
 }
 
 bool import_db(const struct import *m, u64 there, u8 *here)

@@ -4,7 +4,6 @@
 #include "cli/pin.h"
 #include "cli/table.h"
 #include "cli/verbs.h"
-#include "cli/who.h"
 #include "core/core.h"
 #include "kv/kv.h"
 
@@ -97,17 +96,15 @@ static int ks_set(struct verb_call *call)
 }
 
 /* In all its databases; an eventual keyspace has one. -1: they cannot be counted just now. */
-static i64 count_keys(struct verb_call *call, u64 id, bool has_databases)
+static i64 count_keys(struct verb_call *call, bool has_databases)
 {
     struct http_place redis;
     struct loader l;
     u64 all = 0, keys;
 
     if (!call_find_redis(call, &redis)) return -1;
-    loader_open(&l, &redis, 0);
+    loader_open_node(&l, &redis, str_of(call->words[0]));
     l.patience_max = 10;
-    l.enter_count = who_enter(&l.enter);
-    loader_enter_keyspace(&l, id);
     bool ok = true;
     for (u64 db = 0; ok && db < (has_databases ? KV_DATABASES : 1); db++, all += keys)
         ok = loader_count_keys(&l, db, &keys);
@@ -122,9 +119,8 @@ static bool confirm_drop(struct verb_call *call)
 
     if (!path_of(call, path, sizeof path, "") || !call_get(call, path)) return false;
     u32 keyspace = json_get(&call->answer, 0, "keyspace");
-    u64 id = json_get_u64(&call->answer, keyspace, "id");
     const char *backups = json_get_str(&call->answer, keyspace, "backup-key").len ? " Nobody can read its encrypted backups then." : "";
-    i64 keys = count_keys(call, id, str_equal(json_get_str(&call->answer, keyspace, "consistency"), STR("linearizable")));
+    i64 keys = count_keys(call, str_equal(json_get_str(&call->answer, keyspace, "consistency"), STR("linearizable")));
     if (keys < 0) snprintf(question, sizeof question, "Drop keyspace %s with everything in it?%s", call->words[0], backups);
     else snprintf(question, sizeof question, "Drop keyspace %s with its %ld keys?%s", call->words[0], keys, backups);
     return call_confirm(call, question);
@@ -135,7 +131,7 @@ static int ks_drop(struct verb_call *call)
     char path[300];
 
     if (!path_of(call, path, sizeof path, "/drop")) return 2;
-    if (!call->dry_run && !call->yes && isatty(STDIN_FILENO) && !confirm_drop(call)) return 1;
+    if (!call->dry_run && !call->yes && !call->json && isatty(STDIN_FILENO) && !confirm_drop(call)) return 1;
     return call_command(call, path, "", "keyspace %s is gone\n", call->words[0]);
 }
 

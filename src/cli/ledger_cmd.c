@@ -4,7 +4,6 @@
 #include "cli/loader.h"
 #include "cli/read_file.h"
 #include "cli/verbs.h"
-#include "cli/who.h"
 
 #include "base/hex.h"
 #include "core/core.h"
@@ -26,15 +25,10 @@ static bool ask(struct verb_call *call, const str *words, u32 count, struct buf 
     struct loader l;
 
     if (!call_find_redis(call, &redis)) return false;
-    loader_open(&l, &redis, 0);
-    l.enter_count = 1 + who_enter(&l.enter);
-    loader_words(&l.enter, (str[]){STR("SELECT"), str_of(call->words[0])}, 2);
+    loader_open_node(&l, &redis, str_of(call->words[0]));
     loader_words(&command, words, count);
     bool ok = loader_ask(&l, &command, reply);
-    if (!ok && strstr(l.problem, "not an integer")) /* a name that is none is taken for a number */
-        call_fail(call, "NOSUCH", "there is no keyspace %s", call->words[0]);
-    else if (!ok)
-        call_fail(call, "UNREACHABLE", "%s", l.problem);
+    if (!ok) call_fail(call, loader_error(&l), "%s", l.problem);
     loader_close(&l);
     buf_done(&command);
     if (!ok || buf_bytes(reply)[0] != '-') return ok;

@@ -70,6 +70,11 @@ int dial_take_flags(int argc, char **argv)
                     argv[i < argc ? i : argc - 1]);
             return -1;
         }
+        if (!strcmp(variable, "QUORATE_TLS") && strcmp(value, "on") && strcmp(value, "off") &&
+            strcmp(value, "optional")) {
+            fprintf(stderr, "quorate: --tls is on or off, not %s\n", value);
+            return -1;
+        }
         setenv(variable, value, 1);
     }
     argv[left] = NULL;
@@ -219,8 +224,22 @@ bool line_dial(struct line *l, const struct http_place *to, u32 timeout_ms, char
     if (l->fd < 0) return false;
     l->is_open = true;
     if (!place_wants_tls(to, &o) || begin_tls(l, to, &o, timeout_ms, problem, size)) return true;
+    bool is_rejected = !l->tls || tls_state(l->tls) == TLS_BROKEN;
     line_close(l);
+    l->is_rejected = is_rejected;
     return false;
+}
+
+bool line_was_rejected(struct line *l, const struct http_place *to, char *problem, size_t size)
+{
+    u8 byte;
+
+    if (!l->tls) return false;
+    if (tls_state(l->tls) == TLS_OPEN && pull(l) > 0) (void)tls_read(l->tls, &byte, 1);
+    if (tls_state(l->tls) != TLS_BROKEN) return false;
+    snprintf(problem, size, "%s:%u refuses the TLS connection: %s (see --tls-cert and --tls-key)",
+             to->host, to->port, tls_problem(l->tls));
+    return true;
 }
 
 void line_close(struct line *l)

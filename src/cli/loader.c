@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "cli/dial.h"
+#include "cli/who.h"
 #include "wire/resp/resp.h"
 
 #include <errno.h>
@@ -24,6 +25,7 @@ enum {
 };
 
 enum request_state { WAITING, SENT, DONE, AGAIN };
+enum login_state { LOGIN_DONE, LOGIN_SENT, LOGIN_ASKS_USERS };
 
 void loader_open(struct loader *l, const struct http_place *redis, u64 db)
 {
@@ -46,13 +48,20 @@ void loader_words(struct buf *out, const str *words, u32 count)
     }
 }
 
-void loader_enter_keyspace(struct loader *l, u64 number)
+void loader_open_node(struct loader *l, const struct http_place *redis, str keyspace)
 {
-    char text[24] = "default"; /* SELECT 0 would stay in the user's home keyspace */
+    loader_open(l, redis, 0);
+    snprintf(l->keyspace, sizeof l->keyspace, "%.*s", STR_ARG(keyspace));
+    /* Also for the default keyspace: a connection begins in its user's home keyspace. */
+    loader_words(&l->enter, (str[]){STR("SELECT"), keyspace}, 2);
+    l->enter_count = 1;
+    who_ask();
+}
 
-    if (number) snprintf(text, sizeof text, "%lu", number);
-    loader_words(&l->enter, (str[]){STR("SELECT"), str_of(text)}, 2);
-    l->enter_count++;
+const char *loader_error(const struct loader *l)
+{
+    if (l->failure == LOADER_NO_KEYSPACE) return "NOSUCH";
+    return l->failure == LOADER_REJECTED || l->refused ? "REFUSED" : "UNREACHABLE";
 }
 
 /* ---- connections ---- */
@@ -75,14 +84,26 @@ static void hang_up(struct loader *l)
     l->place = (l->place + 1) % l->place_count;
 }
 
+static void enter(struct loader *l)
+{
+    buf_append_str(&l->out, buf_str(&l->enter));
+    l->entering = l->enter_count;
+    l->login = LOGIN_DONE;
+}
+
 static bool dial(struct loader *l)
 {
     const struct http_place *p = &l->places[l->place];
 
-    if (!line_dial(&l->line, p, DIAL_MS, l->problem, sizeof l->problem)) return false;
-    buf_append_str(&l->out, buf_str(&l->enter));
-    l->entering = l->enter_count;
+    l->failure = LOADER_UNREACHABLE;
+    if (!line_dial(&l->line, p, DIAL_MS, l->problem, sizeof l->problem)) {
+        if (l->line.is_rejected) l->failure = LOADER_REJECTED;
+        return false;
+    }
     l->conn_db = UINT64_MAX;
+    l->entering = l->keyspace[0] ? who_enter(&l->out) : 0;
+    l->login = LOGIN_SENT;
+    if (!l->entering) enter(l);
     return true;
 }
 
@@ -92,6 +113,7 @@ static void send_waiting(struct loader *l)
 {
     char number[24];
 
+    if (l->entering) return; /* after a failed AUTH or SELECT they would run in the wrong place */
     for (; l->send_at < l->tail && !l->again && l->out.len < OUT_BYTES; l->send_at++) {
         struct loader_request *r = request_at(l, l->send_at);
         if (r->state != WAITING) continue;
@@ -154,6 +176,7 @@ static bool take_reply(struct loader *l, str reply)
     }
     l->reply_at++;
     l->flying--;
+    l->was_answered = true;
     l->patience = 0;
     enum loader_verdict v = judge(l, r, reply);
     r->state = v == LOADER_AGAIN ? AGAIN : DONE;
@@ -165,6 +188,55 @@ static bool take_reply(struct loader *l, str reply)
         buf_done(&request_at(l, l->head)->bytes);
     }
     return v != LOADER_FAILED;
+}
+
+static bool contains(str text, const char *part)
+{
+    return memmem(text.at, text.len, part, strlen(part)) != NULL;
+}
+
+static bool reject(struct loader *l, str error)
+{
+    const struct http_place *p = &l->places[l->place];
+    bool needs_login = l->keyspace[0] && contains(error, "-NOAUTH");
+
+    l->failure = LOADER_REJECTED;
+    snprintf(l->problem, sizeof l->problem, "%s:%u refuses: %.*s%s", p->host, p->port,
+             (int)error.len - 1, (const char *)error.at + 1,
+             needs_login ? " The Redis port takes --user NAME with --password-file FILE, "
+                           "QUORATE_USER with QUORATE_PASSWORD, or a client certificate"
+                         : "");
+    if (l->keyspace[0] && contains(error, "not an integer")) { /* SELECT took it for a number */
+        l->failure = LOADER_NO_KEYSPACE;
+        snprintf(l->problem, sizeof l->problem, "there is no keyspace %s", l->keyspace);
+    }
+    return false;
+}
+
+/* The reply to a command that begins a connection. A cluster without users refuses AUTH in the
+ * words of a wrong password, while its admin port ignores credentials. ACL USERS tells the two
+ * cases apart. */
+static bool take_greeting(struct loader *l, str reply)
+{
+    l->entering--;
+    if (loader_error_passes(reply)) {
+        hang_up(l);
+    } else if (l->login == LOGIN_ASKS_USERS) {
+        if (!str_equal(reply, STR("*1\r\n$7\r\ndefault\r\n"))) return false; /* AUTH's problem */
+        l->failure = LOADER_UNREACHABLE;
+        l->problem[0] = 0;
+        l->has_no_users = true;
+        enter(l);
+    } else if (reply.at[0] == '-') {
+        reject(l, reply);
+        if (l->login != LOGIN_SENT || !contains(reply, "-WRONGPASS")) return false;
+        loader_words(&l->out, (str[]){STR("ACL"), STR("USERS")}, 2);
+        l->entering = 1;
+        l->login = LOGIN_ASKS_USERS;
+    } else if (l->login == LOGIN_SENT) {
+        enter(l);
+    }
+    return true;
 }
 
 static bool take_replies(struct loader *l)
@@ -180,16 +252,7 @@ static bool take_replies(struct loader *l)
                      l->places[l->place].host, l->places[l->place].port);
             return false;
         }
-        if (l->entering) {
-            l->entering--;
-            if (reply.at[0] == '-' && !loader_error_passes(reply)) {
-                say_answer(l, reply);
-                return false;
-            }
-            if (reply.at[0] == '-') hang_up(l);
-        } else if (!take_reply(l, reply)) {
-            return false;
-        }
+        if (!(l->entering ? take_greeting(l, reply) : take_reply(l, reply))) return false;
         if (l->line.is_open) buf_consume(&l->in, len);
     }
     return true;
@@ -243,6 +306,7 @@ static bool give_up(struct loader *l)
 bool loader_step(struct loader *l, u32 wait_ms)
 {
     if (!l->line.is_open && !dial(l)) {
+        if (l->failure == LOADER_REJECTED && !l->was_answered) return false;
         l->patience += DIAL_MS / LOADER_SLICE_MS;
         l->place = (l->place + 1) % l->place_count;
         l->stopped |= l->stop_fd ? dial_ready(l->stop_fd, POLLIN, LOADER_SLICE_MS)
@@ -256,11 +320,16 @@ bool loader_step(struct loader *l, u32 wait_ms)
     }
     send_waiting(l);
     if (move_bytes(l, wait_ms)) {
+        if (!l->was_answered &&
+            line_was_rejected(&l->line, &l->places[l->place], l->problem, sizeof l->problem)) {
+            l->failure = LOADER_REJECTED;
+            return false;
+        }
         hang_up(l);
         l->patience++;
     }
     if (!take_replies(l)) return false;
-    if (!l->patience) l->problem[0] = 0;
+    if (!l->patience && !l->entering) l->problem[0] = 0;
     return !give_up(l);
 }
 

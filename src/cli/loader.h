@@ -24,12 +24,21 @@ enum loader_verdict {
     LOADER_FAILED, /* nothing more is sent; `problem` is the taker's to fill in */
 };
 
+enum loader_failure { /* why the loader got no connection */
+                      LOADER_UNREACHABLE,
+                      LOADER_REJECTED,    /* by TLS, or by the answer to AUTH or SELECT */
+                      LOADER_NO_KEYSPACE, /* the node knows none of that name */
+};
+
 struct loader {
     struct http_place
         places[LOADER_PLACES_MAX]; /* of one cluster; the next one is tried where one fails */
     u32 place_count, place;
     struct buf enter; /* what each new connection begins with, and how many answers that has */
     u32 enter_count;
+    char keyspace[80]; /* of loader_open_node; empty: the server is not ours, and gets no login */
+    enum loader_failure failure;
+    bool has_no_users; /* AUTH has failed for that reason */
     enum loader_verdict (*take)(void *context, const struct loader_request *r,
                                 str reply); /* NULL: nobody wants them */
     void *context;
@@ -43,18 +52,23 @@ struct loader {
     u64 head, tail, send_at,
         reply_at; /* the oldest; behind the latest; the next to be sent; the next to be answered */
     u32 flying, again, entering;
-    u64 bytes;   /* of all in the ring */
-    u64 db;      /* of new requests */
-    u64 conn_db; /* of the connection */
+    bool was_answered; /* from then on a TLS error is a reason to try another node */
+    u8 login;          /* enum login_state */
+    u64 bytes;         /* of all in the ring */
+    u64 db;            /* of new requests */
+    u64 conn_db;       /* of the connection */
     u32 patience;
     char problem[512];
 };
 #define LOADER_SLICE_MS 200
 
 void loader_open(struct loader *l, const struct http_place *redis, u64 db);
-/* Each connection selects this keyspace, after what `enter` has so far; 0: the default one.
- * `db` is then one of that keyspace's databases. */
-void loader_enter_keyspace(struct loader *l, u64 number);
+/* How every tool connects to a node's Redis port. Each connection logs in as the command's user
+ * (who.h) and selects the keyspace, by name or number, before any request is sent. `db` is then one
+ * of that keyspace's databases, 0 at first. A cluster without users needs no login. */
+void loader_open_node(struct loader *l, const struct http_place *redis, str keyspace);
+/* The error name for `problem`: UNREACHABLE, REFUSED or NOSUCH. */
+const char *loader_error(const struct loader *l);
 void loader_close(struct loader *l);
 /* Takes the bytes of one command. False: it failed for good. */
 bool loader_put(struct loader *l, struct buf *command);

@@ -80,10 +80,9 @@ static int node_undrain(struct verb_call *call)
 }
 
 /* False: there is no such node, or nobody says; the command itself will tell. */
-static bool ask_itself(const struct verb_call *call, struct json *local, bool *answers)
+static bool ask_itself(const struct verb_call *call, struct json *local, bool *answers, struct http_answer *a)
 {
     struct json j = {0};
-    struct http_place place;
     bool is_there = false;
     i64 id;
 
@@ -93,7 +92,7 @@ static bool ask_itself(const struct verb_call *call, struct json *local, bool *a
     for (u32 n = json_each(&j, nodes, 0); n; n = json_each(&j, nodes, n)) {
         if (json_get_u64(&j, n, "id") != (u64)id) continue;
         is_there = true;
-        *answers = survey_place(&j, n, &place) && survey_get(&place, "/v1/local", local, NULL, 0);
+        *answers = survey_get_of_node(&call->place, &j, n, "/v1/local", local, a);
     }
     json_done(&j);
     return is_there;
@@ -117,9 +116,10 @@ static bool keeps_nothing(const struct verb_call *call)
 {
     const char *id = call->words[0];
     struct json local = {0};
+    struct http_answer a = {0};
     bool answers = false;
 
-    if (!ask_itself(call, &local, &answers)) return true;
+    if (!ask_itself(call, &local, &answers, &a)) return true;
     bool keeps = answers ? json_get(&local, 0, "standins-bytes") != 0 : has_sloppy_keyspace(call);
     json_done(&local);
     if (keeps && answers)
@@ -128,6 +128,8 @@ static bool keeps_nothing(const struct verb_call *call)
                   "only one that has them: leave it running until they are back, or give those "
                   "writes up with --force",
                   id);
+    else if (keeps && a.refused)
+        call_fail(call, "REFUSED", "node %s may keep writes for other nodes (sloppy=on), and cannot be asked: %s", id, a.problem);
     else if (keeps)
         call_fail(call, "UNSAFE",
                   "node %s does not answer, and may keep writes for other nodes (sloppy=on): start "

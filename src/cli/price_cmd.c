@@ -9,7 +9,7 @@
 struct report {
     struct look look;
     struct prices prices;
-    char problem[256]; /* of the probe */
+    char problem[512]; /* of the probe */
 };
 
 static str setting(const struct report *r, const char *name)
@@ -287,20 +287,23 @@ static void print_json(const struct report *r)
 
 /* ---- all of it ---- */
 
-static void ask_prices(struct report *r, const char *word)
+static void ask_prices(struct report *r, const struct http_place *named, const char *word)
 {
     const struct json *j = &r->look.survey.nodes;
     u32 nodes = json_get(j, 0, "nodes");
-    char name[256], path[300], problem[256];
+    char name[256], path[300];
 
     if (!url_put(name, sizeof name, word)) return;
     snprintf(path, sizeof path, "/v1/price/%s", name);
     for (u32 n = json_each(j, nodes, 0); n; n = json_each(j, nodes, n)) {
-        struct http_place place;
+        struct http_answer a;
         struct json answer = {0};
-        if (!survey_local(&r->look.survey, json_get_u64(j, n, "id")) || !survey_place(j, n, &place)) continue;
-        if (survey_get(&place, path, &answer, problem, sizeof problem) && prices_add(&r->prices, &answer) != OK)
-            fprintf(stderr, "quorate price: %s:%u gives no prices; is it an older program?\n", place.host, place.port);
+        u64 id = json_get_u64(j, n, "id");
+        const char *refusal = survey_refusal(&r->look.survey, id);
+        if (refusal) fprintf(stderr, "quorate price: node %lu is left out: %s\n", id, refusal);
+        if (!survey_local(&r->look.survey, id)) continue;
+        if (survey_get_of_node(named, j, n, path, &answer, &a) && prices_add(&r->prices, &answer) != OK)
+            fprintf(stderr, "quorate price: %.*s gives no prices; is it an older program?\n", STR_ARG(json_get_str(j, n, "admin")));
         json_done(&answer);
     }
 }
@@ -392,9 +395,12 @@ static int price_run(struct verb_call *call)
     struct report *r = mem_zalloc(sizeof *r);
 
     if (look_take(&r->look, call)) {
-        ask_prices(r, call->words[0]); /* before the probe, whose reads count as well */
-        if (call->probe && !probe_take(&r->look, &r->prices, r->problem, sizeof r->problem))
+        ask_prices(r, &call->place, call->words[0]); /* before the probe, whose reads count as well */
+        bool is_refused = false;
+        if (call->probe && !probe_take(&r->look, &r->prices, &is_refused, r->problem, sizeof r->problem)) {
             fprintf(stderr, "quorate price: the probe failed: %s\n", r->problem);
+            call->status = is_refused;
+        }
         if (call->json)
             print_json(r);
         else

@@ -4,9 +4,11 @@
 #include "base/mem.h"
 #include "bench/load.h"
 #include "cli/commands.h"
+#include "cli/loader.h"
 #include "cli/table.h"
 #include "cli/values.h"
 #include "cli/verbs.h"
+#include "cli/who.h"
 #include "env/env_real.h"
 
 #include <errno.h>
@@ -54,6 +56,7 @@ struct outcome_of_kind {
 };
 
 struct protocols {
+    bool needs_login; /* the cluster has users */
     struct verb_call *call;
     nanos duration;
     u32 clients;
@@ -127,17 +130,6 @@ static bool start_nodes(struct protocols *p)
 
 /* ---- who there is ---- */
 
-static bool answers(const struct http_place *at, const char *path, struct json *out)
-{
-    struct http_request q = {.place = *at, .method = "GET", .path = path, .timeout_ms = 3000};
-    struct http_answer a;
-
-    http_ask(&q, &a);
-    bool ok = a.status == 200 && a.whole && json_parse(out, buf_str(&a.body)) == OK;
-    http_answer_done(&a);
-    return ok;
-}
-
 static bool take_node(struct protocols *p, const struct json *j, u32 n)
 {
     struct http_place redis;
@@ -156,12 +148,14 @@ static bool take_node(struct protocols *p, const struct json *j, u32 n)
     return true;
 }
 
-static bool find_nodes(struct protocols *p)
+static bool find_nodes(struct protocols *p, struct http_answer *a)
 {
+    struct http_request q = {
+        .place = p->call->place, .method = "GET", .path = "/v1/nodes", .timeout_ms = 3000};
     struct json j = {0};
 
     p->node_count = 0;
-    if (!answers(&p->call->place, "/v1/nodes", &j)) return false;
+    if (!http_ask_json(&q, &j, a)) return false;
     u32 all = json_get(&j, 0, "nodes");
     u64 self = json_get_u64(&j, 0, "self");
     for (u32 n = json_each(&j, all, 0); n; n = json_each(&j, all, n))
@@ -173,7 +167,10 @@ static bool find_nodes(struct protocols *p)
 
 static bool wait_for_nodes(struct protocols *p)
 {
-    for (u32 waited = 0; !find_nodes(p); waited += 200) {
+    struct http_answer a;
+
+    for (u32 waited = 0; !find_nodes(p, &a); waited += 200) {
+        if (a.refused) return !call_fail(p->call, "REFUSED", "%s", a.problem);
         if (p->pid && waitpid(p->pid, NULL, WNOHANG) == p->pid) {
             p->pid = 0;
             call_fail(p->call, "FAILED", "the nodes have ended; %s/log says why", p->dir);
@@ -223,8 +220,9 @@ static struct counts count_all(const struct protocols *p)
 static struct load_options load_of(const struct protocols *p, const char *keyspace, u32 clients)
 {
     struct load_options o = {.place_count = p->node_count,
-                             .user = keyspace,
-                             .pass = "none",
+                             .user = p->needs_login ? who_name() : NULL,
+                             .pass = p->needs_login ? who_password() : NULL,
+                             .keyspace = keyspace,
                              .tls = p->has_tls ? &p->tls : NULL,
                              .connections = clients,
                              .pipeline = 1,
@@ -235,6 +233,25 @@ static struct load_options load_of(const struct protocols *p, const char *keyspa
 
     memcpy(o.places, p->places, sizeof o.places);
     return o;
+}
+
+/* The generator has connections of its own. One of the usual kind finds out what they must send. */
+static bool try_login(struct protocols *p, const char *keyspace, char *problem, size_t size)
+{
+    struct http_place redis = {.port = p->places[0].port};
+    struct buf ping = {0}, reply = {0};
+    struct loader l;
+
+    snprintf(redis.host, sizeof redis.host, "%s", p->hosts[0]);
+    loader_open_node(&l, &redis, str_of(keyspace));
+    loader_words(&ping, (str[]){STR("PING")}, 1);
+    bool is_rejected = !loader_ask(&l, &ping, &reply) && l.failure == LOADER_REJECTED;
+    if (is_rejected) snprintf(problem, size, "%s", l.problem);
+    p->needs_login = !l.has_no_users;
+    loader_close(&l);
+    buf_done(&ping);
+    buf_done(&reply);
+    return !is_rejected;
 }
 
 /* A new keyspace has to begin first, at each node. */
@@ -293,7 +310,7 @@ static bool try_kind(struct protocols *p, u32 i)
     struct http_request q = {
         .place = p->call->place, .method = "POST", .path = "/v1/keyspaces", .timeout_ms = 10000};
     struct outcome_of_kind *found = &p->found[i];
-    char name[64], path[96], problem[256] = "";
+    char name[64], path[96], problem[512] = "";
     struct http_answer a;
     struct buf body = {0};
 
@@ -301,14 +318,14 @@ static bool try_kind(struct protocols *p, u32 i)
     buf_printf(&body, "name=%s&%s", name, kinds[i].settings);
     q.body = buf_str(&body);
     fprintf(stderr, "%s ...\n", kinds[i].name);
-    http_ask(&q, &a);
-    found->is_there = a.status == 200;
-    if (!found->is_there)
-        fprintf(stderr, "no keyspace of this kind: %.*s\n", STR_ARG(buf_str(&a.body)));
-    http_answer_done(&a);
+    found->is_there = http_ask_json(&q, &p->call->answer, &a);
     buf_done(&body);
-    if (!found->is_there) return true;
-    bool ok = fill(p, name, problem, sizeof problem);
+    if (a.refused) return !call_fail(p->call, "REFUSED", "%s", a.problem);
+    if (!found->is_there) {
+        fprintf(stderr, "no keyspace of this kind: %s\n", a.problem);
+        return true;
+    }
+    bool ok = try_login(p, name, problem, sizeof problem) && fill(p, name, problem, sizeof problem);
     struct counts idle = ok ? count_idle(p) : (struct counts){0};
     ok = ok && measure(p, name, 1, &idle, &found->alone, problem, sizeof problem) &&
          measure(p, name, p->clients, &idle, &found->crowd, problem, sizeof problem);

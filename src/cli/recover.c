@@ -17,6 +17,7 @@ struct found { /* what there is of the group */
     u64 group, node, term, last; /* the longest log */
     u32 voters, heard, recovering;
     u64 leader; /* node; 0: none */
+    const char *refusal; /* of a voter's node; NULL: none refuses */
 };
 
 static u32 replica_row(const struct json *local, u64 group)
@@ -39,6 +40,7 @@ static void see_replica(struct found *f, const struct survey *s, u64 node)
     const struct json *local = survey_local(s, node);
     u32 g = local ? replica_row(local, f->group) : 0;
 
+    if (survey_refusal(s, node)) f->refusal = survey_refusal(s, node);
     if (!g) return;
     bool doubtful = json_get_true(local, g, "impaired"), counts = !doubtful || has_crashed(local, g);
     u64 term = json_get_u64(local, g, "last-term"), last = json_get_u64(local, g, "last");
@@ -148,6 +150,7 @@ static int decide(struct verb_call *call, const struct survey *s, struct found *
 {
     if (!look(f, s)) return refuse("NOSUCH", "there is no such group; quorate group list shows them");
     if (f->leader) return refuse("HASLEADER", "the group has a leader: there is nothing to recover");
+    if (f->heard <= f->voters / 2 && f->refusal) return refuse("REFUSED", f->refusal);
     if (f->heard <= f->voters / 2) {
         fprintf(stderr, "quorate group recover: NOQUORUM: only %u of %u voters can be asked and have kept their votes; a majority is needed, "
                         "or what is on the disks of a majority could be lost, too\n", f->heard, f->voters);
@@ -166,7 +169,7 @@ int group_recover(struct verb_call *call)
 {
     struct found f = {.group = strtoull(call->words[0], NULL, 10)};
     struct survey *s = mem_zalloc(sizeof *s);
-    int status = survey_take(s, &call->place) ? decide(call, s, &f) : refuse("UNREACHABLE", s->problem);
+    int status = survey_take(s, &call->place) ? decide(call, s, &f) : refuse(s->error, s->problem);
 
     survey_done(s);
     mem_free(s);

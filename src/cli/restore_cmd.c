@@ -13,7 +13,6 @@
 #include "cli/table.h"
 #include "cli/values.h"
 #include "cli/verbs.h"
-#include "cli/who.h"
 #include "core/core.h"
 #include "kv/kv.h"
 
@@ -149,9 +148,11 @@ static bool set_settings(struct restore *r, u32 k, const char *const *names)
 
 static void open_loader(const struct restore *r, struct loader *l, u64 number, u8 db)
 {
-    loader_open(l, &r->redis, db);
-    if (!r->users.is_open) l->enter_count = who_enter(&l->enter);
-    loader_enter_keyspace(l, number);
+    char keyspace[24] = "default";
+
+    if (number) snprintf(keyspace, sizeof keyspace, "%lu", number);
+    loader_open_node(l, &r->redis, str_of(keyspace));
+    l->db = db;
 }
 
 static bool is_empty(struct restore *r, str name, u64 number)

@@ -14,7 +14,7 @@
 
 struct restore_users {
     struct verb_call *call; /* the caller fills it in */
-    bool is_open;           /* the cluster has no users, and wants no AUTH */
+    bool is_open;           /* the cluster has no users */
     u32 users, roles;       /* restored so far */
     char temporary[32];     /* the administrator's name; empty: there is none */
     char password[2 * RESTORE_SECRET_BYTES + 1];

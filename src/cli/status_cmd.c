@@ -25,9 +25,10 @@ static void print_nodes(const struct survey *s)
         str rack = json_get_str(j, n, "rack");
         table_cell(&t, "%lu", json_get_u64(j, n, "id"));
         table_cell(&t, "%.*s%s", STR_ARG(json_get_str(j, n, "state")),
-                   is_silent ? ", silent"
-                   : l       ? ""
-                             : ", no answer");
+                   survey_refusal(s, json_get_u64(j, n, "id")) ? ", refuses"
+                   : is_silent                                 ? ", silent"
+                   : l                                         ? ""
+                                                               : ", no answer");
         table_str(&t, json_get_str(j, n, "redis"));
         table_str(&t, rack.len ? rack : STR("-"));
         if (json_get(j, n, "phi-hundredths")) /* else its program does not say */
@@ -144,23 +145,33 @@ static void print_conflicts(const struct survey *s)
     buf_done(&line);
 }
 
+/* The leader's document if it is to be had, or else the named node's. */
+static void print_document(const struct verb_call *call, const char *path, bool of_leader)
+{
+    char direct[64], relayed[128];
+    const char *const paths[] = {direct, relayed, path};
+    struct http_answer a = {0};
+
+    snprintf(direct, sizeof direct, "%s?leader=1", path);
+    http_relay_path(0, path, relayed, sizeof relayed);
+    for (u32 i = of_leader ? 0 : 2; i < ARRAY_LEN(paths) && a.status != 200; i++) {
+        struct http_request q = {.place = call->place, .method = "GET", .path = paths[i], .timeout_ms = 2000};
+        http_answer_done(&a);
+        http_ask(&q, &a);
+    }
+    str body = a.status == 200 ? buf_str(&a.body) : STR("null");
+    while (body.len && body.at[body.len - 1] == '\n') body.len--;
+    printf("%.*s", STR_ARG(body));
+    http_answer_done(&a);
+}
+
 static void print_json(const struct verb_call *call)
 {
-    static const char *const paths[] = {"/v1/cluster", "/v1/nodes?leader=1", "/v1/groups?leader=1",
-                                        "/v1/plan?leader=1"};
-    static const char *const names[] = {"cluster", "nodes", "groups", "plan"};
+    static const char *const paths[] = {"/v1/cluster", "/v1/nodes", "/v1/groups", "/v1/plan"};
 
-    putchar('{');
     for (u32 i = 0; i < ARRAY_LEN(paths); i++) {
-        struct http_request q = {
-            .place = call->place, .method = "GET", .path = paths[i], .timeout_ms = 2000};
-        struct http_answer a;
-        http_ask(&q, &a);
-        str body = buf_str(&a.body);
-        while (body.len && body.at[body.len - 1] == '\n') body.len--;
-        printf("%s\"%s\":%.*s", i ? "," : "", names[i], a.status == 200 ? (int)body.len : 4,
-               a.status == 200 ? (const char *)body.at : "null");
-        http_answer_done(&a);
+        printf("%s\"%s\":", i ? "," : "{", strrchr(paths[i], '/') + 1);
+        print_document(call, paths[i], i > 0);
     }
     printf("}\n");
 }
@@ -182,7 +193,7 @@ static int status_run(struct verb_call *call)
     bool taken = survey_take(s, &call->place);
 
     if (!taken)
-        call_fail(call, "UNREACHABLE", "%s%s", s->problem, dial_remedy(s->problem));
+        call_fail(call, s->error, "%s%s", s->problem, dial_remedy(s->problem));
     else if (call->json)
         print_json(call);
     else

@@ -15,7 +15,7 @@ enum { EVERY_MS = 1000, LINES_ONCE = 48, PAGE = 10 };
 struct view {
     struct top top;
     struct http_place place; /* who is asked */
-    char problem[320];       /* why there is nothing newer */
+    char problem[400];       /* why there is nothing newer */
     bool paused, helps, types;
 };
 

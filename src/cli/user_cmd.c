@@ -247,7 +247,9 @@ static bool find_verb(str name, str keyspace, struct auth_request *out)
         *out = auth_verb_request((enum auth_verb)v, keyspace);
         if (str_equal(out->command, name)) return true;
     }
-    return false;
+    *out = auth_verb_request(AUTH_ADMIN_READ, keyspace);
+    out->command = STR("admin.metrics");
+    return str_equal(out->command, name);
 }
 
 static int tell(struct verb_call *call, const struct auth_user *u, const struct auth_request *r,

@@ -7,7 +7,6 @@
 #include "cli/values.h"
 #include "cli/who.h"
 
-#include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -259,27 +258,6 @@ int noun_main(const struct noun *noun, int argc, char **argv)
 
 /* ---- asking ---- */
 
-bool url_put(char *out, size_t size, const char *word)
-{
-    static const char hex[] = "0123456789ABCDEF";
-    size_t at = 0;
-
-    for (; *word; word++) {
-        u8 c = (u8)*word;
-        bool plain = isalnum(c) || c == '-' || c == '_' || c == '.';
-        if (at + 4 > size) return false;
-        if (plain) {
-            out[at++] = (char)c;
-        } else {
-            out[at++] = '%';
-            out[at++] = hex[c >> 4];
-            out[at++] = hex[c & 15];
-        }
-    }
-    out[at] = 0;
-    return true;
-}
-
 /* Units people write, where the core wants a plain number. */
 static void plain_value(const char *name, size_t name_len, const char *value, char *out,
                         size_t size)
@@ -314,10 +292,10 @@ static bool take_answer(struct verb_call *call, struct http_answer *a)
 
     call->status = ok ? 0 : 1;
     json_done(&call->answer);
-    call->is_unanswered = a->status == 0 || !a->whole || a->status >= 500 || a->status == 307;
+    call->is_unanswered = !a->refused && (a->status == 0 || !a->whole || a->status >= 500 || a->status == 307);
     if (call->retries && call->is_unanswered) return false;
     if (a->status == 0) {
-        call_fail(call, "UNREACHABLE", "%s%s", a->problem, dial_remedy(a->problem));
+        call_fail(call, http_error(a), "%s%s", a->problem, dial_remedy(a->problem));
     } else if (!a->whole) {
         call_fail(call, "UNKNOWN", "%s", a->problem);
     } else if (passes_on) {
@@ -329,29 +307,36 @@ static bool take_answer(struct verb_call *call, struct http_answer *a)
     } else if (!ok) {
         str error = json_get_str(&call->answer, 0, "error"),
             reason = json_get_str(&call->answer, 0, "reason");
-        call_fail(call, "FAILED", "%.*s: %.*s", STR_ARG(error), STR_ARG(reason));
+        call_fail(call, http_error(a), "%.*s: %.*s", STR_ARG(error), STR_ARG(reason));
     }
     return call->status == 0 && !passes_on;
 }
 
-/* Who leads the core sees all facts; where it is not in reach from here, what the named node sees has to do. */
+static void ask_named(const struct verb_call *call, struct http_request *q, const char *path, struct http_answer *a)
+{
+    http_answer_done(a);
+    q->place = call->place;
+    q->path = path;
+    http_ask(q, a);
+}
+
+/* The leader of the metadata service sees all facts. Where it is out of reach, or refuses a client that the named node
+ * accepts (a local one without a password), the named node relays the request or answers it. */
 static bool ask(struct verb_call *call, struct http_request *q)
 {
-    struct http_answer a;
+    struct http_answer a = {0};
     char path[1024];
     const char *plain = q->path;
 
-    q->place = call->place;
     snprintf(path, sizeof path, "%s%sleader=1", plain, strchr(plain, '?') ? "&" : "?");
-    q->path = path;
-    http_ask(q, &a);
+    ask_named(call, q, path, &a);
     bool elsewhere = q->place.port != call->place.port || strcmp(q->place.host, call->place.host) != 0;
-    if ((!a.reached && elsewhere) || a.status == 307) {
-        http_answer_done(&a);
-        q->place = call->place;
-        q->path = plain;
-        http_ask(q, &a);
+    bool falls_back = (elsewhere && (!a.reached || a.refused)) || a.status == 307;
+    if (elsewhere && a.refused && strcmp(q->method, "GET") == 0 && http_relay_path(0, plain, path, sizeof path)) {
+        ask_named(call, q, path, &a);
+        falls_back = a.status != 200;
     }
+    if (falls_back) ask_named(call, q, plain, &a);
     bool taken = take_answer(call, &a);
     http_answer_done(&a);
     return taken;
@@ -378,12 +363,24 @@ static bool ask_here(struct verb_call *call, const char *method, const char *pat
 bool call_get_here(struct verb_call *call, const char *path) { return ask_here(call, "GET", path); }
 bool call_post_here(struct verb_call *call, const char *path) { return ask_here(call, "POST", path); }
 
+bool call_get_addresses(struct verb_call *call)
+{
+    struct http_request q = {.method = "GET", .path = "/v1/addresses", .place = call->place, .timeout_ms = GET_TIMEOUT_MS};
+    struct http_answer a;
+
+    call->status = 0;
+    if (http_ask_json(&q, &call->answer, &a)) return true;
+    if (a.status == 403 || a.status == 404) return call_get_here(call, "/v1/nodes"); /* an older node */
+    call->status = call_fail(call, http_error(&a), "%s%s", a.problem, dial_remedy(a.problem));
+    return false;
+}
+
 bool call_find_redis(struct verb_call *call, struct http_place *out)
 {
     const struct json *j = &call->answer;
     char address[NODE_HOST_MAX + 8] = "";
 
-    if (!call_get_here(call, "/v1/nodes")) return false;
+    if (!call_get_addresses(call)) return false;
     u64 self = json_get_u64(j, 0, "self");
     u32 nodes = json_get(j, 0, "nodes");
     for (u32 n = json_each(j, nodes, 0); n; n = json_each(j, nodes, n)) {

@@ -65,6 +65,8 @@ bool call_get(struct verb_call *call, const char *path);
 /* The same, of the named node itself, whoever leads. */
 bool call_get_here(struct verb_call *call, const char *path);
 bool call_post_here(struct verb_call *call, const char *path);
+/* `self`, and `id`, `redis` and `admin` of all `nodes`, in call->answer. It needs no admin right. */
+bool call_get_addresses(struct verb_call *call);
 /* Where the asked node, or else any living one, takes Redis commands. */
 bool call_find_redis(struct verb_call *call, struct http_place *out);
 /* POST with the call's rows and flags and `more` (encoded, may be empty). */
@@ -80,7 +82,5 @@ bool call_confirm(const struct verb_call *call, const char *question);
 int call_command(struct verb_call *call, const char *path, const char *more, const char *done, ...)
     PRINTF_LIKE(4, 5);
 
-/* A word as one segment of a path or one value; false: too long. */
-bool url_put(char *out, size_t size, const char *word);
 /* What the planner would do, of an answer that has it. */
 void print_plan(const struct verb_call *call);

@@ -22,10 +22,7 @@ static bool ask(const struct http_place *place, const char *method, const char *
     struct http_request q = {.place = *place, .method = method, .path = path, .timeout_ms = TIMEOUT_MS};
 
     *out = (struct json){0};
-    http_ask(&q, a);
-    bool good = a->status == 200 && a->whole && json_parse(out, buf_str(&a->body)) == OK;
-    http_answer_done(a);
-    return good;
+    return http_ask_json(&q, out, a);
 }
 
 /* ---- who they are ---- */
@@ -187,6 +184,10 @@ static int take_piece(struct watch *w, struct watch_node *n)
     nanos asked = env_real_mono();
     bool good = ask(&n->place, "GET", path, &j, &a);
     nanos answered = env_real_mono();
+    if (a.refused) {
+        w->is_refused = true;
+        snprintf(w->problem, sizeof w->problem, "%s", a.problem);
+    }
     if (!good) {
         bool refused = !a.reached && answered - asked < TIMEOUT_MS * NANOS_MS / 2;
         if (refused && !n->dead) online_forget(w->online, answered + QUIET);
@@ -243,7 +244,7 @@ bool watch_look(struct watch *w)
         for (u32 pieces = 0; pieces < PIECES_MAX && take_piece(w, &w->nodes[i]) > 0;) pieces++;
         if (was_away && !w->nodes[i].silent_since) w->asked_at = 0; /* it may have started anew */
     }
-    return true;
+    return !w->is_refused;
 }
 
 nanos watch_mark(const struct watch *w)

@@ -28,10 +28,11 @@ struct watch {
     u32 count;
     struct online *online;
     nanos listed_at, asked_at; /* when the nodes were last listed, and told to go on sampling */
-    char problem[256];
+    bool is_refused; /* a node does not give this client its samples */
+    char problem[400];
 };
 
-/* Ask every node once, and tell the checker what they say. false: no node answers; problem says why. */
+/* Ask every node once, and tell the checker what they say. false: no node answers, or one refuses; problem says why. */
 bool watch_look(struct watch *w);
 /* Up to here everything has been told by all; 0: some node has not told anything yet. */
 nanos watch_mark(const struct watch *w);

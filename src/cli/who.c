@@ -143,27 +143,33 @@ void who_ask(void)
     who_here.has_password = true; /* nobody is asked twice */
 }
 
+const char *who_name(void)
+{
+    const char *name = name_now();
+    return name && name[0] ? name : "default";
+}
+
+const char *who_password(void)
+{
+    return who_here.has_password ? who_here.password : getenv("QUORATE_PASSWORD");
+}
+
 void who_put(struct buf *head)
 {
-    const char *name = name_now(),
-               *secret = who_here.has_password ? who_here.password : getenv("QUORATE_PASSWORD");
-
-    const char *token = getenv("QUORATE_TOKEN");
+    const char *secret = who_password(), *token = getenv("QUORATE_TOKEN");
 
     if (!secret && token) buf_printf(head, "Authorization: Bearer %s\r\n", token);
     if (!secret) return;
     buf_append_text(head, "Authorization: ");
-    auth_basic_print(str_of(name && name[0] ? name : "default"), str_of(secret), head);
+    auth_basic_print(str_of(who_name()), str_of(secret), head);
     buf_append_text(head, "\r\n");
 }
 
 u32 who_enter(struct buf *out)
 {
-    const char *name = name_now(),
-               *secret = who_here.has_password ? who_here.password : getenv("QUORATE_PASSWORD");
+    const char *name = who_name(), *secret = who_password();
 
     if (!secret) return 0;
-    if (!name || !name[0]) name = "default";
     buf_printf(out, "*3\r\n$4\r\nAUTH\r\n$%zu\r\n%s\r\n$%zu\r\n%s\r\n", strlen(name), name,
                strlen(secret), secret);
     return 1;

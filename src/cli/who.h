@@ -14,6 +14,9 @@ void who_become(const char *user, const char *password);
 void who_ask(void);
 /* A line without its end; what is typed at a terminal is not shown. */
 bool who_read_secret(const char *prompt, char *out, size_t size);
+/* The user's name, `default` if none was given; its password, NULL if none was given. */
+const char *who_name(void);
+const char *who_password(void);
 /* The header that says it; nothing, if nobody was named. */
 void who_put(struct buf *head);
 /* The same to a Redis port: an AUTH, and how many answers that has. */

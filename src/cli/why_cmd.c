@@ -20,7 +20,7 @@ static void print_part(void *context, enum why_part part, const char *text)
 
 static void print_json(const struct look *l, const char *name)
 {
-    static const char *const words[VOTER_STATES] = {"well", "down", "hangs", "recovers", "absent", "cut"};
+    static const char *const words[VOTER_STATES] = {"well", "down", "hangs", "recovers", "absent", "cut", "refuses"};
 
     printf("{\"keyspace\":\"%s\",\"groups\":[", name);
     for (u32 i = 0; i < l->count; i++) {

@@ -40,6 +40,7 @@ static enum voter_state look_at_voter(struct survey *s, struct look_group *g, u6
     u32 place = survey_place_of(s, node);
     const struct survey_node *n = place < s->count ? &s->each[place] : NULL;
 
+    if (n && n->refusal[0]) return VOTER_REFUSES;
     if (!n || !n->answers) return n && n->reached ? VOTER_HANGS : VOTER_DOWN;
     u32 row = survey_replica(s, place, g->id);
     if (!row) return VOTER_ABSENT;

@@ -13,6 +13,7 @@ enum voter_state {
     VOTER_RECOVERS, /* it is being refilled and does not vote */
     VOTER_ABSENT,   /* its node answers and has no replica of the group yet */
     VOTER_CUT,      /* its node answers here, and the group's leader does not hear it */
+    VOTER_REFUSES,  /* its node is up, and refuses the client */
     VOTER_STATES
 };
 

@@ -31,6 +31,12 @@ const struct json *survey_local(const struct survey *s, u64 node)
     return i < s->count && s->each[i].answers ? &s->each[i].local : NULL;
 }
 
+const char *survey_refusal(const struct survey *s, u64 node)
+{
+    u32 i = survey_place_of(s, node);
+    return i < s->count && s->each[i].refusal[0] ? s->each[i].refusal : NULL;
+}
+
 /* ---- replicas ---- */
 
 static int by_group_and_node(const void *a, const void *b)
@@ -153,7 +159,9 @@ struct survey_voters survey_voters_of(struct survey *s, u32 group)
         const struct json *local = place < s->count && s->each[place].answers ? &s->each[place].local : NULL;
         u32 row = local ? survey_replica(s, place, json_get_u64(j, group, "id")) : 0;
         v.all++;
-        v.silent += !local;
+        bool refuses = survey_refusal(s, json_get_u64(j, m, "node")) != NULL;
+        v.refusing += refuses;
+        v.silent += !local && !refuses;
         v.well += row && !json_get_true(local, row, "recovering");
         v.lost += row && json_get_true(local, row, "recovering");
         v.crashed += row && json_get_true(local, row, "crashed");
@@ -163,7 +171,7 @@ struct survey_voters survey_voters_of(struct survey *s, u32 group)
 
 bool survey_needs_loss(const struct survey_voters *v)
 {
-    u32 majority = v->all / 2 + 1, others = v->well + v->silent;
+    u32 majority = v->all / 2 + 1, others = v->well + v->silent + v->refusing;
 
     if (MUTANT(loss_advised_too_early)) return v->well < v->all;
     return others < majority && others + v->crashed >= majority; /* else nothing but a backup helps */

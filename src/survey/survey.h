@@ -11,6 +11,7 @@ struct survey_node {
     u64 id;
     bool answers;
     bool reached; /* somebody took the connection, whatever became of it */
+    char refusal[200]; /* not empty: the node is up and refuses the client; its state is unknown */
     struct json local; /* GET /v1/local */
 };
 
@@ -27,7 +28,8 @@ struct survey {
     struct survey_row *rows; /* by group and node; made at the first question */
     u32 row_count;
     bool leader_silent; /* the core's: what it alone sees is missing */
-    char problem[256];
+    const char *error;  /* the name that goes with `problem` */
+    char problem[400];
 };
 
 void survey_done(struct survey *s);
@@ -36,6 +38,8 @@ void survey_done(struct survey *s);
 u32 survey_place_of(const struct survey *s, u64 node);
 /* What a living node says of itself; NULL: it says nothing. */
 const struct json *survey_local(const struct survey *s, u64 node);
+/* Why the node refuses the client; NULL: it does not. */
+const char *survey_refusal(const struct survey *s, u64 node);
 /* What the node in that place of `each` says of its replica; 0: it has none. */
 u32 survey_replica(struct survey *s, u32 place, u64 group);
 /* The group as its leader sees it: item in *local; 0: no leader answers. */
@@ -46,6 +50,7 @@ struct survey_voters {
     u32 well;    /* answer, and vote */
     u32 lost;    /* answer, and do not vote, as they lack what they had */
     u32 silent;  /* their nodes do not answer: they may come back with all they had */
+    u32 refusing; /* their nodes refuse the client: nothing is known of them */
     u32 crashed; /* stopped uncleanly while entries counted in memory */
 };
 struct survey_voters survey_voters_of(struct survey *s, u32 group);

@@ -247,7 +247,11 @@ static void warn_of_nodes(const struct survey *s, struct warnings *w)
         u64 id = json_get_u64(j, n, "id"), level = json_get_u64(j, n, "version-max"),
             now = json_get_u64(&s->cluster, 0, "version");
         const struct json *l = survey_local(s, id);
-        warn_of_silence(j, n, l, w);
+        if (survey_refusal(s, id))
+            warn(w, WARNING_NOTE, "the state of node %lu is not shown: %s", id,
+                 survey_refusal(s, id));
+        else
+            warn_of_silence(j, n, l, w);
         warn_of_disk(j, n, l, w);
         if (!l) continue;
         warn_of_resync(l, id, w);
@@ -425,8 +429,9 @@ static bool warn_of_group(struct survey *s, u32 g, struct warnings *w)
     bool has_outsiders = !has_leader && warn_of_outsiders(s, g, w);
     if ((!has_leader && warn_of_few(s, g, w)) || has_outsiders) return true;
     if (!has_leader && warn_of_slow_repair(s, g, w)) return true;
-    if (has_leader &&
-        (!json_get_u64(j, g, "leader-node") || (!led && s->count < SURVEY_NODES_MAX))) {
+    u64 leader = json_get_u64(j, g, "leader-node");
+    bool was_asked = s->count < SURVEY_NODES_MAX && !survey_refusal(s, leader);
+    if (has_leader && (!leader || (!led && was_asked))) {
         warn_of_no_leader(s, g, w);
         return true;
     }

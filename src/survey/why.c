@@ -32,6 +32,7 @@ static const char *const states[VOTER_STATES] = {
     [VOTER_RECOVERS] = "answers, and does not vote before it is refilled",
     [VOTER_ABSENT] = "answers, and has no replica of the group yet",
     [VOTER_CUT] = "is cut off: it answers here, and the leader does not hear it",
+    [VOTER_REFUSES] = "is up, and refuses this client: run the command on its machine, or log in",
 };
 
 static u32 node_item(const struct survey *s, u64 id)
