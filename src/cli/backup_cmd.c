@@ -323,10 +323,6 @@ static int backup_take(struct verb_call *call)
                        .cut = {.place = call->place, .takes_eventual = true}};
     struct backup_keys keys;
 
-    if (strlen(b.dir) > BACKUP_PATH_MAX - 64) {
-        call_fail(call, "USAGE", "the name of the directory is too long");
-        return 2;
-    }
     if (!keys_are_kept(call) || !backup_keys_open(&keys, call)) return 2;
     if (keys.cipher) b.cut.keys = &keys;
     if (mkdir(b.dir, 0750) != 0) {

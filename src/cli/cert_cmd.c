@@ -422,10 +422,10 @@ static int show(struct verb_call *call)
 }
 
 static const struct verb verbs[] = {
-    {"create", "node NAME HOST... | user NAME  [dir=certs] [cluster=NAME] [days=365]",
-     "a certificate and its key, and the authority if there is none", 2,
+    {"create", "node NAME HOST... | user NAME  [dir=DIR] [cluster=NAME] [days=N]",
+     "a certificate and its key, and the authority if there is none; in certs/, for 365 days", 2,
      ISSUE_HOSTS_MAX - 1 /* three are added */, VERB_ROWS, create},
-    {"renew", "FILE.crt...  [days=365]",
+    {"renew", "FILE.crt...  [dir=DIR] [cluster=NAME] [days=N]",
      "the same names for another while, with a new key, in the same files", 1, VERB_WORDS_MAX,
      VERB_ROWS, renew},
     {"reload", "", "a running node reads its certificates again, as with SIGHUP; connections stay",

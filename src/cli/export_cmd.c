@@ -298,7 +298,6 @@ static int export_run(struct verb_call *call)
     struct backup_cut cut = {.place = call->place};
     const char *name = call->word_count > 1 ? call->words[1] : "default";
 
-    if (strlen(x.path) > BACKUP_PATH_MAX - 64) return 2;
     progress_hold_signals();
     snprintf(x.part, sizeof x.part, "%s.part", x.path);
     snprintf(x.dir, sizeof x.dir, "%s.rows", x.path);

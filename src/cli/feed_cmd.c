@@ -298,7 +298,8 @@ static int feed_run(struct verb_call *call)
     return ok ? 0 : 1;
 }
 
-static const struct verb verbs[] = {{NULL, "KEYSPACE", "", 1, 1, VERB_ROWS | VERB_TELLS, feed_run}};
+static const struct verb verbs[] = {{NULL, "KEYSPACE [after=PLACE] [file=FILE] [until=now]", "", 1,
+                                     1, VERB_ROWS | VERB_TELLS, feed_run}};
 
 const struct noun feed_noun = {
     "feed",

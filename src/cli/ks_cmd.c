@@ -168,7 +168,7 @@ static const struct verb verbs[] = {
     {"drop", "NAME", "delete it with everything in it", 1, 1, VERB_POSTS | VERB_ASKS, ks_drop},
     {"erase", "NAME", "drop the key of its encrypted backups: nobody can read them any more, and the keyspace goes on", 1, 1,
      VERB_POSTS | VERB_ASKS, ks_erase},
-    {"pin", "NAME node=N [group=ID]", "prefer a node for its leaders; node=0 takes the pin away; NAME PREFIX node=N|group=ID: "
+    {"pin", "NAME [PREFIX] node=N [group=ID]", "prefer a node for its leaders; node=0 takes the pin away; NAME PREFIX node=N|group=ID: "
      "the keys with this prefix get groups of their own there (partitions=range)", 1,
      2, VERB_ROWS | VERB_POSTS, ks_pin},
 };

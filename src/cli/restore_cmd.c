@@ -462,7 +462,6 @@ static int restore_run(struct verb_call *call)
     u64 keys, bytes;
     u32 locked;
 
-    if (strlen(r.dir) > BACKUP_PATH_MAX - 64) return 2;
     bool is_of_cluster = wants_only(&r, "users") || wants_only(&r, "settings");
     if (is_of_cluster ? call->word_count > 1 : call->only && !wants_only(&r, "keyspaces")) {
         call_fail(call, "USAGE", "--only takes keyspaces; or, with no KEYSPACE, users or settings");

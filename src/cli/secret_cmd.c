@@ -60,16 +60,11 @@ static int new_run(struct verb_call *call)
 static int token_run(struct verb_call *call)
 {
     char path[1024], problem[1024], text[TOKEN_TEXT_BYTES];
-    const char *time_text = TOKEN_TIME;
+    const char *time_text = call->row_count ? call->rows[0] + strlen("for=") : TOKEN_TIME;
     struct secrets secret = {0};
     struct join_token token = {0};
     nanos good_for;
 
-    for (u32 i = 0; i < call->row_count; i++) {
-        if (strncmp(call->rows[i], "for=", 4) != 0)
-            return call_fail(call, "INVALID", "%s means nothing here: for=TIME", call->rows[i]);
-        time_text = call->rows[i] + 4;
-    }
     if (!value_duration(time_text, &good_for) || !good_for)
         return call_fail(call, "INVALID", "for=%s is no time like 2h", time_text);
     snprintf(path, sizeof path, "%s/" SECRET_FILE, call->words[0]);
@@ -89,8 +84,8 @@ static int token_run(struct verb_call *call)
 
 static const struct verb verbs[] = {
     {"show", "", "which nodes have the newest one", 0, 0, 0, show_run},
-    {"token", "DIR [for=" TOKEN_TIME "]",
-     "of a member's directory: a line that lets nodes join for so long", 1, 1,
+    {"token", "DIR [for=TIME]",
+     "of a member's directory: a line that lets nodes join for so long (" TOKEN_TIME ")", 1, 1,
      VERB_ROWS | VERB_TELLS, token_run},
     {"new", "", "one for a cluster that is to be founded by several nodes: each needs it", 0, 0, 0,
      new_run},

@@ -5,6 +5,7 @@
 #include "cli/complete.h"
 #include "cli/table.h"
 #include "cli/values.h"
+#include "cli/verb_args.h"
 #include "cli/who.h"
 
 #include <stdarg.h>
@@ -71,6 +72,7 @@ static void print_help(const struct noun *noun)
     for (size_t i = 0; i < ARRAY_LEN(verb_texts); i++)
         if (flags & verb_texts[i].needs) printf("    %s %s  %s\n", verb_texts[i].name, verb_texts[i].value, verb_texts[i].help);
     printf("    --tls-ca FILE      speak TLS, with who is vouched for by these authorities\n");
+    printf("    --tls-cert FILE    log in with this client certificate, and --tls-key FILE\n");
     printf("\nExamples:\n%s", noun->examples);
 }
 
@@ -84,6 +86,8 @@ void noun_print_candidates(const struct noun *noun, bool explained)
     }
     complete_offer("--node", "the admin address of any node", explained);
     complete_offer("--tls-ca", "speak TLS, with who is vouched for by these authorities", explained);
+    complete_offer("--tls-cert", "log in with this client certificate", explained);
+    complete_offer("--tls-key", "the key of that certificate", explained);
     complete_offer("--user", "who asks", explained);
     complete_offer("--password-file", "has that user's password", explained);
     complete_offer("--help", "", explained);
@@ -166,16 +170,17 @@ static int take_node(struct verb_call *call, char **args, int count)
     return args[0][6] == '=' ? 1 : 2;
 }
 
-/* --flag VALUE or --flag=VALUE; how many arguments it took, 0: it is none of these. */
+/* --flag VALUE or --flag=VALUE; how many arguments it took, 0: it is none of these, -1: it has no value. */
 static int take_text(struct verb_call *call, char **args, int count)
 {
     for (size_t i = 0; i < ARRAY_LEN(verb_texts); i++) {
         size_t len = strlen(verb_texts[i].name);
         if (!(call->verb->flags & verb_texts[i].needs) || strncmp(args[0], verb_texts[i].name, len) != 0) continue;
         const char **to = (const char **)((char *)call + verb_texts[i].place);
-        if (args[0][len] == '=') return *to = args[0] + len + 1, 1;
-        if (args[0][len] || count < 2) continue;
-        return *to = args[1], 2;
+        if (args[0][len] && args[0][len] != '=') continue;
+        *to = args[0][len] ? args[0] + len + 1 : count > 1 ? args[1] : "";
+        if (!**to) return -1;
+        return args[0][len] ? 1 : 2;
     }
     return 0;
 }
@@ -190,6 +195,7 @@ static int take_args(struct verb_call *call, char **args, int count)
         if (!taken) taken = take_node(call, args + i, count - i);
         if (taken < 0) return refuse(call, "--node is HOST:PORT, an admin address");
         if (taken == 0) taken = take_text(call, args + i, count - i);
+        if (taken < 0) return refuse(call, "%s wants a value", args[i]);
         if (taken > 0) {
             i += taken;
             continue;
@@ -212,7 +218,8 @@ static int take_args(struct verb_call *call, char **args, int count)
     }
     if (call->word_count < v->words_min)
         return refuse(call, "%s is missing; see quorate %s --help", v->args, call->noun->name);
-    return 0;
+    char problem[512];
+    return verb_args_check(call, problem, sizeof problem) ? 0 : refuse(call, "%s; see quorate %s --help", problem, call->noun->name);
 }
 
 static void refuse_verb(const struct verb_call *call, const char *word)
