@@ -114,6 +114,17 @@ groups:
             `quorate status` names the keyspace. `quorate saga list state=parked keyspace=NAME` and `quorate saga show ID` tell which compensation
             failed. Remove the cause and run `quorate saga retry ID`, or undo the step by hand and add `settled=yes`.
 
+      - alert: QuorateAnonymousAccess
+        expr: quorate_access_anonymous_remote == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} serves other hosts without a password"
+          description: >-
+            Give each application a user with a password or a certificate. Then run `quorate settings anonymous=local`, and start the nodes
+            without `--insecure`.
+
       - alert: QuorateCertificateEnds
         expr: quorate_tls_certificate_ends_soon == 1 or quorate_tls_certificate_refused == 1
         for: 10m

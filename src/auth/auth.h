@@ -19,7 +19,8 @@ enum auth_reason { /* in the order in which a request gets further */
                    AUTH_NO_MAP,  /* this node has just started, and does not know the users yet */
                    AUTH_NO_USER, /* nobody has said who it is */
                    AUTH_PASSWORD_WRONG, /* or there is no such user, or it is off: who asks is not told which */
-                   AUTH_TOO_MANY, /* wrong passwords from there; the next one is heard later */
+                   AUTH_TOO_MANY,  /* wrong passwords from there; the next one is heard later */
+                   AUTH_NOT_LOCAL, /* the user has no password, and the client is on another host */
                    AUTH_COMMAND_DENIED,
                    AUTH_KEYSPACE_DENIED,
                    AUTH_KEY_DENIED,
@@ -116,6 +117,11 @@ void auth_print_supposed(const struct auth_user *u, const struct auth_verdict *v
 /* One sentence: what was decided, and by which rule of whom. */
 void auth_explain(const struct auth_user *u, const struct auth_request *r,
                   const struct auth_verdict *v, struct buf *out);
+
+/* The user is on, and a login needs neither a password nor a certificate. */
+bool auth_is_anonymous(const struct auth_rules *r);
+#define AUTH_NOT_LOCAL_TEXT                                                                        \
+    "this user has no password, so it may log in only from the node's own host"
 
 /* ---- roles that every cluster has ---- */
 

@@ -124,6 +124,11 @@ str auth_user_home(const struct auth_user *u)
     return STR("default");
 }
 
+bool auth_is_anonymous(const struct auth_rules *r)
+{
+    return r->on && r->nopass && !find_kind(r->sets[0], AUTH_CERT);
+}
+
 bool auth_may_all(const struct auth_user *u) { return u->is_free; }
 bool auth_needs_keys(const struct auth_user *u) { return u->needs_keys; }
 

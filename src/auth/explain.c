@@ -67,6 +67,7 @@ const char *auth_reason_name(enum auth_reason r)
         [AUTH_NO_USER] = "no_user",
         [AUTH_PASSWORD_WRONG] = "password",
         [AUTH_TOO_MANY] = "too_many",
+        [AUTH_NOT_LOCAL] = "not_local",
         [AUTH_FROM_ELSEWHERE] = "from",
         [AUTH_OTHER_HOURS] = "hours",
         [AUTH_OTHER_CERT] = "cert",
@@ -112,6 +113,7 @@ void auth_explain(const struct auth_user *u, const struct auth_request *r,
     case AUTH_TOO_MANY:
         buf_append_text(out, "there were too many wrong passwords from there");
         return;
+    case AUTH_NOT_LOCAL: buf_append_text(out, AUTH_NOT_LOCAL_TEXT); return;
     case AUTH_KEY_DENIED:
         put_quoted("no rule allows the key", r->keys[v->at].name, out);
         put_whose(u, v, out);

@@ -48,6 +48,7 @@ struct agent {
     struct local clients[CLIENTS_MAX];
     u32 client_count;
     int listener;
+    bool is_insecure; /* it serves other hosts too */
     u64 number;
     char problem[256]; /* of the member that was dialled last */
     bool was_sent;     /* the latest request, to any member */

@@ -39,14 +39,32 @@ static void drop_client(struct agent *a, u32 at)
     a->clients[at] = a->clients[--a->client_count];
 }
 
+/* A client on this host has a loopback address, or the one that it connected to. */
+static bool is_on_this_host(int fd)
+{
+    struct sockaddr_in own = {0}, peer = {0};
+    socklen_t own_bytes = sizeof own, peer_bytes = sizeof peer;
+
+    if (getsockname(fd, (struct sockaddr *)&own, &own_bytes) ||
+        getpeername(fd, (struct sockaddr *)&peer, &peer_bytes))
+        return false;
+    return ntohl(peer.sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET ||
+           peer.sin_addr.s_addr == own.sin_addr.s_addr;
+}
+
 static void accept_client(struct agent *a)
 {
     static const char full[] = "-ERR max number of clients reached\r\n";
+    static const char denied[] =
+        "-DENIED this agent has no users, so it serves its own machine only. "
+        "Start it with --insecure if every host may act as its user\r\n";
     int fd = accept4(a->listener, NULL, NULL, SOCK_CLOEXEC | SOCK_NONBLOCK), on = 1;
 
     if (fd < 0) return;
-    if (a->client_count == CLIENTS_MAX) {
-        (void)send(fd, full, sizeof full - 1, MSG_NOSIGNAL);
+    bool is_served = a->is_insecure || is_on_this_host(fd);
+    if (!is_served || a->client_count == CLIENTS_MAX) {
+        const char *refusal = is_served ? full : denied;
+        (void)send(fd, refusal, strlen(refusal), MSG_NOSIGNAL);
         close(fd);
         return;
     }

@@ -89,6 +89,9 @@ static const char usage[] =
     "    --members HOST:PORT,...   their Redis addresses, and those of nodes that may be members "
     "later\n"
     "    --listen HOST:PORT        for clients (default: 127.0.0.1:6380)\n"
+    "    --insecure                serve other machines too: they act as the agent's user, without "
+    "a "
+    "password\n"
     "    --key FILE                who writes, one agent at a time; made if it is not there "
     "(default: a new writer each time)\n"
     "    --user NAME               who it is to the members, with --password-file FILE; or "
@@ -105,6 +108,11 @@ int agent_main(int argc, char **argv)
         if (strcmp(argv[i], "--help") == 0) {
             fputs(usage, stdout);
             return 0;
+        }
+        if (strcmp(argv[i], "--insecure") == 0) {
+            a->is_insecure = true;
+            i--; /* it has no value */
+            continue;
         }
         int taken = who_take(argv + i, argc - i);
         if (taken < 0) return 2;

@@ -22,6 +22,12 @@ bool restore_keyspace_is_untouched(const struct json *keyspaces, u32 keyspace)
     return is_untouched;
 }
 
+/* A restore neither pauses the target nor changes which hosts it serves. */
+static bool is_restored(enum core_cluster_setting s)
+{
+    return s != CORE_PAUSED && s != CORE_ANONYMOUS_LOCAL;
+}
+
 static bool cluster_is_untouched(const struct json *answer, u32 settings)
 {
     u64 defaults[CORE_CLUSTER_SETTINGS];
@@ -30,7 +36,7 @@ static bool cluster_is_untouched(const struct json *answer, u32 settings)
 
     core_settings_default(defaults);
     for (u32 s = 0; s < CORE_CLUSTER_SETTINGS && is_untouched; s++) {
-        if (s == CORE_PAUSED) continue;
+        if (!is_restored(s)) continue;
         buf_clear(&text);
         core_setting_print(s, defaults[s], &text);
         is_untouched = str_equal(json_get_str(answer, settings, core_setting_name(s)),
@@ -58,7 +64,7 @@ bool restore_settings(struct verb_call *call, const struct json *manifest, u32 r
     for (u32 s = 0; s < CORE_CLUSTER_SETTINGS; s++) {
         const char *name = core_setting_name(s);
         str value = json_get_str(manifest, wanted, name);
-        if (s == CORE_PAUSED || !value.len) continue;
+        if (!is_restored(s) || !value.len) continue;
         if (str_equal(value, json_get_str(&call->answer, present, name))) continue;
         buf_printf(&others, "%s%s=%.*s", count++ ? separator : "", name, STR_ARG(value));
     }

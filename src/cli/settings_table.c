@@ -39,7 +39,7 @@ const struct setting settings_table[SETTING_COUNT] = {
          "what lets this node in: a copy of the file `secret` of a member's directory, or a token of `quorate secret token`; "
          "once it is in, it has its own"},
     [SET_INSECURE] = {"insecure", KIND_SWITCH, FOR_START, "on|off", "off", 0, 0, members,
-                      "serve other machines though there are no users, and take in nodes without a secret: who reaches this one may do everything"},
+                      "serve other machines without credentials, and take in nodes without a secret: who reaches this one may do everything"},
     [SET_NODES] = {"nodes", KIND_NUMBER, FOR_DEMO, "N", "3", 1, 7, cluster,
                    "number of nodes, 1 to 7; it stays with the data"},
     [SET_PORT_OFFSET] =

@@ -63,6 +63,7 @@ enum core_cluster_setting {
     CORE_MERGE_BYTES,     /* neighbours together below it are merged */
     CORE_SPLIT_LOAD,      /* requests per second; 0: load splits nothing */
     CORE_CLOCK_BOUND,     /* milliseconds that the nodes' times may be apart, where that matters: part/past.c; 0: nobody looks */
+    CORE_ANONYMOUS_LOCAL, /* 1: only --insecure lets other hosts in without credentials: server/self/guard.h */
     CORE_CLUSTER_SETTINGS
 };
 
@@ -258,6 +259,9 @@ enum core_command_flags {
     CORE_FORCE = BIT(0),       /* NODE_REMOVE: the node is lost for ever */
     CORE_ACCEPT_RISK = BIT(1), /* KS_CREATE, KS_SET: fewer or even replicas */
     CORE_IS_ROLE = BIT(2),     /* USER_SET, USER_DROP: it is no user */
+    /* USER_SET, level 3: */
+    CORE_KEYSPACE_USERS_OFF = BIT(3),  /* also turn off the keyspace users that are still as they were created */
+    CORE_SET_ANONYMOUS_LOCAL = BIT(4), /* also set anonymous=local */
 };
 enum core_update_mask { /* NODE_UPDATE: what of the spec to take over */
                         CORE_UPDATE_ADDRESSES = BIT(0),

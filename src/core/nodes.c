@@ -145,6 +145,7 @@ void core_do_found(struct core_call *call)
     c->cluster.next_part = u64_max(c->cluster.next_part, CORE_GROUP);
     for (u32 i = 0; i < CORE_ID_KINDS; i++) c->cluster.next_id[i] = 1;
     core_settings_default(c->cluster.settings);
+    c->cluster.settings[CORE_ANONYMOUS_LOCAL] = cmd->version >= 3;
     core_save_cluster(call);
     for (u32 i = 0; i < cmd->node_count; i++) core_admit_node(call, &cmd->nodes[i], CORE_UP);
     core_keyspace_settings_default(settings);

@@ -27,6 +27,7 @@ static const char *const durability_words[] = {"disk", "memory", NULL};
 static const char *const conflict_words[CORE_CONFLICTS + 1] = {"merge", "lww", "siblings", NULL};
 static const char *const sloppy_words[] = {"off", "on", NULL};
 static const char *const paused_words[] = {"no", "yes", NULL};
+static const char *const anonymous_words[] = {"inherited", "local", NULL};
 /* Letters of this word, not the word. */
 static const char *const notice_letters[] = {NOTICE_LETTERS, NULL};
 
@@ -42,6 +43,7 @@ static const struct setting cluster_settings[CORE_CLUSTER_SETTINGS] = {
     [CORE_MERGE_BYTES] = {"merge-bytes", 0, 1ULL << 38, 128ULL << 20, NULL, false, false, false, 0, false},
     [CORE_SPLIT_LOAD] = {"split-load", 0, 1000 * 1000 * 1000, 0, NULL, false, false, false, 0, false},
     [CORE_CLOCK_BOUND] = {"clock-bound", 0, 1000, 20, NULL, false, false, false, 2, false},
+    [CORE_ANONYMOUS_LOCAL] = {"anonymous", 0, 1, 0, anonymous_words, false, false, false, 3, false},
 };
 
 static const struct setting keyspace_settings[CORE_KEYSPACE_SETTINGS] = {
@@ -272,6 +274,12 @@ static bool take(struct core_call *call, const struct setting *table, u32 count,
 bool core_settings_take(struct core_call *call, u64 values[CORE_CLUSTER_SETTINGS])
 {
     if (!take(call, cluster_settings, CORE_CLUSTER_SETTINGS, true, values)) return false;
+    if (values[CORE_ANONYMOUS_LOCAL] < call->core->cluster.settings[CORE_ANONYMOUS_LOCAL]) {
+        core_refuse(call, CORE_INVALID,
+                    "anonymous=local is final: a node serves other hosts without credentials only "
+                    "if it is started with --insecure");
+        return false;
+    }
     if (values[CORE_MERGE_BYTES] <= values[CORE_SPLIT_BYTES] / 2) return true;
     core_refuse(
         call, CORE_INVALID,

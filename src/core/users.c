@@ -96,15 +96,37 @@ static void set_rules(struct core_call *call, struct core_user *u, str rules)
     core_save_user(call, u);
 }
 
+static void print_open_rules(const char *state, str name, bool has_home, struct buf *out)
+{
+    buf_printf(out, "%s nopass ", state);
+    if (has_home) buf_printf(out, "home=%.*s ", STR_ARG(name));
+    buf_append_text(out, "~* &* +@all");
+}
+
 static void make_open(struct core_call *call, str name, bool has_home)
 {
     struct buf rules = {0};
 
     if (core_find_user(call->core, core_user_id(false, name))) return;
-    buf_append_text(&rules, "on nopass ");
-    if (has_home) buf_printf(&rules, "home=%.*s ", STR_ARG(name));
-    buf_append_text(&rules, "~* &* +@all");
+    print_open_rules("on", name, has_home, &rules);
     set_rules(call, add_user(call, false, name), buf_str(&rules));
+    buf_done(&rules);
+}
+
+/* A keyspace user whose rules nobody has changed is only another way to log in as `default`. */
+static void turn_off_keyspace_users(struct core_call *call)
+{
+    struct buf rules = {0};
+
+    for (u32 i = 0; i < call->core->user_count; i++) {
+        struct core_user *u = call->core->users[i];
+        buf_clear(&rules);
+        print_open_rules("on", core_str(&u->name), true, &rules);
+        if (u->is_role || !str_equal(u->rules, buf_str(&rules))) continue;
+        buf_clear(&rules);
+        print_open_rules("off", core_str(&u->name), true, &rules);
+        set_rules(call, u, buf_str(&rules));
+    }
     buf_done(&rules);
 }
 
@@ -163,6 +185,12 @@ void core_do_user_set(struct core_call *call)
     if (!u) u = add_user(call, is_role, cmd->name);
     set_rules(call, u, cmd->key);
     if (is_first) keep_doors_open(call);
+    if (c->cluster.version < 3) return;
+    if (cmd->flags & CORE_KEYSPACE_USERS_OFF) turn_off_keyspace_users(call);
+    if (cmd->flags & CORE_SET_ANONYMOUS_LOCAL && !c->cluster.settings[CORE_ANONYMOUS_LOCAL]) {
+        c->cluster.settings[CORE_ANONYMOUS_LOCAL] = 1;
+        core_save_cluster(call);
+    }
 }
 
 void core_do_user_drop(struct core_call *call)

@@ -154,11 +154,15 @@ static void warn_of_clocks(const struct json *l, u64 id, struct warnings *w)
 
 static void warn_of_strangers(const struct json *l, u64 id, struct warnings *w)
 {
-    if (json_get_true(l, 0, "unguarded"))
-        warn(w, WARNING_NOTE,
-             "node %lu serves other machines, and the cluster has no users: who reaches it may do "
-             "everything; ACL SETUSER makes the first",
-             id);
+    str remedy = json_get_str(l, 0, "anonymous-remedy"); /* releases send only "unguarded" */
+    bool has_no_users = json_get_true(l, 0, "unguarded");
+
+    if (!remedy.len && !has_no_users) return;
+    warn(w, WARNING_NOTE,
+         "node %lu serves other machines without a password, and %s; to end that, %.*s", id,
+         has_no_users ? "the cluster has no users: who reaches it may do everything"
+                      : "`quorate user list` shows the users that have none",
+         STR_ARG(remedy.len ? remedy : STR("upgrade it")));
 }
 
 /* Of the groups that the node leads, one that takes most of the requests, if its keyspace has no other; 0: none does. */

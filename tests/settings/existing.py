@@ -26,6 +26,8 @@ class Existing:
 
 
 EXISTING = [
+    Existing("anonymous", "tests/access/anonymous.py",
+             "an upgraded cluster goes on serving anonymous clients, and warns until it is closed"),
     Existing("replace-after", "tests/ops/run.py",
              "a node that stays away is replaced, one that comes back is not"),
     Existing("moves-per-node moves-at-once", "src/core/planner_sim_test.c",

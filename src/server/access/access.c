@@ -2,6 +2,7 @@
 #include "server/access/access_internal.h"
 
 #include "base/hash.h"
+#include "server/self/guard.h"
 #include "server/self/metric.h"
 
 /* ---- who asks ---- */
@@ -14,9 +15,10 @@ static void release(struct user_here *u)
     mem_free(u);
 }
 
-void principal_init(struct principal *p, const char *address, str certificate)
+void principal_init(const struct access *a, struct principal *p, const char *address,
+                    str certificate)
 {
-    *p = (struct principal){0};
+    *p = (struct principal){.is_local = address && guard_is_near(a->self, address)};
     p->has_address = address && auth_address_parse(str_of(address), p->address);
     principal_show(p, certificate);
 }
@@ -33,7 +35,7 @@ void principal_forget(struct principal *p)
     release(p->user);
     str_free(&p->name);
     p->user = NULL;
-    p->is_known = p->is_gone = false;
+    p->is_known = p->is_gone = p->is_verified = false;
 }
 
 void principal_done(struct principal *p)
@@ -78,7 +80,12 @@ void access_look(struct access *a)
     const struct core *map = a->map ? map_newest(a->map) : NULL;
     u64 epoch = map ? core_users_epoch(map) : 0;
     bool is_awaited = map && !core_cluster(map);
-    if (LIKELY(epoch == a->epoch && is_awaited == a->is_awaited && a->version)) return;
+    bool serves_anonymous = anonymous_is_served(a, map);
+    if (LIKELY(epoch == a->epoch && is_awaited == a->is_awaited &&
+               serves_anonymous == a->serves_anonymous && a->version))
+        return;
+    a->serves_anonymous = serves_anonymous;
+    a->has_anonymous_user = map && anonymous_user_exists(map);
     a->is_awaited = is_awaited;
     a->epoch = epoch;
     a->version++;
@@ -133,6 +140,18 @@ static struct user_here *user_of(const struct principal *p)
     return p->is_known && p->user->rules ? p->user : NULL;
 }
 
+/* A user with cert= needs no password, because every request is checked against the certificate. */
+static bool has_enough_proof(const struct access *a, const struct principal *p,
+                             const struct user_here *u)
+{
+    struct auth_place place = principal_place(a, p);
+    struct auth_verdict v;
+
+    if (p->is_local || a->serves_anonymous) return true;
+    return p->certificate && u->is_on && auth_user_rules(u->rules)->nopass &&
+           !auth_is_anonymous(auth_user_rules(u->rules)) && auth_may_come(u->rules, &place, &v);
+}
+
 /* The principal's user by the newest map; NULL: it has to say who it is. Everybody is `default` without a word, and who
  * came while there were no users is whom it said, if that one needs no password. As in Redis, who was let in stays when
  * its user is turned off, and not when it is dropped. */
@@ -148,6 +167,7 @@ static struct user_here *resolve(struct access *a, struct principal *p)
     } else if (!p->is_known && !p->is_gone && is_same) {
         p->is_known = u->is_on && auth_user_rules(u->rules)->nopass;
     }
+    if (p->is_known && !p->is_verified) p->is_known = has_enough_proof(a, p, u);
     if (u) u->refs++;
     release(p->user);
     p->user = u;
@@ -227,7 +247,7 @@ void access_tell(struct access *a, access_told_fn fn, void *context)
 
 /* ---- who is it, by what others have verified ---- */
 
-enum auth_reason access_assume(struct access *a, struct principal *p, str name)
+enum auth_reason access_enter(struct access *a, struct principal *p, str name, bool is_verified)
 {
     struct access_login l = {.principal = p};
     struct auth_verdict v = {0};
@@ -242,10 +262,18 @@ enum auth_reason access_assume(struct access *a, struct principal *p, str name)
         l.reason = a->is_awaited ? AUTH_NO_MAP : AUTH_PASSWORD_WRONG;
     else if (!auth_may_come(u->rules, &place, &v))
         l.reason = v.reason;
+    else if (!is_verified && !has_enough_proof(a, p, u))
+        l.reason = AUTH_NOT_LOCAL;
     else
         access_become(a, p, name, u);
+    if (!l.reason) p->is_verified = is_verified;
     access_tell_login(a, &l, name);
     return l.reason;
+}
+
+enum auth_reason access_assume(struct access *a, struct principal *p, str name)
+{
+    return access_enter(a, p, name, true);
 }
 
 static bool has_word(str text, const char *prefix, str value)
@@ -305,4 +333,8 @@ void access_metrics(struct access *a, struct buf *out)
     metric_counter(out, "access_logins_total", "Logins that succeeded.", a->logins);
     metric_gauge(out, "access_open", "1 while no user was made, and everybody may do everything.",
                  access_is_open(a));
+    metric_gauge(out, "access_anonymous_remote",
+                 "1 while other hosts are served without credentials. To end that, run `quorate "
+                 "settings anonymous=local` and drop --insecure.",
+                 access_is_exposed(a));
 }

@@ -1,7 +1,7 @@
 /* Who asks at this node's doors, and what they may do: the users of the map (core/users.c), as src/auth reads them.
  *
  *     struct principal p;                                  one connection, or one request
- *     principal_init(&p, "10.0.0.7:50312", certificate);
+ *     principal_init(a, &p, "10.0.0.7:50312", certificate);
  *     if (access_login(a, &login, &p, name, password)) ... login.reason is there already
  *     ...                                                  or login.done is called in a later turn
  *     struct auth_request r = auth_verb_request(AUTH_ADMIN_WRITE, STR("orders"));
@@ -9,7 +9,7 @@
  *     principal_done(&p);
  *
  * Until the first user is made everybody may do everything (access_is_open). A principal that has not said a name is
- * the user `default`. Rules that have changed hold from the next question on, as soon as this node has the map that
+ * the user `default`. Without credentials only clients on this host are served (self/guard.h has the exceptions). Rules that have changed hold from the next question on, as soon as this node has the map that
  * changed them: some 20 ms after the change was answered where all nodes are in reach. A node that is cut off knows the
  * users by its latest map. */
 #pragma once
@@ -26,12 +26,15 @@ struct principal {
     bool has_address;
     u8 address[16];
     char *certificate; /* owned; NULL: it has none */
+    bool is_local;     /* the client is on this host */
+    bool is_verified;  /* it has shown a password, a certificate or a token */
     bool is_known;     /* it may be that user */
     bool is_gone;      /* its user was dropped: end the connection */
 };
 
 /* `address` as env's peer_name gives it; `certificate`: the name in the client's, verified; empty: none. */
-void principal_init(struct principal *p, const char *address, str certificate);
+void principal_init(const struct access *a, struct principal *p, const char *address,
+                    str certificate);
 void principal_show(
     struct principal *p,
     str certificate); /* the name in the one of its connection; empty: it has none */
@@ -50,6 +53,15 @@ bool access_is_awaited(
 u64 access_version(struct access *a); /* another one: some user has changed */
 bool access_owns_job(const struct access *a, const struct env_job *job);
 void access_on_job_done(struct access *a, struct env_job *job);
+
+/* ---- clients without credentials: anonymous.c ---- */
+
+/* May this client talk to the node at all? Before the first user, other hosts may not. */
+bool access_admits(struct access *a, const struct principal *p);
+/* Could a client without credentials do anything, if its host were served? */
+bool access_has_anonymous_user(struct access *a);
+bool access_is_exposed(struct access *a);          /* a client on another host can do so now */
+const char *access_how_to_close(struct access *a); /* the remedy for that, for warnings */
 
 /* ---- who is it ---- */
 
@@ -77,6 +89,7 @@ bool access_wants_login(struct access *a, struct principal *p);
 struct access_wish {
     bool is_role, drops;
     bool is_restored; /* from a backup: the words may name keyspaces and roles that are gone */
+    bool is_closed;   /* of the node that asks: self/guard.h */
     str name;
     const str *words; /* auth/rules.h; passwords only as hashes */
     u32 count;

@@ -39,6 +39,8 @@ struct access {
     const struct map *map;
     nanos looked_at;
     bool is_open, is_awaited;
+    bool serves_anonymous; /* of other hosts */
+    bool has_anonymous_user;
     u64 epoch, version;
     struct hash_table users;
 
@@ -62,5 +64,9 @@ void access_look(struct access *a);
 struct user_here *access_find(struct access *a, str name); /* NULL: there is none */
 void access_become(struct access *a, struct principal *p, str name, struct user_here *u);
 void access_tell_login(struct access *a, const struct access_login *l, str name);
+/* Like access_assume; `is_verified` is false for a user who needs no password. */
+enum auth_reason access_enter(struct access *a, struct principal *p, str name, bool is_verified);
+bool anonymous_is_served(const struct access *a, const struct core *map);
+bool anonymous_user_exists(const struct core *map);
 void passwords_init(struct access *a);
 void passwords_done(struct access *a);

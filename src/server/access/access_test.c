@@ -44,6 +44,7 @@ static void begin(void)
     found(&w.f, 1);
     w.self = (struct self){
         .env = &w.env, .now = NANOS_SEC, .config.member_count = 1, .identity.boot = 1};
+    w.self.config.is_insecure = true;
     w.a = access_new(&w.self, &w.map);
 }
 
@@ -101,7 +102,7 @@ TEST(access, everybody_may_do_everything_until_the_first_user_is_made)
     struct principal p;
 
     begin();
-    principal_init(&p, "10.0.0.1:7", (str){0});
+    principal_init(w.a, &p, "10.0.0.1:7", (str){0});
     CHECK(access_is_open(w.a));
     CHECK_EQ(ask(&p, "flushall"), AUTH_OK);
     set_user("alice", "on nopass +get");
@@ -118,8 +119,8 @@ TEST(access, password_is_hashed_once)
     struct principal p, q;
 
     begin();
-    principal_init(&p, "10.0.0.1:7", (str){0});
-    principal_init(&q, "10.0.0.2:7", (str){0});
+    principal_init(w.a, &p, "10.0.0.1:7", (str){0});
+    principal_init(w.a, &q, "10.0.0.2:7", (str){0});
     /* SHA-256 of "password" */
     set_user("alice", "on #5e884898da28047151d0e56f8dc6292773603d0d6aabbdd62a11ef721d1542d8 +@all");
     CHECK_EQ(log_in(&p, "alice", "passwort"), AUTH_PASSWORD_WRONG);
@@ -142,8 +143,8 @@ TEST(access, who_guesses_is_heard_less_often)
     enum auth_reason r = AUTH_OK;
 
     begin();
-    principal_init(&p, "10.0.0.1:7", (str){0});
-    principal_init(&q, "10.0.0.2:7", (str){0});
+    principal_init(w.a, &p, "10.0.0.1:7", (str){0});
+    principal_init(w.a, &q, "10.0.0.2:7", (str){0});
     set_user("alice", "on #5e884898da28047151d0e56f8dc6292773603d0d6aabbdd62a11ef721d1542d8 +@all");
     for (u32 i = 0; i < 40 && r != AUTH_TOO_MANY; i++) {
         char guess[16];
@@ -165,7 +166,7 @@ TEST(access, changed_rules_hold_at_once_and_a_dropped_user_is_gone)
     struct principal p;
 
     begin();
-    principal_init(&p, "10.0.0.1:7", (str){0});
+    principal_init(w.a, &p, "10.0.0.1:7", (str){0});
     set_user("alice", "on nopass +get");
     CHECK_EQ(log_in(&p, "alice", ""), AUTH_OK);
     CHECK_EQ(ask(&p, "get"), AUTH_OK);
@@ -216,10 +217,10 @@ TEST(access, certificate_names_a_user)
     CHECK_STR(access_user_of_certificate(w.a, STR("billing")), "alice");
     CHECK_STR(access_user_of_certificate(w.a, STR("bob")), "bob");
     CHECK_EQ(access_user_of_certificate(w.a, STR("eve")).len, 0);
-    principal_init(&p, "10.0.0.1:7", (str){0});
+    principal_init(w.a, &p, "10.0.0.1:7", (str){0});
     CHECK_EQ(access_assume(w.a, &p, STR("alice")), AUTH_OTHER_CERT);
     principal_done(&p);
-    principal_init(&p, "10.0.0.1:7", STR("billing"));
+    principal_init(w.a, &p, "10.0.0.1:7", STR("billing"));
     CHECK_EQ(access_assume(w.a, &p, STR("alice")), AUTH_OK);
     set_user("bob", "off nopass +@all"); /* whoever has vouched for him */
     CHECK_EQ(access_assume(w.a, &p, STR("bob")), AUTH_PASSWORD_WRONG);
@@ -227,7 +228,38 @@ TEST(access, certificate_names_a_user)
     end();
 }
 
-TEST_MAIN(RUN(access, everybody_may_do_everything_until_the_first_user_is_made),
+TEST(access, user_without_a_password_serves_this_host_only)
+{
+    struct principal local, remote, certified;
+
+    begin();
+    principal_init(w.a, &local, "127.0.0.1:7", (str){0});
+    principal_init(w.a, &remote, "10.0.0.1:7", (str){0});
+    principal_init(w.a, &certified, "10.0.0.1:7", STR("billing"));
+    set_user("alice", "on nopass +get");
+    set_user("bob", "on nopass cert=billing +get");
+    CHECK_EQ(ask(&remote, "get"), AUTH_OK);
+    w.self.config.is_insecure = false;
+    w.self.now++;
+    CHECK_EQ(ask(&remote, "get"), AUTH_NO_USER); /* an open connection too */
+    CHECK_EQ(ask(&certified, "get"), AUTH_NO_USER);
+    CHECK_EQ(ask(&local, "get"), AUTH_OK);
+    CHECK_EQ(log_in(&remote, "alice", "any"), AUTH_NOT_LOCAL);
+    CHECK_EQ(log_in(&certified, "alice", "any"), AUTH_NOT_LOCAL);
+    CHECK_EQ(log_in(&local, "alice", "any"), AUTH_OK);
+    CHECK_EQ(log_in(&certified, "bob", "any"), AUTH_OK);
+    CHECK_EQ(access_assume(w.a, &remote, STR("alice")), AUTH_OK); /* by a token */
+    set_user("carol", "off");
+    CHECK_EQ(ask(&remote, "get"), AUTH_OK);
+    CHECK_EQ(ask(&certified, "get"), AUTH_OK);
+    principal_done(&local);
+    principal_done(&remote);
+    principal_done(&certified);
+    end();
+}
+
+TEST_MAIN(RUN(access, user_without_a_password_serves_this_host_only),
+          RUN(access, everybody_may_do_everything_until_the_first_user_is_made),
           RUN(access, password_is_hashed_once), RUN(access, who_guesses_is_heard_less_often),
           RUN(access, changed_rules_hold_at_once_and_a_dropped_user_is_gone),
           RUN(access, name_that_nothing_has_is_no_rule), RUN(access, certificate_names_a_user))

@@ -118,6 +118,25 @@ static struct auth_rules *rules_so_far(const struct core *map, const struct acce
     return r;
 }
 
+static bool is_anonymous(str rules)
+{
+    struct auth_rules *r = auth_rules_parse(rules);
+    bool is = r && auth_is_anonymous(r);
+
+    auth_rules_free(r);
+    return is;
+}
+
+/* Turning `default` off, or giving it its first password, must also end the logins by a keyspace's name. */
+static bool closes_default(const struct core *map, const struct access_wish *w, str rules)
+{
+    if (w->is_role || w->is_restored || !str_equal(w->name, STR("default")) || is_anonymous(rules))
+        return false;
+    for (u32 i = 0; i < w->count; i++)
+        if (str_is_word(w->words[i], "off")) return true;
+    return is_anonymous(access_rules(map, false, w->name));
+}
+
 const char *access_change(const struct core *map, struct access_wish *w, struct buf *rules,
                           struct core_command *cmd)
 {
@@ -141,6 +160,11 @@ const char *access_change(const struct core *map, struct access_wish *w, struct 
     if (!problem) auth_rules_print(r, rules);
     if (!problem && locks_out(map, w, buf_str(rules))) problem = locked_out;
     auth_rules_free(r);
+    if (!problem && core_cluster(map)->version >= 3) {
+        if (closes_default(map, w, buf_str(rules))) cmd->flags |= CORE_KEYSPACE_USERS_OFF;
+        /* Nodes that join later would take a cluster with users for one that a release had opened. */
+        if (w->is_closed && !core_has_users(map)) cmd->flags |= CORE_SET_ANONYMOUS_LOCAL;
+    }
     cmd->epoch = row ? row->changed : 0;
     cmd->key = buf_str(rules);
     return problem;

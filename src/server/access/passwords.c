@@ -224,7 +224,7 @@ static bool is_plain(struct access *a, struct access_login *l, const struct user
                    (u && u->is_on && auth_user_rules(u->rules)->nopass);
 
     if (is_free || is_proven(a, proof)) {
-        l->reason = access_assume(a, l->principal, name);
+        l->reason = access_enter(a, l->principal, name, !is_free);
         return true;
     }
     if (!guesses_too_much(a, address)) return false;

@@ -1,7 +1,7 @@
 /* GET /v1/local: what this node knows of itself and of the groups it has a replica of. */
 #include "raft/raft.h"
+#include "server/access/access.h"
 #include "server/admin/admin_internal.h"
-#include "server/self/address.h"
 
 #define REACTORS_TOLD_MAX 64
 
@@ -150,8 +150,11 @@ void admin_get_local(struct admin_request *r)
                     l.clock_offset_us > 0 ? (u64)l.clock_offset_us / 1000 : 0);
     json_put_number(out, &first, "clock-behind-ms",
                     l.clock_offset_us < 0 ? (u64)-l.clock_offset_us / 1000 : 0);
-    if (self->serves_others && !self->had_users && !host_is_loopback(self->config.host))
-        json_put_bool(out, &first, "unguarded", true);
+    struct access *access = node_access(r->door->node);
+    if (access_is_exposed(access)) {
+        if (access_is_open(access)) json_put_bool(out, &first, "unguarded", true);
+        json_put_text(out, &first, "anonymous-remedy", str_of(access_how_to_close(access)));
+    }
     struct members_view members;
     node_members(r->door->node, &members);
     if (members.blocked) json_put_number(out, &first, "udp-blocked", self->config.peer_port);

@@ -19,7 +19,8 @@ static void meet(struct admin_client *c)
 
     if (c->is_met) return;
     env_peer_name(c->door->env, &c->stream, from, sizeof from);
-    principal_init(&c->principal, from, env_peer_proof(c->door->env, &c->stream).user);
+    principal_init(access_of(c), &c->principal, from,
+                   env_peer_proof(c->door->env, &c->stream).user);
     c->is_met = true;
 }
 
@@ -167,6 +168,10 @@ static void refuse(struct admin_request *r, enum auth_reason reason, str what)
         admin_refuse(out, 429, "TOOMANY",
                      "too many wrong passwords came from your address; wait a second");
         return;
+    case AUTH_NOT_LOCAL:
+        out->wants_login = true;
+        admin_refuse(out, 401, "WRONGPASS", "%s", AUTH_NOT_LOCAL_TEXT);
+        return;
     case AUTH_NO_USER:
     case AUTH_PASSWORD_WRONG:
         out->wants_login = true;
@@ -252,10 +257,7 @@ bool admin_may(struct admin_request *r, enum admin_right right, u32 also)
 
 bool admin_is_served(struct admin_request *r)
 {
-    char from[PEER_NAME_BYTES];
-
-    env_peer_name(r->door->env, &r->client->stream, from, sizeof from);
-    if (guard_lets_in(r->door->self, from)) return true;
+    if (access_admits(access_of(r->client), &r->client->principal)) return true;
     admin_refuse(r->reply, 403, "DENIED", "%s", GUARD_TEXT);
     return false;
 }
@@ -263,6 +265,8 @@ bool admin_is_served(struct admin_request *r)
 bool admin_is_stranger(struct admin_request *r)
 {
     struct access *a = access_of(r->client);
+
+    if (!access_admits(a, &r->client->principal)) return true;
     return !access_is_open(a) && (r->door->self->had_users || !access_is_awaited(a)) &&
            access_wants_login(a, &r->client->principal);
 }

@@ -156,6 +156,7 @@ static bool make(struct admin_request *r, const struct core *map, struct core_co
     struct access_wish wish = {
         .is_role = is_role, .drops = drops, .name = name_of(r), .words = words};
 
+    wish.is_closed = r->door->self->is_closed;
     wish.is_restored = !drops && str_equal(admin_param(r->params, "restore"), STR("1"));
     for (u32 i = 0; i < r->params->count && !drops; i++) {
         struct admin_param *p = &r->params->rows[i];

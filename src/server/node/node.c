@@ -95,15 +95,41 @@ static bool take_events(struct node *n)
     return true;
 }
 
-/* Where there are users, nodes have to prove who they are as well. */
+/* A node inherits anonymous access from a release only while some client could be relying on it. */
+static bool should_close(struct node *n)
+{
+    const struct core *map = map_newest(node_map(n));
+    struct node_local local = {0};
+
+    if (map && core_cluster(map)->settings[CORE_ANONYMOUS_LOCAL]) return true;
+    if (!access_is_open(n->access)) return !access_has_anonymous_user(n->access);
+    if (guard_serves_anonymous(&n->self)) return false;
+    node_local(n, &local);
+    return !local.is_refilling; /* or the map may be from before the first user */
+}
+
+static void warn_if_exposed(struct node *n)
+{
+    bool was_exposed = n->is_exposed;
+
+    n->is_exposed = access_is_exposed(n->access);
+    if (n->is_exposed && !was_exposed)
+        env_log(n->self.env, LOG_WARN,
+                "other machines are served without a password; to end that, %s",
+                access_how_to_close(n->access));
+}
+
+/* Where clients need credentials, nodes have to prove who they are as well. */
 static void keep_guard(struct node *n)
 {
-    const struct secrets *s = &n->self.secrets;
+    const struct self *self = &n->self;
 
     if (access_is_awaited(n->access)) return;
-    guard_note_users(&n->self, !access_is_open(n->access));
-    if (!n->self.had_users || s->newest.generation || node_on_level(n) < 2 ||
-        !map_leads_core(&n->map))
+    guard_note(&n->self, !access_is_open(n->access), self->is_closed || should_close(n));
+    warn_if_exposed(n);
+    bool admitted_any_node = self->serves_others && !guard_serves_anonymous(self);
+    if (!(self->had_users || admitted_any_node) || self->secrets.newest.generation ||
+        node_on_level(n) < 2 || !map_leads_core(&n->map))
         return;
     if (peers_roll_secret(n->peers)) env_log(n->self.env, LOG_WARN, "the nodes have no secret yet");
 }

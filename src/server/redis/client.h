@@ -78,6 +78,7 @@ struct client { /* a struct is written by the file named beside it, all else by 
     struct client_tracking tracking;   /* tracking.c, commands/tracking.c */
 
     struct principal principal;      /* rights.c: who it is */
+    bool is_certificate_seen;        /* rights.c */
     struct client_login *login;      /* commands/connection.c; NULL: no password is looked at */
     struct client_settings settings; /* commands/ */
     struct {                         /* commands/level.c: the request being dispatched */

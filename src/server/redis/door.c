@@ -113,13 +113,14 @@ void redis_door_free(void *door)
 u16 redis_door_port(const struct redis_door *d) { return d->listener.port; }
 /* --- events --- */
 
+/* The address is taken now: a client's writes still run after its socket is gone. */
 static bool is_served(struct redis_door *d, struct client *c)
 {
     char from[128];
 
-    if (d->self->serves_others || d->self->had_users) return true;
     env_peer_name(d->env, &c->stream, from, sizeof from);
-    return guard_lets_in(d->self, from);
+    principal_init(d->access, &c->principal, from, (str){0});
+    return access_admits(d->access, &c->principal);
 }
 
 static void on_accepted(struct redis_door *d, const struct env_event *ev)

@@ -105,7 +105,7 @@ void redis_take_certificate(struct client *c)
     struct principal *p = &c->principal;
     str proof = env_peer_proof(c->door->env, &c->stream).user;
 
-    if (!proof.len || !p->has_address) return;
+    if (!proof.len || !c->is_certificate_seen) return;
     principal_show(p, proof);
     str name = access_user_of_certificate(c->door->access, proof);
     if (!name.len || access_assume(c->door->access, p, name) != AUTH_OK) return;
@@ -121,8 +121,8 @@ struct principal *redis_principal(struct client *c)
 {
     struct principal *p = &c->principal;
 
-    if (!p->has_address && !access_is_open(c->door->access)) {
-        p->has_address = auth_address_parse(str_of(redis_client_address(c)), p->address);
+    if (!c->is_certificate_seen && !access_is_open(c->door->access)) {
+        c->is_certificate_seen = true;
         redis_take_certificate(c);
     }
     return p;
@@ -366,7 +366,7 @@ static bool may_stay(struct client *c)
     const struct auth_user *u = access_user(c->door->access, &c->principal);
     bool listens = c->subscriber || !list_is_empty(&c->monitor);
 
-    if (c->principal.is_gone) return false;
+    if (c->principal.is_gone || !access_admits(c->door->access, &c->principal)) return false;
     if (!listens || access_is_open(c->door->access)) return true;
     if (!u) return false;
     if (auth_may_all(u)) return true;
@@ -385,7 +385,7 @@ void redis_rights_turn(struct redis_door *d)
     LIST_EACH(at, &d->clients.all)
     {
         struct client *c = CONTAINER_OF(at, struct client, all);
-        if (c->gone || c->closed || c->rejected || may_stay(c)) continue;
+        if (c->gone || c->closed || c->closing || c->rejected || may_stay(c)) continue;
         if (acl_change_waits(c)) /* it has dropped itself, and hears of it */
             redis_client_close(c);
         else

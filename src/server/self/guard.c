@@ -13,23 +13,26 @@ static err save(struct self *s)
 {
     char text[FILE_BYTES];
 
-    snprintf(text, sizeof text, GUARD_HEAD " users=%s others=%s\n", s->had_users ? "yes" : "no",
-             s->serves_others ? "yes" : "no");
+    snprintf(text, sizeof text, GUARD_HEAD " users=%s others=%s closed=%s\n",
+             s->had_users ? "yes" : "no", s->serves_others ? "yes" : "no",
+             s->is_closed ? "yes" : "no");
     return env_file_replace(s->env, GUARD_FILE, str_of(text));
 }
 
 static err read(struct self *s)
 {
-    char users[4], others[4], line[FILE_BYTES];
+    char users[4], others[4], closed[4] = "no", line[FILE_BYTES];
     struct buf text = {0};
 
     err e = env_file_read(s->env, GUARD_FILE, FILE_BYTES - 1, &text);
     snprintf(line, sizeof line, "%.*s", STR_ARG(buf_str(&text)));
     buf_done(&text);
     if (e) return e;
-    if (sscanf(line, GUARD_HEAD " users=%3s others=%3s", users, others) != 2) return ERR_CORRUPT;
+    if (sscanf(line, GUARD_HEAD " users=%3s others=%3s closed=%3s", users, others, closed) < 2)
+        return ERR_CORRUPT;
     s->had_users = users[0] == 'y';
     s->serves_others = others[0] == 'y';
+    s->is_closed = closed[0] == 'y';
     return OK;
 }
 
@@ -54,10 +57,6 @@ err guard_open(struct self *s, char *problem, size_t size)
             s->env, LOG_WARN,
             "the directory's file `" GUARD_FILE
             "` is gone: other machines are served when the cluster has users, or with --insecure");
-    if (s->serves_others && !s->had_users && !host_is_loopback(s->config.host))
-        env_log(s->env, LOG_WARN,
-                "other machines are served while there are no users: who reaches this node may do "
-                "everything");
     if (!e && (s->serves_others || !s->config.is_insecure)) return OK;
     s->serves_others |= s->config.is_insecure;
     e = save(s);
@@ -67,12 +66,16 @@ err guard_open(struct self *s, char *problem, size_t size)
     return e;
 }
 
-void guard_note_users(struct self *s, bool has_users)
+void guard_note(struct self *s, bool has_users, bool closes)
 {
-    if (has_users == s->had_users || self_is_full(s)) return;
-    s->had_users = has_users;
-    if (!self_saved(s, save(s), "the file `" GUARD_FILE "` cannot be written"))
-        s->had_users = !has_users;
+    bool had_users = s->had_users, was_closed = s->is_closed;
+
+    if (((had_users || !has_users) && (was_closed || !closes)) || self_is_full(s)) return;
+    s->had_users |= has_users;
+    s->is_closed |= closes;
+    if (self_saved(s, save(s), "the file `" GUARD_FILE "` cannot be written")) return;
+    s->had_users = had_users;
+    s->is_closed = was_closed;
 }
 
 bool guard_is_near(const struct self *s, const char *from)
@@ -87,7 +90,7 @@ bool guard_is_near(const struct self *s, const char *from)
            (c->announce_is_guess && strcmp(host, c->announce) == 0);
 }
 
-bool guard_lets_in(const struct self *s, const char *from)
+bool guard_serves_anonymous(const struct self *s)
 {
-    return s->had_users || s->serves_others || guard_is_near(s, from);
+    return s->config.is_insecure || (!s->is_closed && (s->serves_others || s->had_users));
 }

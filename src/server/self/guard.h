@@ -1,5 +1,8 @@
-/* Whom a node serves before its cluster has users: programs on its own machine, and others if it was told so (--insecure). The
- * file `guard` of its directory remembers what it was told, and whether there were users when it last knew. */
+/* Which hosts a node serves without credentials: its own, and others only with --insecure or by inheritance.
+ *
+ * The releases served other hosts anonymously once the cluster had users, or once a directory had seen --insecure. A node of such a cluster
+ * inherits that until it is closed: by the cluster setting anonymous=local, or by seeing that nobody could be relying on it. The file `guard`
+ * keeps these facts for the time between a start and the first cluster map. */
 #pragma once
 
 #include "server/self/self.h"
@@ -7,11 +10,11 @@
 /* Reads the file, or makes it. A directory of a program that did not ask served everybody, and goes on. After an error
  * `problem` holds one sentence. */
 MUST_USE err guard_open(struct self *s, char *problem, size_t size);
-void guard_note_users(struct self *s, bool has_users);
+/* Both facts only ever become true: a restarted node may see an old map first. */
+void guard_note(struct self *s, bool has_users, bool closes);
 bool guard_is_near(const struct self *s,
                    const char *from); /* from this machine? Also where nobody says from where */
-/* May a client from there, as env's peer_name says it, ask anything? */
-bool guard_lets_in(const struct self *s, const char *from);
+bool guard_serves_anonymous(const struct self *s); /* of other hosts */
 
 #define GUARD_TEXT                                                                                 \
     "this node serves its own machine only, as its cluster has no users. Make one there (ACL "     \

@@ -3,8 +3,6 @@
 #include "server/self/directory_fake.h"
 #include "server/self/guard.h"
 
-#define OTHER_MACHINE "10.0.0.9:4711"
-
 static bool lets_others_in(bool is_insecure)
 {
     struct self s = {.env = &directory_env,
@@ -12,7 +10,7 @@ static bool lets_others_in(bool is_insecure)
     char problem[512] = "";
 
     CHECK_OK(guard_open(&s, problem, sizeof problem));
-    return guard_lets_in(&s, OTHER_MACHINE);
+    return guard_serves_anonymous(&s);
 }
 
 TEST(guard, a_new_node_serves_its_own_machine_unless_told_otherwise)
@@ -46,6 +44,21 @@ TEST(guard, a_lost_file_opens_no_door)
     CHECK(!lets_others_in(false));
 }
 
-TEST_MAIN(RUN(guard, a_new_node_serves_its_own_machine_unless_told_otherwise),
+TEST(guard, a_closed_node_stays_closed_without_the_flag)
+{
+    struct self s = {.env = &directory_env};
+
+    directory_clear();
+    guard_note(&s, true, false); /* as a release left it */
+    CHECK(lets_others_in(false));
+    guard_note(&s, true, true);
+    guard_note(&s, false, false); /* an old map */
+    CHECK(!lets_others_in(false));
+    CHECK(lets_others_in(true));
+    CHECK(!lets_others_in(false));
+}
+
+TEST_MAIN(RUN(guard, a_closed_node_stays_closed_without_the_flag),
+          RUN(guard, a_new_node_serves_its_own_machine_unless_told_otherwise),
           RUN(guard, a_directory_of_a_program_that_served_everybody_goes_on),
           RUN(guard, a_lost_file_opens_no_door))

@@ -22,6 +22,7 @@ struct self {
     struct secrets secrets; /* the cluster's, as far as this node knows them */
     bool had_users;         /* the cluster, when this node last knew: guard.h */
     bool serves_others;     /* without users, other machines too */
+    bool is_closed;         /* only --insecure lets other hosts in without credentials */
     nanos
         busy_after; /* requests behind an entry that takes longer are refused at once: CONFIG SET busy-reply-threshold */
     struct events events; /* of the cluster: self_event */

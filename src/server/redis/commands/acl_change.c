@@ -89,6 +89,7 @@ static void ask(struct acl_change *k)
 {
     const struct core *map = routes_map(k->door->routes);
     struct access_wish wish = {.drops = k->drops,
+                               .is_closed = k->door->self->is_closed,
                                .name = k->drops ? k->words[k->at].said : k->name};
     str *words = k->drops ? NULL : mem_zalloc_array(k->count + 1, sizeof *words);
     struct core_command cmd;

@@ -203,6 +203,8 @@ static void refuse_login(struct client *c, const struct greeting *g, enum auth_r
     else if (reason == AUTH_TOO_MANY)
         resp_error(
             w, "WRONGPASS too many wrong passwords came from your address; try again in a second");
+    else if (reason == AUTH_NOT_LOCAL)
+        resp_error(w, "WRONGPASS " AUTH_NOT_LOCAL_TEXT);
     else
         resp_error(w, bad_password);
     acl_log_add_login(c, g->is_hello ? "HELLO" : "AUTH", name);

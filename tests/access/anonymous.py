@@ -1,0 +1,198 @@
+"""Other hosts get nothing without credentials. Each node has a network namespace, and this script
+is the other host."""
+import functools
+import os
+import subprocess
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, Node, binary, http_get, run_limited
+from lib.namespaces import Network
+from lib.patience import TRANSIENT
+from lib.released import LEVEL_2, RELEASED, released_binary
+from lib.report import expect, wait_until
+from lib.resp import Closed
+
+PASSWORD = "admin-password"
+CLOSE = "quorate settings anonymous=local"
+
+
+class Host(Node):
+    """A node that has --insecure only if its flags say so."""
+
+    def command(self) -> list[str]:
+        return [word for word in super().command() if word != "--insecure"] + (
+            ["--insecure"] if self.is_insecure else [])
+
+    is_insecure = False
+
+
+@functools.cache
+def network() -> Network:
+    return Network([1, 2])
+
+
+@contextmanager
+def one_host(directory: str, name: str, program: str | None = None) -> Iterator[Host]:
+    flags = ["--memory", "128MB", *LONG_REQUEST_TIMEOUT]
+    with Cluster(os.path.join(directory, name), 1, flags, binary_file=program) as cluster:
+        cluster.nodes = [Host(cluster, 1)]
+        network().take(cluster)
+        yield start(cluster.nodes[0])
+
+
+def start(node: Host) -> Host:
+    node.start()
+    wait_until(node.is_ready, lambda: f"the node is ready: {node.log_since_start()}")
+    return node
+
+
+def upgrade(node: Host) -> None:
+    node.terminate()
+    node.cluster.binary = binary()
+    start(node)
+
+
+def command_at(node: Node, *words: str) -> list[str]:
+    return [*node.prefix, node.cluster.binary, *words, "--node", f"{node.host}:{node.admin_port}"]
+
+
+def locally(node: Node, *words: str) -> str:
+    """Run a command on the node's own host until it has an outcome, which must be success."""
+    def outcome() -> subprocess.CompletedProcess[str] | None:
+        done = run_limited(command_at(node, *words))
+        is_early = any(sign in done.stderr for sign in (*TRANSIENT, "LOADING", "NOTFOUNDED"))
+        return None if done.returncode and is_early else done
+    done = wait_until(outcome, f"{words} has an outcome", every=0.1)
+    expect(done.returncode == 0, f"{words}: {done.stdout}{done.stderr}")
+    return str(done.stdout)
+
+
+def writes(node: Node, *login: str) -> bool:
+    try:
+        with node.client() as client:
+            if login:
+                client.call("AUTH", *login)
+            return bool(client.call("SET", "k", "v") == "OK")
+    except (Closed, OSError):
+        return False
+
+
+def expect_closed(node: Node, when: str) -> None:
+    for login in ((), ("default", "any"), ("orders", "any"), ("guest", "any")):
+        expect(not writes(node, *login), f"{when}: another host writes as {login}")
+    status, _ = http_get(node.host, node.admin_port, "/v1/users")
+    expect(status in (401, 403), f"{when}: the admin port answers {status}")
+
+
+def add_users(node: Node) -> None:
+    locally(node, "ks", "create", "orders", "replicas=1", "--accept-risk")
+    locally(node, "user", "set", "admin", "on", "role=admin", f">{PASSWORD}")
+    locally(node, "user", "set", "guest", "on", "nopass", "role=admin")
+
+
+def expect_warnings(node: Node, remedy: str) -> None:
+    wait_until(lambda: remedy in node.log_since_start(), "the log names the remedy")
+    expect(remedy in locally(node, "status"), "status names no remedy")
+    wait_until(lambda: remedy in http_get(node.host, node.admin_port, "/v1/survey")[1],
+               "the page names the remedy")
+    expect(node.metric("access_anonymous_remote") == 1, "the metric does not warn")
+
+
+def new_cluster(directory: str) -> None:
+    with one_host(directory, "new") as node:
+        expect_closed(node, "before the first user")
+        add_users(node)
+        expect(writes(node, "admin", PASSWORD), "the administrator is refused")
+        expect_closed(node, "after the first user")
+        expect("without a password" not in locally(node, "status"), "status warns")
+
+        node.terminate()
+        node.is_insecure = True
+        start(node)
+        wait_until(lambda: writes(node) and writes(node, "guest", "any"), "--insecure opens it")
+        expect_warnings(node, "start it without --insecure")
+
+        locally(node, "user", "set", "default", "off")
+        expect(not writes(node, "orders", "any"), "a keyspace's name still logs in")
+        expect(writes(node, "guest", "any"), "a user that was made by hand was turned off")
+
+        node.terminate()
+        node.is_insecure = False
+        start(node)
+        expect_closed(node, "after --insecure was dropped")
+
+
+def upgraded_cluster(directory: str) -> None:
+    with one_host(directory, "upgraded", released_binary(LEVEL_2)) as node:
+        add_users(node)
+        wait_until(lambda: writes(node), "the release serves anonymous clients")
+        upgrade(node)
+        wait_until(lambda: writes(node) and writes(node, "orders", "any"), "they are still served")
+        expect_warnings(node, CLOSE)
+
+        joiner = Host(node.cluster, 2)
+        joiner.joins = True
+        joiner.flags = ["--cluster-secret-file", os.path.join(node.dir, "secret")]
+        node.cluster.nodes.append(joiner)
+        network().take(node.cluster)
+        start(joiner)
+        wait_until(lambda: writes(joiner), "a new node serves them too")
+
+        raise_level(node)
+        with node.client() as connected:
+            connected.must("SET", "k", "v")
+            locally(node, *CLOSE.split()[1:])
+            expect(connected.call("GET", "k").startswith("NOAUTH"), "an open connection reads on")
+        wait_until(lambda: not writes(joiner), "the other node has the setting")
+        for each in node.cluster.nodes:
+            expect_closed(each, "after the command")
+            expect(writes(each, "admin", PASSWORD), "the administrator is refused")
+
+
+def raise_level(node: Node) -> None:
+    def is_raised() -> bool:
+        run_limited(command_at(node, "version", "raise"))  # refused until all nodes are known
+        return "level 3, map" in locally(node, "status")
+    wait_until(is_raised, "the cluster works at level 3", every=0.2)
+
+
+def upgraded_cluster_without_users(directory: str) -> None:
+    with one_host(directory, "first-release", released_binary(RELEASED)) as node:
+        upgrade(node)
+        raise_level(node)
+        expect(writes(node), "the upgrade closed it")
+        expect_warnings(node, CLOSE)
+        locally(node, *CLOSE.split()[1:])
+        expect_closed(node, "after the command")
+        wait_until(lambda: os.path.exists(os.path.join(node.dir, "secret")), "peers need a secret")
+
+
+def upgraded_closed_cluster(directory: str) -> None:
+    with one_host(directory, "closed", released_binary(LEVEL_2)) as node:
+        upgrade(node)
+        add_users(node)
+        expect(writes(node, "admin", PASSWORD), "the administrator is refused")
+        expect_closed(node, "after the first user")
+
+
+def restored_cluster(directory: str) -> None:
+    backup = os.path.join(directory, "open.backup")
+    with one_host(directory, "source", released_binary(LEVEL_2)) as node:
+        add_users(node)
+        upgrade(node)
+        locally(node, "backup", backup)
+    with one_host(directory, "target") as node:
+        locally(node, "restore", backup)
+        expect(writes(node, "admin", PASSWORD), "the restored administrator is refused")
+        expect_closed(node, "after the restore")
+
+
+CASES = [
+    ("a new cluster serves no other host without credentials", new_cluster),
+    ("an upgraded cluster goes on serving anonymous clients, and warns until it is closed",
+     upgraded_cluster),
+    ("one command closes an upgraded cluster that has no users", upgraded_cluster_without_users),
+    ("the first user does not open an upgraded cluster", upgraded_closed_cluster),
+    ("a backup of an open cluster does not open the one it is restored into", restored_cluster),
+]
