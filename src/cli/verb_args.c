@@ -74,7 +74,8 @@ static bool fits(const struct placeholder *p, const char *value, char *expected,
         return hex_read(str_of(value), digest, sizeof digest);
     case KIND_PLACE:
         (void)snprintf(expected, size, "0, $, or the place of a line of the feed");
-        return strcmp(value, "$") == 0 || change_place_parse(str_of(value), &place);
+        return strcmp(value, "$") == 0 || strcmp(value, "0") == 0 ||
+               change_place_parse(str_of(value), &place);
     case KIND_ANY: break;
     }
     return true;
