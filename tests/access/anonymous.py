@@ -29,7 +29,7 @@ class Host(Node):
 
 @functools.cache
 def network() -> Network:
-    return Network([1, 2])
+    return Network([1, 2, 3, 4])
 
 
 @contextmanager
@@ -168,6 +168,31 @@ def upgraded_cluster_without_users(directory: str) -> None:
         wait_until(lambda: os.path.exists(os.path.join(node.dir, "secret")), "peers need a secret")
 
 
+def new_nodes_of_an_open_cluster(directory: str) -> None:
+    flags = ["--memory", "128MB", *LONG_REQUEST_TIMEOUT]
+    with Cluster(os.path.join(directory, "open"), 3, flags,
+                 binary_file=released_binary(RELEASED), extra_ports=1) as cluster:
+        hosts = [Host(cluster, number) for number in (1, 2, 3)]
+        cluster.nodes = list(hosts)
+        network().take(cluster)
+        cluster.start()
+        cluster.make_whole()
+        for node in hosts:
+            upgrade(node)
+        hosts[2].kill9()
+        hosts[2].wipe()
+        start(hosts[2])
+        wait_until(lambda: writes(hosts[2]), "the node on a new disk serves other hosts")
+
+        joiner = Host(cluster, 4)
+        joiner.joins = True
+        cluster.nodes.append(joiner)
+        network().take(cluster)
+        start(joiner)
+        wait_until(lambda: writes(joiner), "a node that joins serves other hosts")
+        expect_warnings(joiner, CLOSE)
+
+
 def upgraded_closed_cluster(directory: str) -> None:
     with one_host(directory, "closed", released_binary(LEVEL_2)) as node:
         upgrade(node)
@@ -193,6 +218,7 @@ CASES = [
     ("an upgraded cluster goes on serving anonymous clients, and warns until it is closed",
      upgraded_cluster),
     ("one command closes an upgraded cluster that has no users", upgraded_cluster_without_users),
+    ("new disks and nodes of an open cluster need no new flag", new_nodes_of_an_open_cluster),
     ("the first user does not open an upgraded cluster", upgraded_closed_cluster),
     ("a backup of an open cluster does not open the one it is restored into", restored_cluster),
 ]

@@ -12,6 +12,7 @@
 #include "server/peers/peers_internal.h"
 
 #include "base/assert.h"
+#include "server/self/guard.h"
 
 #define RETRY_MIN           (50 * NANOS_MS)
 #define RETRY_MAX           (400 * NANOS_MS)
@@ -86,6 +87,18 @@ static void on_closed(struct peers *p, struct link *l)
 
 /* ---- the greeting. False: the link has no use ---- */
 
+/* A member on another host that has data and no secret has admitted this node, so it admits anybody.
+ * This node then admits its peers too: it replaces a disk, or joins, with the cluster's flags. */
+static void follow_open_cluster(struct peers *p, struct link *l)
+{
+    char address[128];
+
+    if (p->self->serves_others || p->self->secrets.newest.generation) return;
+    if (l->said.has_secret || l->said.hello.blank) return;
+    env_peer_name(p->env, &l->stream, address, sizeof address);
+    if (!guard_is_near(p->self, address)) guard_follow_open_cluster(p->self);
+}
+
 /* What the other side said is believed, if it fits. past: of this node, as it remembers; NULL: it does not say. */
 static bool believe(struct peers *p, struct link *l, const struct past *past)
 {
@@ -98,6 +111,7 @@ static bool believe(struct peers *p, struct link *l, const struct past *past)
     if (past && !p->handlers.is_latest(p->handlers.context, q->id, past)) return false;
     q->refuses = false;
     hello_take(p, q, f, h);
+    follow_open_cluster(p, l);
     l->state = LINK_UP;
     l->backoff = RETRY_MIN;
     p->stats.connects++;
@@ -134,6 +148,7 @@ static bool take_challenge(struct peers *p, struct link *l, str body)
     struct buf out = {0};
 
     if (challenge_decode(body, &c)) return false;
+    l->said.has_secret = c.count != 0;
     proof_answer(p->env, &p->self->secrets, NULL, &p->seal, &c, &l->greeting, &proof);
     if (!proof.kind && self_wants_proofs(p->self)) return refuse(p, l, PEER_OTHER_SECRET);
     proof_encode(&proof, &out);

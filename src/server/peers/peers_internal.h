@@ -22,6 +22,7 @@ enum link_state { LINK_DOWN, LINK_DIALLING, LINK_HELLO, LINK_UP, LINK_CLOSING };
 struct hello_said {     /* the other side's, not believed yet */
     struct frame frame; /* type 0: it has not come */
     struct hello hello;
+    bool has_secret; /* its CHALLENGE named one */
 };
 
 struct link { /* a connection that this node dialled: links.c */

@@ -78,6 +78,13 @@ void guard_note(struct self *s, bool has_users, bool closes)
     s->is_closed = was_closed;
 }
 
+void guard_follow_open_cluster(struct self *s)
+{
+    if (s->is_closed || self_is_full(s)) return;
+    s->serves_others = true;
+    (void)self_saved(s, save(s), "the file `" GUARD_FILE "` cannot be written");
+}
+
 bool guard_is_near(const struct self *s, const char *from)
 {
     const struct node_config *c = &s->config;

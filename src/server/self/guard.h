@@ -12,6 +12,8 @@
 MUST_USE err guard_open(struct self *s, char *problem, size_t size);
 /* Both facts only ever become true: a restarted node may see an old map first. */
 void guard_note(struct self *s, bool has_users, bool closes);
+/* The other members admit any node and client. A node that is not closed does so from now on. */
+void guard_follow_open_cluster(struct self *s);
 bool guard_is_near(const struct self *s,
                    const char *from); /* from this machine? Also where nobody says from where */
 bool guard_serves_anonymous(const struct self *s); /* of other hosts */
