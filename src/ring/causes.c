@@ -109,6 +109,7 @@ void ring_see(struct ring_call *c)
     inner.argv += 3;
     inner.argc -= 3;
     entry_encode_command(0, inner.argv, inner.argc, &body);
+    if (c->rights.len) entry_add_rights(&body, 0, c->rights);
     e.body = buf_str(&body);
     inner.entry = &e;
     ring_run(&inner, c->may_write);

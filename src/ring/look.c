@@ -119,6 +119,7 @@ void ring_look(struct ring_call *c)
     inner.argc--;
     entry_encode_command(0, inner.argv, inner.argc,
                          &body); /* who reads by a lens takes the entry */
+    if (c->rights.len) entry_add_rights(&body, 0, c->rights);
     e.body = buf_str(&body);
     inner.entry = &e;
     ring_run(&inner, false);

@@ -153,6 +153,7 @@ static err run(struct ring *r, const struct entry *e, u64 now_us, bool writes,
                           .w = {out, e->flags & ENTRY_RESP3 ? 3 : 2}};
     struct auth_user *asker = words.rights.len ? auth_user_of_lines(words.rights) : NULL;
     c.asker = asker;
+    c.rights = words.rights;
     ring_run(&c, writes);
     if (!writes) latest_read(r, words.argv, words.argc);
     *is_long = c.is_long;

@@ -103,6 +103,7 @@ struct ring_call { /* a command at work */
     struct resp_writer w;
     err failed;                    /* the store's: the node stops */
     const struct auth_user *asker; /* who may not see all keys; NULL: may */
+    str rights;                    /* the same as text, which an inner command's entry needs */
     struct ring_work *work;        /* it may rest in the middle; NULL: it may not */
     bool is_long;                  /* nothing was done: it is to run so that it may */
     struct buf items;              /* news so far */

@@ -1,6 +1,7 @@
 /* See copies.h. */
 #include "server/gateway/copies_calls.h"
 
+#include "base/mutant.h"
 #include "core/conflict.h"
 #include "ring/ring.h"
 #include "server/gateway/ledgers.h"
@@ -57,6 +58,8 @@ struct rcbuf *call_entry_behind(const str *words, u32 count, const struct rcbuf 
     mem_copy(argv, words, count * sizeof *argv);
     mem_copy(argv + count, c.argv, c.argc * sizeof *argv);
     entry_encode_command(c.db, argv, c.argc + count, &body);
+    if (c.rights.len && !MUTANT(access_replica_read_without_rules))
+        entry_add_rights(&body, 0, c.rights);
     e.body = buf_str(&body); /* of a client's session it is that call still */
     struct rcbuf *entry = entry_make(&e);
     mem_free(argv);
