@@ -14,10 +14,11 @@ struct member { /* of the ledger, by its Redis door */
     struct http_place place;
     struct line line;
     struct buf in;
-    u64 sent, answered; /* requests on this connection */
-    u64 current;        /* which of them was the first for the one under way; 0: none */
-    int at;             /* its place in the config, once it has signed something; -1 */
-    struct buf reply;   /* to that one, signed and checked; empty: none */
+    u64 sent, answered;  /* requests on this connection */
+    u64 current;         /* which of them was the first for the one under way; 0: none */
+    int at;              /* its place in the config, once it has signed something; -1 */
+    struct buf reply;    /* to that one, signed and checked; empty: none */
+    struct buf verdicts; /* instead of a reply: OK or NOPERM for each command */
     u64 dial_at;
     u64 free; /* a number above all that it has run of this agent's */
 };
@@ -63,6 +64,9 @@ bool agent_dial(struct agent *a, struct member *m); /* false: there is no connec
 u64 agent_first_number(const struct agent *a);
 /* Replies that more members signed than may lie; NULL: too few answered. */
 const struct buf *agent_ask(struct agent *a, str request);
+/* After agent_ask has failed: the array with which more members than may lie refused the request,
+ * because of the rules of the agent's user. NULL: they did not. */
+const struct buf *agent_refusal(const struct agent *a);
 
 /* ---- agent_clients.c ---- */
 

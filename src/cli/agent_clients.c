@@ -424,7 +424,27 @@ static bool send_answers(struct local *c)
 
 /* ---- Requests ---- */
 
-static void hand_out(struct agent *a, const struct buf *replies)
+/* The next verdict of a refused request; empty: the command is allowed. */
+static str next_refusal(str *verdicts)
+{
+    size_t len = resp_value_length(*verdicts);
+    str verdict = str_from(verdicts->at, len);
+
+    if (len) *verdicts = str_from(verdicts->at + len, verdicts->len - len);
+    return len && verdict.at[0] == '-' ? verdict : (str){0};
+}
+
+/* The first refusal of a transaction, which aborts all of it; empty: there is none. */
+static str transaction_refusal(const struct local *c, str verdicts)
+{
+    str refusal = {0};
+
+    for (u32 i = 0; c->waits_for_all && i < c->waits && !refusal.len; i++)
+        refusal = next_refusal(&verdicts);
+    return refusal;
+}
+
+static void hand_out(struct agent *a, const struct buf *replies, str verdicts)
 {
     const char *problem = a->was_sent ? "UNKNOWN too few members of the ledger answered, and it "
                                         "may have been done"
@@ -435,33 +455,76 @@ static void hand_out(struct agent *a, const struct buf *replies)
     for (u32 i = 0; i < a->client_count; i++) {
         struct local *c = &a->clients[i];
         struct resp_writer w = {&c->out, c->proto};
-        if (c->waits_for_all && replies) resp_array(&w, c->waits);
+        str aborts = transaction_refusal(c, verdicts);
+        if (aborts.len)
+            resp_errorf(&w, "EXECABORT Transaction discarded because of: %.*s", (int)aborts.len - 3,
+                        (const char *)aborts.at + 1);
+        else if (c->waits_for_all && replies)
+            resp_array(&w, c->waits);
         if (c->waits_for_all && !replies) c->waits = 1;
         for (; c->waits; c->waits--) {
-            str reply = reader_str(&r, reader_u32(&r)), messages;
+            str reply = reader_str(&r, reader_u32(&r)), refusal = next_refusal(&verdicts), messages;
+            if (aborts.len) continue;
             if (r.bad)
                 resp_error(&w, problem);
-            else
-                buf_append_str(&c->out, parcel_open(reply, &messages)); /* it has no subscribers */
+            else /* it has no subscribers for the messages */
+                buf_append_str(&c->out, refusal.len ? refusal : parcel_open(reply, &messages));
         }
         c->waits_for_all = false;
     }
 }
 
-static void send_gathered(struct agent *a, const struct gathered *g)
+/* A refused command becomes an empty entry, so that the other replies keep their places. */
+static void blank_refused(const struct agent *a, str entries, str verdicts, struct buf *out)
+{
+    struct reader r = reader_of(entries);
+
+    for (u32 i = 0; i < a->client_count; i++) {
+        bool aborts = transaction_refusal(&a->clients[i], verdicts).len > 0;
+        for (u32 n = 0; n < a->clients[i].waits; n++) {
+            str entry = reader_str(&r, reader_u32(&r));
+            if (next_refusal(&verdicts).len || aborts) entry.len = 0;
+            buf_append_u32(out, (u32)entry.len);
+            buf_append_str(out, entry);
+        }
+    }
+}
+
+static const struct buf *sign_and_ask(struct agent *a, str entries)
 {
     u8 signature[LEDGER_SIGNATURE_BYTES];
     struct buf request = {0};
 
     buf_append_str(&request, digest_str(&a->keys.sign_key));
-    buf_append_u64(&request, a->number + 1);
     buf_append_u64(&request, a->number);
-    a->number++;
-    buf_append_str(&request, buf_str(&g->entries));
+    buf_append_u64(&request, a->number - 1);
+    buf_append_str(&request, entries);
     ledger_sign(&a->keys, buf_str(&request), signature);
     buf_append(&request, signature, sizeof signature);
-    hand_out(a, agent_ask(a, buf_str(&request)));
+    const struct buf *replies = agent_ask(a, buf_str(&request));
     buf_done(&request);
+    return replies;
+}
+
+/* The allowed rest of a refused request goes under the same number: a member with other rules may
+ * have taken the first version, and only one of the two can run. */
+static void send_gathered(struct agent *a, const struct gathered *g)
+{
+    struct buf refusal = {0}, allowed = {0};
+    str verdicts = STR("");
+    i64 count;
+
+    a->number++;
+    const struct buf *replies = sign_and_ask(a, buf_str(&g->entries));
+    if (!replies && agent_refusal(a)) buf_append_str(&refusal, buf_str(agent_refusal(a)));
+    if (refusal.len && resp_take_number(buf_str(&refusal), '*', &count, &verdicts)) {
+        blank_refused(a, buf_str(&g->entries), verdicts, &allowed);
+        replies = sign_and_ask(a, buf_str(&allowed));
+        a->was_sent = true;
+    }
+    hand_out(a, replies, replies ? verdicts : STR(""));
+    buf_done(&allowed);
+    buf_done(&refusal);
 }
 
 void agent_serve(struct agent *a)

@@ -198,8 +198,13 @@ static void take_answers(struct agent *a, struct member *m, const struct digest 
     for (size_t len; (len = resp_value_length(buf_str(&m->in)));) {
         str rest = buf_str(&m->in), whole, value;
         m->answered++;
-        if (m->current && m->answered >= m->current && resp_take_bulk(&rest, &whole, &value))
+        bool is_current = m->current && m->answered >= m->current;
+        if (is_current && rest.at[0] == '*') {
+            buf_clear(&m->verdicts);
+            buf_append(&m->verdicts, rest.at, len);
+        } else if (is_current && resp_take_bulk(&rest, &whole, &value)) {
             is_known = check_reply(a, m, request, value);
+        }
         buf_consume(&m->in, len);
     }
     if (!is_known) dial_again(m);
@@ -215,6 +220,18 @@ static const struct buf *agreed(const struct agent *a)
             if (str_equal(buf_str(&a->members[i].reply), buf_str(&a->members[j].reply)))
                 who |= BIT(a->members[j].at);
         if ((u32)__builtin_popcount(who) > a->config.f) return &a->members[i].reply;
+    }
+    return NULL;
+}
+
+const struct buf *agent_refusal(const struct agent *a)
+{
+    for (u32 i = 0; i < a->member_count; i++) {
+        const struct buf *verdicts = &a->members[i].verdicts;
+        u32 alike = 0;
+        for (u32 j = 0; j < a->member_count && verdicts->len; j++)
+            alike += str_equal(buf_str(verdicts), buf_str(&a->members[j].verdicts));
+        if (alike > a->config.f) return verdicts;
     }
     return NULL;
 }
@@ -258,9 +275,11 @@ const struct buf *agent_ask(struct agent *a, str request)
     a->was_sent = false;
     for (u32 i = 0; i < a->member_count; i++) {
         buf_clear(&a->members[i].reply);
+        buf_clear(&a->members[i].verdicts);
         a->members[i].current = 0;
     }
-    while (!replies && now_ms() < begun + (a->was_sent ? GIVE_UP_MS : NOBODY_MS)) {
+    while (!replies && !agent_refusal(a) &&
+           now_ms() < begun + (a->was_sent ? GIVE_UP_MS : NOBODY_MS)) {
         struct pollfd fds[LEDGER_MEMBERS_MAX];
         u32 count = 0;
         bool is_due = now_ms() >= again, dials = now_ms() >= begun + SOON_MS || !is_any_open(a);
