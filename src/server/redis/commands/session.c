@@ -4,10 +4,12 @@
  * gave them, nothing about this connection. The lifetime of a call is counted anew from each time
  * the client sends it: only that one knows when it first tried. */
 #include "base/bytes.h"
+#include "base/hash.h"
 #include "base/hex.h"
 #include "base/mutant.h"
 #include "server/redis/dispatch.h"
 #include "server/redis/gather.h"
+#include "server/redis/rights.h"
 #include "server/redis/together.h"
 
 enum {
@@ -28,6 +30,54 @@ static void reply_bad_id(struct call *call)
     resp_error(
         &call->w,
         "ERR invalid session id: give the 32 hexadecimal digits that Q.SESSION OPEN replied");
+}
+
+/* --- the owner: docs/formats/entry.md has the layout of an id --- */
+
+enum { SERIAL_BITS = 23, OWNER_BITS = 20, OWNED_MARK = 0x1b5e55 /* with the top bit of the id */ };
+
+/* The second half of the id that `user` gets. It names the owner, so any node can check a call
+ * without the session's state. Another user cannot change it: that would be another session. */
+static u64 owned_half(str user, u64 first_half, u64 serial)
+{
+    serial &= (1u << SERIAL_BITS) - 1;
+    u64 hash = hash_mix(hash_mix(hash64(user.at, user.len), first_half), serial);
+    return (u64)OWNED_MARK << (OWNER_BITS + SERIAL_BITS) |
+           hash >> (64 - OWNER_BITS) << SERIAL_BITS | serial;
+}
+
+static u64 new_second_half(const struct call *call, u64 first_half)
+{
+    const struct redis_door *d = call->door;
+
+    if (access_is_open(d->access)) return env_random(d->env) | (u64)1 << 63;
+    /* A counter, as the first half may be a time, which pipelined requests share. */
+    u64 serial = hash_mix(d->self->config.self, d->self->identity.boot) + d->stats.commands;
+    return owned_half(principal_name(redis_principal(call->client)), first_half, serial);
+}
+
+/* A session from before the first user, or from a release, has no owner. */
+static bool is_foreign(const struct call *call, const struct session_id *id)
+{
+    u64 second = get_u64(id->bytes + 8);
+
+    if (second >> (OWNER_BITS + SERIAL_BITS) != OWNED_MARK || access_is_open(call->door->access))
+        return false;
+    str user = principal_name(redis_principal(call->client));
+    return second != owned_half(user, get_u64(id->bytes), second) &&
+           !MUTANT(access_session_without_owner);
+}
+
+/* False: an error is replied. */
+static bool take_id(struct call *call, struct session_id *out)
+{
+    if (!read_id(call->argv[2], out))
+        reply_bad_id(call);
+    else if (is_foreign(call, out))
+        resp_error(&call->w, "NOPERM this session belongs to another user");
+    else
+        return true;
+    return false;
 }
 
 static bool take_ok(struct gather_result *g, u64 part, str reply)
@@ -135,7 +185,7 @@ void door_q_session_open(struct call *call)
      * this machine's clock, which may be wrong. */
     u64 end_us = node_time_us(call->door->node) + (u64)seconds * 1000000;
     put_u64(id->bytes, call->client->keyspace->is_register ? end_us : env_random(call->door->env));
-    put_u64(id->bytes + 8, env_random(call->door->env) | (u64)1 << 63);
+    put_u64(id->bytes + 8, new_second_half(call, get_u64(id->bytes)));
     buf_append_u64(&body, (u64)seconds * 1000);
     if (names_spans(call->client)) entry_encode_command(0, &STR("open"), 1, &body);
     ask_all(s, &open_rule, finish_open,
@@ -157,10 +207,7 @@ void door_q_session_close(struct call *call)
 {
     struct session_id id;
 
-    if (!read_id(call->argv[2], &id)) {
-        reply_bad_id(call);
-        return;
-    }
+    if (!take_id(call, &id)) return;
     call->later = true;
     struct slot *s = redis_slot_push(call->client, call->request_bytes);
     ask_all(s, &close_rule, finish_close,
@@ -190,10 +237,7 @@ void door_q_session_call(struct call *call)
     u32 from = 4;
     i64 seq;
 
-    if (!read_id(call->argv[2], &header.session)) {
-        reply_bad_id(call);
-        return;
-    }
+    if (!take_id(call, &header.session)) return;
     if (!str_to_i64(call->argv[3], &seq) || seq < 1) {
         resp_error(&call->w, "ERR invalid seq: number a session's calls from 1 upwards");
         return;
