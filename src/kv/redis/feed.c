@@ -2,7 +2,9 @@
 #include "kv/redis/changes_rows.h"
 
 #include "auth/auth.h"
+#include "base/mutant.h"
 #include "kv/redis/call.h"
+#include "kv/redis/rights_question.h"
 #include "kv/state.h"
 
 #define BYTES_LEAST MIB
@@ -71,6 +73,42 @@ static bool is_ours(const struct kv_call *c, const struct change *x)
     return kv_has_key(c->machine->kv, x->key) && kv_may_see(c, x->key, AUTH_READ);
 }
 
+static bool may_see_keys(const struct kv_call *c, const str *argv, u32 argc)
+{
+    const struct redis_command *cmd = argc ? command_of(&kv_commands, argv, argc) : NULL;
+    struct rights_question q;
+    bool may = true;
+
+    if (!cmd || !command_takes(cmd, argc)) return false;
+    rights_question_init(&q, cmd, argv, argc, true);
+    for (u32 i = 0; i < q.request.key_count && may; i++)
+        may = kv_may_see(c, q.keys[i].name, q.keys[i].access & AUTH_ANY_KEY);
+    rights_question_done(&q);
+    return may;
+}
+
+/* A command such as RENAME names other keys than the one that it changed. A reader who has no rule
+ * for one of them gets the command's length, as for a command that was too long to keep. */
+static void hide_foreign_command(const struct kv_call *c, struct change *x, u8 length[8])
+{
+    struct reader r = reader_of(x->rest);
+    u64 bytes = 0;
+
+    if (!c->asker || x->holds != HOLDS_WORDS || MUTANT(access_feed_names_other_keys)) return;
+    u32 argc = reader_u32(&r);
+    str *argv = mem_zalloc_array(argc + 1, sizeof *argv);
+    for (u32 i = 0; i < argc; i++) {
+        argv[i] = reader_str(&r, reader_u32(&r));
+        bytes += argv[i].len;
+    }
+    if (!may_see_keys(c, argv, argc)) {
+        put_u64(length, bytes);
+        x->holds = HOLDS_LENGTH;
+        x->rest = str_from(length, 8);
+    }
+    mem_free(argv);
+}
+
 /* Of very many changes none may be for who asks: then it takes long, and rests between two turns. What comes from rows of the machine's
  * own must not change meanwhile. */
 static bool may_go_on(struct view *v, u64 turn_steps)
@@ -87,6 +125,7 @@ static bool read_entry(struct reading *f, const struct changes_entry *e)
     struct reader r = reader_of(e->changes);
     struct change_place at = e->first;
     struct change x;
+    u8 length[8];
     u64 turn_steps = kv_options(f->call->machine->kv)->turn_steps;
 
     for (; changes_next(&r, &x); at.nth++) {
@@ -95,6 +134,7 @@ static bool read_entry(struct reading *f, const struct changes_entry *e)
         if (!f->left || f->w.out->len > READ_BYTES) return false;
         f->upto = at;
         if (!is_ours(f->call, &x)) continue; /* the other half of a split has it, too */
+        hide_foreign_command(f->call, &x, length);
         reply_change(&f->w, &at, &x);
         f->count++;
         f->left--;
