@@ -38,6 +38,13 @@ static void put_flags(const struct client *c, char out[FLAGS_MAX])
     out[len] = 0;
 }
 
+/* While there are no users, its keyspace is one. */
+static str user_of(struct client *c)
+{
+    return access_is_open(c->door->access) ? core_str(&c->keyspace->name)
+                                           : principal_name(&c->principal);
+}
+
 /* One line about a connection. Fields of Redis that mean nothing here have the value Redis gives an
  * idle connection. */
 void redis_client_describe(struct client *c, struct buf *out)
@@ -46,9 +53,7 @@ void redis_client_describe(struct client *c, struct buf *out)
     nanos now = d->self->now;
     char flags[FLAGS_MAX];
     size_t unsent = c->stream.out.len + c->queue.held_bytes;
-    /* While there are no users, its keyspace is one. */
-    str user = access_is_open(d->access) ? core_str(&c->keyspace->name)
-                                         : principal_name(&c->principal);
+    str user = user_of(c);
 
     put_flags(c, flags);
     buf_printf(out, "id=%llu addr=%s laddr=%s:%u fd=-1 name=%s age=%llu idle=%llu flags=%s db=%u ",
@@ -154,9 +159,9 @@ void door_client_list(struct call *call)
 /* --- CLIENT KILL --- */
 
 struct kill_filter {
-    bool has_id, has_address, has_own_address, has_type, skip_me;
+    bool has_id, has_address, has_own_address, has_type, has_user, skip_me;
     u64 id;
-    str address, own_address, type;
+    str address, own_address, type, user;
 };
 
 static bool is_meant(struct client *c, const struct kill_filter *f)
@@ -165,6 +170,7 @@ static bool is_meant(struct client *c, const struct kill_filter *f)
 
     if (!is_listed(c) || (f->has_type && !is_of_type(c, f->type))) return false;
     if (f->has_id && c->id != f->id) return false;
+    if (f->has_user && !str_equal(user_of(c), f->user)) return false;
     if (f->has_address) {
         if (!str_equal(str_of(redis_client_address(c)), f->address)) return false;
     }
@@ -190,6 +196,15 @@ static u32 kill_all(struct call *call, const struct kill_filter *f)
             redis_client_close_now(c);
     }
     return killed;
+}
+
+static bool is_user(struct redis_door *d, str name)
+{
+    const struct core *map = routes_map(d->routes);
+
+    if (str_equal(name, STR("default"))) return true;
+    if (access_is_open(d->access)) return routes_named(d->routes, name) != 0;
+    return map && core_user_named(map, false, name);
 }
 
 /* One `option value` of the filter. Returns false after replying with the error. */
@@ -219,7 +234,9 @@ static bool read_filter(struct call *call, u32 i, struct kill_filter *f)
         f->has_own_address = true;
         f->own_address = value;
     } else if (str_is_word(option, "user")) {
-        if (!str_equal(value, STR("default"))) {
+        f->has_user = true;
+        f->user = value;
+        if (!is_user(call->door, value)) {
             resp_errorf(&call->w, "ERR No such user '%.*s'", (int)size_min(value.len, 128),
                         (const char *)value.at);
             return false;
