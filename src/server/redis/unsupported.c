@@ -40,6 +40,8 @@ static const struct unsupported *find(const char *container, str name)
     return NULL;
 }
 
+bool redis_is_unsupported(const char *container, str name) { return find(container, name) != NULL; }
+
 static bool reply(struct resp_writer *w, const struct unsupported *u, const char *what, str name)
 {
     if (!u) return false;

@@ -10,6 +10,9 @@ struct unsupported {
 };
 extern const struct unsupported redis_unsupported[]; /* up to one without names */
 
+/* `container`: the name of one, or NULL. */
+bool redis_is_unsupported(const char *container, str name);
+
 /* For an unknown command: write why, if Redis would know it. */
 bool redis_reply_unsupported(struct resp_writer *w, str name);
 /* For a container's unknown subcommand. */

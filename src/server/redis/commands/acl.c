@@ -3,6 +3,7 @@
 #include "server/redis/commands/introspect.h"
 #include "server/redis/dispatch.h"
 #include "server/redis/rights.h"
+#include "server/redis/unsupported.h"
 
 #include <stdlib.h>
 
@@ -18,7 +19,8 @@ static const struct core *map_of(struct call *call)
 
 /* ---- words ---- */
 
-/* Is there such a command? Redis takes no other. */
+/* Is there such a command? Redis takes no other. Rules from a Redis installation may name those
+ * that this program refuses. */
 static const char *command_problem(str word)
 {
     static const char unknown[] = "Unknown command or category name in ACL";
@@ -32,14 +34,14 @@ static const char *command_problem(str word)
     const u8 *bar = memchr(name.at, '|', name.len);
     size_t len = bar ? (size_t)(bar - name.at) : name.len;
     const struct redis_command *cmd = redis_command_find(str_from(name.at, len));
-    if (!cmd) return unknown;
+    if (!cmd && !redis_is_unsupported(NULL, str_from(name.at, len))) return unknown;
     if (!bar) return NULL;
     str rest = str_from(bar + 1, name.len - len - 1);
     if (!rest.len) return "Syntax error";
-    if (cmd->flags & CMD_CONTAINER) {
+    if (cmd && cmd->flags & CMD_CONTAINER) {
         if (memchr(rest.at, '|', rest.len))
             return "Allowing first-arg of a subcommand is not supported";
-        return redis_sub(cmd, rest) ? NULL : unknown;
+        return redis_sub(cmd, rest) || redis_is_unsupported(cmd->name, rest) ? NULL : unknown;
     }
     return word.at[0] == '-' || memchr(rest.at, '|', rest.len) ? unknown : NULL;
 }
