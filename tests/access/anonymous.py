@@ -3,17 +3,22 @@ is the other host."""
 import functools
 import os
 import subprocess
+import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, Node, binary, http_get, run_limited
+from lib.cluster import (EXTRA_PORT, LONG_REQUEST_TIMEOUT, Cluster, Node, binary, http_get,
+                         run_limited)
+from lib.ledger import FLAGS as LEDGER_FLAGS
+from lib.ledger import Agent, open_ledger
 from lib.namespaces import Network
 from lib.patience import TRANSIENT
 from lib.released import LEVEL_2, RELEASED, released_binary
 from lib.report import expect, wait_until
-from lib.resp import Closed
+from lib.resp import Client, Closed
 
 PASSWORD = "admin-password"
+OWN_ADDRESS = "10.77.0.254"  # on the bridge of lib.namespaces.Network
 CLOSE = "quorate settings anonymous=local"
 
 
@@ -213,6 +218,25 @@ def restored_cluster(directory: str) -> None:
         expect_closed(node, "after the restore")
 
 
+def agent_on_a_network_address(directory: str) -> None:
+    """Here the agent runs beside this script, and a namespace is the other host."""
+    def from_other_host(port: int) -> str:
+        ping = (f"import socket; s = socket.create_connection(('{OWN_ADDRESS}', {port})); "
+                "s.sendall(b'PING\\r\\n'); print(s.recv(200))")
+        return str(network().inside(1, sys.executable, "-c", ping))
+
+    with Cluster(os.path.join(directory, "agent"), 4, LEDGER_FLAGS, extra_ports=1) as cluster:
+        cluster.start()
+        ledger = open_ledger(cluster)
+        port = EXTRA_PORT + cluster.offset
+        with Agent(cluster, ledger, "--listen", f"0.0.0.0:{port}"):
+            expect("-DENIED" in from_other_host(port), "another host is served")
+            with Client(OWN_ADDRESS, port) as client:
+                client.must("SET", "k", "v")
+        with Agent(cluster, ledger, "--insecure", "--listen", f"0.0.0.0:{port}"):
+            expect("+PONG" in from_other_host(port), "--insecure does not serve another host")
+
+
 CASES = [
     ("a new cluster serves no other host without credentials", new_cluster),
     ("an upgraded cluster goes on serving anonymous clients, and warns until it is closed",
@@ -221,4 +245,5 @@ CASES = [
     ("new disks and nodes of an open cluster need no new flag", new_nodes_of_an_open_cluster),
     ("the first user does not open an upgraded cluster", upgraded_closed_cluster),
     ("a backup of an open cluster does not open the one it is restored into", restored_cluster),
+    ("an agent serves other hosts only with --insecure", agent_on_a_network_address),
 ]

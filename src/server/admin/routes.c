@@ -1,4 +1,5 @@
 /* What is answered where. A path is a row. */
+#include "base/mutant.h"
 #include "server/admin/commands.h"
 #include "server/admin/page.h"
 
@@ -453,6 +454,8 @@ static bool is_allowed(struct admin_request *r, const struct route *route)
 
     if (right != ADMIN_RIGHT_NONE && !admin_is_served(r)) return false;
     if (right == ADMIN_RIGHT_BY_METHOD) right = r->is_post ? ADMIN_RIGHT_WRITE : ADMIN_RIGHT_READ;
+    if (right == ADMIN_RIGHT_BACKUP && MUTANT(access_route_without_its_right))
+        right = ADMIN_RIGHT_READ;
     if (route && route->is_of_keyspace) r->keyspace = r->name;
     return admin_may(r, right, route && !(r->is_post && route->make) ? route->also : 0);
 }

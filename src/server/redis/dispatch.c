@@ -167,7 +167,8 @@ const struct redis_command *redis_inner_command(struct call *call, u32 from)
         say_too_new(call, cmd, &call->w);
     else if (redis_oversize_value(call->client, cmd, argv, call->argc - from, error))
         resp_error(&call->w, error);
-    else if (redis_rights_allow(call, cmd, argv, call->argc - from, &call->w) &&
+    else if ((MUTANT(access_wrapped_command_unchecked) ||
+              redis_rights_allow(call, cmd, argv, call->argc - from, &call->w)) &&
              redis_fence_lets(call, cmd, argv,
                               redis_is_fenced(call->command, call->argc) ? call->argv[1] : STR(""),
                               &call->w))

@@ -1,0 +1,77 @@
+"""Every route of the admin port, by users who lack its right."""
+import base64
+import re
+import urllib.parse
+from http.client import HTTPConnection
+
+from canaries import CANARY, PASSWORD, SECRET, rules
+from lib.cluster import Cluster, Node
+from lib.keyspaces import Keyspace
+from lib.patience import administer
+from lib.report import WATCHDOG, expect, wait_until
+
+PUBLIC = {"/", "/healthz", "/readyz"}
+FOR_ANY_USER = {"/v1/addresses"}
+POSTED_BY_READERS = {"/v1/redis"}  # the Redis port checks what it carries: matrix.py
+
+
+def request(node: Node, method: str, path: str, user: str | None,
+            form: dict | None = None) -> tuple[int, bytes]:
+    """Without a user, the request comes from the local `default`, who may do everything."""
+    login = base64.b64encode(f"{user}:{PASSWORD}".encode()).decode()
+    connection = HTTPConnection(node.host, node.admin_port, timeout=WATCHDOG)
+    sent = urllib.parse.urlencode(form or {}) if method == "POST" else None
+    connection.request(method, path, sent, {"Authorization": f"Basic {login}"} if user else {})
+    answer = connection.getresponse()
+    body = answer.read()
+    connection.close()
+    return answer.status, body
+
+
+def route_table(node: Node) -> list[str]:
+    """The answer to an unknown path lists the table."""
+    status, body = request(node, "GET", "/unknown", None)
+    paths = re.findall(r"^  (?:GET|POST) +(/\S*)", body.decode(), re.MULTILINE)
+    expect(status == 404 and {"/metrics", "/v1/users/*"} <= set(paths), f"no table: {body!r}")
+    return paths
+
+
+def paths_of(route: str, keyspaces: list[Keyspace], groups: list[str]) -> list[str]:
+    names = {"groups": groups, "nodes": ["1"], "users": ["operator"], "roles": ["reader"]}
+    if "*" not in route:
+        return [route]
+    return [route.replace("*", name)
+            for name in names.get(route.split("/")[2], [keyspace.name for keyspace in keyspaces])]
+
+
+def shows_secret(body: bytes) -> bool:
+    return any(text.encode() in body for text in (CANARY, CANARY.encode().hex(), "$argon2"))
+
+
+def check_routes(cluster: Cluster, keyspaces: list[Keyspace]) -> list[str]:
+    node = cluster.node(1)
+    request(node, "POST", "/v1/sample", None, {"rate": 1, "seconds": 600})
+    for keyspace in keyspaces:
+        with keyspace.connect(node) as admin:
+            wait_until(lambda a=admin: a.call("SET", f"{CANARY}-name", SECRET) == "OK"
+                       and a.call("SET", "theirs:string", SECRET) == "OK", "canaries are stored")
+    administer(cluster, "user", "set", "client", *rules(keyspaces[0].name))
+    groups = [str(keyspace.groups()[0]["id"]) for keyspace in keyspaces]
+    faults, shown_to_admin = [], False
+    for route in route_table(node):
+        for path in paths_of(route, keyspaces, groups):
+            query = f"{path}?key=theirs:string" if route.endswith("/versions") else path
+            shown_to_admin |= SECRET.encode() in request(node, "GET", query, None)[1]
+            for user, method in (("client", "GET"), ("client", "POST"), ("operator", "GET"),
+                                 ("operator", "POST"), ("unknown", "GET")):
+                if user == "unknown" and "*" in route:
+                    continue  # wrong passwords are slow on purpose
+                status, body = request(node, method, query if method == "GET" else path, user)
+                may_pass = (route in PUBLIC or (user != "unknown" and route in FOR_ANY_USER)
+                            or (user == "operator"
+                                and (method == "GET" or route in POSTED_BY_READERS)))
+                refusals = (401, 403, 429) + (405,) * (user == "operator")
+                if shows_secret(body) or not (may_pass or status in refusals):
+                    faults.append(f"{user}: {method} {path} answers {status} {body!r:.200}")
+    expect(shown_to_admin, "no route shows a canary even to an administrator")
+    return faults

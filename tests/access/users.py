@@ -1,0 +1,36 @@
+"""Commands that manage users."""
+from canaries import PASSWORD
+from lib.cluster import Cluster
+from lib.report import expect
+from lib.resp import Closed, RespError
+
+REFUSED_COMMANDS = ("-shutdown", "-save", "+psync", "-module|load", "(+get -migrate ~*)")
+
+
+def client_kill_user(cluster: Cluster) -> None:
+    node = cluster.node(1)
+    with node.client() as admin, node.client() as victim, node.client() as anonymous:
+        admin.must("ACL", "SETUSER", "leaver", "on", f">{PASSWORD}", "+@all")
+        victim.must("AUTH", "leaver", PASSWORD)
+        anonymous.must("PING")
+        admin.must("ACL", "SETUSER", "leaver", "off")
+        expect(admin.call("CLIENT", "KILL", "USER", "leaver") == 1, "not one connection ended")
+        try:
+            expect(False, f"the user still gets {victim.call('PING')}")
+        except Closed:
+            anonymous.must("PING")
+        expect("No such user" in admin.call("CLIENT", "KILL", "USER", "nobody"), "no error")
+        admin.must("ACL", "SETUSER", "leaver", "on")
+        with node.client() as named:
+            named.must("AUTH", "leaver", PASSWORD)
+            admin.must("CLIENT", "KILL", "USER", "default")
+            named.must("PING")
+
+
+def rules_name_refused_commands(cluster: Cluster) -> None:
+    with cluster.node(1).client() as admin:
+        admin.must("ACL", "SETUSER", "migrated", "+@all", *REFUSED_COMMANDS)
+        expect("-shutdown" in repr(admin.must("ACL", "GETUSER", "migrated")), "the rule is lost")
+        for word in ("-shutdwon", "-module|nothing", "-shutdown|now"):
+            expect(isinstance(admin.call("ACL", "SETUSER", "migrated", word), RespError),
+                   f"{word} is accepted")
