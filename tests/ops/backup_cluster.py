@@ -103,6 +103,7 @@ def make_secured_backup(directory, name, *flags):
         done("user", "del", "orders", node=node)
         done("ks", "drop", "gone", node=node)
         done("user", "set", "default", "off", node=node)
+        done("user", "set", "carts", "on", *admin, node=node)  # it was turned off with default
         watcher = login(directory, "watcher")
         status, _, said = quorate("backup", where, *flags, *watcher, node=node)
         expect(status == 1 and "admin.backup" in said, f"a backup without the right: {said}")
