@@ -108,6 +108,13 @@ static bool write_all(int fd, str bytes)
     return true;
 }
 
+/* A terminal gets them through stdout, which escapes the C1 controls that JSON allows (output.h). */
+static bool write_lines(str lines)
+{
+    if (!lines.len || !isatty(STDOUT_FILENO)) return write_all(STDOUT_FILENO, lines);
+    return fwrite(lines.at, 1, lines.len, stdout) == lines.len && fflush(stdout) == 0;
+}
+
 /* ---- the place ---- */
 
 static bool read_place(struct feed_reader *f)
@@ -220,8 +227,8 @@ static bool read_some(struct feed_reader *f, bool *more)
              place.len < CHANGE_PLACE_TEXT && resp_take_number(rest, '*', &changes, &rest);
         for (i64 i = 0; i < changes && ok; i++) ok = put_line(&rest, &lines);
         if (!ok) fail(f, "FAILED", "the answer makes no sense");
-        ok = ok && (write_all(STDOUT_FILENO, buf_str(&lines)) ||
-                    fail(f, "FAILED", "nobody reads what is written"));
+        ok = ok &&
+             (write_lines(buf_str(&lines)) || fail(f, "FAILED", "nobody reads what is written"));
         /* Also where nothing was told: of what its user may not see so much may change that an old place is gone. */
         bool is_new = changes || f->place[0] == '$' || ms_of(place) >= f->noted_ms + NOTE_MS;
         if (ok) snprintf(f->place, sizeof f->place, "%.*s", STR_ARG(place));

@@ -3,6 +3,7 @@
 
 #include "cli/commands.h"
 #include "cli/dial.h"
+#include "cli/output.h"
 #include "cli/progress.h"
 #include "cli/table.h"
 #include "cli/values.h"
@@ -85,7 +86,8 @@ static void show_line(struct import *m, nanos now)
     double seconds = (double)(now - m->begun) / 1e9,
            rate = seconds > 0 ? (double)m->keys / seconds : 0;
 
-    fprintf(stderr, "%simport: %s: ", m->is_screen ? "\r\033[K" : "", phases[m->phase]);
+    if (m->is_screen) output_erase_line();
+    fprintf(stderr, "import: %s: ", phases[m->phase]);
     if (m->phase == IMPORT_WAITS)
         fprintf(stderr, "%s of the source's snapshot", units_bytes(m->bytes).at);
     else

@@ -1,6 +1,7 @@
 /* `quorate COMMAND ...`: one row per subcommand. */
 #include "cli/commands.h"
 #include "cli/dial.h"
+#include "cli/output.h"
 #include "sim/sim.h"
 
 #include <stdio.h>
@@ -53,6 +54,7 @@ int main(int argc, char **argv)
 {
     const char *name = argc > 1 ? argv[1] : "help";
 
+    output_escape_controls();
     if (argc > 1 && strcmp(name, "start") != 0 && strcmp(name, "demo") != 0 && strcmp(name, "help") != 0) {
         argc = dial_take_flags(argc, argv);
         if (argc < 0) return 2;

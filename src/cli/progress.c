@@ -1,6 +1,7 @@
 #include "cli/progress.h"
 
 #include "cli/table.h"
+#include "cli/output.h"
 #include "env/env_real.h"
 
 #include <poll.h>
@@ -54,7 +55,8 @@ static void show(struct progress *p, nanos now, const char *end)
     double seconds = (double)(now - p->begun) / 1e9;
     double speed = seconds > 0 ? (double)p->done / seconds : 0;
 
-    fprintf(stderr, "%s%s: %s of about %s, %lu%%, %s/s", p->is_screen ? "\r\033[K" : "", p->what,
+    if (p->is_screen) output_erase_line();
+    fprintf(stderr, "%s: %s of about %s, %lu%%, %s/s", p->what,
             units_bytes(p->done).at, units_bytes(all).at, all ? p->done * 100 / all : 100,
             units_bytes((u64)speed).at);
     if (speed > 0 && all > p->done)

@@ -1,5 +1,6 @@
 #include "cli/screen.h"
 
+#include "base/escape.h"
 #include <errno.h>
 #include <poll.h>
 #include <signal.h>
@@ -167,7 +168,10 @@ static void put_line(struct buf *out, str line, u32 columns)
 
     if (toned) line = str_from(line.at + 1, line.len - 1);
     buf_append_text(out, start);
-    buf_append_str(out, str_from(line.at, fitting(line, columns)));
+    struct buf safe = {0};
+    escape_append(&safe, line);
+    buf_append(out, buf_bytes(&safe), fitting(buf_str(&safe), columns));
+    buf_done(&safe);
     buf_append_text(out, *start ? "\033[0m\033[K" : "\033[K");
 }
 

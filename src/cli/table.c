@@ -1,6 +1,7 @@
 #include "cli/table.h"
 
 #include "base/assert.h"
+#include "base/escape.h"
 
 #include <stdarg.h>
 #include <sys/ioctl.h>
@@ -18,13 +19,6 @@ void table_init(struct table *t, const char *const *headers, u32 columns)
     for (u32 i = 0; i < columns; i++) t->headers[i] = headers[i];
 }
 
-/* What is written comes from clients, too: it must not move a terminal's cursor. */
-static void make_harmless(char *text)
-{
-    for (; *text; text++)
-        if ((u8)*text < ' ' || *text == 0x7f || ((u8)*text == 0xc2 && (u8)text[1] >= 0x80 && (u8)text[1] < 0xa0)) *text = '?';
-}
-
 void table_cell(struct table *t, const char *format, ...)
 {
     char text[512];
@@ -33,8 +27,8 @@ void table_cell(struct table *t, const char *format, ...)
     va_start(args, format);
     vsnprintf(text, sizeof text, format, args);
     va_end(args);
-    make_harmless(text);
-    buf_append(&t->cells, text, strlen(text) + 1);
+    escape_append(&t->cells, str_of(text)); /* here, so that widths count the escapes */
+    buf_append_u8(&t->cells, 0);
     t->count++;
 }
 
@@ -100,7 +94,7 @@ static void print_row(const struct table *t, const char *const *cells, const int
 static int columns_of(FILE *to)
 {
     struct winsize size;
-    int fd = fileno(to);
+    int fd = to == stdout ? STDOUT_FILENO : fileno(to); /* output.h */
 
     return fd >= 0 && isatty(fd) && ioctl(fd, TIOCGWINSZ, &size) == 0 ? size.ws_col : 0;
 }

@@ -2,6 +2,7 @@
  * do not mix. */
 #include "env/real.h"
 
+#include "base/escape.h"
 #include "wire/json/json.h"
 
 #include <ctype.h>
@@ -42,9 +43,9 @@ static size_t value_len(const char *text)
 {
     size_t len = 0;
 
-    if (*text == '"') {
-        const char *end = strchr(text + 1, '"');
-        if (end) return (size_t)(end - text) + 1;
+    for (size_t i = 1; *text == '"' && text[i]; i++) { /* escape_quote wrote it, or a format */
+        if (text[i] == '"' && (!text[i + 1] || text[i + 1] == ' ')) return i + 1;
+        i += text[i] == '\\' && text[i + 1];
     }
     while (text[len] && !(text[len] == ' ' && key_len(text + len + 1))) len++;
     return len;
@@ -55,6 +56,21 @@ static bool is_number(str s)
     for (size_t i = 0; i < s.len; i++)
         if (!isdigit(s.at[i])) return false;
     return s.len && s.len < 16 && (s.at[0] != '0' || s.len == 1);
+}
+
+static void put_value(struct buf *out, str value)
+{
+    struct buf plain = {0};
+
+    if (value.len > 1 && value.at[0] == '"' && value.at[value.len - 1] == '"') {
+        escape_unquote(&plain, str_from(value.at + 1, value.len - 2));
+        json_put(out, buf_str(&plain));
+    } else if (is_number(value)) {
+        buf_append_str(out, value);
+    } else {
+        json_put(out, value);
+    }
+    buf_done(&plain);
 }
 
 static void put_json(struct buf *out, const char *when, const char *level, const char *line)
@@ -77,15 +93,11 @@ static void put_json(struct buf *out, const char *when, const char *level, const
         snprintf(name, sizeof name, "%.*s", (int)key - 1, at);
         at += key + len;
         while (*at == ' ') at++;
-        if (value.len > 1 && value.at[0] == '"') value = str_from(value.at + 1, value.len - 2);
         json_put_name(out, &first, name);
-        if (is_number(value))
-            buf_append_str(out, value);
-        else
-            json_put(out, value);
+        put_value(out, value);
         if (!key_len(at)) break;
     }
-    buf_append_text(out, "}}\n");
+    buf_append_text(out, "}}");
 }
 
 /* ---- writing ---- */
@@ -93,8 +105,8 @@ static void put_json(struct buf *out, const char *when, const char *level, const
 void log_write(struct env *env, enum log_level level, const char *line)
 {
     const struct log_sink *sink = &real_of(env)->log;
-    char text[1200], when[64], day[32];
-    struct buf json = {0};
+    char when[64], day[32];
+    struct buf text = {0}, safe = {0};
     struct tm utc;
 
     if (level > sink->level) return;
@@ -103,19 +115,16 @@ void log_write(struct env *env, enum log_level level, const char *line)
     gmtime_r(&seconds, &utc);
     strftime(day, sizeof day, "%Y-%m-%dT%H:%M:%S", &utc);
     snprintf(when, sizeof when, "%s.%03uZ", day, (u32)(us / 1000 % 1000));
-    if (sink->as_json) {
-        put_json(&json, when, level_names[level], line);
-        (void)!write(sink->fd, buf_bytes(&json), json.len); /* nowhere to complain */
-        buf_done(&json);
-        return;
-    }
-    int len = snprintf(text, sizeof text - 1, "%s %s %s", when, level_names[level], line);
-    size_t bytes = size_min((size_t)len, sizeof text - 2);
-    /* Text of a peer or a client must not forge a line of its own. */
-    for (size_t i = 0; i < bytes; i++)
-        if ((u8)text[i] < ' ') text[i] = '?';
-    text[bytes] = '\n';
-    (void)!write(sink->fd, text, bytes + 1);
+    if (sink->as_json)
+        put_json(&text, when, level_names[level], line);
+    else
+        buf_printf(&text, "%s %s %s", when, level_names[level], line);
+    /* Text of a peer or a client must not forge a line of its own, nor control a terminal. */
+    escape_append(&safe, buf_str(&text));
+    buf_append_u8(&safe, '\n');
+    (void)!write(sink->fd, buf_bytes(&safe), safe.len); /* nowhere to complain */
+    buf_done(&text);
+    buf_done(&safe);
 }
 
 /* ---- the audit log ---- */

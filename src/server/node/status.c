@@ -1,4 +1,5 @@
 /* A node's own numbers, for `quorate status` and `quorate top`. */
+#include "base/escape.h"
 #include "machine/entry.h"
 #include "part/status.h"
 #include "server/gateway/copies.h"
@@ -123,26 +124,18 @@ static u64 age_of_first_behind(struct part *p, u64 match)
     return 0;
 }
 
-enum { ALERT_SHOWN_MAX = 300 };
-
-/* As it may stand in a line of a log. */
-static void put_shown(struct buf *out, str s)
-{
-    for (size_t i = 0; i < s.len && i < ALERT_SHOWN_MAX; i++)
-        buf_append_u8(out, s.at[i] >= 0x20 && s.at[i] < 0x7f && s.at[i] != '"' ? s.at[i] : '?');
-}
+enum { ALERT_KEY_MAX = 300, ALERT_LEVEL_MAX = 60, ALERT_TEXT_MAX = 560 }; /* together they fit a line */
 
 void node_alert(struct node *n, str text, str key, str level)
 {
     struct buf line = {0};
 
-    buf_append_text(&line, "key=\"");
-    put_shown(&line, key);
-    buf_append_text(&line, "\" level=\"");
-    put_shown(&line, level);
-    buf_append_text(&line, "\" what=\"");
-    put_shown(&line, text);
-    buf_append_u8(&line, '"');
+    buf_append_text(&line, "key=");
+    escape_quote(&line, key, ALERT_KEY_MAX);
+    buf_append_text(&line, " level=");
+    escape_quote(&line, level, ALERT_LEVEL_MAX);
+    buf_append_text(&line, " what=");
+    escape_quote(&line, text, ALERT_TEXT_MAX);
     n->alerts++;
     env_log(n->self.env, LOG_ERROR, "consistency violation %.*s", STR_ARG(buf_str(&line)));
     buf_done(&line);
