@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "tls/certificate.h"
+#include "tls/tickets.h"
 
 #include <arpa/inet.h>
 #include <openssl/bio.h>
@@ -96,9 +97,15 @@ static bool load_own(struct tls_context *c, const struct tls_options *o, char *p
     }
     if (SSL_CTX_use_certificate_chain_file(c->ssl, o->cert) != 1)
         return refuse_file(problem, size, "certificate", o->cert);
+    const X509 *own = SSL_CTX_get0_certificate(c->ssl);
     if (SSL_CTX_use_PrivateKey_file(c->ssl, o->key, SSL_FILETYPE_PEM) != 1)
         return refuse_file(problem, size, "key", o->key);
-    const X509 *own = SSL_CTX_get0_certificate(c->ssl);
+    /* OpenSSL has a slot for each key type, and has compared the key only within its slot. */
+    if (X509_check_private_key(own, SSL_CTX_get0_privatekey(c->ssl)) != 1) {
+        snprintf(problem, size, "key %s cannot be used: it is of another type than certificate %s",
+                 o->key, o->cert);
+        return false;
+    }
     c->life = (struct tls_life){certificate_time(X509_get0_notBefore(own)),
                                 certificate_time(X509_get0_notAfter(own))};
     c->names = certificate_names(own);
@@ -134,6 +141,7 @@ static void set_rules(SSL_CTX *ssl, enum tls_proof proof)
     SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF); /* tickets need none */
     SSL_CTX_set_session_id_context(ssl, session_id, sizeof session_id - 1);
     SSL_CTX_set_num_tickets(ssl, 1);
+    tickets_expire_with_certificates(ssl);
 }
 
 err tls_context_new(const struct tls_options *o, struct tls_context **out, char *problem,
