@@ -56,7 +56,8 @@ static void print_help(void)
     printf("Usage: quorate start [FLAGS]\n\n"
            "Run one node. On an empty directory, without --peers, it founds a one-node cluster: a\n"
            "durable server that needs no configuration. With --peers it is one of a fixed set of\n"
-           "members and never founds a cluster by itself. SIGTERM and SIGINT stop it cleanly.\n");
+           "members and never founds a cluster by itself. SIGTERM and SIGINT stop it cleanly.\n"
+           "SIGHUP reopens its log files and reloads its certificates and token keys.\n");
     settings_print_help(FOR_START, stdout);
     printf("\nExamples:\n"
            "  quorate start\n"
@@ -321,6 +322,7 @@ static int start(const struct settings *s, int argc, char **argv)
     heap_begin(&r.heap);
     bool ok = env_log_level_parse(settings_text(s, SET_LOG_LEVEL), &options.log_level);
     assert(ok); /* a choice of the table */
+    options.handles_hangup = true;
     options.log_json = strcmp(settings_text(s, SET_LOG_FORMAT), "json") == 0;
     options.log_path = settings_text(s, SET_LOG_FILE);
     if (options.log_path && (options.log_fd = open(options.log_path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640)) < 0) {
@@ -375,6 +377,7 @@ int start_main(int argc, char **argv)
     char problem[512];
     int status = 2;
 
+    env_real_hold_hangup();
     prctl(PR_SET_NAME, "quorate"); /* the demo runs us as /proc/self/exe */
     switch (settings_read(&s, FOR_START, argc, argv, problem, sizeof problem)) {
     case SETTINGS_HELP:

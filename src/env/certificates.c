@@ -1,4 +1,4 @@
-/* Certificates of the node: read when it starts, and again when SIGHUP or an operator says so, by libuv's pool. Those that cannot be
+/* Certificates of the node: read when it starts, and again when their files change or an operator says so (reload.c). Those that cannot be
  * used change nothing; connections that are open keep what they began with. One that ends soon is told in the log each day. */
 #include "env/real.h"
 
@@ -10,8 +10,6 @@
 #define WARN_EVERY (24 * 3600 * NANOS_SEC)
 
 struct loading {
-    struct real_env *env;
-    uv_work_t work;
     struct tls_context *clients, *nodes, *strangers;
     char problem[256];
     bool is_good;
@@ -32,9 +30,8 @@ static bool names_node(const struct loading *l, const struct env_tls_options *o,
     return false;
 }
 
-static void load_now(struct loading *l)
+static void load_now(struct loading *l, const struct env_tls_options *o)
 {
-    const struct env_tls_options *o = &l->env->security.options;
     char *problem = l->problem;
     size_t size = sizeof l->problem;
 
@@ -66,18 +63,33 @@ static void warn_of_end(struct real_env *r)
     if (left <= 0)
         env_log(&r->env, LOG_ERROR,
                 "the certificate has expired: nobody trusts this node any more; put a new one in "
-                "its place and "
-                "send SIGHUP");
+                "its place");
     else
-        env_log(&r->env, LOG_WARN,
-                "the certificate ends soon days=%ld; put a new one in its place and send SIGHUP",
+        env_log(&r->env, LOG_WARN, "the certificate ends soon days=%ld; put a new one in its place",
                 left / 86400);
 }
 
-/* Takes what was read into use, or says why not. */
-static void take(struct loading *l)
+static void drop(struct loading *l)
 {
-    struct security *all = &l->env->security;
+    tls_context_free(l->clients);
+    tls_context_free(l->nodes);
+    tls_context_free(l->strangers);
+}
+
+bool env_real_check_tls(const struct env_tls_options *o, char *problem, size_t size)
+{
+    struct loading l = {0};
+
+    load_now(&l, o);
+    drop(&l);
+    if (!l.is_good) snprintf(problem, size, "%s", l.problem);
+    return l.is_good;
+}
+
+/* Takes what was read into use, or says why not. */
+static void take(struct real_env *r, struct loading *l)
+{
+    struct security *all = &r->security;
 
     all->stats.loads++;
     snprintf(all->stats.problem, sizeof all->stats.problem, "%s", l->problem);
@@ -89,44 +101,42 @@ static void take(struct loading *l)
         all->contexts[SIDE_NODES] = all->nodes;
         all->contexts[SIDE_STRANGERS] = all->strangers;
         all->warned_at = 0;
-        warn_of_end(l->env);
+        warn_of_end(r);
         return;
     }
-    tls_context_free(l->clients);
-    tls_context_free(l->nodes);
-    tls_context_free(l->strangers);
+    drop(l);
 }
 
-static void on_load(uv_work_t *work) { load_now(work->data); }
-
-static void on_loaded(uv_work_t *work, int status)
+static void on_load(void *context)
 {
-    struct loading *l = work->data;
-    struct real_env *r = l->env;
+    struct security *all = context;
 
-    (void)status;
-    take(l);
-    if (l->is_good)
-        env_log(&r->env, LOG_INFO, "certificates were read again");
-    else
-        env_log(&r->env, LOG_ERROR,
+    all->loading = mem_zalloc(sizeof *all->loading);
+    load_now(all->loading, &all->options);
+}
+
+static void on_loaded(void *context, struct env *env)
+{
+    struct security *all = context;
+    struct loading *l = all->loading;
+    bool is_reload = all->stats.loads > 0;
+
+    take(real_of(env), l);
+    if (is_reload && l->is_good)
+        env_log(env, LOG_INFO, "certificates were read again");
+    else if (is_reload)
+        env_log(env, LOG_ERROR,
                 "certificates were read again and are not used, those before stay reason=\"%s\"",
                 l->problem);
-    r->security.loading = NULL;
+    all->loading = NULL;
     mem_free(l);
-    if (r->security.load_again) secure_load(&r->env);
 }
 
 void secure_load(struct env *env)
 {
-    struct security *all = &real_of(env)->security;
+    struct reloader *reloader = real_of(env)->security.reloader;
 
-    all->load_again = all->loading != NULL; /* the files may have changed since it began */
-    if (all->loading || !secure_is_on(real_of(env))) return;
-    struct loading *l = all->loading = mem_zalloc(sizeof *l);
-    l->env = real_of(env);
-    l->work.data = l;
-    uv_queue_work(&l->env->loop, &l->work, on_load, on_loaded);
+    if (reloader) reload_now(reloader);
 }
 
 static void on_hour(uv_timer_t *timer) { warn_of_end(timer->data); }
@@ -140,14 +150,18 @@ bool secure_is_on(const struct real_env *r)
 err secure_init(struct real_env *r, const struct env_tls_options *o, char *problem, size_t size)
 {
     struct security *all = &r->security;
-    struct loading first = {.env = r};
+    const struct env_reload files = {.paths = {o->files.cert, o->files.key, o->files.ca,
+                                               o->peer_files.cert, o->peer_files.key,
+                                               o->peer_files.ca},
+                                     .read = on_load,
+                                     .apply = on_loaded,
+                                     .context = all};
 
     all->options = *o;
     if (!secure_is_on(r)) return OK;
-    load_now(&first);
-    snprintf(problem, size, "%s", first.problem);
-    take(&first);
-    if (!first.is_good) return ERR_INVALID;
+    all->reloader = env_real_reload(&r->env, &files);
+    snprintf(problem, size, "%s", all->stats.problem);
+    if (all->stats.problem[0]) return ERR_INVALID;
     uv_timer_init(&r->loop, &all->late);
     uv_timer_init(&r->loop, &all->hourly);
     all->late.data = all->hourly.data = r;

@@ -38,7 +38,26 @@ struct env_real_options { /* zero is a working default, except dir */
     struct env_tls_options tls;
     int audit_fd; /* the same for the audit log; 0: there is none */
     const char *audit_path;
+    bool
+        handles_hangup; /* env_real_hold_hangup was called: SIGHUP reopens logs and reloads files */
 };
+
+/* Blocks SIGHUP for good, so that it cannot end the process, not even during a start, a stop or an
+ * exec. Call it before the first thread is created. The signal waits for an env that handles it. */
+void env_real_hold_hangup(void);
+
+/* Loads the certificates as env_real_new would, and drops them. False: `problem` says why not. */
+bool env_real_check_tls(const struct env_tls_options *o, char *problem, size_t size);
+
+/* Files that are loaded again when they change, and at SIGHUP. */
+struct env_reload {
+    const char *paths[6];                          /* borrowed; unused ones are NULL */
+    void (*read)(void *context);                   /* on a worker thread; may block */
+    void (*apply)(void *context, struct env *env); /* afterwards, on the first reactor */
+    void *context;                                 /* outlives the env */
+};
+/* Calls read and apply once before it returns. The env owns the result. */
+struct reloader *env_real_reload(struct env *env, const struct env_reload *files);
 
 /* On failure *out is NULL and problem holds one sentence with the remedy. From here on SIGTERM and
  * SIGINT are ENV_STOP events (also when inherited as ignored) and SIGPIPE is ignored. */

@@ -114,8 +114,8 @@ struct security {
     struct list shaking, waiting[SIDES];             /* secure.link, the oldest first */
     u32 count[SIDES];
     uv_timer_t late, hourly;
-    struct loading *loading; /* files are being read; NULL: no */
-    bool load_again;
+    struct loading *loading; /* what the reloader has read, until it is applied */
+    struct reloader *reloader;
     nanos said_at[SIDES], warned_at;
     u64 plain_nodes[64]; /* secure.c: guess_of */
     struct env_tls stats;
@@ -307,6 +307,13 @@ bool log_audit(struct env *env, str line);
 
 void log_write(struct env *env, enum log_level level, const char *line);
 
+/* --- reload.c --- */
+
+void reload_now(struct reloader *l); /* whether the files have changed or not */
+void reload_on_hangup(struct real_env *r);
+void reload_close(struct real_env *r); /* before the loop's last run */
+void reload_done(struct real_env *r);  /* after it */
+
 /* --- posts.c: what reactors tell each other --- */
 
 struct lane { /* from one reactor to another; zero is empty */
@@ -348,7 +355,10 @@ struct real_env {
     uv_timer_t timer;
     uv_async_t job_wake;
     uv_poll_t disk_poll;
-    uv_signal_t terminate, interrupt, hangup;
+    uv_signal_t terminate, interrupt;
+    uv_poll_t hangup; /* reload.c, as the next two */
+    int hangup_fd;
+    struct list reloaders;
     nanos wish, armed; /* of env_wake_at; when the timer will fire */
     bool stop_asked;   /* ENV_STOP is due */
     bool run_ends;

@@ -223,23 +223,6 @@ static const struct env_ops real_ops = {
     .idle_us = process_idle_us,
 };
 
-static void on_hangup(uv_signal_t *signal, int number)
-{
-    struct real_env *r = signal->data;
-
-    (void)number;
-    log_reopen(r);
-    secure_load(&r->env);
-}
-
-/* Where it has nothing to do, it ends the process, as ever. */
-static void hangup_take(struct real_env *r)
-{
-    uv_signal_init(&r->loop, &r->hangup);
-    r->hangup.data = r;
-    if (r->log.path || r->audit.path || secure_is_on(r)) uv_signal_start(&r->hangup, on_hangup, SIGHUP);
-}
-
 /* A signal ignored or blocked in the parent (a script's background job) must reach us all the same.
  */
 static void signals_take(struct real_env *r)
@@ -298,6 +281,7 @@ static struct real_env *loop_new(struct log_sink log)
     list_init(&r->udp_ready);
     list_init(&r->failed_ops);
     list_init(&r->jobs_over);
+    list_init(&r->reloaders);
     list_init(&r->security.shaking);
     for (u32 i = 0; i < SIDES; i++) list_init(&r->security.waiting[i]);
     loop_start(r);
@@ -326,7 +310,7 @@ err env_real_new(const struct env_real_options *options, struct env **out, char 
         env_real_free(&r->env);
         return e;
     }
-    hangup_take(r);
+    if (options->handles_hangup) reload_on_hangup(r);
     *out = &r->env;
     return OK;
 }
@@ -410,7 +394,7 @@ void env_real_free(struct env *env)
     close_handle((uv_handle_t *)&r->job_wake);
     close_handle((uv_handle_t *)&r->terminate);
     close_handle((uv_handle_t *)&r->interrupt);
-    close_handle((uv_handle_t *)&r->hangup);
+    reload_close(r);
     close_handle((uv_handle_t *)&r->security.late);
     close_handle((uv_handle_t *)&r->security.hourly);
     while (uv_run(&r->loop, UV_RUN_DEFAULT)) {
@@ -418,6 +402,7 @@ void env_real_free(struct env *env)
     int busy = uv_loop_close(&r->loop);
     assert(busy == 0);
     assert(list_is_empty(&r->conns));
+    reload_done(r);
     secure_done(r);
     spare_done(&r->spare);
     disk_close(r->disk);
