@@ -94,6 +94,7 @@ def on_a_bare_system(suite: Suite) -> None:
         expect(said.splitlines()[-1] == "ok", said)
     with suite.case("the Debian package does the main job, too, with what it depends on"):
         system.install(package, "redis-tools")  # apt brings what a package recommends
+        system.run("test -s /etc/ssl/certs/ca-certificates.crt")  # the trust store for https
         does_the_main_job(system)
     with suite.case("docs/install.md starts three nodes with TLS and users; when one dies the page says what to do"):
         follows_the_manual(suite, system)
