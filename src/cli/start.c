@@ -5,6 +5,7 @@
 #include "base/heap.h"
 #include "cli/again.h"
 #include "cli/audit_file.h"
+#include "cli/jwt_settings.h"
 #include "cli/master_key.h"
 #include "cli/mounts.h"
 #include "cli/node_settings.h"
@@ -47,6 +48,7 @@ struct running {
     struct reactors *reactors; /* beside the first; NULL: none */
     struct node *node;
     const char *store; /* its directory */
+    struct jwt_reload token_keys;
     int argc;
     char **argv;
 };
@@ -285,6 +287,7 @@ static err open_once(struct running *r, const struct settings *s, const struct e
 {
     err e = env_real_new(options, &r->env, problem, size);
     if (e) return e;
+    jwt_settings_reload(s, config, r->env, &r->token_keys);
     r->reactors = reactors_start(r->env, reactors_wanted(s), (u32)settings_number(s, SET_RESTLESS));
     if (!settings_switch(s, SET_SPREAD_GROUPS)) reactors_keep_guests(r->reactors);
     e = node_new(r->env, config, quorate_doors, problem, size, &r->node);

@@ -2,79 +2,42 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "jwt/key_set.h"
 #include "wire/json/json.h"
 
 #include <openssl/ecdsa.h>
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
-#include <openssl/pem.h>
 #include <sodium.h>
 #include <stdio.h>
 
-#define SECRET_BYTES_MIN 32
-#define TOKEN_BYTES_MAX  8192
-#define TEXT_BYTES       256
-#define SIGNATURE_MAX    1024 /* RSA with 8192 bits */
-#define COORDINATE       32   /* of P-256: a signature is two */
-
-enum algorithm { HS256, RS256, ES256 };
+#define TOKEN_BYTES_MAX 8192
+#define SIGNATURE_MAX   1024 /* RSA with 8192 bits */
+#define COORDINATE      P256_BYTES
 
 struct jwt {
-    enum algorithm algorithm;
-    EVP_PKEY *key; /* NULL: the secret */
-    u8 *secret;
-    size_t secret_bytes;
-    char audience[TEXT_BYTES], issuer[TEXT_BYTES], user[TEXT_BYTES]; /* empty: not asked for */
+    struct key_set keys;
+    str audience, issuer, user; /* owned, with a NUL behind them; empty: not asked for */
 };
 
-/* ---- the key ---- */
+/* ---- the keys ---- */
 
-static EVP_PKEY *read_pem(str text)
+static str copy_text(const char *text)
 {
-    BIO *in = BIO_new_mem_buf(text.at, (int)text.len);
-    EVP_PKEY *key = PEM_read_bio_PUBKEY(in, NULL, NULL, NULL);
-
-    BIO_free(in);
-    if (key) return key;
-    in = BIO_new_mem_buf(text.at, (int)text.len);
-    X509 *certificate = PEM_read_bio_X509(in, NULL, NULL, NULL);
-    BIO_free(in);
-    if (certificate) key = X509_get_pubkey(certificate);
-    X509_free(certificate);
-    return key;
-}
-
-static bool take_public_key(struct jwt *j, str text)
-{
-    j->key = read_pem(text);
-    if (!j->key) return false;
-    j->algorithm = EVP_PKEY_is_a(j->key, "EC") ? ES256 : RS256;
-    if (j->algorithm == ES256) return EVP_PKEY_get_bits(j->key) == 8 * COORDINATE;
-    return EVP_PKEY_is_a(j->key, "RSA") && EVP_PKEY_get_bits(j->key) >= 2048;
-}
-
-static bool take_secret(struct jwt *j, str text)
-{
-    while (text.len && (text.at[text.len - 1] == '\n' || text.at[text.len - 1] == '\r')) text.len--;
-    if (text.len < SECRET_BYTES_MIN) return false;
-    j->algorithm = HS256;
-    j->secret = mem_copy_of(text.at, text.len);
-    j->secret_bytes = text.len;
-    return true;
+    if (!text) text = "";
+    return str_from(mem_copy_of(text, strlen(text) + 1), strlen(text));
 }
 
 struct jwt *jwt_new(str key, const struct jwt_claims *claims, char *problem, size_t size)
 {
     struct jwt *j = mem_zalloc(sizeof *j);
-    bool is_pem = key.len > 11 && memmem(key.at, key.len, "-----BEGIN ", 11);
+    const char *why = key_set_parse(key, &j->keys);
 
-    snprintf(j->audience, sizeof j->audience, "%s", claims->audience ? claims->audience : "");
-    snprintf(j->issuer, sizeof j->issuer, "%s", claims->issuer ? claims->issuer : "");
-    snprintf(j->user, sizeof j->user, "%s", claims->user ? claims->user : "sub");
-    if (is_pem ? take_public_key(j, key) : take_secret(j, key)) return j;
-    snprintf(problem, size, "%s",
-             is_pem ? "it has no public key of RSA (2,048 bits or more) or the curve P-256"
-                    : "a secret needs at least 32 bytes, and a public key begins with -----BEGIN");
+    j->audience = copy_text(claims->audience);
+    j->issuer = copy_text(claims->issuer);
+    j->user = copy_text(claims->user ? claims->user : "sub");
+    if (!why) return j;
+    snprintf(problem, size, "%s", why);
     jwt_free(j);
     return NULL;
 }
@@ -82,20 +45,37 @@ struct jwt *jwt_new(str key, const struct jwt_claims *claims, char *problem, siz
 void jwt_free(struct jwt *j)
 {
     if (!j) return;
-    EVP_PKEY_free(j->key);
-    if (j->secret) sodium_memzero(j->secret, j->secret_bytes);
-    mem_free(j->secret);
+    key_set_done(&j->keys);
+    str_free(&j->audience);
+    str_free(&j->issuer);
+    str_free(&j->user);
     mem_free(j);
+}
+
+bool jwt_take_keys(struct jwt *j, struct jwt *from)
+{
+    if (from->keys.is_raw_secret && !j->keys.is_raw_secret) return false;
+    key_set_done(&j->keys);
+    j->keys = from->keys;
+    from->keys = (struct key_set){0};
+    return true;
+}
+
+struct jwt_keys jwt_keys(const struct jwt *j)
+{
+    return (struct jwt_keys){.count = j->keys.count,
+                             .skipped = j->keys.skipped,
+                             .are_secrets = j->keys.keys[0].algorithm == KEY_HS256};
 }
 
 /* ---- a signature ---- */
 
-static bool is_hmac(const struct jwt *j, str text, const u8 *signature, size_t bytes)
+static bool is_hmac(const struct token_key *k, str text, const u8 *signature, size_t bytes)
 {
     u8 right[EVP_MAX_MD_SIZE];
     unsigned count = 0;
 
-    if (!HMAC(EVP_sha256(), j->secret, (int)j->secret_bytes, text.at, text.len, right, &count))
+    if (!HMAC(EVP_sha256(), k->secret.at, (int)k->secret.len, text.at, text.len, right, &count))
         return false;
     return bytes == count && sodium_memcmp(right, signature, count) == 0;
 }
@@ -112,18 +92,18 @@ static int as_asn1(const u8 *signature, size_t bytes, u8 **out)
     return len;
 }
 
-static bool is_signed(const struct jwt *j, str text, const u8 *signature, size_t bytes)
+static bool is_signed(const struct token_key *k, str text, const u8 *signature, size_t bytes)
 {
-    if (j->algorithm == HS256) return is_hmac(j, text, signature, bytes);
+    if (k->algorithm == KEY_HS256) return is_hmac(k, text, signature, bytes);
     u8 *asn1 = NULL;
-    if (j->algorithm == ES256) {
+    if (k->algorithm == KEY_ES256) {
         int len = as_asn1(signature, bytes, &asn1);
         if (len <= 0) return false;
         signature = asn1;
         bytes = (size_t)len;
     }
     EVP_MD_CTX *c = EVP_MD_CTX_new();
-    bool ok = EVP_DigestVerifyInit(c, NULL, EVP_sha256(), NULL, j->key) == 1 &&
+    bool ok = EVP_DigestVerifyInit(c, NULL, EVP_sha256(), NULL, k->public_key) == 1 &&
               EVP_DigestVerify(c, signature, bytes, text.at, text.len) == 1;
     EVP_MD_CTX_free(c);
     OPENSSL_free(asn1);
@@ -159,17 +139,17 @@ static bool read_object(str part, u8 room[TOKEN_BYTES_MAX], struct json *out)
            json_parse(out, str_from(room, bytes)) == OK && out->items[0].type == JSON_OBJECT;
 }
 
-/* `aud` is a text, or several. */
-static bool is_for(const struct json *claims, const char *audience)
+/* `aud` is a text, or several. A token that has one must name this service (RFC 7519, 4.1.3). */
+static bool is_for(const struct json *claims, str audience)
 {
     u32 aud = json_get(claims, 0, "aud");
 
-    if (!audience[0]) return true;
-    if (!aud) return false;
-    if (str_equal(json_str(claims, aud), str_of(audience))) return true;
+    if (!aud) return !audience.len;
+    if (!audience.len) audience = STR(JWT_AUDIENCE_DEFAULT);
+    if (str_equal(json_str(claims, aud), audience)) return true;
     if (claims->items[aud].type != JSON_ARRAY) return false;
     for (u32 i = json_each(claims, aud, 0); i; i = json_each(claims, aud, i))
-        if (str_equal(json_str(claims, i), str_of(audience))) return true;
+        if (str_equal(json_str(claims, i), audience)) return true;
     return false;
 }
 
@@ -187,28 +167,35 @@ static u64 time_of(const struct json *claims, const char *name, u64 otherwise)
 static enum jwt_fault read_claims(const struct jwt *j, const struct json *c, u64 now,
                                   char user[JWT_USER_BYTES])
 {
-    str name = json_get_str(c, 0, j->user);
+    str name = json_get_str(c, 0, (const char *)j->user.at);
 
     if (now >= time_of(c, "exp", 0)) return JWT_EXPIRED;
     if (json_get(c, 0, "nbf") && now < time_of(c, "nbf", UINT64_MAX)) return JWT_NOT_YET;
     if (!is_for(c, j->audience)) return JWT_OTHER_AIM;
-    if (j->issuer[0] && !str_equal(json_get_str(c, 0, "iss"), str_of(j->issuer)))
-        return JWT_OTHER_AIM;
+    if (j->issuer.len && !str_equal(json_get_str(c, 0, "iss"), j->issuer)) return JWT_OTHER_AIM;
     if (!name.len || name.len >= JWT_USER_BYTES || memchr(name.at, 0, name.len)) return JWT_NOBODY;
     snprintf(user, JWT_USER_BYTES, "%.*s", STR_ARG(name));
     return JWT_GOOD;
 }
 
-static bool names_algorithm(const struct jwt *j, str head, u8 room[TOKEN_BYTES_MAX])
+/* Tries each key that has the header's algorithm, and its `kid` if both have one. */
+static enum jwt_fault check_signature(const struct key_set *s, const struct json *header, str text,
+                                      str signature)
 {
-    static const char *const names[] = {[HS256] = "HS256", [RS256] = "RS256", [ES256] = "ES256"};
-    struct json h;
-    bool ok = read_object(head, room, &h) &&
-              str_equal(json_get_str(&h, 0, "alg"), str_of(names[j->algorithm])) &&
-              !json_get(&h, 0, "crit"); /* of extensions there is none here */
+    str algorithm = json_get_str(header, 0, "alg"), id = json_get_str(header, 0, "kid");
+    enum jwt_fault fault = JWT_OTHER_ALGORITHM;
 
-    json_done(&h);
-    return ok;
+    if (json_get(header, 0, "crit")) return fault; /* of extensions there is none here */
+    for (const struct token_key *k = s->keys; k < s->keys + s->count; k++) {
+        if (!str_equal(algorithm, str_of(key_algorithm_name(k->algorithm)))) continue;
+        if (id.len && k->id.len && !str_equal(id, k->id)) {
+            if (fault != JWT_FORGED) fault = JWT_UNKNOWN_KEY;
+            continue;
+        }
+        if (is_signed(k, text, signature.at, signature.len)) return JWT_GOOD;
+        fault = JWT_FORGED;
+    }
+    return fault;
 }
 
 enum jwt_fault jwt_check(const struct jwt *j, str token, u64 now_us, char user[JWT_USER_BYTES])
@@ -222,14 +209,17 @@ enum jwt_fault jwt_check(const struct jwt *j, str token, u64 now_us, char user[J
     str head = next_part(&rest), body = next_part(&rest), sign = next_part(&rest);
     if (!head.len || !body.len || rest.len || !decode(sign, signature, sizeof signature, &bytes))
         return JWT_MALFORMED;
-    if (!names_algorithm(j, head, room)) return JWT_OTHER_ALGORITHM;
-    if (!is_signed(j, str_from(token.at, head.len + 1 + body.len), signature, bytes))
-        return JWT_FORGED;
 
-    struct json claims;
-    enum jwt_fault f = read_object(body, room, &claims)
-                           ? read_claims(j, &claims, now_us / 1000000, user)
-                           : JWT_MALFORMED;
+    struct json header, claims;
+    str text = str_from(token.at, head.len + 1 + body.len);
+    enum jwt_fault f = read_object(head, room, &header)
+                           ? check_signature(&j->keys, &header, text, str_from(signature, bytes))
+                           : JWT_OTHER_ALGORITHM;
+    json_done(&header);
+    if (f != JWT_GOOD) return f;
+
+    f = read_object(body, room, &claims) ? read_claims(j, &claims, now_us / 1000000, user)
+                                         : JWT_MALFORMED;
     json_done(&claims);
     return f;
 }
@@ -240,10 +230,11 @@ const char *jwt_fault_text(enum jwt_fault f)
         [JWT_GOOD] = "the token is good",
         [JWT_MALFORMED] = "it is no JSON web token",
         [JWT_OTHER_ALGORITHM] = "the token names another algorithm than that of this cluster's key",
+        [JWT_UNKNOWN_KEY] = "the token's `kid` names no key of --jwt-key-file",
         [JWT_FORGED] = "the token was signed by another key",
         [JWT_EXPIRED] = "the token is no longer good, or has no `exp`",
         [JWT_NOT_YET] = "the token is not good yet",
-        [JWT_OTHER_AIM] = "the token is for somebody else, or of another issuer",
+        [JWT_OTHER_AIM] = "the token's `aud` is not --jwt-audience, or its `iss` not --jwt-issuer",
         [JWT_NOBODY] = "the token names no user",
     };
     return texts[f];

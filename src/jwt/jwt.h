@@ -1,4 +1,4 @@
-/* JSON web tokens that somebody else has signed (RFC 7519): HS256, RS256 and ES256. Pure but for the key, which is read once.
+/* JSON web tokens that somebody else has signed (RFC 7519): HS256, RS256 and ES256. Pure: the caller reads the key file.
  *
  *     struct jwt *j = jwt_new(key_file, &claims, problem, sizeof problem);
  *     if (jwt_check(j, token, now_us, &user) == JWT_GOOD) ...
@@ -10,23 +10,35 @@
 
 #include <stddef.h>
 
-#define JWT_USER_BYTES 256
+#define JWT_USER_BYTES       256
+#define JWT_AUDIENCE_DEFAULT "quorate"
 
 struct jwt_claims {       /* texts are copied */
-    const char *audience; /* has to be in `aud`; NULL: whatever is there */
-    const char *issuer;   /* has to be `iss`; NULL: the same */
+    const char *audience; /* has to be in `aud`; NULL: there is no `aud`, or it has the default */
+    const char *issuer;   /* has to be `iss`; NULL: whatever is there */
     const char *user;     /* the claim that names the user; NULL: `sub` */
 };
 
 struct jwt;
-/* key: a public key or certificate as PEM, or else a secret of at least 32 bytes. NULL: problem says why not. */
+/* key: the content of a key file (key_set.h). NULL: problem says why not. */
 struct jwt *jwt_new(str key, const struct jwt_claims *claims, char *problem, size_t size);
 void jwt_free(struct jwt *j);
+
+/* Moves the keys of `from` into j. False, and nothing changes: `from` is a raw secret and j is not.
+ * A download that failed can leave any text in a file of public keys. */
+bool jwt_take_keys(struct jwt *j, struct jwt *from);
+
+struct jwt_keys {
+    u32 count, skipped; /* in use; of a type, size or use that is not supported */
+    bool are_secrets;
+};
+struct jwt_keys jwt_keys(const struct jwt *j);
 
 enum jwt_fault {
     JWT_GOOD,
     JWT_MALFORMED,
     JWT_OTHER_ALGORITHM,
+    JWT_UNKNOWN_KEY,
     JWT_FORGED,    /* the signature is another key's, or something was changed */
     JWT_EXPIRED,   /* or says no end: `exp` is needed */
     JWT_NOT_YET,   /* `nbf` */

@@ -88,10 +88,11 @@ def only_matching_tokens_are_accepted(rig: Rig) -> None:
                             "--jwt-issuer", "them", "--jwt-user-claim", "name")
     good = {"sub": "ann", "name": "ann", "aud": "us", "iss": "them"}
     expect(not accepts_token(node_with_user(), **good), "a node without a key accepts a token")
-    expect(not accepts_token(lenient, SECRET.upper(), **good), "another key is accepted")
+    expect(not accepts_token(lenient, SECRET.upper(), sub="ann"), "another key is accepted")
     expect(accepts_token(strict, **good | {"sub": "other"}), "a matching token is refused")
     for claim in "aud", "iss", "name":
-        expect(accepts_token(lenient, **good | {claim: "other"}), f"{claim} counts by default")
+        by_default = accepts_token(lenient, **good | {"aud": "quorate", claim: "other"})
+        expect(by_default == (claim != "aud"), f"the default for {claim} is wrong")
         expect(not accepts_token(strict, **good | {claim: "other"}), f"{claim} is ignored")
 
 
