@@ -60,6 +60,10 @@ struct admin_client {
         const char *why; /* the token is not believed */
         bool is_awaited; /* the request waits for it; nothing more is parsed until then */
     } login;
+    struct { /* audit_post.c: of the POST that is being answered; all owned */
+        struct buf what;
+        str user, from;
+    } audit;
     char url[ADMIN_URL_BYTES_MAX];
     char body[ADMIN_BODY_BYTES_MAX];
     u32 refused; /* the status a callback of the parser refused with; 0: none */
@@ -162,13 +166,15 @@ enum admin_right {
 /* Takes the request's credentials. False: admin_http_known is called in a later turn. */
 bool admin_login(struct admin_client *c);
 void admin_login_drop(struct admin_client *c);                   /* the client is gone */
-void admin_note(struct admin_client *c, u32 status); /* for the audit log: what was asked to change, and the answer */
-/* `also`: BIT(right) of other rights that suffice. False: the request is refused. */
 bool admin_may(struct admin_request *r, enum admin_right right, u32 also);
 bool admin_is_served(
     struct admin_request
         *r); /* false: it comes from another machine, where there are no users yet */
 bool admin_is_stranger(struct admin_request *r); /* may know that a probe failed, and no more */
+
+/* audit_post.c: the request is allowed; it is answered with `status`, or its client is gone (0). */
+void admin_audit_begin(struct admin_request *r);
+void admin_audit_end(struct admin_client *c, u32 status);
 
 /* routes.c. This node's word does not count for it: the client is sent to another one. */
 bool admin_belongs_elsewhere(struct admin_request *r, const struct core *map, const struct core_command *cmd);

@@ -41,6 +41,7 @@ err admin_door_open(void *door, char *problem, size_t size)
 
 static void client_free(struct admin_client *c)
 {
+    admin_audit_end(c, 0);
     admin_wait_drop(c);
     admin_login_drop(c);
     admin_rows_free(c);

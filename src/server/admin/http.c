@@ -177,7 +177,7 @@ static void write_reply(struct admin_client *c, const struct admin_reply *r, boo
 {
     struct buf *out = &c->stream.out;
 
-    admin_note(c, r->status);
+    admin_audit_end(c, r->status);
     buf_printf(out, "HTTP/1.1 %u %s\r\n", r->status, reason_of(r->status));
     buf_printf(out, "Content-Type: %s\r\n", r->type);
     if (c->rows)

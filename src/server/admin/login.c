@@ -105,49 +105,6 @@ void admin_login_drop(struct admin_client *c)
     c->is_met = false;
 }
 
-/* ---- for the audit log ---- */
-
-static void put_params(struct admin_params *p, struct buf *out)
-{
-    static const char *const secrets[] = {"password", "secret", "token",
-                                          "rules",    "key",    "requests"};
-
-    for (u32 i = 0; i < p->count; i++) {
-        const struct admin_param *row = &p->rows[i];
-        bool is_secret = row->value.len &&
-                         memchr("#$><!", row->value.at[0], 5); /* a word of a user's rules */
-        for (size_t s = 0; s < ARRAY_LEN(secrets); s++)
-            is_secret |= str_equal(row->name, str_of(secrets[s]));
-        buf_printf(out, " %.*s=%.*s", STR_ARG(row->name), is_secret ? 3 : (int)row->value.len,
-                   is_secret ? "***" : (const char *)row->value.at);
-    }
-}
-
-void admin_note(struct admin_client *c, u32 status)
-{
-    char from[PEER_NAME_BYTES];
-    struct admin_params params = {.count = 0};
-    struct buf what = {0};
-
-    if (c->parser.method != HTTP_POST || status == 401 || status == 403 || c->refused)
-        return; /* a refusal is told by itself */
-    const char *query = c->url_bytes ? memchr(c->url, '?', c->url_bytes) : NULL;
-    size_t path = query ? (size_t)(query - c->url) : c->url_bytes;
-    buf_printf(&what, "POST %.*s", (int)path, c->url);
-    if ((!query || admin_params_add(&params, str_from(query + 1, c->url_bytes - path - 1))) &&
-        admin_params_add(&params, str_from(c->body, c->body_bytes)))
-        put_params(&params, &what);
-    env_peer_name(c->door->env, &c->stream, from, sizeof from);
-    audit_tell(node_audit(c->door->node),
-               &(struct audit_event){
-                   .event = "admin",
-                   .user = access_is_open(access_of(c)) ? (str){0} : principal_name(&c->principal),
-                   .from = str_of(from),
-                   .what = buf_str(&what),
-                   .status = status});
-    buf_done(&what);
-}
-
 /* ---- what may it ---- */
 
 static void refuse(struct admin_request *r, enum auth_reason reason, str what)

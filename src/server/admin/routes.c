@@ -482,7 +482,9 @@ bool admin_answer(struct admin_request *r)
 {
     const struct route *route = find_route(r);
 
-    if (!is_allowed(r, route) || redirect_to_leader(r)) return true;
+    if (!is_allowed(r, route)) return true;
+    admin_audit_begin(r);
+    if (redirect_to_leader(r)) return true;
     if (!route) {
         answer_not_found(r->reply);
         return true;

@@ -141,6 +141,18 @@ void node_on_refused(void *context, const char *why, const char *from)
                    .event = "refused", .from = str_of(from), .what = STR("peer"), .reason = why});
 }
 
+void node_on_admitted(void *context, node_id node, const char *from)
+{
+    const struct node *n = context;
+    struct buf what = {0};
+
+    buf_printf(&what, "JOIN node=%u", node);
+    audit_tell(n->audit,
+               &(struct audit_event){
+                   .event = "admin", .from = str_of(from), .what = buf_str(&what), .result = "OK"});
+    buf_done(&what);
+}
+
 u32 node_on_level(void *context)
 {
     const struct node *n = context;

@@ -1,5 +1,6 @@
 #include "server/node/audit.h"
 
+#include "base/escape.h"
 #include "base/mem.h"
 #include "server/self/metric.h"
 #include "wire/json/json.h"
@@ -8,9 +9,9 @@
 #include <stdio.h>
 #include <time.h>
 
-#define TEXT_BYTES      256 /* of a text that somebody else has chosen; a longer one is cut */
-#define WHAT_BYTES      1024
-#define REFUSALS_SECOND 100 /* more are counted: who is refused must not fill the disk */
+#define TEXT_BYTES      1536 /* as JSON, of a text that somebody else has chosen; a longer one is cut */
+#define WHAT_BYTES      10000 /* as JSON; the rest follows in further lines */
+#define REFUSALS_SECOND 100   /* more are counted: who is refused must not fill the disk */
 
 struct audit {
     struct self *self;
@@ -33,8 +34,6 @@ struct audit *audit_new(struct self *self)
     return a;
 }
 
-void audit_free(struct audit *a) { mem_free(a); }
-
 static void put_time(struct buf *out, bool *first, u64 us)
 {
     time_t seconds = (time_t)(us / 1000000);
@@ -47,29 +46,56 @@ static void put_time(struct buf *out, bool *first, u64 us)
     json_put_text(out, first, "time", str_of(text));
 }
 
-static void put_text(struct buf *out, bool *first, const char *name, str text, size_t most)
+/* The whole characters at the start of `text` that take at most `most` bytes in a line. */
+static str fitting(str text, size_t most)
 {
-    if (text.len) json_put_text(out, first, name, str_from(text.at, size_min(text.len, most)));
+    size_t len = 0;
+
+    for (size_t used = 0; len < text.len;) {
+        struct escaped e = escape_first(str_from(text.at + len, text.len - len));
+        if (e.bytes != e.taken)
+            used += sizeof e.text;
+        else
+            used += e.bytes + (size_t)(e.text[0] == '"' || e.text[0] == '\\');
+        if (used > most) break;
+        len += e.taken;
+    }
+    return str_from(text.at, len);
 }
 
-static void write_line(struct audit *a, const struct audit_event *e, u64 count)
+/* Returns whether the text was cut. */
+static bool put_text(struct buf *out, bool *first, const char *name, str text)
+{
+    str kept = fitting(text, TEXT_BYTES);
+
+    if (text.len) json_put_text(out, first, name, kept);
+    return kept.len < text.len;
+}
+
+/* `what` is the part of e->what for this line. */
+static void write_line(struct audit *a, const struct audit_event *e, str what, u64 count)
 {
     struct env *env = a->self->env;
     struct audit_mark next = a->latest;
-    struct buf line = {0};
+    struct buf members = {0}, line = {0};
     bool first = true;
 
-    buf_append_u8(&line, '{');
-    put_time(&line, &first, env_wall_us(env));
-    json_put_number(&line, &first, "node", a->self->config.self);
-    json_put_text(&line, &first, "event", str_of(e->event));
-    put_text(&line, &first, "user", e->user, TEXT_BYTES);
-    put_text(&line, &first, "from", e->from, TEXT_BYTES);
-    put_text(&line, &first, "what", e->what, WHAT_BYTES);
-    put_text(&line, &first, "keyspace", e->keyspace, TEXT_BYTES);
-    if (e->reason) json_put_text(&line, &first, "reason", str_of(e->reason));
-    if (e->status) json_put_number(&line, &first, "status", e->status);
-    if (count) json_put_number(&line, &first, "count", count);
+    buf_append_u8(&members, '{');
+    put_time(&members, &first, env_wall_us(env));
+    json_put_number(&members, &first, "node", a->self->config.self);
+    json_put_text(&members, &first, "event", str_of(e->event));
+    bool is_cut = put_text(&members, &first, "user", e->user);
+    is_cut |= put_text(&members, &first, "from", e->from);
+    if (what.len) json_put_text(&members, &first, "what", what);
+    is_cut |= put_text(&members, &first, "keyspace", e->keyspace);
+    if (e->reason) json_put_text(&members, &first, "reason", str_of(e->reason));
+    if (e->status) json_put_number(&members, &first, "status", e->status);
+    if (e->result) json_put_text(&members, &first, "result", str_of(e->result));
+    if (count) json_put_number(&members, &first, "count", count);
+    if (is_cut) json_put_bool(&members, &first, "cut", true);
+    if (what.len && what.at + what.len < e->what.at + e->what.len)
+        json_put_bool(&members, &first, "continues", true);
+    escape_append(&line, buf_str(&members)); /* JSON allows C1 controls; terminals obey them */
     audit_seal(&next, &line);
     if (env->ops->audit && env->ops->audit(env, buf_str(&line))) {
         a->latest = next;
@@ -77,7 +103,23 @@ static void write_line(struct audit *a, const struct audit_event *e, u64 count)
     } else if (!a->lost++) {
         env_log(env, LOG_ERROR, "the audit log cannot be written: events are lost");
     }
+    buf_done(&members);
     buf_done(&line);
+}
+
+static void write_left_out(struct audit *a)
+{
+    if (!a->left_out) return;
+    write_line(a,
+               &(struct audit_event){.event = "refused", .reason = "more than are told one by one"},
+               (str){0}, a->left_out);
+    a->left_out = 0;
+}
+
+void audit_free(struct audit *a)
+{
+    if (a) write_left_out(a);
+    mem_free(a);
 }
 
 static bool is_too_much(struct audit *a)
@@ -85,13 +127,9 @@ static bool is_too_much(struct audit *a)
     nanos second = a->self->now / NANOS_SEC;
 
     if (second != a->second) {
-        if (a->left_out)
-            write_line(a,
-                       &(struct audit_event){.event = "refused",
-                                             .reason = "more than are told one by one"},
-                       a->left_out);
+        write_left_out(a);
         a->second = second;
-        a->left_out = a->refusals = 0;
+        a->refusals = 0;
     }
     if (a->refusals++ < REFUSALS_SECOND) return false;
     a->left_out++;
@@ -101,8 +139,27 @@ static bool is_too_much(struct audit *a)
 void audit_tell(struct audit *a, const struct audit_event *e)
 {
     if (!a || !a->self->config.has_audit) return;
-    if (strcmp(e->event, "refused") == 0 && is_too_much(a)) return;
-    write_line(a, e, 0);
+    if (strcmp(e->event, "refused") != 0)
+        write_left_out(a);
+    else if (is_too_much(a))
+        return;
+    for (str rest = e->what;;) {
+        str part = fitting(rest, WHAT_BYTES);
+        write_line(a, e, part, 0);
+        if (part.len == rest.len) return;
+        rest = str_from(rest.at + part.len, rest.len - part.len);
+    }
+}
+
+void audit_put_rule(struct buf *out, str word)
+{
+    size_t at = 0;
+
+    while (at < word.len && (word.at[at] == '(' || word.at[at] == ' ')) at++;
+    if (at < word.len && memchr("#$><!", word.at[at], 5))
+        buf_printf(out, "%c" AUDIT_HIDDEN, word.at[at]);
+    else
+        escape_word(out, word);
 }
 
 void audit_on_access(void *audit, const struct access_event *e)

@@ -4,6 +4,9 @@
 
 #include "server/access/access.h"
 
+#define AUDIT_HIDDEN  "***"     /* in place of a secret */
+#define AUDIT_UNKNOWN "UNKNOWN" /* the result of a change whose client left before the answer */
+
 struct audit; /* NULL, or without a file: nothing is written */
 
 struct audit_event {
@@ -12,12 +15,15 @@ struct audit_event {
     str what;          /* a command, or a request */
     str keyspace;
     const char *reason;
-    u32 status; /* of an answer by HTTP; 0: there is none */
+    const char *result; /* "OK", or the name of an error; NULL: status tells */
+    u32 status;         /* of an answer by HTTP; 0: there is none */
 };
 
 struct audit *audit_new(struct self *self);
 void audit_free(struct audit *a);
 void audit_tell(struct audit *a, const struct audit_event *e);
+/* Appends a word of a user's rules. Of a password or its hash only the operator is kept. */
+void audit_put_rule(struct buf *out, str word);
 /* A listener of server/access. */
 void audit_on_access(void *audit, const struct access_event *e);
 void audit_metrics(const struct audit *a, struct buf *out);

@@ -149,7 +149,7 @@ err node_boot_member(struct node *n, char *problem, size_t size)
     struct peer_handlers handlers = {
         .context = n, .on_frame = node_on_frame, .on_lost = node_on_lost, .on_met = node_on_met, .on_join = node_on_join,
         .is_removed = node_is_removed, .may_renew = node_may_renew, .on_removed = node_on_removed, .may_learn = node_may_learn, .on_learned = node_on_learned,
-        .is_latest = node_is_latest, .on_refused = node_on_refused, .is_blank = node_on_blank};
+        .is_latest = node_is_latest, .on_refused = node_on_refused, .on_admitted = node_on_admitted, .is_blank = node_on_blank};
 
     make_alone(&n->self.config);
     n->peers = peers_new(&n->self, &handlers);

@@ -52,6 +52,7 @@ bool node_on_gathered(void *context);
 bool node_on_may_leave(void *context, struct part *p);
 void node_on_settled(void *context, struct part *p, u32 reactor);
 void node_on_notices(void *context, u64 part, const struct feed *feed);
+void node_on_admitted(void *context, node_id node, const char *from);
 void node_on_join(void *context, u64 ticket, str body);
 bool node_may_learn(void *context, node_id from, bool is_blank); /* learn.c */
 void node_on_learned(void *context, const u8 cluster_id[16]);

@@ -12,6 +12,8 @@
 #include "server/self/guard.h"
 #include "wire/peer/join.h"
 
+#include <stdio.h>
+
 #define JOIN_TIMEOUT    (6 * NANOS_SEC)
 #define STRANGER_BYTES  (4 * KIB) /* of a frame, from who is not believed yet */
 #define STRANGERS_MAX   256
@@ -295,6 +297,8 @@ static void give_secrets(struct peers *p, struct inbound *in)
 
 void peers_answer_join(struct peers *p, u64 ticket, const struct join_reply *r)
 {
+    char from[128] = ""; /* stays empty if the node has hung up */
+
     LIST_EACH(l, &p->inbound)
     {
         struct inbound *in = CONTAINER_OF(l, struct inbound, link);
@@ -303,9 +307,12 @@ void peers_answer_join(struct peers *p, u64 ticket, const struct join_reply *r)
         if (r->status == JOIN_DONE && !in->greeting.is_proven && r->node > p->admitted)
             p->admitted = r->node;
         put_join_reply(p, in, 0, r);
+        env_peer_name(p->env, &in->stream, from, sizeof from);
         close_inbound(p, in, true);
-        return;
+        break;
     }
+    if (r->status == JOIN_DONE && p->handlers.on_admitted)
+        p->handlers.on_admitted(p->handlers.context, r->node, from);
 }
 
 /* ---- a member's frames ---- */

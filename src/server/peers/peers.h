@@ -36,6 +36,8 @@ struct peer_handlers { /* calls into the node, within its turn */
     bool (*may_renew)(void *context, node_id node);
     /* Who dialled this node was not let in. NULL: nobody wants to know. */
     void (*on_refused)(void *context, const char *why, const char *from);
+    /* A node that asked this one to join is a member now. NULL: likewise. */
+    void (*on_admitted)(void *context, node_id node, const char *from);
 };
 
 struct peers *peers_new(struct self *self, const struct peer_handlers *h);

@@ -24,7 +24,7 @@ static const struct secret {
     {"config", "tls-key-file-pass", 1},
 };
 
-static bool is_secret(const str *argv, u32 at)
+bool redis_arg_is_secret(const str *argv, u32 at)
 {
     if (at == 0) return false;
     for (size_t i = 0; i < ARRAY_LEN(secrets); i++) {
@@ -68,7 +68,7 @@ void redis_args_trim(const str *argv, u32 argc, struct buf *out)
     u32 shown = argc > SHOWN_ARGS ? SHOWN_ARGS - 1 : argc;
 
     resp_array(&w, argc > SHOWN_ARGS ? SHOWN_ARGS : argc);
-    for (u32 i = 0; i < shown; i++) put_arg(&w, is_secret(argv, i) ? redacted : argv[i]);
+    for (u32 i = 0; i < shown; i++) put_arg(&w, redis_arg_is_secret(argv, i) ? redacted : argv[i]);
     if (shown < argc) put_rest(&w, argc - shown);
 }
 
@@ -148,7 +148,7 @@ static void quote_byte(struct buf *out, u8 byte)
 void redis_args_quote(const str *argv, u32 argc, struct buf *out)
 {
     for (u32 i = 0; i < argc; i++) {
-        str arg = is_secret(argv, i) ? redacted : argv[i];
+        str arg = redis_arg_is_secret(argv, i) ? redacted : argv[i];
         size_t shown = size_min(arg.len, MONITOR_ARG_MAX);
         buf_append_text(out, " \"");
         for (size_t at = 0; at < shown; at++) quote_byte(out, arg.at[at]);

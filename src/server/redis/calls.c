@@ -141,6 +141,7 @@ void redis_calls_begin(struct slot *s)
 
     s->call = (struct slot_call){.command = call ? call->command : NULL, .began = d->self->now};
     if (call) d->calls.pushed = s;
+    if (UNLIKELY(d->audit.current)) redis_calls_more(s)->audited = redis_audit_take(s->client);
 }
 
 void redis_calls_entry_tells(struct slot *s) { s->client->door->calls.pushed = NULL; }
@@ -161,6 +162,13 @@ void redis_calls_wait(struct slot *s, bool waits)
     s->call.began = waits ? 0 : s->client->door->self->now;
 }
 
+void redis_calls_audit(struct slot *s, str reply)
+{
+    if (!s->call.more) return;
+    redis_audit_end(s->client->door, s->call.more->audited, reply);
+    s->call.more->audited = NULL;
+}
+
 void redis_calls_forget(struct slot *s)
 {
     struct call_more *more = s->call.more;
@@ -168,6 +176,7 @@ void redis_calls_forget(struct slot *s)
 
     if (UNLIKELY(c->pushed == s)) c->pushed = NULL;
     if (LIKELY(!more)) return;
+    redis_calls_audit(s, (str){0});
     buf_done(&more->args);
     buf_done(&more->inner);
     mem_free(more);
@@ -194,6 +203,7 @@ void redis_calls_end(struct slot *s, str reply)
     const struct redis_command *cmd = s->call.command;
     const struct call_more *more = s->call.more;
 
+    if (UNLIKELY(more)) redis_calls_audit(s, reply);
     if (!cmd) return;
     nanos now = latencies_now(d->latencies), began = s->call.began ? s->call.began : now;
     u64 us = (now - u64_min(began, now)) / 1000;

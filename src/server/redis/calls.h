@@ -29,9 +29,10 @@ struct calls {                 /* of the door */
     struct rcbuf *entry;      /* is being answered, and can be read; NULL: nothing is */
 };
 
-struct call_more {    /* what an entry will not tell when it is answered */
-    struct buf args;  /* as the slow log has them; empty: the entry has them */
-    struct buf inner; /* of an EXEC: its commands' numbers, u16 each */
+struct call_more {           /* what an entry will not tell when it is answered */
+    struct buf args;         /* as the slow log has them; empty: the entry has them */
+    struct buf inner;        /* of an EXEC: its commands' numbers, u16 each */
+    struct audited *audited; /* owned; NULL: the audit log waits for nothing */
 };
 
 struct slot_call {                       /* of a request that is answered later */
@@ -66,6 +67,8 @@ struct call_more *redis_calls_more(struct slot *s);
 void redis_calls_dispatched(struct redis_door *d);
 /* ... it waits for elements from now on, or no longer, ... */
 void redis_calls_wait(struct slot *s, bool waits);
+/* ... the audit log gets its reply, before anything is wrapped around that, ... */
+void redis_calls_audit(struct slot *s, str reply);
 /* ... it is answered, ... */
 void redis_calls_end(struct slot *s, str reply);
 /* ... and gone. */

@@ -171,8 +171,10 @@ const struct redis_command *redis_inner_command(struct call *call, u32 from)
               redis_rights_allow(call, cmd, argv, call->argc - from, &call->w)) &&
              redis_fence_lets(call, cmd, argv,
                               redis_is_fenced(call->command, call->argc) ? call->argv[1] : STR(""),
-                              &call->w))
+                              &call->w)) {
+        redis_audit_begin(call, cmd, argv, call->argc - from);
         return cmd;
+    }
     return NULL;
 }
 
@@ -545,6 +547,8 @@ static bool run_call(struct call *call)
     if (UNLIKELY(!list_is_empty(&d->monitors)) && call->command->serve == door_exec)
         redis_monitor_tell_queued(c);
     d->calls.asked = &asked;
+    if (UNLIKELY(d->audit.rule_of) && !queues)
+        redis_audit_begin(call, call->command, call->argv, call->argc);
     if (queues)
         redis_transaction_queue(call);
     else if (UNLIKELY(c->tx && c->tx->thinker) && redis_thinking_takes(call))
@@ -556,6 +560,7 @@ static bool run_call(struct call *call)
     else
         redis_command_run(call);
     redis_calls_dispatched(d);
+    if (UNLIKELY(d->audit.current)) redis_audit_dispatched(d, taken);
     if (UNLIKELY(!list_is_empty(&d->monitors)) && taken && !queues) redis_monitor_tell(&asked, db);
     return taken;
 }

@@ -65,6 +65,7 @@ void *redis_door_new(struct node *n, u32 kind)
     list_init(&d->parted);
     list_init(&d->pause.waiting);
     redis_calls_init(&d->calls);
+    redis_audit_init(d);
     redis_slow_log_init(&d->slow_log);
     redis_monitor_init(d);
     wishes_init(&d->wishes, d->self);
@@ -100,6 +101,7 @@ void redis_door_free(void *door)
     buf_done(&d->stale_read.reply);
     redis_monitor_done(d);
     redis_calls_done(&d->calls);
+    redis_audit_done(d);
     redis_slow_log_reset(&d->slow_log);
     redis_latency_done(&d->events);
     buf_done(&d->reply.scratch);

@@ -115,6 +115,7 @@ struct bulkhead *node_bulkhead(const struct node *n)
                   &f->self); /* the door asks once, when the test has set the configuration */
     return &f->bulkhead;
 }
+struct audit *node_audit(const struct node *n) { return (void)n, NULL; }
 struct access *node_access(const struct node *n)
 {
     struct fixture *f = (struct fixture *)(void *)n;

@@ -6,6 +6,7 @@
 #include "server/node/sample.h"
 #include "server/node/traces.h"
 #include "server/redis/admission.h"
+#include "server/redis/audit_commands.h"
 #include "server/redis/arguments.h"
 #include "server/redis/calls.h"
 #include "server/redis/client.h"
@@ -70,6 +71,7 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     u32 sent_scripts[4096];       /* script_retry.c: by hash of connection, partition and SHA-1 */
     struct redis_stats stats;     /* stats.c */
     struct calls calls;           /* calls.c */
+    struct redis_audit audit;     /* audit_commands.c */
     struct slow_log slow_log;     /* slow_log.c */
     struct latency_events events; /* latency_events.c */
     struct list monitors;         /* monitor.c: clients */

@@ -149,6 +149,7 @@ void redis_price_finish(struct slot *s, const struct gateway_reply *reply)
     struct buf out = {0};
     struct resp_writer w = {&out, c->settings.proto};
 
+    redis_calls_audit(s, reply->bytes);
     if (s->price.is_traced) trace(s, reply);
     if (!reply->cost || reply->bytes.len == 0 ||
         s->price.form == PRICE_TRACED) { /* nobody served it, or its client wants no more */

@@ -35,6 +35,7 @@ void redis_reply_end(struct client *c, struct resp_writer *w, size_t request_byt
 
     assert(d->reply.is_open);
     d->reply.is_open = false;
+    if (UNLIKELY(d->audit.current)) redis_audit_end(d, redis_audit_take(c), reply);
     if (bytes && reply.at[0] == '-') reply = finish_error(d, w->out, reply);
     redis_client_touch(c);
     if (w->out != &d->reply.scratch) {

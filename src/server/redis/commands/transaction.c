@@ -44,6 +44,7 @@ static void transaction_done(struct redis_door *d, struct transaction *t)
     buf_done(&t->locals);
     buf_done(&t->numbers);
     buf_done(&t->keyspaces);
+    buf_done(&t->audited);
     thinker_free(t->thinker);
     mem_free(t);
 }
@@ -80,7 +81,7 @@ void redis_transaction_flag(struct client *c)
 void redis_transaction_recount(struct redis_door *d, struct transaction *t)
 {
     size_t bytes = t->watches.len + t->commands.len + t->steps.len + t->locals.len +
-                   t->numbers.len + t->keyspaces.len;
+                   t->numbers.len + t->keyspaces.len + t->audited.len;
 
     room_change(&d->bulkhead->room, ROOM_TRANSACTIONS, t->bytes, bytes);
     t->bytes = bytes;
@@ -242,6 +243,7 @@ void redis_transaction_queue(struct call *call)
                !follow_select(call, &w)) {
         t->dirty = true;
     } else {
+        redis_audit_queue(call);
         if (cmd->run) {
             redis_transaction_add(c, cmd, call->argv, call->argc);
         } else {

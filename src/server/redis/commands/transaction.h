@@ -28,7 +28,8 @@ struct transaction {
     struct buf steps;        /* per queued command a STEP_ byte */
     struct buf locals;       /* the door's own among them, in the form of commands */
     struct buf numbers;      /* per queued command its redis_call_number, u16 */
-    size_t bytes;            /* of those six; part of the door's room */
+    struct buf audited;      /* audit_commands.c: lines for the audit log, written at EXEC */
+    size_t bytes;            /* of those seven; part of the door's room */
     struct thinker *thinker; /* owned: thinking.h; NULL: no Q.TXN */
 };
 
