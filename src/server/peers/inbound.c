@@ -174,6 +174,18 @@ static bool refuse_join(struct peers *p, struct inbound *in, str reason, const c
     return true;
 }
 
+/* Every member would refuse its HELLO (hello.c), so it must not become one. */
+static bool refuse_value_max(struct peers *p, struct inbound *in, u64 theirs)
+{
+    char reason[JOIN_TEXT_MAX];
+
+    snprintf(reason, sizeof reason,
+             "--value-max must be the same on every node: this one has %llu bytes; start it with "
+             "--value-max %llu, as the cluster has",
+             (unsigned long long)theirs, (unsigned long long)p->self->config.value_bytes_max);
+    return refuse_join(p, in, str_of(reason), "it asks to join with another --value-max");
+}
+
 /* Where there is no secret, whoever comes could be anybody. */
 static bool is_let_in(struct peers *p, struct inbound *in)
 {
@@ -272,6 +284,8 @@ static bool take_strangers_frame(struct peers *p, struct inbound *in, const stru
     }
     if (f->type == FRAME_PROOF) return take_proof(p, in, body);
     if (in->said.frame.type || in->join.len) return false;
+    if (f->type == FRAME_JOIN && f->req && f->req != p->self->config.value_bytes_max)
+        return refuse_value_max(p, in, f->req);
     return f->type == FRAME_JOIN ? take_join(p, in, body, bytes)
                                  : take_hello(p, in, f, body, bytes);
 }

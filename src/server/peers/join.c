@@ -69,7 +69,7 @@ static void send_request(struct joiner *j)
                              .redis = str_of(d.redis),
                              .admin = str_of(d.admin),
                              .rack = str_of(c->rack)};
-    struct frame f = {.type = FRAME_JOIN};
+    struct frame f = {.type = FRAME_JOIN, .req = c->value_bytes_max};
 
     mem_copy(r.incarnation, j->self->identity.incarnation, 16);
     size_t place = frame_begin(&j->stream.out, &f);
