@@ -7,6 +7,7 @@
 #include "cli/secret_file.h"
 #include "cli/values.h"
 #include "server/self/address.h"
+#include "server/self/rack.h"
 #include "wal/wal.h"
 
 #include <ctype.h>
@@ -97,7 +98,9 @@ static bool announced_from(const struct settings *s, struct node_config *c, char
     }
     if (host.len > 2 && host.at[0] == '[' && host.at[host.len - 1] == ']') host = str_from(host.at + 1, host.len - 2);
     snprintf(c->announce, sizeof c->announce, "%.*s", STR_ARG(host));
-    if (host.len && host.len < sizeof c->announce && !host_is_any(c->announce) && !strpbrk(c->announce, " /[]")) return true;
+    bool is_ascii = true; /* the cluster map takes no other address */
+    for (size_t i = 0; i < host.len; i++) is_ascii &= host.at[i] > ' ' && host.at[i] < 127;
+    if (is_ascii && host.len && host.len < sizeof c->announce && !host_is_any(c->announce) && !strpbrk(c->announce, " /[]")) return true;
     snprintf(problem, size, "--announce %s: give the one name or address that others find this node at, without a port", given);
     return false;
 }
@@ -218,10 +221,20 @@ static bool rack_from(const struct settings *s, struct node_config *c, char *pro
         snprintf(problem, size, "--datacentre %s: a name has letters and no '/'", datacentre);
         return false;
     }
-    int len = snprintf(c->rack, sizeof c->rack, "%s%s%s", datacentre ? datacentre : "", datacentre ? "/" : "", rack ? rack : "");
-    if (len < (int)sizeof c->rack) return true;
-    snprintf(problem, size, "%s%s%s%s are longer than %d bytes", datacentre ? "--datacentre " : "--rack ", datacentre ? datacentre : rack,
-             datacentre && rack ? " --rack " : "", datacentre && rack ? rack : "", NODE_RACK_MAX - 1);
+    struct buf stored = {0};
+    bool is_text = !datacentre || rack_encode(str_of(datacentre), &stored);
+    if (datacentre) buf_append_u8(&stored, '/');
+    is_text = is_text && (!rack || rack_encode(str_of(rack), &stored));
+    bool fits = stored.len < sizeof c->rack;
+    if (is_text && fits && stored.len) snprintf(c->rack, sizeof c->rack, "%.*s", STR_ARG(buf_str(&stored)));
+    buf_done(&stored);
+    if (is_text && fits) return true;
+    if (!is_text)
+        snprintf(problem, size, "--rack and --datacentre take UTF-8 text without control characters");
+    else
+        snprintf(problem, size, "%s%s%s%s are longer than %d bytes; a space and each byte outside ASCII count as three",
+                 datacentre ? "--datacentre " : "--rack ", datacentre ? datacentre : rack,
+                 datacentre && rack ? " --rack " : "", datacentre && rack ? rack : "", NODE_RACK_MAX - 1);
     return false;
 }
 

@@ -4,6 +4,7 @@
 #include "base/hex.h"
 #include "base/search.h"
 #include "core/reads.h"
+#include "server/self/rack.h"
 
 #include <stdio.h>
 
@@ -175,7 +176,10 @@ static void put_node(struct buf *out, const struct core *map, const struct core_
     json_put_text(out, &first, "peer", core_str(&n->peer));
     json_put_text(out, &first, "redis", core_str(&n->redis));
     json_put_text(out, &first, "admin", core_str(&n->admin));
-    json_put_text(out, &first, "rack", core_str(&n->rack));
+    struct buf rack = {0};
+    rack_decode(core_str(&n->rack), &rack);
+    json_put_text(out, &first, "rack", buf_str(&rack));
+    buf_done(&rack);
     json_put_number(out, &first, "version-min", n->version_min);
     json_put_number(out, &first, "version-max", n->version_max);
     json_put_number(out, &first, "replicas", n->replicas);

@@ -1,6 +1,7 @@
 /* Q.MEMBERS: who is there, and who does what one should do for all. */
 #include "server/node/members.h"
 #include "server/redis/dispatch.h"
+#include "server/self/rack.h"
 
 #include <stdio.h>
 
@@ -34,7 +35,10 @@ static void put_member(struct call *call, const struct member_info *m)
     put_name(w, "redis");
     resp_bulk(w, n ? core_str(&n->redis) : STR(""));
     put_name(w, "rack");
-    resp_bulk(w, n ? core_str(&n->rack) : STR(""));
+    struct buf rack = {0};
+    if (n) rack_decode(core_str(&n->rack), &rack);
+    resp_bulk(w, buf_str(&rack));
+    buf_done(&rack);
     put_name(w, "state");
     resp_bulk_text(w, m->state);
     put_name(w, "since-ms");
