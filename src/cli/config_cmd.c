@@ -1,5 +1,6 @@
 /* `quorate config`: the settings of a file before a node starts with it, and those of a node that runs. */
 #include "cli/commands.h"
+#include "cli/config_files.h"
 #include "cli/node_settings.h"
 #include "cli/settings.h"
 #include "cli/table.h"
@@ -38,21 +39,27 @@ void settings_put_json(const struct settings *s, enum setting_use command, struc
 /* As `quorate start --config FILE` would read it, this environment included. */
 static int check_run(struct verb_call *call)
 {
-    char *argv[] = {(char[]){"start"}, (char[]){"--config"}, (char *)(uintptr_t)call->words[0]};
+    const char *path = strcmp(call->words[0], "-") ? call->words[0] : "/dev/stdin";
+    char *argv[] = {(char[]){"start"}, (char[]){"--config"}, (char *)(uintptr_t)path};
     struct node_config config;
     struct settings s;
     char problem[1024];
 
     bool good = settings_read(&s, FOR_START, ARRAY_LEN(argv), argv, problem, sizeof problem) ==
                     SETTINGS_READ &&
-                node_config_from(&s, &config, problem, sizeof problem);
+                node_config_from(&s, &config, problem, sizeof problem) &&
+                config_files_check(&s, problem, sizeof problem);
+    if (good && s.doubt[0]) {
+        snprintf(problem, sizeof problem, "%s", s.doubt);
+        good = false;
+    }
     settings_print_misspelt(environ, stderr);
     settings_done(&s);
     if (!good) return call_fail(call, "INVALID", "%s", problem);
     if (call->json)
         printf("{\"good\":true}\n");
     else
-        printf("%s is good: quorate start --config %s\n", call->words[0], call->words[0]);
+        printf("%s is good: quorate start --config %s\n", path, path);
     return 0;
 }
 
@@ -108,7 +115,8 @@ static int example_run(struct verb_call *call)
 }
 
 static const struct verb verbs[] = {
-    {"check", "FILE", "is it good for quorate start? No node is asked", 1, 1, 0, check_run},
+    {"check", "FILE", "is it good for quorate start, and the files it names? No node is asked", 1,
+     1, VERB_MINUS, check_run},
     {"show", "", "what a running node was started with, and where each value came from", 0, 0, 0,
      show_run},
     {"example", "", "a file with every setting, explained", 0, 0, 0, example_run},

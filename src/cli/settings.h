@@ -124,6 +124,7 @@ struct settings {
         char *text; /* owned; NULL: not set, the fallback holds */
         enum setting_source source;
     } value[SETTING_COUNT];
+    char doubt[512]; /* the file is probably read otherwise than it was meant; "": no */
 };
 
 enum settings_outcome { SETTINGS_READ, SETTINGS_HELP, SETTINGS_REFUSED };

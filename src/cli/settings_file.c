@@ -74,6 +74,19 @@ static bool put_value(struct yaml_place *p, const struct setting *row, const yam
     return refuse(p, value, "%s takes one value: %s: %s", row->name, row->name, row->value);
 }
 
+/* Only `config check` refuses these. A node may be running on such a file, and must start again. */
+static void doubt(const struct yaml_place *p, struct settings *s, size_t line, const char *why)
+{
+    if (!s->doubt[0])
+        snprintf(s->doubt, sizeof s->doubt, "%s, line %zu: %s", p->path, line + 1, why);
+}
+
+static bool is_null(const yaml_node_t *n)
+{
+    return n->type == YAML_SCALAR_NODE && n->data.scalar.style == YAML_PLAIN_SCALAR_STYLE &&
+           (str_equal(text_of(n), STR("~")) || str_is_word(text_of(n), "null"));
+}
+
 static bool take_pair(struct yaml_place *p, struct settings *s, bool seen[SETTING_COUNT],
                       const yaml_node_t *key, const yaml_node_t *value)
 {
@@ -92,6 +105,10 @@ static bool take_pair(struct yaml_place *p, struct settings *s, bool seen[SETTIN
     }
     if (seen[id]) return refuse(p, key, "%s is there twice", settings_table[id].name);
     seen[id] = true;
+    if (is_null(value))
+        doubt(
+            p, s, value->start_mark.line,
+            "YAML's null is read as text, not as the default; remove the line, or quote the value");
     bool ok = put_value(p, &settings_table[id], value, &text);
     if (ok && memchr(buf_bytes(&text), 0, text.len))
         ok = refuse(p, value, "%s has a zero byte in it", settings_table[id].name);
@@ -119,6 +136,26 @@ static bool take_document(struct yaml_place *p, struct settings *s)
     return true;
 }
 
+static void look_behind_document(const struct yaml_place *p, struct settings *s,
+                                 yaml_parser_t *parser)
+{
+    static const char why[] =
+        "only the first YAML document is read; remove the `---` or `...` before this line";
+    yaml_document_t next;
+
+    for (bool has_more = true; has_more;) {
+        if (!yaml_parser_load(parser, &next)) {
+            doubt(p, s, parser->problem_mark.line, why);
+            return;
+        }
+        const yaml_node_t *top = yaml_document_get_root_node(&next);
+        has_more = top != NULL;
+        if (top && (top->type != YAML_SCALAR_NODE || top->data.scalar.length))
+            doubt(p, s, top->start_mark.line, why);
+        yaml_document_delete(&next);
+    }
+}
+
 bool settings_read_file(struct settings *s, const char *path, char *problem, size_t problem_size)
 {
     struct yaml_place p = {.path = path, .problem = problem, .problem_size = problem_size};
@@ -135,6 +172,7 @@ bool settings_read_file(struct settings *s, const char *path, char *problem, siz
         if (yaml_parser_load(&parser, &p.document)) {
             ok = take_document(&p, s);
             yaml_document_delete(&p.document);
+            if (ok) look_behind_document(&p, s, &parser);
         } else {
             snprintf(problem, problem_size,
                      "%s, line %zu: %s; each line is `name: value` as in quorate start --help",

@@ -390,6 +390,7 @@ int start_main(int argc, char **argv)
     case SETTINGS_REFUSED: fprintf(stderr, "quorate start: %s\n", problem); break;
     case SETTINGS_READ:
         settings_print_misspelt(environ, stderr);
+        if (s.doubt[0]) fprintf(stderr, "quorate start: warning: %s\n", s.doubt);
         if (parent_watched(&s)) status = start(&s, argc, argv);
         break;
     }
