@@ -28,7 +28,7 @@ FOREIGN = {
     "liburing.h": {"env"},
     "rocksdb/c.h": {"store"},
     "yaml.h": {"cli"},
-    "llhttp.h": {"server"},
+    "llhttp.h": {"server", "wire/http"},
     "xxhash.h": {"base"},
     "isa-l.h": {"base"},
     "isa-l/crc.h": {"base"},

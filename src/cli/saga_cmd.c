@@ -5,6 +5,7 @@
 #include "cli/verbs.h"
 #include "cli/who.h"
 
+#include "base/escape.h"
 #include "base/prng.h"
 #include "base/units.h"
 #include "saga/saga.h"
@@ -28,19 +29,6 @@ static const char *row(const struct verb_call *call, const char *name)
         if (!strncmp(call->rows[i], name, len) && call->rows[i][len] == '=')
             return call->rows[i] + len + 1;
     return NULL;
-}
-
-static bool rows_are_known(struct verb_call *call, const char *const *names)
-{
-    for (u32 i = 0; i < call->row_count; i++) {
-        u32 n = 0;
-        while (names[n] && !(strlen(names[n]) == strcspn(call->rows[i], "=") &&
-                             !strncmp(call->rows[i], names[n], strlen(names[n]))))
-            n++;
-        if (!names[n])
-            return !call_fail(call, "INVALID", "%s: there is no such setting here", call->rows[i]);
-    }
-    return true;
 }
 
 /* ---- asking ---- */
@@ -72,10 +60,9 @@ static bool ask(struct verb_call *call, struct loader *l, const str *words, u32 
     if (memmem(text.at, text.len, "Function not found", 18))
         return !call_fail(call, "NOSAGA",
                           "no saga is defined in this keyspace: quorate saga define NAME FILE");
-    size_t name = 0;
-    while (name < text.len && text.at[name] != ' ') name++;
-    return !call_fail(call, "REFUSED", "%.*s", (int)(text.len - name),
-                      (const char *)text.at + name + (name < text.len));
+    str rest = text, name = str_next_word(&rest);
+    if (str_equal(name, STR("SAGA"))) text = rest; /* other names, like NOPERM, say something */
+    return !call_fail(call, "REFUSED", "%.*s", STR_ARG(text));
 }
 
 /* One function of the library, in a connection of its own. */
@@ -119,8 +106,7 @@ static int define_run(struct verb_call *call)
     struct buf text = {0}, reply = {0};
     struct loader l;
 
-    bool ok = rows_are_known(call, (const char *const[]){"keyspace", NULL}) &&
-              read_definition(call, call->words[1], &text) && open_keyspace(call, &l);
+    bool ok = read_definition(call, call->words[1], &text) && open_keyspace(call, &l);
     if (ok) {
         ok = ask(call, &l, (str[]){STR("FUNCTION"), STR("LOAD"), STR("REPLACE"), saga_library()}, 4,
                  &reply) &&
@@ -146,7 +132,6 @@ static int start_run(struct verb_call *call)
     struct buf reply = {0};
     str rest, state;
 
-    if (!rows_are_known(call, (const char *const[]){"keyspace", "id", NULL})) return 1;
     if (!id) {
         if (getrandom(chance, sizeof chance, 0) != sizeof chance)
             return call_fail(call, "FAILED", "no chance to be had");
@@ -180,15 +165,13 @@ static void put_row_json(const str *fields, bool first)
     buf_done(&out);
 }
 
-/* What is no letter would move the cursor, or worse. */
 static void print_plain(str s, int width)
 {
-    int left = width;
+    struct buf safe = {0};
 
-    for (size_t i = 0; i < s.len && i < 120; i++, left--)
-        putchar(s.at[i] >= ' ' && s.at[i] != 127 ? s.at[i] : '?');
-    for (; left > 0; left--) putchar(' ');
-    putchar(' ');
+    escape_append(&safe, s); /* a newline would forge a row */
+    printf("%-*.*s ", width, STR_ARG(buf_str(&safe)));
+    buf_done(&safe);
 }
 
 static void put_row(const str *fields)
@@ -211,7 +194,6 @@ static int list_run(struct verb_call *call)
     i64 count = 0, parts;
     str rest, fields[6];
 
-    if (!rows_are_known(call, (const char *const[]){"keyspace", "state", NULL})) return 1;
     snprintf(most, sizeof most, "%d", LIST_MOST);
     bool ok = run(call, true, (str[]){STR("saga_list"), str_of(state ? state : ""), str_of(most)},
                   3, &reply);
@@ -240,7 +222,6 @@ static int show_run(struct verb_call *call)
     i64 count = 0;
     str rest, line;
 
-    if (!rows_are_known(call, (const char *const[]){"keyspace", NULL})) return 1;
     bool ok = run(call, true, (str[]){STR("saga_show"), str_of(call->words[0])}, 2, &reply);
     rest = buf_str(&reply);
     ok = ok && resp_take_number(rest, '*', &count, &rest);
@@ -258,7 +239,6 @@ static int retry_run(struct verb_call *call)
     struct buf reply = {0};
     str rest, state;
 
-    if (!rows_are_known(call, (const char *const[]){"keyspace", "settled", NULL})) return 1;
     bool is_settled = settled && !strcmp(settled, "yes");
     bool ok = run(
         call, false,
@@ -274,14 +254,14 @@ static int retry_run(struct verb_call *call)
 static const struct verb verbs[] = {
     {"define", "NAME FILE.json [keyspace=NAME]",
      "steps with actions, compensations and patience; - reads standard input", 2, 2,
-     VERB_ROWS | VERB_TELLS, define_run},
+     VERB_ROWS | VERB_TELLS | VERB_MINUS, define_run},
     {"start", "NAME [INPUT] [id=ID] [keyspace=NAME]", "begin one; the same id again begins nothing",
      1, 2, VERB_ROWS | VERB_TELLS, start_run},
-    {"list", "[state=STATE] [keyspace=NAME]", "those under way, and those that wait for a person",
-     0, 0, VERB_ROWS | VERB_TELLS, list_run},
+    {"list", "[state=running|undoing|parked|done|undone] [keyspace=NAME]",
+     "those under way, and those that wait for a person", 0, 0, VERB_ROWS | VERB_TELLS, list_run},
     {"show", "ID [keyspace=NAME]", "how far it is, and all that happened, as lines of JSON", 1, 1,
      VERB_ROWS | VERB_TELLS, show_run},
-    {"retry", "ID [settled=yes] [keyspace=NAME]",
+    {"retry", "ID [settled=yes|no] [keyspace=NAME]",
      "a parked one: undo again what could not be undone; settled: somebody has done it", 1, 1,
      VERB_ROWS | VERB_TELLS, retry_run},
 };

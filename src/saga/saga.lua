@@ -134,15 +134,15 @@ local function wait_of(step, attempt)
     return math.ceil(ms * (0.5 + math.random() / 2)) -- so that many do not come again at once
 end
 
--- An attempt is over without success.
-local function fail(run, why, is_final)
+-- An attempt is over without success. least_ms: the next one comes no sooner.
+local function fail(run, why, is_final, least_ms)
     local step = run.steps[run.at]
     local most, tries = is_undoing(run) and step.undo_retries or step.retries, run.attempt - run.before
     note(run, 'failed', why)
     take_back(run)
     if tries <= most and not is_final then
         set(run, 'waits', 'time', 'entry', '')
-        redis.call('ZADD', '{saga}:due', now() + wait_of(step, tries), run.id)
+        redis.call('ZADD', '{saga}:due', now() + math.max(wait_of(step, tries), least_ms or 0), run.id)
     elseif is_undoing(run) then
         set(run, 'fate' .. run.at, 'parked', 'why', why)
         note(run, 'given up', why)
@@ -158,34 +158,76 @@ end
 
 local OWN_KEYS = {defs = true, due = true, calls = true}
 
+-- What is wrong, and in which member; nil: nothing.
 local function check_step(step, names)
     if type(step) ~= 'table' or type(step.name) ~= 'string' or not string.find(step.name, '^[%w_-]+$') then
-        return 'each step is an object with a name of letters, digits, - and _'
+        return 'each step is an object with a name of letters, digits, - and _', 'name'
     end
-    if names[step.name] then return 'two steps are called ' .. step.name end
+    if names[step.name] then return 'two steps are called ' .. step.name, 'name' end
     names[step.name] = true
     for _, side in ipairs({'do', 'undo'}) do
         local topic = step[side]
         if (side == 'do' or topic ~= nil) and (type(topic) ~= 'string' or not string.find(topic, '^[%w_.-]+$') and
             not string.find(topic, '^https?://[%w.-]+:?%d*/?[%w/_.~-]*$')) then
-            return step.name .. '.' .. side .. ' is a topic of letters, digits, . - and _, or http://HOST:PORT/PATH, or https://...'
+            return step.name .. '.' .. side .. ' is a topic of letters, digits, . - and _, or http://HOST:PORT/PATH, or https://...', side
         end
     end
     for _, side in ipairs({'do', 'undo'}) do
-        if OWN_KEYS[step[side]] then return step.name .. '.' .. side .. ' cannot be ' .. step[side] .. ', which is a key of the conductor' end
+        if OWN_KEYS[step[side]] then return step.name .. '.' .. side .. ' cannot be ' .. step[side] .. ', which is a key of the conductor', side end
     end
     for name, value in pairs(step) do
         if DEFAULTS[name] == nil and name ~= 'name' and name ~= 'do' and name ~= 'undo' then
-            return step.name .. ' has an unknown member: ' .. name
+            return step.name .. ' has an unknown member: ' .. name, name
         end
         if LEAST[name] and (type(value) ~= 'number' or value < LEAST[name] or value > 1e9 or value % 1 ~= 0) then
-            return step.name .. '.' .. name .. ' is a whole number from ' .. LEAST[name] .. ' on'
+            return step.name .. '.' .. name .. ' is a whole number from ' .. LEAST[name] .. ' on', name
         end
-        if name == 'grows' and type(value) ~= 'boolean' then return step.name .. '.grows is true or false' end
+        if name == 'grows' and type(value) ~= 'boolean' then return step.name .. '.grows is true or false', name end
     end
     for name, value in pairs(DEFAULTS) do
         if step[name] == nil then step[name] = value end
     end
+end
+
+local function line_at(text, offset)
+    local _, newlines = string.gsub(string.sub(text, 1, offset - 1), '\n', '')
+    return newlines + 1
+end
+
+-- The last byte of the token that begins at `from`, in valid JSON.
+local function token_end(text, from)
+    if string.sub(text, from, from) ~= '"' then
+        local _, last = string.find(text, '^[%w.+-]+', from)
+        return last or from
+    end
+    local at = string.find(text, '["\\]', from + 1)
+    while string.sub(text, at, at) == '\\' do at = string.find(text, '["\\]', at + 2) end
+    return at
+end
+
+-- Where step number `index` has `member` in a definition; else where that step begins, or `steps`.
+local function offset_of(text, index, member)
+    local depth, count, in_steps, found = 0, 0, false, 1
+    local from = string.find(text, '[^%s,:]')
+    while from do
+        local last = token_end(text, from)
+        local token = string.sub(text, from, last)
+        local name = string.find(text, '^%s*:', last + 1) and string.sub(token, 2, -2)
+        if token == '}' or token == ']' then
+            depth = depth - 1
+        elseif depth == 1 and name then
+            in_steps = name == 'steps'
+            if in_steps then count, found = 0, from end
+        elseif depth == 2 and in_steps then
+            count = count + 1
+            if count == index then found = from end
+        elseif depth == 3 and in_steps and count == index and name == member then
+            found = from
+        end
+        if token == '{' or token == '[' then depth = depth + 1 end
+        from = string.find(text, '[^%s,:]', last + 1)
+    end
+    return found
 end
 
 local function make_group(topic)
@@ -197,13 +239,19 @@ end
 local function define(_, args)
     local ok, definition = pcall(cjson.decode, args[2] or '')
     if not string.find(args[1] or '', '^[%w_.-]+$') then return refuse('a name has letters, digits, . - and _') end
-    if not ok or type(definition) ~= 'table' or type(definition.steps) ~= 'table' or #definition.steps == 0 then
-        return refuse('a definition is JSON: {"steps":[{"name":"charge","do":"charge","undo":"refund"}]}')
+    if not ok then
+        local why = tostring(type(definition) == 'table' and definition.err or definition)
+        local offset = tonumber(string.match(why, 'at character (%d+)') or 1)
+        return refuse('line %d: a definition is JSON: %s', line_at(args[2] or '', offset), string.match(why, 'Expected.*') or why)
+    end
+    if type(definition) ~= 'table' or type(definition.steps) ~= 'table' or #definition.steps == 0 then
+        return refuse('line %d: a definition is JSON: {"steps":[{"name":"charge","do":"charge","undo":"refund"}]}',
+                      line_at(args[2], offset_of(args[2])))
     end
     local names = {}
-    for _, step in ipairs(definition.steps) do
-        local problem = check_step(step, names)
-        if problem then return refuse('%s', problem) end
+    for i, step in ipairs(definition.steps) do
+        local problem, member = check_step(step, names)
+        if problem then return refuse('line %d, step %d: %s', line_at(args[2], offset_of(args[2], i, member)), i, problem) end
     end
     for _, step in ipairs(definition.steps) do
         make_group(step['do'])
@@ -258,12 +306,13 @@ local function failed(_, args)
     return run.state
 end
 
--- saga_unsure {saga} key attempt why: it may have been done
+-- saga_unsure {saga} key attempt why [ms]: it may have been done; ms: the least wait before the next attempt
 local function unsure(_, args)
     local run = of_key(args[1])
     if not run or run.waits ~= 'answer' or tonumber(args[2]) ~= run.attempt then return 'LATE' end
     set(run, 'fate' .. run.at, 'unsure')
-    fail(run, string.sub(args[3] or '', 1, 1000), false)
+    local least_ms = tonumber(string.match(args[4] or '', '^%d+$') or 0)
+    fail(run, string.sub(args[3] or '', 1, 1000), false, math.min(least_ms, 1e9))
     return run.state
 end
 

@@ -232,6 +232,20 @@ TEST(sagas, hand_http_calls_to_who_turns_them)
     fixture_done(&f);
 }
 
+TEST(sagas, wait_as_long_as_the_service_asks)
+{
+    struct kv_fixture f;
+
+    begin(&f);
+    CHECK(takes(&f, "reserve", "o1/reserve/do"));
+    FCALL(&f, "saga_unsure", STR("o1/reserve/do"), STR("1"), STR("status 429"), STR("90000"));
+    pass(&f, 89000);
+    CHECK(!takes(&f, "reserve", "o1/reserve/do"));
+    pass(&f, 1001);
+    CHECK(takes(&f, "reserve", "o1/reserve/do"));
+    fixture_done(&f);
+}
+
 TEST(sagas, are_refused_with_what_is_wrong_with_them)
 {
     static const char *const wrong[][2] = {
@@ -246,6 +260,16 @@ TEST(sagas, are_refused_with_what_is_wrong_with_them)
         {"{\"steps\":[{\"name\":\"a\",\"do\":\"x\",\"retry\":1}]}", "unknown member: retry"},
         {"{\"steps\":[{\"name\":\"a\",\"do\":\"x\",\"limit_ms\":1}]}",
          "a.limit_ms is a whole number from 10 on"},
+        {"{\"steps\":[\n{\"name\":\"a\"\n\"do\":\"x\"}]}",
+         "line 3: a definition is JSON: Expected"},
+        {"{\n\"steps\":{}}", "line 2: a definition is JSON"},
+        {"{\"note\":[\"\\\"steps\\\":[{\"],\"steps\":[\n{\"name\":\"a\",\"do\":\"x\",\"retries\":1}"
+         ",\n"
+         "{\"name\":\"retries\",\"do\":\"x\",\n\"retries\":-1.5e0}]}",
+         "line 4, step 2: retries.retries is a whole number"},
+        {"{\"steps\":[{\"name\":\"a\",\"do\":\"x\"},\n\n{\"name\":\"b\"\n}]}",
+         "line 3, step 2: b.do is"},
+        {"{\"steps\":[{\"name\":\"a\",\"do\":\"x\"},\nnull]}", "line 2, step 2: each step is"},
     };
     struct kv_fixture f;
 
@@ -269,4 +293,5 @@ TEST_MAIN(RUN(sagas, go_from_step_to_step_to_the_end),
           RUN(sagas, try_again_later_each_time_and_undo_what_nobody_knows_of),
           RUN(sagas, park_what_cannot_be_undone_and_undo_the_rest),
           RUN(sagas, hand_http_calls_to_who_turns_them),
+          RUN(sagas, wait_as_long_as_the_service_asks),
           RUN(sagas, are_refused_with_what_is_wrong_with_them))

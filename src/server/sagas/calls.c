@@ -3,14 +3,15 @@
 
 #include "base/mem.h"
 #include "server/node/node.h"
-#include "server/sagas/answer.h"
 #include "server/sagas/ask.h"
+#include "wire/http/answer.h"
 
 #include <stdio.h>
 
 enum { ANSWER_MAX = 64 * KIB, WHY_MAX = 200, LIMIT_MS_MAX = 3600 * 1000 };
-#define TELL_AGAIN (200 * NANOS_MS)
-#define TELL_FOR   (30 * NANOS_SEC)
+#define TELL_AGAIN      (200 * NANOS_MS)
+#define TELL_FOR        (30 * NANOS_SEC)
+#define RETRY_AFTER_MAX (3600 * NANOS_SEC)
 
 struct call {
     struct stream stream;
@@ -26,7 +27,8 @@ struct call {
     char function[16]; /* what came of it */
     struct buf said;
     bool is_final;
-    nanos tell_at; /* 0: it is being told, or there is nothing to tell */
+    nanos retry_after; /* the service asked for this pause; 0: it did not */
+    nanos tell_at;     /* 0: it is being told, or there is nothing to tell */
 };
 
 /* ---- the end ---- */
@@ -56,16 +58,17 @@ static void on_told(struct gateway_request *req, const struct gateway_reply *rep
 
 static void tell(struct call *x)
 {
-    char attempt[24];
+    char attempt[24], wait_ms[24];
+    snprintf(wait_ms, sizeof wait_ms, "%llu", (unsigned long long)(x->retry_after / NANOS_MS));
     int len = snprintf(attempt, sizeof attempt, "%llu", (unsigned long long)x->attempt);
     bool is_done = !strcmp(x->function, "saga_done");
     const str done[] = {str_of(x->function), buf_str(&x->key), buf_str(&x->said)};
     const str other[] = {str_of(x->function), buf_str(&x->key), str_from(attempt, (size_t)len),
-                         buf_str(&x->said), STR("final")};
+                         buf_str(&x->said), x->is_final ? STR("final") : str_of(wait_ms)};
 
     x->tell_at = 0;
     if (!saga_ask(&x->tell, x->calls->node, x->part, GATEWAY_WRITE, is_done ? done : other,
-                  is_done ? 3 : 4 + x->is_final, on_told))
+                  is_done ? 3 : 4 + (u32)(x->is_final || x->retry_after), on_told))
         forget(x);
 }
 
@@ -102,6 +105,7 @@ static void take_failure(struct call *x, const struct answer *a)
         snprintf(why, sizeof why, "status %u%s: %.*s", a->status, a->is_whole ? "" : ", cut off",
                  (int)size_min(body.len, 120), (const char *)body.at);
     x->is_final = is_refusal(a->status);
+    x->retry_after = answer_retry_after(a, env_wall_us(x->calls->self->env), RETRY_AFTER_MAX);
     end(x, x->is_final || !x->connected ? "saga_failed" : "saga_unsure", str_of(why));
 }
 
@@ -132,7 +136,8 @@ void calls_on_event(struct calls *c, const struct env_event *ev)
     if (ev->kind == ENV_CLOSED) {
         x->dialled = false;
         take_answer(x);
-    } else if ((ev->kind == ENV_ENDED || x->stream.in.len >= ANSWER_MAX) && !x->closing) {
+    } else if (!x->closing && (ev->kind == ENV_ENDED || x->stream.in.len >= ANSWER_MAX ||
+                               answer_is_complete(buf_str(&x->stream.in)))) {
         x->closing = true;
         env_close(c->self->env, &x->stream, false);
     }

@@ -1,23 +1,28 @@
-/* See traces_door.h. One request at a time, each in a connection of its own, as there is at most one a second. What a collector does not take
- * is lost: traces are worth no memory. */
+/* See traces_door.h. One request at a time, each in a connection of its own, as there is at most one a second. A batch that the collector cannot
+ * take for now is sent again a few times, as OTLP asks; then it is dropped. New spans wait meanwhile, up to TRACES_BYTES_MAX. */
 #include "server/traces/traces_door.h"
 
+#include "base/escape.h"
 #include "base/mem.h"
 #include "server/node/node.h"
 #include "server/node/traces.h"
+#include "wire/http/answer.h"
 #include "wire/json/json.h"
 
 #include <stdio.h>
 
-#define EVERY   (1 * NANOS_SEC)
-#define TIMEOUT (10 * NANOS_SEC)
-enum { ANSWER_BYTES = 4 * KIB };
+#define EVERY           (1 * NANOS_SEC)
+#define TIMEOUT         (10 * NANOS_SEC)
+#define RETRY_AFTER_MAX (300 * NANOS_SEC)
+enum { ANSWER_BYTES = 4 * KIB, ATTEMPTS_MAX = 5 };
 
 struct sender {
     struct traces *traces;
     struct env *env;
     u32 kind;
     struct stream stream;
+    struct buf batch; /* the body of the request; empty: none is under way or waits */
+    u32 attempts;     /* of the batch, that have ended */
     bool busy, closing, complained;
     nanos due; /* the next request; or the end of this one */
 };
@@ -44,6 +49,7 @@ static void sender_free(void *door)
 
     buf_done(&s->stream.in);
     buf_done(&s->stream.out);
+    buf_done(&s->batch);
     mem_free(s);
 }
 
@@ -64,10 +70,11 @@ static void put_body(const struct sender *s, struct buf *out)
 static void send_all(struct sender *s)
 {
     const struct trace_collector *to = &s->traces->self->config.traces;
-    struct buf body = {0};
 
-    put_body(s, &body);
-    buf_clear(&s->traces->spans);
+    if (!s->batch.len) {
+        put_body(s, &s->batch);
+        buf_clear(&s->traces->spans);
+    }
     s->stream = (struct stream){
         .kind = s->kind, .owner = s, .is_to_stranger = true, .by_tls = to->by_tls};
     buf_init(&s->stream.in, ANSWER_BYTES);
@@ -75,36 +82,59 @@ static void send_all(struct sender *s)
     buf_printf(&s->stream.out,
                "POST %s HTTP/1.1\r\nHost: %s:%u\r\nContent-Type: "
                "application/json\r\nContent-Length: %zu\r\nConnection: close\r\n\r\n",
-               to->path, to->host, to->port, body.len);
-    buf_append_str(&s->stream.out, buf_str(&body));
-    buf_done(&body);
+               to->path, to->host, to->port, s->batch.len);
+    buf_append_str(&s->stream.out, buf_str(&s->batch));
     s->busy = true;
     s->closing = false;
     s->due = s->traces->self->now + TIMEOUT;
     s->env->ops->dial(s->env, to->host, to->port, &s->stream);
 }
 
-static void finish(struct sender *s)
+static void complain(const struct sender *s)
 {
     const struct trace_collector *to = &s->traces->self->config.traces;
     str answer = buf_str(&s->stream.in);
-    bool taken = answer.len > 9 && mem_equal(answer.at, "HTTP/1.", 7) && answer.at[9] == '2';
+    struct buf quoted = {0};
     size_t line = 0;
 
     while (line < answer.len && answer.at[line] >= ' ') line++;
+    escape_quote(&quoted, str_from(answer.at, line), 100);
+    env_log(s->env, LOG_WARN, "the collector of traces takes none host=%s port=%u answer=%.*s",
+            to->host, to->port, STR_ARG(buf_str(&quoted)));
+    buf_done(&quoted);
+}
+
+/* 0: there was no answer. */
+static bool is_retryable(u32 status)
+{
+    return status == 0 || status == 429 || status == 502 || status == 503 || status == 504;
+}
+
+static void finish(struct sender *s)
+{
+    struct answer a;
+    nanos wait = EVERY;
+
+    answer_read(buf_str(&s->stream.in), true, &a);
+    bool taken = a.status >= 200 && a.status < 300;
     if (taken)
         s->traces->sent++;
     else
         s->traces->failed++;
-    if (!taken && !s->complained) /* once for each time that it is down */
-        env_log(s->env, LOG_WARN,
-                "the collector of traces takes none host=%s port=%u answer=\"%.*s\"", to->host,
-                to->port, (int)size_min(line, 100), (const char *)answer.at);
+    if (!taken && !s->complained) complain(s); /* once for each time that it is down */
     s->complained = !taken;
+    if (is_retryable(a.status) && ++s->attempts < ATTEMPTS_MAX) {
+        wait = EVERY << (s->attempts - 1);
+    } else {
+        s->attempts = 0;
+        buf_done(&s->batch);
+    }
+    if (!taken) wait = u64_max(wait, answer_retry_after(&a, env_wall_us(s->env), RETRY_AFTER_MAX));
+    answer_done(&a);
     buf_done(&s->stream.in);
     buf_done(&s->stream.out);
     s->busy = false;
-    s->due = s->traces->self->now + EVERY;
+    s->due = s->traces->self->now + wait;
 }
 
 static void sender_on_event(void *door, const struct env_event *ev)
@@ -113,7 +143,9 @@ static void sender_on_event(void *door, const struct env_event *ev)
 
     if (ev->kind == ENV_CONNECTED) env_flush(s->env, &s->stream);
     if (ev->kind == ENV_CLOSED) finish(s);
-    if ((ev->kind == ENV_ENDED || s->stream.in.len >= ANSWER_BYTES) && !s->closing) {
+    if (s->busy && !s->closing &&
+        (ev->kind == ENV_ENDED || s->stream.in.len >= ANSWER_BYTES ||
+         answer_is_complete(buf_str(&s->stream.in)))) {
         s->closing = true;
         env_close(s->env, &s->stream, false);
     }
@@ -128,7 +160,7 @@ static void sender_flush(void *door)
     if (s->busy && !s->closing) {
         s->closing = true;
         env_close(s->env, &s->stream, false);
-    } else if (!s->busy && s->traces->spans.len) {
+    } else if (!s->busy && (s->batch.len || s->traces->spans.len)) {
         send_all(s);
     }
 }
@@ -137,7 +169,7 @@ static nanos sender_deadline(const void *door)
 {
     const struct sender *s = door;
 
-    return s->busy || s->traces->spans.len ? s->due : NANOS_NEVER;
+    return s->batch.len || s->traces->spans.len ? s->due : NANOS_NEVER;
 }
 
 static void put_metrics(const void *door, struct buf *out)
