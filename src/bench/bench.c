@@ -58,7 +58,7 @@ int bench_main(int argc, char **argv)
     double seconds = 2;
     char **names = mem_zalloc_array((size_t)argc + 1, sizeof *names);
     int asked = 0, failed = 0;
-    u32 count, known = 0;
+    u32 count;
     const struct bench_workload *w = bench_workloads(&count);
 
     for (int i = 1; i < argc; i++) {
@@ -74,10 +74,14 @@ int bench_main(int argc, char **argv)
         else
             names[asked++] = argv[i];
     }
-    for (int i = 0; i < asked; i++)
-        for (u32 j = 0; j < count; j++) known += strcmp(names[i], w[j].name) == 0;
-    if (known != (u32)asked || seconds <= 0) {
-        fprintf(stderr, "quorate bench: unknown workload or option; see quorate bench --help\n");
+    const char *wrong = seconds > 0 ? NULL : "--seconds";
+    for (int i = 0; i < asked && !wrong; i++) {
+        u32 j = 0;
+        while (j < count && strcmp(names[i], w[j].name) != 0) j++;
+        if (j == count) wrong = names[i];
+    }
+    if (wrong) {
+        fprintf(stderr, "quorate bench: %s: unknown workload or wrong option; see quorate bench --help\n", wrong);
         mem_free(names);
         return 2;
     }

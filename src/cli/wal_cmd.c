@@ -215,6 +215,8 @@ int wal_main(int argc, char **argv)
     }
     bool show = argc == 3 && strcmp(argv[1], "inspect") == 0;
     if (show || (argc == 3 && strcmp(argv[1], "verify") == 0)) return inspect(argv[2], master, show);
+    bool has_verb = argc > 1 && (strcmp(argv[1], "verify") == 0 || strcmp(argv[1], "inspect") == 0);
+    if (argc > (has_verb ? 3 : 1)) fprintf(stderr, "quorate wal: %s is not taken here\n", argv[has_verb ? 3 : 1]);
     fprintf(stderr, "quorate wal: want verify DIR or inspect DIR; see quorate wal --help\n");
     return 2;
 }
