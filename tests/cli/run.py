@@ -14,10 +14,14 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import arguments
 import load
+import logins
+import secured_verbs
 import words
 from lib import walfile
 from lib.cluster import ADMIN_PORT, DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, PEER_PORT, REDIS_PORT, binary, free_offset, http_get
+from lib.namespaces import in_namespaces, must
 from lib.report import WATCHDOG, Skip, aim, expect, run_cases, wait_until
 from lib.resp import Client
 
@@ -453,8 +457,10 @@ CASES = [
     ("nodes whose value limits differ refuse each other", value_limits_must_agree),
     ("quorate wal verifies and shows a log", wal_command_reads_a_log),
     ("an import takes no files of others with it", an_import_takes_no_files_of_others),
-] + load.CASES + words.CASES
+] + load.CASES + words.CASES + arguments.CASES + logins.CASES + secured_verbs.CASES
 
 
 if __name__ == "__main__":
+    if not in_namespaces("net"):  # or else the cases with a SecuredCluster are skipped
+        must("ip", "link", "set", "lo", "up")
     run_cases("cli", CASES)

@@ -7,8 +7,9 @@ import subprocess
 import urllib.parse
 import urllib.request
 
-from lib.cluster import LONG_REQUEST_TIMEOUT, ROOT, Cluster, binary
+from lib.cluster import ROOT, Cluster, binary
 from lib.report import WATCHDOG, expect, wait_until
+from lib.secured import SecuredCluster, environment
 
 NOBODY = "127.0.0.1:1"
 NEEDS = {"ks": ["list"], "node": ["list"], "group": ["list"], "rebalance": ["status"], "version": ["show"], "backup": ["{}/none"],
@@ -23,63 +24,61 @@ def quorate(*words, **options):
 
 def a_file_is_checked_before_it_is_used(directory):
     path = os.path.join(directory, "a.yaml")
-    environment = {name: value for name, value in os.environ.items() if not name.startswith("QUORATE_")}
+    clean = {name: value for name, value in os.environ.items() if not name.startswith("QUORATE_")}
     for text, claim in (("node: 1\npeers:\n  1: 10.0.0.1:7379\n  2: 10.0.0.2:7379\nmemory: 1.5 GB\n", ""),
                         ("memory: 1.5 GB\nrequest-timeout: 2 s\n", ""), ("memroy: 1GB\n", "line 1: there is no setting memroy, did you mean memory"),
                         ("redis-port: 1\nmemory: much\n", "line 2: "), ("peers: 1=a:1\n", "--node")):
         with open(path, "w", encoding="ascii") as f:
             f.write(text)
-        code, out, said = quorate("config", "check", path, env=environment)
+        code, out, said = quorate("config", "check", path, env=clean)
         expect((code, claim in said) == (1 if claim else 0, True), f"{text}: {code} {out} {said}")
     code, example, _ = quorate("config", "example")
     with open(path, "w", encoding="ascii") as f:
         f.write(example.replace("#redis-port: 6379", "redis-port: 7001"))
     expect("redis-port: 7001" in open(path, encoding="ascii").read(), "the example has every setting")
-    expect(quorate("config", "check", path, env=environment)[0] == 0, "the example is good")
+    expect(quorate("config", "check", path, env=clean)[0] == 0, "the example is good")
 
 
 def a_node_tells_its_settings_and_names(directory):
-    with Cluster(os.path.join(directory, "told"), nodes=1, flags=LONG_REQUEST_TIMEOUT) as cluster:
-        cluster.start()
-        node = cluster.nodes[0]
-        at = f"127.0.0.1:{node.admin_port}"
-        told = {s["name"]: s for s in json.loads(quorate("config", "show", "--json", "--node", at)[1])["settings"]}
+    with SecuredCluster(os.path.join(directory, "told"), nodes=1) as cluster:
+        node = cluster.start()
+        at, login = cluster.admin_address(), cluster.by_password("admin")
+        told = {s["name"]: s for s in json.loads(cluster.quorate("config", "show", "--json"))["settings"]}
         expect(told["redis-port"] == {"name": "redis-port", "value": str(node.redis_port), "from": "--redis-port"}, f"{told['redis-port']}")
         expect(told["io"]["from"] == "default", f"{told['io']}")
 
         words = f"(quorate ks --node {at} show '')"
         script = f"source {ROOT}/share/completions/quorate.bash; COMP_WORDS={words}; COMP_CWORD=5; _quorate; echo ${{COMPREPLY[@]}}"
         done = subprocess.run(["bash", "-c", script], capture_output=True, text=True, check=True, timeout=WATCHDOG,
-                              env={**os.environ, "PATH": f"{os.path.dirname(binary())}:{os.environ['PATH']}"})
+                              env={**environment(login), "PATH": f"{os.path.dirname(binary())}:{os.environ['PATH']}"})
         expect(done.stdout.split() == ["core", "default"], f"names of keyspaces: {done}")
 
-        expect(quorate("ks", "create", "orders", "replicas=1", "--accept-risk", "--node", at)[0] == 0, "a keyspace is made")
+        cluster.make_keyspace("orders", "replicas=1", "--accept-risk")
         with node.client() as client:
             wait_until(lambda: client.call("SELECT", "orders") == "OK" and client.call("SET", "k", "v") == "OK", "it serves")
         for answer, left in (("n", True), ("y", False)):
-            told, code = at_a_terminal(answer, "ks", "drop", "orders", "--node", at)
+            told, code = at_a_terminal(answer, "ks", "drop", "orders", "--node", at, login=login)
             expect("with its 1 keys?" in told and code == (1 if left else 0), f"{answer}: {code} {told}")
-            expect((quorate("ks", "show", "orders", "--node", at)[0] == 0) == left, f"{answer}: it is there: {not left}")
+            expect((cluster.run(login, "ks", "show", "orders").returncode == 0) == left, f"{answer}: it is there: {not left}")
 
 
 def a_password_is_asked_for(directory):
-    with Cluster(os.path.join(directory, "asked"), nodes=1, flags=LONG_REQUEST_TIMEOUT) as cluster:
+    with SecuredCluster(os.path.join(directory, "asked"), nodes=1) as cluster:
         cluster.start()
-        at = f"127.0.0.1:{cluster.nodes[0].admin_port}"
-        for words in (["ann", "on", ">secret", "role=admin"], ["default", "off"]):
-            code, _, said = quorate("user", "set", *words, "--node", at, env={**os.environ, "QUORATE_USER": "ann", "QUORATE_PASSWORD": "secret"})
-            expect(code == 0, said)
-        for answer, name in (("secret", "ann"), ("wrong", None)):
-            told, code = at_a_terminal(answer, "user", "list", "--user", "ann", "--node", at)
+        at = cluster.admin_address()
+        cluster.add_user("ann", "role=admin")
+        for answer, name in ((cluster.password("ann"), "ann"), ("wrong", None)):
+            told, code = at_a_terminal(answer, "user", "list", "--user", "ann", "--node", at, login=cluster.anonymous())
             expect("Password of ann: " in told and answer not in told and ("role=admin" in told) == bool(name) == (code == 0), f"{code} {told}")
-        code, _, said = quorate("user", "list", "--user", "ann", "--node", at)
+        code, _, said = quorate("user", "list", "--user", "ann", "--node", at, env=environment(cluster.anonymous()))
         expect(code == 1 and "--password-file" in said, f"who cannot be asked is told how to say it: {said}")
 
 
-def at_a_terminal(answer, *words):
+def at_a_terminal(answer, *words, login, prefix=()):
     process, terminal = pty.fork()
     if process == 0:
-        os.execv(binary(), [binary(), *words])
+        command = [*prefix, binary(), *words]
+        os.execvpe(command[0], command, environment(login))
     told = b""
     try:
         while piece := os.read(terminal, 4096):

@@ -139,6 +139,7 @@ class Node:
         self.flags = []
         self.env = {}
         self.joins = False  # comes to a running cluster instead of founding one
+        self.serves_strangers = True  # --insecure, unless it listens on loopback
         self.process = None
         self.paused = False
         self.down = False  # on purpose: killed, stopped, or waited for
@@ -156,7 +157,7 @@ class Node:
         elif len(self.cluster.nodes) > 1:
             words += ["--node", str(self.id), "--peers", self.peers(),
                       "--cluster-id", self.cluster.cluster_id]
-        if not self.host.startswith("127."):
+        if self.serves_strangers and not self.host.startswith("127."):
             words.append("--insecure")
         return words + os.environ.get("NODE_FLAGS", "").split() + self.cluster.flags + self.flags
 

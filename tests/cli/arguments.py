@@ -1,0 +1,90 @@
+"""Every argument of every verb is checked before a node is asked or a file is written. The cases
+are generated from the verb table, and a placeholder that is not listed here fails them."""
+import os
+import re
+import select
+import socket
+from collections.abc import Iterator
+
+from lib.cluster import binary, run_limited
+from lib.report import expect
+from verb_table import Verb, help_of, verbs
+
+LONG = "x" * 5000
+TEXT = ("a", ["", LONG])
+NUMBER = ("1", ["", "5x", "1.5", "99999999999999999999"])
+ANY: tuple[str, list[str]] = ("a", [])
+# A good value and bad ones, by placeholder or by (command, placeholder).
+VALUES: dict[str | tuple[str, str], tuple[str, list[str]]] = {
+    **dict.fromkeys(["NAME", "DIR", "FILE", "FILE.rdb", "FILE.crt", "FILE.json", "HOST", "RULE",
+                     "PREFIX", "SLOT|KEY", "STATE", "SPAN", "TIME", "WRITER", "COMMAND",
+                     ("saga", "ID")], TEXT),
+    **dict.fromkeys(["ID", "N", "NODE", "LEVEL", "LEAVES", "COMES", "PARTITION"], NUMBER),
+    **dict.fromkeys(["KEY", "INPUT"], ANY),
+    **dict.fromkeys(["KEYSPACE", ("ks", "NAME")], ("a", ["", "x" * 64])),
+    "HASH": ("0" * 64, ["", "0" * 63, "g" * 64]),
+    "PLACE": ("0", ["", "1-x", "yesterday"]),
+}
+
+
+def values_of(verb: Verb, placeholder: str) -> tuple[str, list[str]]:
+    if placeholder.islower():
+        return placeholder.split("|")[0], ["", LONG]
+    values = VALUES.get((verb.words[0], placeholder)) or VALUES.get(placeholder)
+    expect(values, f"{' '.join(verb.words)}: {placeholder} needs values in VALUES")
+    return values or ANY
+
+
+def wrong_lines(verb: Verb) -> Iterator[tuple[list[str], str]]:
+    """Wrong arguments, and what the refusal must name."""
+    tokens = [token.strip("[].") for token in verb.usage.split()]
+    places = [t for t in tokens[:tokens.index("|") if "|" in tokens else None] if "=" not in t]
+    good = [values_of(verb, place)[0] for place in places]
+    for i, place in enumerate(places):
+        for bad in values_of(verb, place)[1]:
+            yield [*good[:i], bad, *good[i + 1:]], f"'{bad[:20]}"
+    yield [*good, "--nonsense"], "--nonsense"
+    yield [*good, "--node", "nowhere"], "--node"
+    yield [*good, "--tls", "maybe"], "--tls"
+    yield [*good, "--user"], "--user"
+    if re.match(r"[A-Za-z]+[. ]|[A-Z]+$", verb.usage):
+        yield ["--json"], "missing"
+    if not re.search(r"[A-Za-z]\.\.\.", verb.usage.replace("value...", "")):
+        yield [*good, "surplus"], "surplus"
+    if "name=value" in tokens:
+        yield [*good, "=1"], "=1"
+    elif "=" in verb.usage and verb.words != ("user", "explain"):  # its COMMAND may have any word
+        yield [*good, "nonsense=1"], "nonsense=1"
+        for name, placeholder in (token.split("=") for token in tokens if "=" in token):
+            value, bads = values_of(verb, placeholder)
+            yield [*good, f"{name}={value}", f"{name}={value}"], f"{name}= is given twice"
+            for bad in bads:
+                yield [*good, f"{name}={bad}"], f"{name}={bad[:20]}"
+    for flag in re.findall(r"^    (--[a-z-]+) [A-Z]+  ", help_of(verb.words[0]), re.M):
+        yield [*good, flag], flag
+
+
+def wrong_arguments_are_named(directory: str) -> None:
+    place = os.path.join(directory, "arguments")
+    os.mkdir(place)
+    faults, tried = [], 0
+    with socket.create_server(("127.0.0.1", 0)) as node:
+        at = ["--node", f"127.0.0.1:{node.getsockname()[1]}"]
+        for verb in verbs():
+            lines = wrong_lines(verb) if verb.is_of_noun else [(["--nonsense", "1"], "--nonsense")]
+            for words, named in lines:
+                line = [*verb.words, *(at if verb.is_of_noun else []), *words]
+                done = run_limited([binary(), *line], cwd=place, input="")
+                said = done.stdout + done.stderr
+                was_asked = bool(select.select([node], [], [], 0)[0])
+                if was_asked:
+                    node.accept()[0].close()
+                if done.returncode != 2 or named not in said or was_asked:
+                    faults.append(f"{' '.join(line):.120}: {done.returncode} {said:.200}")
+                tried += 1
+    expect(not faults, f"{len(faults)} of {tried} are not refused by name:\n" + "\n".join(faults))
+    expect(not os.listdir(place), f"a refused command has written {os.listdir(place)}")
+    expect(tried > 500, f"only {tried} lines were tried")
+
+
+CASES = [("every wrong argument of every verb is refused by name", wrong_arguments_are_named)]
