@@ -44,13 +44,15 @@ class Network:
     """One namespace per node on a bridge, and this script on the bridge too. Links between nodes are cut by giving
     one a wrong hardware address for the other: its frames then reach nobody, which is a silent one-way loss."""
 
+    subnet = "10.77.0"
+
     def __init__(self, nodes):
         self.nodes = nodes
         self.hardware = {}
         must("mount", "-t", "tmpfs", "tmpfs", "/run")  # `ip netns` keeps its names there: ours alone
         must("ip", "link", "set", "lo", "up")
         must("ip", "link", "add", "hub", "type", "bridge")
-        must("ip", "addr", "add", "10.77.0.254/24", "dev", "hub")
+        must("ip", "addr", "add", f"{self.address(254)}/24", "dev", "hub")
         must("ip", "link", "set", "hub", "up")
         for i in nodes:
             name = self.name(i)
@@ -68,9 +70,9 @@ class Network:
     def name(i):
         return f"node{i}"
 
-    @staticmethod
-    def address(i):
-        return f"10.77.0.{i}"
+    @classmethod
+    def address(cls, i):
+        return f"{cls.subnet}.{i}"
 
     def prefix(self, i):
         return ("ip", "netns", "exec", self.name(i))

@@ -6,14 +6,11 @@ import shlex
 import socket
 import sys
 
-from scene import AS_THE_SERVICE, BY_THE_EXAMPLES, MACHINES, MAIN_JOB, MINUTES, BareSystem, in_a_network_of_its_own, must, package_of
+from scene import AS_THE_SERVICE, BY_THE_EXAMPLES, MACHINES, MAIN_JOB, MINUTES, WITH_TLS_AND_USERS, BareSystem, in_a_network_of_its_own, must, package_of
 from lib.browser import Browser
 from lib.cluster import ROOT, Cluster
 from lib.released import released_binary
 from lib.report import WATCHDOG, Skip, Suite, expect, run
-
-sys.path.append(os.path.join(ROOT, "tests", "tls"))
-from manual import SCRIPT, write_steps  # noqa: E402
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
@@ -67,14 +64,10 @@ def does_the_main_job(system: BareSystem) -> None:
     expect(said[1:] == ["ready", "+OK", "$5", "hello", "stopped"], f"demo, SET, GET, stop: {said}")
 
 
-STRANGERS_OFF = "QUORATE_USER=app QUORATE_PASSWORD=secret quorate user set default off --node 10.0.0.1:8379 --tls-ca certs/ca.crt"
-
-
-def follows_the_manual(suite: Suite, system: BareSystem) -> None:
+def shows_the_page(suite: Suite, system: BareSystem) -> None:
     browser = Browser(f"{suite.dir}/browser")
     browser.open()
-    write_steps(f"{system.root}/tmp/manual")
-    script = f"set -- /usr/bin /tmp/manual /usr/share/doc/quorate/examples; exec >/tmp/said 2>&1\n{SCRIPT}\n{STRANGERS_OFF}\nkill -9 %3; touch /tmp/ready; wait"
+    script = f"set -- /tmp/tls /usr/share/doc/quorate/examples; exec >/tmp/said 2>&1\n{WITH_TLS_AND_USERS}\nkill -9 %3; touch /tmp/ready; wait"
     said = system.run(script, beside=browser.command("manual", "https://10.0.0.1:8379", "app", "secret", "3"))
     expect(said.splitlines()[-1] == "ok", f"the page: {said}")
 
@@ -96,8 +89,8 @@ def on_a_bare_system(suite: Suite) -> None:
         system.install(package, "redis-tools")  # apt brings what a package recommends
         system.run("test -s /etc/ssl/certs/ca-certificates.crt")  # the trust store for https
         does_the_main_job(system)
-    with suite.case("docs/install.md starts three nodes with TLS and users; when one dies the page says what to do"):
-        follows_the_manual(suite, system)
+    with suite.case("the package runs three nodes with TLS and users; when one dies the page says what to do"):
+        shows_the_page(suite, system)
     with suite.case("three nodes and one more start by the example files"):
         said = system.run(BY_THE_EXAMPLES)
         expect(all(f"{address}:6379" in said for address in MACHINES), f"all four belong to the cluster: {said}")

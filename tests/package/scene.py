@@ -49,6 +49,24 @@ for ((i = 0; i < 1200; i++)); do [ "$(nodes | wc -l)" = 4 ] && break; sleep 0.1;
 nodes
 tail -n 2 ./*.log >&2
 """
+# A directory to work in, and that of the example files. tests/manual follows the install page itself.
+WITH_TLS_AND_USERS = r"""
+set -eu
+mkdir "$1" && cd "$1"
+export QUORATE_REQUEST_TIMEOUT=60s
+quorate secret new >secret
+for node in 1 2 3; do quorate cert create node $node 10.0.0.$node; done
+for node in 1 2 3; do
+    sed "s/^node: .*/node: $node/" "$2/member.yaml" >$node.yaml
+    quorate start --config $node.yaml --dir data$node --memory 128MB --cluster-secret-file secret \
+        --tls-cert certs/node-$node.crt --tls-key certs/node-$node.key --tls-ca certs/ca.crt >node$node.log 2>&1 &
+done
+ask() { quorate "$@" --node 10.0.0.1:8379 --tls-ca certs/ca.crt; }
+for ((i = 0; i < 1200; i++)); do ask why-unavailable default >/dev/null 2>&1 && break; sleep 0.1; done
+ask user set app on '>secret' role=admin
+ask user set default off
+redis-cli -h 10.0.0.1 --tls --cacert certs/ca.crt --user app --pass secret SET greeting hello
+"""
 AS_THE_SERVICE = r"""
 set -eu
 install -d -o quorate -g quorate /var/lib/quorate

@@ -19,7 +19,6 @@ from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, run_limited
 from lib.report import WATCHDOG, expect, run_cases, wait_until
 from lib.resp import Client, Closed, encode
 from lib.tls import Authority, cert
-from manual import MANUAL
 from outside import OUTSIDE
 from renewal import RENEWAL
 from wire import WIRE
@@ -338,7 +337,7 @@ CASES = [("what is acknowledged over TLS survives kill -9 of the leader", surviv
          ("nothing behind AUTH is done as the user before", does_nothing_as_its_earlier_self),
          ("slow handshakes end, and others get their turn", outlives_slow_handshakes),
          ("certificates are made once, with keys for their owner alone", keeps_files),
-         *COMMANDS, *MANUAL, *OUTSIDE, *RENEWAL, *WIRE]
+         *COMMANDS, *OUTSIDE, *RENEWAL, *WIRE]
 
 if __name__ == "__main__":
     run_cases("tls", CASES)

@@ -1,0 +1,117 @@
+"""What a host without credentials gets from a node. The script itself is that host."""
+import base64
+import contextlib
+import http.client
+import itertools
+import os
+import re
+import shutil
+import ssl
+import subprocess
+
+from hosts import Host
+from lib.cluster import ADMIN_PORT, DIE_WITH_PARENT, PEER_PORT, REDIS_PORT, ROOT, binary
+from lib.namespaces import must
+from lib.report import WATCHDOG, expect, wait_until
+from lib.resp import Client, Closed, RespError
+
+COMMANDS = ["GET greeting", "SET greeting stranger", "KEYS *", "INFO", "CONFIG GET *",
+            "ACL SETUSER stranger on >password +@all ~*", "ACL LIST", "CLUSTER NODES", "FLUSHALL"]
+GUESSES = [None, ("default", "guess"), ("admin", "")]
+JOIN_REFUSALS = ("does not take this node in", "lets in who shows its secret")
+PUBLIC = {"/", "/healthz", "/readyz"}
+
+
+def routes() -> list[str]:
+    with open(os.path.join(ROOT, "src/server/admin/routes.c"), encoding="utf-8") as f:
+        paths = set(re.findall(r'\.path = "([^"]+)"', f.read()))
+    expect(len(paths) > 40 and PUBLIC < paths, "the table of routes has another form now")
+    return sorted(p.replace("keyspaces/*", "keyspaces/default").replace("*", "1")
+                  for p in paths - PUBLIC)
+
+
+def any_server() -> ssl.SSLContext:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.verify_mode = ssl.CERT_NONE
+    return context
+
+
+def admin_port(address: str, tls: bool) -> http.client.HTTPConnection:
+    if tls:
+        return http.client.HTTPSConnection(address, ADMIN_PORT, timeout=WATCHDOG,
+                                           context=any_server())
+    return http.client.HTTPConnection(address, ADMIN_PORT, timeout=WATCHDOG)
+
+
+def ask(connection: http.client.HTTPConnection, method: str, path: str,
+        headers: dict[str, str]) -> tuple[int, bytes]:
+    connection.request(method, path, headers=headers)
+    answer = connection.getresponse()
+    return answer.status, answer.read()
+
+
+class Stranger:
+    def __init__(self, directory: str, tls: bool) -> None:
+        self.dir, self.tls = os.path.join(directory, "stranger"), tls
+        self.addresses = (f"10.0.0.{n}" for n in itertools.cycle(range(100, 250)))
+        self.address = ""
+        self.visits = 0
+
+    def move(self) -> None:
+        """To a new address, or the limit on wrong passwords would be what refuses it."""
+        self.address = next(self.addresses)
+        must("ip", "address", "replace", f"{self.address}/32", "dev", "hub")
+        must("ip", "route", "replace", "10.0.0.0/24", "dev", "hub", "src", self.address)
+
+    def try_redis(self, address: str, tls: bool) -> None:
+        for guess in GUESSES:
+            # A node also refuses by closing the connection.
+            with contextlib.suppress(Closed), \
+                    Client(address, REDIS_PORT, tls=any_server() if tls else None) as c:
+                if guess:
+                    c.call("AUTH", *guess)
+                for command in COMMANDS:
+                    reply = c.call(*command.split())
+                    expect(isinstance(reply, RespError),
+                           f"{address} serves {command} after AUTH {guess}: {reply!r:.100}")
+
+    def try_admin(self, address: str) -> None:
+        with contextlib.closing(admin_port(address, self.tls)) as connection:
+            requests = [(m, path, {}) for path in routes() for m in ("GET", "POST")]
+            for guess in filter(None, GUESSES):
+                basic = "Basic " + base64.b64encode(":".join(guess).encode()).decode()
+                requests.append(("GET", "/v1/users", {"Authorization": basic}))
+            for method, path, headers in requests:
+                status, body = ask(connection, method, path, headers)
+                expect(status in (401, 403), f"{address}: {method} {path}: {status} {body!r:.200}")
+
+    def try_joining(self, address: str) -> None:
+        shutil.rmtree(self.dir, ignore_errors=True)
+        path = f"{self.dir}.log"
+        words = [*DIE_WITH_PARENT, binary(), "start", "--dir", self.dir, "--memory", "128MB",
+                 "--host", self.address, "--join", f"{address}:{PEER_PORT}"]
+
+        def said() -> str:
+            with open(path, encoding="utf-8") as f:
+                return f.read()
+
+        with open(path, "wb") as log, subprocess.Popen(words, stdout=log, stderr=log) as node:
+            try:
+                wait_until(lambda: any(refusal in said() for refusal in JOIN_REFUSALS),
+                           lambda: f"{address} refuses a node without the secret: {said()}")
+            finally:
+                node.kill()
+
+    def gets_nothing(self, hosts: list[Host]) -> None:
+        listening = {host.address: ports for host in hosts if (ports := host.ports())}
+        if not listening:
+            return
+        self.move()
+        for address, ports in listening.items():
+            expect(ports <= {REDIS_PORT, PEER_PORT, ADMIN_PORT}, f"{address} listens at {ports}")
+            for tls in {False, self.tls}:
+                self.try_redis(address, tls)
+            self.try_admin(address)
+        self.try_joining(list(listening)[self.visits % len(listening)])
+        self.visits += 1
