@@ -163,6 +163,10 @@ int check_command_main(int argc, char **argv)
         if (strcmp(argv[i], "--help") == 0 || strcmp(argv[i], "-h") == 0) return check_main(2, (char *[]){argv[0], argv[i]});
         is_online |= strcmp(argv[i], "--online") == 0;
     }
+    if (!is_online && argc > 1 && strncmp(argv[1], "--", 2) == 0 && strcmp(argv[1], "--slack") != 0) {
+        fprintf(stderr, "quorate check: %s is not taken here; see quorate check --help\n", argv[1]);
+        return 2;
+    }
     if (!is_online) return check_main(argc, argv);
     struct online_options *o = mem_zalloc(sizeof *o);
     o->watch.rate = USUAL_RATE;

@@ -71,7 +71,8 @@ def wrong_arguments_are_named(directory: str) -> None:
     with socket.create_server(("127.0.0.1", 0)) as node:
         at = ["--node", f"127.0.0.1:{node.getsockname()[1]}"]
         for verb in verbs():
-            lines = wrong_lines(verb) if verb.is_of_noun else [(["--nonsense", "1"], "--nonsense")]
+            flag = "no such flag" if verb.words == ("agent",) else "--nonsense"
+            lines = wrong_lines(verb) if verb.is_of_noun else [(["--nonsense", "1"], flag)]
             for words, named in lines:
                 line = [*verb.words, *(at if verb.is_of_noun else []), *words]
                 done = run_limited([binary(), *line], cwd=place, input="")

@@ -3,9 +3,11 @@ import json
 import os
 
 from lib.cluster import http_get
+from lib.released import LEVEL_2, released_binary
 from lib.report import expect, wait_until
 from lib.secured import SecuredCluster
 from lib.tls import Authority
+from secured_verbs import LIBRARY
 from words import at_a_terminal
 
 
@@ -39,6 +41,31 @@ def a_new_cluster_is_shown_as_it_is(directory: str) -> None:
         says("user", "set", "admin", f">{cluster.password('admin')}", node=follower)
         expect("no answer" not in says("status", node=follower), "with users, without a login")
         expect(cluster.run(cluster.by_password("admin"), "status").returncode == 0, "as admin")
+
+
+def older_nodes_are_served(directory: str) -> None:
+    """They relay nothing, have no /v1/addresses, and their cuts have no functions."""
+    with SecuredCluster(os.path.join(directory, "older")) as cluster:
+        cluster.binary = released_binary(LEVEL_2)
+        cluster.start_without_users()
+        first, admin = cluster.nodes[0], cluster.by_password("admin")
+
+        def status() -> str:
+            return cluster.run(cluster.anonymous(), "status", on=first).stdout
+
+        wait_until(lambda: status().count("is not shown") == 2 and "no leader" not in status(),
+                   status, every=0.2)
+        expect("not answer" not in status(), status())
+        cluster.run(cluster.anonymous(), "user", "set", "admin", "on", "role=admin",
+                    f">{cluster.password('admin')}", on=first)
+        wait_until(lambda: all(n.view() for n in cluster.nodes), "all nodes serve the user")
+        cluster.quorate("user", "set", "default", "off")
+        with first.client() as c:
+            c.must("FUNCTION", "LOAD", LIBRARY)
+        done = cluster.run(admin, "export", "older.rdb")
+        expect(done.returncode == 0, f"{done}")
+        with open(os.path.join(cluster.dir, "older.rdb"), "rb") as f:
+            expect(b"#!lua name=lib" in f.read(), "the export has the library")
 
 
 def credentials_do_no_harm_without_users(directory: str) -> None:
@@ -90,6 +117,7 @@ def the_metrics_right_allows_metrics_alone(directory: str) -> None:
 CASES = [
     ("a new cluster on three hosts is shown as it is, and takes its first user at any node",
      a_new_cluster_is_shown_as_it_is),
+    ("nodes of the last release are shown as refusing, and exported from", older_nodes_are_served),
     ("credentials do no harm on a cluster without users", credentials_do_no_harm_without_users),
     ("a wrong password or certificate is reported as a refusal", bad_credentials_are_named),
     ("+admin.metrics allows /metrics alone", the_metrics_right_allows_metrics_alone),

@@ -93,6 +93,6 @@ class SecuredCluster(Cluster):
         """A command on the script's host, or on the host of the node `on`, which it then asks."""
         at = ["--node", self.admin_address(on)] if names_node else []
         done: subprocess.CompletedProcess[str] = run_limited(
-            [*(on.prefix if on else []), self.binary, *words, *at], env=environment(login),
+            [*(on.prefix if on else []), binary(), *words, *at], env=environment(login),
             input=text, cwd=self.dir)
         return done
