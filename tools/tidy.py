@@ -36,7 +36,7 @@ FOREIGN = {
     "sodium.h": {"audit", "auth", "jwt", "ledger", "merkle", "server/peers", "server/self"},
     "cmocka.h": {"base"},
     "openssl/bio.h": {"tls"},
-    "openssl/err.h": {"tls"},
+    "openssl/err.h": {"jwt", "tls"},
     "openssl/evp.h": {"crypt", "jwt", "tls"},
     "openssl/pem.h": {"jwt", "tls"},
     "openssl/rand.h": {"crypt", "tls"},
