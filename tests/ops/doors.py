@@ -128,7 +128,7 @@ def audit_log_tells_who_did_what(directory):
     with open(path, encoding="utf-8") as f:
         lines = f.read().splitlines()
     events = [json.loads(line) for line in lines]
-    expect(any(e["event"] == "admin" and e["user"] == "admin" and "name=orders" in e["what"] and e["status"] == 200 for e in events), f"{events}")
+    expect(any(e["event"] == "admin" and e.get("user") == "admin" and "name=orders" in e["what"] and e["status"] == 200 for e in events), f"{events}")
     expect(any(e["event"] == "refused" and e["what"] == "admin.read" for e in events), f"{events}")
     expect(any("/v1/redis" in e["what"] for e in events), f"{events}")
     for secret in (PASSWORD, "hidden", "lamp"):
