@@ -81,7 +81,9 @@ int bench_main(int argc, char **argv)
         if (j == count) wrong = names[i];
     }
     if (wrong) {
-        fprintf(stderr, "quorate bench: %s: unknown workload or wrong option; see quorate bench --help\n", wrong);
+        fprintf(stderr,
+                "quorate bench: %s: unknown workload or wrong option; see quorate bench --help\n",
+                wrong);
         mem_free(names);
         return 2;
     }
