@@ -18,6 +18,7 @@ from lib.resp import Client, Closed, RespError
 COMMANDS = ["GET greeting", "SET greeting stranger", "KEYS *", "INFO", "CONFIG GET *",
             "ACL SETUSER stranger on >password +@all ~*", "ACL LIST", "CLUSTER NODES", "FLUSHALL"]
 GUESSES = [None, ("default", "guess"), ("admin", "")]
+REFUSAL = "^DENIED|^NOAUTH|TLS"
 JOIN_REFUSALS = ("does not take this node in", "lets in who shows its secret")
 PUBLIC = {"/", "/healthz", "/readyz"}
 
@@ -73,7 +74,7 @@ class Stranger:
                     c.call("AUTH", *guess)
                 for command in COMMANDS:
                     reply = c.call(*command.split())
-                    expect(isinstance(reply, RespError),
+                    expect(isinstance(reply, RespError) and re.search(REFUSAL, reply),
                            f"{address} serves {command} after AUTH {guess}: {reply!r:.100}")
 
     def try_admin(self, address: str) -> None:
@@ -110,8 +111,8 @@ class Stranger:
         self.move()
         for address, ports in listening.items():
             expect(ports <= {REDIS_PORT, PEER_PORT, ADMIN_PORT}, f"{address} listens at {ports}")
+            self.try_admin(address)
             for tls in {False, self.tls}:
                 self.try_redis(address, tls)
-            self.try_admin(address)
         self.try_joining(list(listening)[self.visits % len(listening)])
         self.visits += 1
