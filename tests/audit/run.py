@@ -127,7 +127,7 @@ def results_and_wrappers(directory):
                          ("ACL", "SETUSER", "bob", "<hidden"), ("ACL", "DELUSER", "bob"),
                          ("CONFIG", "SET", "requirepass", "hidden"),
                          ("FUNCTION", "LOAD", "#!lua name=lib\nhidden")])
-        log.expect(("ACL SETUSER bob <***", "ERR"), ("ACL DELUSER bob", "OK"),
+        log.expect(("ACL SETUSER bob (1 more)", "ERR"), ("ACL DELUSER bob", "OK"),
                    ("CONFIG SET requirepass ***", "ERR"),
                    ('FUNCTION LOAD "#!lua name=lib" (21 bytes)', "ERR"))
         client.pipeline([("MULTI",), ("FLUSHDB",), ("SET", "k", "v"), ("SWAPDB", "x", "1"),
@@ -148,6 +148,33 @@ def results_and_wrappers(directory):
         parts = log.new_changes()
         expect([part.get("continues") for part in parts] == [True, None], f"{len(parts)} lines")
         expect("".join(part["what"] for part in parts) == " ".join(words), "a long change is cut")
+
+
+def mistyped_passwords(directory):
+    with audited_node(directory) as (node, log), admin(node) as client:
+        for words, line in ((["bob", "on >s3cret +@read"], "bob (1 more)"),
+                            (["bob", "(+get >s3cret)"], "bob (1 more)"),
+                            (["bob", "on", "s3cret"], "bob (2 more)"),
+                            (["bob", ">my", "s3cret"], "bob (2 more)"),
+                            (["bob on s3cret"], '"bob ***"'), ([">s3cret"], ">***"),
+                            (["bob", "on", ">s3cret", "+get"], "bob on >*** +get")):
+            client.call("ACL", "SETUSER", *words)
+            found = [event["what"] for event in log.new_changes()]
+            expect(found == [f"ACL SETUSER {line}"], f"{words}: {found}")
+            client.pipeline([("MULTI",), ("ACL", "SETUSER", *words), ("EXEC",)])
+            for noun in "users", "roles", "no-such-route":
+                name = urllib.parse.quote(words[0]) if noun != "no-such-route" else "bob"
+                body = urllib.parse.urlencode([("word", word) for word in words[1:]])
+                request(node, "POST", f"/v1/{noun}/{name}", body, AS_ADMIN)
+            log.new_changes()
+        client.call("ACL", "DELUSER", "bob", "on >s3cret")
+        log.expect(('ACL DELUSER bob "on >***"', "OK"))
+        request(node, "POST", "/v1/users/bob", "word=on&s3cret=", AS_ADMIN)
+        log.expect(("POST /v1/users/bob (2 more)", None))
+        request(node, "POST", "/v1/users/bob", "word=on", AS_ADMIN)
+        log.expect(("POST /v1/users/bob word=on", None))
+        text = log.path.read_text(encoding="utf-8")
+        expect("s3cret" not in text, text)
 
 
 def clients_that_leave(directory):
@@ -219,6 +246,7 @@ CASES = [
     ("every admin route that takes a POST leaves a line", every_route),
     ("every administrative Redis command leaves a line, also in MULTI", every_command),
     ("a line has the result and no secret, also through wrappers", results_and_wrappers),
+    ("a mistyped password is not logged", mistyped_passwords),
     ("a change whose client leaves has a line", clients_that_leave),
     ("a node that joins has a line", joins),
     ("logs keep a user's text exactly", text_is_exact),

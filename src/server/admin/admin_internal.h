@@ -62,6 +62,7 @@ struct admin_client {
     } login;
     struct { /* audit_post.c: of the POST that is being answered; all owned */
         struct buf what;
+        struct buf if_refused; /* logged instead, unless it is empty */
         str user, from;
     } audit;
     char url[ADMIN_URL_BYTES_MAX];
@@ -171,6 +172,11 @@ bool admin_is_served(
     struct admin_request
         *r); /* false: it comes from another machine, where there are no users yet */
 bool admin_is_stranger(struct admin_request *r); /* may know that a probe failed, and no more */
+
+/* users.c: decodes %40 and the like in a name of a path, in place. */
+str admin_decode_name(str name);
+/* cluster.c: appends the member "refused" to a node's object, if this node refuses that one. */
+void admin_put_refused(struct buf *out, const struct admin_door *d, const struct node_peer_view *m);
 
 /* audit_post.c: the request is allowed; it is answered with `status`, or its client is gone (0). */
 void admin_audit_begin(struct admin_request *r);

@@ -6,17 +6,16 @@
 
 #include <stdlib.h>
 
-/* A name may have letters that stand as %40 in a path. In place: the decoded one is no longer. */
-static str name_of(const struct admin_request *r)
+str admin_decode_name(str name)
 {
-    u8 *at = (u8 *)(uintptr_t)r->name.at;
+    u8 *at = (u8 *)(uintptr_t)name.at;
     size_t len = 0;
 
-    for (size_t i = 0; i < r->name.len; i++) {
-        bool is_code = r->name.at[i] == '%' && i + 2 < r->name.len;
-        i32 high = is_code ? hex_digit(r->name.at[i + 1]) : -1,
-            low = is_code ? hex_digit(r->name.at[i + 2]) : -1;
-        u8 c = r->name.at[i];
+    for (size_t i = 0; i < name.len; i++) {
+        bool is_code = name.at[i] == '%' && i + 2 < name.len;
+        i32 high = is_code ? hex_digit(name.at[i + 1]) : -1,
+            low = is_code ? hex_digit(name.at[i + 2]) : -1;
+        u8 c = name.at[i];
         if (high >= 0 && low >= 0) {
             c = (u8)(high << 4 | low);
             i += 2;
@@ -25,6 +24,8 @@ static str name_of(const struct admin_request *r)
     }
     return str_from(at, len);
 }
+
+static str name_of(const struct admin_request *r) { return admin_decode_name(r->name); }
 
 /* ---- shown ---- */
 
@@ -90,7 +91,7 @@ void admin_get_users(struct admin_request *r)
     r->reply->type = "application/json";
     buf_append_u8(out, '{');
     json_put_number(out, &first, "epoch", core_cluster(map)->epoch);
-    json_put_bool(out, &first, "open", !core_has_users(map)); /* everybody may do everything */
+    json_put_bool(out, &first, "open", !core_has_users(map));
     json_put_name(out, &first, "users");
     buf_append_u8(out, '[');
     put_all(out, map, false);

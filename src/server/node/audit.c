@@ -151,15 +151,35 @@ void audit_tell(struct audit *a, const struct audit_event *e)
     }
 }
 
-void audit_put_rule(struct buf *out, str word)
+/* The operator of a password or hash counts wherever a rule could begin in the word. */
+static size_t find_secret(str word)
 {
-    size_t at = 0;
+    for (size_t at = 0; at < word.len; at++) {
+        bool begins_rule = !at || word.at[at - 1] <= ' ' || word.at[at - 1] == '(';
+        if (begins_rule && memchr("#$><!", word.at[at], 5)) return at;
+    }
+    return word.len;
+}
 
-    while (at < word.len && (word.at[at] == '(' || word.at[at] == ' ')) at++;
-    if (at < word.len && memchr("#$><!", word.at[at], 5))
-        buf_printf(out, "%c" AUDIT_HIDDEN, word.at[at]);
-    else
-        escape_word(out, word);
+/* Hides what follows the byte at `last`, if the word has such a byte. */
+static void put_up_to(struct buf *out, str word, size_t last)
+{
+    struct buf kept = {0};
+
+    buf_append(&kept, word.at, size_min(last + 1, word.len));
+    if (last < word.len) buf_append_text(&kept, AUDIT_HIDDEN);
+    escape_word(out, buf_str(&kept));
+    buf_done(&kept);
+}
+
+void audit_put_rule(struct buf *out, str word) { put_up_to(out, word, find_secret(word)); }
+
+void audit_put_name(struct buf *out, str name)
+{
+    size_t last = 0;
+
+    while (last < name.len && name.at[last] > ' ') last++;
+    put_up_to(out, name, size_min(last, find_secret(name)));
 }
 
 void audit_on_access(void *audit, const struct access_event *e)

@@ -22,8 +22,11 @@ struct audit_event {
 struct audit *audit_new(struct self *self);
 void audit_free(struct audit *a);
 void audit_tell(struct audit *a, const struct audit_event *e);
-/* Appends a word of a user's rules. Of a password or its hash only the operator is kept. */
+/* Appends a word of a user's rules, up to the operator of its first password or hash. A password
+ * without an operator is not recognised, so the rules of a refused change must not be logged. */
 void audit_put_rule(struct buf *out, str word);
+/* The same for the name of a user or role, which also ends at a space: rules may follow it. */
+void audit_put_name(struct buf *out, str name);
 /* A listener of server/access. */
 void audit_on_access(void *audit, const struct access_event *e);
 void audit_metrics(const struct audit *a, struct buf *out);

@@ -117,9 +117,11 @@ static void put_request(struct buf *out, const struct redis_command *cmd, const 
         }
         if (is_code)
             put_library(out, argv[i]);
-        else if (cmd->serve == door_acl_setuser && i > 2)
+        else if (cmd->serve == door_acl_setuser && i == 2)
+            audit_put_name(out, argv[i]);
+        else if (cmd->serve == door_acl_setuser || cmd->serve == door_acl_deluser)
             audit_put_rule(out, argv[i]);
-        else if (cmd->serve != door_acl_setuser && redis_arg_is_secret(argv, i))
+        else if (redis_arg_is_secret(argv, i))
             buf_append_text(out, AUDIT_HIDDEN);
         else
             escape_word(out, argv[i]);
@@ -132,7 +134,8 @@ static void put_sized(struct buf *out, str s)
     buf_append_str(out, s);
 }
 
-/* A record is step:u32, then keyspace and request, each len:u32 and text. */
+/* A record is step:u32, then the keyspace, the request, and the request as it is logged if it is
+ * refused (empty: the same), each len:u32 and text. */
 static void put_record(struct buf *out, const struct client *c, u32 step,
                        const struct redis_command *cmd, const str *argv, u32 argc)
 {
@@ -143,6 +146,9 @@ static void put_record(struct buf *out, const struct client *c, u32 step,
     put_request(&request, cmd, argv, argc, shown);
     buf_append_u32(out, step);
     put_sized(out, core_str(&c->keyspace->name));
+    put_sized(out, buf_str(&request));
+    buf_clear(&request);
+    if (cmd->serve == door_acl_setuser) put_request(&request, cmd, argv, argc, 3);
     put_sized(out, buf_str(&request));
     buf_done(&request);
 }
@@ -241,11 +247,14 @@ void redis_audit_end(struct redis_door *d, struct audited *a, str reply)
             .event = "admin", .user = a->user, .from = a->from, .result = result};
         e.keyspace = reader_str(&r, reader_u32(&r));
         e.what = reader_str(&r, reader_u32(&r));
+        str if_refused = reader_str(&r, reader_u32(&r));
         for (; count && at < step; at++) {
             size_t bytes = resp_value_length(reply);
             reply = str_from(reply.at + bytes, reply.len - bytes);
         }
         name_result(reply, result, sizeof result);
+        bool may_be_done = !strcmp(result, "OK") || !strcmp(result, AUDIT_UNKNOWN);
+        if (if_refused.len && !may_be_done) e.what = if_refused;
         audit_tell(node_audit(d->node), &e);
     }
     audited_free(a);
