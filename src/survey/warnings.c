@@ -40,8 +40,13 @@ static void warn_of_silence(const struct json *j, u32 n, const struct json *l, s
 {
     u64 id = json_get_u64(j, n, "id");
     bool is_silent = json_get(j, n, "alive") && !json_get_true(j, n, "alive");
+    str refused = json_get_str(j, n, "refused");
 
-    if (is_silent && str_equal(json_get_str(j, n, "state"), STR("joining")))
+    if (refused.len)
+        warn(w, WARNING_TROUBLE,
+             "node %lu is refused by node %lu: %.*s; start all nodes with the same value", id,
+             json_get_u64(j, 0, "self"), STR_ARG(refused));
+    else if (is_silent && str_equal(json_get_str(j, n, "state"), STR("joining")))
         warn(w, WARNING_NOTE,
              "node %lu joins and was not heard yet: if it does not run, start it again, or quorate "
              "node remove %lu",

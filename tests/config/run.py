@@ -66,6 +66,32 @@ def another_value_max_cannot_join(directory):
         cluster.start()
 
 
+def status_names_another_value_max(directory):
+    """First of a founder, then of a member that is started again."""
+    def wait_for_status():
+        for at, named in (1, "2097152, here it is 1048576"), (3, "1048576, here it is 2097152"):
+            def status(at=at):
+                return command("status", node=cluster.node(at))[1]
+            wait_until(lambda n=named, s=status: f"its --value-max is {n}" in s(), status,
+                       every=0.2)
+
+    def restart_third(value):
+        cluster.node(3).terminate()
+        cluster.node(3).flags = ["--value-max", value]
+        cluster.node(3).start()
+
+    with Cluster(tempfile.mkdtemp(dir=directory), flags=FLAGS) as cluster:
+        for node in cluster.nodes:
+            node.flags = ["--value-max", "2MB" if node.id == 3 else "1MB"]
+            node.start()
+        wait_for_status()
+        restart_third("1MB")
+        cluster.wait_ready()
+        expect("refused" not in cluster.quorate("status"), "the warning stays")
+        restart_third("2MB")
+        wait_for_status()
+
+
 def sighup_ends_no_node(directory):
     """The first signal comes from the master key's command, in the middle of the start."""
     key_command = f"kill -HUP $PPID; echo {'ab' * 32}"
@@ -84,6 +110,7 @@ CASES = [
     ("config check opens the files that the settings name", check_opens_the_files),
     ("a rack's label is any text", labels_are_text),
     ("a node with another --value-max cannot join", another_value_max_cannot_join),
+    ("status names a founder or member with another --value-max", status_names_another_value_max),
     ("SIGHUP ends no node, from its start to its stop", sighup_ends_no_node),
 ]
 

@@ -52,6 +52,14 @@ static str redis_of(const struct admin_door *d, const struct node_peer_view *m, 
     return address_print(out, size, host, m->redis_port);
 }
 
+void admin_put_refused(struct buf *out, const struct admin_door *d, const struct node_peer_view *m)
+{
+    if (m->other_value_max)
+        buf_printf(out, ",\"refused\":\"its --value-max is %llu, here it is %llu\"",
+                   (unsigned long long)m->other_value_max,
+                   (unsigned long long)d->self->config.value_bytes_max);
+}
+
 static void put_member(struct buf *out, const struct admin_door *d, const struct node_peer_view *m,
                        u64 commit, const struct member_info *info)
 {
@@ -69,10 +77,7 @@ static void put_member(struct buf *out, const struct admin_door *d, const struct
                (unsigned long long)(commit > m->applied ? commit - m->applied : 0), health_of(m),
                m->alive ? "true" : "false");
     if (info) buf_printf(out, ",\"member\":\"%s\",\"phi\":%.2f", info->state, info->phi);
-    if (m->other_value_max)
-        buf_printf(out, ",\"refused\":\"its --value-max is %llu, here it is %llu\"",
-                   (unsigned long long)m->other_value_max,
-                   (unsigned long long)d->self->config.value_bytes_max);
+    admin_put_refused(out, d, m);
     buf_append_u8(out, '}');
 }
 

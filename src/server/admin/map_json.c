@@ -165,6 +165,13 @@ static void put_gossip(struct buf *out, bool *first, const struct member_info *m
     json_put_number(out, first, "load", m->load);
 }
 
+static void put_refused(struct buf *out, const struct admin_door *d, const struct node_view *view, node_id id)
+{
+    for (u32 i = 0; i < view->member_count; i++)
+        if (view->members[i].id == id) admin_put_refused(out, d, &view->members[i]);
+}
+
+/* Leaves the object open. */
 static void put_node(struct buf *out, const struct core *map, const struct core_node *n,
                      const struct core_node_fact *fact, const struct member_info *member)
 {
@@ -194,7 +201,6 @@ static void put_node(struct buf *out, const struct core *map, const struct core_
     }
     put_gossip(out, &first, member);
     put_hex(out, &first, "incarnation", &n->incarnation);
-    buf_append_u8(out, '}');
 }
 
 void admin_get_nodes(struct admin_request *r)
@@ -211,7 +217,9 @@ void admin_get_nodes(struct admin_request *r)
     json_put_number(out, &first, "self", r->door->self->config.self);
     json_put_number(out, &first, "core-leader", map_core_leader(node_map(r->door->node)));
     struct members_view members;
+    struct node_view view;
     node_members(r->door->node, &members);
+    node_view(r->door->node, &view);
     json_put_name(out, &first, "nodes");
     buf_append_u8(out, '[');
     for (u32 i = 0; i < count; i++) {
@@ -219,6 +227,8 @@ void admin_get_nodes(struct admin_request *r)
         if (put++) buf_append_u8(out, ',');
         put_node(out, map, all[i], fact_of_node(facts, all[i]->id),
                  members_find_info(&members, all[i]->id));
+        put_refused(out, r->door, &view, all[i]->id);
+        buf_append_u8(out, '}');
     }
     buf_append_u8(out, ']');
     first = false;
