@@ -6,9 +6,21 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 #include <sys/stat.h>
 
 #define KEY_FILE_MAX MIB
+
+/* A download that failed leaves text that others know, such as a proxy's error, in such a file. */
+static bool is_named_as_public(const char *path)
+{
+    static const char *const endings[] = {".json", ".jwks", ".pem", ".pub", ".crt"};
+    const char *ending = strrchr(path, '.');
+
+    for (size_t i = 0; ending && i < ARRAY_LEN(endings); i++)
+        if (strcasecmp(ending, endings[i]) == 0) return true;
+    return false;
+}
 
 static struct jwt *read_keys(const char *path, const struct jwt_claims *claims, char *problem,
                              size_t size)
@@ -21,9 +33,17 @@ static struct jwt *read_keys(const char *path, const struct jwt_claims *claims, 
         snprintf(problem, size, "--jwt-key-file %s cannot be read: %m", path);
     else if (!(j = jwt_new(buf_str(&text), claims, why, sizeof why)))
         snprintf(problem, size, "--jwt-key-file %s: %s", path, why);
-    if (text.len) explicit_bzero(buf_bytes(&text), text.len);
+    u8 *bytes = buf_bytes(&text);
+    if (bytes) explicit_bzero(bytes, text.len);
     buf_done(&text);
-    return j;
+    if (!j || !jwt_keys(j).is_raw_secret || !is_named_as_public(path)) return j;
+    snprintf(
+        problem, size,
+        "--jwt-key-file %s is no JWKS and no public key, and a file named *%s is never used as "
+        "a plain secret; if it holds one, rename it",
+        path, strrchr(path, '.'));
+    jwt_free(j);
+    return NULL;
 }
 
 bool jwt_settings_from(const struct settings *s, struct node_config *c, char *problem, size_t size)
@@ -45,15 +65,22 @@ static void on_read(void *context)
     r->read = read_keys(r->path, &(struct jwt_claims){0}, r->problem, sizeof r->problem);
 }
 
-static void on_apply(void *context, struct env *env)
+static void log_keys(struct env *env, const struct jwt *j)
+{
+    struct jwt_keys keys = jwt_keys(j);
+    const char *kind = keys.are_secrets ? "jwk-secret" : "public";
+
+    env_log(env, LOG_INFO, "token keys loaded kind=%s keys=%u unsupported=%u",
+            keys.is_raw_secret ? "plain-secret" : kind, keys.count, keys.skipped);
+}
+
+static bool on_apply(void *context, struct env *env)
 {
     struct jwt_reload *r = context;
     bool is_taken = r->read && jwt_take_keys(r->in_use, r->read);
-    struct jwt_keys keys = jwt_keys(r->in_use);
 
     if (is_taken)
-        env_log(env, LOG_INFO, "token keys loaded kind=%s keys=%u unsupported=%u",
-                keys.are_secrets ? "secret" : "public", keys.count, keys.skipped);
+        log_keys(env, r->in_use);
     else
         env_log(env, LOG_ERROR, "token keys not reloaded, the previous ones stay reason=\"%s\"",
                 r->read ? "--jwt-key-file is no JWKS and no public key any more; only a restart "
@@ -61,6 +88,7 @@ static void on_apply(void *context, struct env *env)
                         : r->problem);
     jwt_free(r->read);
     r->read = NULL;
+    return is_taken;
 }
 
 void jwt_settings_reload(const struct settings *s, const struct node_config *c, struct env *env,
@@ -69,7 +97,11 @@ void jwt_settings_reload(const struct settings *s, const struct node_config *c, 
     const char *path = settings_text(s, SET_JWT_KEY_FILE);
     struct stat st;
 
-    if (!path || (stat(path, &st) == 0 && !S_ISREG(st.st_mode))) return; /* a pipe is read once */
+    if (!path) return;
+    if (stat(path, &st) == 0 && !S_ISREG(st.st_mode)) { /* a pipe is read once */
+        log_keys(env, c->jwt);
+        return;
+    }
     /* jwt_settings_from made the object; it is constant only to the node. */
     *state = (struct jwt_reload){.path = path, .in_use = (struct jwt *)(uintptr_t)c->jwt};
     env_real_reload(env,

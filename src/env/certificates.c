@@ -44,6 +44,25 @@ static void load_now(struct loading *l, const struct env_tls_options *o)
                  names_node(l, o, problem, size);
 }
 
+static bool is_valid_now(const struct tls_context *c, const char *path, char *problem, size_t size)
+{
+    struct tls_life life = c ? tls_context_life(c) : (struct tls_life){0};
+    u64 now = env_real_wall_us() / 1000000;
+
+    if (!life.ends || (life.begins <= now && now <= life.ends)) return true;
+    snprintf(problem, size, "certificate %s %s by this machine's clock (see quorate cert show)",
+             path, now < life.begins ? "is not valid yet" : "has expired");
+    return false;
+}
+
+/* Not for the first load: a node that cannot start is worse than one with a wrong certificate. */
+static void check_dates(struct loading *l, const struct env_tls_options *o)
+{
+    l->is_good = l->is_good &&
+                 is_valid_now(l->clients, o->files.cert, l->problem, sizeof l->problem) &&
+                 is_valid_now(l->nodes, o->peer_files.cert, l->problem, sizeof l->problem);
+}
+
 static void replace(struct tls_context **at, struct tls_context *with)
 {
     tls_context_free(*at);
@@ -81,6 +100,7 @@ bool env_real_check_tls(const struct env_tls_options *o, char *problem, size_t s
     struct loading l = {0};
 
     load_now(&l, o);
+    check_dates(&l, o);
     drop(&l);
     if (!l.is_good) snprintf(problem, size, "%s", l.problem);
     return l.is_good;
@@ -113,13 +133,14 @@ static void on_load(void *context)
 
     all->loading = mem_zalloc(sizeof *all->loading);
     load_now(all->loading, &all->options);
+    if (all->stats.loads) check_dates(all->loading, &all->options);
 }
 
-static void on_loaded(void *context, struct env *env)
+static bool on_loaded(void *context, struct env *env)
 {
     struct security *all = context;
     struct loading *l = all->loading;
-    bool is_reload = all->stats.loads > 0;
+    bool is_reload = all->stats.loads > 0, is_good = l->is_good;
 
     take(real_of(env), l);
     if (is_reload && l->is_good)
@@ -130,6 +151,7 @@ static void on_loaded(void *context, struct env *env)
                 l->problem);
     all->loading = NULL;
     mem_free(l);
+    return is_good;
 }
 
 void secure_load(struct env *env)

@@ -46,14 +46,14 @@ struct env_real_options { /* zero is a working default, except dir */
  * exec. Call it before the first thread is created. The signal waits for an env that handles it. */
 void env_real_hold_hangup(void);
 
-/* Loads the certificates as env_real_new would, and drops them. False: `problem` says why not. */
+/* Loads the certificates as a reload would, and drops them. False: `problem` says why not. */
 bool env_real_check_tls(const struct env_tls_options *o, char *problem, size_t size);
 
-/* Files that are loaded again when they change, and at SIGHUP. */
+/* Files that are loaded again when they change, at SIGHUP, and for as long as `apply` fails. */
 struct env_reload {
     const char *paths[6];                          /* borrowed; unused ones are NULL */
     void (*read)(void *context);                   /* on a worker thread; may block */
-    void (*apply)(void *context, struct env *env); /* afterwards, on the first reactor */
+    bool (*apply)(void *context, struct env *env); /* afterwards, on the first reactor */
     void *context;                                 /* outlives the env */
 };
 /* Calls read and apply once before it returns. The env owns the result. */

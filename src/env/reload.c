@@ -2,7 +2,10 @@
  *
  * The files are polled with stat(2), which follows symbolic links and works on every file system.
  * A change is loaded when two polls in a row agree, so a certificate and its key that are written
- * one after the other are normally loaded together. */
+ * one after the other are normally loaded together.
+ *
+ * A load that fails is repeated, at doubling intervals of up to a minute: its cause may pass without
+ * a change of the files, as when a certificate becomes valid. */
 #include "env/real.h"
 
 #include "base/assert.h"
@@ -13,7 +16,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define POLL_MS 1000
+#define POLL_MS         1000
+#define RETRY_POLLS_MIN 4
+#define RETRY_POLLS_MAX 60
 
 struct reloader {
     struct env_reload files;
@@ -21,6 +26,8 @@ struct reloader {
     struct list link;
     uv_timer_t timer;
     uv_work_t work;
+    u32 retry_polls,
+        polls_left; /* the interval, and what is left of it; 0: the last load was good */
     bool is_busy;   /* a worker owns the fields below is_wanted */
     bool is_wanted; /* the next poll loads the files, changed or not */
     bool is_forced, has_read;
@@ -69,17 +76,32 @@ static void begin_poll(struct reloader *l)
     uv_queue_work(&l->env->loop, &l->work, on_poll, on_polled);
 }
 
+static void apply(struct reloader *l)
+{
+    u32 interval = l->retry_polls ? 2 * l->retry_polls : RETRY_POLLS_MIN;
+
+    if (interval > RETRY_POLLS_MAX) interval = RETRY_POLLS_MAX;
+    l->retry_polls = l->files.apply(l->files.context, &l->env->env) ? 0 : interval;
+    l->polls_left = l->retry_polls;
+}
+
 static void on_polled(uv_work_t *work, int status)
 {
     struct reloader *l = work->data;
 
     (void)status;
     l->is_busy = false;
-    if (l->has_read) l->files.apply(l->files.context, &l->env->env);
+    if (l->has_read) apply(l);
     if (l->is_wanted) begin_poll(l);
 }
 
-static void on_timer(uv_timer_t *timer) { begin_poll(timer->data); }
+static void on_timer(uv_timer_t *timer)
+{
+    struct reloader *l = timer->data;
+
+    if (l->polls_left && !--l->polls_left) l->is_wanted = true;
+    begin_poll(l);
+}
 
 void reload_now(struct reloader *l)
 {
@@ -96,7 +118,7 @@ struct reloader *env_real_reload(struct env *env, const struct env_reload *files
     l->timer.data = l->work.data = l;
     l->loaded = l->polled = fingerprint(files);
     files->read(files->context);
-    files->apply(files->context, env);
+    apply(l);
     list_push(&l->env->reloaders, &l->link);
     uv_timer_init(&l->env->loop, &l->timer);
     uv_timer_start(&l->timer, on_timer, POLL_MS, POLL_MS);

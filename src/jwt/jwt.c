@@ -65,7 +65,8 @@ struct jwt_keys jwt_keys(const struct jwt *j)
 {
     return (struct jwt_keys){.count = j->keys.count,
                              .skipped = j->keys.skipped,
-                             .are_secrets = j->keys.keys[0].algorithm == KEY_HS256};
+                             .are_secrets = j->keys.keys[0].algorithm == KEY_HS256,
+                             .is_raw_secret = j->keys.is_raw_secret};
 }
 
 /* ---- a signature ---- */

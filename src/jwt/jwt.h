@@ -31,6 +31,7 @@ bool jwt_take_keys(struct jwt *j, struct jwt *from);
 struct jwt_keys {
     u32 count, skipped; /* in use; of a type, size or use that is not supported */
     bool are_secrets;
+    bool is_raw_secret; /* the whole file is the secret */
 };
 struct jwt_keys jwt_keys(const struct jwt *j);
 

@@ -70,8 +70,8 @@ def jwks(*keys):
     return json.dumps({"keys": [*(key.jwk() for key in keys), {"kty": "OKP"}]}).encode()
 
 
-def key_file(directory, content):
-    path = Path(tempfile.mkdtemp(dir=directory), "keys")
+def key_file(directory, content, name="keys"):
+    path = Path(tempfile.mkdtemp(dir=directory), name)
     path.write_bytes(content)
     return path
 
@@ -86,7 +86,7 @@ def jwks_rotates(directory):
         expect(accepts(node, old, header={}), "a token without kid is refused")
         expect(not accepts(node, old, header={"kid": "curve"}), "kid is ignored")
         expect(not accepts(node, new, header={"kid": "old"}), "the signature is ignored")
-        expect("keys=2 unsupported=1" in node.log(), "the log does not count the keys")
+        expect("kind=public keys=2 unsupported=1" in node.log(), "the log does not count the keys")
 
         path.write_bytes(jwks(curve, new))
         wait_until(lambda: accepts(node, new), "the new key is loaded")
@@ -113,6 +113,18 @@ def public_key_is_no_secret(directory):
     expect(status == 1 and "never used as a secret" in said, said)
 
 
+def failed_download_is_no_secret(directory):
+    for name in "keys.json", "keys.jwks", "key.pem", "key.pub", "key.crt", "KEYS.JSON":
+        path = key_file(directory, b"upstream connect error or disconnect before headers", name)
+        for status, said in (command("config", "check", "-", stdin=f"jwt-key-file: {path}"),
+                             command("start", "--dir", path.parent / "d", "--jwt-key-file", path)):
+            expect(status != 0 and "never used as a plain secret" in said, f"{name}: {said}")
+    secret = json.dumps({"kty": "oct", "k": encode(os.urandom(32))}).encode()
+    path = key_file(directory, secret, "key.json")
+    with single_node(directory, "--jwt-key-file", str(path)) as node:
+        expect("kind=jwk-secret" in node.log(), node.log())
+
+
 def issuer_of_certificate_signs_no_tokens(directory):
     leaf, issuer = Key(directory, "ES256", None), Key(directory, "ES256", None)
     root = openssl("req", "-x509", "-key", issuer.path, "-subj", "/CN=root")
@@ -128,6 +140,7 @@ def audience_must_be_ours(directory):
     path = key_file(directory, key.secret + b"\n")
     with single_node(directory, "--jwt-key-file", str(path)) as node:
         require_login(node)
+        expect("kind=plain-secret" in node.log(), node.log())
         expect(accepts(node, key), "a token without an audience is refused")
         expect(accepts(node, key, aud=["billing", "quorate"]), "a token for quorate is refused")
         for audience in "billing", ["billing"], [], None:
@@ -137,6 +150,7 @@ def audience_must_be_ours(directory):
 CASES = [
     ("a JWKS selects by kid, and rotates without a signal", jwks_rotates),
     ("a public key is never a secret, in any encoding", public_key_is_no_secret),
+    ("a file named as public keys is never a plain secret", failed_download_is_no_secret),
     ("the issuer in a certificate chain signs no tokens", issuer_of_certificate_signs_no_tokens),
     ("a plain secret works, and the audience must be ours", audience_must_be_ours),
 ]
