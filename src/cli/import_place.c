@@ -100,7 +100,8 @@ void import_open_source(struct import *m, const struct import_source *s, struct 
 
 void import_open_target(struct import *m, struct loader *l)
 {
-    loader_open_node(l, &m->o.to[0], str_of(m->o.keyspace ? m->o.keyspace : "default"));
+    /* SELECT 0 stays in the user's home keyspace. */
+    loader_open_node(l, &m->o.to[0], str_of(m->o.keyspace ? m->o.keyspace : "0"));
     mem_copy(l->places, m->o.to, sizeof m->o.to);
     l->place_count = m->o.to_count;
     l->stop_fd = m->stop_fd;

@@ -177,7 +177,7 @@ def backup_and_restore(q: Shell) -> None:
 
 
 def export_and_import(q: Shell) -> None:
-    """The importing user's home is another keyspace, which must stay empty."""
+    """Without --keyspace, the keys go to the importing user's home keyspace."""
     name, dump = f"{q.tag}-exported", f"{q.tag}.rdb"
     q.cluster.make_keyspace(name)
     with q.client(name) as c:
@@ -187,12 +187,16 @@ def export_and_import(q: Shell) -> None:
     to = ["--to", q.cluster.redis_address(), "--dir", f"{q.tag}-import", "--on-conflict", "replace"]
     q("app", "import", dump, *to, "--keyspace", "missing", names_node=False, status=1,
       says="there is no keyspace missing")
-    q("app", "import", dump, *to, names_node=False, says="1 keys")
+    q("app", "import", dump, *to, "--keyspace", "default", names_node=False, says="1 keys")
     with q.client("default") as c, q.client("home") as home:
         expect(c.call("GET", q.tag) == b"moved" and c.call("FCALL", "one", 0) == 1,
                "the key and the function have arrived in the default keyspace")
         expect(home.call("DBSIZE") == 0, "the home keyspace is untouched")
         c.must("FUNCTION", "FLUSH")
+        q("app", "import", dump, *to, names_node=False, says="1 keys")
+        expect(home.call("GET", q.tag) == b"moved", "the key has arrived in the home keyspace")
+        home.must("DEL", q.tag)
+        home.must("FUNCTION", "FLUSH")
 
 
 def feed_and_sagas(q: Shell) -> None:
