@@ -24,6 +24,12 @@ static int complain(const char *what)
     return 2;
 }
 
+static int complain_of_flag(const char *flag, const char *what)
+{
+    fprintf(stderr, "quorate agent: %s %s; see quorate agent --help\n", flag, what);
+    return 2;
+}
+
 static bool take_members(struct agent *a, char *list)
 {
     for (char *rest = NULL, *one = strtok_r(list, ",", &rest); one;
@@ -118,18 +124,22 @@ int agent_main(int argc, char **argv)
         if (taken < 0) return 2;
         i += taken - 2 * (taken > 0);
         if (taken) continue;
-        if (i + 1 == argc) return complain("a value is missing; see quorate agent --help");
-        if (strcmp(argv[i], "--keyspace") == 0)
+        const char *flag = argv[i];
+        bool is_good = i + 1 < argc;
+        if (strcmp(flag, "--keyspace") == 0)
             a->keyspace = argv[i + 1];
-        else if (strcmp(argv[i], "--ledger") == 0)
+        else if (strcmp(flag, "--ledger") == 0)
             id = argv[i + 1];
-        else if (strcmp(argv[i], "--key") == 0)
+        else if (strcmp(flag, "--key") == 0)
             key = argv[i + 1];
-        else if (strcmp(argv[i], "--members") == 0)
-            has_members = take_members(a, argv[i + 1]);
-        else if (strcmp(argv[i], "--listen") != 0 || !place_parse(argv[i + 1], &at))
-            return complain(
-                "there is no such flag, or its value makes no sense; see quorate agent --help");
+        else if (strcmp(flag, "--members") == 0)
+            is_good = has_members = is_good && take_members(a, argv[i + 1]);
+        else if (strcmp(flag, "--listen") == 0)
+            is_good = is_good && place_parse(argv[i + 1], &at);
+        else
+            return complain_of_flag(flag, "is not taken here");
+        if (!is_good)
+            return complain_of_flag(flag, i + 1 < argc ? "takes HOST:PORT" : "wants a value");
     }
     if (!a->keyspace || !has_members)
         return complain("--keyspace and --members are needed; see quorate agent --help");

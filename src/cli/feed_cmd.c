@@ -270,20 +270,15 @@ static bool add_places(struct feed_reader *f)
     return true;
 }
 
-static bool take_rows(struct feed_reader *f)
+/* verb_args_check has admitted only these. */
+static void take_rows(struct feed_reader *f)
 {
     for (u32 i = 0; i < f->call->row_count; i++) {
         const char *row = f->call->rows[i];
-        if (!strncmp(row, "after=", 6) && strlen(row + 6) < sizeof f->place)
-            snprintf(f->place, sizeof f->place, "%s", row + 6);
-        else if (!strncmp(row, "file=", 5) && row[5])
-            f->file = row + 5;
-        else if (!strcmp(row, "until=now"))
-            f->ends = true;
-        else
-            return fail(f, "INVALID", "%s: it takes after=PLACE, file=FILE and until=now", row);
+        if (!strncmp(row, "after=", 6)) snprintf(f->place, sizeof f->place, "%s", row + 6);
+        if (!strncmp(row, "file=", 5)) f->file = row + 5;
+        if (!strcmp(row, "until=now")) f->ends = true;
     }
-    return true;
 }
 
 static int feed_run(struct verb_call *call)
@@ -292,7 +287,8 @@ static int feed_run(struct verb_call *call)
     u32 quiet = 0; /* answers without changes, in a row */
     bool more = true;
 
-    if (!take_rows(&f) || (f.file && !read_place(&f)) || !add_places(&f)) return 1;
+    take_rows(&f);
+    if ((f.file && !read_place(&f)) || !add_places(&f)) return 1;
     open_loader(&f, 0);
     bool ok = begin(&f);
     /* What was done just now may wait for the clock of another partition: a second answer has it. */

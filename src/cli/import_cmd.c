@@ -221,7 +221,7 @@ static void print_help(void)
            "    --user NAME             at the nodes, with --password-file FILE; or QUORATE_USER "
            "and QUORATE_PASSWORD\n"
            "    --tls-ca FILE           speak TLS to the nodes; --tls-cert and --tls-key log in\n"
-           "    --keyspace NAME         not the default one\n"
+           "    --keyspace NAME         instead of the user's home, or the default one\n"
            "    --switch                pause the source's writes, take the last ones, and end\n"
            "    --pause SECONDS         for how long at most (default: %d)\n"
            "    --on-conflict WHAT      keys that are here already: fail (default), replace, skip\n"
@@ -285,7 +285,9 @@ static int take_value(struct import_options *o, const char *flag, const char *va
 {
     u64 number;
 
-    if (!value || !value[0]) return refuse("%s wants a value", flag);
+    /* An empty --dir is the default one. */
+    if (!value || (!value[0] && strcmp(flag, "--dir") != 0))
+        return refuse("%s wants a value", flag);
     if (!strcmp(flag, "--to"))
         return read_to(value, o) ? 0
                                  : refuse("--to is HOST:PORT, where a node takes Redis commands");

@@ -53,6 +53,18 @@ static const char *variable_of(const char *flag, size_t len)
     return NULL;
 }
 
+/* False: the text is no value of --tls. */
+static bool read_tls_mode(const char *text, bool *is_on)
+{
+    static const char *const also_on[] = {"optional", "require", "required", "always",
+                                          "enable",   "enabled", "y"};
+
+    *is_on = true;
+    for (size_t i = 0; i < ARRAY_LEN(also_on); i++)
+        if (str_is_word(str_of(text), also_on[i])) return true;
+    return value_switch(text, is_on);
+}
+
 int dial_take_flags(int argc, char **argv)
 {
     int left = 0;
@@ -70,8 +82,8 @@ int dial_take_flags(int argc, char **argv)
                     argv[i < argc ? i : argc - 1]);
             return -1;
         }
-        if (!strcmp(variable, "QUORATE_TLS") && strcmp(value, "on") && strcmp(value, "off") &&
-            strcmp(value, "optional")) {
+        bool is_on;
+        if (!strcmp(variable, "QUORATE_TLS") && !read_tls_mode(value, &is_on)) {
             fprintf(stderr, "quorate: --tls is on or off, not %s\n", value);
             return -1;
         }
@@ -90,12 +102,13 @@ static const char *variable(const char *name)
 bool place_wants_tls(const struct http_place *to, struct tls_options *out)
 {
     const char *mode = variable("QUORATE_TLS");
+    bool is_on;
 
     *out = (struct tls_options){.cert = variable("QUORATE_TLS_CERT"),
                                 .key = variable("QUORATE_TLS_KEY"),
                                 .ca = variable("QUORATE_TLS_CA")};
     if (to->tls != PLACE_TLS_AS_SET) return to->tls == PLACE_TLS_ALWAYS;
-    if (mode) return strcmp(mode, "off") != 0;
+    if (mode) return !read_tls_mode(mode, &is_on) || is_on;
     return out->ca || out->cert;
 }
 

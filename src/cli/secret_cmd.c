@@ -60,7 +60,8 @@ static int new_run(struct verb_call *call)
 static int token_run(struct verb_call *call)
 {
     char path[1024], problem[1024], text[TOKEN_TEXT_BYTES];
-    const char *time_text = call->row_count ? call->rows[0] + strlen("for=") : TOKEN_TIME;
+    const char *time_text = call->row_count ? call->rows[call->row_count - 1] + strlen("for=")
+                                            : TOKEN_TIME;
     struct secrets secret = {0};
     struct join_token token = {0};
     nanos good_for;

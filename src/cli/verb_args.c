@@ -75,7 +75,7 @@ static bool fits(const struct placeholder *p, const char *value, char *expected,
     case KIND_PLACE:
         (void)snprintf(expected, size, "0, $, or the place of a line of the feed");
         return strcmp(value, "$") == 0 || strcmp(value, "0") == 0 ||
-               change_place_parse(str_of(value), &place);
+               (strlen(value) < CHANGE_PLACE_TEXT && change_place_parse(str_of(value), &place));
     case KIND_ANY: break;
     }
     return true;
@@ -120,6 +120,10 @@ static str row_placeholder(const struct verb *v, str name)
 
 static bool is_alternative(str alternatives, const char *value)
 {
+    bool is_on;
+
+    if (!value[0]) return memchr(alternatives.at, '|', alternatives.len) != NULL; /* the default */
+    if (str_equal(alternatives, STR("yes|no"))) return value_switch(value, &is_on);
     while (alternatives.len) {
         const u8 *bar = memchr(alternatives.at, '|', alternatives.len);
         size_t len = bar ? (size_t)(bar - alternatives.at) : alternatives.len;
@@ -144,16 +148,20 @@ static bool check_value(const struct verb_call *call, str placeholder, const cha
     return false;
 }
 
+/* A node refuses a repeated setting. Elsewhere the last one overrides, but not in `quorate saga`. */
+static bool may_repeat(const struct verb_call *call, const char *earlier, const char *later)
+{
+    if (call->verb->flags & VERB_POSTS) return false;
+    return strcmp(call->noun->name, "saga") != 0 || strcmp(earlier, later) == 0;
+}
+
 static bool check_row(const struct verb_call *call, u32 index, char *problem, size_t size)
 {
     const struct verb *v = call->verb;
     const char *row = call->rows[index], *value = strchr(row, '=') + 1;
     str name = str_from(row, (size_t)(value - row));
 
-    /* The node has the table of free settings. It also takes --dry-run in this spelling. */
-    bool is_free = strstr(v->args, "name=value") ||
-                   (v->flags & VERB_POSTS && strcmp(row, "dry-run=1") == 0);
-    if (is_free && name.len > 1) return true;
+    if (strstr(v->args, "name=value")) return true; /* the node has the table of these */
     str placeholder = row_placeholder(v, name);
     if (!placeholder.len) {
         (void)snprintf(problem, size, "'%.*s': there is no such setting here; it takes %s",
@@ -161,7 +169,8 @@ static bool check_row(const struct verb_call *call, u32 index, char *problem, si
         return false;
     }
     for (u32 i = 0; i < index; i++) {
-        if (strncmp(call->rows[i], row, name.len) != 0) continue;
+        if (strncmp(call->rows[i], row, name.len) != 0 || may_repeat(call, call->rows[i], row))
+            continue;
         (void)snprintf(problem, size, "%.*s is given twice", STR_ARG(name));
         return false;
     }

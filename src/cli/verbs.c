@@ -185,6 +185,24 @@ static int take_text(struct verb_call *call, char **args, int count)
     return 0;
 }
 
+/* Any other argument with a '=' in it, such as JSON, is a word. */
+static bool is_setting(const char *arg)
+{
+    size_t len = strspn(arg, "abcdefghijklmnopqrstuvwxyz0123456789-");
+
+    return len && arg[len] == '=';
+}
+
+/* --dry-run, spelt as a setting. */
+static bool take_dry_run(struct verb_call *call, const char *arg)
+{
+    bool is_on;
+
+    if (!(call->verb->flags & VERB_POSTS) || strncmp(arg, "dry-run=", 8) != 0 || !value_switch(arg + 8, &is_on)) return false;
+    call->dry_run |= is_on;
+    return true;
+}
+
 static int take_args(struct verb_call *call, char **args, int count)
 {
     const struct verb *v = call->verb;
@@ -205,12 +223,13 @@ static int take_args(struct verb_call *call, char **args, int count)
             if (!flag_is(call, arg))
                 return refuse(call, "%s is not taken here; see quorate %s --help", arg,
                               call->noun->name);
-        } else if (v->flags & VERB_ROWS && strchr(arg, '=')) {
+        } else if (v->flags & VERB_ROWS && is_setting(arg)) {
+            if (take_dry_run(call, arg)) continue;
             if (call->row_count == VERB_ROWS_MAX)
                 return refuse(call, "at most %d settings at once", VERB_ROWS_MAX);
             call->rows[call->row_count++] = arg;
         } else if (call->word_count < v->words_max) {
-            call->words[call->word_count++] = arg;
+            if (arg[0] || v->words_min) call->words[call->word_count++] = arg; /* an empty filter is none */
         } else {
             return refuse(call, "%s is one word too many; see quorate %s --help", arg,
                           call->noun->name);

@@ -8,8 +8,11 @@ from collections.abc import Iterator
 
 from lib.cluster import binary, run_limited
 from lib.report import expect
+from lib.single import command, single_node
+from lib.tls import Authority
 from verb_table import Verb, help_of, verbs
 
+LAST_SETTING_COUNTS = ("cert", "feed", "ledger", "secret")
 LONG = "x" * 5000
 TEXT = ("a", ["", LONG])
 NUMBER = ("1", ["", "5x", "1.5", "99999999999999999999"])
@@ -29,7 +32,7 @@ VALUES: dict[str | tuple[str, str], tuple[str, list[str]]] = {
 
 def values_of(verb: Verb, placeholder: str) -> tuple[str, list[str]]:
     if placeholder.islower():
-        return placeholder.split("|")[0], ["", LONG]
+        return placeholder.split("|")[0], [LONG] if "|" in placeholder else ["", LONG]
     values = VALUES.get((verb.words[0], placeholder)) or VALUES.get(placeholder)
     expect(values, f"{' '.join(verb.words)}: {placeholder} needs values in VALUES")
     return values or ANY
@@ -42,7 +45,8 @@ def wrong_lines(verb: Verb) -> Iterator[tuple[list[str], str]]:
     good = [values_of(verb, place)[0] for place in places]
     for i, place in enumerate(places):
         for bad in values_of(verb, place)[1]:
-            yield [*good[:i], bad, *good[i + 1:]], f"'{bad[:20]}"
+            if bad or not verb.usage.startswith("["):  # an empty filter is none
+                yield [*good[:i], bad, *good[i + 1:]], f"'{bad[:20]}"
     yield [*good, "--nonsense"], "--nonsense"
     yield [*good, "--node", "nowhere"], "--node"
     yield [*good, "--tls", "maybe"], "--tls"
@@ -57,7 +61,8 @@ def wrong_lines(verb: Verb) -> Iterator[tuple[list[str], str]]:
         yield [*good, "nonsense=1"], "nonsense=1"
         for name, placeholder in (token.split("=") for token in tokens if "=" in token):
             value, bads = values_of(verb, placeholder)
-            yield [*good, f"{name}={value}", f"{name}={value}"], f"{name}= is given twice"
+            if verb.words[0] not in LAST_SETTING_COUNTS:
+                yield [*good, f"{name}={value}", f"{name}=2"], f"{name}= is given twice"
             for bad in bads:
                 yield [*good, f"{name}={bad}"], f"{name}={bad[:20]}"
     for flag in re.findall(r"^    (--[a-z-]+) [A-Z]+  ", help_of(verb.words[0]), re.M):
@@ -71,8 +76,7 @@ def wrong_arguments_are_named(directory: str) -> None:
     with socket.create_server(("127.0.0.1", 0)) as node:
         at = ["--node", f"127.0.0.1:{node.getsockname()[1]}"]
         for verb in verbs():
-            flag = "no such flag" if verb.words == ("agent",) else "--nonsense"
-            lines = wrong_lines(verb) if verb.is_of_noun else [(["--nonsense", "1"], flag)]
+            lines = wrong_lines(verb) if verb.is_of_noun else [(["--nonsense", "1"], "--nonsense")]
             for words, named in lines:
                 line = [*verb.words, *(at if verb.is_of_noun else []), *words]
                 done = run_limited([binary(), *line], cwd=place, input="")
@@ -88,4 +92,32 @@ def wrong_arguments_are_named(directory: str) -> None:
     expect(tried > 500, f"only {tried} lines were tried")
 
 
-CASES = [("every wrong argument of every verb is refused by name", wrong_arguments_are_named)]
+def released_spellings_work(directory: str) -> None:
+    authority = Authority(os.path.join(directory, "spellings"))
+    with single_node(directory, *authority.node_flags("1"), tls=authority.context()) as node:
+        def says(*words: str, stdin: str = "") -> str:
+            status, said = command(*words, "--tls-ca", authority.ca, node=node, stdin=stdin)
+            expect(status == 0, f"{words}: {status} {said}")
+            return said
+
+        for mode in "on", "yes", "true", "1", "ON", "required":
+            says("ks", "list", "--tls", mode)
+        says("limits", "")
+        expect("default" in says("group", "list", ""), "an empty filter hides groups")
+        says("feed", "default", "after=$", "after=0", "until=now")
+        for value in "1", "true":
+            said = says("ks", "create", "a", "replicas=1", "accept-risk=1", f"dry-run={value}")
+            expect("nothing was done" in said, said)
+        says("saga", "define", "order", "-",
+             stdin='{"steps": [{"name": "a", "do": "a", "retries": 0}]}')
+        says("saga", "start", "order", '{"url":"/a?b=c"}', "id=one", "id=one")
+        expect("/a?b=c" in says("saga", "show", "one"), "an input with a = is lost")
+        expect("one" in says("saga", "list", "state="), "an empty state hides sagas")
+    with single_node(directory) as node:
+        for mode in "off", "no", "OFF":
+            done = command("ks", "list", "--tls", mode, node=node)
+            expect(done[0] == 0, f"--tls {mode}: {done}")
+
+
+CASES = [("every wrong argument of every verb is refused by name", wrong_arguments_are_named),
+         ("the spellings of the releases work, and JSON is no setting", released_spellings_work)]
