@@ -2,8 +2,8 @@
 #include "cli/commands.h"
 #include "cli/loader.h"
 #include "cli/table.h"
+#include "cli/values.h"
 #include "cli/verbs.h"
-#include "cli/who.h"
 
 #include "base/escape.h"
 #include "base/prng.h"
@@ -39,9 +39,7 @@ static bool open_keyspace(struct verb_call *call, struct loader *l)
     struct http_place redis;
 
     if (!call_find_redis(call, &redis)) return false;
-    loader_open(l, &redis, 0);
-    l->enter_count = 1 + who_enter(&l->enter);
-    loader_words(&l->enter, (str[]){STR("SELECT"), str_of(keyspace ? keyspace : "default")}, 2);
+    loader_open_node(l, &redis, str_of(keyspace ? keyspace : "default"));
     return true;
 }
 
@@ -53,7 +51,7 @@ static bool ask(struct verb_call *call, struct loader *l, const str *words, u32 
     loader_words(&command, words, count);
     bool ok = loader_ask(l, &command, reply);
     buf_done(&command);
-    if (!ok) return !call_fail(call, "UNREACHABLE", "%s", l->problem);
+    if (!ok) return !call_fail(call, loader_error(l), "%s", l->problem);
     if (buf_bytes(reply)[0] != '-') return true;
     str text = str_from(buf_bytes(reply) + 1, reply->len - 1);
     while (text.len && text.at[text.len - 1] <= ' ') text.len--;
@@ -239,7 +237,7 @@ static int retry_run(struct verb_call *call)
     struct buf reply = {0};
     str rest, state;
 
-    bool is_settled = settled && !strcmp(settled, "yes");
+    bool is_yes, is_settled = settled && value_switch(settled, &is_yes) && is_yes;
     bool ok = run(
         call, false,
         (str[]){STR("saga_retry"), str_of(call->words[0]), is_settled ? STR("settled") : STR("")},

@@ -73,8 +73,10 @@ def credentials_do_no_harm_without_users(directory: str) -> None:
         cluster.start_without_users()
         node, login = cluster.nodes[0], cluster.by_password("ann")
         for words in (["ks", "create", "orders", "replicas=1", "--accept-risk"],
-                      ["feed", "orders", "until=now"], ["price", "orders", "--probe"]):
-            done = cluster.run(login, *words, on=node)
+                      ["feed", "orders", "until=now"], ["price", "orders", "--probe"],
+                      ["saga", "define", "order", "-"], ["saga", "list"]):
+            done = cluster.run(login, *words, on=node,
+                               text='{"steps": [{"name": "a", "do": "a", "retries": 0}]}')
             expect(done.returncode == 0 and not done.stderr, f"{words}: {done}")
         told, _ = at_a_terminal("n", "ks", "drop", "orders", "--node", cluster.admin_address(),
                                 login=login, prefix=node.prefix)
