@@ -1,5 +1,6 @@
-/* For `quorate config check`: can a node use the files that its settings name? Nothing is created,
- * no command is run, and no pipe is read. */
+/* For `quorate config check`: can a node use the files that its settings name? Nothing is created
+ * and no command is run. A master key in a pipe is left unread; --jwt-key-file is read with the
+ * other settings, also from a pipe. */
 #pragma once
 
 #include "cli/settings.h"

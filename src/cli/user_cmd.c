@@ -46,9 +46,9 @@ static int list(struct verb_call *call)
 
     if (!call_get(call, "/v1/users")) return call_status(call);
     if (!is_role(call) && json_get_true(j, 0, "open")) {
-        printf(
-            "there are no users: everybody may do everything. The first one is an administrator:\n"
-            "  quorate user set admin on role=admin && quorate user password admin\n");
+        printf("there are no users: local clients may do everything. The first one is an "
+               "administrator:\n"
+               "  quorate user set admin on role=admin && quorate user password admin\n");
         return 0;
     }
     if (is_role(call))
@@ -338,7 +338,7 @@ static const struct verb verbs[] = {
 };
 
 const struct noun user_noun = {
-    "user", "Users: who may do what. Until the first one is made, everybody may do everything.",
+    "user", "Users: who may do what. Until the first one is made, local clients may do everything.",
     verbs, ARRAY_LEN(verbs),
     "  quorate user set admin on role=admin\n"
     "  quorate user password admin\n"

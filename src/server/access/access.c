@@ -331,7 +331,8 @@ void access_metrics(struct access *a, struct buf *out)
         buf_printf(out, "quorate_access_refused_total{reason=\"%s\"} %llu\n",
                    auth_reason_name((enum auth_reason)i), (unsigned long long)a->refused[i]);
     metric_counter(out, "access_logins_total", "Logins that succeeded.", a->logins);
-    metric_gauge(out, "access_open", "1 while no user was made, and everybody may do everything.",
+    metric_gauge(out, "access_open",
+                 "1 while no user was made, and local clients may do everything.",
                  access_is_open(a));
     metric_gauge(out, "access_anonymous_remote",
                  "1 while other hosts are served without credentials. To end that, run `quorate "

@@ -8,7 +8,7 @@
  *     if (!access_may(a, &p, &r, &verdict)) ...            was told to who listens, too
  *     principal_done(&p);
  *
- * Until the first user is made everybody may do everything (access_is_open). A principal that has not said a name is
+ * Until the first user is made, a client that is served may do everything (access_is_open). A principal that has not said a name is
  * the user `default`. Without credentials only clients on this host are served (self/guard.h has the exceptions). Rules that have changed hold from the next question on, as soon as this node has the map that
  * changed them: some 20 ms after the change was answered where all nodes are in reach. A node that is cut off knows the
  * users by its latest map. */

@@ -1,4 +1,4 @@
-/* Who asks, and whether it may. While there are no users everybody may everything; from then on each request has to bring
+/* Who asks, and whether it may. While there are no users a client that is served may do everything; from then on each request has to bring
  * credentials, but for the probes of load balancers, which are told yes or no and nothing else. */
 #include "server/admin/admin_internal.h"
 
