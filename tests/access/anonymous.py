@@ -52,6 +52,20 @@ def start(node: Host) -> Host:
     return node
 
 
+def new_host(cluster: Cluster, *flags: str) -> Host:
+    """A node that joins when it is started."""
+    joiner = Host(cluster, len(cluster.nodes) + 1)
+    joiner.joins = True
+    joiner.flags = list(flags)
+    cluster.nodes.append(joiner)
+    network().take(cluster)
+    return joiner
+
+
+def secret_of(node: Node) -> list[str]:
+    return ["--cluster-secret-file", os.path.join(node.dir, "secret")]
+
+
 def upgrade(node: Host) -> None:
     node.terminate()
     node.cluster.binary = binary()
@@ -96,12 +110,17 @@ def add_users(node: Node) -> None:
     locally(node, "user", "set", "guest", "on", "nopass", "role=admin")
 
 
-def expect_warnings(node: Node, remedy: str) -> None:
+def get_locally(node: Node, path: str) -> str:
+    get = (f"import http.client; c = http.client.HTTPConnection('{node.host}', {node.admin_port}); "
+           f"c.request('GET', '{path}'); print(c.getresponse().read().decode())")
+    return str(network().inside(node.id, sys.executable, "-c", get))
+
+
+def expect_warnings(node: Node, remedy: str, metric: str = "access_anonymous_remote") -> None:
     wait_until(lambda: remedy in node.log_since_start(), "the log names the remedy")
     expect(remedy in locally(node, "status"), "status names no remedy")
-    wait_until(lambda: remedy in http_get(node.host, node.admin_port, "/v1/survey")[1],
-               "the page names the remedy")
-    expect(node.metric("access_anonymous_remote") == 1, "the metric does not warn")
+    wait_until(lambda: remedy in get_locally(node, "/v1/survey"), "the page names the remedy")
+    expect(f"\nquorate_{metric} 1\n" in get_locally(node, "/metrics"), "the metric does not warn")
 
 
 def new_cluster(directory: str) -> None:
@@ -136,12 +155,7 @@ def upgraded_cluster(directory: str) -> None:
         wait_until(lambda: writes(node) and writes(node, "orders", "any"), "they are still served")
         expect_warnings(node, CLOSE)
 
-        joiner = Host(node.cluster, 2)
-        joiner.joins = True
-        joiner.flags = ["--cluster-secret-file", os.path.join(node.dir, "secret")]
-        node.cluster.nodes.append(joiner)
-        network().take(node.cluster)
-        start(joiner)
+        joiner = start(new_host(node.cluster, *secret_of(node)))
         wait_until(lambda: writes(joiner), "a new node serves them too")
 
         raise_level(node)
@@ -173,9 +187,10 @@ def upgraded_cluster_without_users(directory: str) -> None:
         wait_until(lambda: os.path.exists(os.path.join(node.dir, "secret")), "peers need a secret")
 
 
-def new_nodes_of_an_open_cluster(directory: str) -> None:
+@contextmanager
+def three_upgraded_hosts(directory: str, name: str) -> Iterator[list[Host]]:
     flags = ["--memory", "128MB", *LONG_REQUEST_TIMEOUT]
-    with Cluster(os.path.join(directory, "open"), 3, flags,
+    with Cluster(os.path.join(directory, name), 3, flags,
                  binary_file=released_binary(RELEASED), extra_ports=1) as cluster:
         hosts = [Host(cluster, number) for number in (1, 2, 3)]
         cluster.nodes = list(hosts)
@@ -184,18 +199,28 @@ def new_nodes_of_an_open_cluster(directory: str) -> None:
         cluster.make_whole()
         for node in hosts:
             upgrade(node)
+        yield hosts
+
+
+def new_nodes_of_an_open_cluster(directory: str) -> None:
+    with three_upgraded_hosts(directory, "open") as hosts:
         hosts[2].kill9()
         hosts[2].wipe()
         start(hosts[2])
         wait_until(lambda: writes(hosts[2]), "the node on a new disk serves other hosts")
 
-        joiner = Host(cluster, 4)
-        joiner.joins = True
-        cluster.nodes.append(joiner)
-        network().take(cluster)
-        start(joiner)
+        joiner = start(new_host(hosts[0].cluster))
         wait_until(lambda: writes(joiner), "a node that joins serves other hosts")
         expect_warnings(joiner, CLOSE)
+
+
+def expect_stays_closed(node: Host, when: str) -> None:
+    def has_decided() -> bool:
+        with open(os.path.join(node.dir, "guard"), encoding="ascii") as guard:
+            return "users=yes" in guard.read()
+    wait_until(has_decided, f"{when}: the node has seen the users")
+    wait_until(lambda: writes(node, "admin", PASSWORD), f"{when}: the administrator is served")
+    expect_closed(node, when)
 
 
 def upgraded_closed_cluster(directory: str) -> None:
@@ -204,6 +229,13 @@ def upgraded_closed_cluster(directory: str) -> None:
         add_users(node)
         expect(writes(node, "admin", PASSWORD), "the administrator is refused")
         expect_closed(node, "after the first user")
+
+        joiner = start(new_host(node.cluster, *secret_of(node)))
+        expect_stays_closed(joiner, "at a node that joins")
+        raise_level(node)
+        joiner.terminate()
+        os.remove(os.path.join(joiner.dir, "guard"))
+        expect_stays_closed(start(joiner), "at level 3, without the file `guard`")
 
 
 def restored_cluster(directory: str) -> None:
@@ -243,7 +275,7 @@ CASES = [
      upgraded_cluster),
     ("one command closes an upgraded cluster that has no users", upgraded_cluster_without_users),
     ("new disks and nodes of an open cluster need no new flag", new_nodes_of_an_open_cluster),
-    ("the first user does not open an upgraded cluster", upgraded_closed_cluster),
+    ("neither the first user nor a new node opens an upgraded cluster", upgraded_closed_cluster),
     ("a backup of an open cluster does not open the one it is restored into", restored_cluster),
     ("an agent serves other hosts only with --insecure", agent_on_a_network_address),
 ]

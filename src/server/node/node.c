@@ -119,11 +119,26 @@ static void warn_if_exposed(struct node *n)
                 access_how_to_close(n->access));
 }
 
+/* A release sends no mark. It serves other hosts anonymously whenever there are users. */
+static u64 marks_of_peers(const struct node *n)
+{
+    node_id ids[NODE_MEMBERS_MAX];
+    u32 count = peers_connected(n->peers, QUORATE_LEVEL_MIN, ids);
+    u64 marks = 0;
+
+    for (u32 i = 0; i < count; i++) {
+        marks |= peers_marks(n->peers, ids[i]);
+        if (peers_level(n->peers, ids[i]) < 3) marks |= STATUS_INHERITS;
+    }
+    return marks;
+}
+
 /* Where clients need credentials, nodes have to prove who they are as well. */
 static void keep_guard(struct node *n)
 {
     const struct self *self = &n->self;
 
+    guard_follow_peers(&n->self, marks_of_peers(n));
     if (access_is_awaited(n->access)) return;
     guard_note(&n->self, !access_is_open(n->access), self->is_closed || should_close(n));
     warn_if_exposed(n);
@@ -157,7 +172,8 @@ static void tell_status(struct node *n)
                        .mileage = wal_mileage(n->host.wal),
                        .marks = (self_is_full(&n->self) ? STATUS_DISK_FULL : 0u) |
                                 (n->host.disk.is_slow ? STATUS_DISK_SLOW : 0u) |
-                                (host_clock_is_wrong(&n->host) ? STATUS_CLOCK_WRONG : 0u)};
+                                (host_clock_is_wrong(&n->host) ? STATUS_CLOCK_WRONG : 0u) |
+                                guard_marks(&n->self)};
 
     u64 epoch = n->cluster ? map_epoch(&n->map) : 0;
     u64 connects = peers_stats(n->peers)->connects;

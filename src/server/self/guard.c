@@ -2,6 +2,7 @@
 
 #include "server/self/address.h"
 #include "server/self/directory.h"
+#include "wire/peer/frame.h"
 
 #include <stdio.h>
 
@@ -13,26 +14,28 @@ static err save(struct self *s)
 {
     char text[FILE_BYTES];
 
-    snprintf(text, sizeof text, GUARD_HEAD " users=%s others=%s closed=%s\n",
+    snprintf(text, sizeof text, GUARD_HEAD " users=%s others=%s closed=%s inherits=%s\n",
              s->had_users ? "yes" : "no", s->serves_others ? "yes" : "no",
-             s->is_closed ? "yes" : "no");
+             s->is_closed ? "yes" : "no", s->inherits ? "yes" : "no");
     return env_file_replace(s->env, GUARD_FILE, str_of(text));
 }
 
 static err read(struct self *s)
 {
-    char users[4], others[4], closed[4] = "no", line[FILE_BYTES];
+    char users[4], others[4], closed[4] = "no", inherits[4] = "", line[FILE_BYTES];
     struct buf text = {0};
 
     err e = env_file_read(s->env, GUARD_FILE, FILE_BYTES - 1, &text);
     snprintf(line, sizeof line, "%.*s", STR_ARG(buf_str(&text)));
     buf_done(&text);
     if (e) return e;
-    if (sscanf(line, GUARD_HEAD " users=%3s others=%3s closed=%3s", users, others, closed) < 2)
+    if (sscanf(line, GUARD_HEAD " users=%3s others=%3s closed=%3s inherits=%3s", users, others,
+               closed, inherits) < 2)
         return ERR_CORRUPT;
     s->had_users = users[0] == 'y';
     s->serves_others = others[0] == 'y';
     s->is_closed = closed[0] == 'y';
+    s->inherits = inherits[0] ? inherits[0] == 'y' : s->had_users || s->serves_others;
     return OK;
 }
 
@@ -51,12 +54,11 @@ err guard_open(struct self *s, char *problem, size_t size)
                  err_text(e));
         return e;
     }
-    if (e) s->serves_others = has_served_all(s);
+    if (e) s->inherits = s->serves_others = has_served_all(s);
     if (e && !s->serves_others && directory_has_log(s->env))
-        env_log(
-            s->env, LOG_WARN,
-            "the directory's file `" GUARD_FILE
-            "` is gone: other machines are served when the cluster has users, or with --insecure");
+        env_log(s->env, LOG_WARN,
+                "the directory's file `" GUARD_FILE "` is gone: other machines need credentials, "
+                "unless the other nodes serve them without");
     if (!e && (s->serves_others || !s->config.is_insecure)) return OK;
     s->serves_others |= s->config.is_insecure;
     e = save(s);
@@ -85,6 +87,24 @@ void guard_follow_open_cluster(struct self *s)
     (void)self_saved(s, save(s), "the file `" GUARD_FILE "` cannot be written");
 }
 
+u64 guard_marks(const struct self *s)
+{
+    if (s->is_closed) return STATUS_CLOSED;
+    return s->inherits && (s->serves_others || s->had_users) ? STATUS_INHERITS : 0;
+}
+
+/* A node with a history of its own keeps it, so one closed node cannot cut off the others' clients. */
+void guard_follow_peers(struct self *s, u64 marks)
+{
+    if (s->inherits || s->is_closed || self_is_full(s)) return;
+    if (marks & STATUS_CLOSED) {
+        guard_note(s, false, true);
+    } else if (marks & STATUS_INHERITS) {
+        s->inherits = true;
+        s->inherits = self_saved(s, save(s), "the file `" GUARD_FILE "` cannot be written");
+    }
+}
+
 bool guard_is_near(const struct self *s, const char *from)
 {
     const struct node_config *c = &s->config;
@@ -99,5 +119,6 @@ bool guard_is_near(const struct self *s, const char *from)
 
 bool guard_serves_anonymous(const struct self *s)
 {
-    return s->config.is_insecure || (!s->is_closed && (s->serves_others || s->had_users));
+    if (s->config.is_insecure) return true;
+    return !s->is_closed && (s->serves_others || (s->inherits && s->had_users));
 }

@@ -14,6 +14,9 @@ MUST_USE err guard_open(struct self *s, char *problem, size_t size);
 void guard_note(struct self *s, bool has_users, bool closes);
 /* The other members admit any node and client. A node that is not closed does so from now on. */
 void guard_follow_open_cluster(struct self *s);
+u64 guard_marks(const struct self *s); /* for this node's STATUS */
+/* A node that no release has opened takes its state from the marks of its peers, all in one word. */
+void guard_follow_peers(struct self *s, u64 marks);
 bool guard_is_near(const struct self *s,
                    const char *from); /* from this machine? Also where nobody says from where */
 bool guard_serves_anonymous(const struct self *s); /* of other hosts */

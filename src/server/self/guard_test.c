@@ -2,6 +2,7 @@
 #include "base/test.h"
 #include "server/self/directory_fake.h"
 #include "server/self/guard.h"
+#include "wire/peer/frame.h"
 
 static bool lets_others_in(bool is_insecure)
 {
@@ -49,8 +50,8 @@ TEST(guard, a_closed_node_stays_closed_without_the_flag)
     struct self s = {.env = &directory_env};
 
     directory_clear();
-    guard_note(&s, true, false); /* as a release left it */
-    CHECK(lets_others_in(false));
+    CHECK_OK(env_file_replace(&directory_env, "guard", STR("quorate-guard users=yes others=no\n")));
+    CHECK(lets_others_in(false)); /* a release wrote that */
     guard_note(&s, true, true);
     guard_note(&s, false, false); /* an old map */
     CHECK(!lets_others_in(false));
@@ -58,7 +59,34 @@ TEST(guard, a_closed_node_stays_closed_without_the_flag)
     CHECK(!lets_others_in(false));
 }
 
-TEST_MAIN(RUN(guard, a_closed_node_stays_closed_without_the_flag),
+TEST(guard, a_new_node_inherits_only_from_a_peer_that_inherits)
+{
+    struct self s = {.env = &directory_env};
+
+    directory_clear();
+    guard_note(&s, true, false);
+    guard_follow_peers(&s, 0); /* they are new as well */
+    CHECK(!lets_others_in(false));
+    CHECK_EQ(guard_marks(&s), 0);
+    guard_follow_peers(&s, STATUS_INHERITS);
+    CHECK(lets_others_in(false));
+    guard_follow_peers(&s, STATUS_CLOSED);
+    CHECK_EQ(guard_marks(&s), STATUS_INHERITS);
+}
+
+TEST(guard, a_closed_peer_closes_a_new_node_that_once_had_the_flag)
+{
+    struct self s = {.env = &directory_env, .serves_others = true};
+
+    directory_clear();
+    guard_follow_peers(&s, STATUS_CLOSED | STATUS_INHERITS);
+    CHECK(!lets_others_in(false));
+    CHECK_EQ(guard_marks(&s), STATUS_CLOSED);
+}
+
+TEST_MAIN(RUN(guard, a_new_node_inherits_only_from_a_peer_that_inherits),
+          RUN(guard, a_closed_peer_closes_a_new_node_that_once_had_the_flag),
+          RUN(guard, a_closed_node_stays_closed_without_the_flag),
           RUN(guard, a_new_node_serves_its_own_machine_unless_told_otherwise),
           RUN(guard, a_directory_of_a_program_that_served_everybody_goes_on),
           RUN(guard, a_lost_file_opens_no_door))

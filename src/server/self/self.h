@@ -23,6 +23,7 @@ struct self {
     bool had_users;         /* the cluster, when this node last knew: guard.h */
     bool serves_others;     /* without users, other machines too */
     bool is_closed;         /* only --insecure lets other hosts in without credentials */
+    bool inherits;          /* a release served them, on this node or on a peer */
     nanos
         busy_after; /* requests behind an entry that takes longer are refused at once: CONFIG SET busy-reply-threshold */
     struct events events; /* of the cluster: self_event */

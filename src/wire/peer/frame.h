@@ -98,6 +98,8 @@ enum status_mark {
     STATUS_DISK_FULL = BIT(0), /* it found no space: others should lead */
     STATUS_CLOCK_WRONG = BIT(1), /* the same for its wall clock's sake */
     STATUS_DISK_SLOW = BIT(2),   /* its log's writes were late: it should be given no leadership */
+    STATUS_CLOSED = BIT(3),      /* it inherits no anonymous access: server/self/guard.h */
+    STATUS_INHERITS = BIT(4),    /* it does; a node that does not know yet sends neither */
 };
 
 struct status { /* what a node tells the others of itself, several times a second */
