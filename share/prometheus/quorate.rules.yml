@@ -125,6 +125,17 @@ groups:
             Give each application a user with a password or a certificate. Then run `quorate settings anonymous=local`, and start the nodes
             without `--insecure`.
 
+      - alert: QuorateUnprovenPeers
+        expr: quorate_access_unproven_peers == 1
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} lets any host connect as a member"
+          description: >-
+            The cluster's secret is required only once every member has it. `quorate status` names the member that lacks it: start that node,
+            or remove it.
+
       - alert: QuorateCertificateEnds
         expr: quorate_tls_certificate_ends_soon == 1 or quorate_tls_certificate_refused == 1
         for: 10m

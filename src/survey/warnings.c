@@ -161,7 +161,11 @@ static void warn_of_strangers(const struct json *l, u64 id, struct warnings *w)
 {
     str remedy = json_get_str(l, 0, "anonymous-remedy"); /* releases send only "unguarded" */
     bool has_no_users = json_get_true(l, 0, "unguarded");
+    str unproven = json_get_str(l, 0, "unproven-remedy");
 
+    if (unproven.len)
+        warn(w, WARNING_NOTE, "node %lu lets any host connect as a member, without proof: %.*s", id,
+             STR_ARG(unproven));
     if (!remedy.len && !has_no_users) return;
     warn(w, WARNING_NOTE,
          "node %lu serves other machines without a password, and %s; to end that, %.*s", id,

@@ -214,6 +214,28 @@ def new_nodes_of_an_open_cluster(directory: str) -> None:
         expect_warnings(joiner, CLOSE)
 
 
+def closed_with_a_member_down(directory: str) -> None:
+    with three_upgraded_hosts(directory, "member-down") as (node, _, absent):
+        raise_level(node)
+        absent.kill9()
+        locally(node, *CLOSE.split()[1:])
+        remedy = "secret has not reached node 3;"
+        wait_until(lambda: remedy in locally(node, "status"), "status names the member", every=0.2)
+        expect_warnings(node, remedy, "access_unproven_peers")
+
+        joiner = new_host(node.cluster)
+        joiner.start()
+        wait_until(lambda: not joiner.alive() or joiner.is_ready(), "the JOIN has an answer")
+        expect(not os.path.exists(os.path.join(joiner.dir, "secret")), "it was given the secret")
+        expect("--cluster-secret-file" in joiner.log(), f"no remedy is named: {joiner.log()}")
+        joiner.flags = secret_of(node)
+        start(joiner)
+
+        start(absent)
+        wait_until(lambda: "quorate_access_unproven_peers 0" in get_locally(node, "/metrics"),
+                   "the warning ends", every=0.2)
+
+
 def expect_stays_closed(node: Host, when: str) -> None:
     def has_decided() -> bool:
         with open(os.path.join(node.dir, "guard"), encoding="ascii") as guard:
@@ -275,6 +297,8 @@ CASES = [
      upgraded_cluster),
     ("one command closes an upgraded cluster that has no users", upgraded_cluster_without_users),
     ("new disks and nodes of an open cluster need no new flag", new_nodes_of_an_open_cluster),
+    ("a closed cluster refuses to be joined, and warns, while a member lacks the secret",
+     closed_with_a_member_down),
     ("neither the first user nor a new node opens an upgraded cluster", upgraded_closed_cluster),
     ("a backup of an open cluster does not open the one it is restored into", restored_cluster),
     ("an agent serves other hosts only with --insecure", agent_on_a_network_address),

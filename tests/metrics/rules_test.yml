@@ -59,6 +59,8 @@ tests:
         values: '0+1x60'
       - series: 'quorate_access_anonymous_remote{job="quorate",instance="open"}'
         values: '1x60'
+      - series: 'quorate_access_unproven_peers{job="quorate",instance="unproven"}'
+        values: '1x60'
       - series: 'quorate_tls_certificate_ends_soon{job="quorate",instance="old"}'
         values: '1x60'
       - series: 'quorate_tls_certificate_refused{job="quorate",instance="unusable"}'
@@ -96,6 +98,8 @@ tests:
           - labels: 'ALERTS{alertname="QuorateClockWrong",alertstate="firing",severity="warning",job="quorate",instance="disputed"}'
             value: 1
           - labels: 'ALERTS{alertname="QuorateAnonymousAccess",alertstate="firing",severity="warning",job="quorate",instance="open"}'
+            value: 1
+          - labels: 'ALERTS{alertname="QuorateUnprovenPeers",alertstate="firing",severity="warning",job="quorate",instance="unproven"}'
             value: 1
           - labels: 'ALERTS{alertname="QuorateSagaParked",alertstate="firing",severity="warning",job="quorate",instance="parked"}'
             value: 1

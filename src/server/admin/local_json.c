@@ -155,6 +155,7 @@ void admin_get_local(struct admin_request *r)
         if (access_is_open(access)) json_put_bool(out, &first, "unguarded", true);
         json_put_text(out, &first, "anonymous-remedy", str_of(access_how_to_close(access)));
     }
+    if (l.unproven_remedy.len) json_put_text(out, &first, "unproven-remedy", l.unproven_remedy);
     struct members_view members;
     node_members(r->door->node, &members);
     if (members.blocked) json_put_number(out, &first, "udp-blocked", self->config.peer_port);

@@ -247,6 +247,7 @@ void node_free(struct node *n)
     txns_free(n->txns);
     access_free(n->access);
     audit_free(n->audit);
+    buf_done(&n->unproven_remedy);
     traces_done(&n->traces);
     parts_free(n->host.parts); /* its gateways hold requests of the cluster's */
     cluster_free(n->cluster);

@@ -313,6 +313,10 @@ void node_metrics(struct node *n, struct buf *out)
         if (n->doors[i].ops->metrics) n->doors[i].ops->metrics(n->doors[i].door, out);
     way_metrics(n, out);
     access_metrics(n->access, out);
+    metric_gauge(out, "access_unproven_peers",
+                 "1 while other hosts can connect as members without the cluster's secret. "
+                 "`quorate status` names the member that lacks it.",
+                 n->unproven_remedy.len != 0);
     tls_metrics(n->self.env, out);
     audit_metrics(n->audit, out);
     GAUGE("replication_lag_ms", "The age of the oldest entry that a member of a group led here lacks.", lag_ms);

@@ -133,12 +133,24 @@ static u64 marks_of_peers(const struct node *n)
     return marks;
 }
 
+static void warn_if_unproven(struct node *n)
+{
+    bool has_warned = n->unproven_remedy.len != 0;
+
+    buf_clear(&n->unproven_remedy);
+    peers_say_unproven(n->peers, &n->unproven_remedy);
+    if (n->unproven_remedy.len && !has_warned)
+        env_log(n->self.env, LOG_WARN, "any host can connect as a member, without proof: %.*s",
+                STR_ARG(buf_str(&n->unproven_remedy)));
+}
+
 /* Where clients need credentials, nodes have to prove who they are as well. */
 static void keep_guard(struct node *n)
 {
     const struct self *self = &n->self;
 
     guard_follow_peers(&n->self, marks_of_peers(n));
+    warn_if_unproven(n);
     if (access_is_awaited(n->access)) return;
     guard_note(&n->self, !access_is_open(n->access), self->is_closed || should_close(n));
     warn_if_exposed(n);

@@ -67,6 +67,7 @@ void node_view(const struct node *n, struct node_view *out);
 
 /* What a node knows of itself and of the groups it has a replica of: status.c. */
 struct node_local {
+    str unproven_remedy; /* empty, unless other hosts can connect as members without the secret */
     node_id self;
     nanos uptime;
     u64 clients, commands, bytes_in, bytes_out, overloaded, unknown, noquorum;

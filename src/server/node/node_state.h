@@ -56,6 +56,7 @@ struct node {
     nanos told_at; /* the others, by STATUS, */
     u64 told_epoch; /* which map this node has */
     bool is_exposed;   /* the log has said that other hosts are served without credentials */
+    struct buf unproven_remedy; /* of peers_say_unproven, at the latest STATUS */
     u64 told_connects; /* peers_stats then: a peer sends no request before it has heard this node */
     u64 log_looks; /* times the log was so long that all partitions were asked for a checkpoint */
     u64 alerts; /* violations that a checker told */

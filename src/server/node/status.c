@@ -77,6 +77,7 @@ void node_local(const struct node *n, struct node_local *out)
                                .group_count = parts_count(n->host.parts)};
     out->standins = node_standins(n, &out->standins_bytes);
     out->unready_reason = n->cluster ? cluster_unready_reason(n->cluster) : NULL;
+    out->unproven_remedy = buf_str(&n->unproven_remedy);
     resync_count(n, out);
     if (n->self.env->ops->disk_space) n->self.env->ops->disk_space(n->self.env, &out->disk_free, &out->disk_bytes);
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {

@@ -196,6 +196,16 @@ static bool is_let_in(struct peers *p, struct inbound *in)
     return guard_is_near(p->self, from);
 }
 
+/* Members may still lack the secret, but a new node would be given it. */
+static bool may_join_unproven(struct peers *p, struct inbound *in)
+{
+    char from[128];
+
+    if (self_wants_proofs(p->self)) return false;
+    env_peer_name(p->env, &in->stream, from, sizeof from);
+    return guard_serves_anonymous(p->self) || guard_is_near(p->self, from);
+}
+
 /* Where the secret's file is, to who asks from this machine: it may be one that may read it. */
 static str place_for(struct peers *p, struct stream *s)
 {
@@ -217,13 +227,19 @@ static bool take_join(struct peers *p, struct inbound *in, str body, str bytes)
         ask_for_proof(p, in, 0, place_for(p, &in->stream));
         return true;
     }
-    if (self_wants_proofs(p->self))
+    if (may_join_unproven(p, in)) {
+        take_in(p, in, body);
+        return true;
+    }
+    if (is_new)
         return refuse_join(p, in,
-                           STR("this cluster lets in who knows its secret, and a program of level "
-                               "1 cannot show that"),
-                           PEER_UNPROVEN);
-    take_in(p, in, body);
-    return true;
+                           STR("this cluster admits other hosts only with its secret, and the "
+                               "member has none yet: see `quorate status`"),
+                           PEER_UNGUARDED);
+    return refuse_join(p, in,
+                       STR("this cluster lets in who knows its secret, and a program of level "
+                           "1 cannot show that"),
+                       PEER_UNPROVEN);
 }
 
 static void put_proved(struct peers *p, struct inbound *in, const struct proved *proved)
@@ -246,7 +262,8 @@ static bool take_proof(struct peers *p, struct inbound *in, str body)
     bool shown = proof_check(&p->self->secrets, &proof, env_wall_us(p->env), &in->greeting,
                              proved.hmac);
     in->greeting.is_asked = false; /* one answer to one question */
-    if (!shown && (proof.kind || self_wants_proofs(p->self))) {
+    bool needs_proof = in->join.len ? !may_join_unproven(p, in) : self_wants_proofs(p->self);
+    if (!shown && (proof.kind || needs_proof)) {
         if (in->join.len)
             return refuse_join(p, in,
                                STR("this cluster lets in who shows its secret, or a token that is "

@@ -123,6 +123,9 @@ MUST_USE err peers_roll_secret(struct peers *p);
 /* Does the newest secret count alone, once all have it? Not while nodes may go back to a program of level 1. */
 void peers_agree(struct peers *p, bool may);
 bool peers_has_secret(const struct peers *p, node_id of); /* the newest */
+/* Appends the cause and the remedy while other hosts can connect as members without proof. Appends
+ * nothing in an open cluster without a secret, which has the warning about anonymous clients. */
+void peers_say_unproven(const struct peers *p, struct buf *out);
 
 const struct peers_stats *peers_stats(const struct peers *p);
 

@@ -4,6 +4,8 @@
 #include "server/peers/peers_internal.h"
 
 #include "base/bytes.h"
+#include "server/self/address.h"
+#include "server/self/guard.h"
 
 #include <sodium.h>
 
@@ -170,6 +172,29 @@ bool peers_has_secret(const struct peers *p, node_id of)
     struct secret_name mine = newest(p);
 
     return q && mine.generation && is_same(&q->secret, &mine);
+}
+
+void peers_say_unproven(const struct peers *p, struct buf *out)
+{
+    const struct self *self = p->self;
+    u32 lacking = 0;
+
+    if (self_wants_proofs(self) || host_is_loopback(self->config.host)) return;
+    if (!self->secrets.newest.generation) {
+        if (self->serves_others && !guard_serves_anonymous(self))
+            buf_append_text(out, "it has no secret yet; run `quorate secret renew`");
+        return;
+    }
+    for (u32 i = 0; i < p->count; i++) {
+        const struct peer *q = p->peer[i];
+        if (q->gone || peers_has_secret(p, q->id)) continue;
+        buf_printf(out, "%snode %u", lacking++ ? ", " : "the cluster's secret has not reached ", q->id);
+    }
+    if (lacking)
+        buf_printf(out, "; start %s with this version, or use `quorate node remove`",
+                   lacking == 1 ? "that node" : "those nodes");
+    else
+        buf_append_text(out, "the secret is required from level 2 on; run `quorate version raise`");
 }
 
 void peers_agree(struct peers *p, bool may)
