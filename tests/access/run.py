@@ -70,6 +70,10 @@ def check_users(suite: Suite) -> None:
             users.rules_name_refused_commands(cluster)
         with suite.case("CLIENT KILL USER ends the connections of that user alone"):
             users.client_kill_user(cluster)
+    with (suite.case("a restart brings back no dropped user and no old password"),
+          Cluster(os.path.join(suite.dir, "restart"), 3, ["--memory", "128MB"]) as cluster):
+        cluster.start()
+        users.restart_without_quorum(cluster)
 
 
 def body(suite: Suite) -> None:

@@ -1,7 +1,10 @@
 """Commands that manage users."""
+import pathlib
+
 from canaries import PASSWORD
 from lib.cluster import Cluster
-from lib.report import expect
+from lib.patience import administer
+from lib.report import expect, wait_until
 from lib.resp import Closed, RespError
 
 REFUSED_COMMANDS = ("-shutdown", "-save", "+psync", "-module|load", "(+get -migrate ~*)")
@@ -34,3 +37,29 @@ def rules_name_refused_commands(cluster: Cluster) -> None:
         for word in ("-shutdwon", "-module|nothing", "-shutdown|now"):
             expect(isinstance(admin.call("ACL", "SETUSER", "migrated", word), RespError),
                    f"{word} is accepted")
+
+
+def restart_without_quorum(cluster: Cluster) -> None:
+    """The node's checkpoint has a user who was dropped since, and a password that was replaced."""
+    node = cluster.node(1)
+    administer(cluster, "user", "set", "leaver", "on", "+@all", f">{PASSWORD}")
+    administer(cluster, "user", "set", "stayer", "on", "+@all", ">old-password")
+    cluster.stop_all()
+    cluster.start()
+    administer(cluster, "user", "set", "stayer", "resetpass", f">{PASSWORD}")
+    administer(cluster, "user", "del", "leaver")
+    administer(cluster, "user", "set", "latest", "off")
+    saved = pathlib.Path(node.dir, "map")
+    wait_until(lambda: saved.exists() and b"latest" in saved.read_bytes(), "the map is saved")
+    cluster.kill_all()
+    node.start()
+
+    def has_current_users() -> bool:
+        try:
+            with node.client() as client:
+                for login in (("leaver", PASSWORD), ("stayer", "old-password")):
+                    expect(client.call("AUTH", *login) != "OK", f"{login} logs in")
+                return bool(client.call("AUTH", "stayer", PASSWORD) == "OK")
+        except Closed:
+            return False
+    wait_until(has_current_users, "the new password works without the other nodes")

@@ -79,7 +79,7 @@ void access_look(struct access *a)
     a->looked_at = a->self->now;
     const struct core *map = a->map ? map_newest(a->map) : NULL;
     u64 epoch = map ? core_users_epoch(map) : 0;
-    bool is_awaited = map && !core_cluster(map);
+    bool is_awaited = map && (!core_cluster(map) || a->self->users_may_be_old);
     bool serves_anonymous = anonymous_is_served(a, map);
     if (LIKELY(epoch == a->epoch && is_awaited == a->is_awaited &&
                serves_anonymous == a->serves_anonymous && a->version))
@@ -114,7 +114,7 @@ static struct user_here *read_user(struct access *a, str name)
 
 struct user_here *access_find(struct access *a, str name)
 {
-    if (!a->map) return NULL;
+    if (!a->map || a->is_awaited) return NULL;
     for (struct hash_link *l = hash_table_find(&a->users, hash64(name.at, name.len)); l;
          l = hash_table_next(l)) {
         struct user_here *u = CONTAINER_OF(l, struct user_here, link);

@@ -65,3 +65,5 @@ bool cluster_is_forming(const struct cluster *c);
 /* NULL once this node has a cluster map (keyspaces, users, format level) at least as new as the
  * cluster's was when the node started. Until then, a sentence that says what the node waits for. */
 const char *cluster_unready_reason(const struct cluster *c);
+/* For a node that had users before it started: may clients be judged by the map now? */
+bool cluster_knows_users(const struct cluster *c);

@@ -44,6 +44,14 @@ nanos readiness_deadline(const struct cluster *c)
     return needs_read(c) ? u64_max(c->readiness.read_at, c->now) : NANOS_NEVER;
 }
 
+/* Without the metadata service the saved map has to do. A map without users is from before the first. */
+bool cluster_knows_users(const struct cluster *c)
+{
+    if (c->readiness.start_epoch) return map_epoch(c->map) >= c->readiness.start_epoch;
+    return c->now >= c->saved_map.use_at && !c->saved_map.found &&
+           core_has_users(map_newest(c->map));
+}
+
 const char *cluster_unready_reason(const struct cluster *c)
 {
     if (!map_is_founded(c->map)) return "this node has no cluster map yet";

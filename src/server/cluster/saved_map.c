@@ -3,7 +3,9 @@
  * A replica of an eventual keyspace serves without any other node, but not without a map. After a
  * restart a node has none, or the old one of its metadata replica's last checkpoint. So a node with
  * such a replica saves each map. It uses the saved one only if no other node has brought one as new
- * soon after its start, and then as any node uses a map that may be old. */
+ * soon after its start, and then as any node uses a map that may be old.
+ *
+ * A metadata replica of a cluster with users saves it too: its checkpoint may have a dropped user. */
 #include "server/cluster/cluster_internal.h"
 
 #include "base/bytes.h"
@@ -127,10 +129,13 @@ void cluster_on_job_done(struct cluster *c)
     *save = (struct map_save){0};
 }
 
-static bool has_eventual_replica(const struct cluster *c)
+static bool needs_file(const struct cluster *c)
 {
-    for (u32 i = 0; i < c->replicas->count; i++)
-        if (c->replicas->rows[i].machine == REPLICA_RING) return true;
+    for (u32 i = 0; i < c->replicas->count; i++) {
+        const struct replica_row *row = &c->replicas->rows[i];
+        if (row->machine == REPLICA_RING) return true;
+        if (row->machine == REPLICA_CORE && c->self->had_users) return true;
+    }
     return false;
 }
 
@@ -157,8 +162,7 @@ void saved_map_turn(struct cluster *c)
     if (epoch < c->saved_map.epoch || (epoch == c->saved_map.epoch && key_id == c->saved_map.key))
         return;
     c->saved_map.save_at = c->now + SAVE_EVERY;
-    if (!epoch || self_is_full(c->self) || (!c->saved_map.has_file && !has_eventual_replica(c)))
-        return;
+    if (!epoch || self_is_full(c->self) || (!c->saved_map.has_file && !needs_file(c))) return;
     c->saved_map.save = (struct map_save){.job = {.run = run_save, .owner = c, .kind = JOB_KIND},
                                           .env = c->env,
                                           .bytes = encode(c, key),

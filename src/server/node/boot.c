@@ -177,6 +177,7 @@ err node_boot_member(struct node *n, char *problem, size_t size)
     n->latencies = (struct latencies){.self = &n->self, .map = node_map(n)};
     n->sample.self = n->traces.self = &n->self;
     bulkhead_init(&n->bulkhead, &n->self);
+    n->self.users_may_be_old = n->cluster && n->self.had_users;
     n->access = access_new(&n->self, node_map(n));
     n->txns = txns_new(&n->self, node_map(n), n->host.parts,
                        &(struct txns_calls){.open = node_open_txns, .time_us = time_of, .is_silent = is_silent, .context = n});

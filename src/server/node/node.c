@@ -368,6 +368,10 @@ bool node_turn(struct node *n)
     watch_log(n);
     if (n->duties) duties_turn(n->duties);
     if (n->cluster) cluster_turn(n->cluster, n->self.now);
+    if (UNLIKELY(n->self.users_may_be_old) && cluster_knows_users(n->cluster)) {
+        n->self.users_may_be_old = false;
+        more = true; /* requests wait for it */
+    }
     txns_turn(n->txns);
     if (n->self.failure.is_set || n->self.begins_again) return false;
     err e = parts_turn(n->host.parts, n->self.now, &more);

@@ -121,7 +121,8 @@ struct principal *redis_principal(struct client *c)
 {
     struct principal *p = &c->principal;
 
-    if (!c->is_certificate_seen && !access_is_open(c->door->access)) {
+    if (!c->is_certificate_seen && !access_is_open(c->door->access) &&
+        !access_is_awaited(c->door->access)) {
         c->is_certificate_seen = true;
         redis_take_certificate(c);
     }

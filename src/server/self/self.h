@@ -24,6 +24,7 @@ struct self {
     bool serves_others;     /* without users, other machines too */
     bool is_closed;         /* only --insecure lets other hosts in without credentials */
     bool inherits;          /* a release served them, on this node or on a peer */
+    bool users_may_be_old;  /* since the start: no client is judged by the map yet */
     nanos
         busy_after; /* requests behind an entry that takes longer are refused at once: CONFIG SET busy-reply-threshold */
     struct events events; /* of the cluster: self_event */
