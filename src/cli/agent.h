@@ -70,4 +70,5 @@ const struct buf *agent_refusal(const struct agent *a);
 
 /* ---- agent_clients.c ---- */
 
-void agent_serve(struct agent *a); /* what clients have sent; it waits for some */
+bool agent_is_loopback(u32 address); /* IPv4, in network byte order */
+void agent_serve(struct agent *a);   /* what clients have sent; it waits for some */

@@ -39,6 +39,8 @@ static void drop_client(struct agent *a, u32 at)
     a->clients[at] = a->clients[--a->client_count];
 }
 
+bool agent_is_loopback(u32 address) { return ntohl(address) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET; }
+
 /* A client on this host has a loopback address, or the one that it connected to. */
 static bool is_on_this_host(int fd)
 {
@@ -48,8 +50,7 @@ static bool is_on_this_host(int fd)
     if (getsockname(fd, (struct sockaddr *)&own, &own_bytes) ||
         getpeername(fd, (struct sockaddr *)&peer, &peer_bytes))
         return false;
-    return ntohl(peer.sin_addr.s_addr) >> IN_CLASSA_NSHIFT == IN_LOOPBACKNET ||
-           peer.sin_addr.s_addr == own.sin_addr.s_addr;
+    return agent_is_loopback(peer.sin_addr.s_addr) || peer.sin_addr.s_addr == own.sin_addr.s_addr;
 }
 
 static void accept_client(struct agent *a)

@@ -86,6 +86,18 @@ static int complain_of_address(const struct http_place *at)
     return 1;
 }
 
+static void warn_of_other_hosts(const struct agent *a, const struct http_place *at)
+{
+    struct in_addr address;
+
+    if (inet_pton(AF_INET, at->host, &address) != 1 || agent_is_loopback(address.s_addr)) return;
+    fprintf(stderr, "quorate agent: warning: %s\n",
+            a->is_insecure ? "--insecure lets every host that reaches this port act as the "
+                             "agent's user, without a password"
+                           : "clients on other hosts are refused; start the agent with --insecure "
+                             "if they may act as its user without a password");
+}
+
 static const char usage[] =
     "Usage: quorate agent --keyspace NAME --ledger ID --members HOST:PORT,...\n\n"
     "A Redis endpoint for clients on this machine. It signs what they ask, and answers what more "
@@ -154,6 +166,7 @@ int agent_main(int argc, char **argv)
     }
     a->number = agent_first_number(a);
     if (!listen_at(a, &at)) return complain_of_address(&at);
+    warn_of_other_hosts(a, &at);
     char writer[2 * DIGEST_BYTES + 1] = {0};
     hex_write(a->keys.sign_key.at, DIGEST_BYTES, writer);
     printf("agent of %s: %u members, of whom %u may lie; Redis clients: %s:%u; writer %s\n",

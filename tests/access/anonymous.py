@@ -283,10 +283,15 @@ def agent_on_a_network_address(directory: str) -> None:
         cluster.start()
         ledger = open_ledger(cluster)
         port = EXTRA_PORT + cluster.offset
-        with Agent(cluster, ledger, "--listen", f"0.0.0.0:{port}"):
+        with Agent(cluster, ledger, "--listen", f"0.0.0.0:{port}") as agent:
             expect("-DENIED" in from_other_host(port), "another host is served")
             with Client(OWN_ADDRESS, port) as client:
                 client.must("SET", "k", "v")
+        with subprocess.Popen(agent.command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                              text=True) as again:
+            first_line = again.stdout.readline() if again.stdout else ""
+            again.kill()
+        expect("start the agent with --insecure" in first_line, f"it starts with {first_line!r}")
         with Agent(cluster, ledger, "--insecure", "--listen", f"0.0.0.0:{port}"):
             expect("+PONG" in from_other_host(port), "--insecure does not serve another host")
 
