@@ -101,9 +101,7 @@ class Matrix:
             if not (wrapper.runs_any_command and changes_connection(self.table[call.name])):
                 shared.append(call)
             elif alone:
-                # Where no leader sends invalidations, CLIENT TRACKING answers at its deadline.
-                haste = [("CLIENT", "DEADLINE", 100)] * (call.name == "client|tracking")
-                self.judge(way, call, transport([*haste, *wrapper.wrap(context, call.words)]))
+                self.judge(way, call, transport([*wrapper.wrap(context, call.words)]))
         for first in range(0, len(shared), batch):
             calls = shared[first:first + batch]
             replies = transport([words for call in calls for words in
@@ -147,9 +145,19 @@ class Matrix:
             if has_canary(replies := self.at(self.nodes[0])(commands)):
                 self.faults.append(f"{wrapper.name}: another keyspace shows {replies}")
 
+    def check_tracking_is_refused(self) -> None:
+        """A reply that waited for its deadline would outlast the client's watchdog."""
+        with self.connect(self.nodes[0]) as client:
+            client.must("CLIENT", "DEADLINE", 3_600_000)
+            broadcast = client.call("CLIENT", "TRACKING", "ON", "BCAST")
+            client.must("CLIENT", "TRACKING", "ON")
+            for reply in (broadcast, client.call("GET", "mine:{t}own")):
+                expect("CLIENT TRACKING OFF" in str(reply), f"tracking is not refused: {reply}")
+
     def check_invalidations(self) -> None:
         """Only linearizable keyspaces with a leader send them."""
         if self.keyspace.configuration.kind != "linearizable":
+            self.check_tracking_is_refused()
             return
         with self.connect(self.nodes[0]) as client:
             client.must("HELLO", 3)

@@ -496,11 +496,7 @@ static bool refuse_unfenced(struct call *call)
 /* Of a client that keeps copies, where nobody could tell it that they are void. */
 static bool refuse_keeper(struct call *call)
 {
-    refuse_with(call, call->client->keyspace->is_register
-                          ? "ERR nobody is told what changes in a keyspace with leader=none: "
-                            "CLIENT TRACKING OFF, or use one with leader=yes"
-                          : "NOMERGE nobody can tell in time what both sides of an eventual "
-                            "keyspace change: CLIENT TRACKING OFF, or a linearizable one");
+    refuse_with(call, redis_tracking_refusal(call->client));
     redis_calls_reject(call->door, call->command);
     return true;
 }

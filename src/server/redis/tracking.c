@@ -157,6 +157,15 @@ bool redis_client_keeps(const struct client *c)
     return !t->optout || t->caching != CACHING_NO;
 }
 
+const char *redis_tracking_refusal(const struct client *c)
+{
+    if (c->keyspace->is_register)
+        return "ERR nobody is told what changes in a keyspace with leader=none: "
+               "CLIENT TRACKING OFF, or use one with leader=yes";
+    return "NOMERGE nobody can tell in time what both sides of an eventual "
+           "keyspace change: CLIENT TRACKING OFF, or a linearizable one";
+}
+
 void redis_tracking_ask(struct slot *s)
 {
     s->tracking.seen = s->client->door->tracking.recent_count;

@@ -156,7 +156,12 @@ static void turn_on(struct call *call, const struct client_tracking *t)
 {
     struct client *c = call->client;
     struct client_tracking *own = &c->tracking;
+    bool has_no_invalidations = c->keyspace->is_ring || c->keyspace->is_register;
 
+    if (has_no_invalidations && t->bcast) { /* in the other modes each tracked read is refused */
+        resp_error(&call->w, redis_tracking_refusal(c));
+        return;
+    }
     redis_tracking_begin(c);
     if (t->bcast && !add_prefixes(call, t)) {
         if (!own->is_on) {
@@ -172,7 +177,7 @@ static void turn_on(struct call *call, const struct client_tracking *t)
     own->noloop = t->noloop;
     own->redirect = t->redirect;
     own->is_broken = false;
-    if (redis_tracking_is_ready(c) || call->in_exec) {
+    if (redis_tracking_is_ready(c) || call->in_exec || has_no_invalidations) {
         resp_simple(&call->w, "OK");
         return;
     }
