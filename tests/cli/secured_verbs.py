@@ -223,7 +223,7 @@ def checkers_and_load(q: Shell) -> None:
     expect(told["same"] and len(told["nodes"]) == 4, f"{told}")
     q("archivist", "check", "--online", "--seconds", "1", says="0 violations")
     q("looker", "check", "--online", "--seconds", "1", says="+admin.backup", status=2)
-    q("admin", "bench", "--protocols", "duration=100ms", "keys=10", "clients=2", says="raft")
+    q("admin", "bench", "--protocols", "duration=1s", "keys=10", "clients=2", says="raft")
 
 
 def run_agent(q: Shell, name: str, ledger: str) -> None:
