@@ -516,7 +516,7 @@ static inline struct fixture *fixture_new(void)
 
     f->env.ops = fixture_ops();
     f->self.env = &f->env;
-    f->self.serves_others = true;
+    f->self.config.is_insecure = true; /* its clients have no address */
     f->sample.self = f->traces.self = &f->self;
     f->latencies = (struct latencies){.self = &f->self, .map = (struct map *)(void *)f};
     mem_copy(f->self.identity.cluster_id, (const u8[4]){0xc1, 0x05, 0x7e, 0x12}, 4);
