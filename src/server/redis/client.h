@@ -65,6 +65,7 @@ struct client { /* a struct is written by the file named beside it, all else by 
     bool closed;   /* env_close was called */
     bool ended;    /* ENV_ENDED was seen: it may still read, and is closed after its replies */
     bool gone;     /* ENV_CLOSED was seen */
+    bool is_certificate_seen; /* rights.c */
 
     struct client_input input;         /* input.c */
     struct skip skip;                  /* oversize.c */
@@ -78,7 +79,6 @@ struct client { /* a struct is written by the file named beside it, all else by 
     struct client_tracking tracking;   /* tracking.c, commands/tracking.c */
 
     struct principal principal;      /* rights.c: who it is */
-    bool is_certificate_seen;        /* rights.c */
     struct client_login *login;      /* commands/connection.c; NULL: no password is looked at */
     struct client_settings settings; /* commands/ */
     struct {                         /* commands/level.c: the request being dispatched */
