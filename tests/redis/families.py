@@ -21,9 +21,10 @@ import families_zsets
 
 
 class Family:
-    def __init__(self, *parts, door=False):
+    def __init__(self, *parts, door=False, server="redis-7.0"):
         self.parts = [p.strip().split("\n") if isinstance(p, str) else p for p in parts]
         self.door = door
+        self.server = server  # which of lib/peers.py records it
 
 
 FAR = "33177117420000"  # year 3021, in milliseconds

@@ -1,10 +1,11 @@
 #!/usr/bin/python3
-"""Record golden/*.txt from a real Redis: record.py [--redis PATH] [FAMILY...]
+"""Record golden/*.txt from a real Redis: record.py [FAMILY...]
 
-Starts its own server on a free loopback port without persistence, plays every family's script in RESP2
+Starts the server that a family names on a free loopback port without persistence, plays every family's script in RESP2
 and again in RESP3, writes the raw replies, and stops the server. Scripts are in families.py.
 """
 import os
+import re
 import socket
 import subprocess
 import sys
@@ -15,7 +16,14 @@ import families
 import transcript
 
 HERE = os.path.dirname(os.path.abspath(__file__))
-VERSION = "7.0.15"
+sys.path.insert(0, os.path.dirname(HERE))
+from lib import peers  # noqa: E402
+
+
+def version_of(program):
+    """For example "Redis 7.0.15"."""
+    text = subprocess.run([program, "--version"], capture_output=True, text=True).stdout
+    return "%s %s" % (text.split()[0], re.search(r"v=(\S+)", text)[1])
 
 
 def free_port():
@@ -72,8 +80,8 @@ def record_line(line, connection, out):
         out.append("<%s %s" % (matcher, transcript.escape(reply)))
 
 
-def record(name, family, port):
-    out = ["# Recorded from Redis %s by tests/redis/record.py: do not edit." % VERSION]
+def record(name, family, port, version):
+    out = ["# Recorded from %s by tests/redis/record.py: do not edit." % version]
     if family.door:
         out.append("@ door")
     for proto in (2, 3):
@@ -93,21 +101,18 @@ def record(name, family, port):
 
 
 def main():
-    arguments = sys.argv[1:]
-    program = "redis-server"
-    if arguments[:1] == ["--redis"]:
-        program = arguments[1]
-        arguments = arguments[2:]
-    if VERSION not in subprocess.run([program, "--version"], capture_output=True, text=True).stdout:
-        sys.exit("%s is not Redis %s" % (program, VERSION))
-    chosen = arguments or sorted(families.FAMILIES)
-    process, port = start_server(program)
-    try:
-        for name in chosen:
-            record(name, families.FAMILIES[name], port)
-    finally:
-        process.kill()
-        process.wait()
+    for name in sys.argv[1:] or sorted(families.FAMILIES):
+        family = families.FAMILIES[name]
+        program = peers.server_program(family.server)
+        version = version_of(program)
+        if not version.lower().replace(" ", "-").startswith(family.server + "."):
+            sys.exit("%s is %s, not %s" % (program, version, family.server))
+        process, port = start_server(program)
+        try:
+            record(name, family, port, version)
+        finally:
+            process.kill()
+            process.wait()
 
 
 if __name__ == "__main__":

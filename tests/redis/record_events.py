@@ -279,7 +279,7 @@ def main():
     finally:
         process.kill()
         process.wait()
-    out = ["# Recorded from Redis %s by tests/redis/record_events.py: do not edit." % record.VERSION]
+    out = ["# Recorded from %s by tests/redis/record_events.py: do not edit." % record.version_of("redis-server")]
     for i, line in enumerate(SCRIPT.strip().split("\n")):
         out.append("@ wait " + line[6:] if line.startswith("!wait") else "> " + " ".join(transcript.quote(w) for w in transcript.split(line)))
         for event in all_together[i]:
