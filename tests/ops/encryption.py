@@ -1,6 +1,7 @@
 """Encryption at rest, from outside: what can be found on the disk, and who may read it."""
 import os
 import secrets
+import shutil
 import subprocess
 
 from verbs import asked, done, led, make_keyspace, quorate, start
@@ -251,11 +252,35 @@ def an_erased_keyspace_is_in_no_backup(directory):
         expect(quorate("ks", "show", "carts", node=node)[0] == 1, "there is a keyspace that was erased")
 
 
+def a_log_that_was_not_mounted_keeps_its_keys(directory):
+    flags = ["--checkpoint-every", "1h", "--master-key-file", master(directory)]
+    with start(os.path.join(directory, "unmounted"), flags=flags) as cluster:
+        nodes = [cluster.node(number) for number in (1, 2, 3)]
+        write_markers(nodes[0])
+        done("encryption", "rotate", node=nodes[0])
+        for node in nodes:
+            wait_until(lambda n=node: n.metric("encryption_key") == 2, "each node has the new key")
+        cluster.kill_all()
+        cluster.start()  # from now on only the log needs the first key
+        cluster.kill_all()
+        for node in nodes:
+            log = os.path.join(node.dir, "wal")
+            os.rename(log, log + ".away")
+            node.start()
+            wait_until(lambda n=node: (n.ask("/v1/encryption") or {}).get("busy") is False, "it has looked at its keys")
+            node.terminate()
+            shutil.rmtree(log)
+            os.rename(log + ".away", log)
+        cluster.start()
+        check_markers(nodes[0])
+
+
 CASES = [
     ("nothing that is stored can be found on an encrypted disk", nothing_stored_can_be_found),
     ("only the right master key opens a node", only_the_right_master_key_opens_a_node),
     ("a start that waits for its master key says so, and can be stopped", a_start_that_waits_for_its_key_says_so),
     ("a plain directory goes on encrypted, and its master key is changed", a_plain_directory_goes_on_encrypted),
     ("keys are changed while a node works", keys_are_changed_while_a_node_works),
+    ("a start without the log's disk keeps the log's keys", a_log_that_was_not_mounted_keeps_its_keys),
     ("an erased keyspace is in no backup", an_erased_keyspace_is_in_no_backup),
 ]

@@ -2,6 +2,7 @@
 #include "server/node/encryption.h"
 
 #include "base/hex.h"
+#include "part/status.h"
 #include "server/node/node_state.h"
 #include "server/self/metric.h"
 
@@ -19,7 +20,7 @@ static void run(struct env_job *job)
     if (x->takes_key)
         x->failed = disk_keys_renew(k, n->self.env, c, x->now_s, x->problem, sizeof x->problem);
     if (n->host.kvs->ops->reseal) x->files_left = n->host.kvs->ops->reseal(n->host.kvs);
-    if (!x->failed && !x->files_left)
+    if (!x->failed && !x->files_left && !x->keeps_keys)
         x->failed = disk_keys_prune(k, n->self.env, c, x->problem, sizeof x->problem);
 }
 
@@ -57,6 +58,16 @@ bool encryption_takes_job(struct node *n, const struct env_job *job)
     return true;
 }
 
+/* Files that are missing now, as on a disk that is not mounted, may come back and need old keys. */
+static bool misses_files(const struct node *n)
+{
+    for (u32 i = 0; i < parts_count(n->host.parts); i++) {
+        const struct part *p = parts_at(n->host.parts, i)->part;
+        if (p && part_is_damaged(p)) return true;
+    }
+    return wal_is_doubtful(n->host.wal);
+}
+
 void encryption_turn(struct node *n)
 {
     struct encryption *x = &n->encryption;
@@ -67,6 +78,7 @@ void encryption_turn(struct node *n)
     if (!x->is_asked && n->self.now < x->next_at) return;
     look(n);
     x->takes_key = x->is_asked;
+    x->keeps_keys = misses_files(n);
     x->is_asked = false;
     x->failed = OK;
     x->problem[0] = 0;

@@ -7,7 +7,8 @@
 struct encryption {
     struct env_job job; /* run NULL: not now. While it runs the next ones are its own */
     u64 now_s;
-    bool takes_key; /* it makes a new one */
+    bool takes_key;  /* it makes a new one */
+    bool keeps_keys; /* also those that no file has needed since the start */
     u32 files_left;
     err failed;
     char problem[256];
