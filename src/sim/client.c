@@ -247,7 +247,8 @@ static void on_connected(struct client *c)
     c->next_at = client_now(c);
     c->db = 0;
     const struct core *map = c->host->world->swarm ? churn_map(c->host->world) : NULL;
-    c->has_user = map && !c->auditing && core_user_named(map, false, STR(CLIENT_USER));
+    if (c->auditing || !c->keeps_user)
+        c->has_user = map && !c->auditing && core_user_named(map, false, STR(CLIENT_USER));
     if (c->has_user) CLIENT_SEND(c, TAG_SELECT, NO_PLACE, STR("AUTH"), STR(CLIENT_USER), STR(CLIENT_PASSWORD));
     u32 db = c->auditing ? 0 : k->choose_db ? k->choose_db(c) : k->db;
     if (db) select_db(c, TAG_SELECT, db);

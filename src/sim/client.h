@@ -61,6 +61,7 @@ struct client {
     u32 node; /* connected to */
     u32 db;   /* selected on this connection */
     bool has_user; /* this connection has logged in */
+    bool keeps_user; /* it owns a session, so its next connection is that of the same user */
     nanos retry_at, next_at, think_mean;
     struct call calls[CLIENT_CALLS_MAX]; /* a ring */
     u32 head, count;

@@ -44,6 +44,7 @@ static void turn(struct client *c)
     if (s->seq >= SESSION_OPS) {
         CLIENT_SEND(c, TAG_CLOSE, NO_PLACE, STR("Q.SESSION"), STR("CLOSE"), str_from(s->id, s->id_bytes));
         s->id_bytes = 0;
+        c->keeps_user = false;
         s->seq = 0;
         return;
     }
@@ -69,6 +70,7 @@ static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
     } else if (tag == TAG_OPEN) {
         if (client_outcome(c, r) != HISTORY_OK || r->text.len > sizeof s->id) return;
         s->id_bytes = r->text.len;
+        c->keeps_user = true;
         mem_copy(s->id, r->text.at, r->text.len);
         s->seq = 0;
     } else if (tag == TAG_CLOSE) {
