@@ -48,7 +48,8 @@ void sides_free(struct sides *s)
 
 /* ---- what clients ask ---- */
 
-/* The replicas of removed nodes stay in the map until their replacements have caught up. */
+/* The replicas of removed nodes stay in the map until their replacements have caught up. Until a
+ * move ends, a write needs a quorum of the old replicas too, so the new one does not count. */
 static bool lacks_replicas(const struct world *w, u32 keyspace)
 {
     const struct core *map = churn_map(w);
@@ -57,8 +58,11 @@ static bool lacks_replicas(const struct world *w, u32 keyspace)
     for (u32 i = 0; k && i < k->part_count; i++) {
         const struct core_part *p = k->parts[i];
         u32 left = 0;
-        for (u32 m = 0; m < p->member_count; m++)
-            left += p->members[m].role == CORE_VOTER && groups_host(w, p->members[m].node);
+        for (u32 m = 0; m < p->member_count; m++) {
+            bool is_new = p->op.kind == CORE_OP_MOVE && p->op.in == p->members[m].replica;
+            left += !is_new && p->members[m].role == CORE_VOTER &&
+                    groups_host(w, p->members[m].node);
+        }
         if (left < k->settings[CORE_WRITE]) return true;
     }
     return false;
