@@ -193,6 +193,7 @@ static bool strike_stop(struct world *w, struct prng *p)
     struct host *h = leader && chance_one_in(p, 2) ? w->hosts[leader - 1] : any_up(w, p);
     if (!h) return false;
     world_say(w, h, "is asked to stop");
+    h->stopping_boot = h->boot + 1;
     host_push(h, &(struct env_event){.kind = ENV_STOP});
     return true;
 }

@@ -48,6 +48,7 @@ struct host {
     struct host_stop stops[HOST_STOPS_MAX]; /* its machine's */
     u32 stop_count;
     u64 pauses;
+    u32 stopping_boot; /* the life that the fault `stop` has asked to end, plus 1 */
 
     bool (*turn)(struct host *h); /* the program; true: again at once */
     void *program;                /* the client's; nodes use the fields below */

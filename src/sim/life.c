@@ -71,6 +71,7 @@ static bool node_program(struct host *h)
     }
     if (node_stopped(h->node)) {
         h->in_turn = false;
+        if (h->stopping_boot == h->boot + 1) h->world->stop_ended_at = h->world->now;
         host_crash(h, false, "stopped cleanly");
         return false;
     }

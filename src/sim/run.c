@@ -242,8 +242,9 @@ static void run_phases(struct world *w)
     run_healthy(w, healed_at, u64_max(o->until, healed_at + 2 * NANOS_SEC));
     for (u32 i = 0; i < w->client_count; i++) w->clients[i]->stopping = true;
     if (!run_until(w, DRAIN_MAX, clients_are_idle)) world_violation(w, "after healing, operations under way do not end");
-    if (!w->stopped && o->mode != SIM_SAFETY && !o->past) check_liveness(w, healed_at); /* a slow network makes clocks unsafe, too */
-    if (!w->stopped && w->sides && o->mode != SIM_SAFETY) sides_check_answers(w, healed_at + RECOVERY);
+    nanos calm_at = u64_max(healed_at, w->stop_ended_at);
+    if (!w->stopped && o->mode != SIM_SAFETY && !o->past) check_liveness(w, calm_at); /* a slow network makes clocks unsafe, too */
+    if (!w->stopped && w->sides && o->mode != SIM_SAFETY) sides_check_answers(w, calm_at + RECOVERY);
     if (w->sides && o->mode != SIM_SAFETY && !run_until(w, TOGETHER_MAX, sides_are_equal))
         world_violation(w, "after healing, both sides do not come together within %llu s",
                         (unsigned long long)(TOGETHER_MAX / NANOS_SEC));
