@@ -21,6 +21,19 @@ struct log_pos part_frozen_at(const struct part *p) { return p->merge.frozen_at;
 
 bool part_waits_for_right(const struct part *p) { return p->merge.waits; }
 
+u64 part_lost_right(const struct part *p) { return p->merge.waits ? p->merge.lost_right : 0; }
+
+void part_skip_merge(struct part *p)
+{
+    struct raft_event ev = {.kind = RAFT_NEEDS_SNAPSHOT};
+
+    p->now = env_mono(p->env);
+    if (raft_is_leader(p->raft))
+        part_resign(p);
+    else if (!p->failed)
+        p->failed = log_step(p, &ev);
+}
+
 /* ---- proposing: a state that is behind refuses nothing, the log decides ---- */
 
 /* Whoever asked before has been replaced by a later controller. */
@@ -267,14 +280,18 @@ err merge_apply_unfreeze(struct part *p, struct buf *reply, enum part_status *st
 
 /* ---- applying: the left's side ---- */
 
+static bool has_logged(const struct part *right, struct log_pos final)
+{
+    return raft_durable(right->raft) >= final.index && raft_term_at(right->raft, final.index) == final.term;
+}
+
 /* The local right, at exactly its end and with all of its rows in the store. The merge was decided, so what the right's log holds
  * up to F is committed, whether its own leader has said so or not. */
 static bool is_at_its_end(struct part *right, struct log_pos final)
 {
     if (right->merge.absorbed || right->shipping.in.committing) return false;
     if (right->apply.applied < final.index) {
-        bool has = raft_durable(right->raft) >= final.index && raft_term_at(right->raft, final.index) == final.term;
-        if (has) right->apply.target = u64_max(right->apply.target, final.index);
+        if (has_logged(right, final)) right->apply.target = u64_max(right->apply.target, final.index);
         return false;
     }
     if (right->merge.frozen_at.index != final.index || right->merge.frozen_at.term != final.term) return false;
@@ -304,6 +321,8 @@ bool merge_is_ready(struct part *p, const struct entry *e)
     if (right && p->host.wake && !MUTANT(merge_leaves_the_right_asleep)) p->host.wake(p->host.context, m.right);
     if (right && MUTANT(merge_before_the_right_has_ended)) return can_take_rows(p) && !right->checkpoint.running;
     p->merge.waits = true;
+    bool is_lost = !right || (right->apply.applied < m.final.index && !has_logged(right, m.final));
+    p->merge.lost_right = is_lost ? m.right : 0;
     return false;
 }
 

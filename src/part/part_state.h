@@ -339,6 +339,7 @@ struct part {
         u64 right;      /* taken in, but not in the store yet */
         nanos since;
         bool waits;      /* apply stands before a MERGE */
+        u64 lost_right;  /* then: the right, if its replica here is missing or lacks its FREEZE */
         bool looks_back; /* the state was just loaded */
         u64 asked;
         bool asked_split;

@@ -195,6 +195,16 @@ static void abandon(struct raft *r, const struct raft_message *m)
     reply_to(r, &r->out->send_after_save, m)->rejected = true;
 }
 
+void append_need_snapshot(struct raft *r)
+{
+    if (r->needs_snapshot || r->election.role != RAFT_FOLLOWER || !r->election.leader) return;
+    TRACE(r, "the log cannot be applied -> take nothing but a snapshot");
+    r->needs_snapshot = r->abandoned = true;
+    r->election.life += 2; /* the leader forgets what it knows of this log, also if it was impaired before */
+    election_impair(r);
+    append_report(r);
+}
+
 void append_on_message(struct raft *r, const struct raft_message *m)
 {
     if (!is_well_formed(m)) {
@@ -203,7 +213,7 @@ void append_on_message(struct raft *r, const struct raft_message *m)
     }
     election_follow(r, m->from, m->append.silence ? m->append.silence : r->options.lease);
     fortify_on_append(r, m);
-    if (is_abandoned(r, m)) {
+    if (r->needs_snapshot || is_abandoned(r, m)) {
         abandon(r, m);
         return;
     }
@@ -224,6 +234,8 @@ void append_report(struct raft *r)
 
     if (!fortify_rests(r) || !outbox_has_room(&r->out->send)) return;
     struct raft_append_reply *reply = reply_to(r, &r->out->send, &unasked);
+    reply->rejected = r->needs_snapshot;
+    if (reply->rejected) return;
     reply->match = u64_min(r->following.matched, r->marks.counted);
     reply->lag = reply->match - u64_min(reply->match, r->marks.durable);
     reply->hint = (struct log_pos){tail_term_at(&r->tail, r->following.matched),

@@ -342,6 +342,21 @@ TEST(append, a_replica_that_applied_more_than_a_recovery_kept_refuses_the_new_lo
     }
 }
 
+TEST(append, a_replica_that_needs_a_snapshot_refuses_entries_until_it_has_one)
+{
+    struct fixture f = fixture_new((struct fixture_setup){.log = "1/1 1/2"});
+
+    receive(&f, heartbeat(2, 1, "1/2", 2));
+    CHECK_OK(step(&f, (struct raft_event){.kind = RAFT_NEEDS_SNAPSHOT}));
+    CHECK(raft_hard_state(f.r)->impaired);
+    receive(&f, heartbeat(2, 1, "1/2", 2));
+    CHECK(held(&f, RAFT_APPEND_REPLY, 2)->append_reply.rejected);
+    CHECK_OK(step(&f, (struct raft_event){.kind = RAFT_RESTORED, .pos = pos_of("1/5"), .peer = 2}));
+    receive(&f, heartbeat(2, 1, "1/5", 5));
+    CHECK(!raft_is_abandoned(f.r));
+    fixture_done(&f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -370,6 +385,7 @@ int main(void)
         RUN(append, a_commit_of_earlier_terms_heals_nobody),
         RUN(append, a_heal_meant_for_an_earlier_life_is_void),
         RUN(append, a_replica_that_applied_more_than_a_recovery_kept_refuses_the_new_log),
+        RUN(append, a_replica_that_needs_a_snapshot_refuses_entries_until_it_has_one),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -224,6 +224,7 @@ static void dispatch(struct raft *r, const struct raft_event *ev)
     case RAFT_MEMORY: election_on_memory(r, ev->full); break;
     case RAFT_AHEAD: r->ahead = ev->full; break;
     case RAFT_RECOVER: recover_begin(r); break;
+    case RAFT_NEEDS_SNAPSHOT: append_need_snapshot(r); break;
     }
 }
 

@@ -206,6 +206,7 @@ enum raft_event_kind {
                      take it back */
     RAFT_RECOVER, /* an operator accepts the loss of entries that only crashed replicas had, in memory: campaign, if no
                      replica that answers has a longer log, and a majority answers. raft_recovery says how it goes */
+    RAFT_NEEDS_SNAPSHOT, /* the host can never apply the next entry. A follower is then as after RAFT_ABANDONED */
 };
 
 struct raft_proposal {

@@ -137,6 +137,7 @@ struct raft {
     struct transfer transfer;
     struct recovering recovering;
     bool ahead;     /* raft.c: RAFT_AHEAD */
+    bool needs_snapshot; /* append.c: RAFT_NEEDS_SNAPSHOT, until one is installed */
     bool abandoned; /* append.c: the group was recovered to less than was applied here */
 
     /* The step under way; raft.c. */
@@ -278,6 +279,7 @@ void append_on_message(struct raft *r, const struct raft_message *m);
 void append_refuse_stale(struct raft *r, const struct raft_message *m);
 void append_forget_leader(struct raft *r); /* a new term: nothing is known to match */
 void append_restored(struct raft *r, u64 index);
+void append_need_snapshot(struct raft *r);
 void append_report(struct raft *r); /* to a leader that rests on this replica's promise */
 
 /* replicate.c */

@@ -96,6 +96,7 @@ void snapshot_on_restored(struct raft *r, const struct raft_event *ev)
 
     if (MUTANT(snapshot_keeps_conflicting_suffix) && tail_has(t, pos.index)) keep = true;
     if (r->abandoned) keep = false;
+    r->needs_snapshot = false;
     assert(keep || r->marks.commit < pos.index || MUTANT(stale_snapshot_rolls_back));
     TRACE(r, "snapshot " POS " installed -> %s", POS_ARG(pos),
           keep ? "keep the entries after it" : "begin the log there");

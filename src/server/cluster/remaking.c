@@ -1,6 +1,10 @@
 /* A replica of registers that has lost what it promised (its disk, a part of its log, or a directory copied back from earlier) takes part in nothing, and
  * nobody can refill it. Its node asks the core to have it made anew: a move to another number, on the same node. The members that are left agree
- * on all keys again meanwhile, as in any move, so the new one needs nothing of the old. */
+ * on all keys again meanwhile, as in any move, so the new one needs nothing of the old.
+ *
+ * A Raft replica that stands before the merge of a partition which this node has lost asks its leader for a snapshot. */
+#include "part/reshape.h"
+#include "part/status.h"
 #include "server/cluster/cluster_internal.h"
 #include "server/gateway/copies.h"
 
@@ -35,6 +39,21 @@ static void look_at(struct cluster *c, const struct core *map, struct partition 
     changes_propose(c, &cmd);
 }
 
+/* The map says that the merge has ended, so no node has the right any more. */
+static void skip_lost_merge(struct cluster *c, const struct core *map, struct partition *h)
+{
+    u64 right = h->part ? part_lost_right(h->part) : 0;
+
+    if (!right || right >= core_cluster(map)->next_part || core_part(map, right)) return;
+    if (!part_is_damaged(h->part))
+        env_log(
+            c->env, LOG_WARN,
+            "partition %llu needs a snapshot: it has merged partition %llu, which this node lost",
+            (unsigned long long)h->id, (unsigned long long)right);
+    part_skip_merge(h->part);
+    parts_touch(c->parts, h);
+}
+
 void remaking_turn(struct cluster *c)
 {
     const struct core *map = map_newest(c->map);
@@ -43,5 +62,9 @@ void remaking_turn(struct cluster *c)
     c->remake_at = c->now + LOOK_EVERY;
     /* What a doubtful log promises is not to be relied on, either. */
     if (core_cluster(map)->settings[CORE_PAUSED] || wal_is_doubtful(c->host->wal)) return;
-    for (u32 i = 0; i < parts_count(c->parts); i++) look_at(c, map, parts_at(c->parts, i));
+    for (u32 i = 0; i < parts_count(c->parts); i++) {
+        struct partition *h = parts_at(c->parts, i);
+        skip_lost_merge(c, map, h);
+        look_at(c, map, h);
+    }
 }
