@@ -93,8 +93,9 @@ struct cluster {
         bool starts_unsaved; /* replicas were started and the catalog does not say so yet */
         u64 started_lsn;
         nanos save_at, save_again_at; /* the latter: there was no space */
-        u32 keyspace_without_ids;     /* the latest that was logged */
-        nanos standins_at;            /* placement_standins.c */
+        bool has_founder_file;
+        u32 keyspace_without_ids; /* the latest that was logged */
+        nanos standins_at;        /* placement_standins.c */
     } placement;
 
     struct {             /* node_list.c */

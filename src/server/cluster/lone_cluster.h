@@ -7,6 +7,7 @@
 #include "server/cluster/cluster_internal.h"
 #include "server/gateway/copies.h"
 #include "server/map/lone_map.h"
+#include "server/self/founder.h"
 
 #define LONE_NOTES 16
 
@@ -29,6 +30,7 @@ static struct lone {
     u32 changes;
     struct buf sent;                       /* the latest frame's body */
     u16 sent_type;
+    u8 founder;      /* the first byte of the incarnation that founder_note kept */
     bool is_cut_off; /* no frame leaves */
     bool follows;    /* another node leads the core */
     struct partition *core; /* its replica here; NULL: none */
@@ -103,7 +105,7 @@ static inline void lone_close(void)
     lone_map_close();
 }
 
-/* ---- in place of map.c, host.c and changes.c ---- */
+/* ---- in place of map.c, host.c, founder.c and changes.c ---- */
 
 const struct core *map_newest(const struct map *m) { return m->copy ? m->copy : lone_map.core; }
 struct core *map_core_here(const struct map *m) { return (void)m, lone.core ? lone_map.core : NULL; }
@@ -112,6 +114,9 @@ bool map_is_founded(const struct map *m) { return (void)m, true; }
 bool map_leads_core(const struct map *m) { return (void)m, !lone.follows; }
 struct partition *map_core_partition(const struct map *m) { return (void)m, lone.core; }
 node_id map_core_leader(const struct map *m) { return (void)m, 2; }
+
+bool founder_is_noted(const struct self *s) { return lone.founder == s->identity.incarnation[0]; }
+err founder_note(const struct self *s) { return lone.founder = s->identity.incarnation[0], OK; }
 
 bool host_clock_is_wrong(const struct replica_host *h) { return (void)h, false; }
 bool host_is_blank(const struct replica_host *h) { return (void)h, false; }

@@ -15,6 +15,7 @@
 #include "machine/machine.h"
 #include "server/gateway/copies.h"
 #include "server/gateway/routes.h"
+#include "server/self/founder.h"
 
 #define PASS_EVERY (20 * NANOS_MS) /* while the map keeps changing */
 #define SAVE_AFTER (500 * NANOS_MS)
@@ -37,14 +38,26 @@ static bool names_old_disk(const struct cluster *c)
     return !n || !mem_equal(n->incarnation.bytes, c->self->identity.incarnation, 16);
 }
 
-/* Below level 3 the map did not note which replicas a founder lost with a disk. It had only this
- * one if its row is as the cluster was founded. */
-static bool may_have_new_disk(const struct cluster *c)
+/* Below level 3 the map does not note which replicas a founder lost with a disk. It has had only
+ * this one if its row is as the cluster was founded. */
+static bool is_row_as_founded(const struct cluster *c)
 {
     enum { FOUNDING_EPOCH = 1 };
 
-    return names_old_disk(c) ||
-           core_node(map_newest(c->map), c->self->config.self)->changed > FOUNDING_EPOCH;
+    return !names_old_disk(c) &&
+           core_node(map_newest(c->map), c->self->config.self)->changed <= FOUNDING_EPOCH;
+}
+
+/* An upgrade changes the row too, so the node keeps what the row proved before. */
+static void keep_proof_of_first_disk(struct cluster *c, const struct core *map)
+{
+    if (!c->placement.has_founder_file && core_cluster(map)->version < 3 && is_row_as_founded(c))
+        c->placement.has_founder_file = founder_note(c->self) == OK;
+}
+
+static bool may_have_new_disk(const struct cluster *c)
+{
+    return !is_row_as_founded(c) && !founder_is_noted(c->self);
 }
 
 static const struct core_member *member_here(const struct cluster *c, const struct core_part *p)
@@ -505,6 +518,7 @@ void placement_turn(struct cluster *c)
         placement_look_again(c, c->now + LOOK_AGAIN); /* until they may go */
     }
     if (!is_new_map(c)) return;
+    keep_proof_of_first_disk(c, map);
     if (is_old_map(c, epoch)) {
         if (!c->placement.epoch) keep_ways(c, map);
         return;

@@ -309,18 +309,23 @@ TEST(placement, a_founders_new_disk_does_not_vote_in_an_upper_half)
 /* Two such replicas of four would otherwise leave the upper half without a quorum for ever. */
 TEST(placement, a_founders_first_disk_votes_in_an_upper_half_whose_split_it_missed)
 {
-    struct cluster *c = lone_open();
-    struct core_node_spec upgraded = lone_node(1);
+    for (u32 level = 2; level <= 3; level++) {
+        struct cluster *c = lone_open();
+        struct core_node_spec upgraded = lone_node(1);
 
-    upgraded.version_max = 3;
-    ((struct core_cluster *)(uintptr_t)core_cluster(lone_map.core))->version = 3;
-    LONE_DO(.op = CORE_NODE_UPDATE, .node = 1, .mask = CORE_UPDATE_VERSIONS, .nodes = {upgraded});
-    u64 child = split_default(c);
-    placement_turn(c);
-    host_what_was_started();
-    later(c);
-    CHECK(started(child) && !started(child)->started);
-    lone_close();
+        upgraded.version_max = 3;
+        ((struct core_cluster *)(uintptr_t)core_cluster(lone_map.core))->version = level;
+        placement_turn(c);
+        host_what_was_started();
+        LONE_DO(.op = CORE_NODE_UPDATE, .node = 1, .mask = CORE_UPDATE_VERSIONS,
+                .nodes = {upgraded});
+        u64 child = split_default(c);
+        later(c);
+        host_what_was_started();
+        later(c);
+        CHECK(started(child) && !started(child)->started);
+        lone_close();
+    }
 }
 
 TEST(placement, a_ledger_that_is_newer_than_the_map_is_not_forgotten)
