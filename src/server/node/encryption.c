@@ -78,7 +78,7 @@ void encryption_turn(struct node *n)
     if (!x->is_asked && n->self.now < x->next_at) return;
     look(n);
     x->takes_key = x->is_asked;
-    x->keeps_keys = misses_files(n);
+    x->keeps_keys |= misses_files(n);
     x->is_asked = false;
     x->failed = OK;
     x->problem[0] = 0;
