@@ -95,7 +95,8 @@ static bool any_waits_for_right(const struct cluster *c)
 {
     for (u32 i = 0; i < parts_count(c->parts); i++) {
         const struct partition *h = parts_at(c->parts, i);
-        if (h->part && part_waits_for_right(h->part)) return true;
+        /* A right without its FREEZE is of no use, and may be in the way of the left's snapshot. */
+        if (h->part && part_waits_for_right(h->part) && !part_lost_right(h->part)) return true;
     }
     return false;
 }

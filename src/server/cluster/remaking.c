@@ -39,12 +39,28 @@ static void look_at(struct cluster *c, const struct core *map, struct partition 
     changes_propose(c, &cmd);
 }
 
-/* The map says that the merge has ended, so no node has the right any more. */
+static bool others_are_a_majority(const struct cluster *c, const struct core_part *p)
+{
+    u32 voters = 0, reached = 0;
+
+    for (u32 i = 0; i < p->member_count; i++) {
+        const struct core_member *m = &p->members[i];
+        if (m->role != CORE_VOTER) continue;
+        voters++;
+        reached += m->node != c->self->config.self && peers_is_connected(c->peers, m->node);
+    }
+    return reached > voters / 2;
+}
+
+/* The map says that the merge has ended, so no node has the right any more. The replica does not
+ * count until its snapshot is here, so it waits while the group needs it for a quorum. */
 static void skip_lost_merge(struct cluster *c, const struct core *map, struct partition *h)
 {
     u64 right = h->part ? part_lost_right(h->part) : 0;
 
     if (!right || right >= core_cluster(map)->next_part || core_part(map, right)) return;
+    const struct core_part *p = core_part(map, h->id);
+    if (!p || !others_are_a_majority(c, p)) return;
     if (!part_is_damaged(h->part))
         env_log(
             c->env, LOG_WARN,
