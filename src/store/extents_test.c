@@ -340,6 +340,32 @@ TEST(extents, the_upper_half_waits_until_the_whole_has_given_it_up)
     pair_done(&b);
 }
 
+/* The upper half is durable before it has a store. */
+TEST(extents, a_snapshot_that_began_before_a_split_here_is_not_committed)
+{
+    struct pair a = pair(), b = pair();
+    struct store_install *in;
+    struct buf marker = {0};
+
+    marker_of(LEFT, &marker);
+    fill(a.left, 0, 300, 1, "v");
+    CHECK_OK(split(&a));
+    fill(b.left, 0, 300, 1, "v");
+    CHECK_OK(run_checkpoint_of(b.left, &(struct kvs_row){.key = buf_str(&marker), .value = STR("l")}, 1));
+    CHECK_OK(ship(a.left, b.left, &in));
+    CHECK(store_install_may_commit(in));
+    CHECK_OK(split(&b));
+    store_free(b.right);
+    CHECK(!store_install_may_commit(in));
+    store_install_abort(in);
+    CHECK_OK(install(a.left, b.left));
+    b.right = open_one(&b, RIGHT);
+    for (u32 i = 0; i < 300; i++) check_value(store_with(&b, i), 1, i, "v");
+    buf_done(&marker);
+    pair_done(&a);
+    pair_done(&b);
+}
+
 /* A node whose replica of the whole comes to the split late, with old rows in memory, when the upper half is here by a snapshot. */
 TEST(extents, what_is_dropped_late_stays_with_its_new_owner)
 {
@@ -472,6 +498,7 @@ TEST_MAIN(RUN(extents, a_split_hands_over_rows_in_memory_and_below),
           RUN(extents, an_emptied_keyspace_takes_no_row_of_the_neighbours),
           RUN(extents, a_snapshot_of_a_half_is_that_half),
           RUN(extents, the_upper_half_waits_until_the_whole_has_given_it_up),
+          RUN(extents, a_snapshot_that_began_before_a_split_here_is_not_committed),
           RUN(extents, what_is_dropped_late_stays_with_its_new_owner),
           RUN(extents, the_whole_of_before_is_refused_where_the_half_lives),
           RUN(extents, a_merge_takes_the_rows_in_place),

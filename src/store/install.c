@@ -40,11 +40,20 @@ static err stage_over(struct kvs *kvs, struct store_extents *ranges, struct kvs_
     return e;
 }
 
+static bool are_equal(const struct store_extents *a, const struct store_extents *b)
+{
+    for (u32 i = 0; i < a->count && a->count == b->count; i++)
+        if (!str_equal(a->at[i].range.lower, b->at[i].range.lower) ||
+            !str_equal(a->at[i].range.upper, b->at[i].range.upper))
+            return false;
+    return a->count == b->count;
+}
+
 /* The first row says which rows there are: that of the extents, if this store was ever cut. */
 static err begin(struct store_install *in, str key, str value)
 {
     struct store *s = in->store;
-    struct store_extents wanted = {0}, ranges = {0};
+    struct store_extents wanted = {0};
     err e = OK;
 
     if (local_key_is_of(key, s->options.part) && key.at[LOCAL_PREFIX_BYTES] == LOCAL_EXTENTS) {
@@ -58,11 +67,11 @@ static err begin(struct store_install *in, str key, str value)
     }
     e = extents_claim(s, &wanted, in->victims);
     if (!e) {
-        add_replaced(in, &wanted, &ranges);
-        e = stage_over(s->kvs, &ranges, &in->stage);
+        in->erased = mem_zalloc(sizeof *in->erased);
+        add_replaced(in, &wanted, in->erased);
+        e = stage_over(s->kvs, in->erased, &in->stage);
     }
     extents_done(&wanted);
-    extents_done(&ranges);
     return e;
 }
 
@@ -156,6 +165,19 @@ void store_install_prepare(struct store_install *in)
 
 const struct store_victims *store_install_victims(const struct store_install *in) { return in->victims; }
 
+/* The ranges to delete were fixed at the first chunk. After a split here they would include the rows
+ * of the upper half, whose marker would stay. */
+static bool replaces_the_same(const struct store_install *in, const struct store_extents *wanted)
+{
+    struct store_extents now = {0};
+
+    add_replaced(in, wanted, &now);
+    store_extents_sort(&now);
+    bool is_same = are_equal(&now, in->erased);
+    extents_done(&now);
+    return is_same;
+}
+
 /* Another store may have been born, or have given up, since the first chunk. */
 bool store_install_may_commit(const struct store_install *in)
 {
@@ -166,7 +188,9 @@ bool store_install_may_commit(const struct store_install *in)
         store_extents_add_rest(&whole, in->store->options.keyspace_first,
                                in->store->options.keyspace_first + in->store->options.keyspace_count - 1);
     }
-    err e = extents_claim(in->store, in->extents ? in->extents : &whole, &now);
+    const struct store_extents *wanted = in->extents ? in->extents : &whole;
+    err e = extents_claim(in->store, wanted, &now);
+    if (!e && in->stage && !replaces_the_same(in, wanted)) e = ERR_STALE;
     extents_done(&whole);
     return !e && now.count == in->victims->count &&
            mem_equal(now.part, in->victims->part, now.count * sizeof now.part[0]);
