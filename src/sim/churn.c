@@ -2,6 +2,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "server/node/node_calls.h"
 #include "sim/disk.h"
 #include "sim/engine.h"
 #include "sim/faults.h"
@@ -187,7 +188,8 @@ static void give_secret(struct world *w, struct host *h)
 {
     for (u32 i = 0; i < w->nodes; i++) {
         const struct host *other = w->hosts[i];
-        const struct secrets *s = is_member(other) ? &node_self(other->node)->secrets : NULL;
+        bool counts = is_member(other) && node_may_renew(other->node, node_self(other->node)->config.self);
+        const struct secrets *s = counts ? &node_self(other->node)->secrets : NULL;
         if (other != h && s && s->newest.generation > h->config.secret.newest.generation) h->config.secret = *s;
     }
 }

@@ -88,6 +88,19 @@ static void end_unproven(struct peers *p)
     inbound_end_unproven(p);
 }
 
+static bool may_renew(const struct peers *p, node_id node)
+{
+    return !p->handlers.may_renew || p->handlers.may_renew(p->handlers.context, node);
+}
+
+/* Nobody takes a secret from a node that has left the core, so one that it made there must give way. */
+static bool replaces(const struct peers *p, const struct secret_name *given,
+                     const struct secret_name *own, node_id owner)
+{
+    if (given->generation != own->generation || may_renew(p, owner)) return secret_is_newer(given, own);
+    return !is_same(given, own);
+}
+
 void spread_turn(struct peers *p)
 {
     struct secret_name mine = newest(p);
@@ -100,7 +113,7 @@ void spread_turn(struct peers *p)
         if (q->gone || peers_level(p, q->id) < 2 || q->links[0].state != LINK_UP)
             continue; /* a new link is news */
         if (!q->told_secret) p->has_secret_news |= !tell_have(p, q, &mine);
-        bool lacks = q->said_secret && secret_is_newer(&mine, &q->secret);
+        bool lacks = q->said_secret && replaces(p, &mine, &q->secret, q->id);
         if (!lacks || sodium_is_zero(q->public_key, PROOF_BYTES)) continue;
         q->said_secret = !give(p, q); /* until it says so */
         p->has_secret_news |= q->said_secret;
@@ -145,11 +158,11 @@ void spread_on_gift(struct peers *p, const struct peer *q, str body)
 {
     struct secrets s;
 
-    if (p->handlers.may_renew && !p->handlers.may_renew(p->handlers.context, q->id)) return; /* others give it, too */
+    if (!may_renew(p, q->id)) return; /* others give it, too */
     if (!secret_unseal(&p->seal, body, &s))
         return; /* sealed for an earlier life: it is asked for again */
     struct secret_name mine = newest(p), given = secret_name_of(&s.newest);
-    if (!secret_is_newer(&given, &mine) || !take_newest(p, &s.newest)) return;
+    if (!replaces(p, &given, &mine, p->self->config.self) || !take_newest(p, &s.newest)) return;
     env_log(p->env, LOG_INFO, "the cluster has a new secret generation=%lu",
             (unsigned long)s.newest.generation);
 }
