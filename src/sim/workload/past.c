@@ -87,6 +87,15 @@ static bool has_safe_clock(const struct client *c)
     return error_us <= core_cluster(map)->settings[CORE_CLOCK_BOUND] * 1000 / 2;
 }
 
+/* Only then does a write wait until every clock has passed its timestamp. */
+static bool has_several_partitions(const struct client *c)
+{
+    const struct core *map = churn_map(c->host->world);
+    const struct core_keyspace *k = map ? core_keyspace(map, c->db) : NULL;
+
+    return k && k->part_count > 1;
+}
+
 static void turn(struct client *c)
 {
     struct past_reader *p = c->state;
@@ -104,7 +113,8 @@ static void turn(struct client *c)
         40) { /* mostly right behind a write, as a clock that is behind would name a moment before it */
         p->seen.is_named = false;
         memcpy(p->seen.least, p->answered, sizeof p->answered);
-        if (!has_safe_clock(c)) p->seen.least[FIRST] = p->seen.least[SECOND] = 0;
+        if (!has_safe_clock(c) || !has_several_partitions(c))
+            p->seen.least[FIRST] = p->seen.least[SECOND] = 0;
         CLIENT_SEND(c, TAG_TIME, NO_PLACE, STR("TIME"));
     } else if (p->answered[FIRST] > p->answered[SECOND]) {
         count_up(c, TAG_SECOND, SECOND);
