@@ -62,7 +62,7 @@ static void fire_mount(struct world *w, void *context, u64 lives)
     if (faults_are_over(w) || !disk_is_unmounted(h->disk)) return;
     if (!h->up && has_lived) return; /* it could not start without: the next start makes a new log */
     /* A start with a whole new log drops the old log's keys, and the node rightly refuses that log. */
-    if (h->config.read_master && h->boot > lives + 1) return;
+    if (h->config.read_master && h->boot > lives) return;
     host_crash(h, true, "the disk of its log is mounted");
     disk_mount(h->disk);
     if (has_lived) observe_other_log(w, h);
