@@ -66,6 +66,18 @@ static int open_libraries(lua_State *L)
     return 0;
 }
 
+/* The globals of SCRIPT_API_2, on top of those of SCRIPT_API_1. */
+static int extend_libraries(lua_State *L)
+{
+    lua_rawgeti(L, LUA_REGISTRYINDEX, REGISTRY_GLOBALS);
+    lua_getfield(L, -1, "redis");
+    lua_setfield(L, -2, "server");
+    script_open_os(L);
+    script_protect(L);
+    lua_setfield(L, -2, "os");
+    return 0;
+}
+
 static u8 *save(struct script_engine *e, size_t *bytes)
 {
     lua_gc(e->lua, LUA_GCCOLLECT, 0);
@@ -99,8 +111,19 @@ struct script_engine *script_engine_new(void)
     int failed = !e->lua || lua_cpcall(e->lua, open_libraries, NULL);
     if (failed) panic("the interpreter of scripts does not start");
     lua_sethook(e->lua, script_look, LUA_MASKCOUNT, SCRIPT_LOOK_EVERY);
-    e->clean = save(e, &e->clean_bytes);
+    e->clean[SCRIPT_API_1].bytes = save(e, &e->clean[SCRIPT_API_1].len);
+    e->api = SCRIPT_API_2;
+    if (lua_cpcall(e->lua, extend_libraries, NULL))
+        panic("the interpreter of scripts does not start");
+    e->clean[SCRIPT_API_2].bytes = save(e, &e->clean[SCRIPT_API_2].len);
+    e->api = SCRIPT_API_1;
     return e;
+}
+
+void script_engine_use(struct script_engine *e, enum script_api api)
+{
+    assert(!e->script);
+    e->api = api;
 }
 
 void script_engine_free(struct script_engine *e)
@@ -108,7 +131,7 @@ void script_engine_free(struct script_engine *e)
     if (!e) return;
     for (u32 i = 0; i < e->image_count; i++) mem_free(e->images[i].bytes);
     mem_free(e->images);
-    mem_free(e->clean);
+    for (u32 i = 0; i < SCRIPT_APIS; i++) mem_free(e->clean[i].bytes);
     buf_done(&e->arguments);
     buf_done(&e->reply);
     buf_done(&e->out);
@@ -138,7 +161,7 @@ static void begin(struct script_engine *e)
 
 void script_load_clean(struct script_engine *e)
 {
-    arena_load(&e->arena, e->clean, e->clean_bytes);
+    arena_load(&e->arena, e->clean[e->api].bytes, e->clean[e->api].len);
     begin(e);
 }
 
@@ -146,7 +169,7 @@ bool script_load(struct script_engine *e, const struct script_sha *sha)
 {
     for (u32 i = 0; i < e->image_count; i++) {
         struct image *image = &e->images[i];
-        if (!mem_equal(&image->sha, sha, sizeof *sha)) continue;
+        if (image->api != e->api || !mem_equal(&image->sha, sha, sizeof *sha)) continue;
         image->used_at = ++e->now;
         arena_load(&e->arena, image->bytes, image->len);
         begin(e);
@@ -158,7 +181,7 @@ bool script_load(struct script_engine *e, const struct script_sha *sha)
 
 void script_keep(struct script_engine *e, const struct script_sha *sha)
 {
-    struct image new = {.sha = *sha, .used_at = ++e->now};
+    struct image new = {.sha = *sha, .api = e->api, .used_at = ++e->now};
 
     lua_settop(e->lua, 0);
     new.bytes = save(e, &new.len);

@@ -11,6 +11,7 @@
 
 struct image { /* the arena with a script compiled in it */
     struct script_sha sha;
+    enum script_api api;
     u8 *bytes;
     size_t len;
     u64 used_at;
@@ -23,8 +24,8 @@ struct script_engine {
     struct arena arena;
     lua_State *running; /* or the coroutine that has come to work */
     lua_State *lua;     /* lies in the arena, at the same place whenever it is loaded */
-    u8 *clean;          /* the arena with the libraries alone */
-    size_t clean_bytes;
+    enum script_api api;
+    struct image clean[SCRIPT_APIS]; /* the arena with the libraries alone */
     struct image *images;
     u32 image_count, image_cap;
     size_t image_bytes;
@@ -147,6 +148,7 @@ void script_open_string(lua_State *L);
 void script_open_table(lua_State *L);
 void script_open_math(lua_State *L);
 void script_open_redis(lua_State *L);
+void script_open_os(lua_State *L);
 void script_open_json(lua_State *L);
 void script_open_msgpack(lua_State *L);
 void script_open_struct(lua_State *L);

@@ -160,6 +160,10 @@ static void push_load_globals(lua_State *L)
     lua_setmetatable(L, -4);
     lua_pop(L, 1);
     script_protect(L);
+    if (engine_of(L)->api >= SCRIPT_API_2) {
+        lua_pushvalue(L, -1);
+        lua_setfield(L, -3, "server");
+    }
     lua_setfield(L, -2, "redis");
 }
 

@@ -16,6 +16,15 @@ struct script_engine;
 struct script_engine *script_engine_new(void);
 void script_engine_free(struct script_engine *e); /* NULL is accepted */
 
+/* What scripts find in their globals. Step counts depend on it, so a released version never changes. */
+enum script_api {
+    SCRIPT_API_1, /* of Redis 7.0; a new engine has this one */
+    SCRIPT_API_2, /* with what Redis 8 and Valkey added */
+    SCRIPT_APIS
+};
+/* For the calls that follow. */
+void script_engine_use(struct script_engine *e, enum script_api api);
+
 #define SCRIPT_SHA_TEXT 40
 struct script_sha { /* a script's name: the SHA-1 of its text, in lower case digits */
     u8 text[SCRIPT_SHA_TEXT];

@@ -32,7 +32,8 @@ struct kv_machine {
     struct claims claims;   /* of a leader; no part of the state */
     struct script_engine **engine; /* of scripts: a shared one, or own_engine */
     struct script_engine *own_engine;
-    bool script_read; /* the latest request had one that called a command that reads */
+    bool reads_by_old_rules; /* of a scratch keyspace whose reads decide what a log's entry does */
+    bool script_read;        /* the latest request had one that called a command that reads */
     const struct kv_script_watch *watch; /* NULL: nobody looks */
     u64 reader_now_us, reads;            /* seen by mutants alone */
 };
@@ -77,6 +78,12 @@ const struct redis_command *kv_command_named(struct kv_machine *m, str name);
 str kv_first_word(const struct entry *e);
 
 /* ---- Arguments and common replies: arguments.c ---- */
+
+/* str_is_word for an option of format level 3, which apply rules 1 do not know: levels.h. */
+static inline bool kv_is_level_3_word(const struct kv_call *c, str arg, const char *word)
+{
+    return !c->view->old_rules && str_is_word(arg, word);
+}
 
 bool kv_get_i64(struct kv_call *c, str arg, i64 *out); /* replies on failure, as all of these */
 /* An int: `problem` is the error's sentence, NULL for Redis's two usual ones. */

@@ -61,6 +61,7 @@ enum key_kind {
     KEYS_NONE,
     KEYS_ONE,             /* argument `at` */
     KEYS_COUNTED,         /* argument `at` says how many stand behind it */
+    KEYS_PAIRS,           /* the same, and each has a value behind it */
     KEYS_HALF,            /* behind a word: the first half of what is left */
     KEYS_OPTION,          /* the value of an option that stands at `at` or later */
     KEYS_OPTION_ANYWHERE, /* the same; COMMAND INFO calls the place unknown */
@@ -90,6 +91,10 @@ struct redis_command {
     const char *group, *since, *complexity, *summary, *tips;
     const char *
         args; /* what COMMAND DOCS says of them: server/redis/commands/usage.h; NULL: there are none */
+
+    /* What differs below format level 3: kv/redis/levels.h. */
+    u8 level;      /* 3: the command is unknown there */
+    i32 old_arity; /* 0: the same */
 };
 
 /* Rows stand in the order of their names, subcommands behind their container:
@@ -97,7 +102,7 @@ struct redis_command {
  *   COMMAND(name, handler, arity, flags, categories, keys, group, since, complexity, summary)
  *   CONTAINER(name, arity, flags, categories, group, since, complexity, summary)
  *
- * and last arguments `.tips = "..."` and `.args = "..."` where there are any. Keys are one of
+ * and last arguments `.tips = "..."`, `.args = "..."` and `.level = 3` where they apply. Keys are one of
  *
  *   NO_KEYS
  *   KEYS_AT(1, 1, 1, "RW access update")        GET k
@@ -105,6 +110,7 @@ struct redis_command {
  *   KEYS_AT(1, -1, 1, "RW update|RO access")    SINTERSTORE to k k: the last access is for the rest
  *   KEYS_OF(0, 0, 0, COUNTED_KEYS(1, "RO access"))                           ZUNION 2 k k
  *   KEYS_OF(1, 1, 1, ONE_KEY(1, "OW update"), COUNTED_KEYS(2, "RO access"))  ZUNIONSTORE to 2 k k
+ *   KEYS_OF(0, 0, 0, PAIRED_KEYS(1, "OW update"))                            MSETEX 2 k v k v
  *   KEYS_OF(0, 0, 0, HALF_KEYS(1, "STREAMS", "RO access"))                   XREAD STREAMS k k id id
  *   KEYS_OF(1, 1, 1, ONE_KEY(1, "RO access"), OPTION_KEY(6, "STORE", "OW update"))   GEORADIUS
  *   KEYS_OF(1, 1, 1, ONE_KEY(1, "RO access"), KEYS_FROM_VALUES("RO access"),
@@ -126,6 +132,7 @@ struct redis_command {
     }
 #define ONE_KEY(at, access)             {KEYS_ONE, at, access, NULL}
 #define COUNTED_KEYS(at, access)        {KEYS_COUNTED, at, access, NULL}
+#define PAIRED_KEYS(at, access)         {KEYS_PAIRS, at, access, NULL}
 #define HALF_KEYS(at, word, access)     {KEYS_HALF, at, access, word}
 #define OPTION_KEY(at, word, access)    {KEYS_OPTION, at, access, word}
 #define HIDDEN_OPTION_KEY(word, access) {KEYS_OPTION_ANYWHERE, 2, access, word}

@@ -37,7 +37,10 @@ static void begin_run(struct key_walk *k, const struct key_spec *s)
     switch (s->kind) {
     case KEYS_ONE: count = 1; break;
     case KEYS_COUNTED:
-        if (at < k->argc && str_to_i64(k->argv[at], &told) && told > 0 && told < k->argc - at)
+    case KEYS_PAIRS:
+        k->step = s->kind == KEYS_PAIRS ? 2 : 1;
+        if (at < k->argc && str_to_i64(k->argv[at], &told) && told > 0 &&
+            told <= (k->argc - at - 1) / k->step)
             count = (u32)told;
         k->bad |= count == 0;
         at++;
@@ -56,7 +59,7 @@ static void begin_run(struct key_walk *k, const struct key_spec *s)
     case KEYS_NONE: break;
     }
     k->at = count ? at : 1;
-    k->last = count ? at + count - 1 : 0;
+    k->last = count ? at + (count - 1) * k->step : 0;
 }
 
 struct key_walk command_keys(const struct redis_command *cmd, const str *argv, u32 argc)

@@ -52,8 +52,8 @@ void cmd_function_load(struct kv_call *c)
         }
         clash = LIBRARY_REPLACES;
     }
-    if (library_load(kv_script_engine(c->machine), &c->machine->kept, c->argv[c->argc - 1], clash,
-                     &c->w, &name))
+    if (library_load(kv_script_engine(c), &c->machine->kept, c->argv[c->argc - 1], clash, &c->w,
+                     &name))
         resp_bulk(&c->w, name);
 }
 
@@ -232,7 +232,7 @@ static bool restore(struct kv_call *c, struct kept *k, str libraries, enum libra
         str text = rdb_read_string(&r, &room, MIB);
         good = is_library && !r.bad;
         if (!good) resp_error(&c->w, "ERR given type is not a function");
-        good = good && library_load(kv_script_engine(c->machine), k, text, clash, &c->w, &name);
+        good = good && library_load(kv_script_engine(c), k, text, clash, &c->w, &name);
     }
     buf_done(&room);
     return good;

@@ -10,13 +10,66 @@ static const char *const first_writes[] = {
     "set",     "setex",  "setnx",   "setrange", "swapdb",    "unlink",
 };
 
-u32 command_level(const struct redis_command *cmd)
+static u32 level_of(const struct redis_command *cmd)
 {
-    if (!strcmp(cmd->name, "q.txn|saw") || !strcmp(cmd->name, "q.txn|script")) return 3;
+    if (cmd->level) return cmd->level;
     if (!strcmp(cmd->name, "client|tracking")) return 2; /* leaders of level 1 tell nobody what changed */
     if (!strcmp(cmd->name, "fence")) return 2; /* it decides whether writes of its EXEC are done */
     if (!(cmd->flags & CMD_WRITE) || !strncmp(cmd->name, "q.session|", 10)) return 1;
     for (u32 i = 0; i < ARRAY_LEN(first_writes); i++)
         if (!strcmp(cmd->name, first_writes[i])) return 1;
     return 2;
+}
+
+/* ---- Options of level 3 ---- */
+
+/* An option of level 3 in a call. A key or value that reads like one must not count: such calls
+ * work at every level. */
+struct extension {
+    const char *command;
+    const char *options; /* lower case, parted by spaces */
+    u32 first;           /* the argument at which the command's options begin */
+    const char *older;   /* its other options, each with one `=` for each value behind it */
+    /* In place of the three above, for another grammar. Returns the option's index, or 0. */
+    u32 (*find)(const str *argv, u32 argc);
+};
+
+/* Whether the list has this word, and how many values follow it. */
+static bool find_word(const char *list, str word, u32 *values)
+{
+    while (list && *list) {
+        size_t len = strcspn(list, "= "), marks = strspn(list + len, "=");
+        if (str_equal_word(word, str_from(list, len))) {
+            *values = (u32)marks;
+            return true;
+        }
+        list += len + marks;
+        list += *list == ' ';
+    }
+    return false;
+}
+
+/* The options end at the first word that is none. */
+static u32 find_option(const struct extension *x, const str *argv, u32 argc)
+{
+    for (u32 at = x->first, values; at < argc; at += 1 + values) {
+        if (find_word(x->options, argv[at], &values)) return at;
+        if (!find_word(x->older, argv[at], &values)) break;
+    }
+    return 0;
+}
+
+static const struct extension extensions[] = {
+    {"zrank", "withscore", .first = 3},
+    {"zrevrank", "withscore", .first = 3},
+};
+
+struct command_need command_need_of(const struct redis_command *cmd, const str *argv, u32 argc)
+{
+    for (const struct extension *x = extensions; x < extensions + ARRAY_LEN(extensions); x++) {
+        if (x->command[0] != cmd->name[0] || strcmp(x->command, cmd->name)) continue;
+        u32 at = x->find ? x->find(argv, argc) : find_option(x, argv, argc);
+        if (at) return (struct command_need){3, argv[at]};
+    }
+    return (struct command_need){level_of(cmd), STR("")};
 }

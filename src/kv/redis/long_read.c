@@ -96,6 +96,7 @@ static struct long_read *begin(struct kv_machine *m, const struct entry *e, u64 
     l->call = (struct kv_call){
         .machine = m, .view = &l->view, .w = {&l->reply, e->flags & ENTRY_RESP3 ? 3 : 2}};
     view_begin_read(&l->view, m->kv, now_us, seed);
+    l->view.old_rules = m->reads_by_old_rules;
     l->view.rest = rest;
     l->view.rest_at = kv_options(m->kv)->walk_rows_max;
     l->view.scans = m->kv->past != 0; /* what is kept of it must not go on */

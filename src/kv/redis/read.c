@@ -17,6 +17,7 @@ static err read_now(struct machine *base, const struct entry *e, u64 now_us, u64
     m->script_read = false;
     if (kv_may_be_long(m, e)) return kv_long_read(m, e, now_us, seed, out, need_tick);
     view_begin_read(&v, m->kv, now_us, seed);
+    v.old_rules = m->reads_by_old_rules;
     v.is_short = e->op == ENTRY_COMMAND && kv_options(m->kv)->turn_steps; /* a script: its end is not in sight */
     err failure = e->op == ENTRY_EXEC ? kv_run_exec(&c, e->body) : kv_run_command(&c, e->body);
     kv_call_end(&c);

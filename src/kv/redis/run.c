@@ -2,6 +2,7 @@
 #include "auth/auth.h"
 #include "kv/redis/call.h"
 #include "kv/redis/covers.h"
+#include "kv/redis/levels.h"
 #include "kv/redis/locks.h"
 #include "kv/redis/notices.h"
 #include "kv/redis/past.h"
@@ -73,17 +74,18 @@ bool kv_may_see(const struct kv_call *c, str key, u8 access)
 /* Find the row, check arity, run the handler. */
 void kv_run(struct kv_call *c)
 {
+    bool old_rules = c->view->old_rules;
     const struct redis_command *cmd = kv_command_named(c->machine, c->argv[0]);
     const struct redis_command *sub = cmd && c->argc > 1 ? command_sub(cmd, c->argv[1]) : NULL;
 
-    c->command = sub ? sub : cmd;
+    c->command = command_by_rules(sub, old_rules) ? sub : command_by_rules(cmd, old_rules);
     c->view->notes_uses = c->machine->kv->cache && c->command && !(c->command->flags & CMD_NO_USE);
     c->view->last_use = 0;
     if (!c->command)
         command_reply_unknown(&c->w, c->argv, c->argc);
     else if (c->command->flags & CMD_WRITE && !c->view->applying)
         c->view->failed = ERR_INVALID;
-    else if (!command_takes(c->command, c->argc))
+    else if (!command_takes_by_rules(c->command, c->argc, old_rules))
         command_reply_arity(&c->w, c->command);
     else if (UNLIKELY(c->machine->kv->past) && !kv_past_has(c->command))
         kv_reply_not_past(c);

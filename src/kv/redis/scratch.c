@@ -2,7 +2,7 @@
 #include "kv/redis/scratch.h"
 
 #include "base/mem.h"
-#include "kv/redis/machine.h"
+#include "kv/redis/call.h"
 #include "kv/state.h"
 
 struct scratch {
@@ -39,7 +39,7 @@ void scratch_free(struct scratch *s)
     mem_free(s);
 }
 
-void scratch_use_newest_rules(struct scratch *s) { s->apply_ver = ENTRY_APPLY_VER_MAX; }
+void scratch_use_rules(struct scratch *s, u8 apply_ver) { s->apply_ver = apply_ver; }
 
 struct machine *scratch_machine(struct scratch *s) { return s->machine; }
 
@@ -101,5 +101,10 @@ err scratch_write(struct scratch *s, const struct scratch_call *c, struct buf *r
 
 err scratch_read(struct scratch *s, const struct scratch_call *c, struct buf *reply)
 {
-    return run(s, c, false, reply);
+    struct kv_machine *m = kv_machine_of(s->machine);
+
+    m->reads_by_old_rules = s->apply_ver < ENTRY_APPLY_VER_2;
+    err failed = run(s, c, false, reply);
+    m->reads_by_old_rules = false;
+    return failed;
 }

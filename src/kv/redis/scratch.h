@@ -9,8 +9,8 @@ struct scratch;
 
 struct scratch *scratch_new(size_t value_bytes_max, u64 step_budget);
 void scratch_free(struct scratch *s); /* NULL is accepted */
-/* Instead of apply rules 1: for a user whose results no other node has to reproduce. */
-void scratch_use_newest_rules(struct scratch *s);
+/* It begins with apply rules 1. Every node that reproduces its results must use the same ones. */
+void scratch_use_rules(struct scratch *s, u8 apply_ver);
 struct machine *scratch_machine(struct scratch *s);
 u64 scratch_keys(const struct scratch *s);     /* in all databases */
 size_t scratch_bytes(const struct scratch *s); /* it has no limit of its own */

@@ -4,6 +4,7 @@
 
 #include "base/mutant.h"
 #include "kv/redis/covers.h"
+#include "kv/redis/levels.h"
 #include "kv/redis/prepare.h"
 #include "kv/redis/rehearsal.h"
 #include "kv/redis/rights_question.h"
@@ -29,9 +30,12 @@ struct host {
     const struct redis_command *unavailable; /* it called this, which needs all keys in one place */
 };
 
-struct script_engine *kv_script_engine(struct kv_machine *m)
+struct script_engine *kv_script_engine(const struct kv_call *c)
 {
+    struct kv_machine *m = c->machine;
+
     if (!*m->engine) *m->engine = script_engine_new();
+    script_engine_use(*m->engine, c->view->old_rules ? SCRIPT_API_1 : SCRIPT_API_2);
     return *m->engine;
 }
 
@@ -101,10 +105,12 @@ static const char *const refused[] = {
     "reset",     "role",         "save",     "shutdown",     "slaveof", "slowlog",  "ssubscribe",
     "subscribe", "sunsubscribe", "sync",     "unsubscribe",  "unwatch", "wait",     "watch"};
 
-static const struct redis_command *find(const str *argv, u32 argc)
+static const struct redis_command *find(const struct host *h, const str *argv, u32 argc)
 {
     static const struct redis_command not_allowed = {.flags = CMD_NOSCRIPT};
-    const struct redis_command *cmd = command_of(&kv_commands, argv, argc);
+    bool old_rules = h->caller->view->old_rules;
+    const struct redis_command *cmd = command_by_rules(command_of(&kv_commands, argv, argc),
+                                                       old_rules);
 
     for (size_t i = 0; !cmd && i < ARRAY_LEN(locals); i++)
         if (str_is_word(argv[0], locals[i].name)) cmd = &locals[i];
@@ -114,11 +120,7 @@ static const struct redis_command *find(const str *argv, u32 argc)
     return cmd;
 }
 
-static bool knows(void *context, const str *argv, u32 argc)
-{
-    (void)context;
-    return find(argv, argc);
-}
+static bool knows(void *context, const str *argv, u32 argc) { return find(context, argv, argc); }
 
 /* ---- redis.call ---- */
 
@@ -189,9 +191,10 @@ static const char *why_not_he(const struct auth_user *asker, const struct redis_
 static bool may(void *context, const str *argv, u32 argc)
 {
     const struct host *h = context;
-    const struct redis_command *cmd = find(argv, argc);
+    const struct redis_command *cmd = find(h, argv, argc);
 
-    return !cmd || !command_takes(cmd, argc) || !why_not_he(h->caller->asker, cmd, argv, argc);
+    return !cmd || !command_takes_by_rules(cmd, argc, h->caller->view->old_rules) ||
+           !why_not_he(h->caller->asker, cmd, argv, argc);
 }
 
 static const char *why_not(const struct host *h, const struct kv_call *c,
@@ -199,7 +202,7 @@ static const char *why_not(const struct host *h, const struct kv_call *c,
 {
     if (!cmd) return "ERR Unknown Redis command called from script";
     if (cmd->flags & CMD_NOSCRIPT) return "ERR This Redis command is not allowed from script";
-    if (!command_takes(cmd, c->argc))
+    if (!command_takes_by_rules(cmd, c->argc, c->view->old_rules))
         return "ERR Wrong number of args calling Redis command from script";
     const char *refusal = why_not_he(c->asker, cmd, c->argv, c->argc);
     if (UNLIKELY(refusal)) return refusal;
@@ -254,7 +257,7 @@ static bool call(void *context, const str *argv, u32 argc, u8 proto, struct buf 
                         .by_script = true,
                         .asker = h->caller->asker,
                         .w = {reply, proto}};
-    const struct redis_command *cmd = find(argv, argc);
+    const struct redis_command *cmd = find(h, argv, argc);
     const char *refusal = why_not(h, &c, cmd);
 
     if (!refusal && !v->old_rules && !MUTANT(script_stops_at_another_partition) &&
@@ -366,7 +369,7 @@ void kv_script_refuse_writer(struct kv_call *c)
 bool kv_script_run(struct kv_call *c, const struct kv_script *which)
 {
     bool no_memory = c->no_memory && !(which->flags & SCRIPT_ALLOW_OOM) && !which->read_only;
-    struct script_engine *engine = kv_script_engine(c->machine);
+    struct script_engine *engine = kv_script_engine(c);
     struct view *v = c->view;
     struct host h = {.caller = c,
                      .before = v->steps,

@@ -188,7 +188,7 @@ static void load(struct kv_call *c, bool stays)
     if (!kv_script_is_short(&c->w, text) || !script_read_shebang(text, &head, &c->w)) return;
     script_sha_of(text, &sha);
     str body = str_from(text.at + head.bytes, text.len - head.bytes);
-    if (!script_check(kv_script_engine(c->machine), body, &sha, &c->w)) return;
+    if (!script_check(kv_script_engine(c), body, &sha, &c->w)) return;
     if (keep(c, text, &sha, stays))
         resp_bulk(&c->w, str_from(sha.text, SCRIPT_SHA_TEXT));
     else

@@ -4,7 +4,8 @@
 #include "kv/redis/call.h"
 #include "script/script.h"
 
-struct script_engine *kv_script_engine(struct kv_machine *m); /* made when first needed */
+/* With the Lua API of the call's apply rules. It is made when first needed. */
+struct script_engine *kv_script_engine(const struct kv_call *c);
 
 /* ---- Running: script_call.c ---- */
 

@@ -241,14 +241,28 @@ static void reply_rank(struct kv_call *c, bool backwards)
 {
     struct value x;
     struct zset_place p;
+    bool with_score = c->argc == 4;
     u64 rank;
 
+    if (c->argc > 4) {
+        command_reply_arity(&c->w, c->command);
+        return;
+    }
+    if (with_score && !str_is_word(c->argv[3], "withscore")) {
+        kv_reply_syntax_error(c);
+        return;
+    }
     if (!open_zset(c, &x)) return;
     if (kv_ok(c, zset_find(&x, c->argv[2], &p))) {
-        if (!p.found)
+        if (!p.found && with_score) {
+            resp_null_array(&c->w);
+        } else if (!p.found) {
             resp_null(&c->w);
-        else if (kv_ok(c, zset_rank(&p, &rank)))
+        } else if (kv_ok(c, zset_rank(&p, &rank))) {
+            if (with_score) resp_array(&c->w, 2);
             resp_integer(&c->w, (i64)(backwards ? x.head.count - 1 - rank : rank));
+            if (with_score) resp_double(&c->w, p.score);
+        }
     }
     value_close(&x);
 }

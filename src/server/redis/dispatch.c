@@ -129,27 +129,37 @@ static bool refuse_with(struct call *call, const char *text)
     return false;
 }
 
+/* Of the command that begins at argument `from`. */
+static struct command_need need_of(const struct call *call, const struct redis_command *cmd,
+                                   u32 from)
+{
+    return command_need_of(cmd, call->argv + from, call->argc - from);
+}
+
 /* Nodes of an older program may read the log still. Before the map is here nobody knows. */
-static bool is_too_new(const struct call *call, const struct redis_command *cmd)
+static bool is_too_new(const struct call *call, const struct redis_command *cmd, u32 from)
 {
     const struct self *self = call->door->self;
     const struct core *map = routes_map(call->door->routes);
     u32 level = map ? core_cluster(map)->version : node_level_max(&self->config);
 
     if (UNLIKELY(!map) && routes_map_is_awaited(call->door->routes)) level = QUORATE_LEVEL_MIN;
-    return level < QUORATE_LEVEL_MAX && command_level(cmd) > level;
+    return level < QUORATE_LEVEL_MAX && need_of(call, cmd, from).level > level;
 }
 
-static void say_too_new(const struct call *call, const struct redis_command *cmd,
+static void say_too_new(const struct call *call, const struct redis_command *cmd, u32 from,
                         struct resp_writer *w)
 {
+    struct command_need need = need_of(call, cmd, from);
+
     if (!routes_map(call->door->routes) && routes_map_is_awaited(call->door->routes))
         resp_error(w, redis_absent_text);
     else
-        resp_errorf(w,
-                    "ERR '%s' needs level %u, and this cluster works at a lower one, which older "
-                    "nodes know: when all run this program, `quorate version raise`",
-                    cmd->name, command_level(cmd));
+        resp_errorf(
+            w,
+            "ERR '%s%s%.*s' needs level %u, and this cluster works at a lower one, which older "
+            "nodes know: when all run this program, `quorate version raise`",
+            cmd->name, need.option.len ? " ... " : "", STR_ARG(need.option), need.level);
 }
 
 const struct redis_command *redis_inner_command(struct call *call, u32 from)
@@ -163,8 +173,8 @@ const struct redis_command *redis_inner_command(struct call *call, u32 from)
                     (int)size_min(argv[0].len, 64), (const char *)argv[0].at);
     else if (!command_takes(cmd, call->argc - from))
         resp_errorf(&call->w, "ERR wrong number of arguments for '%s' command", cmd->name);
-    else if (is_too_new(call, cmd))
-        say_too_new(call, cmd, &call->w);
+    else if (is_too_new(call, cmd, from))
+        say_too_new(call, cmd, from, &call->w);
     else if (redis_oversize_value(call->client, cmd, argv, call->argc - from, error))
         resp_error(&call->w, error);
     else if ((MUTANT(access_wrapped_command_unchecked) ||
@@ -182,7 +192,7 @@ static bool refuse_newer(struct call *call)
 {
     struct resp_writer w = redis_reply_begin(call->client);
 
-    say_too_new(call, call->command, &w);
+    say_too_new(call, call->command, 0, &w);
     redis_reply_end(call->client, &w, call->request_bytes);
     spoil_transaction(call, NULL);
     return false;
@@ -266,7 +276,7 @@ static bool check_call(struct call *call)
         return refuse_with(
             call, "ERR DEBUG command not allowed. Start the node with --debug-commands on.");
     if (UNLIKELY(!access_is_open(call->door->access)) && !may_run(call)) return false;
-    if (UNLIKELY(is_too_new(call, call->command))) return refuse_newer(call);
+    if (UNLIKELY(is_too_new(call, call->command, 0))) return refuse_newer(call);
     if (UNLIKELY(redis_client_only_listens(call->client)) && !is_for_listeners(call->command))
         return refuse_listener(call);
     if (call->command->flags & CMD_NO_MULTI && redis_transaction_is_open(call->client))

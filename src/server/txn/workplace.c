@@ -107,7 +107,7 @@ static struct room *room_of(struct workplace *w, u32 keyspace)
     struct room *r = w->rooms[at];
     if (r->rows) return r;
     r->rows = scratch_new(w->value_bytes_max, STEPS_MAX);
-    scratch_use_newest_rules(r->rows);
+    scratch_use_rules(r->rows, ENTRY_APPLY_VER_MAX);
     kv_is_copy(rows_of(r), on_lack, r);
     r->functions = 0;
     return r;

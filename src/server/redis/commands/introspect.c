@@ -126,11 +126,12 @@ static void reply_key_spec(struct resp_writer *w, const struct key_spec *s)
         reply_range(w, 0, 1, 0);
         break;
     case KEYS_COUNTED:
+    case KEYS_PAIRS:
         reply_place(w, s->at);
         reply_search(w, "find_keys", "keynum", 3);
         reply_number(w, "keynumidx", 0);
         reply_number(w, "firstkey", 1);
-        reply_number(w, "keystep", 1);
+        reply_number(w, "keystep", s->kind == KEYS_PAIRS ? 2 : 1);
         break;
     case KEYS_HALF:
     case KEYS_OPTION:

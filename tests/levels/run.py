@@ -1,0 +1,160 @@
+#!/usr/bin/python3
+"""Commands and options of format level 3, while a cluster is upgraded from release 8a6c1c4.
+Until the level is raised a new node refuses them, and a script that uses them ends exactly as it
+does on that release."""
+
+import os
+import shlex
+import sys
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, binary
+from lib.commands import read_table
+from lib.released import LEVEL_2, raise_level, released_binary
+from lib.report import expect, run, wait_until
+from lib.resp import RespError
+
+SETUP = [
+    "DEL s h z x",
+    "SET s old",
+    "HSET h f v",
+    "ZADD z 1 a",
+    "XADD x 1-1 f v",
+    "XGROUP CREATE x g 0",
+]
+# Each succeeds at level 3, after SETUP.
+ADDED = [
+    "ZRANK z a WITHSCORE",
+    "ZREVRANK z a withscore",
+]
+# Keys and values that read like new options.
+UNCHANGED = [
+    "ZRANK z withscore",
+]
+NEW_SCRIPTS = [
+    "return server.call('GET', 's')",
+    "return type(os.clock())",
+]
+# These run at every level, and show the interpreter's state.
+OLD_SCRIPTS = [
+    "return tostring(collectgarbage('count'))",
+    "local names = {} for name in pairs(_G) do names[#names + 1] = name end return names",
+]
+LIBRARY = "#!lua name=l\nserver.register_function('f', function() return server.call('PING') end)"
+CALL = "return redis.call(unpack(ARGV))"
+
+
+def words(line):
+    return shlex.split(line)
+
+
+def after_setup(client, *command):
+    for line in SETUP:
+        client.must(*words(line))
+    return client.call(*command)
+
+
+def script_replies(node):
+    with node.client() as client:
+        calls = [("EVAL", CALL, 0, *words(line)) for line in ADDED + UNCHANGED]
+        calls += [("EVAL", script, 0) for script in NEW_SCRIPTS + OLD_SCRIPTS]
+        calls.append(("FUNCTION", "LOAD", LIBRARY))
+        return {call: after_setup(client, *call) for call in calls}
+
+
+def direct_replies(node, lines):
+    with node.client() as client:
+        return {line: after_setup(client, *words(line)) for line in lines}
+
+
+def expect_same(got, wanted):
+    differences = [(call, got[call], wanted[call]) for call in wanted if got[call] != wanted[call]]
+    expect(not differences, f"(call, reply, reply of the release): {differences}")
+
+
+def expect_refused(reply, what):
+    expect(isinstance(reply, RespError) and "needs level 3" in reply, f"{what}: {reply!r}")
+
+
+def check_refusals(node):
+    with node.client() as client:
+        session = client.must("Q.SESSION", "OPEN")
+        wrappers = [(), ("Q.SESSION", "CALL", session, 1), ("Q.EXPLAIN",), ("FENCE", "lock", 1)]
+        for line in ADDED:
+            for wrapper in [*wrappers, ("AT", "lease")]:
+                expect_refused(client.call(*wrapper, *words(line)), f"{wrapper} {line}")
+            _, queued, done = client.pipeline([["MULTI"], words(line), ["EXEC"]])
+            expect_refused(queued, f"MULTI {line}")
+            expect(done.name == "EXECABORT", f"EXEC after {line}: {done!r}")
+            client.must("Q.TXN", "BEGIN")
+            expect_refused(client.call(*words(line)), f"Q.TXN {line}")
+            client.call("Q.TXN", "ABORT")
+
+
+def key_commands(node):
+    with node.client() as client:
+        table = read_table(client)
+    return {name for name, row in table.items() if row.flags & {"write", "readonly"}}
+
+
+def upgrade(cluster, node):
+    node.terminate()
+    cluster.binary = binary()
+    node.start()
+    cluster.make_whole()
+
+
+def check_accepted(node):
+    replies = direct_replies(node, ADDED) | script_replies(node)
+    errors = {call: reply for call, reply in replies.items() if isinstance(reply, RespError)}
+    expect(not errors, f"errors at level 3: {errors}")
+    with node.client() as client:
+        expect(client.call("FCALL", "f", 0) == "PONG", "a function calls server.call")
+        client.must("FUNCTION", "FLUSH")
+
+
+def body(suite):
+    old = released_binary(LEVEL_2)
+    with Cluster(suite.dir, flags=LONG_REQUEST_TIMEOUT, binary_file=old) as cluster:
+        leader = cluster.start()
+        scripts, unchanged = script_replies(leader), direct_replies(leader, UNCHANGED)
+        old_commands = key_commands(leader)
+        first, second = cluster.followers()
+        upgrade(cluster, first)
+
+        with suite.case("every new command on keys is in the list"):
+            listed = {words(line)[0].lower() for line in ADDED}
+            missing = {name for name in key_commands(first) - old_commands if name[:2] != "q."}
+            expect(missing <= listed, f"not in ADDED: {sorted(missing - listed)}")
+        with suite.case("a new node of a mixed cluster refuses them, also inside other commands"):
+            check_refusals(first)
+            expect_same(direct_replies(first, UNCHANGED), unchanged)
+        with suite.case("an old node gets the replies of its release from a new leader"):
+            old_replies = direct_replies(leader, ADDED)
+            upgrade(cluster, second)
+            leader.pause()
+            wait_until(lambda: cluster.leader_now() in (first, second), "a new node leads")
+            leader.resume()
+            cluster.make_whole()
+            expect_same(script_replies(leader), scripts)
+            with leader.client() as client:
+                table = read_table(client)
+            writes = [line for line in ADDED if is_write(table, line)]
+            expect_same(direct_replies(leader, writes), {w: old_replies[w] for w in writes})
+        with suite.case("below level 3 scripts end as on the release"):
+            upgrade(cluster, leader)
+            expect_same(script_replies(first), scripts)
+        with suite.case("at level 3 all of them run, through every node"):
+            raise_level(cluster)
+            for node in cluster.nodes:
+                check_accepted(node)
+                expect_same(direct_replies(node, UNCHANGED), unchanged)
+
+
+def is_write(table, line):
+    row = table.get(words(line)[0].lower())
+    return row and "write" in row.flags
+
+
+if __name__ == "__main__":
+    run("levels", body)
