@@ -2,7 +2,7 @@
  * acknowledged yet. A stream with a group has trees (stream_grow). Names are borrowed as all texts. */
 #pragma once
 
-#include "kv/stream.h"
+#include "kv/stream_rows.h"
 
 #define STREAM_READ_UNKNOWN (-1)
 
@@ -42,20 +42,11 @@ MUST_USE err stream_pending_put(struct value *x, const struct stream_group *g,
 MUST_USE err stream_pending_remove(struct value *x, const struct stream_group *g,
                                    const struct stream_pending *p);
 
-/* Rows whose keys begin alike, in their order:
+/* Walks, which a change of the value ends:
  *
  *     err e = stream_groups(x, &w);
  *     while (!e && w.left) e = stream_next_group(&w, &name, &group);
- *
- * A change of the value ends the walk. */
-struct stream_rows {
-    struct value *x;
-    struct tree_cursor cursor;
-    u64 left;
-    u32 prefix; /* bytes */
-};
-MUST_USE err stream_skip_rows(struct stream_rows *w,
-                              u64 count); /* as many as there are, or fewer */
+ */
 MUST_USE err stream_groups(struct value *x, struct stream_rows *w);
 MUST_USE err stream_next_group(struct stream_rows *w, str *name, struct stream_group *out);
 MUST_USE err stream_consumers(struct value *x, const struct stream_group *g, struct stream_rows *w);
