@@ -12,6 +12,7 @@
 #include "core/core.h"
 #include "kv/redis/rdb.h"
 #include "kv/redis/rdb_stream.h"
+#include "kv/redis/stream_elements.h"
 #include "wire/resp/resp.h"
 
 #include <errno.h>
@@ -44,6 +45,7 @@ struct export
     u64 elements;
     struct rdb_stream stream;
     u64 now_us, keys, untimed; /* fields whose time does not come along */
+    u64 simplified;            /* elements of streams that Redis 7.0 has no place for */
 };
 
 static bool refuse(const struct export *x, const char *format, ...) PRINTF_LIKE(2, 3);
@@ -95,8 +97,22 @@ static void begin_key(struct export *x, const struct backup_row *row)
     buf_append_u64(&x->out, 0);
 }
 
+static bool is_simplified(const struct export *x, const str *texts, u32 count)
+{
+    enum stream_element kind = stream_element_of(texts, count);
+
+    if (kind == STREAM_ELEMENT_IDEMPOTENCY) {
+        struct stream_idempotency i = stream_get_idempotency(texts[0].at);
+        return !stream_idempotency_is_default(&i);
+    }
+    if (kind != STREAM_ELEMENT_RECORD) return kind == STREAM_ELEMENT_RELEASED;
+    struct stream_id horizon = stream_records_horizon(&x->stream.idempotency, x->now_us / 1000);
+    return stream_compare(stream_get_id(texts[2].at), horizon) >= 0;
+}
+
 static err put_element(struct export *x, u8 type, const str *texts, u32 count)
 {
+    x->simplified += type == BACKUP_STREAM && is_simplified(x, texts, count);
     if (type == BACKUP_STREAM) return rdb_stream_add(&x->stream, texts, count);
     rdb_put_string(&x->out, texts[0]);
     if (type == BACKUP_HASH) rdb_put_string(&x->out, texts[1]);
@@ -320,13 +336,19 @@ static int export_run(struct verb_call *call)
                 "quorate export: %lu fields of hashes would expire, which Redis 7.0 does not know: "
                 "they came without their times\n",
                 x.untimed);
+    if (ok && x.simplified)
+        fprintf(stderr,
+                "quorate export: Redis 7.0 has no idempotent XADD and no XNACK: %lu records, "
+                "settings or released entries of streams were left out or given to the consumer "
+                "with the empty name\n",
+                x.simplified);
     backup_cut_done(&cut);
     close(x.fd);
     unlink(x.part);
     rmdir(x.dir);
     buf_done(&x.out);
     rdb_stream_done(&x.stream);
-    return ok && !x.untimed ? 0 : 1;
+    return ok && !x.untimed && !x.simplified ? 0 : 1;
 }
 
 static const struct verb verbs[] = {

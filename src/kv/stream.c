@@ -32,11 +32,29 @@ struct stream_id stream_get_id(const u8 *at)
 
 /* ---- what it knows of itself ---- */
 
+void stream_put_idempotency(const struct stream_idempotency *i, u8 out[STREAM_IDEMPOTENCY_BYTES])
+{
+    put_u32(out, i->duration_s);
+    put_u32(out + 4, i->records_max);
+    put_u64(out + 8, i->added);
+    put_u64(out + 16, i->duplicates);
+}
+
+struct stream_idempotency stream_get_idempotency(const u8 *at)
+{
+    return (struct stream_idempotency){get_u32(at), get_u32(at + 4), get_u64(at + 8),
+                                       get_u64(at + 16)};
+}
+
+#define OWN_BYTES_MAX (STREAM_OWN_BYTES + STREAM_IDEMPOTENCY_BYTES)
+
+static bool is_own(str text) { return text.len == STREAM_OWN_BYTES || text.len == OWN_BYTES_MAX; }
+
 /* The first text. */
 static err flat_own(const struct value *x, struct reader *r, str *out)
 {
     *r = reader_of(value_flat(x));
-    return value_next_text(r, out) && out->len == STREAM_OWN_BYTES ? OK : ERR_CORRUPT;
+    return value_next_text(r, out) && is_own(*out) ? OK : ERR_CORRUPT;
 }
 
 static err read_own(struct value *x, str *out)
@@ -52,7 +70,7 @@ static err read_own(struct value *x, str *out)
     if (!e && !c.found) e = ERR_CORRUPT;
     if (!e) e = tree_next(&c, &element);
     if (!e) e = tree_read(t, &element.value, out);
-    return e || out->len == STREAM_OWN_BYTES ? e : ERR_CORRUPT;
+    return e || is_own(*out) ? e : ERR_CORRUPT;
 }
 
 err stream_own(struct value *x, struct stream_own *out)
@@ -67,6 +85,8 @@ err stream_own(struct value *x, struct stream_own *out)
     out->deleted = stream_get_id(bytes.at + STREAM_ID_BYTES);
     out->added = get_u64(bytes.at + 2 * STREAM_ID_BYTES);
     out->next = get_u64(bytes.at + 2 * STREAM_ID_BYTES + 8);
+    if (bytes.len > STREAM_OWN_BYTES)
+        out->idempotency = stream_get_idempotency(bytes.at + STREAM_OWN_BYTES);
     return OK;
 }
 
@@ -89,12 +109,14 @@ static err put_in_tree(struct tree *t, str key, str value)
 
 err stream_set_own(struct value *x, const struct stream_own *own)
 {
-    u8 bytes[STREAM_OWN_BYTES];
-    str text = str_from(bytes, sizeof bytes), before = {0};
+    u8 bytes[OWN_BYTES_MAX];
+    str text = str_from(bytes, own->idempotency.duration_s ? sizeof bytes : STREAM_OWN_BYTES);
+    str before = {0};
     struct reader r;
     struct tree *t;
 
     stream_put_own(own, bytes);
+    stream_put_idempotency(&own->idempotency, bytes + STREAM_OWN_BYTES);
     if (!value_is_flat(x)) {
         err e = value_tree(x, STREAM_NAMES, &t);
         return e ? e : put_in_tree(t, STREAM_OWN_KEY, text);
@@ -133,7 +155,7 @@ err stream_grow(struct value *x)
     if (!value_is_flat(x)) return OK;
     value_grow(x, &texts);
     struct reader r = reader_of(buf_str(&texts));
-    err e = value_next_text(&r, &own) && own.len == STREAM_OWN_BYTES ? OK : ERR_CORRUPT;
+    err e = value_next_text(&r, &own) && is_own(own) ? OK : ERR_CORRUPT;
     if (!e) e = value_tree(x, STREAM_NAMES, &t);
     if (!e) e = put_in_tree(t, STREAM_OWN_KEY, own);
     if (!e) e = grow_entries(x, &r);

@@ -28,12 +28,23 @@ bool stream_id_before(struct stream_id *id);
 void stream_put_id(struct stream_id id, u8 out[STREAM_ID_BYTES]);
 struct stream_id stream_get_id(const u8 *at);
 
+/* Settings and counters of idempotent XADD: stream_idempotency.h. */
+struct stream_idempotency {
+    u32 duration_s;  /* 0: the stream has never used it, and nothing of this is stored */
+    u32 records_max; /* of one producer */
+    u64 added, duplicates;
+};
+#define STREAM_IDEMPOTENCY_BYTES 24
+void stream_put_idempotency(const struct stream_idempotency *i, u8 out[STREAM_IDEMPOTENCY_BYTES]);
+struct stream_idempotency stream_get_idempotency(const u8 *at);
+
 /* What a stream knows besides its entries. */
 struct stream_own {
     struct stream_id last;    /* the highest id that it ever had */
     struct stream_id deleted; /* the highest one that was removed by name */
     u64 added;                /* entries, since it began */
     u64 next;                 /* a number that no group or consumer of it ever had */
+    struct stream_idempotency idempotency;
 };
 #define STREAM_OWN_BYTES (2 * STREAM_ID_BYTES + 16)
 void stream_put_own(const struct stream_own *own, u8 out[STREAM_OWN_BYTES]);

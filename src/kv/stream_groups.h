@@ -8,8 +8,10 @@
 
 struct stream_group {
     u64 number;
-    struct stream_id last; /* the latest entry that was given to anybody */
-    i64 read;              /* how many entries lie up to it, of all the stream ever had */
+    struct stream_id last;    /* the latest entry that was given to anybody */
+    i64 read;                 /* how many entries lie up to it, of all the stream ever had */
+    bool is_extended;         /* level 3: it may have released entries or an index */
+    struct stream_id indexed; /* pending entries up to this id are in the index by delivery time */
 };
 MUST_USE err stream_group_find(struct value *x, str name, struct stream_group *out, bool *found);
 /* A new one takes its number from stream_own. */
@@ -28,17 +30,25 @@ MUST_USE err stream_consumer_see(struct value *x, const struct stream_group *g, 
 /* With what is pending of it: so many entries. */
 MUST_USE err stream_consumer_remove(struct value *x, const struct stream_group *g, str name,
                                     const struct stream_consumer *c, u64 *pending);
-MUST_USE err stream_consumer_name(struct value *x, u64 number, str *out);
+MUST_USE err stream_consumer_name(struct value *x, u64 number, str *out); /* of 0: empty */
 
 struct stream_pending {
     struct stream_id id;
     u64 consumer, given_ms, times;
+    /* Not 0: XNACK released the entry; consumer and given_ms are 0. Later releases are higher. */
+    u64 released;
 };
+#define STREAM_RELEASED_MAX ((u64)1 << 62) /* of a rank that comes from outside */
 MUST_USE err stream_pending_find(struct value *x, const struct stream_group *g, struct stream_id id,
                                  struct stream_pending *out, bool *found);
-/* `before`: whose it is now, 0: nobody's. */
+/* `before`: as stream_pending_find gave it; NULL: it is not pending. */
 MUST_USE err stream_pending_put(struct value *x, const struct stream_group *g,
-                                const struct stream_pending *p, u64 before);
+                                const struct stream_pending *p,
+                                const struct stream_pending *before);
+/* Takes the entry from its consumer and gives it the rank p.released, or if that is 0 one after all
+ * earlier ones. Extends and stores the group if it was not extended. */
+MUST_USE err stream_pending_release(struct value *x, str name, struct stream_group *g,
+                                    struct stream_pending p, const struct stream_pending *before);
 MUST_USE err stream_pending_remove(struct value *x, const struct stream_group *g,
                                    const struct stream_pending *p);
 
@@ -60,3 +70,23 @@ MUST_USE err stream_last_pending(struct value *x, const struct stream_group *g,
 MUST_USE err stream_pendings_of(struct value *x, u64 consumer, struct stream_id from,
                                 struct stream_rows *w);
 MUST_USE err stream_next_pending_id(struct stream_rows *w, struct stream_id *out);
+/* Released entries, in the order of their release. */
+MUST_USE err stream_released(struct value *x, const struct stream_group *g, struct stream_rows *w);
+
+/* ---- The index by delivery time ----
+ *
+ * Only XREADGROUP CLAIM needs it, so a group has none until that is first used. Released entries
+ * come first, then the others from the longest idle on. */
+
+/* Indexes up to `most` more entries and moves g->indexed. The caller stores the group. */
+MUST_USE err stream_index_extend(struct value *x, struct stream_group *g, u64 most);
+static inline bool stream_index_is_complete(const struct stream_group *g)
+{
+    return !stream_compare(g->indexed, STREAM_ID_MAX);
+}
+MUST_USE err stream_index(struct value *x, const struct stream_group *g, struct stream_rows *w);
+/* The next entry of stream_index or stream_released. `times` and `consumer` are not filled in. */
+MUST_USE err stream_next_indexed(struct stream_rows *w, struct stream_pending *out);
+/* The entry stays pending. For one that was deleted from the stream and cannot be delivered. */
+MUST_USE err stream_index_remove(struct value *x, const struct stream_group *g,
+                                 const struct stream_pending *p);

@@ -23,7 +23,7 @@ static void make_group(struct value *x, struct model *m, u32 g)
     struct stream_own own;
 
     CHECK_OK(stream_own(x, &own));
-    struct stream_group group = {own.next++, {g, g}, g};
+    struct stream_group group = {.number = own.next++, .last = {g, g}, .read = g};
     CHECK_OK(stream_set_own(x, &own));
     CHECK_OK(stream_grow(x));
     CHECK_OK(stream_group_put(x, str_of(group_names[g]), &group));
@@ -74,11 +74,9 @@ static void change_pending(struct value *x, struct model *m, u32 g,
     }
     CHECK_OK(stream_consumer_see(x, group, str_of(consumer_names[c]), i, &consumer, &is_new));
     CHECK_EQ(is_new, !m->has_consumer[g][c]);
-    u64 before = found ? p.consumer : 0;
-    p.consumer = consumer.number;
-    p.given_ms = 1;
-    p.times = ++m->times[g][i];
-    CHECK_OK(stream_pending_put(x, group, &p, before));
+    struct stream_pending now = {
+        .id = p.id, .consumer = consumer.number, .given_ms = 1, .times = ++m->times[g][i]};
+    CHECK_OK(stream_pending_put(x, group, &now, found ? &p : NULL));
     m->has_consumer[g][c] = true;
     m->of[g][i] = (u8)(c + 1);
 }

@@ -155,7 +155,7 @@ TEST(stream, is_what_an_array_is)
 /* Its bytes, as docs/formats/keys.md has them. */
 TEST(stream, begins_with_what_it_knows_of_itself)
 {
-    const struct stream_own own = {{5, 6}, {1, 2}, 7, 1};
+    const struct stream_own own = {.last = {5, 6}, .deleted = {1, 2}, .added = 7, .next = 1};
     struct replica r;
     struct value x;
 

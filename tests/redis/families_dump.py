@@ -199,7 +199,7 @@ TYPE list
 RESTORE
 RESTORE k
 RESTORE k 0
-""".strip().format(good=GOOD, old=payload(0, text(b"old"), 1), newer=payload(0, text(b"v"), 11),
+""".strip().format(good=GOOD, old=payload(0, text(b"old"), 1), newer=payload(0, text(b"v"), 15),
                    bad=payload(1, length(2) + text(b"a"))).split("\n")
 
 WRITE = [

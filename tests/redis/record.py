@@ -32,13 +32,14 @@ def free_port():
         return s.getsockname()[1]
 
 
-def start_server(program):
-    port = free_port()
-    directory = tempfile.mkdtemp()
+def start_server(program, directory=None, *flags):
+    port = next(p for p in iter(free_port, 0) if p + 10000 < 65536)  # a cluster's bus is so much higher
+    directory = directory or tempfile.mkdtemp()
+    debug = [] if version_of(program).startswith("Redis 6") else ["--enable-debug-command", "yes"]
     process = subprocess.Popen(
         [program, "--port", str(port), "--bind", "127.0.0.1", "--save", "", "--appendonly", "no",
-         "--proto-max-bulk-len", "16mb", "--enable-debug-command", "yes", "--rdbcompression", "no",
-         "--dir", directory],
+         "--proto-max-bulk-len", "16mb", *debug, "--rdbcompression", "no",
+         "--dir", directory, *flags],
         stdout=subprocess.DEVNULL,
     )
     for _ in range(100):

@@ -3,6 +3,7 @@
 #include "kv/redis/packed.h"
 #include "kv/redis/rdb.h"
 #include "kv/redis/rdb_stream.h"
+#include "kv/redis/stream_elements.h"
 #include "kv/redis/types.h"
 
 #include "kv/redis/call.h"
@@ -183,10 +184,14 @@ struct dump_stream {
     size_t bytes_max;
 };
 
+/* ERR_UNSUPPORTED: the stream has something that RDB_STREAM_2 cannot hold. */
 static err put_in_stream(void *context, const str *texts, u32 count)
 {
     struct dump_stream *d = context;
+    enum stream_element kind = stream_element_of(texts, count);
 
+    if (!d->s.is_latest && (kind == STREAM_ELEMENT_RELEASED || kind == STREAM_ELEMENT_IDEMPOTENCY))
+        return ERR_UNSUPPORTED;
     return rdb_stream_bytes(&d->s) > d->bytes_max ? ERR_FULL : rdb_stream_add(&d->s, texts, count);
 }
 
@@ -198,9 +203,14 @@ static bool dump_stream(struct kv_call *c, const struct kv_row *row, struct buf 
     if (!kv_charge(c, row->head.count / DUMPED_PER_STEP)) return false;
     if (!kv_ok(c, value_open(&x, c->view, c->db, c->argv[1], row, row->head.type))) return false;
     err e = stream_each(&x, 0, put_in_stream, &d);
+    if (e == ERR_UNSUPPORTED) {
+        rdb_stream_done(&d.s);
+        d.s = (struct rdb_stream){.is_latest = true};
+        e = stream_each(&x, 0, put_in_stream, &d);
+    }
     value_close(&x);
     bool is_whole = e == ERR_FULL || kv_ok(c, e);
-    buf_append_u8(out, RDB_STREAM_2);
+    buf_append_u8(out, d.s.is_latest ? RDB_STREAM_5 : RDB_STREAM_2);
     if (is_whole) rdb_stream_put(&d.s, out);
     rdb_stream_done(&d.s);
     return is_whole;

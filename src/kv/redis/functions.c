@@ -211,11 +211,12 @@ void cmd_function_dump(struct kv_call *c)
     (void)kv_reply_fits(c, before);
 }
 
-static bool is_intact(str payload)
+static bool is_intact(str payload, bool old_rules)
 {
     if (payload.len < RDB_FOOTER_BYTES) return false;
     const u8 *footer = payload.at + payload.len - RDB_FOOTER_BYTES;
-    return get_u16(footer) <= RDB_VERSION &&
+    u16 version = get_u16(footer);
+    return (old_rules ? version <= RDB_VERSION : rdb_version_is_known(version)) &&
            get_u64(footer + 2) == crc64_jones(payload.at, payload.len - 8);
 }
 
@@ -254,7 +255,7 @@ void cmd_function_restore(struct kv_call *c)
                           "REPLACE.");
         return;
     }
-    if (!is_intact(payload)) {
+    if (!is_intact(payload, c->view->old_rules)) {
         resp_error(&c->w, "ERR DUMP payload version or checksum are wrong");
         return;
     }

@@ -122,6 +122,7 @@ void rdb_skip_string(struct reader *r)
 void rdb_put_footer(struct buf *out, u8 type)
 {
     buf_append_u16(out, type > RDB_VALKEY          ? RDB_VERSION_VALKEY
+                        : type >= RDB_STREAM_4     ? RDB_VERSION_LATEST
                         : type >= RDB_SET_LISTPACK ? RDB_VERSION_TIMED
                                                    : RDB_VERSION);
     buf_append_u64(out, crc64_jones(buf_bytes(out), out->len));

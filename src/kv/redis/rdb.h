@@ -15,7 +15,9 @@ enum rdb_type {
     RDB_SET = 2,
     RDB_ZSET = 3, /* scores are texts */
     RDB_HASH = 4,
-    RDB_ZSET_2 = 5, /* scores are doubles */
+    RDB_ZSET_2 = 5,     /* scores are doubles */
+    RDB_MODULE_OLD = 6, /* its end cannot be found without the module */
+    RDB_MODULE = 7,
     RDB_HASH_ZIPMAP = 9,
     RDB_LIST_ZIPLIST = 10,
     RDB_SET_INTSET = 11,
@@ -25,12 +27,17 @@ enum rdb_type {
     RDB_STREAM = 15,
     RDB_HASH_LISTPACK = 16,
     RDB_ZSET_LISTPACK = 17,
-    RDB_LIST_NODES_2 = 18, /* listpacks, or single elements */
-    RDB_STREAM_2 = 19,     /* knows what was removed, and what groups have read */
-    RDB_SET_LISTPACK = 20, /* from here on: not in Redis 7.0 */
-    RDB_STREAM_3 = 21,     /* knows when consumers got something last */
-    RDB_HASH_TIMED = 24,   /* the least time to end at, and of each field how much later, or 0 */
+    RDB_LIST_NODES_2 = 18,           /* listpacks, or single elements */
+    RDB_STREAM_2 = 19,               /* knows what was removed, and what groups have read */
+    RDB_SET_LISTPACK = 20,           /* from here on: not in Redis 7.0 */
+    RDB_STREAM_3 = 21,               /* knows when consumers got something last */
+    RDB_HASH_TIMED_RC = 22,          /* of Redis 7.4's release candidates: as 24 and 25, */
+    RDB_HASH_LISTPACK_TIMED_RC = 23, /* without the least time */
+    RDB_HASH_TIMED = 24, /* the least time to end at, and of each field how much later, or 0 */
     RDB_HASH_LISTPACK_TIMED = 25, /* the least time; then field, value and time of each */
+    RDB_STREAM_4 = 26,            /* has idempotency records */
+    RDB_STREAM_5 = 27,            /* has released pending entries */
+    RDB_ARRAY = 28,
 
     /* Valkey gives other meanings to numbers from 22 on. Here they are 100 higher. */
     RDB_VALKEY = 100,
@@ -40,8 +47,15 @@ enum rdb_type {
 
 #define RDB_VERSION        10 /* that of Redis 7.0 */
 #define RDB_VERSION_TIMED  12 /* that of Redis 7.4, the first with fields that expire */
+#define RDB_VERSION_LATEST 14 /* that of Redis 8.8 */
 #define RDB_VERSION_VALKEY 80 /* that of Valkey 9, and all above are Valkey's */
 #define RDB_FOOTER_BYTES   10
+
+/* Whether a server that we know writes this version: Redis up to 8.8, Valkey up to 9. */
+static inline bool rdb_version_is_known(u32 version)
+{
+    return version <= RDB_VERSION_LATEST || version == RDB_VERSION_VALKEY;
+}
 
 /* The enum rdb_type of a type's byte, which the version of its file or footer tells; and back. */
 static inline u8 rdb_type_read(u8 byte, u32 version)

@@ -7,7 +7,7 @@
 #include <stdio.h>
 
 enum record_byte {
-    SLOT_IMPORT = 0xf3,
+    SLOT_IMPORT = RDB_KEY_METADATA,
     SLOT_SIZES = 0xf4,
     FUNCTIONS = 0xf5,
     MODULE_ITSELF = 0xf7,
@@ -22,8 +22,6 @@ enum record_byte {
 };
 
 #define MAGIC_BYTES      9
-#define TYPE_MODULE_OLD  6
-#define TYPE_MODULE      7
 #define VERSION_CHECKSUM 5 /* the first one with a checksum */
 
 static bool refuse(struct rdb_file *f, u64 at, const char *format, ...) PRINTF_LIKE(3, 4);
@@ -63,6 +61,10 @@ static const char *const shapes[RDB_TYPES] = {
     [RDB_STREAM_2] = "(ss)llllllll(slll(888l)(s8(88)))",
     [RDB_SET_LISTPACK] = "s",
     [RDB_STREAM_3] = "(ss)llllllll(slll(888l)(s88(88)))",
+    [RDB_STREAM_4] = "(ss)llllllll(slll(888l)(s88(88)))ll(s(sll))ll",
+    [RDB_STREAM_5] = "(ss)llllllll(slll(888l)(s88(88))(88))ll(s(sll))ll",
+    [RDB_HASH_TIMED_RC] = "(lss)",
+    [RDB_HASH_LISTPACK_TIMED_RC] = "s",
     [RDB_HASH_TIMED] = "8(lss)",
     [RDB_HASH_LISTPACK_TIMED] = "8s",
     [RDB_VALKEY_HASH_TIMED] = "(ss8)",
@@ -110,32 +112,6 @@ static void skip_value(struct reader *r, const char *shape)
     }
 }
 
-/* A module's parts, each with its kind before it; 0 ends them. */
-static void skip_module_parts(struct reader *r)
-{
-    for (u64 kind = rdb_read_len(r); kind && !r->bad; kind = rdb_read_len(r)) {
-        if (kind <= 2)
-            rdb_read_len(r);
-        else if (kind == 3 || kind == 4)
-            reader_take(r, kind == 3 ? 4 : 8);
-        else if (kind == 5)
-            rdb_skip_string(r);
-        else
-            r->bad = true;
-    }
-}
-
-/* Nine letters of six bits each, and a version. */
-static void read_module_name(struct reader *r, char out[10])
-{
-    static const char letters[] =
-        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
-    u64 id = rdb_read_len(r);
-
-    for (u32 i = 0; i < 9; i++) out[i] = letters[id >> (58 - 6 * i) & 63];
-    out[9] = 0;
-}
-
 /* ---- records ---- */
 
 static bool read_key(struct rdb_file *f, u8 byte, struct rdb_record *out)
@@ -143,14 +119,13 @@ static bool read_key(struct rdb_file *f, u8 byte, struct rdb_record *out)
     out->type = rdb_type_read(byte, f->version);
     out->key = rdb_read_string(&f->r, &f->key, SIZE_MAX / 2);
     const u8 *value = f->r.at;
-    if (byte == TYPE_MODULE) {
-        out->kind = RDB_RECORD_MODULE_KEY;
-        read_module_name(&f->r, out->module);
-        skip_module_parts(&f->r);
+    if (out->type == RDB_MODULE) {
+        rdb_skip_module(&f->r, out->module);
+    } else if (out->type == RDB_ARRAY) {
+        rdb_skip_array(&f->r);
     } else if (out->type < RDB_TYPES && shapes[out->type]) {
-        out->kind = RDB_RECORD_KEY;
         skip_value(&f->r, shapes[out->type]);
-    } else if (byte == TYPE_MODULE_OLD) {
+    } else if (out->type == RDB_MODULE_OLD) {
         return refuse(f, out->at,
                       "a module's value of before Redis 4.0, which does not tell where it ends");
     } else {
@@ -160,6 +135,8 @@ static bool read_key(struct rdb_file *f, u8 byte, struct rdb_record *out)
             byte);
     }
     out->value = str_from(value, (size_t)(f->r.at - value));
+    (void)rdb_foreign_name(byte, f->version, out->value, out->foreign);
+    out->kind = out->foreign[0] ? RDB_RECORD_MODULE_KEY : RDB_RECORD_KEY;
     return true;
 }
 
@@ -219,10 +196,13 @@ static bool read_record(struct rdb_file *f, u8 byte, struct rdb_record *out)
         return true;
     case MODULE_ITSELF:
         out->kind = RDB_RECORD_MODULE;
-        read_module_name(&f->r, out->module);
-        skip_module_parts(&f->r);
+        rdb_skip_module(&f->r, out->module);
         return true;
     case SLOT_IMPORT:
+        if (f->version < RDB_VERSION_VALKEY) {
+            rdb_skip_key_metadata(&f->r, out->foreign);
+            return read_key(f, reader_u8(&f->r), out);
+        }
         return refuse(
             f, out->at,
             "slots were being moved when it was written; write it anew when they are not");

@@ -9,16 +9,16 @@
  *
  * file    "REDIS" or "VALKEY", and digits: nine bytes | records | 0xff | CRC-64 of all before it, or 0
  * record  0xfa name value | 0xfb two lengths | 0xfe database | 0xf4 three lengths | 0xf5 a library of functions | 0xf7 a module's own
- *         or [0xfc ms:u64 | 0xfd seconds:u32] [0xf8 seconds idle | 0xf9 how often used:u8] type:u8 key value
+ *         or [0xfc ms:u64 | 0xfd seconds:u32] [0xf8 seconds idle | 0xf9 how often used:u8] [0xf3 metadata] type:u8 key value
  *
- * Values are as in DUMP: rdb.h. A module's ones tell where they end, and whose they are. */
+ * Values are as in DUMP: rdb.h. Those of types that Quorate lacks, and metadata: rdb_foreign.h. */
 #pragma once
 
-#include "kv/redis/rdb.h"
+#include "kv/redis/rdb_foreign.h"
 
 enum rdb_record_kind {
     RDB_RECORD_KEY,
-    RDB_RECORD_MODULE_KEY, /* nobody but its module knows what it says */
+    RDB_RECORD_MODULE_KEY, /* a key that Quorate cannot hold: `foreign` says why */
     RDB_RECORD_MODULE,     /* of the module itself; it has no key */
     RDB_RECORD_FUNCTIONS,  /* value: the source of a library */
     RDB_RECORD_NOTE,       /* key and value: what the server tells of itself */
@@ -32,8 +32,9 @@ struct rdb_record {
     u8 type;        /* enum rdb_type */
     bool expires;
     i64 expire_ms;
-    i64 idle_s, used; /* -1: not told */
-    char module[10];
+    i64 idle_s, used;                   /* -1: not told */
+    char module[RDB_MODULE_NAME_MAX];   /* empty for an array and for metadata */
+    char foreign[RDB_FOREIGN_NAME_MAX]; /* as rdb_foreign_name gives it */
 };
 
 struct rdb_file {

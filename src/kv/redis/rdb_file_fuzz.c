@@ -35,6 +35,7 @@ int LLVMFuzzerTestOneInput(const u8 *data, size_t size)
             assert(r.at > before && r.at < size);
             before = r.at;
             if (r.kind == RDB_RECORD_KEY) read_value(&r);
+            assert((r.kind == RDB_RECORD_MODULE_KEY) == (r.foreign[0] != 0));
         }
     assert(f.ended != (f.problem[0] != 0));
     rdb_file_done(&f);

@@ -4,12 +4,16 @@
 #include "kv/number.h"
 #include "kv/redis/packed.h"
 #include "kv/redis/rdb_value.h"
+#include "kv/redis/stream_elements.h"
 #include "kv/value.h"
+
+#include <stdlib.h>
 
 enum { ENTRY_REMOVED = 1, ENTRY_SAME_NAMES = 2 };
 enum { NODE_ENTRIES_MAX = 100, NODE_BYTES_MAX = 4096 }; /* as Redis makes them */
 
 #define PENDING_BYTES (STREAM_ID_BYTES + 16) /* id, given, times */
+#define RANKED_BYTES  (8 + STREAM_ID_BYTES)
 
 /* ---- reading: nodes ---- */
 
@@ -169,7 +173,7 @@ static err read_consumer(struct rdb_value *v, u8 type, str group, u64 *owned)
     err e = rdb_value_string(v, 1, &name);
     str seen = reader_str(&v->r, 8);
 
-    if (type == RDB_STREAM_3) reader_u64(&v->r); /* no element has it */
+    if (type >= RDB_STREAM_3) reader_u64(&v->r); /* no element has it */
     if (e || v->r.bad) return e ? e : ERR_MALFORMED;
     str consumer[] = {group, name, seen};
     e = v->each(v->context, consumer, ARRAY_LEN(consumer));
@@ -180,6 +184,25 @@ static err read_consumer(struct rdb_value *v, u8 type, str group, u64 *owned)
         str element[] = {group, name, str_from(row, PENDING_BYTES)};
         e = v->each(v->context, element, ARRAY_LEN(element));
         ++*owned;
+    }
+    return e;
+}
+
+static err read_released(struct rdb_value *v, str group, u64 *accounted)
+{
+    u8 bytes[STREAM_ELEMENT_RELEASED_BYTES] = {0};
+    u64 count = rdb_read_len(&v->r);
+    err e = OK;
+
+    for (u64 rank = 1; rank <= count && !e; rank++) {
+        str id = reader_str(&v->r, STREAM_ID_BYTES);
+        const u8 *row = v->r.bad ? NULL : find_pending(v, id);
+        if (!row) return ERR_MALFORMED;
+        mem_copy(bytes, row, STREAM_ID_BYTES);
+        mem_copy(bytes + STREAM_ID_BYTES, row + STREAM_ID_BYTES + 8, 8);
+        put_u64(bytes + STREAM_ID_BYTES + 8, rank);
+        e = v->each(v->context, (str[]){group, STR(""), str_from(bytes, sizeof bytes)}, 3);
+        ++*accounted;
     }
     return e;
 }
@@ -210,8 +233,54 @@ static err read_group(struct rdb_value *v, u8 type, const struct told *told, str
     if (!e) e = v->each(v->context, group, ARRAY_LEN(group));
     for (u64 left = rdb_read_len(&v->r); left && !e && !v->r.bad; left--)
         e = read_consumer(v, type, name, &owned);
+    if (!e && type >= RDB_STREAM_5) e = read_released(v, name, &owned);
     return e || owned == v->pending.len / PENDING_BYTES ? e
                                                         : ERR_MALFORMED; /* each is somebody's */
+}
+
+/* ---- reading: idempotency ---- */
+
+static err read_producer(struct rdb_value *v)
+{
+    u8 id[STREAM_ID_BYTES];
+    str texts[] = {{0}, {0}, str_from(id, sizeof id)};
+    err e = rdb_value_string(v, 0, &texts[0]);
+
+    for (u64 left = rdb_read_len(&v->r); left && !e; left--) {
+        e = rdb_value_string(v, 1, &texts[1]);
+        stream_put_id(read_id(&v->r), id);
+        if (!e) e = v->r.bad ? ERR_MALFORMED : v->each(v->context, texts, ARRAY_LEN(texts));
+    }
+    return e;
+}
+
+/* The counters come after the records, and their element before them: so this looks ahead. */
+static err read_idempotency(struct rdb_value *v)
+{
+    u64 duration_s = rdb_read_len(&v->r), records_max = rdb_read_len(&v->r),
+        producers = rdb_read_len(&v->r);
+    struct stream_idempotency i = {.duration_s = (u32)u64_min(duration_s, UINT32_MAX),
+                                   .records_max = (u32)u64_min(records_max, UINT32_MAX)};
+    struct reader end = v->r;
+    u8 bytes[STREAM_IDEMPOTENCY_BYTES];
+    err e = OK;
+
+    for (u64 left = producers; left && !end.bad; left--) {
+        rdb_skip_string(&end);
+        for (u64 records = rdb_read_len(&end); records && !end.bad; records--) {
+            rdb_skip_string(&end);
+            read_id(&end);
+        }
+    }
+    i.added = rdb_read_len(&end);
+    i.duplicates = rdb_read_len(&end);
+    if (end.bad || !stream_idempotency_is_valid(&i)) return ERR_MALFORMED;
+    stream_put_idempotency(&i, bytes);
+    if (producers || i.added || i.duplicates || !stream_idempotency_is_default(&i))
+        e = v->each(v->context, (str[]){str_from(bytes, sizeof bytes)}, 1);
+    for (; producers && !e; producers--) e = read_producer(v);
+    if (!e) v->r = end;
+    return e;
 }
 
 err rdb_stream_each(struct rdb_value *v, u8 type)
@@ -238,7 +307,7 @@ err rdb_stream_each(struct rdb_value *v, u8 type)
     e = v->each(v->context, itself, ARRAY_LEN(itself));
     for (u64 left = rdb_read_len(&v->r); left && !e && !v->r.bad; left--)
         e = read_group(v, type, &told, end);
-    return e;
+    return e || type < RDB_STREAM_4 ? e : read_idempotency(v);
 }
 
 /* ---- writing: nodes ---- */
@@ -332,6 +401,19 @@ static void put_id(struct buf *out, const u8 *at)
     rdb_put_len(out, id.seq);
 }
 
+static int compare_ranks(const void *a, const void *b) { return memcmp(a, b, RANKED_BYTES); }
+
+static void put_released(struct rdb_stream *s)
+{
+    size_t count = s->released.len / RANKED_BYTES;
+
+    if (count) qsort(buf_bytes(&s->released), count, RANKED_BYTES, compare_ranks);
+    rdb_put_len(&s->groups, count);
+    for (size_t i = 0; i < count; i++)
+        buf_append(&s->groups, buf_bytes(&s->released) + i * RANKED_BYTES + 8, STREAM_ID_BYTES);
+    buf_clear(&s->released);
+}
+
 static void end_group(struct rdb_stream *s)
 {
     if (!s->group.len) return;
@@ -343,11 +425,13 @@ static void end_group(struct rdb_stream *s)
         struct rdb_consumer *c = &s->consumers[i];
         rdb_put_string(&s->groups, buf_str(&c->name));
         buf_append_u64(&s->groups, c->seen_ms);
+        if (s->is_latest) buf_append_u64(&s->groups, c->seen_ms); /* for when it was last active */
         rdb_put_len(&s->groups, c->ids.len / STREAM_ID_BYTES);
         buf_append_str(&s->groups, buf_str(&c->ids));
         buf_done(&c->name);
         buf_done(&c->ids);
     }
+    if (s->is_latest) put_released(s);
     s->consumer_count = 0;
     s->pending_count = 0;
     buf_clear(&s->group);
@@ -383,49 +467,111 @@ static err add_consumer(struct rdb_stream *s, str name, u64 seen_ms)
     return OK;
 }
 
+static void put_pending(struct rdb_stream *s, const u8 *id, u64 given_ms, u64 times)
+{
+    buf_append(&s->pending, id, STREAM_ID_BYTES);
+    buf_append_u64(&s->pending, given_ms);
+    rdb_put_len(&s->pending, times);
+    s->pending_count++;
+}
+
 static err add_pending(struct rdb_stream *s, str name, const u8 *at)
 {
     struct rdb_consumer *c = find_consumer(s, name);
 
     if (!c) return ERR_MALFORMED;
     buf_append(&c->ids, at, STREAM_ID_BYTES);
-    buf_append(&s->pending, at, STREAM_ID_BYTES + 8);
-    rdb_put_len(&s->pending, get_u64(at + STREAM_ID_BYTES + 8));
-    s->pending_count++;
+    put_pending(s, at, get_u64(at + STREAM_ID_BYTES), get_u64(at + STREAM_ID_BYTES + 8));
     return OK;
 }
 
-static err add_to_group(struct rdb_stream *s, const str *texts)
+/* The empty name sorts first. */
+static struct rdb_consumer *nameless_consumer(struct rdb_stream *s)
 {
-    if (texts[2].len == 8) return add_consumer(s, texts[1], get_u64(texts[2].at));
-    if (texts[2].len == PENDING_BYTES) return add_pending(s, texts[1], texts[2].at);
-    if (texts[2].len != STREAM_ID_BYTES + 8) return ERR_MALFORMED;
+    if (find_consumer(s, STR(""))) return s->consumers;
+    s->consumers = mem_grow(s->consumers, s->consumer_count, &s->consumer_cap,
+                            sizeof *s->consumers);
+    memmove(s->consumers + 1, s->consumers, s->consumer_count++ * sizeof *s->consumers);
+    s->consumers[0] = (struct rdb_consumer){0};
+    return s->consumers;
+}
+
+static void add_released(struct rdb_stream *s, const u8 *at)
+{
+    u8 rank[8];
+
+    put_u64be(rank, get_u64(at + STREAM_ID_BYTES + 8));
+    if (s->is_latest) buf_append(&s->released, rank, sizeof rank);
+    buf_append(s->is_latest ? &s->released : &nameless_consumer(s)->ids, at, STREAM_ID_BYTES);
+    put_pending(s, at, 0, get_u64(at + STREAM_ID_BYTES));
+}
+
+static void add_group(struct rdb_stream *s, const str *texts)
+{
     end_group(s);
     rdb_put_string(&s->group, texts[0]);
     put_id(&s->group, texts[2].at);
     rdb_put_len(&s->group, get_u64(texts[2].at + STREAM_ID_BYTES));
-    return OK;
+}
+
+/* ---- writing: idempotency ---- */
+
+static void end_producer(struct rdb_stream *s)
+{
+    if (!s->record_count) return;
+    rdb_put_string(&s->producers, buf_str(&s->producer));
+    rdb_put_len(&s->producers, s->record_count);
+    buf_append_str(&s->producers, buf_str(&s->records));
+    buf_clear(&s->records);
+    s->record_count = 0;
+    s->producer_count++;
+}
+
+static void add_record(struct rdb_stream *s, const str *texts)
+{
+    if (!str_equal(texts[0], buf_str(&s->producer))) end_producer(s);
+    buf_clear(&s->producer);
+    buf_append_str(&s->producer, texts[0]);
+    rdb_put_string(&s->records, texts[1]);
+    put_id(&s->records, texts[2].at);
+    s->record_count++;
+}
+
+static void put_idempotency(struct rdb_stream *s, struct buf *out)
+{
+    const struct stream_idempotency *i = &s->idempotency;
+
+    end_producer(s);
+    rdb_put_len(out, i->duration_s ? i->duration_s : STREAM_IDEMPOTENCY_DURATION_S);
+    rdb_put_len(out, i->duration_s ? i->records_max : STREAM_IDEMPOTENCY_RECORDS);
+    rdb_put_len(out, s->producer_count);
+    buf_append_str(out, buf_str(&s->producers));
+    rdb_put_len(out, i->added);
+    rdb_put_len(out, i->duplicates);
 }
 
 /* ---- writing ---- */
 
 err rdb_stream_add(struct rdb_stream *s, const str *texts, u32 count)
 {
-    if (count == 3) return add_to_group(s, texts);
-    if (count != 2) return ERR_MALFORMED;
-    if (!texts[0].len) {
-        if (texts[1].len < sizeof s->own) return ERR_MALFORMED;
-        mem_copy(s->own, texts[1].at, sizeof s->own);
-        return OK;
+    switch (stream_element_of(texts, count)) {
+    case STREAM_ELEMENT_ENTRY: add_entry(s, stream_get_id(texts[0].at), texts[1]); break;
+    case STREAM_ELEMENT_OWN: mem_copy(s->own, texts[1].at, sizeof s->own); break;
+    case STREAM_ELEMENT_GROUP: add_group(s, texts); break;
+    case STREAM_ELEMENT_CONSUMER: return add_consumer(s, texts[1], get_u64(texts[2].at));
+    case STREAM_ELEMENT_PENDING: return add_pending(s, texts[1], texts[2].at);
+    case STREAM_ELEMENT_RELEASED: add_released(s, texts[2].at); break;
+    case STREAM_ELEMENT_IDEMPOTENCY: s->idempotency = stream_get_idempotency(texts[0].at); break;
+    case STREAM_ELEMENT_RECORD: add_record(s, texts); break;
+    default: return ERR_MALFORMED;
     }
-    if (texts[0].len != STREAM_ID_BYTES) return ERR_MALFORMED;
-    add_entry(s, stream_get_id(texts[0].at), texts[1]);
     return OK;
 }
 
 size_t rdb_stream_bytes(const struct rdb_stream *s)
 {
-    return s->nodes.len + s->node.len + s->groups.len + s->pending.len;
+    return s->nodes.len + s->node.len + s->groups.len + s->pending.len + s->producers.len +
+           s->records.len;
 }
 
 void rdb_stream_put(struct rdb_stream *s, struct buf *out)
@@ -442,11 +588,13 @@ void rdb_stream_put(struct rdb_stream *s, struct buf *out)
     rdb_put_len(out, get_u64(s->own + 2 * STREAM_ID_BYTES));
     rdb_put_len(out, s->group_count);
     buf_append_str(out, buf_str(&s->groups));
+    if (s->is_latest) put_idempotency(s, out);
 }
 
 void rdb_stream_done(struct rdb_stream *s)
 {
-    struct buf *all[] = {&s->nodes, &s->node, &s->names, &s->groups, &s->group, &s->pending};
+    struct buf *all[] = {&s->nodes,   &s->node,     &s->names,     &s->groups,   &s->group,
+                         &s->pending, &s->released, &s->producers, &s->producer, &s->records};
 
     for (u32 i = 0; i < ARRAY_LEN(all); i++) buf_done(all[i]);
     for (u32 i = 0; i < s->consumer_count; i++) {

@@ -79,9 +79,10 @@ static err tell_field(struct rdb_value *v, str field, str value, u64 end_ms)
     return v->each(v->context, texts, end_ms ? 3 : 2);
 }
 
-static err read_timed(struct rdb_value *v)
+/* Without a least time, times are absolute. */
+static err read_timed(struct rdb_value *v, bool has_least)
 {
-    u64 first_end_ms = reader_u64(&v->r), end_ms;
+    u64 first_end_ms = has_least ? reader_u64(&v->r) : 1, end_ms;
     str field, value;
     err e = OK;
 
@@ -142,14 +143,14 @@ static err read_one_packed(struct rdb_value *v, enum packed_kind kind, u32 texts
     return e ? e : read_packed(v, bytes, kind, texts_each, scored);
 }
 
-static err read_packed_timed(struct rdb_value *v)
+static err read_packed_timed(struct rdb_value *v, bool has_least)
 {
     struct packed p;
     struct packed_text field, value, time;
     str bytes;
     i64 end_ms;
 
-    reader_u64(&v->r); /* the least one */
+    if (has_least) reader_u64(&v->r);
     err e = rdb_value_string(v, 0, &bytes);
     if (!e && !packed_open(&p, PACKED_LISTPACK, bytes)) e = ERR_MALFORMED;
     while (!e && packed_next(&p, &field)) {
@@ -204,6 +205,10 @@ u8 rdb_head_type(u8 type)
         [RDB_STREAM_2] = HEAD_TYPE_STREAM,
         [RDB_SET_LISTPACK] = HEAD_TYPE_SET,
         [RDB_STREAM_3] = HEAD_TYPE_STREAM,
+        [RDB_STREAM_4] = HEAD_TYPE_STREAM,
+        [RDB_STREAM_5] = HEAD_TYPE_STREAM,
+        [RDB_HASH_TIMED_RC] = HEAD_TYPE_HASH,
+        [RDB_HASH_LISTPACK_TIMED_RC] = HEAD_TYPE_HASH,
         [RDB_HASH_TIMED] = HEAD_TYPE_HASH,
         [RDB_HASH_LISTPACK_TIMED] = HEAD_TYPE_HASH,
         [RDB_VALKEY_HASH_TIMED] = HEAD_TYPE_HASH,
@@ -224,8 +229,10 @@ static err read_elements(struct rdb_value *v, u8 type)
     case RDB_HASH: return read_texts(v, 2);
     case RDB_ZSET: return read_scored(v, true);
     case RDB_ZSET_2: return read_scored(v, false);
-    case RDB_HASH_TIMED: return read_timed(v);
-    case RDB_HASH_LISTPACK_TIMED: return read_packed_timed(v);
+    case RDB_HASH_TIMED: return read_timed(v, true);
+    case RDB_HASH_TIMED_RC: return read_timed(v, false);
+    case RDB_HASH_LISTPACK_TIMED: return read_packed_timed(v, true);
+    case RDB_HASH_LISTPACK_TIMED_RC: return read_packed_timed(v, false);
     case RDB_VALKEY_HASH_TIMED: return read_valkey_timed(v);
     case RDB_HASH_ZIPMAP: return read_one_packed(v, PACKED_ZIPMAP, 2, false);
     case RDB_LIST_ZIPLIST: return read_one_packed(v, PACKED_ZIPLIST, 1, false);
@@ -239,7 +246,9 @@ static err read_elements(struct rdb_value *v, u8 type)
     case RDB_LIST_NODES_2: return read_nodes(v, true);
     case RDB_STREAM:
     case RDB_STREAM_2:
-    case RDB_STREAM_3: return rdb_stream_each(v, type);
+    case RDB_STREAM_3:
+    case RDB_STREAM_4:
+    case RDB_STREAM_5: return rdb_stream_each(v, type);
     default: return ERR_MALFORMED;
     }
 }

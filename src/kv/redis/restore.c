@@ -1,5 +1,6 @@
 /* RESTORE: what DUMP gave, here, on a Redis or on a Valkey (rdb_value.h). A value that breaks off leaves the key as it
  * was. */
+#include "kv/redis/rdb_foreign.h"
 #include "kv/redis/rdb_value.h"
 
 #include "kv/redis/call.h"
@@ -36,7 +37,7 @@ static err add_element(void *context, const str *texts, u32 count)
 
 static bool may_be_empty(u8 type)
 {
-    return type == RDB_HASH_TIMED || type == RDB_HASH_LISTPACK_TIMED ||
+    return (type >= RDB_HASH_TIMED_RC && type <= RDB_HASH_LISTPACK_TIMED) ||
            type == RDB_VALKEY_HASH_TIMED || rdb_head_type(type) == HEAD_TYPE_STREAM;
 }
 
@@ -74,14 +75,23 @@ static err restore_value(struct restore *r, u8 type, u64 expire_us)
 
 /* ---- the command ---- */
 
-/* A later version than that of Redis 7.0 is taken for the types that came with it. *type: enum rdb_type. */
-static bool payload_is_whole(str payload, u8 *type)
+static bool needs_rules_2(u8 type)
+{
+    return type == RDB_HASH_TIMED_RC || type == RDB_HASH_LISTPACK_TIMED_RC ||
+           type == RDB_STREAM_4 || type == RDB_STREAM_5;
+}
+
+/* A type that came after Redis 7.0 is accepted with any version. Other types need a known version,
+ * and under apply rules 1 that of Redis 7.0 at most. *type: enum rdb_type. */
+static bool payload_is_whole(str payload, bool old_rules, u8 *type)
 {
     if (payload.len < 1 + RDB_FOOTER_BYTES) return false;
     size_t body = payload.len - RDB_FOOTER_BYTES;
     u16 version = get_u16(payload.at + body);
     *type = rdb_type_read(payload.at[0], version);
-    bool is_known = version <= RDB_VERSION || (rdb_head_type(*type) && *type >= RDB_SET_LISTPACK);
+    if (old_rules && needs_rules_2(*type)) *type = RDB_TYPES;
+    bool is_known = (old_rules ? version <= RDB_VERSION : rdb_version_is_known(version)) ||
+                    (rdb_head_type(*type) && *type >= RDB_SET_LISTPACK);
     return is_known && get_u64(payload.at + body + 2) == crc64_jones(payload.at, body + 2);
 }
 
@@ -182,6 +192,19 @@ static void restore(struct kv_call *c, const struct restore_options *o, const st
     kv_reply_ok(c);
 }
 
+/* The payload is whole. */
+static bool refuse_foreign(struct kv_call *c, str payload)
+{
+    char name[RDB_FOREIGN_NAME_MAX];
+    size_t body = payload.len - RDB_FOOTER_BYTES;
+
+    if (c->view->old_rules || !rdb_foreign_name(payload.at[0], get_u16(payload.at + body),
+                                                str_from(payload.at + 1, body - 1), name))
+        return false;
+    resp_errorf(&c->w, "ERR Bad data format: %s is not supported", name);
+    return true;
+}
+
 void cmd_restore(struct kv_call *c)
 {
     struct restore_options o;
@@ -196,8 +219,8 @@ void cmd_restore(struct kv_call *c)
         return;
     }
     if (!get_end(c, o.absolute, &expire_us)) return;
-    if (!payload_is_whole(c->argv[3], &type))
+    if (!payload_is_whole(c->argv[3], c->view->old_rules, &type))
         resp_error(&c->w, "ERR DUMP payload version or checksum are wrong");
-    else
+    else if (!refuse_foreign(c, c->argv[3]))
         restore(c, &o, found ? &old : NULL, type, expire_us);
 }

@@ -1,10 +1,9 @@
 /* RESTORE of anything, with a right checksum. What is taken must come back from DUMP, and make the same
  * value again; what is refused leaves nothing. */
 #include "kv/redis/fuzz_host.h"
-#include "kv/redis/rdb.h"
+#include "kv/redis/rdb_value.h"
 
 #include "base/assert.h"
-#include "base/crc.h"
 
 int LLVMFuzzerTestOneInput(const u8 *data, size_t size);
 
@@ -14,7 +13,7 @@ static str run(struct host *h, const str *argv, u32 argc)
 
     entry_encode_command(0, argv, argc, &body);
     struct entry e = {
-        .apply_ver = ENTRY_APPLY_VER,
+        .apply_ver = ENTRY_APPLY_VER_MAX,
         .op = ENTRY_COMMAND,
         .hlc = hlc_from_us(1800000000000000),
         .body = buf_str(&body),
@@ -59,12 +58,14 @@ int LLVMFuzzerTestOneInput(const u8 *data, size_t size)
     if (!size) return 0;
     host_init(&h);
     buf_append(&payload, data, size);
-    buf_append_u16(&payload, data[0] == RDB_HASH_TIMED ? RDB_VERSION_TIMED : RDB_VERSION);
-    buf_append_u64(&payload, crc64_jones(buf_bytes(&payload), payload.len));
+    buf_bytes(&payload)[0] = rdb_type_byte(data[0]);
+    rdb_put_footer(&payload, data[0]);
     bool taken = str_equal(restore(&h, STR("a"), buf_str(&payload)), STR("+OK\r\n"));
     bool exists = keep_dump(&h, STR("a"), &first);
     assert(!exists || taken);
-    assert(exists || !taken || data[0] == RDB_HASH_TIMED); /* its fields may all have expired */
+    /* The fields of a hash may all have expired. */
+    assert(exists || !taken ||
+           (data[0] >= RDB_HASH_TIMED_RC && rdb_head_type(data[0]) == HEAD_TYPE_HASH));
     if (exists) {
         bool again = str_equal(restore(&h, STR("b"), buf_str(&first)), STR("+OK\r\n"));
         assert(again);

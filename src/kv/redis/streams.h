@@ -45,6 +45,12 @@ bool streams_open_group(struct kv_call *c, str key, str name, const char *proble
                         struct stream_group *g);
 #define STREAMS_NO_GROUP "NOGROUP No such key '%.*s' or consumer group '%.*s'"
 
+/* The delivery count after one more delivery. It stays at the maximum, which XNACK FATAL sets. */
+static inline u64 streams_count_delivery(const struct kv_call *c, u64 times)
+{
+    return times == INT64_MAX && !c->view->old_rules ? times : times + 1;
+}
+
 /* Options that XGROUP or XINFO do not know. */
 void streams_reply_sub_syntax(struct kv_call *c);
 

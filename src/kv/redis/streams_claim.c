@@ -33,22 +33,25 @@ static err find_consumer(struct claim *k)
     return stream_consumer_see(&k->x, &k->g, k->c->argv[3], (u64)kv_now_ms(k->c), &k->to, &is_new);
 }
 
-/* `p` is pending, or is to be so: of consumer 0. */
+/* `p` is pending, or is to be so: of consumer 0, and not released. */
 static bool give(struct claim *k, struct stream_pending *p)
 {
     struct kv_call *c = k->c;
     bool found;
-    u64 before = p->consumer;
+    struct stream_pending before = *p;
     err e = find_consumer(k);
 
     p->consumer = k->to.number;
+    p->released = 0;
     p->given_ms = (u64)(k->given_ms < 0 ? kv_now_ms(c) : k->given_ms);
     if (k->times >= 0)
         p->times = (u64)k->times;
     else if (!k->just_id)
-        p->times++;
+        p->times = streams_count_delivery(c, p->times);
     k->changed = true;
-    if (!e) e = stream_pending_put(&k->x, &k->g, p, before);
+    if (!e)
+        e = stream_pending_put(&k->x, &k->g, p,
+                               before.consumer || before.released ? &before : NULL);
     if (!kv_ok(c, e)) return false;
     if (k->just_id)
         streams_reply_id(c, p->id);
@@ -59,7 +62,7 @@ static bool give(struct claim *k, struct stream_pending *p)
 
 static bool is_idle(const struct claim *k, const struct stream_pending *p)
 {
-    return !k->idle || kv_now_ms(k->c) - (i64)p->given_ms >= k->idle;
+    return !k->idle || p->released || kv_now_ms(k->c) - (i64)p->given_ms >= k->idle;
 }
 
 static bool get_idle(struct kv_call *c, const char *problem, i64 *out)

@@ -49,15 +49,23 @@ static err count_as_read(struct delivery *d, struct stream_id id)
 /* It may be another one's, if the group went back. */
 static err make_pending(struct delivery *d, struct stream_id id)
 {
-    struct stream_pending p;
+    struct stream_pending before,
+        p = {
+            .id = id, .consumer = d->consumer.number, .given_ms = (u64)kv_now_ms(d->c), .times = 1};
     bool found;
-    err e = stream_pending_find(d->x, &d->group, id, &p, &found);
-    u64 before = found ? p.consumer : 0;
+    err e = stream_pending_find(d->x, &d->group, id, &before, &found);
 
-    if (e) return e;
-    p.consumer = d->consumer.number;
-    p.given_ms = (u64)kv_now_ms(d->c);
-    p.times = 1;
+    return e ? e : stream_pending_put(d->x, &d->group, &p, found ? &before : NULL);
+}
+
+/* A pending entry is delivered once more, now to this consumer. */
+static err redeliver(struct delivery *d, const struct stream_pending *before)
+{
+    struct stream_pending p = {.id = before->id,
+                               .consumer = d->consumer.number,
+                               .given_ms = (u64)kv_now_ms(d->c),
+                               .times = streams_count_delivery(d->c, before->times)};
+
     return stream_pending_put(d->x, &d->group, &p, before);
 }
 
@@ -117,9 +125,7 @@ static bool deliver_again(struct delivery *d, struct stream_id id)
     }
     err e = stream_pending_find(d->x, &d->group, id, &p, &is_pending);
     if (!e && !is_pending) e = ERR_CORRUPT;
-    p.given_ms = (u64)kv_now_ms(c);
-    p.times++;
-    return kv_ok(c, e ? e : stream_pending_put(d->x, &d->group, &p, p.consumer));
+    return kv_ok(c, e ? e : redeliver(d, &p));
 }
 
 static bool deliver_pending(struct delivery *d, struct stream_id after)

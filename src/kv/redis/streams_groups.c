@@ -124,8 +124,7 @@ static void create(struct kv_call *c, struct value *x, struct stream_group *g, b
         resp_error(&c->w, "BUSYGROUP Consumer Group name already exists");
         return;
     }
-    g->read = read;
-    g->number = own.next++;
+    *g = (struct stream_group){.number = own.next++, .last = g->last, .read = read};
     err e = stream_set_own(x, &own);
     if (!e) e = stream_grow(x);
     if (!e) e = stream_group_put(x, c->argv[3], g);

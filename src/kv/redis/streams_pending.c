@@ -127,7 +127,7 @@ static bool reply_pending(struct kv_call *c, struct value *x, const struct strea
     resp_array(&c->w, 4);
     streams_reply_id(c, p->id);
     resp_bulk(&c->w, name);
-    resp_integer(&c->w, idle < 0 ? 0 : idle);
+    resp_integer(&c->w, p->released ? -1 : idle < 0 ? 0 : idle);
     resp_integer(&c->w, (i64)p->times);
     return true;
 }
@@ -163,7 +163,7 @@ static void reply_range(struct kv_call *c, struct value *x, const struct stream_
         e = next_pending(&w, g, r->consumer, &p);
         if (e || stream_compare(p.id, r->last) > 0) break;
         if (!kv_charge(c, 1)) return;
-        if (r->idle && kv_now_ms(c) - (i64)p.given_ms < r->idle) continue;
+        if (r->idle && !p.released && kv_now_ms(c) - (i64)p.given_ms < r->idle) continue;
         if (!reply_pending(c, x, &p) || !kv_reply_fits(c, start)) return;
         count++;
     }
