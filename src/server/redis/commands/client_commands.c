@@ -1,49 +1,14 @@
 /* CLIENT: what this connection is called, what others there are, and ending them. */
 #include "base/mem.h"
 #include "server/redis/blocking.h"
+#include "server/redis/commands/client_filter.h"
 #include "server/redis/commands/transaction.h"
 #include "server/redis/dispatch.h"
-
-#include <stdio.h>
 
 static const char bad_name[] =
     "ERR Client names cannot contain spaces, newlines or special characters.";
 
 /* --- CLIENT LIST, CLIENT INFO --- */
-
-enum { FLAGS_MAX = 12 };
-
-/* Redis's letters, in its order. */
-static void put_flags(const struct client *c, char out[FLAGS_MAX])
-{
-    const struct {
-        bool is_set;
-        char letter;
-    } flags[] = {{!list_is_empty((struct list *)(void *)&c->monitor), 'O'},
-                 {c->subscriber != NULL, 'P'},
-                 {redis_transaction_is_open(c), 'x'},
-                 {redis_client_is_blocked(c), 'b'},
-                 {c->tracking.is_on, 't'},
-                 {c->tracking.is_broken, 'R'},
-                 {c->tracking.bcast, 'B'},
-                 {c->settings.readonly, 'r'},
-                 {c->settings.no_evict, 'e'},
-                 {c->settings.no_touch, 'T'}};
-    u32 len = 0;
-
-    _Static_assert(ARRAY_LEN(flags) < FLAGS_MAX, "all of them fit");
-    for (size_t i = 0; i < ARRAY_LEN(flags); i++)
-        if (flags[i].is_set) out[len++] = flags[i].letter;
-    if (len == 0) out[len++] = 'N';
-    out[len] = 0;
-}
-
-/* While there are no users, its keyspace is one. */
-static str user_of(struct client *c)
-{
-    return access_is_open(c->door->access) ? core_str(&c->keyspace->name)
-                                           : principal_name(&c->principal);
-}
 
 /* One line about a connection. Fields of Redis that mean nothing here have the value Redis gives an
  * idle connection. */
@@ -51,11 +16,11 @@ void redis_client_describe(struct client *c, struct buf *out)
 {
     struct redis_door *d = c->door;
     nanos now = d->self->now;
-    char flags[FLAGS_MAX];
+    char flags[CLIENT_FLAGS_MAX];
     size_t unsent = c->stream.out.len + c->queue.held_bytes;
-    str user = user_of(c);
+    str user = client_user(c);
 
-    put_flags(c, flags);
+    client_flags(c, flags);
     buf_printf(out, "id=%llu addr=%s laddr=%s:%u fd=-1 name=%s age=%llu idle=%llu flags=%s db=%u ",
                (unsigned long long)c->id, redis_client_address(c), d->config->host,
                redis_door_port(d), c->name ? c->name : "",
@@ -89,188 +54,47 @@ void door_client_info(struct call *call)
 
 static bool is_listed(const struct client *c) { return !c->gone && !c->closed && !c->rejected; }
 
-static bool type_is_known(str type)
+void door_client_list(struct call *call)
 {
-    return str_is_word(type, "normal") || str_is_word(type, "master") ||
-           str_is_word(type, "replica") || str_is_word(type, "slave") ||
-           str_is_word(type, "pubsub");
-}
+    struct buf text = {0};
 
-static void reply_bad_type(struct call *call, str type)
-{
-    resp_errorf(&call->w, "ERR Unknown client type '%.*s'", (int)size_min(type.len, 128),
-                (const char *)type.at);
-}
-
-static bool is_of_type(const struct client *c, str type)
-{
-    return str_is_word(type, c->subscriber ? "pubsub" : "normal");
-}
-
-static void list_all(struct call *call, const str *type)
-{
-    struct buf text;
-
-    buf_init(&text, 0);
+    if (!client_filter_check(call)) return;
     LIST_EACH(at, &call->door->clients.all)
     {
         struct client *c = CONTAINER_OF(at, struct client, all);
-        if (is_listed(c) && (!type || is_of_type(c, *type))) redis_client_describe(c, &text);
+        if (is_listed(c) && client_filter_matches(call, c, false)) redis_client_describe(c, &text);
     }
     resp_verbatim_txt(&call->w, buf_str(&text));
     buf_done(&text);
-}
-
-static void list_ids(struct call *call)
-{
-    struct buf text;
-
-    buf_init(&text, 0);
-    for (u32 i = 3; i < call->argc; i++) {
-        i64 id;
-        if (!str_to_i64(call->argv[i], &id)) {
-            resp_error(&call->w, "ERR Invalid client ID");
-            goto done;
-        }
-        struct client *c = redis_client_find(call->door, (u64)id);
-        if (c) redis_client_describe(c, &text);
-    }
-    resp_verbatim_txt(&call->w, buf_str(&text));
-done:
-    buf_done(&text);
-}
-
-void door_client_list(struct call *call)
-{
-    if (call->argc == 2) {
-        list_all(call, NULL);
-    } else if (call->argc == 4 && str_is_word(call->argv[2], "type")) {
-        if (type_is_known(call->argv[3]))
-            list_all(call, &call->argv[3]);
-        else
-            reply_bad_type(call, call->argv[3]);
-    } else if (call->argc > 3 && str_is_word(call->argv[2], "id")) {
-        list_ids(call);
-    } else {
-        resp_error(&call->w, "ERR syntax error");
-    }
 }
 
 /* --- CLIENT KILL --- */
 
-struct kill_filter {
-    bool has_id, has_address, has_own_address, has_type, has_user, skip_me;
-    u64 id;
-    str address, own_address, type, user;
-};
-
-static bool is_meant(struct client *c, const struct kill_filter *f)
+void door_client_kill(struct call *call)
 {
-    char text[NODE_HOST_MAX + 16];
-
-    if (!is_listed(c) || (f->has_type && !is_of_type(c, f->type))) return false;
-    if (f->has_id && c->id != f->id) return false;
-    if (f->has_user && !str_equal(user_of(c), f->user)) return false;
-    if (f->has_address) {
-        if (!str_equal(str_of(redis_client_address(c)), f->address)) return false;
-    }
-    if (f->has_own_address) {
-        snprintf(text, sizeof text, "%s:%u", c->door->config->host, redis_door_port(c->door));
-        if (!str_equal(str_of(text), f->own_address)) return false;
-    }
-    return true;
-}
-
-static u32 kill_all(struct call *call, const struct kill_filter *f)
-{
+    bool by_address = call->argc == 3; /* the form without a filter's name */
     u32 killed = 0;
 
+    if (!by_address && !client_filter_check(call)) return;
     LIST_EACH(at, &call->door->clients.all)
     {
         struct client *c = CONTAINER_OF(at, struct client, all);
-        if (!is_meant(c, f) || (c == call->client && f->skip_me)) continue;
+        if (!is_listed(c)) continue;
+        if (by_address ? !str_equal(str_of(redis_client_address(c)), call->argv[2])
+                       : !client_filter_matches(call, c, true))
+            continue;
         killed++;
         if (c == call->client)
             redis_client_close(c); /* after this reply */
         else
             redis_client_close_now(c);
     }
-    return killed;
-}
-
-static bool is_user(struct redis_door *d, str name)
-{
-    const struct core *map = routes_map(d->routes);
-
-    if (str_equal(name, STR("default"))) return true;
-    if (access_is_open(d->access)) return routes_named(d->routes, name) != 0;
-    return map && core_user_named(map, false, name);
-}
-
-/* One `option value` of the filter. Returns false after replying with the error. */
-static bool read_filter(struct call *call, u32 i, struct kill_filter *f)
-{
-    str option = call->argv[i], value = call->argv[i + 1];
-    i64 id;
-
-    if (str_is_word(option, "id")) {
-        if (!str_to_i64(value, &id) || id < 1) {
-            resp_error(&call->w, "ERR client-id should be greater than 0");
-            return false;
-        }
-        f->has_id = true;
-        f->id = (u64)id;
-    } else if (str_is_word(option, "type")) {
-        if (!type_is_known(value)) {
-            reply_bad_type(call, value);
-            return false;
-        }
-        f->has_type = true;
-        f->type = value;
-    } else if (str_is_word(option, "addr")) {
-        f->has_address = true;
-        f->address = value;
-    } else if (str_is_word(option, "laddr")) {
-        f->has_own_address = true;
-        f->own_address = value;
-    } else if (str_is_word(option, "user")) {
-        f->has_user = true;
-        f->user = value;
-        if (!is_user(call->door, value)) {
-            resp_errorf(&call->w, "ERR No such user '%.*s'", (int)size_min(value.len, 128),
-                        (const char *)value.at);
-            return false;
-        }
-    } else if (str_is_word(option, "skipme") && str_is_word(value, "yes")) {
-        f->skip_me = true;
-    } else if (str_is_word(option, "skipme") && str_is_word(value, "no")) {
-        f->skip_me = false;
-    } else {
-        resp_error(&call->w, "ERR syntax error");
-        return false;
-    }
-    return true;
-}
-
-void door_client_kill(struct call *call)
-{
-    struct kill_filter f = {.skip_me = true};
-
-    if (call->argc == 3) {
-        f = (struct kill_filter){.has_address = true, .address = call->argv[2]};
-        if (kill_all(call, &f))
-            resp_simple(&call->w, "OK");
-        else
-            resp_error(&call->w, "ERR No such client");
-        return;
-    }
-    if (call->argc % 2) {
-        resp_error(&call->w, "ERR syntax error");
-        return;
-    }
-    for (u32 i = 2; i < call->argc; i += 2)
-        if (!read_filter(call, i, &f)) return;
-    resp_integer(&call->w, kill_all(call, &f));
+    if (!by_address)
+        resp_integer(&call->w, killed);
+    else if (killed)
+        resp_simple(&call->w, "OK");
+    else
+        resp_error(&call->w, "ERR No such client");
 }
 
 /* --- CLIENT UNBLOCK --- */
@@ -300,6 +124,9 @@ void door_client_unblock(struct call *call)
 }
 
 /* --- the rest --- */
+
+/* The only capability is `redirect`, and no node is a replica that would redirect. */
+void door_client_capa(struct call *call) { resp_simple(&call->w, "OK"); }
 
 void door_client_id(struct call *call) { resp_integer(&call->w, (i64)call->client->id); }
 
