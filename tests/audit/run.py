@@ -23,7 +23,7 @@ from lib.single import AS_ADMIN, FLAGS, PASSWORD, command, request, require_logi
 NOT_ADMINISTRATIVE = {
     "reads": "acl|dryrun acl|getuser acl|list acl|users client|list config|get info keys role "
              "latency|doctor latency|graph latency|histogram latency|history latency|latest "
-             "module|list pfselftest slowlog|get slowlog|len sort_ro",
+             "lastsave module|list pfselftest slowlog|get slowlog|len sort_ro",
     "changes only the client's own state": "client|no-evict q.session|open q.session|close",
     "writes keys": "sort restore q.restore q.txn|commit",
     "caches a script, as EVAL does": "q.txn|script",

@@ -15,6 +15,7 @@ import families_hashes
 import families_lists
 import families_pubsub as pubsub
 import families_scripts
+import families_server
 import families_sets
 import families_streams
 import families_zsets
@@ -1363,6 +1364,8 @@ FAMILIES = {
     "blocking": Family(blocking.lists, blocking.sorted_sets, blocking.streams, blocking.transactions,
                        door=True),
     "server": Family(door_scripts.server, door=True),
+    "server_redis8": Family(families_server.CLIENTS, families_server.WAITAOF, door=True, server="redis-8.8"),
+    "server_valkey9": Family(families_server.VALKEY_CLIENTS, door=True, server="valkey-9.1"),
     "introspection": Family(door_scripts.introspection, door=True),
     "debug": Family(door_scripts.debug, door=True),
 }

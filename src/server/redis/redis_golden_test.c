@@ -102,6 +102,8 @@ GOLDEN(protocol)
 GOLDEN(connection)
 GOLDEN(queued_locals)
 GOLDEN(tracking)
+GOLDEN(server_redis8)
+GOLDEN(server_valkey9)
 GOLDEN(waiting)
 GOLDEN(blocking)
 GOLDEN(pubsub)
@@ -115,4 +117,5 @@ TEST_MAIN(RUN(golden, strings), RUN(golden, set_options), RUN(golden, counters),
           RUN(golden, unknown), RUN(golden, walk), RUN(golden, transactions), RUN(golden, protocol),
           RUN(golden, connection), RUN(golden, queued_locals), RUN(golden, waiting),
           RUN(golden, blocking), RUN(golden, pubsub), RUN(golden, server),
-          RUN(golden, introspection), RUN(golden, debug), RUN(golden, tracking))
+          RUN(golden, introspection), RUN(golden, debug), RUN(golden, tracking),
+          RUN(golden, server_redis8), RUN(golden, server_valkey9))

@@ -6,8 +6,11 @@
 const struct unsupported redis_unsupported[] = {
     {"generic", "migrate", "the cluster moves its data by itself"},
     {"server", "lolwut", NULL},
-    {"server", "bgsave lastsave save",
-     "what was answered is safe already, and `quorate backup` copies it"},
+    {"server", "bgsave save", "what was answered is safe already, and `quorate backup` copies it"},
+    {"sentinel",
+     "sentinel|config sentinel|failover sentinel|flushconfig sentinel|monitor sentinel|remove "
+     "sentinel|reset sentinel|set",
+     "nodes monitor each other, and leaders change by themselves"},
     {"server", "failover", "leaders change by themselves"},
     {"server", "module|load module|loadex module|unload", "there are no modules"},
     {"server", "replconf replicaof slaveof", "nodes replicate by themselves"},

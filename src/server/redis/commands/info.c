@@ -184,18 +184,28 @@ static void info_memory(const struct info *i)
     put_scripts(i);
 }
 
+/* When this node last wrote its log, in seconds since 1970. */
+static u64 last_save_time(const struct redis_door *d)
+{
+    nanos wrote_at, now = env_mono(d->env);
+
+    node_log_write(d->node, &wrote_at);
+    if (!wrote_at) return 0;
+    return node_time_us(d->node) / 1000000 - (now - u64_min(wrote_at, now)) / NANOS_SEC;
+}
+
+void door_lastsave(struct call *call) { resp_integer(&call->w, (i64)last_save_time(call->door)); }
+
 /* The log's write is the save: what was answered is in it. */
 static void info_persistence(const struct info *i)
 {
     nanos wrote_at, took = node_log_write(i->door->node, &wrote_at);
-    u64 time = node_time_us(i->door->node) / 1000000;
 
     put_number(i->out, "loading", 0);
     put_number(i->out, "async_loading", 0);
     put_number(i->out, "rdb_changes_since_last_save", 0);
     put_number(i->out, "rdb_bgsave_in_progress", 0);
-    put_number(i->out, "rdb_last_save_time",
-               wrote_at ? time - (i->now - u64_min(wrote_at, i->now)) / NANOS_SEC : 0);
+    put_number(i->out, "rdb_last_save_time", last_save_time(i->door));
     put_text(i->out, "rdb_last_bgsave_status", "ok");
     put_number(i->out, "rdb_last_bgsave_time_sec", took / NANOS_SEC);
     put_number(i->out, "aof_enabled", 1);
