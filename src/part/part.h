@@ -175,6 +175,8 @@ struct part_host {
     u32 (*level)(void *context);
     /* Behind an entry that takes longer requests are refused at once, not when their time is up. Optional. */
     nanos (*busy_after)(void *context);
+    /* DEBUG SET-ACTIVE-EXPIRE 0: leaders here do not look for expired keys. Optional: they do. */
+    bool (*pauses_sweep)(void *context);
     /* Does this node have every replica that the map wants here? While the log is doubtful one that
      * comes is impaired as well: it may have been here before, and voted. Optional: always. */
     bool (*has_all_replicas)(void *context);

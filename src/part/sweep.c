@@ -84,6 +84,7 @@ void sweep_turn(struct part *p)
     if (merge_is_frozen(p)) return;
     sweep_look(p);
     if (p->sweep.next_at == NANOS_NEVER) return;
+    if (p->host.pauses_sweep && p->host.pauses_sweep(p->host.context)) return;
     if (p->sweep.tick > p->apply.applied) { /* what was found is still there */
         p->sweep.next_at = p->now + NANOS_MS;
         return;

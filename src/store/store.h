@@ -179,6 +179,8 @@ void store_settle(struct store *s, struct store_budget *budget);
 /* Up to `steps` units of background work: eviction above the budget, freeing dropped keyspaces and the
  * rows of finished checkpoints. Call once per turn; true if more remains. */
 bool store_tidy(struct store *s, u32 steps);
+/* Evicts all clean rows at once. False: the store is held, and nothing was done. */
+bool store_evict_clean(struct store *s);
 /* A reader rests between two turns: rows it has borrowed stay where they are unless they are written. */
 void store_hold(struct store *s, bool held);
 

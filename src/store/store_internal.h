@@ -365,6 +365,7 @@ struct store {
     bool is_packing;
     bool packs_all;           /* a test's wish: rows move all the time */
     size_t packed;            /* what slabs had unused when it was last through, or less since */
+    bool evicts_all;       /* within store_evict_clean */
     bool held;             /* store_hold: nothing is evicted */
     struct moments moments;
     u64 cached_since_tidy; /* rows that misses brought in: tidy may evict as many more */

@@ -152,7 +152,10 @@ void store_settle(struct store *s, struct store_budget *budget)
     s->options.budget = budget;
 }
 
-static bool can_evict(struct store *s) { return over_budget(s) && s->clean_rows > 0 && !s->held; }
+static bool can_evict(struct store *s)
+{
+    return (over_budget(s) || s->evicts_all) && s->clean_rows > 0 && !s->held;
+}
 
 void store_hold(struct store *s, bool held) { s->held = held; }
 
@@ -213,6 +216,16 @@ static u32 turn_clock(struct store *s, u32 steps)
         }
     }
     return steps;
+}
+
+bool store_evict_clean(struct store *s)
+{
+    if (s->held || s->moments.active) return false;
+    store_settle_all(s);
+    s->evicts_all = true;
+    turn_clock(s, UINT32_MAX);
+    s->evicts_all = false;
+    return true;
 }
 
 /* ---- rows in sparse slabs ---- */

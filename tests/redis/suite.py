@@ -45,9 +45,7 @@ UNITS = (
 # leave the connection in a state that fails those behind them. They count as failed.
 LACKS = ["needs:repl", "needs:save"]
 # The same of single tests, and why.
-LEFT_OUT = {"tracking": {"Tracking invalidation message is not interleaved with multiple keys response":
-                         "expired keys go at once, whatever DEBUG SET-ACTIVE-EXPIRE says",
-                         "Tracking invalidation message of eviction keys should be before response":
+LEFT_OUT = {"tracking": {"Tracking invalidation message of eviction keys should be before response":
                          "keys go a moment after the write that takes too much, not before the next command"}}
 # Groups of tests that are skipped for a server that runs already, and need not be.
 OPENED = {"maxmemory": ('\nstart_server {tags {"maxmemory external:skip"}} {', '\nstart_server {tags {"maxmemory"}} {'),
@@ -216,6 +214,17 @@ def read_report(text: str, unit: str) -> Outcome:
     return out
 
 
+def with_stand_ins(server_log: str, unit: str) -> List[str]:
+    """The tests that called a DEBUG subcommand which has no effect here. The suite writes each test's name into the log."""
+    names, current = [], ""
+    for line in server_log.split("\n"):
+        if started := re.search(rf"### Starting test (.*) in tests/unit/{unit}", line):
+            current = started[1]
+        elif line.endswith("has no effect here"):
+            names.append(current)
+    return names
+
+
 def run_unit(suite: str, unit: str, server_of: Callable[[int, str], List[str]], args: argparse.Namespace,
              scratch: str) -> Outcome:
     port = free_ports(args.ports, 4)
@@ -249,6 +258,11 @@ def run_unit(suite: str, unit: str, server_of: Callable[[int, str], List[str]], 
     with open(log, errors="replace") as out:
         outcome = read_report(out.read(), unit)
     outcome.failed.update(left_out)
+    with open(log + ".server", errors="replace") as out:
+        spoiled = with_stand_ins(out.read(), unit)
+    for name in outcome.passed:
+        if re.sub(r" #\d+$", "", name) in spoiled:
+            outcome.failed[name] = "passed, but with a DEBUG subcommand that has no effect here"
     if died is not None:
         outcome.ended = f"the server ended with {died}"
     outcome.ended = outcome.ended or late

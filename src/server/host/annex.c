@@ -80,6 +80,11 @@ static nanos on_busy_after(void *context)
     return ((const struct annex *)context)->sight.busy_after;
 }
 
+static bool on_pauses_sweep(void *context)
+{
+    return ((const struct annex *)context)->sight.pauses_sweep;
+}
+
 /* Whether somebody here still waits is not known there. */
 static bool on_wants(void *context, u64 part, const struct part_waiter *to)
 {
@@ -421,6 +426,7 @@ struct annex *annex_new(struct parts *parts, node_id self, u32 reactor)
                                   .clock_error_us = on_clock_error,
                                   .level = on_level,
                                   .busy_after = on_busy_after,
+                                  .pauses_sweep = on_pauses_sweep,
                                   .wants = on_wants,
                                   .on_txns = on_txns,
                                   .ship = on_ship,

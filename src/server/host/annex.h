@@ -23,6 +23,7 @@ struct sight { /* what replicas ask their node */
     struct clock_judge judge;
     u32 level;
     nanos busy_after;
+    bool pauses_sweep;
     size_t budget; /* bytes that its stores may have */
     u64 tail_share;
     u32 count; /* of rows, behind it */

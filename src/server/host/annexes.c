@@ -84,6 +84,7 @@ static void show(struct parts *ps, struct annex *a)
     struct sight s = {.judge = *walltime_judge(host->walltime),
                       .level = of->level(of->context),
                       .busy_after = of->busy_after(of->context),
+                      .pauses_sweep = of->pauses_sweep(of->context),
                       .tail_share = ps->tails.share,
                       .count = 1 + live_peers(live, nodes + 1)};
 

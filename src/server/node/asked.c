@@ -132,6 +132,10 @@ const char *node_busy_with(const struct partition *p) { return partition_busy(p)
 
 nanos node_on_busy_after(void *context) { return ((struct node *)context)->self.busy_after; }
 
+void node_pause_sweep(struct node *n, bool pauses) { n->self.pauses_sweep = pauses; }
+
+bool node_on_pauses_sweep(void *context) { return ((struct node *)context)->self.pauses_sweep; }
+
 void node_on_refused(void *context, const char *why, const char *from)
 {
     const struct node *n = context;

@@ -91,6 +91,7 @@ static err open_state(struct node *n, char *problem, size_t size)
                              .clock_error_us = node_on_clock_error,
                              .level = node_on_level,
                              .busy_after = node_on_busy_after,
+                             .pauses_sweep = node_on_pauses_sweep,
                              .has_all_replicas = node_has_all_replicas,
                              .gathered = node_on_gathered,
                              .notices = node_on_notices,

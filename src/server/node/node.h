@@ -141,10 +141,13 @@ nanos node_log_write(const struct node *n, nanos *ended_at); /* how long the log
 
 bool node_checkpoint(struct node *n); /* of all replicas here; false: that is under way */
 bool node_is_checkpointing(const struct node *n);
+/* Evicts every row that the store has on disk. False: some are in use; call it again. */
+bool node_drop_cache(struct node *n);
 
 struct self *node_self(const struct node *n);
 struct map *node_map(const struct node *n);         /* NULL: the members are fixed, or it is joining */
 struct cluster *node_cluster(const struct node *n); /* the same */
+void node_pause_sweep(struct node *n, bool pauses);    /* part.h: pauses_sweep */
 void node_set_busy_after(struct node *n, nanos after); /* part.h: busy_after */
 const char *node_busy_with(const struct partition *p);  /* part_is_busy; NULL without a replica here */
 struct parts *node_parts(const struct node *n);

@@ -44,6 +44,7 @@ bool node_on_slow_disk(void *context, node_id node);
 u32 node_on_level(void *context);
 void node_on_refused(void *context, const char *why, const char *from);
 nanos node_on_busy_after(void *context);
+bool node_on_pauses_sweep(void *context);
 bool node_has_all_replicas(void *context);
 struct kv_txns;
 const struct kv_txns *node_open_txns(const struct partition *h);

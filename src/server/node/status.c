@@ -45,6 +45,17 @@ bool node_checkpoint(struct node *n)
     return true;
 }
 
+bool node_drop_cache(struct node *n)
+{
+    bool is_done = true;
+
+    for (u32 i = 0; i < parts_count(n->host.parts); i++) {
+        struct part *p = parts_at(n->host.parts, i)->part;
+        if (p && !store_evict_clean(part_store(p))) is_done = false;
+    }
+    return is_done;
+}
+
 void node_local(const struct node *n, struct node_local *out)
 {
     struct door_counts door = counts_of_doors(n);

@@ -401,7 +401,13 @@ TEST(commands, debug_reload_does_not_put_all_beside_itself)
 
     CHECK(answers(f, e, "DEBUG RELOAD NOFLUSH",
                   "-ERR Error trying to load the RDB dump, check server logs.\r\n"));
-    CHECK(answers(f, e, "DEBUG RELOAD NOFLUSH MERGE", "+OK\r\n"));
+    CHECK(answers(f, e, "DEBUG RELOAD NOFLUSH MERGE", ""));
+    fixture_turn(f);
+    CHECK(f->checkpoints == 1 && fixture_got(e, ""));
+    f->checkpoints = 0; /* it has ended */
+    f->self.now += NANOS_MS;
+    fixture_turn(f);
+    CHECK(fixture_got(e, "+OK\r\n"));
     fixture_free(f);
 }
 

@@ -268,6 +268,8 @@ bool node_is_checkpointing(const struct node *n)
     return ((const struct fixture *)(const void *)n)->checkpoints;
 }
 bool node_checkpoint(struct node *n) { return !((struct fixture *)(void *)n)->checkpoints++; }
+bool node_drop_cache(struct node *n) { return (void)n, true; }
+void node_pause_sweep(struct node *n, bool pauses) { (void)n, (void)pauses; }
 nanos node_log_write(const struct node *n, nanos *ended_at)
 {
     (void)n;

@@ -317,6 +317,8 @@ void redis_slots_wake(struct redis_door *d)
         if (!s || !s->wake_at) continue;
         if (s->wake_at > now)
             d->slots.wake_at = u64_min(d->slots.wake_at, s->wake_at);
+        else if (s->finish)
+            s->finish(s, NULL);
         else
             redis_slot_answer(s, STR("+OK\r\n"));
     }

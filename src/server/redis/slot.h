@@ -107,6 +107,6 @@ void redis_slot_keep(struct slot *s, str reply);
 void redis_queue_abandon(struct client *c);
 void redis_queue_done(struct client *c);
 
-/* Answer +OK at this time, and not before. */
+/* Answer +OK at this time, and not before. If the slot has a `finish`, that is called instead, without a reply. */
 void redis_slot_sleep(struct slot *s, nanos until);
 void redis_slots_wake(struct redis_door *d);

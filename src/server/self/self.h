@@ -27,6 +27,7 @@ struct self {
     bool users_may_be_old;  /* since the start: no client is judged by the map yet */
     nanos
         busy_after; /* requests behind an entry that takes longer are refused at once: CONFIG SET busy-reply-threshold */
+    bool pauses_sweep;    /* part.h */
     struct events events; /* of the cluster: self_event */
     nanos full_until;     /* the disk found no space lately: others should lead */
     bool

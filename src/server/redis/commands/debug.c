@@ -39,10 +39,30 @@ static void debug_sleep(struct call *call)
     redis_slot_sleep(s, call->door->self->now + read_seconds(call->argv[2]));
 }
 
-/* What needs no doing, or cannot be done: scripts run where there is no door whose commands they could
- * call; expiry is decided in the log whether or not the leader looks for expired keys
- * by itself, and there is no file to load again, as every answer has come from the log. */
-static void debug_accept(struct call *call) { resp_simple(&call->w, "OK"); }
+/* These are about parts of Redis that do not exist here. tests/redis/suite.py reads the log line,
+ * and does not count a test that used one. */
+static void debug_no_effect(struct call *call)
+{
+    env_log(call->door->env, LOG_INFO, "DEBUG %.*s has no effect here", STR_ARG(call->argv[1]));
+    resp_simple(&call->w, "OK");
+}
+
+static void debug_log(struct call *call)
+{
+    char text[512];
+    size_t len = size_min(call->argv[2].len, sizeof text);
+
+    for (size_t i = 0; i < len; i++)
+        text[i] = call->argv[2].at[i] < ' ' ? ' ' : (char)call->argv[2].at[i];
+    env_log(call->door->env, LOG_INFO, "DEBUG LOG: %.*s", (int)len, text);
+    resp_simple(&call->w, "OK");
+}
+
+static void debug_set_active_expire(struct call *call)
+{
+    node_pause_sweep(call->door->node, str_equal(call->argv[2], STR("0")));
+    resp_simple(&call->w, "OK");
+}
 
 /* The keyspace answers, to a subcommand of OBJECT. */
 static void ask_object(struct call *call, const char *subcommand)
@@ -64,7 +84,30 @@ static void ask_object(struct call *call, const char *subcommand)
     mem_free(argv);
 }
 
-/* What is there would come twice: in Redis that is an error, or the end of the server. */
+#define RELOAD_TIME_MAX (60 * NANOS_SEC)
+
+struct reload {
+    nanos deadline;
+    bool has_begun; /* its checkpoint, which has all earlier writes of its connection */
+};
+
+static void continue_reload(struct slot *s, const struct gateway_reply *none)
+{
+    struct redis_door *d = s->client->door;
+    struct reload *r = s->state;
+
+    (void)none;
+    if (!r->has_begun && s->client->queue.count == 1) r->has_begun = node_checkpoint(d->node);
+    if (r->has_begun && !node_is_checkpointing(d->node) && node_drop_cache(d->node))
+        redis_slot_answer(s, STR("+OK\r\n"));
+    else if (d->self->now >= r->deadline)
+        redis_slot_answer(s, STR("-ERR the checkpoint did not end within 60 s\r\n"));
+    else
+        redis_slot_sleep(s, d->self->now + NANOS_MS);
+}
+
+/* RELOAD and LOADAOF: this node writes a checkpoint and evicts its rows, so that the next commands
+ * read them from disk. */
 static void debug_reload(struct call *call)
 {
     bool stays = false, merges = false;
@@ -73,10 +116,18 @@ static void debug_reload(struct call *call)
         stays |= str_is_word(call->argv[i], "noflush");
         merges |= str_is_word(call->argv[i], "merge");
     }
-    if (stays && !merges)
+    if (stays && !merges) { /* each key would come twice, which is an error in Redis */
         resp_error(&call->w, "ERR Error trying to load the RDB dump, check server logs.");
-    else
-        resp_simple(&call->w, "OK");
+    } else if (call->in_exec) {
+        resp_error(&call->w, "ERR not inside a transaction");
+    } else {
+        struct slot *s = redis_slot_push(call->client, call->request_bytes);
+        struct reload *r = redis_slot_state(s, sizeof *r);
+        r->deadline = call->door->self->now + RELOAD_TIME_MAX;
+        s->finish = continue_reload;
+        redis_slot_sleep(s, call->door->self->now);
+        call->later = true;
+    }
 }
 
 static void debug_digest_value(struct call *call) { ask_object(call, "digest"); }
@@ -103,17 +154,18 @@ static const struct {
     i32 argc; /* negative: at least */
     void (*handler)(struct call *call);
 } rows[] = {
-    {"change-repl-id", 2, debug_accept},
+    {"change-repl-id", 2, debug_no_effect},
     {"digest-value", -3, debug_digest_value},
     {"error", 3, debug_error},
-    {"loadaof", 2, debug_accept},
+    {"loadaof", 2, debug_reload},
+    {"log", 3, debug_log},
     {"object", 3, debug_object},
-    {"pause-cron", 3, debug_accept},
+    {"pause-cron", 3, debug_no_effect},
     {"protocol", 3, debug_protocol},
-    {"quicklist-packed-threshold", 3, debug_accept},
+    {"quicklist-packed-threshold", 3, debug_no_effect},
     {"reload", -2, debug_reload},
-    {"set-active-expire", 3, debug_accept},
-    {"set-disable-deny-scripts", 3, debug_accept},
+    {"set-active-expire", 3, debug_set_active_expire},
+    {"set-disable-deny-scripts", 3, debug_no_effect},
     {"sleep", 3, debug_sleep},
     {"stale-read", 3, debug_stale_read},
 };
