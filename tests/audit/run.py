@@ -125,10 +125,10 @@ def results_and_wrappers(directory):
     with audited_node(directory) as (node, log), admin(node) as client:
         client.pipeline([("SET", "k", "v"), ("CONFIG", "GET", "*"), ("ACL", "LOG"),
                          ("ACL", "SETUSER", "bob", "<hidden"), ("ACL", "DELUSER", "bob"),
-                         ("CONFIG", "SET", "requirepass", "hidden"),
+                         ("CONFIG", "SET", "requirepass", "hidden", "hz", "10"),
                          ("FUNCTION", "LOAD", "#!lua name=lib\nhidden")])
         log.expect(("ACL SETUSER bob (1 more)", "ERR"), ("ACL DELUSER bob", "OK"),
-                   ("CONFIG SET requirepass ***", "ERR"),
+                   ("CONFIG SET requirepass *** hz 10", "ERR"),
                    ('FUNCTION LOAD "#!lua name=lib" (21 bytes)', "ERR"))
         client.pipeline([("MULTI",), ("FLUSHDB",), ("SET", "k", "v"), ("SWAPDB", "x", "1"),
                          ("CONFIG", "RESETSTAT"), ("EXEC",)])

@@ -4,6 +4,7 @@
 #include "kv/redis/outcome.h"
 #include "server/redis/commands/acl_words.h"
 #include "server/redis/dispatch.h"
+#include "server/redis/rights.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -20,6 +21,7 @@ struct acl_change {
     struct redis_door *door;
     u64 client; /* whose queue waits for it */
     bool drops;
+    bool keeps_login; /* its client is `default`, and need not say the password that it sets */
     bool is_hashing,
         is_orphan;      /* a job is at work on the passwords; and the door is gone meanwhile */
     str name;           /* owned */
@@ -135,6 +137,8 @@ static void on_done(struct wish *w, const struct wish_answer *a)
     if (k->drops && (status == CORE_OK || status == CORE_NO_SUCH)) {
         drop_next(k, a->reply);
     } else if (status == CORE_OK) {
+        struct client *c = k->keeps_login ? redis_client_find(k->door, k->client) : NULL;
+        if (c) access_assume(k->door->access, &c->principal, STR("default"));
         end_change(k, STR("+OK\r\n"));
     } else if (status == CORE_STALE) { /* the user has changed meanwhile */
         ask(k);
@@ -279,7 +283,7 @@ static bool refuse_in_exec(struct call *call)
     return call->in_exec;
 }
 
-void door_acl_setuser(struct call *call)
+static void set_user(struct call *call, bool keeps_login)
 {
     bool has_secret = false;
 
@@ -291,6 +295,7 @@ void door_acl_setuser(struct call *call)
     }
     struct acl_change *k = begin(call);
     k->name = str_copy(call->argv[2]);
+    k->keeps_login = keeps_login;
     if (!take_words(call, k) || !words_are_good(call, k)) {
         change_free(k);
         return;
@@ -301,6 +306,29 @@ void door_acl_setuser(struct call *call)
         begin_hashing(k);
     else
         ask(k);
+}
+
+void door_acl_setuser(struct call *call) { set_user(call, false); }
+
+void acl_set_default_password(struct call *call, str password)
+{
+    struct buf word = {0};
+    struct call as_acl = *call;
+
+    buf_append_text(&word, password.len ? ">" : "nopass");
+    buf_append_str(&word, password);
+    const str argv[] = {STR("acl"), STR("setuser"), STR("default"), STR("resetpass"),
+                        buf_str(&word)};
+    as_acl.command = redis_sub(redis_command_find(argv[0]), argv[1]);
+    as_acl.argv = argv;
+    as_acl.argc = ARRAY_LEN(argv);
+    /* With the right to CONFIG SET alone, a user could make itself `default`. */
+    if (access_is_open(call->door->access) ||
+        redis_rights_allow(&as_acl, as_acl.command, argv, as_acl.argc, &as_acl.w))
+        set_user(&as_acl, str_equal(principal_name(&call->client->principal), argv[2]));
+    call->later = as_acl.later;
+    auth_wipe(buf_bytes(&word), word.len);
+    buf_done(&word);
 }
 
 void door_acl_deluser(struct call *call)

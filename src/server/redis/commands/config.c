@@ -1,9 +1,11 @@
 /* CONFIG: the parameters of Redis that clients ask for, with the values that are true here. Most
  * have one possible value; setting them to it is allowed, because many programs do at start, and
  * setting another names what is supported. remembered.h has those that change nothing. */
+#include "server/redis/commands/acl_change.h"
 #include "server/redis/commands/buffer_limits.h"
 #include "server/redis/commands/cache_view.h"
 #include "server/redis/commands/config_value.h"
+#include "server/redis/commands/connection.h"
 #include "server/redis/commands/introspect.h"
 #include "server/redis/commands/keyspace_settings.h"
 #include "server/redis/dispatch.h"
@@ -170,7 +172,7 @@ static const struct parameter parameters[] = {
     {"proto-max-bulk-len", .get = get_bulk_max},
     {"replica-read-only", FIXED("yes")},
     {"replicaof", IMMUTABLE("")},
-    {"requirepass", FIXED("")},
+    {"requirepass", FIXED("")}, /* only its hash is stored; see changes_password */
     {"save", .get_text = get_save_points, .set_text = set_save_points},
     {"slave-read-only", FIXED("yes")},
     {"slaveof", IMMUTABLE("")},
@@ -393,6 +395,15 @@ static bool check_names(struct call *call)
     return true;
 }
 
+/* Where the call sets a password for the user `default`, or removes one; 0: it does neither. */
+static u32 changes_password(struct call *call)
+{
+    for (u32 i = 2; i < call->argc; i += 2)
+        if (str_is_word(call->argv[i], "requirepass"))
+            return call->argv[i + 1].len || redis_default_has_password(call) ? i + 1 : 0;
+    return 0;
+}
+
 void door_config_set(struct call *call)
 {
     if (call->argc % 2) {
@@ -400,6 +411,14 @@ void door_config_set(struct call *call)
         return;
     }
     if (!check_names(call)) return; /* all or nothing */
+    u32 password = changes_password(call);
+    if (password) {
+        if (call->argc == 4)
+            acl_set_default_password(call, call->argv[password]);
+        else
+            config_value_refuse(&call->w, "requirepass", "set it in a call of its own");
+        return;
+    }
     for (u32 i = 2; i < call->argc; i += 2)
         if (!check_value(call, call->argv[i], call->argv[i + 1])) return;
     struct core_setting_row rows[KEYSPACE_SETTINGS_MAX];

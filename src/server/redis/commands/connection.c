@@ -278,8 +278,7 @@ static void log_in(struct call *call, str name, str password, const struct greet
     mem_free(p);
 }
 
-/* One argument is the default user's password, if it has one. */
-static bool default_has_password(struct call *call)
+bool redis_default_has_password(struct call *call)
 {
     const struct core *map = routes_map(call->door->routes);
     str rules = map ? access_rules(map, false, STR("default")) : (str){0};
@@ -298,7 +297,7 @@ void door_auth(struct call *call)
         resp_error(&call->w, "ERR syntax error");
     else if (call->argc == 3)
         log_in(call, call->argv[1], call->argv[2], &none);
-    else if (default_has_password(call))
+    else if (redis_default_has_password(call))
         log_in(call, STR("default"), call->argv[1], &none);
     else
         resp_error(&call->w,

@@ -9,3 +9,5 @@ struct call;
 u32 redis_selected_keyspace(const struct call *call);
 /* False: its client may not work there, and the error is written. */
 bool redis_may_enter(struct call *call, u32 keyspace);
+/* Does the user `default` need a password? Then AUTH takes one without a name. */
+bool redis_default_has_password(struct call *call);
