@@ -12,6 +12,7 @@
 
 #include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -252,6 +253,42 @@ static bool redis_version_from(const struct settings *s, struct node_config *c, 
     return is_one;
 }
 
+static bool unix_socket_from(const struct settings *s, struct node_config *c, char *problem, size_t size)
+{
+    const char *path = settings_text(s, SET_UNIX_SOCKET), *mode = settings_text(s, SET_UNIX_SOCKET_MODE);
+    size_t digits = strspn(mode, "01234567");
+
+    c->unix_socket_mode = (u32)strtoul(mode, NULL, 8);
+    if (!digits || digits > 4 || mode[digits] || c->unix_socket_mode > 0777) {
+        snprintf(problem, size, "--unix-socket-mode %s: give octal permissions, like 660", mode);
+        return false;
+    }
+    if (path && strlen(path) >= sizeof c->unix_socket) {
+        snprintf(problem, size, "--unix-socket: the path of a socket has at most %zu bytes", sizeof c->unix_socket - 1);
+        return false;
+    }
+    if (path) snprintf(c->unix_socket, sizeof c->unix_socket, "%s", path);
+    return true;
+}
+
+/* Clients split an announcement at its spaces, so a name has none. */
+static bool sentinel_from(const struct settings *s, struct node_config *c, char *problem, size_t size)
+{
+    const char *names = settings_text(s, SET_SENTINEL_MASTER);
+
+    if (settings_is_set(s, SET_SENTINEL_PORT)) c->sentinel_port = (u16)settings_number(s, SET_SENTINEL_PORT);
+    if (!names) return true;
+    size_t len = strlen(names);
+    bool has_empty = !len || names[0] == ',' || names[len - 1] == ',' || strstr(names, ",,");
+    if (has_empty || len >= sizeof c->sentinel_masters || strpbrk(names, " \t\r\n")) {
+        snprintf(problem, size, "--sentinel-master: give names without spaces, separated by commas, %zu bytes at most",
+                 sizeof c->sentinel_masters - 1);
+        return false;
+    }
+    snprintf(c->sentinel_masters, sizeof c->sentinel_masters, "%s", names);
+    return true;
+}
+
 bool node_config_from(const struct settings *s, struct node_config *c, char *problem, size_t size)
 {
     const char *cluster_id = settings_text(s, SET_CLUSTER_ID);
@@ -262,6 +299,7 @@ bool node_config_from(const struct settings *s, struct node_config *c, char *pro
         !secret_settings_from(s, c, problem, size) || !jwt_settings_from(s, c, problem, size))
         return false;
     if (!rack_from(s, c, problem, size) || !redis_version_from(s, c, problem, size)) return false;
+    if (!unix_socket_from(s, c, problem, size) || !sentinel_from(s, c, problem, size)) return false;
     if (cluster_id) c->has_cluster_id = value_cluster_id(cluster_id, c->cluster_id);
     c->memory_bytes = settings_bytes(s, SET_MEMORY);
     c->value_bytes_max = settings_bytes(s, SET_VALUE_MAX);

@@ -183,6 +183,8 @@ struct env_ops {
 
     /* connections */
     err (*listen)(struct env *env, const char *host, u16 port, struct listener *l);
+    /* At a Unix socket with these permissions. Its clients need no TLS, and their address is 127.0.0.1:0. NULL: the simulator. */
+    err (*listen_unix)(struct env *env, const char *path, u32 mode, struct listener *l);
     void (*unlisten)(struct env *env, struct listener *l);
     void (*accept)(struct env *env, void *pending, struct stream *s);
     void (*refuse)(struct env *env, void *pending, const char *text); /* text: the last it hears, if it can be sent at once; or NULL */

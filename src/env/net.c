@@ -10,6 +10,8 @@
 #include <netdb.h>
 #include <stdio.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
+#include <sys/un.h>
 #include <unistd.h>
 
 enum { BACKLOG = 1024, ACCEPTS_MAX = 1024 /* in a row */, ACCEPT_AGAIN_MS = 100 };
@@ -77,8 +79,17 @@ static struct conn *arrived(struct listening *l, int fd) /* NULL: it did not */
     }
     c->state = CONN_ARRIVED;
     c->listening = l;
+    if (l->path.len) {
+        c->stands_for = mem_zalloc(sizeof *c->stands_for);
+        snprintf(c->stands_for->name, sizeof c->stands_for->name, "127.0.0.1:0");
+    }
     list_push(&r->arrived, &c->ready);
     return c;
+}
+
+static bool hears_plain(const struct listening *l)
+{
+    return l->path.len || secure_hears_plain(l->env, l->listener);
 }
 
 static void on_arrival(uv_poll_t *poll, int status, int events);
@@ -108,7 +119,7 @@ static void on_arrival(uv_poll_t *poll, int status, int events)
             if (descriptors_allow(l->env, l->listener->is_for_nodes))
                 arrived(l, fd);
             else
-                refuse_now(fd, secure_hears_plain(l->env, l->listener) ? l->listener->refusal : NULL);
+                refuse_now(fd, hears_plain(l) ? l->listener->refusal : NULL);
         } else if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
             rest(l);
             return;
@@ -135,6 +146,20 @@ static err bind_and_listen(int fd, const struct sockaddr_storage *address)
     return OK;
 }
 
+static struct listening *listening_new(struct real_env *r, int fd, struct listener *l)
+{
+    struct listening *impl = mem_zalloc(sizeof *impl);
+
+    *impl = (struct listening){.env = r, .listener = l, .fd = fd};
+    uv_poll_init(&r->loop, &impl->poll, fd);
+    uv_timer_init(&r->loop, &impl->again);
+    impl->poll.data = impl->again.data = impl;
+    uv_poll_start(&impl->poll, UV_READABLE, on_arrival);
+    list_push(&r->listening, &impl->all);
+    l->impl = impl;
+    return impl;
+}
+
 err tcp_listen(struct env *env, const char *host, u16 port, struct listener *l)
 {
     struct real_env *r = real_of(env);
@@ -153,15 +178,44 @@ err tcp_listen(struct env *env, const char *host, u16 port, struct listener *l)
         return e;
     }
 
-    struct listening *impl = mem_zalloc(sizeof *impl);
-    *impl = (struct listening){.env = r, .listener = l, .fd = fd};
-    uv_poll_init(&r->loop, &impl->poll, fd);
-    uv_timer_init(&r->loop, &impl->again);
-    impl->poll.data = impl->again.data = impl;
-    uv_poll_start(&impl->poll, UV_READABLE, on_arrival);
-    list_push(&r->listening, &impl->all);
+    listening_new(r, fd, l);
     l->port = bound_port(fd);
-    l->impl = impl;
+    return OK;
+}
+
+/* A killed process leaves its socket's file. Any other file at the path stays, and bind fails. */
+static void remove_stale_socket(const struct sockaddr_un *address)
+{
+    struct stat status;
+
+    if (lstat(address->sun_path, &status) || !S_ISSOCK(status.st_mode)) return;
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0) return;
+    if (connect(fd, (const struct sockaddr *)address, sizeof *address) && errno == ECONNREFUSED)
+        unlink(address->sun_path);
+    close(fd);
+}
+
+err unix_listen(struct env *env, const char *path, u32 mode, struct listener *l)
+{
+    struct sockaddr_un address = {.sun_family = AF_UNIX};
+    size_t bytes = strlen(path) + 1;
+
+    assert(!l->impl);
+    if (bytes > sizeof address.sun_path) return ERR_TOO_BIG;
+    mem_copy(address.sun_path, path, bytes);
+    remove_stale_socket(&address);
+    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
+    if (fd < 0) return err_from_uv(-errno);
+    bool is_bound = bind(fd, (const struct sockaddr *)&address, sizeof address) == 0;
+    /* No client can connect before listen, so none meets other permissions. */
+    if (!is_bound || chmod(path, mode) || listen(fd, BACKLOG)) {
+        err e = err_from_uv(-errno);
+        if (is_bound) unlink(path);
+        close(fd);
+        return e;
+    }
+    listening_new(real_of(env), fd, l)->path = str_copy(str_from(path, bytes));
     return OK;
 }
 
@@ -176,6 +230,8 @@ static void listening_close(struct listening *l)
         list_remove(&c->ready);
         conn_close(c, ERR_CANCELLED);
     }
+    if (l->path.len) unlink((const char *)l->path.at);
+    str_free(&l->path);
     l->listener = NULL;
     list_remove(&l->all);
     uv_close((uv_handle_t *)&l->again, on_unlistened);
@@ -227,7 +283,7 @@ void tcp_refuse(struct env *env, void *pending, const char *text)
 
     (void)env;
     assert(c->state == CONN_ARRIVED);
-    bool is_heard = text && secure_hears_plain(c->env, c->listening->listener);
+    bool is_heard = text && hears_plain(c->listening);
     c->listening = NULL;
     conn_refuse(c, is_heard ? str_of(text) : STR(""));
 }

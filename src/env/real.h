@@ -178,11 +178,13 @@ struct listening {
     int fd;
     u32 closed; /* of the two */
     struct real_env *env;
+    str path;                  /* of a Unix socket; owned, and ends with NUL. Empty: TCP */
     struct listener *listener; /* NULL once unlistened */
     struct list all;
 };
 
 err tcp_listen(struct env *env, const char *host, u16 port, struct listener *l);
+err unix_listen(struct env *env, const char *path, u32 mode, struct listener *l);
 void tcp_unlisten(struct env *env, struct listener *l);
 void tcp_accept(struct env *env, void *pending, struct stream *s);
 void tcp_refuse(struct env *env, void *pending, const char *text);

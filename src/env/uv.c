@@ -180,6 +180,7 @@ static const struct env_ops real_ops = {
     .next_event = next_event,
     .wake_at = wake_at,
     .listen = tcp_listen,
+    .listen_unix = unix_listen,
     .unlisten = tcp_unlisten,
     .accept = tcp_accept,
     .refuse = tcp_refuse,

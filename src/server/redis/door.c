@@ -20,19 +20,48 @@ static const char wants_tls[] = "-ERR this port speaks TLS: redis-cli --tls, or 
 #define STOP_WAIT_MAX (3 * NANOS_SEC) /* for what is under way when the node stops */
 #define REJECTED_MAX  64u             /* refused connections that may wait to read why */
 
+static err listen_at(struct redis_door *d, u16 port, struct listener *l, char *problem, size_t size)
+{
+    err e = d->env->ops->listen(d->env, d->config->host, port, l);
+
+    if (e)
+        snprintf(problem, size, "redis: cannot listen on %s:%u: %s; choose another port or address",
+                 d->config->host, port, err_text(e));
+    return e;
+}
+
+static err listen_at_socket(struct redis_door *d, char *problem, size_t size)
+{
+    const struct node_config *config = d->config;
+    err e = d->env->ops->listen_unix(d->env, config->unix_socket, config->unix_socket_mode,
+                                     &d->socket_listener);
+
+    if (e)
+        snprintf(problem, size, "redis: cannot listen on --unix-socket %s: %s", config->unix_socket,
+                 err_text(e));
+    return e;
+}
+
 err redis_door_open(void *door, char *problem, size_t problem_size)
 {
     struct redis_door *d = door;
     const struct node_config *config = d->config;
 
-    err e = d->env->ops->listen(d->env, config->host, config->redis_port, &d->listener);
-    if (e)
-        snprintf(problem, problem_size,
-                 "redis: cannot listen on %s:%u: %s; choose another port or address", config->host,
-                 config->redis_port, err_text(e));
+    err e = listen_at(d, config->redis_port, &d->listener, problem, problem_size);
     d->listening = e == OK;
+    if (!e && config->sentinel_port)
+        e = listen_at(d, config->sentinel_port, &d->sentinel_listener, problem, problem_size);
+    if (!e && config->unix_socket[0]) e = listen_at_socket(d, problem, problem_size);
     d->pause.map_look = NANOS_NEVER;
     return e;
+}
+
+static void stop_listening(struct redis_door *d)
+{
+    if (d->listening) d->env->ops->unlisten(d->env, &d->listener);
+    if (d->sentinel_listener.impl) d->env->ops->unlisten(d->env, &d->sentinel_listener);
+    if (d->socket_listener.impl) d->env->ops->unlisten(d->env, &d->socket_listener);
+    d->listening = false;
 }
 
 void *redis_door_new(struct node *n, u32 kind)
@@ -75,6 +104,7 @@ void *redis_door_new(struct node *n, u32 kind)
     prng_init(&d->retries.chance, env_random(d->env), 1);
     d->listener = (struct listener){
         .kind = kind, .owner = d, .refusal = too_many, .wants_tls = wants_tls};
+    d->sentinel_listener = d->socket_listener = d->listener;
     return d;
 }
 
@@ -89,7 +119,7 @@ void redis_door_free(void *door)
     acl_log_reset(&d->acl_log);
     while ((at = list_first(&d->clients.all)))
         redis_client_free(CONTAINER_OF(at, struct client, all));
-    if (d->listening) d->env->ops->unlisten(d->env, &d->listener);
+    stop_listening(d);
     others_done(&d->others);
     subscriptions_done(&d->subscriptions);
     for (u32 i = 0; i < ARRAY_LEN(d->wording); i++) buf_done(&d->wording[i]);
@@ -232,8 +262,7 @@ bool redis_door_stopping(void *door)
     if (!d->stopping) {
         d->stopping = true;
         d->stop_at = now + STOP_WAIT_MAX;
-        d->env->ops->unlisten(d->env, &d->listener);
-        d->listening = false;
+        stop_listening(d);
     }
     LIST_EACH(at, &d->clients.all)
     {

@@ -40,7 +40,7 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     struct routes *routes;
     struct keyspace_routes *keyspace; /* "default", where connections begin */
 
-    struct listener listener;
+    struct listener listener, sentinel_listener, socket_listener; /* the last two are optional */
     bool listening, stopping;
     nanos stop_at; /* then what is left is dropped */
 

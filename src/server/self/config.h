@@ -47,6 +47,8 @@ typedef bool (*node_read_master_fn)(void *context, struct master_keys *out, char
 /* The Redis whose answers these are; clients decide by it what they may ask. */
 #define REDIS_VERSION "7.0.15"
 
+#define SENTINEL_MASTERS_BYTES 256
+
 struct node_config { /* node_config_defaults fills everything; the command line changes some */
     node_id self;    /* 0: a bare start; founds a one-node cluster as node 1 */
     /* No consistent core: the default keyspace's group alone, whose members somebody else changes. For simulated
@@ -69,6 +71,10 @@ struct node_config { /* node_config_defaults fills everything; the command line 
     u8 cluster_id[16];
     char host[NODE_HOST_MAX]; /* where the doors listen */
     u16 redis_port, peer_port, admin_port;
+    u16 sentinel_port;                             /* a second Redis port; 0: none */
+    char sentinel_masters[SENTINEL_MASTERS_BYTES]; /* names between commas; empty: not given */
+    char unix_socket[108];                         /* for Redis clients; empty: none */
+    u32 unix_socket_mode;
     /* Where others find them, if that is elsewhere (containers, NAT); empty and 0: there. A guess is used where nothing else is
      * known. */
     char announce[NODE_HOST_MAX];

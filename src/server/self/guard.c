@@ -111,7 +111,7 @@ bool guard_is_near(const struct self *s, const char *from)
     char host[NODE_HOST_MAX];
     u16 port;
 
-    if (!from[0]) return true;
+    if (!from[0] || !strcmp(from, "127.0.0.1:0")) return true; /* the latter: a Unix socket */
     if (!address_parse(str_of(from), host, &port)) return false;
     return host_is_loopback(host) || strcmp(host, c->host) == 0 ||
            (c->announce_is_guess && strcmp(host, c->announce) == 0);

@@ -31,6 +31,8 @@ static i64 get_request_max(const struct redis_door *d)
 static i64 get_databases(const struct redis_door *d) { return (void)d, KV_DATABASES; }
 static const char *get_bind(const struct redis_door *d) { return d->config->host; }
 
+static const char *get_unix_socket(const struct redis_door *d) { return d->config->unix_socket; }
+
 static const char *get_cluster_enabled(const struct redis_door *d)
 {
     return routes_map(d->routes) ? "yes" : "no";
@@ -184,7 +186,7 @@ static const struct parameter parameters[] = {
     {"timeout", .get = get_idle_max, .set = set_idle_max, .form = NUMBER(0, INT32_MAX)},
     {"tracking-table-max-keys", .get = get_copies_max, .set = set_copies_max,
      .form = NUMBER(0, INT64_MAX)},
-    {"unixsocket", IMMUTABLE("")},
+    {"unixsocket", .get_text = get_unix_socket, .is_immutable = true},
 };
 
 /* Those of the connection's keyspace; 0: it is none. */
