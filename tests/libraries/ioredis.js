@@ -10,7 +10,9 @@ function connect() {
   const client = cluster
     ? new Redis.Cluster(ports.map((port) => ({ host: "127.0.0.1", port })),
       { clusterRetryStrategy: () => 50, redisOptions: options, slotsRefreshInterval: 500 })
-    : new Redis(ports[0], options);
+    : process.env.MODE === "sentinel"
+      ? new Redis({ ...options, name: "mymaster", sentinels: ports.map((port) => ({ host: "127.0.0.1", port })) })
+      : new Redis(ports[0], options);
   client.on("error", () => {});
   return client;
 }

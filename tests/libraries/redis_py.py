@@ -17,6 +17,8 @@ back = threading.Event()
 def connect() -> Any:
     if os.environ["MODE"] == "cluster":
         return RedisCluster(startup_nodes=[ClusterNode("127.0.0.1", p) for p in PORTS], decode_responses=True)
+    if os.environ["MODE"] == "sentinel":
+        return redis.Sentinel([("127.0.0.1", p) for p in PORTS]).master_for("mymaster", decode_responses=True)
     return redis.Redis(port=PORTS[0], decode_responses=True, retry=Retry(ConstantBackoff(0.05), 3),
                        retry_on_error=[redis.ConnectionError])
 
@@ -42,7 +44,7 @@ def main() -> None:
         for i in range(100):
             sets.set(f"{{p}}{i}", i)
         assert all(sets.execute())
-    if os.environ["MODE"] == "plain":  # this version has none for clusters
+    if os.environ["MODE"] != "cluster":  # this version has none for clusters
         with client.pipeline(transaction=True) as sums:
             assert sums.incrby("{t}a", 2).incrby("{t}a", 3).get("{t}a").execute()[2] == "5"
     listener = client.pubsub()

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""Six client libraries, unmodified and from their registries, each as a plain client and as a client of a cluster. Its program
-connects, sends a pipeline and a transaction, listens to a channel, says `ready`, and then counts while the node that it is connected
+"""Six client libraries, unmodified and from their registries, each as a plain client, as a client of a cluster and, but for
+node-redis, of Sentinel. Its program connects, sends a pipeline and a transaction, listens to a channel, says `ready`, and then counts while the node that it is connected
 to, or that leads, is killed. When it has been told that service is back, and could count twenty times more, it listens again, and says
 how often it has counted and how often it could not. What cannot be installed here is skipped by name. Ends with
 `N passed, N failed, N skipped`."""
@@ -48,7 +48,7 @@ def java(place: str) -> dict[str, list[str]]:
 
 def survives(cluster: Cluster, mode: str, words: list[str]) -> str:
     """The program's first node, which leads, dies and comes back, as under any supervisor: some libraries stay with the node to which they have
-    subscribed. Another one leads by then."""
+    subscribed. Another one leads by then. Under a client of Sentinel it stays dead."""
     leader = cluster.leader()
     with leader.client() as c:
         c.must("FLUSHALL")
@@ -62,7 +62,8 @@ def survives(cluster: Cluster, mode: str, words: list[str]) -> str:
             raise Failed(f"it says {first!r}: {program.communicate(timeout=WATCHDOG)[1][-1500:]}")
         leader.kill9()
         cluster.leader()
-        leader.start()
+        if mode != "sentinel":
+            leader.start()
         try:
             out, problem = program.communicate("back\n", timeout=3 * WATCHDOG)
         except subprocess.TimeoutExpired as late:
@@ -92,7 +93,8 @@ def main() -> None:
             with suite.case(f"libraries for {language} are installed"):
                 programs = make(os.path.join(suite.dir, language.lower()))
             for name, command in programs.items():
-                for mode in () if names and name not in names else ("plain", "cluster"):
+                modes = ["plain", "cluster"] + ["sentinel"] * (name != "node-redis")  # its version 4 has none
+                for mode in () if names and name not in names else modes:
                     with suite.case(f"{name}, {mode}: a node dies under it"):
                         suite.say(survives(cluster, mode, command))
     sys.exit(suite.finish())

@@ -26,6 +26,10 @@ class Existing:
 
 
 EXISTING = [
+    Existing("--sentinel-master --sentinel-port", "tests/sentinel/run.py",
+             "master names and a second port are configured"),
+    Existing("--unix-socket --unix-socket-mode", "tests/server/run.py",
+             "a Unix socket serves without TLS, also after kill -9"),
     Existing("anonymous", "tests/access/anonymous.py",
              "an upgraded cluster goes on serving anonymous clients, and warns until it is closed"),
     Existing("replace-after", "tests/ops/run.py",

@@ -49,10 +49,10 @@ static void append_rows(struct buf *out, const struct command_table *t, const ch
 
 static void append_supported(struct buf *out)
 {
-    static const char *const groups[] = {"string",      "hash",    "list",       "set",
-                                         "sorted-set",  "stream",  "bitmap",     "geo",
-                                         "hyperloglog", "generic", "pubsub",     "transactions",
-                                         "scripting",   "server",  "connection", "cluster"};
+    static const char *const groups[] = {
+        "string",    "hash",   "list",        "set",     "sorted-set", "stream",
+        "bitmap",    "geo",    "hyperloglog", "generic", "pubsub",     "transactions",
+        "scripting", "server", "connection",  "cluster", "sentinel"};
 
     buf_append_text(out, "| group | commands |\n|---|---|\n");
     for (size_t i = 0; i < ARRAY_LEN(groups); i++) {

@@ -239,6 +239,7 @@ bool redis_door_turn(void *door)
 
 void redis_door_flush(void *door)
 {
+    sentinel_turn(door);
     redis_clients_flush(door);
     redis_stats_turn(door);
     redis_latency_turn(door);

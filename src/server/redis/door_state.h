@@ -12,6 +12,7 @@
 #include "server/redis/client.h"
 #include "server/redis/commands/acl_log.h"
 #include "server/redis/commands/remembered.h"
+#include "server/redis/commands/sentinel.h"
 #include "server/redis/door.h"
 #include "server/redis/latency_events.h"
 #include "server/redis/memory.h"
@@ -68,6 +69,7 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     struct buf exec;              /* commands/transaction.c: a reply that is put together */
     struct stale_read stale_read; /* sample_commands.c */
     struct remembered remembered; /* commands/remembered.c */
+    struct sentinel sentinel;     /* commands/sentinel.c */
     u32 sent_scripts[4096];       /* script_retry.c: by hash of connection, partition and SHA-1 */
     struct redis_stats stats;     /* stats.c */
     struct calls calls;           /* calls.c */

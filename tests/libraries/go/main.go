@@ -25,6 +25,10 @@ func connect() redis.UniversalClient {
 	if os.Getenv("MODE") == "cluster" {
 		return redis.NewClusterClient(&redis.ClusterOptions{Addrs: addresses, ReadTimeout: watchdog})
 	}
+	if os.Getenv("MODE") == "sentinel" {
+		return redis.NewFailoverClient(&redis.FailoverOptions{
+			MasterName: "mymaster", SentinelAddrs: addresses, ReadTimeout: watchdog})
+	}
 	return redis.NewClient(&redis.Options{Addr: addresses[0], ReadTimeout: watchdog})
 }
 

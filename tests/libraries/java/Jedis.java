@@ -11,6 +11,7 @@ import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.JedisCluster;
 import redis.clients.jedis.JedisPooled;
 import redis.clients.jedis.JedisPubSub;
+import redis.clients.jedis.JedisSentineled;
 import redis.clients.jedis.Response;
 import redis.clients.jedis.UnifiedJedis;
 import redis.clients.jedis.exceptions.JedisException;
@@ -23,6 +24,7 @@ class JedisProgram {
         for (String port : System.getenv("PORTS").split(",")) nodes.add(new HostAndPort("127.0.0.1", Integer.parseInt(port)));
         DefaultJedisClientConfig config = DefaultJedisClientConfig.builder().timeoutMillis(120_000).build(); // only a hang takes this long
         if (System.getenv("MODE").equals("cluster")) return new JedisCluster(nodes, config);
+        if (System.getenv("MODE").equals("sentinel")) return new JedisSentineled("mymaster", config, nodes, config);
         return new JedisPooled(new HostAndPort("127.0.0.1", Integer.parseInt(System.getenv("PORTS").split(",")[0])), config);
     }
 

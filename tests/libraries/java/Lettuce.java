@@ -57,7 +57,9 @@ class LettuceProgram {
             client = c.connect().async();
             listener = c.connectPubSub();
         } else {
-            RedisClient c = RedisClient.create(nodes.get(0));
+            RedisURI.Builder sentinels = RedisURI.builder().withSentinelMasterId("mymaster");
+            nodes.forEach(sentinels::withSentinel);
+            RedisClient c = RedisClient.create(System.getenv("MODE").equals("sentinel") ? sentinels.build() : nodes.get(0));
             c.setOptions(ClientOptions.builder().build());
             StatefulRedisConnection<String, String> connection = c.connect();
             client = connection.async();

@@ -18,7 +18,7 @@ void cluster_node_id(const struct core_node *n, char out[CLUSTER_ID_HEX + 1])
 
 /* --- spans --- */
 
-static bool is_reachable(const struct redis_door *d, node_id node)
+bool cluster_node_is_reachable(const struct redis_door *d, node_id node)
 {
     return node == d->config->self || peers_is_connected(node_peers(d->node), node);
 }
@@ -34,7 +34,8 @@ static void describe_part(struct redis_door *d, const struct core_part *p, struc
     if (!s->master) s->master = p->members[0].node; /* clients want every slot to have one */
     for (u32 i = 0; i < p->member_count; i++) {
         const struct core_member *m = &p->members[i];
-        if (m->node == s->master || m->role != CORE_VOTER || !is_reachable(d, m->node)) continue;
+        if (m->node == s->master || m->role != CORE_VOTER || !cluster_node_is_reachable(d, m->node))
+            continue;
         u32 at = s->replica_count++;
         for (; at && s->replicas[at - 1] > m->node; at--) s->replicas[at] = s->replicas[at - 1];
         s->replicas[at] = m->node;
@@ -155,7 +156,8 @@ static void put_shards_node(struct call *call, const struct core *core, node_id 
     put_field(w, "role", is_master ? STR("master") : STR("replica"));
     resp_bulk_text(w, "replication-offset");
     resp_integer(w, 0);
-    put_field(w, "health", is_reachable(call->door, node) ? STR("online") : STR("fail"));
+    put_field(w, "health",
+              cluster_node_is_reachable(call->door, node) ? STR("online") : STR("fail"));
 }
 
 /* Is there an earlier span of the same nodes? Then it has told of this one. */
@@ -225,7 +227,7 @@ static void put_line(struct call *call, const struct slot_map *m, const struct c
     struct redis_door *d = call->door;
     node_id master = master_of(m, n->id);
     const struct core_node *of = master ? core_node(m->core, (u32)master) : NULL;
-    bool reachable = is_reachable(d, n->id);
+    bool reachable = cluster_node_is_reachable(d, n->id);
     struct redis_address address = redis_address_of(core_str(&n->redis));
     char id[CLUSTER_ID_HEX + 1], of_id[CLUSTER_ID_HEX + 1] = "-";
 

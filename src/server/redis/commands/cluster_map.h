@@ -27,6 +27,8 @@ enum { CLUSTER_ID_HEX = 40 };
 /* The name of a node: its incarnation and its number. */
 void cluster_node_id(const struct core_node *n, char out[CLUSTER_ID_HEX + 1]);
 
+bool cluster_node_is_reachable(const struct redis_door *d, node_id node);
+
 /* HOST:PORT of the map. Redis names an IPv6 address without brackets, also before a port. */
 struct redis_address {
     str host;

@@ -82,6 +82,8 @@ u32 messages_deliver(struct redis_door *d, const struct message *m)
     struct message numbered = *m;
     struct buf name = {0};
 
+    /* A client that could publish here would send Sentinel clients, and their passwords, anywhere. */
+    if (UNLIKELY(str_equal(m->channel, STR(SENTINEL_SWITCH_CHANNEL)))) return 0;
     bool has_two_names = m->keyspace >= CORE_KEYSPACE_FIRST && m->kind == CHANNEL_PLAIN &&
                          event_channel_renumber(m->channel, 0, m->keyspace, &name);
     numbered.channel = buf_str(&name);
@@ -89,6 +91,17 @@ u32 messages_deliver(struct redis_door *d, const struct message *m)
     if (has_two_names) count += deliver(d, &numbered, m->channel, SELECTED_BY_NUMBER);
     buf_done(&name);
     return count;
+}
+
+void messages_announce(struct redis_door *d, const struct message *m, bool to_patterns)
+{
+    const struct channel *ch = subscriptions_find(&d->subscriptions, m->keyspace, CHANNEL_PLAIN,
+                                                  m->channel);
+
+    if (to_patterns)
+        deliver(d, m, (str){0}, ALL);
+    else if (ch)
+        push_to(d, ch, m, false, ALL);
 }
 
 /* ---- who asks for channels ---- */

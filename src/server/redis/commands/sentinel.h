@@ -1,0 +1,18 @@
+/* Redis Sentinel's discovery protocol. Every node is a sentinel, and the master is the node that
+ * leads the first partition of the keyspace `default`. Any node takes any command, so a client with
+ * an outdated answer loses nothing. */
+#pragma once
+
+#include "base/types.h"
+
+#define SENTINEL_SWITCH_CHANNEL "+switch-master"
+
+struct redis_door;
+
+struct sentinel {
+    bool is_watching; /* some client has subscriptions, so `master` is kept current */
+    u32 master;       /* the last node that was known to lead; 0: none yet */
+};
+
+/* Announces a new master to this node's subscribers. */
+void sentinel_turn(struct redis_door *d);
