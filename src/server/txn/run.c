@@ -117,9 +117,10 @@ struct txn *run_new_inner(struct txn *t, const struct txn_spec *as,
     return inner;
 }
 
-static bool is_function(const struct redis_command *row)
+static bool reads_functions(const struct redis_command *row)
 {
-    return row->run == cmd_fcall || row->run == cmd_fcall_ro;
+    return row->run == cmd_fcall || row->run == cmd_fcall_ro || row->run == cmd_function_dump ||
+           row->run == cmd_function_list || row->run == cmd_function_stats;
 }
 
 /* What the client watches is locked with the rest: the heir is asked for it, too. */
@@ -157,7 +158,7 @@ static void copy_keys(struct txn *t)
     }
     while (run_next_command(&w)) {
         const str dump[] = {STR("function"), STR("dump")};
-        if (is_function(w.row)) ask(inner, w.keyspace, w.c.db, dump, ARRAY_LEN(dump));
+        if (reads_functions(w.row)) ask(inner, w.keyspace, w.c.db, dump, ARRAY_LEN(dump));
     }
     if (locks) ask_for_watched(t, inner);
     txn_begin(inner);
@@ -215,7 +216,7 @@ static err take_copies(struct txn *t, str replies, str *error)
         e = workplace_put(place, t->run->keys.all[i], value, ends);
     }
     while (run_next_command(&w)) {
-        str text = is_function(w.row) ? next_reply(&replies) : (str){0};
+        str text = reads_functions(w.row) ? next_reply(&replies) : (str){0};
         if (e || !resp_take_bulk(&text, &whole, &value)) continue; /* the script will say so */
         e = workplace_learn_functions(place, w.keyspace, value);
     }
