@@ -117,15 +117,45 @@ double geo_distance(struct geo_point a, struct geo_point b)
     return 2 * EARTH_RADIUS * exact_asin(fmin(sqrt(square), 1));
 }
 
+struct geo_point geo_centroid(const struct geo_point *points, u32 count)
+{
+    double x = 0, y = 0, z = 0;
+
+    for (u32 i = 0; i < count; i++) {
+        double longitude = points[i].longitude * DEGREE, latitude = points[i].latitude * DEGREE;
+        x += exact_cos(latitude) * exact_cos(longitude);
+        y += exact_cos(latitude) * exact_sin(longitude);
+        z += exact_sin(latitude);
+    }
+    return (struct geo_point){exact_atan2(y, x) / DEGREE,
+                              exact_atan2(z, sqrt(x * x + y * y)) / DEGREE};
+}
+
+/* The even-odd rule: a ray from the place to the east crosses an odd number of edges. */
+static bool polygon_has(const struct geo_shape *s, struct geo_point p)
+{
+    struct geo_point from = s->vertices[s->vertex_count - 1];
+    bool inside = false;
+
+    for (u32 i = 0; i < s->vertex_count; from = s->vertices[i++]) {
+        struct geo_point to = s->vertices[i];
+        if ((from.latitude > p.latitude) == (to.latitude > p.latitude)) continue;
+        double share = (p.latitude - from.latitude) / (to.latitude - from.latitude);
+        inside ^= p.longitude < from.longitude + share * (to.longitude - from.longitude);
+    }
+    return inside;
+}
+
 bool geo_has(const struct geo_shape *s, struct geo_point p, double *distance)
 {
+    if (s->vertex_count && !polygon_has(s, p)) return false;
     if (s->is_box) {
         struct geo_point east = {s->center.longitude, p.latitude};
         if (between_latitudes(p.latitude, s->center.latitude) > s->height / 2) return false;
         if (geo_distance(p, east) > s->width / 2) return false;
     }
     *distance = geo_distance(s->center, p);
-    return s->is_box || *distance <= s->radius;
+    return s->is_box || s->vertex_count || *distance <= s->radius;
 }
 
 /* ---- cells that cover a shape ----
@@ -178,7 +208,36 @@ static u32 finest_steps(double radius, double latitude)
     return (u32)fmax(1, fmin(limit_exponent - exponent - rounds_down - polar, STEPS_MAX));
 }
 
-u32 geo_cover(const struct geo_shape *s, struct geo_range out[GEO_CELLS])
+/* The cells of the finest grid on which the polygon's bounds meet at most three rows and columns. */
+static u32 cover_polygon(const struct geo_shape *s, struct geo_range out[GEO_CELLS])
+{
+    struct geo_point least = s->vertices[0], most = least;
+    u32 count = 0;
+
+    for (u32 i = 1; i < s->vertex_count; i++) {
+        struct geo_point p = s->vertices[i];
+        least = (struct geo_point){fmin(least.longitude, p.longitude),
+                                   fmin(least.latitude, p.latitude)};
+        most = (struct geo_point){fmax(most.longitude, p.longitude),
+                                  fmax(most.latitude, p.latitude)};
+    }
+    struct cell low, high;
+    for (u32 steps = STEPS_MAX;; steps--) { /* ends at 1 step or before */
+        low = cell_of(least, LATITUDE_MAX, steps);
+        high = cell_of(most, LATITUDE_MAX, steps);
+        if (high.row - low.row < 3 && high.column - low.column < 3) break;
+    }
+    u64 codes = (u64)1 << 2 * (STEPS_MAX - low.steps);
+    for (u32 row = low.row; row <= high.row; row++) {
+        for (u32 column = low.column; column <= high.column; column++) {
+            u64 from = bits_of((struct cell){row, column, low.steps}) * codes;
+            out[count++] = (struct geo_range){from, from + codes};
+        }
+    }
+    return count;
+}
+
+static u32 cover_around_center(const struct geo_shape *s, struct geo_range out[GEO_CELLS])
 {
     static const struct {
         enum strip row, column;
@@ -213,4 +272,9 @@ u32 geo_cover(const struct geo_shape *s, struct geo_range out[GEO_CELLS])
         out[count++] = (struct geo_range){from, from + codes};
     }
     return count;
+}
+
+u32 geo_cover(const struct geo_shape *s, struct geo_range out[GEO_CELLS])
+{
+    return s->vertex_count ? cover_polygon(s, out) : cover_around_center(s, out);
 }

@@ -24,12 +24,17 @@ void geo_text(struct geo_point p, char out[GEO_TEXT]);
 
 double geo_distance(struct geo_point a, struct geo_point b); /* in meters */
 
-/* A circle, or a box whose sides go north and east. */
+/* A circle, a box whose sides go north and east, or a polygon. */
 struct geo_shape {
     struct geo_point center;
     bool is_box;
     double radius, width, height; /* in meters */
+    /* Of a polygon. Its edges are straight in longitude and latitude, and none crosses 180 degrees. */
+    const struct geo_point *vertices;
+    u32 vertex_count;
 };
+/* The mean of some places on the sphere. */
+struct geo_point geo_centroid(const struct geo_point *points, u32 count);
 /* Is the place in it? Then how far from its center. */
 bool geo_has(const struct geo_shape *s, struct geo_point p, double *distance);
 

@@ -108,8 +108,12 @@ static err open_libraries(struct ledger *l)
     err e = find_libraries(l, &row);
     if (e) return e;
     l->functions->keys = scratch_new(2 * (size_t)REGISTER_BYTES_MAX, STEPS);
+    scratch_name_value_limit(l->functions->keys, "on a ledger a key holds at most 1 MiB");
     const str restore[] = {STR("function"), STR("restore"), row.dump};
-    return row.dump.len && ask(l, restore, 3).at[0] == '-' ? ERR_CORRUPT : OK;
+    if (!row.dump.len || ask(l, restore, 3).at[0] != '-') return OK;
+    /* A library may need the Lua API of apply rules 2, whatever rules this batch has. */
+    scratch_use_rules(l->functions->keys, ENTRY_APPLY_VER_2);
+    return ask(l, restore, 3).at[0] == '-' ? ERR_CORRUPT : OK;
 }
 
 /* Who was restarted has them from the row, so all others take them from there, too: else they might tell them in another order. */
@@ -262,6 +266,7 @@ err functions_run(struct ledger *l, const struct entry *e, const struct entry_co
     err failed = open_libraries(l);
 
     if (failed) return failed;
+    scratch_use_rules(l->functions->keys, l->apply_ver);
     if (str_is_word(words->argv[0], "function")) return run_function(l, e, words, reply);
     struct named *keys = mem_zalloc_array(KEYS_MAX, sizeof *keys);
     u32 count = find_keys(words, keys);

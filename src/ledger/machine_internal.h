@@ -21,6 +21,7 @@ struct ledger {
     struct buf dropped_upto;
     struct runner *runner;
     struct register_state *value;
+    u8 apply_ver;         /* of the batch that runs. A writer's entries have no say in it. */
     struct digest writer; /* of the request that runs */
     bool has_law;         /* law.c */
     struct buf law_bytes;

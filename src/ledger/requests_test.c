@@ -61,7 +61,8 @@ static void spoil(struct prng *p, struct buf *entries)
 static void run(struct fixture *f, const struct buf *entries)
 {
     struct digest hash = add_request(f, ++f->number, entries);
-    run_batch(f, &hash, 1, PBFT_MARKED); /* CHECKs that it could be run */
+    /* It CHECKs that the batch could be run. */
+    run_batch(f, &hash, 1, PBFT_MARKED | (f->number % 3 ? PBFT_RULES_2 : 0));
 }
 
 TEST(requests, have_one_answer_whatever_they_are)
@@ -95,6 +96,30 @@ TEST(requests, have_one_answer_whatever_they_are)
         }
         CHECK(digest_equal(&at[0].state, &at[1].state));
     }
+}
+
+TEST(requests, run_by_the_apply_rules_of_their_batch)
+{
+    const str load[] = {
+        STR("function"), STR("load"),
+        STR("#!lua name=l\nserver.register_function('f', function() return 7 end)")};
+    struct fixture f;
+
+    setup(&f);
+    CHECK_STR(run_words(&f, "set k v"), "+OK\r\n");
+    CHECK(mem_equal(run_words(&f, "delex k").at, "-ONEKEY there is no such command", 32));
+    CHECK_STR(run_words(&f, "set k w ifne x"), "-ERR syntax error\r\n");
+    CHECK_STR(run_words(&f, "set k w ifeq v"), "+OK\r\n");
+    CHECK_EQ(run_command(&f, ++f.number, load, 3).at[0], '-');
+    f.has_rules_2 = true;
+    CHECK_STR(run_words(&f, "delex k ifeq w"), ":1\r\n");
+    CHECK_STR(run_command(&f, ++f.number, load, 3), "$1\r\nl\r\n");
+    restart(&f);
+    f.has_rules_2 = false; /* a primary that does not know the level yet */
+    CHECK_EQ(run_words(&f, "fcall f 0").at[0], '-');
+    f.has_rules_2 = true;
+    CHECK_STR(run_words(&f, "fcall f 0"), ":7\r\n");
+    teardown(&f);
 }
 
 /* As many as fit into what the members tell each other of them. */
@@ -163,6 +188,7 @@ TEST(requests, run_once_also_when_those_before_are_forgotten)
 int main(void)
 {
     const struct CMUnitTest tests[] = {RUN(requests, have_one_answer_whatever_they_are),
+                                       RUN(requests, run_by_the_apply_rules_of_their_batch),
                                        RUN(libraries, that_are_too_many_are_refused),
                                        RUN(requests, run_once_also_when_those_before_are_forgotten),
                                        RUN(answers, have_an_end)};

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "kv/redis/command.h"
 #include "kv/redis/covers.h"
+#include "kv/redis/levels.h"
 #include "pbft/pbft.h"
 #include "wire/resp/resp.h"
 
@@ -152,30 +153,26 @@ err text_change(struct ledger *l, str key, const struct ledger_text *was,
 /* ---- Commands ---- */
 
 /* A command that is about no key, about several, or about another type than texts. */
-static void refuse_keys(const struct entry *e, struct buf *reply)
+static void refuse_keys(const struct redis_command *cmd, struct buf *reply)
 {
     struct resp_writer w = {reply, 2};
-    struct reader in = reader_of(e->body);
-    struct entry_command words;
 
-    if (entry_decode_command(&in, &words)) return;
-    const struct redis_command *cmd = command_of(&kv_commands, words.argv, words.argc);
     resp_errorf(&w,
                 "ONEKEY %s: on a ledger each command is about one key, which holds a text; "
                 "functions change several at once (FUNCTION LOAD, FCALL)",
                 cmd ? cmd->name : "there is no such command");
-    entry_command_done(&words);
 }
 
 /* Redis's own handler, on the one text that the command is about. */
-static err run_on_text(struct ledger *l, const struct entry *e, struct buf *reply)
+static err run_on_text(struct ledger *l, const struct redis_command *cmd, const struct entry *e,
+                       struct buf *reply)
 {
     struct register_state *s = l->value;
     struct buf key = {0}, refusal = {0};
     struct ledger_text was;
 
-    if (!register_of(e, &key, &refusal)) {
-        refuse_keys(e, reply);
+    if (!cmd || !register_of(e, &key, &refusal)) {
+        refuse_keys(cmd, reply);
         buf_done(&refusal);
         buf_done(&key);
         return OK;
@@ -212,7 +209,7 @@ bool ledger_refuses(const struct entry *e, struct buf *reply)
     if (cmd && !command_takes(cmd, words.argc))
         refuse_count(reply);
     else if (cmd && !functions_take(&words) && !register_of(e, &key, &refusal))
-        refuse_keys(e, reply);
+        refuse_keys(cmd, reply);
     buf_done(&refusal);
     buf_done(&key);
     entry_command_done(&words);
@@ -222,19 +219,19 @@ bool ledger_refuses(const struct entry *e, struct buf *reply)
 static err run_words(struct ledger *l, const struct entry *e, const struct entry_command *words,
                      struct buf *reply)
 {
-    const struct redis_command *cmd = words->argc
-                                          ? command_of(&kv_commands, words->argv, words->argc)
-                                          : NULL;
+    bool old_rules = l->apply_ver < ENTRY_APPLY_VER_2;
+    const struct redis_command *cmd = command_by_rules(
+        words->argc ? command_of(&kv_commands, words->argv, words->argc) : NULL, old_rules);
     err failed = OK;
 
     if (!cmd && members_run(l, e, reply, &failed)) return failed;
-    if (!words->argc || (cmd && !command_takes(cmd, words->argc))) {
+    if (!words->argc || (cmd && !command_takes_by_rules(cmd, words->argc, old_rules))) {
         refuse_count(reply);
         return OK;
     }
     if (cmd && !law_lets(l, cmd, reply)) return OK;
     return cmd && functions_take(words) ? functions_run(l, e, words, reply)
-                                        : run_on_text(l, e, reply);
+                                        : run_on_text(l, cmd, e, reply);
 }
 
 /* What is about the whole keyspace says first which partition is meant. There is one. */
@@ -421,6 +418,8 @@ static err run_batch(struct ledger *l, const struct digest *hash, const struct p
     l->at.time_us = u64_max(l->at.time_us, b->time_us);
     find_previous(l, &previous);
     l->chance = get_u64(previous.at);
+    l->apply_ver = b->flags & PBFT_RULES_2 ? ENTRY_APPLY_VER_2 : ENTRY_APPLY_VER;
+    runner_use_rules(l->runner, l->apply_ver);
     effects_clear(&l->effects);
     buf_append_u32(out, b->count);
     for (u32 i = 0; i < b->count && !e; i++) e = run_request(l, &b->requests[i], out);

@@ -11,7 +11,8 @@ err pbft_batch_decode(str bytes, struct pbft_batch *out)
     b.flags = reader_u8(&r);
     b.count = reader_u16(&r);
     str hashes = reader_str(&r, b.count * sizeof *b.requests);
-    if (reader_end(&r) || b.count > PBFT_BATCH_MAX || b.flags > (PBFT_MARKED | PBFT_CONFIG))
+    if (reader_end(&r) || b.count > PBFT_BATCH_MAX ||
+        b.flags > (PBFT_MARKED | PBFT_CONFIG | PBFT_RULES_2))
         return ERR_MALFORMED;
     b.requests = (const struct digest *)(const void *)hashes.at; /* bytes */
     *out = b;

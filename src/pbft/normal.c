@@ -233,7 +233,7 @@ static bool ends_rightly(struct pbft *p, const struct pbft_batch *b)
 static u64 own_time(const struct pbft *p, u64 lead_us)
 {
     u64 era = ledger_era_start(p->time_us);
-    bool sets_back = p->may_set_back && ledger_wall_us(p->time_us) > p->wall_us + lead_us &&
+    bool sets_back = p->has_level_3 && ledger_wall_us(p->time_us) > p->wall_us + lead_us &&
                      era <= UINT64_MAX - LEDGER_ERA;
 
     return era + (sets_back ? LEDGER_ERA : 0) + u64_min(p->wall_us, LEDGER_ERA - 1);
@@ -256,6 +256,7 @@ static bool is_in_order(struct pbft *p, const struct pbft_slot *s, const struct 
     if (p->ended && s->index > p->ended && !MUTANT(pbft_behind_config)) return false;
     if (s->is_free || s->committed || count_prepares(p, s) >= quorum(p) - 1) return true;
     if (!is_timely(p, b->time_us)) return false;
+    if (b->flags & PBFT_RULES_2 && !p->has_level_3) return false;
     if (b->flags & PBFT_CONFIG && !ends_rightly(p, b)) return false;
     return b->flags & PBFT_MARKED || s->index - p->marked < p->options.mark_batches;
 }
@@ -347,6 +348,7 @@ void propose_waiting(struct pbft *p)
         if (!is_due && !marks) return;
         if (is_config) b.flags = PBFT_CONFIG | PBFT_MARKED;
         if (marks || s->index - p->marked >= p->options.mark_batches / 2) b.flags |= PBFT_MARKED;
+        if (p->has_level_3) b.flags |= PBFT_RULES_2;
         struct rcbuf *batch = pbft_batch_encode(&b);
         struct digest hash;
         digest_of(rcbuf_str(batch), &hash);

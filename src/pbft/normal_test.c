@@ -10,7 +10,7 @@
 struct member {
     struct pbft *core;
     struct pbft_actions *out;
-    bool may_set_back;
+    bool has_level_3;
     nanos now;
 };
 
@@ -27,10 +27,9 @@ static struct rcbuf *no_batch(void *context, const struct digest *hash)
 }
 
 /* Member 0 is the primary. */
-static struct member start_from(u8 self, const struct pbft_boot *boot, bool may_set_back)
+static struct member start_from(u8 self, const struct pbft_boot *boot, bool has_level_3)
 {
-    struct member m = {mem_zalloc(pbft_bytes()), mem_zalloc(sizeof *m.out), may_set_back,
-                       NANOS_SEC};
+    struct member m = {mem_zalloc(pbft_bytes()), mem_zalloc(sizeof *m.out), has_level_3, NANOS_SEC};
     struct pbft_options options = {.self = self,
                                    .f = 1,
                                    .patience = NANOS_SEC,
@@ -48,9 +47,9 @@ static struct member start_from(u8 self, const struct pbft_boot *boot, bool may_
     return m;
 }
 
-static struct member start(u8 self, u64 time_us, bool may_set_back)
+static struct member start(u8 self, u64 time_us, bool has_level_3)
 {
-    return start_from(self, &(struct pbft_boot){.time_us = time_us}, may_set_back);
+    return start_from(self, &(struct pbft_boot){.time_us = time_us}, has_level_3);
 }
 
 static void stop(struct member *m)
@@ -65,16 +64,16 @@ static const struct pbft_message *step(struct member *m, struct pbft_event event
 {
     event.now = m->now += 10 * NANOS_MS;
     event.wall_us = WALL;
-    event.may_set_back = m->may_set_back;
+    event.has_level_3 = m->has_level_3;
     CHECK_OK(pbft_step(m->core, &event, m->out));
     for (u32 i = 0; i < m->out->send_after_save.count; i++)
         if (m->out->send_after_save.items[i].kind == kind) return &m->out->send_after_save.items[i];
     return NULL;
 }
 
-static u64 proposed(u64 ledger_us, bool may_set_back)
+static struct pbft_batch proposed_batch(u64 ledger_us, bool has_level_3)
 {
-    struct member m = start(0, ledger_us, may_set_back);
+    struct member m = start(0, ledger_us, has_level_3);
     struct pbft_event request = {.kind = PBFT_REQUEST, .hash = {{1}}, .bytes = 100};
     struct pbft_batch batch = {0};
 
@@ -82,21 +81,41 @@ static u64 proposed(u64 ledger_us, bool may_set_back)
     if (!sent) sent = step(&m, (struct pbft_event){.kind = PBFT_TICK}, PBFT_PROPOSE);
     CHECK(sent && pbft_batch_decode(rcbuf_str(sent->batch), &batch) == OK);
     stop(&m);
-    return batch.time_us;
+    return batch;
 }
 
-static bool accepts(u64 ledger_us, u64 time_us, bool may_set_back)
+static u64 proposed(u64 ledger_us, bool has_level_3)
 {
-    struct member m = start(1, ledger_us, may_set_back);
+    return proposed_batch(ledger_us, has_level_3).time_us;
+}
+
+static bool accepts_batch(u64 ledger_us, const struct pbft_batch *batch, bool has_level_3)
+{
+    struct member m = start(1, ledger_us, has_level_3);
     struct pbft_message proposal = {.kind = PBFT_PROPOSE, .index = 1};
 
-    proposal.batch = pbft_batch_encode(&(struct pbft_batch){.time_us = time_us});
+    proposal.batch = pbft_batch_encode(batch);
     digest_of(rcbuf_str(proposal.batch), &proposal.hash);
     struct pbft_event event = {.kind = PBFT_RECEIVED, .message = &proposal};
     bool prepares = step(&m, event, PBFT_PREPARE) != NULL;
     rcbuf_unref(proposal.batch);
     stop(&m);
     return prepares;
+}
+
+static bool accepts(u64 ledger_us, u64 time_us, bool has_level_3)
+{
+    return accepts_batch(ledger_us, &(struct pbft_batch){.time_us = time_us}, has_level_3);
+}
+
+TEST(normal, apply_rules_2_need_level_3_at_the_primary_and_the_backups)
+{
+    const struct pbft_batch newer = {.time_us = WALL, .flags = PBFT_RULES_2};
+
+    CHECK(proposed_batch(0, true).flags & PBFT_RULES_2);
+    CHECK(!(proposed_batch(0, false).flags & PBFT_RULES_2));
+    CHECK(accepts_batch(0, &newer, true));
+    CHECK(!accepts_batch(0, &newer, false));
 }
 
 TEST(normal, time_that_is_far_ahead_is_set_back_in_a_new_era)
@@ -211,6 +230,7 @@ TEST(normal, a_restarted_member_repeats_its_commits_to_one_that_stays_behind)
 TEST_MAIN(RUN(normal, a_restarted_member_repeats_its_commits_to_one_that_stays_behind),
           RUN(normal, a_checkpoint_keeps_a_batch_that_the_same_step_executes),
           RUN(normal, a_backup_stops_waiting_for_a_withdrawn_request),
+          RUN(normal, apply_rules_2_need_level_3_at_the_primary_and_the_backups),
           RUN(normal, time_that_is_far_ahead_is_set_back_in_a_new_era),
           RUN(normal, time_stands_still_where_a_member_may_not_know_eras),
           RUN(normal, a_primary_cannot_set_time_back_against_the_clocks_of_backups))

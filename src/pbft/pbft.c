@@ -132,7 +132,7 @@ err pbft_step(struct pbft *p, const struct pbft_event *event, struct pbft_action
     pace_note_time(p, event->now);
     p->now = event->now;
     p->wall_us = event->wall_us;
-    p->may_set_back = event->may_set_back;
+    p->has_level_3 = event->has_level_3;
     p->out = out;
     clear_actions(out);
     switch (event->kind) {

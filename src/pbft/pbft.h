@@ -32,8 +32,9 @@
 #define PBFT_ALL         255
 
 enum pbft_batch_flags {
-    PBFT_MARKED = 1, /* a checkpoint is taken behind it */
-    PBFT_CONFIG = 2, /* it ends this set of members: nothing comes behind it */
+    PBFT_MARKED = 1,  /* a checkpoint is taken behind it */
+    PBFT_CONFIG = 2,  /* it ends this set of members: nothing comes behind it */
+    PBFT_RULES_2 = 4, /* its commands run by apply rules 2, from level 3 on */
 };
 
 enum pbft_kind { /* numbers are those of the frames */
@@ -97,9 +98,9 @@ enum pbft_event_kind {
 };
 
 struct pbft_event {
-    nanos now;         /* time enters here and nowhere else */
-    u64 wall_us;       /* the same as people tell it: batches carry it */
-    bool may_set_back; /* all members know eras (merkle/certificate.h) */
+    nanos now;        /* time enters here and nowhere else */
+    u64 wall_us;      /* the same as people tell it: batches carry it */
+    bool has_level_3; /* all members know eras (merkle/certificate.h) and PBFT_RULES_2 */
     enum pbft_event_kind kind;
     const struct pbft_message *message;
     struct digest hash;

@@ -71,6 +71,8 @@ void register_refuse_keys(const char *command, struct resp_writer *w);
 struct runner;
 struct runner *runner_new(void);
 void runner_free(struct runner *r);
+/* A new runner has the newest apply rules, as no other node repeats what a proposer runs. */
+void runner_use_rules(struct runner *r, u8 apply_ver);
 
 /* A COMMAND that register_of took, on the register's state. The reply is appended. True: it has changed the state, whose text is the
  * runner's until the next call. It runs now, and not at the state's own time: that never goes back, so locks would not end for as long as

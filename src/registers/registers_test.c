@@ -286,6 +286,15 @@ TEST(commands, run_on_one_register)
         {"DEL k", ":1\r\n", true},
         {"SET k z XX", "$-1\r\n", false},
         {"SET k b IFEQ a", "$-1\r\n", false},
+        {"SET k ifeq IFNE ifeq EX 5", "+OK\r\n", true},
+        {"SET k v XX IFEQ ifeq", "+OK\r\n", true},
+        {"DIGEST k", "$16\r\nf7042be43fb80714\r\n", false},
+        {"DELIFEQ k x", ":0\r\n", false},
+        {"DELEX k IFDEQ f7042be43fb80714", ":1\r\n", true},
+        {"INCREX k BYINT 5 UBOUND 3 SATURATE", "*2\r\n:3\r\n:3\r\n", true},
+        {"SETBIT k 100000000 1",
+         "-ERR bit offset is not an integer or out of range: a register holds at most 1 MiB\r\n",
+         false},
     };
     struct table t = {.runner = runner_new(), .state = mem_zalloc(sizeof *t.state)};
 

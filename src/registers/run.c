@@ -20,9 +20,15 @@ struct runner {
     struct buf texts[2]; /* the latest, and the one before */
     struct buf told;
     u64 now_us;
+    bool old_rules;
 };
 
 struct runner *runner_new(void) { return mem_zalloc(sizeof(struct runner)); }
+
+void runner_use_rules(struct runner *r, u8 apply_ver)
+{
+    r->old_rules = apply_ver < ENTRY_APPLY_VER_2;
+}
 
 void runner_free(struct runner *r)
 {
@@ -42,7 +48,8 @@ static const char *const known[] = {
     "getex",   "getrange",  "getset",      "incr",        "incrby", "incrbyfloat", "persist",
     "pexpire", "pexpireat", "pexpiretime", "psetex",      "pttl",   "q.cas",       "set",
     "setbit",  "setex",     "setnx",       "setrange",    "strlen", "substr",      "touch",
-    "ttl",     "type",      "unlink",      "expiretime",
+    "ttl",     "type",      "unlink",      "expiretime",  "delex",  "delifeq",     "digest",
+    "increx",
 };
 
 bool register_offers(const struct redis_command *cmd)
@@ -152,12 +159,17 @@ static enum taken take_out(struct runner *r, struct register_state *s, str key)
     return is_same ? TAKEN_SAME : TAKEN_NEW;
 }
 
-/* SET ... IFEQ text: the place of the word; 0: there is none. */
-static u32 find_condition(const struct entry_command *words)
+/* Registers had SET ... IFEQ text before SET itself, and take it behind NX or XX too. The place of
+ * the word; 0: there is none, or SET's handler knows this form. */
+static u32 find_condition(const struct runner *r, const struct entry_command *words)
 {
+    bool is_unknown = r->old_rules;
+
     if (!str_is_word(words->argv[0], "set")) return 0;
-    for (u32 i = 3; i + 1 < words->argc; i++)
-        if (str_is_word(words->argv[i], "ifeq")) return i;
+    for (u32 i = 3; i + 1 < words->argc; i++) {
+        if (str_is_word(words->argv[i], "ifeq")) return is_unknown ? i : 0;
+        is_unknown |= str_is_word(words->argv[i], "nx") || str_is_word(words->argv[i], "xx");
+    }
     return 0;
 }
 
@@ -242,10 +254,12 @@ bool runner_run(struct runner *r, struct register_state *s, u64 now_us, const st
         r->keys = NULL;
     }
     if (!r->keys) r->keys = scratch_new(2 * (size_t)REGISTER_BYTES_MAX, STEPS);
+    scratch_name_value_limit(r->keys, "a register holds at most 1 MiB");
+    scratch_use_rules(r->keys, r->old_rules ? ENTRY_APPLY_VER : ENTRY_APPLY_VER_MAX);
     str key = key_of(&words);
     r->now_us = now_us;
     put_in(r, s, key);
-    u32 condition = find_condition(&words);
+    u32 condition = find_condition(r, &words);
     if (condition)
         run_conditional(r, s, e, &words, condition, reply);
     else

@@ -27,6 +27,7 @@ static const struct row rows[] = {
     {"bitfield", ring_rewrite, true, false, SHORT},
     {"incrbyfloat", ring_rewrite, true, false, SHORT},
     {"mset", ring_mset, true, false, SHORT},
+    {"msetex", ring_msetex, true, false, SHORT},
     {"setex", ring_setex, true, false, SHORT},
     {"psetex", ring_setex, true, false, SHORT},
     {"incr", ring_incr, true, false, SHORT},

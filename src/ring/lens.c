@@ -290,7 +290,9 @@ bool lens_change(struct ring_call *c, struct buf *value)
 
     l->script_keys = 0;
     copy_key(c, l, c->argv[1], NULL);
+    if (c->entry->apply_ver >= ENTRY_APPLY_VER_2) scratch_use_rules(l->keys, c->entry->apply_ver);
     err e = c->failed ? c->failed : lens_apply(l, c->now_us, c->argv, c->argc, c->w.out);
+    scratch_use_rules(l->keys, ENTRY_APPLY_VER);
     bool is_done = !e && buf_bytes(c->w.out)[from] != '-';
     if (is_done) e = lens_apply(l, c->now_us, get, ARRAY_LEN(get), &told);
     const u8 *end = is_done && !e ? memchr(buf_bytes(&told), '\n', told.len) : NULL;

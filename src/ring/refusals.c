@@ -10,13 +10,15 @@ struct refusal {
 };
 
 static const struct refusal refusals[] = {
-    {"q.cas setnx msetnx hsetnx renamenx rpushx lpushx", true,
+    {"q.cas setnx msetnx hsetnx renamenx rpushx lpushx delex delifeq", true,
      "use " LINEARIZABLE " for what only one may do"},
     {"q.feed|begin q.feed|end q.feed|read", true,
      "a feed has one order of all changes: use " LINEARIZABLE},
     {"q.lock q.renew q.unlock fence", true, "a lock is held by one: take it in " LINEARIZABLE},
     {"getset getdel", true,
      "Q.GET, then Q.SET or Q.DEL with its context, take away exactly what was read"},
+    {"hgetdel", true, "HMGET, then HDEL; or use " LINEARIZABLE},
+    {"increx", true, "INCRBY adds up without bounds; or use " LINEARIZABLE},
     {"eval evalsha fcall function|flush function|restore "
      "script|flush script|load q.txn|script",
      true, "scripts need one order of all writes: use " LINEARIZABLE},
@@ -46,7 +48,7 @@ static const struct refusal refusals[] = {
     {"sort", false, "SORT_RO only reads"},
     {"pfmerge", false, "PFCOUNT counts several keys together"},
     {"pfdebug", false, "GET gives the sketch"},
-    {"hexpire hpexpire hexpireat hpexpireat hpersist", false, "EXPIRE the whole key"},
+    {"hexpire hpexpire hexpireat hpexpireat hpersist hgetex hsetex", false, "EXPIRE the whole key"},
     {"restore move swapdb", false, "write the value by the commands of its type"},
     {"xack xadd xautoclaim xclaim xdel xgroup|create xgroup|createconsumer xgroup|delconsumer "
      "xgroup|destroy xgroup|setid xreadgroup xsetid xtrim",

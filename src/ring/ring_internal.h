@@ -381,6 +381,7 @@ double ring_score(const struct leaf *l);
 void ring_set(struct ring_call *c);
 void ring_get(struct ring_call *c);
 void ring_mset(struct ring_call *c);
+void ring_msetex(struct ring_call *c);
 void ring_setex(struct ring_call *c);
 void ring_getex(struct ring_call *c);
 void ring_rewrite(struct ring_call *c);

@@ -1,4 +1,5 @@
 /* Strings and counters. */
+#include "kv/redis/conditions.h"
 #include "ring/ring_internal.h"
 
 #include <inttypes.h>
@@ -84,23 +85,46 @@ enum ring_word ring_take_end(struct ring_call *c, u32 *at, struct ring_ends *out
     return get_life(c, c->argv[++*at], t % 2 == 0, t < 2, &out->end_us) ? RING_END : RING_BAD_END;
 }
 
+static bool is_condition(const struct ring_call *c, str word)
+{
+    return str_is_word(word, "nx") || str_is_word(word, "xx") || str_is_word(word, "get") ||
+           (condition_kind_of(word) && c->entry->apply_ver >= ENTRY_APPLY_VER_2);
+}
+
+/* Those of SET, from argv[from] on. False: an error is replied. */
+static bool take_options(struct ring_call *c, u32 from, struct ring_ends *ends)
+{
+    for (u32 i = from; i < c->argc; i++) {
+        enum ring_word word = ring_take_end(c, &i, ends);
+        if (word == RING_END) continue;
+        if (word == RING_BAD_END) return false;
+        if (is_condition(c, c->argv[i]))
+            ring_refuse_condition(c);
+        else
+            resp_error(&c->w, "ERR syntax error");
+        return false;
+    }
+    return true;
+}
+
 void ring_set(struct ring_call *c)
 {
     struct ring_ends ends = {0};
 
-    for (u32 i = 3; i < c->argc; i++) {
-        enum ring_word word = ring_take_end(c, &i, &ends);
-        if (word == RING_END) continue;
-        if (word == RING_BAD_END) return;
-        if (str_is_word(c->argv[i], "nx") || str_is_word(c->argv[i], "xx") ||
-            str_is_word(c->argv[i], "get"))
-            ring_refuse_condition(c);
-        else
-            resp_error(&c->w, "ERR syntax error");
-        return;
-    }
+    if (!take_options(c, 3, &ends)) return;
     set(c, c->argv[1], c->argv[2], ends.end_us, ends.keeps);
     resp_simple(&c->w, "OK");
+}
+
+void ring_msetex(struct ring_call *c)
+{
+    struct ring_ends ends = {0};
+    u32 end = kv_msetex_end_of_pairs(c->argv, c->argc, &c->w);
+
+    if (!end || !take_options(c, end, &ends)) return;
+    for (u32 i = 2; i < end && !c->failed; i += 2)
+        set(c, c->argv[i], c->argv[i + 1], ends.end_us, ends.keeps);
+    resp_integer(&c->w, 1);
 }
 
 void ring_setex(struct ring_call *c)
@@ -214,7 +238,10 @@ bool ring_add(struct ring_call *c, struct ring_element *e, i64 by)
     bool is_whole = leaf_whole(c->horizon ? &live : &e->leaf, &now);
     leaf_done(&live);
     if (!is_whole) {
-        resp_error(&c->w, "ERR value is not an integer or out of range");
+        bool is_field = str_is_word(c->argv[0], "hincrby") &&
+                        c->entry->apply_ver >= ENTRY_APPLY_VER_2;
+        resp_error(&c->w, is_field ? "ERR hash value is not an integer"
+                                   : "ERR value is not an integer or out of range");
         return false;
     }
     if (__builtin_add_overflow(now, by, &sum)) {

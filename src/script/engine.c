@@ -75,6 +75,8 @@ static int extend_libraries(lua_State *L)
     script_open_os(L);
     script_protect(L);
     lua_setfield(L, -2, "os");
+    lua_getfield(L, -1, "cjson");
+    if (script_protected(L, -1)) script_extend_json(L);
     return 0;
 }
 

@@ -150,6 +150,7 @@ void script_open_math(lua_State *L);
 void script_open_redis(lua_State *L);
 void script_open_os(lua_State *L);
 void script_open_json(lua_State *L);
+void script_extend_json(lua_State *L); /* the table on top, to SCRIPT_API_2 */
 void script_open_msgpack(lua_State *L);
 void script_open_struct(lua_State *L);
 void script_open_bit(lua_State *L);

@@ -31,11 +31,12 @@ static int decode(lua_State *L)
 /* ---- settings: each function changes what it is given, and tells all ---- */
 
 struct setting {
-    size_t offset; /* of an int in struct json_config */
+    size_t offset, size; /* of an int or a short in struct json_config */
     enum { SWITCH, SWITCH_OR_NULL, INTEGER } kind;
     int least, most; /* of an integer */
 };
-#define FIELD(name) .offset = offsetof(struct json_config, name)
+#define FIELD(name)                                                                                \
+    .offset = offsetof(struct json_config, name), .size = sizeof((struct json_config *)0)->name
 
 static int check_setting(lua_State *L, int arg, const struct setting *s)
 {
@@ -58,14 +59,20 @@ static int configure(lua_State *L, const struct setting *settings, int count)
     lua_settop(L, count);
     for (int arg = 1; arg <= count; arg++) {
         const struct setting *s = &settings[arg - 1];
-        int *value = (int *)(void *)((u8 *)config_of(L) + s->offset);
-        if (!lua_isnil(L, arg)) *value = check_setting(L, arg, s);
+        void *field = (u8 *)config_of(L) + s->offset;
+        bool is_short = s->size == sizeof(short);
+        int value = is_short ? *(short *)field : *(int *)field;
+        if (!lua_isnil(L, arg)) value = check_setting(L, arg, s);
+        if (is_short)
+            *(short *)field = (short)value;
+        else
+            *(int *)field = value;
         if (s->kind == INTEGER)
-            lua_pushinteger(L, *value);
-        else if (*value > 1)
+            lua_pushinteger(L, value);
+        else if (value > 1)
             lua_pushstring(L, "null");
         else
-            lua_pushboolean(L, *value);
+            lua_pushboolean(L, value);
     }
     return count;
 }
@@ -85,8 +92,18 @@ SETTER(encode_number_precision, {FIELD(precision), INTEGER, 1, 14})
 SETTER(encode_keep_buffer, {FIELD(keep_buffer), .kind = SWITCH})
 SETTER(encode_invalid_numbers, {FIELD(encode_invalid), .kind = SWITCH_OR_NULL})
 SETTER(decode_invalid_numbers, {FIELD(decode_invalid), .kind = SWITCH})
+SETTER(decode_array_with_array_mt, {FIELD(marks_arrays), .kind = SWITCH})
 
 /* ---- the library ---- */
+
+void script_extend_json(lua_State *L)
+{
+    lua_getfield(L, -1, "decode");
+    lua_getupvalue(L, -1, UP_CONFIG);
+    lua_pushcclosure(L, decode_array_with_array_mt, 1);
+    lua_setfield(L, -3, "decode_array_with_array_mt");
+    lua_pop(L, 1);
+}
 
 static int new_library(lua_State *L)
 {
@@ -122,6 +139,7 @@ static int new_library(lua_State *L)
     lua_setfield(L, -2, "_NAME");
     lua_pushliteral(L, "2.1.0");
     lua_setfield(L, -2, "_VERSION");
+    if (engine_of(L)->api >= SCRIPT_API_2) script_extend_json(L);
     return 1;
 }
 

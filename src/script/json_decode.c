@@ -218,6 +218,12 @@ static bool begin_table(struct json *j, bool is_object, enum token *t)
 {
     luaL_checkstack(j->L, LUA_MINSTACK, "nested data");
     lua_newtable(j->L);
+    if (!is_object && j->config->marks_arrays) {
+        lua_createtable(j->L, 0, 1);
+        lua_pushboolean(j->L, 1);
+        lua_setfield(j->L, -2, JSON_ARRAY_MARK);
+        lua_setmetatable(j->L, -2);
+    }
     *t = take(j, is_object ? "object key string" : "value");
     if (*t == (is_object ? OBJECT_END : ARRAY_END)) return true;
     if (is_object) {

@@ -79,6 +79,15 @@ static str top_str(lua_State *L)
     return str_from(text, len);
 }
 
+static bool is_marked_array(lua_State *L) /* the table on top */
+{
+    if (engine_of(L)->api < SCRIPT_API_2 || !luaL_getmetafield(L, -1, JSON_ARRAY_MARK))
+        return false;
+    bool is_marked = lua_toboolean(L, -1);
+    lua_pop(L, 1);
+    return is_marked;
+}
+
 /* The value on top is written and taken, or, if it is a table, begun. */
 static void add_value(struct text *t, const struct json_config *c, int depth)
 {
@@ -93,7 +102,12 @@ static void add_value(struct text *t, const struct json_config *c, int depth)
         if (depth >= c->encode_depth)
             luaL_error(L, "Cannot serialise, excessive nesting (%d)", depth + 1);
         luaL_checkstack(L, LEVEL_SLOTS + LUA_MINSTACK, "nested tables");
-        int last = array_length(L, c);
+        bool is_marked = is_marked_array(L);
+        int last = is_marked ? (int)lua_objlen(L, -1) : array_length(L, c);
+        if (is_marked && !last) {
+            text_add_text(t, "[]");
+            break;
+        }
         text_add_u8(t, last ? '[' : '{');
         lua_pushinteger(L, last);
         if (last)

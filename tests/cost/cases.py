@@ -9,7 +9,7 @@ from lib.commands import NOT_ABOUT_KEYS
 
 NOT_MEASURED = {
     "linear in the size of a value or of the keyspace, in Redis too":
-        "bitop copy dump hgetall hkeys hvals keys lcs restore sdiff sdiffstore smembers sort "
+        "bitop copy digest dump hgetall hkeys hvals keys lcs restore sdiff sdiffstore smembers sort "
         "sort_ro sunion sunionstore zdiff zdiffstore zunion zunionstore flushall",
     "linear in the size of a value or of the keyspace, and not a command of Redis":
         "object|digest q.snapshot q.restore q.graph|delv",
@@ -51,6 +51,8 @@ DBSIZE
 DECR <other>
 DECRBY <other> 2
 SET <other> 1 => DEL <other>
+SET <other> 1 => DELEX <other> IFEQ 1
+SET <other> 1 => DELIFEQ <other> 1
 GET key:<mid>
 SET <other> 1 => GETDEL <other>
 GETEX key:1 EX {FAR // 10}
@@ -58,14 +60,18 @@ GETSET key:2 <n>
 INCR <other>
 INCRBY <other> 2
 INCRBYFLOAT <other> 0.5
+INCREX <other> UBOUND 1000 EX {FAR // 10}
 MGET key:1 key:2 key:3
 MSET key:1 <n> key:2 <n>
+MSETEX 2 key:1 <n> key:2 <n> EX {FAR // 10}
+MSETEX 2 <hash> 1 <other> 1 NX
 MSETNX key:1 1 <other> 1
 PSETEX key:3 {FAR} <n>
 SET <other> 1 => Q.CAS <other> 1 2
 RANDOMKEY
 SCAN 0 COUNT 5
 SET key:<mid> <n>
+SET key:<mid> <n> IFNE x
 SETEX key:3 {FAR // 10} <n>
 SETNX <other> 1
 PFADD <other> <n>
@@ -99,6 +105,8 @@ HEXPIRE <hash> {FAR // 10} FIELDS 1 e2
 HEXPIREAT <hash> {FAR} FIELDS 1 e3
 HEXPIRETIME <hash> FIELDS 1 e3
 HGET <hash> e<mid>
+HSET <hash> x 1 => HGETDEL <hash> FIELDS 2 x y
+HGETEX <hash> EX {FAR // 10} FIELDS 2 e2 e<mid>
 HINCRBY <hash> e<mid> 1
 HINCRBYFLOAT <hash> e4 0.5
 HLEN <hash>
@@ -111,7 +119,9 @@ HPEXPIRETIME <hash> FIELDS 1 e3
 HPTTL <hash> FIELDS 1 e3
 HRANDFIELD <hash>
 HSCAN <hash> 0 COUNT 5
+HSCAN <hash> 0 COUNT 5 NOVALUES
 HSET <hash> new<n> 1
+HSETEX <hash> FNX EX {FAR // 10} FIELDS 1 new<n> 1
 HSETNX <hash> new<n> 1
 HSTRLEN <hash> e<mid>
 HTTL <hash> FIELDS 1 e3
@@ -177,6 +187,7 @@ ZRANGEBYLEX <zset> - + LIMIT 0 5
 ZRANGEBYSCORE <zset> <mid> +inf LIMIT 0 5
 ZRANGESTORE <other> <zset> 0 4
 ZRANK <zset> e<mid>
+ZRANK <zset> e<mid> WITHSCORE
 ZADD <zset> 5 x => ZREM <zset> x
 ZADD <zset> -1 a => ZREMRANGEBYLEX <zset> - [a
 ZREMRANGEBYRANK <zset> 0 0
@@ -197,6 +208,7 @@ GEORADIUS_RO <zset> {NEAR_A_POINT}
 GEORADIUSBYMEMBER <zset> here 1 m
 GEORADIUSBYMEMBER_RO <zset> here 1 m
 GEOSEARCH <zset> FROMMEMBER here BYRADIUS 1 m
+GEOSEARCH <zset> BYPOLYGON 3 -0.1 -0.1 0.1 -0.1 0 0.1
 GEOSEARCHSTORE <other> <zset> FROMMEMBER here BYRADIUS 1 m
 
 XGROUP CREATE <stream> g<n> 0

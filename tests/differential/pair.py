@@ -131,6 +131,7 @@ class Pair:
         self.refused: set[Refusal] = set()
         self.known = [known for known in KNOWN if known.applies(self.configuration)]
         self.compared = self.transient = 0
+        self.may_know_more_scripts = False  # a refused EVAL may leave its text in the cache
 
     def is_refused(self, call: Call, replies: list) -> bool:
         """A refusal of an inner command counts only if it is the result of the whole call."""
@@ -162,6 +163,7 @@ class Pair:
         for call, replies in zip(calls, self.tested.pipeline(list(calls)), strict=True):
             self.recent.append(call)
             if self.is_refused(call, replies):
+                self.may_know_more_scripts |= any(each.name == "eval" for each in call.walk())
                 results.append(REFUSED)
                 continue
             self.expiring |= {key for each in call.walk() if has_passed_deadline(each)
@@ -169,6 +171,9 @@ class Pair:
             if self.refusals.rules_out(call) and not isinstance(replies[-1], RespError):
                 raise Difference("manual", f"docs/redis.md says that this is refused: {call}")
             expected, = self.reference.pipeline([call])
+            if self.may_know_more_scripts and (
+                    repr(expected).count("NOSCRIPT") > repr(replies).count("NOSCRIPT")):
+                raise UnknownOutcome
             self.compare(call, replies[-1], expected[-1])
             if replies[:-1] != expected[:-1]:
                 raise Difference("multi", f"{call}: queued as {replies}, expected {expected}")
@@ -244,7 +249,7 @@ class Pair:
                 side.listener.send("PING")
                 while side.listener.receive()[0] == b"pmessage":
                     pass
-        self.recent, self.state = [], {}
+        self.recent, self.state, self.may_know_more_scripts = [], {}, False
 
 
 def has_passed_deadline(call: Call) -> bool:
@@ -253,6 +258,6 @@ def has_passed_deadline(call: Call) -> bool:
 
 
 def may_copy_values(call: Call) -> bool:
-    by_key = ("exec", "del", "unlink", "mset")
+    by_key = ("exec", "del", "unlink", "mset", "msetex")
     return call.name not in by_key and (len(call.all_keys()) > 1 or bool(call.inner)
                                         or call.name == "sort")

@@ -34,6 +34,11 @@ def pairs(call: Call, reply: list) -> list:
     return unordered(call, reply)
 
 
+def scanned(call: Call, reply: list) -> list:
+    has_pairs = call.name != "sscan" and not {"NOVALUES", "NOSCORES"} & set(call.words)
+    return [reply[0], (pairs if has_pairs else unordered)(call, reply[1])]
+
+
 def random_choice(call: Call, reply):
     if not isinstance(reply, list):
         return "any element"
@@ -64,8 +69,7 @@ RULES = {
                     unordered),
     **dict.fromkeys(("randomkey", "srandmember", "hrandfield", "zrandmember"), random_choice),
     **dict.fromkeys(("xinfo|consumers", "xinfo|stream", "xpending"), without_clock),
-    **dict.fromkeys(("hscan", "zscan"), lambda call, reply: [reply[0], pairs(call, reply[1])]),
-    "sscan": lambda call, reply: [reply[0], unordered(call, reply[1])],
+    **dict.fromkeys(("hscan", "sscan", "zscan"), scanned),
     "hgetall": pairs,
     "dbsize": lambda *_: "a number that Pair.check_size checks",
     "q.snapshot": snapshot,

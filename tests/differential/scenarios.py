@@ -4,7 +4,8 @@ from lib.refusals import Call
 from lib.report import wait_until
 from lib.resp import RespError, encode
 from pair import REFUSED, Difference, Pair, Side
-from stream import KEYS, KEYS_OF, Stream, plain, transaction
+from stream import (DEADLINE_GAP, KEYS, KEYS_OF, LIBRARY, SCRIPTS, SHAS, Stream, plain, script,
+                    transaction)
 
 
 def scan(pair: Pair, stream: Stream) -> None:
@@ -165,9 +166,46 @@ def read_the_past(pair: Pair, stream: Stream) -> None:
         return
     expected = pair.reference.read_state()
     seconds, microseconds = map(int, pair.tested.client.must("TIME"))
-    pair.run(*stream.batch(10))
+    ends_history = {"flushall", "flushdb", "swapdb"}  # docs/design/history.md
+    pair.run(*(call for call in stream.batch(10)
+               if not ends_history & {each.name for each in call.walk()}))
     found = pair.tested.read_state(("AT", f"ts:{seconds}.{microseconds:06}"))
     pair.compare_keys("past", found, expected, KEYS)
+
+
+def rare_calls(pair: Pair, stream: Stream) -> None:
+    """Calls that the stream draws too seldom for every seed to have them."""
+    text, other = stream.random.choice(KEYS_OF["string"]), stream.random.choice(KEYS_OF["list"])
+    queue = stream.random.choice(KEYS_OF["stream"])
+    pair.run(plain("DEL", queue),
+             Call("xgroup|create", ("XGROUP", "CREATE", queue, "g", 0, "MKSTREAM"), (queue,)),
+             plain("XAUTOCLAIM", queue, "g", "c", 0, 0))
+    pair.run(script("evalsha", "0" * 40, (KEYS_OF["string"][-1],)))
+    pair.run(Call("script|load", ("SCRIPT", "LOAD", SCRIPTS[0])),
+             Call("script|show", ("SCRIPT", "SHOW", SHAS[0])))
+    pair.run(script("eval", SCRIPTS[0], (text,), plain("SET", text, "v"),
+                    Call("keys", ("KEYS", "*"))))
+    if pair.accepts(Call("function|load", ("FUNCTION", "LOAD", "REPLACE", LIBRARY))):
+        pair.run(plain("DEL", other), script("fcall", "run", (other,), plain("RPUSH", other, "a")))
+        keys = tuple(KEYS_OF["set"][:2])  # apart, so the transaction runs on copies
+        pair.run(script("fcall", "run", keys),
+                 Call("function|delete", ("FUNCTION", "DELETE", "library")))
+        pair.run(transaction(Call("sunionstore", ("SUNIONSTORE", *keys), keys),
+                             Call("function|list", ("FUNCTION", "LIST"))))
+
+
+def conditions(pair: Pair, stream: Stream) -> None:
+    """Conditional writes whose conditions hold, which the stream's seldom do."""
+    key, other = stream.random.sample(KEYS_OF["string"], 2)
+    _, digest = pair.run(plain("SET", key, "first"), plain("DIGEST", key))
+    both = (key, other)
+    pair.run(plain("SET", key, "second", "IFDEQ", digest), plain("SET", key, "v", "IFEQ", "second"),
+             plain("SET", other, "w"), plain("DELIFEQ", key, "v"),
+             Call("msetex", ("MSETEX", 2, key, "a", other, "b", "XX"), both),
+             plain("DELEX", other, "IFEQ", "w"),
+             Call("msetex", ("MSETEX", 2, key, "a", other, "b", "NX", "EX",
+                             stream.deadlines.pop() * DEADLINE_GAP), both),
+             Call("msetex", ("MSETEX", 2, key, "c", other, "d", "XX", "KEEPTTL"), both))
 
 
 # Each scenario, and the commands that only it sends.
@@ -183,4 +221,6 @@ SCENARIOS = {
     limit: "",
     blocked_clients: "",
     read_the_past: "",
+    rare_calls: "",
+    conditions: "",
 }

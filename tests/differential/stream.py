@@ -37,7 +37,8 @@ TYPE_OF_GROUP = {"string": "string", "bitmap": "string", "hash": "hash", "list":
                  "set": "set", "sorted-set": "zset", "geo": "geo", "hyperloglog": "hll",
                  "stream": "stream"}
 TYPE_OF_COMMAND = {"incr": "number", "decr": "number", "incrby": "number", "decrby": "number",
-                   "incrbyfloat": "number", "q.cas": "string", "sort": "list", "sort_ro": "list"}
+                   "incrbyfloat": "number", "increx": "number",
+                   "q.cas": "string", "sort": "list", "sort_ro": "list"}
 # Half of the commands come behind these, for each of their keys, so that they find data.
 FILLERS = {"string": ("set",), "number": ("incrby",), "hash": ("hset",), "list": ("rpush",),
            "set": ("sadd",), "zset": ("zadd",), "geo": ("geoadd",), "hll": ("pfadd",),
@@ -70,7 +71,9 @@ ALL = 1000  # a count that no value reaches: the reply then depends on no random
 # Values by the name of an argument; (command or group, name) comes first.
 VALUES = {
     "value": ("", "v", "some text", "7", "-12", "3.5", "9223372036854775807"),
-    "expected": ("v", "7"),
+    **dict.fromkeys(("expected", "ifeq-value", "ifne-value", ("delifeq", "value")), ("v", "7")),
+    **dict.fromkeys(("ifdeq-digest", "ifdne-digest"), ("f7042be43fb80714", "0" * 16)),  # of "v"
+    "lowerbound": (-10, 0, 5), "upperbound": (3, 50, 200),
     **dict.fromkeys(("field", "member", "member1", "member2", "element", "pivot"), ELEMENTS),
     **dict.fromkeys(("start", "stop", "end", "index"), INDEXES),
     **dict.fromkeys(("count", "limit", "len", "num-matches"), (0, 1, 1, 2, 3, 10)),
@@ -81,7 +84,6 @@ VALUES = {
     "offset": (0, 1, 3, 17), "rank": (1, 2, -1), "bit": (0, 1), ("setbit", "value"): (0, 1),
     ("lrem", "count"): (0, 1, -1, 2),
     "encoding": ("u4", "i8", "u16"), ("bitfield", "value"): (0, 5, 300),
-    "operation": ("AND", "OR", "XOR", "NOT"),
     "timeout": ("0.001",), ("stream", "milliseconds"): (1,),
     "cursor": (0,), "pattern": ("*", "a*", "*[st]"), "type": ("string", "hash", "zset"),
     **dict.fromkeys((("sort", "pattern"), ("sort_ro", "pattern")), ("*:number", "*:hash->a")),
@@ -103,6 +105,7 @@ VALUES = {
 LEX_RANGE = {"min": ("-", "[a", "(1"), "max": ("+", "[m", "(x")}
 # Options without which the reply would be a random choice, or a part of an iteration.
 REQUIRED = {(name, "count") for name in ("spop", "hscan", "sscan", "zscan", "scan")}
+REQUIRED |= {("geosearch", "from"), ("geosearchstore", "from")}
 DEADLINES = {"seconds": (1, False), "milliseconds": (1000, False),
              "unix-time-seconds": (1, True), "unix-time-milliseconds": (1000, True)}
 
@@ -169,8 +172,8 @@ class Stream:
     def scripted(self, name: str) -> Call:
         """A third of the scripts declare only their first key."""
         wanted = {"readonly"} if name.endswith("_ro") else {"readonly", "write"}
-        calls = self.some(1, 3, lambda c: c.flags & wanted and "noscript" not in c.flags
-                          and "blocking" not in c.flags)
+        calls = self.some(1, 3, lambda c: c.flags & wanted
+                          and ("noscript" not in c.flags or "blocking" in c.flags))
         keys = tuple(dict.fromkeys(key for call in calls for key in call.keys))
         if self.random.random() < 1 / 3:
             keys = keys[:1]
@@ -194,10 +197,14 @@ class Builder:
         self.words: list = command.name.upper().split("|")
         self.keys: list[str] = []
         self.repeats = self.random.choice((1, 1, 2, 2, 3))  # one number, so that NUMKEYS is right
+        if command.name.startswith("geosearch"):
+            self.repeats += 2  # the vertices of a polygon
 
     def build(self) -> Call:
         for argument in self.command.arguments:
             self.add(argument)
+        if "BYPOLYGON" in self.words:  # it takes no center; the other shapes need one
+            del self.words[len(self.keys) + 1:self.words.index("BYPOLYGON")]
         if "BYLEX" in self.words:  # the range stands before the option that gives it a meaning
             at = len(self.keys) + 1
             self.words[at:at + 2] = [self.random.choice(ends) for ends in LEX_RANGE.values()]
@@ -228,7 +235,7 @@ class Builder:
 
     def value(self, name: str) -> str | int:
         command = self.command
-        if name in ("numkeys", "numfields"):
+        if name in ("numkeys", "numfields", "num-vertices"):
             return self.repeats
         if (command.name, name) == ("xadd", "id"):
             self.stream.last_id += 1

@@ -10,6 +10,7 @@ import sys
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, binary
 from lib.commands import read_table
+from lib.keyspaces import CONFIGURATIONS, Keyspace
 from lib.released import LEVEL_2, raise_level, released_binary
 from lib.report import expect, run, wait_until
 from lib.resp import RespError
@@ -24,23 +25,54 @@ SETUP = [
 ]
 # Each succeeds at level 3, after SETUP.
 ADDED = [
+    "SET s new IFEQ old",
+    "SET s new GET EX 100 IFDNE 0000000000000000",
+    "DELEX s IFNE x",
+    "DELIFEQ s old",
+    "DIGEST s",
+    "INCREX number UBOUND 5",
+    "MSETEX 2 s 1 t 2 EX 100",
+    "BITOP ONE t s s",
+    "HSETEX h EX 100 FIELDS 1 f w",
+    "HGETEX h PERSIST FIELDS 1 f",
+    "HGETDEL h FIELDS 1 f",
+    "HSCAN h 0 COUNT 5 NOVALUES",
+    "ZSCAN z 0 NOSCORES",
+    "ZUNION 1 z WEIGHTS 2 AGGREGATE COUNT",
+    "ZINTERSTORE t 1 z AGGREGATE COUNT",
+    "GEOSEARCH z ASC BYPOLYGON 3 0 0 4 0 2 5",
+    "GEOSEARCHSTORE t z BYPOLYGON 3 0 0 4 0 2 5",
     "ZRANK z a WITHSCORE",
     "ZREVRANK z a withscore",
 ]
 # Keys and values that read like new options.
 UNCHANGED = [
+    "SET ifeq ifeq GET XX",
+    "BITOP OR one diff",
+    "HSCAN h 0 MATCH novalues",
+    "ZUNION 2 aggregate count AGGREGATE MAX",
+    "GEOSEARCH missing FROMMEMBER bypolygon BYRADIUS 1 m",
     "ZRANK z withscore",
 ]
 NEW_SCRIPTS = [
     "return server.call('GET', 's')",
     "return type(os.clock())",
+    "return cjson.new().decode_array_with_array_mt(true)",
+    "return redis.call('BLPOP', 'missing', 0)",
+    "return redis.call('XREAD', 'BLOCK', 0, 'STREAMS', 'x', '$')",
+    "return redis.call('WAIT', 0, 0)",
+    "return redis.call('INFO', 'server')",
+    "return redis.call('CLUSTER', 'KEYSLOT', 's')",
 ]
 # These run at every level, and show the interpreter's state.
 OLD_SCRIPTS = [
-    "return tostring(collectgarbage('count'))",
+    "cjson.new() return tostring(collectgarbage('count'))",
+    "return cjson.encode(setmetatable({}, {__is_cjson_array = true}))",
+    "return {redis.pcall('SETBIT', 's', 2^30, 1), redis.pcall('PUBSUB', 'NUMPAT')}",
     "local names = {} for name in pairs(_G) do names[#names + 1] = name end return names",
 ]
 LIBRARY = "#!lua name=l\nserver.register_function('f', function() return server.call('PING') end)"
+ONE_KEY = ("registers", "ledger")
 CALL = "return redis.call(unpack(ARGV))"
 
 
@@ -60,6 +92,22 @@ def script_replies(node):
         calls += [("EVAL", script, 0) for script in NEW_SCRIPTS + OLD_SCRIPTS]
         calls.append(("FUNCTION", "LOAD", LIBRARY))
         return {call: after_setup(client, *call) for call in calls}
+
+
+def one_key_replies(keyspace, node):
+    """Registers and ledgers have SET IFEQ at every level."""
+    lines = ["SET s old", "SET s x IFEQ y", "SET s new XX IFEQ old", "SET s x IFEQ new GET EX 100"]
+    with keyspace.connect(node) as client:
+        return {line: client.call(*words(line)) for line in lines}
+
+
+def check_ledger_functions(ledger, node, is_known):
+    library = """#!lua name=l
+        redis.register_function('f', function(keys) return server.call('DIGEST', keys[1]) end)"""
+    with ledger.connect(node) as client:
+        client.must("FUNCTION", "LOAD", "REPLACE", library)
+        reply = client.call("FCALL", "f", 1, "s")
+    expect(isinstance(reply, bytes) if is_known else "'server'" in reply, f"FCALL: {reply!r}")
 
 
 def direct_replies(node, lines):
@@ -101,7 +149,7 @@ def upgrade(cluster, node):
     node.terminate()
     cluster.binary = binary()
     node.start()
-    cluster.make_whole()
+    cluster.wait_ready()
 
 
 def check_accepted(node):
@@ -115,11 +163,13 @@ def check_accepted(node):
 
 def body(suite):
     old = released_binary(LEVEL_2)
-    with Cluster(suite.dir, flags=LONG_REQUEST_TIMEOUT, binary_file=old) as cluster:
+    with Cluster(suite.dir, 4, flags=LONG_REQUEST_TIMEOUT, binary_file=old) as cluster:
         leader = cluster.start()
         scripts, unchanged = script_replies(leader), direct_replies(leader, UNCHANGED)
         old_commands = key_commands(leader)
-        first, second = cluster.followers()
+        one_key = [Keyspace(cluster, c.name, c) for c in CONFIGURATIONS if c.kind in ONE_KEY]
+        conditional = [one_key_replies(keyspace, leader) for keyspace in one_key]
+        first, *others = (node for node in cluster.nodes if node is not leader)
         upgrade(cluster, first)
 
         with suite.case("every new command on keys is in the list"):
@@ -131,11 +181,12 @@ def body(suite):
             expect_same(direct_replies(first, UNCHANGED), unchanged)
         with suite.case("an old node gets the replies of its release from a new leader"):
             old_replies = direct_replies(leader, ADDED)
-            upgrade(cluster, second)
+            for node in others:
+                upgrade(cluster, node)
             leader.pause()
-            wait_until(lambda: cluster.leader_now() in (first, second), "a new node leads")
+            wait_until(lambda: cluster.leader_now() in (first, *others), "a new node leads")
             leader.resume()
-            cluster.make_whole()
+            cluster.wait_ready()
             expect_same(script_replies(leader), scripts)
             with leader.client() as client:
                 table = read_table(client)
@@ -144,11 +195,17 @@ def body(suite):
         with suite.case("below level 3 scripts end as on the release"):
             upgrade(cluster, leader)
             expect_same(script_replies(first), scripts)
+            for keyspace, wanted in zip(one_key, conditional, strict=True):
+                expect_same(one_key_replies(keyspace, first), wanted)
+            check_ledger_functions(one_key[-1], first, is_known=False)
         with suite.case("at level 3 all of them run, through every node"):
             raise_level(cluster)
             for node in cluster.nodes:
                 check_accepted(node)
                 expect_same(direct_replies(node, UNCHANGED), unchanged)
+            for keyspace, wanted in zip(one_key, conditional, strict=True):
+                expect_same(one_key_replies(keyspace, first), wanted)
+            check_ledger_functions(one_key[-1], first, is_known=True)
 
 
 def is_write(table, line):

@@ -43,7 +43,7 @@ def read_table(client) -> dict[str, Command]:
                           or {container: reply}).items():
             docs = as_dict(row)
             table[name] = Command(name, docs["group"].decode(), frozenset(flags[name]),
-                                  docs["complexity"].decode(),
+                                  docs.get("complexity", b"").decode(),
                                   parse_arguments(docs.get("arguments", [])))
     return table
 
@@ -63,5 +63,6 @@ NOT_ABOUT_KEYS = (
     "acl asking auth bgrewriteaof client cluster command config debug echo hello info latency "
     "memory|doctor memory|malloc-stats memory|purge memory|stats module monitor ping q.members "
     "quit readonly readwrite reset role select slowlog time wait pfselftest script|debug "
+    "lastsave sentinel waitaof "
     "function|help memory|help object|help pubsub|help q.session|help q.txn|help script|help "
     "xgroup|help xinfo|help")

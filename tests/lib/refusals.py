@@ -49,6 +49,8 @@ CONDITIONS = {
         lambda call: any(not inner.all_keys() for inner in call.inner),
     "in a pipeline, with a hash tag in the first key and an undeclared key in another partition":
         lambda call: "{" in "".join(call.keys[:1]) and may_span_partitions(call),
+    "in a pipeline, with a hash tag in the first key, if only another partition has the script":
+        lambda call: "{" in "".join(call.keys[:1]),
     "with several partitions, if a script calls a command about a whole database":
         scripts_whole_database,
     "if it reads an undeclared key":

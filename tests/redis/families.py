@@ -13,6 +13,7 @@ import families_dump as dumps
 import families_geo
 import families_hashes
 import families_lists
+import families_newer
 import families_pubsub as pubsub
 import families_scripts
 import families_server
@@ -1372,3 +1373,6 @@ FAMILIES = {
 for more in (families_geo, families_hashes, families_lists, families_scripts, families_sets, families_streams,
              families_zsets):
     FAMILIES.update({name: Family(*parts) for name, parts in more.FAMILIES.items()})
+for newer, server, door in ((families_newer.REDIS, "redis-8.8", False), (families_newer.REDIS_DOOR, "redis-8.8", True),
+                            (families_newer.VALKEY, "valkey-9.1", False)):
+    FAMILIES.update({name: Family(*parts, door=door, server=server) for name, parts in newer.items()})

@@ -138,5 +138,4 @@ MULTI
 XREAD BLOCK 0 STREAMS s $
 XREADGROUP GROUP g c BLOCK 0 STREAMS s >
 EXEC
-EVAL "return redis.call('XREAD', 'BLOCK', '0', 'STREAMS', 's', '$')" 1 s
 """

@@ -81,7 +81,7 @@ ZREVRANK z a
 ZREVRANK z nothing
 ZREVRANK nothing a
 ZRANK z
-ZRANK z a b
+ZRANK z a b c
 ZREM z a nothing b a
 ZREM z nothing
 ZREM nothing a

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Record events.txt: which keyspace notifications a real Redis 7.0.15 sends for each command.
+"""Record events.txt: which keyspace notifications a real Redis or Valkey sends for each command.
 
 A `>` line is a command, in redis-cli's quoting; each `=` line behind it an event: its class, as in
 notify-keyspace-events, database, name and key. src/kv/redis/notices_test.c replays it.
@@ -240,8 +240,59 @@ SELECT 0
 FLUSHALL
 """
 
+# Commands that Redis 7.0 lacks, by the server that records them. Redis 8.8 tells MSETEX's `expire`
+# before its `set`; we keep the order of SET, as Valkey does, so that a feed can be replayed.
+NEWER = {
+    "redis-8.8": """
+SET s keepttl IFNE v EX 100
+SET s v IFEQ keepttl EX 100
+SET s v IFEQ other
+SET s v IFEQ v KEEPTTL
+DELEX s IFNE v
+DELEX s IFEQ v
+INCREX i
+INCREX i EX 100
+INCREX i
+INCREX i EX 100 ENX
+INCREX i PERSIST
+INCREX i PERSIST
+INCREX i UBOUND 0
+INCREX i BYFLOAT 1 EX 100
+BITOP DIFF b i i
+INCREX i EXAT 1
+INCREX i EXAT 1
+HSETEX h FIELDS 3 a 1 b 2 c 3
+HSETEX h EX 100 FIELDS 1 a 1
+HSETEX h KEEPTTL FIELDS 1 a 1
+HSETEX h FNX FIELDS 1 a 1
+HSETEX h EXAT 1 FIELDS 1 a 1
+HEXPIRE h 0 FIELDS 1 c
+HSETEX h EXAT 1 FIELDS 1 b 1
+HSETEX h EX 100 FIELDS 3 a 1 b 2 c 3
+HGETEX h FIELDS 1 a
+HGETEX h PERSIST FIELDS 1 a
+HGETEX h PERSIST FIELDS 1 a
+HGETEX h EX 100 FIELDS 1 a
+HGETEX h EX 100 FIELDS 1 missing
+HGETEX h EX 0 FIELDS 1 a
+HGETDEL h FIELDS 1 missing
+HGETDEL h FIELDS 1 b
+HGETDEL h FIELDS 1 c
+FLUSHALL
+""",
+    "valkey-9.1": """
+MSETEX 2 a 1 b 2 EX 100
+MSETEX 2 a 1 b 2 KEEPTTL
+MSETEX 2 a 1 c 2 NX
+MSETEX 2 a 1 c 2
+DELIFEQ a 2
+DELIFEQ a 1
+FLUSHALL
+""",
+}
 
-def play(port, chosen):
+
+def play(port, script, chosen):
     """For each line of the script the events of one class."""
     commands = transcript.Connection("127.0.0.1", port, 2)
     listener = transcript.Connection("127.0.0.1", port, 2)
@@ -250,7 +301,7 @@ def play(port, chosen):
     listener.ask(transcript.encode([b"PSUBSCRIBE", b"__keyevent@*", ]))
     listener.ask(transcript.encode([b"SUBSCRIBE", b"end"]))
     out = []
-    for line in SCRIPT.strip().split("\n"):
+    for line in script.strip().split("\n"):
         if line.startswith("!wait "):
             import time
             time.sleep(int(line[6:]) / 1000)
@@ -271,20 +322,27 @@ def play(port, chosen):
     return out
 
 
-def main():
-    process, port = record.start_server("redis-server")
+def record_script(program, script):
+    process, port = record.start_server(program)
     try:
-        all_together = play(port, "A" + "mn")
-        each = {c: play(port, c) for c in CLASSES}
+        all_together = play(port, script, "A" + "mn")
+        each = {c: play(port, script, c) for c in CLASSES}
     finally:
         process.kill()
         process.wait()
-    out = ["# Recorded from %s by tests/redis/record_events.py: do not edit." % record.version_of("redis-server")]
-    for i, line in enumerate(SCRIPT.strip().split("\n")):
+    out = ["# Recorded from %s by tests/redis/record_events.py: do not edit." % record.version_of(program)]
+    for i, line in enumerate(script.strip().split("\n")):
         out.append("@ wait " + line[6:] if line.startswith("!wait") else "> " + " ".join(transcript.quote(w) for w in transcript.split(line)))
         for event in all_together[i]:
             of = [c for c in CLASSES if event in each[c][i]]
             out.append("= %s %s" % (of[0] if of else "?", event))
+    return out
+
+
+def main():
+    out = record_script("redis-server", SCRIPT)
+    for server, script in NEWER.items():
+        out += record_script(record.peers.server_program(server), script)
     with open(os.path.join(HERE, "events.txt"), "w", encoding="latin-1", newline="\n") as f:
         f.write("\n".join(out) + "\n")
 

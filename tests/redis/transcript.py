@@ -6,7 +6,8 @@
     @ wait 30            milliseconds
     > SET k "a b"        a request: words quoted as in redis-cli
     >> *1\\r\\n$x\\r\\n      raw bytes instead; \\{66000:x} is 66000 times x
-    < +OK\\r\\n            the reply must be just this; \\r \\n \\\\ and \\xHH stand for bytes
+    < +OK\\r\\n            the reply must be just this; \\r \\n \\\\ and \\xHH stand for bytes.
+                         An error may go on with ": limit=" and the limit that caused it
     <int 9990 10000      an integer between these, both included
     <set *2\\r\\n...       an array of these elements in any order
     <scan *2\\r\\n...      a SCAN reply: any cursor, these elements in any order
@@ -179,7 +180,7 @@ def matches(matcher, expected, got):
         return got[:1] == b":" and low <= int(got[1:]) <= high
     wanted = unescape(expected)
     if matcher in ("", "close"):
-        return got == wanted
+        return got == wanted or (wanted[:1] == b"-" and got.startswith(wanted[:-2] + b": limit="))
     if got[:1] != wanted[:1] or got[:1] not in b"*~":
         return False
     if matcher == "set":

@@ -225,6 +225,21 @@ TEST(apply, keeps_values_up_to_the_documented_limit)
     apply(&f, "SET k 1234567890");
     CHECK_STR(apply(&f, "SETRANGE k 99 x"), ":100\r\n");
     CHECK_STR(apply(&f, "APPEND k x"),
+              "-ERR string exceeds maximum allowed size (proto-max-bulk-len): "
+              "limit=client.value-bytes allows 100 bytes (--value-max), this needs 101\r\n");
+    CHECK_STR(apply(&f, "SETBIT k 800 1"),
+              "-ERR bit offset is not an integer or out of range: "
+              "limit=client.value-bytes allows 100 bytes (--value-max), this needs 101\r\n");
+    CHECK_STR(apply(&f, "BITFIELD k SET u16 792 1"),
+              "-ERR bit offset is not an integer or out of range: "
+              "limit=client.value-bytes allows 100 bytes (--value-max), this needs 101\r\n");
+    CHECK_STR(apply(&f, "LCS k none"),
+              "-ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len: "
+              "limit=client.value-bytes allows 100 bytes (--value-max), this needs 404\r\n");
+    CHECK_STR(apply(&f, "SETBIT k 4294967296 1"), /* Redis refuses this too */
+              "-ERR bit offset is not an integer or out of range\r\n");
+    f.apply_ver = ENTRY_APPLY_VER;
+    CHECK_STR(apply(&f, "APPEND k x"),
               "-ERR string exceeds maximum allowed size (proto-max-bulk-len)\r\n");
     CHECK_STR(apply(&f, "STRLEN k"), ":100\r\n");
     fixture_done(&f);

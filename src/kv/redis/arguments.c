@@ -160,6 +160,18 @@ bool kv_get_db(struct kv_call *c, str arg, u8 *out)
     return true;
 }
 
+void kv_reply_over_value_max(struct kv_call *c, const char *error, u64 bytes)
+{
+    if (c->view->old_rules || bytes > REDIS_BULK_MAX)
+        resp_error(&c->w, error);
+    else if (c->machine->value_limit)
+        resp_errorf(&c->w, "%s: %s", error, c->machine->value_limit);
+    else
+        resp_errorf(&c->w,
+                    "%s: limit=client.value-bytes allows %zu bytes (--value-max), this needs %llu",
+                    error, kv_options(c->machine->kv)->value_bytes_max, (unsigned long long)bytes);
+}
+
 void kv_reply_wrong_type(struct kv_call *c)
 {
     resp_error(&c->w, "WRONGTYPE Operation against a key holding the wrong kind of value");

@@ -162,7 +162,7 @@ static bool measure(struct kv_call *c, u32 *count, size_t *len)
         return false;
     }
     if (*len <= kv_options(c->machine->kv)->value_bytes_max) return true;
-    resp_error(&c->w, "ERR bit offset is not an integer or out of range");
+    kv_reply_over_value_max(c, "ERR bit offset is not an integer or out of range", *len);
     return false;
 }
 

@@ -10,11 +10,11 @@ bool kv_get_bit_offset(struct kv_call *c, str arg, u32 width, u64 *out)
     u64 max = (u64)kv_options(c->machine->kv)->value_bytes_max * 8;
     i64 offset;
 
-    if (str_to_i64(digits, &offset) && offset >= 0 && (u64)offset < max) {
-        *out = (u64)offset * (is_field ? width : 1);
-        if (*out < max) return true;
-    }
-    resp_error(&c->w, "ERR bit offset is not an integer or out of range");
+    if (!str_to_i64(digits, &offset) || offset < 0 ||
+        __builtin_mul_overflow((u64)offset, (u64)(is_field ? width : 1), out))
+        *out = UINT64_MAX;
+    if (*out < max) return true;
+    kv_reply_over_value_max(c, "ERR bit offset is not an integer or out of range", *out / 8 + 1);
     return false;
 }
 

@@ -32,6 +32,7 @@ struct kv_machine {
     struct claims claims;   /* of a leader; no part of the state */
     struct script_engine **engine; /* of scripts: a shared one, or own_engine */
     struct script_engine *own_engine;
+    const char *value_limit; /* of a scratch keyspace: what errors say in place of --value-max */
     bool reads_by_old_rules; /* of a scratch keyspace whose reads decide what a log's entry does */
     bool script_read;        /* the latest request had one that called a command that reads */
     const struct kv_script_watch *watch; /* NULL: nobody looks */
@@ -51,10 +52,11 @@ struct kv_call {
     u32 argc;
     u8 db;
     bool by_script;
-    u64 told_ver;                  /* of the run that the client heard of, if it is another one */
-    struct rehearsal *rehearsal;   /* of a PREPARE's commands; else NULL */
-    size_t last_reply;             /* where in w.out that of an EXEC's command before begins */
-    bool locks_held;               /* of an EXEC, by all its FENCE commands */
+    u64 told_ver;                /* of the run that the client heard of, if it is another one */
+    struct rehearsal *rehearsal; /* of a PREPARE's commands; else NULL */
+    const char *events; /* set by a handler whose key events depend on what it did: notices.c */
+    size_t last_reply;  /* where in w.out that of an EXEC's command before begins */
+    bool locks_held;    /* of an EXEC, by all its FENCE commands */
     const struct auth_user *asker; /* NULL: who may do everything */
     bool no_memory;                /* a script is told so where it would write more */
     struct resp_writer w;
@@ -92,6 +94,9 @@ bool kv_get_db(struct kv_call *c, str arg, u8 *out);
 void kv_reply_ok(struct kv_call *c);
 void kv_reply_syntax_error(struct kv_call *c);
 void kv_reply_invalid_expire(struct kv_call *c);
+/* Redis's error for a string, or a table of LCS, of so many `bytes`. Where only --value-max refuses
+ * it and Redis would not, the text goes on to name that limit. */
+void kv_reply_over_value_max(struct kv_call *c, const char *error, u64 bytes);
 void kv_reply_wrong_type(struct kv_call *c);
 /* Charge steps. False: an applied command takes too many. Return at once, in any state: whoever runs
  * the handler takes back what it did and replies. */
@@ -111,6 +116,9 @@ bool kv_reply_may_have(struct kv_call *c, u64 elements);
 /* Elements whose count comes first, and is known now: what was replied since `before` is taken back
  * to machine->scratch. */
 void kv_reply_set_aside(struct kv_call *c, size_t before);
+
+/* The argument behind the pairs of MSETEX; 0: an error is replied. */
+u32 kv_msetex_end_of_pairs(const str *argv, u32 argc, struct resp_writer *w);
 
 /* The live string of argv[at]; *found is false for an absent key. False with an error reply for
  * another type. */

@@ -47,6 +47,8 @@ enum command_flags {
     CMD_TELLS_KEYS = BIT(26), /* it names keys that were not among its arguments */
 };
 
+#define REDIS_BULK_MAX (512 * MIB) /* the longest string that Redis takes */
+
 /* What clients that route commands by themselves should know of one. */
 #define TIPS_ALL_SHARDS   "request_policy:all_shards response_policy:all_succeeded"
 #define TIPS_SUM_OF_ALL   "request_policy:all_shards response_policy:agg_sum"

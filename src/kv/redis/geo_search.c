@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #define STEPS_PER_PLACE 5 /* a distance */
+#define EDGES_PER_STEP  32
 
 enum geo_command {
     GEO_STORES = BIT(0),    /* knows STORE and STOREDIST */
@@ -27,6 +28,7 @@ enum geo_flags {
     BY_RADIUS = BIT(8),
     BY_BOX = BIT(9),
     KEEP_DIST = BIT(10),
+    BY_POLYGON = BIT(11),
 };
 
 struct geo_query {
@@ -35,6 +37,7 @@ struct geo_query {
     u32 command, flags;
     const str *to;
     struct geo_shape shape;
+    struct geo_point *vertices; /* owned */
     double unit;
     i64 count; /* 0: all */
 };
@@ -92,6 +95,28 @@ static bool read_point(struct geo_query *q, u32 at)
     return geo_get_point(q->call, at, &q->shape.center);
 }
 
+/* The number of vertices, then their coordinates. */
+static bool read_polygon(struct geo_query *q, u32 at)
+{
+    struct kv_call *c = q->call;
+    i32 count;
+
+    if (!kv_get_int(c, c->argv[at], "invalid number of vertices", &count)) return false;
+    if (count < 3 || (u32)count > (c->argc - at - 1) / 2) {
+        resp_error(&c->w, "ERR GEOSEARCH BYPOLYGON must have at least 3 vertices");
+        return false;
+    }
+    mem_free(q->vertices);
+    q->vertices = mem_zalloc_array((u32)count, sizeof *q->vertices);
+    for (u32 i = 0; i < (u32)count; i++)
+        if (!geo_get_point(c, at + 1 + 2 * i, &q->vertices[i])) return false;
+    if (!kv_charge(c, (u64)count * STEPS_PER_PLACE)) return false;
+    q->shape.vertices = q->vertices;
+    q->shape.vertex_count = (u32)count;
+    q->shape.center = geo_centroid(q->vertices, (u32)count);
+    return true;
+}
+
 static bool read_count(struct geo_query *q, u32 at)
 {
     if (!kv_get_i64(q->call, q->call->argv[at], &q->count)) return false;
@@ -122,10 +147,12 @@ static const struct geo_option {
     {"store", 1, GEO_STORES, 0, KEEP_DIST, 0, read_key},
     {"storedist", 1, GEO_STORES, KEEP_DIST, 0, 0, read_key},
     {"storedist", 0, GEO_KEEPS, KEEP_DIST, 0, 0, NULL},
-    {"frommember", 1, GEO_SEARCHES, FROM_MEMBER, 0, FROM_POINT, read_member},
-    {"fromlonlat", 2, GEO_SEARCHES, FROM_POINT, 0, FROM_MEMBER, read_point},
-    {"byradius", 2, GEO_SEARCHES, BY_RADIUS, 0, BY_BOX, read_radius},
-    {"bybox", 3, GEO_SEARCHES, BY_BOX, 0, BY_RADIUS, read_box},
+    {"frommember", 1, GEO_SEARCHES, FROM_MEMBER, 0, FROM_POINT | BY_POLYGON, read_member},
+    {"fromlonlat", 2, GEO_SEARCHES, FROM_POINT, 0, FROM_MEMBER | BY_POLYGON, read_point},
+    {"byradius", 2, GEO_SEARCHES, BY_RADIUS, 0, BY_BOX | BY_POLYGON, read_radius},
+    {"bybox", 3, GEO_SEARCHES, BY_BOX, 0, BY_RADIUS | BY_POLYGON, read_box},
+    {"bypolygon", 2, GEO_SEARCHES, BY_POLYGON, 0, FROM_MEMBER | FROM_POINT | BY_RADIUS | BY_BOX,
+     read_polygon},
 };
 
 static const struct geo_option *find_option(const struct geo_query *q, u32 at)
@@ -134,6 +161,7 @@ static const struct geo_option *find_option(const struct geo_query *q, u32 at)
 
     for (u32 i = 0; i < ARRAY_LEN(options); i++) {
         const struct geo_option *o = &options[i];
+        if (o->flag == BY_POLYGON && c->view->old_rules) continue;
         if (str_is_word(c->argv[at], o->word) && o->commands & q->command &&
             at + o->values < c->argc && !(q->flags & o->excludes))
             return o;
@@ -151,7 +179,7 @@ static bool read_options(struct geo_query *q, u32 at)
         }
         if (o->read && !o->read(q, at + 1)) return false;
         q->flags = (q->flags & ~o->clears) | o->flag;
-        at += 1 + o->values;
+        at += o->flag == BY_POLYGON ? 2 + 2 * q->shape.vertex_count : 1 + o->values;
     }
     return true;
 }
@@ -165,10 +193,10 @@ static bool check_options(struct geo_query *q)
     if (q->to && q->flags & (WITH_DIST | WITH_HASH | WITH_COORD))
         resp_errorf(&c->w, "ERR %s is not compatible with WITHDIST, WITHHASH and WITHCOORD options",
                     q->command & GEO_KEEPS ? "GEOSEARCHSTORE" : "STORE option in GEORADIUS");
-    else if (q->command & GEO_SEARCHES && !(q->flags & (FROM_MEMBER | FROM_POINT)))
+    else if (q->command & GEO_SEARCHES && !(q->flags & (FROM_MEMBER | FROM_POINT | BY_POLYGON)))
         resp_errorf(&c->w, "ERR exactly one of FROMMEMBER or FROMLONLAT can be specified for %.*s",
                     STR_ARG(name));
-    else if (q->command & GEO_SEARCHES && !(q->flags & (BY_RADIUS | BY_BOX)))
+    else if (q->command & GEO_SEARCHES && !(q->flags & (BY_RADIUS | BY_BOX | BY_POLYGON)))
         resp_errorf(&c->w, "ERR exactly one of BYRADIUS and BYBOX can be specified for %.*s",
                     STR_ARG(name));
     else if (q->flags & ANY && !q->count)
@@ -202,7 +230,7 @@ static bool search_cell(struct geo_query *q, struct geo_range cell, struct place
     struct kv_call *c = q->call;
     struct zset_walk w;
     struct zset_member m;
-    u64 from, to;
+    u64 from, to, steps = STEPS_PER_PLACE + q->shape.vertex_count / EDGES_PER_STEP;
     double distance;
 
     if (!kv_ok(c, zset_count_below(q->x, (double)cell.from, false, &from)) ||
@@ -211,7 +239,7 @@ static bool search_cell(struct geo_query *q, struct geo_range cell, struct place
     if (from == to) return true;
     if (!kv_ok(c, zset_walk_at(q->x, from, &w))) return false;
     while (w.at < to && !is_enough(q, found)) {
-        if (!kv_charge(c, STEPS_PER_PLACE) || !kv_ok(c, zset_next(&w, &m))) return false;
+        if (!kv_charge(c, steps) || !kv_ok(c, zset_next(&w, &m))) return false;
         struct geo_point p = geo_of_score(m.score);
         if (!geo_has(&q->shape, p, &distance)) continue;
         found->all = mem_grow(found->all, found->count, &found->cap, sizeof *found->all);
@@ -318,6 +346,7 @@ static void run(struct kv_call *c, u32 command)
     else if (good)
         reply(&q, &found);
     mem_free(found.all);
+    mem_free(q.vertices);
     value_close(&x);
 }
 

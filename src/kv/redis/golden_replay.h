@@ -35,5 +35,6 @@ static inline void golden_replay(const char *path, struct kv_fixture *f,
     X(keys) X(expiry) X(databases) X(hashes) X(hashes_chance) X(hashes_walk) X(lists) \
     X(lists_walk) X(sort) X(walk) X(zsets) X(geo) X(geo_walk) X(sets) X(sets_combined) \
     X(sets_chance) X(sets_walk) X(zsets_combined) X(zsets_chance) X(zsets_walk) \
-    X(zsets_pops) X(streams) X(streams_walk) X(streams_groups) X(streams_groups_walk)
+    X(zsets_pops) X(streams) X(streams_walk) X(streams_groups) X(streams_groups_walk) \
+    X(conditions) X(hashes_ex) X(newer_options) X(newer_walk)
 /* clang-format on */

@@ -36,7 +36,8 @@ static void replay(const char *path)
 /* clang-format off */
 #define GOLDEN_OTHERS(X) \
     X(scripts) X(functions) X(lua) X(lua_json) X(lua_packs) X(lcs) X(scan) X(glob) X(object) \
-    X(hashes_scan) X(unknown) X(geo_search) X(sets_scan) X(zsets_ranges) X(zsets_scan)
+    X(hashes_scan) X(unknown) X(geo_search) X(sets_scan) X(zsets_ranges) X(zsets_scan) \
+    X(newer_lua) X(valkey)
 /* clang-format on */
 
 GOLDEN_WRITES(GOLDEN)

@@ -11,11 +11,6 @@ enum results { /* for each field */
                REMOVED = 2,
 };
 
-struct fields { /* FIELDS count field ... */
-    const str *at;
-    u32 count;
-};
-
 static bool get_fields(struct kv_call *c, u32 at, const char *bad_count, struct fields *out)
 {
     i64 count;
@@ -40,17 +35,16 @@ static bool get_fields(struct kv_call *c, u32 at, const char *bad_count, struct 
 enum condition { ALWAYS, NX, XX, GT, LT };
 
 struct expiry {
-    i64 end_ms; /* what conditions compare */
     u64 end_us;
     enum condition condition;
     struct fields fields;
 };
 
-static bool get_end(struct kv_call *c, enum kv_time_unit unit, bool relative, struct expiry *out)
+bool hashes_get_end(struct kv_call *c, str arg, enum kv_time_unit unit, bool relative, u64 *end_us)
 {
     i64 ms, now_ms = relative ? kv_now_ms(c) : 0, scale = unit == KV_SECONDS ? 1000 : 1;
 
-    if (!kv_get_i64(c, c->argv[2], &ms)) return false;
+    if (!kv_get_i64(c, arg, &ms)) return false;
     if (ms < 0) {
         resp_error(&c->w, "ERR invalid expire time, must be >= 0");
         return false;
@@ -59,9 +53,7 @@ static bool get_end(struct kv_call *c, enum kv_time_unit unit, bool relative, st
         kv_reply_invalid_expire(c);
         return false;
     }
-    ms *= scale;
-    out->end_ms = now_ms + ms;
-    out->end_us = (u64)ms * 1000 + (relative ? c->view->now_us : 0);
+    *end_us = (u64)(ms * scale) * 1000 + (relative ? c->view->now_us : 0);
     return true;
 }
 
@@ -77,13 +69,13 @@ static enum condition get_condition(str arg)
 /* No end is later than any. */
 static bool holds(const struct expiry *how, u64 expire_us)
 {
-    i64 ms = expire_to_ms(expire_us);
+    i64 ms = expire_to_ms(expire_us), end_ms = expire_to_ms(how->end_us);
 
     switch (how->condition) {
     case NX: return !expire_us;
     case XX: return expire_us;
-    case GT: return expire_us && how->end_ms > ms;
-    case LT: return !expire_us || how->end_ms < ms;
+    case GT: return expire_us && end_ms > ms;
+    case LT: return !expire_us || end_ms < ms;
     default: return true;
     }
 }
@@ -112,6 +104,7 @@ static void expire_fields(struct kv_call *c, struct value *x, const struct expir
         resp_integer(&c->w, result);
         changed |= result > CONDITION_FAILED;
     }
+    if (how->end_us <= c->view->now_us && !c->view->old_rules) c->events = "hdel";
     if (changed) (void)kv_ok(c, value_save(x));
 }
 
@@ -121,7 +114,7 @@ static void expire(struct kv_call *c, enum kv_time_unit unit, bool relative)
     struct value x;
 
     if (!hashes_open(c, &x)) return;
-    if (get_end(c, unit, relative, &how)) {
+    if (hashes_get_end(c, c->argv[2], unit, relative, &how.end_us)) {
         how.condition = get_condition(c->argv[3]);
         if (get_fields(c, how.condition ? 4 : 3, "Parameter `numFields` should be greater than 0",
                        &how.fields))
@@ -140,8 +133,7 @@ void cmd_hpexpireat(struct kv_call *c) { expire(c, KV_MILLISECONDS, false); }
 
 /* ---- HTTL, HPERSIST ---- */
 
-/* Open the hash of `KEY FIELDS count field ...`. */
-static bool open_with_fields(struct kv_call *c, struct value *x, struct fields *fields)
+bool hashes_open_with_fields(struct kv_call *c, struct value *x, struct fields *fields)
 {
     if (!hashes_open(c, x)) return false;
     if (get_fields(c, 2, "Number of fields must be a positive integer", fields)) return true;
@@ -156,7 +148,7 @@ static void reply_times(struct kv_call *c, enum kv_time_unit unit, bool relative
     u64 expire_us;
     bool found;
 
-    if (!open_with_fields(c, &x, &fields)) return;
+    if (!hashes_open_with_fields(c, &x, &fields)) return;
     resp_array(&c->w, fields.count);
     for (u32 i = 0; i < fields.count; i++) {
         if (!kv_ok(c, hash_get_time(&x, fields.at[i], &expire_us, &found))) break;
@@ -194,7 +186,7 @@ void cmd_hpersist(struct kv_call *c)
     enum results result = NO_FIELD;
     bool changed = false, good = true;
 
-    if (!open_with_fields(c, &x, &fields)) return;
+    if (!hashes_open_with_fields(c, &x, &fields)) return;
     resp_array(&c->w, fields.count);
     for (u32 i = 0; i < fields.count && good; i++) {
         good = kv_ok(c, persist_field(&x, fields.at[i], &result));

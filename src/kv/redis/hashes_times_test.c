@@ -1,6 +1,7 @@
 /* Fields that expire: what commands reply, and that nobody sees a field whose time is over. Sentences and
  * numbers are those of Redis 7.4. */
 #include "kv/redis/kv_fixture.h"
+#include "kv/redis/stopped.h"
 
 #define SECOND 1000000
 
@@ -266,7 +267,21 @@ TEST(hashes_times, a_watch_notices_the_end_of_a_field)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(hashes_times, arguments_are_refused_as_redis_does),
+TEST(hashes_times, a_reply_that_is_too_long_costs_no_field)
+{
+    struct kv_fixture f;
+
+    fixture_init(&f);
+    apply(&f, "EVAL \"for i = 1, 3 do redis.call('HSET', 'h', i, ('x'):rep(2^20)) end\" 0");
+    f.kv->options.value_bytes_max = 100; /* replies may have 2 MiB and twice this */
+    CHECK(kv_reply_is_stop(apply(&f, "HGETDEL h FIELDS 3 1 2 3")));
+    CHECK(kv_reply_is_stop(apply(&f, "HGETEX h EX 5 FIELDS 3 1 2 3")));
+    CHECK_STR(apply(&f, "HTTL h FIELDS 3 1 2 3"), "*3\r\n:-1\r\n:-1\r\n:-1\r\n");
+    fixture_done(&f);
+}
+
+TEST_MAIN(RUN(hashes_times, a_reply_that_is_too_long_costs_no_field),
+          RUN(hashes_times, arguments_are_refused_as_redis_does),
           RUN(hashes_times, conditions_compare_with_the_time_a_field_has),
           RUN(hashes_times, a_new_value_forgets_the_time_and_a_changed_one_keeps_it),
           RUN(hashes_times, a_field_ends_in_time), RUN(hashes_times, the_last_field_takes_the_key),

@@ -150,8 +150,9 @@ void cmd_lcs(struct kv_call *c)
     u64 cells;
     if (__builtin_mul_overflow((u64)l.a.len + 1, (u64)l.b.len + 1, &cells) ||
         cells > kv_options(c->machine->kv)->value_bytes_max / sizeof *l.table) {
-        resp_error(&c->w,
-                   "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len");
+        kv_reply_over_value_max(
+            c, "ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len",
+            (u64)(l.a.len + 1) * (l.b.len + 1) * sizeof *l.table);
         return;
     }
     if (!kv_charge(c, cells / STEP_CELLS)) return;

@@ -59,7 +59,41 @@ static u32 find_option(const struct extension *x, const str *argv, u32 argc)
     return 0;
 }
 
+static u32 find_bit_operation(const str *argv, u32 argc)
+{
+    u32 values;
+
+    (void)argc;
+    return find_word("diff diff1 andor one", argv[1], &values);
+}
+
+/* Behind the keys of ZUNION and its kin, only AGGREGATE can have this word. */
+static u32 find_aggregate_count(const str *argv, u32 argc)
+{
+    struct key_walk keys = command_keys(command_find(&kv_commands, argv[0]), argv, argc);
+    u32 last = 0;
+
+    for (u32 at; command_next_key(&keys, &at);) last = at;
+    for (u32 at = last + 1; !keys.bad && at < argc; at++)
+        if (str_is_word(argv[at], "count")) return at;
+    return 0;
+}
+
+#define GEO_OPTIONS                                                                                \
+    "frommember= fromlonlat== byradius== bybox=== count= any asc desc withcoord withdist "         \
+    "withhash storedist"
+
 static const struct extension extensions[] = {
+    {"bitop", .find = find_bit_operation},
+    {"geosearch", "bypolygon", .first = 2, GEO_OPTIONS},
+    {"geosearchstore", "bypolygon", .first = 3, GEO_OPTIONS},
+    {"hscan", "novalues", .first = 3, "match= count="},
+    {"set", "ifeq ifne ifdeq ifdne", .first = 3, "nx xx get keepttl ex= px= exat= pxat="},
+    {"zinter", .find = find_aggregate_count},
+    {"zinterstore", .find = find_aggregate_count},
+    {"zscan", "noscores", .first = 3, "match= count="},
+    {"zunion", .find = find_aggregate_count},
+    {"zunionstore", .find = find_aggregate_count},
     {"zrank", "withscore", .first = 3},
     {"zrevrank", "withscore", .first = 3},
 };

@@ -79,8 +79,8 @@ static void reply_stopped(struct long_entry *l)
     else
         resp_errorf(w,
                     "TOOBIG limit=partition.dirty-bytes this changes more than a node can hold "
-                    "until it ends; %s",
-                    left);
+                    "until it ends%s; %s",
+                    l->view.old_rules ? "" : " (a third of --memory)", left);
 }
 
 static void run(void *context)

@@ -30,11 +30,11 @@ struct rule {
 };
 
 static const struct rule rules[] = {
-    {"set setex psetex q.lock", NOTICE_STRING, "set", SET_TIMED},
-    {"setnx getset mset msetnx bitop", NOTICE_STRING, "set", EACH},
+    {"setex psetex q.lock", NOTICE_STRING, "set", SET_TIMED},
+    {"set setnx getset mset msetex msetnx bitop", NOTICE_STRING, "set", EACH},
     {"append", NOTICE_STRING, "append", EACH},
     {"setrange", NOTICE_STRING, "setrange", EACH},
-    {"incr decr incrby decrby", NOTICE_STRING, "incrby", EACH},
+    {"incr decr incrby decrby increx", NOTICE_STRING, "incrby", EACH},
     {"incrbyfloat", NOTICE_STRING, "incrbyfloat", EACH},
     {"setbit bitfield", NOTICE_STRING, "setbit", EACH},
     {"pfadd pfmerge", NOTICE_STRING, "pfadd", EACH},
@@ -55,11 +55,11 @@ static const struct rule rules[] = {
     {"sinterstore", NOTICE_SET, "sinterstore", STORED},
     {"sunionstore", NOTICE_SET, "sunionstore", STORED},
     {"sdiffstore", NOTICE_SET, "sdiffstore", STORED},
-    {"hset hmset hsetnx", NOTICE_HASH, "hset", TAKEN_FROM},
+    {"hset hmset hsetnx hsetex", NOTICE_HASH, "hset", TAKEN_FROM},
     {"hincrby", NOTICE_HASH, "hincrby", TAKEN_FROM},
     {"hincrbyfloat", NOTICE_HASH, "hincrbyfloat", TAKEN_FROM},
-    {"hdel", NOTICE_HASH, "hdel", TAKEN_FROM},
-    {"hexpire hpexpire hexpireat hpexpireat", NOTICE_HASH, "hexpire", TAKEN_FROM},
+    {"hdel hgetdel", NOTICE_HASH, "hdel", TAKEN_FROM},
+    {"hexpire hpexpire hexpireat hpexpireat hgetex", NOTICE_HASH, "hexpire", TAKEN_FROM},
     {"hpersist", NOTICE_HASH, "hpersist", TAKEN_FROM},
     {"zadd", NOTICE_ZSET, "zincr incr zadd", GIVEN_BY},
     {"geoadd", NOTICE_ZSET, "zadd", TAKEN_FROM},
@@ -144,11 +144,16 @@ static bool tell_common(struct kv_call *c, const struct note *n)
     }
 }
 
-static bool keeps_time(const struct kv_call *c)
+/* Those that the handler named, or else the one of its rule. */
+static void tell_events(struct kv_call *c, const struct rule *r, str usual, const struct note *n)
 {
-    for (u32 i = 3; i < c->argc; i++)
-        if (str_is_word(c->argv[i], "keepttl")) return true;
-    return false;
+    if (!c->events) tell(c, r->class, usual, n->db, n->key);
+    for (const char *at = c->events; at && *at; at += *at == ' ') {
+        str event = str_from(at, strcspn(at, " "));
+        bool is_generic = str_equal(event, STR("expire")) || str_equal(event, STR("persist"));
+        tell(c, is_generic ? NOTICE_GENERIC : r->class, event, n->db, n->key);
+        at += event.len;
+    }
 }
 
 static void tell_each(struct kv_call *c, const struct rule *r, const struct note *n)
@@ -161,9 +166,8 @@ static void tell_each(struct kv_call *c, const struct rule *r, const struct note
     } else if (n->kind == NOTE_TIMED) {
         tell_word(c, NOTICE_GENERIC, n->ends ? "expire" : "persist", n);
     } else if (r->event) {
-        tell_word(c, r->class, r->event, n);
-        if (r->form == SET_TIMED && n->ends && !keeps_time(c))
-            tell_word(c, NOTICE_GENERIC, "expire", n);
+        tell_events(c, r, str_of(r->event), n);
+        if (r->form == SET_TIMED && n->ends) tell_word(c, NOTICE_GENERIC, "expire", n);
     } else if (c->command) { /* Redis tells nobody */
         changes_note(c, str_of(c->command->name), n->db, n->key);
     }
@@ -184,7 +188,7 @@ static void tell_taken(struct kv_call *c, const struct rule *r, const struct not
 {
     str event = r->form == GIVEN_BY ? event_given(c, r->event) : str_of(r->event);
 
-    tell(c, r->class, event, n->db, n->key);
+    tell_events(c, r, event, n);
     if (n->kind == NOTE_REMOVED) tell_word(c, NOTICE_GENERIC, "del", n);
     if (r->form == ADDED_TO_STREAM && n->more != 1) tell_word(c, NOTICE_STREAM, "xtrim", n);
 }

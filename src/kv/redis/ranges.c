@@ -7,10 +7,10 @@ static bool fits(struct kv_call *c, u64 bytes, size_t more)
 {
     u64 whole;
 
-    if (!__builtin_add_overflow(bytes, (u64)more, &whole) &&
-        whole <= kv_options(c->machine->kv)->value_bytes_max)
-        return true;
-    resp_error(&c->w, "ERR string exceeds maximum allowed size (proto-max-bulk-len)");
+    if (__builtin_add_overflow(bytes, (u64)more, &whole)) whole = UINT64_MAX;
+    if (whole <= kv_options(c->machine->kv)->value_bytes_max) return true;
+    kv_reply_over_value_max(c, "ERR string exceeds maximum allowed size (proto-max-bulk-len)",
+                            whole);
     return false;
 }
 

@@ -1,6 +1,7 @@
 #include "kv/redis/rights_question.h"
 
 #include "base/mem.h"
+#include "kv/redis/conditions.h"
 #include "kv/redis/sort_pattern.h"
 
 u32 command_categories(const struct redis_command *cmd)
@@ -26,8 +27,13 @@ static bool has_argument(const str *argv, u32 argc, u32 from, const char *word)
 /* SET reads its key only with GET, and a BITFIELD of GETs does nothing else; their rows name all that may be. */
 static const char *access_of(const struct redis_command *cmd, const str *argv, u32 argc)
 {
-    if (!strcmp(cmd->name, "set"))
-        return has_argument(argv, argc, 3, "get") ? "RW access update" : "OW update";
+    if (!strcmp(cmd->name, "set")) {
+        if (has_argument(argv, argc, 3, "get")) return "RW access update";
+        for (u32 i = 3; i < argc; i++)
+            if (condition_kind_of(argv[i])) return "RW update";
+        return "OW update";
+    }
+    if (!strcmp(cmd->name, "delex")) return argc == 2 ? "RM delete" : "RW delete";
     if (!strcmp(cmd->name, "bitfield") && !has_argument(argv, argc, 2, "set") &&
         !has_argument(argv, argc, 2, "incrby"))
         return "RO access";

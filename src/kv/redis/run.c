@@ -81,6 +81,7 @@ void kv_run(struct kv_call *c)
     c->command = command_by_rules(sub, old_rules) ? sub : command_by_rules(cmd, old_rules);
     c->view->notes_uses = c->machine->kv->cache && c->command && !(c->command->flags & CMD_NO_USE);
     c->view->last_use = 0;
+    c->events = NULL;
     if (!c->command)
         command_reply_unknown(&c->w, c->argv, c->argc);
     else if (c->command->flags & CMD_WRITE && !c->view->applying)

@@ -13,13 +13,25 @@ struct element_scan {
     i64 count;
     size_t start; /* of the elements in the reply */
     u64 replied;
-    bool refused; /* too long: an error is replied */
+    bool names_only; /* NOVALUES, NOSCORES */
+    bool refused;    /* too long: an error is replied */
 };
 
-static bool read_options(struct kv_call *c, struct element_scan *s)
+static bool read_options(struct kv_call *c, u8 type, struct element_scan *s)
 {
     for (u32 i = 3; i < c->argc; i += 2) {
         bool more = i + 1 < c->argc;
+        bool no_values = kv_is_level_3_word(c, c->argv[i], "novalues");
+        if (no_values && type != HEAD_TYPE_HASH) {
+            resp_error(&c->w, "ERR NOVALUES option can only be used in HSCAN");
+            return false;
+        }
+        if (no_values ||
+            (type == HEAD_TYPE_ZSET && kv_is_level_3_word(c, c->argv[i], "noscores"))) {
+            s->names_only = true;
+            i--; /* it has no value */
+            continue;
+        }
         if (more && str_is_word(c->argv[i], "match")) {
             s->pattern = c->argv[i + 1];
             continue;
@@ -40,7 +52,11 @@ static err visit(void *context, const str *texts, u32 count)
 
     (void)count;
     if (s->refused || !glob_match(s->pattern, texts[0])) return OK;
-    err e = s->reply(s->call, texts);
+    err e = OK;
+    if (s->names_only)
+        resp_bulk(&s->call->w, texts[0]);
+    else
+        e = s->reply(s->call, texts);
     s->replied++;
     s->refused = !e && !kv_reply_fits(s->call, s->start);
     return e;
@@ -111,6 +127,7 @@ void scan_elements(struct kv_call *c, u8 type, u32 texts, scan_element_fn reply)
     }
     if (!kv_open(c, c->argv[1], type, &x)) return;
     if (!x.found) s.count = 1; /* options are not looked at */
-    if (!x.found || read_options(c, &s)) reply_scan(c, &x, cursor, &s, texts);
+    if (!x.found || read_options(c, type, &s))
+        reply_scan(c, &x, cursor, &s, s.names_only ? 1 : texts);
     value_close(&x);
 }

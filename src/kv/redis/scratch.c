@@ -41,6 +41,11 @@ void scratch_free(struct scratch *s)
 
 void scratch_use_rules(struct scratch *s, u8 apply_ver) { s->apply_ver = apply_ver; }
 
+void scratch_name_value_limit(struct scratch *s, const char *text)
+{
+    kv_machine_of(s->machine)->value_limit = text;
+}
+
 struct machine *scratch_machine(struct scratch *s) { return s->machine; }
 
 u64 scratch_keys(const struct scratch *s) { return kv_key_count(kv_machine_kv(s->machine)); }

@@ -11,6 +11,8 @@ struct scratch *scratch_new(size_t value_bytes_max, u64 step_budget);
 void scratch_free(struct scratch *s); /* NULL is accepted */
 /* It begins with apply rules 1. Every node that reproduces its results must use the same ones. */
 void scratch_use_rules(struct scratch *s, u8 apply_ver);
+/* What errors say where its longest value is not --value-max. The text is borrowed for good. */
+void scratch_name_value_limit(struct scratch *s, const char *text);
 struct machine *scratch_machine(struct scratch *s);
 u64 scratch_keys(const struct scratch *s);     /* in all databases */
 size_t scratch_bytes(const struct scratch *s); /* it has no limit of its own */

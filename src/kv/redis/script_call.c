@@ -3,6 +3,7 @@
 #include "kv/redis/scripts.h"
 
 #include "base/mutant.h"
+#include "kv/redis/blocking.h"
 #include "kv/redis/covers.h"
 #include "kv/redis/levels.h"
 #include "kv/redis/prepare.h"
@@ -87,6 +88,62 @@ static void publish(struct kv_call *c, u8 kind)
 static void local_publish(struct kv_call *c) { publish(c, PARCEL_CHANNEL); }
 static void local_spublish(struct kv_call *c) { publish(c, PARCEL_SHARD_CHANNEL); }
 
+/* WAIT and WAITAOF do not block here, and nobody has acknowledged what the running script wrote. */
+static void local_wait(struct kv_call *c)
+{
+    const char *problem;
+    i64 wanted;
+    u64 ms;
+
+    for (u32 i = 1; i + 1 < c->argc; i++)
+        if (!kv_get_i64(c, c->argv[i], &wanted)) return;
+    if (!kv_blocking_whole_ms(c->argv[c->argc - 1], &ms, &problem)) {
+        resp_errorf(&c->w, "ERR %s", problem);
+        return;
+    }
+    if (c->argc > 3) resp_array(&c->w, c->argc - 2);
+    for (u32 i = 2; i < c->argc; i++) resp_integer(&c->w, 0);
+}
+
+/* All replicas run the script, so it cannot be told what only one node knows. */
+static void local_of_node(struct kv_call *c)
+{
+    resp_errorf(&c->w,
+                "ERR This Redis command is not allowed from script: every replica runs the script, "
+                "and '%s' would differ between them",
+                c->command->name);
+}
+
+static void local_cluster(struct kv_call *c)
+{
+    if (c->argc == 3 && str_is_word(c->argv[1], "keyslot"))
+        resp_integer(&c->w, store_slot(c->argv[2]));
+    else
+        local_of_node(c);
+}
+
+/* The fields by which scripts choose their commands; the version is that of redis.REDIS_VERSION. */
+static void local_info(struct kv_call *c)
+{
+    bool has_server = c->argc == 1, has_replication = c->argc == 1;
+    struct buf text = {0};
+
+    for (u32 i = 1; i < c->argc; i++) {
+        bool is_server = str_is_word(c->argv[i], "server");
+        if (!is_server && !str_is_word(c->argv[i], "replication")) {
+            local_of_node(c);
+            return;
+        }
+        has_server |= is_server;
+        has_replication |= !is_server;
+    }
+    if (has_server) buf_append_text(&text, "# Server\r\nredis_version:7.0.15\r\n");
+    if (has_server && has_replication) buf_append_text(&text, "\r\n");
+    if (has_replication) buf_append_text(&text, "# Replication\r\nrole:master\r\n");
+    resp_verbatim_txt(&c->w, buf_str(&text));
+    buf_done(&text);
+}
+
 static const struct redis_command locals[] = {
     {.name = "ping", .arity = -1, CMD_FAST, ACL_CONNECTION, .run = local_ping},
     {.name = "echo", .arity = 2, CMD_FAST, ACL_CONNECTION, .run = local_echo},
@@ -95,6 +152,18 @@ static const struct redis_command locals[] = {
     {.name = "debug", .arity = 3, CMD_ADMIN, .run = local_debug},
     {.name = "publish", .arity = 3, CMD_FAST | CMD_WRITE, ACL_PUBSUB, .run = local_publish},
     {.name = "spublish", .arity = 3, CMD_FAST | CMD_WRITE, ACL_PUBSUB, .run = local_spublish},
+    {.name = "wait", .arity = 3, 0, ACL_CONNECTION, .run = local_wait, .level = 3},
+    {.name = "waitaof", .arity = 4, 0, ACL_CONNECTION, .run = local_wait, .level = 3},
+    {.name = "info", .arity = -1, 0, ACL_DANGEROUS, .run = local_info, .level = 3},
+    {.name = "cluster", .arity = -2, .run = local_cluster, .level = 3},
+    /* These choose where a connection's next commands go; a script's go nowhere else. */
+    {.name = "asking", .arity = 1, CMD_FAST, ACL_CONNECTION, .run = kv_reply_ok, .level = 3},
+    {.name = "readonly", .arity = 1, CMD_FAST, ACL_CONNECTION, .run = kv_reply_ok, .level = 3},
+    {.name = "readwrite", .arity = 1, CMD_FAST, ACL_CONNECTION, .run = kv_reply_ok, .level = 3},
+    {.name = "command", .arity = -1, 0, ACL_CONNECTION, .run = local_of_node, .level = 3},
+    {.name = "lastsave", .arity = 1, CMD_FAST, .run = local_of_node, .level = 3},
+    {.name = "pubsub", .arity = -2, 0, ACL_PUBSUB, .run = local_of_node, .level = 3},
+    {.name = "slowlog", .arity = -2, CMD_ADMIN, .run = local_of_node, .level = 3},
 };
 
 /* What Redis has and scripts may not use; here they are the doors', so there are no rows of them. */
@@ -113,7 +182,7 @@ static const struct redis_command *find(const struct host *h, const str *argv, u
                                                        old_rules);
 
     for (size_t i = 0; !cmd && i < ARRAY_LEN(locals); i++)
-        if (str_is_word(argv[0], locals[i].name)) cmd = &locals[i];
+        if (str_is_word(argv[0], locals[i].name)) cmd = command_by_rules(&locals[i], old_rules);
     for (size_t i = 0; !cmd && i < ARRAY_LEN(refused); i++)
         if (str_is_word(argv[0], refused[i])) cmd = &not_allowed;
     if (cmd && cmd->flags & CMD_CONTAINER && argc > 1) return NULL; /* no such subcommand */
@@ -201,7 +270,10 @@ static const char *why_not(const struct host *h, const struct kv_call *c,
                            const struct redis_command *cmd)
 {
     if (!cmd) return "ERR Unknown Redis command called from script";
-    if (cmd->flags & CMD_NOSCRIPT) return "ERR This Redis command is not allowed from script";
+    /* The handlers of blocking commands never wait. Their rows keep the flag of Redis 7.0. */
+    bool is_blocking = cmd->flags & CMD_BLOCKING && !c->view->old_rules;
+    if (cmd->flags & CMD_NOSCRIPT && !is_blocking)
+        return "ERR This Redis command is not allowed from script";
     if (!command_takes_by_rules(cmd, c->argc, c->view->old_rules))
         return "ERR Wrong number of args calling Redis command from script";
     const char *refusal = why_not_he(c->asker, cmd, c->argv, c->argc);
@@ -265,7 +337,7 @@ static bool call(void *context, const str *argv, u32 argc, u8 proto, struct buf 
         return false;
     if (!refusal && !is_ours(&c, cmd)) refusal = KV_SCRIPT_NOT_LOCAL;
     if (!cmd && str_is_word(argv[0], "pubsub")) {
-        /* Redis lets scripts use it. Who brings such a script is told what it lacks. */
+        /* The text of apply rules 1. */
         resp_errorf(&c.w, "ERR unknown command '%.*s': not supported yet, see docs/redis.md",
                     STR_ARG(argv[0]));
     } else if (refusal) {

@@ -86,12 +86,15 @@ TEST(scripts, see_replies_of_each_type)
 }
 
 /* Libraries hide commands in scripts: their user must learn which one is missing. */
-TEST(scripts, name_the_command_that_is_not_here_yet)
+TEST(scripts, name_the_command_that_they_cannot_use)
 {
     struct kv_fixture f;
 
     fixture_init(&f);
     str refusal = apply(&f, "EVAL \"return redis.call('PUBSUB','NUMPAT')\" 0");
+    CHECK(memmem(refusal.at, refusal.len, "'pubsub' would differ", 21));
+    f.apply_ver = ENTRY_APPLY_VER;
+    refusal = apply(&f, "EVAL \"return redis.call('PUBSUB','NUMPAT')\" 0");
     CHECK(memmem(refusal.at, refusal.len, "'PUBSUB': not supported yet", 27));
     fixture_done(&f);
 }
@@ -359,7 +362,7 @@ TEST(scripts, come_to_the_same_on_all_replicas)
 
 TEST_MAIN(RUN(scripts, keep_what_they_wrote_before_an_error),
           RUN(scripts, see_replies_of_each_type),
-          RUN(scripts, name_the_command_that_is_not_here_yet),
+          RUN(scripts, name_the_command_that_they_cannot_use),
           RUN(scripts, publish_with_their_reply), RUN(scripts, see_no_time_pass),
           RUN(scripts, leave_nothing_when_they_do_not_end),
           RUN(scripts, say_what_stays_when_they_have_emptied_a_database),

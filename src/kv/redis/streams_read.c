@@ -37,7 +37,7 @@ static bool check_timeout(struct kv_call *c, str arg)
     const char *problem;
     u64 ms;
 
-    if (c->by_script) {
+    if (c->by_script && c->view->old_rules) {
         resp_errorf(&c->w, "ERR %.*s command is not allowed with BLOCK option from scripts",
                     STR_ARG(c->argv[0]));
         return false;

@@ -1,5 +1,5 @@
 /* GET, SET and those around them. */
-#include "kv/redis/call.h"
+#include "kv/redis/conditions.h"
 
 enum set_flags {
     SET_NX = BIT(0),
@@ -18,44 +18,68 @@ enum set_flags {
 struct set_options {
     u32 flags;
     str time; /* of a SET_TIMES flag; the last one counts */
+    struct value_condition condition;
 };
 
-/* One row per option: which command knows it, and which others it does not go with. Giving an
+enum set_command {
+    FOR_SET = BIT(0),
+    FOR_GETEX = BIT(1),
+    FOR_MSETEX = BIT(2),
+    FOR_ALL = BIT(3) - 1
+};
+
+/* One row per option: which commands know it, and which others it does not go with. Giving an
  * option twice is allowed, as in Redis. */
 struct set_option {
     const char *word;
-    u32 flag, excludes;
-    bool for_set, for_getex;
+    u32 flag, excludes, commands;
 };
 
 static const struct set_option set_option_table[] = {
-    {"nx", SET_NX, SET_XX, true, false},
-    {"xx", SET_XX, SET_NX, true, false},
-    {"get", SET_GET, 0, true, false},
-    {"keepttl", SET_KEEPTTL, SET_PERSIST | SET_TIMES, true, false},
-    {"persist", SET_PERSIST, SET_KEEPTTL | SET_TIMES, false, true},
-    {"ex", SET_EX, SET_KEEPTTL | SET_PERSIST | SET_PX | SET_EXAT | SET_PXAT, true, true},
-    {"px", SET_PX, SET_KEEPTTL | SET_PERSIST | SET_EX | SET_EXAT | SET_PXAT, true, true},
-    {"exat", SET_EXAT, SET_KEEPTTL | SET_PERSIST | SET_EX | SET_PX | SET_PXAT, true, true},
-    {"pxat", SET_PXAT, SET_KEEPTTL | SET_PERSIST | SET_EX | SET_PX | SET_EXAT, true, true},
+    {"nx", SET_NX, SET_XX, FOR_SET | FOR_MSETEX},
+    {"xx", SET_XX, SET_NX, FOR_SET | FOR_MSETEX},
+    {"get", SET_GET, 0, FOR_SET},
+    {"keepttl", SET_KEEPTTL, SET_PERSIST | SET_TIMES, FOR_SET | FOR_MSETEX},
+    {"persist", SET_PERSIST, SET_KEEPTTL | SET_TIMES, FOR_GETEX},
+    {"ex", SET_EX, SET_KEEPTTL | SET_PERSIST | SET_PX | SET_EXAT | SET_PXAT, FOR_ALL},
+    {"px", SET_PX, SET_KEEPTTL | SET_PERSIST | SET_EX | SET_EXAT | SET_PXAT, FOR_ALL},
+    {"exat", SET_EXAT, SET_KEEPTTL | SET_PERSIST | SET_EX | SET_PX | SET_PXAT, FOR_ALL},
+    {"pxat", SET_PXAT, SET_KEEPTTL | SET_PERSIST | SET_EX | SET_PX | SET_EXAT, FOR_ALL},
 };
 
-static const struct set_option *find_option(str word, bool getex)
+static const struct set_option *find_option(str word, enum set_command command)
 {
     for (u32 i = 0; i < ARRAY_LEN(set_option_table); i++) {
         const struct set_option *o = &set_option_table[i];
-        if (str_is_word(word, o->word)) return (getex ? o->for_getex : o->for_set) ? o : NULL;
+        if (str_is_word(word, o->word)) return o->commands & command ? o : NULL;
     }
     return NULL;
 }
 
+/* IFEQ or one of its kin at argv[at]. As in Redis, NX and XX may follow it but not precede it. */
+static bool take_condition(const struct kv_call *c, u32 at, struct set_options *o)
+{
+    enum condition_kind kind = condition_kind_of(c->argv[at]);
+
+    if (!kind || c->view->old_rules || at + 1 == c->argc || o->flags & (SET_NX | SET_XX))
+        return false;
+    if (o->condition.kind && o->condition.kind != kind) return false;
+    o->condition = (struct value_condition){kind, c->argv[at + 1]};
+    return true;
+}
+
 /* Options from argv[at] on. False: a syntax error was replied. */
-static bool get_options(struct kv_call *c, u32 at, bool getex, struct set_options *out)
+static bool get_options(struct kv_call *c, u32 at, enum set_command command,
+                        struct set_options *out)
 {
     *out = (struct set_options){0};
     for (; at < c->argc; at++) {
-        const struct set_option *o = find_option(c->argv[at], getex);
+        const struct set_option *o = find_option(c->argv[at], command);
         bool timed = o && (o->flag & SET_TIMES);
+        if (!o && command == FOR_SET && take_condition(c, at, out)) {
+            at++;
+            continue;
+        }
         if (!o || (out->flags & o->excludes) || (timed && at + 1 == c->argc)) {
             kv_reply_syntax_error(c);
             return false;
@@ -96,19 +120,22 @@ void cmd_set(struct kv_call *c)
     struct set_options o = {0};
     struct kv_row row;
     u64 expire_us = 0;
-    bool found;
+    bool found, holds = true;
 
-    if (c->argc > 3 && (!get_options(c, 3, false, &o) || !get_time(c, &o, &expire_us))) return;
-    if (o.flags & SET_GET) {
+    if (c->argc > 3 && (!get_options(c, 3, FOR_SET, &o) || !get_time(c, &o, &expire_us))) return;
+    if (o.flags & SET_GET || o.condition.kind) {
         if (!kv_find_string(c, 1, &row, &found)) return;
-        reply_value(c, found, &row);
+        if (o.condition.kind && !condition_check(c, o.condition, found ? &row : NULL, &holds))
+            return;
+        if (o.flags & SET_GET) reply_value(c, found, &row);
     } else {
         found = view_find(c->view, c->db, c->argv[1], &row);
     }
-    if ((o.flags & SET_NX && found) || (o.flags & SET_XX && !found)) {
+    if (!holds || (o.flags & SET_NX && found) || (o.flags & SET_XX && !found)) {
         if (!(o.flags & SET_GET)) resp_null(&c->w);
         return;
     }
+    if (o.flags & SET_TIMES) c->events = "set expire";
     if (o.flags & SET_KEEPTTL && found) expire_us = row.head.expire_us;
     view_put(c->view, c->db, c->argv[1], found ? &row : NULL, c->argv[2], head_flags_of(c->argv[2]),
              expire_us);
@@ -206,6 +233,43 @@ void cmd_msetnx(struct kv_call *c)
     resp_integer(&c->w, 1);
 }
 
+u32 kv_msetex_end_of_pairs(const str *argv, u32 argc, struct resp_writer *w)
+{
+    i64 count;
+
+    if (argc < 2 || !str_to_i64(argv[1], &count) || count < 1 || count > INT32_MAX)
+        resp_error(w, "ERR invalid numkeys value");
+    else if (count > (argc - 2) / 2)
+        resp_error(w, "ERR wrong number of key-value pairs");
+    else
+        return 2 + 2 * (u32)count;
+    return 0;
+}
+
+void cmd_msetex(struct kv_call *c)
+{
+    u32 end = kv_msetex_end_of_pairs(c->argv, c->argc, &c->w);
+    struct set_options o;
+    struct kv_row row;
+    u64 expire_us;
+
+    if (!end || !get_options(c, end, FOR_MSETEX, &o) || !get_time(c, &o, &expire_us)) return;
+    for (u32 i = 2; i < end && o.flags & (SET_NX | SET_XX); i += 2) {
+        if (o.flags & (view_find(c->view, c->db, c->argv[i], &row) ? SET_NX : SET_XX)) {
+            resp_integer(&c->w, 0);
+            return;
+        }
+    }
+    if (o.flags & SET_TIMES) c->events = "set expire";
+    for (u32 i = 2; i < end; i += 2) {
+        bool found = view_find(c->view, c->db, c->argv[i], &row);
+        view_put(c->view, c->db, c->argv[i], found ? &row : NULL, c->argv[i + 1],
+                 head_flags_of(c->argv[i + 1]),
+                 o.flags & SET_KEEPTTL && found ? row.head.expire_us : expire_us);
+    }
+    resp_integer(&c->w, 1);
+}
+
 void cmd_getex(struct kv_call *c)
 {
     struct set_options o;
@@ -213,7 +277,7 @@ void cmd_getex(struct kv_call *c)
     u64 expire_us;
     bool found;
 
-    if (!get_options(c, 2, true, &o)) return;
+    if (!get_options(c, 2, FOR_GETEX, &o)) return;
     if (!kv_find_string(c, 1, &row, &found)) return;
     if (!found) {
         resp_null(&c->w);

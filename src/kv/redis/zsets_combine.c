@@ -60,7 +60,7 @@ static err find_in_source(struct source *s, str member, double *score, bool *fou
 /* ---- what is asked ---- */
 
 enum operation { UNION, INTER, DIFF };
-enum aggregate { SUM, MIN, MAX };
+enum aggregate { SUM, MIN, MAX, COUNT /* the sum, with every score taken as 1 */ };
 
 struct input {
     str key;
@@ -120,7 +120,7 @@ static bool read_weights(struct combination *q, u32 at)
     return true;
 }
 
-static bool read_aggregate(str word, enum aggregate *out)
+static bool read_aggregate(const struct kv_call *c, str word, enum aggregate *out)
 {
     static const char *const words[] = {[SUM] = "sum", [MIN] = "min", [MAX] = "max"};
 
@@ -129,7 +129,8 @@ static bool read_aggregate(str word, enum aggregate *out)
         *out = (enum aggregate)i;
         return true;
     }
-    return false;
+    *out = COUNT;
+    return kv_is_level_3_word(c, word, "count");
 }
 
 static bool read_options(struct combination *q, u32 at)
@@ -143,7 +144,7 @@ static bool read_options(struct combination *q, u32 at)
             if (!read_weights(q, at + 1)) return false;
             at += 1 + q->count;
         } else if (q->operation != DIFF && left > 1 && str_is_word(word, "aggregate") &&
-                   read_aggregate(c->argv[at + 1], &q->aggregate)) {
+                   read_aggregate(c, c->argv[at + 1], &q->aggregate)) {
             at += 2;
         } else if (!q->to && str_is_word(word, "withscores")) {
             q->scores = true;
@@ -158,9 +159,14 @@ static bool read_options(struct combination *q, u32 at)
 
 /* ---- scores ---- */
 
-static double weigh(const struct input *in, double score)
+static double times_weight(const struct combination *q, const struct input *in, double score)
 {
-    double product = in->weight * score;
+    return q->aggregate == COUNT ? in->weight : in->weight * score;
+}
+
+static double weigh(const struct combination *q, const struct input *in, double score)
+{
+    double product = times_weight(q, in, score);
 
     return isnan(product) ? 0 : product;
 }
@@ -186,7 +192,7 @@ static bool unite(struct combination *q, const struct input *in)
     while (good && has_more(&s)) {
         good = kv_ok(c, next_of_source(&s, &m));
         if (!good) break;
-        double score = weigh(in, m.score);
+        double score = weigh(q, in, m.score);
         struct member *x = members_put(&q->result, m.member, &is_new);
         x->score = is_new ? score : put_together(q->aggregate, x->score, score);
     }
@@ -213,7 +219,7 @@ static bool sift(struct combination *q, const struct input *in, struct batch *b)
         struct zset_member m = b->members[i];
         good = kv_ok(c, find_in_source(&s, m.member, &score, &found));
         if (found == (q->operation == DIFF)) continue;
-        if (found) m.score = put_together(q->aggregate, m.score, score * in->weight);
+        if (found) m.score = put_together(q->aggregate, m.score, times_weight(q, in, score));
         b->members[kept++] = m;
     }
     b->count = kept;
@@ -235,7 +241,7 @@ static bool sift_all(struct combination *q, u64 *count)
         for (b.count = 0; good && b.count < BATCH && has_more(&s); b.count++) {
             struct zset_member *m = &b.members[b.count];
             good = kv_ok(c, next_of_source(&s, m));
-            if (good) m->score = weigh(&q->inputs[0], m->score);
+            if (good) m->score = weigh(q, &q->inputs[0], m->score);
         }
         for (u32 i = 1; i < q->count && b.count && good; i++) good = sift(q, &q->inputs[i], &b);
         for (u32 i = 0; i < b.count && good && !q->counts; i++)

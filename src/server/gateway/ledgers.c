@@ -134,7 +134,7 @@ bool ledgers_step(struct ledgers *l, struct pbft_event event)
     event.now = u64_max(self->now, l->stepped_at);
     event.wall_us = env_wall_us(self->env);
     const struct core_cluster *cluster = core_cluster(map_newest(l->copies->front->map));
-    event.may_set_back = cluster && cluster->version >= 3;
+    event.has_level_3 = cluster && cluster->version >= 3;
     l->stepped_at = event.now;
     err e = pbft_step(l->core, &event, out);
     if (e) return false;

@@ -133,7 +133,12 @@ static bool refuse_with(struct call *call, const char *text)
 static struct command_need need_of(const struct call *call, const struct redis_command *cmd,
                                    u32 from)
 {
-    return command_need_of(cmd, call->argv + from, call->argc - from);
+    struct command_need need = command_need_of(cmd, call->argv + from, call->argc - from);
+
+    /* Registers and ledgers have SET IFEQ at every level. */
+    if (call->client->keyspace->is_register && str_is_word(need.option, "ifeq"))
+        return command_need_of(cmd, call->argv + from, 3);
+    return need;
 }
 
 /* Nodes of an older program may read the log still. Before the map is here nobody knows. */

@@ -7,8 +7,6 @@
 
 #include <stdio.h>
 
-#define REDIS_BULK_MAX (512 * MIB)
-
 /* The length in a whole `$<digits>\r\n` at the start of input; *bytes is the line's. */
 static bool read_length(str input, i64 *length, size_t *bytes)
 {

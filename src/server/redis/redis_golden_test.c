@@ -109,6 +109,7 @@ GOLDEN(blocking)
 GOLDEN(pubsub)
 GOLDEN(server)
 GOLDEN(introspection)
+GOLDEN(newer_introspection)
 GOLDEN(debug)
 
 TEST_MAIN(RUN(golden, strings), RUN(golden, set_options), RUN(golden, counters),
@@ -118,4 +119,4 @@ TEST_MAIN(RUN(golden, strings), RUN(golden, set_options), RUN(golden, counters),
           RUN(golden, connection), RUN(golden, queued_locals), RUN(golden, waiting),
           RUN(golden, blocking), RUN(golden, pubsub), RUN(golden, server),
           RUN(golden, introspection), RUN(golden, debug), RUN(golden, tracking),
-          RUN(golden, server_redis8), RUN(golden, server_valkey9))
+          RUN(golden, server_redis8), RUN(golden, server_valkey9), RUN(golden, newer_introspection))

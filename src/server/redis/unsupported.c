@@ -18,6 +18,26 @@ const struct unsupported redis_unsupported[] = {
      "`quorate export FILE` writes a dump file; nodes replicate by themselves"},
     {"server", "restore-asking", "the cluster moves its data by itself"},
     {"server", "shutdown", "stop the process with SIGTERM"},
+    {"array",
+     "arcount ardel ardelrange arget argetrange argrep arinfo arinsert arlastitems arlen armget "
+     "armset arnext arop arring arscan arseek arset",
+     "there is no array type"},
+    {"vector set",
+     "vadd vcard vdim vemb vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim",
+     "there are no vector sets"},
+    {"cluster",
+     "cluster|cancelslotmigrations cluster|flushslot cluster|getslotmigrations "
+     "cluster|migrateslots cluster|migration cluster|syncslots trimslots",
+     "the cluster moves its data by itself"},
+    {"cluster", "cluster|count-failure-reports cluster|links",
+     "`quorate status` shows which nodes reach each other"},
+    {"cluster", "cluster|myshardid cluster|replicas cluster|slaves",
+     "a node has replicas of many partitions; CLUSTER SHARDS lists them"},
+    {"cluster", "cluster|slot-stats", "load is counted by partition: `quorate group list`"},
+    {"cluster", "clusterscan", "SCAN at any node walks the whole keyspace"},
+    {"server", "commandlog", "SLOWLOG has the slow commands; large ones are not logged"},
+    {"server", "hotkeys", "`redis-cli --hotkeys` works with an LFU policy"},
+    {"connection", "client|import-source", "`quorate import` copies another server's data"},
     {0},
 };
 

@@ -37,7 +37,8 @@ const struct limit_row limit_rows[LIMIT_COUNT] = {
                            "messages of its subscriptions that one client leaves unread; its "
                            "connection is dropped, and at a quarter of it after a minute"},
     [LIMIT_CLIENT_VALUE] = {"client.value-bytes", "bytes", DOOR, "--value-max",
-                            "one value; -TOOBIG"},
+                            "one value; -TOOBIG. Also a string that commands build, and the table "
+                            "of LCS; -ERR"},
     [LIMIT_CLIENT_REQUEST] = {"client.request-bytes", "bytes", DOOR, "--value-max",
                               "one whole request; -TOOBIG"},
     [LIMIT_CLIENT_TRANSACTION] = {"client.transaction-bytes", "bytes", DOOR, "--value-max",
@@ -114,7 +115,8 @@ const struct limit_row limit_rows[LIMIT_COUNT] = {
                                "tried again, then -OVERLOADED"},
     [LIMIT_PARTITION_DIRTY] =
         {"partition.dirty-bytes", "bytes", GROUP, MEMORY,
-         "rows of one partition newer than its checkpoint; applying waits for the next one"},
+         "rows of one partition newer than its checkpoint; applying waits for the next one; one "
+         "command, script or transaction that changes more: -TOOBIG"},
     [LIMIT_PARTITION_WAITS] = {"partition.waits", "bytes", GROUP, FIXED,
                                "clients that wait for elements of one partition led here, as BLPOP "
                                "does; one more is answered -OVERLOADED"},

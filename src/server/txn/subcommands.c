@@ -279,12 +279,94 @@ static void reply_streams(str probed, str acted, struct resp_writer *w)
     buf_done(&streams);
 }
 
+/* ---- MSETEX: one command for each key, if all keys meet the condition ---- */
+
+struct msetex {
+    u32 end; /* the argument behind the pairs */
+    bool is_nx, is_xx;
+    const str *lifetime; /* its option, of so many arguments: */
+    u32 lifetime_argc;
+};
+
+static bool is_time(const str *option)
+{
+    bool is_word = str_is_word(option[0], "ex") || str_is_word(option[0], "px") ||
+                   str_is_word(option[0], "exat") || str_is_word(option[0], "pxat");
+    i64 time;
+
+    return is_word && str_to_i64(option[1], &time) && time > 0 && time < INT64_MAX / 2000;
+}
+
+/* False: the options may be wrong. */
+static bool read_msetex(const struct redis_command *row, const struct entry_command *c,
+                        struct msetex *out)
+{
+    *out = (struct msetex){.end = 2 + 2 * keys_of(row, c).count};
+    for (u32 at = out->end; at < c->argc; at++) {
+        const str *option = &c->argv[at];
+        bool is_timed = at + 1 < c->argc && is_time(option);
+        if (str_is_word(*option, "nx")) {
+            out->is_nx = true;
+        } else if (str_is_word(*option, "xx")) {
+            out->is_xx = true;
+        } else if (!out->lifetime && (is_timed || str_is_word(*option, "keepttl"))) {
+            out->lifetime = option;
+            out->lifetime_argc = 1 + is_timed;
+            at += is_timed;
+        } else {
+            return false;
+        }
+    }
+    return out->end > 2 && !(out->is_nx && out->is_xx);
+}
+
+static bool can_set_all(const struct redis_command *row, const struct entry_command *c)
+{
+    struct msetex m;
+
+    return read_msetex(row, c, &m);
+}
+
+static void probe_pairs(const struct redis_command *row, const struct entry_command *c,
+                        struct subcommands *out)
+{
+    struct msetex m;
+
+    (void)read_msetex(row, c, &m);
+    for (u32 at = 2; at < m.end && (m.is_nx || m.is_xx); at += 2)
+        ADD(out, c, STR("exists"), c->argv[at]);
+}
+
+static void set_pairs(const struct redis_command *row, const struct entry_command *c, str probed,
+                      struct subcommands *out)
+{
+    str argv[6] = {c->argv[0], STR("1")};
+    struct msetex m;
+
+    (void)read_msetex(row, c, &m);
+    while (probed.len)
+        if (is_one(subcommands_take_reply(&probed)) != m.is_xx) return;
+    for (u32 i = 0; i < m.lifetime_argc; i++) argv[4 + i] = m.lifetime[i];
+    for (u32 at = 2; at < m.end; at += 2) {
+        argv[2] = c->argv[at];
+        argv[3] = c->argv[at + 1];
+        add(out, c->db, argv, 4 + m.lifetime_argc);
+    }
+}
+
+static void reply_all_set(str probed, str acted, struct resp_writer *w)
+{
+    (void)probed;
+    resp_integer(w, acted.len > 0);
+}
+
 /* ---- the rules ---- */
 
 static const struct subcommand_rule list_move = {probe_lists, move_element, reply_element};
 static const struct subcommand_rule set_move = {probe_sets, move_member, reply_moved};
 static const struct subcommand_rule pop = {probe_keys, pop_first, reply_popped};
 static const struct subcommand_rule stream_read = {probe_groups, read_streams, reply_streams};
+static const struct subcommand_rule set_all = {probe_pairs, set_pairs, reply_all_set};
 
 static const struct {
     void (*run)(struct kv_call *c);
@@ -295,6 +377,7 @@ static const struct {
     {cmd_blmove, &list_move, can_move},
     {cmd_rpoplpush, &list_move, can_move},
     {cmd_brpoplpush, &list_move, can_move},
+    {cmd_msetex, &set_all, can_set_all},
     {cmd_smove, &set_move, NULL},
     {cmd_lmpop, &pop, can_pop},
     {cmd_blmpop, &pop, can_block},

@@ -154,6 +154,16 @@ static inline str transcript_scanned(str reply)
     return str_from(rest.at + cursor, rest.len - cursor);
 }
 
+/* Redis's error, and behind it the name of the limit that caused it here. */
+static inline bool transcript_names_limit(str wanted, str got)
+{
+    const str more = STR(": limit=");
+
+    if (wanted.len < 3 || wanted.at[0] != '-' || got.len < wanted.len + more.len) return false;
+    size_t text = wanted.len - 2;
+    return mem_equal(got.at, wanted.at, text) && mem_equal(got.at + text, more.at, more.len);
+}
+
 static inline bool transcript_matches(const struct transcript *t, str got)
 {
     struct buf wanted = {0};
@@ -174,7 +184,7 @@ static inline bool transcript_matches(const struct transcript *t, str got)
     else if (str_is_word(t->matcher, "scan"))
         same = same_kind && transcript_same_elements(transcript_scanned(buf_str(&wanted)), transcript_scanned(got));
     else
-        same = str_equal(buf_str(&wanted), got);
+        same = str_equal(buf_str(&wanted), got) || transcript_names_limit(buf_str(&wanted), got);
     buf_done(&wanted);
     return same;
 }
