@@ -36,6 +36,21 @@ static const char *const commands[] = {
     "PSETEX K M V",   "GETSET K V",    "OBJECT ENCODING K", "MOVE K 6",    "SWAPDB 5 6",     "FLUSHDB",
 };
 
+/* For workloads that begin at format level 3. */
+static const char *const level_3_commands[] = {
+    "SET K V IFEQ V GET", "SET K V IFNE V PX M", "DELEX K IFNE V", "DELIFEQ K V", "DIGEST K",
+    "MSETEX 2 K V K V PX M", "MSETEX 2 K V K V NX", "MSETEX 3 K V K V K V XX KEEPTTL",
+    "INCREX K BYINT N UBOUND 40 SATURATE PX M ENX", "INCREX K BYFLOAT N PERSIST", "BITOP ONE K K K",
+    "HSETEX H PX M FIELDS 2 V B B V", "HSETEX H FXX KEEPTTL FIELDS 1 B V", "HGETEX H PX N FIELDS 2 V B",
+    "HGETEX H PERSIST FIELDS 1 B", "HGETDEL H FIELDS 2 V B", "HSCAN H 0 NOVALUES",
+    "ZUNIONSTORE Z 2 Z Z AGGREGATE COUNT", "ZRANK Z V WITHSCORE",
+};
+
+static const char *command_at(u64 row)
+{
+    return row < ARRAY_LEN(commands) ? commands[row] : level_3_commands[row - ARRAY_LEN(commands)];
+}
+
 static bool has_type(const char *command, char type)
 {
     return strstr(command, (const char[]){' ', type, ' ', 0}) || strcmp(command + strlen(command) - 2, (const char[]){' ', type, 0}) == 0;
@@ -46,11 +61,12 @@ bool mixture_send(struct client *c, char type, u32 collections)
     char words[WORDS_MAX][BYTES_MAX];
     str argv[WORDS_MAX];
     u32 argc = 0;
-    u64 row = prng_below(&c->chance, ARRAY_LEN(commands));
+    u64 rows = ARRAY_LEN(commands) + (c->needs.level >= 3 ? ARRAY_LEN(level_3_commands) : 0);
+    u64 row = prng_below(&c->chance, rows);
 
-    while (type && !has_type(commands[row], type)) row = prng_below(&c->chance, ARRAY_LEN(commands));
-    if (row >= ARRAY_LEN(commands) - 2 && !chance_one_in(&c->chance, 20)) row = 0; /* emptying it often teaches little */
-    for (const char *at = commands[row]; *at;) {
+    while (type && !has_type(command_at(row), type)) row = prng_below(&c->chance, rows);
+    if (row >= ARRAY_LEN(commands) - 2 && row < ARRAY_LEN(commands) && !chance_one_in(&c->chance, 20)) row = 0; /* emptying it often teaches little */
+    for (const char *at = command_at(row); *at;) {
         size_t bytes = strcspn(at, " ");
         unsigned long long n = prng_below(&c->chance, KEYS);
         char *word = words[argc];
