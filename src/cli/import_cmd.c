@@ -3,168 +3,17 @@
 
 #include "cli/commands.h"
 #include "cli/dial.h"
-#include "cli/output.h"
 #include "cli/progress.h"
-#include "cli/table.h"
 #include "cli/values.h"
 #include "cli/who.h"
 #include "env/env_real.h"
-#include "wire/json/json.h"
 
 #include <dirent.h>
-#include <poll.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <unistd.h>
 
-enum { PAUSE_S = 60, KEYS_NAMED = 20 };
-#define REDRAW (250 * NANOS_MS)
-#define RETELL (5 * NANOS_SEC)
-
-/* ---- what its parts say ---- */
-
-bool import_fail(struct import *m, const char *format, ...)
-{
-    va_list args;
-
-    if (m->problem[0]) return false; /* the first one counts */
-    va_start(args, format);
-    vsnprintf(m->problem, sizeof m->problem, format, args);
-    va_end(args);
-    return false;
-}
-
-bool import_stopped(struct import *m) { return dial_ready(m->stop_fd, POLLIN, 0); }
-
-void import_tell(struct import *m, const char *format, ...)
-{
-    char line[600];
-    va_list args;
-
-    va_start(args, format);
-    vsnprintf(line, sizeof line, format, args);
-    va_end(args);
-    if (m->told.len < 64 * 1024) buf_printf(&m->told, "%s\n", line);
-}
-
-void import_set_aside(struct import *m, u8 db, str key, enum import_mark why)
-{
-    struct import_key *k = import_keys_add(&m->aside, db, key);
-
-    if (!k->mark || (why != KEY_BY_VALUE && k->mark != KEY_SKIPPED)) k->mark = (u8)why;
-    k->changed = true;
-}
-
-/* ---- how far it is ---- */
-
-static const char *const phases[] = {
-    [IMPORT_WAITS] = "snapshot",   [IMPORT_LOADS] = "load",      [IMPORT_FOLLOWS] = "follow",
-    [IMPORT_COMPARES] = "compare", [IMPORT_SWITCHES] = "switch",
-};
-
-static void show_json(struct import *m, nanos now)
-{
-    struct buf out = {0};
-    bool first = true;
-
-    buf_append_u8(&out, '{');
-    json_put_text(&out, &first, "phase", str_of(phases[m->phase]));
-    json_put_number(&out, &first, "keys", m->keys);
-    json_put_number(&out, &first, "all-keys", m->all_keys);
-    json_put_number(&out, &first, "bytes", m->bytes);
-    json_put_number(&out, &first, "all-bytes", m->all_bytes);
-    json_put_number(&out, &first, "writes", m->writes);
-    json_put_number(&out, &first, "lag-bytes", import_lag(m));
-    json_put_number(&out, &first, "ms", (now - m->begun) / NANOS_MS);
-    printf("%.*s}\n", STR_ARG(buf_str(&out)));
-    fflush(stdout);
-    buf_done(&out);
-}
-
-static void show_line(struct import *m, nanos now)
-{
-    double seconds = (double)(now - m->begun) / 1e9,
-           rate = seconds > 0 ? (double)m->keys / seconds : 0;
-
-    if (m->is_screen) output_erase_line();
-    fprintf(stderr, "import: %s: ", phases[m->phase]);
-    if (m->phase == IMPORT_WAITS)
-        fprintf(stderr, "%s of the source's snapshot", units_bytes(m->bytes).at);
-    else
-        fprintf(stderr, "%s of %s keys, %s, %s keys/s", units_count(m->keys).at,
-                units_count(m->all_keys).at, units_bytes(m->bytes).at, units_count((u64)rate).at);
-    if (m->phase == IMPORT_LOADS && rate > 0 && m->all_keys > m->keys)
-        fprintf(stderr, ", %s left",
-                units_ms((u64)((double)(m->all_keys - m->keys) / rate * 1000)).at);
-    if (m->phase > IMPORT_LOADS) fprintf(stderr, ", %s writes followed", units_count(m->writes).at);
-    if (m->phase > IMPORT_WAITS) fprintf(stderr, ", %s behind", units_bytes(import_lag(m)).at);
-    fputs(m->is_screen ? "" : "\n", stderr);
-}
-
-void import_show(struct import *m, bool at_once)
-{
-    nanos now = env_real_mono(), every = m->is_screen && !m->o.json ? REDRAW : RETELL;
-
-    if (!at_once && now < (m->shown_at ? m->shown_at : m->begun) + every) return;
-    m->shown_at = now;
-    if (m->o.json)
-        show_json(m, now);
-    else
-        show_line(m, now);
-}
-
-/* ---- the end ---- */
-
-static const char *const marks[] = {
-    [KEY_BY_VALUE] = "its writes could not be done here",
-    [KEY_SKIPPED] = "it was here already",
-    [KEY_TOO_BIG] = "too big (--value-max)",
-    [KEY_OF_MODULE] = "a module's value",
-    [KEY_REFUSED] = "refused",
-};
-
-/* A key that was only set aside for the switch has come, then. */
-static bool is_missing(const struct import *m, const struct import_key *k)
-{
-    return k->mark > KEY_SKIPPED || (k->mark == KEY_BY_VALUE && !m->o.is_server);
-}
-
-void import_say_switched(struct import *m, u64 ms, bool paused)
-{
-    u64 at = 0, missing = m->left;
-
-    m->switched = true;
-    if (m->o.json) return;
-    for (struct import_key *k; (k = import_keys_next(&m->aside, &at));) missing += is_missing(m, k);
-    if (m->is_screen) fputc('\n', stderr);
-    printf(
-        "Both have the same keys and values%s. The source's writes have been waiting for %s%s.\n",
-        missing ? ", but for those that are named as not taken" : "", units_ms(ms).at,
-        paused ? "" : ", or were stopped by you");
-    if (paused)
-        printf("They wait for up to %u s more: let programs use %s:%u now, then stop the source.\n",
-               m->o.pause_s, m->o.to[0].host, m->o.to[0].port);
-}
-
-static u64 name_missing(struct import *m)
-{
-    u64 at = 0, missing = 0;
-
-    for (struct import_key *k; (k = import_keys_next(&m->aside, &at));) {
-        if (!is_missing(m, k)) continue;
-        if (missing++ < KEYS_NAMED)
-            fprintf(stderr, "import: not taken: database %u, %.*s: %s\n", k->db,
-                    (int)size_min(k->len, 200), (const char *)k->bytes, marks[k->mark]);
-    }
-    if (missing > KEYS_NAMED) fprintf(stderr, "import: and %lu more\n", missing - KEYS_NAMED);
-    if (missing && m->why[0]) fprintf(stderr, "import: the latest refusal: %s\n", m->why);
-    if (m->left)
-        fprintf(stderr, "import: not taken: %lu keys of other databases: %s\n", m->left,
-                m->o.keyspace ? "a keyspace has one; name the database in the URL"
-                              : "there are 16");
-    if (m->told.len) fprintf(stderr, "%.*s", STR_ARG(buf_str(&m->told)));
-    return missing + m->left + (m->told.len > 0);
-}
+enum { PAUSE_S = 60 };
 
 static void remove_dir(const char *path)
 {
@@ -182,30 +31,13 @@ static void remove_dir(const char *path)
 
 static int finish(struct import *m, bool ok)
 {
-    bool stopped = import_stopped(m), whole = ok && (m->switched || !m->o.is_server);
+    bool whole = ok && (m->switched || !m->o.is_server);
+    /* The next run looks anew at what is here. */
+    bool untouched = m->lock_fd && !m->wrote && !m->goes_on;
+    int status = import_report(m, ok);
 
-    if (m->is_screen && !m->o.json) fputc('\n', stderr);
-    if (!ok && !stopped) fprintf(stderr, "quorate import: %s\n", m->problem);
-    u64 missing = ok || stopped || m->o.verify ? name_missing(m) : 0;
-    if (m->o.json) import_show(m, true);
-    if (m->o.json)
-        printf("{\"done\":%s,\"switched\":%s,\"not-taken\":%lu,\"compared\":%lu}\n",
-               ok ? "true" : "false", m->switched ? "true" : "false", missing, m->compared);
-    else if (stopped && !m->switched)
-        printf("stopped; the same command goes on from here%s\n",
-               m->o.is_server ? ", and with --switch ends it" : "");
-    else if (ok && m->o.dry_run)
-        printf("%lu keys, %s, would come; nothing was written\n", m->all_keys,
-               units_bytes(m->all_bytes).at);
-    else if (ok && m->o.verify)
-        printf("%lu keys are the same\n", m->compared);
-    else if (whole && !m->o.is_server)
-        printf("%lu keys and %lu writes were taken%s; %lu had expired\n", m->keys, m->writes,
-               m->compared ? ", and compared" : "", m->expired);
-    bool untouched = m->lock_fd && !m->wrote &&
-                     !m->goes_on; /* the next one looks anew at what is here */
     if ((whole || m->o.dry_run || untouched) && !m->o.verify && m->lock_fd) remove_dir(m->o.dir);
-    return ok && !missing ? 0 : 1;
+    return status;
 }
 
 /* ---- the command line ---- */
@@ -225,6 +57,7 @@ static void print_help(void)
            "    --switch                pause the source's writes, take the last ones, and end\n"
            "    --pause SECONDS         for how long at most (default: %d)\n"
            "    --on-conflict WHAT      keys that are here already: fail (default), replace, skip\n"
+           "    --skip-unsupported      leave out, name and count what Quorate cannot hold\n"
            "    --verify                compare only\n"
            "    --dry-run               say what would come and what can't\n"
            "    --dir DIR               of its own, for the snapshot and writes that wait "
@@ -312,7 +145,8 @@ static const char *const valued[] = {"--to", "--keyspace", "--on-conflict", "--p
 void import_print_names(void)
 {
     for (u32 i = 0; i < ARRAY_LEN(valued); i++) puts(valued[i]);
-    puts("--user\n--password-file\n--tls-ca\n--switch\n--verify\n--dry-run\n--json\n--help");
+    puts("--user\n--password-file\n--tls-ca\n--switch\n--skip-unsupported\n--verify\n--dry-run\n--"
+         "json\n--help");
 }
 
 static bool take_switch(struct import_options *o, const char *arg)
@@ -321,6 +155,7 @@ static bool take_switch(struct import_options *o, const char *arg)
         const char *name;
         bool *out;
     } switches[] = {{"--switch", &o->switches},
+                    {"--skip-unsupported", &o->skips_unsupported},
                     {"--verify", &o->verify},
                     {"--dry-run", &o->dry_run},
                     {"--json", &o->json}};
@@ -385,47 +220,12 @@ static void name_dir(struct import_options *o, const char *source)
     buf_done(&all);
 }
 
-static void name_different(struct import *m, const struct import_keys *keys)
-{
-    u64 at = 0;
-
-    for (struct import_key *k; (k = import_keys_next(keys, &at));)
-        import_tell(m, "import: different: database %u, %.*s", k->db, (int)size_min(k->len, 200),
-                    (const char *)k->bytes);
-}
-
-/* What is written to, or ends, between two looks may seem different once, and hardly twice. */
-static bool compare_server(struct import *m)
-{
-    struct import_keys doubtful = {0};
-    struct comparison c = {.doubtful = &doubtful}, more = {0};
-    bool ok = true;
-
-    m->phase = IMPORT_COMPARES;
-    for (u32 i = 0; ok && i < m->feed_count; i++) {
-        m->feeds[i].import = m;
-        import_open_source(m, &m->feeds[i].source, &m->feeds[i].ask);
-        ok = import_compare_source(&m->feeds[i], &c);
-    }
-    ok = ok && import_compare_more(m, &c) && (!c.more || import_compare_more(m, &more));
-    for (u32 look = 0; ok && doubtful.count && look < 3; look++)
-        ok = import_look_again(m, &doubtful);
-    m->compared = c.same + c.other - doubtful.count;
-    if (ok && (doubtful.count || more.more)) {
-        name_different(m, &doubtful);
-        ok = import_fail(m, "%lu keys are different, %lu are only here, %lu are the same",
-                         doubtful.count, more.more, m->compared);
-    }
-    import_keys_done(&doubtful);
-    return ok;
-}
-
 static bool run(struct import *m)
 {
     import_open_target(m, &m->to);
     if (!m->o.is_server) return import_files(m);
     if (!import_find_masters(m)) return false;
-    return m->o.verify ? compare_server(m) : import_server(m);
+    return m->o.verify ? import_verify(m) : import_server(m);
 }
 
 int import_main(int argc, char **argv)

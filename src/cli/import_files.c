@@ -214,10 +214,12 @@ bool import_files(struct import *m)
     if (ok && !m->o.verify) ok = import_note_before(m);
     snprintf(m->feeds->dir, sizeof m->feeds->dir, "%s", m->o.dir);
     if (ok && !m->o.verify && !m->o.dry_run) state_read(m->feeds->dir, &m->feeds->state);
-    keys_read(m->feeds->dir, "aside", &m->aside);
+    if (!m->o.verify) keys_read(m->feeds->dir, "aside", &m->aside);
     m->keys = m->feeds->state.keys;
     for (u32 i = 0; ok && i < s->count; i++) ok = look_at(m, s, i, &commands);
     m->holds_times = commands > 0;
+    if (ok && m->unknown_writes && !m->o.skips_unsupported && !m->o.dry_run)
+        ok = import_fail(m, "%s has commands that Quorate lacks, nothing was written", m->o.path);
     if (ok && m->o.dry_run) printf("%lu writes behind that\n", commands);
     if (ok && !m->o.dry_run && !m->o.verify) {
         ok = is_same_source(m->feeds, s) && load(m->feeds, s);

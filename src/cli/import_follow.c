@@ -37,6 +37,9 @@ struct follow {
     u64 begin, at; /* at: of the window's first byte, as state.stream_at */
     struct buf window, room;
     struct aof_parser parser;
+    struct loader filler; /* fill_number */
+    struct import_keys
+        refused;            /* names of commands that are not sent again: their keys are copied */
     u64 db, seq, first_seq; /* first: of the command at hand, which may be several calls */
     struct place {          /* of a call: where its command begins, and its first number */
         u64 seq, at, db;
@@ -90,22 +93,24 @@ static bool is_chained(const struct follow *w) { return w->is_whole && w->stuck 
 
 /* ---- answers ---- */
 
-/* The keys of a command; of one that is not known the first argument. */
-static struct key_walk keys_of(const str *words, u32 count, bool *strange)
+/* The keys of a command that the table has. */
+static struct key_walk keys_of(const str *words, u32 count)
 {
     const struct redis_command *c = command_of(&kv_commands, words, count);
 
-    *strange = !c || !command_has_keys(c);
-    return *strange ? (struct key_walk){.argc = count, .at = 1, .last = count > 1, .step = 1}
-                    : command_keys(c, words, count);
+    return c ? command_keys(c, words, count) : (struct key_walk){.at = 1};
 }
 
 static void set_aside(struct import *m, u8 db, const str *words, u32 count)
 {
-    bool strange;
-    struct key_walk k = keys_of(words, count, &strange);
+    struct key_walk k = keys_of(words, count);
+    bool has_keys = false;
 
-    for (u32 at; command_next_key(&k, &at);) import_set_aside(m, db, words[at], KEY_BY_VALUE);
+    for (u32 at; command_next_key(&k, &at); has_keys = true)
+        import_set_aside(m, db, words[at], KEY_BY_VALUE);
+    /* For a server the switch compares everything; for a file nothing does. */
+    if (!has_keys && !m->o.is_server)
+        import_tell(m, "import: not taken: %.*s: %s", STR_ARG(words[0]), m->why);
 }
 
 /* The command in a call that this file made. */
@@ -121,8 +126,7 @@ static u32 words_in_call(struct resp_parser *p, const struct loader_request *r)
 
 static bool is_aside(struct import *m, u8 db, const str *words, u32 count)
 {
-    bool strange;
-    struct key_walk k = keys_of(words, count, &strange);
+    struct key_walk k = keys_of(words, count);
 
     for (u32 at; command_next_key(&k, &at);)
         if (import_keys_find(&m->aside, db, words[at])) return true;
@@ -141,6 +145,29 @@ static void free_oldest(struct follow *w, const struct loader_request *r, const 
     w->stuck++;
     put_call(w, &command, r->tag, 0, words, count);
     loader_change(&w->f->calls, r, &command);
+}
+
+/* A node refuses some calls before they reach the log: a command above the cluster's format level,
+ * or one that the user may not run. The calls that name it as their predecessor would each wait for
+ * a request's time. So its number is given to a write that changes nothing. If the refused call did
+ * reach the log, the session only repeats its reply. True: it had not. */
+static bool fill_number(struct follow *w, const struct loader_request *r, str refusal,
+                        const str *words, u32 count)
+{
+    struct key_walk k = keys_of(words, count);
+    struct buf command = {0}, reply = {0};
+    u32 at;
+
+    if (loader_oldest(&w->f->calls) != r || r->tag + 1 == w->seq) return false;
+    str key = command_next_key(&k, &at) ? words[at] : STR("");
+    if (!w->filler.ring) import_open_target(w->f->import, &w->filler);
+    put_call(w, &command, r->tag, 0, (str[]){STR("ZREMRANGEBYSCORE"), key, STR("1"), STR("0")}, 4);
+    w->filler.db = r->db;
+    /* If this fails, the others only wait longer. */
+    bool has_run = loader_ask(&w->filler, &command, &reply) && !str_equal(buf_str(&reply), refusal);
+    buf_done(&command);
+    buf_done(&reply);
+    return has_run;
 }
 
 static enum loader_verdict take_call(void *context, const struct loader_request *r, str reply)
@@ -164,6 +191,9 @@ static enum loader_verdict take_call(void *context, const struct loader_request 
     if (!loader_error_passes(reply)) {
         snprintf(m->why, sizeof m->why, "%.*s", STR_ARG(reply));
         set_aside(m, (u8)r->db, p.args + from, p.argc - from);
+        if (fill_number(w, r, reply, p.args + from, p.argc - from) && m->o.is_server &&
+            !str_begins(reply, STR("-CROSSSLOT")) && !str_begins(reply, STR("-TOOBIG")))
+            import_keys_add(&w->refused, 0, p.args[from]);
     } else if (!is_aside(m, (u8)r->db, p.args + from, p.argc - from)) {
         v = LOADER_AGAIN; /* else what it was to follow will never be done */
         if (from == 6 && loader_oldest(&w->f->calls) == r)
@@ -197,8 +227,7 @@ static void put_call(struct follow *w, struct buf *out, u64 seq, u64 after, cons
 /* Its keys are under way from now on. *after: the one call that it has to follow. False: there are several; none may be under way. */
 static bool note_keys(struct follow *w, u8 db, const str *words, u32 count, u64 seq, u64 *after)
 {
-    bool strange;
-    struct key_walk k = keys_of(words, count, &strange);
+    struct key_walk k = keys_of(words, count);
     u64 oldest = oldest_seq(w);
     bool one = true;
 
@@ -224,7 +253,7 @@ static bool call(struct follow *w, u64 at, u8 db, const str *words, u32 count)
     struct buf command = {0};
     u64 seq = w->seq++, after;
 
-    if (is_aside(m, db, words, count)) {
+    if (is_aside(m, db, words, count) || import_keys_find(&w->refused, 0, words[0])) {
         set_aside(m, db, words, count); /* with all its other keys */
         return true;
     }
@@ -244,15 +273,20 @@ static bool call(struct follow *w, u64 at, u8 db, const str *words, u32 count)
     return loader_put_tagged(l, &command, seq) || import_fail(m, "%s", l->problem);
 }
 
-static bool call_apart(struct follow *w, u64 at, u8 db, const str *words, u32 count, u32 step)
+static bool call_apart(struct follow *w, u64 at, u8 db, const str *words, u32 count,
+                       struct words_apart apart)
 {
-    str one[] = {step == 2 ? STR("SET") : words[0], {0}, {0}};
+    str one[5] = {apart.step == 2 ? STR("SET") : words[0]};
+    u32 options = count - apart.options_at;
     bool ok = true;
 
-    for (u32 i = 1; ok && i + step <= count; i += step) {
-        one[1] = words[i];
-        if (step == 2) one[2] = words[i + 1];
-        ok = call(w, at, db, one, 1 + step);
+    assert(1 + apart.step + options <= ARRAY_LEN(one));
+    mem_copy(one + 1 + apart.step, words + apart.options_at, options * sizeof *one);
+    for (u32 i = 1; ok && i + apart.step <= apart.options_at; i += apart.step) {
+        mem_copy(one + 1, words + i, apart.step * sizeof *one);
+        import_note_dirty(w->f->import, db, words[i]);
+        (void)import_protects(w->f->import, db, words[i]);
+        ok = call(w, at, db, one, 1 + apart.step + options);
     }
     return ok;
 }
@@ -270,7 +304,9 @@ static bool ask_alone(struct follow *w, u8 db, const str *words, u32 count)
     w->f->calls.db = db;
     bool ok = import_ask(&w->f->calls, words, count, &reply) ||
               import_fail(m, "%s", w->f->calls.problem);
-    if (ok && buf_bytes(&reply)[0] == '-')
+    bool is_refused = ok && buf_bytes(&reply)[0] == '-';
+    m->all_dirty |= is_refused;
+    if (is_refused && !m->o.is_server)
         import_tell(m, "%.*s: %.*s", (int)size_min(words[0].len, 20), words[0].at,
                     STR_ARG(buf_str(&reply)));
     buf_done(&reply);
@@ -281,63 +317,51 @@ static bool empty(struct follow *w, u8 db, const str *words)
 {
     struct import *m = w->f->import;
     bool all = str_is_word(words[0], "flushall"), ok = true;
+    bool has_others = m->before.count || m->feed_count > 1;
+    u64 at = 0;
 
-    if (m->before.count || m->feed_count > 1) { /* there are other keys */
-        w->lost = true;
-        return import_fail(m, "the source was emptied");
+    for (u8 i = 0; ok && i < IMPORT_DATABASES; i++) {
+        if (!import_fills(m, i) || (!all && i != db)) continue;
+        ok = has_others ? import_remove_keys_of(w->f, i)
+                        : ask_alone(w, i, (str[]){STR("FLUSHDB")}, 1);
     }
-    for (u32 i = 0; ok && i < (m->o.keyspace ? 1 : IMPORT_DATABASES); i++)
-        if (all || i == db) ok = ask_alone(w, (u8)i, (str[]){STR("FLUSHDB")}, 1);
+    for (struct import_key *k; (k = import_keys_next(&m->aside, &at));)
+        if (k->db < IMPORT_DATABASES) import_note_dirty(m, k->db, str_from(k->bytes, k->len));
     return ok;
 }
 
-static bool load_library(struct follow *w, str words[], u32 count)
+/* A server's libraries are copied as they are a moment later, by import_goes_on. */
+static bool change_libraries(struct follow *w, const str *words, u32 count)
 {
-    str load[] = {STR("FUNCTION"), STR("LOAD"), STR("REPLACE"), {0}};
+    struct import *m = w->f->import;
+    bool loads = count >= 3 && str_is_word(words[1], "load");
 
-    if (count < 3 || !str_is_word(words[1], "load")) return ask_alone(w, 0, words, count);
-    load[3] = words[count - 1];
-    return ask_alone(w, 0, load, ARRAY_LEN(load));
+    m->libraries_changed = m->o.is_server;
+    if (m->o.is_server) return true;
+    return follow_drain(w) &&
+           (loads ? import_load_library(m, words[count - 1]) : ask_alone(w, 0, words, count)) &&
+           save(w);
 }
 
 /* ---- commands of the file ---- */
-
-/* Keys get the times of other ones without a word about them. In the last minutes those may be held times, of keys that end soon. */
-static void note_times(struct import *m, u8 db, const str *words, u32 count)
-{
-    static const char *const names[] = {"rename", "renamenx", "copy", "move",
-                                        "eval",   "evalsha",  "fcall"};
-    bool strange, carries = false;
-
-    if (!m->near_until_ms) return;
-    for (u32 i = 0; i < ARRAY_LEN(names); i++) carries |= str_is_word(words[0], names[i]);
-    if (!carries) return;
-    bool moves = str_is_word(words[0], "move") || count > 3;
-    struct key_walk k = keys_of(words, count, &strange);
-    for (u32 at; command_next_key(&k, &at);)
-        for (u32 other = moves ? 0 : db; other < (moves ? IMPORT_DATABASES : db + 1u); other++)
-            import_keys_add(&m->near, (u8)other, words[at]);
-}
 
 static bool run(struct follow *w, u64 at, u8 db, u32 count)
 {
     struct import *m = w->f->import;
     str *words = w->words;
-    u32 step = 1;
+    struct words_apart apart = {0};
 
     w->first_seq = w->seq;
-    note_times(m, db, words, count);
-    import_note_groups(m, db, words, count);
-    switch (import_words(m, db, words, &count, &step, &w->room)) {
+    switch (import_words(m, db, words, &count, &apart, &w->room)) {
     case WORDS_NOTHING: return true;
-    case WORDS_APART: return call_apart(w, at, db, words, count, step);
+    case WORDS_APART: return call_apart(w, at, db, words, count, apart);
     case WORDS_CALL: return call(w, at, db, words, count);
     case WORDS_ALONE:
         return (is_chained(w) || settle(w)) && call(w, at, db, words, count) &&
                (is_chained(w) || settle(w));
     case WORDS_EMPTY: return follow_drain(w) && empty(w, db, words) && save(w);
-    case WORDS_LIBRARY: return follow_drain(w) && load_library(w, words, count) && save(w);
-    case WORDS_STRANGE: set_aside(m, db, words, count); return true;
+    case WORDS_LIBRARY: return change_libraries(w, words, count);
+    case WORDS_STRANGE: return true; /* import_note_write has set its keys aside */
     }
     return true;
 }
@@ -349,6 +373,7 @@ static bool take(struct follow *w, u64 at)
     const struct resp_parser *p = &w->parser.resp;
     i64 number;
     u8 db;
+    bool replay;
 
     if (!p->argc) return true;
     if (p->argc == 2 && str_is_word(p->args[0], "select")) {
@@ -357,11 +382,9 @@ static bool take(struct follow *w, u64 at)
     }
     w->words = mem_reach(w->words, p->argc + IMPORT_WORDS_MORE, &w->words_cap, sizeof *w->words);
     mem_copy(w->words, p->args, p->argc * sizeof *w->words);
-    bool all = str_is_word(p->args[0], "flushall") || str_is_word(p->args[0], "function");
-    if (!import_db(m, w->db, &db)) {
-        if (!all) return true;
-        db = 0;
-    }
+    if (!import_note_write(w->f, w->db, p->args, p->argc, &replay)) return false;
+    if (!replay) return true;
+    if (!import_db(m, w->db, &db)) db = 0; /* FLUSHALL and its like, from any database */
     return run(w, at, db, p->argc);
 }
 
@@ -399,6 +422,7 @@ bool follow_some(struct follow *w, u64 end, bool *left)
         i++;
     }
     w->f->applied = w->at;
+    ok = ok && import_note_writes_end(w->f);
     if (ok && w->f->saved_at + SAVE_EVERY < env_real_mono()) ok = save(w);
     return ok && (loader_is_idle(&w->f->calls) || loader_step(&w->f->calls, 0) ||
                   import_fail(m, "%s", w->f->calls.problem));
@@ -437,6 +461,8 @@ static bool save(struct follow *w)
     give_back(w);
     return true;
 }
+
+bool follow_settle(struct follow *w) { return settle(w); }
 
 bool follow_drain(struct follow *w) { return settle(w) && save(w); }
 
@@ -505,6 +531,8 @@ void follow_free(struct follow *w)
     if (!w) return;
     if (w->fd >= 0) close(w->fd);
     aof_parser_done(&w->parser);
+    loader_close(&w->filler);
+    import_keys_done(&w->refused);
     buf_done(&w->window);
     buf_done(&w->room);
     mem_free(w->flights);
@@ -514,12 +542,31 @@ void follow_free(struct follow *w)
 
 /* ---- files that end ---- */
 
+/* What the replay has to know before it begins. *db: the file's current database. */
+static void preview(struct import *m, const str *words, u32 count, i64 *db)
+{
+    u8 here;
+
+    if (count == 2 && str_is_word(words[0], "select")) {
+        str_to_i64(words[1], db);
+        return;
+    }
+    enum words_kind kind = import_kind_of(words[0]);
+    import_note_timed_write(m, words, count);
+    if (!import_db(m, (u64)*db, &here)) {
+        m->left_writes += kind == WORDS_CALL || kind == WORDS_APART || kind == WORDS_STRANGE;
+    } else if (kind == WORDS_STRANGE && !m->unknown_writes++) {
+        snprintf(m->unknown_command, sizeof m->unknown_command, "%.*s", STR_ARG(words[0]));
+    }
+}
+
 bool follow_check(struct import *m, const char *path, u64 from, u64 *end, u64 *commands)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     struct aof_parser p;
     struct buf window = {0};
     u64 at = from;
+    i64 db = 0;
     size_t consumed;
     bool in_multi = false,
          ok = fd >= 0 || import_fail(m, "cannot read %s: %s", path, strerror(errno));
@@ -531,6 +578,7 @@ bool follow_check(struct import *m, const char *path, u64 from, u64 *end, u64 *c
         if (s == AOF_BAD) ok = import_fail(m, "%s, byte %lu: %s", path, at, p.problem);
         if (s == AOF_MORE && !read_more(fd, &window, at + window.len, UINT64_MAX)) break;
         if (s != AOF_COMMAND) continue;
+        if (p.resp.argc) preview(m, p.resp.args, p.resp.argc, &db);
         if (p.resp.argc && str_is_word(p.resp.args[0], "multi")) in_multi = true;
         if (p.resp.argc && str_is_word(p.resp.args[0], "exec")) in_multi = false;
         buf_consume(&window, consumed);

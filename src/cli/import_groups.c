@@ -1,15 +1,8 @@
-/* How much the groups of a stream have read: a master before Redis 7.2 does not tell its replicas of it when somebody reads (XREADGROUP).
- * So it is asked for, and a long stream need not come anew for a number. What shows that a group may have read is the XCLAIM that such a
- * master passes on instead: import.h. */
+/* The positions of consumer groups. A master before Redis 7.2 does not replicate how many entries a
+ * group has read. Setting that number spares copying a long stream again. See import.h. */
 #include "cli/import.h"
 
 #include "wire/resp/resp.h"
-
-void import_note_groups(struct import *m, u8 db, const str *words, u32 count)
-{
-    if (m->phase < IMPORT_COMPARES || count < 2 || !str_is_word(words[0], "xclaim")) return;
-    import_keys_add(&m->read, db, words[1])->changed = true;
-}
 
 /* ---- here ---- */
 
@@ -38,21 +31,6 @@ static bool set_group(struct import *m, str key, str group, str last, str read)
 
 /* ---- there ---- */
 
-/* The next value of an array: a text, a number's digits, or nothing. */
-static bool take_any(str *rest, str *out)
-{
-    size_t len = resp_value_length(*rest);
-    str whole, at = *rest;
-
-    if (!len) return false;
-    *rest = str_from(at.at + len, at.len - len);
-    if (at.at[0] == ':')
-        *out = str_from(at.at + 1, len - 3);
-    else if (!resp_take_bulk(&at, &whole, out))
-        *out = STR("");
-    return true;
-}
-
 /* [[name, text, ..., last-delivered-id, text, entries-read, number, ...], ...] */
 static bool set_groups(struct import *m, str key, str reply)
 {
@@ -62,7 +40,8 @@ static bool set_groups(struct import *m, str key, str reply)
     if (!resp_take_number(reply, '*', &groups, &reply)) return true; /* no stream */
     for (; ok && groups > 0 && resp_take_number(reply, '*', &fields, &reply); groups--) {
         str name = {0}, value = {0}, group = {0}, last = {0}, read = {0};
-        for (; fields >= 2 && take_any(&reply, &name) && take_any(&reply, &value); fields -= 2) {
+        for (; fields >= 2 && import_take_value(&reply, &name) && import_take_value(&reply, &value);
+             fields -= 2) {
             if (str_equal(name, STR("name"))) group = value;
             if (str_equal(name, STR("last-delivered-id"))) last = value;
             if (str_equal(name, STR("entries-read"))) read = value;
@@ -76,9 +55,8 @@ static enum loader_verdict take_groups(void *context, const struct loader_reques
 {
     const struct import_key *k = (const struct import_key *)(uintptr_t)r->tag;
     struct import *m = context;
-    bool elsewhere = !memcmp(reply.at, "-MOVED", size_min(reply.len, 6));
 
-    if (!elsewhere && loader_error_passes(reply)) return LOADER_AGAIN;
+    if (loader_error_passes(reply)) return import_judge_source_error(m, reply);
     m->to.db = k->db;
     return set_groups(m, str_from(k->bytes, k->len), reply) ? LOADER_DONE : LOADER_FAILED;
 }
@@ -94,8 +72,11 @@ bool import_set_groups(struct import_feed *f, const struct import_keys *keys)
     f->ask.take = take_groups;
     f->ask.context = m;
     for (struct import_key *k; ok && (k = import_keys_next(keys, &at));) {
-        f->ask.db = m->o.source.db >= 0 ? (u64)m->o.source.db : k->db;
-        loader_words(&command, (str[]){STR("XINFO"), STR("GROUPS"), str_from(k->bytes, k->len)}, 3);
+        str key = str_from(k->bytes, k->len);
+        if (!import_keys_find(&m->unreplicated, k->db, key) || !import_owns(f, key) ||
+            !import_source_db(f, k->db, &f->ask.db))
+            continue;
+        loader_words(&command, (str[]){STR("XINFO"), STR("GROUPS"), key}, 3);
         ok = loader_put_tagged(&f->ask, &command, (u64)(uintptr_t)k);
     }
     ok = ok && loader_drain(&f->ask) && loader_drain(&m->to);

@@ -60,19 +60,13 @@ struct import_key *import_keys_next(const struct import_keys *k, u64 *at)
     return NULL;
 }
 
-void import_keys_keep_changed(struct import_keys *k)
+void import_keys_merge(struct import_keys *into, struct import_keys *from)
 {
-    struct import_keys kept = {0};
     u64 at = 0;
 
-    for (struct import_key *key; (key = import_keys_next(k, &at));) {
-        if (!key->changed) continue;
-        struct import_key *same = import_keys_add(&kept, key->db, str_from(key->bytes, key->len));
-        same->mark = key->mark;
-        same->changed = true;
-    }
-    import_keys_done(k);
-    *k = kept;
+    for (struct import_key *k; (k = import_keys_next(from, &at));)
+        import_keys_add(into, k->db, str_from(k->bytes, k->len));
+    import_keys_done(from);
 }
 
 void import_keys_done(struct import_keys *k)

@@ -8,7 +8,6 @@ struct import_key {
     u64 hash;
     u32 len;
     u8 db, mark;
-    bool changed;
     u8 bytes[];
 };
 
@@ -23,5 +22,5 @@ struct import_key *import_keys_find(const struct import_keys *k, u8 db,
 struct import_key *import_keys_add(struct import_keys *k, u8 db, str key); /* or the one that is */
 /* Each of them; *at is 0 before the first. NULL: there are no more. */
 struct import_key *import_keys_next(const struct import_keys *k, u64 *at);
-void import_keys_keep_changed(struct import_keys *k); /* the others go */
+void import_keys_merge(struct import_keys *into, struct import_keys *from); /* empties `from` */
 void import_keys_done(struct import_keys *k);

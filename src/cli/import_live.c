@@ -13,7 +13,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { REST_MS = 5 };
+enum { REST_MS = 5, RESTARTS_MAX = 5, CONFLICTS_NAMED = 5 };
+#define RESTARTS_WINDOW (3600 * NANOS_SEC) /* each restart makes the source fork */
+#define TOPOLOGY_EVERY  (2 * NANOS_SEC)
 
 /* ---- what is here already ---- */
 
@@ -104,14 +106,16 @@ bool import_note_before(struct import *m)
     bool ok = take_dir(m) && greet(m);
 
     m->goes_on = ok && keys_read(m->o.dir, "before", &m->before);
-    if (m->goes_on) return true;
+    if (m->goes_on) return import_note_libraries(m);
     for (u32 db = 0; ok && db < (m->o.keyspace ? 1 : IMPORT_DATABASES); db++) {
         ok = loader_count_keys(&m->to, db, &count) ||
              import_fail(m, "the keyspace does not say how many keys it has: %s", m->to.problem);
         if (ok && count) ok = note_db(m, (u8)db);
     }
-    return ok && (keys_write(m->o.dir, "before", &m->before) ||
-                  import_fail(m, "cannot write into %s: %s", m->o.dir, strerror(errno)));
+    return ok &&
+           (keys_write(m->o.dir, "before", &m->before) ||
+            import_fail(m, "cannot write into %s: %s", m->o.dir, strerror(errno))) &&
+           import_note_libraries(m);
 }
 
 /* ---- one master ---- */
@@ -132,8 +136,10 @@ static bool begin(struct import_feed *f)
 /* Its process may have died. False: the source can't go on from where this stands. */
 static bool keep_alive(struct import_feed *f)
 {
-    if (atomic_load(&f->replica->phase) == REPLICA_ANEW) return false;
-    if (replica_is_alive(f)) return true;
+    bool is_alive = replica_is_alive(f);
+
+    if (atomic_load(&f->replica->phase) >= REPLICA_REFUSED) return false;
+    if (is_alive) return true;
     replica_stop(f);
     return replica_start(f);
 }
@@ -151,11 +157,15 @@ static bool wait_for_snapshot(struct import_feed *f)
         m->all_bytes = atomic_load(&f->replica->snapshot_all);
         if (phase == REPLICA_FOLLOWS || phase == REPLICA_REFUSED) return true;
         if (import_stopped(m)) return import_fail(m, "stopped");
+        if (phase == REPLICA_FAILED)
+            return import_fail(
+                m, "the source's snapshot has broken off %u times (%s); its log says why",
+                f->replica->failed_snapshots, f->replica->problem);
         if (phase == REPLICA_ANEW && !begin_anew(f)) return false;
         if (phase != REPLICA_ASKS) since = env_real_mono();
         if (since + 120 * NANOS_SEC < env_real_mono())
             return import_fail(m, "no snapshot comes from the source: %s", f->replica->problem);
-        if (!keep_alive(f)) return import_fail(m, "%s", f->replica->problem);
+        if (!keep_alive(f) && m->problem[0]) return false; /* else the phase says why */
         import_show(m, false);
         dial_ready(m->stop_fd, POLLIN, 50);
     }
@@ -194,11 +204,24 @@ static bool begin_anew(struct import_feed *f)
 {
     struct import *m = f->import;
 
+    if (!f->restarts || f->restarts_since + RESTARTS_WINDOW < env_real_mono()) {
+        f->restarts = 0;
+        f->restarts_since = env_real_mono();
+    }
+    if (++f->restarts > RESTARTS_MAX) {
+        m->problem[0] = 0;
+        return import_fail(m,
+                           "the source has had to send %d new snapshots within an hour: raise its "
+                           "repl-backlog-size and client-output-buffer-limit",
+                           RESTARTS_MAX);
+    }
     fprintf(stderr,
             "import: the source can't go on from where this stands (%s): it begins with another "
             "snapshot\n",
             f->replica->problem[0] ? f->replica->problem : m->problem);
     m->problem[0] = 0;
+    if (!import_check_topology(m, false)) return false;
+    m->all_dirty = true;
     follow_free(f->follow);
     f->follow = NULL;
     loader_close(&f->calls);
@@ -212,21 +235,34 @@ static bool begin_anew(struct import_feed *f)
     return begin(f);
 }
 
+static bool is_refused(const struct import_feed *f)
+{
+    return atomic_load(&f->replica->phase) == REPLICA_REFUSED;
+}
+
+static bool fail_refused(struct import_feed *f)
+{
+    return import_fail(f->import,
+                       "the source does not let the import be its replica any more (%s); "
+                       "the same command goes on by comparison",
+                       f->replica->problem);
+}
+
 static bool open_follow(struct import_feed *f)
 {
     struct import *m = f->import;
-    struct comparison c = {.copies = true};
     char path[IMPORT_PATH_MAX + 32];
 
     if (!wait_for_snapshot(f)) return false;
+    if (is_refused(f)) return fail_refused(f);
     /* The writes that follow a snapshot assume that no other key exists. */
     if (f->state.again && !f->state.record_at && !m->o.dry_run) {
-        if (!import_remove_keys_of(f)) return false;
+        for (u8 db = 0; db < IMPORT_DATABASES; db++)
+            if (!import_remove_keys_of(f, db)) return false;
         f->state.again = false;
     }
     if (!load(f)) return false;
-    /* An earlier release may have begun this load without removing them. */
-    if (f->state.again && !import_compare_more(m, &c)) return false;
+    /* An earlier release may have begun this load without removing them: the switch does then. */
     f->state.again = false;
     replica_file(f, "writes", path);
     f->follow = follow_new(f, path, 0);
@@ -239,7 +275,8 @@ static bool follow_feed(struct import_feed *f, bool *left)
 
     if (ok && keep_alive(f)) return true;
     if (f->follow && !ok && !follow_must_begin_anew(f->follow)) return false;
-    return begin_anew(f) && open_follow(f);
+    if (!f->replica) return false; /* its process could not be started */
+    return is_refused(f) ? fail_refused(f) : begin_anew(f) && open_follow(f);
 }
 
 bool import_goes_on(struct import *m)
@@ -248,7 +285,11 @@ bool import_goes_on(struct import *m)
 
     for (u32 i = 0; i < m->feed_count; i++)
         if (m->feeds[i].follow && !follow_feed(&m->feeds[i], &left)) return false;
-    return true;
+    if (!m->o.is_server || env_real_mono() < m->topology_checked_at + TOPOLOGY_EVERY) return true;
+    bool ok = import_pause_has_time(m) && import_check_topology(m, false);
+    if (ok && m->libraries_changed) ok = import_compare_libraries(m);
+    m->topology_checked_at = env_real_mono();
+    return ok;
 }
 
 u64 import_lag(struct import *m)
@@ -293,29 +334,52 @@ static bool begin_all(struct import *m)
 
     for (u32 i = 0; ok && i < m->feed_count; i++) {
         struct import_feed *f = &m->feeds[i];
-        f->import = m;
         snprintf(f->dir, sizeof f->dir, "%.*s/%u", IMPORT_PATH_MAX - 16, m->o.dir, i + 1);
-        import_open_source(m, &f->source, &f->ask);
         ok = begin(f);
     }
     return ok;
 }
 
+/* Without a snapshot, the source is asked for each key that is here. */
+static bool look_for_conflicts(struct import *m)
+{
+    struct buf names = {0};
+    u64 at = 0, conflicts = 0;
+    bool ok = true, is_there;
+
+    if (m->o.on_conflict != CONFLICT_FAIL && !m->o.dry_run) return true;
+    for (struct import_key *k; ok && (k = import_keys_next(&m->before, &at));) {
+        ok = import_source_has(m, k->db, str_from(k->bytes, k->len), &is_there);
+        if (ok && is_there && conflicts++ < CONFLICTS_NAMED)
+            buf_printf(&names, " %.*s", (int)size_min(k->len, 60), (const char *)k->bytes);
+    }
+    ok = ok && import_judge_conflicts(m, conflicts, &names);
+    buf_done(&names);
+    return ok;
+}
+
+static bool import_without_replicas(struct import *m, const struct import_feed *refused)
+{
+    fprintf(stderr,
+            "import: the source lets nobody be its replica (%s): keys are compared and copied, "
+            "again and again\n",
+            refused->replica->problem);
+    for (u32 i = 0; i < m->feed_count; i++) replica_stop(&m->feeds[i]);
+    m->holds_times = false;
+    if (!look_for_conflicts(m)) return false;
+    if (m->o.dry_run) return import_count_source(m, &m->all_keys);
+    /* An earlier run may have followed the source, and held the deadlines. */
+    return (!m->goes_on || import_release_times(m, 0)) && import_by_passes(m);
+}
+
 bool import_server(struct import *m)
 {
     m->holds_times = true;
-    bool ok = import_note_before(m) && begin_all(m) && wait_for_snapshot(&m->feeds[0]);
+    bool ok = import_note_before(m) && begin_all(m);
 
-    if (ok && atomic_load(&m->feeds[0].replica->phase) == REPLICA_REFUSED) {
-        fprintf(stderr,
-                "import: the source lets nobody be its replica (%s): keys are compared and copied, "
-                "again and again\n",
-                m->feeds[0].replica->problem);
-        for (u32 i = 0; i < m->feed_count; i++) replica_stop(&m->feeds[i]);
-        m->holds_times = false;
-        /* An earlier run may have followed the source, and held the deadlines. */
-        if (m->goes_on && !m->o.dry_run && !import_release_times(m, 0)) return false;
-        return import_by_passes(m);
+    for (u32 i = 0; ok && i < m->feed_count; i++) {
+        ok = wait_for_snapshot(&m->feeds[i]);
+        if (ok && is_refused(&m->feeds[i])) return import_without_replicas(m, &m->feeds[i]);
     }
     for (u32 i = 0; ok && m->o.dry_run && i < m->feed_count; i++)
         ok = wait_for_snapshot(&m->feeds[i]) && load(&m->feeds[i]);
@@ -346,5 +410,6 @@ void import_stop(struct import *m, bool whole)
         if (f->replica) replica_stop(f);
         loader_close(&f->calls);
         loader_close(&f->ask);
+        loader_close(&f->getkeys);
     }
 }

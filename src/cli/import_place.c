@@ -65,7 +65,8 @@ bool import_read_url(const char *text, struct import_source *out, char *problem,
     const char *slash = strchr(from, '/');
     size_t len = slash ? (size_t)(slash - from) : strlen(from);
     if (len + 6 >= sizeof place) return false;
-    snprintf(place, sizeof place, "%.*s%s", (int)len, from, memchr(from, ':', len) ? "" : ":6379");
+    snprintf(place, sizeof place, "%.*s%s", (int)len, from,
+             memchr(from, ':', len) && from[len - 1] != ']' ? "" : ":6379");
     if (!value_host_port(place, out->place.host, &out->place.port)) return false;
     out->place.tls = is_tls ? PLACE_TLS_ALWAYS : PLACE_TLS_NEVER;
     if (slash && slash[1]) {
@@ -90,6 +91,7 @@ void import_open_source(struct import *m, const struct import_source *s, struct 
     loader_open(l, &s->place, 0);
     l->stop_fd = m->stop_fd;
     l->patience_max = 600;
+    l->begins_in_db0 = true;
     if (!s->password[0]) return;
     str words[] = {STR("AUTH"), str_of(s->user), str_of(s->password)};
     if (s->user[0])
@@ -117,6 +119,18 @@ bool import_db(const struct import *m, u64 there, u8 *here)
     return m->o.keyspace ? only >= 0 || !there : there < IMPORT_DATABASES;
 }
 
+bool import_is_wanted(const struct import *m, u64 there)
+{
+    return m->o.source.db < 0 || there == (u64)m->o.source.db;
+}
+
+bool import_fills(const struct import *m, u8 here)
+{
+    int only = m->o.is_server ? m->o.source.db : -1;
+
+    return m->o.keyspace ? !here : only < 0 || only == here;
+}
+
 /* ---- one question ---- */
 
 bool import_ask(struct loader *l, const str *words, u32 count, struct buf *reply)
@@ -129,72 +143,35 @@ bool import_ask(struct loader *l, const str *words, u32 count, struct buf *reply
     return ok;
 }
 
-/* ---- the masters of a cluster ---- */
-
-static void add_master(struct import *m, const struct import_source *like, str address)
+bool import_put(struct loader *l, const str *words, u32 count, u64 tag)
 {
-    struct import_source s = *like;
-    char text[NODE_HOST_MAX + 16];
-    size_t len = 0;
+    struct buf command = {0};
 
-    while (len < address.len && address.at[len] != '@' && address.at[len] != ',') len++;
-    snprintf(text, sizeof text, "%.*s", (int)len, (const char *)address.at);
-    if (text[0] == ':') /* it does not know its own name: it is where we asked */
-        s.place.port = (u16)atoi(text + 1);
-    else if (!value_host_port(text, s.place.host, &s.place.port))
-        return;
-    for (u32 i = 0; i < m->feed_count; i++)
-        if (m->feeds[i].source.place.port == s.place.port &&
-            !strcmp(m->feeds[i].source.place.host, s.place.host))
-            return;
-    if (m->feed_count < IMPORT_MASTERS_MAX) m->feeds[m->feed_count++].source = s;
-}
-
-static bool next_word(str *line, str *out)
-{
-    size_t len = 0;
-
-    while (len < line->len && line->at[len] != ' ') len++;
-    *out = str_from(line->at, len);
-    *line = str_from(line->at + len, line->len - len);
-    if (line->len) *line = str_from(line->at + 1, line->len - 1);
-    return len > 0;
-}
-
-/* Lines of CLUSTER NODES: id address flags master ping pong epoch state slots... */
-static void read_nodes(struct import *m, str text)
-{
-    while (text.len) {
-        const u8 *end = memchr(text.at, '\n', text.len);
-        size_t len = end ? (size_t)(end - text.at) : text.len;
-        str line = str_from(text.at, len), words[9];
-        u32 count = 0;
-        while (count < 9 && next_word(&line, &words[count])) count++;
-        if (count == 9 && memmem(words[2].at, words[2].len, "master", 6))
-            add_master(m, &m->o.source, words[1]);
-        text = end ? str_from(end + 1, text.len - len - 1) : STR("");
-    }
-}
-
-bool import_find_masters(struct import *m)
-{
-    struct loader l;
-    struct buf reply = {0};
-    str whole, value, rest;
-
-    import_open_source(m, &m->o.source, &l);
-    l.patience_max = 25;
-    m->feeds = mem_zalloc_array(IMPORT_MASTERS_MAX, sizeof *m->feeds);
-    bool ok = import_ask(&l, (str[]){STR("CLUSTER"), STR("NODES")}, 2, &reply);
-    if (!ok) import_fail(m, "%s", l.problem);
-    rest = buf_str(&reply);
-    if (ok && resp_take_bulk(&rest, &whole, &value)) read_nodes(m, value);
-    if (ok && !m->feed_count) m->feeds[m->feed_count++].source = m->o.source; /* it is no cluster */
-    if (ok && reply.len && memmem(buf_bytes(&reply), reply.len, "NOAUTH", 6))
-        ok = import_fail(
-            m, "%s:%u wants a password: give it in the URL, or in QUORATE_IMPORT_PASSWORD",
-            m->o.source.place.host, m->o.source.place.port);
-    loader_close(&l);
-    buf_done(&reply);
+    loader_words(&command, words, count);
+    bool ok = loader_put_tagged(l, &command, tag);
+    buf_done(&command);
     return ok;
+}
+
+bool import_ask_info(struct import_feed *f, const char *section, struct buf *reply)
+{
+    f->ask.db = 0;
+    if (!import_ask(&f->ask, (str[]){STR("INFO"), str_of(section)}, 2, reply))
+        return import_fail(f->import, "%s", f->ask.problem);
+    return buf_bytes(reply)[0] != '-' ||
+           import_fail(f->import, "the source refuses INFO: %.*s", STR_ARG(buf_str(reply)));
+}
+
+bool import_take_value(str *rest, str *out)
+{
+    size_t len = resp_value_length(*rest);
+    str whole, at = *rest;
+
+    if (!len) return false;
+    *rest = str_from(at.at + len, at.len - len);
+    if (at.at[0] == ':' || at.at[0] == '+')
+        *out = str_from(at.at + 1, len - 3);
+    else if (!resp_take_bulk(&at, &whole, out))
+        *out = STR("");
+    return true;
 }

@@ -13,7 +13,6 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <sys/mman.h>
-#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -24,8 +23,10 @@ enum {
     SNAPSHOT_SILENCE_MS = 600000,
     READ_BYTES = 1 << 20,
     MARK_BYTES = 40,
+    SNAPSHOT_TRIES = 3, /* each one makes the source fork */
 };
-#define ACK_EVERY NANOS_SEC
+#define ACK_EVERY      NANOS_SEC
+#define VALKEY_VERSION "9.1.0" /* the latest whose snapshots kv/redis/rdb_file.c reads */
 
 struct link {
     struct import_feed *f;
@@ -227,8 +228,11 @@ static bool shake_hands(struct link *l)
     if (!s->user[0] && s->password[0] && !ask(l, (str[]){auth[0], auth[2]}, 2, reply, sizeof reply))
         return false;
     if (s->password[0] && reply[0] != '+') return fail(l, "%s", reply);
-    return ask(l, capa, ARRAY_LEN(capa), reply,
-               sizeof reply); /* an old one that does not know it gives a length */
+    /* An old server refuses capa, and gives a length. Redis refuses the version; Valkey 9 needs it
+     * before it sends hashes with field deadlines. */
+    return ask(l, capa, ARRAY_LEN(capa), reply, sizeof reply) &&
+           ask(l, (str[]){STR("REPLCONF"), STR("version"), STR(VALKEY_VERSION)}, 3, reply,
+               sizeof reply);
 }
 
 /* False: the connection is over; the phase says whether another one helps. */
@@ -260,6 +264,7 @@ static bool synchronize(struct link *l)
         atomic_store(&s->phase, REPLICA_TAKES_SNAPSHOT);
         if (!take_snapshot(l)) {
             s->replid[0] = 0;
+            if (++s->failed_snapshots == SNAPSHOT_TRIES) atomic_store(&s->phase, REPLICA_FAILED);
             return false;
         }
         return follow(l);
@@ -274,7 +279,7 @@ static void run(struct import_feed *f)
 {
     struct import_replica *s = f->replica;
 
-    while (atomic_load(&s->phase) != REPLICA_REFUSED && atomic_load(&s->phase) != REPLICA_ANEW) {
+    while (atomic_load(&s->phase) < REPLICA_REFUSED) {
         struct link l = {.f = f, .shared = s};
         if (line_dial(&l.line, &f->source.place, DIAL_MS, s->problem, sizeof s->problem) &&
             shake_hands(&l))
@@ -282,7 +287,7 @@ static void run(struct import_feed *f)
         line_close(&l.line);
         buf_done(&l.in);
         if (atomic_load(&s->phase) < REPLICA_REFUSED) atomic_store(&s->phase, REPLICA_ASKS);
-        poll(NULL, 0, 300);
+        poll(NULL, 0, 300 + (s->replid[0] ? 0 : 1000 * (int)s->failed_snapshots));
     }
 }
 
@@ -301,7 +306,6 @@ static u64 bytes_of(const struct import_feed *f, const char *name)
 bool replica_start(struct import_feed *f)
 {
     struct import *m = f->import;
-    int parent = getpid();
 
     f->replica = mmap(NULL, sizeof *f->replica, PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS,
                       -1, 0);
@@ -311,13 +315,9 @@ bool replica_start(struct import_feed *f)
         f->replica->offset = f->state.offset;
         atomic_store(&f->replica->end, bytes_of(f, "writes"));
     }
-    fflush(NULL);
-    f->replica_pid = fork();
-    if (f->replica_pid < 0) return import_fail(m, "cannot start a process: %s", strerror(errno));
-    if (f->replica_pid) return true;
-    prctl(PR_SET_PDEATHSIG, SIGKILL);
-    close(m->lock_fd);
-    if (getppid() == parent) run(f);
+    f->replica_pid = import_fork(m);
+    if (f->replica_pid) return f->replica_pid > 0;
+    run(f);
     _exit(0);
 }
 

@@ -12,7 +12,7 @@ enum replica_phase {
     REPLICA_FOLLOWS,
     REPLICA_REFUSED, /* the source lets nobody be its replica */
     REPLICA_ANEW,    /* it can't go on from here: only with another snapshot */
-    REPLICA_FAILED,  /* problem; it is tried again as long as that helps */
+    REPLICA_FAILED,  /* no snapshot has come in several tries: problem */
 };
 
 struct import_replica { /* in memory that both see */
@@ -22,6 +22,7 @@ struct import_replica { /* in memory that both see */
     _Atomic u64 heard_us;                     /* when the source said something last */
     char replid[41];                          /* these when it follows */
     u64 offset;
+    u32 failed_snapshots;
     char problem[300];
 };
 

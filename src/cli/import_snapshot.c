@@ -44,8 +44,7 @@ static void count_functions(struct import *m, u64 functions)
     if (functions && m->o.dry_run) printf("%lu libraries of functions\n", functions);
 }
 
-/* False: it has keys that are here, and those may not be touched. */
-static bool judge_conflicts(struct import *m, u64 conflicts, const struct buf *names)
+bool import_judge_conflicts(struct import *m, u64 conflicts, const struct buf *names)
 {
     if (!conflicts) return true;
     if (m->o.on_conflict == CONFLICT_FAIL)
@@ -65,21 +64,27 @@ bool import_look(struct import *m, str file)
     struct rdb_file f;
     struct rdb_record r;
     struct buf names = {0};
-    u64 conflicts = 0, functions = 0;
+    u64 conflicts = 0, functions = 0, unsupported = 0;
     u8 db;
     bool ok = rdb_file_open(&f, file);
 
     while (rdb_file_next(&f, &r)) {
         functions += r.kind == RDB_RECORD_FUNCTIONS;
+        if (r.kind == RDB_RECORD_MODULE)
+            import_set_aside(m, IMPORT_DB_MODULE, str_of(r.module), KEY_UNSUPPORTED);
         if (r.kind > RDB_RECORD_MODULE_KEY) continue;
         if (!import_db(m, r.db, &db)) {
-            m->left += m->o.source.db < 0;
+            m->left += import_is_wanted(m, r.db);
             continue;
         }
         m->all_keys++;
         m->all_bytes += r.value.len;
-        if (r.kind == RDB_RECORD_MODULE_KEY && m->o.dry_run)
-            import_set_aside(m, db, r.key, KEY_OF_MODULE);
+        import_note_timed_value(m, r.key, r.type);
+        if (r.kind == RDB_RECORD_MODULE_KEY) {
+            import_set_aside(m, db, r.key, KEY_UNSUPPORTED);
+            import_keys_add(&m->foreign_types, 0, str_of(r.foreign));
+            unsupported++;
+        }
         if (!import_keys_find(&m->before, db, r.key)) continue;
         if (conflicts++ < CONFLICTS_NAMED)
             buf_printf(&names, " %.*s", (int)size_min(r.key.len, 60), r.key.at);
@@ -88,7 +93,10 @@ bool import_look(struct import *m, str file)
     ok = ok && !f.problem[0];
     if (!ok) import_fail(m, "%s", f.problem);
     if (ok) count_functions(m, functions);
-    ok = ok && judge_conflicts(m, conflicts, &names);
+    ok = ok && import_judge_conflicts(m, conflicts, &names);
+    if (ok && unsupported && !m->o.skips_unsupported && !m->o.dry_run)
+        ok = import_fail(m, "%lu keys have a type that Quorate lacks%s", unsupported,
+                         m->wrote || m->goes_on ? "" : ", nothing was written");
     rdb_file_done(&f);
     buf_done(&names);
     return ok;
@@ -96,31 +104,15 @@ bool import_look(struct import *m, str file)
 
 /* ---- loading ---- */
 
-static bool load_functions(struct import *m, str code)
-{
-    struct buf reply = {0};
-    str words[] = {STR("FUNCTION"), STR("LOAD"), STR("REPLACE"), code};
-    bool ok = import_ask(&m->to, words, ARRAY_LEN(words), &reply) ||
-              import_fail(m, "%s", m->to.problem);
-
-    if (ok && buf_bytes(&reply)[0] == '-')
-        import_tell(m, "a library of functions: %.*s", STR_ARG(buf_str(&reply)));
-    buf_done(&reply);
-    return ok;
-}
-
 static bool load_key(struct import_feed *f, const struct rdb_record *r)
 {
     struct import *m = f->import;
+    struct buf held = {0};
     struct import_value v = {
         .key = r->key, .value = r->value, .type = r->type, .idle_s = r->idle_s, .used = r->used};
 
     if (!import_db(m, r->db, &v.db)) return true;
-    if (r->kind == RDB_RECORD_MODULE_KEY) {
-        snprintf(m->why, sizeof m->why, "a value of module %s", r->module);
-        import_set_aside(m, v.db, r->key, KEY_OF_MODULE);
-        return true;
-    }
+    if (r->kind == RDB_RECORD_MODULE_KEY) return true; /* import_look has set it aside */
     const struct import_key *aside = import_keys_find(&m->aside, v.db, r->key);
     if (aside && aside->mark == KEY_SKIPPED) return true;
     if (r->expires && !m->holds_times && r->expire_ms <= (i64)(env_real_wall_us() / 1000)) {
@@ -129,7 +121,10 @@ static bool load_key(struct import_feed *f, const struct rdb_record *r)
     }
     if (r->expires) v.expire_ms = import_time_here(m, v.db, r->key, r->expire_ms);
     m->bytes += r->value.len;
-    return import_put_value(m, &v, r->at);
+    if (import_hold_fields(m, &v.type, v.value, &held)) v.value = buf_str(&held);
+    bool ok = import_put_value(m, &v, r->at);
+    buf_done(&held);
+    return ok;
 }
 
 /* What was answered before this moment is not loaded again. */
@@ -162,7 +157,7 @@ bool import_load(struct import_feed *f, str file)
         if (f->saved_at + SAVE_EVERY < env_real_mono()) ok = save(f, r.at, r.db);
         if (!ok) break;
         if (r.kind == RDB_RECORD_FUNCTIONS)
-            ok = load_functions(m, r.value);
+            ok = import_load_library(m, r.value);
         else if (r.kind <= RDB_RECORD_MODULE_KEY)
             ok = load_key(f, &r);
         import_show(m, false);

@@ -99,7 +99,6 @@ bool keys_read(const char *dir, const char *name, struct import_keys *out)
         buf_extend(&key, len);
         struct import_key *k = import_keys_add(out, head[0], buf_str(&key));
         k->mark = head[1];
-        k->changed = true;
     }
     buf_done(&key);
     fclose(f);

@@ -1,286 +1,371 @@
-/* The moment from which programs use the keyspace: the source takes no more writes, what is left of them is done, and both are the same.
- * All that takes long is done before: import.h. */
+/* The end of an import from a server. All keys are compared while writes go on. From then on every
+ * replicated write marks its keys dirty, and dirty keys are compared again, in rounds that get
+ * shorter. The last round runs while the source is paused. See import.h. */
 #include "cli/import_replica.h"
 
 #include "cli/dial.h"
 #include "env/env_real.h"
-#include "wire/resp/resp.h"
 
 #include <poll.h>
-#include <stdlib.h>
 
 enum {
     NEAR_MS = 600000, /* keys that end in this time are looked at a second time */
     LAST_MS = 120000, /* and in this one, in the last moment */
-    LOOKS = 6,        /* at keys that are written to while they are compared */
+    FULL_PASSES = 3,  /* before the pause, while writes change keys that nobody can name */
+    ROUNDS = 6,       /* over dirty keys, before the pause */
+    FEW_KEYS = 1000,  /* are left to the pause */
+    COPIES = 4,       /* of a key that still differs while nobody writes */
     QUIET_MS = 2000,
 };
 
-static bool ask_all(struct import *m, const str *words, u32 count, bool *refused)
-{
-    struct buf reply = {0};
-    bool ok = true;
-
-    *refused = false;
-    for (u32 i = 0; ok && i < m->feed_count; i++) {
-        ok = import_ask(&m->feeds[i].ask, words, count, &reply) ||
-             import_fail(m, "%s", m->feeds[i].ask.problem);
-        *refused |= ok && buf_bytes(&reply)[0] == '-';
-    }
-    buf_done(&reply);
-    return ok;
-}
-
-static bool pause(struct import *m, bool *refused)
-{
-    char ms[24];
-    int len = snprintf(ms, sizeof ms, "%u", m->o.pause_s * 1000);
-
-    return ask_all(m, (str[]){STR("CLIENT"), STR("PAUSE"), str_from(ms, (size_t)len), STR("WRITE")},
-                   4, refused);
-}
-
-/* Has nobody written since? The source takes writes again when its pause is over, whatever was done by then. */
-static bool is_paused_yet(struct import *m, nanos begun, bool refused)
-{
-    u64 seconds = (env_real_mono() - begun) / NANOS_SEC;
-
-    return refused || seconds + 1 < m->o.pause_s ||
-           import_fail(m, "the source's pause of %u s was too short: --pause gives more",
-                       m->o.pause_s);
-}
+static u64 wall_ms(void) { return env_real_wall_us() / 1000; }
 
 /* ---- up to the last write ---- */
 
-static bool ask_offset(struct import_feed *f, u64 *out)
-{
-    static const char name[] = "master_repl_offset:";
-    struct buf reply = {0};
-    bool ok = import_ask(&f->ask, (str[]){STR("INFO"), STR("replication")}, 2, &reply) ||
-              import_fail(f->import, "%s", f->ask.problem);
+struct position { /* in a master's replication stream */
+    char replid[41];
+    u64 offset;
+};
 
-    buf_append_u8(&reply, 0);
-    const char *at = strstr((const char *)buf_bytes(&reply), name);
-    *out = at ? strtoull(at + sizeof name - 1, NULL, 10) : 0;
+static bool ask_position(struct import_feed *f, struct position *out)
+{
+    struct buf reply = {0};
+    i64 offset = 0;
+    bool ok = import_ask_info(f, "replication", &reply);
+    str replid = import_info_field(buf_str(&reply), "master_replid");
+
+    if (ok && !str_to_i64(import_info_field(buf_str(&reply), "master_repl_offset"), &offset))
+        ok = import_fail(f->import, "the source's INFO has no replication offset");
+    snprintf(out->replid, sizeof out->replid, "%.*s", STR_ARG(replid));
+    out->offset = (u64)offset;
     buf_done(&reply);
     return ok;
+}
+
+static bool has_reached(const struct import_feed *f, const struct position *p)
+{
+    return (!p->replid[0] || strcmp(p->replid, f->replica->replid) == 0) &&
+           f->replica->offset + f->applied >= p->offset;
 }
 
 static bool catch_up(struct import_feed *f)
 {
     struct import *m = f->import;
-    u64 offset;
+    struct position wanted, now;
+    nanos asked_at = env_real_mono();
 
-    if (!ask_offset(f, &offset)) return false;
-    while (f->replica->offset + f->applied < offset) {
+    if (!ask_position(f, &wanted)) return false;
+    while (!has_reached(f, &wanted)) {
         if (!import_goes_on(m)) return false;
         if (import_stopped(m)) return import_fail(m, "stopped");
         if (!import_lag(m)) dial_ready(m->stop_fd, POLLIN, 1);
         import_show(m, false);
+        if (env_real_mono() < asked_at + NANOS_SEC) continue;
+        if (!ask_position(f, &now)) return false;
+        if (strcmp(now.replid, wanted.replid) != 0) wanted = now; /* the source has restarted */
+        asked_at = env_real_mono();
     }
-    return follow_drain(f->follow);
+    return true;
 }
 
+/* Every write that the source has made by now is applied here, and its keys are noted. */
 static bool catch_up_all(struct import *m)
 {
     bool ok = true;
 
     for (u32 i = 0; ok && i < m->feed_count; i++) ok = catch_up(&m->feeds[i]);
+    for (u32 i = 0; ok && i < m->feed_count; i++) ok = follow_settle(m->feeds[i].follow);
     return ok;
 }
 
 /* Somebody else stops the writers. */
 static bool wait_for_quiet(struct import *m)
 {
-    u64 writes = m->writes;
+    u64 changes = m->changes;
     nanos since = env_real_mono();
 
-    fprintf(stderr, "import: the source can't be paused: stop the programs that write to it now\n");
     while (since + QUIET_MS * NANOS_MS > env_real_mono()) {
         if (!import_goes_on(m)) return false;
         if (import_stopped(m)) return import_fail(m, "stopped");
         dial_ready(m->stop_fd, POLLIN, 5);
-        if (m->writes != writes) since = env_real_mono();
-        writes = m->writes;
+        if (m->changes != changes) since = env_real_mono();
+        changes = m->changes;
     }
     return true;
 }
 
-/* ---- both the same ---- */
+/* ---- sets of keys ---- */
 
-static struct import_feed *feed_of(struct import *m, u32 i) { return &m->feeds[i]; }
-
-/* In a cluster each key is one master's: the others answer MOVED, which leaves it out there. */
-static bool compare_keys(struct import *m, struct import_keys *keys, struct comparison *c)
+/* Replaces *keys by those of them that differ. With `copies`, these have been copied. */
+static bool keep_different(struct import *m, struct import_keys *keys, bool copies)
 {
-    bool ok = true;
-    struct import_keys all = {0};
-    u64 at = 0;
+    struct import_keys different = {0};
+    bool ok = import_compare_keys(m, keys,
+                                  &(struct comparison){.copies = copies, .doubtful = &different});
 
-    if (m->feed_count == 1) return import_compare_keys(feed_of(m, 0), keys, c);
-    for (struct import_key *k; (k = import_keys_next(keys, &at));)
-        if (k->changed) import_keys_add(&all, k->db, str_from(k->bytes, k->len))->changed = true;
-    for (u32 i = 0; ok && i < m->feed_count; i++) {
-        at = 0;
-        for (struct import_key *k; (k = import_keys_next(keys, &at));)
-            if (import_keys_find(&all, k->db, str_from(k->bytes, k->len))) k->changed = true;
-        ok = import_compare_keys(feed_of(m, i), keys, c);
-    }
-    import_keys_done(&all);
+    import_keys_done(keys);
+    *keys = different;
     return ok;
 }
 
-bool import_look_again(struct import *m, struct import_keys *doubtful)
+/* Keys that the keyspace has refused are named already, and need no other try. */
+static void drop_refused(const struct import *m, struct import_keys *keys)
 {
-    struct import_keys still = {0};
-    struct comparison c = {.doubtful = &still};
-    bool ok = compare_keys(m, doubtful, &c);
+    struct import_keys kept = {0};
+    u64 at = 0;
 
-    import_keys_done(doubtful);
-    *doubtful = still;
-    return ok;
+    for (struct import_key *k; (k = import_keys_next(keys, &at));) {
+        str key = str_from(k->bytes, k->len);
+        const struct import_key *aside = import_keys_find(&m->aside, k->db, key);
+        if (!aside || aside->mark == KEY_BY_VALUE) import_keys_add(&kept, k->db, key);
+    }
+    import_keys_done(keys);
+    *keys = kept;
+}
+
+static void add_all(struct import_keys *into, const struct import_keys *keys)
+{
+    u64 at = 0;
+
+    for (struct import_key *k; (k = import_keys_next(keys, &at));)
+        if (k->db < IMPORT_DATABASES) import_keys_add(into, k->db, str_from(k->bytes, k->len));
 }
 
 static bool set_groups(struct import *m, const struct import_keys *keys)
 {
     bool ok = true;
 
-    for (u32 i = 0; ok && i < m->feed_count; i++) ok = import_set_groups(feed_of(m, i), keys);
+    for (u32 i = 0; ok && i < m->feed_count; i++) ok = import_set_groups(&m->feeds[i], keys);
     return ok;
 }
 
-/* All keys, while writes go on. What was written to in this moment is looked at again. */
-static bool compare_all(struct import *m, struct import_keys *doubtful, struct comparison *c)
+/* ---- while writes go on ---- */
+
+/* Copies the keys that differ although nothing has written to them since they were compared. All
+ * of `suspects` become dirty, so that the next round checks them. */
+static bool repair(struct import *m, struct import_keys *suspects)
+{
+    struct import_keys idle = {0};
+    u64 at = 0;
+    bool ok = catch_up_all(m);
+
+    for (struct import_key *k; (k = import_keys_next(suspects, &at));) {
+        str key = str_from(k->bytes, k->len);
+        if (!import_keys_find(&m->dirty, k->db, key)) import_keys_add(&idle, k->db, key);
+    }
+    import_keys_done(suspects);
+    ok = ok && set_groups(m, &idle) && keep_different(m, &idle, true);
+    drop_refused(m, &idle);
+    import_keys_merge(&m->dirty, &idle);
+    return ok;
+}
+
+static bool compare_everything(struct import *m)
 {
     bool ok = true;
 
     m->phase = IMPORT_COMPARES;
-    c->doubtful = doubtful;
-    for (u32 i = 0; ok && i < m->feed_count; i++) ok = import_compare_source(feed_of(m, i), c);
-    for (u32 look = 0; ok && doubtful->count && look < LOOKS; look++)
-        ok = catch_up_all(m) && set_groups(m, doubtful) && import_look_again(m, doubtful);
+    m->tracks_dirty = m->all_dirty = true;
+    for (u32 pass = 0; ok && m->all_dirty && pass < FULL_PASSES; pass++) {
+        struct import_keys suspects = {0};
+        ok = catch_up_all(m);
+        import_keys_done(&m->dirty);
+        m->all_dirty = false;
+        ok = ok && import_compare_all(m, &(struct comparison){.doubtful = &suspects});
+        add_all(&suspects, &m->aside);
+        ok = ok && repair(m, &suspects);
+        import_keys_done(&suspects);
+    }
     return ok;
 }
 
-static bool count_both(struct import *m, u64 *there, u64 *here)
+/* Rounds over the dirty keys, for as long as they get fewer. */
+static bool shrink_dirty(struct import *m)
 {
-    u64 count;
-    u8 db;
+    u64 before = UINT64_MAX;
 
-    *there = *here = 0;
-    for (u32 i = 0; i < m->feed_count; i++)
-        for (u32 d = 0; d < IMPORT_DATABASES; d++) {
-            if (!import_db(m, d, &db) || (d && m->feed_count > 1)) continue;
-            if (!loader_count_keys(&feed_of(m, i)->ask, d, &count))
-                return import_fail(m, "the source does not say how many keys it has");
-            *there += count;
-            if (i) continue;
-            if (!loader_count_keys(&m->to, db, &count))
-                return import_fail(m, "the keyspace does not say how many keys it has");
-            *here += count;
-        }
+    for (u32 round = 0; round < ROUNDS; round++) {
+        if (!catch_up_all(m)) return false;
+        if (m->dirty.count < FEW_KEYS || m->dirty.count >= before) break;
+        struct import_keys keys = m->dirty;
+        before = keys.count;
+        m->dirty = (struct import_keys){0};
+        bool ok = keep_different(m, &keys, false) && repair(m, &keys);
+        import_keys_done(&keys);
+        if (!ok) return false;
+    }
     return true;
 }
 
-/* Both have the same keys, where each was found to be the same. */
-static bool check_counts(struct import *m)
-{
-    struct comparison more = {.copies = true}, rest = {0};
-    u64 there, here;
+/* ---- while nobody writes ---- */
 
-    if (m->before.count) return true; /* the keyspace had keys of its own */
-    if (!count_both(m, &there, &here)) return false;
-    if (here <= there && there <= here + import_count_ended(m)) return true;
-    if (!import_compare_more(m, &more)) return false;
-    for (u32 i = 0; i < m->feed_count; i++)
-        if (!import_compare_source(feed_of(m, i), &rest)) return false;
-    if (rest.other) fprintf(stderr, "%.*s", STR_ARG(buf_str(&m->told)));
-    return !rest.other ||
-           import_fail(m, "%lu keys are different at the end; the same command compares again",
-                       rest.other);
+/* Copies those of *keys that differ until a comparison finds them equal, and leaves the others. */
+static bool make_equal(struct import *m, struct import_keys *keys)
+{
+    bool ok = true;
+
+    for (u32 copy = 0; ok && keys->count && copy < COPIES; copy++) {
+        ok = keep_different(m, keys, true);
+        drop_refused(m, keys);
+    }
+    return ok && keep_different(m, keys, false);
 }
 
-/* Nobody writes to the source. */
-static bool settle(struct import *m, struct import_keys *doubtful)
+/* A second opinion, which also notices another client's writes to the keyspace. A paused source
+ * still counts its expired keys. */
+static bool counts_agree(struct import *m, bool *agree)
 {
-    struct comparison copies = {.copies = true};
-    u64 at = 0;
+    u64 there, here = 0, count, at = 0;
 
-    for (struct import_key *k; (k = import_keys_next(&m->read, &at));)
-        import_keys_add(doubtful, k->db, str_from(k->bytes, k->len))->changed = true;
-    return import_release_near(m, 0) && set_groups(m, doubtful) &&
-           compare_keys(m, &m->aside, &copies) && compare_keys(m, doubtful, &copies) &&
-           check_counts(m);
+    if (!import_count_source(m, &there)) return false;
+    for (u8 db = 0; db < IMPORT_DATABASES; db++) {
+        if (!import_fills(m, db)) continue;
+        if (!loader_count_keys(&m->to, db, &count))
+            return import_fail(m, "the keyspace does not say how many keys it has");
+        here += count;
+    }
+    for (struct import_key *k; (k = import_keys_next(&m->aside, &at));)
+        here += k->db < IMPORT_DATABASES && k->mark > KEY_SKIPPED;
+    *agree = m->before.count || (here <= there && there <= here + import_count_ended(m));
+    return true;
 }
 
-static u64 wall_ms(void) { return env_real_wall_us() / 1000; }
+static bool copy_everything(struct import *m, struct import_keys *different)
+{
+    struct comparison c = {.copies = true, .doubtful = different};
+    struct import_keys aside = {0};
+
+    add_all(&aside, &m->aside); /* one that is on neither side any more is no loss */
+    bool ok = import_compare_all(m, &c) && import_compare_keys(m, &aside, &c);
+    import_keys_done(&aside);
+    drop_refused(m, different);
+    return ok;
+}
+
+/* Leaves in *keys what could not be made equal. */
+static bool last_round(struct import *m, struct import_keys *keys)
+{
+    struct import_keys streams = {0};
+    bool is_all_dirty = m->all_dirty, agree = false;
+
+    m->all_dirty = false;
+    import_keys_merge(keys, &m->dirty);
+    add_all(&streams, &m->unreplicated);
+    bool ok = import_release_near(m, 0) && (!is_all_dirty || import_release_times(m, 0)) &&
+              keep_different(m, &streams, false) && set_groups(m, &streams);
+    import_keys_merge(keys, &streams);
+    ok = ok && make_equal(m, keys) && (is_all_dirty || counts_agree(m, &agree));
+    if (ok && !agree) ok = copy_everything(m, keys) && make_equal(m, keys);
+    return ok && import_compare_libraries(m);
+}
+
+static bool pause_source(struct import *m)
+{
+    bool refused = false;
+    bool ok = import_check_topology(m, true) && import_pause_begin(m, &refused);
+
+    if (ok && refused)
+        fprintf(stderr,
+                "import: the source can't be paused: stop the programs that write to it now\n");
+    return ok;
+}
+
+/* The source stays paused only after a switch that has lost nothing. */
+static bool conclude(struct import *m, bool ok, struct import_keys *different, nanos begun)
+{
+    u64 at = 0, left_s;
+
+    for (struct import_key *k; ok && (k = import_keys_next(different, &at));)
+        import_set_aside(m, k->db, str_from(k->bytes, k->len), KEY_DIFFERENT);
+    import_keys_done(different);
+    ok = ok && import_count_source(m, &m->compared);
+    if (ok && import_count_missing(m))
+        ok = import_fail(m, "no switch, because not everything has come; the source is not paused");
+    if (ok && import_check_topology(m, true) && import_pause_hand_over(m, &left_s)) {
+        import_say_switched(m, (env_real_mono() - begun) / NANOS_MS, left_s);
+        return true;
+    }
+    import_pause_cancel(m);
+    return false;
+}
 
 bool import_switch(struct import *m)
 {
-    struct import_keys doubtful = {0};
-    struct comparison c = {0}, copies = {.copies = true};
-    bool refused, ignored;
+    struct import_keys different = {0};
+    bool ok = compare_everything(m) && shrink_dirty(m) && catch_up_all(m), is_settled = false;
 
-    bool ok = compare_all(m, &doubtful, &c) && compare_keys(m, &m->aside, &copies);
     m->phase = IMPORT_SWITCHES;
     /* To look at all takes a while, too. */
-    ok = ok && import_release_times(m, wall_ms() + NEAR_MS + m->all_keys / 2) && catch_up_all(m);
-    ok = ok && import_release_near(m, wall_ms() + LAST_MS) && catch_up_all(m);
+    ok = ok && import_release_times(m, wall_ms() + NEAR_MS + m->all_keys / 2) && shrink_dirty(m);
+    ok = ok && catch_up_all(m) && import_release_near(m, wall_ms() + LAST_MS) && catch_up_all(m);
     nanos begun = env_real_mono();
-    ok = ok && pause(m, &refused) && (!refused || wait_for_quiet(m));
-    ok = ok && catch_up_all(m) && settle(m, &doubtful) && is_paused_yet(m, begun, refused);
-    import_keys_done(&doubtful);
-    if (ok) {
-        import_say_switched(m, (env_real_mono() - begun) / NANOS_MS, !refused);
-        return true;
+    ok = ok && pause_source(m);
+    while (ok && !is_settled) {
+        ok = (m->pause || wait_for_quiet(m)) && catch_up_all(m);
+        u64 changes = m->changes;
+        ok = ok && last_round(m, &different) && catch_up_all(m) && import_pause_has_time(m);
+        is_settled = !import_pause_has_lapsed(m) && m->changes == changes && !m->all_dirty;
     }
-    for (u32 i = 0; i < m->feed_count; i++) { /* also if somebody wants all this to stop */
-        feed_of(m, i)->ask.stop_fd = 0;
-        feed_of(m, i)->ask.stopped = false;
-    }
-    ask_all(m, (str[]){STR("CLIENT"), STR("UNPAUSE")}, 2,
-            &ignored); /* the source goes on as it was */
-    return false;
+    return conclude(m, ok, &different, begun);
 }
 
 /* ---- without its writes ---- */
 
-static bool pass(struct import *m, u64 *copied)
-{
-    struct comparison c = {.copies = true};
-    bool ok = true;
-
-    m->phase = IMPORT_COMPARES;
-    for (u32 i = 0; ok && i < m->feed_count; i++) ok = import_compare_source(feed_of(m, i), &c);
-    ok = ok && import_compare_more(m, &c);
-    *copied = c.other + c.more;
-    return ok;
-}
-
 bool import_by_passes(struct import *m)
 {
-    u64 copied = 0, before = UINT64_MAX;
-    bool refused = false, ok = true;
+    struct import_keys different = {0};
+    u64 before = UINT64_MAX;
+    bool ok = true, is_settled = false;
 
-    while (ok && !import_stopped(m)) {
-        ok = pass(m, &copied);
+    m->phase = IMPORT_COMPARES;
+    m->wrote = true;
+    while (ok && !is_settled && !import_stopped(m)) {
+        ok = copy_everything(m, &different) && import_compare_libraries(m);
+        u64 copied = different.count;
+        import_keys_done(&different);
         if (ok) fprintf(stderr, "import: a pass has copied %lu keys that were different\n", copied);
-        if (ok && m->o.switches && (copied * 2 > before || copied < 1000))
-            break; /* they get no fewer */
+        is_settled = m->o.switches && (copied * 2 > before || copied < FEW_KEYS);
         before = copied;
-        if (ok) dial_ready(m->stop_fd, POLLIN, copied ? 10 : 1000);
+        if (ok && !is_settled) dial_ready(m->stop_fd, POLLIN, copied ? 10 : 1000);
     }
-    if (!ok || !m->o.switches || import_stopped(m)) return ok;
+    if (!ok || !is_settled) return ok;
     m->phase = IMPORT_SWITCHES;
     nanos begun = env_real_mono();
-    ok = pause(m, &refused);
-    if (ok && refused)
-        fprintf(stderr,
-                "import: the source can't be paused: stop the programs that write to it now\n");
-    /* With nobody to say that writes have ended, a pass without a difference does. */
-    do ok = ok && pass(m, &copied);
-    while (ok && refused && copied && !import_stopped(m));
-    ok = ok && is_paused_yet(m, begun, refused);
-    if (ok) import_say_switched(m, (env_real_mono() - begun) / NANOS_MS, !refused);
+    ok = pause_source(m);
+    for (is_settled = false; ok && !is_settled;) {
+        import_keys_done(&different);
+        ok = copy_everything(m, &different);
+        /* Without a pause, only a pass that finds no difference shows that writes have ended. */
+        is_settled = m->pause || !different.count;
+        ok = ok && make_equal(m, &different) && import_compare_libraries(m) &&
+             import_pause_has_time(m);
+        is_settled &= !import_pause_has_lapsed(m);
+    }
+    return conclude(m, ok, &different, begun);
+}
+
+/* ---- --verify ---- */
+
+/* A key that is written or expires between two reads may seem different once, and hardly twice. */
+bool import_verify(struct import *m)
+{
+    struct import_keys different = {0};
+    struct comparison c = {.doubtful = &different};
+    u64 at = 0;
+
+    m->phase = IMPORT_COMPARES;
+    bool ok = import_compare_all(m, &c) && import_compare_libraries(m);
+    for (u32 look = 0; ok && different.count && look < 3; look++)
+        ok = keep_different(m, &different, false);
+    ok = ok && import_check_topology(m, true);
+    u64 seen = c.same + c.other + c.more;
+    m->compared = seen - u64_min(seen, different.count);
+    for (struct import_key *k; ok && (k = import_keys_next(&different, &at));)
+        import_tell(m, "import: different: database %u, %.*s", k->db, (int)size_min(k->len, 200),
+                    (const char *)k->bytes);
+    if (ok && (different.count || import_count_missing(m)))
+        ok = import_fail(m, "the two are not the same: %lu keys are different, %lu are the same",
+                         different.count, m->compared);
+    import_keys_done(&different);
     return ok;
 }

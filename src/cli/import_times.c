@@ -10,6 +10,8 @@ enum { SCANNED = 1000 };
 i64 import_time_here(struct import *m, u8 db, str key, i64 ms)
 {
     if (ms <= 0) ms = 1; /* long ago */
+    ms = import_time_stored(ms);
+    if (ms == IMPORT_TIME_MAX_MS) return ms;
     if (!m->holds_times || (m->near_until_ms && (u64)ms > m->near_until_ms)) return ms;
     if (m->near_until_ms) import_keys_add(&m->near, db, key);
     return ms + IMPORT_HELD_MS;
@@ -78,12 +80,14 @@ static bool release(struct times *t)
     u64 at = 0, near_until_ms = t->near_until_ms;
 
     if (!t->keys.len) return true;
+    for (struct reader r = reader_of(buf_str(&t->keys)); reader_left(&r);)
+        if (!import_release_fields(m, t->db, reader_str(&r, reader_u32(&r)))) return false;
     if (!ask_times(t)) return false;
     m->to.take = NULL;
     for (struct reader r = reader_of(buf_str(&t->keys)); reader_left(&r); at++) {
         str key = reader_str(&r, reader_u32(&r));
         i64 ms = (i64)get_u64(buf_bytes(&t->ends) + 8 * at);
-        if (ms < IMPORT_HELD_MS) continue;
+        if (import_time_there(ms) == ms) continue;
         if (!near_until_ms) buf_append_u64(&m->last_ends, (u64)import_time_there(ms));
         if (near_until_ms && (u64)import_time_there(ms) <= near_until_ms)
             import_keys_add(&m->near, t->db, key);
@@ -95,21 +99,10 @@ static bool release(struct times *t)
 }
 
 /* A key that the keyspace had before follows the source only if the import has replaced it. */
-static bool follows_source(struct import *m, u8 db, str key)
+static bool follows_source(struct import *m, u8 db, str key, bool *out)
 {
-    struct buf reply = {0};
-    bool is_there = false;
-
-    if (!import_keys_find(&m->before, db, key)) return true;
-    for (u32 i = 0; i < m->feed_count && !is_there && m->o.on_conflict == CONFLICT_REPLACE; i++) {
-        struct loader *source = &m->feeds[i].ask;
-        source->db = m->o.source.db >= 0 ? (u64)m->o.source.db : db;
-        buf_clear(&reply);
-        is_there = !import_ask(source, (str[]){STR("EXISTS"), key}, 2, &reply) ||
-                   !memcmp(buf_bytes(&reply), ":1", 2);
-    }
-    buf_done(&reply);
-    return is_there;
+    *out = !import_keys_find(&m->before, db, key);
+    return *out || m->o.on_conflict != CONFLICT_REPLACE || import_source_has(m, db, key, out);
 }
 
 /* Of t->keys. */
@@ -123,8 +116,10 @@ static bool hold(struct times *t)
     for (struct reader r = reader_of(buf_str(&t->keys)); reader_left(&r); at++) {
         str key = reader_str(&r, reader_u32(&r));
         i64 ms = (i64)get_u64(buf_bytes(&t->ends) + 8 * at);
-        if (ms < 0 || ms >= IMPORT_HELD_MS || !follows_source(m, t->db, key)) continue;
-        if (!set_time(m, key, ms + IMPORT_HELD_MS)) return false;
+        bool follows;
+        if (ms < 0 || ms >= IMPORT_HELD_MS) continue;
+        if (!follows_source(m, t->db, key, &follows)) return false;
+        if (follows && !set_time(m, key, ms + IMPORT_HELD_MS)) return false;
     }
     buf_clear(&t->keys);
     return loader_drain(&m->to) || import_fail(m, "%s", m->to.problem);
@@ -133,7 +128,7 @@ static bool hold(struct times *t)
 /* ---- all keys ---- */
 
 /* [cursor, [key ...]] */
-static bool take_scan(str reply, struct buf *cursor, struct buf *keys)
+bool import_take_scan(str reply, struct buf *cursor, struct buf *keys)
 {
     i64 two, count;
     str rest, whole, key;
@@ -159,8 +154,12 @@ bool import_scan(struct loader *l, u64 db, struct buf *cursor, struct buf *keys)
     l->db = db;
     if (!cursor->len) buf_append_u8(cursor, '0');
     str words[] = {STR("SCAN"), buf_str(cursor), STR("COUNT"), STR("1000")};
-    bool ok = import_ask(l, words, ARRAY_LEN(words), &reply) &&
-              take_scan(buf_str(&reply), cursor, keys);
+    bool ok = import_ask(l, words, ARRAY_LEN(words), &reply);
+    if (ok && !import_take_scan(buf_str(&reply), cursor, keys)) {
+        snprintf(l->problem, sizeof l->problem, "%s:%u refuses SCAN: %.*s",
+                 l->places[l->place].host, l->places[l->place].port, STR_ARG(buf_str(&reply)));
+        ok = false;
+    }
     buf_done(&reply);
     return ok;
 }

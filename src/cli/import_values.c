@@ -10,6 +10,7 @@ enum {
     PIECE_BYTES = 64 << 10,
     PIECE_HEAD = 13,
 };
+#define DEADLINE_TAG UINT64_MAX /* of a request that is no RESTORE */
 
 bool import_read_dump(str payload, u8 *type, str *value)
 {
@@ -17,6 +18,13 @@ bool import_read_dump(str payload, u8 *type, str *value)
     *type = rdb_type_read(payload.at[0], get_u16(payload.at + payload.len - RDB_FOOTER_BYTES));
     *value = str_from(payload.at + 1, payload.len - 1 - RDB_FOOTER_BYTES);
     return true;
+}
+
+void import_put_dump(struct buf *out, u8 type, str value)
+{
+    buf_append_u8(out, rdb_type_byte(type));
+    buf_append_str(out, value);
+    rdb_put_footer(out, type);
 }
 
 /* ---- piece by piece ---- */
@@ -124,10 +132,11 @@ static enum loader_verdict take_restored(void *context, const struct loader_requ
     struct import *m = context;
 
     if (reply.at[0] != '-') {
-        m->keys++;
+        m->keys += r->tag != DEADLINE_TAG;
         return LOADER_DONE;
     }
     if (loader_error_passes(reply)) return LOADER_AGAIN;
+    if (r->tag == DEADLINE_TAG) return LOADER_FAILED;
     buf_append_u8(&m->hard, (u8)r->db);
     buf_append_u32(&m->hard, (u32)r->bytes.len);
     buf_append_str(&m->hard, buf_str(&r->bytes));
@@ -147,9 +156,7 @@ static void put_restore(struct buf *out, const struct import_value *v)
                     STR("REPLACE"), STR("ABSTTL")};
     u32 count = 6;
 
-    buf_append_u8(&payload, rdb_type_byte(v->type));
-    buf_append_str(&payload, v->value);
-    rdb_put_footer(&payload, v->type);
+    import_put_dump(&payload, v->type, v->value);
     words[3] = buf_str(&payload);
     if (v->idle_s >= 0 || v->used >= 0) {
         words[count++] = v->idle_s >= 0 ? STR("IDLETIME") : STR("FREQ");
@@ -169,6 +176,18 @@ bool import_put_value(struct import *m, const struct import_value *v, u64 tag)
     m->to.db = v->db;
     put_restore(&command, v);
     return loader_put_tagged(&m->to, &command, tag) || import_fail(m, "%s", m->to.problem);
+}
+
+bool import_put_deadline(struct import *m, const struct import_value *v)
+{
+    char text[24];
+    str words[] = {STR("PEXPIREAT"), v->key, number_text(v->expire_ms, text)};
+
+    m->to.take = take_restored;
+    m->to.context = m;
+    m->to.db = v->db;
+    return import_put(&m->to, words, ARRAY_LEN(words), DEADLINE_TAG) ||
+           import_fail(m, "%s", m->to.problem);
 }
 
 /* The arguments of a RESTORE that this program made. */

@@ -8,6 +8,7 @@
 /* ---- times ---- */
 
 enum unit { MS = 1, SECONDS = 1000 };
+enum { ROOM_BYTES = 64 };
 
 /* Its text, in `room`, which holds still: it has room for all that one command needs. */
 static str put_time(struct import *m, u8 db, str key, str text, enum unit unit, bool relative,
@@ -25,24 +26,70 @@ static str put_time(struct import *m, u8 db, str key, str text, enum unit unit, 
     return str_from(buf_bytes(room) + at, (size_t)len);
 }
 
-static void set_options(struct import *m, u8 db, str words[], u32 count, struct buf *room)
-{
-    static const struct {
-        const char *word;
-        enum unit unit;
-        bool relative;
-    } options[] = {
-        {"ex", SECONDS, true}, {"px", MS, true}, {"exat", SECONDS, false}, {"pxat", MS, false}};
+static const struct time_option {
+    const char *word;
+    enum unit unit;
+    bool relative;
+} time_options[] = {
+    {"ex", SECONDS, true}, {"px", MS, true}, {"exat", SECONDS, false}, {"pxat", MS, false}};
 
-    for (u32 i = 3; i + 1 < count; i++) {
-        for (u32 o = 0; o < ARRAY_LEN(options); o++) {
-            if (!str_is_word(words[i], options[o].word)) continue;
-            words[i] = STR("PXAT");
-            words[i + 1] = put_time(m, db, words[1], words[i + 1], options[o].unit,
-                                    options[o].relative, room);
+static const struct time_option *find_time_option(str word)
+{
+    for (u32 i = 0; i < ARRAY_LEN(time_options); i++)
+        if (str_is_word(word, time_options[i].word)) return &time_options[i];
+    return NULL;
+}
+
+/* The options of SET or MSETEX, from words[first] on. The write was done, so its condition held:
+ * only the deadline or KEEPTTL stays. */
+static void set_options(struct import *m, u8 db, str words[], u32 first, u32 *count,
+                        struct buf *room)
+{
+    u32 end = *count;
+
+    if (first > end) return;
+    *count = first;
+    for (u32 i = first; i < end; i++) {
+        const struct time_option *o = find_time_option(words[i]);
+        if (o && i + 1 < end) {
+            words[first + 1] = put_time(m, db, words[1], words[i + 1], o->unit, o->relative, room);
+            words[first] = STR("PXAT");
+            *count = first + 2;
             return;
         }
+        if (str_is_word(words[i], "keepttl")) {
+            words[(*count)++] = STR("KEEPTTL");
+            return;
+        }
+        /* IFEQ and its relatives take a value. */
+        i += words[i].len > 2 && str_is_word(str_from(words[i].at, 2), "if");
     }
+}
+
+/* MSETEX count key value ... options becomes SET key value ... options, for one call a pair.
+ * Returns where the options begin. */
+static u32 split_msetex(struct import *m, u8 db, str words[], u32 *count, struct buf *room)
+{
+    i64 pairs;
+
+    if (*count < 4 || !str_to_i64(words[1], &pairs) || pairs < 1 || pairs > (*count - 2) / 2)
+        return *count = 1;
+    memmove(words + 1, words + 2, (--*count - 1) * sizeof *words);
+    set_options(m, db, words, 1 + 2 * (u32)pairs, count, room);
+    return 1 + 2 * (u32)pairs;
+}
+
+/* HPEXPIREAT key ms [condition] FIELDS ..., or HSETEX key [options] FIELDS ... */
+static void hold_field_deadline(struct import *m, str words[], u32 count, struct buf *room)
+{
+    u32 at = str_is_word(words[0], "hpexpireat") ? 2 : 0;
+    i64 ms;
+
+    for (u32 i = 2; !at && i + 1 < count && !str_is_word(words[i], "fields"); i++)
+        if (str_is_word(words[i], "pxat")) at = i + 1;
+    if (!at || at >= count || !str_to_i64(words[at], &ms)) return;
+    buf_printf(room, "%ld", import_field_time_here(m, ms));
+    words[at] = buf_str(room);
 }
 
 /* SETEX key time value */
@@ -70,9 +117,19 @@ static void set_end(struct import *m, u8 db, str words[], u32 *count, enum unit 
 
 static void restore(struct import *m, u8 db, str words[], u32 *count, struct buf *room)
 {
+    struct buf held = {0};
     bool absolute = false;
+    str value;
+    u8 type;
 
     words[0] = STR("RESTORE");
+    if (*count >= 4 && import_read_dump(words[3], &type, &value) &&
+        import_hold_fields(m, &type, value, &held)) {
+        import_put_dump(room, type, buf_str(&held));
+        buf_reserve(room, ROOM_BYTES);
+        words[3] = buf_str(room);
+    }
+    buf_done(&held);
     for (u32 i = 4; i < *count; i++) absolute |= str_is_word(words[i], "absttl");
     if (*count < 4 || str_equal(words[2], STR("0"))) return;
     words[2] = put_time(m, db, words[1], words[2], MS, !absolute, room);
@@ -81,7 +138,19 @@ static void restore(struct import *m, u8 db, str words[], u32 *count, struct buf
 
 /* ---- rows ---- */
 
-enum change { AS_IT_IS, TIME_OF_SET, SETEX, PSETEX, EXPIRE, PEXPIRE, EXPIREAT, PEXPIREAT, RESTORE };
+enum change {
+    AS_IT_IS,
+    TIME_OF_SET,
+    SETEX,
+    PSETEX,
+    EXPIRE,
+    PEXPIRE,
+    EXPIREAT,
+    PEXPIREAT,
+    RESTORE,
+    MSETEX,
+    FIELD_DEADLINE
+};
 
 static const struct row {
     const char *name;
@@ -95,8 +164,11 @@ static const struct row {
     {"flushall", WORDS_EMPTY, AS_IT_IS, 1},
     {"flushdb", WORDS_EMPTY, AS_IT_IS, 1},
     {"function", WORDS_LIBRARY, AS_IT_IS, 1},
+    {"hpexpireat", WORDS_CALL, FIELD_DEADLINE, 1},
+    {"hsetex", WORDS_CALL, FIELD_DEADLINE, 1},
     {"move", WORDS_ALONE, AS_IT_IS, 1},
     {"mset", WORDS_APART, AS_IT_IS, 2},
+    {"msetex", WORDS_APART, MSETEX, 2},
     {"multi", WORDS_NOTHING, AS_IT_IS, 1},
     {"pexpire", WORDS_CALL, PEXPIRE, 1},
     {"pexpireat", WORDS_CALL, PEXPIREAT, 1},
@@ -115,20 +187,35 @@ static const struct row {
     {"unlink", WORDS_APART, AS_IT_IS, 1},
 };
 
-enum words_kind import_words(struct import *m, u8 db, str words[], u32 *count, u32 *step,
-                             struct buf *room)
+static const struct row *find_row(str name)
 {
-    const struct row *row = NULL;
+    for (u32 i = 0; i < ARRAY_LEN(rows); i++)
+        if (str_is_word(name, rows[i].name)) return &rows[i];
+    return NULL;
+}
 
-    for (u32 i = 0; i < ARRAY_LEN(rows) && !row; i++)
-        if (str_is_word(words[0], rows[i].name)) row = &rows[i];
-    if (!row) return command_find(&kv_commands, words[0]) ? WORDS_CALL : WORDS_STRANGE;
+enum words_kind import_kind_of(str name)
+{
+    const struct row *row = find_row(name);
+
+    if (row && row->change != FIELD_DEADLINE) return row->kind;
+    return command_find(&kv_commands, name) ? WORDS_CALL : WORDS_STRANGE;
+}
+
+enum words_kind import_words(struct import *m, u8 db, str words[], u32 *count,
+                             struct words_apart *apart, struct buf *room)
+{
+    const struct row *row = find_row(words[0]);
+
+    if (!row || import_kind_of(words[0]) == WORDS_STRANGE) return import_kind_of(words[0]);
     buf_clear(room);
-    buf_reserve(room, 64);
-    *step = row->step;
+    buf_reserve(room, ROOM_BYTES);
+    *apart = (struct words_apart){.step = row->step, .options_at = *count};
     switch ((enum change)row->change) {
     case AS_IT_IS: break;
-    case TIME_OF_SET: set_options(m, db, words, *count, room); break;
+    case TIME_OF_SET: set_options(m, db, words, 3, count, room); break;
+    case MSETEX: apart->options_at = split_msetex(m, db, words, count, room); break;
+    case FIELD_DEADLINE: hold_field_deadline(m, words, *count, room); break;
     case SETEX: set_with_time(m, db, words, count, SECONDS, room); break;
     case PSETEX: set_with_time(m, db, words, count, MS, room); break;
     case EXPIRE: set_end(m, db, words, count, SECONDS, true, room); break;

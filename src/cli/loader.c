@@ -100,7 +100,7 @@ static bool dial(struct loader *l)
         if (l->line.is_rejected) l->failure = LOADER_REJECTED;
         return false;
     }
-    l->conn_db = UINT64_MAX;
+    l->conn_db = l->begins_in_db0 ? 0 : UINT64_MAX;
     l->entering = l->keyspace[0] ? who_enter(&l->out) : 0;
     l->login = LOGIN_SENT;
     if (!l->entering) enter(l);
