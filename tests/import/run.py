@@ -1,21 +1,24 @@
 #!/usr/bin/python3
 """Moving in: `quorate import` from running servers, from clusters, from files; and what it says where it can't.
 
-VALKEY_SERVER names a valkey-server (or one is in PATH); without it that case is skipped.
+The cases of this file are about an import that is interrupted and resumed; the other files have theirs.
 """
 import contextlib
 import os
 import random
 import re
-import shutil
 import signal
 import subprocess
 import threading
 import time
 
-from sources import (DIE_WITH_PARENT, READS, Redis, Writer, binary, contents, disconnect, expect, expect_same, fill, free_port,
-                     plain, run_import, start_quorate, wait_until)
-from lib.report import WATCHDOG, Skip, run_cases
+from sources import (DIE_WITH_PARENT, Redis, Writer, binary, disconnect, expect, fill, redis_cluster, run_import, start_quorate,
+                     wait_until)
+import of_losses
+import of_topology
+import of_versions
+from contents import contents, expect_same
+from lib.report import WATCHDOG, run_cases
 from lib.resp import Closed
 
 LONG = bool(os.environ.get("LONG"))
@@ -35,9 +38,8 @@ def expect_equal(source, node, databases=range(16)):
         expect_same(contents(there, databases), contents(here, databases), now_ms())
 
 
-def moves_under_writes(directory, program="redis-server", nodes=1):
-    with Redis(f"{directory}/{program.rpartition('/')[2]}", program=program) as source, \
-            start_quorate(f"{directory}/to-{program.rpartition('/')[2]}", nodes) as cluster:
+def moves_under_writes(directory):
+    with Redis(f"{directory}/running") as source, start_quorate(f"{directory}/to-running") as cluster:
         node = cluster.node(1)
         with source.client() as c:
             fill(c, 20000 if LONG else 3000)
@@ -77,13 +79,6 @@ def a_failed_switch_holds_deadlines_again(directory):
         c.must("ACL", "SETUSER", "default", "-psync", "-sync", "-replconf")  # so the last run goes by comparison
         code, out, complaint = run_import(*words, "--switch")
         expect(code == 0 and here.must("PEXPIRETIME", "k") == deadline, f"{code} {out} {complaint}")
-
-
-def valkey_moves_as_well(directory):
-    program = os.environ.get("VALKEY_SERVER") or shutil.which("valkey-server")
-    if not program:
-        raise Skip("there is no valkey-server")
-    moves_under_writes(directory, program)
 
 
 def goes_on_whatever_is_killed(directory):
@@ -211,23 +206,8 @@ def a_file_that_was_exchanged_is_refused(directory):
 
 
 def a_cluster_moves_with_all_its_masters(directory):
-    masters = []
-    try:
-        for i in range(3):
-            bus = free_port()
-            masters.append(Redis(f"{directory}/master{i}", "--cluster-enabled", "yes", "--cluster-port", str(bus)))
+    with redis_cluster(f"{directory}/masters", 3) as masters:
         places = [f"127.0.0.1:{m.port}" for m in masters]
-        for i, m in enumerate(masters):
-            with m.client() as c:
-                c.must("CLUSTER", "ADDSLOTSRANGE", 16384 * i // 3, 16384 * (i + 1) // 3 - 1)
-                c.must("CLUSTER", "SET-CONFIG-EPOCH", i + 1)
-        with masters[0].client() as c:
-            for m in masters[1:]:
-                c.must("CLUSTER", "MEET", "127.0.0.1", m.port, int(m.flags[3]))
-        for m in masters:
-            with m.client() as c:
-                wait_until(lambda c=c: b"cluster_state:ok" in c.must("CLUSTER", "INFO") and
-                           c.must("CLUSTER", "INFO").count(b"cluster_known_nodes:3"), "the cluster is whole")
         subprocess.run(["redis-cli", "-c", "-p", str(masters[0].port)], input="\n".join(f"SET key{i} {i}" for i in range(2000)),
                        text=True, stdout=subprocess.DEVNULL, check=True)
         with start_quorate(f"{directory}/to-cluster") as cluster:
@@ -242,9 +222,6 @@ def a_cluster_moves_with_all_its_masters(directory):
             with node.client() as c:
                 expect_same(there, contents(c, [0]), now_ms())
             expect(len(there) >= 2000, f"{len(there)} keys")
-    finally:
-        for m in masters:
-            m.stop()
 
 
 def groups_that_read_until_the_switch(directory):
@@ -286,17 +263,7 @@ def a_keyspace_of_many_partitions_takes_it_too(directory):
         expect(code == 0 and "same keys" in out, f"{code} {out} {complaint}")
         with source.client() as there, node.client() as here:
             here.must("SELECT", "many")
-            mine = {}
-            cursor = b"0"
-            while True:
-                cursor, keys = here.must("SCAN", cursor, "COUNT", 1000)
-                for k in keys:
-                    kind = here.must("TYPE", k)
-                    if kind != "none":
-                        mine[0, k] = (kind, plain(kind, here.call(*READS[kind](k))), here.must("PEXPIRETIME", k))
-                if cursor == b"0":
-                    break
-            expect_same(contents(there, [0]), mine, now_ms())
+            expect_same(contents(there, [0]), contents(here, [0]), now_ms())
 
 
 def files_come_in(directory):
@@ -401,7 +368,6 @@ def an_export_is_loaded_by_redis(directory):
 
 CASES = [
     ("a running Redis moves with all its types under writes", moves_under_writes),
-    ("a Valkey moves as well", valkey_moves_as_well),
     ("an import goes on whatever is killed", goes_on_whatever_is_killed),
     ("a second snapshot leaves nothing of the first", a_second_snapshot_leaves_nothing_of_the_first),
     ("a failed switch holds deadlines again", a_failed_switch_holds_deadlines_again),
@@ -414,6 +380,9 @@ CASES = [
     ("a source that lets nobody be its replica moves by comparison", a_source_without_replicas_moves_by_comparison),
     ("an export is loaded by Redis", an_export_is_loaded_by_redis),
     ("what cannot come is named, and nothing is written over", what_cannot_come_is_named),
+    *of_topology.CASES,
+    *of_losses.CASES,
+    *of_versions.CASES,
 ]
 
 if __name__ == "__main__":

@@ -1,9 +1,11 @@
-"""Servers to import from, writes of all kinds to them, and what they hold in the end."""
+"""Servers to import from, writes of all kinds to them, and the importer."""
+import contextlib
 import os
 import random
 import socket
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 
@@ -38,8 +40,11 @@ def start_quorate(directory, nodes=1, flags=()):
 class Redis:
     """A redis-server, or a valkey-server."""
 
-    def __init__(self, directory, *flags, program="redis-server"):
+    def __init__(self, directory, *flags, program="redis-server", host="127.0.0.1", first=()):
+        """first: words before all flags, like a configuration file."""
         self.port, self.dir, self.program, self.flags = free_port(), directory, program, flags
+        self.host, self.first = host, first
+        self.url = f"redis://[{host}]:{self.port}" if ":" in host else f"redis://{host}:{self.port}"
         os.makedirs(directory, exist_ok=True)
         self.start()
 
@@ -47,8 +52,8 @@ class Redis:
         with open(os.path.join(self.dir, "log"), "ab") as log:
             try:
                 self.process = subprocess.Popen(
-                    [*DIE_WITH_PARENT, self.program, "--port", str(self.port), "--bind", "127.0.0.1", "--dir", self.dir,
-                     "--save", "", "--repl-diskless-sync-delay", "0", *self.flags], stdout=log, stderr=log, cwd=self.dir)
+                    [*DIE_WITH_PARENT, self.program, *self.first, "--port", str(self.port), "--bind", self.host, "--dir", self.dir,
+                     "--save", "", "--repl-diskless-sync-delay", "0", "--hz", "100", *map(str, self.flags)], stdout=log, stderr=log, cwd=self.dir)
             except FileNotFoundError as missing:
                 raise Skip(f"there is no {self.program}") from missing
         wait_until(self.answers, f"{self.program} answers")
@@ -62,7 +67,17 @@ class Redis:
             return False
 
     def client(self, timeout=WATCHDOG):
-        return Client("127.0.0.1", self.port, timeout)
+        return Client(self.host, self.port, timeout)
+
+    def info(self, name):
+        with self.client() as c:
+            lines = c.must("INFO").decode().splitlines()
+        return next(line.partition(":")[2] for line in lines if line.startswith(f"{name}:"))
+
+    def expect_writable(self, key="probe"):
+        """A write is answered within a time that is far below the `--pause` of LONG_PAUSE."""
+        with self.client() as c:
+            c.must("DEL", key)
 
     def stop(self):
         self.process.kill()
@@ -75,12 +90,34 @@ class Redis:
         self.stop()
 
 
-def values(r, i, key):
+@contextlib.contextmanager
+def redis_cluster(directory, shards, replicas=0, **options):
+    """Its masters in the order of their slots, and then `replicas` replicas of the first one."""
+    with contextlib.ExitStack() as stack:
+        servers = [stack.enter_context(Redis(f"{directory}/shard{i}", "--cluster-enabled", "yes", "--cluster-port", free_port(), **options))
+                   for i in range(shards + replicas)]
+        clients = [stack.enter_context(server.client()) for server in servers]
+        for i, c in enumerate(clients[:shards]):
+            c.must("CLUSTER", "ADDSLOTSRANGE", 16384 * i // shards, 16384 * (i + 1) // shards - 1)
+            c.must("CLUSTER", "SET-CONFIG-EPOCH", i + 1)
+        for i, c in enumerate(clients):
+            for server in servers[i + 1:]:
+                c.must("CLUSTER", "MEET", server.host, server.port, server.flags[3])
+        first = clients[0].must("CLUSTER", "MYID")
+        for server, c in list(zip(servers, clients))[shards:]:
+            wait_until(lambda c=c: c.call("CLUSTER", "REPLICATE", first) == "OK", "the replica knows its master")
+            wait_until(lambda s=server: s.info("master_link_status") == "up", "the replica has its snapshot")
+        wait_until(lambda: all(b"cluster_state:ok" in c.must("CLUSTER", "INFO") and c.must("CLUSTER", "NODES").count(b"slave") == replicas
+                               for c in clients), "the cluster is whole")
+        yield servers
+
+
+def values(r, i, key, least_ttl_ms):
     """A request that makes key number i, one type after the other."""
     many = r.randrange(1, 40)
     return [
         ("SET", key, r.randbytes(r.randrange(300))),
-        ("SET", key, i, "PX", r.randrange(3000, 4000000)),
+        ("SET", key, i, "PX", r.randrange(least_ttl_ms, least_ttl_ms + 4000000)),
         ("HSET", key, *(x for j in range(many) for x in (f"field{j}", r.randbytes(9)))),
         ("RPUSH", key, *(r.randrange(10**9) for _ in range(many))),
         ("SADD", key, *(r.randrange(10**5) for _ in range(many))),
@@ -91,12 +128,12 @@ def values(r, i, key):
     ][i % 9]
 
 
-def fill(client, count, databases=(0, 5), seed=1):
-    r = random.Random(seed)
+def fill(client, count, databases=(0, 5), seed=1, short_deadlines=True):
+    r, least_ttl_ms = random.Random(seed), 3000 if short_deadlines else 1000 * SCRIPT_WATCHDOG
     for db in databases:
         client.must("SELECT", db)
         for at in range(0, count, 500):
-            for reply in client.pipeline([values(r, i, f"k{i}") for i in range(at, min(at + 500, count))]):
+            for reply in client.pipeline([values(r, i, f"k{i}", least_ttl_ms) for i in range(at, min(at + 500, count))]):
                 expect(not isinstance(reply, RespError), f"{reply}")
 
 
@@ -154,79 +191,51 @@ class Writer:
         self.thread.join()
 
 
-READS = {"string": lambda k: ("GET", k), "hash": lambda k: ("HGETALL", k), "list": lambda k: ("LRANGE", k, 0, -1),
-         "set": lambda k: ("SMEMBERS", k), "zset": lambda k: ("ZRANGE", k, 0, -1, "WITHSCORES"),
-         "stream": lambda k: ("XINFO", "STREAM", k, "FULL", "COUNT", 0)}
+LONG_PAUSE = ["--pause", str(SCRIPT_WATCHDOG)]
 
 
-def plain(kind, value):
-    if kind == "set":
-        return sorted(value)
-    if kind == "hash":
-        return sorted(zip(value[::2], value[1::2]))
-    if kind == "zset":
-        return [float(x) if i % 2 else x for i, x in enumerate(value)]  # their texts differ from version to version
-    if kind == "string" and value and value.startswith(b"HYLL"):
-        return value[:8] + value[16:]  # what PFCOUNT has counted is no part of it
-    if kind == "stream":
-        told = dict(zip(value[::2], value[1::2]))
-        for group in told.get(b"groups", ()):
-            consumers = group[group.index(b"consumers") + 1]
-            for consumer in consumers:
-                for name in (b"seen-time", b"active-time"):
-                    if name in consumer:
-                        del consumer[consumer.index(name):consumer.index(name) + 2]
-        return {name: what for name, what in told.items() if not name.startswith(b"radix")}
-    return value
+def address(*nodes):
+    return ["--to", ",".join(f"127.0.0.1:{node.redis_port}" for node in nodes)]
 
 
-def contents(client, databases=range(16)):
-    """Everything a server has: {(database, key): (type, value, when it ends)}, read by the commands that programs use."""
-    found = {}
-    for db in databases:
-        if client.call("SELECT", db) != "OK":
-            continue
-        cursor, keys = b"0", []
-        while True:
-            cursor, some = client.must("SCAN", cursor, "COUNT", 1000)
-            keys += some
-            if cursor == b"0":
-                break
-        for at in range(0, len(keys), 300):
-            part = keys[at:at + 300]
-            kinds = client.pipeline([("TYPE", k) for k in part])
-            there = [(k, kind) for k, kind in zip(part, kinds) if kind != "none"]
-            read = client.pipeline([READS[kind](k) for k, kind in there])
-            ends = client.pipeline([("PEXPIRETIME", k) for k, _ in there])
-            for (k, kind), value, end in zip(there, read, ends):
-                if end != -2:
-                    found[db, k] = (kind, plain(kind, value), end)
-    return found
+def scratch(directory):
+    return tempfile.mkdtemp(dir=directory)
 
 
-def difference(a, b, where=""):
-    """The first part that two values do not share, and where in them it is."""
-    if type(a) is type(b) and isinstance(a, dict):
-        a, b = sorted(a.items()), sorted(b.items())
-    if type(a) is type(b) and isinstance(a, (list, tuple)):
-        for i, (x, y) in enumerate(zip(a, b)):
-            if x != y:
-                return difference(x, y, f"{where}[{i}]")
-        if len(a) != len(b):
-            i = min(len(a), len(b))
-            return f"{where}[{i}:] is {str(a[i:])[:300]} there and {str(b[i:])[:300]} here"
-    if isinstance(a, bytes) and isinstance(b, bytes) and max(len(a), len(b)) > 100:
-        i = max(len(os.path.commonprefix((a, b))) - 20, 0)
-        return f"{where}[{i}:] of {len(a)} bytes is {a[i:i + 100]} there and of {len(b)} bytes {b[i:i + 100]} here"
-    return f"{where} is {str(a)[:300]} there and {str(b)[:300]} here"
+class Importer:
+    """`quorate import` in the background, with its state in a new folder, or in that of an earlier one."""
+
+    def __init__(self, directory, *words, state=None, **env):
+        folder = scratch(directory)
+        self.log, self.state = f"{folder}/log", state or f"{folder}/state"
+        with open(self.log, "wb") as log:
+            self.process = subprocess.Popen([*DIE_WITH_PARENT, binary(), "import", *map(str, words), "--dir", self.state], stdin=subprocess.DEVNULL,
+                                            stdout=log, stderr=log, env={**os.environ, **env})
+
+    def output(self):
+        with open(self.log, encoding="utf-8", errors="replace") as f:
+            return f.read()
+
+    def wait_for(self, condition, what):
+        wait_until(lambda: condition() or expect(self.process.poll() is None, f"ended before {what}: {self.output()}"), what)
+
+    def expect_end(self, status, *texts):
+        code = self.process.wait(5 * WATCHDOG)
+        expect(code == status and all(text in self.output() for text in texts), f"status {code}: {self.output()}")
+        return self.output()
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.process.kill()
+        self.process.wait()
 
 
-def expect_same(there, here, now_ms):
-    """But for keys whose time was over while they were read."""
-    for place in there.keys() | here.keys():
-        a, b = there.get(place), here.get(place)
-        if a != b and not all(0 < (x[2] if x else 1) < now_ms + 2000 for x in (a, b)):
-            expect(False, f"{place}: {difference(a, b).lstrip()}")
+def expect_import(directory, words, status, *texts, **env):
+    """Runs one to its end, and returns all that it printed."""
+    with Importer(directory, *words, **env) as importer:
+        return importer.expect_end(status, *texts)
 
 
 def run_import(*words, watchdog=5 * WATCHDOG, **env):

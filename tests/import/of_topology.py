@@ -1,0 +1,180 @@
+"""The import establishes the source's role and topology or stops, and leaves no pause behind."""
+import re
+from pathlib import Path
+
+from contents import contents_of, expect_same
+from lib.cluster import ROOT
+from lib.peers import server_program
+from lib.report import expect, wait_until
+from sources import (LONG_PAUSE, Importer, Redis, address, expect_import, fill, redis_cluster,
+                     scratch, start_quorate)
+
+FIRST_SHARD_KEY, FIRST_SHARD_SLOT = "b", 3300
+
+
+def documented_rights():
+    page = Path(ROOT, "docs/operations/moving-in.md").read_text(encoding="utf-8")
+    return re.search(r"ACL SETUSER mover on .>secret. (.*?)\n```", page, re.DOTALL)[1].replace(
+        "\\\n", "").replace("'", "").split()
+
+
+def as_mover(server):
+    return server.url.replace("//", "//mover:secret@")
+
+
+def set_keys(masters, count):
+    for master in masters:
+        with master.client() as client:
+            client.pipeline([("SET", f"k{i}", i) for i in range(count)])  # each takes its own
+
+
+def a_replica_is_followed_but_not_switched(directory):
+    with Redis(scratch(directory)) as master, start_quorate(scratch(directory)) as cluster, \
+            Redis(scratch(directory), "--replicaof", master.host, master.port) as replica, \
+            cluster.node(1).client() as here:
+        set_keys([master], 10)
+        wait_until(lambda: replica.info("master_link_status") == "up", "the replica has the keys")
+        to = address(*cluster.nodes)
+        expect_import(directory, [replica.url, *to, "--switch"], 1, "is a replica",
+                      str(master.port))
+        expect(here.must("DBSIZE") == 0, "keys were written")
+        with Importer(directory, replica.url, *to) as importer:
+            importer.wait_for(lambda: here.must("DBSIZE") == 10, "the keys have come")
+        expect_import(directory, [master.url, *to, "--switch"], 0, state=importer.state)
+
+
+def a_sentinel_is_refused_with_its_masters(directory):
+    with Redis(scratch(directory)) as master, start_quorate(scratch(directory)) as cluster:
+        config = Path(scratch(directory), "sentinel.conf")
+        config.write_text(f"sentinel monitor orders 127.0.0.1 {master.port} 1\n", encoding="ascii")
+        with Redis(str(config.parent), first=[str(config), "--sentinel"]) as sentinel:
+            expect_import(directory, [sentinel.url, *address(*cluster.nodes), "--switch"], 1,
+                          "is a Sentinel", f"orders is at 127.0.0.1:{master.port}")
+
+
+def a_demoted_master_stops_the_import(directory):
+    with Redis(scratch(directory)) as old, Redis(scratch(directory)) as new, \
+            start_quorate(scratch(directory)) as cluster, cluster.node(1).client() as here, \
+            Importer(directory, old.url, *address(*cluster.nodes)) as importer, old.client() as c:
+        set_keys([old], 10)
+        importer.wait_for(lambda: here.must("DBSIZE") == 10, "the keys have come")
+        c.must("REPLICAOF", new.host, new.port)
+        importer.expect_end(1, "has changed its role")
+        expect(here.must("DBSIZE") == 10, "the import has followed the new master")
+
+
+def a_changing_cluster_stops_the_import(directory):
+    """A migration, the new owner of a slot, a failover; after each the same command goes on."""
+    with redis_cluster(scratch(directory), 2, replicas=1) as (a, b, replica), \
+            start_quorate(scratch(directory)) as cluster, cluster.node(1).client() as here, \
+            a.client() as ca, b.client() as cb, replica.client() as cr:
+        words, state = [b.url, *address(*cluster.nodes)], f"{scratch(directory)}/state"
+        a_id, b_id = ca.must("CLUSTER", "MYID"), cb.must("CLUSTER", "MYID")
+        set_keys([a, b], 200)
+        ca.must("SET", FIRST_SHARD_KEY, "moves")
+        with Importer(directory, *words, state=state) as importer:
+            importer.wait_for(lambda: here.must("DBSIZE") == 201, "the keys have come")
+            cb.must("CLUSTER", "SETSLOT", FIRST_SHARD_SLOT, "IMPORTING", a_id)
+            ca.must("CLUSTER", "SETSLOT", FIRST_SHARD_SLOT, "MIGRATING", b_id)
+            importer.expect_end(1, "slots are being migrated")
+        expect_import(directory, [*words, "--switch"], 1, "slots are being migrated", state=state)
+        ca.must("MIGRATE", b.host, b.port, FIRST_SHARD_KEY, 0, 60000)
+        for client in (cb, ca):
+            client.must("CLUSTER", "SETSLOT", FIRST_SHARD_SLOT, "NODE", b_id)
+        wait_until(lambda: b" 3300 " in cr.must("CLUSTER", "NODES"), "the replica knows")
+        with Importer(directory, *words, state=state) as importer:
+            ca.must("SET", "{f}marker", 1)
+            importer.wait_for(lambda: here.must("EXISTS", "{f}marker"), "writes are followed")
+            cr.must("CLUSTER", "FAILOVER")
+            importer.expect_end(1, "failover")
+        wait_until(lambda: all(re.search(a_id + rb" \S+ \S*slave", c.must("CLUSTER", "NODES"))
+                               for c in (ca, cb, cr)), "all know the new master")
+        expect_import(directory, [*words, "--switch"], 0, "same keys", state=state)
+        expect_same(contents_of(replica, b), contents_of(cluster.node(1)))
+
+
+def the_documented_rights_are_enough_and_needed(directory):
+    with redis_cluster(scratch(directory), 2) as masters, \
+            start_quorate(scratch(directory)) as cluster:
+        words = [as_mover(masters[0]), *address(*cluster.nodes), "--switch"]
+        set_keys(masters, 200)
+
+        def grant(*changes):
+            for master in masters:
+                with master.client() as client:
+                    client.must("ACL", "SETUSER", "mover", "reset", "on", ">secret",
+                                *documented_rights(), *changes)
+
+        for right, complaint in (("-cluster|nodes", "without CLUSTER NODES"),
+                                 ("-info", "without INFO"),
+                                 ("-function|list", "functions cannot be compared"),
+                                 ("-scan", "refuses SCAN"), ("-dump", "NOPERM")):
+            grant(right)
+            expect_import(directory, [*words, *LONG_PAUSE, "--on-conflict", "replace"], 1,
+                          complaint)
+            masters[0].expect_writable(FIRST_SHARD_KEY)
+        grant()
+        output = expect_import(directory, [*words, "--on-conflict", "replace"], 0, "They wait")
+        expect("nobody be its replica" not in output, output)
+        expect_same(contents_of(*masters), contents_of(cluster.node(1)))
+
+
+def few_databases_and_an_old_server_switch(directory):
+    """The keyspace has a key in a database that the source lacks."""
+    with Redis(scratch(directory), "--databases", 1,
+               program=server_program("redis-6.2")) as source, \
+            start_quorate(scratch(directory)) as cluster, source.client() as there, \
+            cluster.node(1).client() as here:
+        fill(there, 300, (0,), short_deadlines=False)
+        there.must("ACL", "SETUSER", "mover", "on", ">secret",
+                   *(right for right in documented_rights() if "function" not in right
+                     and right != "+pexpiretime"))
+        here.pipeline([("SELECT", 5), ("SET", "own", 1, "EX", 10**6)])
+        expect_import(directory, [as_mover(source), *address(*cluster.nodes), "--switch"], 0,
+                      "same keys", "They wait")
+        expect(here.must("DEL", "own") == 1, "its own key is gone")
+        expect_same(contents_of(source), contents_of(cluster.node(1)))
+
+
+def a_killed_importer_leaves_no_pause(directory):
+    """The keyspace takes no writes, so the importer cannot release the deadline and finish."""
+    with Redis(scratch(directory)) as source, start_quorate(scratch(directory)) as cluster, \
+            source.client() as there, cluster.node(1).client() as here:
+        there.must("SET", "k", "v", "EX", 100)
+        words = [source.url, *address(*cluster.nodes)]
+        with Importer(directory, *words) as follower:
+            state = Path(follower.state, "1/state")
+            follower.wait_for(lambda: state.exists() and b"session -" not in state.read_bytes(),
+                              "it follows")
+        here.must("CLIENT", "PAUSE", LONG_PAUSE[1] + "000", "WRITE")
+        with Importer(directory, *words, "--switch", *LONG_PAUSE, state=follower.state) as importer:
+            def renewals():
+                found = re.search(rb"client\|pause:calls=(\d+)", there.must("INFO", "commandstats"))
+                return int(found[1]) if found else 0
+
+            importer.wait_for(lambda: renewals() > 1, "the source is paused")
+        source.expect_writable()
+        here.must("CLIENT", "UNPAUSE")
+        expect_import(directory, [*words, "--switch"], 0, "same keys", state=follower.state)
+
+
+def a_snapshot_that_breaks_off_is_not_asked_for_again_and_again(directory):
+    """A directory is in the way of the file that the source would send."""
+    with Redis(scratch(directory), "--repl-diskless-sync", "no") as source, \
+            start_quorate(scratch(directory)) as cluster:
+        Path(source.dir, "dump.rdb").mkdir()
+        expect_import(directory, [source.url, *address(*cluster.nodes)], 1, "broken off 3 times")
+        expect(source.info("sync_full") == "3", f"{source.info('sync_full')} snapshots")
+
+
+CASES = [
+    ("a replica is followed but not switched", a_replica_is_followed_but_not_switched),
+    ("a Sentinel is refused with its masters", a_sentinel_is_refused_with_its_masters),
+    ("a demoted master stops the import", a_demoted_master_stops_the_import),
+    ("a changing cluster stops the import", a_changing_cluster_stops_the_import),
+    ("the documented rights are enough, and needed", the_documented_rights_are_enough_and_needed),
+    ("an old server with one database switches", few_databases_and_an_old_server_switch),
+    ("a killed importer leaves no pause", a_killed_importer_leaves_no_pause),
+    ("a snapshot that breaks off is not asked for again and again",
+     a_snapshot_that_breaks_off_is_not_asked_for_again_and_again),
+]
