@@ -92,6 +92,28 @@ static void hold_field_deadline(struct import *m, str words[], u32 count, struct
     words[at] = buf_str(room);
 }
 
+/* A master turns the `~` of XADD and XTRIM into the exact result, but leaves LIMIT standing, which
+ * only a replica accepts then. */
+static void drop_trim_limit(str words[], u32 *count)
+{
+    for (u32 i = 2; i + 1 < *count; i++) {
+        str word = words[i];
+        if (str_is_word(word, "limit")) {
+            *count -= 2;
+            memmove(words + i, words + i + 2, (*count - i) * sizeof *words);
+            return;
+        }
+        if (str_is_word(word, "maxlen") || str_is_word(word, "minid")) {
+            if (str_equal(words[i + 1], STR("~"))) return;
+            i += 1 + str_equal(words[i + 1], STR("="));
+        } else if (str_is_word(word, "idmp") || str_is_word(word, "idmpauto")) {
+            i += 1 + str_is_word(word, "idmp");
+        } else if (!word.len || word.at[0] < 'A') { /* the entry's id */
+            return;
+        }
+    }
+}
+
 /* SETEX key time value */
 static void set_with_time(struct import *m, u8 db, str words[], u32 *count, enum unit unit,
                           struct buf *room)
@@ -149,7 +171,8 @@ enum change {
     PEXPIREAT,
     RESTORE,
     MSETEX,
-    FIELD_DEADLINE
+    FIELD_DEADLINE,
+    TRIM
 };
 
 static const struct row {
@@ -185,6 +208,8 @@ static const struct row {
     {"spublish", WORDS_NOTHING, AS_IT_IS, 1},
     {"swapdb", WORDS_ALONE, AS_IT_IS, 1},
     {"unlink", WORDS_APART, AS_IT_IS, 1},
+    {"xadd", WORDS_CALL, TRIM, 1},
+    {"xtrim", WORDS_CALL, TRIM, 1},
 };
 
 static const struct row *find_row(str name)
@@ -198,7 +223,7 @@ enum words_kind import_kind_of(str name)
 {
     const struct row *row = find_row(name);
 
-    if (row && row->change != FIELD_DEADLINE) return row->kind;
+    if (row) return row->kind;
     return command_find(&kv_commands, name) ? WORDS_CALL : WORDS_STRANGE;
 }
 
@@ -207,7 +232,7 @@ enum words_kind import_words(struct import *m, u8 db, str words[], u32 *count,
 {
     const struct row *row = find_row(words[0]);
 
-    if (!row || import_kind_of(words[0]) == WORDS_STRANGE) return import_kind_of(words[0]);
+    if (!row) return import_kind_of(words[0]);
     buf_clear(room);
     buf_reserve(room, ROOM_BYTES);
     *apart = (struct words_apart){.step = row->step, .options_at = *count};
@@ -216,6 +241,7 @@ enum words_kind import_words(struct import *m, u8 db, str words[], u32 *count,
     case TIME_OF_SET: set_options(m, db, words, 3, count, room); break;
     case MSETEX: apart->options_at = split_msetex(m, db, words, count, room); break;
     case FIELD_DEADLINE: hold_field_deadline(m, words, *count, room); break;
+    case TRIM: drop_trim_limit(words, count); break;
     case SETEX: set_with_time(m, db, words, count, SECONDS, room); break;
     case PSETEX: set_with_time(m, db, words, count, MS, room); break;
     case EXPIRE: set_end(m, db, words, count, SECONDS, true, room); break;

@@ -209,6 +209,16 @@ def a_log_may_extend_deadlines_that_have_passed(directory):
         expect(found == [[b"kept"], [b"kept"], [b"1", None]], f"{found}")
 
 
+def a_log_may_have_an_exact_trim_with_a_limit(directory):
+    path = Path(scratch(directory), "appendonly.aof")
+    path.write_bytes(b"".join(encode(*request) for request in (
+        *(("XADD", "x", "MAXLEN", "=", 3, "LIMIT", 1, f"{i}-1", "limit", i) for i in range(1, 6)),
+        ("XTRIM", "x", "MINID", "=", "5-0", "LIMIT", 1))))
+    with start_quorate(scratch(directory)) as cluster, cluster.node(1).client() as here:
+        expect_import(directory, [path, *address(*cluster.nodes)], 0)
+        expect(here.must("XRANGE", "x", "-", "+") == [[b"5-1", [b"limit", b"5"]]], "other entries")
+
+
 CASES = [
     ("writes of an unknown command come", writes_of_an_unknown_command_come),
     ("writes that the keyspace refuses come", writes_that_the_keyspace_refuses_come),
@@ -222,4 +232,5 @@ CASES = [
     ("other types are skipped only on request", other_types_are_skipped_only_on_request),
     ("a type that appears later stops the switch", a_type_that_appears_later_stops_the_switch),
     ("a log may extend deadlines that have passed", a_log_may_extend_deadlines_that_have_passed),
+    ("a log may have an exact trim with a limit", a_log_may_have_an_exact_trim_with_a_limit),
 ]

@@ -36,6 +36,7 @@ OWN_VALUES = {
     **dict.fromkeys(("entries-read", "entriesread"), (0, 2)), "entries-added": (2000,),
     **dict.fromkeys(("lastid", "max-deleted-id"), ("1-0", "2-0")), "num-vertices": (3,),
     "timeout": ("0.002",),  # Redis 6.2 rounds a millisecond down to 0, which is no timeout
+    "operation": ("AND", "OR", "XOR", "NOT"),
     "json": ('{"a":1}',),
 }
 GEO_UNITS = ("M", "KM", "FT", "MI")  # Redis 6.2 takes them in lower case only
