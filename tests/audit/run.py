@@ -130,6 +130,8 @@ def results_and_wrappers(directory):
         log.expect(("ACL SETUSER bob (1 more)", "ERR"), ("ACL DELUSER bob", "OK"),
                    ("CONFIG SET requirepass *** hz 10", "ERR"),
                    ('FUNCTION LOAD "#!lua name=lib" (21 bytes)', "ERR"))
+        client.must("CONFIG", "SET", "requirepass", "hidden")
+        log.expect(("CONFIG SET requirepass ***", "OK"))
         client.pipeline([("MULTI",), ("FLUSHDB",), ("SET", "k", "v"), ("SWAPDB", "x", "1"),
                          ("CONFIG", "RESETSTAT"), ("EXEC",)])
         client.pipeline([("MULTI",), ("FLUSHDB",), ("DISCARD",)])

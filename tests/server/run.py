@@ -98,6 +98,7 @@ def requirepass_protects_every_node(cluster):
         mixed = admin.call("CONFIG", "SET", "requirepass", "x", "timeout", 0)
         expect(refused(mixed, "ERR"), f"with another parameter: {mixed}")
         admin.must("CONFIG", "SET", "requirepass", "secret")
+        admin.must("CONFIG", "SET", *admin.must("CONFIG", "GET", "requirepass"))  # changes nothing
         for node in cluster.nodes:
             with node.client() as client:
                 expect(refused(client.call("GET", "k"), "NOAUTH"), f"node {node.id} is open")

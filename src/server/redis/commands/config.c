@@ -33,6 +33,14 @@ static const char *get_bind(const struct redis_door *d) { return d->config->host
 
 static const char *get_unix_socket(const struct redis_door *d) { return d->config->unix_socket; }
 
+/* Only a hash is stored. A tool that sets back what it has read must not remove the password. */
+#define HIDDEN_PASSWORD "(hidden)"
+
+static const char *get_password(const struct redis_door *d)
+{
+    return redis_default_has_password(d) ? HIDDEN_PASSWORD : "";
+}
+
 static const char *get_cluster_enabled(const struct redis_door *d)
 {
     return routes_map(d->routes) ? "yes" : "no";
@@ -174,7 +182,7 @@ static const struct parameter parameters[] = {
     {"proto-max-bulk-len", .get = get_bulk_max},
     {"replica-read-only", FIXED("yes")},
     {"replicaof", IMMUTABLE("")},
-    {"requirepass", FIXED("")}, /* only its hash is stored; see changes_password */
+    {"requirepass", .get_text = get_password}, /* set by changes_password */
     {"save", .get_text = get_save_points, .set_text = set_save_points},
     {"slave-read-only", FIXED("yes")},
     {"slaveof", IMMUTABLE("")},
@@ -398,11 +406,11 @@ static bool check_names(struct call *call)
 }
 
 /* Where the call sets a password for the user `default`, or removes one; 0: it does neither. */
-static u32 changes_password(struct call *call)
+static u32 changes_password(const struct call *call)
 {
     for (u32 i = 2; i < call->argc; i += 2)
         if (str_is_word(call->argv[i], "requirepass"))
-            return call->argv[i + 1].len || redis_default_has_password(call) ? i + 1 : 0;
+            return str_equal(call->argv[i + 1], str_of(get_password(call->door))) ? 0 : i + 1;
     return 0;
 }
 
@@ -415,7 +423,9 @@ void door_config_set(struct call *call)
     if (!check_names(call)) return; /* all or nothing */
     u32 password = changes_password(call);
     if (password) {
-        if (call->argc == 4)
+        if (str_equal(call->argv[password], STR(HIDDEN_PASSWORD)))
+            config_value_refuse(&call->w, "requirepass", "that only stands for a password");
+        else if (call->argc == 4)
             acl_set_default_password(call, call->argv[password]);
         else
             config_value_refuse(&call->w, "requirepass", "set it in a call of its own");

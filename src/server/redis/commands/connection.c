@@ -278,9 +278,9 @@ static void log_in(struct call *call, str name, str password, const struct greet
     mem_free(p);
 }
 
-bool redis_default_has_password(struct call *call)
+bool redis_default_has_password(const struct redis_door *d)
 {
-    const struct core *map = routes_map(call->door->routes);
+    const struct core *map = routes_map(d->routes);
     str rules = map ? access_rules(map, false, STR("default")) : (str){0};
     struct auth_rules *r = rules.len ? auth_rules_parse(rules) : NULL;
     bool has = r && !r->nopass;
@@ -297,7 +297,7 @@ void door_auth(struct call *call)
         resp_error(&call->w, "ERR syntax error");
     else if (call->argc == 3)
         log_in(call, call->argv[1], call->argv[2], &none);
-    else if (redis_default_has_password(call))
+    else if (redis_default_has_password(call->door))
         log_in(call, STR("default"), call->argv[1], &none);
     else
         resp_error(&call->w,
