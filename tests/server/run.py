@@ -65,6 +65,7 @@ def filters_select_connections(node):
                       ("ID", *both, "NOT-NAME", "admin"), ("ID", *both, "SKIPME", "yes")):
             expect(names(*words) == ["old"], f"{words}: {names(*words)}")
         expect(names("ID", *both, "IP", "127.0.0.1") == ["admin", "old"], "IP")
+        expect(refused(admin.call("CLIENT", "KILL", "NOT-FLAGS", "z"), "ERR"), "an unknown flag")
         expect(admin.call("CLIENT", "KILL", "MAXAGE", 3600) == 0, "a young connection was killed")
         wait_until(lambda: admin.must("CLIENT", "KILL", "MAXAGE", 1, "DB", 3), "it is old enough")
         try:

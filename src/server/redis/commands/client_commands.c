@@ -54,16 +54,41 @@ void door_client_info(struct call *call)
 
 static bool is_listed(const struct client *c) { return !c->gone && !c->closed && !c->rejected; }
 
+static bool names_only_ids(const struct call *call)
+{
+    i64 id;
+
+    for (u32 i = 3; i < call->argc; i++)
+        if (!str_to_i64(call->argv[i], &id)) return false;
+    return call->argc > 3 && str_is_word(call->argv[2], "id");
+}
+
+/* In the order of the arguments, as in Redis. */
+static void describe_ids(const struct call *call, struct buf *out)
+{
+    i64 id;
+
+    for (u32 i = 3; i < call->argc && str_to_i64(call->argv[i], &id); i++) {
+        struct client *c = redis_client_find(call->door, (u64)id);
+        if (c) redis_client_describe(c, out);
+    }
+}
+
+static void describe_matching(const struct call *call, struct buf *out)
+{
+    LIST_EACH(at, &call->door->clients.all)
+    {
+        struct client *c = CONTAINER_OF(at, struct client, all);
+        if (is_listed(c) && client_filter_matches(call, c, false)) redis_client_describe(c, out);
+    }
+}
+
 void door_client_list(struct call *call)
 {
     struct buf text = {0};
 
     if (!client_filter_check(call)) return;
-    LIST_EACH(at, &call->door->clients.all)
-    {
-        struct client *c = CONTAINER_OF(at, struct client, all);
-        if (is_listed(c) && client_filter_matches(call, c, false)) redis_client_describe(c, &text);
-    }
+    (names_only_ids(call) ? describe_ids : describe_matching)(call, &text);
     resp_verbatim_txt(&call->w, buf_str(&text));
     buf_done(&text);
 }

@@ -113,6 +113,16 @@ static bool check_db(struct call *call, str value)
     return is_at_least(value, 0) || refuse(call, "ERR DB is not an integer or out of range");
 }
 
+/* The letters of Redis and Valkey. With a mistyped one NOT-FLAGS would match everybody. */
+static bool check_flags(struct call *call, str letters)
+{
+    bool are_known = letters.len > 0;
+
+    for (size_t i = 0; i < letters.len; i++)
+        are_known &= letters.at[i] && strchr("ABEIMNOPRSTUbcdeirtux", letters.at[i]);
+    return are_known || refuse_value(call, "Unknown flags in", letters);
+}
+
 static bool check_yes_no(struct call *call, str value)
 {
     return str_is_word(value, "yes") || str_is_word(value, "no") ||
@@ -167,7 +177,7 @@ static bool has_flags(struct client *c, str letters)
 
     client_flags(c, flags);
     for (size_t i = 0; i < letters.len; i++)
-        if (!letters.at[i] || !strchr(flags, letters.at[i])) return false;
+        if (!strchr(flags, letters.at[i])) return false;
     return true;
 }
 
@@ -178,7 +188,7 @@ static const struct filter {
     bool has_negation;                            /* NOT-name */
 } filters[] = {
     {"addr", NULL, has_address, true},        {"db", check_db, has_db, true},
-    {"flags", NULL, has_flags, true},         {"id", check_id, has_id, true},
+    {"flags", check_flags, has_flags, true},         {"id", check_id, has_id, true},
     {"idle", check_idle, is_idle, false},     {"ip", NULL, has_ip, true},
     {"laddr", NULL, has_local_address, true}, {"lib-name", NULL, has_library, true},
     {"lib-ver", NULL, has_version, true},     {"maxage", check_max_age, is_older, false},
