@@ -46,7 +46,11 @@ def subscribe(node, command, channel):
 def await_switch(listener, name, to):
     """Reads announcements until one names `to()`, which may change meanwhile."""
     while True:
-        words = listener.receive()[-1].decode().split()
+        *_, channel, text = listener.receive()
+        words = text.decode().split()
+        if channel == b"+sdown":
+            expect(len(words) == 4 and words[0] == "master", f"announced: {words}")
+            continue
         expect(len(words) == 5 and words[1] == words[3] == "127.0.0.1", f"announced: {words}")
         if words[0] == name and int(words[4]) == to().redis_port:
             return

@@ -188,7 +188,7 @@ static const struct filter {
     bool has_negation;                            /* NOT-name */
 } filters[] = {
     {"addr", NULL, has_address, true},        {"db", check_db, has_db, true},
-    {"flags", check_flags, has_flags, true},         {"id", check_id, has_id, true},
+    {"flags", check_flags, has_flags, true},  {"id", check_id, has_id, true},
     {"idle", check_idle, is_idle, false},     {"ip", NULL, has_ip, true},
     {"laddr", NULL, has_local_address, true}, {"lib-name", NULL, has_library, true},
     {"lib-ver", NULL, has_version, true},     {"maxage", check_max_age, is_older, false},

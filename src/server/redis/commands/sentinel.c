@@ -70,27 +70,35 @@ static struct redis_address address_of(const struct core_node *n)
 
 /* ---- +switch-master ---- */
 
+/* A subscriber is in the keyspace of its user. */
+static void publish(struct redis_door *d, str channel, str text)
+{
+    u32 count;
+    const struct core_keyspace *const *keyspaces = core_keyspaces(routes_map(d->routes), &count);
+
+    for (u32 i = 0; i < count; i++) {
+        struct message m = {keyspaces[i]->id, CHANNEL_PLAIN, channel, text};
+        /* An application that subscribes to `*` expects only its own messages. */
+        messages_announce(d, &m, d->config->sentinel_masters[0] != 0);
+    }
+}
+
 static void announce(struct redis_door *d, const struct core_node *from, const struct core_node *to)
 {
     struct redis_address before = address_of(from), now = address_of(to);
-    u32 keyspace_count;
-    const struct core_keyspace *const *keyspaces = core_keyspaces(routes_map(d->routes),
-                                                                  &keyspace_count);
     str names[MASTER_NAMES_MAX];
-    struct buf text = {0};
 
     for (u32 i = 0, count = master_names(d, names); i < count; i++) {
-        buf_clear(&text);
-        buf_printf(&text, "%.*s %.*s %lld %.*s %lld", STR_ARG(names[i]), STR_ARG(before.host),
-                   (long long)before.port, STR_ARG(now.host), (long long)now.port);
-        for (u32 k = 0; k < keyspace_count; k++) {
-            struct message m = {keyspaces[k]->id, CHANNEL_PLAIN, STR(SENTINEL_SWITCH_CHANNEL),
-                                buf_str(&text)};
-            /* An application that subscribes to `*` expects only its own messages. */
-            messages_announce(d, &m, d->config->sentinel_masters[0] != 0);
-        }
+        struct buf down = {0}, moved = {0};
+        buf_printf(&moved, "%.*s %.*s %lld", STR_ARG(names[i]), STR_ARG(before.host),
+                   (long long)before.port);
+        buf_printf(&down, "master %.*s", STR_ARG(buf_str(&moved)));
+        buf_printf(&moved, " %.*s %lld", STR_ARG(now.host), (long long)now.port);
+        publish(d, STR("+sdown"), buf_str(&down)); /* node-redis waits for this one */
+        publish(d, STR(SENTINEL_SWITCH_CHANNEL), buf_str(&moved));
+        buf_done(&down);
+        buf_done(&moved);
     }
-    buf_done(&text);
 }
 
 void sentinel_turn(struct redis_door *d)
