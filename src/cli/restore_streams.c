@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "kv/number.h"
+#include "kv/redis/stream_elements.h"
 
 enum {
     ENTRIES_MAX = 500, /* of one command */
@@ -47,6 +48,25 @@ static const char put_consumer[] =
     /* The entry was deleted while it was pending. Below level 3 the option is refused. */
     "claim[#claim] = 'Q.DELETED' "
     "return #redis.pcall(unpack(claim))";
+
+/* KEYS[1]; a group, an id, its delivery count and its rank. */
+static const char put_released[] = "local k, g = KEYS[1], ARGV[1] "
+                                   "if redis.call('EXISTS', k) == 0 then return 0 end "
+                                   "redis.pcall('XGROUP', 'CREATE', k, g, '0') "
+                                   "return redis.call('XNACK', k, g, 'FAIL', 'IDS', 1, ARGV[2], "
+                                   "'RETRYCOUNT', ARGV[3], 'Q.RANK', ARGV[4])";
+
+/* KEYS[1]; duration, most records, records added, duplicates. Other settings would drop records, so
+ * this is acknowledged before those are sent. */
+static const char set_idempotency[] =
+    "if redis.call('EXISTS', KEYS[1]) == 0 then return redis.error_reply('TRYAGAIN the stream is "
+    "under way') end "
+    "return redis.call('XCFGSET', KEYS[1], 'IDMP-DURATION', ARGV[1], 'IDMP-MAXSIZE', ARGV[2], "
+    "'Q.COUNTERS', ARGV[3], ARGV[4])";
+/* KEYS[1]; producer, message, id. */
+static const char put_record[] =
+    "if redis.call('EXISTS', KEYS[1]) == 0 then return 0 end "
+    "return redis.call('XIDMPRECORD', KEYS[1], ARGV[1], ARGV[2], ARGV[3], 'Q.DELETED')";
 
 struct made_stream {
     struct restore_rows *to;
@@ -155,7 +175,7 @@ static bool add_entry(struct made_stream *s, const u8 *id, str fields)
 
 static bool send_own(struct made_stream *s, str own)
 {
-    if (own.len < 2 * ID_BYTES + 8 || !send_entries(s)) return false;
+    if (!send_entries(s)) return false;
     add_number(s, s->from);
     add_id(s, own.at);
     add_number(s, get_u64(own.at + 2 * ID_BYTES));
@@ -170,7 +190,6 @@ static bool add_to_group(struct made_stream *s, const str *texts)
     str what = texts[2];
     bool is_group = what.len == ID_BYTES + 8, is_pending = what.len == ID_BYTES + 16;
 
-    if (!is_group && !is_pending && what.len != 8) return false;
     add_arg(s, texts[0]);
     if (!is_group) add_arg(s, texts[1]);
     if (is_group || is_pending) add_id(s, what.at);
@@ -187,12 +206,51 @@ static bool add_to_group(struct made_stream *s, const str *texts)
     return true;
 }
 
+static bool add_released(struct made_stream *s, const str *texts)
+{
+    add_arg(s, texts[0]);
+    add_id(s, texts[2].at);
+    add_number(s, get_u64(texts[2].at + ID_BYTES));
+    add_number(s, get_u64(texts[2].at + ID_BYTES + 8));
+    make_script(s, put_released);
+    restore_later(s->to, &s->to->command);
+    return true;
+}
+
+static bool send_idempotency(struct made_stream *s, struct stream_idempotency i)
+{
+    add_number(s, i.duration_s);
+    add_number(s, i.records_max);
+    add_number(s, i.added);
+    add_number(s, i.duplicates);
+    make_script(s, set_idempotency);
+    return loader_put(s->to->loader, &s->to->command);
+}
+
+static bool add_record(struct made_stream *s, const str *texts)
+{
+    add_arg(s, texts[0]);
+    add_arg(s, texts[1]);
+    add_id(s, texts[2].at);
+    make_script(s, put_record);
+    restore_later(s->to, &s->to->command);
+    return true;
+}
+
 static bool add_element(struct made_stream *s, const str *texts, u32 count)
 {
-    if (count == 3) return add_to_group(s, texts);
-    if (count != 2) return false;
-    if (!texts[0].len) return send_own(s, texts[1]);
-    return texts[0].len == ID_BYTES && add_entry(s, texts[0].at, texts[1]);
+    switch (stream_element_of(texts, count)) {
+    case STREAM_ELEMENT_ENTRY: return add_entry(s, texts[0].at, texts[1]);
+    case STREAM_ELEMENT_OWN: return send_own(s, texts[1]);
+    case STREAM_ELEMENT_GROUP:
+    case STREAM_ELEMENT_CONSUMER:
+    case STREAM_ELEMENT_PENDING: return add_to_group(s, texts);
+    case STREAM_ELEMENT_RELEASED: return add_released(s, texts);
+    case STREAM_ELEMENT_IDEMPOTENCY:
+        return send_idempotency(s, stream_get_idempotency(texts[0].at));
+    case STREAM_ELEMENT_RECORD: return add_record(s, texts);
+    default: return false;
+    }
 }
 
 bool restore_stream(struct restore_rows *r, const struct backup_row *row)

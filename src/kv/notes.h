@@ -9,10 +9,11 @@ enum note_kind {
     NOTE_CHANGED,
     NOTE_TIMED, /* nothing but the time at which it ends */
     NOTE_REMOVED,
-    NOTE_EXPIRED,  /* removed because its time was over */
-    NOTE_SETTLED,  /* fields of a hash were, and the next note may say that it is gone */
-    NOTE_CONSUMER, /* a group of a stream has one more */
-    NOTE_DATABASE, /* all keys of the database went, or others came */
+    NOTE_EXPIRED,   /* removed because its time was over */
+    NOTE_SETTLED,   /* fields of a hash were, and the next note may say that it is gone */
+    NOTE_CONSUMER,  /* a group of a stream has one more */
+    NOTE_DUPLICATE, /* an XADD added nothing; the next note is of its counter alone */
+    NOTE_DATABASE,  /* all keys of the database went, or others came */
 };
 
 struct note {

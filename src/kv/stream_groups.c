@@ -347,6 +347,20 @@ err stream_index(struct value *x, const struct stream_group *g, struct stream_ro
     return ranked(x, BY_TIME, g, w);
 }
 
+err stream_index_split(struct value *x, const struct stream_group *g, u64 given_ms, u64 *count,
+                       struct stream_rows *later)
+{
+    struct stream_rows all;
+    struct stream_pending first = {.given_ms = given_ms + 1};
+    err e = stream_index(x, g, &all);
+
+    if (!e)
+        e = stream_rows_from(x, STREAM_PENDING, rank_key(x, BY_TIME, g, &first),
+                             STREAM_PREFIX_BYTES, later);
+    *count = e ? 0 : all.left - later->left;
+    return e;
+}
+
 err stream_next_indexed(struct stream_rows *w, struct stream_pending *out)
 {
     str key, value;

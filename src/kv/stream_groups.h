@@ -90,3 +90,7 @@ MUST_USE err stream_next_indexed(struct stream_rows *w, struct stream_pending *o
 /* The entry stays pending. For one that was deleted from the stream and cannot be delivered. */
 MUST_USE err stream_index_remove(struct value *x, const struct stream_group *g,
                                  const struct stream_pending *p);
+/* How many indexed entries were delivered at `given_ms` or earlier, released ones included.
+ * *later: the rest of the index. */
+MUST_USE err stream_index_split(struct value *x, const struct stream_group *g, u64 given_ms,
+                                u64 *count, struct stream_rows *later);

@@ -49,6 +49,7 @@ void view_begin_again(struct view *v)
                        .ver = v->ver,
                        .seed = v->seed,
                        .old_rules = v->old_rules,
+                       .stream_nodes = v->stream_nodes,
                        .recuts = v->recuts,
                        .ver_before = v->ver_before,
                        .clock_before = v->clock_before,

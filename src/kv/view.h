@@ -21,6 +21,7 @@ struct view {
     u64 now_us;                   /* the entry's time, or a reader's */
     u64 ver;                      /* of what is changed */
     u64 seed;                     /* of all chance */
+    u32 stream_nodes;             /* of the entry: machine/stream_nodes.h */
     u64 steps;                    /* rows touched and the like */
     u32 lives;                    /* given in this entry: view_life */
     u64 steps_max;                /* then, of an entry: */

@@ -1,5 +1,5 @@
 /* Elements that somebody waits for: who is told, and how many there are. A subject is type:u8 db:u8 len:u32 key, and of a stream
- * behind it what is wanted:u8 and an id or a group's name. */
+ * behind it what is wanted:u8 and an id, a group's name, or idle_ms:u64 and a group's name. */
 #include "kv/waiting.h"
 
 #include "kv/view.h"
@@ -17,7 +17,7 @@ void kv_subject(u8 type, u8 db, str key, struct buf *out)
     buf_append_str(out, key);
 }
 
-enum { AFTER_AN_ID = 1, OF_A_GROUP };
+enum { AFTER_AN_ID = 1, OF_A_GROUP, OF_A_CLAIM };
 
 void kv_subject_after(struct stream_id id, struct buf *out)
 {
@@ -31,6 +31,13 @@ void kv_subject_after(struct stream_id id, struct buf *out)
 void kv_subject_of_group(str group, struct buf *out)
 {
     buf_append_u8(out, OF_A_GROUP);
+    buf_append_str(out, group);
+}
+
+void kv_subject_of_claim(str group, u64 idle_ms, struct buf *out)
+{
+    buf_append_u8(out, OF_A_CLAIM);
+    buf_append_u64(out, idle_ms);
     buf_append_str(out, group);
 }
 
@@ -94,13 +101,34 @@ static err count_after(struct value *x, struct stream_id id, u32 *count)
     return e;
 }
 
-static err of_stream(struct value *x, struct reader *wanted, u64 *count)
+/* Adds the entries that CLAIM would take. Only a command extends the index, so one has to run while
+ * that is incomplete. */
+static err count_idle(struct value *x, const struct stream_group *g, u64 idle_ms, u64 *count,
+                      u64 *due_us)
+{
+    struct stream_rows later;
+    struct stream_pending next;
+    u64 now_ms = x->view->now_us / 1000, idle = 1;
+    err e = OK;
+
+    if (idle_ms > now_ms) return OK;
+    if (stream_index_is_complete(g)) e = stream_index_split(x, g, now_ms - idle_ms, &idle, &later);
+    *count += idle;
+    if (e || !stream_index_is_complete(g) || !later.left) return e;
+    e = stream_next_indexed(&later, &next);
+    if (!e && __builtin_mul_overflow(next.given_ms + idle_ms, 1000, due_us)) *due_us = 0;
+    return e;
+}
+
+static err of_stream(struct value *x, struct reader *wanted, u64 *count, u64 *due_us)
 {
     struct stream_group g;
     u32 entries = 0;
+    u8 kind = reader_u8(wanted);
+    u64 idle_ms = kind == OF_A_CLAIM ? reader_u64(wanted) : 0;
     bool found;
 
-    if (reader_u8(wanted) == AFTER_AN_ID) {
+    if (kind == AFTER_AN_ID) {
         str id = reader_str(wanted, STREAM_ID_BYTES);
         if (wanted->bad) return ERR_MALFORMED;
         err e = count_after(x, stream_get_id(id.at), &entries);
@@ -110,22 +138,22 @@ static err of_stream(struct value *x, struct reader *wanted, u64 *count)
     err e = stream_group_find(x, reader_str(wanted, reader_left(wanted)), &g, &found);
     if (!e && found) e = count_after(x, g.last, &entries);
     *count = found ? entries : FOR_ALL;
-    return e;
+    return e || !found || kind != OF_A_CLAIM ? e : count_idle(x, &g, idle_ms, count, due_us);
 }
 
 static err in_stream(struct view *v, u8 db, str key, const struct kv_row *row, struct reader wanted,
-                     u64 *count)
+                     u64 *count, u64 *due_us)
 {
     struct value x;
 
-    *count = wanted.at < wanted.end && *wanted.at == OF_A_GROUP ? FOR_ALL : 0;
+    *count = wanted.at < wanted.end && *wanted.at >= OF_A_GROUP ? FOR_ALL : 0;
     if (!row) return OK;
     if (row->head.type != HEAD_TYPE_STREAM) {
         if (!*count) *count = MACHINE_NOT_THIS;
         return OK;
     }
     err e = value_open(&x, v, db, key, row, HEAD_TYPE_STREAM);
-    if (!e) e = of_stream(&x, &wanted, count);
+    if (!e) e = of_stream(&x, &wanted, count, due_us);
     value_close(&x);
     return e;
 }
@@ -183,7 +211,7 @@ void kv_find_awaited(struct kv *kv, u64 now_us, struct buf *tick_body, u32 *foun
     kv->awaited = left;
 }
 
-err kv_available(struct kv *kv, str subject, u64 *count)
+err kv_available(struct kv *kv, str subject, u64 *count, u64 *due_us)
 {
     struct reader r = reader_of(subject);
     u8 type = reader_u8(&r), db = reader_u8(&r);
@@ -192,7 +220,7 @@ err kv_available(struct kv *kv, str subject, u64 *count)
     struct view v;
     err e = OK;
 
-    *count = 0;
+    *count = *due_us = 0;
     if (r.bad || db >= KV_DATABASES) return ERR_MALFORMED;
     view_begin_read(&v, kv, 0, 0);
     bool found = view_find(&v, db, key, &row);
@@ -200,7 +228,7 @@ err kv_available(struct kv *kv, str subject, u64 *count)
         *count = !found;
         if (found && row.head.expire_us) note_awaited(kv, db, key);
     } else if (type == HEAD_TYPE_STREAM)
-        e = in_stream(&v, db, key, found ? &row : NULL, r, count);
+        e = in_stream(&v, db, key, found ? &row : NULL, r, count, due_us);
     else if (found)
         *count = row.head.type == type ? row.head.count : MACHINE_NOT_THIS;
     view_end(&v);

@@ -18,5 +18,7 @@ void kv_subject(u8 type, u8 db, str key, struct buf *out);
 /* Behind that, for a stream: entries after this id; or those that a group had not given to anybody. */
 void kv_subject_after(struct stream_id id, struct buf *out);
 void kv_subject_of_group(str group, struct buf *out);
-/* How many there are, in the state as applied; or MACHINE_NOT_THIS. */
-MUST_USE err kv_available(struct kv *kv, str subject, u64 *count);
+/* The same, or pending entries that have been idle for so long. */
+void kv_subject_of_claim(str group, u64 idle_ms, struct buf *out);
+/* How many there are, in the state as applied; or MACHINE_NOT_THIS. *due_us: as machine.h has it. */
+MUST_USE err kv_available(struct kv *kv, str subject, u64 *count, u64 *due_us);

@@ -169,8 +169,9 @@ struct machine_ops {
      * first `name` of them, and the others say what else must hold. */
     err (*subjects)(const struct machine *m, const struct entry *e, struct buf *out);
     /* So many who wait for this subject would find something now. MACHINE_NOT_THIS: nobody would, but there is something
-     * else, which a COMMAND has to look at. */
-    err (*available)(struct machine *m, str subject, u64 *count);
+     * else, which a COMMAND has to look at. *due_us: the log's time at which there will be one more without any entry;
+     * 0: never. */
+    err (*available)(struct machine *m, str subject, u64 *count, u64 *due_us);
 
     /* The keys that a request names, as events call them; `read`: only those whose values its client was told, asked right
      * after it ran. Optional: it names none. */

@@ -10,6 +10,9 @@
  * While clients wait for one of its subjects, a new command does not enter the log, where it could take their elements. The leader
  * tells it that nothing is there, or reserves an element for it as for a woken client.
  *
+ * Time alone may give a subject an element, as when a pending entry of a stream has been idle for long enough. The machine says
+ * when, and the leader looks again then.
+ *
  * Nobody is trusted to come back: a place ends after LIFE and is asked for again, and who does not take its element within
  * PATIENCE loses it to the next. */
 #include "base/bytes.h"
@@ -26,6 +29,7 @@ struct subject {
     struct list *latest;       /* behind this one the next is probably put */
     u32 taken;                 /* elements that woken ones have not taken yet */
     bool is_in_use;            /* look_at has it: it is not freed */
+    nanos look_at;             /* time gives it an element then; 0: it does not */
     u32 name, len;             /* events call it by the first `name` bytes */
     u8 bytes[];
 };
@@ -54,6 +58,7 @@ struct waits {
     struct list waiting, woken; /* struct wait.by_time, the first to end first */
     struct fifo gone;           /* struct part_waiter: to be removed in the next turn */
     size_t bytes;
+    nanos look_at; /* no later than that of any subject; 0: none has one */
 };
 
 /* ---- subjects ---- */
@@ -217,19 +222,42 @@ static void wake(struct part *p, struct place *place)
     part_answer(p, &wait->who, PART_WOKEN, 0, str_from(bytes, sizeof bytes));
 }
 
-static u64 elements_of(struct part *p, const struct subject *s)
+/* The machine counts by the time of its last entry, so an element that has become due since is added
+ * here. *look_at: when the next one will be; 0: never. */
+static err count_elements(struct part *p, str subject, u64 *count, nanos *look_at)
+{
+    u64 due_us = 0;
+    err e = p->machine->ops->available(p->machine, subject, count, &due_us);
+
+    *look_at = 0;
+    if (e || !due_us) return e;
+    u64 now_us = stamp_time_us(p);
+    if (due_us <= now_us)
+        ++*count;
+    else if (due_us - now_us <= LIFE / 1000) /* else each wait is renewed before that */
+        *look_at = env_mono(p->env) + (due_us - now_us) * 1000;
+    return OK;
+}
+
+static void look_by(struct waits *w, nanos at)
+{
+    if (at && (!w->look_at || at < w->look_at)) w->look_at = at;
+}
+
+static u64 elements_of(struct part *p, struct subject *s)
 {
     u64 count;
 
-    err e = p->machine->ops->available(p->machine, str_from(s->bytes, s->len), &count);
+    err e = count_elements(p, str_from(s->bytes, s->len), &count, &s->look_at);
     if (e) p->failed = e;
+    look_by(p->waits, s->look_at);
     return e || count == MACHINE_NOT_THIS ? 0 : count;
 }
 
 /* Are there more unreserved elements than clients in front of this place? */
 static bool is_served(struct part *p, const struct place *place)
 {
-    const struct subject *s = place->subject;
+    struct subject *s = place->subject;
     u64 available = elements_of(p, s), needed = (u64)s->taken + 1;
 
     for (const struct list *l = s->places.next; l != &place->link && needed <= available;
@@ -334,11 +362,11 @@ static bool judge_try(struct part *p, const struct part_request *req, str subjec
         struct subject_bytes b = next_subject(&r);
         const struct subject *s = p->waits ? subject_find(p->waits, b) : NULL;
         u64 count;
+        nanos due;
         at++;
         others_wait |= s != NULL;
         if (*reserved) continue;
-        if (p->machine->ops->available(p->machine, b.all, &count) || count == MACHINE_NOT_THIS)
-            return false;
+        if (count_elements(p, b.all, &count, &due) || count == MACHINE_NOT_THIS) return false;
         if (s ? count <= s->taken || !list_is_empty(&s->places) : !count) continue;
         first = b;
         *reserved = at;
@@ -508,6 +536,26 @@ static struct wait *first_due(struct part *p, struct list *of)
     return wait && wait->until <= p->now ? wait : NULL;
 }
 
+static void look_at_due(struct part *p)
+{
+    struct waits *w = p->waits;
+    struct buf subjects = {0};
+
+    if (!w->look_at || w->look_at > p->now) return;
+    w->look_at = 0;
+    for (u32 i = 0; i < w->subjects.cap; i++)
+        for (struct hash_link *c = w->subjects.buckets[i]; c; c = c->next) {
+            struct subject *s = CONTAINER_OF(c, struct subject, in_table);
+            if (s->look_at && s->look_at <= p->now) {
+                s->look_at = 0;
+                put_subject(&subjects, s);
+            }
+            look_by(w, s->look_at);
+        }
+    look_at_these(p, buf_str(&subjects));
+    buf_done(&subjects);
+}
+
 static void end_with(struct part *p, struct wait *wait, enum part_status status)
 {
     struct part_waiter who = wait->who;
@@ -555,6 +603,7 @@ void waits_turn(struct part *p)
         return;
     }
     remove_gone(p);
+    look_at_due(p);
     while ((wait = first_due(p, &p->waits->woken))) end_claim(p, wait);
     while ((wait = first_due(p, &p->waits->waiting))) end_with(p, wait, PART_EXPIRED);
     if (!p->waits->waits.count) stop_listening(p);
@@ -569,7 +618,7 @@ nanos waits_deadline(const struct part *p)
     if (p->waits->gone.count) return p->now;
     if (woken) at = CONTAINER_OF(woken, struct wait, by_time)->until;
     if (waiting) at = u64_min(at, CONTAINER_OF(waiting, struct wait, by_time)->until);
-    return at;
+    return p->waits->look_at ? u64_min(at, p->waits->look_at) : at;
 }
 
 u64 waits_count(const struct part *p) { return p->waits ? p->waits->waits.count : 0; }

@@ -13,6 +13,7 @@ static struct world {
     struct env env;
     struct feed *feed;
     u64 elements[NAMES]; /* of "a", "b" ... */
+    u64 due_us;          /* each gets one more then */
     struct buf heard; /* "3.0 ": client 3 was woken for its first name; "3!7 ": it got status 7 */
 } w;
 
@@ -35,9 +36,10 @@ static err subjects(const struct machine *m, const struct entry *e, struct buf *
     return OK;
 }
 
-static err available(struct machine *m, str subject, u64 *count)
+static err available(struct machine *m, str subject, u64 *count, u64 *due_us)
 {
     (void)m;
+    *due_us = w.due_us;
     *count = w.elements[subject.at[0] - 'a'];
     if (subject.len > 1 && *count < (u64)subject.at[1] - '0') *count = 0;
     return OK;
@@ -169,6 +171,21 @@ TEST(waits, one_element_wakes_one_client_and_the_first_that_came)
     CHECK(heard(""));
     push('a', 1);
     CHECK(heard("4.0 "));
+    world_close();
+}
+
+TEST(waits, an_element_that_time_brings_wakes_one_client)
+{
+    world_open();
+    w.due_us = wall(NULL) + 300 * 1000;
+    block(1, 1, "a");
+    block(2, 2, "a");
+    CHECK_EQ(waits_deadline(&w.p), (w.f.now + 300 * NANOS_MS));
+    pass(299 * NANOS_MS);
+    CHECK(heard(""));
+    pass(NANOS_MS);
+    CHECK(heard("1.0 "));
+    CHECK(waits_deadline(&w.p) > w.f.now);
     world_close();
 }
 
@@ -427,6 +444,7 @@ TEST_MAIN(RUN(waits, a_client_gets_the_first_of_its_keys_that_an_entry_has_fille
           RUN(waits, one_element_wakes_one_client_and_the_first_that_came),
           RUN(waits, a_client_with_an_old_ticket_has_its_old_place),
           RUN(waits, what_came_before_the_wait_wakes_at_once),
+          RUN(waits, an_element_that_time_brings_wakes_one_client),
           RUN(waits, a_client_is_woken_for_one_of_its_names),
           RUN(waits, who_wants_more_of_a_name_is_woken_when_it_is_there),
           RUN(waits, any_name_may_have_elements_after_a_change_of_all),

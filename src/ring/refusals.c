@@ -51,7 +51,8 @@ static const struct refusal refusals[] = {
     {"hexpire hpexpire hexpireat hpexpireat hpersist hgetex hsetex", false, "EXPIRE the whole key"},
     {"restore move swapdb", false, "write the value by the commands of its type"},
     {"xack xadd xautoclaim xclaim xdel xgroup|create xgroup|createconsumer xgroup|delconsumer "
-     "xgroup|destroy xgroup|setid xreadgroup xsetid xtrim",
+     "xgroup|destroy xgroup|setid xreadgroup xsetid xtrim xackdel xcfgset xdelex "
+     "xidmprecord xnack",
      false, "a stream has one order: use " LINEARIZABLE},
 };
 

@@ -33,6 +33,8 @@ redis.register_function{function_name='length', flags={'no-writes'},
 FAR = 10**10  # seconds, and as a Unix time far in the future too
 NEAR_A_POINT = "0 0 1 m"
 PENDING = "XREADGROUP GROUP g c COUNT 1 STREAMS <stream> >"
+# The first calls build an index, of 10,000 pending entries each.
+CLAIM = "XREADGROUP GROUP g c COUNT 1 CLAIM 0 STREAMS <stream> >"
 
 CASES = f"""
 APPEND <string> x
@@ -222,6 +224,14 @@ XAUTOCLAIM <stream> g c 0 <mid> COUNT 1
 XCLAIM <stream> g c 0 <mid>-1
 XACK <stream> g <mid>-1
 XDEL <stream> <n>-1
+XDELEX <stream> IDS 1 <n>-1
+XNACK <stream> g FAIL IDS 1 <mid>-1 FORCE => XACKDEL <stream> g ACKED IDS 1 <mid>-1
+XNACK <stream> g FAIL IDS 1 <mid>-1 FORCE
+XADD <stream> IDMP p m<n> * f v
+XIDMPRECORD <stream> p i<n> <mid>-1
+XCFGSET <stream> IDMP-MAXSIZE 100
+XREAD STREAMS <stream> +
+{"; ".join([CLAIM] * 6)} => {CLAIM}
 XINFO CONSUMERS <stream> g
 XINFO GROUPS <stream>
 XINFO STREAM <stream>

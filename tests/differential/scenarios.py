@@ -208,6 +208,36 @@ def conditions(pair: Pair, stream: Stream) -> None:
              Call("msetex", ("MSETEX", 2, key, "c", other, "d", "XX", "KEEPTTL"), both))
 
 
+def idempotent_adds(pair: Pair, stream: Stream) -> None:
+    """After an id in the future, `*` does not depend on the clock."""
+    key, other = stream.random.sample(KEYS_OF["stream"], 2)
+
+    def add(to: str) -> Call:
+        option = stream.random.choice((("IDMP", "p", "i"), ("IDMP", "p", "j"), ("IDMPAUTO", "q")))
+        return plain("XADD", to, *option, "*", "f", stream.random.choice("vw"))
+
+    pair.run(plain("DEL", key), plain("XADD", key, f"{10**13}-0", "f", "v"),
+             plain("XIDMPRECORD", key, "p", "i", f"{10**13}-0"), add(key), add(key),
+             Call("copy", ("COPY", key, other, "REPLACE"), (key, other)),
+             transaction(add(key), add(other)),
+             script("eval", SCRIPTS[0], (key, other), add(key), add(other)), add(other),
+             *(Call("xinfo|stream", ("XINFO", "STREAM", each), (each,)) for each in (key, other)),
+             plain("DEL", key), plain("DEL", other))
+
+
+def released_entries(pair: Pair, stream: Stream) -> None:
+    """Entries are claimed in the order of their release, also after a script ran on copies."""
+    key, other = stream.random.sample(KEYS_OF["stream"], 2)
+    read = ("XREADGROUP", "GROUP", "g", "c", "COUNT", 2, "CLAIM", 10**12, "STREAMS", key, ">")
+    claim = Call("xreadgroup", read, (key,))
+    pair.run(plain("DEL", key), *(plain("XADD", key, i, "f", "v") for i in (1, 2, 3, 4)),
+             Call("xgroup|create", ("XGROUP", "CREATE", key, "g", 0), (key,)), claim, claim,
+             plain("XNACK", key, "g", "FAIL", "IDS", 2, 4, 1),
+             script("eval", SCRIPTS[0], (key, other), plain("DEL", other),
+                    plain("XNACK", key, "g", "SILENT", "IDS", 1, 2)),
+             claim, plain("XACKDEL", key, "g", "ACKED", "IDS", 1, 4), claim, plain("DEL", key))
+
+
 # Each scenario, and the commands that only it sends.
 SCENARIOS = {
     scan: "scan",
@@ -223,4 +253,6 @@ SCENARIOS = {
     read_the_past: "",
     rare_calls: "",
     conditions: "",
+    idempotent_adds: "",
+    released_entries: "",
 }

@@ -96,6 +96,9 @@ VALUES = {
     ("stream", "start"): ("-", "2", "(3-0"), ("stream", "end"): ("+", "8"),
     ("xreadgroup", "id"): (">", ">", "0"), "threshold": (0, 2, 5),
     "min-idle-time": (0, 10**12), "ms": (0,), ("xclaim", "unix-time-milliseconds"): (1,),
+    ("xreadgroup", "min-idle-time"): (10**12,),  # entries of one millisecond have no fixed order
+    "pid": ("p", "q"), "iid": ("i", "j"), "stream-id": STREAM_IDS,
+    "idmp-duration": (3600, 7200), "idmp-maxsize": (1, 100),
     "entries_read": (0, 2), "entries_added": (20,),
     **{(name, "count"): (ALL,) for name in ("spop", "hscan", "sscan", "zscan", "scan",
                                            "srandmember", "hrandfield", "zrandmember")},
@@ -106,6 +109,8 @@ LEX_RANGE = {"min": ("-", "[a", "(1"), "max": ("+", "[m", "(x")}
 # Options without which the reply would be a random choice, or a part of an iteration.
 REQUIRED = {(name, "count") for name in ("spop", "hscan", "sscan", "zscan", "scan")}
 REQUIRED |= {("geosearch", "from"), ("geosearchstore", "from")}
+# Options that need an id from the clock: scenarios.py sends them.
+OMITTED = {("xadd", "idmp")}
 DEADLINES = {"seconds": (1, False), "milliseconds": (1000, False),
              "unix-time-seconds": (1, True), "unix-time-milliseconds": (1000, True)}
 
@@ -211,6 +216,8 @@ class Builder:
         return Call(self.command.name, tuple(self.words), tuple(self.keys))
 
     def add(self, argument: Argument) -> None:
+        if (self.command.name, argument.name) in OMITTED:
+            return
         is_optional = ("optional" in argument.flags
                        and (self.command.name, argument.name) not in REQUIRED)
         if is_optional and self.random.random() >= self.option_chance:
@@ -235,7 +242,7 @@ class Builder:
 
     def value(self, name: str) -> str | int:
         command = self.command
-        if name in ("numkeys", "numfields", "num-vertices"):
+        if name in ("numkeys", "numfields", "numids", "num-vertices"):
             return self.repeats
         if (command.name, name) == ("xadd", "id"):
             self.stream.last_id += 1

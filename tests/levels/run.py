@@ -44,6 +44,17 @@ ADDED = [
     "GEOSEARCHSTORE t z BYPOLYGON 3 0 0 4 0 2 5",
     "ZRANK z a WITHSCORE",
     "ZREVRANK z a withscore",
+    "XACKDEL x g IDS 1 1-1",
+    "XADD x MAXLEN ~ 5 ACKED 2-1 f v",
+    "XADD x IDMP p i * f v",
+    "XADD x NOMKSTREAM IDMPAUTO p * f v",
+    "XCFGSET x IDMP-MAXSIZE 5",
+    "XDELEX x IDS 1 1-1",
+    "XIDMPRECORD x p i 1-1",
+    "XNACK x g FAIL IDS 1 1-1",
+    "XREAD COUNT 1 STREAMS x +",
+    "XREADGROUP GROUP g c COUNT 1 CLAIM 0 STREAMS x >",
+    "XTRIM x MINID = 0 DELREF",
 ]
 # Keys and values that read like new options.
 UNCHANGED = [
@@ -53,6 +64,9 @@ UNCHANGED = [
     "ZUNION 2 aggregate count AGGREGATE MAX",
     "GEOSEARCH missing FROMMEMBER bypolygon BYRADIUS 1 m",
     "ZRANK z withscore",
+    "XADD x MAXLEN 5 2-1 idmp acked",
+    "XREAD STREAMS + 0",
+    "XREADGROUP GROUP g claim STREAMS x >",
 ]
 NEW_SCRIPTS = [
     "return server.call('GET', 's')",

@@ -19,6 +19,7 @@ import families_scripts
 import families_server
 import families_sets
 import families_streams
+import families_streams_8
 import families_zsets
 
 
@@ -1374,5 +1375,6 @@ for more in (families_geo, families_hashes, families_lists, families_scripts, fa
              families_zsets):
     FAMILIES.update({name: Family(*parts) for name, parts in more.FAMILIES.items()})
 for newer, server, door in ((families_newer.REDIS, "redis-8.8", False), (families_newer.REDIS_DOOR, "redis-8.8", True),
-                            (families_newer.VALKEY, "valkey-9.1", False)):
+                            (families_newer.VALKEY, "valkey-9.1", False),
+                            (families_streams_8.FAMILIES, "redis-8.8", False), (families_streams_8.DOOR, "redis-8.8", True)):
     FAMILIES.update({name: Family(*parts, door=door, server=server) for name, parts in newer.items()})

@@ -158,14 +158,20 @@ TEST(backup, has_streams_with_their_groups)
             snprintf(line, sizeof line, "XREADGROUP GROUP g%u c COUNT 2000 STREAMS k >", g);
             apply(&f, line);
         }
+        for (u32 n = 1; i && n <= 2000; n++) {
+            snprintf(line, sizeof line, "XNACK k g1 FAIL IDS 1 %u-1", n);
+            apply(&f, line);
+            snprintf(line, sizeof line, "XIDMPRECORD k producer%u %u %u-1", n % 50, n, n);
+            apply(&f, line);
+        }
         kv_backup_begin(f.kv, &places, &rows);
         checkpoint(&f);
         t.from.state = buf_str(&places);
         t.from.snapshot = store_snapshot_new(f.store);
         take_all(&t);
         CHECK_EQ(t.type, HEAD_TYPE_STREAM);
-        /* A group, its consumer, and what that has. */
-        CHECK_EQ(t.elements, counts[i] + 1 + (i ? 3 * 2002 : 0));
+        /* A group, its consumer, and its pending entries; idempotency and its records. */
+        CHECK_EQ(t.elements, counts[i] + 1 + (i ? 3 * 2002 + 2001 : 0));
         CHECK(i ? t.rows > 3 : t.rows == 1);
         store_snapshot_free(t.from.snapshot);
         buf_done(&places);

@@ -53,13 +53,14 @@ static bool ids_wait(const str *argv, const struct kv_blocking *b)
     for (u32 i = 0; i < b->count; i++) {
         str arg = argv[b->first + b->count + i];
         if (b->group ? !str_equal(arg, STR(">"))
-                     : !str_equal(arg, STR("$")) && !streams_read_id(arg, &id))
+                     : !str_equal(arg, STR("$")) && !str_equal(arg, STR("+")) &&
+                           !streams_read_id(arg, &id))
             return false;
     }
     return true;
 }
 
-/* [GROUP group consumer] [COUNT n] [NOACK] BLOCK ms STREAMS key ... id ... */
+/* [GROUP group consumer] [COUNT n] [CLAIM ms] [NOACK] BLOCK ms STREAMS key ... id ... */
 static bool read_streams(const str *argv, u32 argc, bool in_group, struct kv_blocking *out)
 {
     i64 most;
@@ -71,6 +72,9 @@ static bool read_streams(const str *argv, u32 argc, bool in_group, struct kv_blo
             out->timeout = ++at;
         } else if (str_is_word(argv[at], "count")) {
             if (!str_to_i64(argv[++at], &most)) return false;
+        } else if (in_group && str_is_word(argv[at], "claim")) {
+            out->claims = str_to_i64(argv[++at], &out->idle_ms) && out->idle_ms >= 0;
+            if (!out->claims) return false;
         } else if (in_group && at + 2 < argc && str_is_word(argv[at], "group")) {
             out->group = &argv[at + 1];
             at += 2;

@@ -14,6 +14,8 @@ struct kv_blocking {
     /* Of streams, whose timeout is in milliseconds, and who have an id for each key behind the keys. */
     bool has_ids;
     const str *group; /* NULL: it only reads */
+    bool claims;      /* XREADGROUP CLAIM */
+    i64 idle_ms;
 };
 
 /* False: it does not wait, or its arguments are refused. */

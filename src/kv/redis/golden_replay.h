@@ -36,5 +36,5 @@ static inline void golden_replay(const char *path, struct kv_fixture *f,
     X(lists_walk) X(sort) X(walk) X(zsets) X(geo) X(geo_walk) X(sets) X(sets_combined) \
     X(sets_chance) X(sets_walk) X(zsets_combined) X(zsets_chance) X(zsets_walk) \
     X(zsets_pops) X(streams) X(streams_walk) X(streams_groups) X(streams_groups_walk) \
-    X(conditions) X(hashes_ex) X(newer_options) X(newer_walk)
+    X(conditions) X(hashes_ex) X(newer_options) X(newer_walk) X(streams_8) X(streams_8_walk)
 /* clang-format on */

@@ -83,12 +83,38 @@ static u32 find_aggregate_count(const str *argv, u32 argc)
     "frommember= fromlonlat== byradius== bybox=== count= any asc desc withcoord withdist "         \
     "withhash storedist"
 
+/* XADD and XTRIM, whose threshold may have a mark before it. */
+static u32 find_trim_option(const str *argv, u32 argc)
+{
+    for (u32 at = 2, values; at < argc; at += 1 + values) {
+        if (find_word("keepref delref acked idmp idmpauto q.replay", argv[at], &values)) return at;
+        if (!find_word("nomkstream maxlen= minid= limit=", argv[at], &values)) break;
+        at += values && at + 1 < argc && (str_equal(argv[at + 1], STR("~")) || str_equal(argv[at + 1], STR("=")));
+    }
+    return 0;
+}
+
+/* The id "+" of XREAD. */
+static u32 find_last_entry_id(const str *argv, u32 argc)
+{
+    u32 at = 1;
+
+    while (at < argc && !str_is_word(argv[at], "streams")) at += 2;
+    for (at += 1 + (at < argc ? (argc - at) / 2 : 0); at < argc; at++)
+        if (str_equal(argv[at], STR("+"))) return at;
+    return 0;
+}
+
 static const struct extension extensions[] = {
     {"bitop", .find = find_bit_operation},
     {"geosearch", "bypolygon", .first = 2, GEO_OPTIONS},
     {"geosearchstore", "bypolygon", .first = 3, GEO_OPTIONS},
     {"hscan", "novalues", .first = 3, "match= count="},
     {"set", "ifeq ifne ifdeq ifdne", .first = 3, "nx xx get keepttl ex= px= exat= pxat="},
+    {"xadd", .find = find_trim_option},
+    {"xread", .find = find_last_entry_id},
+    {"xreadgroup", "claim", .first = 1, .older = "group== count= block= noack"},
+    {"xtrim", .find = find_trim_option},
     {"zinter", .find = find_aggregate_count},
     {"zinterstore", .find = find_aggregate_count},
     {"zscan", "noscores", .first = 3, "match= count="},

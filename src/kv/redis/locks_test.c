@@ -158,7 +158,7 @@ TEST(locks, that_somebody_waits_for_are_found_expired_at_once)
     }
     apply(&f, "Q.LOCK l 1000");
     kv_subject(KV_NOTHING, 0, STR("l"), &subject);
-    CHECK_OK(kv_available(f.kv, buf_str(&subject), &count));
+    CHECK_OK(kv_available(f.kv, buf_str(&subject), &count, &(u64){0}));
     CHECK_EQ(count, 0);
     f.now_us += 1000 * 1000;
     CHECK_OK(kv_find_expired(f.kv, f.now_us, 1, &body, &found));
@@ -168,7 +168,7 @@ TEST(locks, that_somebody_waits_for_are_found_expired_at_once)
     buf_append_str(&f.body, buf_str(&body));
     fixture_apply(&f, ENTRY_TICK);
     CHECK(feed.count); /* who waits is woken */
-    CHECK_OK(kv_available(f.kv, buf_str(&subject), &count));
+    CHECK_OK(kv_available(f.kv, buf_str(&subject), &count, &(u64){0}));
     CHECK_EQ(count, 1);
     kv_listen(f.kv, NULL);
     buf_done(&feed.bytes);

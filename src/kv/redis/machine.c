@@ -222,7 +222,10 @@ static void put_subject(const struct entry_command *c, const struct kv_blocking 
     kv_subject(b->type, c->db, *key, &bytes);
     u32 name = (u32)bytes.len;
     if (b->has_ids && !b->group) (void)streams_read_id(key[b->count], &after); /* "$": none comes */
-    if (b->group)
+    if (b->has_ids && str_equal(key[b->count], STR("+"))) after = (struct stream_id){0};
+    if (b->claims)
+        kv_subject_of_claim(*b->group, (u64)b->idle_ms, &bytes);
+    else if (b->group)
         kv_subject_of_group(*b->group, &bytes);
     else if (b->has_ids)
         kv_subject_after(after, &bytes);
@@ -248,9 +251,9 @@ static err subjects(const struct machine *m, const struct entry *e, struct buf *
     return waits ? OK : ERR_UNSUPPORTED;
 }
 
-static err available(struct machine *m, str subject, u64 *count)
+static err available(struct machine *m, str subject, u64 *count, u64 *due_us)
 {
-    return kv_available(kv_of(m), subject, count);
+    return kv_available(kv_of(m), subject, count, due_us);
 }
 
 /* Redis counts what a script was given as read if it has called a command that reads. */

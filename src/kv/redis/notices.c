@@ -20,6 +20,7 @@ enum form {
     MOVED,
     COPIED,
     ADDED_TO_STREAM,
+    IF_SHORTER, /* the event only if elements were removed */
 };
 
 struct rule {
@@ -85,6 +86,7 @@ static const struct rule rules[] = {
     {"xadd", NOTICE_STREAM, "xadd", ADDED_TO_STREAM},
     {"xtrim", NOTICE_STREAM, "xtrim", TAKEN_FROM},
     {"xdel", NOTICE_STREAM, "xdel", TAKEN_FROM},
+    {"xdelex xackdel", NOTICE_STREAM, "xdel", IF_SHORTER},
     {"xsetid", NOTICE_STREAM, "xsetid", TAKEN_FROM},
     {"xgroup|create", NOTICE_STREAM, "xgroup-create", TAKEN_FROM},
     {"xgroup|setid", NOTICE_STREAM, "xgroup-setid", TAKEN_FROM},
@@ -188,6 +190,10 @@ static void tell_taken(struct kv_call *c, const struct rule *r, const struct not
 {
     str event = r->form == GIVEN_BY ? event_given(c, r->event) : str_of(r->event);
 
+    if (r->form == IF_SHORTER && n->more >= 0) {
+        changes_note(c, str_of(c->command->name), n->db, n->key);
+        return;
+    }
     tell_events(c, r, event, n);
     if (n->kind == NOTE_REMOVED) tell_word(c, NOTICE_GENERIC, "del", n);
     if (r->form == ADDED_TO_STREAM && n->more != 1) tell_word(c, NOTICE_STREAM, "xtrim", n);
@@ -316,6 +322,10 @@ void notices_tell(struct kv_call *c)
 
     while (notes_next(&notes, &n)) {
         settled |= n.kind == NOTE_DATABASE;
+        if (n.kind == NOTE_DUPLICATE) {
+            changes_note(c, STR("xadd-duplicate"), n.db, n.key);
+            break;
+        }
         if (together && n.kind <= NOTE_REMOVED) continue;
         if (tell_common(c, &n)) continue;
         if (r->form == EACH || r->form == SET_TIMED)

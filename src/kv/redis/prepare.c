@@ -10,6 +10,7 @@
 #include "kv/redis/sort_pattern.h"
 #include "kv/state.h"
 #include "machine/parcel.h"
+#include "machine/stream_nodes.h"
 
 void txn_prepare_encode(const struct txn_prepare *p, struct buf *out)
 {
@@ -471,6 +472,7 @@ static err carry_out(struct kv_call *c, struct kv_prepared *p, u64 hlc)
     v->old_rules = !(p->flags & KV_PREPARED_RULES_2);
     v->now_us = p->now_us;
     v->seed = p->seed;
+    v->stream_nodes = v->old_rules ? 0 : stream_nodes_of(ENTRY_PREPARE, p->flags, p->seed);
     v->steps = v->settled = 0;
     /* Under rules 2 the commit does not delete expired fields that the PREPARE did, so its steps
      * may differ. */

@@ -1,9 +1,7 @@
 /* Streams: what changes entries, and how ids are written. */
 #include "kv/redis/streams.h"
 
-#include "base/assert.h"
 #include "base/mem.h"
-#include "base/mutant.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -83,22 +81,17 @@ bool streams_save(struct kv_call *c, struct value *x, err e)
 
 /* ---- XADD and XTRIM ---- */
 
-#define BLOCK_ENTRIES 100 /* that Redis keeps together, and removes at once with "~" */
-
-enum trim { TRIM_NOTHING, TRIM_LENGTH, TRIM_IDS };
-
 struct options {
-    enum trim trim;
-    bool roughly, only_if_there;
-    i64 length, limit; /* limit 0: none */
-    struct stream_id lowest;
+    struct streams_trim trim;
+    bool only_if_there;
     /* XADD */
     u32 id_at;         /* 0: there was no id */
     bool any, any_seq; /* "*", "5-*" */
     struct stream_id id;
+    struct streams_message message;
 };
 
-static bool get_not_negative(struct kv_call *c, str arg, const char *problem, i64 *out)
+bool streams_get_not_negative(struct kv_call *c, str arg, const char *problem, i64 *out)
 {
     if (!kv_get_i64(c, arg, out)) return false;
     if (*out >= 0) return true;
@@ -107,95 +100,89 @@ static bool get_not_negative(struct kv_call *c, str arg, const char *problem, i6
 }
 
 /* "MAXLEN" or "MINID" at *at, up to its value. */
-static bool get_trim(struct kv_call *c, u32 *at, enum trim trim, struct options *o)
+static bool get_trim(struct kv_call *c, u32 *at, bool by_ids, struct streams_trim *t)
 {
     str next = c->argv[*at + 1];
     bool has_mark = *at + 2 < c->argc && (str_equal(next, STR("~")) || str_equal(next, STR("=")));
 
-    if (o->trim) {
+    if (t->by) {
         resp_error(&c->w, "ERR syntax error, MAXLEN and MINID options at the same time are not "
                           "compatible");
         return false;
     }
-    o->trim = trim;
-    o->roughly = has_mark && next.at[0] == '~';
+    t->by = by_ids ? TRIM_IDS : TRIM_LENGTH;
+    t->roughly = has_mark && next.at[0] == '~';
     *at += 1 + has_mark;
-    if (trim == TRIM_IDS) return streams_get_id(c, c->argv[*at], 0, true, &o->lowest);
-    return get_not_negative(c, c->argv[*at], "ERR The MAXLEN argument must be >= 0.", &o->length);
+    if (by_ids) return streams_get_id(c, c->argv[*at], 0, true, &t->lowest);
+    return streams_get_not_negative(c, c->argv[*at], "ERR The MAXLEN argument must be >= 0.",
+                                    &t->length);
 }
 
-static bool check_options(struct kv_call *c, struct options *o, bool is_add, bool limited)
+static bool check_options(struct kv_call *c, const struct options *o, bool is_add)
 {
+    const struct streams_trim *t = &o->trim;
     const char *problem = NULL;
 
-    if (o->limit && !o->trim)
+    if (o->message.producer.len && o->id_at && !o->any && !o->message.is_replay)
+        problem = "IDMP/IDMPAUTO can be used only with auto-generated IDs";
+    else if (t->limit && !t->by)
         problem = "LIMIT cannot be used without specifying a trimming strategy";
-    else if (!is_add && !o->trim)
+    else if (!is_add && !t->by)
         problem = "XTRIM must be called with a trimming strategy";
-    else if (limited && !o->roughly)
+    else if (t->has_limit && !t->roughly)
         problem = "LIMIT cannot be used without the special ~ option";
     if (problem) resp_errorf(&c->w, "ERR syntax error, %s", problem);
-    if (!limited && o->roughly) o->limit = 100 * BLOCK_ENTRIES;
     return !problem;
+}
+
+/* An option that XTRIM does not have, or the id. */
+static bool get_add_option(struct kv_call *c, u32 *at, struct options *o)
+{
+    str word = c->argv[*at];
+    u32 more = c->argc - 1 - *at;
+
+    if ((more >= 1 && kv_is_level_3_word(c, word, "idmpauto")) ||
+        (more >= 2 && kv_is_level_3_word(c, word, "idmp")))
+        return streams_get_message(c, at, &o->message);
+    if (str_is_word(word, "nomkstream")) {
+        o->only_if_there = true;
+    } else if (kv_is_level_3_word(c, word, "q.replay")) {
+        o->message.is_replay = true;
+    } else {
+        o->id_at = *at;
+        o->any = str_equal(word, STR("*"));
+        if (o->any || read_id(word, 0, true, &o->id, &o->any_seq)) return true;
+        reply_bad_id(c);
+        return false;
+    }
+    return true;
 }
 
 static bool get_options(struct kv_call *c, bool is_add, struct options *o)
 {
-    bool limited = false;
-
     *o = (struct options){0};
     for (u32 at = 2; at < c->argc && !o->id_at; at++) {
         str word = c->argv[at];
         bool more = at + 1 < c->argc, good = true;
-        if (is_add && str_equal(word, STR("*"))) {
-            o->any = true;
-            o->id_at = at;
-        } else if (more && str_is_word(word, "maxlen")) {
-            good = get_trim(c, &at, TRIM_LENGTH, o);
+        if (more && str_is_word(word, "maxlen")) {
+            good = get_trim(c, &at, false, &o->trim);
         } else if (more && str_is_word(word, "minid")) {
-            good = get_trim(c, &at, TRIM_IDS, o);
+            good = get_trim(c, &at, true, &o->trim);
         } else if (more && str_is_word(word, "limit")) {
-            good = get_not_negative(c, c->argv[++at], "ERR The LIMIT argument must be >= 0.",
-                                    &o->limit);
-            limited = true;
-        } else if (is_add && str_is_word(word, "nomkstream")) {
-            o->only_if_there = true;
+            good = streams_get_not_negative(c, c->argv[++at],
+                                            "ERR The LIMIT argument must be >= 0.", &o->trim.limit);
+            o->trim.has_limit = true;
+        } else if (streams_take_refs(c, word, &o->trim.refs)) {
+            continue;
         } else if (is_add) {
-            good = read_id(word, 0, true, &o->id, &o->any_seq);
-            if (!good) reply_bad_id(c);
-            o->id_at = at;
+            good = get_add_option(c, &at, o);
         } else {
             kv_reply_syntax_error(c);
             good = false;
         }
         if (!good) return false;
     }
-    return check_options(c, o, is_add, limited);
-}
-
-/* Of the first `count` entries, those in blocks that are full. */
-static u32 whole_blocks(const struct options *o, const struct stream_own *own, u32 all, u32 count)
-{
-    u64 before = own->added > all ? own->added - all : 0;
-
-    if (o->limit && count > o->limit) count = (u32)o->limit;
-    if (count == all) return count;
-    u64 end = (before + count) / BLOCK_ENTRIES * BLOCK_ENTRIES;
-    return end > before ? (u32)(end - before) : 0;
-}
-
-static err trim(struct value *x, const struct options *o, const struct stream_own *own,
-                u32 *removed)
-{
-    u32 all = stream_count(x), count = 0;
-    bool found;
-    err e = OK;
-
-    if (o->trim == TRIM_LENGTH && all > o->length) count = all - (u32)o->length;
-    if (o->trim == TRIM_IDS) e = stream_find(x, o->lowest, &count, &found);
-    if (o->roughly) count = whole_blocks(o, own, all, count);
-    *removed = count;
-    return e || !count ? e : stream_remove(x, 0, count);
+    return check_options(c, o, is_add);
 }
 
 /* Refused if there is none left, or it is not above the last one. */
@@ -231,6 +218,8 @@ static void add(struct kv_call *c, struct value *x, const struct options *o)
     u32 removed;
 
     if (!kv_ok(c, stream_own(x, &own))) return;
+    if (o->any && o->message.producer.len && streams_answer_duplicate(c, x, &own, &o->message))
+        return;
     if (!stream_compare(own.last, STREAM_ID_MAX)) {
         resp_error(&c->w, "ERR The stream has exhausted the last possible ID, unable to add more "
                           "items");
@@ -248,7 +237,8 @@ static void add(struct kv_call *c, struct value *x, const struct options *o)
     put_fields(c, o->id_at + 1, fields);
     err e = stream_set_own(x, &own);
     if (!e) e = stream_add(x, id, buf_str(fields));
-    if (!e) e = trim(x, o, &own, &removed);
+    if (!e) e = streams_record_message(c, x, &own, &o->message);
+    if (!e) e = streams_trim(x, &o->trim, &own, &removed);
     if (!streams_save(c, x, e)) return;
     streams_reply_id(c, id);
     view_event(c->view, c->db, c->argv[1], 1);
@@ -270,6 +260,7 @@ void cmd_xadd(struct kv_call *c)
         return;
     }
     if (!kv_open(c, c->argv[1], HEAD_TYPE_STREAM, &x)) return;
+    streams_name_message(c, o.id_at + 1, &o.message);
     if (!x.found && o.only_if_there)
         resp_null(&c->w);
     else
@@ -287,50 +278,12 @@ void cmd_xtrim(struct kv_call *c)
     if (!get_options(c, false, &o)) return;
     if (!kv_open(c, c->argv[1], HEAD_TYPE_STREAM, &x)) return;
     err e = x.found ? stream_own(&x, &own) : OK;
-    if (!e && x.found) e = trim(&x, &o, &own, &removed);
+    if (!e && x.found) e = streams_trim(&x, &o.trim, &own, &removed);
     if (removed ? streams_save(c, &x, e) : kv_ok(c, e)) resp_integer(&c->w, removed);
     value_close(&x);
 }
 
-/* ---- XDEL, XLEN, XSETID ---- */
-
-static err remove_ids(struct kv_call *c, struct value *x, struct stream_own *own, u32 *removed)
-{
-    struct stream_id id;
-    bool found, any;
-    u32 place;
-    err e = OK;
-
-    for (u32 i = 2; i < c->argc && !e; i++) {
-        bool good = read_id(c->argv[i], 0, true, &id, NULL);
-        assert(good); /* they were all read before */
-        e = stream_find(x, id, &place, &found);
-        any = !e && found;
-        if (any) e = stream_remove(x, place, 1);
-        if (any && stream_compare(id, own->deleted) > 0) own->deleted = id;
-        if (any && MUTANT(removed_id_comes_again)) (void)stream_id_before(&own->last);
-        *removed += any;
-    }
-    return e;
-}
-
-void cmd_xdel(struct kv_call *c)
-{
-    struct stream_own own;
-    struct stream_id id;
-    struct value x;
-    u32 removed = 0;
-    bool good = true;
-
-    if (!kv_open(c, c->argv[1], HEAD_TYPE_STREAM, &x)) return;
-    for (u32 i = 2; x.found && good && i < c->argc; i++)
-        good = streams_get_id(c, c->argv[i], 0, true, &id);
-    err e = x.found ? stream_own(&x, &own) : OK;
-    if (!e && good && x.found) e = remove_ids(c, &x, &own, &removed);
-    if (!e && removed) e = stream_set_own(&x, &own);
-    if (good && (removed ? streams_save(c, &x, e) : kv_ok(c, e))) resp_integer(&c->w, removed);
-    value_close(&x);
-}
+/* ---- XLEN and XSETID ---- */
 
 void cmd_xlen(struct kv_call *c)
 {
@@ -353,8 +306,8 @@ static bool get_setid(struct kv_call *c, struct setid *o)
     for (u32 at = 3; at < c->argc; at += 2) {
         bool more = at + 1 < c->argc;
         if (more && str_is_word(c->argv[at], "entriesadded")) {
-            if (!get_not_negative(c, c->argv[at + 1], "ERR entries_added must be positive",
-                                  &o->added))
+            if (!streams_get_not_negative(c, c->argv[at + 1], "ERR entries_added must be positive",
+                                          &o->added))
                 return false;
         } else if (more && str_is_word(c->argv[at], "maxdeletedid")) {
             if (!streams_get_id(c, c->argv[at + 1], 0, true, &o->deleted)) return false;

@@ -156,7 +156,7 @@ static bool claim_ids(struct claim *k, u32 end, u32 *count)
     }
     for (u32 i = 5; i < end; i++)
         if (!streams_read_id(c->argv[i], &id) || !claim_one(k, id, count)) return false;
-    return !k->changed || streams_save(c, &k->x, OK);
+    return !k->changed || streams_save_pending(c, &k->x, &k->g, OK);
 }
 
 void cmd_xclaim(struct kv_call *c)
@@ -270,7 +270,7 @@ static bool claim_some(struct claim *k, const struct auto_options *o, struct fou
         e = stream_next_pending(&w, &p);
         f->next = p.id;
     }
-    return kv_ok(k->c, e) && (!k->changed || streams_save(k->c, &k->x, OK));
+    return kv_ok(k->c, e) && (!k->changed || streams_save_pending(k->c, &k->x, &k->g, OK));
 }
 
 void cmd_xautoclaim(struct kv_call *c)

@@ -1,4 +1,5 @@
-/* XREADGROUP: entries that nobody in the group had yet, or those that are pending of one consumer. */
+/* XREADGROUP: entries that nobody in the group had yet, or those that are pending of one consumer;
+ * with CLAIM, first those that other consumers have had for too long. */
 #include "kv/redis/streams.h"
 
 /* Whatever is asked for, a consumer gets what is well within the limits of one command, and the rest when it
@@ -14,7 +15,8 @@ struct delivery {
     struct stream_group group;
     struct stream_consumer consumer;
     size_t start;
-    u32 left; /* of ENTRIES_MAX, over all streams */
+    u32 left;        /* of ENTRIES_MAX, over all streams */
+    struct buf idle; /* struct stream_pending: what CLAIM takes of this stream */
 };
 
 /* There is one at least, however long it is. */
@@ -69,6 +71,107 @@ static err redeliver(struct delivery *d, const struct stream_pending *before)
     return stream_pending_put(d->x, &d->group, &p, before);
 }
 
+/* With CLAIM an entry also says how long it was idle, and how often it was delivered before. */
+static bool reply_entry(struct delivery *d, struct stream_id id, str fields,
+                        const struct stream_pending *before)
+{
+    struct kv_call *c = d->c;
+
+    resp_array(&c->w, d->r->claims ? 4 : 2);
+    streams_reply_id_and_fields(c, id, fields);
+    if (d->r->claims) {
+        resp_integer(&c->w, before ? kv_now_ms(c) - (i64)before->given_ms : 0);
+        resp_integer(&c->w, before ? (i64)before->times : 0);
+    }
+    return kv_reply_fits(c, d->start);
+}
+
+static err read_fields(struct value *x, struct stream_id id, str *fields, bool *found)
+{
+    struct stream_walk w;
+    u32 place;
+    err e = stream_find(x, id, &place, found);
+
+    if (e || !*found) return e;
+    e = stream_walk_begin(&w, x, place, false);
+    return e ? e : stream_walk_next(&w, &id, fields);
+}
+
+/* ---- CLAIM ---- */
+
+static u32 idle_count(const struct delivery *d)
+{
+    return (u32)(d->idle.len / sizeof(struct stream_pending));
+}
+
+static struct stream_pending pending_at(const struct buf *list, size_t i)
+{
+    struct stream_pending p;
+
+    mem_copy(&p, buf_bytes(list) + i * sizeof p, sizeof p);
+    return p;
+}
+
+/* Sorts the first entries of the index into d->idle, and into `deleted` those that the stream no longer has. */
+static err collect_idle(struct delivery *d, struct buf *deleted)
+{
+    i64 given_ms = kv_now_ms(d->c) - d->r->idle_ms;
+    struct stream_rows w;
+    struct stream_pending p;
+    u32 place;
+    bool there = false;
+    err e = given_ms < 0 ? OK : stream_index(d->x, &d->group, &w);
+
+    for (u32 looks = ENTRIES_MAX; given_ms >= 0 && !e && w.left && looks; looks--) {
+        if (d->r->count && idle_count(d) == d->r->count) break;
+        e = stream_next_indexed(&w, &p);
+        if (e || p.given_ms > (u64)given_ms) break;
+        e = stream_find(d->x, p.id, &place, &there);
+        buf_append(there ? &d->idle : deleted, &p, sizeof p);
+    }
+    return e;
+}
+
+/* Fills d->idle. *changed: the index was, even if there is nothing to claim. */
+static err find_idle(struct delivery *d, bool *changed)
+{
+    struct buf deleted = {0};
+    err e = OK;
+
+    *changed = !stream_index_is_complete(&d->group);
+    if (*changed) e = stream_index_extend(d->x, &d->group, ENTRIES_MAX);
+    if (*changed && !e) e = stream_group_put(d->x, d->r->group[0], &d->group);
+    if (!e) e = collect_idle(d, &deleted);
+    for (size_t i = 0; !e && i < deleted.len / sizeof(struct stream_pending); i++) {
+        struct stream_pending p = pending_at(&deleted, i);
+        e = stream_index_remove(d->x, &d->group, &p);
+        *changed = true;
+    }
+    buf_done(&deleted);
+    return e;
+}
+
+static bool deliver_idle(struct delivery *d, u32 *given)
+{
+    struct stream_pending p;
+    bool is_pending = false, there = false;
+    str fields = {0};
+
+    for (; *given < idle_count(d) && !(*given && is_enough(d)); ++*given) {
+        struct stream_id id = pending_at(&d->idle, *given).id;
+        d->left -= d->left > 0;
+        err e = stream_pending_find(d->x, &d->group, id, &p, &is_pending);
+        if (!e) e = read_fields(d->x, id, &fields, &there);
+        if (!e && !(is_pending && there)) e = ERR_CORRUPT;
+        if (!kv_ok(d->c, e) || !reply_entry(d, id, fields, &p) || !kv_ok(d->c, redeliver(d, &p)))
+            return false;
+    }
+    return true;
+}
+
+/* ---- ">" ---- */
+
+/* What CLAIM found, then `count` new entries. */
 static bool deliver_new(struct delivery *d, u32 place, u32 count)
 {
     struct kv_call *c = d->c;
@@ -77,14 +180,14 @@ static bool deliver_new(struct delivery *d, u32 place, u32 count)
     size_t before = c->w.out->len;
     str fields;
     u32 given = 0;
-    err e = stream_walk_begin(&w, d->x, place, false);
 
-    for (; given < count && !e && !(given && is_enough(d)); given++) {
+    if (!deliver_idle(d, &given)) return false;
+    err e = stream_walk_begin(&w, d->x, place, false);
+    for (count += given; given < count && !e && !(given && is_enough(d)); given++) {
         d->left -= d->left > 0;
         e = stream_walk_next(&w, &id, &fields);
         if (e) break;
-        streams_reply_entry(c, id, fields);
-        if (!kv_reply_fits(c, d->start)) return false;
+        if (!reply_entry(d, id, fields, NULL)) return false;
         e = count_as_read(d, id);
         if (!e && !d->r->no_ack) e = make_pending(d, id);
     }
@@ -97,16 +200,10 @@ static bool deliver_new(struct delivery *d, u32 place, u32 count)
 
 bool streams_reply_by_id(struct kv_call *c, struct value *x, struct stream_id id, bool *found)
 {
-    struct stream_walk w;
-    str fields;
-    u32 place;
-    err e = stream_find(x, id, &place, found);
+    str fields = {0};
 
-    if (e || !*found) return kv_ok(c, e);
-    e = stream_walk_begin(&w, x, place, false);
-    if (!e) e = stream_walk_next(&w, &id, &fields);
-    if (!kv_ok(c, e)) return false;
-    streams_reply_entry(c, id, fields);
+    if (!kv_ok(c, read_fields(x, id, &fields, found))) return false;
+    if (*found) streams_reply_entry(c, id, fields);
     return true;
 }
 
@@ -203,24 +300,28 @@ static bool deliver(struct delivery *d, str arg, u32 *told)
 {
     struct kv_call *c = d->c;
     struct stream_id after = d->group.last;
-    bool is_new, found, is_first;
+    bool is_new, found, is_first, changed = false;
     u32 place = 0, count = 0;
 
     if (!get_after(c, arg, &after, &is_new)) return false;
     err e = stream_own(d->x, &d->own);
+    buf_clear(&d->idle);
+    if (!e && is_new && d->r->claims) e = find_idle(d, &changed);
     if (!e && is_new && stream_id_next(&after)) {
         e = stream_find(d->x, after, &place, &found);
         count = stream_count(d->x) - place;
-        if (d->r->count && count > d->r->count) count = (u32)d->r->count;
+        if (d->r->count && count > d->r->count - idle_count(d))
+            count = (u32)d->r->count - idle_count(d);
     }
-    if (e || (is_new && !count)) return kv_ok(c, e);
+    if (e || (is_new && !count && !idle_count(d)))
+        return changed ? streams_save(c, d->x, e) : kv_ok(c, e);
     e = stream_consumer_see(d->x, &d->group, d->r->group[1], (u64)kv_now_ms(c), &d->consumer,
                             &is_first);
     if (!kv_ok(c, e)) return false;
     streams_reply_key(c, d->x->key);
     (*told)++;
     return (is_new ? deliver_new(d, place, count) : deliver_pending(d, after)) &&
-           streams_save(c, d->x, OK);
+           streams_save_pending(c, d->x, &d->group, OK);
 }
 
 void cmd_xreadgroup(struct kv_call *c)
@@ -239,6 +340,7 @@ void cmd_xreadgroup(struct kv_call *c)
         good = deliver(&d, c->argv[at + r.streams], &told);
         value_close(&x);
     }
+    buf_done(&d.idle);
     if (good)
         streams_reply_told(c, told, d.start);
     else

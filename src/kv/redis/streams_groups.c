@@ -16,6 +16,13 @@ bool streams_open_group(struct kv_call *c, str key, str name, const char *proble
     return false;
 }
 
+bool streams_save_pending(struct kv_call *c, struct value *x, const struct stream_group *g, err e)
+{
+    if (!streams_save(c, x, e)) return false;
+    if (g->is_extended) view_event(c->view, c->db, x->key, 1);
+    return true;
+}
+
 void streams_reply_sub_syntax(struct kv_call *c)
 {
     bool is_group = str_is_word(c->argv[0], "xgroup");

@@ -1,5 +1,8 @@
-/* XINFO. */
+/* XINFO. Fields that came after Redis 7.0 appear only where their feature is in use, because client
+ * libraries reject a reply with a field that they do not know. */
 #include "kv/redis/streams.h"
+
+#include "kv/stream_idempotency.h"
 
 #define BLOCK_ENTRIES 100 /* that Redis keeps together, by default */
 
@@ -33,8 +36,24 @@ static bool put_edge(struct kv_call *c, struct value *x, const char *name, u32 p
     return true;
 }
 
-/* What both forms begin with. */
-static bool put_numbers(struct kv_call *c, struct value *x)
+static bool put_idempotency(struct kv_call *c, struct value *x, const struct stream_idempotency *i)
+{
+    u64 producers, records;
+
+    if (!kv_ok(c, stream_records_count(x, stream_records_horizon(i, (u64)kv_now_ms(c)), &producers,
+                                       &records)))
+        return false;
+    put_number(c, "idmp-duration", i->duration_s);
+    put_number(c, "idmp-maxsize", i->records_max);
+    put_number(c, "pids-tracked", producers);
+    put_number(c, "iids-tracked", records);
+    put_number(c, "iids-added", i->added);
+    put_number(c, "iids-duplicates", i->duplicates);
+    return true;
+}
+
+/* What both forms begin with; `more` fields follow. */
+static bool put_numbers(struct kv_call *c, struct value *x, u32 more)
 {
     struct stream_own own;
     struct stream_id first = {0};
@@ -43,6 +62,7 @@ static bool put_numbers(struct kv_call *c, struct value *x)
     err e = stream_own(x, &own);
     if (!e && count) e = stream_id_at(x, 0, &first);
     if (!kv_ok(c, e)) return false;
+    resp_map(&c->w, 7 + (own.idempotency.duration_s ? 6U : 0) + more);
     put_number(c, "length", count);
     put_number(c, "radix-tree-keys", blocks);
     put_number(c, "radix-tree-nodes", blocks + 1);
@@ -50,7 +70,7 @@ static bool put_numbers(struct kv_call *c, struct value *x)
     put_id(c, "max-deleted-entry-id", own.deleted);
     put_number(c, "entries-added", own.added);
     put_id(c, "recorded-first-entry-id", first);
-    return true;
+    return !own.idempotency.duration_s || put_idempotency(c, x, &own.idempotency);
 }
 
 /* ---- groups ---- */
@@ -173,8 +193,7 @@ static void put_short(struct kv_call *c, struct value *x, size_t start)
     u32 count = stream_count(x);
     struct stream_rows groups;
 
-    resp_map(&c->w, 10);
-    if (!put_numbers(c, x) || !kv_ok(c, stream_groups(x, &groups))) return;
+    if (!put_numbers(c, x, 3) || !kv_ok(c, stream_groups(x, &groups))) return;
     put_number(c, "groups", groups.left);
     if (!put_edge(c, x, "first-entry", 0)) return;
     if (!put_edge(c, x, "last-entry", count ? count - 1 : 0)) return;
@@ -183,7 +202,7 @@ static void put_short(struct kv_call *c, struct value *x, size_t start)
 
 /* Up to `most` of a group's, or of one consumer's. */
 static err put_pending(struct kv_call *c, struct value *x, const struct stream_group *g,
-                       const struct stream_consumer *of, i64 most)
+                       const struct stream_consumer *of, u64 released, i64 most)
 {
     struct stream_rows w;
     struct stream_pending p;
@@ -193,6 +212,7 @@ static err put_pending(struct kv_call *c, struct value *x, const struct stream_g
     err e = of ? stream_pendings_of(x, of->number, first, &w) : stream_pendings(x, g, first, &w);
 
     put_number(c, "pel-count", w.left);
+    if (released) put_number(c, "nacked-count", released);
     resp_bulk_text(&c->w, "pending");
     if (most && w.left > (u64)most) w.left = (u64)most;
     resp_array(&c->w, w.left);
@@ -216,10 +236,12 @@ static bool put_full_group(struct kv_call *c, struct value *x, str name,
     struct stream_rows w;
     struct stream_consumer consumer;
 
-    resp_map(&c->w, 7);
+    if (!kv_ok(c, stream_released(x, g, &w))) return false;
+    u64 released = w.left;
+    resp_map(&c->w, released ? 8 : 7);
     put_name(c, name);
     err e = put_progress(c, x, g);
-    if (!e) e = put_pending(c, x, g, NULL, most);
+    if (!e) e = put_pending(c, x, g, NULL, released, most);
     if (!e) e = stream_consumers(x, g, &w);
     resp_bulk_text(&c->w, "consumers");
     if (!e) resp_array(&c->w, w.left);
@@ -229,7 +251,7 @@ static bool put_full_group(struct kv_call *c, struct value *x, str name,
         resp_map(&c->w, 4);
         put_name(c, name);
         put_number(c, "seen-time", consumer.seen_ms);
-        e = put_pending(c, x, g, &consumer, most);
+        e = put_pending(c, x, g, &consumer, 0, most);
         if (!kv_reply_fits(c, start)) return false;
     }
     return kv_ok(c, e) && kv_reply_fits(c, start);
@@ -242,8 +264,7 @@ static void put_full(struct kv_call *c, struct value *x, i64 most, size_t start)
     u32 count = stream_count(x);
     str name;
 
-    resp_map(&c->w, 9);
-    if (!put_numbers(c, x)) return;
+    if (!put_numbers(c, x, 2)) return;
     resp_bulk_text(&c->w, "entries");
     if (most && count > most) count = (u32)most;
     if (!streams_reply_entries(c, x, 0, false, count, start)) return;

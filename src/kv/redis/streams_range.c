@@ -3,12 +3,17 @@
 
 void streams_reply_entry(struct kv_call *c, struct stream_id id, str fields)
 {
+    resp_array(&c->w, 2);
+    streams_reply_id_and_fields(c, id, fields);
+}
+
+void streams_reply_id_and_fields(struct kv_call *c, struct stream_id id, str fields)
+{
     struct reader r = reader_of(fields);
     str text;
     u32 count = 0;
 
     while (value_next_text(&r, &text)) count++;
-    resp_array(&c->w, 2);
     streams_reply_id(c, id);
     resp_array(&c->w, count);
     for (r = reader_of(fields); value_next_text(&r, &text);) resp_bulk(&c->w, text);

@@ -47,6 +47,17 @@ static bool check_timeout(struct kv_call *c, str arg)
     return false;
 }
 
+static bool get_idle(struct kv_call *c, str arg, struct streams_request *r)
+{
+    bool is_number = str_to_i64(arg, &r->idle_ms);
+
+    r->claims = is_number && r->idle_ms >= 0;
+    if (!r->claims)
+        resp_error(&c->w, is_number ? "ERR min-idle-time must be a positive integer"
+                                    : "ERR min-idle-time is not an integer or out of range");
+    return r->claims;
+}
+
 bool streams_get_request(struct kv_call *c, struct streams_request *r)
 {
     bool is_group = c->command->flags & CMD_WRITE;
@@ -66,6 +77,9 @@ bool streams_get_request(struct kv_call *c, struct streams_request *r)
             if (!is_group) return refuse_in_xread(c, "GROUP");
             r->group = &c->argv[at + 1];
             at += 2;
+        } else if (more && kv_is_level_3_word(c, word, "claim")) {
+            if (!is_group) return refuse_in_xread(c, "CLAIM");
+            if (!get_idle(c, c->argv[++at], r)) return false;
         } else if (str_is_word(word, "noack")) {
             if (!is_group) return refuse_in_xread(c, "NOACK");
             r->no_ack = true;
@@ -101,11 +115,13 @@ void streams_reply_told(struct kv_call *c, u32 told, size_t start)
 
 /* ---- XREAD ---- */
 
-/* The id behind which it reads; "$": nothing that is there. */
+/* The id behind which it reads; "$": nothing that is there. Of "+" the last entry alone is read. */
 static bool get_after(struct kv_call *c, str arg, struct stream_id *after)
 {
     *after = STREAM_ID_MAX;
     if (str_equal(arg, STR("$"))) return true;
+    *after = (struct stream_id){0};
+    if (kv_is_level_3_word(c, arg, "+")) return true;
     if (!str_equal(arg, STR(">"))) return streams_get_id(c, arg, 0, true, after);
     resp_error(&c->w, "ERR The > ID can be specified only when calling XREADGROUP using the GROUP "
                       "<group> <consumer> option.");
@@ -139,6 +155,10 @@ static bool read_stream(struct kv_call *c, struct value *x, str id, i64 most, si
     if (!kv_ok(c, stream_find(x, after, &place, &found))) return false;
     u32 count = stream_count(x) - place;
     if (!count) return true;
+    if (str_equal(id, STR("+"))) {
+        place += count - 1;
+        count = 1;
+    }
     if (most && count > most) count = (u32)most;
     streams_reply_key(c, x->key);
     (*told)++;

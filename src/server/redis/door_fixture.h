@@ -233,7 +233,7 @@ static inline bool fixture_finds_nothing(struct machine *m, const struct gateway
     struct reader s = reader_of(buf_str(&subjects));
     while (!count && reader_left(&s)) {
         reader_u32(&s); /* of its name */
-        CHECK_OK(m->ops->available(m, reader_str(&s, reader_u32(&s)), &count));
+        CHECK_OK(m->ops->available(m, reader_str(&s, reader_u32(&s)), &count, &(u64){0}));
     }
     buf_done(&subjects);
     return !count;

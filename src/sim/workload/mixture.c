@@ -13,6 +13,7 @@
 #define BYTES_MAX 600
 
 /* K: a key, V: a value, N: a small number, M: milliseconds; L S H Z X: a list, set, hash, sorted set, stream;
+ * Y: a stream with small ids and a group;
  * B: a value of some hundred bytes, so that pages come and go; T: one of two texts in one partition, whose LCS takes many steps */
 #define TIMES_8(words) words words words words words words words words
 static const char *const commands[] = {
@@ -44,6 +45,10 @@ static const char *const level_3_commands[] = {
     "HSETEX H PX M FIELDS 2 V B B V", "HSETEX H FXX KEEPTTL FIELDS 1 B V", "HGETEX H PX N FIELDS 2 V B",
     "HGETEX H PERSIST FIELDS 1 B", "HGETDEL H FIELDS 2 V B", "HSCAN H 0 NOVALUES",
     "ZUNIONSTORE Z 2 Z Z AGGREGATE COUNT", "ZRANK Z V WITHSCORE",
+    "XADD X IDMP V V * V B", "XADD X IDMPAUTO p MAXLEN ~ N * V V", "XCFGSET X IDMP-DURATION N IDMP-MAXSIZE N",
+    "XINFO STREAM X", "XREAD STREAMS X +", "XADD Y ACKED MAXLEN 3 N V B", "XGROUP CREATE Y g 0 MKSTREAM",
+    "XREADGROUP GROUP g V COUNT N CLAIM M STREAMS Y >", "XNACK Y g SILENT IDS 3 N N N FORCE",
+    "XACKDEL Y g ACKED IDS 3 N N N", "XDELEX Y DELREF IDS 2 N N", "XTRIM Y MINID N DELREF", "COPY Y Y REPLACE", "DEL Y",
 };
 
 static const char *command_at(u64 row)
@@ -72,7 +77,7 @@ bool mixture_send(struct client *c, char type, u32 collections)
         char *word = words[argc];
         if (bytes == 1 && *at == 'K') snprintf(word, sizeof words[0], "m:%llu", n);
         else if (bytes == 1 && *at == 'V') snprintf(word, sizeof words[0], n % 3 ? "v%u.%llu" : "%u%llu", c->number, n);
-        else if (bytes == 1 && strchr("LSHZX", *at)) snprintf(word, sizeof words[0], "m%c:%llu", *at, n % collections);
+        else if (bytes == 1 && strchr("LSHZXY", *at)) snprintf(word, sizeof words[0], "m%c:%llu", *at, n % collections);
         else if (bytes == 1 && *at == 'T') snprintf(word, sizeof words[0], "m{T}:%llu", n % 2);
         else if (bytes == 1 && *at == 'B') snprintf(word, sizeof words[0], "%0*llu", (int)(n * n), n);
         else if (bytes == 1 && *at == 'N') snprintf(word, sizeof words[0], "%llu", n + 1);
