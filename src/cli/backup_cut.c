@@ -24,9 +24,17 @@ enum {
     KEEP_MS = 20000
 };
 
-const char *const backup_late_settings[] = {"maxmemory", "policy",        "samples",
-                                            "notify",    "require-fence", "sloppy",
-                                            "history",   "history-bytes", NULL};
+const char *const backup_late_settings[] = {"maxmemory",
+                                            "policy",
+                                            "samples",
+                                            "notify",
+                                            "require-fence",
+                                            "sloppy",
+                                            "history",
+                                            "history-bytes",
+                                            "stream-node-max-entries",
+                                            "stream-node-max-bytes",
+                                            NULL};
 
 static bool say(struct backup_cut *c, const char *format, ...) PRINTF_LIKE(2, 3);
 static bool say(struct backup_cut *c, const char *format, ...)

@@ -131,7 +131,8 @@ TEST(rows, have_the_bytes_of_the_format_page)
     struct core_keyspace ks = {
         .id = 2,
         .name = {7, "default"},
-        .settings = {3, 1, 0, 0, 16 << 20, [CORE_SAMPLES] = 5, [CORE_HISTORY_BYTES] = 64 * MIB},
+        .settings = {3, 1, 0, 0, 16 << 20, [CORE_SAMPLES] = 5, [CORE_HISTORY_BYTES] = 64 * MIB,
+                     [CORE_STREAM_NODE_ENTRIES] = 100, [CORE_STREAM_NODE_BYTES] = 4096},
         .changed = 1};
     struct core_part part = {
         .id = 2,

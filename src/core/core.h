@@ -87,6 +87,8 @@ enum core_keyspace_setting {
     CORE_F,        /* of a byzantine one: so many members may lie */
     CORE_HISTORY,  /* it can be read as it was for so many seconds; 0: it cannot */
     CORE_HISTORY_BYTES, /* as far as a partition keeps no more than this for it */
+    CORE_STREAM_NODE_ENTRIES, /* how much `~` trims at once: machine/stream_nodes.h */
+    CORE_STREAM_NODE_BYTES,
     CORE_KEYSPACE_SETTINGS
 };
 
@@ -115,6 +117,7 @@ const char *core_setting_name(enum core_cluster_setting s);
 void core_setting_print(enum core_cluster_setting s, u64 value, struct buf *out);
 const char *core_keyspace_setting_name(enum core_keyspace_setting s);
 void core_keyspace_settings_default(u64 keyspace[CORE_KEYSPACE_SETTINGS]);
+u32 core_stream_nodes(const u64 settings[CORE_KEYSPACE_SETTINGS]); /* packed; 0: the defaults */
 void core_keyspace_setting_print(enum core_keyspace_setting s, u64 value, struct buf *out);
 
 /* Seconds, of which there are at most so many, as a setting has them: 90, 90s, 30m, 1h, 7d. False: it is no such time. */

@@ -100,6 +100,10 @@ static bool ledger_fits(struct core_call *call, const u64 s[CORE_KEYSPACE_SETTIN
 static bool consistency_fits(struct core_call *call, const u64 s[CORE_KEYSPACE_SETTINGS])
 {
     if (s[CORE_LEADER] == CORE_LEADERLESS && !registers_fit(call, s)) return false;
+    if (core_stream_nodes(s) && (s[CORE_LEADER] == CORE_LEADERLESS || s[CORE_CONSISTENCY] != CORE_LINEARIZABLE)) {
+        core_refuse(call, CORE_INVALID, "stream-node-max-entries and stream-node-max-bytes need a linearizable keyspace with a leader");
+        return false;
+    }
     if (s[CORE_F] && s[CORE_CONSISTENCY] != CORE_BYZANTINE) {
         core_refuse(call, CORE_INVALID, "f= is of keyspaces with consistency=byzantine: in others no replica lies");
         return false;

@@ -7,6 +7,7 @@
 #include "core/reads.h"
 #include "machine/cache.h"
 #include "machine/notices.h"
+#include "machine/stream_nodes.h"
 
 #include <stdio.h>
 
@@ -66,6 +67,8 @@ static const struct setting keyspace_settings[CORE_KEYSPACE_SETTINGS] = {
     [CORE_F] = {"f", 0, (CORE_VOTERS_MAX - 1) / 3, 0, NULL, true, false, false, 2, false},
     [CORE_HISTORY] = {"history", 0, 30 * 86400, 0, spans_of_time, false, false, false, 2, false},
     [CORE_HISTORY_BYTES] = {"history-bytes", MIB, 16ULL << 30, 64 * MIB, NULL, false, false, false, 2, true},
+    [CORE_STREAM_NODE_ENTRIES] = {"stream-node-max-entries", 0, INT64_MAX, STREAM_NODE_ENTRIES, NULL, false, false, false, 3, false},
+    [CORE_STREAM_NODE_BYTES] = {"stream-node-max-bytes", 0, INT64_MAX, STREAM_NODE_BYTES, NULL, false, false, false, 3, true},
 };
 
 static void defaults(const struct setting *table, u32 count, u64 *values)
@@ -358,4 +361,9 @@ void core_keyspace_setting_print(enum core_keyspace_setting s, u64 value, struct
 {
     assert(s < CORE_KEYSPACE_SETTINGS);
     print_value(&keyspace_settings[s], value, out);
+}
+
+u32 core_stream_nodes(const u64 settings[CORE_KEYSPACE_SETTINGS])
+{
+    return stream_nodes_pack(settings[CORE_STREAM_NODE_ENTRIES], settings[CORE_STREAM_NODE_BYTES]);
 }

@@ -321,6 +321,8 @@ bool part_clock_is_unsafe(const struct part *p);
 
 /* Have clients be told what happens to keys. May be repeated. */
 void part_set_notices(struct part *p, bool on);
+/* What it stamps into its entries while it leads: machine/stream_nodes.h. */
+void part_set_stream_nodes(struct part *p, u32 packed);
 /* An operator accepts the loss of what only crashed replicas had in memory: this replica asks for
  * leadership, and raft_recovery_status(part_raft(p)) says how it goes.
  *

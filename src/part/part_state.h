@@ -230,7 +230,8 @@ struct part {
         nanos seen_at;
         u64 jump_us; /* time that did not pass before ... */
         nanos jumped_at;
-        bool holds_back; /* this node's clock is wrong, or its disk stalls */
+        u32 stream_nodes; /* machine/stream_nodes.h */
+        bool holds_back;  /* this node's clock is wrong, or its disk stalls */
         nanos resign_at;
     } stamp;
 

@@ -10,6 +10,8 @@
  * entry, time goes on from the stamp as it is. */
 #include "part/part_internal.h"
 
+#include "machine/stream_nodes.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -107,6 +109,16 @@ u8 stamp_apply_ver(const struct part *p)
     return entry_apply_ver_at(p->host.level(p->host.context));
 }
 
+void part_set_stream_nodes(struct part *p, u32 packed) { p->stamp.stream_nodes = packed; }
+
+/* The entry may have the flag from an earlier leader. */
+static u64 stamp_stream_nodes(const struct part *p, struct rcbuf *entry, u64 seed)
+{
+    if (!stream_nodes_go_with(entry_op(rcbuf_str(entry)))) return seed;
+    entry_set_flag(entry->data, ENTRY_STREAM_NODES, p->stamp.stream_nodes);
+    return stream_nodes_into_seed(seed, p->stamp.stream_nodes);
+}
+
 void stamp_entry(struct part *p, struct rcbuf *entry, u64 time_us, nanos now)
 {
     if (UNLIKELY(entry_is_of_txn(entry_op(rcbuf_str(entry))))) time_us = time_of_outcome(p, entry, time_us);
@@ -115,7 +127,7 @@ void stamp_entry(struct part *p, struct rcbuf *entry, u64 time_us, nanos now)
     bool before_jump = age && p->stamp.jump_us && now < p->stamp.jumped_at + age * 1000 && !MUTANT(age_ignores_a_jump);
 
     if (before_jump) age += p->stamp.jump_us;
-    entry_stamp(entry->data, entry->len, hlc, prng_next(&p->submit.seeds));
+    entry_stamp(entry->data, entry->len, hlc, stamp_stream_nodes(p, entry, prng_next(&p->submit.seeds)));
     /* A leader that has just started may not know the level yet, while the gateway does. */
     if (entry_apply_ver(entry->data) < stamp_apply_ver(p))
         entry_set_apply_ver(entry->data, stamp_apply_ver(p));

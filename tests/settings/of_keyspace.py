@@ -139,3 +139,27 @@ def old_versions_beyond_it_are_dropped(rig: Rig) -> None:
             client.must("SET", "key", f"{i}{KIB * 30}")
         reply = client.call("AT", f"ts:{seconds}.{microseconds:06}", "GET", "key")
         expect((error_name(reply) or reply) == wanted, f"{settings}: the past reads {reply!r:.80}")
+
+
+@shows("stream-node-max-entries", "stream-node-max-bytes")
+def approximate_trimming_removes_whole_nodes(rig: Rig) -> None:
+    """An entry counts 32 bytes. The keys {a} and {b} lie in different partitions."""
+    script = "redis.call('SET', KEYS[2], 1) return redis.call('XTRIM', KEYS[1], 'MAXLEN', '~', 3)"
+    trim = ("XTRIM", "{a}", "MAXLEN", "~", 3)
+    ways = {"a command": [trim], "a script": [("EVAL", script, 2, "{a}", "{b}")],
+            "a transaction": [("MULTI",), trim, ("SET", "{b}", 1), ("EXEC",)]}
+
+    def left_after(client: Client, commands: list) -> int:
+        client.must("DEL", "{a}")
+        client.pipeline([("XADD", "{a}", f"{i}-1", "f", "x" * 21) for i in range(1, 26)])
+        client.pipeline(commands)
+        return client.must("XLEN", "{a}")
+
+    for settings, wanted in (((), 25), (("stream-node-max-entries=10",), 5),
+                             (("stream-node-max-bytes=512",), 9)):
+        client = rig.connect(rig.keyspace("partitions=hash:2", *settings))
+        for way, commands in ways.items():
+            left = left_after(client, commands)
+            expect(left == wanted, f"{settings}: {way} leaves {left} entries")
+    client.must("CONFIG", "SET", "stream-node-max-entries", 7, "stream-node-max-bytes", 0)
+    wait_until(lambda: left_after(client, [trim]) == 4, "CONFIG SET takes effect")

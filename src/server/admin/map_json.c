@@ -66,6 +66,7 @@ static void put_keyspace(struct buf *out, const struct core_keyspace *k)
         if (s == CORE_F && !core_is_of_ledger(k)) continue;
         if ((s == CORE_HISTORY || s == CORE_HISTORY_BYTES) && core_is_of_ledger(k)) continue; /* its members may have changed it */
         if ((s == CORE_HISTORY || s == CORE_HISTORY_BYTES) && !k->settings[CORE_HISTORY]) continue;
+        if ((s == CORE_STREAM_NODE_ENTRIES || s == CORE_STREAM_NODE_BYTES) && !core_stream_nodes(k->settings)) continue;
         buf_clear(&value);
         if (s == CORE_LEVEL && core_is_of_rings(k))
             buf_printf(&value, "r=%u", core_reads(k));

@@ -359,6 +359,7 @@ static void carry_out_settings(struct cluster *c, const struct core *map)
         struct cache cache = cache_of(k, p);
         part_set_cache(h->part, &cache);
         part_set_notices(h->part, notice_flags_tell(k->settings[CORE_NOTIFY]));
+        part_set_stream_nodes(h->part, core_stream_nodes(k->settings));
         bool has_peers = k->settings[CORE_HISTORY] &&
                          k->part_count > 1; /* with stamps of their own */
         part_set_clock_bound(h->part,

@@ -247,7 +247,10 @@ static err run_some(struct txn *t, u32 keyspace, str commands, u32 count, u32 be
     i64 many;
 
     u8 flags = t->spec.entry_flags | (run->no_memory ? ENTRY_NO_MEMORY : 0);
-    err e = workplace_run(t->txns->workplace, keyspace, flags, commands, count, &reply);
+    const struct core *map = routes_map(t->txns->routes);
+    const struct core_keyspace *k = map ? core_keyspace(map, keyspace) : NULL;
+    err e = workplace_run(t->txns->workplace, keyspace, k ? core_stream_nodes(k->settings) : 0,
+                          flags, commands, count, &reply);
     if (!e) {
         str all = parcel_open(buf_str(&reply), &messages);
         *done = resp_take_number(all, '*', &many, &all) && many >= 0;

@@ -6,6 +6,7 @@
 #include "kv/redis/machine.h"
 #include "kv/redis/scratch.h"
 #include "kv/view.h"
+#include "machine/stream_nodes.h"
 #include "wire/resp/resp.h"
 
 #define STEPS_MAX (500 * 1000) /* as those of an entry: a turn is no longer */
@@ -207,15 +208,18 @@ err workplace_learn_functions(struct workplace *w, u32 keyspace, str dump)
 
 /* ---- running ---- */
 
-err workplace_run(struct workplace *w, u32 keyspace, u8 flags, str commands, u32 count,
-                  struct buf *reply)
+err workplace_run(struct workplace *w, u32 keyspace, u32 stream_nodes, u8 flags, str commands,
+                  u32 count, struct buf *reply)
 {
     struct buf body = {0};
 
     buf_append_u32(&body, 0);
     buf_append_u32(&body, count);
     buf_append_str(&body, commands);
-    struct entry e = {.op = ENTRY_EXEC, .flags = flags, .seed = w->seed, .body = buf_str(&body)};
+    struct entry e = {.op = ENTRY_EXEC,
+                      .flags = flags | (stream_nodes ? ENTRY_STREAM_NODES : 0),
+                      .seed = stream_nodes_into_seed(w->seed, stream_nodes),
+                      .body = buf_str(&body)};
     err failed = scratch_apply(room_of(w, keyspace)->rows, w->now_us, &e, reply);
     buf_done(&body);
     return failed;

@@ -41,8 +41,8 @@ MUST_USE err workplace_learn(struct workplace *w, u32 keyspace, str script);
 MUST_USE err workplace_learn_functions(struct workplace *w, u32 keyspace, str dump);
 
 /* Commands as an EXEC has them. The reply is an EXEC's, perhaps behind messages (machine/parcel.h). */
-MUST_USE err workplace_run(struct workplace *w, u32 keyspace, u8 flags, str commands, u32 count,
-                           struct buf *reply);
+MUST_USE err workplace_run(struct workplace *w, u32 keyspace, u32 stream_nodes, u8 flags,
+                           str commands, u32 count, struct buf *reply);
 
 /* The command that makes the key what its copy has become, as in an entry. Nothing: it is as it was. */
 MUST_USE err workplace_change(struct workplace *w, const struct copy *c, struct buf *command);

@@ -190,6 +190,8 @@ static const struct parameter parameters[] = {
      .form = NUMBER(-1, INT64_MAX)},
     {"slowlog-max-len", .get = get_slow_log_max, .set = set_slow_log_max,
      .form = NUMBER(0, 1000000)},
+    {"stream-node-max-bytes", .fixed = NULL},
+    {"stream-node-max-entries", .fixed = NULL},
     {"tcp-keepalive", FIXED("60")},
     {"timeout", .get = get_idle_max, .set = set_idle_max, .form = NUMBER(0, INT32_MAX)},
     {"tracking-table-max-keys", .get = get_copies_max, .set = set_copies_max,
@@ -206,7 +208,9 @@ static enum core_keyspace_setting setting_of(const struct parameter *p)
     } rows[] = {{"maxmemory", CORE_MAXMEMORY},
                 {"maxmemory-policy", CORE_POLICY},
                 {"maxmemory-samples", CORE_SAMPLES},
-                {"notify-keyspace-events", CORE_NOTIFY}};
+                {"notify-keyspace-events", CORE_NOTIFY},
+                {"stream-node-max-bytes", CORE_STREAM_NODE_BYTES},
+                {"stream-node-max-entries", CORE_STREAM_NODE_ENTRIES}};
 
     for (size_t i = 0; i < ARRAY_LEN(rows); i++)
         if (!strcmp(p->name, rows[i].name)) return rows[i].setting;

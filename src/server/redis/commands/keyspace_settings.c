@@ -44,7 +44,11 @@ static bool fits(enum core_keyspace_setting s, str value, const char **wanted)
         *wanted = "Invalid event class character. Use '" NOTICE_LETTERS "'.";
         return notice_flags_parse(value, &flags);
     }
-    if (s == CORE_MAXMEMORY) {
+    if (s == CORE_STREAM_NODE_ENTRIES) {
+        *wanted = "argument must be between 0 and 9223372036854775807 inclusive";
+        return str_to_i64(value, &number) && number >= 0;
+    }
+    if (s == CORE_MAXMEMORY || s == CORE_STREAM_NODE_BYTES) {
         *wanted = "argument must be a memory value";
         return str_to_bytes(value, &number);
     }

@@ -11,7 +11,7 @@ struct client;
 struct redis_command;
 struct redis_door;
 
-enum { KEYSPACE_SETTINGS_MAX = 4 }; /* of one CONFIG SET */
+enum { KEYSPACE_SETTINGS_MAX = 6 }; /* of one CONFIG SET */
 
 /* Its value, as people read it; the default while there is no map. */
 str redis_keyspace_setting(const struct call *call, enum core_keyspace_setting s, u8 *out,

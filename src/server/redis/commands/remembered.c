@@ -81,8 +81,6 @@ static const struct row rows[] = {
     {"shutdown-timeout", NUMBER(0, INT32_MAX), 10, NULL},
     {"slave-priority", NUMBER(0, INT32_MAX), 0, "replica-priority"},
     {"stop-writes-on-bgsave-error", YES_NO, 1, NULL},
-    {"stream-node-max-bytes", BYTES, 4096, NULL},
-    {"stream-node-max-entries", COUNT, 100, NULL},
     {"zset-max-listpack-entries", COUNT, 128, NULL},
     {"zset-max-listpack-value", BYTES, 64, NULL},
     {"zset-max-ziplist-entries", COUNT, 0, "zset-max-listpack-entries"},
