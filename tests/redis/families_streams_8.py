@@ -77,7 +77,7 @@ XSETID s 9-9 MAXDELETEDID 9-0
     for mode in ("", "KEEPREF", "DELREF", "ACKED")
 )
 
-trims = f"""
+trims = """
 XADD s ACKED DELREF 1-1 f v
 XADD s ACKED 1-1 acked delref
 XTRIM s ACKED DELREF MAXLEN 0

@@ -44,15 +44,17 @@ def fill(keyspace: Keyspace, table: dict[str, Command], seed: int) -> dict:
         side.pipeline([call for call in calls if not any(
             each.name in ("flushall", "flushdb", "swapdb") for each in call.walk())])
         expect(len(side.read_state()) > 3, f"the stream left {keyspace.name} almost empty")
-        if keyspace.configuration.kind == "linearizable":  # deleted entries: pending, released, recorded
-            for words in (("DEL", KEYS[0]), ("XADD", KEYS[0], "1-1", "f", "v"),
-                          ("XADD", KEYS[0], f"{10**13}-0", "f", "v"),
-                          ("XCFGSET", KEYS[0], "IDMP-MAXSIZE", 200),
-                          *(("XADD", KEYS[0], "IDMP", "p", i % 150, "*", "f", "v") for i in range(160)),
-                          ("XGROUP", "CREATE", KEYS[0], "g", 0),
-                          ("XREADGROUP", "GROUP", "g", "c", "STREAMS", KEYS[0], ">"),
-                          ("XNACK", KEYS[0], "g", "FATAL", "IDS", 2, f"{10**13}-2", f"{10**13}-1"),
-                          ("XDEL", KEYS[0], "1-1", f"{10**13}-1")):
+        if keyspace.configuration.kind == "linearizable":
+            # Entries that are deleted while they are pending, released or recorded.
+            key, future = KEYS[0], 10**13
+            for words in (("DEL", key), ("XADD", key, "1-1", "f", "v"),
+                          ("XADD", key, f"{future}-0", "f", "v"),
+                          ("XCFGSET", key, "IDMP-MAXSIZE", 200),
+                          *(("XADD", key, "IDMP", "p", i % 150, "*", "f", "v") for i in range(160)),
+                          ("XGROUP", "CREATE", key, "g", 0),
+                          ("XREADGROUP", "GROUP", "g", "c", "STREAMS", key, ">"),
+                          ("XNACK", key, "g", "FATAL", "IDS", 2, f"{future}-2", f"{future}-1"),
+                          ("XDEL", key, "1-1", f"{future}-1")):
                 side.client.must(*words)
     return describe(keyspace)
 

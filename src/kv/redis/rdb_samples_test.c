@@ -143,7 +143,8 @@ static void replay(struct kv_fixture *f, const struct sample *s, const char *nam
         if (str_is_word(p.resp.args[0], "select")) continue;
         buf_clear(&f->body);
         entry_encode_command(0, p.resp.args, p.resp.argc, &f->body);
-        CHECK(fixture_apply(f, ENTRY_COMMAND).at[0] != '-');
+        str reply = fixture_apply(f, ENTRY_COMMAND);
+        CHECK(reply.at && reply.at[0] != '-');
     }
     aof_parser_done(&p);
     buf_done(&file);

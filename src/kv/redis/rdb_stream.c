@@ -262,6 +262,7 @@ static err read_idempotency(struct rdb_value *v)
     struct stream_idempotency i = {.duration_s = (u32)u64_min(duration_s, UINT32_MAX),
                                    .records_max = (u32)u64_min(records_max, UINT32_MAX)};
     struct reader end = v->r;
+    bool has_records = false;
     u8 bytes[STREAM_IDEMPOTENCY_BYTES];
     err e = OK;
 
@@ -270,13 +271,14 @@ static err read_idempotency(struct rdb_value *v)
         for (u64 records = rdb_read_len(&end); records && !end.bad; records--) {
             rdb_skip_string(&end);
             read_id(&end);
+            has_records = true;
         }
     }
     i.added = rdb_read_len(&end);
     i.duplicates = rdb_read_len(&end);
     if (end.bad || !stream_idempotency_is_valid(&i)) return ERR_MALFORMED;
     stream_put_idempotency(&i, bytes);
-    if (producers || i.added || i.duplicates || !stream_idempotency_is_default(&i))
+    if (has_records || !stream_idempotency_is_unused(&i))
         e = v->each(v->context, (str[]){str_from(bytes, sizeof bytes)}, 1);
     for (; producers && !e; producers--) e = read_producer(v);
     if (!e) v->r = end;

@@ -48,3 +48,10 @@ static inline bool stream_idempotency_is_default(const struct stream_idempotency
     return i->duration_s == STREAM_IDEMPOTENCY_DURATION_S &&
            i->records_max == STREAM_IDEMPOTENCY_RECORDS;
 }
+
+/* Whether nothing tells it from that of a stream that never used idempotency. RDB encodings have
+ * this state for every stream, so it is not stored. */
+static inline bool stream_idempotency_is_unused(const struct stream_idempotency *i)
+{
+    return stream_idempotency_is_default(i) && !i->added && !i->duplicates;
+}

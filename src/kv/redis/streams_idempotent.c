@@ -3,7 +3,7 @@
 
 #include "base/hash128.h"
 #include "kv/notes.h"
-#include "kv/stream_idempotency.h"
+#include "kv/redis/stream_elements.h"
 
 /* An XADD adds one record at most, so removing several lets expired ones dwindle. */
 #define EXPIRED_PER_ADD 4
@@ -184,6 +184,7 @@ void cmd_xcfgset(struct kv_call *c)
     use_defaults(&own.idempotency);
     struct stream_idempotency old = own.idempotency, *new = &own.idempotency;
     if (get_settings(c, new)) {
+        if (stream_idempotency_is_unused(new)) *new = (struct stream_idempotency){0};
         bool differs = new->duration_s != old.duration_s || new->records_max != old.records_max;
         err e = differs ? stream_records_clear(&x) : OK;
         if (streams_save(c, &x, e ? e : stream_set_own(&x, &own))) kv_reply_ok(c);

@@ -5,6 +5,7 @@
 #include "kv/redis/stream_elements.h"
 #include "kv/redis/types.h"
 #include "kv/waiting.h"
+#include "machine/feed.h"
 #include "machine/stream_nodes.h"
 
 static str applyf(struct kv_fixture *f, const char *format, u32 number)
@@ -13,7 +14,7 @@ static str applyf(struct kv_fixture *f, const char *format, u32 number)
 
     (void)snprintf(line, sizeof line, format, number);
     str reply = apply(f, line);
-    CHECK(reply.at[0] != '-');
+    CHECK(reply.at && reply.at[0] != '-');
     return reply;
 }
 
@@ -24,7 +25,7 @@ static void fill(struct kv_fixture *f, const char *format, u32 count)
 
 static bool contains(str text, const char *part)
 {
-    return memmem(text.at, text.len, part, strlen(part));
+    return text.at && memmem(text.at, text.len, part, strlen(part));
 }
 
 static err count_record(void *context, const str *texts, u32 count)
@@ -80,7 +81,7 @@ TEST(streams_level3, long_names_of_producers_and_messages_are_told_apart)
     for (u32 i = 0; i < 24; i++) { /* each of four producers sends three messages twice */
         buf_clear(&line);
         buf_printf(&line, "XADD s IDMP %03000u %02000u * f v", i / 6, i / 2 % 3);
-        CHECK_EQ(apply_str(&f, buf_str(&line)).at[0], '$');
+        CHECK(contains(apply_str(&f, buf_str(&line)), "$15"));
     }
     CHECK_STR(apply(&f, "XLEN s"), ":13\r\n");
     CHECK_EQ(stored_records(&f), 8);
@@ -172,6 +173,41 @@ TEST(streams_level3, a_blocked_claim_waits_for_the_next_idle_entry)
     fixture_done(&f);
 }
 
+TEST(streams_level3, each_change_of_a_delivery_time_tells_blocked_clients)
+{
+    static const char *const lines[] = {"XREADGROUP GROUP g c STREAMS s >",
+                                        "XNACK s g FAIL IDS 1 1", "XCLAIM s g d 0 1 IDLE 900",
+                                        "XAUTOCLAIM s g c 0 0"};
+    struct kv_fixture f;
+    struct feed feed = {.wants = BIT(FEED_ELEMENTS)};
+
+    fixture_init(&f);
+    apply(&f, "XGROUP CREATE s g 0 MKSTREAM");
+    apply(&f, "XREADGROUP GROUP g d CLAIM 1000 STREAMS s >");
+    apply(&f, "XADD s 1 f v");
+    kv_listen(f.kv, &feed);
+    for (u32 i = 0; i < ARRAY_LEN(lines); i++) {
+        feed_clear(&feed);
+        apply(&f, lines[i]);
+        CHECK(feed.count > 0);
+    }
+    buf_done(&feed.bytes);
+    fixture_done(&f);
+}
+
+TEST(streams_level3, default_settings_leave_xinfo_as_it_was)
+{
+    struct kv_fixture f;
+
+    fixture_init(&f);
+    apply(&f, "XADD s 1 f v");
+    apply(&f, "XCFGSET s IDMP-MAXSIZE 5");
+    CHECK(contains(read_now(&f, "XINFO STREAM s"), "idmp-maxsize"));
+    apply(&f, "XCFGSET s IDMP-MAXSIZE 100");
+    CHECK(!contains(read_now(&f, "XINFO STREAM s"), "idmp-maxsize"));
+    fixture_done(&f);
+}
+
 TEST(streams_level3, many_pending_entries_are_indexed_in_parts_and_then_cost_nothing)
 {
     struct kv_fixture f;
@@ -230,5 +266,7 @@ TEST_MAIN(RUN(streams_level3, records_expire_and_later_entries_remove_them),
           RUN(streams_level3, a_replay_adds_exactly_what_its_source_added),
           RUN(streams_level3, dump_keeps_records_and_the_order_of_releases),
           RUN(streams_level3, a_blocked_claim_waits_for_the_next_idle_entry),
+          RUN(streams_level3, each_change_of_a_delivery_time_tells_blocked_clients),
+          RUN(streams_level3, default_settings_leave_xinfo_as_it_was),
           RUN(streams_level3, many_pending_entries_are_indexed_in_parts_and_then_cost_nothing),
           RUN(streams_level3, the_entry_says_how_large_a_node_is))

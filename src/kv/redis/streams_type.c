@@ -241,7 +241,7 @@ static err add_record(struct value *x, const str *texts)
     struct stream_own own;
     err e = stream_own(x, &own);
 
-    if (!e && !own.idempotency.duration_s) e = ERR_MALFORMED;
+    if (!e && !(own.idempotency.duration_s && r.producer.len && r.message.len)) e = ERR_MALFORMED;
     return e ? e : stream_record_put(x, &r, own.idempotency.records_max);
 }
 
