@@ -81,7 +81,7 @@ TEST(streams_level3, long_names_of_producers_and_messages_are_told_apart)
     for (u32 i = 0; i < 24; i++) { /* each of four producers sends three messages twice */
         buf_clear(&line);
         buf_printf(&line, "XADD s IDMP %03000u %02000u * f v", i / 6, i / 2 % 3);
-        CHECK(contains(apply_str(&f, buf_str(&line)), "$15"));
+        CHECK(contains(apply_str(&f, buf_str(&line)), "1800000000000-"));
     }
     CHECK_STR(apply(&f, "XLEN s"), ":13\r\n");
     CHECK_EQ(stored_records(&f), 8);
