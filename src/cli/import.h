@@ -112,7 +112,7 @@ struct import {
     u8 *slot_owners; /* of a cluster: for each slot its feed's index + 1, or 0. Else NULL */
     u64 layout_hash;
     bool source_is_replica;
-    nanos topology_checked_at;
+    nanos topology_due_at;
     struct import_pause *pause; /* while the source is paused */
     struct import_keys
         aside; /* keys that do not follow the source's writes; mark: enum import_mark */

@@ -285,10 +285,12 @@ bool import_goes_on(struct import *m)
 
     for (u32 i = 0; i < m->feed_count; i++)
         if (m->feeds[i].follow && !follow_feed(&m->feeds[i], &left)) return false;
-    if (!m->o.is_server || env_real_mono() < m->topology_checked_at + TOPOLOGY_EVERY) return true;
+    nanos begun = env_real_mono();
+    if (!m->o.is_server || begun < m->topology_due_at) return true;
     bool ok = import_pause_has_time(m) && import_check_topology(m, false);
     if (ok && m->libraries_changed) ok = import_compare_libraries(m);
-    m->topology_checked_at = env_real_mono();
+    /* With many or distant masters, checks take at most a tenth of the time. */
+    m->topology_due_at = begun + u64_max(TOPOLOGY_EVERY, 10 * (env_real_mono() - begun));
     return ok;
 }
 

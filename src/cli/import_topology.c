@@ -26,13 +26,14 @@ struct cluster_node {
 
 static bool contains(str text, const char *part)
 {
-    return text.len && memmem(text.at, text.len, part, strlen(part));
+    return text.at && memmem(text.at, text.len, part, strlen(part));
 }
 
 /* The text up to the separator; *text continues behind it. */
 static str split(str *text, char separator)
 {
-    const u8 *end = text->len ? memchr(text->at, separator, text->len) : NULL;
+    if (!text->len) return STR("");
+    const u8 *end = memchr(text->at, separator, text->len);
     str part = str_from(text->at, end ? (size_t)(end - text->at) : text->len);
     size_t used = part.len + (end != NULL);
 
@@ -320,7 +321,8 @@ static bool check_master(struct probe *p, struct import_feed *f)
 static bool read_features(struct probe *p, struct import_feed *f)
 {
     struct buf reply = {0};
-    bool ok = import_ask(&p->loader, (str[]){STR("PEXPIRETIME"), STR("")}, 2, &reply);
+    /* Without a key, so that no slot has to be served: only the kind of error counts. */
+    bool ok = import_ask(&p->loader, (str[]){STR("PEXPIRETIME")}, 1, &reply);
 
     f->has_expiretime = ok && !str_begins(buf_str(&reply), STR("-ERR unknown command"));
     for (f->databases = 1; ok && f->databases < IMPORT_DATABASES; f->databases++) {

@@ -17,8 +17,9 @@ from sources import (LONG_PAUSE, Importer, Redis, address, expect_import, fill, 
 
 SEED = int(os.environ.get("SEED", "1"))
 ROUNDS = 100 if os.environ.get("LONG") else 10
-# Ranges by name are undefined where scores differ, and distances may differ in their last bit.
-NOT_REPLAYED_EXACTLY = {"BYLEX", "ZREMRANGEBYLEX", "STOREDIST"}
+# Ranges by name are undefined where scores differ, and so is the order of ties in SORT BY.
+# Distances may differ in their last bit.
+NOT_REPLAYED_EXACTLY = {"BYLEX", "ZREMRANGEBYLEX", "BY", "STOREDIST"}
 OTHER = os.environ.get("SOURCE_SERVER")
 
 
