@@ -3,7 +3,7 @@
 #include "cli/import.h"
 
 #include "env/env_real.h"
-#include "kv/redis/command.h"
+#include "kv/redis/levels.h"
 
 /* ---- times ---- */
 
@@ -158,6 +158,15 @@ static void restore(struct import *m, u8 db, str words[], u32 *count, struct buf
     if (!absolute) words[(*count)++] = STR("ABSTTL");
 }
 
+/* The source has decided whether an idempotent XADD is a duplicate, and which id it gets. Q.REPLAY
+ * changes nothing for another XADD, but needs format level 3, so it goes only with options that do. */
+static void mark_idempotent_add(str words[], u32 *count)
+{
+    if (command_need_of(command_find(&kv_commands, words[0]), words, *count).level < 3) return;
+    memmove(words + 3, words + 2, ((*count)++ - 2) * sizeof *words);
+    words[2] = STR("Q.REPLAY");
+}
+
 /* ---- rows ---- */
 
 enum change {
@@ -172,7 +181,8 @@ enum change {
     RESTORE,
     MSETEX,
     FIELD_DEADLINE,
-    TRIM
+    TRIM,
+    XADD
 };
 
 static const struct row {
@@ -208,7 +218,7 @@ static const struct row {
     {"spublish", WORDS_NOTHING, AS_IT_IS, 1},
     {"swapdb", WORDS_ALONE, AS_IT_IS, 1},
     {"unlink", WORDS_APART, AS_IT_IS, 1},
-    {"xadd", WORDS_CALL, TRIM, 1},
+    {"xadd", WORDS_CALL, XADD, 1},
     {"xtrim", WORDS_CALL, TRIM, 1},
 };
 
@@ -242,6 +252,10 @@ enum words_kind import_words(struct import *m, u8 db, str words[], u32 *count,
     case MSETEX: apart->options_at = split_msetex(m, db, words, count, room); break;
     case FIELD_DEADLINE: hold_field_deadline(m, words, *count, room); break;
     case TRIM: drop_trim_limit(words, count); break;
+    case XADD:
+        drop_trim_limit(words, count);
+        mark_idempotent_add(words, count);
+        break;
     case SETEX: set_with_time(m, db, words, count, SECONDS, room); break;
     case PSETEX: set_with_time(m, db, words, count, MS, room); break;
     case EXPIRE: set_end(m, db, words, count, SECONDS, true, room); break;

@@ -109,8 +109,6 @@ LEX_RANGE = {"min": ("-", "[a", "(1"), "max": ("+", "[m", "(x")}
 # Options without which the reply would be a random choice, or a part of an iteration.
 REQUIRED = {(name, "count") for name in ("spop", "hscan", "sscan", "zscan", "scan")}
 REQUIRED |= {("geosearch", "from"), ("geosearchstore", "from")}
-# Options that need an id from the clock: scenarios.py sends them.
-OMITTED = {("xadd", "idmp")}
 DEADLINES = {"seconds": (1, False), "milliseconds": (1000, False),
              "unix-time-seconds": (1, True), "unix-time-milliseconds": (1000, True)}
 
@@ -195,6 +193,8 @@ class Stream:
 class Builder:
     """The words of one command."""
 
+    OMITTED = (("xadd", "idmp"),)  # options that need an id from the clock; scenarios.py sends them
+
     def __init__(self, stream: Stream, command: Command, option_chance: float,
                  only_key: str | None = None):
         self.stream, self.random, self.command = stream, stream.random, command
@@ -216,7 +216,7 @@ class Builder:
         return Call(self.command.name, tuple(self.words), tuple(self.keys))
 
     def add(self, argument: Argument) -> None:
-        if (self.command.name, argument.name) in OMITTED:
+        if (self.command.name, argument.name) in self.OMITTED:
             return
         is_optional = ("optional" in argument.flags
                        and (self.command.name, argument.name) not in REQUIRED)

@@ -13,7 +13,8 @@ READS = {"string": lambda k: ("GET", k), "hash": lambda k: ("HGETALL", k),
 FUNCTIONS = "functions"  # in place of a database number
 # Of XINFO STREAM: storage details, what follows from other fields, and what is not imported.
 NOT_COMPARED = {"radix-tree-keys", "radix-tree-nodes", "recorded-first-entry-id", "lag",
-                "seen-time", "active-time", "iids-added", "iids-duplicates"}
+                "seen-time", "active-time", "iids-added", "iids-duplicates",
+                "pids-tracked", "iids-tracked"}  # records expire at different moments
 
 
 class Report(dict):

@@ -19,7 +19,8 @@ SEED = int(os.environ.get("SEED", "1"))
 ROUNDS = 100 if os.environ.get("LONG") else 10
 # Ranges by name are undefined where scores differ, and so is the order of ties in SORT BY.
 # Distances may differ in their last bit.
-NOT_REPLAYED_EXACTLY = {"BYLEX", "ZREMRANGEBYLEX", "BY", "STOREDIST"}
+# Redis 8.8 lowers an ENTRIESREAD that is above the number of entries added.
+NOT_REPLAYED_EXACTLY = {"BYLEX", "ZREMRANGEBYLEX", "BY", "STOREDIST", "ENTRIESREAD"}
 OTHER = os.environ.get("SOURCE_SERVER")
 
 
@@ -134,6 +135,21 @@ def the_files_of_a_server_come_in(name, directory):
             source.start()
 
 
+def idempotent_adds_of_a_log_are_replayed(directory):
+    """The log has an id where the source added an entry, and `*` where it found a duplicate."""
+    with Redis(scratch(directory), "--appendonly", "yes", "--appendfsync", "always",
+               program=server_program("redis-8.8")) as source, \
+            start_quorate(scratch(directory)) as cluster, source.client() as there:
+        there.must("XADD", "x", f"{10**13}-0", "idmp", "p")  # later ids are in the future too
+        retry = ("XADD", "x", "MAXLEN", 9, "IDMP", "p", "i", "*", "f", "v")
+        first, *_ = there.pipeline([retry, *[("XADD", "x", "IDMPAUTO", "p", "*", "f", "v")] * 2,
+                                    retry])
+        expect_import(directory, [f"{source.dir}/appendonlydir", *address(*cluster.nodes)], 0)
+        with cluster.node(1).client() as here:
+            expect(here.must(*retry) == first, "the retry became another entry")
+        expect_same(contents_of(source), contents_of(cluster.node(1)))
+
+
 PLANTED = {
     (0, b"string"): [("APPEND", "string", "x")],
     (0, b"timed"): [("PEXPIREAT", "timed", 10**13 + 1)],
@@ -177,6 +193,7 @@ def both_comparisons_find_planted_differences(directory):
 
 
 CASES = [
+    ("idempotent XADDs of a log are replayed", idempotent_adds_of_a_log_are_replayed),
     ("both comparisons find planted differences", both_comparisons_find_planted_differences),
     *((f"{name} moves under random writes", partial(a_server_moves_under_random_writes, name))
       for name in SERVERS + [OTHER] * bool(OTHER)),

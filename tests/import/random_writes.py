@@ -28,7 +28,7 @@ OWN_VALUES = {
     ("restore", "seconds"): (5,), ("restore", "frequency"): (5,), "slot": (0, 866),
     ("array", "index"): (0, 3, 90), ("array", "start"): (0, 3), ("array", "end"): (3, 90),
     "size": (4,), "min-idle-time": (0,), "pid": ("p", "q"), "iid": ("i", "j", "k"),
-    "stream-id": ("1-0", "2-0"), "idmp-duration": (3000,), "idmp-maxsize": (50,),
+    "idmp-duration": (3000,), "idmp-maxsize": (50,),
     **dict.fromkeys(("ifeq-value", "ifne-value", "comparison-value"), ("v", "7")),
     **dict.fromkeys(("ifdeq-digest", "ifdne-digest"), ("0123456789abcdef",)),
     **dict.fromkeys(("lowerbound", "upperbound", "integer", "float"), (-3, 1, 50)),
@@ -59,14 +59,16 @@ def write_commands(source, directory):
 class WriteBuilder(Builder):
     """All keys of a call have one hash tag."""
 
+    OMITTED = ()
+
     def key(self):
         kind = FOREIGN_GROUPS.get(self.command.group) or super().key().partition(":")[2]
         return f"{{{self.stream.tag}}}{self.random.choice('ab')}:{kind}"
 
     def value(self, name):
         command, writes = self.command, self.stream
-        if name == "numids":
-            return self.repeats
+        if name == "stream-id":
+            return f"{writes.recent_id()}-0"
         if name == "serialized-value":
             return self.random.choice(writes.payloads[command.name])
         if (command.name, name) == ("xadd", "id"):
