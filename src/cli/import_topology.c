@@ -32,7 +32,7 @@ static bool contains(str text, const char *part)
 /* The text up to the separator; *text continues behind it. */
 static str split(str *text, char separator)
 {
-    if (!text->len) return STR("");
+    if (!text->at) return STR("");
     const u8 *end = memchr(text->at, separator, text->len);
     str part = str_from(text->at, end ? (size_t)(end - text->at) : text->len);
     size_t used = part.len + (end != NULL);
