@@ -99,6 +99,7 @@ void mixture_reply(struct client *c, u32 tag, u32 place, const struct reply *r)
     (void)tag;
     (void)place;
     if (reply_is_error(r, "ERR") || reply_is_error(r, "WRONGTYPE") || reply_is_error(r, "TOOBIG")) return; /* the command's own business */
+    if (reply_is_error(r, "NOGROUP") || reply_is_error(r, "BUSYGROUP")) return;
     if (reply_is_error(r, "CROSSSLOT") && c->host->world->swarm) return; /* SWAPDB and the like, over several partitions */
     (void)client_outcome(c, r);
 }
