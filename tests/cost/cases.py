@@ -9,8 +9,8 @@ from lib.commands import NOT_ABOUT_KEYS
 
 NOT_MEASURED = {
     "linear in the size of a value or of the keyspace, in Redis too":
-        "bitop copy digest dump hgetall hkeys hvals keys lcs restore sdiff sdiffstore smembers sort "
-        "sort_ro sunion sunionstore zdiff zdiffstore zunion zunionstore flushall",
+        "bitop copy digest dump hgetall hkeys hvals keys lcs restore sdiff sdiffstore smembers "
+        "sort sort_ro sunion sunionstore zdiff zdiffstore zunion zunionstore flushall",
     "linear in the size of a value or of the keyspace, and not a command of Redis":
         "object|digest q.snapshot q.restore q.graph|delv",
     "no keyspace takes part": NOT_ABOUT_KEYS + " psubscribe publish pubsub punsubscribe spublish "
