@@ -163,7 +163,7 @@ static const struct verb verbs[] = {
      VERB_ROWS | VERB_POSTS | VERB_RISK, ks_create},
     {"list", "", "all keyspaces", 0, 0, 0, ks_list},
     {"show", "NAME", "one, with its settings", 1, 1, 0, ks_show},
-    {"set", "NAME name=value...", "change settings: replicas, durability, level, value-bytes-max, maxmemory, policy, samples, history, notify, require-fence; of eventual ones conflict, read, write, sloppy", 1, 1,
+    {"set", "NAME name=value...", "change settings: replicas, durability, level, value-bytes-max, maxmemory, policy, samples, history, notify, require-fence, stream-node-max-entries and -bytes; of eventual ones conflict, read, write, sloppy", 1, 1,
      VERB_ROWS | VERB_POSTS | VERB_RISK, ks_set},
     {"drop", "NAME", "delete it with everything in it", 1, 1, VERB_POSTS | VERB_ASKS, ks_drop},
     {"erase", "NAME", "drop the key of its encrypted backups: nobody can read them any more, and the keyspace goes on", 1, 1,
