@@ -21,6 +21,7 @@ ROUNDS = 100 if os.environ.get("LONG") else 10
 # Distances may differ in their last bit.
 # Redis 8.8 lowers an ENTRIESREAD that is above the number of entries added.
 NOT_REPLAYED_EXACTLY = {"BYLEX", "ZREMRANGEBYLEX", "BY", "STOREDIST", "ENTRIESREAD"}
+CLAIMS = {"XCLAIM", "XAUTOCLAIM"}  # Redis 6.2 keeps a deleted entry pending when it is claimed
 OTHER = os.environ.get("SOURCE_SERVER")
 
 
@@ -118,7 +119,8 @@ def the_files_of_a_server_come_in(name, directory):
     """The reference for each file is what the server itself loads from it."""
     flags = ["--appendonly", "yes", "--appendfsync", "no"]
     with Redis(scratch(directory), *flags, program=program_of(name)) as source:
-        writes = RandomWrites(directory, [source], SEED, without=NOT_REPLAYED_EXACTLY)
+        without = NOT_REPLAYED_EXACTLY | (CLAIMS if name == "redis-6.2" else set())
+        writes = RandomWrites(directory, [source], SEED, without=without)
         with writes, source.client() as client:
             writes.wait_for_rounds(ROUNDS // 2)
             client.must("BGREWRITEAOF")
