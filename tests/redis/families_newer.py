@@ -428,7 +428,7 @@ EVAL "return server == redis" 0
 EVAL "return server.call('ZCARD', KEYS[1])" 1 z
 EVAL "return redis.call('cluster', 'keyslot', '{a}b')" 0
 EVAL "return redis.call('readonly')" 0
-FUNCTION LOAD "#!lua name=l\\nserver.register_function('f', function() return server.LOG_NOTICE end)"
+FUNCTION LOAD "#!lua name=l\\nserver.register_function('f', function() return server.REPL_ALL end)"
 FCALL f 0
 FUNCTION FLUSH
 """
