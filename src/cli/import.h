@@ -136,6 +136,7 @@ struct import {
     u64 keys, all_keys, bytes, all_bytes, writes;
     nanos begun, shown_at;
     bool is_screen, switched;
+    u64 pause_left_s;         /* after a switch; 0: the source could not be paused */
     u64 expired, left;        /* keys; left: of databases that have no place */
     u64 left_writes;          /* of files: into databases that have no place */
     u64 unknown_writes;       /* of files: commands that Quorate lacks */
@@ -184,8 +185,7 @@ bool import_switch(struct import *m);
 bool import_by_passes(struct import *m);
 bool import_files(struct import *m);
 bool import_note_before(struct import *m); /* take the directory; what is in the keyspace already */
-/* pause_left_s 0: the source could not be paused. */
-void import_say_switched(struct import *m, u64 ms, u64 pause_left_s);
+void import_say_switched(struct import *m, u64 ms);
 bool import_verify(struct import *m); /* --verify of a server */
 u64 import_lag(struct import *m);     /* bytes of writes that are not done here yet */
 
@@ -237,7 +237,8 @@ bool import_pause_begin(struct import *m, bool *refused);
 bool import_pause_has_lapsed(struct import *m);
 bool import_pause_has_time(struct import *m); /* false: --pause is over, which fails the import */
 /* After a switch: the pause lasts for the rest of --pause, without this process. */
-bool import_pause_hand_over(struct import *m, u64 *left_s);
+bool import_pause_hand_over(struct import *m);
+void import_pause_leave(struct import *m); /* after that; sets m->pause_left_s */
 void import_pause_cancel(struct import *m);
 /* As fork(2). The child dies with this process and does not hold the directory's lock. */
 int import_fork(struct import *m);

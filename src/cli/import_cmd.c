@@ -252,6 +252,8 @@ int import_main(int argc, char **argv)
     progress_hold_signals();
     m.stop_fd = progress_signals();
     bool ok = run(&m);
+    if (ok && m.o.is_server && m.o.switches && !m.o.verify && !m.o.dry_run && !m.switched)
+        ok = import_fail(&m, "stopped");
     import_stop(&m, ok && (m.switched || !m.o.is_server));
     return finish(&m, ok);
 }

@@ -156,20 +156,24 @@ bool import_pause_has_time(struct import *m)
                        m->o.pause_s);
 }
 
-bool import_pause_hand_over(struct import *m, u64 *left_s)
+bool import_pause_hand_over(struct import *m)
 {
     bool refused;
 
-    *left_s = 0;
     if (!m->pause) return true;
     stop_keeper(m->pause);
     if (!import_pause_has_time(m)) return false;
-    *left_s = (m->pause->end - env_real_mono()) / NANOS_SEC;
     if (!renew_once(m, m->pause->end, &refused)) return false;
-    if (refused || import_pause_has_lapsed(m))
-        return import_fail(m, "the source's pause was interrupted; run the same command again");
+    return (!refused && !import_pause_has_lapsed(m)) ||
+           import_fail(m, "the source's pause was interrupted; run the same command again");
+}
+
+void import_pause_leave(struct import *m)
+{
+    if (!m->pause) return;
+    nanos now = u64_min(env_real_mono(), m->pause->end);
+    m->pause_left_s = u64_max((m->pause->end - now) / NANOS_SEC, 1);
     forget(m);
-    return true;
 }
 
 void import_pause_cancel(struct import *m)

@@ -206,9 +206,10 @@ static void name_losses(const struct import *m)
 
 /* ---- the result ---- */
 
-void import_say_switched(struct import *m, u64 ms, u64 pause_left_s)
+void import_say_switched(struct import *m, u64 ms)
 {
     const struct http_place *to = &m->o.to[0];
+    u64 pause_left_s = m->pause_left_s;
 
     m->switched = true;
     if (m->o.json) return;
@@ -222,6 +223,7 @@ void import_say_switched(struct import *m, u64 ms, u64 pause_left_s)
         printf("They wait for up to %lu s more: let programs use %s:%u now, then stop the "
                "source.\n",
                pause_left_s, to->host, to->port);
+    fflush(stdout); /* the pause runs out while the import cleans up */
 }
 
 static void print_summary(struct import *m, bool ok, bool stopped)
@@ -250,9 +252,10 @@ int import_report(struct import *m, bool ok)
     if (!ok && !stopped) fprintf(stderr, "quorate import: %s\n", m->problem);
     if (m->o.json) {
         import_show(m, true);
-        printf("{\"done\":%s,\"switched\":%s,\"not-taken\":%lu,\"compared\":%lu,\"skipped\":%lu}\n",
-               ok ? "true" : "false", m->switched ? "true" : "false", missing, m->compared,
-               skipped);
+        printf("{\"done\":%s,\"switched\":%s,\"not-taken\":%lu,\"compared\":%lu,\"skipped\":%lu,"
+               "\"pause-left-s\":%lu}\n",
+               ok ? "true" : "false", m->switched ? "true" : "false", missing, m->compared, skipped,
+               m->pause_left_s);
     } else {
         print_summary(m, ok, stopped);
         if (ok && skipped) printf("%lu skipped on request\n", skipped);

@@ -78,6 +78,30 @@ static bool catch_up_all(struct import *m)
     return ok;
 }
 
+/* A number that grows when the source takes a write. A lease does not prove that none has come:
+ * anybody's CLIENT UNPAUSE ends it. Without a replication stream the number is the source's count of
+ * unsaved changes, which a save lowers. */
+static bool count_writes(struct import *m, u64 *out)
+{
+    struct buf reply = {0};
+    bool ok = true;
+
+    if (m->feeds[0].follow) {
+        ok = catch_up_all(m);
+        *out = m->changes;
+        return ok;
+    }
+    *out = 0;
+    for (u32 i = 0; ok && i < m->feed_count; i++) {
+        i64 changes;
+        ok = import_ask_info(&m->feeds[i], "persistence", &reply);
+        if (str_to_i64(import_info_field(buf_str(&reply), "rdb_changes_since_last_save"), &changes))
+            *out += (u64)changes;
+    }
+    buf_done(&reply);
+    return ok;
+}
+
 /* Somebody else stops the writers. */
 static bool wait_for_quiet(struct import *m)
 {
@@ -270,10 +294,21 @@ static bool pause_source(struct import *m)
     return ok;
 }
 
-/* The source stays paused only after a switch that has lost nothing. */
-static bool conclude(struct import *m, bool ok, struct import_keys *different, nanos begun)
+static bool has_stayed_quiet(struct import *m, u64 writes)
 {
-    u64 at = 0, left_s;
+    u64 now;
+
+    return count_writes(m, &now) &&
+           ((now <= writes && !(m->feeds[0].follow && m->all_dirty)) ||
+            import_fail(m, "the source has taken a write after the last comparison; run the same "
+                           "command again"));
+}
+
+/* The source stays paused only after a switch that has lost nothing. */
+static bool conclude(struct import *m, bool ok, struct import_keys *different, u64 writes,
+                     nanos begun)
+{
+    u64 at = 0;
 
     for (struct import_key *k; ok && (k = import_keys_next(different, &at));)
         import_set_aside(m, k->db, str_from(k->bytes, k->len), KEY_DIFFERENT);
@@ -281,8 +316,10 @@ static bool conclude(struct import *m, bool ok, struct import_keys *different, n
     ok = ok && import_count_source(m, &m->compared);
     if (ok && import_count_missing(m))
         ok = import_fail(m, "no switch, because not everything has come; the source is not paused");
-    if (ok && import_check_topology(m, true) && import_pause_hand_over(m, &left_s)) {
-        import_say_switched(m, (env_real_mono() - begun) / NANOS_MS, left_s);
+    if (ok && import_check_topology(m, true) && import_pause_hand_over(m) &&
+        has_stayed_quiet(m, writes) && import_pause_has_time(m)) {
+        import_pause_leave(m);
+        import_say_switched(m, (env_real_mono() - begun) / NANOS_MS);
         return true;
     }
     import_pause_cancel(m);
@@ -306,7 +343,7 @@ bool import_switch(struct import *m)
         ok = ok && last_round(m, &different) && catch_up_all(m) && import_pause_has_time(m);
         is_settled = !import_pause_has_lapsed(m) && m->changes == changes && !m->all_dirty;
     }
-    return conclude(m, ok, &different, begun);
+    return conclude(m, ok, &different, m->changes, begun);
 }
 
 /* ---- without its writes ---- */
@@ -314,7 +351,7 @@ bool import_switch(struct import *m)
 bool import_by_passes(struct import *m)
 {
     struct import_keys different = {0};
-    u64 before = UINT64_MAX;
+    u64 before = UINT64_MAX, writes = 0, later = 0;
     bool ok = true, is_settled = false;
 
     m->phase = IMPORT_COMPARES;
@@ -334,14 +371,14 @@ bool import_by_passes(struct import *m)
     ok = pause_source(m);
     for (is_settled = false; ok && !is_settled;) {
         import_keys_done(&different);
-        ok = copy_everything(m, &different);
+        ok = count_writes(m, &writes) && copy_everything(m, &different);
         /* Without a pause, only a pass that finds no difference shows that writes have ended. */
         is_settled = m->pause || !different.count;
         ok = ok && make_equal(m, &different) && import_compare_libraries(m) &&
-             import_pause_has_time(m);
-        is_settled &= !import_pause_has_lapsed(m);
+             count_writes(m, &later) && import_pause_has_time(m);
+        is_settled &= !import_pause_has_lapsed(m) && later <= writes;
     }
-    return conclude(m, ok, &different, begun);
+    return conclude(m, ok, &different, later, begun);
 }
 
 /* ---- --verify ---- */

@@ -5,7 +5,8 @@ from pathlib import Path
 from contents import contents_of, expect_same
 from lib.cluster import ROOT
 from lib.peers import server_program
-from lib.report import expect, wait_until
+from lib.report import SCRIPT_WATCHDOG, expect, wait_until
+from of_losses import NO_PSYNC, writing
 from sources import (LONG_PAUSE, Importer, Redis, address, expect_import, fill, redis_cluster,
                      scratch, start_quorate)
 
@@ -158,6 +159,20 @@ def a_killed_importer_leaves_no_pause(directory):
         expect_import(directory, [*words, "--switch"], 0, "same keys", state=follower.state)
 
 
+def writes_past_the_pause_stop_the_switch(directory):
+    """Another client ends the pause again and again, between two renewals."""
+    for flags in (NO_PSYNC, ()):
+        with Redis(scratch(directory), *flags) as source, \
+                start_quorate(scratch(directory)) as cluster:
+            set_keys([source], 3000)
+            with writing(source, lambda i: [("CLIENT", "UNPAUSE"), ("SET", f"new{i}", i)]), \
+                    Importer(directory, source.url, *address(*cluster.nodes), "--switch",
+                             "--pause", 3) as importer:
+                status = importer.process.wait(SCRIPT_WATCHDOG)
+            expect(status == 1 and re.search("too short|after the last", importer.output()),
+                   f"{flags}: status {status}: {importer.output()}")
+
+
 def a_snapshot_that_breaks_off_is_not_asked_for_again_and_again(directory):
     """A directory is in the way of the file that the source would send."""
     with Redis(scratch(directory), "--repl-diskless-sync", "no") as source, \
@@ -175,6 +190,7 @@ CASES = [
     ("the documented rights are enough, and needed", the_documented_rights_are_enough_and_needed),
     ("an old server with one database switches", few_databases_and_an_old_server_switch),
     ("a killed importer leaves no pause", a_killed_importer_leaves_no_pause),
+    ("writes past the pause stop the switch", writes_past_the_pause_stop_the_switch),
     ("a snapshot that breaks off is not asked for again and again",
      a_snapshot_that_breaks_off_is_not_asked_for_again_and_again),
 ]
