@@ -9,6 +9,8 @@
  *   import_follow.c    writes behind that, each once and in their order
  *   import_words.c     what a write of Redis becomes here
  *   import_changes.c   which keys a write changes
+ *   import_before.c    keys that the keyspace had before
+ *   import_inexact.c   commands of a file whose replay may have another result
  *   import_values.c    one value into the keyspace
  *   import_libraries.c function libraries
  *   import_compare.c   are both the same? and copying what is not
@@ -93,6 +95,7 @@ struct import_feed {
     char node_id[41], run_id[41];
     u32 databases;       /* of its server; IMPORT_DATABASES: at least so many */
     bool has_expiretime; /* PEXPIRETIME, from Redis 7.0 on */
+    bool replayed_claim; /* of files: the previous command was XCLAIM */
     u32 restarts;        /* with a new snapshot, since restarts_since */
     nanos restarts_since;
     nanos saved_at;
@@ -116,8 +119,9 @@ struct import {
     struct import_pause *pause; /* while the source is paused */
     struct import_keys
         aside; /* keys that do not follow the source's writes; mark: enum import_mark */
-    struct import_keys before;           /* in the keyspace before all this */
-    struct import_keys near;             /* that end soon: import_times.c */
+    struct import_keys before;        /* in the keyspace before all this */
+    struct import_keys log_conflicts; /* of files: those that a command writes, and no dump has */
+    struct import_keys near;          /* that end soon: import_times.c */
     struct import_keys libraries_before; /* their names, in database 0 */
     struct import_keys timed_hashes;     /* of files: names that may have fields with deadlines */
     struct import_keys foreign_types; /* names of the types that Quorate lacks and that were met */
@@ -125,7 +129,10 @@ struct import {
     /* Keys that may come to differ without a replicated write, and so are compared during the pause:
      * streams with consumer groups, and keys whose deadline looks like a held one. */
     struct import_keys unreplicated;
-    bool tracks_dirty, libraries_changed;
+    bool tracks_dirty, libraries_changed, before_changed;
+    /* Of files. In Redis 6.2 a claim of a deleted entry leaves it pending; in later versions the same
+     * command drops it. A keyspace can keep it from format level 3 on. */
+    bool claims_keep_deleted, can_keep_deleted;
     bool all_dirty;    /* a write has changed keys that nobody can name */
     u64 changes;       /* replicated writes that were seen, replayed or not */
     u64 near_until_ms; /* others have their own times already; 0: all are held */
@@ -160,12 +167,14 @@ enum import_mark {
     KEY_REFUSED,     /* for another reason */
     KEY_IN_THE_WAY,  /* it was here before, and the source has got one of that name since */
     KEY_DIFFERENT,   /* still, after it was copied */
+    KEY_INEXACT,     /* a replayed command may have had another result than at the source */
 };
 /* Database numbers in m->aside for what is no key. */
-enum { IMPORT_DB_LIBRARY = 254, IMPORT_DB_MODULE = 255 };
+enum { IMPORT_DB_TEXT = 253, IMPORT_DB_LIBRARY = 254, IMPORT_DB_MODULE = 255 };
 void import_set_aside(struct import *m, u8 db, str key, enum import_mark why);
-/* True: the key was here before and may not be changed. It is set aside then. */
-bool import_protects(struct import *m, u8 db, str key);
+/* A loss in words, which a resumed import still knows. */
+void import_note_loss(struct import *m, enum import_mark why, const char *format, ...)
+    PRINTF_LIKE(3, 4);
 /* What did not come, other than what --skip-unsupported lets go. */
 u64 import_count_missing(const struct import *m);
 /* Prints the result, and returns the exit status. */
@@ -259,6 +268,27 @@ bool import_check_library(struct import *m, str code); /* so is one that is miss
 bool import_note_write(struct import_feed *f, u64 there, const str *words, u32 count, bool *replay);
 bool import_note_writes_end(struct import_feed *f); /* waits until the source has named all keys */
 void import_note_dirty(struct import *m, u8 db, str key);
+/* Before files are loaded: adds to m->log_conflicts. */
+void import_note_log_conflicts(struct import *m, u64 there, const str *words, u32 count);
+bool import_is_delete(str name);
+
+/* ---- import_before.c ---- */
+
+bool import_is_own(const struct import *m, u8 db, str key); /* here before, and not replaced */
+/* True: the key is the keyspace's own and may not be changed. It is set aside then. */
+bool import_protects(struct import *m, u8 db, str key);
+void import_note_replaced(struct import *m, u8 db, str key); /* the source has this key */
+bool import_save_before(struct import *m);
+/* False: the source has keys that are here, and those may not be touched. */
+bool import_judge_conflicts(struct import *m, const struct import_keys *conflicts);
+/* A file's commands assume that no other key exists than those of its dump. */
+bool import_clear_log_conflicts(struct import *m);
+
+/* ---- import_inexact.c ---- */
+
+/* Call before a command of a file is replayed. */
+bool import_check_replay(struct import_feed *f, u8 db, const str *words, u32 count);
+void import_note_inexact(struct import *m, u8 db, str key, const char *why);
 
 /* ---- import_fields.c ---- */
 
@@ -308,8 +338,6 @@ bool import_map_file(struct import *m, const char *path, str *out);
 void import_unmap_file(str bytes);
 /* Look through a dump file: what would come, what can't. With conflicts: false. */
 bool import_look(struct import *m, str file);
-/* False: the source has keys that are here, and those may not be touched. */
-bool import_judge_conflicts(struct import *m, u64 conflicts, const struct buf *names);
 bool import_load(struct import_feed *f, str file);
 
 /* ---- import_compare.c ---- */
@@ -406,4 +434,5 @@ enum words_kind import_kind_of(str name);
 bool state_read(const char *dir, struct import_state *out);
 bool state_write(const char *dir, const struct import_state *s);
 bool keys_read(const char *dir, const char *name, struct import_keys *out);
+bool keys_append(const char *dir, const char *name, const struct import_key *key);
 bool keys_write(const char *dir, const char *name, const struct import_keys *keys);

@@ -79,7 +79,7 @@ static bool note_swap(struct import *m, const str *words)
     if (keeps_number(m, (u64)a) && keeps_number(m, (u64)b) && !m->before.count &&
         m->feed_count == 1)
         return true;
-    if (!m->o.is_server) import_tell(m, "import: not taken: SWAPDB %ld %ld", a, b);
+    if (!m->o.is_server) import_note_loss(m, KEY_REFUSED, "SWAPDB %ld %ld", a, b);
     return false;
 }
 
@@ -96,16 +96,20 @@ static bool find_destination(const str *words, u32 count, i64 *db, str *key)
     return false;
 }
 
+/* A key that the source has. */
+static void note_key(struct import *m, u8 db, str key)
+{
+    import_note_dirty(m, db, key);
+    if (!import_protects(m, db, key)) import_note_replaced(m, db, key);
+}
+
 /* A call with a key that is set aside is not sent, so setting words[1] aside stops the replay. */
 static void note_destination(struct import *m, u64 from, const str *words, u64 to, str key)
 {
     u8 from_here, to_here;
     bool has_from = import_db(m, from, &from_here), has_to = import_db(m, to, &to_here);
 
-    if (has_to) {
-        import_note_dirty(m, to_here, key);
-        (void)import_protects(m, to_here, key);
-    }
+    if (has_to) note_key(m, to_here, key);
     if (has_from && keeps_number(m, to) && !import_keys_find(&m->aside, from_here, words[1]) &&
         !import_keys_find(&m->aside, to_here, key))
         return;
@@ -115,18 +119,66 @@ static void note_destination(struct import *m, u64 from, const str *words, u64 t
 
 /* ---- any write ---- */
 
+bool import_is_delete(str name) { return str_is_word(name, "del") || str_is_word(name, "unlink"); }
+
+static const struct redis_command *find_command(const str *words, u32 count)
+{
+    return str_is_word(words[0], "restore-asking") ? command_find(&kv_commands, STR("restore"))
+                                                   : command_of(&kv_commands, words, count);
+}
+
+/* Of the key that `k` has just given, which is number `index`. The source may lack such a key. */
+static bool is_only_read(const struct redis_command *c, const struct key_walk *k, u32 index)
+{
+    const char *access = k->spec ? k->spec->access : c->keys.access;
+
+    for (const char *bar; index && (bar = strchr(access, '|')); index--) access = bar + 1;
+    return str_begins(str_of(access), STR("RO"));
+}
+
 static u32 note_keys(struct import *m, u8 db, const str *words, u32 count)
 {
-    const struct redis_command *c = command_of(&kv_commands, words, count);
+    const struct redis_command *c = find_command(words, count);
     u32 keys = 0;
 
     if (!c) return 0;
     struct key_walk k = command_keys(c, words, count);
     for (u32 at; command_next_key(&k, &at); keys++) {
         import_note_dirty(m, db, words[at]);
-        (void)import_protects(m, db, words[at]);
+        if (!import_is_own(m, db, words[at]) || import_protects(m, db, words[at]) ||
+            import_is_delete(words[0]))
+            continue;
+        if (!is_only_read(c, &k, keys))
+            import_note_replaced(m, db, words[at]);
+        else if (!m->o.is_server) /* the command would read a value that the source never had */
+            import_set_aside(m, db, words[at], KEY_IN_THE_WAY);
     }
     return keys;
+}
+
+static void note_log_conflict(struct import *m, u64 there, str key)
+{
+    u8 db;
+
+    if (import_db(m, there, &db) && import_is_own(m, db, key) &&
+        !import_keys_find(&m->aside, db, key))
+        import_keys_add(&m->log_conflicts, db, key);
+}
+
+void import_note_log_conflicts(struct import *m, u64 there, const str *words, u32 count)
+{
+    const struct redis_command *c = find_command(words, count);
+    i64 to;
+    str key;
+
+    if (!c || import_kind_of(words[0]) == WORDS_NOTHING || import_is_delete(words[0])) return;
+    if (find_destination(words, count, &to, &key)) {
+        note_log_conflict(m, (u64)to, key);
+        return;
+    }
+    struct key_walk k = command_keys(c, words, count);
+    for (u32 at, index = 0; command_next_key(&k, &at); index++)
+        if (!is_only_read(c, &k, index)) note_log_conflict(m, there, words[at]);
 }
 
 bool import_note_write(struct import_feed *f, u64 there, const str *words, u32 count, bool *replay)
@@ -148,8 +200,12 @@ bool import_note_write(struct import_feed *f, u64 there, const str *words, u32 c
         *replay = note_swap(m, words);
         return true;
     }
+    if (find_destination(words, count, &to, &key)) { /* that key is not one of this database */
+        if (*replay) note_key(m, db, words[1]);
+        note_destination(m, there, words, (u64)to, key);
+        return true;
+    }
     u32 keys = *replay ? note_keys(m, db, words, count) : 0;
-    if (find_destination(words, count, &to, &key)) note_destination(m, there, words, (u64)to, key);
     if (!*replay) return true;
     /* Redis 6.2 can replicate a script instead of its effects, and a script may write any key. */
     m->all_dirty |= str_is_word(words[0], "eval") || str_is_word(words[0], "evalsha");

@@ -284,7 +284,8 @@ static bool settle(struct batch *b, struct looked *k)
     bool is_protected = import_protects(m, k->db, key);
     struct import_key *aside = import_keys_find(&m->aside, k->db, key);
     if (is_protected && !k->there) aside->mark = KEY_SKIPPED;
-    if (is_protected) return true;
+    if (is_protected || (!k->there && import_is_own(m, k->db, key))) return true;
+    import_note_replaced(m, k->db, key);
     if (aside && aside->mark != KEY_BY_VALUE && !m->o.is_server) return true;
     if (aside && c->copies) aside->mark = KEY_BY_VALUE; /* a refusal marks it again */
     if (k->there && !rdb_head_type(k->type)) {

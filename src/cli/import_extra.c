@@ -1,4 +1,4 @@
-/* Keys that only the keyspace has. Those that it had before the import stay. See import.h. */
+/* Keys that only the keyspace has. Its own ones (import_before.c) stay. See import.h. */
 #include "cli/import.h"
 
 struct lookup {
@@ -55,7 +55,7 @@ bool import_source_has(struct import *m, u8 db, str key, bool *out)
 
 static bool settle_extra(struct import *m, u8 db, str key, struct comparison *c)
 {
-    if (import_keys_find(&m->before, db, key)) return true;
+    if (import_is_own(m, db, key)) return true;
     c->more++;
     if (c->doubtful) import_keys_add(c->doubtful, db, key);
     m->to.take = NULL;

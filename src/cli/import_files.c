@@ -11,7 +11,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { FILES_MAX = 64 };
+enum { FILES_MAX = 64, RDB_VERSION_OF_7_0 = 10 };
 
 struct files {
     char paths[FILES_MAX][IMPORT_PATH_MAX + 300];
@@ -19,7 +19,8 @@ struct files {
     u64 writes[FILES_MAX]; /* where commands begin in it: behind a dump file */
     u64 ends[FILES_MAX];
     u32 count;
-    bool has_dump; /* the first one is one, or begins with one */
+    bool has_dump;     /* the first one is one, or begins with one */
+    bool is_after_6_2; /* by their manifest, their name, or their dump's version */
 };
 
 /* ---- which files ---- */
@@ -65,6 +66,10 @@ static bool find_files(struct import *m, struct files *out)
 
     if (stat(m->o.path, &s))
         return import_fail(m, "cannot read %s: %s", m->o.path, strerror(errno));
+    const char *name = strrchr(m->o.path, '/');
+    name = name ? name : m->o.path;
+    out->is_after_6_2 = S_ISDIR(s.st_mode) || strstr(name, ".incr.aof") ||
+                        strstr(name, ".base.aof");
     if (S_ISDIR(s.st_mode)) return find_manifest(m, out);
     snprintf(out->paths[out->count++], sizeof out->paths[0], "%s", m->o.path);
     return true;
@@ -72,7 +77,7 @@ static bool find_files(struct import *m, struct files *out)
 
 /* ---- looking: nothing is written if one of them is damaged ---- */
 
-static u64 behind_dump(str file)
+static u64 behind_dump(struct files *s, str file)
 {
     struct rdb_file f;
     struct rdb_record r;
@@ -80,6 +85,7 @@ static u64 behind_dump(str file)
     if (rdb_file_open(&f, file))
         while (rdb_file_next(&f, &r)) continue;
     u64 end = f.ended ? (u64)(f.r.at - file.at) : file.len;
+    s->is_after_6_2 |= f.version >= RDB_VERSION_OF_7_0;
     rdb_file_done(&f);
     return end;
 }
@@ -93,7 +99,7 @@ static bool look_at(struct import *m, struct files *s, u32 i, u64 *commands)
     if (is_dump && i)
         ok = import_fail(m, "%s is a dump file, which only the first one may be", s->paths[i]);
     if (is_dump && ok) ok = import_look(m, file);
-    if (is_dump && ok) s->writes[i] = behind_dump(file);
+    if (is_dump && ok) s->writes[i] = behind_dump(s, file);
     s->has_dump |= is_dump;
     s->ends[i] = file.len;
     if (i) s->begins[i] = s->begins[i - 1] + s->ends[i - 1];
@@ -163,6 +169,21 @@ static bool load(struct import_feed *f, const struct files *s)
     return ok;
 }
 
+static bool choose_claims(struct import *m, const struct files *s)
+{
+    struct buf reply = {0};
+    str words[] = {STR("ZRANK"), STR(""), STR(""), STR("WITHSCORE")}; /* an option of level 3 */
+
+    if (s->is_after_6_2) return true;
+    m->to.db = 0;
+    bool ok = import_ask(&m->to, words, ARRAY_LEN(words), &reply) ||
+              import_fail(m, "%s", m->to.problem);
+    m->claims_keep_deleted = true;
+    m->can_keep_deleted = !str_begins(buf_str(&reply), STR("-ERR"));
+    buf_done(&reply);
+    return ok;
+}
+
 static bool follow_file(struct import_feed *f, const struct files *s, u32 i)
 {
     struct import *m = f->import;
@@ -218,11 +239,13 @@ bool import_files(struct import *m)
     m->keys = m->feeds->state.keys;
     for (u32 i = 0; ok && i < s->count; i++) ok = look_at(m, s, i, &commands);
     m->holds_times = commands > 0;
+    ok = ok && import_judge_conflicts(m, &m->log_conflicts);
     if (ok && m->unknown_writes && !m->o.skips_unsupported && !m->o.dry_run)
         ok = import_fail(m, "%s has commands that Quorate lacks, nothing was written", m->o.path);
     if (ok && m->o.dry_run) printf("%lu writes behind that\n", commands);
     if (ok && !m->o.dry_run && !m->o.verify) {
-        ok = is_same_source(m->feeds, s) && load(m->feeds, s);
+        ok = is_same_source(m->feeds, s) && (!commands || choose_claims(m, s)) &&
+             import_clear_log_conflicts(m) && load(m->feeds, s);
         m->phase = IMPORT_FOLLOWS;
         for (u32 i = 0; ok && i < s->count; i++) ok = follow_file(m->feeds, s, i);
         if (ok && m->holds_times) ok = import_release_times(m, 0);

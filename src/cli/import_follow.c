@@ -110,7 +110,7 @@ static void set_aside(struct import *m, u8 db, const str *words, u32 count)
         import_set_aside(m, db, words[at], KEY_BY_VALUE);
     /* For a server the switch compares everything; for a file nothing does. */
     if (!has_keys && !m->o.is_server)
-        import_tell(m, "import: not taken: %.*s: %s", STR_ARG(words[0]), m->why);
+        import_note_loss(m, KEY_REFUSED, "%.*s: %s", STR_ARG(words[0]), m->why);
 }
 
 /* The command in a call that this file made. */
@@ -170,6 +170,18 @@ static bool fill_number(struct follow *w, const struct loader_request *r, str re
     return has_run;
 }
 
+/* For a call whose reply is an empty array. */
+static void note_dropped_claim(struct import *m, const struct loader_request *r)
+{
+    struct resp_parser p;
+    u32 from = words_in_call(&p, r);
+
+    if (str_is_word(p.args[from], "xclaim"))
+        import_note_inexact(m, (u8)r->db, p.args[from + 1],
+                            "a deleted entry stays pending only from format level 3 on");
+    resp_parser_done(&p);
+}
+
 static enum loader_verdict take_call(void *context, const struct loader_request *r, str reply)
 {
     struct follow *w = context;
@@ -179,6 +191,7 @@ static enum loader_verdict take_call(void *context, const struct loader_request 
 
     if (reply.at[0] != '-') {
         m->writes++;
+        if (m->claims_keep_deleted && str_begins(reply, STR("*0"))) note_dropped_claim(m, r);
         return LOADER_DONE;
     }
     if (!memcmp(reply.at, "-SESSION", 8)) {
@@ -257,6 +270,8 @@ static bool call(struct follow *w, u64 at, u8 db, const str *words, u32 count)
         set_aside(m, db, words, count); /* with all its other keys */
         return true;
     }
+    /* A delete may name keys that the source lacked. */
+    if (import_is_delete(words[0]) && import_is_own(m, db, words[1])) return true;
     while (oldest_seq(w) + AHEAD < seq)
         if (!loader_step(l, LOADER_SLICE_MS)) return import_fail(m, "%s", l->problem);
     if (is_chained(w)) {
@@ -307,8 +322,8 @@ static bool ask_alone(struct follow *w, u8 db, const str *words, u32 count)
     bool is_refused = ok && buf_bytes(&reply)[0] == '-';
     m->all_dirty |= is_refused;
     if (is_refused && !m->o.is_server)
-        import_tell(m, "%.*s: %.*s", (int)size_min(words[0].len, 20), words[0].at,
-                    STR_ARG(buf_str(&reply)));
+        import_note_loss(m, KEY_REFUSED, "%.*s: %.*s", (int)size_min(words[0].len, 20), words[0].at,
+                         STR_ARG(buf_str(&reply)));
     buf_done(&reply);
     return ok;
 }
@@ -385,7 +400,8 @@ static bool take(struct follow *w, u64 at)
     if (!import_note_write(w->f, w->db, p->args, p->argc, &replay)) return false;
     if (!replay) return true;
     if (!import_db(m, w->db, &db)) db = 0; /* FLUSHALL and its like, from any database */
-    return run(w, at, db, p->argc);
+    return (m->o.is_server || import_check_replay(w->f, db, p->args, p->argc)) &&
+           run(w, at, db, p->argc);
 }
 
 /* ---- reading ---- */
@@ -449,6 +465,7 @@ static bool save(struct follow *w)
     const struct place *p = oldest ? &w->places[oldest->tag % PLACES] : NULL;
 
     f->saved_at = env_real_mono();
+    if (!import_save_before(f->import)) return false;
     if (f->replica && f->replica->replid[0])
         mem_copy(f->state.replid, f->replica->replid, sizeof f->state.replid);
     f->state.stream_at = p ? p->at : w->at;
@@ -553,6 +570,7 @@ static void preview(struct import *m, const str *words, u32 count, i64 *db)
     }
     enum words_kind kind = import_kind_of(words[0]);
     import_note_timed_write(m, words, count);
+    if (m->before.count) import_note_log_conflicts(m, (u64)*db, words, count);
     if (!import_db(m, (u64)*db, &here)) {
         m->left_writes += kind == WORDS_CALL || kind == WORDS_APART || kind == WORDS_STRANGE;
     } else if (kind == WORDS_STRANGE && !m->unknown_writes++) {

@@ -13,7 +13,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { REST_MS = 5, RESTARTS_MAX = 5, CONFLICTS_NAMED = 5 };
+enum { REST_MS = 5, RESTARTS_MAX = 5 };
 #define RESTARTS_WINDOW (3600 * NANOS_SEC) /* each restart makes the source fork */
 #define TOPOLOGY_EVERY  (2 * NANOS_SEC)
 
@@ -345,18 +345,17 @@ static bool begin_all(struct import *m)
 /* Without a snapshot, the source is asked for each key that is here. */
 static bool look_for_conflicts(struct import *m)
 {
-    struct buf names = {0};
-    u64 at = 0, conflicts = 0;
+    struct import_keys conflicts = {0};
+    u64 at = 0;
     bool ok = true, is_there;
 
     if (m->o.on_conflict != CONFLICT_FAIL && !m->o.dry_run) return true;
     for (struct import_key *k; ok && (k = import_keys_next(&m->before, &at));) {
         ok = import_source_has(m, k->db, str_from(k->bytes, k->len), &is_there);
-        if (ok && is_there && conflicts++ < CONFLICTS_NAMED)
-            buf_printf(&names, " %.*s", (int)size_min(k->len, 60), (const char *)k->bytes);
+        if (ok && is_there) import_keys_add(&conflicts, k->db, str_from(k->bytes, k->len));
     }
-    ok = ok && import_judge_conflicts(m, conflicts, &names);
-    buf_done(&names);
+    ok = ok && import_judge_conflicts(m, &conflicts);
+    import_keys_done(&conflicts);
     return ok;
 }
 

@@ -41,17 +41,24 @@ void import_tell(struct import *m, const char *format, ...)
 void import_set_aside(struct import *m, u8 db, str key, enum import_mark why)
 {
     struct import_key *k = import_keys_add(&m->aside, db, key);
+    u8 before = k->mark;
 
     if (!k->mark || (why != KEY_BY_VALUE && k->mark != KEY_SKIPPED)) k->mark = (u8)why;
+    /* A session does not repeat every refusal to a resumed import, and nothing compares a file's
+     * keys. If the directory cannot be written, the next save of the state fails. */
+    if (k->mark != before && !m->o.is_server && m->phase == IMPORT_FOLLOWS)
+        (void)keys_append(m->o.dir, "aside", k);
 }
 
-bool import_protects(struct import *m, u8 db, str key)
+void import_note_loss(struct import *m, enum import_mark why, const char *format, ...)
 {
-    if (m->o.on_conflict == CONFLICT_REPLACE || !import_keys_find(&m->before, db, key))
-        return false;
-    struct import_key *k = import_keys_add(&m->aside, db, key);
-    k->mark = m->o.on_conflict == CONFLICT_SKIP ? KEY_SKIPPED : KEY_IN_THE_WAY;
-    return true;
+    char text[600];
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    import_set_aside(m, IMPORT_DB_TEXT, str_of(text), why);
 }
 
 /* ---- progress ---- */
@@ -136,7 +143,7 @@ static bool is_unsupported(const struct import_key *k)
 }
 
 struct losses {
-    u64 unsupported, others;
+    u64 unsupported, inexact, others;
 };
 
 static struct losses count_losses(const struct import *m)
@@ -147,7 +154,8 @@ static struct losses count_losses(const struct import *m)
 
     for (struct import_key *k; (k = import_keys_next(&m->aside, &at));) {
         n.unsupported += is_unsupported(k);
-        n.others += is_absent(m, k) && !is_unsupported(k);
+        n.inexact += k->mark == KEY_INEXACT;
+        n.others += is_absent(m, k) && !is_unsupported(k) && k->mark != KEY_INEXACT;
     }
     return n;
 }
@@ -156,13 +164,18 @@ u64 import_count_missing(const struct import *m)
 {
     struct losses n = count_losses(m);
 
-    return n.others + (m->o.skips_unsupported ? 0 : n.unsupported);
+    return n.others + (m->o.skips_unsupported ? 0 : n.unsupported + n.inexact);
 }
 
 static void name_key(const struct import *m, const struct import_key *k)
 {
     str name = str_from(k->bytes, size_min(k->len, 200));
 
+    if (k->db == IMPORT_DB_TEXT) {
+        fprintf(stderr, "import: %s: %.*s\n", k->mark == KEY_INEXACT ? "may differ" : "not taken",
+                (int)k->len, (const char *)k->bytes);
+        return;
+    }
     fprintf(stderr,
             "import: %s: ", m->o.skips_unsupported && is_unsupported(k) ? "skipped" : "not taken");
     if (k->db == IMPORT_DB_MODULE)
@@ -202,6 +215,9 @@ static void name_losses(const struct import *m)
     if (m->told.len) fprintf(stderr, "%.*s", STR_ARG(buf_str(&m->told)));
     if (!m->o.skips_unsupported && count_losses(m).unsupported)
         fprintf(stderr, "import: --skip-unsupported leaves out what Quorate cannot hold\n");
+    if (!m->o.skips_unsupported && count_losses(m).inexact)
+        fprintf(stderr, "import: for an exact copy, load the file into a Redis and import from "
+                        "there; --skip-unsupported accepts what may differ\n");
 }
 
 /* ---- the result ---- */

@@ -11,7 +11,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { CONFLICTS_NAMED = 5 };
 #define SAVE_EVERY NANOS_SEC
 
 bool import_map_file(struct import *m, const char *path, str *out)
@@ -44,27 +43,12 @@ static void count_functions(struct import *m, u64 functions)
     if (functions && m->o.dry_run) printf("%lu libraries of functions\n", functions);
 }
 
-bool import_judge_conflicts(struct import *m, u64 conflicts, const struct buf *names)
-{
-    if (!conflicts) return true;
-    if (m->o.on_conflict == CONFLICT_FAIL)
-        return import_fail(m,
-                           "%lu keys are here already, nothing was written:%.*s. --on-conflict "
-                           "replace takes the source's, skip "
-                           "keeps those that are here",
-                           conflicts, STR_ARG(buf_str(names)));
-    if (m->o.dry_run)
-        printf("%lu keys are here already and would be %s\n", conflicts,
-               m->o.on_conflict == CONFLICT_SKIP ? "kept" : "replaced");
-    return true;
-}
-
 bool import_look(struct import *m, str file)
 {
     struct rdb_file f;
     struct rdb_record r;
-    struct buf names = {0};
-    u64 conflicts = 0, functions = 0, unsupported = 0;
+    struct import_keys conflicts = {0};
+    u64 functions = 0, unsupported = 0;
     u8 db;
     bool ok = rdb_file_open(&f, file);
 
@@ -85,20 +69,20 @@ bool import_look(struct import *m, str file)
             import_keys_add(&m->foreign_types, 0, str_of(r.foreign));
             unsupported++;
         }
-        if (!import_keys_find(&m->before, db, r.key)) continue;
-        if (conflicts++ < CONFLICTS_NAMED)
-            buf_printf(&names, " %.*s", (int)size_min(r.key.len, 60), r.key.at);
+        if (!import_is_own(m, db, r.key)) continue;
+        import_keys_add(&conflicts, db, r.key);
+        import_note_replaced(m, db, r.key);
         if (m->o.on_conflict == CONFLICT_SKIP) import_set_aside(m, db, r.key, KEY_SKIPPED);
     }
     ok = ok && !f.problem[0];
     if (!ok) import_fail(m, "%s", f.problem);
     if (ok) count_functions(m, functions);
-    ok = ok && import_judge_conflicts(m, conflicts, &names);
+    ok = ok && import_judge_conflicts(m, &conflicts);
     if (ok && unsupported && !m->o.skips_unsupported && !m->o.dry_run)
         ok = import_fail(m, "%lu keys have a type that Quorate lacks%s", unsupported,
                          m->wrote || m->goes_on ? "" : ", nothing was written");
     rdb_file_done(&f);
-    buf_done(&names);
+    import_keys_done(&conflicts);
     return ok;
 }
 
@@ -133,7 +117,7 @@ static bool save(struct import_feed *f, u64 at, u64 db)
     struct import *m = f->import;
 
     f->saved_at = env_real_mono();
-    if (!import_end_values(m)) return false;
+    if (!import_end_values(m) || !import_save_before(m)) return false;
     f->state.record_at = at;
     f->state.record_db = db;
     f->state.keys = m->keys;

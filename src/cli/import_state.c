@@ -67,6 +67,25 @@ bool state_read(const char *dir, struct import_state *out)
     return true;
 }
 
+static void put_key(FILE *f, const struct import_key *k)
+{
+    u8 head[6] = {k->db, k->mark};
+
+    put_u32(head + 2, k->len);
+    fwrite(head, 1, sizeof head, f);
+    fwrite(k->bytes, 1, k->len, f);
+}
+
+bool keys_append(const char *dir, const char *name, const struct import_key *key)
+{
+    FILE *f = open_in(dir, name, "ae");
+
+    if (!f) return false;
+    put_key(f, key);
+    bool ok = !ferror(f) && fflush(f) == 0 && fdatasync(fileno(f)) == 0;
+    return fclose(f) == 0 && ok;
+}
+
 bool keys_write(const char *dir, const char *name, const struct import_keys *keys)
 {
     char new_name[32];
@@ -75,12 +94,7 @@ bool keys_write(const char *dir, const char *name, const struct import_keys *key
     snprintf(new_name, sizeof new_name, "%s.new", name);
     FILE *f = open_in(dir, new_name, "we");
     if (!f) return false;
-    for (struct import_key *k; (k = import_keys_next(keys, &at));) {
-        u8 head[6] = {k->db, k->mark};
-        put_u32(head + 2, k->len);
-        fwrite(head, 1, sizeof head, f);
-        fwrite(k->bytes, 1, k->len, f);
-    }
+    for (struct import_key *k; (k = import_keys_next(keys, &at));) put_key(f, k);
     return !ferror(f) ? close_as(f, dir, name) : (fclose(f), false);
 }
 

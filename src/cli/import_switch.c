@@ -358,6 +358,7 @@ bool import_by_passes(struct import *m)
     m->wrote = true;
     while (ok && !is_settled && !import_stopped(m)) {
         ok = copy_everything(m, &different) && import_compare_libraries(m);
+        ok = import_save_before(m) && ok; /* also after Ctrl-C */
         u64 copied = different.count;
         import_keys_done(&different);
         if (ok) fprintf(stderr, "import: a pass has copied %lu keys that were different\n", copied);
@@ -375,7 +376,7 @@ bool import_by_passes(struct import *m)
         /* Without a pause, only a pass that finds no difference shows that writes have ended. */
         is_settled = m->pause || !different.count;
         ok = ok && make_equal(m, &different) && import_compare_libraries(m) &&
-             count_writes(m, &later) && import_pause_has_time(m);
+             import_save_before(m) && count_writes(m, &later) && import_pause_has_time(m);
         is_settled &= !import_pause_has_lapsed(m) && later <= writes;
     }
     return conclude(m, ok, &different, later, begun);

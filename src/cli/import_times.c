@@ -101,7 +101,7 @@ static bool release(struct times *t)
 /* A key that the keyspace had before follows the source only if the import has replaced it. */
 static bool follows_source(struct import *m, u8 db, str key, bool *out)
 {
-    *out = !import_keys_find(&m->before, db, key);
+    *out = !import_is_own(m, db, key);
     return *out || m->o.on_conflict != CONFLICT_REPLACE || import_source_has(m, db, key, out);
 }
 

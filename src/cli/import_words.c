@@ -182,7 +182,8 @@ enum change {
     MSETEX,
     FIELD_DEADLINE,
     TRIM,
-    XADD
+    XADD,
+    XCLAIM
 };
 
 static const struct row {
@@ -219,6 +220,7 @@ static const struct row {
     {"swapdb", WORDS_ALONE, AS_IT_IS, 1},
     {"unlink", WORDS_APART, AS_IT_IS, 1},
     {"xadd", WORDS_CALL, XADD, 1},
+    {"xclaim", WORDS_CALL, XCLAIM, 1},
     {"xtrim", WORDS_CALL, TRIM, 1},
 };
 
@@ -255,6 +257,9 @@ enum words_kind import_words(struct import *m, u8 db, str words[], u32 *count,
     case XADD:
         drop_trim_limit(words, count);
         mark_idempotent_add(words, count);
+        break;
+    case XCLAIM:
+        if (m->can_keep_deleted) words[(*count)++] = STR("Q.DELETED");
         break;
     case SETEX: set_with_time(m, db, words, count, SECONDS, room); break;
     case PSETEX: set_with_time(m, db, words, count, MS, room); break;

@@ -13,15 +13,13 @@ from lib.tls import Authority
 from of_losses import library
 from random_writes import RandomWrites
 from sources import (LONG_PAUSE, Importer, Redis, address, expect_import, fill, redis_cluster,
-                     scratch, start_quorate)
+                     scratch, start_quorate, start_upgraded_quorate)
 
 SEED = int(os.environ.get("SEED", "1"))
 ROUNDS = 100 if os.environ.get("LONG") else 10
-# Ranges by name are undefined where scores differ, and so is the order of ties in SORT BY.
-# Distances may differ in their last bit.
-# Redis 8.8 lowers an ENTRIESREAD that is above the number of entries added.
-NOT_REPLAYED_EXACTLY = {"BYLEX", "ZREMRANGEBYLEX", "BY", "STOREDIST", "ENTRIESREAD"}
-CLAIMS = {"XCLAIM", "XAUTOCLAIM"}  # Redis 6.2 keeps a deleted entry pending when it is claimed
+# The import names these in a log, with status 1: of_logs.py.
+NOT_REPLAYED_EXACTLY = {"BYLEX", "ZREMRANGEBYLEX", "BY", "STOREDIST", "ENTRIESREAD", "ANY",
+                        "BYPOLYGON"}
 OTHER = os.environ.get("SOURCE_SERVER")
 
 
@@ -85,6 +83,20 @@ def a_cluster_on_ipv6_moves_under_random_writes(name, directory):
         expect_same(contents_of(*masters), contents_of(cluster.node(1)))
 
 
+def a_cluster_below_level_3_takes_newer_commands(directory):
+    with Redis(scratch(directory), program=server_program("valkey-9.1")) as source, \
+            start_upgraded_quorate(scratch(directory)) as cluster:
+        with RandomWrites(directory, [source], SEED) as writes, \
+                Importer(directory, source.url, *address(*cluster.nodes)) as first:
+            first.wait_for(lambda: is_following(source), "the snapshot is sent")
+            writes.wait_for_rounds(ROUNDS)
+            first.process.terminate()
+            first.process.wait()
+            expect_import(directory, [source.url, *address(*cluster.nodes), "--switch", *LONG_PAUSE],
+                          0, "same keys", state=first.state)
+        expect_same(contents_of(source), contents_of(cluster.node(1)))
+
+
 def a_secured_cluster_takes_it_through_a_kill(directory):
     authority = Authority(scratch(directory))
     login = {"QUORATE_TLS_CA": authority.ca, "QUORATE_USER": "mover", "QUORATE_PASSWORD": "secret"}
@@ -119,8 +131,7 @@ def the_files_of_a_server_come_in(name, directory):
     """The reference for each file is what the server itself loads from it."""
     flags = ["--appendonly", "yes", "--appendfsync", "no"]
     with Redis(scratch(directory), *flags, program=program_of(name)) as source:
-        without = NOT_REPLAYED_EXACTLY | (CLAIMS if name == "redis-6.2" else set())
-        writes = RandomWrites(directory, [source], SEED, without=without)
+        writes = RandomWrites(directory, [source], SEED, without=NOT_REPLAYED_EXACTLY)
         with writes, source.client() as client:
             writes.wait_for_rounds(ROUNDS // 2)
             client.must("BGREWRITEAOF")
@@ -202,6 +213,7 @@ CASES = [
     *((f"a cluster of {name} on IPv6 moves under random writes",
        partial(a_cluster_on_ipv6_moves_under_random_writes, name))
       for name in ["redis-7.0", "redis-8.8", "valkey-9.1"] + [OTHER] * bool(OTHER)),
+    ("a cluster below level 3 takes newer commands", a_cluster_below_level_3_takes_newer_commands),
     ("three nodes with TLS and users take it through a kill -9",
      a_secured_cluster_takes_it_through_a_kill),
     *((f"the RDB and AOF files of {name} come in", partial(the_files_of_a_server_come_in, name))

@@ -14,6 +14,7 @@ import time
 
 from sources import (DIE_WITH_PARENT, Redis, Writer, binary, disconnect, expect, fill, redis_cluster, run_import, start_quorate,
                      wait_until)
+import of_logs
 import of_losses
 import of_topology
 import of_versions
@@ -382,6 +383,7 @@ CASES = [
     ("what cannot come is named, and nothing is written over", what_cannot_come_is_named),
     *of_topology.CASES,
     *of_losses.CASES,
+    *of_logs.CASES,
     *of_versions.CASES,
 ]
 

@@ -11,6 +11,7 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, Cluster, binary, port_range
+from lib.released import LEVEL_2, released_binary
 from lib.report import SCRIPT_WATCHDOG, WATCHDOG, Skip, expect, wait_until
 from lib.resp import Client, Closed, RespError
 
@@ -29,10 +30,19 @@ def free_port(taken=set()):
             return port
 
 
-def start_quorate(directory, nodes=1, flags=()):
-    cluster = Cluster(directory, nodes, flags=[*LONG_REQUEST_TIMEOUT, *flags])
+def start_quorate(directory, nodes=1, flags=(), program=None):
+    cluster = Cluster(directory, nodes, flags=[*LONG_REQUEST_TIMEOUT, *flags], binary_file=program)
     for node in cluster.nodes:
         node.redis_port, node.peer_port, node.admin_port = free_port(), free_port(), free_port()
+    cluster.start()
+    return cluster
+
+
+def start_upgraded_quorate(directory):
+    """Founded by the released program, and still at its format level."""
+    cluster = start_quorate(directory, program=released_binary(LEVEL_2))
+    cluster.stop_all()
+    cluster.binary = binary()
     cluster.start()
     return cluster
 
