@@ -88,6 +88,10 @@ OLD_SCRIPTS = [
 LIBRARY = "#!lua name=l\nserver.register_function('f', function() return server.call('PING') end)"
 ONE_KEY = ("registers", "ledger")
 CALL = "return redis.call(unpack(ARGV))"
+# Runs on copies of its keys, which lie in several partitions. The stream is the first of them.
+SPREAD = """for i = 2, #KEYS do redis.call('INCR', KEYS[i]) end
+    return redis.call(unpack(ARGV))"""
+NEW_STREAM_STATE = ["XADD x IDMP p i * f v", "XNACK x g FAIL IDS 1 1-1 FORCE"]
 
 
 def words(line):
@@ -122,6 +126,20 @@ def check_ledger_functions(ledger, node, is_known):
         client.must("FUNCTION", "LOAD", "REPLACE", library)
         reply = client.call("FCALL", "f", 1, "s")
     expect(isinstance(reply, bytes) if is_known else "'server'" in reply, f"FCALL: {reply!r}")
+
+
+def check_spread_scripts(keyspace, node, is_known):
+    """All of the script's writes are stored, or none."""
+    counters = ["a", "b", "c", "d"]
+    with keyspace.connect(node) as client:
+        for line in NEW_STREAM_STATE:
+            after_setup(client, "DEL", *counters)
+            before = client.must("DUMP", "x")
+            reply = client.call("EVAL", SPREAD, 5, "x", *counters, *words(line))
+            stored = (client.must("DUMP", "x") != before, client.must("EXISTS", *counters))
+            expect(stored == ((True, 4) if is_known else (False, 0)), f"{line}: {reply!r} {stored}")
+            if not is_known:
+                expect_refused(reply, line)
 
 
 def direct_replies(node, lines):
@@ -183,6 +201,7 @@ def body(suite):
         old_commands = key_commands(leader)
         one_key = [Keyspace(cluster, c.name, c) for c in CONFIGURATIONS if c.kind in ONE_KEY]
         conditional = [one_key_replies(keyspace, leader) for keyspace in one_key]
+        spread = Keyspace(cluster, "hash", next(c for c in CONFIGURATIONS if c.name == "hash"))
         first, *others = (node for node in cluster.nodes if node is not leader)
         upgrade(cluster, first)
 
@@ -212,6 +231,8 @@ def body(suite):
             for keyspace, wanted in zip(one_key, conditional, strict=True):
                 expect_same(one_key_replies(keyspace, first), wanted)
             check_ledger_functions(one_key[-1], first, is_known=False)
+        with suite.case("below level 3 a script over partitions stores no new stream state"):
+            check_spread_scripts(spread, first, is_known=False)
         with suite.case("at level 3 all of them run, through every node"):
             raise_level(cluster)
             for node in cluster.nodes:
@@ -220,6 +241,7 @@ def body(suite):
             for keyspace, wanted in zip(one_key, conditional, strict=True):
                 expect_same(one_key_replies(keyspace, first), wanted)
             check_ledger_functions(one_key[-1], first, is_known=True)
+            check_spread_scripts(spread, first, is_known=True)
 
 
 def is_write(table, line):

@@ -57,6 +57,13 @@ static inline bool rdb_version_is_known(u32 version)
     return version <= RDB_VERSION_LATEST || version == RDB_VERSION_VALKEY;
 }
 
+/* Whether RESTORE refuses the type under apply rules 1. */
+static inline bool rdb_type_needs_level_3(u8 type)
+{
+    return type == RDB_HASH_TIMED_RC || type == RDB_HASH_LISTPACK_TIMED_RC ||
+           type == RDB_STREAM_4 || type == RDB_STREAM_5;
+}
+
 /* The enum rdb_type of a type's byte, which the version of its file or footer tells; and back. */
 static inline u8 rdb_type_read(u8 byte, u32 version)
 {

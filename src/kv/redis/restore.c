@@ -75,12 +75,6 @@ static err restore_value(struct restore *r, u8 type, u64 expire_us)
 
 /* ---- the command ---- */
 
-static bool needs_rules_2(u8 type)
-{
-    return type == RDB_HASH_TIMED_RC || type == RDB_HASH_LISTPACK_TIMED_RC ||
-           type == RDB_STREAM_4 || type == RDB_STREAM_5;
-}
-
 /* A type that came after Redis 7.0 is accepted with any version. Other types need a known version,
  * and under apply rules 1 that of Redis 7.0 at most. *type: enum rdb_type. */
 static bool payload_is_whole(str payload, bool old_rules, u8 *type)
@@ -89,7 +83,7 @@ static bool payload_is_whole(str payload, bool old_rules, u8 *type)
     size_t body = payload.len - RDB_FOOTER_BYTES;
     u16 version = get_u16(payload.at + body);
     *type = rdb_type_read(payload.at[0], version);
-    if (old_rules && needs_rules_2(*type)) *type = RDB_TYPES;
+    if (old_rules && rdb_type_needs_level_3(*type)) *type = RDB_TYPES;
     bool is_known = (old_rules ? version <= RDB_VERSION : rdb_version_is_known(version)) ||
                     (rdb_head_type(*type) && *type >= RDB_SET_LISTPACK);
     return is_known && get_u64(payload.at + body + 2) == crc64_jones(payload.at, body + 2);

@@ -360,6 +360,7 @@ static void on_written(void *context, const struct txn_result *r)
 static err make_changes(struct txn *t, struct txn **out)
 {
     struct txn *inner = run_new_inner(t, &(struct txn_spec){.all_right = true}, on_written);
+    u32 level = core_cluster(routes_map(t->txns->routes))->version;
     struct buf command = {0};
     err e = OK;
 
@@ -369,7 +370,7 @@ static err make_changes(struct txn *t, struct txn **out)
     for (u32 i = 0; i < t->run->keys.count && !e; i++) {
         const struct copy *c = t->run->keys.all[i];
         buf_clear(&command);
-        e = workplace_change(t->txns->workplace, c, &command);
+        e = workplace_change(t->txns->workplace, c, level, &command);
         const str exists[] = {STR("exists"), c->key};
         if (!e && command.len)
             txn_add_command(inner, c->keyspace, buf_str(&command));
@@ -416,7 +417,10 @@ static enum next work_on_copies(struct txn *t, str replies, struct txn **inner, 
                       END_REFUSED);
     if (!e && !error->len && !done) *error = buf_str(&run->replies);
     if (!e && !error->len) e = make_changes(t, inner);
-    if (e)
+    if (e == ERR_UNSUPPORTED)
+        *error = STR("-ERR what this script did to a stream needs level 3, and this cluster works "
+                     "at a lower one: `quorate version raise`; nothing was done\r\n");
+    else if (e)
         *error = STR("-TOOBIG limit=command.reply-bytes a value is too large to be brought to "
                      "another partition; "
                      "nothing was done\r\n");

@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/mem.h"
 #include "kv/redis/machine.h"
+#include "kv/redis/rdb.h"
 #include "kv/redis/scratch.h"
 #include "kv/view.h"
 #include "machine/stream_nodes.h"
@@ -225,7 +226,7 @@ err workplace_run(struct workplace *w, u32 keyspace, u32 stream_nodes, u8 flags,
     return failed;
 }
 
-err workplace_change(struct workplace *w, const struct copy *c, struct buf *command)
+err workplace_change(struct workplace *w, const struct copy *c, u32 level, struct buf *command)
 {
     const str del[] = {STR("del"), c->key}, dump[] = {STR("dump"), c->key},
               ends[] = {STR("pexpiretime"), c->key};
@@ -247,6 +248,7 @@ err workplace_change(struct workplace *w, const struct copy *c, struct buf *comm
     if (!e) e = call(w, r, c->db, ends, ARRAY_LEN(ends), &time);
     str whole, bytes = {0}, left = buf_str(&value);
     if (!e && !resp_take_bulk(&left, &whole, &bytes)) e = ERR_TOO_BIG;
+    if (!e && level < 3 && rdb_type_needs_level_3(bytes.at[0])) e = ERR_UNSUPPORTED;
     if (!e) (void)resp_take_number(buf_str(&time), ':', &ms, &rest);
     const str restore[] = {STR("restore"), c->key,         digits_of(ms > 0 ? ms : 0, digits),
                            bytes,          STR("replace"), STR("absttl")};

@@ -44,5 +44,7 @@ MUST_USE err workplace_learn_functions(struct workplace *w, u32 keyspace, str du
 MUST_USE err workplace_run(struct workplace *w, u32 keyspace, u32 stream_nodes, u8 flags,
                            str commands, u32 count, struct buf *reply);
 
-/* The command that makes the key what its copy has become, as in an entry. Nothing: it is as it was. */
-MUST_USE err workplace_change(struct workplace *w, const struct copy *c, struct buf *command);
+/* The command that makes the key what its copy has become, as in an entry. Nothing: it is as it was.
+ * ERR_UNSUPPORTED: a script made a value that a cluster of this level cannot store. */
+MUST_USE err workplace_change(struct workplace *w, const struct copy *c, u32 level,
+                              struct buf *command);
