@@ -142,6 +142,13 @@ def check_spread_scripts(keyspace, node, is_known):
                 expect_refused(reply, line)
 
 
+def blind_comparison(node, *wrapper):
+    """The reply to a user who may write the key and not read it."""
+    with node.client() as client:
+        wait_until(lambda: client.call("AUTH", "writer", "secret") == "OK", "the user is known")
+        return client.call(*wrapper, "SET", "s", "new", "IFEQ", "old")
+
+
 def direct_replies(node, lines):
     with node.client() as client:
         return {line: after_setup(client, *words(line)) for line in lines}
@@ -202,6 +209,9 @@ def body(suite):
         one_key = [Keyspace(cluster, c.name, c) for c in CONFIGURATIONS if c.kind in ONE_KEY]
         conditional = [one_key_replies(keyspace, leader) for keyspace in one_key]
         spread = Keyspace(cluster, "hash", next(c for c in CONFIGURATIONS if c.name == "hash"))
+        with leader.client() as client:
+            client.must("ACL", "SETUSER", "writer", "on", ">secret", "%W~*", "+@all")
+        blind = blind_comparison(leader, "EVAL", CALL, 0)
         first, *others = (node for node in cluster.nodes if node is not leader)
         upgrade(cluster, first)
 
@@ -231,6 +241,7 @@ def body(suite):
             for keyspace, wanted in zip(one_key, conditional, strict=True):
                 expect_same(one_key_replies(keyspace, first), wanted)
             check_ledger_functions(one_key[-1], first, is_known=False)
+            expect(blind_comparison(first, "EVAL", CALL, 0) == blind, "IFEQ by a write-only user")
         with suite.case("below level 3 a script over partitions stores no new stream state"):
             check_spread_scripts(spread, first, is_known=False)
         with suite.case("at level 3 all of them run, through every node"):
@@ -242,6 +253,10 @@ def body(suite):
                 expect_same(one_key_replies(keyspace, first), wanted)
             check_ledger_functions(one_key[-1], first, is_known=True)
             check_spread_scripts(spread, first, is_known=True)
+        with suite.case("a user who may not read a key cannot compare its value"):
+            direct, scripted = blind_comparison(first), blind_comparison(first, "EVAL", CALL, 0)
+            expect(str(direct).startswith("NOPERM"), f"SET IFEQ: {direct!r}")
+            expect("can't access" in scripted, f"SET IFEQ in a script: {scripted!r}")
 
 
 def is_write(table, line):

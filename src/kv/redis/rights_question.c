@@ -24,14 +24,21 @@ static bool has_argument(const str *argv, u32 argc, u32 from, const char *word)
     return false;
 }
 
+/* Whether the outcome depends on a comparison of the key's value with an argument. */
+static bool compares_value(const struct redis_command *cmd, const str *argv, u32 argc)
+{
+    if (!strcmp(cmd->name, "delex")) return argc > 2;
+    for (u32 i = 3; i < argc && !strcmp(cmd->name, "set"); i++)
+        if (condition_kind_of(argv[i])) return true;
+    return !strcmp(cmd->name, "delifeq");
+}
+
 /* SET reads its key only with GET, and a BITFIELD of GETs does nothing else; their rows name all that may be. */
 static const char *access_of(const struct redis_command *cmd, const str *argv, u32 argc)
 {
     if (!strcmp(cmd->name, "set")) {
         if (has_argument(argv, argc, 3, "get")) return "RW access update";
-        for (u32 i = 3; i < argc; i++)
-            if (condition_kind_of(argv[i])) return "RW update";
-        return "OW update";
+        return compares_value(cmd, argv, argc) ? "RW update" : "OW update";
     }
     if (!strcmp(cmd->name, "delex")) return argc == 2 ? "RM delete" : "RW delete";
     if (!strcmp(cmd->name, "bitfield") && !has_argument(argv, argc, 2, "set") &&
@@ -86,8 +93,8 @@ static void add_patterns(struct rights_question *q, const str *argv, u32 argc)
     }
 }
 
-void rights_question_init(struct rights_question *q, const struct redis_command *cmd,
-                          const str *argv, u32 argc, bool with_keys)
+static void init(struct rights_question *q, const struct redis_command *cmd, const str *argv,
+                 u32 argc, bool with_keys)
 {
     str words;
 
@@ -100,6 +107,27 @@ void rights_question_init(struct rights_question *q, const struct redis_command 
     for (u32 at; command_next_use(&uses, &at, &words);) add_key(q, argv[at], access_bits(words));
     if (!strcmp(cmd->name, "sort") || !strcmp(cmd->name, "sort_ro")) add_patterns(q, argv, argc);
     q->request.keys = q->keys;
+}
+
+/* Redis's key flags call a comparison no read, but with it a user could test guesses at a value. */
+static void add_comparison(struct rights_question *q, const struct redis_command *cmd)
+{
+    if (q->request.key_count && compares_value(cmd, q->request.argv, q->request.argc))
+        q->keys[0].access |= AUTH_READ;
+}
+
+void rights_question_init(struct rights_question *q, const struct redis_command *cmd,
+                          const str *argv, u32 argc, bool with_keys)
+{
+    init(q, cmd, argv, argc, with_keys);
+    add_comparison(q, cmd);
+}
+
+void rights_question_init_by_rules(struct rights_question *q, const struct redis_command *cmd,
+                                   const str *argv, u32 argc, bool old_rules)
+{
+    init(q, cmd, argv, argc, true);
+    if (!old_rules) add_comparison(q, cmd);
 }
 
 void rights_question_done(struct rights_question *q) { mem_free(q->keys); }

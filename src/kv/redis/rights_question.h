@@ -24,4 +24,7 @@ struct rights_question {
 /* `with_keys`: auth_needs_keys. Borrows the arguments. */
 void rights_question_init(struct rights_question *q, const struct redis_command *cmd,
                           const str *argv, u32 argc, bool with_keys);
+/* With keys, for a script's command. Apply rules 1 know no conditions on a value. */
+void rights_question_init_by_rules(struct rights_question *q, const struct redis_command *cmd,
+                                   const str *argv, u32 argc, bool old_rules);
 void rights_question_done(struct rights_question *q);

@@ -29,4 +29,29 @@ TEST(rights_question, of_sort_has_its_patterns_wherever_they_stand)
     CHECK(asks_for("SORT k BY get GET o_*", "k o_** "));
 }
 
-TEST_MAIN(RUN(rights_question, of_sort_has_its_patterns_wherever_they_stand))
+static u8 access_to_first_key(const char *line)
+{
+    struct resp_parser p = words_of(line);
+    struct rights_question q;
+
+    rights_question_init(&q, command_of(&kv_commands, p.args, p.argc), p.args, p.argc, true);
+    u8 access = q.request.keys[0].access;
+    rights_question_done(&q);
+    resp_parser_done(&p);
+    return access;
+}
+
+TEST(rights_question, a_condition_on_the_value_needs_the_right_to_read)
+{
+    static const char *const conditional[] = {"SET k v IFEQ x",  "SET k v EX 5 IFNE x",
+                                              "SET k v IFDEQ x", "SET k v IFDNE x",
+                                              "DELEX k IFEQ x",  "DELIFEQ k x"};
+
+    for (u32 i = 0; i < ARRAY_LEN(conditional); i++)
+        CHECK_EQ(access_to_first_key(conditional[i]), AUTH_READ | AUTH_WRITE);
+    CHECK_EQ(access_to_first_key("SET ifeq ifeq NX"), AUTH_WRITE);
+    CHECK_EQ(access_to_first_key("DELEX k"), AUTH_WRITE);
+}
+
+TEST_MAIN(RUN(rights_question, a_condition_on_the_value_needs_the_right_to_read),
+          RUN(rights_question, of_sort_has_its_patterns_wherever_they_stand))

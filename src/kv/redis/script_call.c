@@ -232,20 +232,20 @@ static bool is_within_reach(struct host *h, const struct kv_call *c,
 }
 
 /* NULL: its asker may do it himself, too. */
-static const char *why_not_he(const struct auth_user *asker, const struct redis_command *cmd,
+static const char *why_not_he(const struct kv_call *c, const struct redis_command *cmd,
                               const str *argv, u32 argc)
 {
     struct rights_question q;
     struct auth_verdict v;
 
-    if (LIKELY(!asker)) return NULL;
-    rights_question_init(&q, cmd, argv, argc, true);
+    if (LIKELY(!c->asker)) return NULL;
+    rights_question_init_by_rules(&q, cmd, argv, argc, c->view->old_rules);
     if (cmd->run == local_publish || cmd->run == local_spublish) {
         q.request.categories &= ~(u32)ACL_WRITE; /* here it is an entry's, in Redis nobody's */
         q.request.channels = argv + 1;
         q.request.channel_count = 1;
     }
-    bool may = auth_may(asker, &q.request, NULL, &v);
+    bool may = auth_may(c->asker, &q.request, NULL, &v);
     rights_question_done(&q);
     if (may) return NULL;
     if (v.reason == AUTH_KEY_DENIED)
@@ -263,7 +263,7 @@ static bool may(void *context, const str *argv, u32 argc)
     const struct redis_command *cmd = find(h, argv, argc);
 
     return !cmd || !command_takes_by_rules(cmd, argc, h->caller->view->old_rules) ||
-           !why_not_he(h->caller->asker, cmd, argv, argc);
+           !why_not_he(h->caller, cmd, argv, argc);
 }
 
 static const char *why_not(const struct host *h, const struct kv_call *c,
@@ -276,7 +276,7 @@ static const char *why_not(const struct host *h, const struct kv_call *c,
         return "ERR This Redis command is not allowed from script";
     if (!command_takes_by_rules(cmd, c->argc, c->view->old_rules))
         return "ERR Wrong number of args calling Redis command from script";
-    const char *refusal = why_not_he(c->asker, cmd, c->argv, c->argc);
+    const char *refusal = why_not_he(c, cmd, c->argv, c->argc);
     if (UNLIKELY(refusal)) return refusal;
     if (cmd->flags & CMD_WRITE && h->read_only)
         return "ERR Write commands are not allowed from read-only scripts.";
