@@ -258,7 +258,8 @@ err stream_pending_release(struct value *x, str name, struct stream_group *g,
     err e = stream_own(x, &own);
 
     p.consumer = p.given_ms = 0;
-    if (!p.released) p.released = own.next;
+    if (!p.released)
+        p.released = u64_min(own.next, STREAM_RELEASED_MAX); /* a restore takes no more */
     own.next = u64_max(own.next, p.released + 1);
     if (!e) e = stream_set_own(x, &own);
     if (!e && !g->is_extended) {

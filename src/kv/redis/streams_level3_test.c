@@ -34,8 +34,7 @@ static err count_record(void *context, const str *texts, u32 count)
     return OK;
 }
 
-/* Expired ones included. */
-static u32 stored_records(struct kv_fixture *f)
+static u32 count_elements(struct kv_fixture *f, type_element_fn counter)
 {
     struct view v;
     struct kv_row row;
@@ -45,11 +44,14 @@ static u32 stored_records(struct kv_fixture *f)
     view_begin_read(&v, f->kv, f->now_us, 0);
     CHECK(view_find(&v, 0, STR("s"), &row));
     CHECK_OK(value_open(&x, &v, 0, STR("s"), &row, HEAD_TYPE_STREAM));
-    CHECK_OK(stream_each(&x, 0, count_record, &count));
+    CHECK_OK(stream_each(&x, 0, counter, &count));
     value_close(&x);
     view_end(&v);
     return count;
 }
+
+/* Expired ones included. */
+static u32 stored_records(struct kv_fixture *f) { return count_elements(f, count_record); }
 
 TEST(streams_level3, records_expire_and_later_entries_remove_them)
 {
@@ -261,7 +263,29 @@ TEST(streams_level3, the_entry_says_how_large_a_node_is)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(streams_level3, records_expire_and_later_entries_remove_them),
+static err check_rank(void *context, const str *texts, u32 count)
+{
+    if (stream_element_of(texts, count) != STREAM_ELEMENT_RELEASED) return OK;
+    CHECK(get_u64(texts[2].at + STREAM_ID_BYTES + 8) <= (u64)1 << 62);
+    ++*(u32 *)context;
+    return OK;
+}
+
+TEST(streams_level3, a_backup_has_no_rank_that_a_restore_refuses)
+{
+    struct kv_fixture f;
+
+    fixture_init(&f);
+    fill(&f, "XADD s %u-0 f v", 2);
+    CHECK_STR(apply(&f, "XGROUP CREATE s g 0"), "+OK\r\n");
+    CHECK_STR(apply(&f, "XNACK s g FAIL IDS 1 1-0 Q.RANK 4611686018427387904"), ":1\r\n");
+    CHECK_STR(apply(&f, "XNACK s g FAIL IDS 1 2-0 FORCE"), ":1\r\n");
+    CHECK_EQ(count_elements(&f, check_rank), 2);
+    fixture_done(&f);
+}
+
+TEST_MAIN(RUN(streams_level3, a_backup_has_no_rank_that_a_restore_refuses),
+          RUN(streams_level3, records_expire_and_later_entries_remove_them),
           RUN(streams_level3, long_names_of_producers_and_messages_are_told_apart),
           RUN(streams_level3, a_replay_adds_exactly_what_its_source_added),
           RUN(streams_level3, dump_keeps_records_and_the_order_of_releases),
