@@ -14,6 +14,7 @@ from redis.retry import Retry
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
+from lib.keyspaces import Configuration, Keyspace
 from lib.report import WATCHDOG, expect, run_cases, wait_until
 
 ACCOUNTS, MONEY = 60, 1000
@@ -157,8 +158,53 @@ def what_is_gone_is_refused(folder):
             expect("cannot keep what was" in refusal("AT", then, "GET", "a"), f"with {setting} no setting helps: {refusal('AT', then, 'GET', 'a')}")
 
 
+def fill_stream(client, key):
+    """Idempotency records, released entries and an index by delivery time, each over several pages. Returns the ids."""
+    client.must("XGROUP", "CREATE", key, "g", 0, "MKSTREAM")
+    client.must("XCFGSET", key, "IDMP-DURATION", 3600, "IDMP-MAXSIZE", 1000)
+    ids = client.pipeline([("XADD", key, "IDMP", "p", i, "*", "f", "v") for i in range(400)])
+    client.must("XREADGROUP", "GROUP", "g", "c", "CLAIM", 3600000, "STREAMS", key, ">")
+    client.must("XNACK", key, "g", "FAIL", "IDS", 200, *reversed(ids[:200]))
+    return ids
+
+
+def streams_keep_their_state(folder):
+    with Cluster(os.path.join(folder, "streams"), 1, flags=["--memory", "128MB", *LONG_REQUEST_TIMEOUT]) as cluster:
+        cluster.start()
+        node = cluster.nodes[0]
+        keyspace = Keyspace(cluster, "jobs", Configuration("jobs", "linearizable", ("partitions=range", "replicas=1", "history=1h")))
+        client = keyspace.connect(node)
+        client.must("Q.FEED", "BEGIN")
+        ids = {key: fill_stream(client, key) for key in ("a", "z")}
+        dumps = {key: client.must("DUMP", key) for key in ids}
+        then, place = now(connect(node, "jobs")), client.must("Q.FEED", "READ", "$")[0]
+        keyspace.split("m")
+        for key, added in ids.items():
+            expect(client.must("DUMP", key) == dumps[key], f"{key} is the same after the split")
+            expect(client.must("XADD", key, "IDMP", "p", 7, "*", "f", "v") == added[7], f"{key} knows a duplicate")
+            claimed = client.must("XREADGROUP", "GROUP", "g", "d", "COUNT", 2, "CLAIM", 3600000, "STREAMS", key, ">")[0][1]
+            expect([entry[0] for entry in claimed] == [added[199], added[198]], f"{key} keeps the order of releases: {claimed}")
+            client.must("XNACK", key, "g", "FATAL", "IDS", 1, added[300])
+            client.must("XACKDEL", key, "g", "DELREF", "IDS", 1, added[0])
+            client.must("XCFGSET", key, "IDMP-MAXSIZE", 5)
+        changes = client.must("Q.FEED", "READ", place)[1]
+        for key in ids:
+            events = b" ".join(change[2] for change in changes if change[3] == key.encode())
+            expect(events == b"xadd-duplicate xgroup-createconsumer xreadgroup xnack xdel xcfgset", f"the feed of {key}: {events}")
+        later = {key: client.must("DUMP", key) for key in ids}
+        node.kill9()
+        node.start()
+        cluster.wait_ready()
+        client = keyspace.connect(node)
+        for key in ids:
+            wait_until(lambda key=key: client.call("DUMP", key) == later[key], f"{key} is the same after a restart")
+            wait_until(lambda key=key: client.call("AT", then, "DUMP", key) == dumps[key], f"{key} is read as it was")
+            expect(later[key] != dumps[key], f"{key} has changed")
+
+
 CASES = [("all that is read of one moment belongs together, then and later", sums_stay),
-         ("what is not kept is refused by name", what_is_gone_is_refused)]
+         ("what is not kept is refused by name", what_is_gone_is_refused),
+         ("streams keep idempotency records and released entries through a split, in history and in the feed", streams_keep_their_state)]
 
 if __name__ == "__main__":
     run_cases("history", CASES)
