@@ -70,7 +70,8 @@ def claim_a_deleted_entry(client):
     for request in (("XADD", "x", "1-1", "f", "v"), ("XADD", "x", "2-1", "f", "v"),
                     ("XADD", "x", "3-1", "f", "v"), ("XGROUP", "CREATE", "x", "g", 0),
                     ("XREADGROUP", "GROUP", "g", "first", "STREAMS", "x", ">"),
-                    ("XDEL", "x", "2-1"), ("XCLAIM", "x", "g", "second", 0, "1-1", "2-1", "JUSTID")):
+                    ("XDEL", "x", "2-1"),
+                    ("XCLAIM", "x", "g", "second", 0, "1-1", "2-1", "JUSTID")):
         client.must(*request)
 
 
@@ -110,7 +111,8 @@ def a_replay_that_may_differ_is_named(directory):
                "0, uneven:": ("ZREMRANGEBYLEX", "uneven", "[a", "[a"),
                "0, ties:": ("SORT", "list", "BY", "w*", "ALPHA", "STORE", "ties"),
                "0, far:": ("GEOSEARCHSTORE", "far", "places", *place, "STOREDIST"),
-               "0, any:": ("GEORADIUS", "places", 1, 1, 500, "km", "COUNT", 1, "ANY", "STORE", "any"),
+               "0, any:": ("GEORADIUS", "places", 1, 1, 500, "km", "COUNT", 1, "ANY",
+                           "STORE", "any"),
                "0, x:": ("XGROUP", "SETID", "x", "g", 0, "ENTRIESREAD", 2),
                "has scripts": ("EVAL", "return 1", 0)}
     with start_quorate(scratch(directory)) as cluster:
@@ -142,7 +144,8 @@ CASES = [
     ("a replaced key goes with the source's", a_replaced_key_goes_with_the_sources),
     ("a claim of a deleted entry follows the log's version",
      a_claim_of_a_deleted_entry_follows_the_logs_version),
-    ("a cluster below level 3 names a dropped claim", a_cluster_below_level_3_names_a_dropped_claim),
+    ("a cluster below level 3 names a dropped claim",
+     a_cluster_below_level_3_names_a_dropped_claim),
     ("a replay that may differ is named", a_replay_that_may_differ_is_named),
     ("a refusal outlives the importer", a_refusal_outlives_the_importer),
 ]

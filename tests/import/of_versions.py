@@ -92,8 +92,8 @@ def a_cluster_below_level_3_takes_newer_commands(directory):
             writes.wait_for_rounds(ROUNDS)
             first.process.terminate()
             first.process.wait()
-            expect_import(directory, [source.url, *address(*cluster.nodes), "--switch", *LONG_PAUSE],
-                          0, "same keys", state=first.state)
+            expect_import(directory, [source.url, *address(*cluster.nodes), "--switch",
+                                      *LONG_PAUSE], 0, "same keys", state=first.state)
         expect_same(contents_of(source), contents_of(cluster.node(1)))
 
 
