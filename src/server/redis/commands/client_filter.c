@@ -218,25 +218,26 @@ static bool find_filter(str word, struct condition *out)
 /* Reads the condition at *at and moves behind it. False: there is none, or it lacks its value. */
 static bool next_condition(const struct call *call, u32 *at, struct condition *out)
 {
-    struct condition next;
-
     if (*at + 1 >= call->argc || !find_filter(call->argv[*at], out)) return false;
     out->values = call->argv + *at + 1;
     out->count = 1;
     for (*at += 2; out->filter->matches == has_id && *at < call->argc; ++*at, out->count++)
-        if (find_filter(call->argv[*at], &next)) break;
+        if (!is_at_least(call->argv[*at], INT64_MIN)) break;
     return true;
 }
 
 bool client_filter_check(struct call *call)
 {
-    struct condition c;
+    struct condition c = {0};
     u32 at = 2;
 
     while (next_condition(call, &at, &c))
         for (u32 i = 0; i < c.count; i++)
             if (c.filter->check && !c.filter->check(call, c.values[i])) return false;
-    return at == call->argc || refuse(call, "ERR syntax error");
+    bool lists_ids = call->command->serve == door_client_list && at > 2 && at + 1 == call->argc &&
+                     c.filter->matches == has_id;
+    return at == call->argc ||
+           refuse(call, lists_ids ? "ERR Invalid client ID" : "ERR syntax error");
 }
 
 bool client_filter_matches(const struct call *call, struct client *client, bool skips_caller)
