@@ -258,6 +258,7 @@ int import_fork(struct import *m);
 bool import_note_libraries(struct import *m);
 /* Makes the keyspace's libraries those of the source; with --verify, names those that differ. */
 bool import_compare_libraries(struct import *m);
+bool import_flush_libraries(struct import *m); /* except those that the keyspace had before */
 bool import_load_library(struct import *m, str code);  /* one that is refused is set aside */
 bool import_check_library(struct import *m, str code); /* so is one that is missing */
 

@@ -345,17 +345,27 @@ static bool empty(struct follow *w, u8 db, const str *words)
     return ok;
 }
 
+/* A flush means the source's libraries, not those that the keyspace had before. */
+static bool replay_library_change(struct follow *w, const str *words, u32 count)
+{
+    struct import *m = w->f->import;
+
+    if (count >= 3 && str_is_word(words[1], "load"))
+        return import_load_library(m, words[count - 1]);
+    if (count >= 2 && str_is_word(words[1], "flush")) return import_flush_libraries(m);
+    if (count == 4 && str_is_word(words[1], "restore") && str_is_word(words[3], "flush"))
+        return import_flush_libraries(m) &&
+               ask_alone(w, 0, (str[]){words[0], words[1], words[2], STR("REPLACE")}, 4);
+    return ask_alone(w, 0, words, count);
+}
+
 /* A server's libraries are copied as they are a moment later, by import_goes_on. */
 static bool change_libraries(struct follow *w, const str *words, u32 count)
 {
     struct import *m = w->f->import;
-    bool loads = count >= 3 && str_is_word(words[1], "load");
 
     m->libraries_changed = m->o.is_server;
-    if (m->o.is_server) return true;
-    return follow_drain(w) &&
-           (loads ? import_load_library(m, words[count - 1]) : ask_alone(w, 0, words, count)) &&
-           save(w);
+    return m->o.is_server || (follow_drain(w) && replay_library_change(w, words, count) && save(w));
 }
 
 /* ---- commands of the file ---- */

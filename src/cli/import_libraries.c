@@ -159,6 +159,15 @@ static bool remove_extra(struct import *m, str there, const struct buf *here)
     return ok;
 }
 
+bool import_flush_libraries(struct import *m)
+{
+    struct buf here = {0};
+    bool ok = list(m, &m->to, &here) && remove_extra(m, STR(""), &here);
+
+    buf_done(&here);
+    return ok;
+}
+
 /* Loading comes twice: a function may have moved from one library to another. */
 static bool load_missing(struct import *m, str there, struct buf *here)
 {

@@ -50,6 +50,23 @@ def a_log_reads_no_key_that_was_here(directory):
         expect(here.must("SMEMBERS", "own") == [b"mine"], "its own key was changed")
 
 
+def a_logs_flush_spares_the_libraries_that_were_here(directory):
+    def library(name):
+        return f"#!lua name={name}\nredis.register_function('{name}', function() return 1 end)"
+
+    with Redis(scratch(directory), *LOGS) as source, source.client() as there, \
+            start_quorate(scratch(directory)) as cluster, cluster.node(1).client() as here:
+        here.must("FUNCTION", "LOAD", library("own"))
+        there.must("FUNCTION", "LOAD", library("restored"))
+        payload = there.must("FUNCTION", "DUMP")
+        there.must("FUNCTION", "FLUSH")
+        there.must("FUNCTION", "LOAD", library("flushed"))
+        there.must("FUNCTION", "RESTORE", payload, "FLUSH")
+        expect_import(directory, [log_of(source), *address(*cluster.nodes)], 0)
+        names = sorted(row[1] for row in here.must("FUNCTION", "LIST"))
+        expect(names == [b"own", b"restored"], f"the libraries are {names}")
+
+
 def a_replaced_key_goes_with_the_sources(directory):
     for flags in ((), NO_PSYNC):
         with Redis(scratch(directory), *flags) as source, source.client() as there, \
@@ -141,6 +158,8 @@ def a_refusal_outlives_the_importer(directory):
 CASES = [
     ("a log replaces the keys that it writes", a_log_replaces_the_keys_that_it_writes),
     ("a log reads no key that was here", a_log_reads_no_key_that_was_here),
+    ("a log's flush spares the libraries that were here",
+     a_logs_flush_spares_the_libraries_that_were_here),
     ("a replaced key goes with the source's", a_replaced_key_goes_with_the_sources),
     ("a claim of a deleted entry follows the log's version",
      a_claim_of_a_deleted_entry_follows_the_logs_version),
