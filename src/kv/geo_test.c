@@ -91,17 +91,17 @@ TEST(geo, covers_with_the_recorded_cells)
         u32 shift, count; /* a cell has 2^shift codes */
         u64 cells[GEO_CELLS];
     } recorded[] = {
-        {{{13.4, 52.5}, false, 1000, 0, 0},
+        {{{13.4, 52.5}, false, 1000, 0, 0, NULL, 0},
          24,
          6,
          {0xd0d7802, 0xd0d7803, 0xd0d6d57, 0xd0d7808, 0xd0d7809, 0xd0d6d5d}},
-        {{{179.99, -81}, true, 0, 90000, 4000}, 42, 2, {0x2aa, 0x0}},
-        {{{-180, 85.05112878}, false, 0, 0, 0},
+        {{{179.99, -81}, true, 0, 90000, 4000, NULL, 0}, 42, 2, {0x2aa, 0x0}},
+        {{{-180, 85.05112878}, false, 0, 0, 0, NULL, 0},
          2,
          4,
          {0x4000000000000, 0x1555555555555, 0x6aaaaaaaaaaaa, 0x3ffffffffffff}},
-        {{{10, 70}, false, 300000, 0, 0}, 42, 4, {0x351, 0x350, 0x353, 0x352}},
-        {{{-70, -30}, false, 9000000, 0, 0}, 50, 4, {0x0, 0x1, 0x2, 0x3}},
+        {{{10, 70}, false, 300000, 0, 0, NULL, 0}, 42, 4, {0x351, 0x350, 0x353, 0x352}},
+        {{{-70, -30}, false, 9000000, 0, 0, NULL, 0}, 50, 4, {0x0, 0x1, 0x2, 0x3}},
     };
 
     for (u32 i = 0; i < ARRAY_LEN(recorded); i++) {

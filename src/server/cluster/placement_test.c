@@ -36,6 +36,7 @@ void identity_use_named(const struct node_config *c, struct node_member *m, u32 
 u64 part_marker(const struct part *p) { return (void)p, 1; }
 void part_checkpoint(struct part *p) { (void)p; }
 bool part_waits_for_right(const struct part *p) { return (void)p, false; }
+void part_set_stream_nodes(struct part *p, u32 packed) { (void)p, (void)packed; }
 u64 part_lost_right(const struct part *p) { return (void)p, 0; }
 
 static const struct replica_row *started(u64 part)
