@@ -3,6 +3,7 @@
  * shorter. The last round runs while the source is paused. See import.h. */
 #include "cli/import_replica.h"
 
+#include "base/hash.h"
 #include "cli/dial.h"
 #include "env/env_real.h"
 
@@ -78,27 +79,46 @@ static bool catch_up_all(struct import *m)
     return ok;
 }
 
-/* A number that grows when the source takes a write. A lease does not prove that none has come:
- * anybody's CLIENT UNPAUSE ends it. Without a replication stream the number is the source's count of
- * unsaved changes, which a save lowers. */
-static bool count_writes(struct import *m, u64 *out)
+struct write_mark {
+    u64 value;       /* differs between two marks if the source has taken a write in between */
+    bool is_partial; /* a master does not report its writes */
+};
+
+/* A save lowers the count of unsaved changes, so the time of the last save belongs to the mark. That
+ * time has whole seconds: another save in the same second would not change it. A mark taken within
+ * that second includes the server's clock, and so equals no other. */
+static bool mark_unsaved_changes(struct import_feed *f, struct write_mark *mark)
 {
     struct buf reply = {0};
+    i64 now_us = 0, changes = 0, saved_s = 0;
+    bool ok = import_ask_info(f, "server", &reply);
+    bool is_known = str_to_i64(import_info_field(buf_str(&reply), "server_time_usec"), &now_us);
+
+    ok = ok && import_ask_info(f, "persistence", &reply);
+    is_known = is_known &&
+               str_to_i64(import_info_field(buf_str(&reply), "rdb_changes_since_last_save"),
+                          &changes) &&
+               str_to_i64(import_info_field(buf_str(&reply), "rdb_last_save_time"), &saved_s);
+    buf_done(&reply);
+    mark->is_partial |= !is_known;
+    if (!is_known) return ok;
+    mark->value = hash_mix(hash_mix(mark->value, (u64)changes), (u64)saved_s);
+    if (saved_s == now_us / 1000000) mark->value = hash_mix(mark->value, (u64)now_us);
+    return ok;
+}
+
+/* A lease does not prove that no write has come: anybody's CLIENT UNPAUSE ends it. */
+static bool mark_writes(struct import *m, struct write_mark *mark)
+{
     bool ok = true;
 
+    *mark = (struct write_mark){0};
     if (m->feeds[0].follow) {
         ok = catch_up_all(m);
-        *out = m->changes;
+        mark->value = m->changes;
         return ok;
     }
-    *out = 0;
-    for (u32 i = 0; ok && i < m->feed_count; i++) {
-        i64 changes;
-        ok = import_ask_info(&m->feeds[i], "persistence", &reply);
-        if (str_to_i64(import_info_field(buf_str(&reply), "rdb_changes_since_last_save"), &changes))
-            *out += (u64)changes;
-    }
-    buf_done(&reply);
+    for (u32 i = 0; ok && i < m->feed_count; i++) ok = mark_unsaved_changes(&m->feeds[i], mark);
     return ok;
 }
 
@@ -294,18 +314,18 @@ static bool pause_source(struct import *m)
     return ok;
 }
 
-static bool has_stayed_quiet(struct import *m, u64 writes)
+static bool has_stayed_quiet(struct import *m, u64 mark)
 {
-    u64 now;
+    struct write_mark now;
 
-    return count_writes(m, &now) &&
-           ((now <= writes && !(m->feeds[0].follow && m->all_dirty)) ||
-            import_fail(m, "the source has taken a write after the last comparison; run the same "
-                           "command again"));
+    return mark_writes(m, &now) &&
+           ((now.value == mark && !(m->feeds[0].follow && m->all_dirty)) ||
+            import_fail(m, "the source may have taken a write after the last comparison; run the "
+                           "same command again"));
 }
 
 /* The source stays paused only after a switch that has lost nothing. */
-static bool conclude(struct import *m, bool ok, struct import_keys *different, u64 writes,
+static bool conclude(struct import *m, bool ok, struct import_keys *different, u64 mark,
                      nanos begun)
 {
     u64 at = 0;
@@ -317,7 +337,7 @@ static bool conclude(struct import *m, bool ok, struct import_keys *different, u
     if (ok && import_count_missing(m))
         ok = import_fail(m, "no switch, because not everything has come; the source is not paused");
     if (ok && import_check_topology(m, true) && import_pause_hand_over(m) &&
-        has_stayed_quiet(m, writes) && import_pause_has_time(m)) {
+        has_stayed_quiet(m, mark) && import_pause_has_time(m)) {
         import_pause_leave(m);
         import_say_switched(m, (env_real_mono() - begun) / NANOS_MS);
         return true;
@@ -351,7 +371,8 @@ bool import_switch(struct import *m)
 bool import_by_passes(struct import *m)
 {
     struct import_keys different = {0};
-    u64 before = UINT64_MAX, writes = 0, later = 0;
+    struct write_mark first = {0}, last = {0};
+    u64 before = UINT64_MAX;
     bool ok = true, is_settled = false;
 
     m->phase = IMPORT_COMPARES;
@@ -372,14 +393,17 @@ bool import_by_passes(struct import *m)
     ok = pause_source(m);
     for (is_settled = false; ok && !is_settled;) {
         import_keys_done(&different);
-        ok = count_writes(m, &writes) && copy_everything(m, &different);
-        /* Without a pause, only a pass that finds no difference shows that writes have ended. */
-        is_settled = m->pause || !different.count;
+        ok = mark_writes(m, &first) && copy_everything(m, &different);
+        /* Without a pause or a mark, only a pass that finds no difference shows that writes have ended. */
+        is_settled = (m->pause && !first.is_partial) || !different.count;
         ok = ok && make_equal(m, &different) && import_compare_libraries(m) &&
-             import_save_before(m) && count_writes(m, &later) && import_pause_has_time(m);
-        is_settled &= !import_pause_has_lapsed(m) && later <= writes;
+             import_save_before(m) && mark_writes(m, &last) && import_pause_has_time(m);
+        is_settled &= !import_pause_has_lapsed(m) && last.value == first.value;
     }
-    return conclude(m, ok, &different, later, begun);
+    if (ok && last.is_partial)
+        fprintf(stderr, "import: the source's INFO does not count writes: the last pass found no "
+                        "difference, but a write during that pass could go unnoticed\n");
+    return conclude(m, ok, &different, last.value, begun);
 }
 
 /* ---- --verify ---- */

@@ -1,14 +1,16 @@
 """The import establishes the source's role and topology or stops, and leaves no pause behind."""
 import re
+from contextlib import closing
 from pathlib import Path
 
 from contents import contents_of, expect_same
 from lib.cluster import ROOT
 from lib.peers import server_program
+from lib.proxy import Proxy
 from lib.report import SCRIPT_WATCHDOG, expect, wait_until
 from of_losses import NO_PSYNC, writing
-from sources import (LONG_PAUSE, Importer, Redis, address, expect_import, fill, redis_cluster,
-                     scratch, start_quorate)
+from sources import (LONG_PAUSE, Importer, Redis, address, expect_import, fill, free_port,
+                     redis_cluster, scratch, start_quorate)
 
 FIRST_SHARD_KEY, FIRST_SHARD_SLOT = "b", 3300
 
@@ -159,18 +161,38 @@ def a_killed_importer_leaves_no_pause(directory):
         expect_import(directory, [*words, "--switch"], 0, "same keys", state=follower.state)
 
 
-def writes_past_the_pause_stop_the_switch(directory):
+def switch_past_the_pause(directory, source, url, more_requests=()):
     """Another client ends the pause again and again, between two renewals."""
-    for flags in (NO_PSYNC, ()):
-        with Redis(scratch(directory), *flags) as source, \
-                start_quorate(scratch(directory)) as cluster:
-            set_keys([source], 3000)
-            with writing(source, lambda i: [("CLIENT", "UNPAUSE"), ("SET", f"new{i}", i)]), \
-                    Importer(directory, source.url, *address(*cluster.nodes), "--switch",
-                             "--pause", 3) as importer:
-                status = importer.process.wait(SCRIPT_WATCHDOG)
-            expect(status == 1 and re.search("too short|after the last", importer.output()),
-                   f"{flags}: status {status}: {importer.output()}")
+    with start_quorate(scratch(directory)) as cluster:
+        set_keys([source], 3000)
+        with writing(source, lambda i: [("CLIENT", "UNPAUSE"), ("SET", f"new{i}", i),
+                                        *more_requests]), \
+                Importer(directory, url, *address(*cluster.nodes), "--switch", "--pause",
+                         3) as importer:
+            status = importer.process.wait(SCRIPT_WATCHDOG)
+        expect(status == 1 and re.search("too short|after the last", importer.output()),
+               f"{source.flags} {more_requests}: status {status}: {importer.output()}")
+
+
+def writes_past_the_pause_stop_the_switch(directory):
+    """A save after each write keeps the source's count of unsaved changes at 0."""
+    for flags, more_requests in ((NO_PSYNC, ()), (NO_PSYNC, [("SAVE",)]), ((), ())):
+        with Redis(scratch(directory), *flags) as source:
+            switch_past_the_pause(directory, source, source.url, more_requests)
+
+
+def a_source_that_hides_its_count_of_writes_needs_a_clean_pass(directory):
+    """Some providers leave fields out of INFO."""
+    port = free_port()
+    url = f"redis://127.0.0.1:{port}"
+    with Redis(scratch(directory), *NO_PSYNC) as source, closing(
+            Proxy(port, (source.host, source.port),
+                  lambda data: data.replace(b"rdb_changes", b"xxx_changes"))):
+        switch_past_the_pause(directory, source, url)
+        with start_quorate(scratch(directory)) as cluster:
+            expect_import(directory, [url, *address(*cluster.nodes), "--switch", *LONG_PAUSE], 0,
+                          "does not count writes")
+            expect_same(contents_of(source), contents_of(cluster.node(1)))
 
 
 def a_snapshot_that_breaks_off_is_not_asked_for_again_and_again(directory):
@@ -191,6 +213,8 @@ CASES = [
     ("an old server with one database switches", few_databases_and_an_old_server_switch),
     ("a killed importer leaves no pause", a_killed_importer_leaves_no_pause),
     ("writes past the pause stop the switch", writes_past_the_pause_stop_the_switch),
+    ("a source that hides its count of writes needs a clean pass",
+     a_source_that_hides_its_count_of_writes_needs_a_clean_pass),
     ("a snapshot that breaks off is not asked for again and again",
      a_snapshot_that_breaks_off_is_not_asked_for_again_and_again),
 ]

@@ -15,8 +15,9 @@ STALLED = 1
 class Proxy:
     """Listens on `port`, forwards to `target`. forward: what the dialling side sends; backward: answers."""
 
-    def __init__(self, port, target):
-        self.target = target
+    def __init__(self, port, target, rewrite=bytes):
+        """rewrite: changes each piece of the bytes that pass."""
+        self.target, self.rewrite = target, rewrite
         self.cut_forward = self.cut_backward = False
         self.lock = threading.Lock()
         self.pairs = {}   # socket -> (other, is the dialling side)
@@ -80,7 +81,7 @@ class Proxy:
                 if data:
                     return
             if data:
-                other.sendall(data)
+                other.sendall(self.rewrite(data))
         except OSError:
             data = b""
         if not data:
