@@ -405,8 +405,6 @@ bool follow_settle(struct follow *w); /* all that was read is done */
 /* All that was read is done, and the state says so. */
 bool follow_drain(struct follow *w);
 bool follow_must_begin_anew(const struct follow *w); /* why: the problem */
-/* How much of an append-only file from byte `from` on is whole: a crash may have left a part of a command, or of a transaction. */
-bool follow_check(struct import *m, const char *path, u64 from, u64 *end, u64 *commands);
 
 /* ---- import_words.c ---- */
 

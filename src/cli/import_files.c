@@ -90,6 +90,57 @@ static u64 behind_dump(struct files *s, str file)
     return end;
 }
 
+/* What the replay has to know before it begins. *db: the file's current database. */
+static void preview(struct import *m, const str *words, u32 count, i64 *db)
+{
+    u8 here;
+
+    if (count == 2 && str_is_word(words[0], "select")) {
+        str_to_i64(words[1], db);
+        return;
+    }
+    enum words_kind kind = import_kind_of(words[0]);
+    import_note_timed_write(m, words, count);
+    if (m->before.count) import_note_log_conflicts(m, (u64)*db, words, count);
+    if (!import_db(m, (u64)*db, &here)) {
+        m->left_writes += kind == WORDS_CALL || kind == WORDS_APART || kind == WORDS_STRANGE;
+    } else if (kind == WORDS_STRANGE && !m->unknown_writes++) {
+        snprintf(m->unknown_command, sizeof m->unknown_command, "%.*s", STR_ARG(words[0]));
+    }
+}
+
+/* Finds where the whole commands of file i end: a crash may have left a part of a command, or of a
+ * transaction. */
+static bool look_at_commands(struct import *m, struct files *s, u32 i, str file, u64 *commands)
+{
+    struct aof_parser p;
+    enum aof_status status;
+    u64 at = s->writes[i];
+    i64 db = 0;
+    size_t consumed;
+    bool in_multi = false, ok = true;
+
+    aof_parser_init(&p);
+    s->ends[i] = at;
+    while ((status = aof_next(&p, str_from(file.at + at, file.len - at), &consumed)) ==
+           AOF_COMMAND) {
+        if (p.resp.argc) preview(m, p.resp.args, p.resp.argc, &db);
+        if (p.resp.argc && str_is_word(p.resp.args[0], "multi")) in_multi = true;
+        if (p.resp.argc && str_is_word(p.resp.args[0], "exec")) in_multi = false;
+        at += consumed;
+        ++*commands;
+        if (!in_multi) s->ends[i] = at;
+    }
+    if (status == AOF_BAD) ok = import_fail(m, "%s, byte %lu: %s", s->paths[i], at, p.problem);
+    if (ok && file.len > s->ends[i])
+        import_tell(m,
+                    "%s ends inside a command or transaction, as a crash leaves it: its last %lu "
+                    "bytes are left out",
+                    s->paths[i], file.len - s->ends[i]);
+    aof_parser_done(&p);
+    return ok;
+}
+
 static bool look_at(struct import *m, struct files *s, u32 i, u64 *commands)
 {
     str file;
@@ -103,9 +154,7 @@ static bool look_at(struct import *m, struct files *s, u32 i, u64 *commands)
     s->has_dump |= is_dump;
     s->ends[i] = file.len;
     if (i) s->begins[i] = s->begins[i - 1] + s->ends[i - 1];
-    u64 end = file.len;
-    if (ok && s->writes[i] < file.len)
-        ok = follow_check(m, s->paths[i], s->writes[i], &end, commands);
+    if (ok && s->writes[i] < file.len) ok = look_at_commands(m, s, i, file, commands);
     if (!ok && !strstr(m->problem, s->paths[i])) {
         char problem[sizeof m->problem];
         snprintf(problem, sizeof problem, "%s", m->problem);
@@ -113,7 +162,7 @@ static bool look_at(struct import *m, struct files *s, u32 i, u64 *commands)
         import_fail(m, "%s, %s", s->paths[i], problem);
     }
     import_unmap_file(file);
-    s->ends[i] = ok ? end : 0;
+    if (!ok) s->ends[i] = 0;
     return ok;
 }
 
