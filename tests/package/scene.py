@@ -63,6 +63,7 @@ for node in 1 2 3; do
 done
 ask() { quorate "$@" --node 10.0.0.1:8379 --tls-ca certs/ca.crt; }
 for ((i = 0; i < 1200; i++)); do ask why-unavailable default >/dev/null 2>&1 && break; sleep 0.1; done
+ask why-unavailable default >&2
 ask user set app on '>secret' role=admin
 ask user set default off
 redis-cli -h 10.0.0.1 --tls --cacert certs/ca.crt --user app --pass secret SET greeting hello
