@@ -22,6 +22,7 @@ static struct fixture {
     struct past recalled;                 /* of node 1, by node 2 */
     u64 wall_us, drawn;
     u32 joins, removals;
+    node_id outside_core; /* 0: all nodes are in the metadata service */
     u32 certified; /* the node that the other side's certificate names */
 } fixture;
 
@@ -103,11 +104,15 @@ static bool is_blank(void *context) { return (void)context, false; }
 static void on_removed(void *context) { (void)context, fixture.removals++; }
 static void on_join(void *context, u64 ticket, str body) { (void)context, (void)ticket, (void)body, fixture.joins++; }
 static bool is_removed(void *context, node_id node) { return (void)context, node == 3 && fixture.was_member; }
+static bool may_renew(void *context, node_id node)
+{
+    return (void)context, node != fixture.outside_core;
+}
 
 static void open_node_1(void)
 {
     static const struct peer_handlers handlers = {
-        .on_frame = on_frame, .on_lost = on_lost, .on_met = on_met, .is_removed = is_removed, .on_removed = on_removed, .on_join = on_join, .may_learn = may_learn, .on_learned = on_learned, .is_latest = is_latest, .is_blank = is_blank};
+        .on_frame = on_frame, .on_lost = on_lost, .on_met = on_met, .is_removed = is_removed, .on_removed = on_removed, .on_join = on_join, .may_learn = may_learn, .on_learned = on_learned, .is_latest = is_latest, .is_blank = is_blank, .may_renew = may_renew};
     char problem[100];
 
     fixture = (struct fixture){.env.ops = &ops,
@@ -694,6 +699,37 @@ TEST(proof, a_node_that_joins_during_a_renewal_gets_both_secrets)
     close_node_1();
 }
 
+/* Both nodes have made a secret of generation 2. Does node 1 send its own to node 2? */
+static bool gives_rival_secret(u8 own, u8 rival, node_id outside_core)
+{
+    struct secrets theirs = secret_of(rival, 2);
+    struct secret_name name = secret_name_of(&theirs.newest);
+    struct frame f = {.type = FRAME_SECRET_HAVE, .req = name.generation, .part = get_u64(name.id)};
+    str body, bytes;
+    bool gives = false;
+
+    open_node_1();
+    fixture.outside_core = outside_core;
+    fixture.self.secrets = secret_of(5, 1);
+    reach_node_2();
+    fixture.self.secrets.newest = secret_of(own, 2).newest;
+    struct peer *node_2 = peer_find(fixture.peers, 2);
+    mem_copy(node_2->public_key, fixture.peers->seal.public_key, PROOF_BYTES);
+    spread_on_have(fixture.peers, node_2, &f);
+    spread_turn(fixture.peers);
+    while (next_frame(fixture.dialled[0], &f, &body, &bytes)) gives |= f.type == FRAME_SECRET_GIVE;
+    close_node_1();
+    return gives;
+}
+
+TEST(proof, a_secret_made_outside_the_metadata_service_loses_every_tie)
+{
+    CHECK(gives_rival_secret(6, 7, 0) != gives_rival_secret(7, 6, 0));
+    CHECK(gives_rival_secret(6, 7, 2));
+    CHECK(gives_rival_secret(7, 6, 2));
+    CHECK(!gives_rival_secret(6, 6, 2));
+}
+
 /* The members would refuse the new node, and never give it the secret. */
 TEST(proof, is_not_required_until_a_node_that_joins_without_one_has_the_secret)
 {
@@ -755,4 +791,5 @@ TEST_MAIN(RUN(peers, a_reply_to_an_earlier_boot_is_not_sent),
           RUN(proof, cannot_be_sent_back_to_its_maker), RUN(proof, is_asked_of_who_is_dialled_too),
           RUN(proof, a_token_lets_a_node_join_until_it_expires_and_no_more), RUN(proof, a_token_makes_nobody_a_member),
           RUN(proof, a_node_that_joins_during_a_renewal_gets_both_secrets),
+          RUN(proof, a_secret_made_outside_the_metadata_service_loses_every_tie),
           RUN(proof, is_not_required_until_a_node_that_joins_without_one_has_the_secret))
