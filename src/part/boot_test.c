@@ -205,6 +205,32 @@ TEST(boot, a_founder_that_comes_late_takes_no_entries_beside_its_child)
     }
 }
 
+/* Both halves of a split have lost their rows, and the upper half gets a snapshot first. */
+TEST(boot, a_founder_whose_child_gets_rows_before_its_replay_asks_for_a_snapshot)
+{
+    struct raft_config founders = {0};
+    struct fixture x = {.rig = rig_new(3), .image = kvs_image_new(), .founders = &founders};
+    bool more;
+
+    raft_config_found(&founders, 1);
+    raft_config_found(&founders, 2);
+    raft_config_found(&founders, 4);
+    start(&x, false);
+    CHECK_OK(part_boot(x.part, x.rig->w));
+    append_one(&x);
+    CHECK_OK(rig_settle(x.rig));
+    x.part->apply.target = 1;
+    CHECK(!part_cannot_replay(x.part));
+    struct store *child = child_with_rows_of_it(&x);
+    CHECK_OK(part_turn(x.part, &more));
+    CHECK_EQ(part_applied(x.part), 0);
+    CHECK(part_cannot_replay(x.part) && !part_is_damaged(x.part));
+    part_ask_for_snapshot(x.part);
+    CHECK(part_is_damaged(x.part));
+    store_free(child);
+    done(&x);
+}
+
 struct child_rows {
     u32 markers, extents, sessions;
 };
@@ -665,7 +691,8 @@ TEST(boot, a_replica_is_healed_only_after_its_log_is_trusted)
     done(&x);
 }
 
-TEST_MAIN(RUN(boot, copies_of_applied_entries_do_not_take_the_place_of_later_ones),
+TEST_MAIN(RUN(boot, a_founder_whose_child_gets_rows_before_its_replay_asks_for_a_snapshot),
+          RUN(boot, copies_of_applied_entries_do_not_take_the_place_of_later_ones),
           RUN(boot, a_replica_finds_its_entries_again),
           RUN(boot, an_outcome_that_other_keyspaces_rely_on_waits_for_the_disk),
           RUN(boot, commits_told_beside_an_install_are_not_learned),

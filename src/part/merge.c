@@ -23,7 +23,9 @@ bool part_waits_for_right(const struct part *p) { return p->merge.waits; }
 
 u64 part_lost_right(const struct part *p) { return p->merge.waits ? p->merge.lost_right : 0; }
 
-void part_skip_merge(struct part *p)
+bool part_cannot_replay(const struct part *p) { return p->apply.target && merge_took_rows(p); }
+
+void part_ask_for_snapshot(struct part *p)
 {
     struct raft_event ev = {.kind = RAFT_NEEDS_SNAPSHOT};
 

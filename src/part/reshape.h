@@ -90,10 +90,13 @@ struct log_pos
 part_frozen_at(const struct part *p); /* as part_freeze answers it; index 0: it is not */
 bool part_waits_for_right(const struct part *p);
 /* The right that it waits for, if this node has lost that one's FREEZE; else 0. Once the other nodes have merged, none of them can
- * send it again, and only a snapshot of the left helps: call part_skip_merge until this is 0. */
+ * send it again, and only a snapshot of the left helps. */
 u64 part_lost_right(const struct part *p);
-void part_skip_merge(struct part *p);
-bool part_is_empty(const struct part *p); /* it has no rows and no marker */
+/* The replica has no rows and would apply its log from the first entry, but a partition that was
+ * split off later has rows here already, which those entries would overwrite. */
+bool part_cannot_replay(const struct part *p);
+void part_ask_for_snapshot(struct part *p); /* call it until neither of these two holds */
+bool part_is_empty(const struct part *p);   /* it has no rows and no marker */
 
 const struct span *part_span(const struct part *p); /* as applied; NULL: its machine is never cut */
 

@@ -52,21 +52,29 @@ static bool others_are_a_majority(const struct cluster *c, const struct core_par
     return reached > voters / 2;
 }
 
-/* The map says that the merge has ended, so no node has the right any more. The replica does not
- * count until its snapshot is here, so it waits while the group needs it for a quorum. */
-static void skip_lost_merge(struct cluster *c, const struct core *map, struct partition *h)
+/* The map says that the merge has ended, so no node has the right any more. */
+static bool has_lost_right(const struct core *map, const struct part *part)
 {
-    u64 right = h->part ? part_lost_right(h->part) : 0;
+    u64 right = part_lost_right(part);
 
-    if (!right || right >= core_cluster(map)->next_part || core_part(map, right)) return;
-    const struct core_part *p = core_part(map, h->id);
+    return right && right < core_cluster(map)->next_part && !core_part(map, right);
+}
+
+/* The replica does not count until its snapshot is here, so it waits while the group needs it for a
+ * quorum. */
+static void resync_if_stuck(struct cluster *c, const struct core *map, struct partition *h)
+{
+    const char *why = !h->part                       ? NULL
+                      : has_lost_right(map, h->part) ? "this node lost the partition that it merged"
+                      : part_cannot_replay(h->part)  ? "its log would overwrite rows of another one"
+                                                     : NULL;
+    const struct core_part *p = why ? core_part(map, h->id) : NULL;
+
     if (!p || !others_are_a_majority(c, p)) return;
     if (!part_is_damaged(h->part))
-        env_log(
-            c->env, LOG_WARN,
-            "partition %llu needs a snapshot: it has merged partition %llu, which this node lost",
-            (unsigned long long)h->id, (unsigned long long)right);
-    part_skip_merge(h->part);
+        env_log(c->env, LOG_WARN, "partition %llu needs a snapshot: %s", (unsigned long long)h->id,
+                why);
+    part_ask_for_snapshot(h->part);
     parts_touch(c->parts, h);
 }
 
@@ -80,7 +88,7 @@ void remaking_turn(struct cluster *c)
     if (core_cluster(map)->settings[CORE_PAUSED] || wal_is_doubtful(c->host->wal)) return;
     for (u32 i = 0; i < parts_count(c->parts); i++) {
         struct partition *h = parts_at(c->parts, i);
-        skip_lost_merge(c, map, h);
+        resync_if_stuck(c, map, h);
         look_at(c, map, h);
     }
 }
