@@ -16,6 +16,7 @@ from lib.patience import TRANSIENT
 from lib.released import LEVEL_2, RELEASED, released_binary
 from lib.report import expect, wait_until
 from lib.resp import Client, Closed
+from lib.tls import Authority
 
 PASSWORD = "admin-password"
 OWN_ADDRESS = "10.77.0.254"  # on the bridge of lib.namespaces.Network
@@ -272,6 +273,20 @@ def restored_cluster(directory: str) -> None:
         expect_closed(node, "after the restore")
 
 
+def refusals_over_tls(directory: str) -> None:
+    """The node must finish the handshake before it closes the connection."""
+    authority = Authority(os.path.join(directory, "certs"))
+    with one_host(directory, "tls") as node:
+        node.terminate()
+        node.flags = authority.node_flags()
+        node.cluster.tls = authority.context()
+        node.cluster.tls.check_hostname = False
+        start(node)
+        with node.client() as client:
+            reply = client.call("PING")
+        expect(str(reply).startswith("DENIED"), f"another host gets {reply!r}")
+
+
 def agent_on_a_network_address(directory: str) -> None:
     """Here the agent runs beside this script, and a namespace is the other host."""
     def from_other_host(port: int) -> str:
@@ -306,5 +321,6 @@ CASES = [
      closed_with_a_member_down),
     ("neither the first user nor a new node opens an upgraded cluster", upgraded_closed_cluster),
     ("a backup of an open cluster does not open the one it is restored into", restored_cluster),
+    ("another host learns over TLS why it is refused", refusals_over_tls),
     ("an agent serves other hosts only with --insecure", agent_on_a_network_address),
 ]

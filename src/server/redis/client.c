@@ -104,6 +104,13 @@ struct client *redis_client_new(struct redis_door *d, bool rejected)
     return c;
 }
 
+void redis_client_reject(struct client *c)
+{
+    *count_of(c) -= 1;
+    c->rejected = true;
+    *count_of(c) += 1;
+}
+
 void redis_client_free(struct client *c)
 {
     if (!c) return;

@@ -60,7 +60,8 @@ struct client { /* a struct is written by the file named beside it, all else by 
     char *address;                       /* likewise; NULL: nobody has asked */
     struct keyspace_routes *keyspace;    /* held */
 
-    bool rejected; /* over clients_max: holds nothing but its error */
+    bool rejected; /* over clients_max, or denied: holds nothing but its error */
+    bool is_denied; /* its host is not served */
     bool closing;  /* after the replies under way */
     bool closed;   /* env_close was called */
     bool ended;    /* ENV_ENDED was seen: it may still read, and is closed after its replies */
@@ -104,6 +105,7 @@ void redis_client_answer(struct redis_door *d, u64 id, str reply);
 struct client *redis_client_find(struct redis_door *d, u64 id); /* NULL: it is gone */
 
 struct client *redis_client_new(struct redis_door *d, bool rejected);
+void redis_client_reject(struct client *c);
 void redis_client_free(struct client *c);
 /* Look at its input in this or the next turn of the door. */
 void redis_client_wake(struct client *c);

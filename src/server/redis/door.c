@@ -155,6 +155,25 @@ static bool is_served(struct redis_door *d, struct client *c)
     return access_admits(d->access, &c->principal);
 }
 
+static void send_refusal(struct client *c)
+{
+    buf_append_text(&c->stream.out, c->is_denied ? "-DENIED " GUARD_TEXT "\r\n" : too_many);
+    redis_client_close(c);
+}
+
+/* A TLS client can read the refusal only after its handshake, so a node with a certificate waits
+ * for the client's first request. REJECTED_MAX bounds the connections that wait. */
+static void refuse(struct redis_door *d, struct client *c)
+{
+    struct env_tls tls = {0};
+
+    if (d->env->ops->tls) d->env->ops->tls(d->env, &tls);
+    if (tls.ends && (c->rejected || d->clients.rejected < REJECTED_MAX))
+        redis_client_reject(c);
+    else
+        send_refusal(c);
+}
+
 static void on_accepted(struct redis_door *d, const struct env_event *ev)
 {
     bool full = d->clients.count >= d->clients.max;
@@ -168,17 +187,14 @@ static void on_accepted(struct redis_door *d, const struct env_event *ev)
     struct client *c = redis_client_new(d, full);
     d->env->ops->accept(d->env, ev->pending, &c->stream);
     redis_memory_divide(d);
-    if (!full) {
+    if (full) {
+        d->stats.rejected++;
+        redis_door_count_limit(d, LIMIT_CLIENT_CONNECTIONS);
+    } else {
         d->stats.accepted++;
-        if (is_served(d, c)) return;
-        buf_append_text(&c->stream.out, "-DENIED " GUARD_TEXT "\r\n");
-        redis_client_close(c);
-        return;
+        c->is_denied = !is_served(d, c);
     }
-    d->stats.rejected++;
-    redis_door_count_limit(d, LIMIT_CLIENT_CONNECTIONS);
-    buf_append_text(&c->stream.out, too_many);
-    redis_client_close(c);
+    if (full || c->is_denied) refuse(d, c);
 }
 
 void redis_door_on_event(void *door, const struct env_event *ev)
@@ -192,7 +208,10 @@ void redis_door_on_event(void *door, const struct env_event *ev)
     struct client *c = ev->stream->owner;
     assert(!c->gone);
     switch (ev->kind) {
-    case ENV_RECEIVED: redis_client_received(c); break;
+    case ENV_RECEIVED:
+        if (UNLIKELY(c->rejected) && !c->closing) send_refusal(c);
+        redis_client_received(c);
+        break;
     case ENV_ENDED: redis_client_ended(c); break;
     case ENV_DRAINED:
         redis_memory_recount(c);
