@@ -37,8 +37,7 @@ struct rights_question redis_rights_question(str keyspace, const struct auth_use
                                              u32 argc)
 {
     struct rights_question q;
-    bool is_of_all = command_categories(cmd) & ACL_ADMIN &&
-                     !redis_config_is_of_keyspace(cmd, argv, argc);
+    bool is_of_all = cmd->flags & CMD_ADMIN && !redis_config_is_of_keyspace(cmd, argv, argc);
 
     rights_question_init(&q, cmd, argv, argc,
                          u && auth_needs_keys(u) && !(cmd->flags & CMD_PUBSUB));
