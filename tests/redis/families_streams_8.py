@@ -317,8 +317,17 @@ def walk(seed, length):
     return script
 
 
+lag_after_a_trim = "\n".join([
+    "XGROUP CREATE t g 0 MKSTREAM", "XGROUP CREATE t idle 0",
+    *(f"XADD t {i} f v" for i in range(1, 11)),
+    *(f"{command}\nXINFO GROUPS t" for command in (
+        "XREADGROUP GROUP g c COUNT 2 NOACK STREAMS t >", "XTRIM t MAXLEN 8", "XTRIM t MAXLEN 3",
+        "XREADGROUP GROUP g c COUNT 1 NOACK STREAMS t >", "XTRIM t MAXLEN 0", "XADD t 11 f v",
+        "XREADGROUP GROUP g c NOACK STREAMS t >"))])
+
 FAMILIES = {
-    "streams_8": (deletions, trims, last_entry, releases, claims, idempotency),
+    "streams_8": (deletions, trims, last_entry, releases, claims, idempotency,
+                  lag_after_a_trim),
     "streams_8_walk": (walk(20261228, 600),),
 }
 DOOR = {"streams_8_blocking": (blocking,)}

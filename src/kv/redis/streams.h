@@ -113,5 +113,9 @@ bool streams_reply_by_id(struct kv_call *c, struct value *x, struct stream_id id
 /* How many entries lie up to an id, of all that the stream ever had; STREAM_READ_UNKNOWN. */
 MUST_USE err streams_count_up_to(struct value *x, const struct stream_own *own, struct stream_id id,
                                  i64 *out);
+/* Sets *out to whether `g->read` still counts the entries up to `g->last`, so that the next entry
+ * adds one to it. It does not once a trim has removed entries that the group had not read. */
+MUST_USE err streams_count_holds(struct value *x, const struct stream_own *own,
+                                 const struct stream_group *g, bool *out);
 /* Was one removed by name that lies behind this id, or at it? */
 bool streams_has_gap(const struct value *x, const struct stream_own *own, struct stream_id from);

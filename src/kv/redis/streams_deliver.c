@@ -38,9 +38,11 @@ static void put_count(struct kv_call *c, u32 count, size_t before)
 static err count_as_read(struct delivery *d, struct stream_id id)
 {
     struct stream_group *g = &d->group;
-    err e = OK;
+    bool holds = g->read != STREAM_READ_UNKNOWN;
+    err e = d->c->view->old_rules ? OK : streams_count_holds(d->x, &d->own, g, &holds);
 
-    if (g->read != STREAM_READ_UNKNOWN && !streams_has_gap(d->x, &d->own, id))
+    if (e) return e;
+    if (holds && !streams_has_gap(d->x, &d->own, id))
         g->read++;
     else if (d->own.added)
         e = streams_count_up_to(d->x, &d->own, id, &g->read);

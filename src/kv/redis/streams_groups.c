@@ -41,6 +41,18 @@ bool streams_has_gap(const struct value *x, const struct stream_own *own, struct
     return stream_count(x) && removed && stream_compare(from, own->deleted) <= 0;
 }
 
+err streams_count_holds(struct value *x, const struct stream_own *own, const struct stream_group *g,
+                        bool *out)
+{
+    struct stream_id first = own->last;
+
+    *out = g->read != STREAM_READ_UNKNOWN;
+    if (!*out || (u64)g->read + stream_count(x) >= own->added) return OK;
+    err e = stream_count(x) ? stream_id_at(x, 0, &first) : OK;
+    *out = stream_compare(g->last, first) >= 0;
+    return e;
+}
+
 err streams_count_up_to(struct value *x, const struct stream_own *own, struct stream_id id,
                         i64 *out)
 {

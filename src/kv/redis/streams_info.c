@@ -89,9 +89,11 @@ static err put_lag(struct kv_call *c, struct value *x, const struct stream_group
 {
     struct stream_own own;
     i64 read = g->read;
+    bool holds = false;
     err e = stream_own(x, &own);
 
-    if (!e && own.added && (read == STREAM_READ_UNKNOWN || streams_has_gap(x, &own, g->last)))
+    if (!e) e = streams_count_holds(x, &own, g, &holds);
+    if (!e && own.added && (!holds || streams_has_gap(x, &own, g->last)))
         e = streams_count_up_to(x, &own, g->last, &read);
     resp_bulk_text(&c->w, "lag");
     if (!own.added)
