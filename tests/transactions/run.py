@@ -354,7 +354,26 @@ def scripts_in_transactions_are_serializable(folder):
             expect(isinstance(c.call("EXEC"), RespError), "no PREPARE changes the functions that another one calls")
 
 
-CASES = [("scripts in transactions are serializable", scripts_in_transactions_are_serializable),
+def scripts_find_the_keys_that_they_name(folder):
+    by_id = ("local id = redis.call('xadd', KEYS[1], '*', 'f', 'v') "
+             "redis.call('set', 'message:' .. id, 1) return id")
+    one_by_one = "local n = 0 for i = 1, ARGV[1] do n = n + redis.call('get', 'n' .. i) end return n"
+    with Cluster(os.path.join(folder, "names"), 1, flags=[*FLAGS, "--request-timeout", "12s"]) as cluster:
+        cluster.start()
+        make(cluster.nodes[0], "eight", "hash:8")
+        with cluster.nodes[0].client() as c:
+            c.must("SELECT", "eight")
+            # Each run takes several milliseconds, so it would get another id if its time changed.
+            ids = [c.must("EVAL", "for i = 1, 300000 do end " + by_id, 1, "s") for _ in range(10)]
+            expect(c.must("EXISTS", *(b"message:" + each for each in ids)) == 10, "a key is missing")
+            c.must("MSET", *(word for i in range(1, 20001) for word in (f"n{i}", 1)))
+            expect(c.must("EVAL", one_by_one, 0, 20) == 20, "a few keys are found one at a time")
+            refusal = c.call("EVAL", one_by_one, 0, 20000)
+            expect("TOOBIG limit=txn.keys" in str(refusal), f"too many keys: {refusal}")
+
+
+CASES = [("scripts find the keys that they name", scripts_find_the_keys_that_they_name),
+         ("scripts in transactions are serializable", scripts_in_transactions_are_serializable),
          ("large values stay where they are", large_values_stay_where_they_are),
          ("workers take each element once", workers_take_each_element_once),
          ("a move waits over partitions", a_move_waits_over_partitions),

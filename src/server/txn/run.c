@@ -6,11 +6,13 @@
  * void only if somebody took this node for dead meanwhile. */
 #include "server/txn/run.h"
 
+#include "base/hash.h"
 #include "kv/redis/call.h"
 #include "machine/parcel.h"
 
-#define COPIES_MAX 65536
-#define FREE_TRIES 3 /* without locks */
+#define COPIES_MAX  65536
+#define FREE_TRIES  3  /* without locks */
+#define MANY_ROUNDS 32 /* of copying more keys */
 
 /* Where its heir has them nothing is left. */
 void run_unlock(struct txns *ts, struct txn_run *run)
@@ -397,9 +399,38 @@ static u64 time_us(const struct txn *t)
     return us;
 }
 
+/* Keys that do not exist add nothing: a key that was not copied looked the same to the commands. */
+static u64 hash_of_values(const struct txn_run *run, str replies)
+{
+    u64 hash = 0;
+
+    for (u32 i = 0; i < run->keys.count; i++) {
+        str dump = next_reply(&replies), whole, value;
+        (void)next_reply(&replies);
+        if (resp_take_bulk(&dump, &whole, &value))
+            hash = hash_mix(hash_mix(hash, i), hash64(value.at, value.len));
+    }
+    return hash | 1;
+}
+
 /* ---- from one to the next ---- */
 
 enum next { END_DONE, END_REFUSED, WRITE, COPY_MORE };
+
+/* Empty: the commands may run again with more keys. */
+static str why_no_more_keys(const struct txn *t)
+{
+    const struct self *self = t->txns->self;
+
+    if (t->run->keys.count > COPIES_MAX)
+        return STR("-TOOBIG limit=txn.keys a script over several partitions uses at most 65536 "
+                   "keys; nothing was done\r\n");
+    if (t->run->rounds >= MANY_ROUNDS &&
+        self->now + self->config.request_timeout / 4 >= t->spec.deadline)
+        return STR("-TOOBIG limit=txn.keys this script finds its keys in other partitions one at a "
+                   "time, and ran out of time; pass them in KEYS; nothing was done\r\n");
+    return STR("");
+}
 
 /* *inner: of WRITE. *error: of END_REFUSED. */
 static enum next work_on_copies(struct txn *t, str replies, struct txn **inner, str *error)
@@ -409,12 +440,10 @@ static enum next work_on_copies(struct txn *t, str replies, struct txn **inner, 
 
     err e = take_copies(t, replies, error);
     if (!e && !error->len) e = run_commands(t, &done);
-    if (!e && !error->len && !all_are_here(&run->keys))
-        return run->keys.count <= COPIES_MAX
-                   ? COPY_MORE
-                   : (*error = STR("-TOOBIG limit=txn.keys a script over several partitions "
-                                   "uses at most 65536 keys; nothing was done\r\n"),
-                      END_REFUSED);
+    if (!e && !error->len && !all_are_here(&run->keys)) {
+        *error = why_no_more_keys(t);
+        return error->len ? END_REFUSED : COPY_MORE;
+    }
     if (!e && !error->len && !done) *error = buf_str(&run->replies);
     if (!e && !error->len) e = make_changes(t, inner);
     if (e == ERR_UNSUPPORTED)
@@ -444,9 +473,14 @@ static void on_copied(void *context, const struct txn_result *r)
     }
     buf_clear(&run->watches);
     buf_append_str(&run->watches, r->watches);
-    workplace_enter(t->txns->workplace, &run->keys, time_us(t), run->seed);
+    /* A script that builds a name from the time, or from an id of XADD, must build it again. */
+    u64 values_hash = hash_of_values(run, r->replies);
+    if (values_hash != run->values_hash) run->time_us = time_us(t);
+    workplace_enter(t->txns->workplace, &run->keys, run->time_us, run->seed);
     enum next next = work_on_copies(t, r->replies, &inner, &error);
     workplace_leave(t->txns->workplace);
+    run->values_hash = next == COPY_MORE ? values_hash : 0;
+    run->rounds += next == COPY_MORE;
     switch (next) {
     case END_DONE: end_done(t); break;
     case END_REFUSED: txn_end(t, &(struct txn_result){.end = TXN_DENIED, .replies = error}); break;

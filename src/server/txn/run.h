@@ -11,6 +11,9 @@ struct txn_run {
     struct plan *plan; /* NULL: the commands run on copies */
     struct read_set keys;
     u64 seed;            /* of all tries: a script that asks for chance asks for the same keys */
+    u64 time_us;         /* at which the commands ran last */
+    u64 values_hash;     /* of the values that they saw then, if they lacked keys; else 0 */
+    u32 rounds;          /* in which they lacked keys */
     struct buf watches;  /* of the copies: keyspace:u32 | len:u32 | bytes */
     struct buf replies;  /* of the commands, one behind the other */
     struct buf messages; /* that they publish */
