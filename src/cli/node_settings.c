@@ -277,6 +277,7 @@ static bool sentinel_from(const struct settings *s, struct node_config *c, char 
     const char *names = settings_text(s, SET_SENTINEL_MASTER);
 
     if (settings_is_set(s, SET_SENTINEL_PORT)) c->sentinel_port = (u16)settings_number(s, SET_SENTINEL_PORT);
+    c->sentinel_anonymous = settings_switch(s, SET_SENTINEL_ANONYMOUS);
     if (!names) return true;
     size_t len = strlen(names);
     bool has_empty = !len || names[0] == ',' || names[len - 1] == ',' || strstr(names, ",,");

@@ -60,6 +60,8 @@ const struct setting settings_table[SETTING_COUNT] = {
                            "a second Redis port, for clients that expect Sentinel at 26379"},
     [SET_SENTINEL_MASTER] = {"sentinel-master", KIND_TEXT, BOTH | PASSED_ON, "NAME,...", NULL, 0, 0, doors,
                              "the master names that Sentinel clients ask for (default: mymaster)"},
+    [SET_SENTINEL_ANONYMOUS] = {"sentinel-anonymous", KIND_SWITCH, BOTH | PASSED_ON, "on|off", "off", 0, 0, doors,
+                                "tell Sentinel clients the addresses of the nodes without a login"},
     [SET_PEER_PORT] = {"peer-port", KIND_NUMBER, FOR_START, "PORT", NULL, 1, 65535, doors,
                        "other nodes (default: 7379, with --peers this node's own port there)"},
     [SET_ADMIN_PORT] = {"admin-port", KIND_NUMBER, FOR_START, "PORT", "8379", 1, 65535, doors,

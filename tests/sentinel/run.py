@@ -164,6 +164,32 @@ def redis_py_with_tls_and_a_user(directory):
         expect(wait_until(count, "a write at another node") > before, "a write was lost")
 
 
+def discovery_without_a_login(directory):
+    with Cluster(directory, flags=[*FLAGS, "--sentinel-anonymous"]) as cluster:
+        cluster.start()
+        master = agreed_master(cluster)
+        other = next(n for n in cluster.nodes if n is not master)
+        with master.client() as admin:
+            admin.must("ACL", "SETUSER", "app", "on", ">pw", "home=default", "+role")
+            admin.must("CONFIG", "SET", "requirepass", "secret")
+            admin.must("AUTH", "app", "pw")
+            expect(admin.must("ROLE")[0] == b"master", "a user with a home cannot check the role")
+        with other.client() as listener:
+            wait_until(lambda: "NOAUTH" in str(listener.call("GET", "k")), "it has the users")
+            for words in (("GET", "k"), ("INFO",), ("MULTI",), ("PSUBSCRIBE", "*"),
+                          ("SUBSCRIBE", SWITCH, "news"), ("PUBLISH", "+sdown", "x"),
+                          ("AT", "local", "GET", "k"), ("CLIENT", "LIST")):
+                refusal = listener.call(*words)
+                expect(isinstance(refusal, RespError) and refusal.name == "NOAUTH",
+                       f"{words}: {refusal}")
+            listener.must("HELLO", 2)
+            sentinel = redis.sentinel.Sentinel([(other.host, other.redis_port)])
+            expect(sentinel.master_for("mymaster", password="secret").set("k", 1), "no write")
+            listener.must("PSUBSCRIBE", "[-+]sdown")  # as node-redis does
+            master.kill9()
+            expect(listener.receive()[2] == b"+sdown", "the loss is not announced")
+
+
 def body(suite):
     with Cluster(os.path.join(suite.dir, "plain"), flags=FLAGS) as cluster:
         cluster.start()
@@ -179,6 +205,8 @@ def body(suite):
             an_isolated_node_names_no_master(cluster)
     with suite.case("master names and a second port are configured"):
         names_and_port_are_configured(os.path.join(suite.dir, "names"))
+    with suite.case("with --sentinel-anonymous a client needs a password only for the master"):
+        discovery_without_a_login(os.path.join(suite.dir, "anonymous"))
     with suite.case("redis-py follows a switch with TLS and a restricted user"):
         redis_py_with_tls_and_a_user(os.path.join(suite.dir, "secured"))
 

@@ -28,6 +28,8 @@ class Existing:
 EXISTING = [
     Existing("--sentinel-master --sentinel-port", "tests/sentinel/run.py",
              "master names and a second port are configured"),
+    Existing("--sentinel-anonymous", "tests/sentinel/run.py",
+             "with --sentinel-anonymous a client needs a password only for the master"),
     Existing("--unix-socket --unix-socket-mode", "tests/server/run.py",
              "a Unix socket serves without TLS, also after kill -9"),
     Existing("anonymous", "tests/access/anonymous.py",

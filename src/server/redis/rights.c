@@ -179,9 +179,11 @@ bool redis_rights_allow(const struct call *call, const struct redis_command *cmd
     struct auth_verdict v;
 
     if (cmd->flags & CMD_NO_AUTH) return true;
-    if (access_wants_login(d->access, redis_principal(c)))
-        return access_is_awaited(d->access) ? allow_while_awaited(c, cmd, w)
-                                            : refuse_stranger(c, cmd, w);
+    if (access_wants_login(d->access, redis_principal(c))) {
+        if (access_is_awaited(d->access)) return allow_while_awaited(c, cmd, w);
+        return (d->config->sentinel_anonymous && sentinel_is_discovery(cmd, argv, argc)) ||
+               refuse_stranger(c, cmd, w);
+    }
     const struct auth_user *u = access_user(d->access, &c->principal);
     if (!u || auth_may_all(u) || is_about_another(cmd)) return true;
     struct rights_question q = question_of(c, u, cmd, argv, argc);

@@ -72,6 +72,7 @@ struct node_config { /* node_config_defaults fills everything; the command line 
     char host[NODE_HOST_MAX]; /* where the doors listen */
     u16 redis_port, peer_port, admin_port;
     u16 sentinel_port;                             /* a second Redis port; 0: none */
+    bool sentinel_anonymous;                       /* discovery needs no login */
     char sentinel_masters[SENTINEL_MASTERS_BYTES]; /* names between commas; empty: not given */
     char unix_socket[108];                         /* for Redis clients; empty: none */
     u32 unix_socket_mode;

@@ -356,7 +356,8 @@ void door_hello(struct call *call)
     if (!read_hello(call, &hello)) return;
     if (hello.has_user)
         log_in(call, hello.user, hello.password, &hello.greeting);
-    else if (access_wants_login(a, redis_principal(call->client)) && !access_is_awaited(a))
+    else if (access_wants_login(a, redis_principal(call->client)) && !access_is_awaited(a) &&
+             !call->door->config->sentinel_anonymous)
         resp_error(&call->w,
                    "NOAUTH HELLO must be called with the client already authenticated, otherwise "
                    "the HELLO AUTH <user> <pass> option can be used to authenticate the client and "

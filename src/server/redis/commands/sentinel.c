@@ -121,6 +121,40 @@ void sentinel_turn(struct redis_door *d)
     s->is_watching = true;
 }
 
+/* ---- clients without a login ---- */
+
+static bool is_one_of(str name, const char *const *names, size_t count)
+{
+    for (size_t i = 0; i < count; i++)
+        if (str_equal(name, str_of(names[i]))) return true;
+    return false;
+}
+
+bool sentinel_is_discovery(const struct redis_command *cmd, const str *argv, u32 argc)
+{
+    static const char *const commands[] = {"ping", "client|setinfo", "client|setname",
+                                           "unsubscribe", "punsubscribe"};
+    static const char *const channels[] = {SENTINEL_SWITCH_CHANNEL,
+                                           "switch-master",
+                                           "+sdown",
+                                           "-sdown",
+                                           "[-+]sdown",
+                                           "+odown",
+                                           "-odown",
+                                           "[-+]odown",
+                                           "+sentinel",
+                                           "+slave",
+                                           "+slave-reconf-done",
+                                           "+replica-reconf-done"};
+
+    if (cmd->serve != door_subscribe && cmd->serve != door_psubscribe)
+        return !strcmp(cmd->group, "sentinel") ||
+               is_one_of(str_of(cmd->name), commands, ARRAY_LEN(commands));
+    for (u32 i = 1; i < argc; i++)
+        if (!is_one_of(argv[i], channels, ARRAY_LEN(channels))) return false;
+    return true;
+}
+
 /* ---- replies ---- */
 
 static void put_text(struct resp_writer *w, const char *field, str value)

@@ -3,10 +3,12 @@
  * an outdated answer loses nothing. */
 #pragma once
 
+#include "base/buf.h"
 #include "base/types.h"
 
 #define SENTINEL_SWITCH_CHANNEL "+switch-master"
 
+struct redis_command;
 struct redis_door;
 
 struct sentinel {
@@ -16,3 +18,7 @@ struct sentinel {
 
 /* Announces a new master to this node's subscribers. */
 void sentinel_turn(struct redis_door *d);
+
+/* Does a library send this to a sentinel? None of these commands shows a key, or a message on a
+ * channel of an application. */
+bool sentinel_is_discovery(const struct redis_command *cmd, const str *argv, u32 argc);

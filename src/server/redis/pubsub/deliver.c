@@ -93,15 +93,21 @@ u32 messages_deliver(struct redis_door *d, const struct message *m)
     return count;
 }
 
-void messages_announce(struct redis_door *d, const struct message *m, bool to_patterns)
+void messages_announce(struct redis_door *d, const struct message *m, bool to_stars)
 {
+    const struct keyspace_channels *k = subscriptions_in(&d->subscriptions, m->keyspace);
     const struct channel *ch = subscriptions_find(&d->subscriptions, m->keyspace, CHANNEL_PLAIN,
                                                   m->channel);
 
-    if (to_patterns)
-        deliver(d, m, (str){0}, ALL);
-    else if (ch)
-        push_to(d, ch, m, false, ALL);
+    if (ch) push_to(d, ch, m, false, ALL);
+    if (!k) return;
+    LIST_EACH(l, &k->of[CHANNEL_PATTERN])
+    {
+        ch = CONTAINER_OF(l, struct channel, of_keyspace);
+        str pattern = channel_name(ch);
+        if ((to_stars || !memchr(pattern.at, '*', pattern.len)) && glob_match(pattern, m->channel))
+            push_to(d, ch, m, true, ALL);
+    }
 }
 
 /* ---- who asks for channels ---- */
