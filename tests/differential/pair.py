@@ -260,4 +260,4 @@ def has_passed_deadline(call: Call) -> bool:
 def may_copy_values(call: Call) -> bool:
     by_key = ("exec", "del", "unlink", "mset", "msetex")
     return call.name not in by_key and (len(call.all_keys()) > 1 or bool(call.inner)
-                                        or call.name == "sort")
+                                        or call.name in ("sort", "sort_ro"))
