@@ -210,6 +210,21 @@ def conditions(pair: Pair, stream: Stream) -> None:
              Call("msetex", ("MSETEX", 2, key, "c", other, "d", "XX", "KEEPTTL"), both))
 
 
+def one_key_fails_a_condition(pair: Pair, stream: Stream) -> None:
+    """A conditional write over all partitions, in which each key in turn is the only obstacle."""
+    keys = tuple(stream.random.sample(KEYS_OF["string"], len(KEYS_OF["string"])))
+    pairs = [word for key in keys for word in (key, "new")]
+    if_absent = (Call("msetnx", ("MSETNX", *pairs), keys),
+                 Call("msetex", ("MSETEX", len(keys), *pairs, "NX"), keys))
+    if_present = Call("msetex", ("MSETEX", len(keys), *pairs, "XX"), keys)
+    pair.run(*(plain("DEL", key) for key in keys))
+    for key in keys:
+        pair.run(plain("SET", key, "old"), *if_absent, plain("DEL", key))
+    pair.run(*(plain("SET", key, "old") for key in keys))
+    for key in keys:
+        pair.run(plain("DEL", key), if_present, plain("SET", key, "old"))
+
+
 def idempotent_adds(pair: Pair, stream: Stream) -> None:
     """After an id in the future, `*` does not depend on the clock."""
     key, other = stream.random.sample(KEYS_OF["stream"], 2)
@@ -255,6 +270,7 @@ SCENARIOS = {
     read_the_past: "",
     rare_calls: "",
     conditions: "",
+    one_key_fails_a_condition: "",
     idempotent_adds: "",
     released_entries: "",
 }
