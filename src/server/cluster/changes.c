@@ -2,6 +2,9 @@
  * came of them is in the map, and a command that is still wanted is given again. */
 #include "server/cluster/cluster_internal.h"
 
+/* A command that is refused at once, as on full disks, would otherwise be repeated in every turn. */
+#define RETRY_GAP (20 * NANOS_MS)
+
 void changes_init(struct cluster *c)
 {
     list_init(&c->changes.busy);
@@ -14,7 +17,8 @@ void changes_init(struct cluster *c)
 
 bool changes_has_room(const struct cluster *c)
 {
-    return !list_is_empty((struct list *)(uintptr_t)&c->changes.free);
+    return !list_is_empty((struct list *)(uintptr_t)&c->changes.free) &&
+           c->self->now >= c->changes.paused_until;
 }
 
 bool changes_is_busy(const struct cluster *c, u64 part)
@@ -42,7 +46,7 @@ static void on_done(struct cluster_request *r, const struct core_reply *reply,
     if (reply && reply->status != CORE_OK && reply->status != CORE_STALE &&
         reply->status != CORE_BUSY)
         note_refusal(c, x->part, reply);
-    (void)failed; /* not in reach, or not known: the map will say */
+    if (failed) c->changes.paused_until = u64_max(c->changes.paused_until, x->asked_at + RETRY_GAP);
     x->part = 0;
     list_remove(&x->link);
     list_push(&c->changes.free, &x->link);
@@ -51,13 +55,13 @@ static void on_done(struct cluster_request *r, const struct core_reply *reply,
 
 void changes_propose(struct cluster *c, const struct core_command *cmd)
 {
+    if (!changes_has_room(c)) return;
     struct list *l = list_first(&c->changes.free);
-
-    if (!l) return;
     struct change *x = CONTAINER_OF(l, struct change, link);
     list_remove(l);
     list_push(&c->changes.busy, l);
     x->part = cmd->part;
+    x->asked_at = c->self->now;
     x->request.done = on_done;
     cluster_ask(c, &x->request, cmd, 0);
 }

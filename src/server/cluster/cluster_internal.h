@@ -20,6 +20,7 @@ struct change { /* a command of the controller or of a group's leader, on its wa
     struct cluster *cluster;
     struct list link; /* among the busy or the free ones */
     u64 part;         /* whose; 0: no partition's */
+    nanos asked_at;
 };
 
 struct birth { /* the upper half of a split, durable here */
@@ -106,6 +107,7 @@ struct cluster {
     struct { /* changes.c: commands under way */
         struct change slots[CHANGES_MAX];
         struct list busy, free;
+        nanos paused_until;
     } changes;
 
     struct { /* membership.c */
