@@ -18,6 +18,7 @@
  *   import_extra.c     keys that only the keyspace has
  *   import_switch.c    the order of comparisons that ends an import
  *   import_pause.c     the pause of the source's writes
+ *   import_sentinel.c  whether Sentinel could fail the paused source over
  *   import_times.c     when keys end
  *   import_fields.c    when fields of hashes expire
  *   import_groups.c    what a master does not tell of streams
@@ -58,7 +59,7 @@ struct import_options {
     u32 to_count;
     const char *keyspace; /* NULL: the default one, with its databases */
     enum import_conflict on_conflict;
-    bool dry_run, json, verify, switches, skips_unsupported;
+    bool dry_run, json, verify, switches, skips_unsupported, failover_disabled;
     u32 pause_s;
     char dir[IMPORT_PATH_MAX];
 };
@@ -95,6 +96,7 @@ struct import_feed {
     char node_id[41], run_id[41];
     u32 databases;       /* of its server; IMPORT_DATABASES: at least so many */
     bool has_expiretime; /* PEXPIRETIME, from Redis 7.0 on */
+    bool has_replicas;   /* other than imports */
     bool replayed_claim; /* of files: the previous command was XCLAIM */
     u32 restarts;        /* with a new snapshot, since restarts_since */
     nanos restarts_since;
@@ -116,6 +118,7 @@ struct import {
     u64 layout_hash;
     bool source_is_replica;
     nanos topology_due_at;
+    u64 sentinel_hellos;        /* seen among the replicated writes */
     struct import_pause *pause; /* while the source is paused */
     struct import_keys
         aside; /* keys that do not follow the source's writes; mark: enum import_mark */
@@ -190,6 +193,8 @@ bool import_goes_on(struct import *m);
 bool import_server(struct import *m);
 void import_stop(struct import *m, bool whole); /* its replicas; whole: nothing goes on later */
 bool import_switch(struct import *m);
+/* Every write that the source has made by now is applied here, and its keys are noted. */
+bool import_catch_up(struct import *m);
 /* The same from a source that lets nobody be its replica: by comparing again and again. */
 bool import_by_passes(struct import *m);
 bool import_files(struct import *m);
@@ -214,6 +219,8 @@ bool import_fills(const struct import *m, u8 here);
 bool import_ask(struct loader *l, const str *words, u32 count, struct buf *reply);
 /* The same into a pipeline. False: l->problem. */
 bool import_put(struct loader *l, const str *words, u32 count, u64 tag);
+/* Does this reply say that the server lacks the command, or the user the right to it? */
+bool import_is_denied(str reply);
 /* A section of INFO. A refusal fails the import. */
 bool import_ask_info(struct import_feed *f, const char *section, struct buf *reply);
 /* The next element of an array reply: a string, an integer's digits, or empty for any other. */
@@ -251,6 +258,14 @@ void import_pause_leave(struct import *m); /* after that; sets m->pause_left_s *
 void import_pause_cancel(struct import *m);
 /* As fork(2). The child dies with this process and does not hold the directory's lock. */
 int import_fork(struct import *m);
+
+/* ---- import_sentinel.c ---- */
+
+/* Before anything is copied: refuses a switch that is known to be unsafe, or warns of it. */
+bool import_announce_sentinels(struct import *m);
+/* Before the pause; may follow writes for some seconds. False: there must be no switch. */
+bool import_check_sentinels(struct import *m);
+void import_note_hello(struct import *m, const str *words, u32 count); /* any replicated command */
 
 /* ---- import_libraries.c ---- */
 

@@ -189,6 +189,7 @@ bool import_note_write(struct import_feed *f, u64 there, const str *words, u32 c
     i64 to;
     str key;
 
+    import_note_hello(m, words, count);
     *replay = kind != WORDS_NOTHING && import_db(m, there, &db);
     if (kind == WORDS_NOTHING) return true;
     m->changes++;

@@ -44,33 +44,36 @@ static int finish(struct import *m, bool ok)
 
 static void print_help(void)
 {
-    printf("Usage: quorate import redis://[user:password@]HOST:PORT[/DB] --to HOST:PORT [FLAGS]\n"
-           "       quorate import FILE.rdb | FILE.aof | appendonlydir --to HOST:PORT [FLAGS]\n\n"
-           "Keys of a Redis or Valkey, or of its files, into a keyspace. A server's writes are "
-           "followed until the\n"
-           "switch; killed at any moment, the same command goes on.\n\n"
-           "    --to HOST:PORT[,...]    where nodes take Redis commands\n"
-           "    --user NAME             at the nodes, with --password-file FILE; or QUORATE_USER "
-           "and QUORATE_PASSWORD\n"
-           "    --tls-ca FILE           speak TLS to the nodes; --tls-cert and --tls-key log in\n"
-           "    --keyspace NAME         instead of the user's home, or the default one\n"
-           "    --switch                pause the source's writes, take the last ones, and end\n"
-           "    --pause SECONDS         for how long at most (default: %d)\n"
-           "    --on-conflict WHAT      keys that are here already: fail (default), replace, skip\n"
-           "    --skip-unsupported      leave out, name and count what Quorate cannot hold,\n"
-           "                            and accept replayed commands whose result may differ\n"
-           "    --verify                compare only\n"
-           "    --dry-run               say what would come and what can't\n"
-           "    --dir DIR               of its own, for the snapshot and writes that wait "
-           "(default: one in /var/tmp)\n"
-           "    --json                  an object a line\n\n"
-           "The source's password may stand in QUORATE_IMPORT_PASSWORD, where `ps` does not show "
-           "it.\n\n"
-           "Examples:\n"
-           "  quorate import redis://10.0.0.9:6379 --to 10.1.0.1:6379\n"
-           "  quorate import redis://10.0.0.9:6379 --to 10.1.0.1:6379 --switch\n"
-           "  quorate import /var/lib/redis/dump.rdb --to 10.1.0.1:6379 --keyspace orders\n",
-           PAUSE_S);
+    printf(
+        "Usage: quorate import redis://[user:password@]HOST:PORT[/DB] --to HOST:PORT [FLAGS]\n"
+        "       quorate import FILE.rdb | FILE.aof | appendonlydir --to HOST:PORT [FLAGS]\n\n"
+        "Keys of a Redis or Valkey, or of its files, into a keyspace. A server's writes are "
+        "followed until the\n"
+        "switch; killed at any moment, the same command goes on.\n\n"
+        "    --to HOST:PORT[,...]    where nodes take Redis commands\n"
+        "    --user NAME             at the nodes, with --password-file FILE; or QUORATE_USER "
+        "and QUORATE_PASSWORD\n"
+        "    --tls-ca FILE           speak TLS to the nodes; --tls-cert and --tls-key log in\n"
+        "    --keyspace NAME         instead of the user's home, or the default one\n"
+        "    --switch                pause the source's writes, take the last ones, and end\n"
+        "    --pause SECONDS         for how long at most (default: %d)\n"
+        "    --failover-disabled     switch although Sentinel watches the source: you have raised\n"
+        "                            down-after-milliseconds at every Sentinel\n"
+        "    --on-conflict WHAT      keys that are here already: fail (default), replace, skip\n"
+        "    --skip-unsupported      leave out, name and count what Quorate cannot hold,\n"
+        "                            and accept replayed commands whose result may differ\n"
+        "    --verify                compare only\n"
+        "    --dry-run               say what would come and what can't\n"
+        "    --dir DIR               of its own, for the snapshot and writes that wait "
+        "(default: one in /var/tmp)\n"
+        "    --json                  an object a line\n\n"
+        "The source's password may stand in QUORATE_IMPORT_PASSWORD, where `ps` does not show "
+        "it.\n\n"
+        "Examples:\n"
+        "  quorate import redis://10.0.0.9:6379 --to 10.1.0.1:6379\n"
+        "  quorate import redis://10.0.0.9:6379 --to 10.1.0.1:6379 --switch\n"
+        "  quorate import /var/lib/redis/dump.rdb --to 10.1.0.1:6379 --keyspace orders\n",
+        PAUSE_S);
 }
 
 static int refuse(const char *format, ...) PRINTF_LIKE(1, 2);
@@ -147,7 +150,7 @@ void import_print_names(void)
 {
     for (u32 i = 0; i < ARRAY_LEN(valued); i++) puts(valued[i]);
     puts("--user\n--password-file\n--tls-ca\n--switch\n--skip-unsupported\n--verify\n--dry-run\n--"
-         "json\n--help");
+         "json\n--failover-disabled\n--help");
 }
 
 static bool take_switch(struct import_options *o, const char *arg)
@@ -157,6 +160,7 @@ static bool take_switch(struct import_options *o, const char *arg)
         bool *out;
     } switches[] = {{"--switch", &o->switches},
                     {"--skip-unsupported", &o->skips_unsupported},
+                    {"--failover-disabled", &o->failover_disabled},
                     {"--verify", &o->verify},
                     {"--dry-run", &o->dry_run},
                     {"--json", &o->json}};

@@ -376,7 +376,7 @@ static bool import_without_replicas(struct import *m, const struct import_feed *
 bool import_server(struct import *m)
 {
     m->holds_times = true;
-    bool ok = import_note_before(m) && begin_all(m);
+    bool ok = import_announce_sentinels(m) && import_note_before(m) && begin_all(m);
 
     for (u32 i = 0; ok && i < m->feed_count; i++) {
         ok = wait_for_snapshot(&m->feeds[i]);

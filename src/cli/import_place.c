@@ -153,6 +153,11 @@ bool import_put(struct loader *l, const str *words, u32 count, u64 tag)
     return ok;
 }
 
+bool import_is_denied(str reply)
+{
+    return str_begins(reply, STR("-NOPERM")) || str_begins(reply, STR("-ERR unknown command"));
+}
+
 bool import_ask_info(struct import_feed *f, const char *section, struct buf *reply)
 {
     f->ask.db = 0;

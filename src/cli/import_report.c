@@ -222,6 +222,13 @@ static void name_losses(const struct import *m)
 
 /* ---- the result ---- */
 
+static bool source_has_replicas(const struct import *m)
+{
+    for (u32 i = 0; i < m->feed_count; i++)
+        if (m->feeds[i].has_replicas) return true;
+    return false;
+}
+
 void import_say_switched(struct import *m, u64 ms)
 {
     const struct http_place *to = &m->o.to[0];
@@ -239,6 +246,8 @@ void import_say_switched(struct import *m, u64 ms)
         printf("They wait for up to %lu s more: let programs use %s:%u now, then stop the "
                "source.\n",
                pause_left_s, to->host, to->port);
+    if (source_has_replicas(m))
+        printf("Stop the source's replicas before their master, so that none is promoted.\n");
     fflush(stdout); /* the pause runs out while the import cleans up */
 }
 

@@ -69,8 +69,7 @@ static bool catch_up(struct import_feed *f)
     return true;
 }
 
-/* Every write that the source has made by now is applied here, and its keys are noted. */
-static bool catch_up_all(struct import *m)
+bool import_catch_up(struct import *m)
 {
     bool ok = true;
 
@@ -114,7 +113,7 @@ static bool mark_writes(struct import *m, struct write_mark *mark)
 
     *mark = (struct write_mark){0};
     if (m->feeds[0].follow) {
-        ok = catch_up_all(m);
+        ok = import_catch_up(m);
         mark->value = m->changes;
         return ok;
     }
@@ -191,7 +190,7 @@ static bool repair(struct import *m, struct import_keys *suspects)
 {
     struct import_keys idle = {0};
     u64 at = 0;
-    bool ok = catch_up_all(m);
+    bool ok = import_catch_up(m);
 
     for (struct import_key *k; (k = import_keys_next(suspects, &at));) {
         str key = str_from(k->bytes, k->len);
@@ -212,7 +211,7 @@ static bool compare_everything(struct import *m)
     m->tracks_dirty = m->all_dirty = true;
     for (u32 pass = 0; ok && m->all_dirty && pass < FULL_PASSES; pass++) {
         struct import_keys suspects = {0};
-        ok = catch_up_all(m);
+        ok = import_catch_up(m);
         import_keys_done(&m->dirty);
         m->all_dirty = false;
         ok = ok && import_compare_all(m, &(struct comparison){.doubtful = &suspects});
@@ -229,7 +228,7 @@ static bool shrink_dirty(struct import *m)
     u64 before = UINT64_MAX;
 
     for (u32 round = 0; round < ROUNDS; round++) {
-        if (!catch_up_all(m)) return false;
+        if (!import_catch_up(m)) return false;
         if (m->dirty.count < FEW_KEYS || m->dirty.count >= before) break;
         struct import_keys keys = m->dirty;
         before = keys.count;
@@ -349,18 +348,21 @@ static bool conclude(struct import *m, bool ok, struct import_keys *different, u
 bool import_switch(struct import *m)
 {
     struct import_keys different = {0};
-    bool ok = compare_everything(m) && shrink_dirty(m) && catch_up_all(m), is_settled = false;
+    bool is_settled = false;
+    bool ok = compare_everything(m) && import_check_sentinels(m) && shrink_dirty(m) &&
+              import_catch_up(m);
 
     m->phase = IMPORT_SWITCHES;
     /* To look at all takes a while, too. */
     ok = ok && import_release_times(m, wall_ms() + NEAR_MS + m->all_keys / 2) && shrink_dirty(m);
-    ok = ok && catch_up_all(m) && import_release_near(m, wall_ms() + LAST_MS) && catch_up_all(m);
+    ok = ok && import_catch_up(m) && import_release_near(m, wall_ms() + LAST_MS) &&
+         import_catch_up(m);
     nanos begun = env_real_mono();
     ok = ok && pause_source(m);
     while (ok && !is_settled) {
-        ok = (m->pause || wait_for_quiet(m)) && catch_up_all(m);
+        ok = (m->pause || wait_for_quiet(m)) && import_catch_up(m);
         u64 changes = m->changes;
-        ok = ok && last_round(m, &different) && catch_up_all(m) && import_pause_has_time(m);
+        ok = ok && last_round(m, &different) && import_catch_up(m) && import_pause_has_time(m);
         is_settled = !import_pause_has_lapsed(m) && m->changes == changes && !m->all_dirty;
     }
     return conclude(m, ok, &different, m->changes, begun);
@@ -388,6 +390,7 @@ bool import_by_passes(struct import *m)
         if (ok && !is_settled) dial_ready(m->stop_fd, POLLIN, copied ? 10 : 1000);
     }
     if (!ok || !is_settled) return ok;
+    if (!import_check_topology(m, true) || !import_check_sentinels(m)) return false;
     m->phase = IMPORT_SWITCHES;
     nanos begun = env_real_mono();
     ok = pause_source(m);

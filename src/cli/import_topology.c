@@ -294,6 +294,18 @@ static bool is_own_id(const struct probe *p, const struct import_feed *f)
     return false;
 }
 
+/* slave0:ip=10.0.0.8,port=6379,... An import announces no port. */
+static bool lists_replicas(str info)
+{
+    while (info.len) {
+        str line = split(&info, '\n');
+        if (str_begins(line, STR("slave")) && contains(line, ",port=") &&
+            !contains(line, ",port=0,"))
+            return true;
+    }
+    return false;
+}
+
 static bool check_master(struct probe *p, struct import_feed *f)
 {
     struct import *m = p->import;
@@ -314,6 +326,7 @@ static bool check_master(struct probe *p, struct import_feed *f)
     if (m->pause && !str_equal(run_id, str_of(f->run_id)))
         return import_fail(m, "%s has restarted during the switch", p->address);
     snprintf(f->run_id, sizeof f->run_id, "%.*s", STR_ARG(run_id));
+    f->has_replicas = lists_replicas(buf_str(&p->info));
     return true;
 }
 

@@ -1,6 +1,6 @@
 """The import establishes the source's role and topology or stops, and leaves no pause behind."""
 import re
-from contextlib import closing
+from contextlib import closing, contextmanager
 from pathlib import Path
 
 from contents import contents_of, expect_same
@@ -31,6 +31,30 @@ def set_keys(masters, count):
             client.pipeline([("SET", f"k{i}", i) for i in range(count)])  # each takes its own
 
 
+def grant_mover(server, *changes):
+    with server.client() as client:
+        client.must("ACL", "SETUSER", "mover", "reset", "on", ">secret", *documented_rights(),
+                    *changes)
+
+
+@contextmanager
+def sentinel_of(directory, master):
+    config = Path(scratch(directory), "sentinel.conf")
+    config.write_text(f"sentinel monitor orders 127.0.0.1 {master.port} 1\n", encoding="ascii")
+    with Redis(str(config.parent), first=[str(config), "--sentinel"]) as sentinel, \
+            master.client() as client:
+        wait_until(lambda: client.must("PUBSUB", "NUMSUB", "__sentinel__:hello")[1],
+                   "the Sentinel watches")
+        yield sentinel
+
+
+@contextmanager
+def replica_of(directory, master):
+    with Redis(scratch(directory), "--replicaof", master.host, master.port) as replica:
+        wait_until(lambda: replica.info("master_link_status") == "up", "the replica is connected")
+        yield replica
+
+
 def a_replica_is_followed_but_not_switched(directory):
     with Redis(scratch(directory)) as master, start_quorate(scratch(directory)) as cluster, \
             Redis(scratch(directory), "--replicaof", master.host, master.port) as replica, \
@@ -47,12 +71,10 @@ def a_replica_is_followed_but_not_switched(directory):
 
 
 def a_sentinel_is_refused_with_its_masters(directory):
-    with Redis(scratch(directory)) as master, start_quorate(scratch(directory)) as cluster:
-        config = Path(scratch(directory), "sentinel.conf")
-        config.write_text(f"sentinel monitor orders 127.0.0.1 {master.port} 1\n", encoding="ascii")
-        with Redis(str(config.parent), first=[str(config), "--sentinel"]) as sentinel:
-            expect_import(directory, [sentinel.url, *address(*cluster.nodes), "--switch"], 1,
-                          "is a Sentinel", f"orders is at 127.0.0.1:{master.port}")
+    with Redis(scratch(directory)) as master, start_quorate(scratch(directory)) as cluster, \
+            sentinel_of(directory, master) as sentinel:
+        expect_import(directory, [sentinel.url, *address(*cluster.nodes), "--switch"], 1,
+                      "is a Sentinel", f"orders is at 127.0.0.1:{master.port}")
 
 
 def a_demoted_master_stops_the_import(directory):
@@ -104,9 +126,7 @@ def the_documented_rights_are_enough_and_needed(directory):
 
         def grant(*changes):
             for master in masters:
-                with master.client() as client:
-                    client.must("ACL", "SETUSER", "mover", "reset", "on", ">secret",
-                                *documented_rights(), *changes)
+                grant_mover(master, *changes)
 
         for right, complaint in (("-cluster|nodes", "without CLUSTER NODES"),
                                  ("-info", "without INFO"),
@@ -204,6 +224,52 @@ def a_snapshot_that_breaks_off_is_not_asked_for_again_and_again(directory):
         expect(source.info("sync_full") == "3", f"{source.info('sync_full')} snapshots")
 
 
+def a_watched_source_is_paused_only_on_request(directory):
+    with Redis(scratch(directory)) as master, start_quorate(scratch(directory)) as cluster, \
+            replica_of(directory, master), sentinel_of(directory, master) as sentinel, \
+            cluster.node(1).client() as here, sentinel.client() as watcher:
+        set_keys([master], 10)
+        words = [as_mover(master), *address(*cluster.nodes), "--on-conflict", "replace"]
+        grant_mover(master)
+        expect_import(directory, [*words, "--dry-run"], 0, "will need --failover-disabled")
+        words += ["--switch", *LONG_PAUSE]
+        output = expect_import(directory, words, 1, "Sentinel watches", "--failover-disabled")
+        expect(here.must("DBSIZE") == 0, "keys were written")
+        for rights, complaint in ((["-psync"], "Sentinel watches"),
+                                  (["-pubsub|numsub"], "Sentinel watches"),
+                                  (["-pubsub|numsub", "-psync"], "grant +pubsub|numsub")):
+            grant_mover(master, *rights)
+            expect_import(directory, words, 1, complaint, "--failover-disabled")
+            master.expect_writable()
+        grant_mover(master, "-client|pause")
+        expect_import(directory, words, 0, "stopped by you")
+        grant_mover(master)
+        watcher.must(*re.search("`(SENTINEL .*)`", output)[1].replace("NAME", "orders").split())
+        expect_import(directory, [*words, "--failover-disabled"], 0, "They wait", "replicas before")
+        expect_same(contents_of(master), contents_of(cluster.node(1)))
+
+
+def replicas_and_subscribers_are_not_taken_for_sentinel(directory):
+    with Redis(scratch(directory)) as master, start_quorate(scratch(directory)) as cluster, \
+            master.client() as there, master.client() as subscriber:
+        def switch(*rights):
+            grant_mover(master, *rights)
+            output = expect_import(directory, [as_mover(master), *address(*cluster.nodes),
+                                               "--switch"], 0, "They wait")
+            there.must("CLIENT", "UNPAUSE")
+            return output
+
+        subscriber.must("SUBSCRIBE", "news")
+        switch("-pubsub|numsub", "-psync")
+        expect("replicas before" not in switch(), "the import takes itself for a replica")
+        with replica_of(directory, master):
+            switch("-psync")
+            with writing(master, lambda i: [("PUBLISH", "news", i)]):
+                switch("-pubsub|numsub")
+            there.must("CLIENT", "KILL", "TYPE", "PUBSUB")
+            switch("-pubsub|numsub", "-psync")
+
+
 CASES = [
     ("a replica is followed but not switched", a_replica_is_followed_but_not_switched),
     ("a Sentinel is refused with its masters", a_sentinel_is_refused_with_its_masters),
@@ -217,4 +283,8 @@ CASES = [
      a_source_that_hides_its_count_of_writes_needs_a_clean_pass),
     ("a snapshot that breaks off is not asked for again and again",
      a_snapshot_that_breaks_off_is_not_asked_for_again_and_again),
+    ("a source that Sentinel watches is paused only on request",
+     a_watched_source_is_paused_only_on_request),
+    ("replicas and subscribers are not taken for Sentinel",
+     replicas_and_subscribers_are_not_taken_for_sentinel),
 ]
