@@ -230,8 +230,13 @@ static bool shake_hands(struct link *l)
     if (s->password[0] && reply[0] != '+') return fail(l, "%s", reply);
     /* An old server refuses capa, and gives a length. Redis refuses the version; Valkey 9 needs it
      * before it sends hashes with field deadlines. */
-    return ask(l, capa, ARRAY_LEN(capa), reply, sizeof reply) &&
-           ask(l, (str[]){STR("REPLCONF"), STR("version"), STR(VALKEY_VERSION)}, 3, reply,
+    if (!ask(l, capa, ARRAY_LEN(capa), reply, sizeof reply)) return false;
+    if (import_is_denied(str_of(reply))) { /* PSYNC would work until the first REPLCONF ACK */
+        fail(l, "%s", reply);
+        atomic_store(&l->shared->phase, REPLICA_REFUSED);
+        return false;
+    }
+    return ask(l, (str[]){STR("REPLCONF"), STR("version"), STR(VALKEY_VERSION)}, 3, reply,
                sizeof reply);
 }
 

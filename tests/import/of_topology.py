@@ -270,6 +270,19 @@ def replicas_and_subscribers_are_not_taken_for_sentinel(directory):
             switch("-pubsub|numsub", "-psync")
 
 
+def a_source_without_replconf_moves_by_comparison(directory):
+    for flags, rights in (((), ["-replconf"]), (("--rename-command", "REPLCONF", ""), [])):
+        with Redis(scratch(directory), *flags) as source, source.client() as there, \
+                start_quorate(scratch(directory)) as cluster:
+            set_keys([source], 10)
+            there.must("ACL", "SETUSER", "default", *rights)
+            output = expect_import(directory, [source.url, *address(*cluster.nodes), "--switch"], 0,
+                                   "nobody be its replica")
+            expect("replconf" in output.lower(), output)
+            expect(source.info("sync_full") == "0", "the source has sent a snapshot")
+            expect_same(contents_of(source), contents_of(cluster.node(1)))
+
+
 CASES = [
     ("a replica is followed but not switched", a_replica_is_followed_but_not_switched),
     ("a Sentinel is refused with its masters", a_sentinel_is_refused_with_its_masters),
@@ -287,4 +300,6 @@ CASES = [
      a_watched_source_is_paused_only_on_request),
     ("replicas and subscribers are not taken for Sentinel",
      replicas_and_subscribers_are_not_taken_for_sentinel),
+    ("a source without REPLCONF moves by comparison",
+     a_source_without_replconf_moves_by_comparison),
 ]
