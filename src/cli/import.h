@@ -109,9 +109,10 @@ enum import_phase { IMPORT_WAITS, IMPORT_LOADS, IMPORT_FOLLOWS, IMPORT_COMPARES,
 struct import {
     struct import_options o;
     int stop_fd, lock_fd;
-    bool goes_on;     /* it was begun before */
-    bool wrote;       /* something into the keyspace */
-    struct loader to; /* reads and values; answers go to whoever `take` names now */
+    bool goes_on;         /* it was begun before */
+    bool wrote;           /* something into the keyspace */
+    struct loader to;     /* reads and values; answers go to whoever `take` names now */
+    struct loader pieces; /* values that RESTORE does not take; opened on first use */
     struct import_feed *feeds;
     u32 feed_count;
     u8 *slot_owners; /* of a cluster: for each slot its feed's index + 1, or 0. Else NULL */

@@ -413,4 +413,5 @@ void import_stop(struct import *m, bool whole)
         loader_close(&f->ask);
         loader_close(&f->getkeys);
     }
+    loader_close(&m->pieces);
 }

@@ -35,7 +35,21 @@ struct pieces {
     struct buf piece; /* from:u64 | count:u32 | more:u8 | elements */
     u64 from;
     u32 count;
+    char refusal[256]; /* the first one */
 };
+
+/* A refusal does not end the connection. After it nothing is sent again: the value is given up, and
+ * later pieces of a list would wait for the refused one for ever. */
+static enum loader_verdict take_piece(void *context, const struct loader_request *r, str reply)
+{
+    struct pieces *p = context;
+
+    (void)r;
+    if (reply.at[0] != '-' || p->refusal[0]) return LOADER_DONE;
+    if (loader_error_passes(reply)) return LOADER_AGAIN;
+    snprintf(p->refusal, sizeof p->refusal, "%.*s", STR_ARG(reply));
+    return LOADER_DONE;
+}
 
 static void begin_piece(struct pieces *p)
 {
@@ -62,6 +76,7 @@ static err add_element(void *context, const str *texts, u32 count)
 {
     struct pieces *p = context;
 
+    if (p->refusal[0]) return ERR_IO;
     if (p->row.type == BACKUP_STRING) {
         p->row.value = texts[0];
         return restore_row(&p->rows, &p->row) ? OK : ERR_IO;
@@ -86,43 +101,39 @@ static bool clear_key(struct loader *l, str key)
     return ok;
 }
 
-/* With a connection of its own, as one that is refused something is used no more. */
 static bool put_pieces(struct import *m, const struct import_value *v)
 {
-    struct loader l;
-    struct pieces p = {.rows.loader = &l,
+    struct loader *l = &m->pieces;
+    struct pieces p = {.rows.loader = l,
                        .row = {.type = rdb_head_type(v->type),
                                .key = v->key,
                                .expire_us = (u64)v->expire_ms * 1000}};
     struct rdb_value value = {
         .r = reader_of(v->value), .bytes_max = SIZE_MAX / 4, .each = add_element, .context = &p};
 
-    import_open_target(m, &l);
-    l.db = v->db;
+    if (!l->ring) import_open_target(m, l);
+    l->db = v->db;
+    l->take = take_piece;
+    l->context = &p;
     begin_piece(&p);
-    bool ok = clear_key(&l, v->key) && rdb_value_each(&value, v->type) == OK;
-    if (ok && p.row.type != BACKUP_STRING) ok = end_piece(&p, false);
-    ok = ok && restore_rows_end(&p.rows);
-    bool refused = !ok && (l.refused || !l.problem[0]); /* or no value */
-    if (!ok && !refused) import_fail(m, "%s", l.problem);
-    if (refused) {
-        bool big = strstr(l.problem, "TOOBIG");
-        snprintf(m->why, sizeof m->why, "%s", l.problem);
-        import_set_aside(m, v->db, v->key, big ? KEY_TOO_BIG : KEY_REFUSED);
-    }
+    bool is_sent = clear_key(l, v->key) && rdb_value_each(&value, v->type) == OK;
+    if (is_sent && p.row.type != BACKUP_STRING) is_sent = end_piece(&p, false);
+    is_sent = is_sent && restore_rows_end(&p.rows);
+    /* If the loader has no problem, the value was refused or cannot be read. */
+    bool ok = is_sent || (!l->problem[0] && loader_drain(l));
+    l->take = NULL;
+    l->context = NULL;
     restore_rows_done(&p.rows);
-    loader_close(&l);
     buf_done(&p.piece);
     rdb_value_done(&value);
-    if (!refused) {
-        m->keys += ok;
-        return ok;
+    if (!ok) return import_fail(m, "%s", l->problem);
+    if (is_sent && !p.refusal[0]) {
+        m->keys++;
+        return true;
     }
-    import_open_target(m, &l); /* nothing of it stays */
-    l.db = v->db;
-    ok = clear_key(&l, v->key) || import_fail(m, "%s", l.problem);
-    loader_close(&l);
-    return ok;
+    snprintf(m->why, sizeof m->why, "%s", p.refusal);
+    import_set_aside(m, v->db, v->key, strstr(p.refusal, "TOOBIG") ? KEY_TOO_BIG : KEY_REFUSED);
+    return clear_key(l, v->key) || import_fail(m, "%s", l->problem); /* nothing of it stays */
 }
 
 /* ---- as a whole ---- */

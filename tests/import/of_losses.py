@@ -1,6 +1,7 @@
 """What a replay alone would lose: it comes by comparison, or is named with a non-zero exit."""
 import contextlib
 import itertools
+import re
 import threading
 import time
 from pathlib import Path
@@ -219,6 +220,27 @@ def a_log_may_have_an_exact_trim_with_a_limit(directory):
         expect(here.must("XRANGE", "x", "-", "+") == [[b"5-1", [b"limit", b"5"]]], "other entries")
 
 
+def keys_that_restore_does_not_take_share_a_connection(directory):
+    """Refused keys lie between the others. Each hash is refused after its fields are written."""
+    with Redis(scratch(directory)) as source, source.client() as there, \
+            start_quorate(scratch(directory)) as cluster, cluster.node(1).client() as here:
+        def connections():
+            return int(re.search(rb"total_connections_received:(\d+)", here.must("INFO"))[1])
+
+        fill(there, 45, short_deadlines=False)
+        there.pipeline([request for i in range(30) for request in (
+            ("HSET", f"timed{i}", "f", "v"), ("EXPIRE", f"timed{i}", 10**6))])
+        there.must("SAVE")
+        here.must("ACL", "SETUSER", "mover", "on", ">secret", "~*", "+@all", "-restore",
+                  "-pexpireat")
+        before = connections()
+        expect_import(directory, [f"{source.dir}/dump.rdb", *address(*cluster.nodes)], 1,
+                      "refused", "pexpireat", QUORATE_USER="mover", QUORATE_PASSWORD="secret")
+        expect(connections() - before < 10, f"{connections() - before} connections")
+        there.must("DEL", *there.must("KEYS", "timed*"))
+        expect_same(contents_of(source), contents_of(cluster.node(1)))
+
+
 CASES = [
     ("writes of an unknown command come", writes_of_an_unknown_command_come),
     ("writes that the keyspace refuses come", writes_that_the_keyspace_refuses_come),
@@ -233,4 +255,6 @@ CASES = [
     ("a type that appears later stops the switch", a_type_that_appears_later_stops_the_switch),
     ("a log may extend deadlines that have passed", a_log_may_extend_deadlines_that_have_passed),
     ("a log may have an exact trim with a limit", a_log_may_have_an_exact_trim_with_a_limit),
+    ("keys that RESTORE does not take share a connection",
+     keys_that_restore_does_not_take_share_a_connection),
 ]
