@@ -147,6 +147,7 @@ struct import {
     u64 keys, all_keys, bytes, all_bytes, writes;
     nanos begun, shown_at;
     bool is_screen, switched;
+    bool has_no_snapshot;     /* so all_bytes is not known */
     u64 pause_left_s;         /* after a switch; 0: the source could not be paused */
     u64 expired, left;        /* keys; left: of databases that have no place */
     u64 left_writes;          /* of files: into databases that have no place */
@@ -185,6 +186,8 @@ u64 import_count_missing(const struct import *m);
 int import_report(struct import *m, bool ok);
 /* A word about the whole, for the end. */
 void import_tell(struct import *m, const char *format, ...) PRINTF_LIKE(2, 3);
+/* A line of a dry run's result. With --json it goes to stderr. */
+void import_say(const struct import *m, const char *format, ...) PRINTF_LIKE(2, 3);
 void import_show(struct import *m, bool at_once); /* how far it is */
 /* Where something takes long: writes are followed meanwhile. */
 bool import_goes_on(struct import *m);

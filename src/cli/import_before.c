@@ -46,8 +46,8 @@ bool import_judge_conflicts(struct import *m, const struct import_keys *conflict
     if (!conflicts->count) return true;
     if (m->o.on_conflict != CONFLICT_FAIL) {
         if (m->o.dry_run)
-            printf("%lu keys are here already and would be %s\n", conflicts->count,
-                   m->o.on_conflict == CONFLICT_SKIP ? "kept" : "replaced");
+            import_say(m, "%lu keys are here already and would be %s", conflicts->count,
+                       m->o.on_conflict == CONFLICT_SKIP ? "kept" : "replaced");
         return true;
     }
     for (struct import_key *k; named++ < CONFLICTS_NAMED && (k = import_keys_next(conflicts, &at));)

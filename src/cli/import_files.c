@@ -291,7 +291,7 @@ bool import_files(struct import *m)
     ok = ok && import_judge_conflicts(m, &m->log_conflicts);
     if (ok && m->unknown_writes && !m->o.skips_unsupported && !m->o.dry_run)
         ok = import_fail(m, "%s has commands that Quorate lacks, nothing was written", m->o.path);
-    if (ok && m->o.dry_run) printf("%lu writes behind that\n", commands);
+    if (ok && m->o.dry_run) import_say(m, "%lu writes behind that", commands);
     if (ok && !m->o.dry_run && !m->o.verify) {
         ok = is_same_source(m->feeds, s) && (!commands || choose_claims(m, s)) &&
              import_clear_log_conflicts(m) && load(m->feeds, s);

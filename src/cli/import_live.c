@@ -367,6 +367,7 @@ static bool import_without_replicas(struct import *m, const struct import_feed *
             refused->replica->problem);
     for (u32 i = 0; i < m->feed_count; i++) replica_stop(&m->feeds[i]);
     m->holds_times = false;
+    m->has_no_snapshot = true;
     if (!look_for_conflicts(m)) return false;
     if (m->o.dry_run) return import_count_source(m, &m->all_keys);
     /* An earlier run may have followed the source, and held the deadlines. */

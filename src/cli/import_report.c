@@ -38,6 +38,17 @@ void import_tell(struct import *m, const char *format, ...)
     if (m->told.len < 64 * 1024) buf_printf(&m->told, "%s\n", line);
 }
 
+void import_say(const struct import *m, const char *format, ...)
+{
+    FILE *out = m->o.json ? stderr : stdout;
+    va_list args;
+
+    va_start(args, format);
+    vfprintf(out, format, args);
+    va_end(args);
+    fputc('\n', out);
+}
+
 void import_set_aside(struct import *m, u8 db, str key, enum import_mark why)
 {
     struct import_key *k = import_keys_add(&m->aside, db, key);
@@ -256,6 +267,8 @@ static void print_summary(struct import *m, bool ok, bool stopped)
     if (stopped && !m->switched)
         printf("stopped; the same command goes on from here%s\n",
                m->o.is_server ? ", and with --switch ends it" : "");
+    else if (ok && m->o.dry_run && m->has_no_snapshot)
+        printf("%lu keys, of unknown size, would come; nothing was written\n", m->all_keys);
     else if (ok && m->o.dry_run)
         printf("%lu keys, %s, would come; nothing was written\n", m->all_keys,
                units_bytes(m->all_bytes).at);

@@ -40,7 +40,7 @@ void import_unmap_file(str bytes)
 
 static void count_functions(struct import *m, u64 functions)
 {
-    if (functions && m->o.dry_run) printf("%lu libraries of functions\n", functions);
+    if (functions && m->o.dry_run) import_say(m, "%lu libraries of functions", functions);
 }
 
 bool import_look(struct import *m, str file)

@@ -16,6 +16,7 @@ from sources import (DIE_WITH_PARENT, Redis, Writer, binary, disconnect, expect,
                      wait_until)
 import of_logs
 import of_losses
+import of_reports
 import of_topology
 import of_versions
 from contents import contents, expect_same
@@ -384,6 +385,7 @@ CASES = [
     *of_topology.CASES,
     *of_losses.CASES,
     *of_logs.CASES,
+    *of_reports.CASES,
     *of_versions.CASES,
 ]
 
