@@ -141,12 +141,23 @@ static bool look_at_commands(struct import *m, struct files *s, u32 i, str file,
     return ok;
 }
 
+/* Only its name tells an empty append-only file, which is valid, from a dump that was lost. */
+static bool is_named_dump(const char *path)
+{
+    const char *name = strrchr(path, '/');
+
+    name = name ? name : path;
+    return strstr(name, ".rdb") && !strstr(strstr(name, ".rdb"), ".aof");
+}
+
 static bool look_at(struct import *m, struct files *s, u32 i, u64 *commands)
 {
     str file;
 
     if (!import_map_file(m, s->paths[i], &file)) return false;
     bool is_dump = rdb_file_is(file), ok = true;
+    if (!file.len && is_named_dump(s->paths[i]))
+        ok = import_fail(m, "%s has 0 bytes, which no dump file has", s->paths[i]);
     if (is_dump && i)
         ok = import_fail(m, "%s is a dump file, which only the first one may be", s->paths[i]);
     if (is_dump && ok) ok = import_look(m, file);

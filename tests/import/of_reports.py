@@ -1,5 +1,6 @@
 """What the import prints, and which files and keyspaces it refuses."""
 import json
+from pathlib import Path
 
 from lib.report import expect
 from of_losses import library
@@ -21,6 +22,20 @@ def a_dry_run_prints_only_json_and_no_false_size(directory):
         expect_import(directory, [source.url, *flags], 0, "1 keys, of unknown size, would come")
 
 
+def an_empty_dump_is_refused_and_an_empty_log_is_not(directory):
+    folder = Path(scratch(directory))
+    (folder / "a.aof.manifest").write_text("file a.aof.1.base.rdb seq 1 type b\n", encoding="ascii")
+    (folder / "a.aof.1.base.rdb").touch()
+    with start_quorate(scratch(directory)) as cluster:
+        for name, status, text in (("dump.rdb", 1, "dump.rdb has 0 bytes"),
+                                   ("appendonly.aof", 0, "0 keys")):
+            (folder / name).touch()
+            expect_import(directory, [folder / name, *address(*cluster.nodes)], status, text)
+        expect_import(directory, [folder, *address(*cluster.nodes)], 1, "base.rdb has 0 bytes")
+
+
 CASES = [
     ("a dry run prints only JSON and no false size", a_dry_run_prints_only_json_and_no_false_size),
+    ("an empty dump is refused and an empty log is not",
+     an_empty_dump_is_refused_and_an_empty_log_is_not),
 ]
