@@ -202,6 +202,7 @@ bool import_catch_up(struct import *m);
 /* The same from a source that lets nobody be its replica: by comparing again and again. */
 bool import_by_passes(struct import *m);
 bool import_files(struct import *m);
+bool import_check_keyspace(struct import *m); /* it answers, and can take an import */
 bool import_note_before(struct import *m); /* take the directory; what is in the keyspace already */
 void import_say_switched(struct import *m, u64 ms);
 bool import_verify(struct import *m); /* --verify of a server */

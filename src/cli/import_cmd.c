@@ -230,7 +230,7 @@ static bool run(struct import *m)
     import_open_target(m, &m->to);
     if (!m->o.is_server) return import_files(m);
     if (!import_find_masters(m)) return false;
-    return m->o.verify ? import_verify(m) : import_server(m);
+    return m->o.verify ? import_check_keyspace(m) && import_verify(m) : import_server(m);
 }
 
 int import_main(int argc, char **argv)

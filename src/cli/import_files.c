@@ -292,7 +292,7 @@ bool import_files(struct import *m)
     m->feeds->import = m;
     m->feed_count = 1;
     bool ok = find_files(m, s);
-    if (ok && !m->o.verify) ok = import_note_before(m);
+    if (ok) ok = m->o.verify ? import_check_keyspace(m) : import_note_before(m);
     snprintf(m->feeds->dir, sizeof m->feeds->dir, "%s", m->o.dir);
     if (ok && !m->o.verify && !m->o.dry_run) state_read(m->feeds->dir, &m->feeds->state);
     if (!m->o.verify) keys_read(m->feeds->dir, "aside", &m->aside);

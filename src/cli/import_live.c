@@ -99,11 +99,27 @@ static bool greet(struct import *m)
     return ok || import_fail(m, "%s", m->to.problem);
 }
 
+/* An import has to list keys and read their digests. Only keyspaces that cannot do so refuse two
+ * keys in one EXISTS with ONEKEY. */
+bool import_check_keyspace(struct import *m)
+{
+    struct buf reply = {0};
+
+    if (!greet(m)) return false;
+    bool ok = import_ask(&m->to, (str[]){STR("EXISTS"), STR("a"), STR("b")}, 3, &reply) ||
+              import_fail(m, "%s", m->to.problem);
+    if (ok && str_begins(buf_str(&reply), STR("-ONEKEY")))
+        ok = import_fail(m, "a keyspace with leader=none or a ledger takes no import, because its "
+                            "keys cannot be listed and compared: name another one with --keyspace");
+    buf_done(&reply);
+    return ok;
+}
+
 /* Once: when the same command goes on, much of it is its own work. */
 bool import_note_before(struct import *m)
 {
     u64 count = 0;
-    bool ok = take_dir(m) && greet(m);
+    bool ok = take_dir(m) && import_check_keyspace(m);
 
     m->goes_on = ok && keys_read(m->o.dir, "before", &m->before);
     if (m->goes_on) return import_note_libraries(m);

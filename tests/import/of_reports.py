@@ -34,8 +34,21 @@ def an_empty_dump_is_refused_and_an_empty_log_is_not(directory):
         expect_import(directory, [folder, *address(*cluster.nodes)], 1, "base.rdb has 0 bytes")
 
 
+def a_keyspace_without_a_leader_is_refused_at_the_start(directory):
+    with Redis(scratch(directory)) as source, source.client() as there, \
+            start_quorate(scratch(directory)) as cluster:
+        cluster.make_keyspace("flags", "leader=none", "replicas=1", "--accept-risk")
+        there.pipeline([("SET", "k", 1), ("SAVE",)])
+        for origin in (source.url, f"{source.dir}/dump.rdb"):
+            for flags in ([], ["--verify"]):
+                expect_import(directory, [origin, *address(*cluster.nodes), "--keyspace", "flags",
+                                          *flags], 1, "leader=none or a ledger takes no import")
+
+
 CASES = [
     ("a dry run prints only JSON and no false size", a_dry_run_prints_only_json_and_no_false_size),
     ("an empty dump is refused and an empty log is not",
      an_empty_dump_is_refused_and_an_empty_log_is_not),
+    ("a keyspace without a leader is refused at the start",
+     a_keyspace_without_a_leader_is_refused_at_the_start),
 ]
