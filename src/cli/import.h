@@ -57,7 +57,7 @@ struct import_options {
     const char *path; /* of a file or directory */
     struct http_place to[LOADER_PLACES_MAX];
     u32 to_count;
-    const char *keyspace; /* NULL: the default one, with its databases */
+    const char *keyspace; /* NULL: the user's home, or the default one */
     enum import_conflict on_conflict;
     bool dry_run, json, verify, switches, skips_unsupported, failover_disabled;
     u32 pause_s;
@@ -110,6 +110,7 @@ struct import {
     struct import_options o;
     int stop_fd, lock_fd;
     bool goes_on;         /* it was begun before */
+    bool has_one_db;      /* only database 0 of the keyspace is filled */
     bool wrote;           /* something into the keyspace */
     struct loader to;     /* reads and values; answers go to whoever `take` names now */
     struct loader pieces; /* values that RESTORE does not take; opened on first use */

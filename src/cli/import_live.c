@@ -99,6 +99,21 @@ static bool greet(struct import *m)
     return ok || import_fail(m, "%s", m->to.problem);
 }
 
+/* A server gives a named keyspace one database; a file gives it all, if it has them. In an eventual
+ * keyspace all numbers name one database, and MOVE has another error. This MOVE changes nothing. */
+static bool choose_databases(struct import *m)
+{
+    struct buf reply = {0};
+
+    m->has_one_db = m->o.keyspace;
+    if (!m->o.keyspace || m->o.is_server) return true;
+    bool ok = import_ask(&m->to, (str[]){STR("MOVE"), STR("a"), STR("0")}, 3, &reply) ||
+              import_fail(m, "%s", m->to.problem);
+    m->has_one_db = !str_begins(buf_str(&reply), STR("-ERR source and destination"));
+    buf_done(&reply);
+    return ok;
+}
+
 /* An import has to list keys and read their digests. Only keyspaces that cannot do so refuse two
  * keys in one EXISTS with ONEKEY. */
 bool import_check_keyspace(struct import *m)
@@ -112,7 +127,19 @@ bool import_check_keyspace(struct import *m)
         ok = import_fail(m, "a keyspace with leader=none or a ledger takes no import, because its "
                             "keys cannot be listed and compared: name another one with --keyspace");
     buf_done(&reply);
-    return ok;
+    return ok && choose_databases(m);
+}
+
+/* An import goes on with the databases that it began with. Earlier releases filled only one of a
+ * named keyspace, and wrote no such file. */
+static bool keep_databases(struct import *m)
+{
+    struct import_keys none = {0};
+
+    if (!m->o.keyspace || m->has_one_db) return true;
+    if (m->goes_on) m->has_one_db = !keys_read(m->o.dir, "before-databases", &none);
+    return m->goes_on || keys_write(m->o.dir, "before-databases", &none) ||
+           import_fail(m, "cannot write into %s: %s", m->o.dir, strerror(errno));
 }
 
 /* Once: when the same command goes on, much of it is its own work. */
@@ -122,8 +149,8 @@ bool import_note_before(struct import *m)
     bool ok = take_dir(m) && import_check_keyspace(m);
 
     m->goes_on = ok && keys_read(m->o.dir, "before", &m->before);
-    if (m->goes_on) return import_note_libraries(m);
-    for (u32 db = 0; ok && db < (m->o.keyspace ? 1 : IMPORT_DATABASES); db++) {
+    if (m->goes_on) return keep_databases(m) && import_note_libraries(m);
+    for (u32 db = 0; ok && db < (m->has_one_db ? 1 : IMPORT_DATABASES); db++) {
         ok = loader_count_keys(&m->to, db, &count) ||
              import_fail(m, "the keyspace does not say how many keys it has: %s", m->to.problem);
         if (ok && count) ok = note_db(m, (u8)db);
@@ -131,7 +158,7 @@ bool import_note_before(struct import *m)
     return ok &&
            (keys_write(m->o.dir, "before", &m->before) ||
             import_fail(m, "cannot write into %s: %s", m->o.dir, strerror(errno))) &&
-           import_note_libraries(m);
+           keep_databases(m) && import_note_libraries(m);
 }
 
 /* ---- one master ---- */

@@ -115,8 +115,8 @@ bool import_db(const struct import *m, u64 there, u8 *here)
     int only = m->o.is_server ? m->o.source.db : -1;
 
     if (only >= 0 && there != (u64)only) return false;
-    *here = m->o.keyspace ? 0 : (u8)there;
-    return m->o.keyspace ? only >= 0 || !there : there < IMPORT_DATABASES;
+    *here = m->has_one_db ? 0 : (u8)there;
+    return m->has_one_db ? only >= 0 || !there : there < IMPORT_DATABASES;
 }
 
 bool import_is_wanted(const struct import *m, u64 there)
@@ -128,7 +128,7 @@ bool import_fills(const struct import *m, u8 here)
 {
     int only = m->o.is_server ? m->o.source.db : -1;
 
-    return m->o.keyspace ? !here : only < 0 || only == here;
+    return m->has_one_db ? !here : only < 0 || only == here;
 }
 
 /* ---- one question ---- */

@@ -216,8 +216,9 @@ static void name_losses(const struct import *m)
     if (named && m->why[0]) fprintf(stderr, "import: the latest refusal: %s\n", m->why);
     if (m->left)
         fprintf(stderr, "import: %s: %lu keys of other databases: %s\n", verdict, m->left,
-                m->o.keyspace ? "a keyspace has one; name the database in the URL"
-                              : "there are 16");
+                !m->has_one_db   ? "there are 16"
+                : m->o.is_server ? "--keyspace takes one; name the database in the URL"
+                                 : "the others need a linearizable keyspace and the right to MOVE");
     if (m->left_writes)
         fprintf(stderr, "import: %s: %lu writes to other databases\n", verdict, m->left_writes);
     if (m->unknown_writes)

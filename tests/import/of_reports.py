@@ -2,9 +2,11 @@
 import json
 from pathlib import Path
 
+from contents import contents, expect_same
 from lib.report import expect
+from lib.resp import encode
 from of_losses import library
-from sources import Redis, address, expect_import, run_import, scratch, start_quorate
+from sources import Redis, address, expect_import, fill, run_import, scratch, start_quorate
 
 
 def a_dry_run_prints_only_json_and_no_false_size(directory):
@@ -45,10 +47,39 @@ def a_keyspace_without_a_leader_is_refused_at_the_start(directory):
                                           *flags], 1, "leader=none or a ledger takes no import")
 
 
+def all_databases_of_a_file_come_into_a_named_keyspace(directory):
+    with start_quorate(scratch(directory)) as cluster, cluster.node(1).client() as first, \
+            cluster.node(1).client() as second:
+        for name, *settings in (("first",), ("second", "partitions=hash:3"),
+                                ("eventual", "consistency=eventual", "read=1", "write=1")):
+            cluster.make_keyspace(name, "replicas=1", "--accept-risk", *settings)
+        first.must("SELECT", "first")
+        second.must("SELECT", "second")
+        fill(first, 18, (3, 15), short_deadlines=False)
+        first.pipeline([("SELECT", 0), ("SET", "k0", "zero")])
+        dump, log = Path(scratch(directory), "first.rdb"), Path(scratch(directory), "more.aof")
+        cluster.quorate("export", str(dump), "first")
+        into = [*address(*cluster.nodes), "--keyspace"]
+        expect_import(directory, [dump, *into, "second"], 0, "37 keys")
+        expect_import(directory, [dump, *into, "second", "--verify"], 0, "37 keys are the same")
+        expect_import(directory, [dump, *into, "second"], 1, "37 keys are here already")
+        writes = [("SELECT", 7), ("SET", "a", 1), ("SET", "b", 2), ("MOVE", "b", 8)]
+        log.write_bytes(b"".join(encode(*request) for request in writes))
+        first.pipeline(writes)
+        expect_import(directory, [log, *into, "second"], 0)
+        expect_same(contents(first), contents(second))
+        expect_import(directory, [dump, *into, "eventual"], 1, "36 keys of other databases",
+                      "need a linearizable keyspace")
+        second.must("SELECT", "eventual")
+        expect(second.must("KEYS", "*") == [b"k0"], "other databases were merged into database 0")
+
+
 CASES = [
     ("a dry run prints only JSON and no false size", a_dry_run_prints_only_json_and_no_false_size),
     ("an empty dump is refused and an empty log is not",
      an_empty_dump_is_refused_and_an_empty_log_is_not),
     ("a keyspace without a leader is refused at the start",
      a_keyspace_without_a_leader_is_refused_at_the_start),
+    ("all databases of a file come into a named keyspace",
+     all_databases_of_a_file_come_into_a_named_keyspace),
 ]
