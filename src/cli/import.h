@@ -134,6 +134,7 @@ struct import {
     /* Keys that may come to differ without a replicated write, and so are compared during the pause:
      * streams with consumer groups, and keys whose deadline looks like a held one. */
     struct import_keys unreplicated;
+    bool may_not_list_libraries; /* at the nodes */
     bool tracks_dirty, libraries_changed, before_changed;
     /* Of files. In Redis 6.2 a claim of a deleted entry leaves it pending; in later versions the same
      * command drops it. A keyspace can keep it from format level 3 on. */

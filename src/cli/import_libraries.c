@@ -39,8 +39,10 @@ static bool next_library(str *walk, struct library *out)
 static bool list(struct import *m, struct loader *l, struct buf *reply)
 {
     l->db = 0;
-    return import_ask(l, (str[]){STR("FUNCTION"), STR("LIST"), STR("WITHCODE")}, 3, reply) ||
-           import_fail(m, "%s", l->problem);
+    if (!import_ask(l, (str[]){STR("FUNCTION"), STR("LIST"), STR("WITHCODE")}, 3, reply))
+        return import_fail(m, "%s", l->problem);
+    if (l == &m->to) m->may_not_list_libraries = str_begins(buf_str(reply), STR("-NOPERM"));
+    return true;
 }
 
 static bool has_code(const struct buf *reply, str code)

@@ -178,6 +178,13 @@ u64 import_count_missing(const struct import *m)
     return n.others + (m->o.skips_unsupported ? 0 : n.unsupported + n.inexact);
 }
 
+static const char *library_reason(const struct import *m, const struct import_key *k)
+{
+    if (k->mark == KEY_DIFFERENT && m->may_not_list_libraries)
+        return "it cannot be compared: the nodes answer NOPERM; grant their user +function|list";
+    return k->mark == KEY_UNSUPPORTED ? "it does not load here" : reasons[k->mark];
+}
+
 static void name_key(const struct import *m, const struct import_key *k)
 {
     str name = str_from(k->bytes, size_min(k->len, 200));
@@ -192,8 +199,7 @@ static void name_key(const struct import *m, const struct import_key *k)
     if (k->db == IMPORT_DB_MODULE)
         fprintf(stderr, "the data that module %.*s keeps outside of keys\n", STR_ARG(name));
     else if (k->db == IMPORT_DB_LIBRARY)
-        fprintf(stderr, "function library %.*s: %s\n", STR_ARG(name),
-                k->mark == KEY_UNSUPPORTED ? "it does not load here" : reasons[k->mark]);
+        fprintf(stderr, "function library %.*s: %s\n", STR_ARG(name), library_reason(m, k));
     else
         fprintf(stderr, "database %u, %.*s: %s\n", k->db, STR_ARG(name), reasons[k->mark]);
 }

@@ -74,6 +74,19 @@ def all_databases_of_a_file_come_into_a_named_keyspace(directory):
         expect(second.must("KEYS", "*") == [b"k0"], "other databases were merged into database 0")
 
 
+def a_missing_right_to_list_functions_is_named(directory):
+    with Redis(scratch(directory)) as source, source.client() as there, \
+            start_quorate(scratch(directory)) as cluster, cluster.node(1).client() as here:
+        here.must("ACL", "SETUSER", "mover", "on", ">secret", "~*", "+@all", "-function|list")
+        login = {"QUORATE_USER": "mover", "QUORATE_PASSWORD": "secret"}
+        flags = [*address(*cluster.nodes), "--switch"]
+        expect_import(directory, [source.url, *flags], 0, **login)  # no library needs it
+        there.pipeline([("CLIENT", "UNPAUSE"), ("FUNCTION", "LOAD", library("f", 1)), ("SAVE",)])
+        for origin in (source.url, f"{source.dir}/dump.rdb"):
+            expect_import(directory, [origin, *flags], 1, "library f: it cannot be compared",
+                          "+function|list", **login)
+
+
 CASES = [
     ("a dry run prints only JSON and no false size", a_dry_run_prints_only_json_and_no_false_size),
     ("an empty dump is refused and an empty log is not",
@@ -82,4 +95,5 @@ CASES = [
      a_keyspace_without_a_leader_is_refused_at_the_start),
     ("all databases of a file come into a named keyspace",
      all_databases_of_a_file_come_into_a_named_keyspace),
+    ("a missing right to list functions is named", a_missing_right_to_list_functions_is_named),
 ]
