@@ -41,6 +41,7 @@
 #define IMPORT_DATABASES   16
 #define IMPORT_PATH_MAX    600
 #define IMPORT_MASTERS_MAX 250
+#define IMPORT_KEYS_NAMED  20                         /* in a report; the others are counted */
 #define IMPORT_TIME_MAX_MS ((i64)(UINT64_MAX / 1000)) /* a keyspace stores no later deadline */
 
 struct import_source {

@@ -10,7 +10,6 @@
 #include <poll.h>
 #include <stdarg.h>
 
-enum { KEYS_NAMED = 20 };
 #define REDRAW (250 * NANOS_MS)
 #define RETELL (5 * NANOS_SEC)
 
@@ -212,10 +211,11 @@ static void name_losses(const struct import *m)
     for (u32 unsupported = 0; unsupported < 2; unsupported++) { /* failures come first */
         u64 at = 0;
         for (struct import_key *k; (k = import_keys_next(&m->aside, &at));)
-            if (is_absent(m, k) && is_unsupported(k) == unsupported && named++ < KEYS_NAMED)
+            if (is_absent(m, k) && is_unsupported(k) == unsupported && named++ < IMPORT_KEYS_NAMED)
                 name_key(m, k);
     }
-    if (named > KEYS_NAMED) fprintf(stderr, "import: and %lu more\n", named - KEYS_NAMED);
+    if (named > IMPORT_KEYS_NAMED)
+        fprintf(stderr, "import: and %lu more\n", named - IMPORT_KEYS_NAMED);
     u64 type_at = 0;
     for (struct import_key *k; named && (k = import_keys_next(&m->foreign_types, &type_at));)
         fprintf(stderr, "import: Quorate lacks: %.*s\n", (int)k->len, (const char *)k->bytes);

@@ -416,7 +416,7 @@ bool import_verify(struct import *m)
 {
     struct import_keys different = {0};
     struct comparison c = {.doubtful = &different};
-    u64 at = 0;
+    u64 at = 0, named = 0;
 
     m->phase = IMPORT_COMPARES;
     bool ok = import_compare_all(m, &c) && import_compare_libraries(m);
@@ -425,9 +425,12 @@ bool import_verify(struct import *m)
     ok = ok && import_check_topology(m, true);
     u64 seen = c.same + c.other + c.more;
     m->compared = seen - u64_min(seen, different.count);
-    for (struct import_key *k; ok && (k = import_keys_next(&different, &at));)
+    for (struct import_key *k;
+         ok && named < IMPORT_KEYS_NAMED && (k = import_keys_next(&different, &at)); named++)
         import_tell(m, "import: different: database %u, %.*s", k->db, (int)size_min(k->len, 200),
                     (const char *)k->bytes);
+    if (ok && different.count > named)
+        import_tell(m, "import: and %lu more", different.count - named);
     if (ok && (different.count || import_count_missing(m)))
         ok = import_fail(m, "the two are not the same: %lu keys are different, %lu are the same",
                          different.count, m->compared);

@@ -87,6 +87,15 @@ def a_missing_right_to_list_functions_is_named(directory):
                           "+function|list", **login)
 
 
+def a_verification_names_a_few_keys_and_counts_all(directory):
+    with Redis(scratch(directory)) as source, source.client() as there, \
+            start_quorate(scratch(directory)) as cluster:
+        there.pipeline([("SET", f"k{i}", i) for i in range(100)])
+        output = expect_import(directory, [source.url, *address(*cluster.nodes), "--verify"], 1,
+                               "and 80 more", "100 keys are different")
+        expect(output.count("different: database") == 20, output)
+
+
 CASES = [
     ("a dry run prints only JSON and no false size", a_dry_run_prints_only_json_and_no_false_size),
     ("an empty dump is refused and an empty log is not",
@@ -96,4 +105,6 @@ CASES = [
     ("all databases of a file come into a named keyspace",
      all_databases_of_a_file_come_into_a_named_keyspace),
     ("a missing right to list functions is named", a_missing_right_to_list_functions_is_named),
+    ("a verification names a few keys and counts all",
+     a_verification_names_a_few_keys_and_counts_all),
 ]
