@@ -9,6 +9,7 @@ enum {
     PIECES_BYTES = 1 << 20, /* larger collections are not tried as a whole */
     PIECE_BYTES = 64 << 10,
     PIECE_HEAD = 13,
+    BATCH = 256, /* values that go piece by piece in one pipeline */
 };
 #define DEADLINE_TAG UINT64_MAX /* of a request that is no RESTORE */
 
@@ -91,49 +92,77 @@ static err add_element(void *context, const str *texts, u32 count)
     return OK;
 }
 
-static bool clear_key(struct loader *l, str key)
+static bool clear_keys(struct loader *l, const struct import_value *values, u32 count)
 {
-    struct buf command = {0};
+    bool ok = true;
 
-    loader_words(&command, (str[]){STR("DEL"), key}, 2);
-    bool ok = loader_put(l, &command) && loader_drain(l);
-    buf_done(&command);
+    for (u32 i = 0; ok && i < count; i++)
+        ok = import_put(l, (str[]){STR("DEL"), values[i].key}, 2, 0);
+    return ok && loader_drain(l);
+}
+
+static bool send_value(struct pieces *p, const struct import_value *v)
+{
+    struct rdb_value value = {
+        .r = reader_of(v->value), .bytes_max = SIZE_MAX / 4, .each = add_element, .context = p};
+
+    p->row = (struct backup_row){
+        .type = rdb_head_type(v->type), .key = v->key, .expire_us = (u64)v->expire_ms * 1000};
+    p->from = 0;
+    begin_piece(p);
+    bool ok = rdb_value_each(&value, v->type) == OK &&
+              (p->row.type == BACKUP_STRING || end_piece(p, false));
+    rdb_value_done(&value);
     return ok;
 }
 
-static bool put_pieces(struct import *m, const struct import_value *v)
+/* Values of one database. *are_taken false: at least one was refused or cannot be read, and any of
+ * them may be incomplete. */
+static bool try_pieces(struct import *m, const struct import_value *values, u32 count,
+                       bool *are_taken)
 {
     struct loader *l = &m->pieces;
-    struct pieces p = {.rows.loader = l,
-                       .row = {.type = rdb_head_type(v->type),
-                               .key = v->key,
-                               .expire_us = (u64)v->expire_ms * 1000}};
-    struct rdb_value value = {
-        .r = reader_of(v->value), .bytes_max = SIZE_MAX / 4, .each = add_element, .context = &p};
+    struct pieces p = {.rows.loader = l};
 
     if (!l->ring) import_open_target(m, l);
-    l->db = v->db;
+    l->db = values[0].db;
     l->take = take_piece;
     l->context = &p;
-    begin_piece(&p);
-    bool is_sent = clear_key(l, v->key) && rdb_value_each(&value, v->type) == OK;
-    if (is_sent && p.row.type != BACKUP_STRING) is_sent = end_piece(&p, false);
+    bool is_sent = clear_keys(l, values, count);
+    for (u32 i = 0; is_sent && i < count; i++) is_sent = send_value(&p, &values[i]);
     is_sent = is_sent && restore_rows_end(&p.rows);
-    /* If the loader has no problem, the value was refused or cannot be read. */
     bool ok = is_sent || (!l->problem[0] && loader_drain(l));
     l->take = NULL;
     l->context = NULL;
     restore_rows_done(&p.rows);
     buf_done(&p.piece);
-    rdb_value_done(&value);
-    if (!ok) return import_fail(m, "%s", l->problem);
-    if (is_sent && !p.refusal[0]) {
-        m->keys++;
-        return true;
-    }
-    snprintf(m->why, sizeof m->why, "%s", p.refusal);
-    import_set_aside(m, v->db, v->key, strstr(p.refusal, "TOOBIG") ? KEY_TOO_BIG : KEY_REFUSED);
-    return clear_key(l, v->key) || import_fail(m, "%s", l->problem); /* nothing of it stays */
+    *are_taken = is_sent && !p.refusal[0];
+    if (*are_taken)
+        m->keys += count;
+    else
+        snprintf(m->why, sizeof m->why, "%s", p.refusal);
+    return ok || import_fail(m, "%s", l->problem);
+}
+
+static bool put_pieces(struct import *m, const struct import_value *v)
+{
+    bool is_taken;
+
+    if (!try_pieces(m, v, 1, &is_taken)) return false;
+    if (is_taken) return true;
+    import_set_aside(m, v->db, v->key, strstr(m->why, "TOOBIG") ? KEY_TOO_BIG : KEY_REFUSED);
+    /* Nothing of it stays. */
+    return clear_keys(&m->pieces, v, 1) || import_fail(m, "%s", m->pieces.problem);
+}
+
+/* A reply does not name its value, so after a refusal each one is written again by itself. */
+static bool put_batch(struct import *m, const struct import_value *values, u32 count)
+{
+    bool are_taken = false;
+    bool ok = count == 1 || try_pieces(m, values, count, &are_taken);
+
+    for (u32 i = 0; ok && !are_taken && i < count; i++) ok = put_pieces(m, &values[i]);
+    return ok;
 }
 
 /* ---- as a whole ---- */
@@ -201,34 +230,41 @@ bool import_put_deadline(struct import *m, const struct import_value *v)
            import_fail(m, "%s", m->to.problem);
 }
 
-/* The arguments of a RESTORE that this program made. */
-static bool put_hard(struct import *m, u8 db, str request)
+/* The next RESTORE of m->hard. The value is borrowed from there. */
+static struct import_value read_hard(struct reader *r)
 {
     struct resp_parser p;
-    struct import_value v = {.db = db, .idle_s = -1, .used = -1};
+    struct import_value v = {.db = reader_u8(r), .idle_s = -1, .used = -1};
     size_t consumed;
 
     resp_parser_init(&p, SIZE_MAX / 4, 0);
-    enum resp_status s = resp_parse(&p, request, &consumed);
+    enum resp_status s = resp_parse(&p, reader_str(r, reader_u32(r)), &consumed);
     assert(s == RESP_REQUEST && p.argc >= 6);
     v.key = p.args[1];
-    bool ok = str_to_i64(p.args[2], &v.expire_ms) &&
-              import_read_dump(p.args[3], &v.type, &v.value) && put_pieces(m, &v);
+    bool is_read = str_to_i64(p.args[2], &v.expire_ms) &&
+                   import_read_dump(p.args[3], &v.type, &v.value);
+    assert(is_read); /* put_restore has made it */
     resp_parser_done(&p);
-    return ok;
+    return v;
 }
 
 bool import_end_values(struct import *m)
 {
     bool ok = loader_drain(&m->to) || import_fail(m, "%s", m->to.problem);
     struct buf hard = m->hard;
+    struct import_value batch[BATCH];
+    u32 count = 0;
 
     m->hard = (struct buf){0};
     for (struct reader r = reader_of(buf_str(&hard)); ok && reader_left(&r);) {
-        u8 db = reader_u8(&r);
-        u32 len = reader_u32(&r);
-        ok = put_hard(m, db, reader_str(&r, len));
+        struct import_value v = read_hard(&r);
+        if (count == BATCH || (count && v.db != batch[0].db)) {
+            ok = put_batch(m, batch, count);
+            count = 0;
+        }
+        batch[count++] = v;
     }
+    if (ok && count) ok = put_batch(m, batch, count);
     buf_done(&hard);
     return ok;
 }

@@ -221,13 +221,15 @@ def a_log_may_have_an_exact_trim_with_a_limit(directory):
 
 
 def keys_that_restore_does_not_take_share_a_connection(directory):
-    """Refused keys lie between the others. Each hash is refused after its fields are written."""
+    """In database 5 refused keys lie between the others: each hash is refused after its fields are
+    written. Database 0 has more keys than one batch, and none is refused."""
     with Redis(scratch(directory)) as source, source.client() as there, \
             start_quorate(scratch(directory)) as cluster, cluster.node(1).client() as here:
         def connections():
             return int(re.search(rb"total_connections_received:(\d+)", here.must("INFO"))[1])
 
-        fill(there, 45, short_deadlines=False)
+        fill(there, 300, (0,), short_deadlines=False)
+        fill(there, 45, (5,), short_deadlines=False)
         there.pipeline([request for i in range(30) for request in (
             ("HSET", f"timed{i}", "f", "v"), ("EXPIRE", f"timed{i}", 10**6))])
         there.must("SAVE")
