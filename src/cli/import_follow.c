@@ -21,8 +21,7 @@ enum {
     AHEAD = 1000, /* of the oldest call without an answer: the session's window is 1,024 */
     PLACES = 2 * 1024,
     FREE_BYTES = 64 << 20, /* of the file, that are given back at a time */
-    PROBES = 64,           /* keys */
-    STUCK_MAX = 8, /* times that the oldest call waits for another one: a request's time each */
+    STUCK_MAX = 8, /* calls that had to be repeated; then each names only a call on its keys */
 };
 #define SAVE_EVERY    NANOS_SEC
 #define SESSION_TTL_S "2592000" /* 30 days */
@@ -37,7 +36,8 @@ struct follow {
     u64 begin, at; /* at: of the window's first byte, as state.stream_at */
     struct buf window, room;
     struct aof_parser parser;
-    struct loader filler; /* fill_number */
+    struct loader second; /* ask_oldest */
+    struct buf reply;     /* repeat_oldest */
     struct import_keys
         refused;            /* names of commands that are not sent again: their keys are copied */
     u64 db, seq, first_seq; /* first: of the command at hand, which may be several calls */
@@ -51,8 +51,7 @@ struct follow {
     u64 freed;
     u64 latest; /* the call that was sent last, where each names the one before; 0: none */
     u32 stuck;
-    bool is_whole; /* the keyspace is one partition */
-    bool lost;     /* the session, or something that cannot be followed: begin anew */
+    bool lost; /* the session, or something that cannot be followed: begin anew */
 };
 
 /* ---- keys under way ---- */
@@ -89,7 +88,11 @@ static bool settle(struct follow *w) /* all calls are answered */
     return loader_drain(&w->f->calls) || import_fail(w->f->import, "%s", w->f->calls.problem);
 }
 
-static bool is_chained(const struct follow *w) { return w->is_whole && w->stuck < STUCK_MAX; }
+/* A named keyspace is taken to have several partitions, and any other to have one until calls get stuck. */
+static bool is_chained(const struct follow *w)
+{
+    return !w->f->import->o.keyspace && w->stuck < STUCK_MAX;
+}
 
 /* ---- answers ---- */
 
@@ -136,15 +139,33 @@ static bool is_aside(struct import *m, u8 db, const str *words, u32 count)
 static void put_call(struct follow *w, struct buf *out, u64 seq, u64 after, const str *words,
                      u32 count);
 
-/* Everything before it is answered, so there is nothing that it has to follow. */
-static void free_oldest(struct follow *w, const struct loader_request *r, const str *words,
-                        u32 count)
+/* Sends the oldest call again without a predecessor, on another connection, and waits for its reply. */
+static bool ask_oldest(struct follow *w, const struct loader_request *r, const str *words,
+                       u32 count, struct buf *reply)
 {
     struct buf command = {0};
 
-    w->stuck++;
+    if (!w->second.ring) import_open_target(w->f->import, &w->second);
     put_call(w, &command, r->tag, 0, words, count);
-    loader_change(&w->f->calls, r, &command);
+    w->second.db = r->db;
+    bool ok = loader_ask(&w->second, &command, reply);
+    buf_done(&command);
+    return ok;
+}
+
+/* The oldest call has failed for now, and may have waited in vain for a predecessor in another
+ * partition. The calls behind it have then failed too. Each is repeated here in its turn, because
+ * sent again together they would wait for each other once more. Returns the reply that counts. */
+static str repeat_oldest(struct follow *w, const struct loader_request *r, str failure)
+{
+    struct resp_parser p;
+    u32 from = words_in_call(&p, r);
+    bool repeats = from == 6 && !is_aside(w->f->import, (u8)r->db, p.args + from, p.argc - from);
+
+    w->stuck += repeats;
+    repeats = repeats && ask_oldest(w, r, p.args + from, p.argc - from, &w->reply);
+    resp_parser_done(&p);
+    return repeats ? buf_str(&w->reply) : failure;
 }
 
 /* A node refuses some calls before they reach the log: a command above the cluster's format level,
@@ -155,17 +176,15 @@ static bool fill_number(struct follow *w, const struct loader_request *r, str re
                         const str *words, u32 count)
 {
     struct key_walk k = keys_of(words, count);
-    struct buf command = {0}, reply = {0};
+    struct buf reply = {0};
     u32 at;
 
     if (loader_oldest(&w->f->calls) != r || r->tag + 1 == w->seq) return false;
     str key = command_next_key(&k, &at) ? words[at] : STR("");
-    if (!w->filler.ring) import_open_target(w->f->import, &w->filler);
-    put_call(w, &command, r->tag, 0, (str[]){STR("ZREMRANGEBYSCORE"), key, STR("1"), STR("0")}, 4);
-    w->filler.db = r->db;
+    const str nothing[] = {STR("ZREMRANGEBYSCORE"), key, STR("1"), STR("0")};
     /* If this fails, the others only wait longer. */
-    bool has_run = loader_ask(&w->filler, &command, &reply) && !str_equal(buf_str(&reply), refusal);
-    buf_done(&command);
+    bool has_run = ask_oldest(w, r, nothing, ARRAY_LEN(nothing), &reply) &&
+                   !str_equal(buf_str(&reply), refusal);
     buf_done(&reply);
     return has_run;
 }
@@ -189,6 +208,9 @@ static enum loader_verdict take_call(void *context, const struct loader_request 
     struct resp_parser p;
     enum loader_verdict v = LOADER_DONE;
 
+    if (UNLIKELY(reply.at[0] == '-') && loader_error_passes(reply) &&
+        loader_oldest(&w->f->calls) == r)
+        reply = repeat_oldest(w, r, reply);
     if (reply.at[0] != '-') {
         m->writes++;
         if (m->claims_keep_deleted && str_begins(reply, STR("*0"))) note_dropped_claim(m, r);
@@ -209,8 +231,6 @@ static enum loader_verdict take_call(void *context, const struct loader_request 
             import_keys_add(&w->refused, 0, p.args[from]);
     } else if (!is_aside(m, (u8)r->db, p.args + from, p.argc - from)) {
         v = LOADER_AGAIN; /* else what it was to follow will never be done */
-        if (from == 6 && loader_oldest(&w->f->calls) == r)
-            free_oldest(w, r, p.args + from, p.argc - from);
     }
     resp_parser_done(&p);
     return v;
@@ -513,24 +533,6 @@ static bool open_session(struct follow *w)
     return ok;
 }
 
-/* Keys of all slots in one command: several partitions refuse that. */
-static bool find_whole(struct follow *w)
-{
-    char texts[PROBES][8];
-    str words[1 + PROBES] = {STR("EXISTS")};
-    struct import_feed *f = w->f;
-    struct buf reply = {0};
-
-    if (f->import->o.keyspace) return true; /* it may be cut between any two keys */
-    for (u32 i = 0; i < PROBES; i++)
-        words[1 + i] = str_from(texts[i], (size_t)snprintf(texts[i], sizeof texts[i], "%u", i));
-    bool ok = import_ask(&f->calls, words, ARRAY_LEN(words), &reply) ||
-              import_fail(f->import, "%s", f->calls.problem);
-    w->is_whole = ok && buf_bytes(&reply)[0] == ':';
-    buf_done(&reply);
-    return ok;
-}
-
 struct follow *follow_new(struct import_feed *f, const char *path, u64 begin)
 {
     struct follow *w = mem_zalloc(sizeof *w);
@@ -545,7 +547,7 @@ struct follow *follow_new(struct import_feed *f, const char *path, u64 begin)
     w->db = f->state.stream_db;
     w->seq = f->state.seq;
     bool ok = w->fd >= 0 || import_fail(f->import, "cannot read %s: %s", path, strerror(errno));
-    ok = ok && open_session(w) && find_whole(w);
+    ok = ok && open_session(w);
     f->calls.take = take_call;
     f->calls.context = w;
     if (ok && save(w)) return w;
@@ -558,7 +560,8 @@ void follow_free(struct follow *w)
     if (!w) return;
     if (w->fd >= 0) close(w->fd);
     aof_parser_done(&w->parser);
-    loader_close(&w->filler);
+    loader_close(&w->second);
+    buf_done(&w->reply);
     import_keys_done(&w->refused);
     buf_done(&w->window);
     buf_done(&w->room);

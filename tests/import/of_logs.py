@@ -155,7 +155,24 @@ def a_refusal_outlives_the_importer(directory):
         expect(int(here.must("GET", "n")) == count, "not each INCR has run once")
 
 
+def a_log_goes_into_several_partitions_of_a_home(directory):
+    """Calls that each waited for their predecessor in another partition took a timeout each."""
+    log = Path(scratch(directory), "many.aof")
+    log.write_bytes(b"".join(encode("RPUSH", f"list{i % 50}", i) for i in range(3000)))
+    with start_quorate(scratch(directory), flags=["--request-timeout", "3s"]) as cluster, \
+            cluster.node(1).client() as here:
+        cluster.make_keyspace("home", "partitions=hash:8", "replicas=1", "--accept-risk")
+        here.must("ACL", "SETUSER", "mover", "on", ">secret", "~*", "+@all", "home=home")
+        expect_import(directory, [log, *address(*cluster.nodes)], 0, QUORATE_USER="mover",
+                      QUORATE_PASSWORD="secret")
+        here.must("SELECT", "home")
+        for n in range(50):
+            expect(here.must("LRANGE", f"list{n}", 0, -1) == [b"%d" % i for i in range(n, 3000, 50)],
+                   f"list{n} is not in order")
+
+
 CASES = [
+    ("a log goes into several partitions of a home", a_log_goes_into_several_partitions_of_a_home),
     ("a log replaces the keys that it writes", a_log_replaces_the_keys_that_it_writes),
     ("a log reads no key that was here", a_log_reads_no_key_that_was_here),
     ("a log's flush spares the libraries that were here",
