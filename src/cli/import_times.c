@@ -175,7 +175,7 @@ static bool change_all(struct import *m, bool (*change)(struct times *), u64 nea
     struct buf cursor = {0};
     bool ok = true;
 
-    for (u32 db = 0; ok && db < (m->o.keyspace ? 1 : IMPORT_DATABASES); db++) {
+    for (u32 db = 0; ok && db < (m->has_one_db ? 1 : IMPORT_DATABASES); db++) {
         t.db = (u8)db;
         buf_clear(&cursor);
         do {

@@ -63,7 +63,8 @@ def all_databases_of_a_file_come_into_a_named_keyspace(directory):
         expect_import(directory, [dump, *into, "second"], 0, "37 keys")
         expect_import(directory, [dump, *into, "second", "--verify"], 0, "37 keys are the same")
         expect_import(directory, [dump, *into, "second"], 1, "37 keys are here already")
-        writes = [("SELECT", 7), ("SET", "a", 1), ("SET", "b", 2), ("MOVE", "b", 8)]
+        writes = [("SELECT", 7), ("SET", "a", 1), ("SET", "b", 2), ("MOVE", "b", 8),
+                  ("PEXPIREAT", "a", 4 * 10**12)]
         log.write_bytes(b"".join(encode(*request) for request in writes))
         first.pipeline(writes)
         expect_import(directory, [log, *into, "second"], 0)
