@@ -99,17 +99,19 @@ static bool greet(struct import *m)
     return ok || import_fail(m, "%s", m->to.problem);
 }
 
-/* A server gives a named keyspace one database; a file gives it all, if it has them. In an eventual
- * keyspace all numbers name one database, and MOVE has another error. This MOVE changes nothing. */
+/* A server gives a named keyspace one database. Else the keyspace gets all, if it has them. In an
+ * eventual keyspace all numbers name one database, and MOVE has another error. This MOVE changes
+ * nothing. Without the right to it, a named keyspace is taken to have one database. */
 static bool choose_databases(struct import *m)
 {
     struct buf reply = {0};
 
     m->has_one_db = m->o.keyspace;
-    if (!m->o.keyspace || m->o.is_server) return true;
+    if (m->o.keyspace && m->o.is_server) return true;
     bool ok = import_ask(&m->to, (str[]){STR("MOVE"), STR("a"), STR("0")}, 3, &reply) ||
               import_fail(m, "%s", m->to.problem);
-    m->has_one_db = !str_begins(buf_str(&reply), STR("-ERR source and destination"));
+    if (!import_is_denied(buf_str(&reply)))
+        m->has_one_db = !str_begins(buf_str(&reply), STR("-ERR source and destination"));
     buf_done(&reply);
     return ok;
 }

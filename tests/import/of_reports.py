@@ -75,6 +75,19 @@ def all_databases_of_a_file_come_into_a_named_keyspace(directory):
         expect(second.must("KEYS", "*") == [b"k0"], "other databases were merged into database 0")
 
 
+def an_eventual_home_takes_one_database(directory):
+    with Redis(scratch(directory)) as source, source.client() as there, \
+            start_quorate(scratch(directory)) as cluster, cluster.node(1).client() as here:
+        cluster.make_keyspace("home", "replicas=1", "--accept-risk", "consistency=eventual",
+                              "read=1", "write=1")
+        here.must("ACL", "SETUSER", "mover", "on", ">secret", "~*", "+@all", "home=home")
+        there.must("MSET", "a", 1, "b", 2)
+        expect_import(directory, [source.url, *address(*cluster.nodes), "--switch"], 0, "same keys",
+                      QUORATE_USER="mover", QUORATE_PASSWORD="secret")
+        here.must("SELECT", "home")
+        expect(here.must("MGET", "a", "b") == [b"1", b"2"], "the keys are not there")
+
+
 def a_missing_right_to_list_functions_is_named(directory):
     with Redis(scratch(directory)) as source, source.client() as there, \
             start_quorate(scratch(directory)) as cluster, cluster.node(1).client() as here:
@@ -105,6 +118,7 @@ CASES = [
      a_keyspace_without_a_leader_is_refused_at_the_start),
     ("all databases of a file come into a named keyspace",
      all_databases_of_a_file_come_into_a_named_keyspace),
+    ("an eventual home takes one database", an_eventual_home_takes_one_database),
     ("a missing right to list functions is named", a_missing_right_to_list_functions_is_named),
     ("a verification names a few keys and counts all",
      a_verification_names_a_few_keys_and_counts_all),
