@@ -100,18 +100,15 @@ static bool greet(struct import *m)
 }
 
 /* A server gives a named keyspace one database. Else the keyspace gets all, if it has them. In an
- * eventual keyspace all numbers name one database, and MOVE has another error. This MOVE changes
- * nothing. Without the right to it, a named keyspace is taken to have one database. */
+ * eventual or causal keyspace all numbers name one database, and only these accept a read quorum. */
 static bool choose_databases(struct import *m)
 {
+    const str probe[] = {STR("AT"), STR("r=1"), STR("EXISTS"), STR("a")};
     struct buf reply = {0};
 
-    m->has_one_db = m->o.keyspace;
-    if (m->o.keyspace && m->o.is_server) return true;
-    bool ok = import_ask(&m->to, (str[]){STR("MOVE"), STR("a"), STR("0")}, 3, &reply) ||
+    bool ok = import_ask(&m->to, probe, ARRAY_LEN(probe), &reply) ||
               import_fail(m, "%s", m->to.problem);
-    if (!import_is_denied(buf_str(&reply)))
-        m->has_one_db = !str_begins(buf_str(&reply), STR("-ERR source and destination"));
+    m->has_one_db = (m->o.keyspace && m->o.is_server) || str_begins(buf_str(&reply), STR(":"));
     buf_done(&reply);
     return ok;
 }

@@ -224,7 +224,7 @@ static void name_losses(const struct import *m)
         fprintf(stderr, "import: %s: %lu keys of other databases: %s\n", verdict, m->left,
                 !m->has_one_db   ? "there are 16"
                 : m->o.is_server ? "this keyspace takes one; name the database in the URL"
-                                 : "the others need a linearizable keyspace and the right to MOVE");
+                                 : "the others need a linearizable keyspace");
     if (m->left_writes)
         fprintf(stderr, "import: %s: %lu writes to other databases\n", verdict, m->left_writes);
     if (m->unknown_writes)
