@@ -350,11 +350,12 @@ static bool may_reserve(const struct part *p, const struct part_request *req)
            !wait_find(p->waits, &req->from);
 }
 
-/* False: the command is to run. Else *reserved is 0, or 1 + the place of the subject of which an element is now reserved for it. */
+/* False: the command is to run. Else *reserved is 0, or 1 + the place of the subject of which an element is now reserved for it,
+ * or 1 + the number of subjects if all their elements are reserved for others. */
 static bool judge_try(struct part *p, const struct part_request *req, str subjects, u32 *reserved)
 {
     struct subject_bytes first = {0};
-    bool others_wait = false;
+    bool others_wait = false, has_elements = false;
     u32 at = 0;
 
     *reserved = 0;
@@ -367,11 +368,15 @@ static bool judge_try(struct part *p, const struct part_request *req, str subjec
         others_wait |= s != NULL;
         if (*reserved) continue;
         if (count_elements(p, b.all, &count, &due) || count == MACHINE_NOT_THIS) return false;
+        has_elements |= count != 0;
         if (s ? count <= s->taken || !list_is_empty(&s->places) : !count) continue;
         first = b;
         *reserved = at;
     }
-    if (!*reserved) return true;
+    if (!*reserved) {
+        *reserved = has_elements ? at + 1 : 0;
+        return true;
+    }
     if (!others_wait || !may_reserve(p, req)) return false;
     p->now = env_mono(p->env);
     reserve(p, wait_new(p, req, (str){0}), subject_of(p->waits, first));

@@ -346,8 +346,9 @@ TEST(waits, an_empty_queue_is_told_without_the_log_to_each_with_a_ticket_of_its_
     block(1, first, "ab");
     push('b', 1);
     CHECK(heard("1.1 "));
-    CHECK(finds_nothing(3, "ab", &first)); /* it is the woken one's */
-    push('b', 2);                          /* one for the second client, and one more */
+    struct outcome o;
+    CHECK(is_answered(3, "ab", &o) && o.bound == 3); /* it is the woken one's */
+    push('b', 2);                                    /* one for the second client, and one more */
     CHECK(!finds_nothing(3, "ab", &first));
     w.elements[1] = MACHINE_NOT_THIS; /* another type: the command has an error for that */
     CHECK(!finds_nothing(3, "ab", &first));
@@ -411,7 +412,7 @@ TEST(waits, a_new_command_takes_no_element_of_a_woken_client)
     push('a', 2);
     CHECK(heard("1.0 "));
     CHECK(is_answered(2, "ba", &o) && o.bound == 2); /* the element that is left over */
-    CHECK(is_answered(3, "ba", &o) && o.bound == 0);
+    CHECK(is_answered(3, "ba", &o) && o.bound == 3); /* both are reserved */
     CHECK(is_answered(4, "abc", &o) && o.bound == 3);
     block(3, o.number, "ba");
     pop(1, 'a');

@@ -42,6 +42,8 @@ struct block {
     u32 next, tried;    /* keys from `next` on are to be tried; up to `tried` they are under way */
     enum block_end end; /* said while a try was under way */
     bool has_begun, asks_length, was_woken;
+    bool saw_reserved;  /* the latest tries found elements, all reserved for other clients */
+    bool has_timed_out; /* and tries again for that reason */
     struct buf streams; /* what earlier partitions have replied, without the number of streams */
     u32 stream_count;
     struct { /* a move over partitions: what it was woken for is its own until its try has ended */
@@ -387,6 +389,8 @@ static void wait_for_any(struct block *b)
         answer(b, str_of(unblocked_text));
         return;
     }
+    if (b->saw_reserved && b->slot->client->door->self->now >= b->deadline)
+        b->deadline = b->slot->client->door->self->now + LOOK_AGAIN;
     if (is_over(b)) {
         b->slot->silent |= b->end == ENDS_SILENTLY;
         answer_null(b);
@@ -539,9 +543,10 @@ static void on_tried(struct slot *s, const struct gateway_reply *reply)
         answer_last(b, reply);
         return;
     }
-    if (!b->was_woken)
+    if (!b->was_woken && !b->has_timed_out)
         b->ticket = u64_max(b->ticket, reply->outcome.kind ? reply->outcome.number : reply->hlc);
     u32 reserved = reply->outcome.kind == OUTCOME_OK ? reply->outcome.bound : 0;
+    b->saw_reserved |= reserved > b->tried - b->next;
     if (reserved && reserved <= b->tried - b->next)
         take_reserved(b, reserved - 1);
     else
@@ -573,16 +578,19 @@ static void take_from(struct block *b, u32 key, u64 woken_by)
         wait_for_any(b);
 }
 
-/* A slow leader must not make a move answer nil while the list has an element. */
+/* The answer must not be nil while the list has an element: a move's leader may be slow, and a
+ * client for which an element is reserved may never take it. */
 static void time_out(struct block *b)
 {
     const struct client *c = b->slot->client;
 
-    if (!b->wake_time || c->gone || c->ended || c->door->stopping) {
+    if ((!b->wake_time && !b->saw_reserved) || c->gone || c->ended || c->door->stopping) {
         answer_null(b);
         return;
     }
     redis_calls_wait(b->slot, false);
+    b->has_timed_out = true;
+    b->saw_reserved = false;
     b->next = 0;
     try_next(b);
 }

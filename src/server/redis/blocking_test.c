@@ -428,6 +428,25 @@ TEST(blocking, takes_the_element_that_the_leader_has_reserved)
     cluster_close(&cf);
 }
 
+TEST(blocking, answers_null_only_after_it_has_seen_its_keys_empty)
+{
+    struct cluster_fixture cf = cluster_open();
+    struct fixture *f = cf.f;
+    struct far_end *e = client_in(&cf, "17");
+
+    fixture_send(f, e, "BLPOP a 0.1\r\n");
+    for (u32 i = 0; i < 4; i += 2) { /* the element is reserved for another client */
+        fixture_tell(f, i, (struct outcome){.kind = OUTCOME_OK, .number = 700 + i, .bound = 2});
+        CHECK(f->requests[i + 1]->kind == GATEWAY_BLOCK && f->requests[i + 1]->index == 700);
+        f->self.now += NANOS_SEC;
+        time_is_up(f, i + 1);
+        CHECK(asked(f, i + 2, GATEWAY_WRITE, "BLPOP a 0.1"));
+    }
+    fixture_tell(f, 4, (struct outcome){.kind = OUTCOME_OK, .number = 900});
+    CHECK_GOT(e, "*-1\r\n");
+    cluster_close(&cf);
+}
+
 TEST(blocking, begins_when_a_push_in_front_of_it_is_answered)
 {
     struct cluster_fixture cf = cluster_open();
@@ -442,7 +461,8 @@ TEST(blocking, begins_when_a_push_in_front_of_it_is_answered)
     cluster_close(&cf);
 }
 
-TEST_MAIN(RUN(blocking, begins_when_a_push_in_front_of_it_is_answered),
+TEST_MAIN(RUN(blocking, answers_null_only_after_it_has_seen_its_keys_empty),
+          RUN(blocking, begins_when_a_push_in_front_of_it_is_answered),
           RUN(blocking, takes_the_element_that_the_leader_has_reserved),
           RUN(blocking, streams_of_all_partitions_come_in_one_reply),
           RUN(blocking, reads_what_comes_behind_the_last_entry),
