@@ -231,6 +231,11 @@ void fortify_leave(struct raft *r)
     }
 }
 
+bool raft_releases_followers(const struct raft *r)
+{
+    return r->fortify.release_count && r->fortify.release_due != NANOS_NEVER;
+}
+
 void fortify_done(struct fortify *f)
 {
     mem_free(f->releases);

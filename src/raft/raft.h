@@ -341,6 +341,8 @@ void raft_check(const struct raft *r);
 
 nanos raft_deadline(const struct raft *r); /* NANOS_NEVER: a quiet group, until something happens */
 bool raft_is_leader(const struct raft *r);
+/* It has led, and a follower in reach has not confirmed that it is released from its promise. */
+bool raft_releases_followers(const struct raft *r);
 enum raft_role raft_role(const struct raft *r);
 u64 raft_term(const struct raft *r);
 replica_id raft_leader(const struct raft *r); /* 0: unknown */

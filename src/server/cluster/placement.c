@@ -17,10 +17,11 @@
 #include "server/gateway/routes.h"
 #include "server/self/founder.h"
 
-#define PASS_EVERY (20 * NANOS_MS) /* while the map keeps changing */
-#define SAVE_AFTER (500 * NANOS_MS)
-#define SAVE_AGAIN NANOS_SEC        /* what found no space */
-#define LOOK_AGAIN (200 * NANOS_MS) /* at what waits for another replica here */
+#define PASS_EVERY  (20 * NANOS_MS) /* while the map keeps changing */
+#define SAVE_AFTER  (500 * NANOS_MS)
+#define SAVE_AGAIN  NANOS_SEC /* what found no space */
+#define RELEASE_MAX (10 * NANOS_SEC)
+#define LOOK_AGAIN  (200 * NANOS_MS) /* at what waits for another replica here */
 
 static bool is_of_this_disk(const struct cluster *c, const struct core_member *m)
 {
@@ -297,6 +298,23 @@ static void note_siblings(struct cluster *c, const struct core_part *p,
     c->placement.has_noted = true;
 }
 
+/* Followers promise their votes to the leader's node, not to its replica. If that were deleted before
+ * it has released them, they would elect no other leader for as long as this node runs. A follower
+ * that was deleted itself never confirms its release. */
+static bool binds_followers(struct cluster *c, struct partition *h)
+{
+    const struct raft *raft = part_raft(h->part);
+
+    if (raft_is_leader(raft)) {
+        part_resign(h->part);
+        parts_touch(c->parts, h);
+        return true;
+    }
+    if (!raft_releases_followers(raft)) return false;
+    if (!h->gone_at) h->gone_at = c->now;
+    return c->now < h->gone_at + RELEASE_MAX;
+}
+
 static void carry_out_part(struct cluster *c, const struct core_part *p)
 {
     const struct core_member *m = member_here(c, p);
@@ -310,10 +328,10 @@ static void carry_out_part(struct cluster *c, const struct core_part *p)
         if (stands_in) placement_look_again(c, c->now + LOOK_AGAIN);
         gone |= row && m && !stands_in && row->replica < m->replica;
         if (MUTANT(old_map_carried_out)) gone = row && !has_replica(p, row->replica);
-        bool is_needed = gone && core_is_ring(map_newest(c->map), p) && h->gateway &&
-                         !copies_may_leave(h->gateway);
-        if (is_needed)
-            placement_look_again(c, c->now + LOOK_AGAIN); /* the others lack some of what it has */
+        bool is_needed = gone && (core_is_ring(map_newest(c->map), p)
+                                      ? h->gateway && !copies_may_leave(h->gateway)
+                                      : !h->retiring && binds_followers(c, h));
+        if (is_needed) placement_look_again(c, c->now + LOOK_AGAIN);
         if (gone && !is_needed) placement_retire(c, h);
         if (!gone && row && core_is_ring(map_newest(c->map), p)) note_siblings(c, p, row);
     } else if (m && !h->store && !replicas_find(c->replicas, p->id)) {

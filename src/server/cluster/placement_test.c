@@ -39,6 +39,15 @@ bool part_waits_for_right(const struct part *p) { return (void)p, false; }
 void part_set_stream_nodes(struct part *p, u32 packed) { (void)p, (void)packed; }
 u64 part_lost_right(const struct part *p) { return (void)p, 0; }
 
+static struct {
+    bool leads, releases;
+    u32 resigned;
+} replica;
+struct raft *part_raft(struct part *p) { return (void)p, NULL; }
+bool raft_is_leader(const struct raft *r) { return (void)r, replica.leads; }
+bool raft_releases_followers(const struct raft *r) { return (void)r, replica.releases; }
+void part_resign(struct part *p) { (void)p, replica.resigned++; }
+
 static const struct replica_row *started(u64 part)
 {
     for (u32 i = 0; i < lone.started_count; i++)
@@ -187,6 +196,27 @@ TEST(placement, a_replica_that_comes_while_another_goes_is_started)
 
 /* Its store may be older: a map without the new node would cut it off from a group that needs that one. */
 /* A directory from before they came: they are not new. */
+TEST(placement, a_replica_is_deleted_only_after_it_has_released_its_followers)
+{
+    struct cluster *c = lone_open();
+
+    placement_turn(c);
+    host_what_was_started();
+    lone_join_node_4();
+    lone_begin_move(4, lone_replica_on(1));
+    lone_step(CORE_PART_DONE, 0);
+    replica.leads = replica.releases = true;
+    later(c);
+    CHECK(replica.resigned && !parts_find(NULL, ORDERS)->retiring);
+    replica.leads = false;
+    later(c);
+    CHECK(!parts_find(NULL, ORDERS)->retiring);
+    replica.releases = false;
+    later(c);
+    CHECK(parts_find(NULL, ORDERS)->retiring);
+    lone_close();
+}
+
 TEST(placement, all_replicas_of_the_newest_map_are_here)
 {
     struct cluster *c = lone_open();
@@ -431,7 +461,8 @@ TEST(placement, a_dropped_keyspace_costs_one_write_of_the_catalog)
     lone_close();
 }
 
-TEST_MAIN(RUN(placement, a_dropped_keyspace_costs_one_write_of_the_catalog),
+TEST_MAIN(RUN(placement, a_replica_is_deleted_only_after_it_has_released_its_followers),
+          RUN(placement, a_dropped_keyspace_costs_one_write_of_the_catalog),
           RUN(placement, a_partition_beyond_the_last_id_is_not_started),
           RUN(placement, a_founder_begins_with_the_members_as_founded),
           RUN(placement, a_founder_that_comes_late_begins_with_the_members_as_founded),
