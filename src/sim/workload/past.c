@@ -26,6 +26,7 @@ struct past_reader {
         u32 db, life;
         i64 least[2], values[KEYS];
         bool is_named, is_read;
+        bool is_guess; /* TIME came from a node that knew only its own wall clock */
     } seen;
 };
 
@@ -87,6 +88,13 @@ static bool has_safe_clock(const struct client *c)
     return error_us <= core_cluster(map)->settings[CORE_CLOCK_BOUND] * 1000 / 2;
 }
 
+static bool knows_time(const struct client *c)
+{
+    const struct host *h = c->host->world->hosts[c->node - 1];
+
+    return h->up && h->node && !node_is_joining(h->node) && node_knows_time(h->node);
+}
+
 /* Only then does a write wait until every clock has passed its timestamp. */
 static bool has_several_partitions(const struct client *c)
 {
@@ -115,6 +123,7 @@ static void turn(struct client *c)
         memcpy(p->seen.least, p->answered, sizeof p->answered);
         if (!has_safe_clock(c) || !has_several_partitions(c))
             p->seen.least[FIRST] = p->seen.least[SECOND] = 0;
+        p->seen.is_guess = !knows_time(c);
         CLIENT_SEND(c, TAG_TIME, NO_PLACE, STR("TIME"));
     } else if (p->answered[FIRST] > p->answered[SECOND]) {
         count_up(c, TAG_SECOND, SECOND);
@@ -165,6 +174,10 @@ static void note_seen(struct client *c, const struct reply *r, bool again)
     struct past_reader *p = c->state;
     i64 values[KEYS] = {0};
 
+    if (p->seen.is_guess && reply_is_error(r, "LEVEL")) { /* the moment lies in the future */
+        p->seen.is_named = false;
+        return;
+    }
     if (client_outcome(c, r) != HISTORY_OK || r->count != KEYS) {
         if (reply_is_error(r, "NOHISTORY")) p->seen.is_named = false;
         return;
