@@ -3,6 +3,7 @@
 #include "sim/groups_internal.h"
 
 #include "base/mem.h"
+#include "sim/churn.h"
 #include "sim/clocks.h"
 #include "sim/faults.h"
 #include "sim/standstill.h"
@@ -214,6 +215,21 @@ u32 groups_any_leader(struct world *w)
     return groups_leader(w, part);
 }
 
+/* A founder's new disk may have been resynced, and still be replaced because a split was under way. */
+static bool map_calls_lost(const struct group *g, replica_id id)
+{
+    const struct core *map = churn_map(g->world);
+    const struct core_part *p = map ? core_part(map, g->part) : NULL;
+
+    for (u32 i = 0; p && i < p->member_count; i++) {
+        const struct core_member *m = &p->members[i];
+        const struct core_node *n = m->replica == id ? core_node(map, m->node) : NULL;
+        if (n && core_member_has_incarnation(m))
+            return !mem_equal(&m->incarnation, &n->incarnation, sizeof m->incarnation);
+    }
+    return false;
+}
+
 /* Of every member that the newest leader's configuration names, on other hosts: whole, running, nothing under way. */
 static bool group_can_do_without(const struct group *g, const struct host *h)
 {
@@ -235,6 +251,7 @@ static bool group_can_do_without(const struct group *g, const struct host *h)
         voters++;
         if (!s || (h && s->host == h->id)) continue;
         if (!s->on || s->gone || !s->whole || part_is_damaged(s->part)) return false;
+        if (map_calls_lost(g, m->id)) return false;
         if (node_is_stopping(seat_host(s)->node)) return false; /* if its disk hangs, it ends like a crash */
         good++;
     }
