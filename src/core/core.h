@@ -366,24 +366,24 @@ const struct core_node *const *core_nodes(const struct core *c, u32 *count); /* 
 const struct core_keyspace *const *core_keyspaces(const struct core *c, u32 *count);
 const struct core_part *const *core_parts(const struct core *c, u32 *count);
 
-bool core_is_ring(const struct core *c, const struct core_part *p); /* its replicas have a log each */
 u32 core_part_leader_node(const struct core_part *p);    /* 0: the map knows no leader */
 bool core_member_has_incarnation(const struct core_member *m); /* false: a founder, on whichever disk */
-static inline bool core_is_of_rings(const struct core_keyspace *k)
-{
-    u64 c = k->settings[CORE_CONSISTENCY];
-    return c == CORE_EVENTUAL || c == CORE_CAUSAL;
-}
+/* Its node has another disk than the one that it was made on. */
+bool core_member_is_lost(const struct core *c, const struct core_member *m);
 
-static inline bool core_is_of_registers(const struct core_keyspace *k)
-{
-    return k->settings[CORE_LEADER] == CORE_LEADERLESS;
-}
-
-static inline bool core_is_of_ledger(const struct core_keyspace *k)
-{
-    return k->settings[CORE_CONSISTENCY] == CORE_BYZANTINE;
-}
+/* How a keyspace replicates its partitions (engines.c). Ask for a property, never for the engine. */
+enum core_engine { CORE_ENGINE_RAFT, CORE_ENGINE_RING, CORE_ENGINE_REGISTERS, CORE_ENGINE_LEDGER, CORE_ENGINES };
+struct engine_traits {
+    enum core_engine engine; /* an index for tables of engines */
+    bool has_leader;         /* the replicas share one Raft log; else each has a log of its own */
+    bool can_split;          /* partitions split and merge */
+    bool multi_key;          /* a command may use several keys */
+    bool merges_writes;      /* any replica takes writes, and read and write quorums are settings */
+    bool agrees_per_key;     /* each key has its own consensus; a replica that lost promises is replaced */
+    bool self_governed;      /* the replicas decide on their members and their history, not the cluster */
+};
+const struct engine_traits *core_engine_traits(const struct core_keyspace *k); /* NULL: as Raft */
+const struct engine_traits *core_part_traits(const struct core *c, const struct core_part *p);
 
 /* The partition of a place; NULL: no such keyspace, or it is cut the other way. */
 const struct core_part *core_lookup_slot(const struct core *c, u32 keyspace, u16 slot);

@@ -150,7 +150,6 @@ u32 core_placer_next(struct core_placer *p, u32 want, struct core_node **out);
 
 struct core_member *core_part_member(const struct core_part *p, u32 replica);
 struct core_member *core_part_member_on(const struct core_part *p, u32 node);
-bool core_member_is_lost(const struct core *c, const struct core_member *m);
 /* The same of a member of this partition: where each has a log of its own nobody counts on promises, and a new disk is filled. */
 bool core_replica_is_lost(const struct core *c, const struct core_part *p,
                           const struct core_member *m);

@@ -51,12 +51,6 @@ struct core_keyspace *core_make_keyspace(struct core_call *call, str name,
     return k;
 }
 
-bool core_is_ring(const struct core *c, const struct core_part *p)
-{
-    const struct core_keyspace *k = core_keyspace(c, p->keyspace);
-    return k && (core_is_of_rings(k) || core_is_of_registers(k) || core_is_of_ledger(k));
-}
-
 static bool name_is_good(str name)
 {
     if (name.len == 0 || name.len > CORE_NAME_BYTES_MAX) return false;
@@ -233,7 +227,7 @@ void core_do_ks_set(struct core_call *call)
         !replicas_are_good(call, settings))
         return;
     if (!consistency_fits(call, settings)) return;
-    if (core_is_of_ledger(k) && settings[CORE_HISTORY] != k->settings[CORE_HISTORY]) {
+    if (core_engine_traits(k)->self_governed && settings[CORE_HISTORY] != k->settings[CORE_HISTORY]) {
         core_refuse(call, CORE_INVALID, "how much of its past a ledger keeps is its members' word: quorate ledger keep %.*s SPAN", STR_ARG(core_str(&k->name)));
         return;
     }

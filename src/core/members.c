@@ -41,7 +41,7 @@ bool core_member_is_lost(const struct core *c, const struct core_member *m)
 
 bool core_replica_is_lost(const struct core *c, const struct core_part *p, const struct core_member *m)
 {
-    return !core_is_ring(c, p) && core_member_is_lost(c, m);
+    return core_part_traits(c, p)->has_leader && core_member_is_lost(c, m);
 }
 
 /* Is there a replica on this node that is not lost? */

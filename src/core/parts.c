@@ -50,7 +50,7 @@ static bool is_made_anew(const struct core_call *call, const struct core_part *p
                          const struct core_node *n, const struct core_member *leaving)
 {
     return call->cmd->other == CORE_HAS_LOST && leaving && leaving->node == n->id &&
-           core_is_of_registers(core_find_keyspace(call->core, p->keyspace));
+           core_engine_traits(core_find_keyspace(call->core, p->keyspace))->agrees_per_key;
 }
 
 static void begin_move(struct core_call *call, struct core_part *p)
@@ -204,7 +204,7 @@ void core_do_part_begin(struct core_call *call)
 
     if (!p || !is_idle(call, p)) return;
     bool cuts = call->cmd->kind != CORE_OP_MOVE && call->cmd->kind != CORE_OP_REMOVE;
-    if (cuts && core_is_ring(call->core, p)) {
+    if (cuts && !core_part_traits(call->core, p)->can_split) {
         core_refuse(call, CORE_INVALID, "partition %llu is of a keyspace without leaders: its slots stay as they were made",
                     (unsigned long long)p->id);
         return;
@@ -236,8 +236,8 @@ static bool may_follow(u8 kind, u8 step, u8 next)
  * acknowledged meanwhile, as nothing counted without them. Those of a ledger change by its own word. */
 bool core_move_hangs(const struct core *c, const struct core_part *p)
 {
-    if (p->op.kind != CORE_OP_MOVE || p->op.step != CORE_STEP_SWAP || !core_is_ring(c, p)) return false;
-    if (core_is_of_ledger(core_keyspace(c, p->keyspace))) return false;
+    if (p->op.kind != CORE_OP_MOVE || p->op.step != CORE_STEP_SWAP || core_part_traits(c, p)->has_leader) return false;
+    if (core_engine_traits(core_keyspace(c, p->keyspace))->self_governed) return false;
     return core_node(c, core_part_member(p, p->op.in)->node)->state == CORE_REMOVED;
 }
 

@@ -87,7 +87,7 @@ static bool may_move(const struct planner *p, const struct seen_part *s)
 {
     const struct core_member *leader = core_part_member(s->part, s->part->leader);
 
-    if (s->taken || s->is_ledger || !s->fact || s->live < s->voters || s->voters != s->wanted) return false;
+    if (s->taken || s->self_governed || !s->fact || s->live < s->voters || s->voters != s->wanted) return false;
     return !leader || planner_has_slot(p, planner_node(p, leader->node));
 }
 
@@ -208,7 +208,7 @@ void plan_leaders(struct planner *p)
     for (u32 i = 0; i < p->part_count && !planner_is_full(p); i++) {
         struct seen_part *s = &p->parts[i];
         const struct core_member *from = leader_of(p, s), *pinned;
-        if (s->taken || !from || s->is_ring) continue;
+        if (s->taken || !from || s->is_leaderless) continue;
         if (planner_node(p, from->node)->leaving &&
             plan_transfer_away(p, s, from, CORE_WHY_DRAIN, "the leader's node is being drained"))
             continue;

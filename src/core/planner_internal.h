@@ -29,8 +29,9 @@ struct seen_part {
     u32 voters, live; /* live voters */
     u32 wanted;
     bool taken; /* has an operation, or a step of this plan */
-    bool is_ring; /* nobody leads it, and a replica on a new disk is filled where it is */
-    bool is_ledger; /* its members decide: a move makes a replica that they may take, and is over when they did */
+    bool can_split;
+    bool is_leaderless; /* nobody leads it, and a replica on a new disk is filled where it is */
+    bool self_governed; /* its members decide: a move makes a replica that they may take, and is over when they did */
 };
 
 struct planner {

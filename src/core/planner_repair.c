@@ -34,7 +34,7 @@ static void go_on(struct planner *p, struct seen_part *s)
                    id_of(s), in->node->id);
         return;
     }
-    if (op->step != CORE_STEP_PREPARED || s->is_ring)
+    if (op->step != CORE_STEP_PREPARED || s->is_leaderless)
         return; /* where nobody leads, `in` itself says when */
     if (!part_caught_up(s, op->in) && !MUTANT(core_plan_swaps_unready)) return;
     if (!in->alive || !planner_quorum_holds(p, s, op->in, op->out)) {
@@ -315,7 +315,7 @@ void plan_racks(struct planner *p)
     if (MUTANT(core_plan_ignores_racks) || nobody_takes(p)) return;
     for (u32 i = 0; i < p->part_count && !planner_is_full(p); i++) {
         struct seen_part *s = &p->parts[i];
-        if (s->taken || s->is_ledger || s->live < s->voters || s->voters != s->wanted) continue;
+        if (s->taken || s->self_governed || s->live < s->voters || s->voters != s->wanted) continue;
         u32 racks = planner_racks_of(p, s, 0, NULL);
         if (racks < s->voters && racks < p->racks_usable) part_racks(p, s, racks);
     }

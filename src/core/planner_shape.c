@@ -8,7 +8,7 @@
 
 static bool is_quiet(const struct seen_part *s)
 {
-    return !s->taken && !s->is_ring && s->fact && s->live == s->voters && s->part->is_range;
+    return !s->taken && s->can_split && s->fact && s->live == s->voters && s->part->is_range;
 }
 
 static bool is_too_large(const struct planner *p, const struct seen_part *s)

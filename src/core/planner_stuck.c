@@ -43,7 +43,7 @@ static void tell(struct planner *p, struct seen_part *s, u64 waited)
     char since[32];
 
     duration_text(waited, since, sizeof since);
-    if (s->is_ledger && op->kind == CORE_OP_MOVE && op->out)
+    if (s->self_governed && op->kind == CORE_OP_MOVE && op->out)
         plan_block(p,
                    "node %u has a replica of ledger partition %llu in place of node %u, and its "
                    "members have not approved that for %s: quorate ledger propose KEYSPACE %u %u",
@@ -72,7 +72,7 @@ static void look_at(struct planner *p, struct seen_part *s)
 {
     const struct core_op *op = &s->part->op;
     u64 waited = waits_ms(p->facts, s->part->id);
-    bool copies = op->kind == CORE_OP_MOVE && op->step == CORE_STEP_PREPARED && !s->is_ledger;
+    bool copies = op->kind == CORE_OP_MOVE && op->step == CORE_STEP_PREPARED && !s->self_governed;
 
     if (op->kind == CORE_OP_NONE || op->kind == CORE_OP_MERGED) return;
     if (waited < (copies ? CATCH_UP_MS : STEP_MS) || is_planned(p, s->part->id)) return;

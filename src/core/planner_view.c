@@ -69,8 +69,10 @@ static void see_part(struct planner *p, struct seen_part *s, const struct core_p
     /* Founders begin with the members as they were made: until their group has had a leader, these stay. */
     bool has_begun = part->leader_term != 0 || MUTANT(founders_are_moved);
     s->taken = part->op.kind != CORE_OP_NONE || !has_begun;
-    s->is_ring = core_is_ring(p->core, part);
-    s->is_ledger = core_is_of_ledger(core_find_keyspace(p->core, part->keyspace));
+    s->can_split = core_part_traits(p->core, part)->can_split;
+    s->is_leaderless = !core_part_traits(p->core, part)->has_leader;
+    s->self_governed =
+        core_engine_traits(core_find_keyspace(p->core, part->keyspace))->self_governed;
     const struct core_op *op = &part->op;
     u32 goes = op->kind == CORE_OP_NONE ? 0 : op->step == CORE_STEP_UNDO ? op->in : op->out;
     for (u32 i = 0; i < part->member_count; i++) {
@@ -93,7 +95,7 @@ static void see_move(struct planner *p, const struct seen_part *s)
     p->out->moves_running++;
     /* A group without a quorum moves nothing for now; were it counted, it would keep the places
      * from those whose repair is possible. */
-    if ((s->live < s->voters / 2 + 1 && !planner_may_repair(p, s)) || s->is_ledger) return;
+    if ((s->live < s->voters / 2 + 1 && !planner_may_repair(p, s)) || s->self_governed) return;
     struct seen_node *in = planner_node(p, core_part_member(s->part, op->in)->node);
     const struct core_member *leader = core_part_member(s->part, s->part->leader);
     in->moving++;
@@ -207,7 +209,7 @@ bool planner_may_repair(const struct planner *p, const struct seen_part *s)
     const struct core_keyspace *k = core_find_keyspace(p->core, s->part->keyspace);
 
     if (planner_quorum_holds(p, s, 0, 0)) return true;
-    if (!s->live || !core_is_of_rings(k)) return false;
+    if (!s->live || !core_engine_traits(k)->merges_writes) return false;
     for (u32 i = 0; i < s->part->member_count; i++) {
         const struct seen_node *n = planner_node(p, s->part->members[i].node);
         bool is_given_up = core_quorums_overlap(k) ? n->node->state == CORE_REMOVED : n->gone;

@@ -45,7 +45,8 @@ bool acceptors_can_do_without(const struct world *w, const struct host *h)
 
     for (u32 i = 0; i < count; i++) {
         const struct core_keyspace *k = core_keyspace(map, all[i]->keyspace);
-        if (k && core_is_of_registers(k) && !part_can_do_without(w, all[i], h)) return false;
+        if (k && core_engine_traits(k)->agrees_per_key && !part_can_do_without(w, all[i], h))
+            return false;
     }
     return true;
 }

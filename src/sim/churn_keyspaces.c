@@ -33,7 +33,7 @@ bool churn_has_no_leader(const struct world *w, str key)
     const struct core *map = churn_map(w);
     u32 db = client_db_of_key(key);
     const struct core_keyspace *k = map && db ? core_keyspace(map, db) : NULL;
-    return k && core_is_of_registers(k);
+    return k && core_engine_traits(k)->agrees_per_key;
 }
 
 u32 churn_keyspaces_made(const struct core *map)

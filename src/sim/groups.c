@@ -353,7 +353,7 @@ static void look(struct world *w, struct host *h)
     for (u32 i = 0; i < parts_count(node_parts(n)); i++) {
         struct partition *p = parts_at(node_parts(n), i);
         const struct replica_row *row = p->part ? replicas_find(&n->host.replicas, p->id) : NULL;
-        if (!p->part || (row && row->machine >= REPLICA_RING)) continue; /* a log of its own: sides.c */
+        if (!p->part || (row && replica_traits(row->machine)->has_own_log)) continue; /* a log of its own: sides.c */
         if (!row) {
             world_violation(w, "n%u runs a replica of partition %llu that its catalog does not know", h->id,
                             (unsigned long long)p->id);

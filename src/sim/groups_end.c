@@ -109,7 +109,7 @@ static bool parts_rest(struct rest *r)
         const struct core_part *p = parts[i];
         const struct group *g = groups_known(r->w->groups, p->id);
         unsigned long long part = p->id;
-        if (core_is_ring(r->map, p)) continue;
+        if (!core_part_traits(r->map, p)->has_leader) continue;
         if (p->op.kind != CORE_OP_NONE)
             return no(r, "partition %llu: operation %u is at step %u", part, p->op.kind, p->op.step);
         if (!g) return no(r, "partition %llu has no replica", part);

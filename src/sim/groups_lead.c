@@ -221,12 +221,8 @@ static bool map_calls_lost(const struct group *g, replica_id id)
     const struct core *map = churn_map(g->world);
     const struct core_part *p = map ? core_part(map, g->part) : NULL;
 
-    for (u32 i = 0; p && i < p->member_count; i++) {
-        const struct core_member *m = &p->members[i];
-        const struct core_node *n = m->replica == id ? core_node(map, m->node) : NULL;
-        if (n && core_member_has_incarnation(m))
-            return !mem_equal(&m->incarnation, &n->incarnation, sizeof m->incarnation);
-    }
+    for (u32 i = 0; p && i < p->member_count; i++)
+        if (p->members[i].replica == id) return core_member_is_lost(map, &p->members[i]);
     return false;
 }
 

@@ -116,17 +116,17 @@ static void forget_all(struct ledgers *l, struct buf *frame)
 static void write_into(struct ledgers *l, u8 to)
 {
     const str words[] = {STR("ledger.keep"), STR("\1\0what anybody likes")};
-    struct rcbuf *entry = copies_entry(words, 2);
+    struct rcbuf *entry = replica_set_entry(words, 2);
     const struct forward f = {.kind = PART_WRITE, .entry = rcbuf_str(entry)};
     struct frame head = {.type = FRAME_FORWARD,
-                         .part = l->copies->front->partition->id,
+                         .part = l->set.front->partition->id,
                          .req = 1,
                          .deadline_ms = 1000};
-    struct buf *out = peers_begin(l->copies->front->peers, l->frames->config.members[to].node,
+    struct buf *out = peers_begin(l->set.front->peers, l->frames->config.members[to].node,
                                   &head, true);
 
     if (out) forward_encode(&f, out);
-    if (out) peers_end(l->copies->front->peers);
+    if (out) peers_end(l->set.front->peers);
     rcbuf_unref(entry);
 }
 

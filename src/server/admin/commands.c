@@ -296,7 +296,7 @@ void admin_post_transfer(struct admin_request *r)
     u64 node;
 
     if (!p || !take_number(r, "to", UINT32_MAX, &node)) return;
-    if (core_is_ring(map, p)) {
+    if (!core_part_traits(map, p)->has_leader) {
         admin_refuse(r->reply, 409, "INVALID", "nobody leads group %llu, and nobody has to",
                      (unsigned long long)p->id);
         return;

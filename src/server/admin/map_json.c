@@ -61,14 +61,14 @@ static void put_keyspace(struct buf *out, const struct core_keyspace *k)
     json_put_number(out, &first, "id", k->id);
     for (u32 s = 0; s < CORE_KEYSPACE_SETTINGS; s++) {
         bool is_of_rings = s == CORE_READ || s == CORE_WRITE || s == CORE_CONFLICT || s == CORE_SLOPPY;
-        if (is_of_rings && !core_is_of_rings(k)) continue;
-        if (s == CORE_LEADER && !core_is_of_registers(k)) continue;
-        if (s == CORE_F && !core_is_of_ledger(k)) continue;
-        if ((s == CORE_HISTORY || s == CORE_HISTORY_BYTES) && core_is_of_ledger(k)) continue; /* its members may have changed it */
+        if (is_of_rings && !core_engine_traits(k)->merges_writes) continue;
+        if (s == CORE_LEADER && !core_engine_traits(k)->agrees_per_key) continue;
+        if (s == CORE_F && !core_engine_traits(k)->self_governed) continue;
+        if ((s == CORE_HISTORY || s == CORE_HISTORY_BYTES) && core_engine_traits(k)->self_governed) continue; /* its members may have changed it */
         if ((s == CORE_HISTORY || s == CORE_HISTORY_BYTES) && !k->settings[CORE_HISTORY]) continue;
         if ((s == CORE_STREAM_NODE_ENTRIES || s == CORE_STREAM_NODE_BYTES) && !core_stream_nodes(k->settings)) continue;
         buf_clear(&value);
-        if (s == CORE_LEVEL && core_is_of_rings(k))
+        if (s == CORE_LEVEL && core_engine_traits(k)->merges_writes)
             buf_printf(&value, "r=%u", core_reads(k));
         else
             core_keyspace_setting_print(s, k->settings[s], &value);
@@ -346,7 +346,7 @@ static void put_group(struct buf *out, const struct core *map, const struct core
     json_put_number(out, &first, "epoch", p->epoch);
     json_put_number(out, &first, "leader-node", node_of(p, p->leader));
     json_put_number(out, &first, "leader-term", p->leader_term);
-    if (core_is_ring(map, p)) json_put_text(out, &first, "leader", STR("none")); /* whatever those say */
+    if (!core_part_traits(map, p)->has_leader) json_put_text(out, &first, "leader", STR("none")); /* whatever those say */
     json_put_number(out, &first, "pinned-node", p->prefer_node);
     if (fact) {
         json_put_number(out, &first, "bytes", fact->bytes);

@@ -103,7 +103,7 @@ void page_get_prices(struct admin_request *r)
     }
     struct prices_wait *w = mem_zalloc(sizeof *w);
     w->wait = (struct admin_wait){.look = look, .drop = drop};
-    if (core_is_of_rings(k)) w->reads = core_reads(k);
+    if (core_engine_traits(k)->merges_writes) w->reads = core_reads(k);
     snprintf(w->keyspace, sizeof w->keyspace, "%.*s", STR_ARG(r->name));
     snprintf(path, sizeof path, "/v1/price/%s", w->keyspace);
     const struct core_node *const *nodes = core_nodes(map, &count);

@@ -43,7 +43,7 @@ void admin_get_versions(struct admin_request *r)
 
     if (!map) return;
     const struct core_part *p = k ? core_lookup_slot(map, k->id, store_slot(key)) : NULL;
-    if (!p || !core_is_of_rings(k)) {
+    if (!p || !core_engine_traits(k)->merges_writes) {
         admin_refuse(r->reply, 404, "NOSUCH",
                      "there is no eventual keyspace %.*s: in others all replicas have one log",
                      STR_ARG(r->name));

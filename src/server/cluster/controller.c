@@ -97,7 +97,8 @@ static bool has_replica(const struct core_part *p, u32 id)
 static bool is_one_of_many(const struct core *map, const struct core_part *p,
                            const struct group_report *g)
 {
-    return core_is_ring(map, p) && (has_replica(p, p->leader) || !has_replica(p, g->leader));
+    return !core_part_traits(map, p)->has_leader &&
+           (has_replica(p, p->leader) || !has_replica(p, g->leader));
 }
 
 /* The leaders of groups go into the map. Until all of them are there, this is gone through again

@@ -7,7 +7,7 @@
  * for ever is given up: the number of the new replica counts as given out there, so the map drops
  * it, and the planner's next try has another. */
 #include "server/cluster/cluster_internal.h"
-#include "server/gateway/copies.h"
+#include "server/gateway/gateway.h"
 
 #define LOOK_EVERY (50 * NANOS_MS)
 
@@ -147,13 +147,13 @@ static void step_alone(struct group *g, struct partition *h)
     else if (op->kind == CORE_OP_MOVE && op->step == CORE_STEP_BEGUN)
         tell_core(g, CORE_PART_STEP, CORE_STEP_PREPARED);
     else if (op->kind == CORE_OP_MOVE && op->step == CORE_STEP_PREPARED &&
-             copies_lost_promises(h->gateway))
+             gateway_needs_rebuild(h->gateway))
         give_up(g, "it has lost what it promised");
     else if (op->kind == CORE_OP_MOVE && op->step == CORE_STEP_PREPARED &&
-             copies_has_caught_up(h->gateway, 0))
+             gateway_has_caught_up(h->gateway, 0))
         tell_core(g, CORE_PART_STEP, CORE_STEP_SWAP);
     else if ((op->kind == CORE_OP_REMOVE || op->step == CORE_STEP_SWAP) &&
-             copies_has_caught_up(h->gateway, g->map->epoch))
+             gateway_has_caught_up(h->gateway, g->map->epoch))
         tell_core(g, CORE_PART_DONE, 0);
 }
 
@@ -185,7 +185,7 @@ void group_ops_turn(struct cluster *c)
         struct partition *h = parts_find(c->parts, c->placement.ops[i]);
         struct group g = {.cluster = c, .map = core_part(map, c->placement.ops[i])};
         if (!h || !h->part || !g.map || changes_is_busy(c, h->id)) continue;
-        if (core_is_ring(map, g.map)) {
+        if (!core_part_traits(map, g.map)->has_leader) {
             step_alone(&g, h);
             continue;
         }

@@ -5,7 +5,7 @@
 
 #include "base/test.h"
 #include "server/cluster/cluster_internal.h"
-#include "server/gateway/copies.h"
+#include "server/gateway/gateway.h"
 #include "server/map/lone_map.h"
 #include "server/self/founder.h"
 
@@ -196,9 +196,9 @@ err replicas_save(struct replicas *r)
 /* ---- in place of parts.c and the partitions ---- */
 
 bool gateway_is_idle(const struct gateway *g) { return (void)g, true; }
-bool copies_has_caught_up(struct gateway *g, u64 fence) { return (void)g, (void)fence, false; }
-bool copies_may_leave(struct gateway *g) { return (void)g, true; }
-bool copies_lost_promises(struct gateway *g) { return (void)g, false; }
+bool gateway_has_caught_up(struct gateway *g, u64 fence) { return (void)g, (void)fence, false; }
+bool gateway_may_leave(struct gateway *g) { return (void)g, true; }
+bool gateway_needs_rebuild(struct gateway *g) { return (void)g, false; }
 bool gateways_need_node(struct parts *parts, node_id node) { return (void)parts, (void)node, false; }
 static struct list lone_worked;
 struct list *parts_worked(struct parts *ps)

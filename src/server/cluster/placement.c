@@ -13,7 +13,7 @@
 
 #include "machine/cache.h"
 #include "machine/machine.h"
-#include "server/gateway/copies.h"
+#include "server/gateway/engine.h"
 #include "server/gateway/routes.h"
 #include "server/self/founder.h"
 
@@ -64,15 +64,15 @@ static bool may_have_new_disk(const struct cluster *c)
 static const struct core_member *member_here(const struct cluster *c, const struct core_part *p)
 {
     node_id self = c->self->config.self;
-    bool is_ring = core_is_ring(
-        map_newest(c->map),
-        p); /* it promised nothing: on another disk it begins anew, and is filled */
+    bool has_own_log =
+        !core_part_traits(map_newest(c->map), p)
+             ->has_leader; /* it promised nothing: on another disk it begins anew, and is filled */
     const struct core_member *found = NULL;
 
     for (u32 i = 0; i < p->member_count; i++) {
         const struct core_member *m = &p->members[i];
         if (m->node != self) continue;
-        if (is_ring || MUTANT(any_disk_is_the_member) || is_of_this_disk(c, m)) found = m;
+        if (has_own_log || MUTANT(any_disk_is_the_member) || is_of_this_disk(c, m)) found = m;
     }
     return found; /* the latest: another one may be made anew by it (remaking.c) */
 }
@@ -135,10 +135,7 @@ static void put_founder(struct raft_config *founders, const struct core_member *
 /* Of a partition whose replicas have a log each. */
 static u8 machine_of(const struct cluster *c, const struct core_part *p)
 {
-    const struct core_keyspace *k = core_keyspace(map_newest(c->map), p->keyspace);
-    return core_is_of_registers(k) ? REPLICA_REGISTERS
-           : core_is_of_ledger(k)  ? REPLICA_LEDGER
-                                   : REPLICA_RING;
+    return c->self->engines[core_part_traits(map_newest(c->map), p)->engine]->machine;
 }
 
 /* Below level 3 the map may name a partition for whose rows the store has no block of ids. */
@@ -160,7 +157,8 @@ static bool has_block(struct cluster *c, const struct core_part *p)
 void placement_note_replica(struct cluster *c, const struct core_part *p,
                             const struct core_member *m)
 {
-    bool is_ring = core_is_ring(map_newest(c->map), p); /* then it is alone in its log */
+    bool has_own_log =
+        !core_part_traits(map_newest(c->map), p)->has_leader; /* then it is alone in its log */
     struct replica_row row = {
         .part = p->id, .replica = m->replica, .machine = REPLICA_REDIS, .keyspace = p->keyspace};
     struct raft_config founders = {0};
@@ -169,17 +167,17 @@ void placement_note_replica(struct cluster *c, const struct core_part *p,
     if (!has_block(c, p)) return;
     host_place_of(p->id, &row.keyspace_first, &row.keyspace_count);
     if (p->id == PART_CORE) row.machine = REPLICA_CORE;
-    if (is_ring) row.machine = machine_of(c, p);
-    row.by_key = is_ring || (p->is_range && p->id != PART_CORE);
-    if (!p->is_range && !is_ring) {
+    if (has_own_log) row.machine = machine_of(c, p);
+    row.by_key = has_own_log || (p->is_range && p->id != PART_CORE);
+    if (!p->is_range && !has_own_log) {
         row.slot_first = p->slot_first;
         row.slot_last = p->slot_last;
     }
-    if (is_ring || is_as_founded(p)) {
-        for (u32 i = 0; i < p->member_count && !is_ring; i++)
+    if (has_own_log || is_as_founded(p)) {
+        for (u32 i = 0; i < p->member_count && !has_own_log; i++)
             put_founder(&founders, &p->members[i], p->members[i].incarnation.bytes);
-        if (is_ring) put_founder(&founders, m, c->self->identity.incarnation);
-        row.refills = is_ring && !is_of_this_disk(c, m);
+        if (has_own_log) put_founder(&founders, m, c->self->identity.incarnation);
+        row.refills = has_own_log && !is_of_this_disk(c, m);
         founders.next = replica_stands_in(m->replica) ? m->replica + 1 : p->next_replica;
         raft_config_encode(&founders, &encoded);
         row.founders = buf_str(&encoded);
@@ -328,24 +326,26 @@ static void carry_out_part(struct cluster *c, const struct core_part *p)
         if (stands_in) placement_look_again(c, c->now + LOOK_AGAIN);
         gone |= row && m && !stands_in && row->replica < m->replica;
         if (MUTANT(old_map_carried_out)) gone = row && !has_replica(p, row->replica);
-        bool is_needed = gone && (core_is_ring(map_newest(c->map), p)
-                                      ? h->gateway && !copies_may_leave(h->gateway)
+        bool is_needed = gone && (!core_part_traits(map_newest(c->map), p)->has_leader
+                                      ? h->gateway && !gateway_may_leave(h->gateway)
                                       : !h->retiring && binds_followers(c, h));
         if (is_needed) placement_look_again(c, c->now + LOOK_AGAIN);
         if (gone && !is_needed) placement_retire(c, h);
-        if (!gone && row && core_is_ring(map_newest(c->map), p)) note_siblings(c, p, row);
+        if (!gone && row && !core_part_traits(map_newest(c->map), p)->has_leader)
+            note_siblings(c, p, row);
     } else if (m && !h->store && !replicas_find(c->replicas, p->id)) {
         bool may_be_lost = p->id > PART_DEFAULT && !core_member_has_incarnation(m) &&
                            names_old_disk(c);
-        if (may_be_lost || (!core_is_ring(map_newest(c->map), p) && comes_by_split(c, p)))
+        if (may_be_lost ||
+            (core_part_traits(map_newest(c->map), p)->has_leader && comes_by_split(c, p)))
             c->placement.look_again_at = c->now + LOOK_AGAIN;
         else
             placement_note_replica(c, p, m);
     }
     bool tells = h->part ||
                  (m &&
-                  core_is_ring(map_newest(c->map),
-                               p)); /* one that comes does so by itself, and starts in a moment */
+                  !core_part_traits(map_newest(c->map), p)
+                       ->has_leader); /* one that comes does so by itself, and starts in a moment */
     if (p->op.kind != CORE_OP_NONE && tells) note_op(c, p->id);
 }
 
@@ -382,7 +382,9 @@ static void carry_out_settings(struct cluster *c, const struct core *map)
                          k->part_count > 1; /* with stamps of their own */
         part_set_clock_bound(h->part,
                              has_peers ? core_cluster(map)->settings[CORE_CLOCK_BOUND] * 1000 : 0);
-        u64 history_s = core_is_of_ledger(k) ? 0 : k->settings[CORE_HISTORY]; /* it has its own */
+        u64 history_s = core_engine_traits(k)->self_governed
+                            ? 0
+                            : k->settings[CORE_HISTORY]; /* it has its own */
         part_keep_past(h->part, &(struct keep_past){.window_us = history_s * 1000000,
                                                     .bytes_max = k->settings[CORE_HISTORY_BYTES],
                                                     .changed = k->changed});

@@ -6,7 +6,7 @@
 #include "part/reshape.h"
 #include "part/status.h"
 #include "server/cluster/cluster_internal.h"
-#include "server/gateway/copies.h"
+#include "server/gateway/gateway.h"
 
 #define LOOK_EVERY NANOS_SEC
 
@@ -23,7 +23,7 @@ static void look_at(struct cluster *c, const struct core *map, struct partition 
     const struct core_part *p = core_part(map, h->id);
     node_id self = c->self->config.self;
 
-    if (!p || p->op.kind != CORE_OP_NONE || !h->gateway || !copies_lost_promises(h->gateway))
+    if (!p || p->op.kind != CORE_OP_NONE || !h->gateway || !gateway_needs_rebuild(h->gateway))
         return;
     replica_id lost = replica_on(p, self);
     if (!lost || !changes_has_room(c) || changes_is_busy(c, h->id)) return;

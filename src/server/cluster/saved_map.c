@@ -133,7 +133,7 @@ static bool needs_file(const struct cluster *c)
 {
     for (u32 i = 0; i < c->replicas->count; i++) {
         const struct replica_row *row = &c->replicas->rows[i];
-        if (row->machine == REPLICA_RING) return true;
+        if (replica_traits(row->machine)->serves_without_core) return true;
         if (row->machine == REPLICA_CORE && c->self->had_users) return true;
     }
     return false;

@@ -1,5 +1,4 @@
 /* Answers of partitions, from here and from other nodes: what they mean for a request. */
-#include "server/gateway/copies.h"
 #include "server/gateway/gateway_internal.h"
 
 #define RETRY_AFTER    (20 * NANOS_MS)
@@ -226,7 +225,7 @@ static void settle(struct gateway *g, const struct part_answer *a, node_id from)
 /* Who asked that node. */
 static struct gateway *asker(struct gateway *g, node_id at)
 {
-    return UNLIKELY(g->copies) ? copies_of(g->copies, at) : g;
+    return UNLIKELY(g->engine) ? g->engine->ops->route_to(g->engine, at) : g;
 }
 
 bool gateway_waits_for(struct gateway *g, const struct part_waiter *w)

@@ -4,45 +4,20 @@
 #include "base/mutant.h"
 #include "core/conflict.h"
 #include "ring/ring.h"
-#include "server/gateway/ledgers.h"
-#include "server/gateway/proposers.h"
 
 #define MAP_WAITS (500 * NANOS_MS) /* until a newer map is here, at most */
 
-static const struct core_keyspace *keyspace_of(const struct copies *c)
-{
-    const struct core *map = map_newest(c->front->map);
-    const struct core_part *p = map ? core_part(map, c->front->partition->id) : NULL;
-    return p ? core_keyspace(map, p->keyspace) : NULL;
-}
-
-struct copies *copies_new(struct gateway *front)
+static struct engine *copies_new(struct gateway *front)
 {
     struct copies *c = mem_zalloc(sizeof *c);
 
-    c->front = front;
-    c->nearest = front->self->config.self; /* nodes without a replica spread over those with one */
     list_init(&c->calls);
     list_init(&c->batches);
-    (void)copies_look_at_map(c);
-    const struct core_keyspace *k = keyspace_of(c);
-    if (k && core_is_of_registers(k)) c->proposers = proposers_new(c);
-    if (k && core_is_of_ledger(k)) c->ledgers = ledgers_new(c);
-    return c;
+    replica_set_init(&c->set, &copies_engine, front, c->all, &copies_hooks);
+    return &c->set.engine;
 }
 
 /* ---- a request ---- */
-
-struct rcbuf *copies_entry(const str *argv, u32 argc)
-{
-    struct buf body = {0};
-
-    entry_encode_command(0, argv, argc, &body);
-    struct rcbuf *entry = entry_make(
-        &(struct entry){.apply_ver = ENTRY_APPLY_VER, .op = ENTRY_COMMAND, .body = buf_str(&body)});
-    buf_done(&body);
-    return entry;
-}
 
 struct rcbuf *call_entry_behind(const str *words, u32 count, const struct rcbuf *client)
 {
@@ -110,14 +85,14 @@ static void note_copies(struct call *k)
     u32 having = k->agrees ? k->agreed : call_count_having(k);
 
     k->cost.copies = (u8)u64_max(having, 1);
-    u32 standins = k->has_own && k->at->stands_in;
+    u32 standins = k->has_own && k->at->member.stands_in;
     for (u32 i = 0; i < k->other_count; i++)
-        standins += k->others[i].has && k->others[i].at->stands_in;
+        standins += k->others[i].has && k->others[i].at->member.stands_in;
     k->cost.standins = (u8)standins;
-    k->cost.copies_of = (u8)copies_members(k->copies);
+    k->cost.copies_of = (u8)replica_set_voters(&k->copies->set);
     if (k->client->kind != GATEWAY_WRITE || !having) return;
     for (u32 i = 0; i < k->other_count && k->cost.node_count < COST_NODES_MAX; i++)
-        if (k->others[i].has) k->cost.nodes[k->cost.node_count++] = k->others[i].at->node;
+        if (k->others[i].has) k->cost.nodes[k->cost.node_count++] = k->others[i].at->member.node;
     if (o && (!o->least_copies || having < o->least_copies)) o->least_copies = having;
 }
 
@@ -127,7 +102,7 @@ void call_answer(struct call *k, const struct gateway_reply *reply)
     struct rcbuf *entry = r->entry;
 
     if (!reply->failed) note_copies(k);
-    turn_note_reply(k->turn.order, reply, k->copies->front->self->now);
+    turn_note_reply(k->turn.order, reply, k->copies->set.front->self->now);
     leave_order(k);
     k->client = NULL;
     r->state = 0;
@@ -153,7 +128,7 @@ void call_submit_own(struct call *k, enum gateway_kind kind, struct rcbuf *entry
                                       .deadline = deadline,
                                       .done = k->own.done};
     k->is_own_under_way = true;
-    gateway_submit(k->at->gateway, &k->own);
+    gateway_submit(k->at->member.gateway, &k->own);
 }
 
 /* ---- who counts ---- */
@@ -162,13 +137,13 @@ void call_submit_own(struct call *k, enum gateway_kind kind, struct rcbuf *entry
 bool call_counts(const struct call *k, const struct copy *at)
 {
     bool is_removal = k->is_looking && k->turn.changes; /* it sees first what is everywhere */
-    return !k->is_local || is_removal || at->is_near;
+    return !k->is_local || is_removal || at->member.is_near;
 }
 
 /* Who stands in has a write for one that is away, and nothing for reads. */
 static void count_copy(const struct call *k, const struct copy *at, struct quorum *q)
 {
-    bool keeps = at->stands_in && !at->lacks && !k->is_looking;
+    bool keeps = at->member.stands_in && !at->member.lacks && !k->is_looking;
 
     if (!call_counts(k, at)) return;
     quorum_add(q, at);
@@ -179,7 +154,7 @@ static void count_copy(const struct call *k, const struct copy *at, struct quoru
 bool call_has_enough(const struct call *k)
 {
     struct quorum q = {0};
-    u64 epoch = MUTANT(ring_old_map_counts) ? UINT64_MAX : k->copies->epoch;
+    u64 epoch = MUTANT(ring_old_map_counts) ? UINT64_MAX : k->copies->set.epoch;
 
     if (k->has_own && k->own_fence <= epoch) count_copy(k, k->at, &q);
     for (u32 i = 0; i < k->other_count; i++)
@@ -189,7 +164,7 @@ bool call_has_enough(const struct call *k)
 
 static bool knows_more(const struct copies *c, u64 fence)
 {
-    return fence > c->epoch && fence != RING_LACKS;
+    return fence > c->set.epoch && fence != RING_LACKS;
 }
 
 bool call_waits_for_map(struct call *k)
@@ -201,8 +176,8 @@ bool call_waits_for_map(struct call *k)
         is_behind |= k->others[i].has && knows_more(c, k->others[i].fence);
     if (!is_behind || k->has_waited) return false;
     k->has_waited = true;
-    k->waits_until = c->front->self->now + MAP_WAITS;
-    k->waits_behind = c->epoch;
+    k->waits_until = c->set.front->self->now + MAP_WAITS;
+    k->waits_behind = c->set.epoch;
     c->waiting++;
     return true;
 }
@@ -215,8 +190,8 @@ static void stop_waiting(struct call *k)
 
 static u32 wanted(const struct copies *c, u8 copies)
 {
-    return copies == COPIES_ALL            ? copies_members(c)
-           : copies == COPIES_QUORUM       ? c->majority
+    return copies == COPIES_ALL            ? replica_set_voters(&c->set)
+           : copies == COPIES_QUORUM       ? c->set.majority
            : copies == COPIES_LOCAL_QUORUM ? c->near_majority
                                            : copies;
 }
@@ -228,13 +203,13 @@ static u32 readers_of(const struct copies *c, const struct gateway_request *r)
     if (r->kind != GATEWAY_READ || !level_is_leaders(r->level) ||
         entry_op(rcbuf_str(r->entry)) != ENTRY_COMMAND || MUTANT(ring_reads_one_replica))
         return 1;
-    return r->level.kind == LEVEL_QUORUM ? c->majority : copies_readers(c);
+    return r->level.kind == LEVEL_QUORUM ? c->set.majority : copies_readers(c);
 }
 
 /* Directly behind a request that succeeded it has as much time as a new one. */
 static void limit_held(struct call *k)
 {
-    const struct self *self = k->copies->front->self;
+    const struct self *self = k->copies->set.front->self;
     nanos timeout = self->config.request_timeout;
     nanos deadline = turn_deadline(k->turn.order, k->held_until, timeout);
 
@@ -245,21 +220,21 @@ static void begin(struct call *k)
 {
     struct copies *c = k->copies;
     struct gateway_request *r = k->client;
-    struct copy *at = copies_nearest(c);
+    struct copy *at = copy_from(replica_set_nearest(&c->set));
     bool writes = r->kind == GATEWAY_WRITE, looks = k->turn.looks || k->removes || !writes;
 
     if (k->held_until) limit_held(k);
-    copies_find_standins(c, c->front->self->now);
+    copies_find_standins(c, c->set.front->self->now);
     if (!at && !looks) at = copies_standin(c);
     k->at = at ? at : &c->all[0];
     k->own.deadline = r->deadline;
-    parts_touch(c->front->parts, c->front->partition);
+    parts_touch(c->set.front->parts, c->set.front->partition);
     k->is_refused = !at ||
                     (looks &&
                      !quorum_is(copies_in_reach(c, false, k->is_local && !writes), k->want)) ||
                     (writes && !quorum_is(copies_in_reach(c, true, k->is_local), k->writes));
     if (k->is_refused || r->kind == GATEWAY_WAIT) /* by the next turn, never inside this call */
-        k->own.deadline = c->front->self->now;
+        k->own.deadline = c->set.front->self->now;
     if (k->turn.changes) call_enqueue(k);
     if (!k->is_refused && !k->sees && (k->turn.looks || k->removes))
         call_look(k);
@@ -267,33 +242,27 @@ static void begin(struct call *k)
         call_execute_in_order(k);
 }
 
-void copies_submit(struct copies *c, struct gateway_request *r)
+static void copies_submit(struct engine *e, struct gateway_request *r)
 {
-    if (c->proposers) {
-        proposers_submit(c->proposers, r);
-        return;
-    }
-    if (c->ledgers) {
-        ledgers_submit(c->ledgers, r);
-        return;
-    }
-    (void)copies_look_at_map(c);
+    struct copies *c = copies_from(e);
+
+    (void)replica_set_look_at_map(&c->set);
     bool writes = r->kind == GATEWAY_WRITE;
     /* What is removed is what was seen: all that was acknowledged, if reads see that. Where all keys go, it is what any copy has, and all are told. */
     enum ring_needs needs = writes ? ring_needs_of(rcbuf_str(r->entry)) : RING_NEEDS_NOTHING;
     bool removes_all = needs == RING_NEEDS_ALL;
     bool removes = removes_all || (c->reads > 1 && needs == RING_NEEDS_ROWS);
-    u32 must_have = removes_all           ? copies_members(c)
+    u32 must_have = removes_all           ? replica_set_voters(&c->set)
                     : r->copies && writes ? wanted(c, r->copies)
                                           : c->writes;
     u32 want = removes_all ? must_have : removes ? c->reads : writes ? must_have : readers_of(c, r);
     bool sees = removes_all || copies_must_see(c, r);
     if (sees && writes && !removes) want = 1;
-    struct call *k = mem_zalloc(sizeof *k + c->count * sizeof k->others[0]);
+    struct call *k = mem_zalloc(sizeof *k + c->set.count * sizeof k->others[0]);
 
     *k = (struct call){.copies = c,
                        .client = r,
-                       .room = c->count,
+                       .room = c->set.count,
                        .want = want,
                        .writes = must_have,
                        .is_local = r->copies == COPIES_LOCAL_QUORUM && !removes_all,
@@ -309,16 +278,15 @@ void copies_submit(struct copies *c, struct gateway_request *r)
     if (turn_begin(&k->turn))
         begin(k);
     else
-        k->held_until = c->front->self->now + c->front->self->config.request_timeout;
+        k->held_until = c->set.front->self->now + c->set.front->self->config.request_timeout;
 }
 
 /* What is on its way goes on, and is nobody's. */
-void copies_cancel(struct copies *c, struct gateway_request *r)
+static void copies_cancel(struct engine *e, struct gateway_request *r)
 {
+    struct copies *c = copies_from(e);
     struct call *k = r->call;
 
-    if (c->proposers) proposers_cancel(c->proposers, r);
-    if (c->ledgers) ledgers_cancel(c->ledgers, r);
     if (!k) return;
     leave_order(k);
     stop_waiting(k);
@@ -327,31 +295,30 @@ void copies_cancel(struct copies *c, struct gateway_request *r)
     r->call = NULL;
     r->state = 0;
     if (!call_has_entry(k)) rcbuf_unref(r->entry);
-    if (k->is_own_under_way) gateway_cancel(k->at->gateway, &k->own);
+    if (k->is_own_under_way) gateway_cancel(k->at->member.gateway, &k->own);
     if (k->is_own_under_way && r->kind == GATEWAY_WRITE) /* nobody hears its news */
-        for (u32 i = 0; i < c->count; i++)
+        for (u32 i = 0; i < c->set.count; i++)
             if (c->all[i].exchange) exchange_soon(c->all[i].exchange);
     k->is_own_under_way = false;
     r->entry = NULL;
     call_free_if_over(k);
 }
 
-void copies_hasten(struct copies *c, struct gateway_request *r, nanos deadline)
+static void copies_hasten(struct engine *e, struct gateway_request *r, nanos deadline)
 {
     struct call *k = r->call;
 
-    if (c->proposers) proposers_hasten(c->proposers, r, deadline);
-    r->deadline = r->deadline ? u64_min(r->deadline, deadline) : deadline;
-    if (k && k->is_own_under_way) gateway_hasten(k->at->gateway, &k->own, deadline);
+    (void)e;
+    if (k && k->is_own_under_way) gateway_hasten(k->at->member.gateway, &k->own, deadline);
     for (u32 i = 0; k && i < k->other_count; i++)
         if (k->others[i].req.state)
-            gateway_hasten(k->others[i].at->gateway, &k->others[i].req, deadline);
+            gateway_hasten(k->others[i].at->member.gateway, &k->others[i].req, deadline);
 }
 
 /* ---- turns ---- */
 
 /* Whoever looked at the map first. */
-static bool has_come(const struct call *k) { return k->copies->epoch != k->waits_behind; }
+static bool has_come(const struct call *k) { return k->copies->set.epoch != k->waits_behind; }
 
 static struct call *next_waiting(struct copies *c, nanos now)
 {
@@ -386,38 +353,29 @@ static void judge_again(struct copies *c, nanos now)
  * that is here: each of his reads would wait for the disk. */
 static void set_own(const struct copies *c)
 {
-    const struct core *map = map_newest(c->front->map);
-    const struct core_part *p = map ? core_part(map, c->front->partition->id) : NULL;
+    const struct core *map = map_newest(c->set.front->map);
+    const struct core_part *p = map ? core_part(map, c->set.front->partition->id) : NULL;
     const struct core_keyspace *k = p ? core_keyspace(map, p->keyspace) : NULL;
     char room[CORE_CONFLICT_FUNCTION_MAX];
 
-    if (!k || !c->front->partition->part) return;
-    ring_machine_merge_by(part_machine(c->front->partition->part),
+    if (!k || !c->set.front->partition->part) return;
+    ring_machine_merge_by(part_machine(c->set.front->partition->part),
                           core_conflict_function(k->settings[CORE_CONFLICT], room));
-    part_set_ahead(c->front->partition->part, !c->is_causal);
+    part_set_ahead(c->set.front->partition->part, !c->is_causal);
 }
 
-void copies_on_ledger(struct copies *c, node_id from, str body)
+static void copies_turn(struct engine *e, nanos now)
 {
-    if (c->ledgers) ledgers_on_frame(c->ledgers, from, body);
-}
+    struct copies *c = copies_from(e);
 
-void copies_turn(struct copies *c, nanos now)
-{
-    if (c->proposers || c->ledgers) {
-        if (c->proposers) proposers_turn(c->proposers, now);
-        if (c->ledgers) ledgers_turn(c->ledgers, now);
-        for (u32 i = 0; i < c->count; i++) gateway_turn(c->all[i].gateway, now);
-        return;
-    }
-    (void)copies_look_at_map(c);
+    (void)replica_set_look_at_map(&c->set);
     copies_find_standins(c, now);
     judge_again(c, now);
     copies_see_again(c, now);
     set_own(c);
     batches_send(c);
-    for (u32 i = 0; i < c->count; i++) {
-        gateway_turn(c->all[i].gateway, now);
+    for (u32 i = 0; i < c->set.count; i++) {
+        gateway_turn(c->all[i].member.gateway, now);
         if (c->all[i].exchange) exchange_turn(c->all[i].exchange, now);
     }
     lag_turn(c, now);
@@ -428,52 +386,31 @@ void copies_turn(struct copies *c, nanos now)
     fence_turn(c, now);
 }
 
-nanos copies_deadline(const struct copies *c)
+static nanos copies_deadline(const struct engine *e)
 {
-    nanos ring = u64_min(u64_min(tidy_deadline(c), ended_deadline(c)), verify_deadline(c));
-    nanos at = c->proposers ? proposers_deadline(c->proposers) : u64_min(ring, fence_deadline(c));
-    if (c->ledgers) at = ledgers_deadline(c->ledgers);
+    const struct copies *c = copies_from(e);
+    nanos at = u64_min(u64_min(tidy_deadline(c), ended_deadline(c)), verify_deadline(c));
 
-    if (!c->proposers && !c->ledgers) at = u64_min(at, lost_deadline(c));
-    if (c->seeing) at = u64_min(at, c->front->now + 10 * NANOS_MS);
-    if (c->waiting) at = u64_min(at, c->front->now + MAP_WAITS / 10);
-
-    for (u32 i = 0; i < c->count; i++) {
-        at = u64_min(at, gateway_deadline(c->all[i].gateway));
-        if (c->all[i].exchange && !c->proposers && !c->ledgers)
-            at = u64_min(at, exchange_deadline(c->all[i].exchange));
-    }
-    return at;
+    at = u64_min(at, u64_min(fence_deadline(c), lost_deadline(c)));
+    if (c->seeing) at = u64_min(at, c->set.front->now + 10 * NANOS_MS);
+    if (c->waiting) at = u64_min(at, c->set.front->now + MAP_WAITS / 10);
+    for (u32 i = 0; i < c->set.count; i++)
+        if (c->all[i].exchange) at = u64_min(at, exchange_deadline(c->all[i].exchange));
+    return u64_min(at, replica_set_deadline(&c->set));
 }
 
-bool copies_is_idle(const struct copies *c)
+static bool copies_is_idle(const struct engine *e)
 {
-    for (u32 i = 0; i < c->count; i++)
-        if (!gateway_is_idle(c->all[i].gateway)) return false;
-    if (c->proposers && !proposers_is_idle(c->proposers)) return false;
-    if (c->ledgers && !ledgers_is_idle(c->ledgers)) return false;
-    return list_is_empty((const struct list *)&c->calls);
-}
+    const struct copies *c = copies_from(e);
 
-void copies_on_peer_lost(struct copies *c, node_id peer)
-{
-    if (c->proposers) proposers_on_peer_lost(c->proposers, peer);
-    for (u32 i = 0; i < c->count; i++) {
-        gateway_on_peer_lost(c->all[i].gateway, peer);
-        if (c->all[i].node == peer && c->all[i].exchange) exchange_soon(c->all[i].exchange);
-    }
+    return replica_set_is_idle(&c->set) && list_is_empty(&c->calls);
 }
 
 static void fail_gateways(struct copies *c)
 {
-    bool is_over;
-
     do { /* who was held behind a request begins when that has failed */
-        is_over = true;
         batches_send(c);
-        for (u32 i = 0; i < c->count; i++) gateway_fail_all(c->all[i].gateway);
-        for (u32 i = 0; i < c->count; i++) is_over &= list_is_empty(&c->all[i].gateway->waiting);
-    } while (!is_over);
+    } while (!replica_set_fail_requests(&c->set));
 }
 
 /* It waits for a newer map, or for a copy that has what its connection saw. */
@@ -484,12 +421,11 @@ static struct call *next_asked(struct copies *c)
     return NULL;
 }
 
-void copies_fail_all(struct copies *c)
+static void copies_fail_all(struct engine *e)
 {
+    struct copies *c = copies_from(e);
     struct call *k;
 
-    if (c->proposers) proposers_fail_all(c->proposers);
-    if (c->ledgers) ledgers_fail_all(c->ledgers);
     fail_gateways(c);
     while ((k = next_asked(c))) {
         stop_waiting(k);
@@ -500,16 +436,11 @@ void copies_fail_all(struct copies *c)
     }
 }
 
-void copies_free(struct copies *c)
+static void copies_free(struct engine *e)
 {
-    if (!c) return;
-    for (u32 i = 0; i < c->count; i++) {
-        gateway_free(c->all[i].gateway);
-        c->all[i].gateway = NULL;
-    }
-    for (u32 i = 0; i < c->count; i++) copy_done(&c->all[i]);
-    proposers_free(c->proposers);
-    ledgers_free(c->ledgers);
+    struct copies *c = copies_from(e);
+
+    replica_set_done(&c->set);
     LIST_EACH_SAFE(l, &c->calls)
     {
         struct call *k = CONTAINER_OF(l, struct call, link);
@@ -522,3 +453,39 @@ void copies_free(struct copies *c)
     dots_done(&c->nowhere);
     mem_free(c);
 }
+
+static struct machine *make_machine(void *self, struct store *store,
+                                    const struct parts_place *place)
+{
+    const struct self *s = self;
+    struct ring_options o = {.node = s->config.self,
+                             .keyspace_first = place->keyspace_first,
+                             .value_bytes_max = s->config.value_bytes_max,
+                             .step_budget = s->config.entry_steps,
+                             .hints_bytes_max = place->stands_in ? RING_HINTS_BYTES_MAX : 0};
+
+    mem_copy(o.cluster, s->identity.cluster_id, sizeof o.cluster);
+    return ring_machine_new(store, &o);
+}
+
+const struct engine_ops copies_engine = {
+    .machine = REPLICA_RING,
+    .make_machine = make_machine,
+    .make = copies_new,
+    .free = copies_free,
+    .submit = copies_submit,
+    .cancel = copies_cancel,
+    .turn = copies_turn,
+    .deadline = copies_deadline,
+    .is_idle = copies_is_idle,
+    .fail_all = copies_fail_all,
+    .on_peer_lost = replica_set_on_peer_lost,
+    .route_to = replica_set_route_to,
+    .nearest = replica_set_nearest_route,
+    .has_caught_up = copies_has_caught_up,
+    .hasten = copies_hasten,
+    .may_leave = copies_may_leave,
+    .may_back_up = copies_may_back_up,
+    .note_backup = copies_note_backup,
+    .lags = copies_lags,
+};

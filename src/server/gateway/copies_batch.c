@@ -18,7 +18,8 @@ struct batch {
 
 static nanos time_of(const struct copies *c, nanos deadline)
 {
-    return deadline ? deadline : c->front->self->now + c->front->self->config.request_timeout;
+    return deadline ? deadline
+                    : c->set.front->self->now + c->set.front->self->config.request_timeout;
 }
 
 /* They end together, so clients who wait for very different times are told apart. */
@@ -34,7 +35,7 @@ static void on_merged(struct gateway_request *req, const struct gateway_reply *r
 {
     struct batch *b = CONTAINER_OF(req, struct batch, req);
     bool has = !reply->failed && !reply->outcome.kind &&
-               copy_said(b->at, reply->bytes, b->copies->front->self->now);
+               copy_said(b->at, reply->bytes, b->copies->set.front->self->now);
 
     list_remove(&b->link);
     for (struct list *l; (l = list_first(&b->others));) {
@@ -50,7 +51,7 @@ static void send(struct batch *b)
     b->req.entry = call_entry_of_news(b->copies, buf_str(&b->news));
     buf_done(&b->news);
     list_push(&b->copies->batches, &b->link);
-    gateway_submit(b->at->gateway, &b->req);
+    gateway_submit(b->at->member.gateway, &b->req);
 }
 
 void batch_add(struct other *o, str news)
@@ -70,7 +71,7 @@ void batch_add(struct other *o, str news)
             .at = o->at,
             .req = {.kind = GATEWAY_WRITE, .deadline = deadline, .done = on_merged}};
         list_init(&b->others);
-        parts_touch(c->front->parts, c->front->partition);
+        parts_touch(c->set.front->parts, c->set.front->partition);
     }
     buf_append_str(&b->news, news);
     b->count++;
@@ -79,14 +80,14 @@ void batch_add(struct other *o, str news)
 
 void batches_send(struct copies *c)
 {
-    for (u32 i = 0; i < c->count; i++)
+    for (u32 i = 0; i < c->set.count; i++)
         if (c->all[i].batch) send(c->all[i].batch);
 }
 
 /* Nobody is told any more; their gateways have let go of the entries. */
 void batches_free(struct copies *c)
 {
-    for (u32 i = 0; i < c->count; i++) {
+    for (u32 i = 0; i < c->set.count; i++) {
         if (!c->all[i].batch) continue;
         buf_done(&c->all[i].batch->news);
         mem_free(c->all[i].batch);

@@ -13,7 +13,7 @@
 
 static const struct machine *own_ring(const struct copies *c, struct ring_stats *stats)
 {
-    struct part *part = c->front->partition->part;
+    struct part *part = c->set.front->partition->part;
     return part && ring_machine_stats(part_machine(part), stats) ? part_machine(part) : NULL;
 }
 
@@ -24,9 +24,9 @@ void lag_turn(struct copies *c, nanos now)
     if (now < c->lag_at) return;
     c->lag_at = now + SAMPLE_EVERY;
     const struct machine *own = own_ring(c, &stats);
-    for (u32 i = 0; own && i < c->count; i++) {
+    for (u32 i = 0; own && i < c->set.count; i++) {
         struct copy *at = &c->all[i];
-        if (!at->is_member || !at->exchange) continue;
+        if (!at->member.is_member || !at->exchange) continue;
         if (dots_covers(&at->said, &at->sample)) {
             ring_machine_clock(own, &at->sample);
             at->sampled_at = now;
@@ -36,32 +36,33 @@ void lag_turn(struct copies *c, nanos now)
     }
 }
 
-static struct copy_lag lag_of(const struct copies *c, const struct copy *at,
-                              const struct machine *own, const struct ring_stats *stats)
+static struct gateway_lag lag_of(const struct copies *c, const struct copy *at,
+                                 const struct machine *own, const struct ring_stats *stats)
 {
-    struct copy_lag lag = {.node = at->node, .is_learner = !at->in_old, .resyncs = at->lacks};
+    struct gateway_lag lag = {
+        .node = at->member.node, .is_learner = !at->member.in_old, .resyncs = at->member.lacks};
     struct dots missing = {0};
-    bool is_away = !copies_is_in_reach(c, at);
+    bool is_away = !replica_set_is_in_reach(&c->set, &at->member);
 
     if (dots_covers(&at->said, &at->sample)) return lag;
     if (!is_away && at->said_at < at->sampled_at + REPORT_AFTER) return lag;
     ring_machine_clock(own, &missing);
     dots_remove(&missing, &at->said);
     lag.changes = at->said_at ? dots_count(&missing) : stats->indexed;
-    lag.age = lag.changes ? c->front->self->now - at->sampled_at : 0;
+    lag.age = lag.changes ? c->set.front->self->now - at->sampled_at : 0;
     dots_done(&missing);
     return lag;
 }
 
-u32 copies_lags(const struct gateway *front, struct copy_lag *out, u32 max)
+u32 copies_lags(const struct engine *e, struct gateway_lag *out, u32 max)
 {
-    const struct copies *c = front->copies;
+    const struct copies *c = copies_from(e);
     struct ring_stats stats;
-    const struct machine *own = c ? own_ring(c, &stats) : NULL;
+    const struct machine *own = own_ring(c, &stats);
     u32 count = 0;
 
-    for (u32 i = 0; own && i < c->count && count < max; i++)
-        if (c->all[i].is_member && c->all[i].exchange)
+    for (u32 i = 0; own && i < c->set.count && count < max; i++)
+        if (c->all[i].member.is_member && c->all[i].exchange)
             out[count++] = lag_of(c, &c->all[i], own, &stats);
     return count;
 }

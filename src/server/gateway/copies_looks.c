@@ -43,7 +43,7 @@ static void on_fetched(struct gateway_request *req, const struct gateway_reply *
     struct call *k = o->call;
 
     k->under_way--;
-    size_t bytes_max = ring_fetch_bytes_max(k->copies->front->self->config.value_bytes_max);
+    size_t bytes_max = ring_fetch_bytes_max(k->copies->set.front->self->config.value_bytes_max);
     bool fits = reply->bytes.len && k->reply.len + reply->bytes.len <= bytes_max;
     bool has = !reply->failed && !reply->outcome.kind && fits; /* else it comes in pieces, soon */
     if (k->client && !has) call_refuse(k, OUTCOME_NO_QUORUM);
@@ -51,7 +51,7 @@ static void on_fetched(struct gateway_request *req, const struct gateway_reply *
     if (k->client && !k->under_way) {
         const str argv[] = {STR("ring.merge"), buf_str(&k->reply)};
         k->own.done = on_joined;
-        call_submit_own(k, GATEWAY_WRITE, copies_entry(argv, 2));
+        call_submit_own(k, GATEWAY_WRITE, replica_set_entry(argv, 2));
     }
     call_free_if_over(k);
 }
@@ -75,7 +75,7 @@ static void fetch_differences(struct call *k)
 static bool asks_others(struct call *k)
 {
     bool was_told = k->has_own && k->own_fence == RING_LACKS;
-    struct copy *at = copies_nearest(k->copies);
+    struct copy *at = copy_from(replica_set_nearest(&k->copies->set));
 
     for (u32 i = 0; i < k->other_count; i++)
         was_told |= k->others[i].has && k->others[i].fence == RING_LACKS;
@@ -154,15 +154,16 @@ void call_look(struct call *k)
 
     k->own.done = on_looked;
     k->is_looking = true;
-    k->looked_at = env_mono(c->front->env);
+    k->looked_at = env_mono(c->set.front->env);
     k->has_own = false;
     if (call_counts(k, k->at)) quorum_add(&asked, k->at);
     for (u32 i = 0;
-         i < c->count && !k->agrees && !quorum_is(asked, k->want) && k->other_count < k->room;
+         i < c->set.count && !k->agrees && !quorum_is(asked, k->want) && k->other_count < k->room;
          i++) {
         struct copy *at = &c->all[i];
-        bool counts = (at->in_old || at->in_new) && !at->lacks && call_counts(k, at);
-        if (at == k->at || !counts || !copies_is_in_reach(c, at)) continue;
+        bool counts = (at->member.in_old || at->member.in_new) && !at->member.lacks &&
+                      call_counts(k, at);
+        if (at == k->at || !counts || !replica_set_is_in_reach(&c->set, &at->member)) continue;
         quorum_add(&asked, at);
         call_ask(k, at, GATEWAY_READ, behind("ring.sum", k->client->entry), on_sum);
     }

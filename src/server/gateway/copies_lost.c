@@ -25,7 +25,7 @@ void copies_forget_lost(const struct copies *c, struct dots *seen)
 
 static void own_clock(const struct copies *c, struct dots *out)
 {
-    struct part *part = c->front->partition->part;
+    struct part *part = c->set.front->partition->part;
     struct ring_stats stats;
 
     if (part && ring_machine_stats(part_machine(part), &stats))
@@ -41,14 +41,14 @@ static void forget_found(struct copies *c)
     own_clock(c, &mine);
     dots_remove(&c->wanted, &mine);
     dots_done(&mine);
-    for (u32 i = 0; i < c->count; i++)
-        if (c->all[i].is_member) dots_remove(&c->wanted, &c->all[i].said);
+    for (u32 i = 0; i < c->set.count; i++)
+        if (c->all[i].member.is_member) dots_remove(&c->wanted, &c->all[i].said);
 }
 
 /* Some of what is waited for, as long as it is. */
 static bool waits_on(struct copies *c, nanos now)
 {
-    struct part *part = c->front->partition->part;
+    struct part *part = c->set.front->partition->part;
     struct ring_stats stats;
     struct dots waits = {0}, expected = {0};
 
@@ -74,9 +74,9 @@ static bool is_nowhere(struct copies *c)
 {
     bool is_known = true;
 
-    for (u32 i = 0; i < c->count; i++) {
+    for (u32 i = 0; i < c->set.count; i++) {
         struct copy *at = &c->all[i];
-        if (!at->is_member || !at->exchange) continue;
+        if (!at->member.is_member || !at->exchange) continue;
         bool has_said = at->said_at > c->waits_since;
         struct dots there = {0};
         dots_copy(&there, &at->said);
@@ -95,7 +95,7 @@ static void tell_own(struct copies *c, struct gateway *own)
     dots_encode(&c->waits_for, &bytes);
     const str argv[] = {STR("ring.lost"), buf_str(&bytes)};
     c->lost.req = (struct gateway_request){
-        .kind = GATEWAY_WRITE, .entry = copies_entry(argv, 2), .done = on_given_up};
+        .kind = GATEWAY_WRITE, .entry = replica_set_entry(argv, 2), .done = on_given_up};
     c->lost.is_under_way = true;
     gateway_submit(own, &c->lost.req);
     buf_done(&bytes);
@@ -103,14 +103,14 @@ static void tell_own(struct copies *c, struct gateway *own)
 
 void lost_turn(struct copies *c, nanos now)
 {
-    struct gateway *own = copies_of(c, c->front->self->config.self);
+    struct gateway *own = replica_set_route(&c->set, c->set.front->self->config.self);
 
     if (c->lost.is_under_way || now < c->lost.at) return;
     c->lost.at = now + LOOK_EVERY;
     if (!waits_on(c, now) || now - c->waits_since < LOST_AFTER || !is_nowhere(c)) return;
     dots_join(&c->nowhere, &c->waits_for);
     dots_remove(&c->wanted, &c->nowhere);
-    if (own && c->front->partition->part) tell_own(c, own);
+    if (own && c->set.front->partition->part) tell_own(c, own);
 }
 
 nanos lost_deadline(const struct copies *c)

@@ -34,13 +34,15 @@ static void open_copies(void)
     w.partition.id = part;
     w.partition.part = NULL;
     w.map = map.core;
-    ring = w.g->copies = copies_new(w.g);
+    w.g->engine = copies_engine.make(w.g);
+    ring = copies_from(w.g->engine);
 }
 
 static bool knows(node_id node)
 {
-    for (u32 i = 0; i < ring->count; i++)
-        if (ring->all[i].node == node) return ring->all[i].is_member && ring->all[i].in_old;
+    for (u32 i = 0; i < ring->set.count; i++)
+        if (ring->all[i].member.node == node)
+            return ring->all[i].member.is_member && ring->all[i].member.in_old;
     return false;
 }
 
@@ -49,7 +51,7 @@ static void check_members(void)
     const struct core_part *p = core_part(map.core, part);
 
     for (u32 i = 0; i < p->member_count; i++) CHECK(knows(p->members[i].node));
-    CHECK_EQ(copies_members(ring), p->member_count);
+    CHECK_EQ(replica_set_voters(&ring->set), p->member_count);
 }
 
 /* The first member is replaced. */

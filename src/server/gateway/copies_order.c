@@ -10,7 +10,7 @@
 /* The replica at which the call may overlap with others. 0: it may end up at any replica. */
 static node_id replica_of(const struct call *k)
 {
-    return k->sees && !copies_sees_here(k->copies, k->turn.order) ? 0 : k->at->node;
+    return k->sees && !copies_sees_here(k->copies, k->turn.order) ? 0 : k->at->member.node;
 }
 
 static void execute(struct call *k)

@@ -14,7 +14,7 @@ static void open_cluster(u64 seed)
     ring_open_at(FIRST, RING_NODES, 2, 2);
     w.partition.part = NULL;
     for (u32 i = 0; i < RING_NODES; i++) /* real gateways begin their numbers far apart */
-        ring->all[i].gateway->base = ring->all[i].gateway->next = (u64)(i + 1) << 32;
+        ring->all[i].member.gateway->base = ring->all[i].member.gateway->next = (u64)(i + 1) << 32;
     ring_world_init(&replicas, seed);
     order = (struct gateway_order){0};
     op_count = 0;
@@ -93,7 +93,7 @@ static void serve_all(nanos delay)
 
 static void prefer(u32 place)
 {
-    for (u32 i = 0; i < RING_NODES; i++) ring->all[i].is_near = i == place;
+    for (u32 i = 0; i < RING_NODES; i++) ring->all[i].member.is_near = i == place;
 }
 
 static void compare_with_one_replica(u64 seed, bool changes_replica)

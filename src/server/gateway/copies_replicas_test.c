@@ -122,8 +122,8 @@ TEST(copies, a_read_sees_every_write_that_was_acknowledged)
         if (sim.first > 1) w.partition.part = NULL;
         ring->tidy.at = 0;
         for (u32 i = 0; i < RING_NODES; i++)
-            if (ring->all[i].node > 1)
-                ring->all[i].exchange = exchange_new(ring, ring->all[i].node);
+            if (ring->all[i].member.node > 1)
+                ring->all[i].exchange = exchange_new(ring, ring->all[i].member.node);
         for (u32 i = 0; i < STEPS; i++) step(&chance);
         check_together();
         world_close();
@@ -181,7 +181,7 @@ TEST(copies, a_replica_that_lost_its_rows_does_not_count_before_it_has_them)
     CHECK_EQ(ring_machine_lacks(w.machine), 7);
     for (u32 from = 1; from < RING_NODES; from++) ring_push(&sim.world, from, 0);
     for (u32 i = 1; i < RING_NODES; i++)
-        ring->all[i].exchange = exchange_new(ring, ring->all[i].node);
+        ring->all[i].exchange = exchange_new(ring, ring->all[i].member.node);
     for (u32 i = 0; i < 100 && ring_machine_lacks(w.machine); i++) {
         turn(50 * NANOS_MS);
         while (w.count) carry_out(0, ANSWERED);
@@ -420,11 +420,11 @@ TEST(copies, a_connection_sees_at_any_replica_what_it_has_seen_or_is_refused)
     carry_on(3, 5);
     CHECK(set.done && !set.failed && order.saw.count);
     w.partition.part = NULL; /* from now on it asks others */
-    ring->all[0].in_new = ring->all[1].in_new = false;
+    ring->all[0].member.in_new = ring->all[1].member.in_new = false;
     say_line(&get, GATEWAY_READ, &order, "get", "a", "");
     for (u32 i = 0; i < 80 && !get.done; i++) carry_on(0, 1);
     CHECK(get.done && get.failed && strstr(get.reply, "STALE"));
-    ring->all[1].in_new = true;
+    ring->all[1].member.in_new = true;
     say_line(&get, GATEWAY_READ, &order, "get", "a", "");
     carry_on(0, 5);
     CHECK(get.done && !get.failed);
@@ -462,10 +462,10 @@ TEST(copies, a_connection_goes_on_without_what_nobody_has_any_more)
     ring->is_causal = true;
     ring->reads = ring->writes = 1;
     for (u32 i = 1; i < RING_NODES; i++)
-        ring->all[i].exchange = exchange_new(ring, ring->all[i].node);
+        ring->all[i].exchange = exchange_new(ring, ring->all[i].member.node);
     dots_add(&order.saw, (struct dot){7, 1}); /* of a disk that is gone */
     for (node_id cut = 3;; cut = 0) {
-        ring->all[2].in_new = !cut; /* nobody asks it */
+        ring->all[2].member.in_new = !cut; /* nobody asks it */
         for (u32 i = 0; i < 40; i++) {
             say_line(&get, GATEWAY_READ, &order, "get", "a", "");
             for (u32 k = 0; k < 80 && !get.done; k++) carry_on(cut, 1);
@@ -496,7 +496,7 @@ TEST(copies, all_keys_go_at_all_replicas_or_at_none)
     CHECK(op.done && op.failed);
     ring_push(&sim.world, 2, 0);
     op = (struct op){.req = {.kind = GATEWAY_WRITE,
-                             .entry = copies_entry(&flush, 1),
+                             .entry = replica_set_entry(&flush, 1),
                              .copies = COPIES_LOCAL_QUORUM, /* and nobody is near */
                              .done = on_done}};
     gateway_submit(w.g, &op.req);
@@ -530,11 +530,11 @@ TEST(copies, who_lacked_something_counts_when_it_has_that_again)
     w.partition.part = NULL;
     ring->all[1].exchange = exchange_new(ring, 2);
     copy_note_lacks(&ring->all[1], true);
-    for (u32 i = 0; i < 10 && ring->all[1].lacks; i++) {
+    for (u32 i = 0; i < 10 && ring->all[1].member.lacks; i++) {
         turn(100 * NANOS_MS);
         while (w.count) carry_out(0, ANSWERED);
     }
-    CHECK(!ring->all[1].lacks);
+    CHECK(!ring->all[1].member.lacks);
     close_replicas();
 }
 
@@ -547,7 +547,7 @@ TEST(copies, who_lost_something_is_no_witness_for_another_one)
     for (u32 i = 0; i < 2; i++)
         sim.world.nodes[i].machine->ops->lost(sim.world.nodes[i].machine, 7);
     for (u32 i = 1; i < RING_NODES; i++)
-        ring->all[i].exchange = exchange_new(ring, ring->all[i].node);
+        ring->all[i].exchange = exchange_new(ring, ring->all[i].member.node);
     for (u32 i = 0; i < 100; i++) {
         turn(50 * NANOS_MS);
         while (w.count) carry_out(0, w.asked[0].at == 3 && i < 50 ? LOST : ANSWERED);
@@ -563,12 +563,12 @@ TEST(copies, who_stands_in_and_was_full_counts_when_it_has_room_and_is_brought_n
 
     open_replicas();
     ring_say(&sim.world, 0, "SET a 1");
-    ring->all[1].is_member = ring->all[1].in_old = ring->all[1].in_new = false;
-    ring->all[1].stands_in = true;
+    ring->all[1].member.is_member = ring->all[1].member.in_old = ring->all[1].member.in_new = false;
+    ring->all[1].member.stands_in = true;
     ring->all[1].exchange = exchange_new(ring, 2);
     copy_note_lacks(&ring->all[1], true);
     settle_down();
-    CHECK(!ring->all[1].lacks);
+    CHECK(!ring->all[1].member.lacks);
     CHECK(ring_machine_stats(sim.world.nodes[1].machine, &stats));
     CHECK_EQ(stats.keys, 0);
     close_replicas();
@@ -587,23 +587,23 @@ TEST(copies, a_replica_that_comes_counts_when_it_has_what_was_acknowledged)
 {
     open_replicas();
     ring->reads = ring->writes = 1;
-    ring->all[0].in_old = false;
+    ring->all[0].member.in_old = false;
     ring_say(&sim.world, 2, "SET a 1");
     all_say_what_they_have();
-    CHECK(!copies_has_caught_up(w.g, 0));
+    CHECK(!copies_has_caught_up(w.g->engine, 0));
     tell_others(2);
-    CHECK(copies_has_caught_up(w.g, 0));
-    ring->epoch = 5;
-    CHECK(!copies_has_caught_up(w.g, 5)); /* they have not been told of that */
+    CHECK(copies_has_caught_up(w.g->engine, 0));
+    ring->set.epoch = 5;
+    CHECK(!copies_has_caught_up(w.g->engine, 5)); /* they have not been told of that */
     close_replicas();
 }
 
 TEST(copies, who_comes_or_stands_in_is_in_no_backup)
 {
     open_replicas();
-    CHECK(copies_may_back_up(w.g));
-    ring->all[0].in_old = false;
-    CHECK(!copies_may_back_up(w.g));
+    CHECK(copies_may_back_up(w.g->engine));
+    ring->all[0].member.in_old = false;
+    CHECK(!copies_may_back_up(w.g->engine));
     close_replicas();
 }
 
@@ -611,12 +611,12 @@ TEST(copies, each_backup_asks_the_other_replicas_what_they_have)
 {
     open_replicas();
     w.g->self->now += NANOS_SEC;
-    CHECK(copies_may_back_up(w.g));
+    CHECK(copies_may_back_up(w.g->engine));
     ring->all[1].then_at = 1; /* it has answered */
-    CHECK(copies_may_back_up(w.g));
+    CHECK(copies_may_back_up(w.g->engine));
     CHECK_EQ(ring->all[1].then_at, 1);
-    copies_note_cut(w.g);
-    (void)copies_may_back_up(w.g);
+    copies_note_backup(w.g->engine);
+    (void)copies_may_back_up(w.g->engine);
     CHECK_EQ(ring->all[1].then_at, 0);
     close_replicas();
 }
@@ -624,20 +624,20 @@ TEST(copies, each_backup_asks_the_other_replicas_what_they_have)
 TEST(copies, a_replica_that_left_stays_until_others_have_what_it_has)
 {
     open_replicas();
-    ring->all[0].is_member = ring->all[0].in_old = ring->all[0].in_new = false;
+    ring->all[0].member.is_member = ring->all[0].member.in_old = ring->all[0].member.in_new = false;
     for (u32 i = 1; i < RING_NODES; i++)
-        ring->all[i].exchange = exchange_new(ring, ring->all[i].node);
+        ring->all[i].exchange = exchange_new(ring, ring->all[i].member.node);
     ring_say(&sim.world, 0, "SET a 1");
     all_say_what_they_have();
-    CHECK(!copies_may_leave(w.g));
+    CHECK(!copies_may_leave(w.g->engine));
     w.away = BIT(2) | BIT(3);
-    CHECK(!copies_may_leave(w.g));
+    CHECK(!copies_may_leave(w.g->engine));
     w.away = 0;
     tell_others(0);
     all_say_what_they_have();
-    CHECK(copies_may_leave(w.g));
+    CHECK(copies_may_leave(w.g->engine));
     ring->fence_at = 5;
-    CHECK(!copies_may_leave(w.g)); /* who knows the old members may count on it still */
+    CHECK(!copies_may_leave(w.g->engine)); /* who knows the old members may count on it still */
     close_replicas();
 }
 
@@ -646,19 +646,19 @@ TEST(copies, who_stood_in_for_a_dead_member_and_takes_its_place_does_not_wait_fo
 {
     open_replicas();
     ring->writes = RING_NODES - 1;
-    ring->all[0].in_old = ring->all[0].in_new = false;
+    ring->all[0].member.in_old = ring->all[0].member.in_new = false;
     for (u32 i = 1; i < RING_NODES; i++)
-        ring->all[i].exchange = exchange_new(ring, ring->all[i].node);
+        ring->all[i].exchange = exchange_new(ring, ring->all[i].member.node);
     ring_say(&sim.world, 0, "SET a 1");
     tell_others(0);
     all_say_what_they_have();
     ring->all[2].said_at = 0;
     w.away = BIT(3);
-    CHECK(!copies_may_leave(w.g)); /* it may come back */
-    ring->all[2].goes = true;
-    CHECK(copies_may_leave(w.g));
-    ring->all[1].in_new = false;
-    CHECK(!copies_may_leave(w.g)); /* nobody else would have it */
+    CHECK(!copies_may_leave(w.g->engine)); /* it may come back */
+    ring->all[2].member.goes = true;
+    CHECK(copies_may_leave(w.g->engine));
+    ring->all[1].member.in_new = false;
+    CHECK(!copies_may_leave(w.g->engine)); /* nobody else would have it */
     close_replicas();
 }
 
@@ -683,7 +683,7 @@ TEST(copies, causes_are_waited_for_while_a_member_may_have_them)
     open_replicas();
     ring->is_causal = true;
     for (u32 i = 1; i < RING_NODES; i++)
-        ring->all[i].exchange = exchange_new(ring, ring->all[i].node);
+        ring->all[i].exchange = exchange_new(ring, ring->all[i].member.node);
     all_say_what_they_have();
     ring_say(&sim.world, 1, "SET cause 1");
     ring_say(&sim.world, 1, "SET effect 1");
@@ -691,7 +691,7 @@ TEST(copies, causes_are_waited_for_while_a_member_may_have_them)
     const str argv[] = {STR("ring.merge"), buf_str(&news), STR("open")};
     ring_do(&sim.world, &sim.world.nodes[0], true, argv, 3);
     CHECK(waits_for_causes(2));
-    ring->all[1].is_member = ring->all[1].in_old = ring->all[1].in_new = false;
+    ring->all[1].member.is_member = ring->all[1].member.in_old = ring->all[1].member.in_new = false;
     CHECK(!waits_for_causes(2));
     buf_done(&news);
     close_replicas();
@@ -709,7 +709,7 @@ TEST(copies, an_ended_key_goes_when_nobody_can_have_prolonged_it)
     ops.wall_us = some_time;
     w.env.ops = &ops;
     for (u32 i = 1; i < RING_NODES; i++)
-        ring->all[i].exchange = exchange_new(ring, ring->all[i].node);
+        ring->all[i].exchange = exchange_new(ring, ring->all[i].member.node);
     ring->tidy.at = ring->sweep.at = 0;
     ring_say(&sim.world, 0, "SET ends 1 PX 5");
     tell_others(0);

@@ -33,11 +33,11 @@ static bool lacks_causes(struct part *part)
 /* May it go out beside others of its connection? They run in their order at one copy alone. */
 bool copies_sees_here(const struct copies *c, const struct gateway_order *o)
 {
-    struct part *part = c->front->partition->part;
-    const struct copy *at = copies_nearest((struct copies *)c);
+    struct part *part = c->set.front->partition->part;
+    const struct copy *at = copy_from(replica_set_nearest((struct replica_set *)&c->set));
     struct dots mine = {0};
 
-    if (!part || !at || at->node != c->front->self->config.self) return false;
+    if (!part || !at || at->member.node != c->set.front->self->config.self) return false;
     if (c->is_causal && lacks_causes(part)) return false;
     if (!o || !o->saw.count) return true;
     ring_machine_clock(part_machine(part), &mine);
@@ -68,7 +68,7 @@ static void see(struct call *k)
                                       .deadline = k->own.deadline,
                                       .done = on_seen};
     k->is_own_under_way = true;
-    gateway_submit(k->at->gateway, &k->own);
+    gateway_submit(k->at->member.gateway, &k->own);
     buf_done(&need);
 }
 
@@ -86,9 +86,10 @@ static struct copy *find_untried(const struct call *k)
 {
     struct copies *c = k->copies;
 
-    for (u32 i = 0; i < c->count && !is_of_session(k); i++) {
+    for (u32 i = 0; i < c->set.count && !is_of_session(k); i++) {
         struct copy *at = &c->all[i];
-        if (!(k->tried >> i & 1) && at->in_new && !at->lacks && copies_is_in_reach(c, at))
+        if (!(k->tried >> i & 1) && at->member.in_new && !at->member.lacks &&
+            replica_set_is_in_reach(&c->set, &at->member))
             return at;
     }
     return NULL;
@@ -97,7 +98,7 @@ static struct copy *find_untried(const struct call *k)
 static void see_elsewhere(struct call *k)
 {
     struct copies *c = k->copies;
-    nanos now = c->front->self->now;
+    nanos now = c->set.front->self->now;
 
     k->tried |= 1u << (k->at - c->all);
     bool may_retry = call_may_change_replica(k);
@@ -139,7 +140,7 @@ void copies_see_again(struct copies *c, nanos now)
 
     while (c->seeing && (k = next_due(c, now))) {
         call_stop_seeing(k);
-        struct copy *at = copies_nearest(c);
+        struct copy *at = copy_from(replica_set_nearest(&c->set));
         if (at) k->at = at;
         if (at)
             see(k);
@@ -196,7 +197,7 @@ static void on_clock(struct gateway_request *req, const struct gateway_reply *re
 
     k->under_way--;
     o->has = !reply->failed && !reply->outcome.kind &&
-             copy_said(o->at, reply->bytes, k->copies->front->self->now);
+             copy_said(o->at, reply->bytes, k->copies->set.front->self->now);
     o->fence = o->at->fence;
     if (o->has) dots_join(&k->need, &o->at->said);
     u32 having = call_count_having(k);
@@ -215,23 +216,23 @@ void call_see(struct call *k)
     const str word = STR("ring.clock");
     struct copies *c = k->copies;
     struct quorum asked = {0};
-    nanos now = c->front->self->now;
+    nanos now = c->set.front->self->now;
 
     if (k->client->order) {
         copies_forget_lost(c, &k->client->order->saw);
         dots_copy(&k->need, &k->client->order->saw);
     }
-    k->looked_at = env_mono(c->front->env);
+    k->looked_at = env_mono(c->set.front->env);
     k->gives_up_at = now + SEEN_WAITS;
     if (k->client->deadline) k->gives_up_at = u64_min(k->gives_up_at, k->client->deadline);
     if (call_counts(k, k->at)) quorum_add(&asked, k->at);
-    for (u32 i = 0; i < c->count && !quorum_is(asked, k->want) && k->want > 1; i++) {
+    for (u32 i = 0; i < c->set.count && !quorum_is(asked, k->want) && k->want > 1; i++) {
         struct copy *at = &c->all[i];
         bool is_asked = call_counts(k, at) || k->client->kind == GATEWAY_WRITE;
-        bool counts = (at->in_old || at->in_new) && !at->lacks && is_asked;
-        if (at == k->at || !counts || !copies_is_in_reach(c, at)) continue;
+        bool counts = (at->member.in_old || at->member.in_new) && !at->member.lacks && is_asked;
+        if (at == k->at || !counts || !replica_set_is_in_reach(&c->set, &at->member)) continue;
         quorum_add(&asked, at);
-        call_ask(k, at, GATEWAY_READ, copies_entry(&word, 1), on_clock);
+        call_ask(k, at, GATEWAY_READ, replica_set_entry(&word, 1), on_clock);
     }
     if (!k->under_way) see(k);
 }
@@ -274,10 +275,10 @@ bool call_bring_causes(struct other *o)
     dots_encode(&o->at->said, &said);
     const str argv[] = {STR("ring.since"), buf_str(&said)};
     o->req = (struct gateway_request){.kind = GATEWAY_READ,
-                                      .entry = copies_entry(argv, 2),
+                                      .entry = replica_set_entry(argv, 2),
                                       .deadline = k->client ? k->client->deadline : 0,
                                       .done = on_since};
-    gateway_submit(k->at->gateway, &o->req);
+    gateway_submit(k->at->member.gateway, &o->req);
     buf_done(&said);
     return true;
 }

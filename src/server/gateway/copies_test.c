@@ -139,7 +139,7 @@ TEST(copies, writes_that_end_at_other_times_go_alone)
     ring_open(3, 2, 2);
     say(&later, GATEWAY_WRITE, NULL);
     now = (struct op){.req = {.kind = GATEWAY_WRITE,
-                              .entry = copies_entry(argv, 3),
+                              .entry = replica_set_entry(argv, 3),
                               .deadline = w.self.now + 200 * NANOS_MS,
                               .done = on_done}};
     gateway_submit(w.g, &now.req);
@@ -176,7 +176,7 @@ static void say_for(struct op *op, enum gateway_kind kind, struct gateway_order 
     const str argv[] = {STR("get"), STR("a")};
 
     *op = (struct op){.req = {.kind = kind,
-                              .entry = copies_entry(argv, ARRAY_LEN(argv)),
+                              .entry = replica_set_entry(argv, ARRAY_LEN(argv)),
                               .order = order,
                               .copies = copies,
                               .done = on_done}};
@@ -218,7 +218,7 @@ TEST(copies, a_replica_answers_for_all_only_while_another_one_agreed_lately)
 static void change_members(void)
 {
     ring_open(4, 2, 2);
-    ring->all[1].in_new = ring->all[3].in_old = false;
+    ring->all[1].member.in_new = ring->all[3].member.in_old = false;
 }
 
 TEST(copies, a_request_may_ask_for_another_number)
@@ -267,7 +267,7 @@ TEST(copies, those_of_this_datacentre_may_be_enough)
     struct op set, get;
 
     ring_open(5, 3, 3);
-    ring->all[0].is_near = ring->all[1].is_near = true;
+    ring->all[0].member.is_near = ring->all[1].member.is_near = true;
     ring->near_majority = 2;
     say_for(&get, GATEWAY_READ, NULL, COPIES_LOCAL_QUORUM);
     turn(0);
@@ -297,9 +297,9 @@ TEST(copies, who_stands_in_has_a_write_for_a_member_that_is_away)
     struct op set, get;
 
     ring_open(4, 2, 2);
-    ring->all[1].in_old = ring->all[1].in_new = ring->all[1].is_member = false;
-    ring->all[3].in_old = ring->all[3].in_new = ring->all[3].is_member = false;
-    ring->all[3].stands_in = true;
+    ring->all[1].member.in_old = ring->all[1].member.in_new = ring->all[1].member.is_member = false;
+    ring->all[3].member.in_old = ring->all[3].member.in_new = ring->all[3].member.is_member = false;
+    ring->all[3].member.stands_in = true;
     say(&set, GATEWAY_WRITE, NULL);
     turn(0);
     reply(0, str_from(executed, sizeof executed - 1));
@@ -363,7 +363,7 @@ TEST(copies, a_read_that_waits_for_the_map_goes_on_when_it_has_come)
     CHECK_EQ(w.count, 2);
     for (u32 i = 0; i < 2; i++) reply_sum_of(i, 7, 5, w.asked[i].at == 1 ? "+seen" : "");
     CHECK_EQ(get.done, 0);
-    ring->epoch = 7;
+    ring->set.epoch = 7;
     turn(0);
     turn(0);
     CHECK_EQ(w.count, 4);
@@ -397,7 +397,8 @@ TEST(copies, ends_with_everything_under_way)
     struct op set, get;
 
     ring_open(3, 2, 2);
-    for (u32 i = 1; i < 3; i++) ring->all[i].exchange = exchange_new(ring, ring->all[i].node);
+    for (u32 i = 1; i < 3; i++)
+        ring->all[i].exchange = exchange_new(ring, ring->all[i].member.node);
     say(&set, GATEWAY_WRITE, NULL);
     say(&get, GATEWAY_READ, NULL);
     turn(0);

@@ -11,19 +11,21 @@ static struct copies *ring;
 static inline void ring_open_at(u32 first, u32 nodes, u32 reads, u32 writes)
 {
     world_open();
-    ring = w.g->copies = copies_new(w.g);
+    w.g->engine = copies_engine.make(w.g);
+    ring = copies_from(w.g->engine);
     ring->reads = reads;
     ring->writes = writes;
-    ring->majority = nodes / 2 + 1;
+    ring->set.majority = nodes / 2 + 1;
     ring->tidy.at = ring->sweep.at = NANOS_NEVER;
     for (u32 i = 0; i < nodes; i++) {
-        struct copy *at = &ring->all[ring->count++];
-        *at = (struct copy){.node = first + i,
-                            .is_member = true,
-                            .in_old = true,
-                            .in_new = true,
-                            .gateway = gateway_new(&w.self, NULL, NULL, NULL, &w.partition)};
-        at->gateway->only = at->node;
+        struct copy *at = &ring->all[ring->set.count++];
+        at->member = (struct set_member){
+            .node = first + i,
+            .is_member = true,
+            .in_old = true,
+            .in_new = true,
+            .gateway = gateway_new(&w.self, NULL, NULL, NULL, &w.partition)};
+        at->member.gateway->only = at->member.node;
     }
 }
 
@@ -36,7 +38,8 @@ static inline void say_words(struct op *op, enum gateway_kind kind, struct gatew
                              const str *argv, u32 argc)
 {
     *op = (struct op){
-        .req = {.kind = kind, .entry = copies_entry(argv, argc), .order = order, .done = on_done}};
+        .req = {
+            .kind = kind, .entry = replica_set_entry(argv, argc), .order = order, .done = on_done}};
     gateway_submit(w.g, &op->req);
 }
 

@@ -44,13 +44,13 @@ static void on_merged(struct gateway_request *req, const struct gateway_reply *r
     struct other *o = CONTAINER_OF(req, struct other, req);
 
     call_merged(o, !reply->failed && !reply->outcome.kind &&
-                       copy_said(o->at, reply->bytes, o->call->copies->front->self->now));
+                       copy_said(o->at, reply->bytes, o->call->copies->set.front->self->now));
 }
 
 struct rcbuf *call_entry_of_news(const struct copies *c, str news)
 {
     const str argv[] = {STR("ring.merge"), news, STR("closed")};
-    return copies_entry(argv, c->is_causal ? 3 : 2);
+    return replica_set_entry(argv, c->is_causal ? 3 : 2);
 }
 
 void call_tell(struct other *o, str news)
@@ -59,7 +59,7 @@ void call_tell(struct other *o, str news)
                                       .entry = call_entry_of_news(o->call->copies, news),
                                       .deadline = o->call->client ? o->call->client->deadline : 0,
                                       .done = on_merged};
-    gateway_submit(o->at->gateway, &o->req);
+    gateway_submit(o->at->member.gateway, &o->req);
 }
 
 struct other *call_ask(struct call *k, struct copy *at, enum gateway_kind kind, struct rcbuf *entry,
@@ -74,7 +74,7 @@ struct other *call_ask(struct call *k, struct copy *at, enum gateway_kind kind, 
                                 .deadline = k->client ? k->client->deadline : 0,
                                 .done = done}};
     k->under_way++;
-    gateway_submit(at->gateway, &o->req);
+    gateway_submit(at->member.gateway, &o->req);
     return o;
 }
 
@@ -99,7 +99,7 @@ void call_spread(struct call *k, str news)
 {
     struct copies *c = k->copies;
     /* Else no log takes it, and an exchange brings it in pieces. */
-    bool fits = news.len <= node_frame_bytes_max(&c->front->self->config);
+    bool fits = news.len <= node_frame_bytes_max(&c->set.front->self->config);
 
     buf_append_str(&k->reply, k->told.bytes);
     k->has_own = ring_news_head(news, &k->own_fence, &k->made) == OK &&
@@ -108,10 +108,10 @@ void call_spread(struct call *k, str news)
     k->want = k->writes;
     k->other_count = 0; /* who said what he has does not have this */
     c->spread++;
-    for (u32 i = 0; i < c->count; i++) {
+    for (u32 i = 0; i < c->set.count; i++) {
         struct copy *at = &c->all[i];
-        if (at == k->at || (!at->is_member && !at->stands_in)) continue;
-        if (fits && k->other_count < k->room && copies_is_in_reach(c, at)) {
+        if (at == k->at || (!at->member.is_member && !at->member.stands_in)) continue;
+        if (fits && k->other_count < k->room && replica_set_is_in_reach(&c->set, &at->member)) {
             struct other *o = &k->others[k->other_count++];
             *o = (struct other){.call = k, .at = at};
             k->under_way++;
@@ -185,7 +185,7 @@ void call_execute(struct call *k)
                                       .spread = on_spread,
                                       .done = on_executed};
     k->is_own_under_way = true;
-    gateway_submit(k->at->gateway, &k->own);
+    gateway_submit(k->at->member.gateway, &k->own);
 }
 
 bool call_has_entry(const struct call *k)

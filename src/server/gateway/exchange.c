@@ -37,8 +37,8 @@ static struct copy *other_of(const struct exchange *x)
 {
     struct copies *c = x->copies;
 
-    for (u32 i = 0; i < c->count; i++)
-        if (c->all[i].node == x->with) return &c->all[i];
+    for (u32 i = 0; i < c->set.count; i++)
+        if (c->all[i].member.node == x->with) return &c->all[i];
     assert(false);
     return NULL;
 }
@@ -47,17 +47,17 @@ static void on_answer(struct gateway_request *req, const struct gateway_reply *r
 
 static void rest(struct exchange *x, bool found)
 {
-    nanos now = x->copies->front->self->now;
+    nanos now = x->copies->set.front->self->now;
 
     x->phase = REST;
-    x->every = found || other_of(x)->lacks ? EVERY_MIN : u64_min(2 * x->every, EVERY_MAX);
+    x->every = found || other_of(x)->member.lacks ? EVERY_MIN : u64_min(2 * x->every, EVERY_MAX);
     x->next_at = now + x->every;
 }
 
 static void ask_words(struct exchange *x, enum phase phase, node_id whom, enum gateway_kind kind,
                       const str *argv, u32 argc)
 {
-    struct gateway *to = copies_of(x->copies, whom);
+    struct gateway *to = replica_set_route(&x->copies->set, whom);
 
     if (!to) { /* this node's replica has gone meanwhile */
         rest(x, false);
@@ -65,7 +65,7 @@ static void ask_words(struct exchange *x, enum phase phase, node_id whom, enum g
     }
     x->phase = phase;
     x->req = (struct gateway_request){
-        .kind = kind, .entry = copies_entry(argv, argc), .done = on_answer};
+        .kind = kind, .entry = replica_set_entry(argv, argc), .done = on_answer};
     gateway_submit(to, &x->req);
 }
 
@@ -101,7 +101,7 @@ static void fill_it(struct exchange *x, bool mends)
     ring_filling_done(&x->filling);
     x->mends = mends;
     x->round++;
-    read_rows(x, x->copies->front->self->config.self);
+    read_rows(x, x->copies->set.front->self->config.self);
 }
 
 /* Nothing is under way at either, and yet they have other rows. */
@@ -158,8 +158,8 @@ static bool take_page(struct exchange *x, str bytes)
 
 static bool take_told(struct exchange *x, str clock)
 {
-    if (!copy_said(other_of(x), clock, x->copies->front->self->now)) return false;
-    pull_missing(x, x->copies->front->self->config.self);
+    if (!copy_said(other_of(x), clock, x->copies->set.front->self->now)) return false;
+    pull_missing(x, x->copies->set.front->self->config.self);
     return true;
 }
 
@@ -171,20 +171,20 @@ static bool take_filled(struct exchange *x, str bytes)
     if (ring_filling_told(&x->filling, bytes, &is_over, &clock)) return false;
     if (is_over && x->mends) rest(x, false);
     if (is_over) return x->mends || take_told(x, clock);
-    read_rows(x, x->copies->front->self->config.self);
+    read_rows(x, x->copies->set.front->self->config.self);
     return true;
 }
 
 /* False: the answer is none. */
 static bool go_on(struct exchange *x, str bytes)
 {
-    node_id self = x->copies->front->self->config.self;
+    node_id self = x->copies->set.front->self->config.self;
     struct copy *other = other_of(x);
 
     switch (x->phase) {
     case ASKED_THEM:
-        if (!copy_said(other, bytes, x->copies->front->self->now)) return false;
-        if (!other->is_member) {
+        if (!copy_said(other, bytes, x->copies->set.front->self->now)) return false;
+        if (!other->member.is_member) {
             rest(x, false);
             return true;
         }
@@ -236,11 +236,11 @@ bool exchange_is_idle(const struct exchange *x) { return x->phase == REST; }
 
 void exchange_soon(struct exchange *x)
 {
-    nanos now = x->copies->front->self->now;
+    nanos now = x->copies->set.front->self->now;
 
     x->every = EVERY_MIN;
     x->next_at = u64_min(x->next_at, now + EVERY_MIN);
-    parts_touch(x->copies->front->parts, x->copies->front->partition);
+    parts_touch(x->copies->set.front->parts, x->copies->set.front->partition);
 }
 
 /* Only a node with a replica has anything to bring; others ask who lacks something whether he does still, and who may have what connections here saw. So is
@@ -248,10 +248,10 @@ void exchange_soon(struct exchange *x)
 static bool may_begin(const struct exchange *x)
 {
     const struct copy *other = other_of(x);
-    bool brings = other->is_member && x->copies->front->partition->part;
+    bool brings = other->member.is_member && x->copies->set.front->partition->part;
 
-    bool is_asked = (other->lacks && (other->is_member || other->stands_in)) ||
-                    (x->copies->wanted.count && other->is_member);
+    bool is_asked = (other->member.lacks && (other->member.is_member || other->member.stands_in)) ||
+                    (x->copies->wanted.count && other->member.is_member);
 
     return x->phase == REST && (brings || is_asked);
 }
@@ -259,7 +259,7 @@ static bool may_begin(const struct exchange *x)
 void exchange_turn(struct exchange *x, nanos now)
 {
     if (!may_begin(x) || now < x->next_at) return;
-    if (copies_is_in_reach(x->copies, other_of(x)))
+    if (replica_set_is_in_reach(&x->copies->set, &other_of(x)->member))
         ask_them(x);
     else
         x->next_at = now + EVERY_MIN;
@@ -283,12 +283,13 @@ static void on_tidied(struct gateway_request *req, const struct gateway_reply *r
 /* All members have said that they have these, and this one has all that they had by then. */
 static bool find_stable(struct copies *c, const struct dots *mine, struct dots *out)
 {
-    node_id self = c->front->self->config.self;
+    node_id self = c->set.front->self->config.self;
 
     dots_copy(out, mine);
-    for (u32 i = 0; i < c->count; i++) {
+    for (u32 i = 0; i < c->set.count; i++) {
         const struct copy *at = &c->all[i];
-        if (at->node == self || !at->is_member || MUTANT(ring_index_forgotten_early)) continue;
+        if (at->member.node == self || !at->member.is_member || MUTANT(ring_index_forgotten_early))
+            continue;
         if (!at->said_at || !dots_covers(mine, &at->said)) return false;
         dots_meet(out, &at->said);
     }
@@ -300,8 +301,8 @@ void tidy_turn(struct copies *c, nanos now)
     struct ring_stats stats;
     struct dots stable = {0}, mine = {0};
     struct buf bytes = {0};
-    struct part *part = c->front->partition->part;
-    struct gateway *own = copies_of(c, c->front->self->config.self);
+    struct part *part = c->set.front->partition->part;
+    struct gateway *own = replica_set_route(&c->set, c->set.front->self->config.self);
 
     if (c->tidy.is_under_way || now < c->tidy.at || !part) return;
     c->tidy.at = now + TIDY_EVERY;
@@ -311,7 +312,7 @@ void tidy_turn(struct copies *c, nanos now)
         dots_encode(&stable, &bytes);
         const str argv[] = {STR("ring.forget"), buf_str(&bytes)};
         c->tidy.req = (struct gateway_request){
-            .kind = GATEWAY_WRITE, .entry = copies_entry(argv, 2), .done = on_tidied};
+            .kind = GATEWAY_WRITE, .entry = replica_set_entry(argv, 2), .done = on_tidied};
         c->tidy.is_under_way = true;
         gateway_submit(own, &c->tidy.req);
     }
@@ -322,7 +323,7 @@ void tidy_turn(struct copies *c, nanos now)
 
 nanos tidy_deadline(const struct copies *c)
 {
-    struct part *part = c->front->partition->part;
+    struct part *part = c->set.front->partition->part;
     struct ring_stats stats;
 
     if (c->tidy.is_under_way || !part) return NANOS_NEVER;
@@ -338,17 +339,17 @@ static void on_swept(struct gateway_request *req, const struct gateway_reply *re
 
     (void)reply;
     c->sweep.is_under_way = false;
-    for (u32 i = 0; i < c->count; i++)
+    for (u32 i = 0; i < c->set.count; i++)
         if (c->all[i].exchange) exchange_soon(c->all[i].exchange); /* nobody else hears its news */
 }
 
 static bool may_sweep(const struct copies *c)
 {
-    struct part *part = c->front->partition->part;
+    struct part *part = c->set.front->partition->part;
     struct ring_stats stats;
 
-    for (u32 i = 0; i < c->count; i++)
-        if (c->all[i].is_member && c->all[i].node < c->front->self->config.self)
+    for (u32 i = 0; i < c->set.count; i++)
+        if (c->all[i].member.is_member && c->all[i].member.node < c->set.front->self->config.self)
             return false; /* that one does */
     return part && !c->sweep.is_under_way && ring_machine_stats(part_machine(part), &stats) &&
            stats.abouts;
@@ -357,14 +358,15 @@ static bool may_sweep(const struct copies *c)
 /* By this time all had said what they have, and it is here. 0: there is none. It is the cluster's: this node's wall clock may be wrong. */
 static u64 known_to_us(const struct copies *c, nanos now)
 {
-    struct part *part = c->front->partition->part;
+    struct part *part = c->set.front->partition->part;
     struct dots mine = {0};
     nanos heard_at = now;
     bool has_all = true;
 
     ring_machine_clock(part_machine(part), &mine);
-    for (u32 i = 0; i < c->count; i++) {
-        if (c->all[i].node == c->front->self->config.self || !c->all[i].is_member) continue;
+    for (u32 i = 0; i < c->set.count; i++) {
+        if (c->all[i].member.node == c->set.front->self->config.self || !c->all[i].member.is_member)
+            continue;
         has_all &= c->all[i].said_at && dots_covers(&mine, &c->all[i].said);
         heard_at = u64_min(heard_at, c->all[i].said_at);
     }
@@ -372,21 +374,21 @@ static u64 known_to_us(const struct copies *c, nanos now)
     u64 latest = machine_clock_hlc(part_machine(part));
     u64 age_us = (now - heard_at + CLOCKS_OFF) / 1000,
         now_us = machine_time_us(part_machine(part)) + part_age_us(part, latest);
-    now_us = u64_min(now_us, parts_time_us(c->front->parts)); /* its log may be in the future */
+    now_us = u64_min(now_us, parts_time_us(c->set.front->parts)); /* its log may be in the future */
     return has_all && now_us > age_us ? now_us - age_us : 0;
 }
 
 void ended_turn(struct copies *c, nanos now)
 {
     struct buf keys = {0};
-    struct gateway *own = copies_of(c, c->front->self->config.self);
+    struct gateway *own = replica_set_route(&c->set, c->set.front->self->config.self);
     u8 limit[8];
 
     if (now < c->sweep.at || !may_sweep(c)) return;
     c->sweep.at = now + LOOK_EVERY;
     u64 before_us = own ? known_to_us(c, now) : 0;
     if (!before_us) return;
-    const struct partition *h = c->front->partition;
+    const struct partition *h = c->set.front->partition;
     store_sweep_begin(h->store);
     err e = ring_machine_find_ended(part_machine(h->part), before_us, LOOK_ROWS, &keys);
     store_sweep_end(h->store);
@@ -395,7 +397,7 @@ void ended_turn(struct copies *c, nanos now)
     const str argv[] = {STR("ring.end"), str_from(limit, sizeof limit), buf_str(&keys)};
     if (keys.len) {
         c->sweep.req = (struct gateway_request){
-            .kind = GATEWAY_WRITE, .entry = copies_entry(argv, 3), .done = on_swept};
+            .kind = GATEWAY_WRITE, .entry = replica_set_entry(argv, 3), .done = on_swept};
         c->sweep.is_under_way = true;
         gateway_submit(own, &c->sweep.req);
     }

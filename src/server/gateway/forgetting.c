@@ -96,7 +96,7 @@ static void on_answer(struct gateway_request *req, const struct gateway_reply *r
                     !register_said_decode(reply->bytes, &said);
     g->have += g->is_asked && is_heard && is_past(g, &said);
     if (g->under_way) return;
-    if (!g->is_asked || g->epoch != g->all->proposers->copies->epoch)
+    if (!g->is_asked || g->epoch != g->all->proposers->set.epoch)
         end(g);
     else if (g->have == g->count)
         ask(g, PAXOS_FORGET);
@@ -114,13 +114,13 @@ static void ask(struct bygone *g, enum paxos_kind kind)
         .have = kind == PAXOS_READ ? g->ballot : (struct ballot){0},
         .next = {.time = kind == PAXOS_READ ? 0 : g->floor},
     };
-    struct copies *c = g->all->proposers->copies;
+    struct replica_set *c = &g->all->proposers->set;
 
     g->is_asked = kind == PAXOS_READ;
     g->under_way = 1; /* none ends it before all are asked */
     for (u32 i = 0; i < g->count; i++) {
         struct bygone_at *m = &g->members[i];
-        struct gateway *to = copies_of(c, m->node);
+        struct gateway *to = replica_set_route(c, m->node);
         if (!to) continue;
         m->req = (struct gateway_request){.kind = g->is_asked ? GATEWAY_READ : GATEWAY_WRITE,
                                           .entry = register_entry(buf_str(&g->key), &what),
@@ -134,12 +134,14 @@ static void ask(struct bygone *g, enum paxos_kind kind)
 
 static void begin(struct bygone *g)
 {
-    const struct copies *c = g->all->proposers->copies;
+    const struct replica_set *c = &g->all->proposers->set;
     node_id self = c->front->self->config.self;
 
     for (u32 i = 0; i < c->count; i++)
-        if (c->all[i].is_member && (g->is != REGISTER_BLANK || c->all[i].node == self))
-            g->members[g->count++] = (struct bygone_at){.of = g, .node = c->all[i].node};
+        if (replica_set_at(c, i)->is_member &&
+            (g->is != REGISTER_BLANK || replica_set_at(c, i)->node == self))
+            g->members[g->count++] = (struct bygone_at){.of = g,
+                                                        .node = replica_set_at(c, i)->node};
     if (g->is == REGISTER_ENDED)
         choose_again(g);
     else
@@ -149,26 +151,28 @@ static void begin(struct bygone *g)
 /* ---- looking for them ---- */
 
 /* Each takes a part of them, and another one a minute later: whose turn it is may never have heard of the register. */
-static bool is_ours(const struct copies *c, str key, u64 now_us)
+static bool is_ours(const struct replica_set *c, str key, u64 now_us)
 {
     node_id self = c->front->self->config.self;
-    u32 before = 0, members = copies_members(c);
+    u32 before = 0, members = replica_set_voters(c);
 
-    for (u32 i = 0; i < c->count; i++) before += c->all[i].in_old && c->all[i].node < self;
+    for (u32 i = 0; i < c->count; i++)
+        before += replica_set_at(c, i)->in_old && replica_set_at(c, i)->node < self;
     return members && (hash64(key.at, key.len) + now_us / REGISTER_LIFE_US) % members == before;
 }
 
-static bool all_are_there(const struct copies *c)
+static bool all_are_there(const struct replica_set *c)
 {
     for (u32 i = 0; i < c->count; i++)
-        if (c->all[i].is_member && !copies_is_in_reach(c, &c->all[i])) return false;
+        if (replica_set_at(c, i)->is_member && !replica_set_is_in_reach(c, replica_set_at(c, i)))
+            return false;
     return c->count != 0;
 }
 
 static bool take(void *context, const struct register_found *found)
 {
     struct forgetting *f = context;
-    const struct copies *c = f->proposers->copies;
+    const struct replica_set *c = &f->proposers->set;
     bool is_ours_now = found->is == REGISTER_BLANK ||
                        is_ours(c, found->key, proposers_time_us(f->proposers));
 
@@ -186,7 +190,7 @@ static bool take(void *context, const struct register_found *found)
 
 static bool has_any(const struct forgetting *f)
 {
-    struct part *part = f->proposers->copies->front->partition->part;
+    struct part *part = f->proposers->set.front->partition->part;
     struct register_stats stats;
 
     return part && registers_machine_stats(part_machine(part), &stats) && stats.passing &&
@@ -195,7 +199,7 @@ static bool has_any(const struct forgetting *f)
 
 void forgetting_turn(struct forgetting *f, nanos now)
 {
-    struct gateway *front = f->proposers->copies->front;
+    struct gateway *front = f->proposers->set.front;
     struct register_look look = {.now_us = proposers_time_us(f->proposers),
                                  .rows = LOOK_ROWS,
                                  .most = AT_ONCE,

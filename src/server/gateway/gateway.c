@@ -1,5 +1,4 @@
 /* See gateway.h. A request from its submission to its end; sending.c, answers.c and patience.c have what happens between. */
-#include "server/gateway/copies.h"
 #include "server/gateway/gateway_internal.h"
 
 #include "base/bytes.h"
@@ -9,13 +8,14 @@ size_t gateway_request_bytes(const struct gateway_request *r)
     return sizeof *r + (r->entry ? r->entry->len : 0);
 }
 
-/* Is it a partition of a keyspace that always takes writes? */
-static bool has_many_logs(const struct map *map, u64 part)
+/* NULL: the partition has a leader, or the map does not name it. */
+static const struct engine_ops *engine_of(const struct self *self, const struct map *map, u64 part)
 {
     const struct core *newest = map ? map_newest(map) : NULL;
     const struct core_part *p = newest ? core_part(newest, part) : NULL;
 
-    return p && core_is_ring(newest, p);
+    if (!p || core_part_traits(newest, p)->has_leader) return NULL;
+    return self->engines[core_part_traits(newest, p)->engine];
 }
 
 struct gateway *gateway_new(struct self *self, struct peers *peers, struct parts *parts, const struct map *map, struct partition *partition)
@@ -48,14 +48,15 @@ struct gateway *gateway_new(struct self *self, struct peers *peers, struct parts
     list_init(&g->near);
     list_init(&g->blocked);
     g->earliest = NANOS_NEVER;
-    if (has_many_logs(map, partition->id)) g->copies = copies_new(g);
+    const struct engine_ops *engine = engine_of(self, map, partition->id);
+    if (engine) g->engine = engine->make(g);
     return g;
 }
 
 void gateway_free(struct gateway *g)
 {
     if (!g) return;
-    copies_free(g->copies);
+    if (g->engine) g->engine->ops->free(g->engine);
     kept_free(g);
     LIST_EACH(l, &g->waiting) rcbuf_unref(CONTAINER_OF(l, struct gateway_request, link)->entry);
     LIST_EACH(l, &g->sent) rcbuf_unref(CONTAINER_OF(l, struct gateway_request, link)->entry);
@@ -69,12 +70,12 @@ void gateway_free(struct gateway *g)
 
 bool gateway_is_idle(const struct gateway *g)
 {
-    if (UNLIKELY(g->copies)) return copies_is_idle(g->copies);
+    if (UNLIKELY(g->engine)) return g->engine->ops->is_idle(g->engine);
     return list_is_empty((const struct list *)&g->waiting) &&
            list_is_empty((const struct list *)&g->sent) && list_is_empty((const struct list *)&g->near);
 }
 
-bool gateway_is_ring(const struct gateway *g) { return g->copies != NULL; }
+bool gateway_has_leader(const struct gateway *g) { return !g->engine; }
 
 static void set_session(struct gateway *g, struct gateway_request *r)
 {
@@ -141,8 +142,8 @@ void gateway_submit(struct gateway *g, struct gateway_request *r)
 {
     nanos now = g->self->now;
 
-    if (UNLIKELY(g->copies)) {
-        copies_submit(g->copies, r);
+    if (UNLIKELY(g->engine)) {
+        g->engine->ops->submit(g->engine, r);
         return;
     }
     r->own_deadline = r->deadline;
@@ -173,8 +174,8 @@ void gateway_submit(struct gateway *g, struct gateway_request *r)
 void gateway_cancel(struct gateway *g, struct gateway_request *r)
 {
     if (!r->state) return;
-    if (UNLIKELY(g->copies)) {
-        copies_cancel(g->copies, r);
+    if (UNLIKELY(g->engine)) {
+        g->engine->ops->cancel(g->engine, r);
         return;
     }
     struct gateway_slot *s = r->number ? gateway_slot_of(g, r->number) : NULL;
@@ -200,19 +201,14 @@ void gateway_cancel(struct gateway *g, struct gateway_request *r)
 
 bool gateway_may_be_done(const struct gateway *g, const struct gateway_request *r)
 {
-    return g->copies || r->state == REQUEST_SENT || r->in_log_maybe;
-}
-
-void gateway_on_ledger(struct gateway *g, node_id from, str body)
-{
-    if (g->copies) copies_on_ledger(g->copies, from, body);
+    return g->engine || r->state == REQUEST_SENT || r->in_log_maybe;
 }
 
 void gateway_turn(struct gateway *g, nanos now)
 {
     g->now = now;
-    if (UNLIKELY(g->copies)) {
-        copies_turn(g->copies, now);
+    if (UNLIKELY(g->engine)) {
+        g->engine->ops->turn(g->engine, now);
         return;
     }
     g->look_again = false;
@@ -224,7 +220,7 @@ void gateway_turn(struct gateway *g, nanos now)
 
 nanos gateway_deadline(const struct gateway *g)
 {
-    if (UNLIKELY(g->copies)) return copies_deadline(g->copies);
+    if (UNLIKELY(g->engine)) return g->engine->ops->deadline(g->engine);
     nanos at = kept_deadline(g);
     if (gateway_is_idle(g)) return u64_min(at, gateway_blocked_deadline(g));
     if (g->look_again) return g->now;

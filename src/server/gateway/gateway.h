@@ -103,8 +103,8 @@ struct gateway_request { /* embedded in the door's own request object, which mus
     struct list link;
 };
 
-/* Its partition always takes writes: each replica has a log of its own (copies.h). */
-bool gateway_is_ring(const struct gateway *g);
+/* False: an engine serves its partition (engine.h). */
+bool gateway_has_leader(const struct gateway *g);
 
 /* Never calls done before it returns. The entry's session fields are filled in unless the door set
  * a client session (session != 0) itself. */
@@ -158,12 +158,32 @@ bool gateway_waits_for(struct gateway *g, const struct part_waiter *w); /* false
 void gateway_on_answer(struct gateway *g,
                        const struct part_answer *a); /* from this node's partition */
 MUST_USE err gateway_on_reply(struct gateway *g, node_id from, const struct frame *f, str body);
-/* Is that node one of the members of a ledger here? These say themselves who they are, so the cluster cannot part them. */
-bool gateways_need_node(struct parts *parts, node_id node);
-/* This node has a replica of that ledger which has no vote: it lost some of what it had, went wrong, or has a key that no member has. */
-bool gateway_is_outside_ledger(struct gateway *g);
-void gateway_on_ledger(struct gateway *g, node_id from, str body); /* a frame between its members */
 void gateway_on_peer_lost(struct gateway *g, node_id peer);
 void gateway_turn(struct gateway *g, nanos now);
 nanos gateway_deadline(const struct gateway *g);
 bool gateway_is_idle(const struct gateway *g);
+
+/* ---- about this node's replica of a partition without a leader ---- */
+
+/* Of a replica that comes or stays while members change: has it all that was acknowledged under the
+ * old members? With an `epoch`, the other replicas must also know that epoch of the partition. */
+bool gateway_has_caught_up(struct gateway *g, u64 epoch);
+bool gateway_may_leave(struct gateway *g); /* it may be deleted: the others have what it has */
+/* May a backup take this replica? Ask again until some replica says so. True with a leader. */
+bool gateway_may_back_up(struct gateway *g);
+void gateway_note_backup(struct gateway *g); /* it was taken: the next backup has to ask anew */
+/* It has lost state that the others cannot give back, so a new replica must replace it. */
+bool gateway_needs_rebuild(struct gateway *g);
+/* It runs, but the other members do not count its vote. */
+bool gateway_is_excluded(struct gateway *g);
+/* Do members of some partition here rely on that node, although the cluster has removed it? */
+bool gateways_need_node(struct parts *parts, node_id node);
+void gateway_on_engine_frame(struct gateway *g, node_id from, str body);
+
+struct gateway_lag { /* of another replica, behind this node's */
+    node_id node;
+    u64 changes;
+    nanos age; /* of the oldest of them, at least */
+    bool is_learner, resyncs;
+};
+u32 gateway_lags(const struct gateway *g, struct gateway_lag *out, u32 max); /* how many */

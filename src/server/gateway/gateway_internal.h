@@ -3,7 +3,7 @@
 
 #include "base/mutant.h"
 #include "machine/entry.h"
-#include "server/gateway/gateway.h"
+#include "server/gateway/engine.h"
 #include "server/gateway/pace.h"
 #include "server/gateway/window.h"
 #include "server/map/map.h"
@@ -55,7 +55,7 @@ struct gateway {
     struct gateway_stats stats;
     struct kept *kept; /* keeper.c; NULL: no client here keeps copies */
     node_id only;          /* requests go there, whoever leads; 0: to the leader */
-    struct copies *copies; /* each replica has a log of its own: they have the requests; else NULL */
+    struct engine *engine; /* has the requests; NULL: the partition has a leader */
 };
 
 /* It takes as long as it takes, and is no work under way. */

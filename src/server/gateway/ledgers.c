@@ -19,32 +19,32 @@ void liar_fetched(struct buf *frame, size_t from);
 #define AHEAD_MAX                                                                                  \
     4000 /* numbers behind the oldest one without an answer: the replica takes 4,096 */
 
-struct ledgers *ledgers_new(struct copies *copies)
+static struct engine *ledgers_new(struct gateway *front)
 {
     struct ledgers *l = mem_zalloc(sizeof *l);
 
-    l->copies = copies;
+    replica_set_init(&l->set, &ledgers_engine, front, l->replicas, NULL);
     l->life = 1;
     list_init(&l->units);
     list_init(&l->waiting_texts);
     list_init(&l->queue);
     list_init(&l->sent);
     list_init(&l->errands);
-    l->number = l->acked = env_wall_us(copies->front->env); /* above those of earlier starts */
-    return l;
+    l->number = l->acked = env_wall_us(front->env); /* above those of earlier starts */
+    return &l->set.engine;
 }
 
 /* ---- Frames ---- */
 
 void ledgers_send_node(struct ledgers *l, node_id to, str frame)
 {
-    struct frame f = {.type = FRAME_LEDGER, .part = l->copies->front->partition->id};
-    struct buf *out = peers_begin(l->copies->front->peers, to, &f, true);
+    struct frame f = {.type = FRAME_LEDGER, .part = l->set.front->partition->id};
+    struct buf *out = peers_begin(l->set.front->peers, to, &f, true);
 
     if (!out) return; /* what is lost is sent again */
     buf_append_str(out, frame);
     liar_fetched(out, out->len - frame.len);
-    peers_end(l->copies->front->peers);
+    peers_end(l->set.front->peers);
 }
 
 void ledgers_send(struct ledgers *l, u8 place, str frame)
@@ -73,8 +73,9 @@ static bool is_of_older_members(const struct ledgers *l, str frame)
     return !r.bad && number < l->frames->config.number;
 }
 
-void ledgers_on_frame(struct ledgers *l, node_id from, str body)
+static void ledgers_on_frame(struct engine *e, node_id from, str body)
 {
+    struct ledgers *l = ledgers_from(e);
     struct pbft_message m;
     struct reader r = reader_of(body);
     u8 kind = reader_u8(&r);
@@ -133,7 +134,7 @@ bool ledgers_step(struct ledgers *l, struct pbft_event event)
     if (!l->core) return false;
     event.now = u64_max(self->now, l->stepped_at);
     event.wall_us = env_wall_us(self->env);
-    const struct core_cluster *cluster = core_cluster(map_newest(l->copies->front->map));
+    const struct core_cluster *cluster = core_cluster(map_newest(l->set.front->map));
     event.has_level_3 = cluster && cluster->version >= 3;
     l->stepped_at = event.now;
     err e = pbft_step(l->core, &event, out);
@@ -352,8 +353,8 @@ static void send_waiting(struct ledgers *l)
 
 static bool is_member(const struct ledgers *l)
 {
-    const struct core *map = map_newest(l->copies->front->map);
-    const struct core_part *p = map ? core_part(map, l->copies->front->partition->id) : NULL;
+    const struct core *map = map_newest(l->set.front->map);
+    const struct core_part *p = map ? core_part(map, l->set.front->partition->id) : NULL;
 
     for (u32 i = 0; p && i < p->member_count; i++)
         if (p->members[i].node == ledgers_self(l)->config.self) return true;
@@ -381,8 +382,9 @@ static const char *refusal_of(const struct ledgers *l, const struct gateway_requ
                        : NULL;
 }
 
-void ledgers_submit(struct ledgers *l, struct gateway_request *r)
+static void ledgers_submit(struct engine *e, struct gateway_request *r)
 {
+    struct ledgers *l = ledgers_from(e);
     struct asked *a = mem_zalloc(sizeof *a);
 
     *a = (struct asked){.client = r, .entry = r->entry};
@@ -402,14 +404,14 @@ void ledgers_submit(struct ledgers *l, struct gateway_request *r)
     r->state = REQUEST_SENT;
     list_push(&l->queue, &a->link);
     l->sends_now = true;
-    parts_touch(l->copies->front->parts, l->copies->front->partition);
+    parts_touch(l->set.front->parts, l->set.front->partition);
 }
 
-void ledgers_cancel(struct ledgers *l, struct gateway_request *r)
+static void ledgers_cancel(struct engine *e, struct gateway_request *r)
 {
     struct asked *a = (void *)r->asked;
 
-    (void)l;
+    (void)e;
     if (!a) return;
     if (r->order && a->number && !a->kind) r->order->changes--;
     a->client = NULL;
@@ -473,9 +475,11 @@ static void expire(struct ledgers *l, nanos now)
     }
 }
 
-void ledgers_turn(struct ledgers *l, nanos now)
+static void ledgers_turn(struct engine *e, nanos now)
 {
-    (void)copies_look_at_map(l->copies);
+    struct ledgers *l = ledgers_from(e);
+
+    (void)replica_set_look_at_map(&l->set);
     disk_look_for_replica(l);
     l->sends_now = false;
     tell(l);
@@ -489,38 +493,48 @@ void ledgers_turn(struct ledgers *l, nanos now)
     fetch_turn(l, now);
     texts_send_again(l, now);
     expire(l, now);
-    if (!l->frames) return;
-    l->copies->front->stats.signatures = l->frames->signatures;
-    l->copies->front->stats.macs = l->frames->macs;
+    if (l->frames) {
+        l->set.front->stats.signatures = l->frames->signatures;
+        l->set.front->stats.macs = l->frames->macs;
+    }
+    replica_set_turn(&l->set, now);
 }
 
-nanos ledgers_deadline(const struct ledgers *l)
+static nanos ledgers_deadline(const struct engine *e)
 {
+    const struct ledgers *l = ledgers_from(e);
     nanos now = ledgers_self(l)->now, at = u64_min(now + 50 * NANOS_MS, fetch_deadline(l));
 
-    if (l->sends_now) return now;
+    if (l->sends_now) return u64_min(now, replica_set_deadline(&l->set));
     if (l->holds_until) at = u64_min(at, l->holds_until);
     if (l->core) at = u64_min(at, u64_max(pbft_deadline(l->core), now + NANOS_MS / 10));
-    return at;
+    return u64_min(at, replica_set_deadline(&l->set));
 }
 
-bool ledgers_is_idle(const struct ledgers *l)
+static bool ledgers_is_idle(const struct engine *e)
 {
-    return list_is_empty(&l->queue) && list_is_empty(&l->sent);
+    const struct ledgers *l = ledgers_from(e);
+
+    return list_is_empty(&l->queue) && list_is_empty(&l->sent) && replica_set_is_idle(&l->set);
 }
 
-void ledgers_fail_all(struct ledgers *l)
+static void ledgers_fail_all(struct engine *e)
 {
+    struct ledgers *l = ledgers_from(e);
+
     disk_stop(l);
     for (struct list *at; (at = list_first(&l->queue));)
         refuse(l, CONTAINER_OF(at, struct asked, link), OUTCOME_NO_QUORUM);
     for (struct list *at; (at = list_first(&l->sent));)
         refuse(l, CONTAINER_OF(at, struct asked, link), OUTCOME_UNKNOWN);
+    while (!replica_set_fail_requests(&l->set)) continue;
 }
 
-void ledgers_free(struct ledgers *l)
+static void ledgers_free(struct engine *e)
 {
-    if (!l) return;
+    struct ledgers *l = ledgers_from(e);
+
+    replica_set_done(&l->set);
     disk_stop(l);
     for (struct list *at; (at = list_first(&l->units));) disk_forget_unit(at);
     for (struct list *at; (at = list_first(&l->queue));)
@@ -540,3 +554,41 @@ void ledgers_free(struct ledgers *l)
     agent_free_all(l);
     mem_free(l);
 }
+
+/* The replica has lost some of what it had, went wrong, or has a key that no member has. */
+static bool ledgers_is_excluded(struct engine *e)
+{
+    struct ledgers *l = ledgers_from(e);
+    const struct machine *m = ledgers_machine(l);
+
+    return m && (ledger_lacks(m) || l->is_wrong || l->follows);
+}
+
+static struct machine *make_machine(void *self, struct store *store,
+                                    const struct parts_place *place)
+{
+    (void)self;
+    return ledger_machine_new(store,
+                              &(struct ledger_options){.keyspace_first = place->keyspace_first});
+}
+
+const struct engine_ops ledgers_engine = {
+    .machine = REPLICA_LEDGER,
+    .make_machine = make_machine,
+    .make = ledgers_new,
+    .free = ledgers_free,
+    .submit = ledgers_submit,
+    .cancel = ledgers_cancel,
+    .turn = ledgers_turn,
+    .deadline = ledgers_deadline,
+    .is_idle = ledgers_is_idle,
+    .fail_all = ledgers_fail_all,
+    .on_peer_lost = replica_set_on_peer_lost,
+    .route_to = replica_set_route_to,
+    .nearest = replica_set_nearest_route,
+    .has_caught_up = ledgers_has_caught_up,
+    .on_frame = ledgers_on_frame,
+    .may_leave = ledgers_may_leave,
+    .needs_node = ledgers_needs_node,
+    .is_excluded = ledgers_is_excluded,
+};

@@ -105,7 +105,7 @@ static void on_written(struct gateway_request *req, const struct gateway_reply *
 
 static void submit(struct ledgers *l, struct rcbuf *entry, struct buf *held, u64 runs)
 {
-    struct gateway *own = copies_of(l->copies, ledgers_self(l)->config.self);
+    struct gateway *own = replica_set_route(&l->set, ledgers_self(l)->config.self);
     struct unit *u = mem_zalloc(sizeof *u);
 
     u->all = l;
@@ -139,12 +139,12 @@ void disk_keep(struct ledgers *l, struct buf *rows, u32 count, struct buf *held)
         words[argc++] = reader_str(&r, reader_u32(&r));
         bytes += words[argc - 1].len;
         if (bytes < KEEP_BYTES || i + 1 == count) continue;
-        submit(l, copies_entry(words, argc), NULL, 0);
+        submit(l, replica_set_entry(words, argc), NULL, 0);
         bytes = 0;
         argc = 1;
     }
     assert(reader_end(&r) == OK);
-    submit(l, count ? copies_entry(words, argc) : NULL, held, 0);
+    submit(l, count ? replica_set_entry(words, argc) : NULL, held, 0);
     mem_free(words);
     buf_done(rows);
     if (!count) release(l);
@@ -156,8 +156,9 @@ void disk_look(struct ledgers *l)
     const str words[] = {STR("ledger.keep")};
 
     if (ledgers_self(l)->now < l->look_at) return;
-    if (!list_is_empty(&l->units) || !copies_of(l->copies, ledgers_self(l)->config.self)) return;
-    submit(l, copies_entry(words, 1), NULL, 0);
+    if (!list_is_empty(&l->units) || !replica_set_route(&l->set, ledgers_self(l)->config.self))
+        return;
+    submit(l, replica_set_entry(words, 1), NULL, 0);
     CONTAINER_OF(list_first(&l->units), struct unit, link)->is_first = true;
 }
 
@@ -355,7 +356,7 @@ void disk_run(struct ledgers *l, u64 index, struct rcbuf *batch)
         buf_done(&rows);
     put_u64(number, index);
     const str words[] = {STR("ledger.run"), str_from(number, 8), digest_str(&hash)};
-    submit(l, copies_entry(words, 3), NULL, index);
+    submit(l, replica_set_entry(words, 3), NULL, index);
 }
 
 /* ---- A life of the core ---- */

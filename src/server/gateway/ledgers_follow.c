@@ -216,11 +216,13 @@ static bool is_member(const struct ledger_config *c, node_id node)
 }
 
 /* Who is to leave by the map has left the ledger before. */
-bool ledgers_has_come(const struct ledgers *l)
+bool ledgers_has_caught_up(struct engine *e, u64 epoch)
 {
-    const struct core *map = map_newest(l->copies->front->map);
-    const struct core_part *p = map ? core_part(map, l->copies->front->partition->id) : NULL;
+    const struct ledgers *l = ledgers_from(e);
+    const struct core *map = map_newest(l->set.front->map);
+    const struct core_part *p = map ? core_part(map, l->set.front->partition->id) : NULL;
 
+    (void)epoch;
     if (!l->core || !p) return false;
     for (u32 i = 0; i < p->member_count; i++)
         if (p->members[i].replica == p->op.out && is_member(&l->frames->config, p->members[i].node))
@@ -228,8 +230,9 @@ bool ledgers_has_come(const struct ledgers *l)
     return true;
 }
 
-bool ledgers_need_node(struct ledgers *l, node_id node)
+bool ledgers_needs_node(struct engine *e, node_id node)
 {
+    struct ledgers *l = ledgers_from(e);
     struct machine *m = ledgers_machine(l);
     struct ledger_position at;
     struct ledger_config c;
@@ -243,8 +246,9 @@ bool ledgers_need_node(struct ledgers *l, node_id node)
     return ledger_config_decode(reader_str(&r, reader_u32(&r)), &c) == OK && is_member(&c, node);
 }
 
-bool ledgers_may_leave(struct ledgers *l)
+bool ledgers_may_leave(struct engine *e)
 {
+    struct ledgers *l = ledgers_from(e);
     struct machine *m = ledgers_machine(l);
     return !m || ledger_lacks(m) || l->is_wrong || l->follows || !ledgers_is_founded(l);
 }

@@ -60,7 +60,7 @@ static bool open_keys(struct ledgers *l)
 
     if (l->has_keys) return true;
     if (!list_is_empty(&l->units)) return false;
-    ledger_key_path(l->copies->front->partition->id, path, sizeof path);
+    ledger_key_path(l->set.front->partition->id, path, sizeof path);
     err e = find_keys(l, path);
     if (is_served_by_others(l)) return l->has_keys;
     if (!e && !l->has_keys) e = make_key(l, path);
@@ -90,8 +90,8 @@ struct founder *founder_of(struct ledgers *l, node_id node)
 
 static const struct core_part *part_of_map(const struct ledgers *l)
 {
-    const struct core *map = map_newest(l->copies->front->map);
-    return map ? core_part(map, l->copies->front->partition->id) : NULL;
+    const struct core *map = map_newest(l->set.front->map);
+    return map ? core_part(map, l->set.front->partition->id) : NULL;
 }
 
 static bool names(const struct core_part *p, node_id node)
@@ -146,7 +146,7 @@ static void send_frame(struct ledgers *l, node_id to, u8 kind, str a, str b)
 static bool make_first(struct ledgers *l)
 {
     struct ledger_config c = {.order_within_ms = 200, .rules = LEDGER_RULES};
-    const struct core *map = map_newest(l->copies->front->map);
+    const struct core *map = map_newest(l->set.front->map);
     const struct core_part *p = part_of_map(l);
     const struct core_keyspace *k = p ? core_keyspace(map, p->keyspace) : NULL;
 

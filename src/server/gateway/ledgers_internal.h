@@ -6,8 +6,8 @@
 #include "ledger/frames.h"
 #include "ledger/ledger.h"
 #include "part/part.h"
-#include "server/gateway/copies_internal.h"
 #include "server/gateway/ledgers.h"
+#include "server/gateway/replica_set.h"
 
 enum { /* frames that are none of the core's */
        LEDGER_FRAME_REQUEST = 80,
@@ -63,7 +63,8 @@ struct recent {
 };
 
 struct ledgers {
-    struct copies *copies;
+    struct replica_set set;
+    struct set_member replicas[REPLICA_SET_MAX]; /* its members */
     struct ledger_keys keys;
     bool has_keys, is_ready; /* ready: the replica has applied all that is in its log */
     nanos look_at;           /* after a failed write, disk_look waits until then */
@@ -168,10 +169,15 @@ struct asked {                      /* a client's request */
     struct list link;
 };
 
-static inline struct self *ledgers_self(const struct ledgers *l) { return l->copies->front->self; }
+static inline struct ledgers *ledgers_from(const struct engine *e)
+{
+    return CONTAINER_OF(e, struct ledgers, set.engine);
+}
+
+static inline struct self *ledgers_self(const struct ledgers *l) { return l->set.front->self; }
 static inline struct machine *ledgers_machine(const struct ledgers *l)
 {
-    struct part *p = l->copies->front->partition->part;
+    struct part *p = l->set.front->partition->part;
     return p && ledger_is_machine(part_machine(p)) ? part_machine(p) : NULL;
 }
 
@@ -256,7 +262,10 @@ void found_on_frame(struct ledgers *l, node_id from, u8 kind, str rest);
 void follow_change(struct ledgers *l);
 void follow_note_members(struct ledgers *l);     /* as its replica knows them */
 void follow_show(struct ledgers *l, node_id to); /* who the members are: its frames are of others */
-bool ledgers_need_node(struct ledgers *l, node_id node); /* is it a member, as this node is? */
+bool ledgers_needs_node(struct engine *e, node_id node); /* is it a member, as this node is? */
+/* Of a partition that moves. Have the members taken this node in place of the one that leaves? May this node's replica go? */
+bool ledgers_has_caught_up(struct engine *e, u64 epoch);
+bool ledgers_may_leave(struct engine *e);
 void follow_on_members(struct ledgers *l, node_id from, str file);
 void follow_has_come(struct ledgers *l); /* the replica has run all that was wanted */
 

@@ -19,7 +19,7 @@ static bool is_far_behind(const struct ledgers *l, const struct ledger_config *c
 
 static void submit(struct ledgers *l, const str *words, u32 count)
 {
-    disk_command(l, copies_entry(words, count));
+    disk_command(l, replica_set_entry(words, count));
 }
 
 /* The core is stopped, as its replica has no state. Others tell who they are and what they signed last, as they do to who is no member. */

@@ -57,8 +57,8 @@ void moving_free(struct moving *m)
 static void ask(struct walk *w, str key, const struct paxos_ask *what,
                 void (*done)(struct gateway_request *, const struct gateway_reply *))
 {
-    const struct copies *c = w->all->proposers->copies;
-    struct gateway *to = copies_of((struct copies *)c, w->node);
+    const struct replica_set *c = &w->all->proposers->set;
+    struct gateway *to = replica_set_route(c, w->node);
 
     if (!to) return;
     w->is_asked = true;
@@ -74,7 +74,7 @@ static void on_chosen(void *context, bool is_so);
 
 static void go_through_page(struct walk *w)
 {
-    if (w->all->epoch != w->all->proposers->copies->epoch) w->begun = w->page.len; /* for nothing */
+    if (w->all->epoch != w->all->proposers->set.epoch) w->begun = w->page.len; /* for nothing */
     while (w->left < AT_ONCE && w->begun < w->page.len) {
         struct reader r = reader_of(
             str_from(buf_bytes(&w->page) + w->begun, w->page.len - w->begun));
@@ -158,16 +158,16 @@ static bool is_at_work(const struct moving *m)
 
 static void begin(struct moving *m)
 {
-    const struct copies *c = m->proposers->copies;
+    const struct replica_set *c = &m->proposers->set;
 
     m->epoch = c->epoch;
     m->is_over = false;
     m->count = 0;
     for (u32 i = 0; i < c->count; i++) {
-        if (!c->all[i].in_old) continue;
+        if (!replica_set_at(c, i)->in_old) continue;
         struct walk *w = &m->walks[m->count++];
         w->all = m;
-        w->node = c->all[i].node;
+        w->node = replica_set_at(c, i)->node;
         w->step = WALK_TELL;
         buf_clear(&w->from);
     }
@@ -175,7 +175,7 @@ static void begin(struct moving *m)
 
 bool moving_is_over(struct moving *m)
 {
-    m->wanted = m->proposers->copies->epoch;
+    m->wanted = m->proposers->set.epoch;
     return m->is_over && m->epoch == m->wanted;
 }
 
@@ -188,14 +188,14 @@ static bool knows_floor(const struct moving *m, const struct register_stats *own
 /* One that has lost its promises is told nothing, and made anew later. */
 static bool is_told(const struct moving *m, const struct register_stats *own)
 {
-    bool knows_epoch = own->epoch >= m->proposers->copies->epoch;
+    bool knows_epoch = own->epoch >= m->proposers->set.epoch;
     return own->lacks || (knows_epoch && knows_floor(m, own));
 }
 
 /* This node's replica follows its map, and takes part in nothing before it is told. */
 static void tell_own(struct moving *m, const struct register_stats *own)
 {
-    const struct copies *c = m->proposers->copies;
+    const struct replica_set *c = &m->proposers->set;
 
     if (m->own.is_asked || is_told(m, own)) return;
     m->own.node = c->front->self->config.self;
@@ -207,7 +207,7 @@ static void tell_own(struct moving *m, const struct register_stats *own)
 
 void moving_turn(struct moving *m, nanos now)
 {
-    struct copies *c = m->proposers->copies;
+    struct replica_set *c = &m->proposers->set;
     struct part *part = c->front->partition->part;
     struct register_stats own;
     u32 over = 0;
@@ -227,11 +227,11 @@ void moving_turn(struct moving *m, nanos now)
 
 nanos moving_deadline(const struct moving *m)
 {
-    struct part *part = m->proposers->copies->front->partition->part;
+    struct part *part = m->proposers->set.front->partition->part;
     struct register_stats own;
 
     if (!part || !registers_machine_stats(part_machine(part), &own)) return NANOS_NEVER;
-    bool rests = is_told(m, &own) && (m->wanted != m->proposers->copies->epoch ||
-                                      (m->is_over && m->epoch == m->wanted));
+    bool rests = is_told(m, &own) &&
+                 (m->wanted != m->proposers->set.epoch || (m->is_over && m->epoch == m->wanted));
     return rests ? NANOS_NEVER : m->at;
 }

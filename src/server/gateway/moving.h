@@ -1,4 +1,4 @@
-/* Members of a partition of registers change under two majorities (copies_members.c). This finds all that the old members agreed on, and has it
+/* Members of a partition of registers change under two majorities (replica_set.h). This finds all that the old members agreed on, and has it
  * agreed on by the new ones, too: old members are told of the epoch, so they refuse rounds of before, and then say which keys they have. */
 #pragma once
 

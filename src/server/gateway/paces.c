@@ -1,5 +1,4 @@
 /* What one partition can be given so that it ends in time: a pace for writes, which wait for disks, and one for all else. */
-#include "server/gateway/copies.h"
 #include "server/gateway/gateway_internal.h"
 
 /* WAIT and BLOCK take as long as their client says. */
@@ -34,7 +33,7 @@ void gateway_pace_end(struct gateway *g, const struct gateway_request *r, size_t
 
 u64 gateway_room(const struct gateway *g, enum gateway_kind kind)
 {
-    struct gateway *near = UNLIKELY(g->copies) ? copies_near(g->copies) : NULL;
+    struct gateway *near = UNLIKELY(g->engine) ? g->engine->ops->nearest(g->engine) : NULL;
     if (near) g = near;
     const struct pace *p = pace_of((struct gateway *)(void *)g, kind);
 

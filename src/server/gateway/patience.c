@@ -1,5 +1,4 @@
 /* Deadlines: how long a request may take, and what its client is told when its time is up. */
-#include "server/gateway/copies.h"
 #include "server/gateway/gateway_internal.h"
 
 #define GRACE                                                                                      \
@@ -49,8 +48,9 @@ nanos gateway_moving_time(const struct gateway *g, const struct gateway_request 
 
 void gateway_hasten(struct gateway *g, struct gateway_request *r, nanos deadline)
 {
-    if (UNLIKELY(g->copies)) {
-        copies_hasten(g->copies, r, deadline);
+    if (UNLIKELY(g->engine)) {
+        r->deadline = r->deadline ? u64_min(r->deadline, deadline) : deadline;
+        if (g->engine->ops->hasten) g->engine->ops->hasten(g->engine, r, deadline);
         return;
     }
     r->deadline = u64_min(r->deadline, deadline);
@@ -122,8 +122,8 @@ void gateway_expire(struct gateway *g)
 void gateway_fail_all(struct gateway *g)
 {
     if (!g) return;
-    if (g->copies) {
-        copies_fail_all(g->copies);
+    if (g->engine) {
+        g->engine->ops->fail_all(g->engine);
         return;
     }
     gateway_take_back(g);

@@ -6,23 +6,23 @@
 
 #define NODE_SHIFT 44 /* an actor is a node, and 44 bits of chance */
 
-struct proposers *proposers_new(struct copies *copies)
+static struct engine *proposers_new(struct gateway *front)
 {
     struct proposers *p = mem_zalloc(sizeof *p);
 
-    p->copies = copies;
+    replica_set_init(&p->set, &proposers_engine, front, p->acceptors, NULL);
     p->forgetting = forgetting_new(p);
     p->moving = moving_new(p);
     p->runner = runner_new();
     p->state = mem_zalloc(sizeof *p->state);
     p->actor = (u64)proposers_self(p)->config.self << NODE_SHIFT |
-               env_random(copies->front->env) >> (64 - NODE_SHIFT);
+               env_random(front->env) >> (64 - NODE_SHIFT);
     list_init(&p->busy);
     list_init(&p->idle);
     list_init(&p->told);
     list_init(&p->sent);
     p->next = NANOS_NEVER;
-    return p;
+    return &p->set.engine;
 }
 
 /* ---- members ---- */
@@ -30,25 +30,25 @@ struct proposers *proposers_new(struct copies *copies)
 /* A sixteenth of the node's memory for all partitions of registers. */
 static size_t idle_room(const struct proposers *p)
 {
-    const struct core *map = map_newest(p->copies->front->map);
+    const struct core *map = map_newest(p->set.front->map);
     u32 count = 0, of_registers = 0;
     const struct core_part *const *parts = map ? core_parts(map, &count) : NULL;
 
     for (u32 i = 0; i < count; i++) {
         const struct core_keyspace *k = core_keyspace(map, parts[i]->keyspace);
-        of_registers += k && core_is_of_registers(k);
+        of_registers += k && core_engine_traits(k)->agrees_per_key;
     }
     return proposers_self(p)->config.memory_bytes / 16 / (of_registers ? of_registers : 1);
 }
 
-static struct proposer_members members_of(const struct copies *c)
+static struct proposer_members members_of(const struct replica_set *c)
 {
     struct proposer_members m = {.epoch = c->epoch};
 
     for (u32 i = 0; i < c->count; i++) {
-        m.nodes[i] = c->all[i].node;
-        m.old |= c->all[i].in_old ? BIT(i) : 0;
-        m.new |= c->all[i].in_new ? BIT(i) : 0;
+        m.nodes[i] = replica_set_at(c, i)->node;
+        m.old |= replica_set_at(c, i)->in_old ? BIT(i) : 0;
+        m.new |= replica_set_at(c, i)->in_new ? BIT(i) : 0;
     }
     m.old |= c->mute_old ? BIT(c->count) : 0;
     m.new |= c->mute_new ? BIT(c->count) : 0;
@@ -87,8 +87,8 @@ static void begin_anew(struct keyed *k)
 /* What was promised by others is void. */
 static void look_at_members(struct proposers *p)
 {
-    (void)copies_look_at_map(p->copies);
-    struct proposer_members now = members_of(p->copies);
+    (void)replica_set_look_at_map(&p->set);
+    struct proposer_members now = members_of(&p->set);
     if (are_equal(&now, &p->members)) return;
     p->members = now;
     p->idle_bytes_max = idle_room(p);
@@ -136,7 +136,7 @@ static bool answers_itself(struct proposers *p, struct asked *a, const struct en
 
     if (r->kind == GATEWAY_WAIT) {
         a->outcome = OUTCOME_COUNT;
-        a->number = p->copies->majority - 1;
+        a->number = p->set.majority - 1;
     } else if (r->kind == GATEWAY_WRITE &&
                (e->op == ENTRY_SESSION_OPEN || e->op == ENTRY_SESSION_CLOSE)) {
         buf_append_text(&a->reply, "+OK\r\n");
@@ -161,10 +161,9 @@ void proposers_choose_again(struct proposers *p, str key, void (*chosen)(void *,
     asked_begin(a);
 }
 
-bool proposers_have_moved(struct proposers *p) { return moving_is_over(p->moving); }
-
-void proposers_submit(struct proposers *p, struct gateway_request *r)
+static void proposers_submit(struct engine *engine, struct gateway_request *r)
 {
+    struct proposers *p = proposers_from(engine);
     struct asked *a = mem_zalloc(sizeof *a);
     struct buf name = {0};
     struct entry e = {0};
@@ -183,7 +182,7 @@ void proposers_submit(struct proposers *p, struct gateway_request *r)
     buf_done(&name);
     r->asked = a;
     r->state = REQUEST_SENT;
-    parts_touch(p->copies->front->parts, p->copies->front->partition);
+    parts_touch(p->set.front->parts, p->set.front->partition);
     if (turn_begin(&a->turn))
         asked_begin(a);
     else if (a->key)
@@ -191,11 +190,11 @@ void proposers_submit(struct proposers *p, struct gateway_request *r)
 }
 
 /* What is on its way goes on, and is nobody's. */
-void proposers_cancel(struct proposers *p, struct gateway_request *r)
+static void proposers_cancel(struct engine *e, struct gateway_request *r)
 {
     struct asked *a = r->asked;
 
-    (void)p;
+    (void)e;
     if (!a) return;
     bool is_held = a->turn.is_held;
     a->client = NULL;
@@ -207,8 +206,10 @@ void proposers_cancel(struct proposers *p, struct gateway_request *r)
     if (is_held) asked_free(a);
 }
 
-void proposers_hasten(struct proposers *p, struct gateway_request *r, nanos deadline)
+static void proposers_hasten(struct engine *e, struct gateway_request *r, nanos deadline)
 {
+    struct proposers *p = proposers_from(e);
+
     if (!r->asked) return;
     r->deadline = r->asked->deadline = u64_min(r->asked->deadline, deadline);
     p->next = u64_min(p->next, deadline);
@@ -276,8 +277,9 @@ static void look_at_time(struct keyed *k)
                        : proposer_on_time(&k->proposer, proposers_now(p)));
 }
 
-void proposers_on_peer_lost(struct proposers *p, node_id peer)
+static void proposers_on_peer_lost(struct engine *e, node_id peer)
 {
+    struct proposers *p = proposers_from(e);
     struct list all;
 
     list_init(&all);
@@ -289,29 +291,43 @@ void proposers_on_peer_lost(struct proposers *p, node_id peer)
         for (u32 i = 0; i < ARRAY_LEN(p->members.nodes); i++)
             if (p->members.nodes[i] == peer) keyed_go_on(k, keyed_miss(k, i));
     }
+    replica_set_on_peer_lost(e, peer);
 }
 
-void proposers_turn(struct proposers *p, nanos now)
+static void proposers_turn(struct engine *e, nanos now)
 {
+    struct proposers *p = proposers_from(e);
+
     look_at_members(p);
     tell(p);
     forgetting_turn(p->forgetting, now);
     moving_turn(p->moving, now);
-    if (now < p->next) return;
-    p->next = NANOS_NEVER;
-    each_busy(p, look_at_time);
+    if (now >= p->next) {
+        p->next = NANOS_NEVER;
+        each_busy(p, look_at_time);
+    }
+    replica_set_turn(&p->set, now);
 }
 
-nanos proposers_deadline(const struct proposers *p)
+static nanos proposers_deadline(const struct engine *e)
 {
-    return list_is_empty(&p->told) ? u64_min(p->next, u64_min(forgetting_deadline(p->forgetting),
-                                                              moving_deadline(p->moving)))
-                                   : 0;
+    const struct proposers *p = proposers_from(e);
+    nanos upkeep = u64_min(forgetting_deadline(p->forgetting), moving_deadline(p->moving));
+
+    if (!list_is_empty(&p->told)) return 0;
+    return u64_min(u64_min(p->next, upkeep), replica_set_deadline(&p->set));
 }
 
-bool proposers_is_idle(const struct proposers *p)
+static bool has_no_requests(const struct proposers *p)
 {
     return list_is_empty(&p->told) && list_is_empty(&p->busy);
+}
+
+static bool proposers_is_idle(const struct engine *e)
+{
+    const struct proposers *p = proposers_from(e);
+
+    return has_no_requests(p) && replica_set_is_idle(&p->set);
 }
 
 static void refuse_all(struct keyed *k)
@@ -327,12 +343,15 @@ static void refuse_all(struct keyed *k)
     keyed_go_on(k, PROPOSER_RESTS);
 }
 
-void proposers_fail_all(struct proposers *p)
+static void proposers_fail_all(struct engine *e)
 {
-    while (!proposers_is_idle(p)) { /* who was held behind a request begins when that has failed */
+    struct proposers *p = proposers_from(e);
+
+    while (!has_no_requests(p)) { /* who was held behind a request begins when that has failed */
         tell(p);
         each_busy(p, refuse_all);
     }
+    while (!replica_set_fail_requests(&p->set)) continue;
 }
 
 static void free_list(struct list *all)
@@ -340,9 +359,11 @@ static void free_list(struct list *all)
     for (struct list *l; (l = list_first(all));) asked_free(CONTAINER_OF(l, struct asked, link));
 }
 
-void proposers_free(struct proposers *p)
+static void proposers_free(struct engine *e)
 {
-    if (!p) return;
+    struct proposers *p = proposers_from(e);
+
+    replica_set_done(&p->set);
     free_list(&p->told);
     list_splice(&p->idle, &p->busy);
     for (struct list *l; (l = list_first(&p->idle));) {
@@ -362,3 +383,31 @@ void proposers_free(struct proposers *p)
     mem_free(p->state);
     mem_free(p);
 }
+
+static struct machine *make_machine(void *self, struct store *store,
+                                    const struct parts_place *place)
+{
+    (void)self;
+    return registers_machine_new(
+        store, &(struct register_options){.keyspace_first = place->keyspace_first});
+}
+
+const struct engine_ops proposers_engine = {
+    .machine = REPLICA_REGISTERS,
+    .make_machine = make_machine,
+    .make = proposers_new,
+    .free = proposers_free,
+    .submit = proposers_submit,
+    .cancel = proposers_cancel,
+    .turn = proposers_turn,
+    .deadline = proposers_deadline,
+    .is_idle = proposers_is_idle,
+    .fail_all = proposers_fail_all,
+    .on_peer_lost = proposers_on_peer_lost,
+    .route_to = replica_set_route_to,
+    .nearest = replica_set_nearest_route,
+    .has_caught_up = proposers_has_caught_up,
+    .hasten = proposers_hasten,
+    .may_back_up = proposers_may_back_up,
+    .needs_rebuild = proposers_needs_rebuild,
+};

@@ -6,13 +6,6 @@
 #define ASK_TIME       (2 * NANOS_SEC) /* then a member's answer is no use any more */
 #define LOOK_AGAIN     (50 * NANOS_MS) /* whether enough members are in reach */
 
-static struct copy *proposers_copy(struct proposers *p, node_id node)
-{
-    for (u32 i = 0; i < p->copies->count; i++)
-        if (p->copies->all[i].node == node) return &p->copies->all[i];
-    return NULL;
-}
-
 /* ---- answers ---- */
 
 void asked_free(struct asked *a)
@@ -96,7 +89,7 @@ static void answer_batch(struct keyed *k)
         bool is_write = a->client && a->client->kind == GATEWAY_WRITE;
         struct cost cost = cost_of(k, is_write);
         if (a->client && a->client->wants_cost) reply.cost = &cost;
-        if (is_write && a->client->order) a->client->order->least_copies = k->all->copies->majority;
+        if (is_write && a->client->order) a->client->order->least_copies = k->all->set.majority;
         asked_answer(a, &reply);
     }
     LIST_EACH_SAFE(l, &over) asked_free(CONTAINER_OF(l, struct asked, link));
@@ -252,8 +245,9 @@ static u32 in_reach(struct proposers *p, u32 members)
     u32 near = 0;
 
     for (u32 i = 0; i < ARRAY_LEN(p->members.nodes); i++) {
-        struct copy *at = members & BIT(i) ? proposers_copy(p, p->members.nodes[i]) : NULL;
-        if (at && copies_is_in_reach(p->copies, at)) near |= BIT(i);
+        struct set_member *at = members & BIT(i) ? replica_set_find(&p->set, p->members.nodes[i])
+                                                 : NULL;
+        if (at && replica_set_is_in_reach(&p->set, at)) near |= BIT(i);
     }
     return near;
 }
@@ -274,8 +268,9 @@ static enum proposer_does send(struct keyed *k)
     u32 away = 0;
 
     for (u32 i = 0; i < ARRAY_LEN(p->members.nodes); i++) {
-        struct copy *at = by->to & BIT(i) ? proposers_copy(p, p->members.nodes[i]) : NULL;
-        if (!at || !copies_is_in_reach(p->copies, at)) {
+        struct set_member *at = by->to & BIT(i) ? replica_set_find(&p->set, p->members.nodes[i])
+                                                : NULL;
+        if (!at || !replica_set_is_in_reach(&p->set, at)) {
             away |= by->to & BIT(i);
             continue;
         }

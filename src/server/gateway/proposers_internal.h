@@ -3,9 +3,9 @@
 
 #include "base/hash_table.h"
 #include "registers/registers.h"
-#include "server/gateway/copies_internal.h"
 #include "server/gateway/program_order.h"
 #include "server/gateway/proposers.h"
+#include "server/gateway/replica_set.h"
 
 struct asked { /* a client's request */
     struct proposers *all;
@@ -52,7 +52,8 @@ struct proposer_members {
 };
 
 struct proposers {
-    struct copies *copies;
+    struct replica_set set;
+    struct set_member acceptors[REPLICA_SET_MAX]; /* its members */
     struct forgetting *forgetting;
     struct moving *moving;
     struct runner *runner;
@@ -67,27 +68,38 @@ struct proposers {
     struct proposer_members members;
 };
 
-static inline struct self *proposers_self(const struct proposers *p)
+static inline struct proposers *proposers_from(const struct engine *e)
 {
-    return p->copies->front->self;
+    return CONTAINER_OF(e, struct proposers, set.engine);
 }
+
+static inline struct self *proposers_self(const struct proposers *p) { return p->set.front->self; }
 
 /* 0: nobody knows yet, and no batch begins. */
 static inline u64 proposers_time_us(const struct proposers *p)
 {
-    return parts_time_us(p->copies->front->parts);
+    return parts_time_us(p->set.front->parts);
 }
 
 static inline struct paxos_now proposers_now(const struct proposers *p)
 {
     return (struct paxos_now){.now = proposers_self(p)->now,
                               .now_hlc = hlc_from_us(proposers_time_us(p)),
-                              .chance = env_random(p->copies->front->env)};
+                              .chance = env_random(p->set.front->env)};
 }
 
 /* ---- proposers.c ---- */
 
 void asked_begin(struct asked *a);
+/* What the members have of a key is agreed on by those that count now. */
+void proposers_choose_again(struct proposers *p, str key, void (*chosen)(void *context, bool is_so),
+                            void *context);
+
+/* ---- acceptor.c: this node's replica, for engine.h ---- */
+
+bool proposers_has_caught_up(struct engine *e, u64 epoch);
+bool proposers_may_back_up(struct engine *e);
+bool proposers_needs_rebuild(struct engine *e);
 
 /* ---- proposers_keys.c: registers that are used here ---- */
 

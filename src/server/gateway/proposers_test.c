@@ -1,16 +1,24 @@
 /* The way to a partition of registers: node 1 is this one, and has a replica as nodes 2 and 3 have. */
 #include "base/bytes.h"
 #include "registers/registers.h"
-#include "server/gateway/copies_internal.h"
 #include "server/gateway/gateway_world.h"
 #include "server/gateway/proposers.h"
+#include "server/gateway/replica_set.h"
 
 #define NOW_US 1000000 /* as the world has it */
 
 static struct kvs_image *image;
 static struct kvs *kvs;
 static struct store *store;
-static struct copies *copies;
+static struct replica_set *set;
+
+static struct set_member *add_member(node_id node)
+{
+    struct set_member *m = replica_set_add(set, node);
+
+    m->is_member = m->in_old = true;
+    return m;
+}
 
 static void open_registers(void)
 {
@@ -21,18 +29,10 @@ static void open_registers(void)
     kvs = kvs_memory_open(image);
     store = w.partition.store = store_new(kvs, &so);
     w.machine = registers_machine_new(store, &(struct register_options){.keyspace_first = 7});
-    copies = w.g->copies = copies_new(w.g);
-    copies->majority = 2;
-    for (u32 i = 0; i < 3; i++) {
-        struct copy *at = &copies->all[copies->count++];
-        *at = (struct copy){.node = 1 + i,
-                            .is_member = true,
-                            .in_old = true,
-                            .in_new = true,
-                            .gateway = gateway_new(&w.self, NULL, NULL, NULL, &w.partition)};
-        at->gateway->only = at->node;
-    }
-    copies->proposers = proposers_new(copies);
+    w.g->engine = proposers_engine.make(w.g);
+    set = CONTAINER_OF(w.g->engine, struct replica_set, engine);
+    set->majority = 2;
+    for (node_id node = 1; node <= 3; node++) add_member(node)->in_new = true;
 }
 
 static void close_registers(void)
@@ -90,7 +90,7 @@ static void delete_some(void)
     struct buf gone = {0};
 
     tell_replica(STR(""), &(struct paxos_ask){.kind = PAXOS_TELL, .epoch = 1});
-    copies->epoch = 1;
+    set->epoch = 1;
     register_encode(s, &gone);
     for (u8 i = 'a'; i <= 'j'; i++)
         tell_replica(str_from(&i, 1),
@@ -116,9 +116,9 @@ TEST(forgetting, asks_nobody_who_has_left_meanwhile)
     CHECK(asked > 0 && asked % 3 == 0);
     for (u32 i = 0; i < asked; i++)
         if (w.asked[i].at == 3) say(i, &(struct paxos_said){.agrees = true, .accepted = one});
-    copy_done(&copies->all[2]);
-    copies->count = 2;
-    copies->epoch = 2;
+    gateway_free(replica_set_at(set, 2)->gateway);
+    set->count = 2;
+    set->epoch = 2;
     for (u32 i = 0; i < asked; i++)
         if (w.asked[i].at != 3) say(i, &(struct paxos_said){.agrees = true, .accepted = one});
     turn(50 * NANOS_MS);
@@ -189,7 +189,7 @@ static bool have_moved(u32 members)
     u32 answered = w.count;
 
     for (u32 i = 0; i < 10; i++) {
-        have = proposers_have_moved(copies->proposers);
+        have = proposers_engine.has_caught_up(w.g->engine, set->epoch);
         turn(50 * NANOS_MS);
         answer_walks(&answered, members);
     }
@@ -200,13 +200,8 @@ static bool have_moved(u32 members)
 TEST(moving, needs_more_than_half_of_an_even_number_of_members)
 {
     open_registers();
-    copies->all[copies->count++] = (struct copy){
-        .node = 4,
-        .is_member = true,
-        .in_old = true,
-        .gateway = gateway_new(&w.self, NULL, NULL, NULL, &w.partition)};
-    copies->all[3].gateway->only = 4;
-    copies->epoch = 2;
+    add_member(4);
+    set->epoch = 2;
     tell_replica(STR(""), &(struct paxos_ask){.kind = PAXOS_TELL, .epoch = 2});
     CHECK(!have_moved(BIT(1) | BIT(2)));
     turn(3 * NANOS_SEC);
@@ -343,7 +338,8 @@ static void submit_words(struct op *op, enum gateway_kind kind, struct gateway_o
     const str argv[] = {str_of(word), str_of(key)};
 
     *op = (struct op){
-        .req = {.kind = kind, .entry = copies_entry(argv, 2), .order = order, .done = on_done}};
+        .req = {
+            .kind = kind, .entry = replica_set_entry(argv, 2), .order = order, .done = on_done}};
     gateway_submit(w.g, &op->req);
 }
 

@@ -101,9 +101,10 @@ static void make_of_map(struct keyspace_routes *k, const struct core_keyspace *f
     core_keyspace_settings_default(defaults);
     k->value_bytes_max = bytes_max == defaults[CORE_VALUE_BYTES_MAX] ? 0 : bytes_max;
     if (!level_from_u64(from->settings[CORE_LEVEL], &k->level)) k->level = (struct level){0}; /* strongest */
-    k->is_ring = core_is_of_rings(from);
-    k->is_ledger = core_is_of_ledger(from);
-    k->is_register = core_is_of_registers(from) || k->is_ledger;
+    const struct engine_traits *traits = core_engine_traits(from);
+    k->merges_writes = traits->merges_writes;
+    k->self_governed = traits->self_governed;
+    k->single_key = !traits->multi_key;
     u64 conflict = from->settings[CORE_CONFLICT];
     k->entry_flags = conflict < CORE_CONFLICTS ? conflict_flags[conflict] : 0;
     for (u32 i = 0, near = 0; i < k->count; i++) {

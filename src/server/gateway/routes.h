@@ -36,9 +36,8 @@ struct keyspace_routes {
     struct level level; /* of its reads, unless they ask for another */
     u64 fence;          /* the lock whose holder alone may write; 0: everybody */
     u64 value_bytes_max; /* of an argument of a write; 0: only --value-max holds */
-    bool is_ring;       /* consistency=eventual */
-    bool is_ledger;     /* consistency=byzantine */
-    bool is_register;   /* leader=none, or a ledger: commands are about one key */
+    /* Of struct engine_traits; all false with a leader, and until the map is known. */
+    bool merges_writes, self_governed, single_key;
     u8 entry_flags;     /* that its requests have besides their connection's */
     struct route *items;
     u16 near[SLOTS / 64]; /* the route of each 64th slot: begin to look there */

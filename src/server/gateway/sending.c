@@ -1,6 +1,5 @@
 /* Requests on their way: to the leader, or to a replica that may answer in its place. Those not yet handed to either wait
  * in one list, in the order of submission. */
-#include "server/gateway/copies.h"
 #include "server/gateway/gateway_internal.h"
 
 #define WAIT_SLICE NANOS_SEC
@@ -194,8 +193,8 @@ void gateway_take_back_near(struct gateway *g, node_id peer, nanos sent_before)
 
 void gateway_on_peer_lost(struct gateway *g, node_id peer)
 {
-    if (g->copies) {
-        copies_on_peer_lost(g->copies, peer);
+    if (g->engine) {
+        g->engine->ops->on_peer_lost(g->engine, peer);
         return;
     }
     if (peer != g->self->config.self) gateway_take_back_near(g, peer, NANOS_NEVER);

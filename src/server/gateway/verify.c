@@ -18,7 +18,7 @@ static void on_doubted(struct gateway_request *req, const struct gateway_reply *
 
 static bool has_rows(const struct copies *c)
 {
-    struct part *part = c->front->partition->part;
+    struct part *part = c->set.front->partition->part;
     struct ring_stats stats;
 
     return part && ring_machine_stats(part_machine(part), &stats) && stats.keys;
@@ -26,7 +26,7 @@ static bool has_rows(const struct copies *c)
 
 void verify_turn(struct copies *c, nanos now)
 {
-    struct gateway *own = copies_of(c, c->front->self->config.self);
+    struct gateway *own = replica_set_route(&c->set, c->set.front->self->config.self);
     u8 number[4];
     u32 leaf;
 
@@ -34,11 +34,12 @@ void verify_turn(struct copies *c, nanos now)
     bool is_first = c->verify.at == 0; /* not all partitions of a node that starts, at once */
     c->verify.at = now + LOOK_EVERY;
     if (is_first) return;
-    if (!ring_machine_find_rot(part_machine(c->front->partition->part), LOOK_ROWS, &leaf)) return;
+    if (!ring_machine_find_rot(part_machine(c->set.front->partition->part), LOOK_ROWS, &leaf))
+        return;
     put_u32(number, leaf);
     const str argv[] = {STR("ring.doubt"), str_from(number, sizeof number)};
     c->verify.req = (struct gateway_request){
-        .kind = GATEWAY_WRITE, .entry = copies_entry(argv, 2), .done = on_doubted};
+        .kind = GATEWAY_WRITE, .entry = replica_set_entry(argv, 2), .done = on_doubted};
     c->verify.is_under_way = true;
     gateway_submit(own, &c->verify.req);
 }

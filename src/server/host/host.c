@@ -26,7 +26,7 @@ static struct parts_place place_of(struct replica_host *host, const struct repli
                                 .keyspace_count = row->keyspace_count,
                                 .by_key = row->by_key,
                                 .stands_in = replica_stands_in(row->replica),
-                                .keeps_out = row->machine == REPLICA_LEDGER,
+                                .keeps_out = replica_traits(row->machine)->self_governed,
                                 .machine = host->machines[row->machine],
                                 .context = host->self};
 }
@@ -86,7 +86,7 @@ static struct part_options options_of_row(struct replica_host *host, const struc
     o.has_lost_rows = host->accepts_loss && host->kvs->ops->loss(host->kvs);
     o.members = founders;
     o.has_siblings = replicas_has_siblings(row);
-    o.raft.is_alone = row->machine >= REPLICA_RING;
+    o.raft.is_alone = replica_traits(row->machine)->has_own_log;
     o.refills = row->refills || (row->started && !row->founders.len);
     o.slot_first = row->slot_first;
     o.slot_last = row->slot_last;

@@ -128,7 +128,7 @@ bool replicas_has_siblings(const struct replica_row *row)
     struct raft_config founders;
 
     /* Itself alone; the next number is behind those of all. */
-    return row->machine >= REPLICA_RING && !raft_config_decode(row->founders, &founders) && founders.next > 2;
+    return replica_traits(row->machine)->has_own_log && !raft_config_decode(row->founders, &founders) && founders.next > 2;
 }
 
 err replicas_save(struct replicas *r)

@@ -15,6 +15,13 @@ enum replica_machine {
     REPLICA_MACHINES
 };
 
+struct replica_traits {       /* of a kind of state machine */
+    bool has_own_log;         /* an engine replicates it: its Raft group has no other member */
+    bool self_governed;       /* the cluster neither repairs its rows nor deletes them */
+    bool serves_without_core; /* so its node keeps the map in a file */
+};
+const struct replica_traits *replica_traits(u8 machine);
+
 struct replica_row {
     u64 part;
     replica_id replica;

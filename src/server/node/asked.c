@@ -379,7 +379,7 @@ err node_on_frame(void *context, node_id from, const struct frame *f, str body)
     case FRAME_FORWARD_REPLY:
         return h && h->gateway ? gateway_on_reply(h->gateway, from, f, body) : OK;
     case FRAME_LEDGER:
-        if (h && h->gateway) gateway_on_ledger(h->gateway, from, body);
+        if (h && h->gateway) gateway_on_engine_frame(h->gateway, from, body);
         return OK;
     case FRAME_LISTENS:
     case FRAME_LISTENS_REPLY:

@@ -2,7 +2,7 @@
 
 #include "part/backup.h"
 #include "part/reshape.h"
-#include "server/gateway/copies.h"
+#include "server/gateway/gateway.h"
 #include "server/gateway/routes.h"
 #include "server/node/node_state.h"
 
@@ -37,7 +37,7 @@ static bool has_span_of_map(const struct node *n, const struct partition *h)
 static struct partition *source_at(struct node *n, u32 i)
 {
     struct partition *h = group_at(n, i);
-    return h && h->gateway && has_span_of_map(n, h) && copies_may_back_up(h->gateway) ? h : NULL;
+    return h && h->gateway && has_span_of_map(n, h) && gateway_may_back_up(h->gateway) ? h : NULL;
 }
 
 void node_backup_drain(struct node *n, nanos how_long, backup_each_fn each, void *context)
@@ -71,7 +71,7 @@ void node_backup_cut(struct node *n, u64 id, u64 stamp, backup_each_fn each, voi
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
         struct partition *h = group_at(n, i);
         if (!h || part_cut_state(h->part, &before, &index) != PART_CUT_HELD) continue;
-        if (part_cut_make(h->part, id, stamp) && h->gateway) copies_note_cut(h->gateway);
+        if (part_cut_make(h->part, id, stamp) && h->gateway) gateway_note_backup(h->gateway);
         parts_touch(n->host.parts, h);
         tell(h, 0, each, context);
     }

@@ -1,10 +1,8 @@
 /* A node's beginning and its end: the directory, what it holds, the log, the doors. */
 #include "kv/redis/machine.h"
-#include "ledger/ledger.h"
 #include "part/status.h"
-#include "registers/registers.h"
-#include "ring/ring.h"
 #include "script/script.h"
+#include "server/node/engines.h"
 #include "server/node/node_state.h"
 #include "server/peers/lives.h"
 #include "server/self/directory.h"
@@ -35,31 +33,6 @@ static struct machine *redis_machine(void *context, struct store *store, const s
 
     scripts_share(&n->scripts, m, 0);
     return m;
-}
-
-static struct machine *ring_machine(void *context, struct store *store, const struct parts_place *place)
-{
-    const struct node *n = CONTAINER_OF(context, struct node, self);
-    struct ring_options o = {.node = n->self.config.self,
-                             .keyspace_first = place->keyspace_first,
-                             .value_bytes_max = n->self.config.value_bytes_max,
-                             .step_budget = n->self.config.entry_steps,
-                             .hints_bytes_max = place->stands_in ? RING_HINTS_BYTES_MAX : 0};
-
-    mem_copy(o.cluster, n->self.identity.cluster_id, sizeof o.cluster);
-    return ring_machine_new(store, &o);
-}
-
-static struct machine *registers(void *context, struct store *store, const struct parts_place *place)
-{
-    (void)context;
-    return registers_machine_new(store, &(struct register_options){.keyspace_first = place->keyspace_first});
-}
-
-static struct machine *ledger(void *context, struct store *store, const struct parts_place *place)
-{
-    (void)context;
-    return ledger_machine_new(store, &(struct ledger_options){.keyspace_first = place->keyspace_first});
 }
 
 static struct machine *core_machine(void *context, struct store *store, const struct parts_place *place)
@@ -156,9 +129,9 @@ err node_boot_member(struct node *n, char *problem, size_t size)
     n->peers = peers_new(&n->self, &handlers);
     n->host = (struct replica_host){
         .self = &n->self,
-        .machines = {[REPLICA_CORE] = core_machine, [REPLICA_REDIS] = redis_machine, [REPLICA_RING] = ring_machine,
-                     [REPLICA_REGISTERS] = registers, [REPLICA_LEDGER] = ledger},
+        .machines = {[REPLICA_CORE] = core_machine, [REPLICA_REDIS] = redis_machine},
         .accepts_loss = n->self.config.member_count == 1 && directory_has(n->self.env, ACCEPT_LOSS)};
+    engines_register(&n->self, &n->host);
     n->host.support = support_new(&n->self, &n->host, n->peers);
     n->host.walltime = walltime_new(&n->self, &n->host, n->peers);
     err e = open_state(n, problem, size);

@@ -58,12 +58,13 @@ static bool takes_ledger_state(struct part *part)
 static bool has_lost_voter(const struct node *n, const struct core *map, const struct core_part *p,
                            bool lacks, bool *is_replaceable)
 {
-    bool is_registers = core_is_of_registers(core_keyspace(map, p->keyspace));
+    bool is_registers = core_engine_traits(core_keyspace(map, p->keyspace))->agrees_per_key;
     static const struct core_uuid nil;
     u32 voters = 0, left = 0;
     bool has = false;
 
-    for (u32 i = 0; i < p->member_count && (is_registers || !core_is_ring(map, p)); i++) {
+    for (u32 i = 0; i < p->member_count && (is_registers || core_part_traits(map, p)->has_leader);
+         i++) {
         const struct core_member *m = &p->members[i];
         const struct core_node *row = core_node(map, m->node);
         const u8 *disk = m->node == n->self.config.self ? n->self.identity.incarnation

@@ -2,7 +2,7 @@
 #include "base/escape.h"
 #include "machine/entry.h"
 #include "part/status.h"
-#include "server/gateway/copies.h"
+#include "server/gateway/gateway.h"
 #include "server/node/node_state.h"
 #include "server/node/resync.h"
 
@@ -161,8 +161,8 @@ u64 node_alerts(const struct node *n)
 /* The other replicas of an eventual partition are in no Raft group with this one. */
 static void see_eventual_peers(const struct partition *h, struct node_group *out)
 {
-    struct copy_lag lags[RAFT_MEMBERS_MAX];
-    u32 count = h->gateway ? copies_lags(h->gateway, lags, RAFT_MEMBERS_MAX - out->peer_count) : 0;
+    struct gateway_lag lags[RAFT_MEMBERS_MAX];
+    u32 count = h->gateway ? gateway_lags(h->gateway, lags, RAFT_MEMBERS_MAX - out->peer_count) : 0;
 
     for (u32 i = 0; i < count; i++)
         out->peers[out->peer_count++] = (struct node_group_peer){.node = lags[i].node,
@@ -245,7 +245,7 @@ bool node_group(const struct node *n, u32 i, struct node_group *out)
                                .recovery_heard = recovery.heard,
                                .recovery_of = recovery.of,
                                .obstacle = n->cluster ? cluster_obstacle(n->cluster, h->id) : NULL};
-    out->outside = h->gateway && gateway_is_outside_ledger(h->gateway);
+    out->outside = h->gateway && gateway_is_excluded(h->gateway);
     out->recovering |= out->outside;
     out->executed = resync_ledger_executed(h->part);
     /* Where keys do not end by the log's time, nothing has to be mended. */

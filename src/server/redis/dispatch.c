@@ -136,7 +136,7 @@ static struct command_need need_of(const struct call *call, const struct redis_c
     struct command_need need = command_need_of(cmd, call->argv + from, call->argc - from);
 
     /* Registers and ledgers have SET IFEQ at every level. */
-    if (call->client->keyspace->is_register && str_is_word(need.option, "ifeq"))
+    if (call->client->keyspace->single_key && str_is_word(need.option, "ifeq"))
         return command_need_of(cmd, call->argv + from, 3);
     return need;
 }
@@ -370,7 +370,7 @@ static void submit_elsewhere(const struct call *call, const struct entry *header
     struct client *c = call->client;
     bool is_of_many = p->verdict == PLACE_EVERYWHERE || p->verdict == PLACE_APART;
 
-    if (c->keyspace->is_register && is_of_many) {
+    if (c->keyspace->single_key && is_of_many) {
         struct resp_writer refusal = redis_reply_begin(c);
         register_refuse_keys(call->command->name, &refusal);
         redis_reply_end(c, &refusal, call->request_bytes);
@@ -528,7 +528,7 @@ static bool submit_call(struct call *call)
         return submit_blocking(call, moves);
     struct partition *h = find_partition(call, &header);
 
-    if (h && UNLIKELY(redis_client_keeps(c)) && gateway_is_ring(h->gateway))
+    if (h && UNLIKELY(redis_client_keeps(c)) && !gateway_has_leader(h->gateway))
         return refuse_keeper(call);
     if (h && must_wait(call, h)) return wait_for_room(call);
     if (h) submit_to(h, call, &header);

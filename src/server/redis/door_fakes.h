@@ -374,9 +374,9 @@ enum limit_id gateway_full(const struct gateway *g)
                : LIMIT_NONE;
 }
 
-bool gateway_is_ring(const struct gateway *g)
+bool gateway_has_leader(const struct gateway *g)
 {
-    return ((const struct fake_gateway *)(const void *)g)->is_ring;
+    return !((const struct fake_gateway *)(const void *)g)->is_ring;
 }
 
 u64 gateway_room(const struct gateway *g, enum gateway_kind kind)

@@ -31,7 +31,7 @@ static bool is_moved(struct client *c, bool is_read, str key, struct place *p)
 /* An eventual keyspace refuses it wherever its keys are, and says what does instead. */
 static bool is_refused_there(const struct client *c, const struct redis_command *cmd)
 {
-    return c->keyspace->is_ring && ring_refuses(cmd->name);
+    return c->keyspace->merges_writes && ring_refuses(cmd->name);
 }
 
 /* All other keys lie where the first one does? */

@@ -84,20 +84,20 @@ static void put_neighbour(struct slot *s, const char *name, enum level_kind kind
 }
 
 /* Whom this client believes is a question in ledgers alone. */
-static u32 count_fields(const struct slot *s) { return 18 + s->client->keyspace->is_ledger; }
+static u32 count_fields(const struct slot *s) { return 18 + s->client->keyspace->self_governed; }
 
 static void put_fields(struct slot *s, const struct cost *cost, struct resp_writer *w)
 {
     nanos now = env_mono(s->client->door->env);
 
-    if (gateway_is_ring(s->ask.gateway)) {
+    if (!gateway_has_leader(s->ask.gateway)) {
         put_copies(s, cost, w);
     } else {
         put_level(w, "asked", s->req.level, false);
         put_level(w, "delivered", cost->level, s->is_write);
     }
     put_number(w, "served-by", cost->served_by);
-    if (s->client->keyspace->is_ledger) {
+    if (s->client->keyspace->self_governed) {
         char text[32];
         snprintf(text, sizeof text, "node %u", cost->served_by);
         resp_bulk_text(w, "trusts");

@@ -33,7 +33,7 @@ TEST(session, ends_by_the_clusters_time_where_each_key_is_agreed_on_by_itself)
     struct far_end *e = fixture_connect(f);
 
     f->wall_ahead_us = 7 * 24 * 3600 * 1000000ULL;
-    f->door->keyspace->is_register = true;
+    f->door->keyspace->single_key = true;
     fixture_send(f, e, "Q.SESSION OPEN\r\n");
     struct entry first = fixture_entry(f, 0);
     CHECK_EQ(get_u64(first.session.bytes), f->wall_us + 3600 * 1000000ULL);

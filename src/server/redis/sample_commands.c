@@ -106,9 +106,11 @@ void redis_sample_begin(struct slot *s, str entry)
     struct entry_command c;
     struct entry e;
 
-    sample_is_on(s->client->door->sample);                            /* or not any more */
-    bool is_ring = s->ask.gateway && gateway_is_ring(s->ask.gateway); /* a gather has no gateway */
-    if (s->sample.id || s->req.kind > GATEWAY_READ || is_ring || entry_decode(entry, &e)) return;
+    sample_is_on(s->client->door->sample); /* or not any more */
+    bool is_leaderless = s->ask.gateway &&
+                         !gateway_has_leader(s->ask.gateway); /* a gather has no gateway */
+    if (s->sample.id || s->req.kind > GATEWAY_READ || is_leaderless || entry_decode(entry, &e))
+        return;
     struct reader r = reader_of(e.body);
     if (e.op == ENTRY_EXEC) {
         look_at_exec(s, &r);

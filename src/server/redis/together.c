@@ -96,7 +96,7 @@ static str own_messages(const struct together *g, str messages)
 
 bool redis_together_never(const struct client *c)
 {
-    return c->keyspace->is_ring || c->keyspace->is_register;
+    return c->keyspace->merges_writes || c->keyspace->single_key;
 }
 
 bool redis_has_level(const struct client *c, u32 level)

@@ -159,7 +159,7 @@ bool redis_client_keeps(const struct client *c)
 
 const char *redis_tracking_refusal(const struct client *c)
 {
-    if (c->keyspace->is_register)
+    if (c->keyspace->single_key)
         return "ERR nobody is told what changes in a keyspace with leader=none: "
                "CLIENT TRACKING OFF, or use one with leader=yes";
     return "NOMERGE nobody can tell in time what both sides of an eventual "

@@ -193,7 +193,7 @@ static bool may_have_sagas(const struct conductor *c, const struct partition *h)
                                   : NULL;
     const struct kv *kv = m ? kv_machine_kv(m) : NULL;
 
-    return kv && h->gateway && !gateway_is_ring(h->gateway) && kv_has_key(kv, STR(SAGA_KEY)) &&
+    return kv && h->gateway && gateway_has_leader(h->gateway) && kv_has_key(kv, STR(SAGA_KEY)) &&
            kv_count_scripts(m).libraries;
 }
 

@@ -14,10 +14,13 @@ enum node_owner {
     NODE_DOORS, /* and above: the doors, in the order of their table */
 };
 
+struct engine_ops;
+
 struct self {
     struct env *env;
     nanos now; /* of this turn; decisions by lease never use it */
     struct node_config config;
+    const struct engine_ops *const *engines; /* by enum core_engine: gateway/engine.h */
     struct identity identity;
     struct secrets secrets; /* the cluster's, as far as this node knows them */
     bool had_users;         /* the cluster, when this node last knew: guard.h */

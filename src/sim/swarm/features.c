@@ -61,8 +61,8 @@ u32 feature_percent(u32 feature)
 
 enum feature feature_of_keyspace(const struct core_keyspace *k)
 {
-    if (core_is_of_ledger(k)) return FEATURE_LEDGER;
-    if (core_is_of_registers(k)) return FEATURE_REGISTERS;
+    if (core_engine_traits(k)->self_governed) return FEATURE_LEDGER;
+    if (core_engine_traits(k)->agrees_per_key) return FEATURE_REGISTERS;
     if (k->settings[CORE_CONSISTENCY] == CORE_EVENTUAL) return FEATURE_EVENTUAL;
     if (k->settings[CORE_CONSISTENCY] == CORE_CAUSAL) return FEATURE_CAUSAL;
     if (k->settings[CORE_MAXMEMORY]) return FEATURE_CACHE;

@@ -13,7 +13,7 @@
 static bool is_ledger(const struct core *map, const struct core_part *p)
 {
     const struct core_keyspace *k = core_keyspace(map, p->keyspace);
-    return k && core_is_of_ledger(k);
+    return k && core_engine_traits(k)->self_governed;
 }
 
 u64 ledgers_dropped_on(const struct host *h, const struct core *map)
@@ -21,7 +21,8 @@ u64 ledgers_dropped_on(const struct host *h, const struct core *map)
     if (!map || !h->up || !h->node || node_is_joining(h->node)) return 0;
     for (u32 i = 0; i < h->node->host.replicas.count; i++) {
         const struct replica_row *row = &h->node->host.replicas.rows[i];
-        if (row->machine == REPLICA_LEDGER && !row->deleting && !core_part(map, row->part))
+        if (replica_traits(row->machine)->self_governed && !row->deleting &&
+            !core_part(map, row->part))
             return row->part;
     }
     return 0;

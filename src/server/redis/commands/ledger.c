@@ -12,7 +12,7 @@ static void ask_members(struct call *call, enum gateway_kind kind)
     struct entry header = {.op = ENTRY_COMMAND, .flags = redis_client_entry_flags(c)};
     u64 part;
 
-    if (!c->keyspace->is_ledger) {
+    if (!c->keyspace->self_governed) {
         resp_error(&call->w,
                    "ERR this is about ledgers: select a keyspace with consistency=byzantine");
         return;

@@ -26,7 +26,7 @@ static bool take_level(struct call *call, str word, struct level *out)
     int len = (int)size_min(word.len, 64);
 
     if (level_parse(word, out)) return true;
-    if (is_of_elsewhere(word) && call->client->keyspace->is_ring)
+    if (is_of_elsewhere(word) && call->client->keyspace->merges_writes)
         resp_errorf(&call->w,
                     "LEVEL '%.*s' is not what a connection can ask for; nothing was done. For one "
                     "request there is AT r=N command, for keyspace %.*s "
@@ -65,7 +65,7 @@ static u64 replicas_of(const struct call *call)
 /* A level of another kind of keyspace is one here, too: quorum says how many, and `local` that the nearest will do. */
 static bool is_copies_word(const struct call *call, str word)
 {
-    return call->client->keyspace->is_ring && word.len > 2 && word.at[1] == '=';
+    return call->client->keyspace->merges_writes && word.len > 2 && word.at[1] == '=';
 }
 
 static bool take_copies(struct call *call, str word, struct copies_word *out)
@@ -124,10 +124,10 @@ static bool take_moment(struct call *call, str word, u64 *past)
     u64 now_us = node_time_us(call->door->node);
     const struct core_text *name = &call->client->keyspace->name;
 
-    if (call->client->keyspace->is_ledger)
+    if (call->client->keyspace->self_governed)
         resp_errorf(&call->w,
                     "NOHISTORY of a ledger's past there are proofs: Q.PROOF key AT batch");
-    else if (call->client->keyspace->is_ring || call->client->keyspace->is_register)
+    else if (call->client->keyspace->merges_writes || call->client->keyspace->single_key)
         resp_errorf(&call->w,
                     "NOHISTORY keyspace %.*s cannot keep what was: that needs a linearizable one "
                     "with leader=yes",

@@ -184,7 +184,7 @@ void door_q_session_open(struct call *call)
     /* Where each key is agreed on by itself, nobody but the id can tell how long its calls may come again: by the time that they run at, not by
      * this machine's clock, which may be wrong. */
     u64 end_us = node_time_us(call->door->node) + (u64)seconds * 1000000;
-    put_u64(id->bytes, call->client->keyspace->is_register ? end_us : env_random(call->door->env));
+    put_u64(id->bytes, call->client->keyspace->single_key ? end_us : env_random(call->door->env));
     put_u64(id->bytes + 8, new_second_half(call, get_u64(id->bytes)));
     buf_append_u64(&body, (u64)seconds * 1000);
     if (names_spans(call->client)) entry_encode_command(0, &STR("open"), 1, &body);

@@ -156,7 +156,7 @@ static void turn_on(struct call *call, const struct client_tracking *t)
 {
     struct client *c = call->client;
     struct client_tracking *own = &c->tracking;
-    bool has_no_invalidations = c->keyspace->is_ring || c->keyspace->is_register;
+    bool has_no_invalidations = c->keyspace->merges_writes || c->keyspace->single_key;
 
     if (has_no_invalidations && t->bcast) { /* in the other modes each tracked read is refused */
         resp_error(&call->w, redis_tracking_refusal(c));

@@ -127,7 +127,7 @@ void door_watch(struct call *call)
         resp_error(&call->w, "ERR WATCH inside MULTI is not allowed");
         return;
     }
-    if (c->keyspace->is_ledger) {
+    if (c->keyspace->self_governed) {
         resp_error(&call->w, LEDGER_NO_TRANSACTIONS);
         return;
     }

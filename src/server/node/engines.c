@@ -1,0 +1,20 @@
+/* See engines.h. */
+#include "server/node/engines.h"
+
+#include "core/core.h"
+#include "server/gateway/copies.h"
+#include "server/gateway/ledgers.h"
+#include "server/gateway/proposers.h"
+
+static const struct engine_ops *const engines[CORE_ENGINES] = {
+    [CORE_ENGINE_RING] = &copies_engine,
+    [CORE_ENGINE_REGISTERS] = &proposers_engine,
+    [CORE_ENGINE_LEDGER] = &ledgers_engine,
+};
+
+void engines_register(struct self *self, struct replica_host *host)
+{
+    self->engines = engines;
+    for (u32 i = 0; i < CORE_ENGINES; i++)
+        if (engines[i]) host->machines[engines[i]->machine] = engines[i]->make_machine;
+}
