@@ -561,7 +561,7 @@ void disk_stop(struct ledgers *l)
 {
     follow_note_members(l);
     l->life++;
-    l->is_ready = false;
+    l->is_ready = l->is_keeping = false;
     for (struct list *at = l->units.next, *next; at != &l->units; at = next) {
         next = at->next;
         struct unit *u = CONTAINER_OF(at, struct unit, link);
