@@ -161,6 +161,17 @@ static u64 core_term(const struct cluster *c)
     return told && !MUTANT(new_core_leader_not_told) ? told->leader_term : 0;
 }
 
+/* Without a replica the gateway only guesses the leader, from which node answered it last. No reply
+ * to a report would correct a wrong guess. */
+static node_id core_leader(const struct cluster *c)
+{
+    const struct partition *own = map_core_partition(c->map);
+    const struct core *map = map_newest(c->map);
+    const struct core_part *told = map && !(own && own->part) ? core_part(map, PART_CORE) : NULL;
+
+    return told && told->leader ? core_part_leader_node(told) : map_core_leader(c->map);
+}
+
 static void forget_gone(struct cluster *c)
 {
     struct group_told *groups = c->reports.groups;
@@ -199,7 +210,7 @@ void reports_turn(struct cluster *c)
 
     if (c->now < c->reports.next_at) return;
     c->reports.next_at = c->now + LOOK_EVERY;
-    node_id to = map_core_leader(c->map);
+    node_id to = core_leader(c);
     u64 term = core_term(c);
     if (!to || !map_is_founded(c->map)) return;
     if (to != c->reports.to || term != c->reports.to_term) reports_forget(c); /* it knows nothing */

@@ -36,6 +36,17 @@ TEST(reports, are_repeated_to_a_leader_that_leads_again_after_a_restart)
     lone_close();
 }
 
+TEST(reports, go_to_the_leader_that_the_map_names)
+{
+    struct cluster *c = told_in_term(7);
+
+    LONE_DO(.op = CORE_PART_LEADER, .part = PART_CORE, .term = 8, .replica = 3);
+    CHECK(map_core_leader(c->map) != 3); /* the gateway's guess */
+    reports_turn(c);
+    CHECK_EQ(c->reports.to, 3);
+    lone_close();
+}
+
 TEST(reports, of_partitions_that_are_gone_are_forgotten)
 {
     struct cluster *c = told_in_term(7);
@@ -67,7 +78,8 @@ TEST(reports, tell_whatever_a_split_or_a_merge_depends_on)
     CHECK(!reports_is_news(settings, &told, &told));
 }
 
-TEST_MAIN(RUN(reports, tell_whatever_a_split_or_a_merge_depends_on),
+TEST_MAIN(RUN(reports, go_to_the_leader_that_the_map_names),
+          RUN(reports, tell_whatever_a_split_or_a_merge_depends_on),
           RUN(reports, of_partitions_that_are_gone_are_forgotten),
           RUN(reports, are_not_repeated_to_the_leader_that_knows_them),
           RUN(reports, are_repeated_to_a_leader_that_leads_again_after_a_restart))
