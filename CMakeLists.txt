@@ -119,10 +119,10 @@ endif()
 
 # One static library per folder of src/DEPS, linked by what that folder may include. A *_test.c beside
 # a source is one cmocka program; a *_fuzz.c one harness.
-file(STRINGS src/DEPS deps_lines REGEX "^[a-z/]+:")
+file(STRINGS src/DEPS deps_lines REGEX "^[a-z_/]+:")
 set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS src/DEPS)
 foreach(line IN LISTS deps_lines)
-    string(REGEX MATCH "^([a-z/]+): *(.*)$" _ "${line}")
+    string(REGEX MATCH "^([a-z_/]+): *(.*)$" _ "${line}")
     set(folder ${CMAKE_MATCH_1})
     string(REPLACE " " ";" uses "${CMAKE_MATCH_2}")
     if(folder MATCHES "^server/") # floors of one library: the line is tidy's alone
@@ -192,7 +192,7 @@ if(EXISTS ${CMAKE_SOURCE_DIR}/src/cli/main.c)
     target_compile_definitions(quorate_next PRIVATE QUORATE_LEVEL_MAX=4)
     target_link_libraries(quorate_next q_cli)
     # A member of ledgers that lies: tests/ledger.
-    add_executable(quorate_liar EXCLUDE_FROM_ALL src/cli/main.c src/server/gateway/ledgers.c src/server/gateway/ledgers_ask.c tests/ledger/liar.c)
+    add_executable(quorate_liar EXCLUDE_FROM_ALL src/cli/main.c src/server/engine/ledger/ledgers.c src/server/engine/ledger/ledgers_ask.c tests/ledger/liar.c)
     target_compile_definitions(quorate_liar PRIVATE QUORATE_LIAR)
     target_link_libraries(quorate_liar q_cli)
     # What `make bench` measures with: the floor, and a disk that takes its time.

@@ -100,7 +100,7 @@ def code_only(text):
 def deps():
     allowed = {}
     for line in read(os.path.join(ROOT, "src/DEPS")).splitlines():
-        match = re.match(r"^([a-z/]+):\s*(.*)$", line)
+        match = re.match(r"^([a-z_/]+):\s*(.*)$", line)
         if match:
             allowed[match.group(1)] = set(match.group(2).split())
     return allowed

@@ -48,7 +48,7 @@ struct member {
     nanos now;
 };
 
-/* As server/gateway/ledgers_disk.c does: all of it is sealed, and what goes to all comes back. */
+/* As server/engine/ledger/ledgers_disk.c does: all of it is sealed, and what goes to all comes back. */
 static void step(struct member *m, struct pbft_event event, u32 depth)
 {
     struct buf held = {0}, proof = {0};

@@ -112,7 +112,7 @@ TEST(past, stays_as_long_as_the_members_say)
     end(&l);
 }
 
-/* Whoever runs a batch with an old request writes down first that it stays: server/gateway/ledgers_disk.c. */
+/* Whoever runs a batch with an old request writes down first that it stays: server/engine/ledger/ledgers_disk.c. */
 TEST(requests, that_come_again_outlive_their_first_batch)
 {
     struct signed_ledger l;

@@ -1,5 +1,5 @@
 /* For tests: a member that lies with its own key, as a program of its own (`quorate_liar`). QUORATE_LIAR says how, one of `kinds`. */
-#include "server/gateway/ledgers_internal.h"
+#include "server/engine/ledger/ledgers_internal.h"
 #include "wire/peer/frame.h"
 
 #include <stdlib.h>

@@ -2,9 +2,9 @@
 #include "server/node/engines.h"
 
 #include "core/core.h"
-#include "server/gateway/copies.h"
-#include "server/gateway/ledgers.h"
-#include "server/gateway/proposers.h"
+#include "server/engine/ring/copies.h"
+#include "server/engine/ledger/ledgers.h"
+#include "server/engine/registers/proposers.h"
 
 static const struct engine_ops *const engines[CORE_ENGINES] = {
     [CORE_ENGINE_RING] = &copies_engine,

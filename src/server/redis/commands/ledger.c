@@ -1,4 +1,4 @@
-/* Q.PROOF, Q.LEDGER: the way to the ledger answers them (server/gateway/ledgers_ask.c), as only members know what is signed. */
+/* Q.PROOF, Q.LEDGER: the way to the ledger answers them (server/engine/ledger/ledgers_ask.c), as only members know what is signed. */
 #include "base/mutant.h"
 #include "kv/redis/covers.h"
 #include "ledger/ledger.h"

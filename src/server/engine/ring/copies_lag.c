@@ -1,0 +1,68 @@
+/* How far the other replicas of an eventual partition are behind this node's.
+ *
+ * This node knows a replica's clock only as of its last report. So it keeps a sample of its own clock
+ * until the replica has reported all of it, and counts as lag only what a later report still lacks,
+ * or what a replica that is out of reach has not confirmed. */
+#include "server/engine/ring/copies_internal.h"
+
+#include "part/status.h"
+#include "ring/ring.h"
+
+#define SAMPLE_EVERY NANOS_SEC
+#define REPORT_AFTER (2 * NANOS_SEC) /* a healthy replica has the sample by then */
+
+static const struct machine *own_ring(const struct copies *c, struct ring_stats *stats)
+{
+    struct part *part = c->set.front->partition->part;
+    return part && ring_machine_stats(part_machine(part), stats) ? part_machine(part) : NULL;
+}
+
+void lag_turn(struct copies *c, nanos now)
+{
+    struct ring_stats stats;
+
+    if (now < c->lag_at) return;
+    c->lag_at = now + SAMPLE_EVERY;
+    const struct machine *own = own_ring(c, &stats);
+    for (u32 i = 0; own && i < c->set.count; i++) {
+        struct copy *at = &c->all[i];
+        if (!at->member.is_member || !at->exchange) continue;
+        if (dots_covers(&at->said, &at->sample)) {
+            ring_machine_clock(own, &at->sample);
+            at->sampled_at = now;
+        } else if (now >= at->sampled_at + REPORT_AFTER) {
+            exchange_soon(at->exchange);
+        }
+    }
+}
+
+static struct gateway_lag lag_of(const struct copies *c, const struct copy *at,
+                                 const struct machine *own, const struct ring_stats *stats)
+{
+    struct gateway_lag lag = {
+        .node = at->member.node, .is_learner = !at->member.in_old, .resyncs = at->member.lacks};
+    struct dots missing = {0};
+    bool is_away = !replica_set_is_in_reach(&c->set, &at->member);
+
+    if (dots_covers(&at->said, &at->sample)) return lag;
+    if (!is_away && at->said_at < at->sampled_at + REPORT_AFTER) return lag;
+    ring_machine_clock(own, &missing);
+    dots_remove(&missing, &at->said);
+    lag.changes = at->said_at ? dots_count(&missing) : stats->indexed;
+    lag.age = lag.changes ? c->set.front->self->now - at->sampled_at : 0;
+    dots_done(&missing);
+    return lag;
+}
+
+u32 copies_lags(const struct engine *e, struct gateway_lag *out, u32 max)
+{
+    const struct copies *c = copies_from(e);
+    struct ring_stats stats;
+    const struct machine *own = own_ring(c, &stats);
+    u32 count = 0;
+
+    for (u32 i = 0; own && i < c->set.count && count < max; i++)
+        if (c->all[i].member.is_member && c->all[i].exchange)
+            out[count++] = lag_of(c, &c->all[i], own, &stats);
+    return count;
+}
