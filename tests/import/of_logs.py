@@ -167,8 +167,8 @@ def a_log_goes_into_several_partitions_of_a_home(directory):
                       QUORATE_PASSWORD="secret")
         here.must("SELECT", "home")
         for n in range(50):
-            expect(here.must("LRANGE", f"list{n}", 0, -1) == [b"%d" % i for i in range(n, 3000, 50)],
-                   f"list{n} is not in order")
+            pushed = [b"%d" % i for i in range(n, 3000, 50)]
+            expect(here.must("LRANGE", f"list{n}", 0, -1) == pushed, f"list{n} is not in order")
 
 
 CASES = [
