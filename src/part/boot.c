@@ -248,6 +248,14 @@ static void replay_restart(struct boot_log *b, struct log_pos pos)
     if (!goes_on) boot_clear(b, pos);
 }
 
+/* A leader has replaced the entries from `from` on. boot_push may have dropped some of them as
+ * covered by the marker; the log then begins anew with their replacements. */
+static void replay_conflict(struct boot_log *b, u64 from)
+{
+    boot_truncate(b, from);
+    if (from <= b->before.index) boot_clear(b, (struct log_pos){0, 0});
+}
+
 void part_on_replay(void *context, const struct wal_replayed *r)
 {
     struct part *p = context;
@@ -266,7 +274,7 @@ void part_on_replay(void *context, const struct wal_replayed *r)
             boot_truncate(b, r->frame.index);
             b->damaged = false;
         } else if (!b->damaged) {
-            boot_truncate(b, r->frame.index);
+            replay_conflict(b, r->frame.index);
         }
         break;
     case WAL_SNAP_DONE:

@@ -88,6 +88,42 @@ TEST(boot, entries_that_are_not_the_markers_are_dropped)
     done(&x);
 }
 
+/* Entries of one term, too large for a start to keep those that the marker covers. */
+static void write_large_entries(struct fixture *x, u32 term, u64 from, u64 to)
+{
+    static const u8 body[3 * KIB];
+    struct wal_frame f = {.type = WAL_ENTRY, .part = PART, .repl = REPLICA, .term = term, .flags = RAFT_COMMAND};
+    struct rcbuf *entry = entry_make(&(struct entry){.op = ENTRY_TICK, .body = str_from(body, sizeof body)});
+    str payload = rcbuf_str(entry);
+
+    for (f.index = from; f.index <= to; f.index++) {
+        (void)wal_stage(x->rig->w, &f, &payload, 1);
+        CHECK_OK(rig_settle(x->rig));
+    }
+    rcbuf_unref(entry);
+}
+
+TEST(boot, entries_behind_a_replaced_suffix_that_the_marker_covers_are_kept)
+{
+    for (u64 marker = 2; marker <= 5; marker++) {
+        struct fixture x = {.rig = rig_new(3), .image = kvs_image_new()};
+        struct wal_frame cut = {.type = WAL_TRUNC_SUFFIX, .part = PART, .repl = REPLICA, .index = 2};
+
+        start(&x, false);
+        CHECK_OK(part_boot(x.part, x.rig->w));
+        write_large_entries(&x, 1, 1, 4); /* only the first was committed */
+        (void)wal_stage(x.rig->w, &cut, NULL, 0);
+        write_large_entries(&x, 2, 2, 6);
+        put_marker(&x, (struct log_pos){.term = 2, .index = marker});
+        crash(&x);
+        start(&x, false);
+        CHECK_OK(part_boot(x.part, x.rig->w));
+        CHECK_EQ(raft_last(part_raft(x.part)).index, 6);
+        CHECK_EQ(raft_first(part_raft(x.part)).term, 2);
+        done(&x);
+    }
+}
+
 /* The end of an install, as the log says it. */
 static void write_installed(struct fixture *x, struct log_pos pos)
 {
@@ -691,7 +727,8 @@ TEST(boot, a_replica_is_healed_only_after_its_log_is_trusted)
     done(&x);
 }
 
-TEST_MAIN(RUN(boot, a_founder_whose_child_gets_rows_before_its_replay_asks_for_a_snapshot),
+TEST_MAIN(RUN(boot, entries_behind_a_replaced_suffix_that_the_marker_covers_are_kept),
+          RUN(boot, a_founder_whose_child_gets_rows_before_its_replay_asks_for_a_snapshot),
           RUN(boot, copies_of_applied_entries_do_not_take_the_place_of_later_ones),
           RUN(boot, a_replica_finds_its_entries_again),
           RUN(boot, an_outcome_that_other_keyspaces_rely_on_waits_for_the_disk),
