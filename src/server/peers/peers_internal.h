@@ -82,6 +82,7 @@ struct peer { /* another member */
 
     /* Which secret it has: spread.c. */
     struct secret_name secret;
+    bool is_gift_refused;       /* it offered a secret while it was outside the metadata service */
     u8 public_key[PROOF_BYTES]; /* what is sealed for it; zeros: not known */
     bool said_secret;           /* since it was given one */
     bool told_secret;           /* it knows which one this node has */
@@ -151,7 +152,7 @@ void spread_turn(struct peers *p);
 nanos spread_deadline(const struct peers *p);
 /* A member says which secret it has, or gives a newer one. */
 void spread_on_have(struct peers *p, struct peer *q, const struct frame *f);
-void spread_on_gift(struct peers *p, const struct peer *q, str body);
+void spread_on_gift(struct peers *p, struct peer *q, str body);
 void spread_on_way(struct peers *p, struct peer *q); /* a link to it is up */
 
 /* links.c */

@@ -730,6 +730,32 @@ TEST(proof, a_secret_made_outside_the_metadata_service_loses_every_tie)
     CHECK(!gives_rival_secret(6, 6, 2));
 }
 
+static bool tells_its_secret(void)
+{
+    struct frame f;
+    str body, bytes;
+    bool tells = false;
+
+    spread_turn(fixture.peers);
+    while (next_frame(fixture.dialled[0], &f, &body, &bytes)) tells |= f.type == FRAME_SECRET_HAVE;
+    return tells;
+}
+
+TEST(proof, a_refused_secret_is_asked_for_again_when_its_node_may_renew)
+{
+    open_node_1();
+    fixture.outside_core = 2;
+    fixture.self.secrets = secret_of(5, 1);
+    reach_node_2();
+    (void)tells_its_secret();
+    spread_on_gift(fixture.peers, peer_find(fixture.peers, 2), STR(""));
+    CHECK(!tells_its_secret());
+    fixture.outside_core = 0;
+    CHECK(tells_its_secret());
+    CHECK(!tells_its_secret());
+    close_node_1();
+}
+
 /* The members would refuse the new node, and never give it the secret. */
 TEST(proof, is_not_required_until_a_node_that_joins_without_one_has_the_secret)
 {
@@ -791,5 +817,6 @@ TEST_MAIN(RUN(peers, a_reply_to_an_earlier_boot_is_not_sent),
           RUN(proof, cannot_be_sent_back_to_its_maker), RUN(proof, is_asked_of_who_is_dialled_too),
           RUN(proof, a_token_lets_a_node_join_until_it_expires_and_no_more), RUN(proof, a_token_makes_nobody_a_member),
           RUN(proof, a_node_that_joins_during_a_renewal_gets_both_secrets),
+          RUN(proof, a_refused_secret_is_asked_for_again_when_its_node_may_renew),
           RUN(proof, a_secret_made_outside_the_metadata_service_loses_every_tie),
           RUN(proof, is_not_required_until_a_node_that_joins_without_one_has_the_secret))

@@ -101,11 +101,23 @@ static bool replaces(const struct peers *p, const struct secret_name *given,
     return !is_same(given, own);
 }
 
+/* A node offers its secret once for each time that it hears of an older one. */
+static void ask_again_for_refused(struct peers *p)
+{
+    for (u32 i = 0; i < p->count; i++) {
+        struct peer *q = p->peer[i];
+        if (!q->is_gift_refused || !may_renew(p, q->id)) continue;
+        q->is_gift_refused = q->told_secret = false;
+        p->has_secret_news = true;
+    }
+}
+
 void spread_turn(struct peers *p)
 {
     struct secret_name mine = newest(p);
 
     end_unproven(p);
+    ask_again_for_refused(p);
     if (!p->has_secret_news) return;
     p->has_secret_news = false;
     for (u32 i = 0; i < p->count; i++) {
@@ -154,11 +166,12 @@ static bool take_newest(struct peers *p, const struct secret *s)
     return true;
 }
 
-void spread_on_gift(struct peers *p, const struct peer *q, str body)
+void spread_on_gift(struct peers *p, struct peer *q, str body)
 {
     struct secrets s;
 
-    if (!may_renew(p, q->id)) return; /* others give it, too */
+    q->is_gift_refused = !may_renew(p, q->id);
+    if (q->is_gift_refused) return; /* others give it, too */
     if (!secret_unseal(&p->seal, body, &s))
         return; /* sealed for an earlier life: it is asked for again */
     struct secret_name mine = newest(p), given = secret_name_of(&s.newest);
