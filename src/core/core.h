@@ -366,6 +366,7 @@ const struct core_node *const *core_nodes(const struct core *c, u32 *count); /* 
 const struct core_keyspace *const *core_keyspaces(const struct core *c, u32 *count);
 const struct core_part *const *core_parts(const struct core *c, u32 *count);
 
+u32 core_replica_node(const struct core_part *p, u32 replica); /* 0: it is no member */
 u32 core_part_leader_node(const struct core_part *p);    /* 0: the map knows no leader */
 bool core_member_has_incarnation(const struct core_member *m); /* false: a founder, on whichever disk */
 /* Its node has another disk than the one that it was made on. */

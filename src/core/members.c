@@ -16,12 +16,14 @@ struct core_member *core_part_member_on(const struct core_part *p, u32 node)
     return NULL;
 }
 
-u32 core_part_leader_node(const struct core_part *p)
+u32 core_replica_node(const struct core_part *p, u32 replica)
 {
-    for (u32 i = 0; i < p->member_count; i++)
-        if (p->members[i].replica == p->leader) return p->members[i].node;
-    return 0;
+    const struct core_member *m = core_part_member(p, replica);
+
+    return m ? m->node : 0;
 }
+
+u32 core_part_leader_node(const struct core_part *p) { return core_replica_node(p, p->leader); }
 
 bool core_member_has_incarnation(const struct core_member *m)
 {

@@ -296,13 +296,6 @@ static void put_member(struct buf *out, const struct core_member *m,
     buf_append_u8(out, '}');
 }
 
-static u32 node_of(const struct core_part *p, u32 replica)
-{
-    for (u32 i = 0; i < p->member_count; i++)
-        if (p->members[i].replica == replica) return p->members[i].node;
-    return 0;
-}
-
 static void put_op(struct buf *out, const struct core_part *p)
 {
     static const char *const kinds[CORE_OP_KINDS] = {"none",  "move",  "remove",
@@ -317,8 +310,8 @@ static void put_op(struct buf *out, const struct core_part *p)
     buf_append_u8(out, '{');
     json_put_text(out, &first, "kind", str_of(kinds[p->op.kind]));
     json_put_text(out, &first, "step", str_of(steps[p->op.step]));
-    if (p->op.in) json_put_number(out, &first, "to-node", node_of(p, p->op.in));
-    if (p->op.out) json_put_number(out, &first, "from-node", node_of(p, p->op.out));
+    if (p->op.in) json_put_number(out, &first, "to-node", core_replica_node(p, p->op.in));
+    if (p->op.out) json_put_number(out, &first, "from-node", core_replica_node(p, p->op.out));
     if (p->op.other) json_put_number(out, &first, "other", p->op.other);
     if (p->op.kind == CORE_OP_SPLIT && !p->is_range)
         json_put_number(out, &first, "slot", p->op.slot);
@@ -344,7 +337,7 @@ static void put_group(struct buf *out, const struct core *map, const struct core
         json_put_number(out, &first, "slot-last", p->slot_last);
     }
     json_put_number(out, &first, "epoch", p->epoch);
-    json_put_number(out, &first, "leader-node", node_of(p, p->leader));
+    json_put_number(out, &first, "leader-node", core_part_leader_node(p));
     json_put_number(out, &first, "leader-term", p->leader_term);
     if (!core_part_traits(map, p)->has_leader) json_put_text(out, &first, "leader", STR("none")); /* whatever those say */
     json_put_number(out, &first, "pinned-node", p->prefer_node);

@@ -128,16 +128,10 @@ static bool is_swapped(const struct core_op *op)
     return op->kind == CORE_OP_REMOVE || (op->kind == CORE_OP_MOVE && op->step == CORE_STEP_SWAP);
 }
 
-static node_id node_of(const struct core_part *p, u32 replica)
-{
-    for (u32 i = 0; i < p->member_count; i++)
-        if (p->members[i].replica == replica) return p->members[i].node;
-    return 0;
-}
-
 static bool is_rebuilt(const struct core_part *p)
 {
-    return p->op.kind == CORE_OP_MOVE && p->op.out && node_of(p, p->op.in) == node_of(p, p->op.out);
+    return p->op.kind == CORE_OP_MOVE && p->op.out &&
+           core_replica_node(p, p->op.in) == core_replica_node(p, p->op.out);
 }
 
 static void note_roles(struct replica_set *s, const struct core_part *p)

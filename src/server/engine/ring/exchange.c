@@ -35,12 +35,10 @@ struct exchange {
 
 static struct copy *other_of(const struct exchange *x)
 {
-    struct copies *c = x->copies;
+    struct copy *other = copy_from(replica_set_find(&x->copies->set, x->with));
 
-    for (u32 i = 0; i < c->set.count; i++)
-        if (c->all[i].member.node == x->with) return &c->all[i];
-    assert(false);
-    return NULL;
+    assert(other);
+    return other;
 }
 
 static void on_answer(struct gateway_request *req, const struct gateway_reply *reply);
