@@ -339,7 +339,7 @@ static bool others_have_quorums(struct core_call *call, const struct core_node *
             left += core_find_node(c, m->node)->state != CORE_REMOVED;
         }
         /* One replica of an eventual keyspace can fill others. Older programs refuse this. */
-        bool needs_one = c->cluster.version >= 3 && core_engine_traits(core_find_keyspace(c, p->keyspace))->merges_writes;
+        bool needs_one = c->cluster.version >= 3 && core_part_traits(c, p)->merges_writes;
         if (left >= (needs_one ? 1 : voters / 2 + 1)) continue;
         core_refuse(
             call, CORE_UNSAFE,

@@ -50,7 +50,7 @@ static bool is_made_anew(const struct core_call *call, const struct core_part *p
                          const struct core_node *n, const struct core_member *leaving)
 {
     return call->cmd->other == CORE_HAS_LOST && leaving && leaving->node == n->id &&
-           core_engine_traits(core_find_keyspace(call->core, p->keyspace))->agrees_per_key;
+           core_part_traits(call->core, p)->agrees_per_key;
 }
 
 static void begin_move(struct core_call *call, struct core_part *p)
@@ -237,7 +237,7 @@ static bool may_follow(u8 kind, u8 step, u8 next)
 bool core_move_hangs(const struct core *c, const struct core_part *p)
 {
     if (p->op.kind != CORE_OP_MOVE || p->op.step != CORE_STEP_SWAP || core_part_traits(c, p)->has_leader) return false;
-    if (core_engine_traits(core_keyspace(c, p->keyspace))->self_governed) return false;
+    if (core_part_traits(c, p)->self_governed) return false;
     return core_node(c, core_part_member(p, p->op.in)->node)->state == CORE_REMOVED;
 }
 

@@ -69,10 +69,10 @@ static void see_part(struct planner *p, struct seen_part *s, const struct core_p
     /* Founders begin with the members as they were made: until their group has had a leader, these stay. */
     bool has_begun = part->leader_term != 0 || MUTANT(founders_are_moved);
     s->taken = part->op.kind != CORE_OP_NONE || !has_begun;
-    s->can_split = core_part_traits(p->core, part)->can_split;
-    s->is_leaderless = !core_part_traits(p->core, part)->has_leader;
-    s->self_governed =
-        core_engine_traits(core_find_keyspace(p->core, part->keyspace))->self_governed;
+    const struct engine_traits *traits = core_part_traits(p->core, part);
+    s->can_split = traits->can_split;
+    s->is_leaderless = !traits->has_leader;
+    s->self_governed = traits->self_governed;
     const struct core_op *op = &part->op;
     u32 goes = op->kind == CORE_OP_NONE ? 0 : op->step == CORE_STEP_UNDO ? op->in : op->out;
     for (u32 i = 0; i < part->member_count; i++) {

@@ -44,8 +44,7 @@ bool acceptors_can_do_without(const struct world *w, const struct host *h)
     const struct core_part *const *all = map ? core_parts(map, &count) : NULL;
 
     for (u32 i = 0; i < count; i++) {
-        const struct core_keyspace *k = core_keyspace(map, all[i]->keyspace);
-        if (k && core_engine_traits(k)->agrees_per_key && !part_can_do_without(w, all[i], h))
+        if (core_part_traits(map, all[i])->agrees_per_key && !part_can_do_without(w, all[i], h))
             return false;
     }
     return true;

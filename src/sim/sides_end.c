@@ -75,8 +75,7 @@ bool sides_rest(const struct world *w, const struct core *map, char *why, size_t
     const struct core_part *const *parts = core_parts(map, &count);
 
     for (u32 i = 0; i < count; i++)
-        if (core_engine_traits(core_keyspace(map, parts[i]->keyspace))->merges_writes &&
-            !part_rests(w, parts[i], why, size))
+        if (core_part_traits(map, parts[i])->merges_writes && !part_rests(w, parts[i], why, size))
             return false;
     return true;
 }

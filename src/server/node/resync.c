@@ -58,7 +58,7 @@ static bool takes_ledger_state(struct part *part)
 static bool has_lost_voter(const struct node *n, const struct core *map, const struct core_part *p,
                            bool lacks, bool *is_replaceable)
 {
-    bool is_registers = core_engine_traits(core_keyspace(map, p->keyspace))->agrees_per_key;
+    bool is_registers = core_part_traits(map, p)->agrees_per_key;
     static const struct core_uuid nil;
     u32 voters = 0, left = 0;
     bool has = false;
