@@ -153,9 +153,9 @@ static bool ask_oldest(struct follow *w, const struct loader_request *r, const s
     return ok;
 }
 
-/* The oldest call has failed for now, and may have waited in vain for a predecessor in another
- * partition. The calls behind it have then failed too. Each is repeated here in its turn, because
- * sent again together they would wait for each other once more. Returns the reply that counts. */
+/* The oldest call has failed with a transient error, perhaps after waiting for a predecessor in
+ * another partition. The later calls have then failed too. Calls are repeated one at a time, because
+ * a repeated pipeline would wait in the same way. Returns the reply that counts. */
 static str repeat_oldest(struct follow *w, const struct loader_request *r, str failure)
 {
     struct resp_parser p;

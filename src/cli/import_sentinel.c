@@ -33,7 +33,7 @@ static bool ask_source(struct import *m, const str *words, u32 count, struct buf
     return import_ask(l, words, count, reply) || import_fail(m, "%s", l->problem);
 }
 
-/* Without the right to PUBSUB NUMSUB, INFO can still show that nobody subscribes to anything. */
+/* Without the right to PUBSUB NUMSUB, INFO can still show that no channel has a subscriber. */
 static bool ask_subscribers(struct import *m, enum watch *out)
 {
     struct buf reply = {0};

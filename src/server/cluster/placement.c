@@ -64,9 +64,8 @@ static bool may_have_new_disk(const struct cluster *c)
 static const struct core_member *member_here(const struct cluster *c, const struct core_part *p)
 {
     node_id self = c->self->config.self;
-    bool has_own_log =
-        !core_part_traits(map_newest(c->map), p)
-             ->has_leader; /* it promised nothing: on another disk it begins anew, and is filled */
+    /* A replica with its own log promised nothing: on another disk it starts empty and resyncs. */
+    bool has_own_log = !core_part_traits(map_newest(c->map), p)->has_leader;
     const struct core_member *found = NULL;
 
     for (u32 i = 0; i < p->member_count; i++) {
@@ -157,8 +156,7 @@ static bool has_block(struct cluster *c, const struct core_part *p)
 void placement_note_replica(struct cluster *c, const struct core_part *p,
                             const struct core_member *m)
 {
-    bool has_own_log =
-        !core_part_traits(map_newest(c->map), p)->has_leader; /* then it is alone in its log */
+    bool has_own_log = !core_part_traits(map_newest(c->map), p)->has_leader;
     struct replica_row row = {
         .part = p->id, .replica = m->replica, .machine = REPLICA_REDIS, .keyspace = p->keyspace};
     struct raft_config founders = {0};
@@ -342,10 +340,8 @@ static void carry_out_part(struct cluster *c, const struct core_part *p)
         else
             placement_note_replica(c, p, m);
     }
-    bool tells = h->part ||
-                 (m &&
-                  !core_part_traits(map_newest(c->map), p)
-                       ->has_leader); /* one that comes does so by itself, and starts in a moment */
+    /* A new replica without a leader reports its own progress, and starts in a moment. */
+    bool tells = h->part || (m && !core_part_traits(map_newest(c->map), p)->has_leader);
     if (p->op.kind != CORE_OP_NONE && tells) note_op(c, p->id);
 }
 
@@ -382,9 +378,8 @@ static void carry_out_settings(struct cluster *c, const struct core *map)
                          k->part_count > 1; /* with stamps of their own */
         part_set_clock_bound(h->part,
                              has_peers ? core_cluster(map)->settings[CORE_CLOCK_BOUND] * 1000 : 0);
-        u64 history_s = core_engine_traits(k)->self_governed
-                            ? 0
-                            : k->settings[CORE_HISTORY]; /* it has its own */
+        /* A ledger keeps its own history. */
+        u64 history_s = core_engine_traits(k)->self_governed ? 0 : k->settings[CORE_HISTORY];
         part_keep_past(h->part, &(struct keep_past){.window_us = history_s * 1000000,
                                                     .bytes_max = k->settings[CORE_HISTORY_BYTES],
                                                     .changed = k->changed});

@@ -194,8 +194,6 @@ TEST(placement, a_replica_that_comes_while_another_goes_is_started)
     lone_close();
 }
 
-/* Its store may be older: a map without the new node would cut it off from a group that needs that one. */
-/* A directory from before they came: they are not new. */
 TEST(placement, a_replica_is_deleted_only_after_it_has_released_its_followers)
 {
     struct cluster *c = lone_open();
@@ -217,6 +215,8 @@ TEST(placement, a_replica_is_deleted_only_after_it_has_released_its_followers)
     lone_close();
 }
 
+/* Its store may be older: a map without the new node would cut it off from a group that needs that one. */
+/* A directory from before they came: they are not new. */
 TEST(placement, all_replicas_of_the_newest_map_are_here)
 {
     struct cluster *c = lone_open();

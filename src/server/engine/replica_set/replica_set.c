@@ -249,7 +249,7 @@ bool replica_set_is_in_reach(const struct replica_set *s, const struct set_membe
     return peers_is_connected(f->peers, m->node) && peers_silence(f->peers, m->node) < SILENCE_MAX;
 }
 
-/* Its node should have been heard by now, with a probability of 90%. */
+/* The member's node should have been heard by now, with a probability of 90%. */
 static bool is_late(const struct replica_set *s, const struct set_member *m)
 {
     return peers_phi(s->front->peers, m->node) > 1;
@@ -262,7 +262,7 @@ static bool is_better(const struct replica_set *s, const struct set_member *m,
     return is_late(s, best) && !is_late(s, m);
 }
 
-/* This node's own, else one in its datacentre, else any in reach. The choice stays until another one
+/* The local replica, else one in this datacentre, else any in reach. The choice stays until another
  * is better: a write supersedes only what its replica has seen, and pipelined requests overlap only
  * at one replica. */
 struct set_member *replica_set_nearest(struct replica_set *s)
