@@ -93,6 +93,8 @@ enum core_keyspace_setting {
     CORE_STREAM_NODE_ENTRIES, /* how much `~` trims at once: machine/stream_nodes.h */
     CORE_STREAM_NODE_BYTES,
     CORE_MODEL, /* an index for core_model_at */
+    CORE_HISTORY_REVISIONS, /* automatic compaction keeps so many revisions; 0: off */
+    CORE_AUTH,              /* enum core_auth */
     CORE_KEYSPACE_SETTINGS
 };
 
@@ -101,6 +103,13 @@ enum core_keyspace_setting {
 enum core_text_setting {
     CORE_DESCRIPTION, /* for people; nothing interprets it */
     CORE_TEXT_SETTINGS
+};
+
+enum core_model_index { CORE_MODEL_REDIS, CORE_MODEL_ETCD }; /* values of CORE_MODEL */
+
+enum core_auth {
+    CORE_AUTH_OPTIONAL, /* the cluster's rules for anonymous clients apply */
+    CORE_AUTH_REQUIRED, /* every listener refuses anonymous access to the keyspace */
 };
 
 enum core_consistency {
@@ -129,6 +138,7 @@ struct core_model {
     u64 settings;   /* a bit for each keyspace setting that may differ from its default */
     u32 texts;      /* the same for text settings */
     bool can_split; /* its partitions may split and merge */
+    bool is_ordered; /* its rows are stored in key order, also with partitions=hash:N */
 };
 const struct core_model *core_model_at(u64 index); /* NULL: past the last one */
 bool core_model_has_setting(const struct core_model *m, enum core_keyspace_setting s);

@@ -2,12 +2,21 @@
 #include "model/core/core.h"
 #include "replica/machine/machine_kind.h"
 
+#define SETTING(s) ((u64)1 << (s))
+#define ETCD_ONLY  (SETTING(CORE_HISTORY_REVISIONS) | SETTING(CORE_AUTH))
+
 static const struct core_model models[] = {
-    {.name = "redis",
-     .machine = REPLICA_REDIS,
-     .settings = UINT64_MAX,
-     .texts = UINT32_MAX,
-     .can_split = true},
+    [CORE_MODEL_REDIS] = {.name = "redis",
+                          .machine = REPLICA_REDIS,
+                          .settings = ~ETCD_ONLY,
+                          .texts = UINT32_MAX,
+                          .can_split = true},
+    [CORE_MODEL_ETCD] = {.name = "etcd",
+                         .machine = REPLICA_MVCC,
+                         .settings = SETTING(CORE_REPLICAS) | SETTING(CORE_DURABILITY) |
+                                     SETTING(CORE_FENCE) | SETTING(CORE_HISTORY) | ETCD_ONLY,
+                         .texts = UINT32_MAX,
+                         .is_ordered = true},
 };
 
 const struct core_model *core_model_at(u64 index)

@@ -27,6 +27,7 @@ static const char *const leader_words[] = {"yes", "none", NULL};
 static const char *const durability_words[] = {"disk", "memory", NULL};
 static const char *const conflict_words[CORE_CONFLICTS + 1] = {"merge", "lww", "siblings", NULL};
 static const char *const sloppy_words[] = {"off", "on", NULL};
+static const char *const auth_words[] = {"optional", "required", NULL};
 static const char *const paused_words[] = {"no", "yes", NULL};
 static const char *const anonymous_words[] = {"inherited", "local", NULL};
 /* Letters of this word, not the word. */
@@ -71,6 +72,8 @@ static const struct setting keyspace_settings[CORE_KEYSPACE_SETTINGS] = {
     [CORE_STREAM_NODE_ENTRIES] = {"stream-node-max-entries", 0, INT64_MAX, STREAM_NODE_ENTRIES, NULL, false, false, false, 3, false},
     [CORE_STREAM_NODE_BYTES] = {"stream-node-max-bytes", 0, INT64_MAX, STREAM_NODE_BYTES, NULL, false, false, false, 3, true},
     [CORE_MODEL] = {"model", 0, UINT64_MAX, 0, model_names, true, false, false, 3, false},
+    [CORE_HISTORY_REVISIONS] = {"history-revisions", 0, 1ULL << 40, 0, NULL, false, false, false, 3, false},
+    [CORE_AUTH] = {"auth", 0, 1, CORE_AUTH_OPTIONAL, auth_words, false, false, false, 3, false},
 };
 _Static_assert(CORE_KEYSPACE_SETTINGS <= 64, "a model has a bit for each setting");
 

@@ -48,6 +48,7 @@ enum machine_stop {                      /* numbers are in logs: docs/formats/en
 struct keep_past { /* docs/design/consistency.md */
     u64 window_us; /* it goes back so far; 0: nothing is kept, */
     u64 bytes_max; /* as far as it fits into this */
+    u64 revisions; /* of a machine that has revisions: it keeps at least so many; 0: no such rule */
     u64 changed;   /* that is the keyspace's setting since this epoch of the map */
 };
 

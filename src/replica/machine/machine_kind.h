@@ -8,5 +8,6 @@ enum replica_machine {
     REPLICA_RING = 3,
     REPLICA_REGISTERS = 4,
     REPLICA_LEDGER = 5,
+    REPLICA_MVCC = 6,
     REPLICA_MACHINES
 };

@@ -169,7 +169,8 @@ void placement_note_replica(struct cluster *c, const struct core_part *p,
 
     if (!has_block(c, p)) return;
     host_place_of(p->id, &row.keyspace_first, &row.keyspace_count);
-    row.by_key = has_own_log || (p->is_range && p->id != PART_CORE);
+    row.by_key = has_own_log || (p->is_range && p->id != PART_CORE) ||
+                 core_keyspace_model(core_keyspace(map_newest(c->map), p->keyspace))->is_ordered;
     if (!p->is_range && !has_own_log) {
         row.slot_first = p->slot_first;
         row.slot_last = p->slot_last;
@@ -397,6 +398,7 @@ static void carry_out_settings(struct cluster *c, const struct core *map, struct
     u64 history_s = core_engine_traits(k)->self_governed ? 0 : k->settings[CORE_HISTORY];
     part_keep_past(h->part, &(struct keep_past){.window_us = history_s * 1000000,
                                                 .bytes_max = k->settings[CORE_HISTORY_BYTES],
+                                                .revisions = k->settings[CORE_HISTORY_REVISIONS],
                                                 .changed = k->changed});
     parts_touch(c->parts, h);
 }
