@@ -59,6 +59,10 @@ def build_target(name):
     return os.path.join(build, name)
 
 
+# A demo's etcd ports lie 4,000 below its Redis ports, in the range of another suite.
+os.environ.setdefault("QUORATE_ETCD_PORT", "0")
+
+
 def is_free(port):
     with socket.socket() as s:
         s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

@@ -161,8 +161,13 @@ bool settings_take(struct settings *s, enum setting_id id, enum setting_source s
         return false;
     }
     if (source < s->value[id].source) return true;
+    struct buf whole = {0};
+    if (settings_table[id].uses & REPEATABLE && source == SOURCE_FLAG && s->value[id].source == source)
+        buf_printf(&whole, "%s,", s->value[id].text);
+    buf_append(&whole, text, strlen(text) + 1);
     mem_free(s->value[id].text);
-    s->value[id].text = mem_strdup(text);
+    s->value[id].text = mem_strdup((const char *)buf_bytes(&whole));
+    buf_done(&whole);
     s->value[id].source = source;
     return true;
 }

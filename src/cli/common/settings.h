@@ -28,6 +28,7 @@ enum setting_id {
     SET_INSECURE,
     SET_NODES,
     SET_PORT_OFFSET,
+    SET_ETCD_PORT,
     SET_RESTART,
     SET_HOST,
     SET_REDIS_PORT,
@@ -38,6 +39,7 @@ enum setting_id {
     SET_SENTINEL_ANONYMOUS,
     SET_PEER_PORT,
     SET_ADMIN_PORT,
+    SET_ETCD,
     SET_ANNOUNCE,
     SET_ANNOUNCE_REDIS_PORT,
     SET_ANNOUNCE_PEER_PORT,
@@ -61,6 +63,7 @@ enum setting_id {
     SET_CHECKPOINT_EVERY,
     SET_MEMORY,
     SET_VALUE_MAX,
+    SET_ETCD_REQUEST_MAX,
     SET_CLIENTS_MAX,
     SET_REDIS_VERSION,
     SET_REACTORS,
@@ -70,6 +73,7 @@ enum setting_id {
     SET_ELECTION_TIMEOUT,
     SET_HEARTBEAT,
     SET_MAX_OFFSET,
+    SET_ETCD_PROGRESS_INTERVAL,
     SET_MASTER_KEY_FILE,
     SET_MASTER_KEY_COMMAND,
     SET_CONFIG,
@@ -108,6 +112,7 @@ enum setting_use {
     PASSED_ON = BIT(2), /* demo hands it to its nodes as it is */
     HIDDEN = BIT(3),
     OF_MACHINE = BIT(4), /* bytes may be a percentage of its memory */
+    REPEATABLE = BIT(5), /* of a list: each repetition of the flag adds to it */
 };
 
 struct setting {

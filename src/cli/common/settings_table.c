@@ -46,6 +46,8 @@ const struct setting settings_table[SETTING_COUNT] = {
     [SET_PORT_OFFSET] =
         {"port-offset", KIND_NUMBER, FOR_DEMO, "N", "0", 0, 50000, cluster,
          "offset added to every port; node i (counted from 0) uses Redis port 6379+i, peer port 7379+i and admin port 8379+i"},
+    [SET_ETCD_PORT] = {"etcd-port", KIND_NUMBER, FOR_DEMO, "PORT", "2379", 0, 65535, cluster,
+                       "node i serves the etcd API for keyspace etcd at this port plus i and --port-offset; 0 for none"},
     [SET_RESTART] = {"restart", KIND_SWITCH, FOR_DEMO, "on|off", "off", 0, 0, cluster,
                      "restart a dead node, with increasing delays, instead of only reporting it"},
     [SET_HOST] =
@@ -67,6 +69,9 @@ const struct setting settings_table[SETTING_COUNT] = {
                        "port for other nodes (default: 7379; with --peers, this node's port in that list)"},
     [SET_ADMIN_PORT] = {"admin-port", KIND_NUMBER, FOR_START, "PORT", "8379", 1, 65535, doors,
                         "HTTP port for quorate commands, the web page, /healthz, /readyz, /metrics, /cluster and /v1"},
+    [SET_ETCD] = {"etcd", KIND_LIST, FOR_START | REPEATABLE, "[KEYSPACE=]HOST:PORT", NULL, 0, 0, doors,
+                  "serve the etcd v3 API for a keyspace (default name: etcd), which the first request creates; repeat the flag for up "
+                  "to 8 keyspaces"},
     [SET_ANNOUNCE] =
         {"announce", KIND_TEXT, FOR_START, "HOST", NULL, 0, 0, doors,
          "address advertised to clients and other nodes; set it in containers or behind NAT (default: --host; for 0.0.0.0, this "
@@ -104,6 +109,8 @@ const struct setting settings_table[SETTING_COUNT] = {
                     limits, "memory budget of one node: a size, or a share of the machine's memory like 25%; the data set may be larger"},
     [SET_VALUE_MAX] = {"value-max", KIND_BYTES, BOTH | PASSED_ON, "BYTES", "16MB", 64 * KIB,
                        64 * MIB, limits, "maximum size of a value; larger values are refused with -TOOBIG"},
+    [SET_ETCD_REQUEST_MAX] = {"etcd-request-max", KIND_BYTES, BOTH | PASSED_ON, "BYTES", "1536KB", KIB, 64 * MIB, limits,
+                              "maximum size of an etcd request; limited to --value-max"},
     [SET_CLIENTS_MAX] = {"clients-max", KIND_NUMBER, BOTH | PASSED_ON, "N", "10000", 1, 1000000,
                          limits,
                          "maximum number of client connections per node; the open-file limit must be high enough"},
@@ -127,6 +134,9 @@ const struct setting settings_table[SETTING_COUNT] = {
     [SET_MAX_OFFSET] = {"max-offset", KIND_DURATION, BOTH | PASSED_ON, "TIME", "5s", 10 * NANOS_MS,
                         3600 * NANOS_SEC, timing,
                         "maximum wall-clock offset from the majority of nodes; a node with a larger offset leads no partition"},
+    [SET_ETCD_PROGRESS_INTERVAL] = {"etcd-progress-interval", KIND_DURATION, BOTH | PASSED_ON, "TIME", "10m", 10 * NANOS_MS,
+                                    24 * 3600 * NANOS_SEC, timing,
+                                    "interval between progress notifications of an idle etcd watch that asks for them"},
     [SET_IO] = {"io", KIND_CHOICE, BOTH | PASSED_ON, "uring|thread|auto", "auto", 0, 0, disk,
                 "I/O method for durable writes; auto uses io_uring if the system allows it"},
     [SET_DIRECT] = {"direct", KIND_SWITCH, BOTH | PASSED_ON, "on|off", "on", 0, 0, disk,

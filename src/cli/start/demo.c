@@ -41,6 +41,7 @@ struct demo {
     char program[MEMBER_PATH_MAX];
     u32 count;
     u16 offset;
+    u16 etcd_port; /* of the first node; 0: none */
     bool restart, found_data;
     bool announced;
     u32 ticks_served;
@@ -152,6 +153,11 @@ static void member_prepare(struct demo *d, u32 i, const char *peers)
     add_number(m, SET_REDIS_PORT, m->redis_port);
     add_number(m, SET_PEER_PORT, m->peer_port);
     add_number(m, SET_ADMIN_PORT, m->admin_port);
+    if (d->etcd_port) {
+        char address[32];
+        snprintf(address, sizeof address, "%s:%u", here, d->etcd_port + i);
+        add_flag(m, settings_table[SET_ETCD].name, address);
+    }
     /* Variables are inherited, and --config is itself a flag: only flags need handing on. */
     for (u32 s = 0; s < SETTING_COUNT; s++) {
         if (!(settings_table[s].uses & PASSED_ON) || d->settings->value[s].source != SOURCE_FLAG)
@@ -177,6 +183,32 @@ static void members_prepare(struct demo *d)
         assert(len < sizeof peers);
     }
     for (u32 i = 0; i < d->count; i++) member_prepare(d, i, peers);
+}
+
+/* Port 2379 is often taken by an etcd. That must not keep the rest of the demo from running. */
+static u16 choose_etcd_port(const struct demo *d)
+{
+    static const u32 others[] = {REDIS_PORT, PEER_PORT, ADMIN_PORT};
+    u32 base = (u32)settings_number(d->settings, SET_ETCD_PORT);
+    char holder[128], why[192] = "";
+
+    if (!base) return 0;
+    for (u32 i = 0; i < d->count && !why[0]; i++) {
+        u32 port = base + d->offset + i;
+        bool is_own = false;
+        for (u32 o = 0; o < ARRAY_LEN(others); o++) is_own |= base + i - others[o] < d->count;
+        if (port > UINT16_MAX) {
+            snprintf(why, sizeof why, "there is no port %u", port);
+        } else if (is_own) {
+            snprintf(why, sizeof why, "the demo needs port %u for another listener", port);
+        } else if (!port_is_free(here, (u16)port)) {
+            port_holder((u16)port, holder, sizeof holder);
+            snprintf(why, sizeof why, "port %u is in use by %s", port, holder);
+        }
+    }
+    if (!why[0]) return (u16)(base + d->offset);
+    fprintf(stderr, "quorate demo: running without the etcd API, because %s; choose other ports with --etcd-port\n", why);
+    return 0;
 }
 
 static bool ports_are_free(const struct demo *d)
@@ -237,6 +269,8 @@ static void announce(struct demo *d, u32 leader)
         printf("  %-4u  %s:%-5u  http%s://%s:%-5u  %-7d  %s%s\n", m->id, here, m->redis_port, s, here,
                m->admin_port, m->pid, m->log, role);
     }
+    for (u32 i = 0; i < d->count && d->etcd_port; i++)
+        printf("%s%s:%u%s", i ? "," : "\n  etcd endpoints: ", here, d->etcd_port + i, i + 1 < d->count ? "" : "\n");
     printf("\nTry: redis-cli%s -p %u SET k v; redis-cli%s -p %u GET k\nStop with Ctrl-C.\n", tls,
            d->members[0].redis_port, tls, d->members[d->count - 1].redis_port);
     fflush(stdout);
@@ -394,6 +428,7 @@ static int demo(const struct settings *s)
         goto done;
     }
     if (!demo_tls_begin(s, d->dir)) goto done;
+    d->etcd_port = choose_etcd_port(d);
     members_prepare(d);
     if (!ports_are_free(d)) goto done;
     if (!signals_take(d)) {

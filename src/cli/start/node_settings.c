@@ -3,6 +3,7 @@
 #include "base/assert.h"
 #include "cli/start/announce.h"
 #include "cli/common/commands.h"
+#include "cli/start/etcd_settings.h"
 #include "cli/start/jwt_settings.h"
 #include "cli/start/secret_file.h"
 #include "cli/common/values.h"
@@ -316,5 +317,5 @@ bool node_config_from(const struct settings *s, struct node_config *c, char *pro
                  settings_text(s, SET_WAL_SEGMENT));
         return false;
     }
-    return log_holds_values(c, problem, size);
+    return etcd_settings_from(s, c, problem, size) && log_holds_values(c, problem, size);
 }

@@ -142,9 +142,57 @@ TEST(config, a_longer_election_keeps_the_ratio_of_the_lease)
 
 #define CLEAN(group, name) cmocka_unit_test_teardown(group##__##name, forget)
 
+TEST(config, etcd_listeners_accumulate_and_default_to_keyspace_etcd)
+{
+    CHECK(CONFIG("--etcd", "127.0.0.1:2379", "--etcd", "events=[::1]:2479,b=0.0.0.0:2579"));
+    CHECK_EQ(c.etcd_count, 3);
+    assert_string_equal(c.etcd[0].keyspace, "etcd");
+    assert_string_equal(c.etcd[1].keyspace, "events");
+    assert_string_equal(c.etcd[1].host, "::1");
+    CHECK_EQ(c.etcd[2].port, 2579);
+}
+
+TEST(config, etcd_defaults_are_the_nodes_and_follow_the_value_limit)
+{
+    struct node_config usual;
+
+    node_config_defaults(&usual);
+    CHECK(CONFIG("--dir", "d"));
+    CHECK_EQ(c.etcd_count, 0);
+    CHECK_EQ(c.etcd_progress_interval, usual.etcd_progress_interval);
+    CHECK_EQ(c.etcd_request_bytes_max, usual.etcd_request_bytes_max);
+    CHECK(CONFIG("--value-max", "64KB"));
+    CHECK_EQ(c.etcd_request_bytes_max, 64 * KIB);
+    CHECK(!CONFIG("--value-max", "64KB", "--etcd-request-max", "1MB"));
+}
+
+TEST(config, bad_etcd_listeners_are_refused_with_the_reason)
+{
+    static const char *const cases[][2] = {
+        {"2379", "HOST:PORT"},
+        {"http://h:2379", "HOST:PORT"},
+        {"h:1,", "HOST:PORT"},
+        {"=h:1", "name"},
+        {"a b=h:1", "name"},
+        {"default=h:1", "built-in"},
+        {"h:1,etcd=h:2", "already has a listener"},
+        {"a=h:1,b=h:1", "another listener"},
+        {"127.0.0.1:6379", "another listener"},
+        {"a=h:1,b=h:2,c=h:3,d=h:4,e=h:5,f=h:6,g=h:7,i=h:8,j=h:9", "at most 8"},
+    };
+
+    for (u32 i = 0; i < ARRAY_LEN(cases); i++) {
+        CHECK(!CONFIG("--etcd", cases[i][0]));
+        CHECK(strstr(problem, cases[i][1]));
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        CLEAN(config, etcd_listeners_accumulate_and_default_to_keyspace_etcd),
+        CLEAN(config, etcd_defaults_are_the_nodes_and_follow_the_value_limit),
+        CLEAN(config, bad_etcd_listeners_are_refused_with_the_reason),
         CLEAN(config, without_flags_is_the_nodes_own_defaults),
         CLEAN(config, printed_defaults_are_the_nodes),
         CLEAN(config, with_peers_listens_where_they_say),

@@ -158,6 +158,12 @@ static void explain_ports(const struct node_config *c)
         fprintf(stderr, "quorate: port %u is in use by %s; stop it or choose another one with %s\n",
                 doors[i].port, holder, doors[i].flag);
     }
+    for (const struct node_etcd_listener *l = c->etcd; l < c->etcd + c->etcd_count; l++) {
+        char holder[128];
+        if (port_is_free(l->host, l->port)) continue;
+        port_holder(l->port, holder, sizeof holder);
+        fprintf(stderr, "quorate: port %u is in use by %s; stop it or choose another one with --etcd\n", l->port, holder);
+    }
 }
 
 static void warn_of_mount(struct env *env, const char *dir)
@@ -207,6 +213,8 @@ static void print_banner(const struct running *r, const struct node_config *c, c
            QUORATE_VERSION, view.self, view.member_count, id, c->host, c->redis_port, c->host,
            c->peer_port, secure ? "https" : "http", c->host, c->admin_port, dir, r->env->disk_how,
            buffered || r->env->direct_refused ? "buffered" : "O_DIRECT");
+    for (const struct node_etcd_listener *l = c->etcd; l < c->etcd + c->etcd_count; l++)
+        printf("  etcd     %s:%u (keyspace %s)\n", l->host, l->port, l->keyspace);
     print_announced(&node_self(r->node)->config);
     fflush(stdout);
 }

@@ -177,7 +177,20 @@ static void put_refused(struct buf *out, const struct admin_door *d, const struc
         if (view->members[i].id == id) admin_put_refused(out, d, &view->members[i]);
 }
 
-static void put_listeners(struct buf *out, bool *first, const struct listeners *l)
+/* The name of the keyspace that a listener serves; empty: it does not exist yet. */
+static str keyspace_of_listener(const struct core *map, const struct listener_address *l)
+{
+    u32 count;
+    const struct core_keyspace *const *all = core_keyspaces(map, &count);
+
+    for (u32 i = 0; i < count; i++)
+        if (listener_keyspace_hash(core_str(&all[i]->name)) == l->keyspace)
+            return core_str(&all[i]->name);
+    return STR("");
+}
+
+static void put_listeners(struct buf *out, bool *first, const struct core *map,
+                          const struct listeners *l)
 {
     json_put_name(out, first, "listeners");
     buf_append_u8(out, '[');
@@ -186,7 +199,8 @@ static void put_listeners(struct buf *out, bool *first, const struct listeners *
         bool inner = true;
         buf_append_text(out, i ? ",{" : "{");
         json_put_text(out, &inner, "protocol", str_of(protocol ? protocol : "unknown"));
-        if (l->at[i].keyspace) json_put_number(out, &inner, "keyspace-id", l->at[i].keyspace);
+        str keyspace = l->at[i].keyspace ? keyspace_of_listener(map, &l->at[i]) : STR("");
+        if (keyspace.len) json_put_text(out, &inner, "keyspace", keyspace);
         json_put_text(out, &inner, "address", l->at[i].address);
         buf_append_u8(out, '}');
     }
@@ -205,7 +219,7 @@ static void put_node(struct buf *out, const struct core *map, const struct core_
     json_put_text(out, &first, "peer", core_str(&n->peer));
     json_put_text(out, &first, "redis", core_node_address(n, LISTENER_REDIS));
     json_put_text(out, &first, "admin", core_node_address(n, LISTENER_ADMIN));
-    put_listeners(out, &first, &n->listeners);
+    put_listeners(out, &first, map, &n->listeners);
     struct buf rack = {0};
     rack_decode(core_str(&n->rack), &rack);
     json_put_text(out, &first, "rack", buf_str(&rack));

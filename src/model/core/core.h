@@ -403,6 +403,7 @@ str core_node_address(const struct core_node *n, enum listener_protocol protocol
 str core_datacentre(const struct core_node *n);
 const struct core_node *const *core_nodes(const struct core *c, u32 *count); /* by id */
 const struct core_keyspace *const *core_keyspaces(const struct core *c, u32 *count);
+bool core_keyspace_name_is_valid(str name); /* by its length and characters */
 u32 core_keyspaces_max(const struct core *c); /* at its level */
 const struct core_part *const *core_parts(const struct core *c, u32 *count);
 

@@ -85,7 +85,7 @@ struct core_keyspace *core_make_keyspace(struct core_call *call, str name,
     return k;
 }
 
-static bool name_is_good(str name)
+bool core_keyspace_name_is_valid(str name)
 {
     if (name.len == 0 || name.len > CORE_NAME_BYTES_MAX) return false;
     for (size_t i = 0; i < name.len; i++) {
@@ -271,7 +271,7 @@ void core_do_ks_create(struct core_call *call)
     str texts[CORE_TEXT_SETTINGS] = {0};
     const struct core_keyspace *there = core_keyspace_named(c, name);
 
-    if (!name_is_good(name)) {
+    if (!core_keyspace_name_is_valid(name)) {
         core_refuse(call, CORE_INVALID,
                     "a keyspace's name is 1 to %d letters, digits, '_', '-' and '.'",
                     CORE_WORDING(call, NAME_BYTES_MAX_LEVEL_2, CORE_NAME_BYTES_MAX));

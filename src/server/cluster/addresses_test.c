@@ -106,5 +106,29 @@ TEST(doors, are_told_until_the_map_has_them)
     lone_close();
 }
 
-TEST_MAIN(RUN(doors, are_where_the_node_listens_unless_it_says_otherwise),
+TEST(doors, name_each_etcd_listener_by_its_keyspace_from_level_3_on)
+{
+    struct node_config c = usual;
+
+    c.etcd[0] = (struct node_etcd_listener){"etcd", "0.0.0.0", 2379};
+    c.etcd[1] = (struct node_etcd_listener){"events", "10.0.0.2", 2479};
+    c.etcd[2] = (struct node_etcd_listener){"local", "127.0.0.1", 2579};
+    c.etcd_count = 3;
+    static const char *const expected[2][3] = {{"10.0.0.1:2379", "10.0.0.2:2479", "127.0.0.1:2579"},
+                                               {"outside:2379", "outside:2479", "127.0.0.1:2579"}};
+    for (u32 is_announced = 0; is_announced < 2; is_announced++) {
+        if (is_announced) snprintf(c.announce, sizeof c.announce, "outside");
+        struct doors d = doors(&c, "10.0.0.1", 7379);
+        struct listeners l = doors_listeners(&d, 3);
+        for (u32 i = 0; i < c.etcd_count; i++) {
+            u32 hash = listener_keyspace_hash(str_of(c.etcd[i].keyspace));
+            CHECK(str_equal(listeners_find(&l, LISTENER_ETCD, hash), str_of(expected[is_announced][i])));
+        }
+        CHECK_STR(listeners_find(&l, LISTENER_ETCD, listener_keyspace_hash(STR("other"))), "");
+        CHECK_EQ(doors_listeners(&d, 2).count, 2);
+    }
+}
+
+TEST_MAIN(RUN(doors, name_each_etcd_listener_by_its_keyspace_from_level_3_on),
+          RUN(doors, are_where_the_node_listens_unless_it_says_otherwise),
           RUN(doors, nobody_is_sent_to_a_wildcard), RUN(doors, are_told_until_the_map_has_them))

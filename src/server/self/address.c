@@ -47,6 +47,23 @@ static bool is_named(const struct node_config *c)
     return false;
 }
 
+/* node_host: what the node advertises for its other listeners. */
+static void add_etcd_listeners(const struct node_config *c, const char *node_host,
+                               struct doors *out)
+{
+    bool is_announced = c->announce[0] && !c->announce_is_guess;
+
+    for (out->etcd_count = 0; out->etcd_count < c->etcd_count; out->etcd_count++) {
+        const struct node_etcd_listener *l = &c->etcd[out->etcd_count];
+        u32 hash = listener_keyspace_hash(str_of(l->keyspace)), at = out->etcd_count;
+        bool is_elsewhere = host_is_any(l->host) || (is_announced && !host_is_loopback(l->host));
+        for (; at > 0 && out->etcd[at - 1].keyspace > hash; at--) out->etcd[at] = out->etcd[at - 1];
+        out->etcd[at].keyspace = hash;
+        address_print(out->etcd[at].address, DOOR_TEXT_MAX, is_elsewhere ? node_host : l->host,
+                      l->port);
+    }
+}
+
 void doors_of(const struct node_config *c, const struct node_member *me, struct doors *out)
 {
     bool lost = host_is_any(me->host),
@@ -55,7 +72,7 @@ void doors_of(const struct node_config *c, const struct node_member *me, struct 
     u16 peer_port = me->peer_port;
     const struct {
         u16 bound, announced;
-    } ports[LISTENER_PROTOCOLS_END] = {
+    } ports[LISTENER_ETCD] = {
         [LISTENER_REDIS] = {c->redis_port, c->announce_redis_port},
         [LISTENER_ADMIN] = {c->admin_port, c->announce_admin_port},
     };
@@ -63,17 +80,21 @@ void doors_of(const struct node_config *c, const struct node_member *me, struct 
     if (announced && !is_named(c))
         peer_port = c->announce_peer_port ? c->announce_peer_port : c->peer_port;
     address_print(out->peer, sizeof out->peer, is_named(c) ? me->host : host, peer_port);
-    for (u32 protocol = LISTENER_REDIS; protocol < LISTENER_PROTOCOLS_END; protocol++) {
+    for (u32 protocol = LISTENER_REDIS; protocol < LISTENER_ETCD; protocol++) {
         u16 port = ports[protocol].announced ? ports[protocol].announced : ports[protocol].bound;
         address_print(out->listener[protocol], DOOR_TEXT_MAX, host, port);
     }
+    add_etcd_listeners(c, host, out);
 }
 
 struct listeners doors_listeners(const struct doors *d, u32 level)
 {
     struct listeners all = {0};
 
-    for (u8 protocol = LISTENER_REDIS; protocol < LISTENER_PROTOCOLS_END; protocol++)
+    for (u8 protocol = LISTENER_REDIS; protocol < LISTENER_ETCD; protocol++)
         listeners_add(&all, (struct listener_address){protocol, 0, str_of(d->listener[protocol])});
+    for (u32 i = 0; i < d->etcd_count; i++)
+        listeners_add(&all, (struct listener_address){LISTENER_ETCD, d->etcd[i].keyspace,
+                                                      str_of(d->etcd[i].address)});
     return listeners_at_level(&all, level);
 }

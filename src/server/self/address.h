@@ -16,7 +16,12 @@ bool host_is_loopback(const char *host); /* only this machine reaches it */
 
 struct doors { /* HOST:PORT each */
     char peer[DOOR_TEXT_MAX];
-    char listener[LISTENER_PROTOCOLS_END][DOOR_TEXT_MAX]; /* by protocol; empty: none */
+    char listener[LISTENER_ETCD][DOOR_TEXT_MAX]; /* of all keyspaces, by protocol; empty: none */
+    u32 etcd_count;
+    struct {
+        u32 keyspace; /* listener_keyspace_hash; ascending */
+        char address[DOOR_TEXT_MAX];
+    } etcd[NODE_ETCD_LISTENERS_MAX];
 };
 /* `me`: where others dial this node by its command line, or by the map. */
 void doors_of(const struct node_config *c, const struct node_member *me, struct doors *out);

@@ -49,6 +49,15 @@ typedef bool (*node_read_master_fn)(void *context, struct master_keys *out, char
 
 #define SENTINEL_MASTERS_BYTES 256
 
+#define NODE_ETCD_LISTENERS_MAX  8
+#define NODE_KEYSPACE_NAME_BYTES 250 /* the longest name of a keyspace, and its terminator */
+
+struct node_etcd_listener {
+    char keyspace[NODE_KEYSPACE_NAME_BYTES]; /* need not exist yet; no two listeners share one */
+    char host[NODE_HOST_MAX];
+    u16 port;
+};
+
 struct node_config { /* node_config_defaults fills everything; the command line changes some */
     node_id self;    /* 0: a bare start; founds a one-node cluster as node 1 */
     /* No consistent core: the default keyspace's group alone, whose members somebody else changes. For simulated
@@ -76,6 +85,14 @@ struct node_config { /* node_config_defaults fills everything; the command line 
     char sentinel_masters[SENTINEL_MASTERS_BYTES]; /* names between commas; empty: not given */
     char unix_socket[108];                         /* for Redis clients; empty: none */
     u32 unix_socket_mode;
+    u32 etcd_count;
+    struct node_etcd_listener etcd[NODE_ETCD_LISTENERS_MAX];
+    nanos etcd_progress_interval;  /* between the progress notifications of an idle watch: 10 min */
+    size_t etcd_request_bytes_max; /* 1.5 MiB */
+    /* No settings; the simulator lowers them. */
+    size_t etcd_stream_bytes_max; /* a stream pauses with this much unsent: 1 MiB */
+    size_t etcd_ring_bytes;       /* of recent events, per keyspace: 32 MiB */
+    size_t etcd_piece_bytes;      /* of one read of a Range or of changes: 1 MiB */
     /* Where others find them, if that is elsewhere (containers, NAT); empty and 0: there. A guess is used where nothing else is
      * known. */
     char announce[NODE_HOST_MAX];

@@ -2,15 +2,24 @@
 
 #include "base/assert.h"
 #include "base/bytes.h"
+#include "base/crc.h"
 
 const char *listener_protocol_name(u8 protocol)
 {
     static const char *const names[LISTENER_PROTOCOLS_END] = {
         [LISTENER_REDIS] = "redis",
         [LISTENER_ADMIN] = "admin",
+        [LISTENER_ETCD] = "etcd",
     };
 
     return protocol < LISTENER_PROTOCOLS_END ? names[protocol] : NULL;
+}
+
+u32 listener_keyspace_hash(str name)
+{
+    u32 crc = crc32c(name.at, name.len);
+
+    return crc ? crc : 1;
 }
 
 static bool can_append(const struct listeners *l, struct listener_address item)

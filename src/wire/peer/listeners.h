@@ -13,11 +13,16 @@
 
 #define NODE_LISTENERS_MAX 16
 
-enum listener_protocol { LISTENER_REDIS = 1, LISTENER_ADMIN = 2, LISTENER_PROTOCOLS_END };
+enum listener_protocol {
+    LISTENER_REDIS = 1,
+    LISTENER_ADMIN = 2,
+    LISTENER_ETCD = 3,
+    LISTENER_PROTOCOLS_END
+};
 
 struct listener_address {
     u8 protocol;
-    u32 keyspace; /* the only one that it serves; 0: all */
+    u32 keyspace; /* listener_keyspace_hash of the only one that it serves; 0: all */
     str address;  /* 1 to 255 bytes */
 };
 
@@ -28,6 +33,9 @@ struct listeners {
 };
 
 const char *listener_protocol_name(u8 protocol); /* NULL: only a newer program knows it */
+/* A listener names its keyspace by a hash of the name, which is never 0. An id would not do: a node
+ * listens before the keyspace exists, and after it has been dropped and created again. */
+u32 listener_keyspace_hash(str name);
 
 /* Appends `item`, which must sort behind the others. An empty address adds nothing. */
 void listeners_add(struct listeners *l, struct listener_address item);

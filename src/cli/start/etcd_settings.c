@@ -1,0 +1,78 @@
+#include "cli/start/etcd_settings.h"
+
+#include "model/core/core.h"
+#include "server/self/address.h"
+
+#include <stdio.h>
+#include <string.h>
+
+_Static_assert(NODE_KEYSPACE_NAME_BYTES == CORE_NAME_BYTES_MAX + 1, "any keyspace can be served");
+_Static_assert(NODE_ETCD_LISTENERS_MAX == 8, "the help and the message below name the limit");
+
+static bool is_host(const char *host)
+{
+    for (const char *at = host; *at; at++)
+        if (*at <= ' ' || *at >= 127 || strchr("/[]", *at)) return false;
+    return true;
+}
+
+static bool hosts_overlap(const char *a, const char *b)
+{
+    return strcmp(a, b) == 0 || host_is_any(a) || host_is_any(b);
+}
+
+static bool is_address_taken(const struct node_config *c, const struct node_etcd_listener *l)
+{
+    for (u32 i = 0; i < c->etcd_count; i++)
+        if (c->etcd[i].port == l->port && hosts_overlap(c->etcd[i].host, l->host)) return true;
+    return hosts_overlap(c->host, l->host) &&
+           (l->port == c->redis_port || l->port == c->peer_port || l->port == c->admin_port ||
+            l->port == c->sentinel_port);
+}
+
+/* Adds [KEYSPACE=]HOST:PORT to `c`. Returns NULL, or the reason for refusing it. */
+static const char *add_listener(struct node_config *c, str item)
+{
+    const u8 *equals = memchr(item.at, '=', item.len);
+    str name = equals ? str_from(item.at, (size_t)(equals - item.at)) : STR("etcd");
+    str address = equals ? str_from(equals + 1, item.len - name.len - 1) : item;
+    struct node_etcd_listener l = {0};
+
+    if (!address_parse(address, l.host, &l.port) || !is_host(l.host))
+        return "give [KEYSPACE=]HOST:PORT, like 127.0.0.1:2379 or events=127.0.0.1:2479";
+    if (!core_keyspace_name_is_valid(name))
+        return "a keyspace name has 1 to 249 letters, digits, dots, dashes and underscores";
+    if (str_equal(name, STR("default")) || str_equal(name, STR("core")))
+        return "a built-in keyspace cannot hold etcd data; choose another name";
+    for (u32 i = 0; i < c->etcd_count; i++) {
+        str other = str_of(c->etcd[i].keyspace);
+        if (str_equal(other, name)) return "this keyspace already has a listener";
+        if (listener_keyspace_hash(other) == listener_keyspace_hash(name))
+            return "the name has the same checksum as that of another listener; choose another";
+    }
+    if (is_address_taken(c, &l)) return "another listener of this node has this port";
+    if (c->etcd_count == NODE_ETCD_LISTENERS_MAX) return "a node has at most 8 etcd listeners";
+    snprintf(l.keyspace, sizeof l.keyspace, "%.*s", STR_ARG(name));
+    c->etcd[c->etcd_count++] = l;
+    return NULL;
+}
+
+bool etcd_settings_from(const struct settings *s, struct node_config *c, char *problem, size_t size)
+{
+    for (const char *at = settings_text(s, SET_ETCD); at;) {
+        str item = str_from(at, strcspn(at, ","));
+        const char *why = add_listener(c, item);
+        if (why) {
+            snprintf(problem, size, "--etcd %.*s: %s", (int)size_min(item.len, 128), at, why);
+            return false;
+        }
+        at = at[item.len] ? at + item.len + 1 : NULL;
+    }
+    c->etcd_progress_interval = settings_duration(s, SET_ETCD_PROGRESS_INTERVAL);
+    size_t asked = settings_bytes(s, SET_ETCD_REQUEST_MAX);
+    c->etcd_request_bytes_max = size_min(asked, c->value_bytes_max);
+    if (asked <= c->value_bytes_max || !settings_is_set(s, SET_ETCD_REQUEST_MAX)) return true;
+    snprintf(problem, size, "--etcd-request-max %s is above --value-max; raise both",
+             settings_text(s, SET_ETCD_REQUEST_MAX));
+    return false;
+}

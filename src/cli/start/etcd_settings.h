@@ -1,0 +1,9 @@
+/* The etcd listeners and their limits: from the settings into a node's configuration. */
+#pragma once
+
+#include "cli/common/settings.h"
+#include "server/self/config.h"
+
+/* The other addresses and the value limit must be set in `c`. False: `problem` says why not. */
+bool etcd_settings_from(const struct settings *s, struct node_config *c, char *problem,
+                        size_t size);
