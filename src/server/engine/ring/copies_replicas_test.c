@@ -1,5 +1,6 @@
 /* The way to replicas that each have a log of their own, with real ones at its end: what clients are told, and what replicas have in the end. */
 #include "model/ring/testing/ring_fixture.h"
+#include "server/engine/ring/inspect.h"
 #include "server/engine/ring/testing/copies_world.h"
 
 enum { STEPS = 300, OPS_MAX = STEPS };
@@ -179,6 +180,8 @@ TEST(copies, a_replica_that_lost_its_rows_does_not_count_before_it_has_them)
     }
     CHECK(!get.failed && !strncmp(get.reply, "$1\r\n1", 5));
     CHECK_EQ(ring_machine_lacks(w.machine), 7);
+    struct engine_status status; /* /readyz and `quorate status` report from it */
+    CHECK(inspect_status(w.machine, &status) && status.lacks_data);
     for (u32 from = 1; from < RING_NODES; from++) ring_push(&sim.world, from, 0);
     for (u32 i = 1; i < RING_NODES; i++)
         ring->all[i].exchange = exchange_new(ring, ring->all[i].member.node);
@@ -187,6 +190,7 @@ TEST(copies, a_replica_that_lost_its_rows_does_not_count_before_it_has_them)
         while (w.count) carry_out(0, ANSWERED);
     }
     CHECK_EQ(ring_machine_lacks(w.machine), 0);
+    CHECK(inspect_status(w.machine, &status) && !status.lacks_data);
     close_replicas();
 }
 
