@@ -137,7 +137,7 @@ def sockets_of(pid: int) -> set[str]:
 
 
 def slow_long_answer(folder: str) -> None:
-    """Members keep no long answer, so it arrives on the connection of its request or not at all."""
+    """The agent keeps the connections on which an answer is due."""
     with Cluster(os.path.join(folder, "slow"), 4, flags=FLAGS, extra_ports=1) as cluster:
         cluster.start()
         with Agent(cluster, open_ledger(cluster)) as agent, Client("127.0.0.1", agent.port) as client:
@@ -154,6 +154,20 @@ def slow_long_answer(folder: str) -> None:
                 n.resume()
             expect(len(kept) >= 4, f"it listens, and keeps the client and the two members that it needs: {kept} of {before}")
             told = client.receive()
+            expect(told == b"x" * 100_000, f"the answer: {told!r:.200}")
+
+
+def long_answer_asked_late(folder: str) -> None:
+    """Only the primary gets the request before it runs. The agent needs a second member's answer."""
+    with Cluster(os.path.join(folder, "late"), 4, flags=FLAGS, extra_ports=1) as cluster:
+        cluster.start()
+        with Agent(cluster, open_ledger(cluster)) as agent, Client("127.0.0.1", agent.port) as client:
+            client.must("SET", "long", "x" * 100_000)
+            primary = status(cluster.node(1))[b"primary"]
+            for n in cluster.nodes:
+                if n.id != primary:
+                    says(n, "CLIENT", "KILL", "TYPE", "normal")
+            told = client.call("GET", "long")
             expect(told == b"x" * 100_000, f"the answer: {told!r:.200}")
 
 
@@ -433,6 +447,7 @@ CASES = [
     ("an agent without permission writes in vain", writers_are_named),
     ("clients of an agent get their own answers, however many they are", many_clients),
     ("an agent waits for the long answer of slow members", slow_long_answer),
+    ("members keep a long answer for an agent that asks after the request has run", long_answer_asked_late),
     ("all clocks were an hour ahead: ledgers and agents go on", clocks_were_ahead),
     ("nodes are restarted one by one, and clients of an agent do not notice", one_by_one),
     ("two members lose their disks one after the other: agents and proofs follow their successors", members_change),

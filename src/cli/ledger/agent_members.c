@@ -258,7 +258,7 @@ static bool is_any_open(const struct agent *a)
     return false;
 }
 
-/* A member keeps no long answer, so a new connection would lose the one that is due on this one. */
+/* A new connection would start a long answer over, and the member may have dropped it by then. */
 static bool is_answer_due(const struct member *m)
 {
     return m->in.len || m->current == m->answered + 1;
@@ -285,6 +285,7 @@ const struct buf *agent_ask(struct agent *a, str request)
         bool is_due = now_ms() >= again, dials = now_ms() >= begun + SOON_MS || !is_any_open(a);
         for (u32 i = 0; i < a->member_count; i++) {
             struct member *m = &a->members[i];
+            if (m->current && m->in.len) continue; /* asking again would repeat a long answer */
             if (!m->reply.len && (m->line.is_open ? is_due : dials)) send_request(a, m, request);
         }
         if (is_due) again = now_ms() + AGAIN_MS;

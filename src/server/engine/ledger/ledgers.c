@@ -486,6 +486,7 @@ static void ledgers_turn(struct engine *e, nanos now)
     if (!l->core) found_turn(l, now);
     if (l->core || agent_is_ready(l)) send_waiting(l);
     agent_turn(l, now);
+    ask_expire_recent(l, now);
     texts_drop_superseded(l, now);
     if (l->core && pbft_deadline(l->core) <= now)
         ledgers_step(l, (struct pbft_event){.kind = PBFT_TICK});

@@ -11,7 +11,11 @@ void liar_reply(str *replies);
 #define liar_reply(replies) (void)0
 #endif
 
-#define RECENT_BYTES_MAX (64 * KIB)
+/* An agent's call may reach a member after the request has run there, so the member keeps recent
+ * replies. Long ones share a budget, and are dropped when no agent can still be waiting. */
+#define RECENT_SHORT_BYTES    (64 * KIB)
+#define RECENT_LONG_BYTES_MAX (2 * LEDGER_REPLIES_MAX)
+#define RECENT_LONG_TIME      (20 * NANOS_SEC)
 
 static bool open_words(const struct rcbuf *entry, struct entry_command *out)
 {
@@ -82,14 +86,35 @@ const struct buf *ask_find_recent(struct ledgers *l, const struct digest *hash)
     return NULL;
 }
 
+static void drop_if_long(struct ledgers *l, struct recent *r)
+{
+    if (r->replies.len <= RECENT_SHORT_BYTES) return;
+    l->recent_long_bytes -= r->replies.len;
+    buf_done(&r->replies);
+    *r = (struct recent){0};
+}
+
+void ask_expire_recent(struct ledgers *l, nanos now)
+{
+    for (u32 i = 0; i < RECENT_MAX && l->recent_long_bytes; i++) { /* oldest first */
+        struct recent *r = &l->recent[(l->recent_at + i) % RECENT_MAX];
+        if (l->recent_long_bytes > RECENT_LONG_BYTES_MAX || now >= r->noted_at + RECENT_LONG_TIME)
+            drop_if_long(l, r);
+    }
+}
+
 void ask_note_recent(struct ledgers *l, const struct digest *hash, str replies)
 {
-    if (!replies.len || replies.len > RECENT_BYTES_MAX)
-        return; /* it was run before; or its writer may hear of it from others */
+    if (!replies.len) return; /* it was run before */
     struct recent *r = &l->recent[l->recent_at++ % RECENT_MAX];
+    drop_if_long(l, r);
     r->hash = *hash;
+    r->noted_at = ledgers_self(l)->now;
     buf_clear(&r->replies);
     buf_append_str(&r->replies, replies);
+    if (replies.len <= RECENT_SHORT_BYTES) return;
+    l->recent_long_bytes += replies.len;
+    ask_expire_recent(l, r->noted_at);
 }
 
 void ask_sign_reply(struct ledgers *l, const struct digest *hash, str replies, struct buf *out)

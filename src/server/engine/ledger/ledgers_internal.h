@@ -60,6 +60,7 @@ struct founder { /* whom the map names */
 struct recent {
     struct digest hash;
     struct buf replies;
+    nanos noted_at;
 };
 
 struct ledgers {
@@ -101,6 +102,7 @@ struct ledgers {
     u32 liars;         /* places that were named as such */
     struct recent recent[RECENT_MAX];
     u32 recent_at;
+    size_t recent_long_bytes; /* of the long replies among them */
     bool sends_now;
 
     /* ledgers_fetch.c */
@@ -207,6 +209,7 @@ bool ask_begin_call(struct ledgers *l, struct asked *a); /* true: it is answered
 void ask_tell_signed(struct ledgers *l, struct asked *a, str replies);
 bool ask_try(struct ledgers *l, struct asked *a); /* what is no request; false: not yet */
 void ask_note_recent(struct ledgers *l, const struct digest *hash, str replies);
+void ask_expire_recent(struct ledgers *l, nanos now);
 
 bool ask_is_about_members(enum ask_kind kind);
 
