@@ -13,6 +13,7 @@ import hashlib
 import http.client
 import json
 import os
+import select
 import shutil
 import subprocess
 from pathlib import Path
@@ -27,7 +28,7 @@ from lib.cluster import (
     run_limited,
 )
 from lib.install import install
-from lib.report import WATCHDOG, Failed, wait_until
+from lib.report import WATCHDOG, Failed, expect, wait_until
 from lib.tls import Authority
 
 GO_SOURCES = Path(ROOT, "tests/etcd/go")
@@ -265,3 +266,35 @@ class RealEtcd(Endpoints, Cluster):
 
     def leader(self):
         return self.etcd_leader()
+
+
+def cluster_under_test(directory, nodes=3, progress_interval="10m"):
+    """Quorate. With SERVER=etcd it is etcd, which shows whether a test itself is right."""
+    if os.environ.get("SERVER") == "etcd":
+        return RealEtcd(directory, nodes, ["--watch-progress-notify-interval", progress_interval])
+    return EtcdApiCluster(directory, nodes, ["--memory", "256MB", "--etcd-progress-interval",
+                                             progress_interval])
+
+
+def read_line(child):
+    """The next line of a child's output. It reads no further, so communicate() gets the rest."""
+    line = b""
+    while not line.endswith(b"\n"):
+        if not select.select([child.stdout], [], [], WATCHDOG)[0]:
+            raise Failed(f"{child.args[len(DIE_WITH_PARENT):]} prints no line after {line!r}")
+        if not (byte := os.read(child.stdout.fileno(), 1)):
+            raise Failed(f"{child.args[len(DIE_WITH_PARENT):]} ended after {line!r}")
+        line += byte
+    return line[:-1].decode(errors="replace")
+
+
+def expect_line(child, wanted):
+    line = read_line(child)
+    expect(line == wanted, f"the client printed {line!r}, not {wanted!r}")
+
+
+def finish(child, text=""):
+    """Give a child the rest of its input; its output, if it ends well."""
+    output = child.communicate(text, BUILD_SECONDS)[0].strip()
+    expect(child.returncode == 0, f"the client ended with {child.returncode}:\n{output[-12000:]}")
+    return output
