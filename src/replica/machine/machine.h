@@ -37,6 +37,7 @@ struct machine_work { /* an entry that takes longer than a turn */
     bool waits;       /* it has taken them */
     u64 kept_bytes;   /* to take it back */
     bool settled;     /* something of it cannot be taken back, so it may end only there */
+    bool is_final;    /* it never waits and cannot be stopped; a snapshot is installed after its end */
 };
 enum machine_stop {                      /* numbers are in logs: docs/formats/entry.md */
                     MACHINE_FORGET = 0,  /* it will be applied again, or never, as the state goes */
@@ -50,6 +51,12 @@ struct keep_past { /* docs/design/consistency.md */
     u64 bytes_max; /* as far as it fits into this */
     u64 revisions; /* of a machine that has revisions: it keeps at least so many; 0: no such rule */
     u64 changed;   /* that is the keyspace's setting since this epoch of the map */
+};
+
+struct machine_look { /* what the leader knows when it looks for maintenance */
+    u64 now_us;
+    nanos serving_for; /* since it became leader, or since it last could not take writes */
+    bool time_jumped;  /* the log's time has jumped forward since the last look */
 };
 
 enum machine_asks {                  /* when it is asked whether something has to wait */
@@ -192,6 +199,9 @@ struct machine_ops {
     bool (*may_expire)(const struct machine *m); /* else nobody looks, until entries were applied */
     /* The leader's look at about `rows` rows. *found is how many the body names. */
     err (*find_expired)(struct machine *m, u64 now_us, u32 rows, struct buf *tick_body, u32 *found);
+    /* In place of find_expired: the body of one TICK in the machine's own format, whose first u32 is
+     * not 0. Empty: nothing is due. The leader looks again when that entry is applied. */
+    void (*find_maintenance)(const struct machine *m, const struct machine_look *look, struct buf *tick_body);
 
     /* ---- Limits of memory (machine/cache.h). Optional, all: there is none ---- */
 

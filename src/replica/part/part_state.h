@@ -205,6 +205,8 @@ struct part {
         nanos next_at;
         u32 rows; /* to look at */
         u64 tick; /* the latest entry that removes some */
+        nanos serving_since;
+        nanos jump_seen_at; /* the latest stamp.jumped_at that the machine was told of */
     } sweep;
 
     struct {                   /* evict.c */

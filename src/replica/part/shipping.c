@@ -362,7 +362,7 @@ static void incoming_turn(struct part *p)
         ack(p, from, snap_id, 0, SNAPSHOT_REFUSED);
         return;
     }
-    if (!victims_are_still(p, true)) return;
+    if (work_is_final(p) || !victims_are_still(p, true)) return;
     if (work_forget(p)) p->failed = ERR_START_AGAIN; /* what it cannot take back is not to be installed over */
     struct wal_frame f = {.type = WAL_SNAP_BEGIN,
                           .part = p->options.id,

@@ -14,6 +14,7 @@
 #define SHARE_IDLE 3        /* one part in so many of the time goes into looking ... */
 #define SHARE_BUSY 12       /* ... and while others have something to do */
 #define BUSY       8        /* writes under way */
+#define OUTAGE     NANOS_SEC /* a look that is so late means that the node has not been running */
 
 void sweep_look(struct part *p)
 {
@@ -25,6 +26,7 @@ void sweep_look(struct part *p)
 
 void sweep_rest(struct part *p)
 {
+    if (p->disk_full) p->sweep.serving_since = p->now;
     if (p->now >= p->sweep.next_at) p->sweep.next_at = p->now + LOOK_EVERY;
 }
 
@@ -33,6 +35,7 @@ void sweep_on_became_leader(struct part *p)
     p->sweep.next_at = p->now + LOOK_EVERY;
     p->sweep.rows = ROWS_MIN;
     p->sweep.tick = 0;
+    p->sweep.serving_since = p->now;
 }
 
 /* Some of the keys that are left, as one entry. Returns how many; 0: there is no room. */
@@ -77,9 +80,28 @@ static u32 sweep(struct part *p, u32 rows)
     return found;
 }
 
+/* One entry is under way at a time, so maintenance takes its turns among the clients' writes. */
+static void maintain(struct part *p)
+{
+    struct machine_look look = {.now_us = u64_max(stamp_time_us(p), machine_time_us(p->machine)),
+                                .serving_for = p->now - p->sweep.serving_since};
+    struct buf body = {0};
+
+    look.time_jumped = p->stamp.jumped_at != p->sweep.jump_seen_at;
+    p->machine->ops->find_maintenance(p->machine, &look, &body);
+    u64 index = body.len ? ticks_propose(p, look.now_us, buf_str(&body)) : 0;
+    if (index || !body.len) p->sweep.jump_seen_at = p->stamp.jumped_at;
+    if (index) {
+        p->sweep.tick = index;
+        p->sweep.next_at = p->now + NANOS_MS;
+    }
+    buf_done(&body);
+}
+
 void sweep_turn(struct part *p)
 {
     if (p->now < p->sweep.next_at) return;
+    if (p->now - p->sweep.next_at > OUTAGE) p->sweep.serving_since = p->now;
     p->sweep.next_at = merge_is_frozen(p) ? p->now + LOOK_EVERY : NANOS_NEVER;
     if (merge_is_frozen(p)) return;
     sweep_look(p);
@@ -87,6 +109,10 @@ void sweep_turn(struct part *p)
     if (p->host.pauses_sweep && p->host.pauses_sweep(p->host.context)) return;
     if (p->sweep.tick > p->apply.applied) { /* what was found is still there */
         p->sweep.next_at = p->now + NANOS_MS;
+        return;
+    }
+    if (p->machine->ops->find_maintenance) {
+        maintain(p);
         return;
     }
     nanos began = env_mono(p->env);

@@ -35,6 +35,12 @@ bool work_has_ended(const struct part *p)
     return !p->machine->ops->works(p->machine, &w);
 }
 
+bool work_is_final(const struct part *p)
+{
+    struct machine_work w = {0};
+    return p->work.entry && p->machine->ops->works(p->machine, &w) && w.is_final;
+}
+
 /* ---- what the log says ---- */
 
 struct said {
