@@ -72,6 +72,7 @@ err mvcc_events_decode(struct reader body, struct mvcc_events *out)
 {
     out->through = reader_u64(&body);
     out->compacted = reader_u64(&body);
+    out->next_sub = reader_u32(&body);
     out->events = body;
     return body.bad ? ERR_MALFORMED : OK;
 }

@@ -12,7 +12,7 @@
 #include "model/mvcc/request.h"
 
 #define MVCC_REPLY_HEADER_BYTES 9
-#define MVCC_REPLY_BYTES_MAX    (256 * MIB) /* of a transaction, or of one revision's events */
+#define MVCC_REPLY_BYTES_MAX    (48 * MIB) /* of a transaction, or of one revision's events */
 
 enum mvcc_status { /* stored numbers */
                    MVCC_OK = 0,
@@ -70,7 +70,8 @@ struct mvcc_events {
     /* Every change from `from` through this revision has been looked at; ask again from the next.
      * It is the current revision if `from` is 0 or lies in the future. */
     u64 through;
-    u64 compacted;
+    u64 compacted; /* the lowest `from` that is accepted */
+    u32 next_sub; /* with MVCC_SPLIT_REVISIONS, not 0: the last events begin revision through + 1 */
     struct reader events;
 };
 MUST_USE err mvcc_events_decode(struct reader body, struct mvcc_events *out);

@@ -162,6 +162,7 @@ void mvcc_encode_changes(const struct mvcc_changes *changes, struct buf *out)
     buf_append_u8(out, changes->flags);
     buf_append_u64(out, changes->from);
     buf_append_u64(out, changes->to);
+    buf_append_u32(out, changes->sub);
     append_span(changes->span, out);
     append_budget(changes->budget, out);
 }
@@ -280,9 +281,7 @@ static bool load_record_is_valid(u8 kind, const struct mvcc_row *row)
         return row->key.len && is_revision(row->mod_revision) && row->create_revision &&
                row->create_revision <= row->mod_revision && is_revision(row->version);
     case MVCC_LOAD_DELETE: return row->key.len && is_revision(row->mod_revision);
-    case MVCC_LOAD_LEASE:
-        return row->lease && row->version && row->version <= MVCC_TTL_S_MAX &&
-               row->mod_revision <= MVCC_TTL_S_MAX;
+    case MVCC_LOAD_LEASE: return row->lease && row->version && row->version <= MVCC_TTL_S_MAX;
     case MVCC_LOAD_LEASE_DROP: return row->lease != 0;
     case MVCC_LOAD_REVISION:
     case MVCC_LOAD_FINISH: return row->mod_revision < MVCC_REVISION_MAX;
@@ -359,9 +358,10 @@ static void read_load(struct reader *r, struct mvcc_request *out)
 
 static void read_changes(struct reader *r, struct mvcc_changes *out)
 {
-    out->flags = mvcc_read_below(r, MVCC_PREVIOUS << 1);
+    out->flags = mvcc_read_below(r, MVCC_SPLIT_REVISIONS << 1);
     out->from = reader_u64(r);
     out->to = reader_u64(r);
+    out->sub = reader_u32(r);
     out->span = read_span(r);
     read_budget(r, &out->budget);
 }

@@ -170,15 +170,15 @@ void mvcc_encode_alarm(struct mvcc_alarm alarm, bool activate, struct buf *out);
 
 /* A load brings in rows with the revisions that they had elsewhere. It is refused with
  * MVCC_IN_USE once a client has written a key or granted a lease. A record is skipped if its key
- * has a change at that revision or a later one, so a load may be repeated. After each load the
- * revision is at least the highest one loaded, and the history is compacted there. No lease
- * expires between the first load and MVCC_LOAD_FINISH or a client's first write. */
+ * exists with that mod revision or a later one, so a load may be repeated. A delete leaves no
+ * trace, so the loads of one key must run in order. After each load the revision is at least the
+ * highest one loaded, the history is compacted there, and events begin behind it. No lease expires
+ * until MVCC_LOAD_FINISH or a client's first write, which give each lease its whole TTL. */
 enum mvcc_load_kind { /* stored numbers; each record is a row, of which it uses these fields: */
                       MVCC_LOAD_KEY =
                           1, /* all. Its lease must exist, or come earlier in this request */
-                      MVCC_LOAD_DELETE = 2, /* key, mod_revision */
-                      MVCC_LOAD_LEASE =
-                          3, /* lease; version: granted seconds; mod_revision: remaining seconds */
+                      MVCC_LOAD_DELETE = 2,     /* key, mod_revision */
+                      MVCC_LOAD_LEASE = 3,      /* lease; version: granted seconds */
                       MVCC_LOAD_LEASE_DROP = 4, /* lease. Skipped while it has keys */
                       MVCC_LOAD_REVISION = 5, /* mod_revision: the revision becomes at least this */
                       MVCC_LOAD_FINISH = 6,   /* the same, and leases begin to expire */
@@ -199,9 +199,14 @@ struct mvcc_budget { /* of one reply, which always makes progress; 0: the defaul
 void mvcc_encode_range_piece(const struct mvcc_range *range, struct mvcc_budget budget,
                              struct buf *out);
 
+/* A revision may have more events than a reply can hold (MVCC_REPLY_TOO_LARGE). With this flag the
+ * budget also ends a reply within a revision; send its `next_sub` back as `sub`. */
+#define MVCC_SPLIT_REVISIONS BIT(1)
+
 struct mvcc_changes {      /* whole revisions, so the last one may exceed the budget */
     u64 from;              /* the first revision; 0: no events, only the current revision */
     u64 to;                /* the last one; 0: the current revision */
+    u32 sub;               /* the changes of revision `from` to skip */
     struct mvcc_span span; /* an empty key with an empty end: all keys */
     u8 flags;              /* MVCC_PREVIOUS */
     struct mvcc_budget budget;

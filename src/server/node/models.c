@@ -4,6 +4,7 @@
 #include "model/kv/redis/backup_format.h"
 #include "model/kv/redis/machine.h"
 #include "model/kv/redis/prepare.h"
+#include "model/mvcc/machine.h"
 #include "server/node/node_state.h"
 
 #define WALK_ROWS_PER_TURN 10000 /* about 2 ms */
@@ -25,8 +26,16 @@ static struct machine *redis_machine(void *context, struct store *store,
     return m;
 }
 
+static struct machine *mvcc_machine(void *context, struct store *store,
+                                    const struct parts_place *place)
+{
+    (void)context;
+    return mvcc_machine_new(store, &(struct mvcc_options){.keyspace_first = place->keyspace_first});
+}
+
 static const struct node_model models[REPLICA_MACHINES] = {
     [REPLICA_REDIS] = {redis_machine, &kv_txn_model, &kv_backup_format},
+    [REPLICA_MVCC] = {mvcc_machine, NULL, NULL},
 };
 
 const struct node_model *node_model_of(const struct core_keyspace *k)

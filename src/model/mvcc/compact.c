@@ -1,0 +1,99 @@
+/* Compaction. A Compact only moves the compaction revision. Sweep entries then remove the rows, the
+ * same ones on every replica. The keyspace's retention settings compact automatically. */
+#include "base/mutant.h"
+#include "model/mvcc/mvcc_internal.h"
+
+#define STEPS 10 /* automatic compaction moves in tenths of what it keeps */
+
+enum mvcc_status mvcc_compact(struct mvcc *m, u64 revision)
+{
+    if (revision > m->state.revision) return MVCC_FUTURE_REVISION;
+    /* A first compaction at 0 succeeds, and does nothing. */
+    if (m->state.compacted && revision <= m->state.compacted) return MVCC_COMPACTED;
+    m->state.compacted = revision;
+    return MVCC_OK;
+}
+
+/* The sweep stays strictly below the compaction revision. A watch may start there, and needs that
+ * revision's deletes and previous values. */
+void mvcc_sweep(struct mvcc *m, u32 count)
+{
+    struct mvcc_position end = {m->state.compacted, 0};
+    struct mvcc_position_key from, to;
+    struct mvcc_cursor c;
+    struct mvcc_change change;
+
+    if (!mvcc_sweep_is_due(m)) return;
+    if (MUTANT(etcd_sweep_includes_compaction_revision)) end.revision++;
+    mvcc_cursor_open(&c, m, MVCC_TABLE_CHANGES, mvcc_position_key(m->state.sweep, &from),
+                     mvcc_position_key(end, &to));
+    while (mvcc_cursor_next(&c) && mvcc_change_parse(m, &c, &change)) {
+        if (!count--) {
+            end = change.self.at;
+            break;
+        }
+        mvcc_history_sweep(m, &change);
+    }
+    mvcc_cursor_close(&c);
+    m->state.sweep = end;
+}
+
+/* Clients may have cached revisions that the loss took back. No such number is used again, and a
+ * watch that resumes at one is cancelled. */
+void mvcc_revision_jump(struct mvcc *m)
+{
+    m->state.revision += MVCC_REVISION_JUMP;
+    m->state.compacted = m->state.revision;
+}
+
+/* ---- Retention ---- */
+
+static u32 expired_samples(const struct mvcc_retention *r, u64 time_us)
+{
+    u32 count = 0;
+
+    while (count < r->sample_count && r->samples[count].time_us + r->window_us <= time_us) count++;
+    return count;
+}
+
+/* With both settings, what either of them keeps is kept. */
+static u64 retention_target(const struct mvcc_state *state, u64 time_us)
+{
+    const struct mvcc_retention *r = &state->retention;
+    u64 target = state->revision - u64_min(state->revision, r->revisions);
+    u32 expired = expired_samples(r, time_us);
+
+    if (r->window_us) return expired ? u64_min(target, r->samples[expired - 1].revision) : 0;
+    return r->revisions && target > state->compacted + r->revisions / STEPS ? target : 0;
+}
+
+static bool sample_is_due(const struct mvcc_state *state, u64 time_us)
+{
+    const struct mvcc_retention *r = &state->retention;
+
+    if (!r->window_us) return false;
+    if (!r->sample_count) return true;
+    const struct mvcc_sample *last = &r->samples[r->sample_count - 1];
+    return state->revision > last->revision && time_us >= last->time_us + r->window_us / STEPS;
+}
+
+bool mvcc_retention_is_due(const struct mvcc *m, u64 time_us)
+{
+    return retention_target(&m->state, time_us) > m->state.compacted ||
+           sample_is_due(&m->state, time_us);
+}
+
+void mvcc_retention_run(struct mvcc *m)
+{
+    struct mvcc_state *state = &m->state;
+    struct mvcc_retention *r = &state->retention;
+    u64 time_us = mvcc_time_us(m);
+
+    state->compacted = u64_max(state->compacted, retention_target(state, time_us));
+    while (expired_samples(r, time_us) > 1)
+        mem_remove(r->samples, 0, &r->sample_count, sizeof r->samples[0]);
+    if (!sample_is_due(state, time_us)) return;
+    /* It is full only after the window was made longer. A lost sample delays a compaction. */
+    if (r->sample_count == MVCC_SAMPLES_MAX) r->sample_count--;
+    r->samples[r->sample_count++] = (struct mvcc_sample){time_us, state->revision};
+}

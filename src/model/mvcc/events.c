@@ -1,0 +1,79 @@
+/* The feed of watches: a slice of the changes table. */
+#include "model/mvcc/mvcc_internal.h"
+
+enum events_places { AT_THROUGH = 0, AT_NEXT_SUB = 16, AT_EVENTS = 20 };
+
+u64 mvcc_first_event(const struct mvcc *m)
+{
+    return m->state.loaded ? u64_max(m->state.compacted, m->state.loaded + 1) : m->state.compacted;
+}
+
+static void append_event(struct mvcc *m, struct mvcc_change *change, bool with_previous,
+                         struct buf *out)
+{
+    struct mvcc_row previous;
+    bool has_previous = false;
+
+    if (!mvcc_change_load(m, change)) return;
+    if (with_previous && change->links.len) {
+        struct mvcc_link link = mvcc_link_at(change->links, 0);
+        has_previous = !(link.flags & MVCC_IS_DELETE) && mvcc_link_load(m, link, &previous);
+    }
+    buf_append_u8(out, (change->self.flags & MVCC_IS_DELETE) != 0);
+    buf_append_u8(out, has_previous);
+    mvcc_row_encode(&change->row, out);
+    if (has_previous) mvcc_row_encode(&previous, out);
+}
+
+/* Appends the events through revision `last`, and returns the first position that it leaves out. */
+static struct mvcc_position append_events(struct mvcc *m, const struct mvcc_changes *changes,
+                                          u64 last, struct buf *out)
+{
+    struct mvcc_position next = {last + 1, 0};
+    struct mvcc_position_key from, to;
+    struct mvcc_cursor c;
+    struct mvcc_change change;
+    bool is_filtered = changes->span.key.len || changes->span.end.len;
+    size_t at = out->len;
+    u64 visited = 0;
+
+    mvcc_cursor_open(&c, m, MVCC_TABLE_CHANGES,
+                     mvcc_position_key((struct mvcc_position){changes->from, changes->sub}, &from),
+                     mvcc_position_key(next, &to));
+    while (mvcc_cursor_next(&c) && mvcc_change_parse(m, &c, &change)) {
+        bool may_stop = !change.self.at.sub || (changes->flags & MVCC_SPLIT_REVISIONS);
+        bool is_spent = visited++ >= changes->budget.rows_max ||
+                        out->len - at >= changes->budget.bytes_max;
+        if ((may_stop && is_spent) || out->len - at > MVCC_REPLY_BYTES_MAX) {
+            next = change.self.at;
+            break;
+        }
+        if (!is_filtered || mvcc_span_contains(changes->span, change.row.key))
+            append_event(m, &change, changes->flags & MVCC_PREVIOUS, out);
+    }
+    mvcc_cursor_close(&c);
+    return next;
+}
+
+enum mvcc_status mvcc_changes_run(struct mvcc *m, const struct mvcc_changes *changes,
+                                  struct buf *out)
+{
+    u64 last = changes->to ? u64_min(changes->to, m->state.revision) : m->state.revision;
+    struct mvcc_position next = {last + 1, 0};
+    size_t at = out->len;
+
+    if (changes->from && changes->from < mvcc_first_event(m)) return MVCC_COMPACTED;
+    buf_append_u64(out, 0);
+    buf_append_u64(out, mvcc_first_event(m));
+    buf_append_u32(out, 0);
+    if (changes->from && changes->from <= last) next = append_events(m, changes, last, out);
+    if (next.sub && !(changes->flags & MVCC_SPLIT_REVISIONS)) {
+        if (next.revision == changes->from) return MVCC_REPLY_TOO_LARGE;
+        /* The revisions before the oversized one can still be delivered. */
+        buf_truncate(out, at + AT_EVENTS);
+        next = append_events(m, changes, next.revision - 1, out);
+    }
+    put_u64(buf_bytes(out) + at + AT_THROUGH, next.revision - 1);
+    put_u32(buf_bytes(out) + at + AT_NEXT_SUB, next.sub);
+    return MVCC_OK;
+}

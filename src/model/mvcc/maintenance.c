@@ -1,0 +1,94 @@
+/* The entries that the leader proposes by itself. One TICK may do several jobs, so that none of
+ * them starves another:
+ *
+ *     flags:u32 (never 0) | changes to sweep:u32 | id:u64 of each lease to expire
+ *
+ * The leader's choice is a hint. Apply decides again, from the state and the entry's time. */
+#include "model/mvcc/mvcc_internal.h"
+
+/* After an outage, the holders of leases get this long to renew them. */
+#define GRACE         (3 * NANOS_SEC)
+#define EXPIRE_MAX    256
+#define SWEEP_CHANGES 256
+#define SWEEP_BACKLOG 100000 /* revisions; beyond it an entry sweeps four times as much */
+
+enum tick_flags {
+    TICK_MAINTAINS = BIT(0),
+    TICK_RESTARTS_LEASES = BIT(1),
+    TICK_APPLIES_RETENTION = BIT(2),
+    TICK_FLAGS_END = BIT(3),
+};
+
+bool mvcc_maintenance_is_possible(const struct mvcc *m)
+{
+    const struct mvcc_retention *retention = &m->state.retention;
+
+    if (m->leases.count || mvcc_sweep_is_due(m)) return true;
+    return (retention->window_us || retention->revisions) && m->state.compacted < m->state.revision;
+}
+
+void mvcc_maintenance_find(const struct mvcc *m, const struct machine_look *look, struct buf *body)
+{
+    u64 time_us = look->now_us + m->state.ahead_us;
+    u32 flags = 0, sweep = 0;
+
+    if (look->time_jumped && m->leases.count) flags |= TICK_RESTARTS_LEASES;
+    if (mvcc_retention_is_due(m, time_us)) flags |= TICK_APPLIES_RETENTION;
+    if (mvcc_sweep_is_due(m))
+        sweep = SWEEP_CHANGES *
+                (m->state.compacted - m->state.sweep.revision > SWEEP_BACKLOG ? 4 : 1);
+    buf_append_u32(body, flags | TICK_MAINTAINS);
+    buf_append_u32(body, sweep);
+    if (look->serving_for >= GRACE && !m->state.is_loading)
+        mvcc_leases_find_due(m, time_us, EXPIRE_MAX, body);
+    if (!flags && !sweep && body->len == 8) buf_clear(body);
+}
+
+err mvcc_maintenance_apply(struct mvcc *m, str body)
+{
+    struct reader r = reader_of(body);
+    u32 flags = reader_u32(&r);
+
+    if (!flags) { /* the partition's own */
+        entry_tells_ahead(body, &m->state.ahead_us);
+        return OK;
+    }
+    u32 sweep = reader_u32(&r);
+    str ids = reader_str(&r, reader_left(&r) / 8 * 8);
+    if (flags >= TICK_FLAGS_END) return ERR_UNSUPPORTED;
+    if (reader_end(&r)) return ERR_MALFORMED;
+    if (!m->work.is_deleting) {
+        if (flags & TICK_RESTARTS_LEASES) mvcc_leases_restart(m);
+        if (flags & TICK_APPLIES_RETENTION) mvcc_retention_run(m);
+        if (sweep) mvcc_sweep(m, sweep);
+    }
+    mvcc_leases_expire(m, ids);
+    return OK;
+}
+
+/* A HISTORY entry: window_us:u64 | revisions:u64 | epoch:u64 of the map that has these settings. */
+void mvcc_retention_propose(const struct mvcc *m, const struct keep_past *set, struct buf *body)
+{
+    const struct mvcc_retention *retention = &m->state.retention;
+
+    if (set->changed <= retention->epoch) return;
+    if (set->window_us == retention->window_us && set->revisions == retention->revisions) return;
+    buf_append_u64(body, set->window_us);
+    buf_append_u64(body, set->revisions);
+    buf_append_u64(body, set->changed);
+}
+
+err mvcc_retention_apply(struct mvcc *m, str body)
+{
+    struct mvcc_retention *retention = &m->state.retention;
+    struct reader r = reader_of(body);
+    u64 window_us = reader_u64(&r), revisions = reader_u64(&r), epoch = reader_u64(&r);
+
+    if (reader_end(&r)) return ERR_MALFORMED;
+    if (epoch <= retention->epoch) return OK;
+    retention->window_us = window_us;
+    retention->revisions = revisions;
+    retention->epoch = epoch;
+    if (!window_us) retention->sample_count = 0;
+    return OK;
+}
