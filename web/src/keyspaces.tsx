@@ -5,7 +5,7 @@ import { get } from "./api";
 import { Chart, Spark } from "./chart";
 import { inWords, outcomes } from "./cut";
 import { bytes, count, list, plural, us } from "./format";
-import type { GroupState, Live, Survey } from "./survey";
+import type { Etcd, GroupState, Live, Survey } from "./survey";
 
 const SHOWN = 20;
 
@@ -96,6 +96,19 @@ function Latencies({ name, own, leaderless }: { name: string; own: string; leade
   );
 }
 
+function EtcdState({ etcd }: { etcd: Etcd }): JSX.Element {
+  const names = ["revision", "compacted", "keys", "leases", "watchers"] as const;
+  return (
+    <div class="etcd">
+      <div class="scroll"><table>
+        <thead><tr>{names.map((n) => <th key={n} class="n">{n}</th>)}</tr></thead>
+        <tbody><tr>{names.map((n) => <td key={n} class="n">{etcd[n] ?? "unknown"}</td>)}</tr></tbody>
+      </table></div>
+      <p class="quiet">{etcd.endpoints ? `etcd endpoints: ${etcd.endpoints.split(",").join(", ")}` : "No node serves the etcd API for this keyspace. Start nodes with --etcd."}</p>
+    </div>
+  );
+}
+
 export function Keyspaces({ live, survey, cut, theme }: { live: Live; survey: Survey; cut: ReadonlySet<number>; theme: string }): JSX.Element {
   const [filter, setFilter] = useState("");
   const [all, setAll] = useState(false);
@@ -106,6 +119,7 @@ export function Keyspaces({ live, survey, cut, theme }: { live: Live; survey: Su
   const shown = all ? fitting : fitting.slice(0, SHOWN);
   const selected = rows.find((r) => r.name === chosen) ?? rows.find((r) => r.name === "default") ?? rows[0];
   const history = selected && live.history.keyspaces.get(selected.name);
+  const etcd = selected && survey.keyspaces[selected.place]?.etcd;
   const rate = selected && live.rates.get(selected.name);
   return (
     <div class="keyspaces">
@@ -162,6 +176,7 @@ export function Keyspaces({ live, survey, cut, theme }: { live: Live; survey: Su
             <span class="legend"><i class="key reads" /> reads {count(rate?.reads ?? 0)}/s <i class="key writes" /> writes {count(rate?.writes ?? 0)}/s</span>
           </h2>
           <Chart times={history ? live.history.times : []} reads={history?.reads ?? []} writes={history?.writes ?? []} label={`Reads and writes per second of ${selected.name}`} theme={theme} />
+          {etcd && <EtcdState etcd={etcd} />}
           <Latencies name={selected.name} own={selected.level} leaderless={selected.leaderless} />
         </section>
       )}

@@ -21,6 +21,15 @@ export interface Node {
   "disk-bytes"?: number;
   work?: [keyspace: number, writes: number, reads: number][];
 }
+/** The revisions and counts are absent while no replica answers. */
+export interface Etcd {
+  endpoints: string;
+  watchers: number;
+  revision?: number;
+  compacted?: number;
+  keys?: number;
+  leases?: number;
+}
 export interface Keyspace {
   id: number;
   name: string;
@@ -29,6 +38,7 @@ export interface Keyspace {
   partitions: string;
   replicas: number;
   leaderless: boolean;
+  etcd?: Etcd;
 }
 export type GroupState = "serves" | "weak" | "full" | "unavailable";
 export type Group = [id: number, keyspace: number, leader: number, state: GroupState, bytes: number, behind: number, voters: number[], learners: number[]];

@@ -152,6 +152,30 @@ static void print_ledger(const struct json *j, u32 k)
            "  Only single-key commands on strings are supported. Other commands are refused (-ONEKEY).\n");
 }
 
+static void print_etcd(const struct json *j, u32 k, u64 voters)
+{
+    u64 replicas = u64_min(voters, json_get_u64(j, k, "replicas"));
+    str durability = json_get_str(j, k, "durability"), lock = json_get_str(j, k, "require-fence");
+
+    printf("keyspace %.*s\n\n"
+           "model etcd\n"
+           "  The keyspace is one Raft group of %lu %s, and never splits. Each write that changes a key gets the next revision.\n"
+           "  Older revisions can be read and watched until they are compacted.\n\n"
+           "reads\n"
+           "  A Range is linearizable: it sees every acknowledged write. A serializable Range is answered by the nearest replica,\n"
+           "  also without a quorum, and may miss the latest writes.\n\n"
+           "watches\n"
+           "  A watcher gets each event once, in revision order. A watcher that falls behind a compaction is cancelled.\n\n",
+           STR_ARG(json_get_str(j, k, "name")), replicas, replicas == 1 ? "replica" : "replicas");
+    if (lock.len)
+        printf("require-fence %.*s\n"
+               "  A write is refused unless it carries the token of this lock's current holder (metadata quorate-fence).\n\n",
+               STR_ARG(lock));
+    printf("durability %.*s\n", STR_ARG(durability));
+    print_durability(str_equal(durability, STR("disk")), replicas);
+    printf("docs/reference/etcd.md describes each RPC.\n");
+}
+
 static int explain_run(struct verb_call *call)
 {
     char name[256], path[300];
@@ -163,6 +187,10 @@ static int explain_run(struct verb_call *call)
     snprintf(path, sizeof path, "/v1/keyspaces/%s", name);
     if (!call_get(call, path)) return call_status(call);
     u32 keyspace = json_get(&call->answer, 0, "keyspace");
+    if (str_equal(json_get_str(&call->answer, keyspace, "model"), STR("etcd"))) {
+        print_etcd(&call->answer, keyspace, voters);
+        return 0;
+    }
     if (str_equal(json_get_str(&call->answer, keyspace, "consistency"), STR("byzantine"))) {
         print_ledger(&call->answer, keyspace);
         return 0;

@@ -1,5 +1,7 @@
 /* `quorate ks`: keyspaces. */
 #include "base/escape.h"
+#include "base/mem.h"
+#include "cli/common/ask.h"
 #include "cli/common/commands.h"
 #include "cli/common/loader.h"
 #include "cli/admin/pin.h"
@@ -7,6 +9,7 @@
 #include "cli/common/verbs.h"
 #include "model/core/core.h"
 #include "model/kv/kv.h"
+#include "server/survey/etcd.h"
 
 #include <unistd.h>
 
@@ -89,6 +92,33 @@ static void print_text_setting(str name, str text)
     buf_done(&quoted);
 }
 
+static bool is_etcd(const struct json *j, u32 keyspace) { return str_equal(json_get_str(j, keyspace, "model"), STR("etcd")); }
+
+/* False: no replica of the keyspace answers. Release out->endpoints in any case. */
+static bool ask_etcd(struct verb_call *call, struct survey_etcd *out)
+{
+    struct survey *s = mem_zalloc(sizeof *s);
+
+    *out = (struct survey_etcd){0};
+    bool is_known = survey_take(s, &call->place) && survey_etcd(s, str_of(call->words[0]), out);
+    survey_done(s);
+    mem_free(s);
+    return is_known && out->has_replica;
+}
+
+static void print_etcd(struct verb_call *call)
+{
+    struct survey_etcd e;
+
+    if (ask_etcd(call, &e))
+        printf("%-18s %lu\n%-18s %lu\n%-18s %lu\n%-18s %lu\n%-18s %lu\n%-18s %.*s\n", "revision", e.revision, "compacted", e.compacted,
+               "keys", e.keys, "leases", e.leases, "watchers", e.watchers, "endpoints",
+               STR_ARG(e.endpoints.len ? buf_str(&e.endpoints) : STR("none")));
+    else
+        printf("%-18s unknown: no replica answers\n", "revision");
+    buf_done(&e.endpoints);
+}
+
 static int ks_show(struct verb_call *call)
 {
     const struct json *j = &call->answer;
@@ -107,6 +137,7 @@ static int ks_show(struct verb_call *call)
         if (str_equal(json_str(j, i), STR("backup-key"))) value.len = size_min(value.len, KEY_NAME_DIGITS);
         printf("%-18.*s %.*s\n", STR_ARG(json_str(j, i)), STR_ARG(value));
     }
+    if (is_etcd(j, k)) print_etcd(call);
     return 0;
 }
 
@@ -135,6 +166,15 @@ static i64 count_keys(struct verb_call *call, bool has_databases)
     return ok ? (i64)all : -1;
 }
 
+static i64 count_etcd_keys(struct verb_call *call)
+{
+    struct survey_etcd e;
+    i64 keys = ask_etcd(call, &e) ? (i64)e.keys : -1;
+
+    buf_done(&e.endpoints);
+    return keys;
+}
+
 /* What would go with it, as far as it can be told: a keyspace without a leader has keys, too. */
 static bool confirm_drop(struct verb_call *call)
 {
@@ -143,7 +183,8 @@ static bool confirm_drop(struct verb_call *call)
     if (!path_of(call, path, sizeof path, "") || !call_get(call, path)) return false;
     u32 keyspace = json_get(&call->answer, 0, "keyspace");
     const char *backups = json_get_str(&call->answer, keyspace, "backup-key").len ? " Its encrypted backups will become unreadable." : "";
-    i64 keys = count_keys(call, str_equal(json_get_str(&call->answer, keyspace, "consistency"), STR("linearizable")));
+    bool has_databases = str_equal(json_get_str(&call->answer, keyspace, "consistency"), STR("linearizable"));
+    i64 keys = is_etcd(&call->answer, keyspace) ? count_etcd_keys(call) : count_keys(call, has_databases);
     if (keys < 0) snprintf(question, sizeof question, "Drop keyspace %s with everything in it?%s", call->words[0], backups);
     else snprintf(question, sizeof question, "Drop keyspace %s with its %ld keys?%s", call->words[0], keys, backups);
     return call_confirm(call, question);

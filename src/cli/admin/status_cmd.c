@@ -3,6 +3,7 @@
 #include "cli/common/ask.h"
 #include "cli/common/commands.h"
 #include "cli/common/table.h"
+#include "server/survey/etcd.h"
 #include "server/survey/warnings.h"
 
 enum { GROUPS_SHOWN = 32 };
@@ -109,6 +110,43 @@ static void print_groups(struct survey *s)
                shown ? "... " : "", count - shown);
 }
 
+/* ---- etcd keyspaces ---- */
+
+static void add_etcd(struct table *t, str name, const struct survey_etcd *e)
+{
+    const u64 numbers[] = {e->revision, e->compacted, e->keys, e->leases};
+
+    table_str(t, name);
+    for (u32 i = 0; i < ARRAY_LEN(numbers); i++)
+        if (e->has_replica)
+            table_cell(t, "%lu", numbers[i]);
+        else
+            table_cell(t, "-");
+    table_cell(t, "%lu", e->watchers);
+    table_str(t, e->endpoints.len ? buf_str(&e->endpoints) : STR("none"));
+}
+
+static void print_etcd(const struct survey *s)
+{
+    static const char *const headers[] = {"ETCD KEYSPACE", ">REVISION", ">COMPACTED", ">KEYS", ">LEASES", ">WATCHERS", "ENDPOINTS"};
+    const struct json *j = &s->groups;
+    u32 groups = json_get(j, 0, "groups"), shown = 0;
+    struct table t;
+
+    for (u32 g = json_each(j, groups, 0); g && shown < GROUPS_SHOWN; g = json_each(j, groups, g)) {
+        str name = json_get_str(j, g, "keyspace");
+        struct survey_etcd e;
+        if (survey_etcd(s, name, &e)) {
+            if (!shown++) table_init(&t, headers, ARRAY_LEN(headers));
+            add_etcd(&t, name, &e);
+        }
+        buf_done(&e.endpoints);
+    }
+    if (!shown) return;
+    printf("\n");
+    table_print(&t, "", stdout);
+}
+
 /* ---- all of it ---- */
 
 static void print_warnings(struct survey *s)
@@ -182,6 +220,7 @@ static void print_all(struct survey *s)
     print_nodes(s);
     printf("\n");
     print_groups(s);
+    print_etcd(s);
     print_moves(s);
     print_conflicts(s);
     print_warnings(s);

@@ -2,6 +2,7 @@
 #include "algorithms/raft/raft.h"
 #include "server/access/access.h"
 #include "frontend/admin/admin_internal.h"
+#include "server/node/door.h"
 
 #define REACTORS_TOLD_MAX 64
 
@@ -161,6 +162,7 @@ void admin_get_local(struct admin_request *r)
     if (members.blocked) json_put_number(out, &first, "udp-blocked", self->config.peer_port);
     put_reactors(out, &first, node_self(r->door->node)->env);
     admin_put_tls(out, &first, node_self(r->door->node)->env);
+    node_put_door_status(r->door->node, out);
     json_put_name(out, &first, "groups");
     buf_append_u8(out, '[');
     for (u32 i = 0; i < l.group_count; i++) {

@@ -1,6 +1,7 @@
 /* What the page is told of the cluster: survey/ judges, this puts it into one document (docs/reference/admin-api.md has its members). */
 #include "base/mem.h"
 #include "frontend/admin/page.h"
+#include "server/survey/etcd.h"
 #include "server/survey/moves.h"
 #include "server/survey/warnings.h"
 #include "server/survey/why.h"
@@ -266,6 +267,27 @@ static bool is_leaderless(const struct json *keyspaces, u32 item)
            (consistency.len && !str_equal(consistency, STR("linearizable")));
 }
 
+static void put_etcd(struct judge *j, u32 item, bool *first)
+{
+    struct survey_etcd e;
+    bool inner = true;
+
+    if (!str_equal(json_get_str(&j->keyspaces, item, "model"), STR("etcd"))) return;
+    (void)survey_etcd(&j->look.survey, json_get_str(&j->keyspaces, item, "name"), &e);
+    json_put_name(j->out, first, "etcd");
+    buf_append_u8(j->out, '{');
+    json_put_text(j->out, &inner, "endpoints", buf_str(&e.endpoints));
+    json_put_number(j->out, &inner, "watchers", e.watchers);
+    if (e.has_replica) {
+        json_put_number(j->out, &inner, "revision", e.revision);
+        json_put_number(j->out, &inner, "compacted", e.compacted);
+        json_put_number(j->out, &inner, "keys", e.keys);
+        json_put_number(j->out, &inner, "leases", e.leases);
+    }
+    buf_append_u8(j->out, '}');
+    buf_done(&e.endpoints);
+}
+
 static void put_keyspaces(struct judge *j, bool *first)
 {
     static const char *const texts[] = {"name", "level", "durability", "partitions"};
@@ -283,6 +305,7 @@ static void put_keyspaces(struct judge *j, bool *first)
         copy_number(j->out, &of_it, "replicas", &j->keyspaces, j->keyspace_items[i]);
         json_put_bool(j->out, &of_it, "leaderless",
                       is_leaderless(&j->keyspaces, j->keyspace_items[i]));
+        put_etcd(j, j->keyspace_items[i], &of_it);
         buf_append_u8(j->out, '}');
     }
     buf_append_u8(j->out, ']');

@@ -40,4 +40,7 @@ struct door_ops {
     void (*limits)(const void *door, struct limits_now *out); /* sets the rows that are counted at the door */
     void (*group)(const void *door, struct node_group *out);  /* adds what it knows of the group `out->id` */
     void (*metrics)(const void *door, struct buf *out);       /* Prometheus text */
+    void (*status)(const void *door, struct buf *out);        /* JSON members of /v1/local, each after a comma */
 };
+
+void node_put_door_status(const struct node *n, struct buf *out); /* `status` of each frontend */

@@ -211,6 +211,12 @@ u64 node_replication_lag_ms(const struct node *n)
     return most;
 }
 
+void node_put_door_status(const struct node *n, struct buf *out)
+{
+    for (u32 k = 0; k < n->door_count; k++)
+        if (n->doors[k].ops->status) n->doors[k].ops->status(n->doors[k].door, out);
+}
+
 bool node_group(const struct node *n, u32 i, struct node_group *out)
 {
     struct partition *h = i < parts_count(n->host.parts) ? parts_at(n->host.parts, i) : NULL;

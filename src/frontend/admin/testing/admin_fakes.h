@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "algorithms/raft/raft.h"
+#include "server/node/door.h"
 #include "server/node/backup.h"
 #include "server/node/backup_formats.h"
 #include "server/node/backup_restore.h"
@@ -76,6 +77,8 @@ bool node_is_forming(const struct node *n) { return fixture_of(n)->missing != NU
 void node_encryption(const struct node *n, struct encryption_view *out) { (void)n, *out = (struct encryption_view){0}; }
 bool node_renew_key(struct node *n) { return (void)n, false; }
 void node_view(const struct node *n, struct node_view *out) { *out = fixture_of(n)->view; }
+void node_put_door_status(const struct node *n, struct buf *out) { (void)n, (void)out; }
+
 void node_local(const struct node *n, struct node_local *out)
 {
     (void)n;
