@@ -2,14 +2,16 @@
 
 #include "base/hex.h"
 #include "base/mem.h"
+#include "wire/json/unicode.h"
 
 #define BYTES_MAX (1u << 30) /* items are counted in 32 bits */
 
 struct parser {
     struct json *j;
     const u8 *at, *end;
-    u32 open[JSON_DEPTH_MAX]; /* the arrays and objects around this place */
-    u32 depth;
+    u32 open; /* the innermost array or object; until it ends, its `after` is the next outer one */
+    u32 depth, depth_max;
+    bool is_unicode;
     const char *problem;
 };
 
@@ -45,19 +47,35 @@ static struct json_item *add(struct parser *p, enum json_type type)
 }
 
 /* Code points below 256 are bytes: the writer's form of them. Others become UTF-8. */
-static void put_code(struct buf *out, u32 c)
+static void put_code(struct buf *out, u32 c, bool is_unicode)
 {
-    if (c < 0x100) {
+    if (c < (is_unicode ? 0x80 : 0x100)) {
         buf_append_u8(out, (u8)c);
         return;
     }
     if (c < 0x800) {
         buf_append_u8(out, (u8)(0xc0 | c >> 6));
+    } else if (c >= 0x10000) {
+        buf_append_u8(out, (u8)(0xf0 | c >> 18));
+        buf_append_u8(out, (u8)(0x80 | (c >> 12 & 0x3f)));
+        buf_append_u8(out, (u8)(0x80 | (c >> 6 & 0x3f)));
     } else {
         buf_append_u8(out, (u8)(0xe0 | c >> 12));
         buf_append_u8(out, (u8)(0x80 | (c >> 6 & 0x3f)));
     }
     buf_append_u8(out, (u8)(0x80 | (c & 0x3f)));
+}
+
+/* Joins a high surrogate with the low surrogate that follows it. */
+static bool parse_surrogate_pair(struct parser *p, u32 *code)
+{
+    u8 low[2];
+
+    if (p->end - p->at < 6 || p->at[0] != '\\' || p->at[1] != 'u') return false;
+    if (!hex_read(str_from(p->at + 2, 4), low, 2) || low[0] >> 2 != 0xdc >> 2) return false;
+    p->at += 6;
+    *code = 0x10000 + ((*code & 0x3ff) << 10 | (low[0] & 3u) << 8 | low[1]);
+    return true;
 }
 
 static bool parse_escape(struct parser *p, struct buf *out)
@@ -78,7 +96,8 @@ static bool parse_escape(struct parser *p, struct buf *out)
         if (digit < 0) return false;
         code = code << 4 | (u32)digit;
     }
-    put_code(out, code);
+    if (p->is_unicode && code >> 10 == 0xd800 >> 10 && !parse_surrogate_pair(p, &code)) return false;
+    put_code(out, code, p->is_unicode);
     return true;
 }
 
@@ -134,9 +153,10 @@ static bool parse_value(struct parser *p)
     if (p->at == p->end) return false;
     if (*p->at == '"') return parse_string(p);
     if (*p->at != '[' && *p->at != '{') return parse_word(p);
-    if (p->depth == JSON_DEPTH_MAX) return refuse(p, "arrays and objects are nested too deeply");
-    p->open[p->depth++] = p->j->count;
-    add(p, *p->at++ == '[' ? JSON_ARRAY : JSON_OBJECT);
+    if (p->depth == p->depth_max) return refuse(p, "arrays and objects are nested too deeply");
+    add(p, *p->at++ == '[' ? JSON_ARRAY : JSON_OBJECT)->after = p->open;
+    p->open = p->j->count - 1;
+    p->depth++;
     return true;
 }
 
@@ -144,10 +164,11 @@ static bool parse_value(struct parser *p)
 static bool next_value(struct parser *p)
 {
     while (p->depth) {
-        u32 index = p->open[p->depth - 1];
+        u32 index = p->open;
         bool is_object = p->j->items[index].type == JSON_OBJECT;
         bool is_empty = p->j->count == index + 1;
         if (take(p, is_object ? '}' : ']')) {
+            p->open = p->j->items[index].after;
             p->j->items[index].after = p->j->count;
             p->depth--;
             continue;
@@ -161,9 +182,13 @@ static bool next_value(struct parser *p)
     return false;
 }
 
-err json_parse(struct json *j, str text)
+static err parse_text(struct json *j, str text, u32 depth_max, bool is_unicode)
 {
-    struct parser p = {.j = j, .at = text.at, .end = text.at + text.len};
+    struct parser p = {.j = j,
+                       .at = text.at,
+                       .end = text.at + text.len,
+                       .depth_max = depth_max,
+                       .is_unicode = is_unicode};
 
     j->count = 0;
     j->problem = NULL;
@@ -178,6 +203,13 @@ err json_parse(struct json *j, str text)
     json_done(j);
     j->problem = p.problem;
     return ERR_MALFORMED;
+}
+
+err json_parse(struct json *j, str text) { return parse_text(j, text, JSON_DEPTH_MAX, false); }
+
+err json_parse_unicode(struct json *j, str text, u32 depth_max)
+{
+    return parse_text(j, text, depth_max, true);
 }
 
 void json_done(struct json *j)

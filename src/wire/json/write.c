@@ -1,4 +1,5 @@
 #include "wire/json/json.h"
+#include "wire/json/unicode.h"
 
 #include "base/hex.h"
 
@@ -46,4 +47,24 @@ void json_put_bool(struct buf *out, bool *first, const char *name, bool value)
 {
     json_put_name(out, first, name);
     buf_append_text(out, value ? "true" : "false");
+}
+
+void json_put_unicode(struct buf *out, str text)
+{
+    buf_append_u8(out, '"');
+    while (text.len) {
+        u8 c = text.at[0];
+        u32 bytes = str_utf8(text);
+        if (!bytes)
+            buf_append_text(out, "\\ufffd");
+        else if (c == '"' || c == '\\')
+            buf_printf(out, "\\%c", c);
+        else if (c < ' ')
+            buf_printf(out, "\\u%04x", c);
+        else
+            buf_append(out, text.at, bytes);
+        bytes += !bytes;
+        text = str_from(text.at + bytes, text.len - bytes);
+    }
+    buf_append_u8(out, '"');
 }
