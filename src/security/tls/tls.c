@@ -29,6 +29,7 @@ struct tls {
     SSL *ssl;
     struct buf in, out;
     enum tls_state state;
+    bool offers_http2;
     char *names;
     char problem[160];
 };
@@ -125,6 +126,28 @@ static bool load_trusted(struct tls_context *c, const struct tls_options *o, cha
     return true;
 }
 
+/* ALPN (RFC 7301), in the order of preference. */
+static const u8 http_protocols[] = "\x02h2\x08http/1.1";
+
+static int select_protocol(SSL *ssl, const u8 **out, u8 *out_len, const u8 *offered,
+                           unsigned offered_len, void *unused)
+{
+    const struct tls *t = BIO_get_data(SSL_get_rbio(ssl));
+
+    (void)unused;
+    if (!t->offers_http2 || !offered_len) return SSL_TLSEXT_ERR_NOACK;
+    int found = SSL_select_next_proto((u8 **)out, out_len, http_protocols,
+                                      sizeof http_protocols - 1, offered, offered_len);
+    return found == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_NOACK;
+}
+
+void tls_offer_http2(struct tls *t)
+{
+    t->offers_http2 = true;
+    if (!SSL_is_server(t->ssl) && SSL_set_alpn_protos(t->ssl, http_protocols, 3))
+        panic("OpenSSL has no memory");
+}
+
 static void set_rules(SSL_CTX *ssl, enum tls_proof proof)
 {
     static const u8 session_id[] = "quorate";
@@ -140,6 +163,7 @@ static void set_rules(SSL_CTX *ssl, enum tls_proof proof)
     SSL_CTX_set_verify(ssl, modes[proof], NULL);
     SSL_CTX_set_session_cache_mode(ssl, SSL_SESS_CACHE_OFF); /* tickets need none */
     SSL_CTX_set_session_id_context(ssl, session_id, sizeof session_id - 1);
+    SSL_CTX_set_alpn_select_cb(ssl, select_protocol, NULL);
     SSL_CTX_set_num_tickets(ssl, 1);
     tickets_expire_with_certificates(ssl);
 }

@@ -46,6 +46,8 @@ const char *tls_context_names(const struct tls_context *c);
 struct tls *tls_accept(struct tls_context *c);
 /* host: the name or address that the certificate must be made out to; NULL: whoever the authorities vouch for. */
 struct tls *tls_dial(struct tls_context *c, const char *host);
+/* Before the handshake: negotiates "h2" by ALPN. A server also accepts "http/1.1", or no ALPN. */
+void tls_offer_http2(struct tls *t);
 void tls_free(struct tls *t);
 
 /* Does a connection begin with a handshake of TLS? As long as it may, more bytes are needed. */
