@@ -1,4 +1,4 @@
-/* Memory for the parts of one message, freed all at once. A zeroed arena is empty. */
+/* Memory for the parts of one decoded message, freed all at once. A zeroed arena is empty. */
 #pragma once
 
 #include "base/types.h"
@@ -11,7 +11,7 @@ struct protobuf_arena {
     size_t left;
 };
 
-void *protobuf_arena_alloc(struct protobuf_arena *a,
-                           size_t bytes);            /* uninitialized, aligned to 8 */
+/* Uninitialized, aligned to 8. */
+void *protobuf_arena_alloc(struct protobuf_arena *a, size_t bytes);
 void protobuf_arena_reset(struct protobuf_arena *a); /* frees everything but one small block */
 void protobuf_arena_done(struct protobuf_arena *a);

@@ -56,13 +56,13 @@ bool grpc_client_next(struct grpc_client *c, struct grpc_client_event *out);
 bool grpc_client_is_usable(const struct grpc_client *c);
 
 u32 grpc_client_start(struct grpc_client *c, const struct grpc_client_request *request); /* not 0 */
-void grpc_client_send(struct grpc_client *c, u32 call, const ProtobufCMessage *message);
-void grpc_client_send_encoded(struct grpc_client *c, u32 call, str message);
-void grpc_client_half_close(struct grpc_client *c, u32 call);
-void grpc_client_cancel(struct grpc_client *c, u32 call); /* no event follows */
+void grpc_client_send(struct grpc_client *c, u32 number, const ProtobufCMessage *message);
+void grpc_client_send_encoded(struct grpc_client *c, u32 number, str message);
+void grpc_client_half_close(struct grpc_client *c, u32 number);
+void grpc_client_cancel(struct grpc_client *c, u32 number); /* no event follows */
 
 /* A paused call has no events, and the server stalls when the window is used up. */
-void grpc_client_pause(struct grpc_client *c, u32 call, bool is_paused);
+void grpc_client_pause(struct grpc_client *c, u32 number, bool is_paused);
 
 /* Start, send and half-close. */
 u32 grpc_client_call(struct grpc_client *c, const struct grpc_client_request *request,
