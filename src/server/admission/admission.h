@@ -111,6 +111,7 @@ struct admission_conn {
     struct stream *stream;
     struct list link;
     u64 consumed; /* bytes of input since the connection opened */
+    size_t demultiplexed; /* input that waits for `serve` outside stream->in */
     bool is_rejected, is_closed, is_established;
     bool writes;         /* the latest request did; a reader does not wait for the write window */
     bool is_late;        /* the latest parsed request is part of the `late` input */
@@ -194,6 +195,20 @@ static inline bool admission_is_queued(const struct admission_conn *c)
 
 /* Queues the connection for `serve`, unless it has no input or is queued already. */
 void admission_wake(struct admission_conn *c);
+
+/* A protocol with many streams on a connection parses its frames on arrival. It then tells admission
+ * how many bytes of requests wait for `serve`, and takes them in place of admission_consume. */
+static inline void admission_add_demultiplexed(struct admission_conn *c, size_t bytes)
+{
+    c->demultiplexed += bytes;
+    admission_wake(c);
+}
+
+static inline void admission_take_demultiplexed(struct admission_conn *c, size_t bytes)
+{
+    c->demultiplexed -= bytes;
+    c->consumed += bytes;
+}
 
 struct admission_backlog { /* the requests of one connection whose replies are not in stream->out */
     u32 requests;

@@ -38,6 +38,11 @@ static struct admission_conn *conn_at(const struct list *link)
     return CONTAINER_OF(link, struct admission_conn, schedule.link);
 }
 
+static size_t waiting_bytes(const struct admission_conn *c)
+{
+    return c->stream->in.len + c->demultiplexed;
+}
+
 /* ---- flows ---- */
 
 static struct flow *flow_hold(struct admission *a, u32 keyspace)
@@ -102,7 +107,7 @@ static void block(struct admission_conn *c)
 
 void admission_wake(struct admission_conn *c)
 {
-    if (c->stream->in.len && !admission_is_queued(c)) make_ready(c);
+    if (waiting_bytes(c) && !admission_is_queued(c)) make_ready(c);
 }
 
 /* ---- may a connection start another request? ---- */
@@ -276,7 +281,7 @@ static void resume_flow(struct admission *a, struct flow *f)
         count_blocked_time(c);
         c->schedule.partition = 0;
         make_ready(c);
-        resumed_bytes += bulkhead_bytes(c->stream->in.len);
+        resumed_bytes += bulkhead_bytes(waiting_bytes(c));
     }
 }
 
@@ -308,7 +313,7 @@ static void shed_if_overloaded(struct admission *a, struct flow *f)
     f->overload.shed_at = now + SHED_INTERVAL / square_root(f->overload.shed_count);
 
     struct admission_conn *newest = conn_at(f->blocked.prev);
-    newest->schedule.shed_until = newest->consumed + newest->stream->in.len;
+    newest->schedule.shed_until = newest->consumed + waiting_bytes(newest);
     make_ready(newest);
 }
 

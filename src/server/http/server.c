@@ -227,6 +227,18 @@ static void serve(struct http_conn *c)
 
 /* ---- connections ---- */
 
+void http_server_adopt(struct http_server *s, struct http_conn *c)
+{
+    assert(c->stream.owner == c);
+    c->server = s;
+    c->parser = http_parser_new(HTTP_PARSE_REQUESTS, s->config.limits);
+    list_init(&c->dirty);
+    list_push(&s->conns, &c->link);
+    s->stats.connected++;
+    s->stats.accepted++;
+    http_conn_set_timeout(c, s->config.request_timeout);
+}
+
 static void accept_conn(struct http_server *s, void *pending)
 {
     struct env *env = s->config.env;
@@ -237,15 +249,9 @@ static void accept_conn(struct http_server *s, void *pending)
         return;
     }
     struct http_conn *c = s->config.handler->new_conn(s);
-    *c = (struct http_conn){.stream = {.kind = s->config.kind, .owner = c},
-                            .server = s,
-                            .parser = http_parser_new(HTTP_PARSE_REQUESTS, s->config.limits)};
+    *c = (struct http_conn){.stream = {.kind = s->config.kind, .owner = c}};
     buf_init(&c->stream.in, s->config.input_bytes);
-    list_init(&c->dirty);
-    list_push(&s->conns, &c->link);
-    s->stats.connected++;
-    s->stats.accepted++;
-    http_conn_set_timeout(c, s->config.request_timeout);
+    http_server_adopt(s, c);
     env->ops->accept(env, pending, &c->stream);
 }
 
@@ -261,6 +267,11 @@ static void close_conn(struct http_conn *c, bool flush_first)
 {
     stop_serving(c, flush_first);
     env_close(c->server->config.env, &c->stream, flush_first);
+}
+
+void http_conn_drop(struct http_conn *c)
+{
+    if (c->state != HTTP_CONN_CLOSED) close_conn(c, false);
 }
 
 static void free_conn(struct http_conn *c)

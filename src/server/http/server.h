@@ -100,6 +100,12 @@ void http_server_done(struct http_server *s); /* at shutdown: frees connections 
 /* ENV_ACCEPTED of the frontend's listener, and all events of the accepted streams. */
 void http_server_on_event(struct http_server *s, const struct env_event *event);
 
+/* Serves a stream that the caller has accepted, in place of new_conn. `c` is zero but for `stream`,
+ * whose owner is `c`. The next event of the stream parses the input that is there. */
+void http_server_adopt(struct http_server *s, struct http_conn *c);
+/* Closes at once, without the unsent output. Unlike the functions below, it calls on_close. */
+void http_conn_drop(struct http_conn *c);
+
 /* Sends output, continues connections that have room again, and closes those that timed out. */
 void http_server_flush(struct http_server *s);
 
