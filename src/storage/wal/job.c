@@ -22,16 +22,19 @@ static err sync_dir(struct wal_job *j)
 }
 
 /* Fill a new file with zeros, so that later writes into it change no metadata and need no space. */
-static err fill_with_zeros(struct env *env, struct file *f, u64 bytes)
+static err fill_with_zeros(struct wal_job *j, struct file *f)
 {
+    struct env *env = j->env;
+    u64 bytes = j->zeroed + u64_min(j->header.bytes - j->zeroed, j->zeros_max);
     size_t step = (size_t)u64_min(ZERO_BYTES, bytes);
     u8 *zero = mem_alloc_aligned(WAL_BLOCK, step);
     err e = OK;
 
     memset(zero, 0, step);
-    for (u64 at = 0; at < bytes && !e; at += step)
+    for (u64 at = j->zeroed; at < bytes && !e; at += step)
         e = env->ops->file_pwrite(env, f, at, zero, (size_t)u64_min(step, bytes - at));
     mem_free(zero);
+    j->zeroed = bytes;
     return e;
 }
 
@@ -54,11 +57,11 @@ static err make_contents(struct wal_job *j, const char *name)
     err e = env->ops->file_open(env, name, j->from_spare ? 0 : FILE_CREATE | FILE_DIRECT, &f);
     if (e) return e;
     if (!j->from_spare) {
-        e = env->ops->file_truncate(env, f, 0);
-        if (!e) e = fill_with_zeros(env, f, j->header.bytes);
+        if (!j->zeroed) e = env->ops->file_truncate(env, f, 0);
+        if (!e) e = fill_with_zeros(j, f);
     }
-    if (!e) e = write_header(env, f, &j->header);
-    if (!e) e = sync_file(env, f);
+    if (!e && !wal_job_has_paused(j)) e = write_header(env, f, &j->header);
+    if (!e && !wal_job_has_paused(j)) e = sync_file(env, f);
     env->ops->file_close(env, f);
     return e;
 }
@@ -77,6 +80,7 @@ static err make(struct wal_job *j)
     wal_name_segment(to, j->dir, j->header.seq);
 
     err e = j->renamed ? OK : make_contents(j, from);
+    if (!e && wal_job_has_paused(j)) return OK;
     if (!e && !j->renamed) e = ops->file_rename(j->env, from, to);
     if (e) {
         /* What a failed write left is unknown: the file is not used again, and its space is given

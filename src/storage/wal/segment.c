@@ -8,6 +8,8 @@
 
 #include <stdio.h>
 
+#define PAUSE_MAX (10 * NANOS_MS)
+
 /* --- names --- */
 
 static void name_in(char *out, const char *dir, const char *prefix, u64 seq)
@@ -141,6 +143,8 @@ static void plan_make(struct wal *w)
 
     j->kind = WAL_JOB_MAKE;
     j->renamed = false;
+    j->zeroed = 0;
+    j->zeros_max = WAL_ZEROS_PER_RUN;
     j->from_spare = s->spare_count > 0;
     if (j->from_spare) j->spare_seq = s->spares[--s->spare_count];
     j->header = (struct wal_file_header){
@@ -189,8 +193,9 @@ static void plan_drop(struct wal *w)
     j->file = NULL;
 }
 
-static void start(struct wal *w)
+static void start(struct wal *w, nanos now)
 {
+    w->job.started_at = now;
     w->job.running = true;
     w->job.job.result = OK;
     env_job_submit(w->env, &w->job.job);
@@ -244,7 +249,7 @@ static bool plan(struct wal *w, nanos now)
 
 void wal_segments_maintain(struct wal *w, nanos now)
 {
-    if (!w->failed && !w->job.running && plan(w, now)) start(w);
+    if (!w->failed && !w->job.running && plan(w, now)) start(w, now);
 }
 
 static void take_made(struct wal *w)
@@ -263,6 +268,17 @@ static void take_made(struct wal *w)
     if (j->from_spare) w->stats.recycled++;
 }
 
+/* Log writes share the disk with the zeros of a new file. So the zeros leave the disk alone for as
+ * long as they have just used it, unless the log will soon need the file. */
+static nanos pause_of_zeros(const struct wal *w, nanos now)
+{
+    const struct wal_segments *s = &w->segments;
+    const struct wal_segment *head = s->at[s->head];
+
+    if (s->full || s->ready <= s->head || head->end_lsn - head->start_lsn > head->bytes / 2) return 0;
+    return u64_min(now - w->job.started_at, PAUSE_MAX);
+}
+
 /* A file that was not made is made anew some time; all else has to be done to its end. */
 static err job_done(struct wal *w, nanos now)
 {
@@ -270,6 +286,11 @@ static err job_done(struct wal *w, nanos now)
     struct wal_job *j = &w->job;
     bool makes = j->kind == WAL_JOB_MAKE;
 
+    if (wal_job_has_paused(j)) {
+        j->unfinished = true;
+        s->retry_at = now + pause_of_zeros(w, now);
+        return OK;
+    }
     j->unfinished = j->job.result == ERR_NO_SPACE && (!makes || j->renamed);
     if (j->job.result == ERR_NO_SPACE) {
         s->retry_at = now + WAL_RETRY_FULL;
@@ -299,6 +320,8 @@ err wal_segments_make_now(struct wal *w, nanos now)
     want_next(w);
     while (wal_segments_lacking(s)) {
         plan_make(w);
+        w->job.zeros_max = UINT64_MAX;
+        w->job.job.result = OK;
         wal_job_run(&w->job.job);
         err e = job_done(w, now);
         if (e) return e;

@@ -322,6 +322,46 @@ TEST(segment, old_units_of_a_recycled_file_are_not_taken_for_new_ones)
     rig_free(r);
 }
 
+/* Runs one job that takes a millisecond. True: the next one starts at once. */
+static bool job_follows_at_once(struct rig *r)
+{
+    r->f->clock += NANOS_MS;
+    CHECK_OK(rig_job(r));
+    rig_flush(r);
+    return r->f->job != NULL;
+}
+
+static void write_entry(struct rig *r)
+{
+    rig_entry(r, 0, 3000);
+    rig_flush(r);
+    while (r->f->op_count) CHECK_OK(rig_complete(r, 0));
+}
+
+TEST(segment, zeros_of_a_new_file_pause_until_the_log_needs_it)
+{
+    struct rig *r = rig_new(5);
+
+    r->config.segment_bytes = 2 * WAL_ZEROS_PER_RUN + MIB;
+    CHECK_OK(rig_open(r));
+    for (u64 seq = head_seq(r); head_seq(r) == seq;) write_entry(r);
+    CHECK(!job_follows_at_once(r));
+    CHECK(wal_deadline(r->w) <= r->f->clock + NANOS_MS);
+    r->f->clock += NANOS_MS;
+    const struct wal_segment *head = r->w->segments.at[r->w->segments.head];
+    while (head->end_lsn - head->start_lsn <= head->bytes / 2) write_entry(r);
+    CHECK(job_follows_at_once(r));
+    CHECK_OK(rig_settle(r));
+    CHECK(!wal_segments_lacking(&r->w->segments));
+    for (u64 seq = head_seq(r); head_seq(r) == seq;) write_entry(r);
+    CHECK(!job_follows_at_once(r)); /* a crash finds this file half filled */
+
+    rig_crash(r, FAKE_LOSE);
+    CHECK_OK(rig_open(r));
+    CHECK(!rig_verdict(r));
+    rig_free(r);
+}
+
 TEST(segment, a_burst_leaves_at_most_as_many_spares_as_a_full_log_has_files)
 {
     struct rig *r = opened();
@@ -387,5 +427,6 @@ TEST_MAIN(RUN(segment, a_life_with_larger_files_has_room_for_its_largest_entry_a
           RUN(segment, a_failing_directory_sync_of_a_new_file_ends_the_log),
           RUN(segment, released_files_are_used_again_so_the_log_stays_small),
           RUN(segment, old_units_of_a_recycled_file_are_not_taken_for_new_ones),
+          RUN(segment, zeros_of_a_new_file_pause_until_the_log_needs_it),
           RUN(segment, a_burst_leaves_at_most_as_many_spares_as_a_full_log_has_files),
           RUN(segment, the_file_size_may_change_between_starts))

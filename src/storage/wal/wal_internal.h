@@ -179,7 +179,9 @@ struct wal_job {
     enum wal_job_kind kind;
     bool running;
     bool renamed;    /* what names say is changed, and not durable yet */
-    bool unfinished; /* it found no space at a step that cannot be taken back: it goes on from there */
+    bool unfinished; /* it has paused, or found no space at a step that cannot be taken back: it goes on from there */
+    u64 zeroed, zeros_max; /* MAKE of a new file: bytes filled so far, and the most that one run fills */
+    nanos started_at;      /* of this run */
     struct wal_file_header header; /* MAKE: of the segment wanted */
     bool from_spare;
     u64 spare_seq;     /* MAKE from this spare */
@@ -187,6 +189,14 @@ struct wal_job {
     u64 retire_seq;    /* RETIRE */
     struct file *file; /* MAKE: the result. RETIRE: to close, or NULL */
 };
+
+#define WAL_ZEROS_PER_RUN (4 * MIB)
+
+/* The run has succeeded, and a new file is not filled yet. */
+static inline bool wal_job_has_paused(const struct wal_job *j)
+{
+    return j->kind == WAL_JOB_MAKE && !j->job.result && !j->from_spare && j->zeroed < j->header.bytes;
+}
 
 void wal_job_run(struct env_job *job);
 
