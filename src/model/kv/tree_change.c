@@ -407,8 +407,10 @@ err tree_remove_some(struct tree_cursor *c, u64 count, u64 *removed)
     const struct tree_step *leaf = &c->path[0];
     u32 end = leaf->at + (u32)u64_min(count, tree_page_count(leaf->bytes) - leaf->at);
     e = tree_entries_open(&it, t, 0, leaf->bytes);
+    if (e) return e;
+    it.at = leaf->at; /* the cursor has passed the entries before it */
+    it.r.at = leaf->bytes.at + leaf->offset;
     while (!e && it.at < end && tree_entries_next(&it, &entry)) {
-        if (it.at <= leaf->at) continue;
         e = remove_text(c, &entry.key);
         if (!e) e = remove_text(c, &entry.value);
     }

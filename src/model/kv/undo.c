@@ -141,6 +141,35 @@ void undo_note_page(struct view *v, u32 keyspace, const struct store_life *life,
     note_once(v, &u);
 }
 
+/* The bytes of an UNDO_EDIT: this, then what the change dropped. */
+struct edit_undo {
+    u32 change_at, change_bytes;
+    u16 patch_at, patch_bytes;
+    u8 patched[4];
+};
+
+/* The history reads whole pages from the notes, and so does note_once. */
+void undo_note_edit(struct view *v, u32 keyspace, const struct store_life *life, u64 page,
+                    const struct edit *edit)
+{
+    const struct splice *change = &edit->change, *patch = &edit->patch;
+    struct edit_undo e = {
+        (u32)change->at, (u32)change->with.len, (u16)patch->at, (u16)patch->drop, {0}};
+
+    if (v->kv->has_history || v->kv->undo.len >= NOTED_FROM || patch->drop > sizeof e.patched ||
+        patch->at + patch->drop > size_min(change->at, UINT16_MAX)) {
+        undo_note_page(v, keyspace, life, page, true, edit->old);
+        return;
+    }
+    mem_copy(e.patched, edit->old.at + patch->at, patch->drop);
+    note(v, &(struct undone){.kind = UNDO_EDIT,
+                             .keyspace = keyspace,
+                             .life = *life,
+                             .page = page,
+                             .head = str_from(&e, sizeof e),
+                             .bytes = str_from(edit->old.at + change->at, change->drop)});
+}
+
 void undo_each(struct view *v, undone_fn fn, void *context)
 {
     struct buf all = v->kv->undo;
@@ -273,6 +302,22 @@ static void restore_page(struct view *v, const struct undone *u)
         store_page_delete(v->kv->store, u->keyspace, &u->life, u->page);
 }
 
+static void revert_edit(struct view *v, const struct undone *u)
+{
+    struct edit_undo e;
+    struct edit back;
+    bool found;
+
+    v->failed = store_page_get(v->kv->store, u->keyspace, &u->life, u->page, &back.old, &found);
+    if (v->failed) return;
+    assert(found);
+    mem_copy(&e, u->bytes.at, sizeof e);
+    back.change = (struct splice){e.change_at, e.change_bytes,
+                                  str_from(u->bytes.at + sizeof e, u->bytes.len - sizeof e)};
+    back.patch = (struct splice){e.patch_at, e.patch_bytes, str_from(e.patched, e.patch_bytes)};
+    store_page_edit(v->kv->store, u->keyspace, &u->life, u->page, &back);
+}
+
 void view_keep_told(struct view *v)
 {
     const struct feed *f = v->kv->feed;
@@ -322,6 +367,7 @@ void view_back(struct view *v, u64 mark)
         struct undone u = latest(b, &start);
         if (u.kind == UNDO_HEAD) restore_head(v, &u);
         if (u.kind == UNDO_PAGE) restore_page(v, &u);
+        if (u.kind == UNDO_EDIT) revert_edit(v, &u);
         if (u.kind == UNDO_DATABASE) {
             struct database_undo d = database_of(&u);
             database_restore(v->kv, &d);

@@ -4,7 +4,7 @@
 #include "model/kv/state.h"
 #include "model/kv/view.h"
 
-enum undo_kind { UNDO_HEAD, UNDO_PAGE, UNDO_LIFE, UNDO_FEED, UNDO_DATABASE };
+enum undo_kind { UNDO_HEAD, UNDO_PAGE, UNDO_EDIT, UNDO_LIFE, UNDO_FEED, UNDO_DATABASE };
 
 struct undone {
     u8 kind, db;
@@ -25,6 +25,9 @@ void undo_each(struct view *v, undone_fn fn, void *context);
 void undo_note_head(struct view *v, u8 db, str key, const struct kv_row *old);
 void undo_note_page(struct view *v, u32 keyspace, const struct store_life *life, u64 page, bool was,
                     str bytes);
+/* The same before an edit. It keeps only the bytes that change, where nobody needs the whole page. */
+void undo_note_edit(struct view *v, u32 keyspace, const struct store_life *life, u64 page,
+                    const struct edit *edit);
 /* Its head goes now; its pages when the view ends, unless it goes back. */
 void undo_drop_later(struct view *v, u32 keyspace, const struct store_life *life, u64 pages_max);
 

@@ -37,7 +37,12 @@ static void put_page(struct tree_pages *p, u64 page, str head, str body)
     struct value *x = value_of(p);
     size_t before = 0;
 
-    fail(x, view_put_page(x->view, x->db, &x->life, page, head, body, &before));
+    if (page == x->unwritten_page) {
+        view_add_page(x->view, x->db, &x->life, page, head, body);
+        x->unwritten_page = 0;
+    } else {
+        fail(x, view_put_page(x->view, x->db, &x->life, page, head, body, &before));
+    }
     x->page_bytes += head.len + body.len - before;
 }
 
@@ -58,7 +63,13 @@ static void remove_page(struct tree_pages *p, u64 page)
     x->page_bytes -= before;
 }
 
-static u64 next_page(struct tree_pages *p) { return value_of(p)->next_page++; }
+static u64 next_page(struct tree_pages *p)
+{
+    struct value *x = value_of(p);
+
+    x->unwritten_page = x->next_page++;
+    return x->unwritten_page;
+}
 
 static err charge(struct tree_pages *p, u64 steps)
 {
@@ -150,6 +161,7 @@ static err save_trees(struct value *x)
     struct buf roots = {0};
     u32 trees = 0;
 
+    buf_reserve(&roots, x->row.value.len);
     for (u32 i = 0; i < VALUE_TREES; i++) {
         str root = tree_root(&x->tree[i]);
         err e = x->is_open[i] ? OK : root_in_row(x, i, &root);

@@ -37,6 +37,7 @@ struct value {
     struct tree_pages pages;
     struct store_life life;
     u64 next_page, page_bytes;
+    u64 unwritten_page; /* the latest number given out, until its page is put; or 0 */
     u8 page_log2;
     struct tree tree[VALUE_TREES];
     bool is_open[VALUE_TREES]; /* of these; the others are as they lie in the row */

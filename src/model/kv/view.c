@@ -386,6 +386,18 @@ err view_put_page(struct view *v, u8 db, const struct store_life *life, u64 page
     return e;
 }
 
+void view_add_page(struct view *v, u8 db, const struct store_life *life, u64 page, str head,
+                   str body)
+{
+    u32 keyspace = kv_keyspace_of(&v->kv->dbs[db], life->key);
+
+    assert(v->applying);
+    view_tire(v, PAGE_STEPS);
+    if (v->failed) return;
+    if (v->marks.on) undo_note_page(v, keyspace, life, page, false, (str){0});
+    store_page_put(v->kv->store, keyspace, life, page, head, body);
+}
+
 void view_edit_page(struct view *v, u8 db, const struct store_life *life, u64 page,
                     const struct edit *edit)
 {
@@ -394,7 +406,7 @@ void view_edit_page(struct view *v, u8 db, const struct store_life *life, u64 pa
     assert(v->applying);
     view_tire(v, PAGE_STEPS);
     if (v->failed) return;
-    if (v->marks.on) undo_note_page(v, keyspace, life, page, true, edit->old);
+    if (v->marks.on) undo_note_edit(v, keyspace, life, page, edit);
     store_page_edit(v->kv->store, keyspace, life, page, edit);
 }
 

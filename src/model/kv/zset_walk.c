@@ -131,8 +131,8 @@ static err read_element(struct zset_walk *w, const struct tree_element *element,
 {
     struct tree *t = w->cursor.tree;
     size_t before = w->by_hash ? ELEMENT_HASH_BYTES : ZSET_SCORE_BYTES;
-    str key, score;
-    err e = tree_read(t, &element->key, &key);
+    str key = element->key.start, score;
+    err e = LIKELY(!element->key.page) ? OK : tree_read(t, &element->key, &key);
 
     if (e) return e;
     if (key.len < before) return ERR_CORRUPT;
