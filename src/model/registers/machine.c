@@ -249,6 +249,19 @@ static err read(struct machine *m, const struct entry *e, u64 now_us, u64 seed, 
     return e->op == ENTRY_COMMAND ? run(registers_of(m), e, false, out) : ERR_UNSUPPORTED;
 }
 
+static u64 fetch(struct machine *m, const struct entry *e)
+{
+    struct registers *r = registers_of(m);
+    struct reader in = reader_of(e->body);
+    struct entry_command words;
+
+    if (e->op != ENTRY_COMMAND || entry_decode_command(&in, &words)) return 0;
+    bool has_key = words.argc >= 3;
+    if (has_key) place_row(r, words.argv[1]);
+    entry_command_done(&words);
+    return has_key ? store_fetch(r->store, r->keyspace, buf_str(&r->row)) : 0;
+}
+
 /* ---- */
 
 static u64 clock_hlc(const struct machine *m) { return registers_of(m)->hlc; }
@@ -307,6 +320,7 @@ static const struct machine_ops registers_ops = {
     .clock_hlc = clock_hlc,
     .apply = apply,
     .read = read,
+    .fetch = fetch,
     .bytes = bytes,
     .backup_begin = backup_begin,
     .backup_row = backup_row,

@@ -7,6 +7,8 @@
 #include "base/mutant.h"
 #include "replica/machine/spread.h"
 
+#define FETCH_KEYS_MAX 256 /* of one entry */
+
 #define FMT        2  /* 1: without what settled last */
 #define FMT_AHEAD  3  /* behind a stamp from the future */
 #define FMT_TTL    4  /* as FMT_AHEAD, with has_generations */
@@ -216,6 +218,43 @@ static err read(struct machine *m, const struct entry *e, u64 now_us, u64 seed, 
     return OK;
 }
 
+/* The rows that a command on a string reads. A collection's first elements mostly share their block
+ * on disk with the first of these. */
+static u64 fetch_key(struct ring *r, str key)
+{
+    struct buf row = {0};
+    u64 ticket = 0;
+
+    for (u32 shape = RING_ABOUT; shape <= RING_STRING; shape++) {
+        buf_clear(&row);
+        ring_prefix(key, &row);
+        buf_append_u8(&row, (u8)shape);
+        ticket = u64_max(ticket, store_fetch(r->store, r->options.keyspace_first, buf_str(&row)));
+    }
+    buf_done(&row);
+    return ticket;
+}
+
+static u64 fetch(struct machine *m, const struct entry *e)
+{
+    struct reader in = reader_of(e->body);
+    struct entry_command words;
+    u64 ticket = 0;
+
+    if (e->op != ENTRY_COMMAND || entry_decode_command(&in, &words)) return 0;
+    u32 skip = words.argc > 1 && !command_of(&kv_commands, words.argv, words.argc); /* a look or a sum */
+    const str *argv = words.argv + skip;
+    u32 argc = words.argc - skip;
+    const struct redis_command *cmd = argc ? command_of(&kv_commands, argv, argc) : NULL;
+    if (cmd) {
+        struct key_walk k = command_keys(cmd, argv, argc);
+        for (u32 n = 0, at; n < FETCH_KEYS_MAX && command_next_key(&k, &at); n++)
+            ticket = u64_max(ticket, fetch_key(ring_of(m), argv[at]));
+    }
+    entry_command_done(&words);
+    return ticket;
+}
+
 static u64 saw(const struct machine *m) { return ring_of(m)->latest.saw; }
 
 static u64 clock_hlc(const struct machine *m) { return ring_of(m)->hlc; }
@@ -280,6 +319,7 @@ static const struct machine_ops ring_ops = {
     .put_off = put_off,
     .keeps = keeps,
     .read = read,
+    .fetch = fetch,
     .saw = saw,
     .works = ring_machine_works,
     .work_allow = ring_machine_allow,

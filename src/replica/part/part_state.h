@@ -94,7 +94,7 @@ struct queued { /* submit.c: requests not yet proposed or read */
     bool confirmed;  /* reads: by such a round, not by the lease */
     u64 aside;       /* reads: the machine's number of one that goes on beside writes, */
     u64 now_us;      /* which began at this time */
-    bool is_fetched; /* reads: fetch.c has asked for its rows, */
+    u8 fetches;      /* reads: so often fetch.c has asked for its rows, */
     u64 ticket;      /* and the store has given this ticket; 0: none */
     nanos arrived;
     u64 parked_us; /* when it first had to wait for locks, by the cluster's time */

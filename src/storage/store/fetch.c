@@ -1,9 +1,10 @@
-/* Reads of head rows on worker threads, so that the event loop does not wait for the disk.
+/* Reads of rows on worker threads, so that the event loop does not wait for the disk.
  *
  * A worker reads the kvs at some moment between the request and its completion. The result is still
  * current if the key is not in the memtable at completion and no row can have left the memtable
  * after a write. Only a checkpoint lets a written row leave, so each freeze starts a new epoch, as
  * does each change of the rows that the store owns. Results of an earlier epoch are discarded.
+ * Pages also leave the memtable when their value is dropped, so a drop discards fetched pages.
  *
  * A fetch is only an optimisation. After a discarded result, an error or an eviction, store_get
  * reads the kvs itself. */
@@ -17,13 +18,14 @@ enum {
     BATCHES_MAX = 512,     /* of one store, in flight */
     KEY_BYTES_MAX = 1024,  /* a longer key is not fetched */
     ABSENT_PLACES = 2048,
+    WARM_PROBES_MAX = 4096, /* probing stops after so many in a row have missed no page */
 };
 
 struct fetch_batch {
     struct env_job job;
     struct list link; /* in fetches.batches */
     struct kvs *kvs;
-    u64 ticket, epoch;
+    u64 ticket, epoch, dropped_lives;
     u32 count, first, done; /* keys; the latest run of the job has read [first, done) */
     struct fetched_row {
         size_t key_end, value_end; /* offsets in `keys` and `values` */
@@ -91,11 +93,17 @@ static void note_absent(struct fetches *f, str encoded)
     *place = rcbuf_from(encoded);
 }
 
+static bool is_absent(const struct fetches *f, str encoded)
+{
+    const struct rcbuf *key = f->absent ? *absent_place(f, encoded) : NULL;
+
+    return key && str_equal(rcbuf_str(key), encoded);
+}
+
 bool fetches_take_absent(struct fetches *f, str encoded)
 {
-    struct rcbuf **place = f->absent ? absent_place(f, encoded) : NULL;
-
-    if (!place || !*place || !str_equal(rcbuf_str(*place), encoded)) return false;
+    if (!is_absent(f, encoded)) return false;
+    struct rcbuf **place = absent_place(f, encoded);
     rcbuf_unref(*place);
     *place = NULL;
     return true;
@@ -118,7 +126,7 @@ void fetches_done(struct fetches *f)
 
 bool store_may_miss(const struct store *s)
 {
-    for (u32 i = 0; i < s->keyspace_count && s->keyspaces[i]->zone == ZONE_HEAD; i++)
+    for (u32 i = 0; i < s->keyspace_count; i++)
         if (!s->keyspaces[i]->complete) return true;
     return false;
 }
@@ -148,6 +156,7 @@ static struct fetch_batch *open_batch(struct store *s)
     b->kvs = s->kvs;
     b->ticket = ++f->last_ticket;
     b->epoch = f->epoch;
+    b->dropped_lives = f->dropped_lives;
     list_push(&f->batches, &b->link);
     f->batch_count++;
     if (!f->unsubmitted) f->unsubmitted = &b->link;
@@ -165,10 +174,30 @@ static void keep_result(struct store *s, struct keyspace *ks, struct place at, s
         note_absent(&s->fetches, encoded);
 }
 
+/* Fetches s->key, which belongs at `at`. False: the result is not there yet, and *ticket is set if a
+ * worker will read it. */
+static bool start_fetch(struct store *s, struct keyspace *ks, struct place at, u64 *ticket)
+{
+    bool found;
+
+    if (is_absent(&s->fetches, buf_str(&s->key))) return true;
+    if (store_ask_kvs(s, true, &found) == OK) {
+        str value = buf_str(&s->value);
+        keep_result(s, ks, at, buf_str(&s->key), found ? &value : NULL);
+        return true;
+    }
+    struct fetch_batch *b = s->key.len <= 2 * KEY_BYTES_MAX ? open_batch(s) : NULL;
+    if (!b) return false;
+    buf_append_str(&b->keys, buf_str(&s->key));
+    b->rows[b->count++].key_end = b->keys.len;
+    *ticket = b->ticket;
+    return false;
+}
+
 u64 store_fetch(struct store *s, u32 keyspace, str key)
 {
     struct keyspace *ks = store_keyspace(s, keyspace);
-    bool found;
+    u64 ticket = 0;
 
     if (!ks || ks->complete || key.len > KEY_BYTES_MAX) return 0;
     u64 position = key_position(s->options.by_key, key);
@@ -179,16 +208,39 @@ u64 store_fetch(struct store *s, u32 keyspace, str key)
     }
     buf_clear(&s->key);
     head_key_append(&s->key, keyspace, position, key);
-    if (store_ask_kvs(s, true, &found) == OK) {
-        str value = buf_str(&s->value);
-        keep_result(s, ks, at, buf_str(&s->key), found ? &value : NULL);
-        return 0;
-    }
-    struct fetch_batch *b = open_batch(s);
-    if (!b) return 0;
-    buf_append_str(&b->keys, buf_str(&s->key));
-    b->rows[b->count++].key_end = b->keys.len;
-    return b->ticket;
+    (void)start_fetch(s, ks, at, &ticket);
+    return ticket;
+}
+
+bool store_probe_begin(struct store *s, u32 keyspace)
+{
+    struct fetches *f = &s->fetches;
+    const struct keyspace *pages = store_pages(s, keyspace);
+
+    assert(!f->is_probing);
+    if (!pages || pages->complete || f->warm_probes == WARM_PROBES_MAX) return false;
+    f->warm_probes++;
+    f->is_probing = true;
+    f->probe_ticket = 0;
+    f->hits_before = s->stats.hits;
+    f->misses_before = s->stats.misses;
+    return true;
+}
+
+bool fetches_probe(struct store *s, struct keyspace *ks, struct place at)
+{
+    return start_fetch(s, ks, at, &s->fetches.probe_ticket);
+}
+
+u64 store_probe_end(struct store *s)
+{
+    struct fetches *f = &s->fetches;
+
+    assert(f->is_probing);
+    f->is_probing = false;
+    s->stats.hits = f->hits_before; /* the request itself counts its reads */
+    s->stats.misses = f->misses_before;
+    return f->probe_ticket;
 }
 
 struct env_job *store_next_fetch(struct store *s)
@@ -213,9 +265,11 @@ bool store_is_fetching(const struct store *s, u64 ticket)
 static void take_row(struct store *s, const struct fetch_batch *b, u32 i)
 {
     str encoded = key_of(b, i), value = value_of(b, i);
-    struct keyspace *ks = store_keyspace(s, get_u32be(encoded.at + 1));
+    u32 id = get_u32be(encoded.at + 1);
+    bool is_page = encoded.at[0] == ZONE_PAGE;
+    struct keyspace *ks = is_page ? store_pages(s, id) : store_keyspace(s, id);
 
-    if (!ks) return; /* dropped meanwhile */
+    if (!ks || (is_page && b->dropped_lives != s->fetches.dropped_lives)) return;
     struct place at = table_locate(ks, position_of(encoded), user_key_of(encoded));
     if (!at.found) keep_result(s, ks, at, encoded, b->rows[i].found ? &value : NULL);
 }

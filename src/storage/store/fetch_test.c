@@ -159,7 +159,17 @@ TEST(fetch, rows_of_a_dropped_keyspace_stay_gone)
     done(&f);
 }
 
-TEST_MAIN(RUN(fetch, fetched_rows_and_absent_keys_need_no_disk),
+TEST(fetch, stores_borrow_only_memory_that_the_process_leaves_unused)
+{
+    CHECK_EQ(store_budget_with_loan(400, 100, 1000, 200), 400); /* no need */
+    CHECK_EQ(store_budget_with_loan(400, 400, 1000, 500), 700);
+    CHECK_EQ(store_budget_with_loan(400, 700, 1000, 1000), 500); /* others have grown */
+    CHECK_EQ(store_budget_with_loan(400, 700, 1000, 2000), 400);
+    CHECK_EQ(store_budget_with_loan(400, 400, 1000, 0), 400); /* unknown */
+}
+
+TEST_MAIN(RUN(fetch, stores_borrow_only_memory_that_the_process_leaves_unused),
+          RUN(fetch, fetched_rows_and_absent_keys_need_no_disk),
           RUN(fetch, large_rows_take_several_runs_of_a_job),
           RUN(fetch, a_read_of_memory_alone_does_not_wait),
           RUN(fetch, a_write_beats_a_fetch_at_every_stage),

@@ -208,6 +208,14 @@ static err read_through(struct store *s, struct keyspace *ks, struct place at, u
     head_key_append(&s->key, ks->id, position, key);
     buf_bytes(&s->key)[0] = ks->zone;
     *found = false;
+    if (ks->zone == ZONE_PAGE) s->fetches.warm_probes = 0;
+    if (s->fetches.is_probing) {
+        if (!fetches_probe(s, ks, at)) return ERR_WOULD_BLOCK;
+        at = table_locate(ks, position, key);
+        *found = at.found;
+        if (at.found) *value = row_value(table_row(at));
+        return OK;
+    }
     if (fetches_take_absent(&s->fetches, buf_str(&s->key))) return OK;
     err e = store_ask_kvs(s, s->memory_only, found);
     if (e || !*found) return e;

@@ -44,6 +44,7 @@ void store_drop_life(struct store *s, u32 keyspace, const struct store_life *lif
     life_set_add(&s->lives, buf_str(&s->key), pages_max);
     life_set_add(&s->unswept, buf_str(&s->key), pages_max);
     s->stats.dropped++;
+    s->fetches.dropped_lives++;
 }
 
 struct sweep {

@@ -24,6 +24,10 @@ struct store_budget {
  * checkpoints multiply the work of compaction, so one is forced only if eviction is running out of clean rows. */
 bool store_budget_needs_checkpoint(const struct store_budget *b, size_t all_dirty, size_t most_dirty);
 
+/* The limit for stores that are entitled to `own` bytes and use `used`. Once they near `own`, they may grow until the process
+ * has four fifths of `memory` resident. The last fifth absorbs a burst of other use while eviction returns the loan. */
+size_t store_budget_with_loan(size_t own, size_t used, u64 memory, u64 resident);
+
 struct store_options {
     u64 part; /* names the partition-local rows */
     bool by_key; /* the order of all its rows, for ever */
@@ -66,11 +70,17 @@ void store_memory_only(struct store *s, bool on);
  *
  * Ticket 0: no read was started. Tickets grow, and each stands for all before it. No submitted job may be running when
  * the store is freed. */
-bool store_may_miss(const struct store *s); /* false: every head row is in memory */
+bool store_may_miss(const struct store *s); /* false: every row is in memory */
 u64 store_fetch(struct store *s, u32 keyspace, str key);
 struct env_job *store_next_fetch(struct store *s);
 MUST_USE bool store_fetch_done(struct store *s, struct env_job *job); /* false: it has more to read; submit it again */
 bool store_is_fetching(const struct store *s, u64 ticket);
+
+/* The pages that a request needs are found by a trial run, a probe. Between these calls, a point read that would wait
+ * for the disk starts a fetch and fails with ERR_WOULD_BLOCK. A probe costs time, so store_probe_begin returns false
+ * unless pages of this keyspace have been missing lately. store_probe_end returns the ticket. */
+bool store_probe_begin(struct store *s, u32 keyspace);
+u64 store_probe_end(struct store *s);
 
 /* Write the concatenation of two parts as the row's value (the second may be empty). */
 void store_put(struct store *s, u32 keyspace, str key, str head, str body);

@@ -299,9 +299,15 @@ struct fetches {
     u32 batch_count;
     u64 last_ticket, epoch;
     struct rcbuf **absent; /* encoded keys that the kvs lacks; NULL: none */
+    u64 dropped_lives;     /* a fetched page is discarded if this has changed */
+    u32 warm_probes;       /* since a page was last missing */
+    bool is_probing;
+    u64 probe_ticket, hits_before, misses_before;
 };
 void fetches_invalidate(struct fetches *f); /* what workers have read so far may be outdated */
 bool fetches_take_absent(struct fetches *f, str encoded);
+/* For a probe that misses s->key, which belongs at `at`. False: a worker has to read it first. */
+bool fetches_probe(struct store *s, struct keyspace *ks, struct place at);
 void fetches_done(struct fetches *f);
 
 /* ---- the store ---- */

@@ -152,6 +152,14 @@ bool store_budget_needs_checkpoint(const struct store_budget *b, size_t all_dirt
     return most_dirty >= b->bytes_max / 64 && (all_dirty >= b->bytes_max / 2 || eviction_lags);
 }
 
+size_t store_budget_with_loan(size_t own, size_t used, u64 memory, u64 resident)
+{
+    u64 others = resident - u64_min(used, resident), target = memory / 5 * 4;
+
+    if (!resident || used < own / 4 * 3) return own;
+    return size_max(own, target - u64_min(others, target));
+}
+
 void store_settle(struct store *s, struct store_budget *budget)
 {
     slabs_share(s->slabs); /* all stores have them, as rows go from one to the other */
@@ -188,6 +196,7 @@ static void evict(struct store *s, struct keyspace *ks, struct place at)
     }
     ks->clean--;
     s->clean_rows--;
+    if (ks->zone == ZONE_PAGE) s->fetches.warm_probes = 0;
     if (!MUTANT(evict_keeps_keyspace_complete)) ks->complete = false;
     store_row_free(s, r);
 }

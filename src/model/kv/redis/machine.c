@@ -8,6 +8,7 @@
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/covers.h"
 #include "model/kv/redis/named.h"
+#include "model/kv/redis/probe.h"
 #include "model/kv/redis/prepare.h"
 #include "model/kv/redis/scripts.h"
 #include "model/kv/cache.h"
@@ -281,7 +282,8 @@ static void prefetch(struct machine *m, const struct entry *e)
 }
 
 struct fetching {
-    struct kv *kv;
+    struct machine *machine;
+    const struct entry *entry;
     u64 ticket;
     u32 keys;
 };
@@ -294,14 +296,17 @@ static bool fetch_keys(void *context, const struct entry_command *c)
 
     if (!cmd) return false;
     struct key_walk k = command_keys(cmd, c->argv, c->argc);
-    for (u32 at; f->keys < FETCH_KEYS_MAX && command_next_key(&k, &at); f->keys++)
-        f->ticket = u64_max(f->ticket, kv_fetch(f->kv, c->db, c->argv[at]));
+    for (u32 at; f->keys < FETCH_KEYS_MAX && command_next_key(&k, &at); f->keys++) {
+        u64 ticket = kv_fetch(kv_of(f->machine), c->db, c->argv[at]);
+        if (!ticket) ticket = kv_probe_pages(f->machine, f->entry, cmd, c, at);
+        f->ticket = u64_max(f->ticket, ticket);
+    }
     return f->keys == FETCH_KEYS_MAX;
 }
 
 static u64 fetch(struct machine *m, const struct entry *e)
 {
-    struct fetching f = {.kv = kv_of(m)};
+    struct fetching f = {.machine = m, .entry = e};
 
     (void)any_command(e, fetch_keys, &f);
     return f.ticket;
