@@ -38,6 +38,15 @@ void heap_turn(struct heap *h)
             MADV_HUGEPAGE); /* a kernel that has none goes on with small ones */
 }
 
+void heap_rest(struct heap *h, bool has_worked)
+{
+    u64 resident = heap_resident();
+
+    if (resident < SMALL_HEAP || (!has_worked && resident < h->kept + GROWTH)) return;
+    malloc_trim(0);
+    h->kept = heap_resident();
+}
+
 static void count_allocated(struct heap_use *out)
 {
     struct mallinfo2 m = mallinfo2();
@@ -48,6 +57,7 @@ static void count_allocated(struct heap_use *out)
 #else
 void heap_begin(struct heap *h) { *h = (struct heap){0}; }
 void heap_turn(struct heap *h) { (void)h; }
+void heap_rest(struct heap *h, bool has_worked) { (void)h, (void)has_worked; }
 static void count_allocated(struct heap_use *out) { (void)out; }
 #endif
 
@@ -64,13 +74,15 @@ static u64 resident_pages(void)
     return second ? strtoull(second, NULL, 10) : 0;
 }
 
+u64 heap_resident(void) { return resident_pages() * (u64)sysconf(_SC_PAGESIZE); }
+
 void heap_look(struct heap_use *out)
 {
     u64 page = (u64)sysconf(_SC_PAGESIZE);
     struct rusage used = {0};
 
     *out = (struct heap_use){.machine = (u64)sysconf(_SC_PHYS_PAGES) * page};
-    out->resident = resident_pages() * page;
+    out->resident = heap_resident();
     getrusage(RUSAGE_SELF, &used);
     out->resident_max = u64_max((u64)used.ru_maxrss * KIB, out->resident);
     count_allocated(out);

@@ -2,17 +2,22 @@
  * time goes into finding where they lie.
  *
  *   heap_begin(&h);   before the first thread
- *   heap_turn(&h);    now and then: what the heap has grown by since is asked for in huge pages */
+ *   heap_turn(&h);    now and then: what the heap has grown by since is asked for in huge pages
+ *   heap_rest(&h);    when idle: free pages go back to the system */
 #pragma once
 
 #include "base/types.h"
 
 struct heap {
     u8 *begin, *end;
+    u64 kept; /* resident bytes after the latest heap_rest */
 };
 
 void heap_begin(struct heap *h);
 void heap_turn(struct heap *h);
+/* Takes about 10 ms for each 100 MB that it returns. `has_worked`: memory may have been freed since the last call. */
+void heap_rest(struct heap *h, bool has_worked);
+u64 heap_resident(void); /* bytes; 0: unknown */
 
 struct heap_use { /* bytes of the whole process; 0: nobody knows */
     u64 allocated;

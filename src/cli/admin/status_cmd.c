@@ -10,6 +10,18 @@ enum { GROUPS_SHOWN = 32 };
 
 /* ---- nodes ---- */
 
+/* With the share of row reads that missed memory, from 1% on. */
+static void add_memory(struct table *t, const struct json *local)
+{
+    u64 reads = json_get_u64(local, 0, "row-reads"), misses = json_get_u64(local, 0, "row-misses");
+    u64 percent = reads >= 1000 ? u64_min(misses * 100 / reads, 100) : 0;
+    char rate[32] = "";
+
+    if (percent) (void)snprintf(rate, sizeof rate, ", %lu%% misses", percent);
+    table_cell(t, "%s of %s%s", units_bytes(json_get_u64(local, 0, "memory-used")).at,
+               units_bytes(json_get_u64(local, 0, "memory-bytes")).at, rate);
+}
+
 static void print_nodes(const struct survey *s)
 {
     static const char *const headers[] = {"NODE",    "STATE",  "REDIS",      "RACK",
@@ -44,8 +56,7 @@ static void print_nodes(const struct survey *s)
         }
         table_cell(&t, "%lu", json_get_u64(l, 0, "clients"));
         table_cell(&t, "%s", units_ms(json_get_u64(l, 0, "uptime-ms")).at);
-        table_cell(&t, "%s of %s", units_bytes(json_get_u64(l, 0, "memory-used")).at,
-                   units_bytes(json_get_u64(l, 0, "memory-bytes")).at);
+        add_memory(&t, l);
         table_cell(&t, "%s", units_bytes(json_get_u64(l, 0, "log-bytes")).at);
         table_cell(&t, "%.1f ms", (double)json_get_u64(l, 0, "log-write-us") / 1000);
         table_cell(&t, "%s of %s", units_bytes(json_get_u64(l, 0, "disk-free")).at,

@@ -118,7 +118,7 @@ const struct setting settings_table[SETTING_COUNT] = {
                       "event-loop threads per node; the first owns the log, and the rest take work when it is busy (default: the number "
                       "of processors, at most one per 512MB of --memory)"},
     [SET_SPREAD_GROUPS] = {"spread-groups", KIND_SWITCH, BOTH | PASSED_ON, "on|off", "off", 0, 0, limits,
-                           "let the extra event loops run replicas as well as client sockets; helps with long pipelines of writes"},
+                           "let the extra event loops run replicas as well as client sockets; no gain has been measured"},
     [SET_REQUEST_TIMEOUT] = {"request-timeout", KIND_DURATION, BOTH | PASSED_ON, "TIME", "1.5s",
                              50 * NANOS_MS, 60 * NANOS_SEC, timing,
                              "time after which a command fails with -NOQUORUM or -UNKNOWN"},

@@ -2,7 +2,7 @@
 #include "cli/common/commands.h"
 
 #include "base/assert.h"
-#include "base/heap.h"
+#include "cli/start/memory_watch.h"
 #include "cli/start/again.h"
 #include "cli/start/audit_file.h"
 #include "cli/start/jwt_settings.h"
@@ -43,7 +43,7 @@ enum {
 };
 
 struct running {
-    struct heap heap;
+    struct memory_watch memory;
     struct env *env;
     struct reactors *reactors; /* beside the first; NULL: none */
     struct node *node;
@@ -235,7 +235,7 @@ static bool turn(void *context)
     struct running *r = context;
     bool more = node_turn(r->node);
 
-    heap_turn(&r->heap);
+    memory_watch_turn(&r->memory, r->env, r->node);
     if (node_failure(r->node) || node_stopped(r->node) || node_begins_again(r->node)) env_real_stop(r->env);
     return more;
 }
@@ -331,7 +331,7 @@ static int start(const struct settings *s, int argc, char **argv)
     char problem[1024] = "";
     int status = 1;
 
-    heap_begin(&r.heap);
+    heap_begin(&r.memory.heap);
     bool ok = env_log_level_parse(settings_text(s, SET_LOG_LEVEL), &options.log_level);
     assert(ok); /* a choice of the table */
     options.handles_hangup = true;
@@ -349,6 +349,7 @@ static int start(const struct settings *s, int argc, char **argv)
         return 2;
     }
     struct store_place place = {.memory_bytes = config.memory_bytes, .clients_max = config.clients_max};
+    r.memory.memory_bytes = config.memory_bytes;
     snprintf(place.path, sizeof place.path, "%s/store", dir);
     r.store = place.path;
     struct master_key master = {.file = settings_text(s, SET_MASTER_KEY_FILE), .command = settings_text(s, SET_MASTER_KEY_COMMAND)};

@@ -125,6 +125,8 @@ void admin_get_local(struct admin_request *r)
     json_put_number(out, &first, "unknown", l.unknown);
     json_put_number(out, &first, "memory-used", l.memory_used);
     json_put_number(out, &first, "memory-bytes", l.memory_bytes);
+    json_put_number(out, &first, "row-reads", l.row_reads);
+    json_put_number(out, &first, "row-misses", l.row_misses);
     json_put_number(out, &first, "log-bytes", l.log_bytes);
     json_put_number(out, &first, "log-write-us", l.log_write / 1000);
     json_put_number(out, &first, "log-write-age-ms", l.log_write_age / NANOS_MS);

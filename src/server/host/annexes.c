@@ -75,6 +75,13 @@ static void share_budget(struct parts *ps)
     ps->budget.bytes_max = as->budget - size_min(given, as->budget);
 }
 
+void annexes_set_budget(struct parts *ps, size_t bytes)
+{
+    if (bytes == ps->annexes.budget) return;
+    ps->annexes.budget = bytes;
+    share_budget(ps);
+}
+
 static void show(struct parts *ps, struct annex *a)
 {
     const struct part_host *of = &ps->host;

@@ -17,7 +17,7 @@ struct parts *parts_new(struct env *env, struct kvs *kvs, size_t memory_bytes_ma
     ps->host = *host;
     ps->ways = *ways;
     ps->host.scratch = &ps->scratch;
-    ps->budget.bytes_max = memory_bytes_max;
+    ps->budget.bytes_max = ps->own_budget = memory_bytes_max;
     tail_budget_init(&ps->tails, UINT64_MAX);
     schedule_init(&ps->schedule);
     list_init(&ps->worked);
@@ -434,6 +434,17 @@ size_t parts_memory(struct parts *ps)
         if (h->part) bytes += store_memory_bytes(h->store) + raft_tail_bytes(part_raft(h->part));
     }
     return bytes;
+}
+
+void parts_lend_memory(struct parts *ps, u64 memory_bytes, u64 resident_bytes)
+{
+    size_t used = ps->budget.bytes + annexes_budget_used(ps);
+    size_t limit = store_budget_with_loan(ps->own_budget, used, memory_bytes, resident_bytes);
+
+    if (ps->annexes.items)
+        annexes_set_budget(ps, limit);
+    else
+        ps->budget.bytes_max = limit;
 }
 
 void parts_budget(const struct parts *ps, u64 *bytes_max, u64 *bytes, u64 *exceeded)

@@ -207,4 +207,7 @@ struct snapshot_slots *parts_snapshot_slots(struct parts *ps); /* on their way f
 struct tail_budget *parts_tail_budget(struct parts *ps); /* unlimited until tail_budget_init */
 size_t parts_memory(struct parts *ps);
 /* The front tables' budget: how much of it is used, and how often it was exceeded. */
+/* Lets memtables borrow the part of `memory_bytes` that the process does not use, and takes it back
+ * when `resident_bytes` has grown otherwise. */
+void parts_lend_memory(struct parts *ps, u64 memory_bytes, u64 resident_bytes);
 void parts_budget(const struct parts *ps, u64 *bytes_max, u64 *bytes, u64 *exceeded);

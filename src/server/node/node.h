@@ -72,6 +72,7 @@ struct node_local {
     nanos uptime;
     u64 clients, commands, bytes_in, bytes_out, overloaded, unknown, noquorum;
     u64 memory_used, memory_bytes, log_bytes;
+    u64 row_reads, row_misses; /* of its replicas; a miss is a read of the storage engine */
     u64 disk_free, disk_bytes; /* 0: not known */
     nanos log_write, log_write_age, log_write_max;
     bool disk_full; /* it leads only what no other can */

@@ -57,6 +57,12 @@ bool node_drop_cache(struct node *n)
     return is_done;
 }
 
+static void count_row_reads(const struct store_stats *s, struct node_local *out)
+{
+    out->row_reads += s->hits + s->misses;
+    out->row_misses += s->kvs_reads;
+}
+
 void node_local(const struct node *n, struct node_local *out)
 {
     struct door_counts door = counts_of_doors(n);
@@ -95,6 +101,7 @@ void node_local(const struct node *n, struct node_local *out)
     for (u32 i = 0; i < parts_count(n->host.parts); i++) {
         struct partition *h = parts_at(n->host.parts, i);
         if (h->part) out->disk_full |= part_is_full(h->part);
+        if (h->part) count_row_reads(store_stats(h->store), out);
         if (h->part) out->clock_is_unsafe |= raft_is_leader(part_raft(h->part)) && part_clock_is_unsafe(h->part);
         if (!h->gateway) continue;
         const struct gateway_stats *g = gateway_stats(h->gateway);

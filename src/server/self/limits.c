@@ -58,7 +58,8 @@ const struct limit_row limit_rows[LIMIT_COUNT] = {
                            "total itself is not enforced"},
     [LIMIT_MEMORY_TABLES] = {"memory.tables", "bytes", NODE, MEMORY,
                              "memtables of all partitions; above the limit, clean rows are evicted "
-                             "and checkpoints start early"},
+                             "and checkpoints start early; the limit grows while the process uses "
+                             "less than four fifths of --memory"},
     [LIMIT_MEMORY_LOG_TAILS] =
         {"memory.log-tails", "bytes", NODE, MEMORY,
          "log entries of all partitions in memory; above the limit, the longest logs are "
