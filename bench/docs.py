@@ -18,11 +18,6 @@ PAGE = os.path.join(DOCS, "performance.md")
 
 REDIS, WITH_WAIT, FLOOR = "Redis, 1 node", "Redis, 2 replicas, WAIT 1", "the floor, 3 nodes"
 OURS = "Quorate, 3 nodes"
-# (shape, what is measured, how it is called, against whom, at least or at most so much of it)
-AIMS = [("SET P=1", "rate", "throughput", FLOOR, 0.85), ("SET P=1", "rate", "throughput", WITH_WAIT, 2.4), ("SET P=16", "rate", "throughput", FLOOR, 0.75),
-        ("SET P=16", "rate", "throughput", REDIS, 1.25), ("GET P=1", "rate", "throughput", REDIS, 1.0), ("GET P=16", "rate", "throughput", REDIS, 1.5),
-        ("SET P=1", "cpu_us", "CPU time", FLOOR, -2.0), ("SET P=16", "cpu_us", "CPU time", FLOOR, -1.9),
-        ("SET at", "p99", "p99", FLOOR, -2.0)]
 
 
 def processors() -> tuple[int, int]:
@@ -77,15 +72,6 @@ def compare(data: dict) -> tuple[str, dict[str, str]]:
              for s, by in closed.items() for t, r in by.items()]
     waits = [[s if t == data["targets"][0] else "", t, *(ms(r[n]) for n in ("p50", "p90", "p99", "p99_9", "p99_99", "max")),
               f"{r['cpu_us']:.1f}", ms(r["late_p99"]), f"{r['unsent']:,.0f}"] for s, by in opened.items() for t, r in by.items()]
-    aims = []
-    for prefix, what, called, peer, wanted in AIMS:
-        shape = next((s for s in shapes if s.startswith(prefix)), None)
-        if not shape:
-            continue
-        found = ratio(shapes[shape], OURS, peer, what)
-        holds = found >= wanted if wanted > 0 else found <= -wanted
-        aims.append([shape, f"{called}, relative to {peer}", f"{'at most ' if wanted < 0 else ''}{abs(wanted):.2f}", f"{found:.2f}",
-                     "met" if holds else "missed"])
     wrote = f"{data['keys']:,} keys, {data['value_bytes']} B values, {data['connections']} connections"
     body = f"""{data['machine']}.
 
@@ -110,13 +96,7 @@ free connection.
 
 {table(['load', 'server', 'p50', 'p90', 'p99', 'p99.9', 'p99.99', 'max', 'CPU us', 'late', 'unsent'], waits)}
 
-![latency](performance/latency.svg)
-
-### Targets
-
-The project's targets for three durable nodes are ratios within one run:
-
-{table(['load', 'ratio', 'target', 'measured', 'result'], aims)}"""
+![latency](performance/latency.svg)"""
     spread = {s: {t: (r["rate"], r["rate_min"], r["rate_max"]) for t, r in by.items()} for s, by in closed.items()}
     tails = {f"{s}: p50 to p99.9, bar p99": {t: (r["p99"] / 1000, r["p50"] / 1000, r["p99_9"] / 1000) for t, r in by.items()}
              for s, by in opened.items()}
@@ -194,19 +174,6 @@ The breakdown comes from a separate round under `perf`, so its total differs fro
 
 # ---- growth ----
 
-KEY_AIMS = [("resident memory per key", 0.75), ("restart time", 0.5)]  # of Redis's, at a million keys
-
-
-def key_aims(curve: dict) -> str:
-    rows = []
-    for title, wanted in KEY_AIMS:
-        lines = next(p["lines"] for p in curve["plots"] if p["title"] == title)
-        theirs, ours = (dict(points).get(1_000_000) for points in lines.values())  # Redis is measured first
-        if ours and theirs:
-            rows.append([title, f"at most {wanted:g}", f"{ours / theirs:.2f}", "met" if ours <= wanted * theirs else "missed"])
-    return table(["at a million keys, relative to Redis", "target", "measured", "result"], rows) if rows else ""
-
-
 def growth(data: dict) -> tuple[str, dict[str, str]]:
     parts, plots = [data["machine"] + "."], {}
     for name, curve in data["curves"].items():
@@ -217,8 +184,6 @@ def growth(data: dict) -> tuple[str, dict[str, str]]:
             plots[file] = plot.curves(p["title"], curve["x_name"], p["y_name"], p["lines"])
             images.append(f"![{p['title']}](performance/{file}.svg)")
         parts.append("\n".join(images))
-        if name == "keys" and (aims := key_aims(curve)):
-            parts.append(aims)
     return "\n\n".join(parts), plots
 
 

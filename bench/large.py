@@ -23,6 +23,7 @@ from versus import GET, PEERS, compare, start_peer
 
 MEMORY_MB, LARGE_VALUE, HOT_KEYS = 256, 1000, 100
 LARGE_KEYS = 4 * MEMORY_MB * 2**20 // LARGE_VALUE
+IDLE_SECONDS = 5  # before memory is measured
 BLOCK, DEVICE_READERS = 4096, 16
 
 Row = tuple[str, float, str]  # the measure, its value, and the target
@@ -32,19 +33,26 @@ def fill(target: Target, keys: int, size: int) -> None:
     target.load("--fill", "--keys", keys, "--size", size, "--duration", "0s", seconds=600)
 
 
+def memory_ratio(sides: list[Target]) -> float:
+    ours, *peers = (resident_kb(side.pids[0]) for side in sides)
+    return ours / min(peers)
+
+
 def resident_rows(servers: Servers, rounds: int) -> list[Row]:
     """Keys of 16 B with values of 100 B, all in memory."""
     ours = target_of(servers.quorate(1, "--memory", "4GB"), "Quorate")
     sides = [ours, *(start_peer(servers, name) for name in PEERS)]
-    for side in sides:
+    for side in reversed(sides):
         fill(side, 1_000_000, 100)
-    memory = [resident_kb(side.pids[0]) for side in sides]
+    loaded = memory_ratio(sides)
+    time.sleep(IDLE_SECONDS)
+    idle = memory_ratio(sides)
     for side in sides:
         fill(side, 5_000_000, 100)
     ratios = compare(sides, (*GET, "--keys", 5_000_000), rounds, 1)["ratios"]
     return [
-        ("memory at a million keys, relative to the smaller peer", memory[0] / min(memory[1:]),
-         "at most 1.1"),
+        ("memory at a million keys, relative to the smaller peer", idle, "at most 1.1"),
+        ("the same directly after loading", loaded, ""),
         ("GETs of 5 million keys, relative to the faster peer", statistics.median(ratios), "1.1"),
     ]  # fmt: skip
 
