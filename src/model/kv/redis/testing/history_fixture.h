@@ -10,7 +10,7 @@
 static inline void keep(struct kv_fixture *f, u64 window_us, u64 bytes_max)
 {
     u64 changed = f->kv->history ? f->kv->history->set.changed + 1 : 1;
-    struct keep_past set = {window_us, bytes_max, changed};
+    struct keep_past set = {.window_us = window_us, .bytes_max = bytes_max, .changed = changed};
 
     buf_clear(&f->body);
     history_say(f->kv, &set, &f->body);
