@@ -12,7 +12,7 @@ static struct buf recycled(struct buf b)
     return b;
 }
 
-struct grpc_exchange *exchange_new(struct grpc_conn *c)
+struct grpc_exchange *exchange_open(struct grpc_conn *c)
 {
     struct grpc_server *s = c->server;
     struct grpc_exchange *x;

@@ -25,7 +25,7 @@ static void on_head(struct http_conn *http, const struct http_head *head)
     struct http_field field;
 
     assert(!c->current);
-    c->current = exchange_new(c);
+    c->current = exchange_open(c);
     exchange_set_verb(c->current, head->method);
     buf_append_str(&c->current->head.target, head->target);
     while (http_fields_next(&rest, &field)) exchange_add_field(c->current, field.name, field.value);

@@ -13,7 +13,7 @@ static struct grpc_exchange *exchange_of(struct http2_stream *s)
 
 /* ---- callbacks of the session ---- */
 
-static struct http2_stream *on_open(void *conn) { return &exchange_new(conn)->stream; }
+static struct http2_stream *on_open(void *conn) { return &exchange_open(conn)->stream; }
 
 static void on_field(struct http2_stream *s, str name, str value)
 {

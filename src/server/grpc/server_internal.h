@@ -121,7 +121,7 @@ void grpc_conn_close(struct grpc_conn *c, bool flush_first);
 void grpc_conn_free(struct grpc_conn *c);
 
 /* exchange.c */
-struct grpc_exchange *exchange_new(struct grpc_conn *c);
+struct grpc_exchange *exchange_open(struct grpc_conn *c);
 void exchange_mark_finished(struct grpc_exchange *x, enum grpc_code code);
 void exchange_detach(struct grpc_exchange *x); /* may free it */
 void exchange_close_ended(struct grpc_server *s);
