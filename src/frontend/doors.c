@@ -1,9 +1,10 @@
 #include "frontend/doors.h"
 
 #include "frontend/admin/admin.h"
+#include "frontend/etcd/door.h"
 #include "frontend/redis/door.h"
 #include "frontend/sagas/sagas_door.h"
 #include "frontend/traces/traces_door.h"
 
 const struct door_ops *const quorate_doors[] = {&redis_door_ops, &admin_door_ops, &traces_door_ops,
-                                                &sagas_door_ops, NULL};
+                                                &sagas_door_ops, &etcd_door_ops,  NULL};

@@ -1,0 +1,238 @@
+/* The handler of the gRPC server: it holds a call until the keyspace exists, identifies the client,
+ * and passes the call's events to its method. */
+#include "frontend/etcd/frontend.h"
+
+#include "base/mem.h"
+#include "frontend/etcd/permissions.h"
+#include "server/gateway/routes.h"
+
+static struct etcd_call *call_of(struct grpc_call *grpc)
+{
+    return CONTAINER_OF(grpc, struct etcd_call, grpc);
+}
+
+static nanos now_of(const struct etcd_call *call) { return call->endpoint->frontend->self->now; }
+
+void etcd_call_fail(struct etcd_call *call, enum etcd_error error)
+{
+    struct grpc_status status = etcd_error_status(error);
+
+    grpc_call_finish(&call->grpc, status.code, status.message);
+}
+
+/* ---- the life of a call ---- */
+
+static struct grpc_call *new_call(struct grpc_conn *conn, const struct grpc_method *grpc)
+{
+    static const struct etcd_method get_method = {.needs_no_keyspace = true};
+    const struct etcd_method *method = grpc ? grpc->data : &get_method;
+    struct etcd_call *call = mem_zalloc(size_max(method->call_bytes, sizeof *call));
+
+    call->method = method;
+    call->endpoint = grpc_conn_tag(conn);
+    list_push(&call->endpoint->calls, &call->link);
+    list_init(&call->held_link);
+    list_init(&call->timer_link);
+    return &call->grpc;
+}
+
+static void start(struct etcd_call *call)
+{
+    if (call->endpoint->keyspace) grpc_conn_set_keyspace(call->grpc.conn, call->endpoint->keyspace);
+    if (etcd_identify(call) && call->method->on_start) call->method->on_start(call);
+}
+
+static void on_start(struct grpc_call *grpc)
+{
+    struct etcd_call *call = call_of(grpc);
+
+    if (etcd_endpoint_refresh(call->endpoint) || call->method->needs_no_keyspace) {
+        start(call);
+        return;
+    }
+    grpc_call_pause(grpc);
+    call->held_until = etcd_default_deadline(call->endpoint);
+    list_push(&call->endpoint->held, &call->held_link);
+}
+
+void etcd_calls_turn(struct etcd_endpoint *e)
+{
+    for (struct list *at; (at = list_first(&e->held));) {
+        struct etcd_call *call = CONTAINER_OF(at, struct etcd_call, held_link);
+        if (!e->keyspace && !e->problem[0] && now_of(call) < call->held_until) return;
+        list_remove(at);
+        if (!grpc_call_is_open(&call->grpc)) continue;
+        if (e->keyspace) {
+            grpc_call_resume(&call->grpc);
+            start(call);
+        } else if (e->problem[0]) {
+            grpc_call_finish(&call->grpc, GRPC_FAILED_PRECONDITION, e->problem);
+        } else {
+            etcd_call_fail(call, ETCD_NO_LEADER);
+        }
+    }
+}
+
+static void on_message(struct grpc_call *grpc, const ProtobufCMessage *message, size_t bytes)
+{
+    struct etcd_call *call = call_of(grpc);
+
+    (void)etcd_endpoint_refresh(call->endpoint); /* ends the call if the keyspace is gone */
+    call->message_bytes = bytes;
+    if (bytes > call->endpoint->frontend->self->config.etcd_request_bytes_max)
+        etcd_call_fail(call, ETCD_TOO_LARGE);
+    if (grpc_call_is_open(grpc)) call->method->on_message(call, message);
+}
+
+static void on_half_close(struct grpc_call *grpc)
+{
+    if (call_of(grpc)->method->on_half_close) call_of(grpc)->method->on_half_close(call_of(grpc));
+}
+
+static void on_writable(struct grpc_call *grpc)
+{
+    if (call_of(grpc)->method->on_writable) call_of(grpc)->method->on_writable(call_of(grpc));
+}
+
+static void on_get(struct grpc_call *grpc, str path, str query)
+{
+    (void)path, (void)query;
+    grpc_call_respond(grpc, 404, "text/plain; charset=utf-8", STR("404 page not found\n"));
+}
+
+static void on_close(struct grpc_call *grpc)
+{
+    struct etcd_call *call = call_of(grpc);
+
+    etcd_request_cancel(&call->request);
+    list_remove(&call->link);
+    list_remove(&call->held_link);
+    list_remove(&call->timer_link);
+    if (call->method->on_close) call->method->on_close(call);
+    mem_free(call);
+}
+
+const struct grpc_handler etcd_handler = {.new_call = new_call,
+                                          .on_start = on_start,
+                                          .on_message = on_message,
+                                          .on_half_close = on_half_close,
+                                          .on_writable = on_writable,
+                                          .on_get = on_get,
+                                          .on_close = on_close,
+                                          .free_conn_data = etcd_free_client};
+
+/* ---- its request ---- */
+
+static void on_done(struct etcd_request *r, enum etcd_error error, struct mvcc_reply *reply)
+{
+    struct etcd_call *call = CONTAINER_OF(r, struct etcd_call, request);
+
+    if (!grpc_call_is_open(&call->grpc)) return;
+    if (!error)
+        call->on_reply(call, reply);
+    else if (call->on_error)
+        call->on_error(call, error);
+    else
+        etcd_call_fail(call, error);
+}
+
+static void submit(struct etcd_call *call, str body, etcd_reply_fn on_reply)
+{
+    call->on_reply = on_reply;
+    call->request.deadline = u64_min(call->grpc.deadline, etcd_default_deadline(call->endpoint));
+    call->request.conn = call->grpc.conn;
+    call->request.done = on_done;
+    etcd_request_submit(call->endpoint, &call->request, body);
+}
+
+void etcd_call_write(struct etcd_call *call, str body, etcd_reply_fn on_reply)
+{
+    call->request.is_write = true;
+    submit(call, body, on_reply);
+}
+
+void etcd_call_read(struct etcd_call *call, str body, struct level level, etcd_reply_fn on_reply)
+{
+    call->request.is_write = false;
+    call->request.level = level;
+    submit(call, body, on_reply);
+}
+
+/* ---- timers ---- */
+
+void etcd_call_set_timer(struct etcd_call *call, nanos delay, void (*on_timer)(struct etcd_call *))
+{
+    call->timer_at = now_of(call) + delay;
+    call->on_timer = on_timer;
+    list_remove(&call->timer_link);
+    list_push(&call->endpoint->frontend->timers, &call->timer_link);
+}
+
+void etcd_timers_turn(struct etcd_frontend *f)
+{
+    struct list all;
+
+    if (list_is_empty(&f->timers)) return;
+    list_init(&all);
+    list_splice(&all, &f->timers);
+    for (struct list *at; (at = list_first(&all));) {
+        struct etcd_call *call = CONTAINER_OF(at, struct etcd_call, timer_link);
+        list_remove(at);
+        if (call->timer_at > f->self->now)
+            list_push(&f->timers, at);
+        else if (grpc_call_is_open(&call->grpc))
+            call->on_timer(call);
+    }
+}
+
+nanos etcd_timers_deadline(const struct etcd_frontend *f)
+{
+    nanos earliest = NANOS_NEVER;
+
+    for (struct list *at = f->timers.next; at != &f->timers; at = at->next)
+        earliest = u64_min(earliest, CONTAINER_OF(at, struct etcd_call, timer_link)->timer_at);
+    return earliest;
+}
+
+/* ---- Quorate's metadata ---- */
+
+bool etcd_call_level(struct etcd_call *call, struct level *level)
+{
+    str text = grpc_call_metadata(&call->grpc, "quorate-level");
+
+    if (!text.at || (level_parse(text, level) && !level_has_memory(*level))) return true;
+    etcd_call_fail(call, ETCD_BAD_LEVEL);
+    return false;
+}
+
+static bool parse_fence(str text, struct mvcc_guard *out)
+{
+    size_t end = text.len;
+    i64 token;
+
+    while (end > 0 && text.at[end - 1] != ':') end--;
+    if (end < 2 || !str_to_i64(str_from(text.at + end, text.len - end), &token) || token <= 0)
+        return false;
+    out->lock = str_from(text.at, end - 1);
+    out->token = (u64)token;
+    return true;
+}
+
+bool etcd_call_begin_txn(struct etcd_call *call, struct buf *body)
+{
+    struct etcd_endpoint *e = call->endpoint;
+    str text = grpc_call_metadata(&call->grpc, "quorate-fence");
+    struct mvcc_guard guard = {0};
+    struct buf required = {0};
+
+    if (!e->route || (text.at && !parse_fence(text, &guard))) {
+        etcd_call_fail(call, e->route ? ETCD_BAD_FENCE : ETCD_DROPPED);
+        return false;
+    }
+    u64 lock = routes_fence(e->frontend->routes, e->route);
+    if (lock) core_lock_name_print(lock, &required);
+    guard.required = buf_str(&required);
+    mvcc_encode_txn(&guard, body);
+    buf_done(&required);
+    return true;
+}

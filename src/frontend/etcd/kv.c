@@ -1,0 +1,204 @@
+/* The KV service: Put, DeleteRange, Txn and Compact. range.c has the two reads. */
+#include "frontend/etcd/kv.h"
+
+#include "frontend/etcd/frontend.h"
+#include "frontend/etcd/permissions.h"
+
+#define SWEEP_POLL_INTERVAL (20 * NANOS_MS)
+
+static struct protobuf_arena *arena_of(struct etcd_call *call)
+{
+    return &call->endpoint->frontend->arena;
+}
+
+static void send_response(struct etcd_call *call, const ProtobufCMessage *response)
+{
+    grpc_call_reply(&call->grpc, response);
+    protobuf_arena_reset(arena_of(call));
+}
+
+static void write_or_fail(struct etcd_call *call, enum etcd_error error, const struct buf *body,
+                          etcd_reply_fn on_reply)
+{
+    if (error)
+        etcd_call_fail(call, error);
+    else if (etcd_may_request(call, buf_str(body)))
+        etcd_call_write(call, buf_str(body), on_reply);
+}
+
+/* ---- Put and DeleteRange ---- */
+
+static void on_written(struct etcd_call *call, struct mvcc_reply *reply)
+{
+    Etcdserverpb__ResponseHeader header = etcd_header(call->endpoint, reply->revision);
+    struct mvcc_result result;
+
+    if (!mvcc_result_next(&reply->body, &result)) {
+        etcd_call_fail(call, ETCD_INTERNAL);
+    } else if (result.kind == MVCC_PUT) {
+        Etcdserverpb__PutResponse *response = etcd_put_response(arena_of(call), &result);
+        response->header = &header;
+        send_response(call, &response->base);
+    } else {
+        Etcdserverpb__DeleteRangeResponse *response = etcd_delete_response(arena_of(call), &result);
+        response->header = &header;
+        send_response(call, &response->base);
+    }
+}
+
+static void put(struct etcd_call *call, const ProtobufCMessage *message)
+{
+    const Etcdserverpb__PutRequest *request = (const Etcdserverpb__PutRequest *)message;
+    struct buf *body = etcd_body(call->endpoint);
+
+    if (etcd_call_begin_txn(call, body))
+        write_or_fail(call, etcd_encode_put(request, body), body, on_written);
+}
+
+static void delete_range(struct etcd_call *call, const ProtobufCMessage *message)
+{
+    const Etcdserverpb__DeleteRangeRequest *request = (const void *)message;
+    struct buf *body = etcd_body(call->endpoint);
+
+    if (etcd_call_begin_txn(call, body))
+        write_or_fail(call, etcd_encode_delete(request, body), body, on_written);
+}
+
+/* ---- Txn ---- */
+
+struct txn_call {
+    struct etcd_call call;
+    struct etcd_txn txn;
+};
+
+static struct etcd_txn *txn_of(struct etcd_call *call)
+{
+    return &CONTAINER_OF(call, struct txn_call, call)->txn;
+}
+
+static void on_txn(struct etcd_call *call, struct mvcc_reply *reply)
+{
+    Etcdserverpb__ResponseHeader header = etcd_header(call->endpoint, reply->revision);
+    Etcdserverpb__TxnResponse *response = etcd_txn_response(arena_of(call), txn_of(call),
+                                                            reply->body);
+
+    if (!response) {
+        protobuf_arena_reset(arena_of(call));
+        etcd_call_fail(call, ETCD_INTERNAL);
+        return;
+    }
+    response->header = &header;
+    send_response(call, &response->base);
+}
+
+static void txn(struct etcd_call *call, const ProtobufCMessage *message)
+{
+    struct etcd_txn *t = txn_of(call);
+    struct buf *body = etcd_body(call->endpoint);
+
+    if (!etcd_call_begin_txn(call, body)) return;
+    enum etcd_error error = etcd_encode_txn((const Etcdserverpb__TxnRequest *)message, body, t);
+    if (error || t->is_write) {
+        write_or_fail(call, error, body, on_txn);
+        return;
+    }
+    struct level level = etcd_read_level(t->is_serializable, t->has_spans);
+    if (etcd_call_level(call, &level) && etcd_may_request(call, buf_str(body)))
+        etcd_call_read(call, buf_str(body), level, on_txn);
+}
+
+static void close_txn(struct etcd_call *call) { buf_done(&txn_of(call)->ops); }
+
+/* ---- Compact ---- */
+
+struct compact_call {
+    struct etcd_call call;
+    u64 sweep_to; /* of a physical compaction; else 0 */
+};
+
+static void ask_sweep(struct etcd_call *call);
+
+static void reply_compacted(struct etcd_call *call, u64 revision)
+{
+    Etcdserverpb__ResponseHeader header = etcd_header(call->endpoint, revision);
+    Etcdserverpb__CompactionResponse response = ETCDSERVERPB__COMPACTION_RESPONSE__INIT;
+
+    response.header = &header;
+    grpc_call_reply(&call->grpc, &response.base);
+}
+
+static void on_sweep_status(struct etcd_call *call, struct mvcc_reply *reply)
+{
+    struct mvcc_summary summary;
+
+    if (mvcc_summary_decode(reply->body, &summary))
+        etcd_call_fail(call, ETCD_INTERNAL);
+    else if (summary.swept >= CONTAINER_OF(call, struct compact_call, call)->sweep_to)
+        reply_compacted(call, reply->revision);
+    else
+        etcd_call_set_timer(call, SWEEP_POLL_INTERVAL, ask_sweep);
+}
+
+/* The compaction has taken effect, so no error may claim that it has not. */
+static void on_sweep_error(struct etcd_call *call, enum etcd_error error)
+{
+    (void)error;
+    etcd_call_fail(call, ETCD_TIMEOUT);
+}
+
+static void ask_sweep(struct etcd_call *call)
+{
+    struct buf *body = etcd_body(call->endpoint);
+
+    mvcc_encode_status(body);
+    call->on_error = on_sweep_error;
+    etcd_call_read(call, buf_str(body), ETCD_LINEARIZABLE, on_sweep_status);
+}
+
+static void on_compacted(struct etcd_call *call, struct mvcc_reply *reply)
+{
+    if (CONTAINER_OF(call, struct compact_call, call)->sweep_to)
+        ask_sweep(call);
+    else
+        reply_compacted(call, reply->revision);
+}
+
+static void compact(struct etcd_call *call, const ProtobufCMessage *message)
+{
+    const Etcdserverpb__CompactionRequest *request = (const void *)message;
+    struct buf *body = etcd_body(call->endpoint);
+
+    if (request->physical)
+        CONTAINER_OF(call, struct compact_call, call)->sweep_to = (u64)request->revision;
+    mvcc_encode_compact((u64)request->revision, body);
+    write_or_fail(call, request->revision < 0 ? ETCD_COMPACTED : ETCD_OK, body, on_compacted);
+}
+
+static const struct etcd_method methods[] = {
+    {.grpc = ETCD_UNARY("KV/Range", "/v3/kv/range", range_request, range_response),
+     .call_bytes = sizeof(struct etcd_range_call),
+     .on_message = etcd_range_on_message,
+     .on_close = etcd_range_on_close},
+    {.grpc = {.path = "/etcdserverpb.KV/RangeStream",
+              .request = &etcdserverpb__range_request__descriptor,
+              .response = &etcdserverpb__range_stream_response__descriptor,
+              .server_streams = true},
+     .call_bytes = sizeof(struct etcd_range_call),
+     .on_message = etcd_range_on_message,
+     .on_writable = etcd_range_on_writable,
+     .on_close = etcd_range_on_close},
+    {.grpc = ETCD_UNARY("KV/Put", "/v3/kv/put", put_request, put_response), .on_message = put},
+    {.grpc = ETCD_UNARY("KV/DeleteRange", "/v3/kv/deleterange", delete_range_request,
+                        delete_range_response),
+     .on_message = delete_range},
+    {.grpc = ETCD_UNARY("KV/Txn", "/v3/kv/txn", txn_request, txn_response),
+     .call_bytes = sizeof(struct txn_call),
+     .on_message = txn,
+     .on_close = close_txn},
+    {.grpc = ETCD_UNARY("KV/Compact", "/v3/kv/compaction", compaction_request, compaction_response),
+     .call_bytes = sizeof(struct compact_call),
+     .on_message = compact},
+};
+
+const struct etcd_service etcd_kv_service = {.methods = methods,
+                                             .method_count = ARRAY_LEN(methods)};

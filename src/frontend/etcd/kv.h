@@ -1,0 +1,78 @@
+/* The KV service's files: kv_request.c checks and encodes requests, kv_reply.c builds responses,
+ * range.c reads in pieces, and kv.c has the other methods. */
+#pragma once
+
+#include "frontend/etcd/calls.h"
+
+#define ETCD_TXN_OPS_MAX 128
+
+struct etcd_range_options { /* what the frontend applies to the rows of a range */
+    u8 sort_target;         /* as in RangeRequest */
+    bool is_sorted;         /* otherwise than by ascending key */
+    bool descends, keys_only, count_only;
+    u64 limit; /* 0: none */
+};
+
+/* An operation of a transaction. They are kept in the order of encoding, because a response needs
+ * the options of its request. */
+struct etcd_op {
+    u8 kind;                     /* MVCC_IF, MVCC_RANGE, MVCC_PUT or MVCC_DELETE */
+    u32 parent, else_at, end_at; /* indexes; the last two of an IF */
+    struct etcd_range_options range;
+};
+
+struct etcd_txn {
+    struct buf ops; /* of struct etcd_op; the first is the outermost IF */
+    bool is_write, is_serializable, has_spans;
+};
+
+/* ---- kv_request.c. Outputs borrow from the request ---- */
+
+enum etcd_error etcd_parse_range(const Etcdserverpb__RangeRequest *r, struct mvcc_range *out,
+                                 struct etcd_range_options *options);
+enum etcd_error etcd_encode_put(const Etcdserverpb__PutRequest *r, struct buf *body);
+enum etcd_error etcd_encode_delete(const Etcdserverpb__DeleteRangeRequest *r, struct buf *body);
+/* `out` is zeroed. The caller releases out->ops, also after an error. */
+enum etcd_error etcd_encode_txn(const Etcdserverpb__TxnRequest *r, struct buf *body,
+                                struct etcd_txn *out);
+
+/* ---- kv_reply.c. Responses lie in the arena, borrow from the reply, and have no header ---- */
+
+/* The rows in the order of `options`, cut at its limit. */
+Etcdserverpb__RangeResponse *etcd_range_response(struct protobuf_arena *arena,
+                                                 const struct etcd_range_options *options,
+                                                 const struct mvcc_result *result);
+Etcdserverpb__PutResponse *etcd_put_response(struct protobuf_arena *arena,
+                                             const struct mvcc_result *result);
+Etcdserverpb__DeleteRangeResponse *etcd_delete_response(struct protobuf_arena *arena,
+                                                        const struct mvcc_result *result);
+/* NULL: the results do not fit the operations. */
+Etcdserverpb__TxnResponse *etcd_txn_response(struct protobuf_arena *arena,
+                                             const struct etcd_txn *txn, struct reader results);
+/* `count` encoded rows, sorted. *count becomes at most the limit. */
+struct mvcc_row *etcd_sort_rows(struct protobuf_arena *arena,
+                                const struct etcd_range_options *options, struct reader rows,
+                                size_t *count);
+
+/* ---- range.c ---- */
+
+struct etcd_range_call {
+    struct etcd_call call;
+    struct mvcc_range range; /* of the next piece; the span is in `key` and `end` */
+    struct etcd_range_options options;
+    struct level level;
+    struct buf first_key, key, end;
+    struct mvcc_range first; /* `range` as the client asked */
+    u64 revision;            /* for the header; 0: no piece has arrived */
+    u64 count, matched;
+    struct buf rows; /* gathered, and counted in the frontend's gathered_bytes */
+    u32 row_count, restarts;
+    bool has_sent, is_paused;
+};
+
+void etcd_range_on_message(struct etcd_call *call, const ProtobufCMessage *message);
+void etcd_range_on_writable(struct etcd_call *call);
+void etcd_range_on_close(struct etcd_call *call);
+
+/* The level of a read that the client has not chosen by quorate-level. */
+struct level etcd_read_level(bool is_serializable, bool has_spans);

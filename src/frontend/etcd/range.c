@@ -1,0 +1,201 @@
+/* Range and RangeStream. The state machine returns a range in bounded pieces, and every piece after
+ * the first is read at the revision of the first. So a long range holds up no write. */
+#include "frontend/etcd/kv.h"
+
+#include "frontend/etcd/permissions.h"
+
+enum { RESTARTS_MAX = 8 };
+
+static struct etcd_range_call *range_of(struct etcd_call *call)
+{
+    return CONTAINER_OF(call, struct etcd_range_call, call);
+}
+
+static bool streams(const struct etcd_range_call *r) { return r->call.method->grpc.server_streams; }
+
+/* A single key costs one round trip either way. The rows of a span should not cross nodes. */
+struct level etcd_read_level(bool is_serializable, bool has_spans)
+{
+    if (is_serializable) return ETCD_SERIALIZABLE;
+    return (struct level){has_spans ? LEVEL_FOLLOWER : LEVEL_LEASE, 0};
+}
+
+static void on_piece(struct etcd_call *call, struct mvcc_reply *reply);
+
+static str encode_piece(struct etcd_range_call *r)
+{
+    struct etcd_endpoint *e = r->call.endpoint;
+    struct mvcc_budget budget = {.bytes_max = (u32)e->frontend->self->config.etcd_piece_bytes};
+    struct buf *body = etcd_body(e);
+
+    mvcc_encode_range_piece(&r->range, budget, body);
+    return buf_str(body);
+}
+
+static void read_piece(struct etcd_range_call *r)
+{
+    etcd_call_read(&r->call, encode_piece(r), r->level, on_piece);
+}
+
+static void drop_rows(struct etcd_range_call *r)
+{
+    r->call.endpoint->frontend->gathered_bytes -= r->rows.len;
+    buf_done(&r->rows);
+    r->row_count = 0;
+}
+
+/* Only the best `limit` rows of a sorted range can be in the response. */
+static void prune_rows(struct etcd_range_call *r)
+{
+    struct etcd_frontend *f = r->call.endpoint->frontend;
+    size_t count = r->row_count;
+    struct buf kept = {0};
+
+    const struct mvcc_row *rows = etcd_sort_rows(&f->arena, &r->options,
+                                                 reader_of(buf_str(&r->rows)), &count);
+    for (size_t i = 0; i < count; i++) mvcc_row_encode(&rows[i], &kept);
+    protobuf_arena_reset(&f->arena);
+    drop_rows(r);
+    r->rows = kept;
+    r->row_count = (u32)count;
+    f->gathered_bytes += kept.len;
+}
+
+/* All ranges of a node together may gather half of its memory budget. False: the call has failed. */
+static bool gather_rows(struct etcd_range_call *r, const struct mvcc_result *piece)
+{
+    struct etcd_frontend *f = r->call.endpoint->frontend;
+    struct reader reader = piece->rows;
+    str rows = reader_str(&reader, reader_left(&reader));
+    size_t budget = size_min(f->self->config.memory_bytes / 2, INT32_MAX);
+
+    if (f->gathered_bytes + rows.len > budget) {
+        bool is_alone = r->rows.len + rows.len > budget;
+        drop_rows(r);
+        etcd_call_fail(&r->call, is_alone ? ETCD_REPLY_TOO_LARGE : ETCD_TOO_MANY_REQUESTS);
+        return false;
+    }
+    buf_append_str(&r->rows, rows);
+    f->gathered_bytes += rows.len;
+    r->row_count += piece->row_count;
+    if (r->options.is_sorted && r->options.limit && r->row_count / 2 > r->options.limit)
+        prune_rows(r);
+    return true;
+}
+
+/* In a stream, only the last message has the header, `count` and `more`. */
+static void send_rows(struct etcd_range_call *r, struct mvcc_result result, bool is_last)
+{
+    struct protobuf_arena *arena = &r->call.endpoint->frontend->arena;
+    Etcdserverpb__ResponseHeader header = etcd_header(r->call.endpoint, r->revision);
+    Etcdserverpb__RangeStreamResponse message = ETCDSERVERPB__RANGE_STREAM_RESPONSE__INIT;
+
+    result.count = is_last ? r->count : 0;
+    result.matched = is_last ? r->matched : 0;
+    message.range_response = etcd_range_response(arena, &r->options, &result);
+    if (is_last) message.range_response->header = &header;
+    grpc_call_send(&r->call.grpc, streams(r) ? &message.base : &message.range_response->base);
+    if (is_last) grpc_call_finish(&r->call.grpc, GRPC_OK, NULL);
+    protobuf_arena_reset(arena);
+    r->has_sent = true;
+}
+
+static void advance(struct etcd_range_call *r, const struct mvcc_result *piece)
+{
+    buf_clear(&r->key);
+    buf_append_str(&r->key, piece->resume);
+    r->range.span.key = buf_str(&r->key);
+    r->range.revision = piece->read_revision;
+    if (!r->range.limit) return;
+    r->range.limit -= u64_min(piece->row_count, r->range.limit);
+    if (!r->range.limit) r->range.flags |= MVCC_COUNT_ONLY;
+}
+
+static void on_piece(struct etcd_call *call, struct mvcc_reply *reply)
+{
+    struct etcd_range_call *r = range_of(call);
+    struct mvcc_result piece;
+
+    if (!mvcc_result_next(&reply->body, &piece)) {
+        etcd_call_fail(call, ETCD_INTERNAL);
+        return;
+    }
+    if (!r->revision) r->revision = reply->revision;
+    r->count += piece.count;
+    r->matched += piece.matched;
+    bool is_last = !piece.resume.len;
+    if ((is_last && !r->row_count) || (streams(r) && !r->options.is_sorted)) {
+        if (is_last || piece.row_count) send_rows(r, piece, is_last);
+    } else if (!gather_rows(r, &piece)) {
+        return;
+    } else if (is_last) {
+        struct mvcc_result all = {.row_count = r->row_count, .rows = reader_of(buf_str(&r->rows))};
+        send_rows(r, all, true);
+        drop_rows(r);
+    }
+    if (is_last) return;
+    advance(r, &piece);
+    r->is_paused = streams(r) && !grpc_call_is_writable(&call->grpc);
+    if (r->is_paused)
+        grpc_call_want_writable(&call->grpc);
+    else
+        read_piece(r);
+}
+
+/* The client of a range at the current revision has not asked for one that can be compacted. */
+static void on_error(struct etcd_call *call, enum etcd_error error)
+{
+    struct etcd_range_call *r = range_of(call);
+    bool is_overtaken = error == ETCD_COMPACTED && !r->first.revision && !r->has_sent;
+
+    if (!is_overtaken || r->restarts++ == RESTARTS_MAX) {
+        etcd_call_fail(call, error);
+        return;
+    }
+    drop_rows(r);
+    r->range = r->first;
+    r->revision = r->count = r->matched = 0;
+    read_piece(r);
+}
+
+void etcd_range_on_message(struct etcd_call *call, const ProtobufCMessage *message)
+{
+    const Etcdserverpb__RangeRequest *request = (const Etcdserverpb__RangeRequest *)message;
+    struct etcd_range_call *r = range_of(call);
+
+    enum etcd_error error = etcd_parse_range(request, &r->range, &r->options);
+    if (error) {
+        etcd_call_fail(call, error);
+        return;
+    }
+    if (r->range.span.end.len) { /* a single key needs no second piece */
+        buf_append_str(&r->first_key, r->range.span.key);
+        buf_append_str(&r->end, r->range.span.end);
+        r->range.span = (struct mvcc_span){buf_str(&r->first_key), buf_str(&r->end)};
+        r->first = r->range;
+        call->on_error = on_error;
+    }
+    r->level = etcd_read_level(request->serializable, r->end.len && !request->count_only);
+    str body = encode_piece(r);
+    if (etcd_call_level(call, &r->level) && etcd_may_request(call, body))
+        etcd_call_read(call, body, r->level, on_piece);
+}
+
+void etcd_range_on_writable(struct etcd_call *call)
+{
+    struct etcd_range_call *r = range_of(call);
+
+    if (!r->is_paused) return;
+    r->is_paused = false;
+    read_piece(r);
+}
+
+void etcd_range_on_close(struct etcd_call *call)
+{
+    struct etcd_range_call *r = range_of(call);
+
+    drop_rows(r);
+    buf_done(&r->first_key);
+    buf_done(&r->key);
+    buf_done(&r->end);
+}
