@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from locks import elections, lease_permissions, locks, on_new_cluster, renewals
 from transcript import same_output
 
 from lib.etcd import (
@@ -129,6 +130,10 @@ if __name__ == "__main__":
          partial(robustness, "etcd")),
         ("Kubernetes' robustness traffic is linearizable under kills and pauses",
          partial(robustness, "kubernetes")),
+        ("the Lock service grants a lock in order", partial(on_new_cluster, locks)),
+        ("the Election service reports every leader and value", partial(on_new_cluster, elections)),
+        ("a Lease stream answers every renewal in order", partial(on_new_cluster, renewals)),
+        ("a Lease call needs permission for its keys", partial(on_new_cluster, lease_permissions)),
         ("the Python clients run their usual programs", partial(usual_program, python_client)),
         ("the Node client runs its usual programs", partial(usual_program, node_client)),
         ("with fencing no older token wins, and without it one does", fencing),
