@@ -4,5 +4,6 @@
 #include "frontend/etcd/calls.h"
 
 extern const struct etcd_service etcd_kv_service;
+extern const struct etcd_service etcd_lease_service;
 
 void etcd_services_reset(struct etcd_endpoint *e);
