@@ -140,7 +140,7 @@ static bool is_due(const struct part *p)
     if (p->checkpoint.running || installs || p->now < p->checkpoint.retry_at) return false;
     if (split_holds_checkpoints(p) || store_has_moments(p->store)) return false;
     if (p->apply.applied == p->checkpoint.marker.index) return false;
-    if (cut_wants_checkpoint(p)) return true;
+    if (cut_wants_checkpoint(p) || store_wants_reclaim(p->store)) return true;
     if (p->checkpoint.marker.index < p->checkpoint.at_least && p->apply.applied >= p->checkpoint.at_least) return true;
     if (p->checkpoint.wanted || p->checkpoint.pressed || p->checkpoint.stopping || p->checkpoint.no_space) return true;
     return store_dirty_bytes(p->store) >= p->options.checkpoint_dirty_bytes ||

@@ -12,6 +12,7 @@
 #include <stdlib.h>
 
 #define GATHERED_BYTES (64 * KIB) /* what is larger is written by itself */
+#define RECLAIMS_MAX   64         /* ranges of one checkpoint */
 
 struct sort_item {
     u64 position;
@@ -317,6 +318,9 @@ static void run_checkpoint(struct env_job *job)
     for (u32 i = 0; i < gone.count; i++) ranges[i] = gone.at[i].range;
     err e = kvs->ops->ingest(kvs, ranges, gone.count, rows, count);
     for (struct env_job *j = job; j; j = j->with) j->result = e;
+    for (struct env_job *j = job; j && !e && kvs->ops->reclaim; j = j->with)
+        for (u32 i = 0; i < checkpoint_of(j)->reclaims.count; i++)
+            kvs->ops->reclaim(kvs, checkpoint_of(j)->reclaims.at[i].range);
     mem_return_array(rows, room, sizeof *rows);
     mem_free(ranges);
     extents_done(&gone);
@@ -359,6 +363,14 @@ static void copy_local_rows(struct checkpoint *c, const struct store *s,
     buf_done(&value);
 }
 
+void store_reclaim(struct store *s, u32 keyspace, str to)
+{
+    assert(s->options.by_key);
+    if (s->reclaims.count < RECLAIMS_MAX) store_extents_add_keys(&s->reclaims, keyspace, STR(""), to);
+}
+
+bool store_wants_reclaim(const struct store *s) { return s->reclaims.count != 0; }
+
 void store_set_companion(struct store *s, u64 part) { s->companion = part; }
 
 bool store_can_take_rows(const struct store *s)
@@ -397,6 +409,8 @@ struct store_checkpoint *store_freeze(struct store *s, const struct kvs_row *loc
     c->outer.job.gathers = !c->dropped.count && !c->dropped_ranges.count && !s->companion &&
                            c->rows.bytes <= GATHERED_BYTES;
     s->dropped_ranges = (struct store_extents){0};
+    c->reclaims = s->reclaims;
+    s->reclaims = (struct store_extents){0};
     s->current = (struct generation){0};
     s->dropped = (struct id_set){0};
     s->lives = (struct life_set){0};
@@ -416,6 +430,7 @@ void checkpoint_free(struct checkpoint *c)
     buf_done(&c->gathered);
     extents_done(&c->dropped_ranges);
     extents_done(&c->deletes);
+    extents_done(&c->reclaims);
     extents_done(&c->extents);
     buf_done(&c->local_bytes);
     mem_free(c->local);

@@ -93,6 +93,9 @@ struct kvs_ops {
     /* Write one of the files anew that lack the newest key; how many are left. One job at a time. Blocks. NULL: it has no files. */
     u32 (*reseal)(struct kvs *k);
 
+    /* Gives back the space of deleted rows in the range (copied), in the background. Any thread may ask. NULL: a delete does. */
+    void (*reclaim)(struct kvs *k, struct kvs_range range);
+
     u64 (*bytes_on_disk)(struct kvs *k);
     const char *(*problem)(struct kvs *k); /* the engine's words for its first failure, or "" */
     void (*close)(struct kvs *k);

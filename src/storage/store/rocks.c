@@ -301,6 +301,7 @@ static u64 rocks_bytes_on_disk(struct kvs *k)
 static void rocks_close(struct kvs *k)
 {
     struct rocks *r = rocks_of(k);
+    rocks_reclaim_end(r);
     mend_free(r);
     assert(r->open == 0); /* RocksDB would abort, or worse, not */
     if (r->db) rocksdb_close(r->db);
@@ -354,6 +355,7 @@ static const struct kvs_ops rocks_ops = {
     .mend = rocks_mend,
     .forget_loss = rocks_forget_loss,
     .reseal = rocks_reseal,
+    .reclaim = rocks_reclaim,
     .bytes_on_disk = rocks_bytes_on_disk,
     .problem = rocks_problem,
     .close = rocks_close,
@@ -454,6 +456,7 @@ err kvs_rocks_open(const char *dir, const struct kvs_rocks_options *options, str
 {
     struct rocks *r = mem_zalloc(sizeof *r);
     r->base.ops = &rocks_ops;
+    r->reclaim = rocks_reclaim_new();
     r->cache = rocksdb_cache_create_lru(options->block_cache_bytes);
     r->keys = options->keys;
     if (r->keys) r->cipher = rocks_cipher_new(r->keys);

@@ -35,6 +35,7 @@ struct rocks {
     struct mend *mend;     /* what cannot be read; NULL: nothing */
     rocksdb_env_t *nothing; /* of an empty database in memory, in place of one that does not open at all */
     struct sweep *sweep;   /* of deleted files; NULL: they go at once */
+    struct reclaim *reclaim;
     u32 deleted_files_max;
     u64 *old;              /* rocks_reseal.c: numbers of tables that are to be written anew */
     u32 old_count, looked_for; /* the key that all have */
@@ -77,6 +78,11 @@ err rocks_stage_keep(struct kvs_stage *s, const char *prefix);
 err rocks_ingest_files(struct rocks *r, char *const *files, size_t count); /* they move */
 
 u32 rocks_reseal(struct kvs *k); /* rocks_reseal.c */
+
+/* rocks_reclaim.c */
+struct reclaim *rocks_reclaim_new(void);
+void rocks_reclaim(struct kvs *k, struct kvs_range range);
+void rocks_reclaim_end(struct rocks *r); /* before the database closes */
 
 /* rocks_manifest.c. The manifest is encrypted with a key that is not there, so nothing here can be told from damage. */
 bool manifest_is_locked(const struct rocks *r);

@@ -10,6 +10,7 @@
  * Durability: Finish syncs each file, ingest syncs the link's directory and the manifest. */
 #include "storage/store/ranges.h"
 #include "storage/store/rocks_room.h"
+#include "storage/store/store_internal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -230,6 +231,41 @@ static void prefetch_row(const struct kvs_row *row)
     for (size_t at = 0; at < bytes; at += CACHE_LINE_BYTES) __builtin_prefetch(row->key.at + at);
 }
 
+/* A table in key order often grows at its end and is deleted at its beginning. A file that spans two
+ * such places overlaps all files between them, and compaction rewrites those. So a large ingest
+ * starts a new file at each table, and behind the deletes that a table begins with. Tables in hash
+ * order gain nothing from this. */
+enum { CUTS_MAX = 16, LARGE_ROWS = 1024, LARGE_FILE_BYTES = 1024 * 1024, LARGE_VALUE_BYTES = 64 * 1024 };
+
+struct table_cuts {
+    u32 left, table;
+    bool has_table, has_only_deletes;
+};
+
+static bool starts_a_region(struct table_cuts *cuts, const struct kvs_row *row)
+{
+    if (row->key.len < HEAD_PREFIX_BYTES || row->key.at[0] != ZONE_HEAD || get_u64(row->key.at + 5)) {
+        cuts->has_table = false;
+        return false;
+    }
+    u32 table = get_u32be(row->key.at + 1);
+    bool is_new = !cuts->has_table || table != cuts->table;
+    bool starts = cuts->has_table && (is_new || (cuts->has_only_deletes && !row->is_delete));
+    cuts->has_only_deletes = row->is_delete && (is_new || cuts->has_only_deletes);
+    cuts->has_table = true;
+    cuts->table = table;
+    return starts;
+}
+
+static err run_cut_at_region(struct run *run, struct table_cuts *cuts, const struct kvs_row *row, size_t row_count)
+{
+    if (!starts_a_region(cuts, row) || !cuts->left) return OK;
+    if (row_count < LARGE_ROWS && run->file_bytes < LARGE_FILE_BYTES && row->value.len < LARGE_VALUE_BYTES) return OK;
+    cuts->left--;
+    err e = run_ranges_before(run, &row->key);
+    return e ? e : run_cut(run, row->key);
+}
+
 err rocks_ingest(struct kvs *k, const struct kvs_range *ranges, u32 range_count,
                  const struct kvs_row *rows, size_t row_count)
 {
@@ -240,12 +276,14 @@ err rocks_ingest(struct kvs *k, const struct kvs_range *ranges, u32 range_count,
     struct run run;
     run_init(&run, rocks_of(k), ranges, range_count);
     run.may_wait = true;
+    struct table_cuts cuts = {.left = CUTS_MAX};
     struct buf bytes = {0};
     err e = OK;
     for (size_t i = 0; i < row_count && !e; i++) {
         if (i + ROWS_AHEAD < row_count) prefetch_row(&rows[i + ROWS_AHEAD]);
         struct kvs_row row = kvs_row_whole(&rows[i], &bytes);
-        e = run_add(&run, row.key, row.value, row.is_delete);
+        e = run_cut_at_region(&run, &cuts, &row, row_count);
+        if (!e) e = run_add(&run, row.key, row.value, row.is_delete);
     }
     buf_done(&bytes);
     if (!e) e = run_commit(&run);

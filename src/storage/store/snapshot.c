@@ -110,6 +110,16 @@ bool store_snapshot_local(str encoded, u8 *kind, str *sub)
 
 bool store_snapshot_is_page(str encoded) { return encoded.len && encoded.at[0] == ZONE_PAGE; }
 
+err store_snapshot_get(struct store_snapshot *sn, u32 keyspace, str key, struct buf *out, bool *found)
+{
+    struct buf encoded = {0};
+
+    head_key_append(&encoded, keyspace, key_position(sn->by_key, key), key);
+    err e = sn->kvs->ops->snapshot_get(sn->kvs, sn->pin, buf_str(&encoded), out, found);
+    buf_done(&encoded);
+    return e;
+}
+
 err store_snapshot_page(struct store_snapshot *sn, u32 keyspace, const struct store_life *life, u64 page, struct buf *out)
 {
     struct buf key = {0};

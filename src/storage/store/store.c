@@ -63,6 +63,7 @@ void store_free(struct store *s)
     extents_done(&s->extents);
     extents_done(&s->durable);
     extents_done(&s->dropped_ranges);
+    extents_done(&s->reclaims);
     s->options.budget->bytes -= s->budgeted;
     slabs_unref(s->slabs);
     mem_free(s->keyspaces);

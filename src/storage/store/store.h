@@ -256,6 +256,11 @@ struct store_checkpoint *store_freeze(struct store *s, const struct kvs_row *loc
  * except ERR_NO_SPACE: the generation is thawed and may be frozen again later. */
 MUST_USE err store_checkpoint_done(struct store_checkpoint *c);
 
+/* Of a store by key: many rows below `to` (empty: anywhere) were deleted. After the next checkpoint the engine gives their space
+ * back, in the background. */
+void store_reclaim(struct store *s, u32 keyspace, str to);
+bool store_wants_reclaim(const struct store *s); /* it waits for that checkpoint */
+
 /* Partition-local rows as last checkpointed: 01 | part:u64be | kind:u8 | sub. */
 void store_local_key(u64 part, u8 kind, str sub, struct buf *out);
 MUST_USE err store_local_get(struct store *s, u8 kind, str sub, struct buf *out, bool *found);
@@ -275,6 +280,9 @@ MUST_USE err store_snapshot_chunk(struct store_snapshot *sn, struct buf *cursor,
 bool store_snapshot_key(str encoded, u32 *keyspace, str *key);
 bool store_snapshot_local(str encoded, u8 *kind, str *sub); /* these come before all others */
 bool store_snapshot_is_page(str encoded); /* behind it come pages alone */
+
+/* The value of a head row, appended to `out`, as it is stored. */
+MUST_USE err store_snapshot_get(struct store_snapshot *sn, u32 keyspace, str key, struct buf *out, bool *found);
 
 /* One page, appended to `out`; the snapshot must have it. */
 MUST_USE err store_snapshot_page(struct store_snapshot *sn, u32 keyspace, const struct store_life *life, u64 page,

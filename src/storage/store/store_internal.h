@@ -386,6 +386,7 @@ struct store {
 
     /* checkpoint.c */
     struct checkpoint *running; /* its job is submitted or about to be */
+    struct store_extents reclaims; /* for the next one */
     bool installing;            /* a stage's job is submitted or about to be, */
     const struct store_extents *coming; /* with the rows of these; NULL: of its whole block */
 
@@ -437,6 +438,7 @@ void store_release_row(void *context, struct row *r); /* of a store: it has left
 
 struct checkpoint {
     struct store_checkpoint outer;
+    struct store_extents reclaims;
     struct kvs_form form; /* of heads */
     const struct store_heads *heads;
     struct generation rows; /* frozen: read by the job */
