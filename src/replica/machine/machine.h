@@ -87,6 +87,9 @@ struct machine_ops {
     /* Some of what was acknowledged here is lost, and others have it. `life` is new each time. Only of
      * machines whose replicas have a log each. */
     void (*lost)(struct machine *m, u64 life);
+    /* An operator has accepted that committed entries from before `term` are lost. Appends the body of a TICK that precedes all
+     * further writes; empty: the state knows of this loss. Optional: no client can tell. */
+    void (*note_loss)(const struct machine *m, u64 term, struct buf *tick_body);
     /* Of all rows and the state; equal on replicas that applied the same entries. */
     err (*digest)(struct machine *m, u64 *out);
     u64 (*clock_hlc)(const struct machine *m); /* the highest applied hlc */

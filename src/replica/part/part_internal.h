@@ -98,6 +98,7 @@ bool ticks_tell_ahead(struct part *p, u64 ahead_us);   /* says how far stamps ar
 u64 ticks_session(struct part *p, u8 op, const struct session_id *id);
 bool ticks_may_stamp(struct part *p);                  /* else nothing is stamped now */
 /* A new partition does not know its slots yet: its first leader says them, and writes wait. */
+bool ticks_note_loss(struct part *p); /* false: no write may be proposed yet */
 bool ticks_wait_for_span(struct part *p);
 /* An entry of split.c or merge.c. _ok: false, and nobody is answered: not leader, or no room. */
 void ticks_operation(struct part *p, u8 op, str body, const struct part_waiter *from);

@@ -360,7 +360,7 @@ err submit_turn(struct part *p)
 
     stamp_turn(p, accepts);
     if (UNLIKELY(p->locked != NULL)) locked_turn(p);
-    if (accepts && ticks_wait_for_span(p)) accepts = false;
+    if (accepts && (ticks_wait_for_span(p) || !ticks_note_loss(p))) accepts = false;
     if (!accepts || !p->submit.queue.count) p->submit.held_by = NULL;
     if (p->apply.stalled) p->submit.held_by = "partition.dirty-bytes";
 

@@ -93,6 +93,26 @@ static u64 propose_tick(struct part *p, u64 hlc, str body)
     return index;
 }
 
+/* A recovery is in the group's configuration, so every leader knows of it. A node that is alone knows of its loss for one start. */
+bool ticks_note_loss(struct part *p)
+{
+    u64 term = raft_term(p->raft);
+    struct buf body = {0};
+
+    if (LIKELY(!p->machine->ops->note_loss || p->ticks.loss_noted_term == term)) return true;
+    const struct raft_config *config = raft_config(p->raft);
+    const struct raft_recoveries *recoveries = &config->recoveries;
+    u64 loss = recoveries->count ? recoveries->items[recoveries->count - 1].term : 0;
+    if (p->options.accepts_loss && config->count == 1 && !p->ticks.has_noted_own_loss) loss = term;
+    if (loss) p->machine->ops->note_loss(p->machine, loss, &body);
+    bool is_noted = !body.len || propose_tick(p, stamp_next(p, stamp_time_us(p)), buf_str(&body));
+    buf_done(&body);
+    if (!is_noted) return false;
+    p->ticks.loss_noted_term = term;
+    p->ticks.has_noted_own_loss = true;
+    return true;
+}
+
 bool ticks_may_stamp(struct part *p)
 {
     return !cut_holds_writes(p) && !merge_holds_stamps(p) && stamp_is_ready(p);
