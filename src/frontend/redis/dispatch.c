@@ -259,6 +259,16 @@ static bool check_values(struct call *call)
 
 /* Existence, subcommand, arity, permission. The subcommand takes its container's place in the call.
  * False: the error is replied. */
+static bool uses_keyspace(const struct redis_command *cmd)
+{
+    static const char *const prefixes[] = {"at", "watch", "debug", "q.", "cluster|countkeysinslot",
+                                           "cluster|getkeysinslot"};
+
+    for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
+        if (str_begins(str_of(cmd->name), str_of(prefixes[i]))) return true;
+    return cmd->run != NULL;
+}
+
 static bool check_call(struct call *call)
 {
     if (UNLIKELY(!call->command)) {
@@ -286,6 +296,10 @@ static bool check_call(struct call *call)
         return refuse_listener(call);
     if (call->command->flags & CMD_NO_MULTI && redis_transaction_is_open(call->client))
         return refuse_with(call, "ERR Command not allowed inside a transaction");
+    if (UNLIKELY(routes_model(call->door->routes, call->client->keyspace) != CORE_MODEL_REDIS) &&
+        uses_keyspace(call->command))
+        return refuse_with(call, "ERR this keyspace has model=etcd, which does not support the "
+                                 "command; use an etcd client");
     if (UNLIKELY(routes_value_bytes_max(call->door->routes, call->client->keyspace)))
         return check_values(call);
     return true;

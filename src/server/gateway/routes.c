@@ -96,6 +96,7 @@ static void make_of_map(struct keyspace_routes *k, const struct core_keyspace *f
     if (!from) return; /* dropped: the name stays, to be told */
     k->is_range = from->settings[CORE_PARTITIONS] == 0;
     k->name = from->name;
+    k->model = (u8)from->settings[CORE_MODEL];
     k->fence = from->settings[CORE_FENCE];
     u64 defaults[CORE_KEYSPACE_SETTINGS], bytes_max = from->settings[CORE_VALUE_BYTES_MAX];
     core_keyspace_settings_default(defaults);

@@ -38,6 +38,7 @@ struct keyspace_routes {
     u64 value_bytes_max; /* of an argument of a write; 0: only --value-max holds */
     /* Of struct engine_traits; all false with a leader, and until the map is known. */
     bool merges_writes, self_governed, single_key;
+    u8 model;           /* enum core_model_index */
     u8 entry_flags;     /* that its requests have besides their connection's */
     struct route *items;
     u16 near[SLOTS / 64]; /* the route of each 64th slot: begin to look there */
@@ -87,6 +88,12 @@ static inline u64 routes_fence(struct routes *r, struct keyspace_routes *k)
 {
     if (UNLIKELY(k->version != r->version)) routes_refresh(r, k);
     return k->fence;
+}
+
+static inline u8 routes_model(struct routes *r, struct keyspace_routes *k)
+{
+    if (UNLIKELY(k->version != r->version)) routes_refresh(r, k);
+    return k->model;
 }
 
 static inline u64 routes_value_bytes_max(struct routes *r, struct keyspace_routes *k)
