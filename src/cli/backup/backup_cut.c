@@ -32,6 +32,8 @@ const char *const backup_late_settings[] = {"maxmemory",
                                             "sloppy",
                                             "history",
                                             "history-bytes",
+                                            "history-revisions",
+                                            "auth",
                                             "stream-node-max-entries",
                                             "stream-node-max-bytes",
                                             NULL};

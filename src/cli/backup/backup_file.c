@@ -18,14 +18,12 @@
  * these 32 bytes | blocks block  := bytes:u32 | rows:u32 | crc:u32 of bytes, rows and payload |
  * payload row    := type:u8 | db:u8 | expire_us:u64 | key_len:u32 | value_len:u32 | key | value The
  * last block has rows = 0 and the payload rows:u64 | bytes of all rows:u64. */
-static const char magic[] = "QUORBAK1";
 enum {
     FMT = 1,
-    FMT_SEALED = 2,
     FMT_MAX = 5,    /* of a manifest */
     FIRST_TYPE = 1, /* the only type of rows under a manifest of format 1 */
-    HEADER_BYTES = 36,
-    BLOCK_HEAD = 12,
+    HEADER_BYTES = BACKUP_HEADER_BYTES,
+    BLOCK_HEAD = BACKUP_BLOCK_HEAD_BYTES,
     ROW_HEAD = 18,
     BLOCK_BYTES = 256 * 1024,
     BLOCK_BYTES_MAX = 256 << 20,
@@ -68,12 +66,7 @@ bool backup_writer_open(struct backup_writer *w, const char *dir, const char *ki
         say(w->problem, "cannot create %s: %s", w->path, strerror(errno));
         return false;
     }
-    memcpy(header, magic, 8);
-    put_u32(header + 8, key ? FMT_SEALED : FMT);
-    put_u32(header + 12, keyspace);
-    put_u64(header + 16, group);
-    put_u64(header + 24, stamp);
-    put_u32(header + 32, crc32c(header, 32));
+    backup_header_encode(key ? BACKUP_FILE_SEALED : BACKUP_FILE_PLAIN, keyspace, group, stamp, header);
     if (key) backup_seal_new(&w->seal, keys, key, str_from(header, sizeof header), seal);
     return write_all(w, header, sizeof header) && (!key || write_all(w, seal, sizeof seal));
 }
@@ -142,12 +135,9 @@ bool backup_writer_take(struct backup_writer *w, str bytes)
 
 static bool put_block(struct backup_writer *w)
 {
-    u32 bytes = (u32)w->put.len;
     u8 head[BLOCK_HEAD];
 
-    put_u32(head, bytes);
-    put_u32(head + 4, w->put_count);
-    put_u32(head + 8, crc32c_more(crc32c(head, 8), buf_bytes(&w->put), bytes));
+    backup_block_head_encode(w->put_count, buf_str(&w->put), head);
     bool ok = backup_writer_take(w, str_from(head, sizeof head)) &&
               backup_writer_take(w, buf_str(&w->put));
     buf_clear(&w->put);
@@ -257,8 +247,8 @@ bool backup_reader_open(struct backup_reader *r, const char *dir, str file,
         say(r->problem, "cannot read %s: %s", path, strerror(errno));
         return false;
     }
-    if (!read_all(r, header, sizeof header) || memcmp(header, magic, 8) != 0 ||
-        get_u32(header + 8) < FMT || get_u32(header + 8) > FMT_SEALED ||
+    if (!read_all(r, header, sizeof header) || memcmp(header, BACKUP_MAGIC, 8) != 0 ||
+        get_u32(header + 8) < FMT || get_u32(header + 8) > BACKUP_FILE_SNAPSHOT ||
         get_u32(header + 32) != crc32c(header, 32)) {
         say(r->problem, "%s is not a backup file, or its header is damaged", path);
         return false;
@@ -266,7 +256,8 @@ bool backup_reader_open(struct backup_reader *r, const char *dir, str file,
     r->keyspace = get_u32(header + 12);
     r->group = get_u64(header + 16);
     r->stamp = get_u64(header + 24);
-    if (get_u32(header + 8) == FMT) return true;
+    r->is_snapshot = get_u32(header + 8) == BACKUP_FILE_SNAPSHOT;
+    if (get_u32(header + 8) != BACKUP_FILE_SEALED) return true;
     if (!read_all(r, seal, sizeof seal)) return damaged(r, "the file ends too early");
     r->is_locked = !backup_seal_open(&r->seal, keys, str_from(header, sizeof header), seal);
     return true;
@@ -307,7 +298,7 @@ static bool read_block(struct backup_reader *r)
     u64 all = reader_u64(&r->rows), all_bytes = reader_u64(&r->rows);
     if (!r->is_locked && (r->rows.bad || all != r->row_count || all_bytes != r->row_bytes))
         return damaged(r, "rows are missing");
-    if (fgetc(r->file) != EOF) return damaged(r, "unexpected data after the end");
+    if (!r->is_snapshot && fgetc(r->file) != EOF) return damaged(r, "unexpected data after the end");
     return false;
 }
 

@@ -8,6 +8,7 @@
 #include "cli/common/progress.h"
 #include "cli/backup/restore_client.h"
 #include "cli/backup/restore_settings.h"
+#include "cli/backup/restore_snapshot.h"
 #include "cli/backup/restore_users.h"
 #include "cli/common/table.h"
 #include "cli/common/values.h"
@@ -412,6 +413,7 @@ static int restore_run(struct verb_call *call)
     u64 keys, bytes;
     u32 locked;
 
+    if (restore_is_snapshot(r.dir)) return restore_snapshot(call);
     bool is_of_cluster = wants_only(&r, "users") || wants_only(&r, "settings");
     if (is_of_cluster ? call->word_count > 1 : call->only && !wants_only(&r, "keyspaces")) {
         call_fail(
@@ -442,11 +444,13 @@ const struct noun restore_noun = {
     "restore",
     "Restore the keyspaces of a backup. In the target cluster, these keyspaces must be missing or "
     "empty. Its partitions and\n"
-    "nodes may differ from the original's. A new cluster also gets the users, roles and settings.",
+    "nodes may differ from the original's. A new cluster also gets the users, roles and settings.\n"
+    "In place of DIR, a file from `etcdctl snapshot save` is restored into KEYSPACE (default: etcd).",
     verbs, ARRAY_LEN(verbs),
     "  quorate restore /var/backups/monday\n"
     "  quorate restore /var/backups/monday --node 10.1.0.1:8379\n"
     "  quorate restore /var/backups/monday orders\n"
-    "  quorate restore /var/backups/monday --only users\n"};
+    "  quorate restore /var/backups/monday --only users\n"
+    "  quorate restore snapshot.db\n"};
 
 int restore_main(int argc, char **argv) { return noun_main(&restore_noun, argc, argv); }

@@ -3,7 +3,8 @@
 #include "base/mutant.h"
 #include "model/mvcc/mvcc_internal.h"
 
-#define STEPS 10 /* automatic compaction moves in tenths of what it keeps */
+#define RECLAIM_BYTES_MIN (16 * MIB)
+#define STEPS             10 /* automatic compaction moves in tenths of what it keeps */
 
 enum mvcc_status mvcc_compact(struct mvcc *m, u64 revision)
 {
@@ -14,6 +15,17 @@ enum mvcc_status mvcc_compact(struct mvcc *m, u64 revision)
     return MVCC_OK;
 }
 
+void mvcc_reclaim(struct mvcc *m)
+{
+    struct mvcc_position_key room;
+    str end = mvcc_position_key(m->state.sweep, &room);
+
+    for (u32 table = 0; table < MVCC_TABLES; table++)
+        store_reclaim(m->store, m->options.keyspace_first + table,
+                      table >= MVCC_TABLE_CHANGES ? end : STR(""));
+    m->swept_bytes = 0;
+}
+
 /* The sweep stays strictly below the compaction revision. A watch may start there, and needs that
  * revision's deletes and previous values. */
 void mvcc_sweep(struct mvcc *m, u32 count)
@@ -22,6 +34,7 @@ void mvcc_sweep(struct mvcc *m, u32 count)
     struct mvcc_position_key from, to;
     struct mvcc_cursor c;
     struct mvcc_change change;
+    u64 bytes = m->state.bytes;
 
     if (!mvcc_sweep_is_due(m)) return;
     if (MUTANT(etcd_sweep_includes_compaction_revision)) end.revision++;
@@ -36,12 +49,18 @@ void mvcc_sweep(struct mvcc *m, u32 count)
     }
     mvcc_cursor_close(&c);
     m->state.sweep = end;
+    m->swept_bytes += bytes - m->state.bytes;
+    /* The engine rewrites at most the live rows, so this costs at most one write per dead byte. */
+    if (!mvcc_sweep_is_due(m) && m->swept_bytes >= u64_max(RECLAIM_BYTES_MIN, m->state.bytes))
+        mvcc_reclaim(m);
 }
 
 /* Clients may have cached revisions that the loss took back. No such number is used again, and a
  * watch that resumes at one is cancelled. */
-void mvcc_revision_jump(struct mvcc *m)
+void mvcc_revision_jump(struct mvcc *m, u64 loss_term)
 {
+    if (loss_term <= m->state.loss_term) return;
+    m->state.loss_term = loss_term;
     m->state.revision += MVCC_REVISION_JUMP;
     m->state.compacted = m->state.revision;
 }

@@ -118,6 +118,10 @@ u64 mvcc_fetch(struct mvcc *m, const struct mvcc_request *request)
     if (request->kind == MVCC_TXN) fetch_txn(&f, request);
     if (request->kind == MVCC_RANGE_PIECE) fetch_range(&f, &request->piece.range);
     if (request->kind == MVCC_CHANGES) fetch_events(&f, &request->changes);
+    if (request->kind == MVCC_EXPORT)
+        fetch_values(&f, (struct mvcc_span){request->export.resume, STR("\0")}, 0);
+    if (request->kind == MVCC_HASH)
+        fetch_values(&f, (struct mvcc_span){request->hash.resume, STR("\0")}, 0);
     m->failed = OK; /* the request itself will meet the failure */
     return f.ticket;
 }

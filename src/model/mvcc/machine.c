@@ -66,7 +66,8 @@ static enum mvcc_status run(struct mvcc *m, const struct mvcc_request *r, u64 ti
     case MVCC_LEASE_RENEW: mvcc_leases_renew(m, r->renewed, out); return MVCC_OK;
     case MVCC_ALARM: return mvcc_alarm_set(m, r->alarm.alarm, r->alarm.activate, out);
     case MVCC_LOAD: return mvcc_load(m, r->records);
-    case MVCC_DEFRAGMENT: return MVCC_OK;
+    case MVCC_DEFRAGMENT: mvcc_reclaim(m); return MVCC_OK;
+    case MVCC_EXPORT: return mvcc_export_run(m, &r->export, out);
     case MVCC_RANGE_PIECE: return run_piece(m, r, out);
     case MVCC_CHANGES: return mvcc_changes_run(m, &r->changes, out);
     case MVCC_LEASE_TTL:
@@ -302,8 +303,8 @@ static err recount(struct machine *base)
     struct mvcc *m = mine(base);
 
     m->state.has_lost_rows = true;
+    mvcc_table_put(m, MVCC_TABLE_LEASES, MVCC_ANCHOR_KEY, STR(""), STR(""));
     mvcc_recount(m);
-    mvcc_revision_jump(m);
     return take_failure(m);
 }
 
@@ -340,9 +341,19 @@ static void find_maintenance(const struct machine *base, const struct machine_lo
     mvcc_maintenance_find(mine(base), look, body);
 }
 
+static void note_loss(const struct machine *base, u64 term, struct buf *body)
+{
+    mvcc_loss_propose(mine(base), term, body);
+}
+
 static void keep_past(const struct machine *base, const struct keep_past *set, struct buf *body)
 {
     mvcc_retention_propose(mine(base), set, body);
+}
+
+static void backup_begin(const struct machine *base, struct buf *state, u64 *rows)
+{
+    mvcc_backup_begin(mine(base), state, rows);
 }
 
 static const struct machine_ops mvcc_ops = {
@@ -350,6 +361,7 @@ static const struct machine_ops mvcc_ops = {
     .state_encode = state_encode,
     .state_decode = state_decode,
     .recount = recount,
+    .note_loss = note_loss,
     .digest = digest,
     .clock_hlc = clock_hlc,
     .ahead_us = ahead_us,
@@ -366,6 +378,8 @@ static const struct machine_ops mvcc_ops = {
     .may_expire = may_expire,
     .find_maintenance = find_maintenance,
     .bytes = bytes,
+    .backup_begin = backup_begin,
+    .backup_row = mvcc_backup_row,
 };
 
 struct machine *mvcc_machine_new(struct store *store, const struct mvcc_options *options)

@@ -17,6 +17,7 @@ enum tick_flags {
     TICK_RESTARTS_LEASES = BIT(1),
     TICK_APPLIES_RETENTION = BIT(2),
     TICK_FLAGS_END = BIT(3),
+    TICK_NOTES_LOSS = BIT(8), /* alone, and followed by the term:u64 */
 };
 
 bool mvcc_maintenance_is_possible(const struct mvcc *m)
@@ -53,6 +54,10 @@ err mvcc_maintenance_apply(struct mvcc *m, str body)
         entry_tells_ahead(body, &m->state.ahead_us);
         return OK;
     }
+    if (flags == TICK_NOTES_LOSS) {
+        mvcc_revision_jump(m, reader_u64(&r));
+        return reader_end(&r);
+    }
     u32 sweep = reader_u32(&r);
     str ids = reader_str(&r, reader_left(&r) / 8 * 8);
     if (flags >= TICK_FLAGS_END) return ERR_UNSUPPORTED;
@@ -64,6 +69,13 @@ err mvcc_maintenance_apply(struct mvcc *m, str body)
     }
     mvcc_leases_expire(m, ids);
     return OK;
+}
+
+void mvcc_loss_propose(const struct mvcc *m, u64 term, struct buf *body)
+{
+    if (term <= m->state.loss_term) return;
+    buf_append_u32(body, TICK_NOTES_LOSS);
+    buf_append_u64(body, term);
 }
 
 /* A HISTORY entry: window_us:u64 | revisions:u64 | epoch:u64 of the map that has these settings. */

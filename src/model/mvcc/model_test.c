@@ -108,9 +108,11 @@ static struct mvcc_range any_range(struct world *w)
 
 static bool cell_satisfies(const struct mvcc_compare *c, struct cell cell)
 {
-    const i64 sides[] = {(i64)cell.version, (i64)cell.create, (i64)cell.mod, cell.value, cell.lease};
+    const i64 sides[] = {(i64)cell.version, (i64)cell.create, (i64)cell.mod, cell.value,
+                         cell.lease};
     i64 left = sides[c->target];
-    const bool truths[] = {left == c->number, left > c->number, c->number > left, left != c->number};
+    const bool truths[] = {left == c->number, left > c->number, c->number > left,
+                           left != c->number};
 
     return truths[c->relation];
 }
@@ -123,7 +125,8 @@ static bool add_compare(struct world *w)
 
     c.target = (u8)below(w, MVCC_TARGETS);
     c.relation = (u8)below(w, MVCC_RELATIONS);
-    c.number = c.target == MVCC_MOD || c.target == MVCC_CREATE ? below(w, w->revision) : below(w, 3);
+    c.number = c.target == MVCC_MOD || c.target == MVCC_CREATE ? below(w, w->revision)
+                                                               : below(w, 3);
     if (c.target == MVCC_VALUE) c.value = str_from(filler, (size_t)c.number);
     mvcc_encode_compare(&c, &w->plain.body);
     for (u32 key = 0; key < KEYS; key++) {
@@ -134,7 +137,8 @@ static bool add_compare(struct world *w)
     return found ? holds : c.target != MVCC_VALUE && cell_satisfies(&c, (struct cell){0});
 }
 
-static void add_operation(struct world *w, u32 depth, bool is_chosen) /* NOLINT(misc-no-recursion) */
+static void add_operation(struct world *w, u32 depth,
+                          bool is_chosen) /* NOLINT(misc-no-recursion) */
 {
     struct buf *body = &w->plain.body;
     struct mvcc_step unused, *step = is_chosen ? &w->chosen[w->chosen_count++] : &unused;

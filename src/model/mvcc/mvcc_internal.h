@@ -31,6 +31,7 @@ struct mvcc_state { /* all of it is in the checkpoint record */
     u64 leases_restarted_us; /* every lease lasts at least its TTL from this time */
     u64 loaded;              /* there are no events through this revision */
     u32 load_sub;            /* makes the positions of loaded rows distinct */
+    u64 loss_term;           /* of the latest accepted loss */
     bool in_use, is_loading;
     bool has_lost_rows; /* an operator accepted a loss, so a missing row is no error */
     struct mvcc_retention retention;
@@ -84,7 +85,8 @@ struct mvcc {
     struct mvcc_leases leases;
     struct mvcc_plan plan;
     struct mvcc_work work;
-    u32 sub; /* changes of the open revision; 0: the next change opens a new one */
+    u32 sub;         /* changes of the open revision; 0: the next change opens a new one */
+    u64 swept_bytes; /* since the last mvcc_reclaim, or the start */
     struct buf scratch, kept_value;
 };
 
@@ -195,9 +197,10 @@ static inline bool mvcc_sweep_is_due(const struct mvcc *m)
     return m->state.sweep.revision < m->state.compacted;
 }
 void mvcc_sweep(struct mvcc *m, u32 count);
+void mvcc_reclaim(struct mvcc *m);
 bool mvcc_retention_is_due(const struct mvcc *m, u64 time_us);
 void mvcc_retention_run(struct mvcc *m);
-void mvcc_revision_jump(struct mvcc *m);
+void mvcc_revision_jump(struct mvcc *m, u64 loss_term);
 
 /* ---- load.c ---- */
 
@@ -219,8 +222,16 @@ void mvcc_recount(struct mvcc *m);
 bool mvcc_maintenance_is_possible(const struct mvcc *m);
 void mvcc_maintenance_find(const struct mvcc *m, const struct machine_look *look, struct buf *body);
 MUST_USE err mvcc_maintenance_apply(struct mvcc *m, str body);
+void mvcc_loss_propose(const struct mvcc *m, u64 term, struct buf *body);
 void mvcc_retention_propose(const struct mvcc *m, const struct keep_past *set, struct buf *body);
 MUST_USE err mvcc_retention_apply(struct mvcc *m, str body);
+
+/* ---- backup.c ---- */
+
+void mvcc_backup_begin(const struct mvcc *m, struct buf *state, u64 *rows);
+MUST_USE err mvcc_backup_row(const struct machine_backup *b, u32 keyspace, str key, str value,
+                             u64 *from, struct buf *out, bool *told);
+enum mvcc_status mvcc_export_run(struct mvcc *m, const struct mvcc_export *export, struct buf *out);
 
 /* ---- fetch.c ---- */
 

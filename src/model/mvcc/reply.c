@@ -133,3 +133,12 @@ err mvcc_hash_decode(struct reader body, struct mvcc_hash *out, u64 *compacted)
     out->resume = mvcc_read_bytes(&body);
     return reader_end(&body);
 }
+
+err mvcc_records_decode(struct reader body, struct mvcc_records *out)
+{
+    out->next.revision = reader_u64(&body);
+    out->count = reader_u32(&body);
+    out->bytes = mvcc_read_bytes(&body);
+    out->next.resume = mvcc_read_rest(&body);
+    return reader_end(&body);
+}

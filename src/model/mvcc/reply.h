@@ -114,3 +114,12 @@ MUST_USE err mvcc_summary_decode(struct reader body, struct mvcc_summary *out);
 bool mvcc_alarm_next(struct reader *alarms, struct mvcc_alarm *out);
 
 MUST_USE err mvcc_hash_decode(struct reader body, struct mvcc_hash *out, u64 *compacted);
+
+/* ---- EXPORT ---- */
+
+struct mvcc_records {
+    struct mvcc_export next;
+    u32 count;
+    str bytes; /* as a block of a backup has them */
+};
+MUST_USE err mvcc_records_decode(struct reader body, struct mvcc_records *out);

@@ -186,6 +186,13 @@ void mvcc_encode_hash(const struct mvcc_hash *hash, struct buf *out)
     mvcc_append_bytes(out, hash->resume);
 }
 
+void mvcc_encode_export(const struct mvcc_export *export, struct buf *out)
+{
+    begin(MVCC_EXPORT, out);
+    buf_append_u64(out, export->revision);
+    mvcc_append_bytes(out, export->resume);
+}
+
 /* ---- Decoding ---- */
 
 static struct mvcc_span read_span(struct reader *r)
@@ -274,7 +281,7 @@ bool mvcc_item_next(struct reader *items, struct mvcc_item *out)
 
 static bool is_revision(u64 revision) { return revision >= 1 && revision < MVCC_REVISION_MAX; }
 
-static bool load_record_is_valid(u8 kind, const struct mvcc_row *row)
+bool mvcc_load_is_valid(u8 kind, const struct mvcc_row *row)
 {
     switch (kind) {
     case MVCC_LOAD_KEY:
@@ -293,7 +300,7 @@ bool mvcc_load_next(struct reader *records, u8 *kind, struct mvcc_row *out)
 {
     if (!mvcc_has_more(records)) return false;
     *kind = reader_u8(records);
-    if (!mvcc_row_next(records, out) || !load_record_is_valid(*kind, out)) records->bad = true;
+    if (!mvcc_row_next(records, out) || !mvcc_load_is_valid(*kind, out)) records->bad = true;
     return !records->bad;
 }
 
@@ -402,6 +409,10 @@ err mvcc_request_decode(str body, struct mvcc_request *out)
         out->hash.revision = reader_u64(&r);
         out->hash.hash = reader_u32(&r);
         out->hash.resume = mvcc_read_bytes(&r);
+        break;
+    case MVCC_EXPORT:
+        out->export.revision = reader_u64(&r);
+        out->export.resume = mvcc_read_bytes(&r);
         break;
     case MVCC_DEFRAGMENT:
     case MVCC_LEASES:

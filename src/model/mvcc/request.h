@@ -44,6 +44,7 @@ enum mvcc_kind {               /* stored numbers */
                  MVCC_LEASES = 35,
                  MVCC_STATUS = 36,
                  MVCC_HASH = 37,
+                 MVCC_EXPORT = 38,
 };
 
 /* With an empty `end`, the one key. With `end` the single byte 0, every key from `key` on.
@@ -185,6 +186,7 @@ enum mvcc_load_kind { /* stored numbers; each record is a row, of which it uses 
 };
 void mvcc_encode_load(struct buf *out); /* then any number of records */
 void mvcc_encode_load_record(enum mvcc_load_kind kind, const struct mvcc_row *row, struct buf *out);
+bool mvcc_load_is_valid(u8 kind, const struct mvcc_row *row);
 bool mvcc_load_next(struct reader *records, u8 *kind, struct mvcc_row *out);
 
 /* ---- Other reads ---- */
@@ -226,6 +228,14 @@ struct mvcc_hash {
 };
 void mvcc_encode_hash(const struct mvcc_hash *hash, struct buf *out);
 
+/* The records of a backup (backup.h), in pieces. Begin with zeros, then send back each reply's
+ * mvcc_export until its `resume` is empty. */
+struct mvcc_export {
+    u64 revision;
+    str resume;
+};
+void mvcc_encode_export(const struct mvcc_export *export, struct buf *out);
+
 /* ---- Decoding ---- */
 
 struct mvcc_request {
@@ -253,6 +263,7 @@ struct mvcc_request {
         } piece;
         struct mvcc_changes changes;
         struct mvcc_hash hash;
+        struct mvcc_export export;
     };
 };
 /* Checks the whole body. ERR_UNSUPPORTED: another format or kind. ERR_MALFORMED: anything else. */

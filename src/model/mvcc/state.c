@@ -27,6 +27,7 @@ void mvcc_state_encode(const struct mvcc_state *state, struct buf *out)
     buf_append_u64(out, state->leases_restarted_us);
     buf_append_u64(out, state->loaded);
     buf_append_u32(out, state->load_sub);
+    buf_append_u64(out, state->loss_term);
     buf_append_u8(out, state->in_use);
     buf_append_u8(out, state->is_loading);
     buf_append_u8(out, state->has_lost_rows);
@@ -62,6 +63,7 @@ err mvcc_state_decode(str bytes, struct mvcc_state *out)
     out->leases_restarted_us = reader_u64(&r);
     out->loaded = reader_u64(&r);
     out->load_sub = reader_u32(&r);
+    out->loss_term = reader_u64(&r);
     out->in_use = mvcc_read_below(&r, 2);
     out->is_loading = mvcc_read_below(&r, 2);
     out->has_lost_rows = mvcc_read_below(&r, 2);

@@ -1,5 +1,7 @@
 #include "replica/machine/backup.h"
 
+#include "base/crc.h"
+
 void backup_row_encode(const struct backup_row *row, struct buf *out)
 {
     buf_append_u8(out, row->type);
@@ -9,4 +11,22 @@ void backup_row_encode(const struct backup_row *row, struct buf *out)
     buf_append_u32(out, (u32)row->value.len);
     buf_append_str(out, row->key);
     buf_append_str(out, row->value);
+}
+
+void backup_header_encode(enum backup_file_format format, u32 keyspace, u64 group, u64 stamp,
+                          u8 out[BACKUP_HEADER_BYTES])
+{
+    mem_copy(out, BACKUP_MAGIC, 8);
+    put_u32(out + 8, format);
+    put_u32(out + 12, keyspace);
+    put_u64(out + 16, group);
+    put_u64(out + 24, stamp);
+    put_u32(out + 32, crc32c(out, 32));
+}
+
+void backup_block_head_encode(u32 rows, str payload, u8 out[BACKUP_BLOCK_HEAD_BYTES])
+{
+    put_u32(out, (u32)payload.len);
+    put_u32(out + 4, rows);
+    put_u32(out + 8, crc32c_more(crc32c(out, 8), payload.at, payload.len));
 }

@@ -24,6 +24,21 @@ struct backup_row { /* one record; all machines share this frame */
 
 void backup_row_encode(const struct backup_row *row, struct buf *out);
 
+enum backup_file_format {
+    BACKUP_FILE_PLAIN = 1,
+    BACKUP_FILE_SEALED = 2,
+    BACKUP_FILE_SNAPSHOT = 3, /* plain, then zeros up to a multiple of the unit, then the SHA-256 */
+};
+#define BACKUP_MAGIC         "QUORBAK1"
+#define BACKUP_HEADER_BYTES  36
+#define BACKUP_SNAPSHOT_UNIT 512
+void backup_header_encode(enum backup_file_format format, u32 keyspace, u64 group, u64 stamp,
+                          u8 out[BACKUP_HEADER_BYTES]);
+
+/* What precedes a block's payload. The last block has no rows. */
+#define BACKUP_BLOCK_HEAD_BYTES 12
+void backup_block_head_encode(u32 rows, str payload, u8 out[BACKUP_BLOCK_HEAD_BYTES]);
+
 /* ---- in the command line ---- */
 
 /* What a record adds to the counts that people are shown. */

@@ -4,6 +4,7 @@
 #include "model/kv/redis/backup_format.h"
 #include "model/kv/redis/machine.h"
 #include "model/kv/redis/prepare.h"
+#include "model/mvcc/backup.h"
 #include "model/mvcc/machine.h"
 #include "server/node/node_state.h"
 
@@ -35,7 +36,7 @@ static struct machine *mvcc_machine(void *context, struct store *store,
 
 static const struct node_model models[REPLICA_MACHINES] = {
     [REPLICA_REDIS] = {redis_machine, &kv_txn_model, &kv_backup_format},
-    [REPLICA_MVCC] = {mvcc_machine, NULL, NULL},
+    [REPLICA_MVCC] = {mvcc_machine, NULL, &mvcc_backup_format},
 };
 
 const struct node_model *node_model_of(const struct core_keyspace *k)

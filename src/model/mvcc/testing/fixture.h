@@ -154,7 +154,8 @@ static inline void fixture_maintain(struct fixture *f)
 static inline enum mvcc_status put_leased(struct fixture *f, const char *key, str value, i64 lease)
 {
     mvcc_encode_txn(NULL, &f->body);
-    mvcc_encode_put(&(struct mvcc_put){.key = str_of(key), .value = value, .lease = lease}, &f->body);
+    mvcc_encode_put(&(struct mvcc_put){.key = str_of(key), .value = value, .lease = lease},
+                    &f->body);
     return fixture_send(f);
 }
 
@@ -179,7 +180,8 @@ static inline struct mvcc_row get(struct fixture *f, const char *key, u64 revisi
     struct mvcc_row row = {0};
 
     mvcc_encode_txn(NULL, &f->body);
-    mvcc_encode_range(&(struct mvcc_range){.span.key = str_of(key), .revision = revision}, &f->body);
+    mvcc_encode_range(&(struct mvcc_range){.span.key = str_of(key), .revision = revision},
+                      &f->body);
     CHECK_EQ(fixture_send(f), MVCC_OK);
     CHECK(mvcc_result_next(&f->reply.body, &result));
     CHECK_EQ(mvcc_row_next(&result.rows, &row), result.count);

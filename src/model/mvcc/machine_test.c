@@ -1,0 +1,466 @@
+/* What the random requests of model_test.c do not reach. */
+#include "model/mvcc/testing/fixture.h"
+
+#include <stdio.h>
+
+static void put_many(struct fixture *f, u32 count, str value, i64 lease)
+{
+    char key[16];
+
+    for (u32 i = 0; i < count; i++) {
+        (void)snprintf(key, sizeof key, "k%06u", i);
+        CHECK_EQ(put_leased(f, key, value, lease), MVCC_OK);
+    }
+}
+
+/* ---- History ---- */
+
+TEST(history, an_old_version_is_found_in_a_logarithmic_number_of_reads)
+{
+    struct fixture f;
+
+    fixture_init(&f);
+    for (u32 i = 0; i < 5000; i++) put(&f, "k", "v");
+    for (u64 revision = 2; revision <= 5001; revision += 7) {
+        u64 before = store_stats(f.store)->hits;
+        CHECK_EQ(get(&f, "k", revision).version, revision - 1);
+        CHECK(store_stats(f.store)->hits - before <= 2 * 13 + 3);
+    }
+    fixture_done(&f);
+}
+
+TEST(history, a_count_reads_no_value)
+{
+    static u8 large[5000];
+    struct fixture f;
+    struct mvcc_result result;
+
+    fixture_init(&f);
+    put_many(&f, 100, str_from(large, sizeof large), 0);
+    fixture_restart(&f);
+    mvcc_encode_range_piece(&(struct mvcc_range){.span = {STR("k"), STR("l")}, .limit = 2},
+                            (struct mvcc_budget){0}, &f.body);
+    CHECK_EQ(fixture_send(&f), MVCC_OK);
+    CHECK(mvcc_result_next(&f.reply.body, &result));
+    CHECK(result.count == 100 && result.row_count == 2);
+    CHECK_EQ(store_stats(f.store)->misses, 2);
+    fixture_done(&f);
+}
+
+TEST(history, a_direct_read_declines_a_row_on_disk)
+{
+    struct fixture f;
+
+    fixture_init(&f);
+    put(&f, "k", "v");
+    fixture_restart(&f);
+    mvcc_encode_txn(NULL, &f.body);
+    mvcc_encode_range(&(struct mvcc_range){.span.key = STR("k")}, &f.body);
+    struct entry e = {.op = ENTRY_COMMAND, .body = buf_str(&f.body)};
+    buf_clear(&f.out);
+    CHECK(!f.machine->ops->read_direct(f.machine, &e, 1, 0, &f.out));
+    CHECK_EQ(f.out.len, 0);
+    CHECK_EQ(fixture_send(&f), MVCC_OK);
+    fixture_done(&f);
+}
+
+TEST(history, after_the_fetch_a_page_needs_no_blocking_read_of_values)
+{
+    static u8 large[5000];
+    struct fixture f;
+
+    fixture_init(&f);
+    put_many(&f, 50, str_from(large, sizeof large), 0);
+    fixture_restart(&f);
+    get(&f, "k000049", 0); /* opens the tables */
+    mvcc_encode_range_piece(&(struct mvcc_range){.span = {STR("k"), STR("l")}, .limit = 20},
+                            (struct mvcc_budget){0}, &f.body);
+    f.machine->ops->fetch(f.machine,
+                          &(struct entry){.op = ENTRY_COMMAND, .body = buf_str(&f.body)});
+    for (struct env_job *job; (job = store_next_fetch(f.store));) {
+        job->run(job);
+        CHECK(store_fetch_done(f.store, job));
+    }
+    u64 misses = store_stats(f.store)->misses;
+    CHECK_EQ(fixture_send(&f), MVCC_OK);
+    CHECK_EQ(store_stats(f.store)->misses, misses);
+    fixture_done(&f);
+}
+
+static u32 hash_at(struct fixture *f, u64 revision)
+{
+    struct mvcc_hash hash = {.revision = revision};
+    u64 compacted;
+
+    do {
+        mvcc_encode_hash(&hash, &f->body);
+        CHECK_EQ(fixture_send(f), MVCC_OK);
+        CHECK_OK(mvcc_hash_decode(f->reply.body, &hash, &compacted));
+    } while (hash.resume.len);
+    return hash.hash;
+}
+
+TEST(history, the_hash_of_a_revision_depends_on_nothing_later)
+{
+    static u8 large[100 * KIB];
+    struct fixture f;
+
+    fixture_init(&f);
+    put_many(&f, 25, str_from(large, sizeof large), 0);
+    u32 hash = hash_at(&f, 0);
+    put(&f, "k000024", "other");
+    CHECK(hash_at(&f, 0) != hash);
+    del(&f, "k", "l");
+    CHECK_EQ(compact(&f, 26), MVCC_OK);
+    fixture_maintain(&f);
+    CHECK_EQ(hash_at(&f, 26), hash);
+    fixture_done(&f);
+}
+
+/* ---- Limits ---- */
+
+static enum mvcc_status changes(struct fixture *f, u64 from, u8 flags, struct mvcc_events *out)
+{
+    mvcc_encode_changes(&(struct mvcc_changes){.from = from, .flags = flags}, &f->body);
+    if (!fixture_send(f)) CHECK_OK(mvcc_events_decode(f->reply.body, out));
+    return f->reply.status;
+}
+
+TEST(limits, a_write_whose_reply_would_be_too_large_changes_nothing)
+{
+    static u8 large[MIB];
+    struct fixture f;
+    struct mvcc_events events = {0};
+
+    fixture_init(&f);
+    put_many(&f, MVCC_REPLY_BYTES_MAX / MIB + 2, str_from(large, sizeof large), 0);
+    u64 revision = put(&f, "a", "");
+    mvcc_encode_txn(NULL, &f.body);
+    mvcc_encode_delete(&(struct mvcc_delete){{STR("k"), STR("l")}, MVCC_PREVIOUS}, &f.body);
+    CHECK_EQ(fixture_send(&f), MVCC_REPLY_TOO_LARGE);
+    CHECK_EQ(f.reply.revision, revision);
+
+    CHECK_EQ(del(&f, "k", "l"), revision + 1);
+    CHECK_EQ(changes(&f, revision, MVCC_PREVIOUS, &events), MVCC_OK);
+    CHECK(events.through == revision && !events.next_sub);
+    CHECK_EQ(changes(&f, revision + 1, MVCC_PREVIOUS, &events), MVCC_REPLY_TOO_LARGE);
+    CHECK_EQ(changes(&f, revision + 1, MVCC_PREVIOUS | MVCC_SPLIT_REVISIONS, &events), MVCC_OK);
+    CHECK(events.through == revision && events.next_sub == 1);
+    fixture_done(&f);
+}
+
+TEST(limits, an_entry_of_another_model_is_refused)
+{
+    struct fixture f;
+
+    fixture_init(&f);
+    entry_encode_command(0, (str[]){STR("SET"), STR("k"), STR("v")}, 3, &f.body);
+    fixture_apply(&f, ENTRY_COMMAND, buf_str(&f.body));
+    CHECK_OK(mvcc_reply_decode(buf_str(&f.out), &f.reply));
+    CHECK(f.reply.status == MVCC_MALFORMED && f.reply.revision == 1);
+    fixture_done(&f);
+}
+
+static void alarm_set(struct fixture *f, u8 type, bool activate)
+{
+    mvcc_encode_alarm((struct mvcc_alarm){7, type}, activate, &f->body);
+    CHECK_EQ(fixture_send(f), MVCC_OK);
+}
+
+TEST(limits, the_space_alarm_refuses_puts_and_grants_but_no_delete)
+{
+    struct fixture f;
+
+    fixture_init(&f);
+    put(&f, "k", "v");
+    alarm_set(&f, MVCC_ALARM_NOSPACE, true);
+    fixture_restart(&f);
+    CHECK_EQ(put_leased(&f, "k", STR("w"), 0), MVCC_NO_SPACE);
+    CHECK_EQ(grant(&f, 1, 5), MVCC_NO_SPACE);
+    CHECK_EQ(del(&f, "k", ""), 3);
+    alarm_set(&f, MVCC_ALARM_NOSPACE, false);
+    CHECK_EQ(put(&f, "k", "w"), 4);
+    alarm_set(&f, MVCC_ALARM_CORRUPT, true);
+    CHECK_EQ(put_leased(&f, "k", STR("w"), 0), MVCC_CORRUPT);
+    fixture_done(&f);
+}
+
+/* ---- Fencing ---- */
+
+static enum mvcc_status put_guarded(struct fixture *f, const char *key, const char *lock, u64 token)
+{
+    mvcc_encode_txn(&(struct mvcc_guard){str_of(lock), token, STR("jobs")}, &f->body);
+    mvcc_encode_put(&(struct mvcc_put){.key = str_of(key)}, &f->body);
+    return fixture_send(f);
+}
+
+static enum mvcc_status delete_unguarded(struct fixture *f, str key, str end)
+{
+    mvcc_encode_txn(&(struct mvcc_guard){.required = STR("jobs")}, &f->body);
+    mvcc_encode_delete(&(struct mvcc_delete){.span = {key, end}}, &f->body);
+    return fixture_send(f);
+}
+
+TEST(fence, only_the_token_of_the_oldest_key_writes)
+{
+    struct fixture f;
+
+    fixture_init(&f);
+    CHECK_EQ(put_guarded(&f, "k", "jobs", UINT64_MAX), MVCC_FENCED);
+    u64 first = put(&f, "jobs/b", ""), second = put(&f, "jobs/a", "");
+    CHECK_EQ(put_guarded(&f, "k", "jobs", second), MVCC_FENCED);
+    CHECK_EQ(put_guarded(&f, "k", "jobs", first), MVCC_OK);
+    del(&f, "jobs/b", "");
+    CHECK_EQ(put_guarded(&f, "k", "jobs", first), MVCC_FENCED);
+    CHECK_EQ(put_guarded(&f, "k", "jobs", second), MVCC_OK);
+    fixture_done(&f);
+}
+
+TEST(fence, without_a_token_only_the_keys_of_the_lock_are_written)
+{
+    struct fixture f;
+
+    fixture_init(&f);
+    CHECK_EQ(put_guarded(&f, "jobs/1", "", 0), MVCC_OK);
+    CHECK_EQ(put_guarded(&f, "jobs", "", 0), MVCC_FENCE_REQUIRED);
+    CHECK_EQ(put_guarded(&f, "k", "other", put(&f, "other/1", "")), MVCC_FENCE_REQUIRED);
+    CHECK_EQ(delete_unguarded(&f, STR("jobs/"), STR("\0")), MVCC_FENCE_REQUIRED);
+    CHECK_EQ(delete_unguarded(&f, STR("jobs/"), STR("jobs1")), MVCC_FENCE_REQUIRED);
+    CHECK_EQ(delete_unguarded(&f, STR("jobs/"), STR("jobs0")), MVCC_OK);
+    fixture_done(&f);
+}
+
+/* ---- Leases ---- */
+
+static void apply_tick(struct fixture *f, struct buf body)
+{
+    CHECK(body.len);
+    fixture_apply(f, ENTRY_TICK, buf_str(&body));
+    buf_done(&body);
+}
+
+TEST(leases, a_renewal_behind_the_leaders_look_saves_the_lease)
+{
+    struct fixture f;
+
+    fixture_init(&f);
+    CHECK_EQ(grant(&f, 1, 5), MVCC_OK);
+    fixture_wait(&f, 5001);
+    struct buf expiry = fixture_look(&f, 60 * NANOS_SEC, false);
+    CHECK_EQ(renew(&f, 1), 5);
+    apply_tick(&f, expiry);
+    CHECK_EQ(remaining_s(&f, 1), 5);
+    fixture_done(&f);
+}
+
+TEST(leases, a_new_leader_expires_nothing_for_three_seconds)
+{
+    struct fixture f;
+
+    fixture_init(&f);
+    CHECK_EQ(grant(&f, 1, 1), MVCC_OK);
+    CHECK_EQ(remaining_s(&f, 1), MVCC_TTL_S_MIN);
+    fixture_wait(&f, 60000);
+    struct buf early = fixture_look(&f, 3 * NANOS_SEC - 1, false);
+    CHECK_EQ(early.len, 0);
+    buf_done(&early);
+    apply_tick(&f, fixture_look(&f, 3 * NANOS_SEC, false));
+    CHECK_EQ(remaining_s(&f, 1), -1);
+    fixture_done(&f);
+}
+
+TEST(leases, corrections_of_the_clock_end_no_lease_and_prolong_none_beyond_its_ttl)
+{
+    struct fixture f;
+    struct buf back = {0};
+
+    fixture_init(&f);
+    CHECK_EQ(grant(&f, 1, 10), MVCC_OK);
+    fixture_wait(&f, 3600 * 1000);
+    apply_tick(&f, fixture_look(&f, 60 * NANOS_SEC, true));
+    fixture_restart(&f);
+    CHECK_EQ(remaining_s(&f, 1), 10);
+
+    entry_put_ahead(7200ULL * MICROS_SEC, &back);
+    apply_tick(&f, back);
+    fixture_wait(&f, 9000);
+    fixture_maintain(&f);
+    CHECK_EQ(remaining_s(&f, 1), 1);
+    fixture_wait(&f, 1001);
+    fixture_maintain(&f);
+    CHECK_EQ(remaining_s(&f, 1), -1);
+    fixture_done(&f);
+}
+
+TEST(leases, many_expire_in_the_order_of_their_deadlines)
+{
+    enum { COUNT = 1000 };
+    struct fixture f;
+
+    fixture_init(&f);
+    for (i64 i = 0; i < COUNT; i++)
+        CHECK_EQ(grant(&f, i % 2 ? -i : i + 1, 2 + i * 7 % 10), MVCC_OK);
+    fixture_wait(&f, 1500);
+    for (u32 left = COUNT; left; left -= COUNT / 10) {
+        fixture_maintain(&f);
+        CHECK_EQ(summary(&f).leases, left);
+        fixture_wait(&f, 1000);
+    }
+    fixture_done(&f);
+}
+
+TEST(leases, a_long_revoke_pauses_and_makes_one_revision)
+{
+    struct fixture f;
+    struct mvcc_lease_info info;
+
+    fixture_init_with(&f, 256 * MIB, 100);
+    CHECK_EQ(grant(&f, 0, MVCC_TTL_S_MAX + 1), MVCC_TTL_TOO_LARGE);
+    CHECK_EQ(grant(&f, 0, MVCC_TTL_S_MAX), MVCC_OK);
+    CHECK_OK(mvcc_lease_info_decode(f.reply.body, &info));
+    CHECK(info.id > 0 && remaining_s(&f, info.id) == MVCC_TTL_S_MAX);
+    put_many(&f, 1000, STR("v"), info.id);
+    mvcc_encode_lease_revoke(info.id, &f.body);
+    CHECK_EQ(fixture_send(&f), MVCC_OK);
+    CHECK(f.reply.revision == 1002 && f.pauses == 9);
+    CHECK_EQ(summary(&f).keys, 0);
+    check_counts(&f);
+    fixture_done(&f);
+}
+
+/* ---- Retention ---- */
+
+static void set_retention(struct fixture *f, struct keep_past set)
+{
+    f->machine->ops->keep_past(f->machine, &set, &f->body);
+    CHECK(f->body.len);
+    fixture_apply(f, ENTRY_HISTORY, buf_str(&f->body));
+    buf_clear(&f->body);
+    f->machine->ops->keep_past(f->machine, &set, &f->body);
+    CHECK_EQ(f->body.len, 0);
+}
+
+TEST(retention, keeps_the_last_revisions_and_at_most_a_tenth_more)
+{
+    struct fixture f;
+
+    fixture_init(&f);
+    set_retention(&f, (struct keep_past){.revisions = 50, .changed = 1});
+    for (u32 i = 0; i < 300; i++) {
+        u64 revision = put(&f, "k", "v");
+        fixture_maintain(&f);
+        u64 kept = revision - summary(&f).compacted;
+        CHECK(kept >= u64_min(revision, 50) && kept <= 55);
+    }
+    CHECK(summary(&f).changes <= 57);
+    fixture_done(&f);
+}
+
+TEST(retention, keeps_its_time_across_restarts_and_then_compacts_an_idle_keyspace)
+{
+    struct fixture f;
+
+    fixture_init(&f);
+    set_retention(&f, (struct keep_past){.window_us = 100ULL * MICROS_SEC, .changed = 1});
+    for (u32 second = 0; second < 500; second++) {
+        u64 revision = second < 300 ? put(&f, "k", "v") : 301;
+        fixture_maintain(&f);
+        u64 kept = revision - summary(&f).compacted;
+        CHECK(second >= 300 || (kept >= u64_min(revision, 100) && kept <= 111));
+        if (second % 37 == 0) fixture_restart(&f);
+        fixture_wait(&f, 1000);
+    }
+    CHECK_EQ(summary(&f).compacted, 301);
+    CHECK(!f.machine->ops->may_expire(f.machine));
+    fixture_done(&f);
+}
+
+/* ---- Loads and losses ---- */
+
+static enum mvcc_status load(struct fixture *f, enum mvcc_load_kind kind, struct mvcc_row row)
+{
+    mvcc_encode_load(&f->body);
+    mvcc_encode_load_record(kind, &row, &f->body);
+    return fixture_send(f);
+}
+
+TEST(load, keeps_revisions_and_may_be_repeated)
+{
+    struct fixture f;
+    struct mvcc_events events;
+    struct mvcc_row old = {STR("k"), STR("old"), 5, 70, 3, 9},
+                    new = {STR("k"), STR("new"), 5, 80, 4, 0};
+
+    fixture_init(&f);
+    CHECK_EQ(load(&f, MVCC_LOAD_KEY, old), MVCC_LEASE_NOT_FOUND);
+    CHECK_EQ(load(&f, MVCC_LOAD_LEASE, (struct mvcc_row){.lease = 9, .version = 5}), MVCC_OK);
+    CHECK_EQ(load(&f, MVCC_LOAD_KEY, old), MVCC_OK);
+    CHECK_EQ(load(&f, MVCC_LOAD_KEY, new), MVCC_OK);
+    CHECK_EQ(load(&f, MVCC_LOAD_KEY, old), MVCC_OK);
+    CHECK_EQ(load(&f, MVCC_LOAD_KEY, (struct mvcc_row){STR("j"), STR(""), 80, 80, 1, 0}), MVCC_OK);
+    CHECK_EQ(load(&f, MVCC_LOAD_DELETE, (struct mvcc_row){STR("j"), .mod_revision = 81}), MVCC_OK);
+    CHECK_EQ(get(&f, "j", 0).version, 0);
+    struct mvcc_row row = get(&f, "k", 0);
+    CHECK(row.create_revision == 5 && row.mod_revision == 80 && row.version == 4 && !row.lease);
+    CHECK_STR(row.value, "new");
+    CHECK_EQ(changes(&f, 81, 0, &events), MVCC_COMPACTED);
+    CHECK_EQ(mvcc_reply_compacted(&f.reply), 82);
+
+    fixture_wait(&f, 60000);
+    fixture_maintain(&f);
+    CHECK_EQ(load(&f, MVCC_LOAD_FINISH, (struct mvcc_row){.mod_revision = 90}), MVCC_OK);
+    fixture_maintain(&f);
+    CHECK_EQ(remaining_s(&f, 9), 5);
+    CHECK_EQ(put(&f, "k", "mine"), 91);
+    CHECK_EQ(get(&f, "k", 0).version, 5);
+    CHECK_EQ(load(&f, MVCC_LOAD_KEY, new), MVCC_IN_USE);
+    CHECK_EQ(compact(&f, put(&f, "k", "last")), MVCC_OK);
+    fixture_maintain(&f);
+    CHECK_EQ(summary(&f).changes, 2);
+    check_counts(&f);
+    fixture_done(&f);
+}
+
+TEST(loss, raises_the_revision_and_hides_a_key_without_its_value)
+{
+    struct fixture f;
+    struct mvcc_position_key room;
+    struct mvcc_events events;
+
+    fixture_init(&f);
+    u64 lost = put(&f, "a", "1"), last = put(&f, "b", "2");
+    mvcc_table_delete(mvcc_of(&f), MVCC_TABLE_CHANGES,
+                      mvcc_position_key((struct mvcc_position){lost, 0}, &room));
+    CHECK_OK(f.machine->ops->recount(f.machine));
+    f.machine->ops->note_loss(f.machine, 4, &f.body);
+    fixture_apply(&f, ENTRY_TICK, buf_str(&f.body));
+    fixture_apply(&f, ENTRY_TICK, buf_str(&f.body)); /* a later leader may propose it again */
+    buf_clear(&f.body);
+    fixture_restart(&f);
+    CHECK_EQ(get(&f, "a", 0).version, 0);
+    CHECK_STR(get(&f, "b", 0).value, "2");
+    CHECK_EQ(changes(&f, last + 1, 0, &events), MVCC_COMPACTED);
+    CHECK_EQ(put(&f, "a", "3"), last + MVCC_REVISION_JUMP + 1);
+    fixture_maintain(&f);
+    CHECK_STR(get(&f, "a", 0).value, "3");
+    fixture_done(&f);
+}
+
+TEST_MAIN(RUN(history, an_old_version_is_found_in_a_logarithmic_number_of_reads),
+          RUN(history, a_count_reads_no_value), RUN(history, a_direct_read_declines_a_row_on_disk),
+          RUN(history, after_the_fetch_a_page_needs_no_blocking_read_of_values),
+          RUN(history, the_hash_of_a_revision_depends_on_nothing_later),
+          RUN(limits, a_write_whose_reply_would_be_too_large_changes_nothing),
+          RUN(limits, an_entry_of_another_model_is_refused),
+          RUN(limits, the_space_alarm_refuses_puts_and_grants_but_no_delete),
+          RUN(fence, only_the_token_of_the_oldest_key_writes),
+          RUN(fence, without_a_token_only_the_keys_of_the_lock_are_written),
+          RUN(leases, a_renewal_behind_the_leaders_look_saves_the_lease),
+          RUN(leases, a_new_leader_expires_nothing_for_three_seconds),
+          RUN(leases, corrections_of_the_clock_end_no_lease_and_prolong_none_beyond_its_ttl),
+          RUN(leases, many_expire_in_the_order_of_their_deadlines),
+          RUN(leases, a_long_revoke_pauses_and_makes_one_revision),
+          RUN(retention, keeps_the_last_revisions_and_at_most_a_tenth_more),
+          RUN(retention, keeps_its_time_across_restarts_and_then_compacts_an_idle_keyspace),
+          RUN(load, keeps_revisions_and_may_be_repeated),
+          RUN(loss, raises_the_revision_and_hides_a_key_without_its_value))
