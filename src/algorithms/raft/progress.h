@@ -24,6 +24,8 @@ struct progress {
     bool acked;       /* acked_sent is set */
     u64 acked_round;  /* read round of the latest APPEND it answered */
     u64 commit;       /* it knows that so much is committed */
+    u64 commit_sent;  /* in the latest APPEND */
+    nanos announce_until; /* see RAFT_ANNOUNCE */
     u64 asked_epoch;  /* of support, in which it was last asked to fortify; 0: not in this leadership */
     u64 fortified;    /* the epoch in which it did; 0: it did not, or takes it back */
 

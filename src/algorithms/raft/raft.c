@@ -217,6 +217,7 @@ static void dispatch(struct raft *r, const struct raft_event *ev)
     case RAFT_UNREACHABLE: replicate_on_unreachable(r, ev->peer, ev->rejected); break;
     case RAFT_SNAPSHOT_SENT: snapshot_on_sent(r, ev); break;
     case RAFT_DISK_FULL: election_on_disk_full(r, ev->full); break;
+    case RAFT_ANNOUNCE: replicate_announce(r, ev->peer); break;
     case RAFT_HOLD_BACK: election_hold_back(r, ev->full); break;
     case RAFT_FOUNDING: election_on_founding(r); break;
     case RAFT_CHANGE: change_begin(r, ev->config); break;

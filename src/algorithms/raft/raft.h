@@ -206,6 +206,8 @@ enum raft_event_kind {
                      take it back */
     RAFT_RECOVER, /* an operator accepts the loss of entries that only crashed replicas had, in memory: campaign, if no
                      replica that answers has a longer log, and a majority answers. raft_recovery says how it goes */
+    RAFT_ANNOUNCE, /* peer: readers wait there. For RAFT_ANNOUNCE_TIME a leader tells it of each commit at once,
+                      instead of with the next entry or heartbeat */
     RAFT_NEEDS_SNAPSHOT, /* the host can never apply the next entry. A follower is then as after RAFT_ABANDONED */
 };
 
@@ -232,6 +234,7 @@ struct raft_event {
 #define RAFT_OUTBOX_MAX 512
 #define RAFT_ENTRY_ROOM 64u
 #define RAFT_READS_MAX 256
+#define RAFT_ANNOUNCE_TIME NANOS_SEC
 
 struct raft_outbox {
     struct raft_message items[RAFT_OUTBOX_MAX];

@@ -296,6 +296,7 @@ void replicate_heartbeat(struct raft *r, u32 slot);
 void replicate_heartbeats(struct raft *r);
 void replicate_finish_step(struct raft *r);
 nanos replicate_heard_at(const struct raft *r, u32 slot); /* 0: never in this leadership */
+void replicate_announce(struct raft *r, replica_id peer);
 void replicate_pump(struct raft *r);
 bool replicate_is_read_only(const struct raft *r);
 u32 replicate_roomy_others(const struct raft *r); /* voters in reach whose disks are not full: a set of slots */

@@ -167,13 +167,13 @@ u64 replicate_shared(const struct raft *r)
 
 static struct raft_append *append_to(struct raft *r, u32 slot, u64 prev_index)
 {
-    const struct progress *p = &r->leading.peers[slot];
+    struct progress *p = &r->leading.peers[slot];
     struct raft_append *a =
         &raft_message_to(r, &r->out->send, RAFT_APPEND, r->membership.ids[slot])->append;
     /* {0,0} claims nothing; the term of what was compacted away is not known here. */
     if (prev_index >= r->tail.base.index)
         a->prev = (struct log_pos){tail_term_at(&r->tail, prev_index), prev_index};
-    a->commit = commit_to_tell(r);
+    a->commit = p->commit_sent = commit_to_tell(r);
     a->shared = replicate_shared(r);
     a->sent_at = r->now;
     a->round = r->reads.round;
@@ -248,6 +248,13 @@ static bool send_append(struct raft *r, u32 slot)
     return true;
 }
 
+void replicate_announce(struct raft *r, replica_id peer)
+{
+    if (r->election.role != RAFT_LEADER) return;
+    for (u32 slot = 0; slot < r->membership.count; slot++)
+        if (r->membership.ids[slot] == peer) r->leading.peers[slot].announce_until = r->now + RAFT_ANNOUNCE_TIME;
+}
+
 void replicate_pump(struct raft *r)
 {
     for (u32 slot = 0; slot < r->membership.count; slot++) {
@@ -258,6 +265,9 @@ void replicate_pump(struct raft *r)
                 return;
             }
         } while (send_append(r, slot));
+        const struct progress *p = &r->leading.peers[slot];
+        if (UNLIKELY(r->now < p->announce_until) && p->state == PROGRESS_REPLICATE && p->commit_sent < commit_to_tell(r))
+            replicate_heartbeat(r, slot);
     }
 }
 

@@ -261,6 +261,15 @@ static bool read_direct(struct machine *base, const struct entry *e, u64 now_us,
     return !failed;
 }
 
+static bool read_waits(const struct machine *base, const struct entry *e)
+{
+    struct mvcc_request request;
+
+    if (e->op != ENTRY_COMMAND || mvcc_request_decode(e->body, &request)) return false;
+    return request.kind == MVCC_CHANGES && request.changes.flags & MVCC_WAIT &&
+           request.changes.from > ((const struct mvcc *)base)->state.revision;
+}
+
 static u64 fetch(struct machine *base, const struct entry *e)
 {
     struct mvcc_request request;
@@ -375,6 +384,7 @@ static const struct machine_ops mvcc_ops = {
     .keep_past = keep_past,
     .read = read,
     .read_direct = read_direct,
+    .read_waits = read_waits,
     .may_expire = may_expire,
     .find_maintenance = find_maintenance,
     .bytes = bytes,

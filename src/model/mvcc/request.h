@@ -204,6 +204,8 @@ void mvcc_encode_range_piece(const struct mvcc_range *range, struct mvcc_budget 
 /* A revision may have more events than a reply can hold (MVCC_REPLY_TOO_LARGE). With this flag the
  * budget also ends a reply within a revision; send its `next_sub` back as `sub`. */
 #define MVCC_SPLIT_REVISIONS BIT(1)
+/* While `from` lies in the future, a replica holds a read of level `local` for a while. */
+#define MVCC_WAIT BIT(2)
 
 struct mvcc_changes {      /* whole revisions, so the last one may exceed the budget */
     u64 from;              /* the first revision; 0: no events, only the current revision */

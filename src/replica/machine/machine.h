@@ -160,6 +160,9 @@ struct machine_ops {
     /* A read that is short, needs no disk and needs no TICK. False: it is none, and nothing was appended. Optional. */
     bool (*read_direct)(struct machine *m, const struct entry *e, u64 now_us, u64 seed,
                         struct buf *out);
+    /* This read asks to wait for a later state. Any replica holds such a read of level `local` for
+     * a while, and then runs it as it is. Optional: no read waits. */
+    bool (*read_waits)(const struct machine *m, const struct entry *e);
     /* The latest entry of which the latest read saw something. Optional: the latest that was applied. */
     u64 (*saw)(const struct machine *m);
     /* The body of that TICK, which removes what the read met expired. Optional: there is nothing to

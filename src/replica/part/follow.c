@@ -9,7 +9,10 @@
  * by one clock, so no clocks need agree (closed timestamps would need them to). While such reads come, rounds
  * are begun without being asked for, so that the bound holds on for MS when the leader is cut off.
  *
- * `sequential` and `session` reads name a hybrid time that the state must have reached: what their client has seen or written. */
+ * `sequential` and `session` reads name a hybrid time that the state must have reached: what their client has seen or written.
+ *
+ * A `local` read may wait until the state advances (machine_ops.read_waits), which makes it a long poll. A follower with such
+ * reads keeps asking rounds, and the leader announces commits at once to a follower that has asked lately. */
 #include "replica/part/part_internal.h"
 
 #include <stdio.h>
@@ -18,6 +21,7 @@
 #define ASK_LATER     (10 * NANOS_MS)  /* the leader refused, or nobody knows it */
 #define NEAR_PATIENCE (150 * NANOS_MS) /* then the leader itself is to answer */
 #define KEEP_FRESH    (10 * NANOS_SEC) /* after the latest stale:MS read */
+#define POLL_ROUNDS   (RAFT_ANNOUNCE_TIME / 4) /* between rounds while a long poll waits */
 #define KEEP_MIN      (5 * NANOS_MS)
 #define FRESH_ENOUGH  (10 * NANOS_MS) /* a stale:MS read of an older state has the next find a fresher one */
 
@@ -121,6 +125,7 @@ void follow_on_asked(struct part *p, replica_id from, const struct frame *f)
                        .target = p->apply.applied,
                        .ceiling = raft_last(p->raft).index};
 
+    if (p->machine->ops->read_waits) log_step_or_fail(p, &(struct raft_event){.kind = RAFT_ANNOUNCE, .peer = from});
     if (!raft_is_leader(p->raft) && !MUTANT(follower_gives_index))
         follow_answer_index(p, &q, true);
     else if (MUTANT(index_given_without_lease) || MUTANT(follower_gives_index))
@@ -304,6 +309,16 @@ static bool is_outside(const struct part *p)
     return members_is_silent(p) || part_is_removed(p) || raft_is_abandoned(p->raft) || p->apply.applied == 0;
 }
 
+static bool is_long_poll(const struct part *p, const struct queued *q)
+{
+    struct entry e;
+
+    if (LIKELY(!p->machine->ops->read_waits) || q->req.level.kind != LEVEL_LOCAL) return false;
+    return !entry_decode(rcbuf_str(q->req.entry), &e) && p->machine->ops->read_waits(p->machine, &e);
+}
+
+static nanos long_poll_end(const struct queued *q) { return u64_min(q->arrived + NEAR_PATIENCE, q->req.deadline); }
+
 static err look_at(struct part *p, struct queued *q, bool leads, bool *goes_on)
 {
     if (p->now >= q->req.deadline) {
@@ -312,6 +327,12 @@ static err look_at(struct part *p, struct queued *q, bool leads, bool *goes_on)
     }
     if (is_outside(p)) {
         answer(p, q, PART_NOT_LEADER, str_from("", 0));
+        return OK;
+    }
+    q->is_long_poll = p->now < long_poll_end(q) && is_long_poll(p, q);
+    if (q->is_long_poll) {
+        if (!leads && p->now >= p->follow.began + POLL_ROUNDS) p->follow.refresh = true;
+        *(struct queued *)fifo_push(&p->follow.reads) = *q;
         return OK;
     }
     if (leads && !p->read.walking) {
@@ -366,7 +387,12 @@ nanos follow_deadline(const struct part *p)
 {
     nanos at = NANOS_NEVER;
 
-    if (p->follow.reads.count) at = p->now + 10 * NANOS_MS;
+    for (size_t i = 0; i < p->follow.reads.count; i++) {
+        const struct queued *q = fifo_at((struct fifo *)&p->follow.reads, i);
+        bool sleeps = q->is_long_poll && long_poll_end(q) > p->now;
+        at = u64_min(at, sleeps ? long_poll_end(q) : p->now + 10 * NANOS_MS);
+        if (!sleeps) break;
+    }
     if (!keeps_fresh(p) || raft_is_leader(p->raft)) return at;
     nanos next = p->follow.asking ? p->follow.ask_again_at : u64_max(next_keep(p), p->follow.ask_again_at);
     bool can_ask = raft_leader(p->raft) && !p->shipping.in.committing;

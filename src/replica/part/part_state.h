@@ -92,6 +92,7 @@ struct queued { /* submit.c: requests not yet proposed or read */
     bool ticked;     /* reads: a TICK was proposed for it */
     u64 read_round;  /* reads: needs this ReadIndex confirmation; 0: the lease is enough */
     bool confirmed;  /* reads: by such a round, not by the lease */
+    bool is_long_poll; /* reads: at the last look it waited for a later state */
     u64 aside;       /* reads: the machine's number of one that goes on beside writes, */
     u64 now_us;      /* which began at this time */
     u8 fetches;      /* reads: so often fetch.c has asked for its rows, */
