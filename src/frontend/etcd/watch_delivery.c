@@ -1,0 +1,379 @@
+/* Serves busy watchers, a response at a time and in turn. A stream that is not writable is left
+ * alone, and costs nothing until it is writable again. */
+#include "frontend/etcd/watch_internal.h"
+
+#include "base/hash.h"
+#include "base/mem.h"
+#include "base/mutant.h"
+
+enum {
+    TURN_STEPS = 100000, /* events looked at in one event-loop iteration */
+    RESPONSE_STEPS = 20, /* what a response costs besides */
+    SCAN_STEPS = 2000,   /* for one response */
+    CATCH_UP_ROWS = 2000,
+    FIELD_HEADER = 1,
+    FIELD_WATCH_ID = 2,
+    FIELD_FRAGMENT = 7,
+    FIELD_EVENTS = 11,
+};
+
+/* ---- watchers ---- */
+
+void watch_stream_queue(struct watch_stream *s)
+{
+    list_remove(&s->queued);
+    list_push(&s->call.endpoint->watches->ready, &s->queued);
+}
+
+static void wait_for_stream(struct etcd_watcher *w)
+{
+    list_push(&w->stream->busy, &w->link);
+    watch_stream_queue(w->stream);
+}
+
+void watcher_wake(struct etcd_watcher *w, u64 revision)
+{
+    list_remove(&w->link);
+    w->is_busy = true;
+    w->next = revision;
+    if (!w->stream) {
+        list_push(&w->watches->waking, &w->link);
+        return;
+    }
+    w->stream->busy_count++;
+    wait_for_stream(w);
+}
+
+void watch_group_wake(struct watch_group *group, u64 revision)
+{
+    LIST_EACH_SAFE(l, &group->idle)
+    {
+        struct etcd_watcher *w = CONTAINER_OF(l, struct etcd_watcher, link);
+        if (w->next <= revision || MUTANT(etcd_future_watch_gets_old_events))
+            watcher_wake(w, revision);
+    }
+}
+
+/* After a response. */
+static void place(struct etcd_watcher *w)
+{
+    if (w->next <= w->watches->head) {
+        wait_for_stream(w);
+        return;
+    }
+    w->is_busy = false;
+    w->stream->busy_count--;
+    list_push(&w->group->idle, &w->link);
+    watch_stream_queue(w->stream); /* a progress request may wait for this */
+}
+
+struct etcd_watcher *watcher_new(const struct etcd_watcher *settings, struct mvcc_span span)
+{
+    struct etcd_watcher *w = mem_copy_of(settings, sizeof *settings);
+    struct etcd_watches *ws = w->watches;
+
+    w->group = watch_index_hold(&ws->index, span);
+    list_push(&w->group->idle, &w->link);
+    if (w->stream) {
+        list_push(&w->stream->watchers, &w->in_stream);
+        hash_table_add(&w->stream->ids, &w->by_id, watch_id_hash(w->id));
+        ws->endpoint->watchers++;
+    } else {
+        ws->waiter_count++;
+    }
+    w->is_unverified = w->next <= ws->head;
+    if (w->is_unverified) watcher_wake(w, w->next);
+    return w;
+}
+
+void watcher_free(struct etcd_watcher *w)
+{
+    struct etcd_watches *ws = w->watches;
+
+    for (u32 i = 0; i < WATCH_CATCH_UPS; i++) {
+        if (ws->catch_ups[i].watcher != w) continue;
+        etcd_request_cancel(&ws->catch_ups[i].request);
+        ws->catch_ups[i].watcher = NULL;
+    }
+    list_remove(&w->link);
+    watch_index_release(&ws->index, w->group);
+    if (w->stream) {
+        list_remove(&w->in_stream);
+        hash_table_remove(&w->stream->ids, &w->by_id);
+        w->stream->busy_count -= w->is_busy;
+        ws->endpoint->watchers--;
+        watch_stream_queue(w->stream);
+    } else {
+        w->waiter->watcher = NULL;
+        ws->waiter_count--;
+    }
+    mem_free(w);
+}
+
+/* ---- responses ---- */
+
+void watch_stream_send(struct watch_stream *s, Etcdserverpb__WatchResponse *response, u64 revision)
+{
+    Etcdserverpb__ResponseHeader header = etcd_header(s->call.endpoint, revision);
+
+    response->header = &header;
+    grpc_call_send(&s->call.grpc, &response->base);
+    response->header = NULL;
+}
+
+static void send_progress(struct watch_stream *s, i64 id)
+{
+    Etcdserverpb__WatchResponse response = ETCDSERVERPB__WATCH_RESPONSE__INIT;
+
+    response.watch_id = id;
+    watch_stream_send(s, &response, s->call.endpoint->watches->head);
+}
+
+/* Sends the events that add_event has gathered. */
+static void send_events(struct etcd_watcher *w, bool is_fragment)
+{
+    struct etcd_watches *ws = w->watches;
+    u8 header[4 * (1 + PROTOBUF_VARINT_BYTES_MAX)], start[sizeof header + 32];
+
+    if (!ws->response.len) return;
+    Etcdserverpb__ResponseHeader h = etcd_header(ws->endpoint, watch_revision(ws));
+    u8 *at = protobuf_put_number(header, 1, h.cluster_id);
+    at = protobuf_put_number(at, 2, h.member_id);
+    at = protobuf_put_number(at, 3, (u64)h.revision);
+    size_t header_bytes = (size_t)(protobuf_put_number(at, 4, h.raft_term) - header);
+    at = protobuf_put_length(start, FIELD_HEADER, header_bytes);
+    mem_copy(at, header, header_bytes);
+    at = protobuf_put_number(at + header_bytes, FIELD_WATCH_ID, (u64)w->id);
+    at = protobuf_put_number(at, FIELD_FRAGMENT, is_fragment);
+
+    const str pieces[] = {str_from(start, (size_t)(at - start)), buf_str(&ws->response)};
+    grpc_call_send_encoded(&w->stream->call.grpc, pieces, ARRAY_LEN(pieces));
+    w->had_events = true;
+    buf_clear(&ws->response);
+    if (ws->response.cap > 4 * MIB) buf_done(&ws->response);
+}
+
+static void add_event(struct etcd_watcher *w, const struct watch_event *e)
+{
+    struct buf *out = &w->watches->response;
+    size_t bytes = w->prev_kv ? e->bytes : e->plain_bytes;
+
+    if (e->is_delete ? w->no_delete : w->no_put) return;
+    if (w->fragment && out->len + bytes > watch_config(w->watches)->etcd_request_bytes_max)
+        send_events(w, true);
+    u8 *at = buf_reserve(out, 1 + PROTOBUF_VARINT_BYTES_MAX);
+    buf_extend(out, (size_t)(protobuf_put_length(at, FIELD_EVENTS, bytes) - at));
+    buf_append(out, e->encoded, bytes);
+}
+
+/* One response of whole revisions. Returns the steps that it took. */
+static u32 serve_from_ring(struct etcd_watcher *w)
+{
+    struct etcd_watches *ws = w->watches;
+    size_t bytes_max = watch_config(ws)->etcd_piece_bytes, bytes = 0;
+    u32 first = watch_ring_find(ws, w->next), at = first;
+
+    for (; at < ws->ring_end; at++) {
+        const struct watch_event *e = ws->ring[at];
+        bool is_spent = bytes >= bytes_max || at - first >= SCAN_STEPS;
+        if (is_spent && at > first && e->revision != ws->ring[at - 1]->revision) break;
+        if (!mvcc_span_contains(w->group->span, e->key)) continue;
+        add_event(w, e);
+        bytes += e->plain_bytes;
+    }
+    send_events(w, false);
+    w->next = at < ws->ring_end ? ws->ring[at]->revision : ws->head + 1;
+    place(w);
+    return RESPONSE_STEPS + at - first + (u32)(bytes / 256);
+}
+
+/* ---- watchers that the ring cannot serve ---- */
+
+void watcher_cancel(struct etcd_watcher *w, u64 compacted, const char *reason)
+{
+    Etcdserverpb__WatchResponse response = ETCDSERVERPB__WATCH_RESPONSE__INIT;
+
+    response.watch_id = w->id;
+    response.canceled = true;
+    response.compact_revision = (i64)compacted;
+    response.cancel_reason = (char *)reason;
+    watch_stream_send(w->stream, &response, watch_revision(w->watches));
+    watcher_free(w);
+}
+
+/* False: the replica has nothing for this watcher yet. */
+static bool serve_from_reply(struct etcd_watcher *w, const struct mvcc_reply *reply)
+{
+    struct mvcc_events events;
+    struct mvcc_event event;
+
+    if (mvcc_events_decode(reply->body, &events) || events.through < w->next) return false;
+    while (mvcc_event_next(&events.events, &event)) {
+        struct watch_event *e = watch_event_new(&event);
+        add_event(w, e);
+        mem_free(e);
+    }
+    send_events(w, false);
+    w->next = events.through + 1;
+    if (MUTANT(etcd_catch_up_repeats_revision) && w->next >= w->watches->ring_from) w->next--;
+    w->is_unverified = false;
+    return true;
+}
+
+static void on_caught_up(struct etcd_request *r, enum etcd_error error, struct mvcc_reply *reply)
+{
+    struct watch_catch_up *c = CONTAINER_OF(r, struct watch_catch_up, request);
+    struct etcd_watcher *w = c->watcher;
+
+    c->watcher = NULL;
+    if (!reply) c->local_until = watch_now(w->watches) + 4 * WATCH_READ_TIMEOUT;
+    if (reply && error == ETCD_COMPACTED && MUTANT(etcd_compacted_watcher_goes_on)) {
+        w->next = mvcc_reply_compacted(reply);
+        place(w);
+    } else if (reply && error == ETCD_COMPACTED) {
+        watcher_cancel(w, mvcc_reply_compacted(reply), "");
+    } else if (reply && error) {
+        watcher_cancel(w, 0, etcd_error_status(error).message);
+    } else {
+        if (!reply || !serve_from_reply(w, reply))
+            c->retry_at = watch_now(w->watches) + WATCH_RETRY;
+        place(w);
+    }
+}
+
+/* A new watcher must learn of every compaction that was acknowledged before, so its first read is
+ * linearizable while there is a leader. */
+static void start_catch_up(struct watch_catch_up *c, struct etcd_watcher *w)
+{
+    struct etcd_watches *ws = w->watches;
+    struct buf *body = etcd_body(ws->endpoint);
+    struct mvcc_changes changes = {
+        .from = w->next,
+        .to = ws->head,
+        .span = w->group->span,
+        .flags = w->prev_kv ? MVCC_PREVIOUS : 0,
+        .budget = {(u32)watch_config(ws)->etcd_piece_bytes, CATCH_UP_ROWS}};
+    bool asks_leader = w->is_unverified && watch_now(ws) >= c->local_until;
+
+    mvcc_encode_changes(&changes, body);
+    c->watcher = w;
+    c->request.level = asks_leader ? ETCD_LINEARIZABLE : ETCD_SERIALIZABLE;
+    c->request.deadline = watch_now(ws) + WATCH_READ_TIMEOUT;
+    c->request.done = on_caught_up;
+    etcd_request_submit(ws->endpoint, &c->request, buf_str(body));
+}
+
+static void start_catch_ups(struct etcd_watches *ws)
+{
+    for (struct watch_catch_up *c = ws->catch_ups; c < ws->catch_ups + WATCH_CATCH_UPS; c++) {
+        while (!c->watcher && watch_now(ws) >= c->retry_at && !list_is_empty(&ws->cold)) {
+            struct etcd_watcher *w = CONTAINER_OF(ws->cold.next, struct etcd_watcher, link);
+            list_remove(&w->link);
+            if (grpc_call_is_writable(&w->stream->call.grpc))
+                start_catch_up(c, w);
+            else
+                wait_for_stream(w);
+        }
+    }
+}
+
+/* ---- streams ---- */
+
+/* A client resumes after the revision of a progress notification, so none may lie before the start
+ * of a watcher. */
+static void answer_progress(struct watch_stream *s)
+{
+    struct etcd_watches *ws = s->call.endpoint->watches;
+    bool is_due = ws->head >= s->progress_revision;
+
+    if (s->busy_count && !MUTANT(etcd_progress_ahead_of_events)) return;
+    for (struct list *l = s->watchers.next; is_due && l != &s->watchers; l = l->next)
+        is_due = CONTAINER_OF(l, struct etcd_watcher, in_stream)->next <= ws->head + 1;
+    if (is_due) {
+        send_progress(s, WATCH_WHOLE_STREAM);
+        s->progress_revision = s->progress_revision_next;
+        s->wants_progress = ws->head < s->progress_revision;
+    }
+    if (s->wants_progress && list_is_empty(&s->queued)) list_push(&ws->awaiting_head, &s->queued);
+}
+
+/* Returns the steps that it took. */
+static u32 serve_stream(struct watch_stream *s)
+{
+    struct etcd_watches *ws = s->call.endpoint->watches;
+
+    if (!grpc_call_is_writable(&s->call.grpc)) {
+        s->was_stalled = true;
+        grpc_call_want_writable(&s->call.grpc);
+        return 1;
+    }
+    if (s->is_paused) grpc_call_resume(&s->call.grpc);
+    s->is_paused = false;
+    if (s->wants_progress) answer_progress(s);
+    if (list_is_empty(&s->busy)) {
+        s->was_stalled = false;
+        return 1;
+    }
+    struct etcd_watcher *w = CONTAINER_OF(s->busy.next, struct etcd_watcher, link);
+    list_remove(&w->link);
+    if (s->was_stalled && MUTANT(etcd_stalled_watcher_skips)) w->next = u64_max(w->next, ws->head);
+    if (!w->is_unverified && w->next >= ws->ring_from) return serve_from_ring(w);
+    list_push(&ws->cold, &w->link);
+    watch_stream_queue(s);
+    return 1;
+}
+
+static void notify_progress(struct etcd_watches *ws)
+{
+    LIST_EACH(at, &ws->streams)
+    {
+        struct watch_stream *s = CONTAINER_OF(at, struct watch_stream, link);
+        LIST_EACH(l, &s->watchers)
+        {
+            struct etcd_watcher *w = CONTAINER_OF(l, struct etcd_watcher, in_stream);
+            bool is_idle = !w->is_busy && !w->had_events && w->next <= ws->head + 1;
+            if (w->progress_notify && is_idle && grpc_call_is_writable(&s->call.grpc))
+                send_progress(s, w->id);
+            w->had_events = false;
+        }
+    }
+}
+
+void watch_delivery_turn(struct etcd_watches *ws)
+{
+    struct list woken;
+
+    if (!ws->head) return;
+    list_init(&woken);
+    list_splice(&woken, &ws->waking);
+    while (!list_is_empty(&woken)) {
+        struct etcd_waiter *waiter = CONTAINER_OF(woken.next, struct etcd_watcher, link)->waiter;
+        watcher_free(waiter->watcher);
+        waiter->wake(waiter);
+    }
+    for (u32 steps = 0; steps < TURN_STEPS && !list_is_empty(&ws->ready);) {
+        struct watch_stream *s = CONTAINER_OF(ws->ready.next, struct watch_stream, queued);
+        list_remove(&s->queued);
+        steps += serve_stream(s);
+    }
+    start_catch_ups(ws);
+    if (watch_now(ws) >= ws->notify_at) {
+        ws->notify_at = watch_now(ws) + watch_config(ws)->etcd_progress_interval;
+        if (!ws->notify_revision) ws->notify_revision = watch_revision(ws);
+    }
+    if (ws->notify_revision && ws->head >= ws->notify_revision) {
+        ws->notify_revision = 0;
+        notify_progress(ws);
+    }
+}
+
+nanos watch_delivery_deadline(const struct etcd_watches *ws)
+{
+    nanos at = ws->notify_at;
+
+    if (!ws->head) return NANOS_NEVER;
+    if (!list_is_empty(&ws->ready) || !list_is_empty(&ws->waking)) return watch_now(ws);
+    for (u32 i = 0; i < WATCH_CATCH_UPS && !list_is_empty(&ws->cold); i++)
+        if (!ws->catch_ups[i].watcher) at = u64_min(at, ws->catch_ups[i].retry_at);
+    return at;
+}

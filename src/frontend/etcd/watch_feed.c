@@ -1,0 +1,199 @@
+/* One reader for each endpoint asks the nearest replica for the changes after the head, and waits
+ * there when there are none. It encodes each event once. A new leader, a snapshot or a moved
+ * replica need nothing special: the reader asks again. It runs only while there are watchers. */
+#include "frontend/etcd/watch_internal.h"
+
+#include "base/mem.h"
+#include "base/search.h"
+
+/* Each watcher that a batch wakes scans the rest of that batch. */
+enum { BATCH_ROWS = 512 };
+
+/* ---- events ---- */
+
+static size_t number_size(u64 value) { return value ? 1 + protobuf_varint_size(value) : 0; }
+static size_t bytes_size(size_t length)
+{
+    return length ? 1 + protobuf_varint_size(length) + length : 0;
+}
+
+static size_t row_size(const struct mvcc_row *row)
+{
+    return bytes_size(row->key.len) + number_size(row->create_revision) +
+           number_size(row->mod_revision) + number_size(row->version) + bytes_size(row->value.len) +
+           number_size((u64)row->lease);
+}
+
+static u8 *put_bytes(u8 *at, u32 field, str bytes)
+{
+    if (!bytes.len) return at;
+    at = protobuf_put_length(at, field, bytes.len);
+    mem_copy(at, bytes.at, bytes.len);
+    return at + bytes.len;
+}
+
+/* An mvccpb.KeyValue as a field. `key` receives the copy of the key. */
+static u8 *put_row(u8 *at, u32 field, const struct mvcc_row *row, str *key)
+{
+    at = put_bytes(protobuf_put_length(at, field, row_size(row)), 1, row->key);
+    *key = str_from(at - row->key.len, row->key.len);
+    at = protobuf_put_number(at, 2, row->create_revision);
+    at = protobuf_put_number(at, 3, row->mod_revision);
+    at = protobuf_put_number(at, 4, row->version);
+    at = put_bytes(at, 5, row->value);
+    return protobuf_put_number(at, 6, (u64)row->lease);
+}
+
+struct watch_event *watch_event_new(const struct mvcc_event *event)
+{
+    size_t plain = number_size(event->is_delete) + bytes_size(row_size(&event->row));
+    size_t bytes = plain + (event->has_previous ? bytes_size(row_size(&event->previous)) : 0);
+    struct watch_event *e = mem_alloc(sizeof *e + bytes);
+
+    e->revision = event->row.mod_revision;
+    e->is_delete = event->is_delete;
+    e->plain_bytes = (u32)plain;
+    e->bytes = (u32)bytes;
+    u8 *at = put_row(protobuf_put_number(e->encoded, 1, event->is_delete), 2, &event->row, &e->key);
+    if (event->has_previous) at = put_row(at, 3, &event->previous, &e->key);
+    assert(at == e->encoded + bytes);
+    return e;
+}
+
+/* ---- the ring ---- */
+
+u32 watch_ring_find(const struct etcd_watches *ws, u64 revision)
+{
+    u32 at;
+
+    LOWER_BOUND(at, ws->ring_end - ws->ring_start,
+                ws->ring[ws->ring_start + at]->revision < revision);
+    return ws->ring_start + at;
+}
+
+/* Drops whole revisions. */
+static void ring_trim(struct etcd_watches *ws, size_t bytes_max)
+{
+    for (; ws->ring_start < ws->ring_end; ws->ring_start++) {
+        struct watch_event *e = ws->ring[ws->ring_start];
+        if (ws->ring_bytes <= bytes_max && e->revision >= ws->ring_from) break;
+        ws->ring_from = e->revision + 1;
+        ws->ring_bytes -= sizeof *e + e->bytes;
+        mem_free(e);
+    }
+    u32 count = ws->ring_end - ws->ring_start;
+    if (ws->ring_start <= count) return;
+    mem_copy(ws->ring, ws->ring + ws->ring_start, count * sizeof *ws->ring);
+    ws->ring_start = 0;
+    ws->ring_end = count;
+}
+
+static void ring_add(struct etcd_watches *ws, struct watch_event *e)
+{
+    ws->ring = mem_grow(ws->ring, ws->ring_end, &ws->ring_cap, sizeof *ws->ring);
+    ws->ring[ws->ring_end++] = e;
+    ws->ring_bytes += sizeof *e + e->bytes;
+}
+
+/* ---- the reader ---- */
+
+static void move_head(struct etcd_watches *ws, u64 revision)
+{
+    ws->head = revision;
+    list_splice(&ws->ready, &ws->awaiting_head);
+}
+
+static void wake_all_until(struct watch_group *group, u64 revision)
+{
+    LIST_EACH_SAFE(l, &group->idle)
+    {
+        struct etcd_watcher *w = CONTAINER_OF(l, struct etcd_watcher, link);
+        if (w->next <= revision) watcher_wake(w, u64_max(w->next, w->watches->head + 1));
+    }
+}
+
+/* The feed does not have the changes up to `revision`. Each watcher must read them for itself. */
+static void skip_to(struct etcd_watches *ws, u64 revision)
+{
+    ring_trim(ws, 0);
+    ws->ring_from = revision + 1;
+    watch_index_visit(&ws->index, NULL, revision, wake_all_until);
+    move_head(ws, revision);
+}
+
+/* False: there was nothing new. */
+static bool take_events(struct etcd_watches *ws, const struct mvcc_reply *reply)
+{
+    struct mvcc_events events;
+    struct mvcc_event event;
+
+    if (mvcc_events_decode(reply->body, &events) || events.through <= ws->head) return false;
+    ring_trim(ws, watch_config(ws)->etcd_ring_bytes);
+    while (mvcc_event_next(&events.events, &event)) {
+        struct watch_event *e = watch_event_new(&event);
+        ring_add(ws, e);
+        watch_index_visit(&ws->index, &e->key, e->revision, watch_group_wake);
+    }
+    move_head(ws, events.through);
+    return true;
+}
+
+static void on_read(struct etcd_request *r, enum etcd_error error, struct mvcc_reply *reply)
+{
+    struct etcd_watches *ws = CONTAINER_OF(r, struct etcd_watches, reader);
+    bool has_advanced = true;
+
+    ws->reader_has_failed = !reply;
+    if (reply && !ws->head)
+        skip_to(ws, reply->revision);
+    else if (reply && error == ETCD_COMPACTED)
+        skip_to(ws, u64_max(mvcc_reply_compacted(reply) - 1, ws->head + 1));
+    else if (reply && error == ETCD_REPLY_TOO_LARGE)
+        skip_to(ws, ws->head + 1);
+    else
+        has_advanced = reply && !error && take_events(ws, reply);
+    /* A replica that does not hold the read must not be asked in a tight loop. */
+    if (!has_advanced) ws->read_at += WATCH_RETRY;
+}
+
+static bool is_needed(const struct etcd_watches *ws)
+{
+    return ws->endpoint->keyspace && (ws->waiter_count || !list_is_empty(&ws->streams));
+}
+
+void watch_feed_turn(struct etcd_watches *ws)
+{
+    if (!is_needed(ws)) {
+        watch_feed_stop(ws);
+        return;
+    }
+    if (ws->reader.entry || watch_now(ws) < ws->read_at) return;
+    struct buf *body = etcd_body(ws->endpoint);
+    struct mvcc_changes changes = {.from = ws->head ? ws->head + 1 : 0,
+                                   .flags = MVCC_PREVIOUS | MVCC_WAIT,
+                                   .budget = {(u32)watch_config(ws)->etcd_piece_bytes, BATCH_ROWS}};
+
+    mvcc_encode_changes(&changes, body);
+    ws->read_at = watch_now(ws);
+    /* The feed begins at the current revision, if a leader can tell it. */
+    ws->reader.level = ws->head || ws->reader_has_failed ? ETCD_SERIALIZABLE : ETCD_LINEARIZABLE;
+    ws->reader.deadline = watch_now(ws) + WATCH_READ_TIMEOUT;
+    ws->reader.done = on_read;
+    etcd_request_submit(ws->endpoint, &ws->reader, buf_str(body));
+}
+
+nanos watch_feed_deadline(const struct etcd_watches *ws)
+{
+    return is_needed(ws) && !ws->reader.entry ? ws->read_at : NANOS_NEVER;
+}
+
+void watch_feed_stop(struct etcd_watches *ws)
+{
+    etcd_request_cancel(&ws->reader);
+    ring_trim(ws, 0);
+    mem_free(ws->ring);
+    ws->ring = NULL;
+    ws->ring_start = ws->ring_end = ws->ring_cap = 0;
+    ws->head = ws->notify_revision = 0;
+    ws->reader_has_failed = false;
+}

@@ -1,0 +1,159 @@
+/* A watcher is a span and a next revision, and has no queue.
+ *
+ * watch_feed.c reads the keyspace's changes once for the whole endpoint, into a ring. An idle
+ * watcher has had everything up to the feed's head and rests in watch_index.c. An event in its span
+ * makes it busy. watch_delivery.c serves busy watchers while their stream is writable: from the
+ * ring, or by reads of their own if the ring begins too late. watch.c has the requests. */
+#pragma once
+
+#include "base/hash.h"
+#include "base/hash_table.h"
+#include "frontend/etcd/watch.h"
+
+#define WATCH_CATCH_UPS    2 /* reads for single watchers at a time, per endpoint */
+#define WATCH_RETRY        (20 * NANOS_MS)
+#define WATCH_READ_TIMEOUT NANOS_SEC
+#define WATCH_WHOLE_STREAM (-1) /* as a watch id */
+
+struct watch_event {
+    u64 revision;
+    str key;
+    bool is_delete;
+    u32 plain_bytes, bytes; /* without and with prev_kv, which comes last */
+    u8 encoded[];           /* an mvccpb.Event */
+};
+
+struct watch_group {       /* the watchers of one span */
+    struct mvcc_span span; /* the bytes follow the struct */
+    struct list idle;
+    u32 watcher_count;
+    struct hash_link by_key;
+    const struct watch_group *furthest; /* of a range: whose end is the highest in its subtree */
+};
+
+struct watch_index {
+    struct hash_table keys;
+    struct watch_group **ranges; /* sorted; also a tree whose root is the middle */
+    u32 range_count, range_cap;
+    bool is_tree_stale;
+    size_t bytes;
+};
+
+struct etcd_watcher {
+    struct etcd_watches *watches;
+    struct watch_stream *stream; /* NULL: a waiter's */
+    struct etcd_waiter *waiter;
+    struct watch_group *group;
+    i64 id;
+    u64 next; /* of an idle watcher only a lower bound: it has had all up to the head */
+    bool prev_kv, no_put, no_delete, fragment, progress_notify;
+    bool is_busy;
+    bool is_unverified; /* only the keyspace knows whether `next` is compacted */
+    bool had_events;    /* since the last progress notification was due */
+    struct list link;   /* in group->idle, stream->busy, watches->cold or watches->waking */
+    struct list in_stream;
+    struct hash_link by_id;
+};
+
+struct watch_stream {
+    struct etcd_call call;
+    struct list watchers;
+    struct hash_table ids;
+    i64 next_id;
+    struct list busy; /* those of the busy watchers that wait for this stream */
+    u32 busy_count;   /* all of them */
+    bool needs_leader, is_paused, was_stalled;
+    bool wants_progress;
+    u64 progress_revision;      /* the answer waits until the head is here */
+    u64 progress_revision_next; /* of the latest request, which may need another answer */
+    struct list link;           /* in watches->streams; next is NULL before the start */
+    struct list queued;         /* in watches->ready, watches->awaiting_head, or alone */
+};
+
+struct watch_catch_up {
+    struct etcd_request request;
+    struct etcd_watcher *watcher; /* NULL: the slot is free */
+    nanos local_until;            /* a read has failed, so the next ones ask no leader */
+    nanos retry_at;
+};
+
+struct etcd_watches {
+    struct etcd_endpoint *endpoint;
+    struct watch_index index;
+    struct list streams, ready, awaiting_head;
+    struct list cold;   /* busy watchers that wait for a catch-up slot */
+    struct list waking; /* busy watchers of waiters */
+    u32 waiter_count;
+
+    /* watch_feed.c */
+    u64 head;                  /* the last revision that the feed has read; 0: it has not begun */
+    u64 ring_from;             /* the ring has all events from this revision to the head */
+    struct watch_event **ring; /* [ring_start, ring_end) */
+    u32 ring_start, ring_end, ring_cap;
+    size_t ring_bytes;
+    struct etcd_request reader;
+    bool reader_has_failed;
+    nanos read_at; /* of the request under way, or the earliest time for the next */
+
+    /* watch_delivery.c */
+    struct watch_catch_up catch_ups[WATCH_CATCH_UPS];
+    struct buf response;
+    nanos notify_at;
+    u64 notify_revision; /* not 0: progress notifications wait until the head is here */
+
+    /* watch.c */
+    u64 access_version; /* at which the watchers' permissions were checked */
+    u32 leader_streams; /* that have needs_leader */
+    struct etcd_request probe;
+    nanos probe_at, confirmed_at;
+};
+
+static inline nanos watch_now(const struct etcd_watches *ws)
+{
+    return ws->endpoint->frontend->self->now;
+}
+
+static inline const struct node_config *watch_config(const struct etcd_watches *ws)
+{
+    return &ws->endpoint->frontend->self->config;
+}
+
+/* The highest revision that this endpoint knows of. */
+static inline u64 watch_revision(const struct etcd_watches *ws)
+{
+    return u64_max(ws->head, ws->endpoint->floor);
+}
+
+static inline u64 watch_id_hash(i64 id) { return hash64(&id, sizeof id); }
+
+/* ---- watch_index.c ---- */
+
+typedef void (*watch_group_fn)(struct watch_group *group, u64 revision);
+
+struct watch_group *watch_index_hold(struct watch_index *index, struct mvcc_span span);
+void watch_index_release(struct watch_index *index, struct watch_group *group);
+/* Visits the groups whose span has the key. A NULL key visits all. */
+void watch_index_visit(struct watch_index *index, const str *key, u64 revision, watch_group_fn fn);
+void watch_index_done(struct watch_index *index);
+
+/* ---- watch_feed.c ---- */
+
+struct watch_event *watch_event_new(const struct mvcc_event *event); /* free with mem_free */
+u32 watch_ring_find(const struct etcd_watches *ws, u64 revision); /* its first event, or a later */
+void watch_feed_turn(struct etcd_watches *ws);
+nanos watch_feed_deadline(const struct etcd_watches *ws);
+void watch_feed_stop(struct etcd_watches *ws);
+
+/* ---- watch_delivery.c ---- */
+
+/* Copies `settings`. The watcher begins at settings->next. */
+struct etcd_watcher *watcher_new(const struct etcd_watcher *settings, struct mvcc_span span);
+void watcher_cancel(struct etcd_watcher *w, u64 compacted, const char *reason); /* and frees it */
+void watcher_free(struct etcd_watcher *w);
+void watcher_wake(struct etcd_watcher *w, u64 revision); /* an idle one; it continues there */
+void watch_group_wake(struct watch_group *group, u64 revision); /* it has an event there */
+void watch_stream_queue(struct watch_stream *s);
+/* A response without events. */
+void watch_stream_send(struct watch_stream *s, Etcdserverpb__WatchResponse *response, u64 revision);
+void watch_delivery_turn(struct etcd_watches *ws);
+nanos watch_delivery_deadline(const struct etcd_watches *ws);
