@@ -73,6 +73,25 @@ static bool visit(void *context, str row, str value)
     return true;
 }
 
+/* Without collections a key has only these two rows that count, and two lookups cost less than a scan. */
+static void visit_string(struct ring_call *c, str prefix, struct counting *n)
+{
+    struct buf row = {0};
+    bool found;
+    str value;
+
+    for (u8 shape = c->ring->abouts ? RING_ABOUT : RING_STRING; shape <= RING_STRING && !c->failed;
+         shape++) {
+        buf_clear(&row);
+        buf_append_str(&row, prefix);
+        buf_append_u8(&row, shape);
+        c->failed = store_get(c->ring->store, c->ring->options.keyspace_first, buf_str(&row), &value,
+                              &found);
+        if (!c->failed && found) (void)visit(n, buf_str(&row), value);
+    }
+    buf_done(&row);
+}
+
 struct key_totals totals_of(struct ring_call *c, str prefix, bool needs_counts)
 {
     struct ring *r = c->ring;
@@ -81,8 +100,12 @@ struct key_totals totals_of(struct ring_call *c, str prefix, bool needs_counts)
     struct buf end = {0};
 
     if (k && (!needs_counts || k->horizon == c->horizon)) return k->totals;
-    ring_prefix_end(prefix, &end);
-    ring_each_row(c, prefix, buf_str(&end), visit, &n);
+    if (r->collections) {
+        ring_prefix_end(prefix, &end);
+        ring_each_row(c, prefix, buf_str(&end), visit, &n);
+    } else {
+        visit_string(c, prefix, &n);
+    }
     if (n.rows > MANY_ROWS && !c->failed) {
         if (!r->totals) r->totals = mem_zalloc(sizeof *r->totals);
         k = slot_of(r, prefix);
