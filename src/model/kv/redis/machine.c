@@ -131,8 +131,24 @@ static err apply(struct machine *m, const struct entry *e, u64 ver, struct buf *
     return stops ? ERR_UNSUPPORTED : kv_apply(m, e, ver, out);
 }
 
+/* The common case of kv_covers without a search for the command: it is the one that ran last, and
+ * its only key is ours. */
+static bool repeats_for_own_key(const struct kv_machine *m, const struct entry *e)
+{
+    const struct redis_command *cmd = m->last;
+    struct reader r = reader_of(e->body);
+
+    if (e->op != ENTRY_COMMAND || !cmd || cmd->flags & CMD_CONTAINER) return false;
+    if (cmd->keys.specs || cmd->keys.first != 1 || cmd->keys.last != 1) return false;
+    (void)reader_u8(&r); /* the database */
+    if (reader_u32(&r) < 2 || !str_is_word(reader_str(&r, reader_u32(&r)), cmd->name)) return false;
+    str key = reader_str(&r, reader_u32(&r));
+    return !r.bad && kv_has_key(m->kv, key);
+}
+
 static bool covers(const struct machine *m, const struct entry *e)
 {
+    if (!kv_has_all_keys(kv_of(m)) && repeats_for_own_key(kv_machine_of(m), e)) return true;
     return kv_covers(kv_of(m), e->op, e->body);
 }
 

@@ -53,6 +53,13 @@ TEST(split, a_request_for_a_key_elsewhere_is_not_covered)
     f.body.len = 0;
     fixture_add_command(&f, STR("SET foo 1")); /* slot 12182 */
     CHECK(!kv_covers(f.kv, ENTRY_COMMAND, buf_str(&f.body)));
+    apply(&f, "SET {user1000} 1"); /* the machine remembers its last command */
+    struct entry again = {.op = ENTRY_COMMAND, .body = buf_str(&f.body)};
+    CHECK(machine_covers(f.machine, &again));
+    buf_clear(&f.body);
+    fixture_add_command(&f, STR("SET foo 1"));
+    again.body = buf_str(&f.body);
+    CHECK(!machine_covers(f.machine, &again));
     buf_clear(&f.body);
     fixture_add_command(&f, STR("MGET {user1000}.following foo"));
     CHECK(!kv_covers(f.kv, ENTRY_COMMAND, buf_str(&f.body)));
