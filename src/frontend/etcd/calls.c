@@ -24,8 +24,7 @@ void etcd_call_fail(struct etcd_call *call, enum etcd_error error)
 
 static struct grpc_call *new_call(struct grpc_conn *conn, const struct grpc_method *grpc)
 {
-    static const struct etcd_method get_method = {.needs_no_keyspace = true};
-    const struct etcd_method *method = grpc ? grpc->data : &get_method;
+    const struct etcd_method *method = grpc ? grpc->data : &etcd_get_method;
     struct etcd_call *call = mem_zalloc(size_max(method->call_bytes, sizeof *call));
 
     call->method = method;
@@ -96,8 +95,7 @@ static void on_writable(struct grpc_call *grpc)
 
 static void on_get(struct grpc_call *grpc, str path, str query)
 {
-    (void)path, (void)query;
-    grpc_call_respond(grpc, 404, "text/plain; charset=utf-8", STR("404 page not found\n"));
+    etcd_get(call_of(grpc), path, query);
 }
 
 static void on_close(struct grpc_call *grpc)

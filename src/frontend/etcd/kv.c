@@ -148,11 +148,8 @@ static void on_sweep_error(struct etcd_call *call, enum etcd_error error)
 
 static void ask_sweep(struct etcd_call *call)
 {
-    struct buf *body = etcd_body(call->endpoint);
-
-    mvcc_encode_status(body);
     call->on_error = on_sweep_error;
-    etcd_call_read(call, buf_str(body), ETCD_LINEARIZABLE, on_sweep_status);
+    etcd_call_read_summary(call, ETCD_LINEARIZABLE, on_sweep_status);
 }
 
 static void on_compacted(struct etcd_call *call, struct mvcc_reply *reply)

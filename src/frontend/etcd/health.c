@@ -1,0 +1,237 @@
+/* The gRPC health service and the plain GET routes. Only /metrics needs a login. */
+#include "frontend/etcd/frontend.h"
+
+#include "frontend/etcd/permissions.h"
+#include "replica/part/status.h"
+
+#define PROBE_TIME (2 * NANOS_SEC)
+#define TEXT       "text/plain; charset=utf-8"
+
+enum check { DATA_CORRUPTION, SERIALIZABLE_READ, LINEARIZABLE_READ, NON_LEARNER, CHECKS };
+
+static const char *const check_names[CHECKS] = {"data_corruption", "serializable_read",
+                                                "linearizable_read", "non_learner"};
+
+/* A probe is one read, at the strongest level that its checks ask for. */
+struct probe {
+    struct etcd_call call;
+    bool is_json, is_verbose; /* is_json: the answer has the form of /health */
+    u32 checks;               /* a bit for each */
+    u32 ignored_alarms;       /* a bit for each type */
+};
+
+static bool query_has(str query, const char *name, const char *value)
+{
+    str wanted = str_of(name);
+
+    for (size_t start = 0, end = 0; start < query.len; start = ++end) {
+        while (end < query.len && query.at[end] != '&') end++;
+        str pair = str_from(query.at + start, end - start);
+        if (!str_begins(pair, wanted)) continue;
+        if (pair.len == wanted.len && !value) return true;
+        if (pair.len == wanted.len || pair.at[wanted.len] != '=') continue;
+        str found = str_from(pair.at + wanted.len + 1, pair.len - wanted.len - 1);
+        if (!value || str_equal(found, str_of(value))) return true;
+    }
+    return false;
+}
+
+static void respond_health(struct probe *p, const char *read_error, u32 alarms)
+{
+    struct buf *body = etcd_body(p->call.endpoint);
+    u32 active = alarms & ~p->ignored_alarms;
+
+    buf_printf(body, "{\"health\":\"%s\",\"reason\":\"", read_error || active ? "false" : "true");
+    if (active)
+        buf_printf(body, "ALARM %s", etcd_alarm_name((u8)__builtin_ctz(active)));
+    else if (read_error)
+        buf_printf(body, "RANGE ERROR:%s", read_error);
+    buf_append_text(body, "\"}");
+    grpc_call_respond(&p->call.grpc, read_error || active ? 503 : 200, "application/json",
+                      buf_str(body));
+}
+
+/* NULL: the check has passed. */
+static const char *failure_of(const struct probe *p, enum check c, const char *read_error,
+                              u32 alarms)
+{
+    struct node_local local;
+
+    if (c == DATA_CORRUPTION && alarms & BIT(MVCC_ALARM_CORRUPT)) return "alarm activated: CORRUPT";
+    if (c != NON_LEARNER) return read_error;
+    node_local(p->call.endpoint->frontend->node, &local);
+    return local.is_refilling ? "this node is resyncing replicas" : NULL;
+}
+
+static void respond_checks(struct probe *p, const char *read_error, u32 alarms)
+{
+    struct buf *body = etcd_body(p->call.endpoint);
+    bool has_failed = false;
+
+    for (enum check c = 0; c < CHECKS; c++) {
+        if (!(p->checks & BIT(c))) continue;
+        const char *failure = failure_of(p, c, read_error, alarms);
+        if (failure)
+            buf_printf(body, "[-]%s failed: %s\n", check_names[c], failure);
+        else
+            buf_printf(body, "[+]%s ok\n", check_names[c]);
+        has_failed |= failure != NULL;
+    }
+    if (!has_failed && !p->is_verbose) buf_clear(body);
+    if (!has_failed) buf_append_text(body, "ok\n");
+    grpc_call_respond(&p->call.grpc, has_failed ? 503 : 200, TEXT, buf_str(body));
+}
+
+static void respond(struct etcd_call *call, const char *read_error, u32 alarms)
+{
+    struct probe *p = CONTAINER_OF(call, struct probe, call);
+
+    if (p->is_json)
+        respond_health(p, read_error, alarms);
+    else
+        respond_checks(p, read_error, alarms);
+}
+
+static void on_probe_failed(struct etcd_call *call, enum etcd_error error)
+{
+    respond(call, etcd_error_status(error).message, 0);
+}
+
+static void on_probe_timeout(struct etcd_call *call)
+{
+    on_probe_failed(call, etcd_endpoint_leader(call->endpoint) ? ETCD_TIMEOUT : ETCD_NO_LEADER);
+}
+
+static void on_probed(struct etcd_call *call, struct mvcc_reply *reply)
+{
+    struct mvcc_summary summary;
+    struct mvcc_alarm alarm;
+    u32 alarms = 0;
+
+    if (mvcc_summary_decode(reply->body, &summary)) {
+        on_probe_failed(call, ETCD_INTERNAL);
+        return;
+    }
+    while (mvcc_alarm_next(&summary.alarms, &alarm)) alarms |= (u32)BIT(alarm.type);
+    respond(call, NULL, alarms);
+}
+
+static void start_probe(struct probe *p)
+{
+    bool needs_quorum = p->checks & BIT(LINEARIZABLE_READ);
+
+    p->call.on_error = on_probe_failed;
+    etcd_call_set_timer(&p->call, PROBE_TIME, on_probe_timeout);
+    etcd_call_read_summary(&p->call, needs_quorum ? ETCD_LINEARIZABLE : ETCD_SERIALIZABLE,
+                           on_probed);
+}
+
+/* Matches `route` and `route/CHECK`, of the checks in `offered`. */
+static bool select_checks(struct probe *p, str path, str query, str route, u32 offered)
+{
+    bool is_known = str_equal(path, route);
+
+    if (!str_begins(path, route)) return false;
+    str rest = str_from(path.at + route.len, path.len - route.len);
+    for (enum check c = 0; c < CHECKS; c++) {
+        bool is_named = str_begins(rest, STR("/")) &&
+                        str_equal(str_from(rest.at + 1, rest.len - 1), str_of(check_names[c]));
+        if (!(offered & BIT(c)) || (rest.len && !is_named)) continue;
+        is_known = true;
+        if (!query_has(query, "exclude", check_names[c])) p->checks |= (u32)BIT(c);
+    }
+    p->is_verbose = query_has(query, "verbose", NULL);
+    return is_known;
+}
+
+/* A restart cannot help a node that waits for others, so it is live without a replica to read. */
+static void get_livez(struct probe *p)
+{
+    struct etcd_endpoint *e = p->call.endpoint;
+
+    if (etcd_endpoint_refresh(e) && etcd_voter_on(e, e->frontend->self->config.self)) {
+        struct part *replica = etcd_local_replica(e->frontend, e->part);
+        if (replica && part_applied(replica) && p->checks) {
+            start_probe(p);
+            return;
+        }
+    }
+    p->checks = 0;
+    respond_checks(p, NULL, 0);
+}
+
+static void get_health(struct probe *p, str query)
+{
+    p->is_json = true;
+    p->checks = query_has(query, "serializable", "true") ? 0 : BIT(LINEARIZABLE_READ);
+    for (u8 type = MVCC_ALARM_NOSPACE; type <= MVCC_ALARM_CORRUPT; type++)
+        if (query_has(query, "exclude", etcd_alarm_name(type))) p->ignored_alarms |= (u32)BIT(type);
+    start_probe(p);
+}
+
+static void get_metrics(struct etcd_call *call)
+{
+    struct buf body = {0};
+
+    if (!etcd_identify(call) || !etcd_may_administer(call, AUTH_ADMIN_READ, false)) return;
+    node_metrics(call->endpoint->frontend->node, &body);
+    etcd_put_compatible_metrics(call->endpoint, &body);
+    grpc_call_respond(&call->grpc, 200, "text/plain; version=0.0.4; charset=utf-8", buf_str(&body));
+    buf_done(&body);
+}
+
+const struct etcd_method etcd_get_method = {
+    .call_bytes = sizeof(struct probe), .is_public = true, .needs_no_keyspace = true};
+
+void etcd_get(struct etcd_call *call, str path, str query)
+{
+    struct probe *p = CONTAINER_OF(call, struct probe, call);
+
+    if (str_equal(path, STR("/version")))
+        grpc_call_respond(&call->grpc, 200, "application/json",
+                          STR("{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"" ETCD_VERSION
+                              "\",\"storage\":\"" ETCD_VERSION "\"}"));
+    else if (str_equal(path, STR("/metrics")))
+        get_metrics(call);
+    else if (str_equal(path, STR("/health")))
+        get_health(p, query);
+    else if (select_checks(p, path, query, STR("/livez"), BIT(SERIALIZABLE_READ)))
+        get_livez(p);
+    else if (select_checks(p, path, query, STR("/readyz"), BIT(CHECKS) - 1))
+        start_probe(p);
+    else
+        grpc_call_respond(&call->grpc, 404, TEXT, STR("404 page not found\n"));
+}
+
+/* ---- grpc.health.v1. The whole server is the only service, and it serves until it stops ---- */
+
+static void check_health(struct etcd_call *call, const ProtobufCMessage *message)
+{
+    Grpc__Health__V1__HealthCheckResponse response = GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__INIT;
+    bool is_known = !((const Grpc__Health__V1__HealthCheckRequest *)message)->service[0];
+
+    response.status =
+        is_known ? GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVING
+                 : GRPC__HEALTH__V1__HEALTH_CHECK_RESPONSE__SERVING_STATUS__SERVICE_UNKNOWN;
+    if (call->method->grpc.server_streams)
+        grpc_call_send(&call->grpc, &response.base);
+    else if (is_known)
+        grpc_call_reply(&call->grpc, &response.base);
+    else
+        grpc_call_finish(&call->grpc, GRPC_NOT_FOUND, "unknown service");
+}
+
+#define HEALTH_METHOD(name, streams)                                                               \
+    {                                                                                              \
+        .grpc = {.path = "/grpc.health.v1.Health/" name,                                           \
+                 .request = &grpc__health__v1__health_check_request__descriptor,                   \
+                 .response = &grpc__health__v1__health_check_response__descriptor,                 \
+                 .server_streams = (streams)},                                                     \
+        .is_public = true, .needs_no_keyspace = true, .on_message = check_health                   \
+    }
+
+static const struct etcd_method methods[] = {HEALTH_METHOD("Check", false),
+                                             HEALTH_METHOD("Watch", true)};
+
+const struct etcd_service etcd_health_service = {.methods = methods,
+                                                 .method_count = ARRAY_LEN(methods)};
