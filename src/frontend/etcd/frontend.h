@@ -8,6 +8,7 @@ extern const struct etcd_service etcd_health_service;
 extern const struct etcd_service etcd_kv_service;
 extern const struct etcd_service etcd_maintenance_service;
 extern const struct etcd_service etcd_lease_service;
+extern const struct etcd_service etcd_lock_service;
 extern const struct etcd_service etcd_watch_service;
 
 void etcd_services_reset(struct etcd_endpoint *e);
