@@ -78,6 +78,7 @@ bench: setup-tests build
 	@ninja -C $(BUILD) floor slow_disk >/dev/null
 	@QUORATE_BIN=$(BUILD)/quorate bench/versus.py $(filter --docs,$(ARGS))
 	@QUORATE_BIN=$(BUILD)/quorate bench/large.py $(filter --docs,$(ARGS))
+	@QUORATE_BIN=$(BUILD)/quorate bench/etcd.py $(filter --docs,$(ARGS))
 	@QUORATE_BIN=$(BUILD)/quorate bench/run.py $(ARGS)
 	@QUORATE_BIN=$(BUILD)/quorate bench/slow_disk.py $(ARGS)
 	@QUORATE_BIN=$(BUILD)/quorate bench/eventual.py

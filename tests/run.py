@@ -27,7 +27,8 @@ QUICK = [
 # These keep every processor busy, so they run one after another, beside the others.
 COMPUTING = ["unit", "tidy", "sim", "instructions", "fuzz", "mutants", "portable"]
 # These start early in `make test-all`, or they would be left to run alone at the end.
-LONGEST = ["redis-tcl", "package", "ops", "programs", "clients", "libraries", "ring"]
+LONGEST = ["redis-tcl", "kubernetes", "etcd-compat", "package", "ops", "programs", "clients",
+           "libraries", "ring"]
 
 COUNTS = re.compile(r"(\d+) passed, (\d+) failed, (\d+) skipped")
 FAILURE = re.compile(r"^ *(FAILED|violation|replay)|\[  FAILED  \]|Assertion|ERROR: ")
