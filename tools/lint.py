@@ -14,6 +14,7 @@ import re
 import shutil
 import subprocess
 import sys
+import tempfile
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
@@ -91,11 +92,17 @@ def clang_format(paths: list[str]) -> list[str]:
             for path, *_ in DIAGNOSTIC.findall(output)]
 
 
-def clang_tidy(path: str, exempt: dict[str, bool]) -> list[str]:
+def generate_headers(directory: str) -> list[str]:
+    """The headers of the .proto files, so that linting needs no build. Returns the problems."""
+    protos = [str(path.relative_to(ROOT)) for path in sorted(ROOT.glob("src/wire/*/*.proto"))]
+    return findings_of("protoc-c", "-Isrc/wire", f"--c_out={directory}", *protos) if protos else []
+
+
+def clang_tidy(path: str, exempt: dict[str, bool], generated: str) -> list[str]:
     """A warning located in an exempt header is dropped. A compiler error never is."""
     dialect = ["-xc++", "-std=gnu++17"] if path.endswith(".cc") else ["-xc", "-std=gnu17"]
     status, output = run("clang-tidy", "--quiet", "--header-filter=.*", path, "--",
-                         *dialect, *C_FLAGS, *ANALYZER_FLAGS)
+                         *dialect, *C_FLAGS, "-isystem", generated, *ANALYZER_FLAGS)
     found = []
     for file, position, severity, text in DIAGNOSTIC.findall(output):
         name = os.path.relpath(ROOT / file, ROOT)
@@ -122,14 +129,14 @@ def mypy_jobs(paths: list[str]) -> Iterator[Job]:
                       *(path for path in paths if os.path.dirname(path) == folder))
 
 
-def plan_jobs(sources: dict[str, str], exempt: dict[str, bool]) -> Iterator[Job]:
+def plan_jobs(sources: dict[str, str], exempt: dict[str, bool], generated: str) -> Iterator[Job]:
     def new(language: str) -> list[str]:
         return [path for path in sources if sources[path] == language and path not in exempt]
 
     yield from mypy_jobs([path for path in new("python") if not PYTHON_TEST.search(path)])
     yield from format_jobs([p for p in sources if sources[p] == "c" and not exempt.get(p)])
     for path in new("c"):
-        yield partial(clang_tidy, path, exempt)
+        yield partial(clang_tidy, path, exempt, generated)
     if python := new("python"):
         yield partial(findings_of, "ruff", "check", "--quiet", "--no-cache",
                       "--output-format=concise", *python)
@@ -148,8 +155,9 @@ def check(only: list[str] | None = None) -> list[str]:
     if only:
         problems += [f"{path}: is no source file" for path in only if path not in sources]
         sources = {path: sources[path] for path in only if path in sources}
-    with ThreadPoolExecutor(os.cpu_count()) as pool:
-        for future in [pool.submit(job) for job in plan_jobs(sources, exempt)]:
+    with tempfile.TemporaryDirectory() as generated, ThreadPoolExecutor(os.cpu_count()) as pool:
+        problems += generate_headers(generated)
+        for future in [pool.submit(job) for job in plan_jobs(sources, exempt, generated)]:
             problems += future.result()
     return list(dict.fromkeys(problems))  # each file that includes a header repeats its findings
 
