@@ -45,7 +45,7 @@ bool etcd_endpoint_refresh(struct etcd_endpoint *e)
     if (!e->keyspace) e->route = routes_hold(routes, k->id);
     e->keyspace = k->id;
     e->part = k->parts[0]->id;
-    e->term = k->parts[0]->leader_term;
+    e->term = u64_max(k->parts[0]->leader_term, 1); /* the first leader may not be recorded yet */
     e->cluster_id = get_u64(core_cluster(map)->uuid.bytes) ^ k->id;
     return true;
 }

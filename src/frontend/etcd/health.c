@@ -164,8 +164,9 @@ static void get_health(struct probe *p, str query)
 {
     p->is_json = true;
     p->checks = query_has(query, "serializable", "true") ? 0 : BIT(LINEARIZABLE_READ);
-    for (u8 type = MVCC_ALARM_NOSPACE; type <= MVCC_ALARM_CORRUPT; type++)
-        if (query_has(query, "exclude", etcd_alarm_name(type))) p->ignored_alarms |= (u32)BIT(type);
+    for (u32 type = MVCC_ALARM_NOSPACE; type <= MVCC_ALARM_CORRUPT; type++)
+        if (query_has(query, "exclude", etcd_alarm_name((u8)type)))
+            p->ignored_alarms |= (u32)BIT(type);
     start_probe(p);
 }
 
