@@ -52,11 +52,13 @@ TEST(heap, returns_free_pages_between_live_blocks)
 
     heap_begin(&h);
     for (u32 i = 0; i < BLOCKS; i++) blocks[i] = memset(mem_alloc(BLOCK), 1, BLOCK);
-    bool is_glibc = (u8 *)blocks[BLOCKS - 1] < (u8 *)sbrk(0) && (u8 *)blocks[BLOCKS - 1] > (u8 *)blocks;
+    bool is_glibc = (u8 *)blocks[BLOCKS - 1] < (u8 *)sbrk(0) &&
+                    (u8 *)blocks[BLOCKS - 1] > (u8 *)blocks;
     for (u32 i = 0; i < BLOCKS - 1; i++) mem_free(blocks[i]);
     u64 before = heap_resident();
     heap_rest(&h, true);
-    if (is_glibc) CHECK(heap_resident() + (u64)BLOCK * BLOCKS / 2 < before); /* not with a sanitizer */
+    if (is_glibc)
+        CHECK(heap_resident() + (u64)BLOCK * BLOCKS / 2 < before); /* not with a sanitizer */
     mem_free(blocks[BLOCKS - 1]);
 }
 

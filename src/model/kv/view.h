@@ -109,7 +109,8 @@ MUST_USE err view_page(struct view *v, u8 db, const struct store_life *life, u64
 MUST_USE err view_put_page(struct view *v, u8 db, const struct store_life *life, u64 page, str head,
                            str body, size_t *bytes_before);
 /* The same for a number that the life never used, which saves a lookup. */
-void view_add_page(struct view *v, u8 db, const struct store_life *life, u64 page, str head, str body);
+void view_add_page(struct view *v, u8 db, const struct store_life *life, u64 page, str head,
+                   str body);
 /* edit->old is what view_page gave. */
 void view_edit_page(struct view *v, u8 db, const struct store_life *life, u64 page,
                     const struct edit *edit);

@@ -85,8 +85,9 @@ static void visit_string(struct ring_call *c, str prefix, struct counting *n)
         buf_clear(&row);
         buf_append_str(&row, prefix);
         buf_append_u8(&row, shape);
-        c->failed = store_get(c->ring->store, c->ring->options.keyspace_first, buf_str(&row), &value,
-                              &found);
+        assert(row.data);
+        c->failed = store_get(c->ring->store, c->ring->options.keyspace_first, buf_str(&row),
+                              &value, &found);
         if (!c->failed && found) (void)visit(n, buf_str(&row), value);
     }
     buf_done(&row);

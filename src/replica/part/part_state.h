@@ -89,14 +89,14 @@ struct queued { /* submit.c: requests not yet proposed or read */
     struct part_request req;
     u64 target; /* reads: run exactly when this index has been applied */
     u64 ceiling; /* reads: the end of the log at admission; its connection's later writes are beyond */
-    bool ticked;     /* reads: a TICK was proposed for it */
-    u64 read_round;  /* reads: needs this ReadIndex confirmation; 0: the lease is enough */
-    bool confirmed;  /* reads: by such a round, not by the lease */
+    bool ticked;       /* reads: a TICK was proposed for it */
+    u64 read_round;    /* reads: needs this ReadIndex confirmation; 0: the lease is enough */
+    bool confirmed;    /* reads: by such a round, not by the lease */
     bool is_long_poll; /* reads: at the last look it waited for a later state */
-    u64 aside;       /* reads: the machine's number of one that goes on beside writes, */
-    u64 now_us;      /* which began at this time */
-    u8 fetches;      /* reads: so often fetch.c has asked for its rows, */
-    u64 ticket;      /* and the store has given this ticket; 0: none */
+    u64 aside;         /* reads: the machine's number of one that goes on beside writes, */
+    u64 now_us;        /* which began at this time */
+    u8 fetches;        /* reads: so often fetch.c has asked for its rows, */
+    u64 ticket;        /* and the store has given this ticket; 0: none */
     nanos arrived;
     u64 parked_us; /* when it first had to wait for locks, by the cluster's time */
     u64 since;     /* the machine's: for which transactions it waits (machine_waits) */
@@ -200,8 +200,8 @@ struct part {
     struct {                       /* ticks.c */
         u64 index, us;             /* of the latest TICK that this leader proposed for a time */
         u64 span_index, span_term; /* where this leader's SPAN is */
-        u64 loss_noted_term;       /* in which this leader has told the machine of accepted losses */
-        bool has_noted_own_loss;   /* that of options.accepts_loss */
+        u64 loss_noted_term;     /* in which this leader has told the machine of accepted losses */
+        bool has_noted_own_loss; /* that of options.accepts_loss */
     } ticks;
 
     struct { /* sweep.c */

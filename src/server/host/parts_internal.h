@@ -23,8 +23,8 @@ struct parts {
 
     struct store_budget budget;
     size_t own_budget; /* its limit without borrowed memory */
-    u64 presses;      /* times it was looked for room */
-    nanos pressed_at; /* when a checkpoint was last asked for to make room */
+    u64 presses;       /* times it was looked for room */
+    nanos pressed_at;  /* when a checkpoint was last asked for to make room */
 
     struct tail_budget tails;
     struct snapshot_slots snapshots;
@@ -54,7 +54,7 @@ void annexes_touch(struct partition *h);
 bool annexes_take_job(struct partition *h,
                       struct env_job *job); /* its end is for a replica elsewhere */
 nanos annexes_deadline(const struct parts *ps);
-size_t annexes_budget_used(const struct parts *ps); /* by all of them */
+size_t annexes_budget_used(const struct parts *ps);      /* by all of them */
 void annexes_set_budget(struct parts *ps, size_t bytes); /* of all reactors together */
 
 /* retire.c */
