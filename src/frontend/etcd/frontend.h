@@ -6,6 +6,7 @@
 extern const struct etcd_service etcd_cluster_service;
 extern const struct etcd_service etcd_health_service;
 extern const struct etcd_service etcd_kv_service;
+extern const struct etcd_service etcd_snapshot_service;
 extern const struct etcd_service etcd_maintenance_service;
 extern const struct etcd_service etcd_lease_service;
 extern const struct etcd_service etcd_lock_service;

@@ -117,13 +117,19 @@ static bool has_keys(struct restore_sink *sink, bool *out)
 
 /* ---- In the node ---- */
 
+/* An import reads the keys and leases back, to compare them with the source's. */
+static bool is_accepted(u8 kind)
+{
+    return kind == MVCC_LOAD || kind == MVCC_STATUS || kind == MVCC_RANGE_PIECE ||
+           kind == MVCC_LEASES;
+}
+
 static bool decode(u8 db, str body, const struct restore_policy *policy, struct restore_entry *out,
                    struct buf *reason)
 {
     struct mvcc_request request;
 
-    if (db || mvcc_request_decode(body, &request) ||
-        (request.kind != MVCC_LOAD && request.kind != MVCC_STATUS)) {
+    if (db || mvcc_request_decode(body, &request) || !is_accepted(request.kind)) {
         buf_append_text(reason, "the request is not part of a restore into model=etcd");
         return false;
     }
