@@ -154,6 +154,7 @@ nanos spread_deadline(const struct peers *p);
 /* A member says which secret it has, or gives a newer one. */
 void spread_on_have(struct peers *p, struct peer *q, const struct frame *f);
 void spread_on_gift(struct peers *p, struct peer *q, str body);
+struct secrets spread_secrets_after(const struct secrets *own, const struct secret *given);
 void spread_on_way(struct peers *p, struct peer *q); /* a link to it is up */
 
 /* links.c */

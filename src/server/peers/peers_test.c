@@ -730,6 +730,17 @@ TEST(proof, a_secret_made_outside_the_metadata_service_loses_every_tie)
     CHECK(!gives_rival_secret(6, 6, 2));
 }
 
+/* The node has generation 2, and crashed before it saw that all members have it. */
+TEST(proof, a_later_secret_keeps_the_one_that_the_other_members_accept)
+{
+    struct secrets own = {.newest = secret_of(6, 2).newest, .agreed = secret_of(5, 1).agreed};
+    struct secrets later = secret_of(7, 3), rival = secret_of(8, 2);
+
+    CHECK_EQ(spread_secrets_after(&own, &later.newest).agreed.key[0], 6);
+    CHECK_EQ(spread_secrets_after(&own, &later.newest).newest.key[0], 7);
+    CHECK_EQ(spread_secrets_after(&own, &rival.newest).agreed.key[0], 5);
+}
+
 static bool tells_its_secret(void)
 {
     struct frame f;
@@ -817,6 +828,7 @@ TEST_MAIN(RUN(peers, a_reply_to_an_earlier_boot_is_not_sent),
           RUN(proof, cannot_be_sent_back_to_its_maker), RUN(proof, is_asked_of_who_is_dialled_too),
           RUN(proof, a_token_lets_a_node_join_until_it_expires_and_no_more), RUN(proof, a_token_makes_nobody_a_member),
           RUN(proof, a_node_that_joins_during_a_renewal_gets_both_secrets),
+          RUN(proof, a_later_secret_keeps_the_one_that_the_other_members_accept),
           RUN(proof, a_refused_secret_is_asked_for_again_when_its_node_may_renew),
           RUN(proof, a_secret_made_outside_the_metadata_service_loses_every_tie),
           RUN(proof, is_not_required_until_a_node_that_joins_without_one_has_the_secret))

@@ -152,9 +152,18 @@ void spread_on_have(struct peers *p, struct peer *q, const struct frame *f)
     p->has_secret_news = true;
 }
 
+/* A node makes a new generation only when all members have the previous one. So a later generation
+ * proves that agreement to a node that missed it, and the others may accept nothing older. */
+struct secrets spread_secrets_after(const struct secrets *own, const struct secret *given)
+{
+    bool is_later = given->generation > own->newest.generation;
+
+    return (struct secrets){.newest = *given, .agreed = is_later ? own->newest : own->agreed};
+}
+
 static bool take_newest(struct peers *p, const struct secret *s)
 {
-    struct secrets next = {.newest = *s, .agreed = p->self->secrets.agreed};
+    struct secrets next = spread_secrets_after(&p->self->secrets, s);
 
     if (!self_saved(p->self, secrets_save(p->env, &next),
                     "the file `" SECRET_FILE "` cannot be written"))
