@@ -80,6 +80,11 @@ static bool find_end(struct reader rows, bool wants_last, struct mvcc_row *out)
     return found;
 }
 
+static bool is_transient(enum etcd_error error)
+{
+    return error == ETCD_NO_LEADER || error == ETCD_TIMEOUT || error == ETCD_TOO_MANY_REQUESTS;
+}
+
 /* ---- withdrawals: deleting the key of a candidate whose call ended before its turn ---- */
 
 struct etcd_withdrawals {
@@ -107,8 +112,7 @@ static void on_withdrawn(struct etcd_request *request, enum etcd_error error,
 {
     (void)reply;
     struct buf *queue = &CONTAINER_OF(request, struct etcd_withdrawals, request)->queue;
-    bool has_waited_in_vain = error == ETCD_NO_LEADER || error == ETCD_TIMEOUT;
-    if (!has_waited_in_vain) buf_consume(queue, 4 + (size_t)get_u32(buf_bytes(queue)));
+    if (!is_transient(error)) buf_consume(queue, 4 + (size_t)get_u32(buf_bytes(queue)));
 }
 
 static bool has_withdrawal(const struct etcd_endpoint *e)
@@ -202,11 +206,6 @@ static void on_predecessors(struct etcd_call *call, struct mvcc_reply *reply)
     l->wait.wake = on_predecessor_changed;
     etcd_waiter_start(call->endpoint, &l->wait, (struct mvcc_span){.key = predecessor.key},
                       reply->revision);
-}
-
-static bool is_transient(enum etcd_error error)
-{
-    return error == ETCD_NO_LEADER || error == ETCD_TIMEOUT || error == ETCD_TOO_MANY_REQUESTS;
 }
 
 /* A candidate keeps its place through an outage. */
