@@ -41,8 +41,9 @@ def serve(factory, tests, directory):
                 if ready is not factory:
                     ready.close()
                     server = servers.pop(ready)
+                    expect(server.node(1).alive(), f"the server of {server.dir} has ended")
                     server.kill_all()
-                    shutil.rmtree(server.node(1).dir)
+                    shutil.rmtree(server.dir)
                     continue
                 test = factory.accept()[0]
                 with test.makefile() as lines:
