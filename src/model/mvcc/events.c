@@ -48,8 +48,11 @@ static struct mvcc_position append_events(struct mvcc *m, const struct mvcc_chan
             next = change.self.at;
             break;
         }
+        /* Like etcd, show no row from before the compaction revision. Kubernetes relies on it. */
+        bool with_previous = (changes->flags & MVCC_PREVIOUS) &&
+                             change.self.at.revision > m->state.compacted;
         if (!is_filtered || mvcc_span_contains(changes->span, change.row.key))
-            append_event(m, &change, changes->flags & MVCC_PREVIOUS, out);
+            append_event(m, &change, with_previous, out);
     }
     mvcc_cursor_close(&c);
     return next;

@@ -324,7 +324,8 @@ static void step_changes(struct world *w)
             while (at < w->log_count && !is_wanted(&c, from, &w->log[at])) at++;
             CHECK(at < w->log_count);
             CHECK(event.row.mod_revision <= events.through + (events.next_sub != 0));
-            check_event(&event, &w->log[at++], c.flags & MVCC_PREVIOUS);
+            check_event(&event, &w->log[at++],
+                        (c.flags & MVCC_PREVIOUS) && event.row.mod_revision > w->compacted);
         }
         c.from = events.through + 1;
         c.sub = events.next_sub;

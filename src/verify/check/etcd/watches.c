@@ -80,7 +80,9 @@ static bool check_events(struct cursor *at)
         if (got->kv.mod_revision > n->revision) return fail(at, "got an event above its header");
         if (!due) return fail_with_events(at, got, NULL);
         struct etcd_change expected = *due;
-        if (!at->watch->prev_kv) expected.previous = (struct etcd_kv){0};
+        i64 compacted = timeline_highest(&at->checker->compactions, COMPACT_POSSIBLE, n->received);
+        bool has_lost_previous = !got->previous.version && got->kv.mod_revision <= compacted;
+        if (!at->watch->prev_kv || has_lost_previous) expected.previous = (struct etcd_kv){0};
         if (!etcd_change_equal(got, &expected, true)) return fail_with_events(at, got, &expected);
         at->delivered = got->kv.mod_revision;
     }

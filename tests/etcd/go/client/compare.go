@@ -129,9 +129,6 @@ func (c *comparison) startWatch(side *grpc.ClientConn, request *pb.WatchCreateRe
 		for !reply.Canceled {
 			reply = Must(stream.Recv())
 			for _, event := range reply.Events {
-				if event.Kv.ModRevision == c.compacted {
-					event.PrevKv = nil // etcd has dropped it, and Quorate keeps it
-				}
 				text += fmt.Sprintln(event)
 			}
 			if reply.WatchId == -1 && reply.Header.Revision >= c.revision {
