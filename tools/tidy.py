@@ -35,6 +35,7 @@ FOREIGN = {
     "isa-l/crc.h": {"base"},
     "pthread.h": {"security/crypt", "runtime/env", "base", "runtime/reactor", "storage/store", "verify/sim", "verify/bench"},
     "sodium.h": {"security/audit", "security/auth", "security/jwt", "model/ledger", "algorithms/merkle", "server/peers", "server/self"},
+    "crypt.h": {"security/auth"},
     "cmocka.h": {"base"},
     "openssl/bio.h": {"security/tls"},
     "openssl/err.h": {"security/jwt", "security/tls"},

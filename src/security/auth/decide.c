@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/glob.h"
+#include "security/auth/range.h"
 
 #include <stdio.h>
 
@@ -358,9 +359,45 @@ bool auth_may_enter(const struct auth_user *u, str keyspace, const struct auth_p
                 !conditions_hold(rules->sets[i], p, out))
                 continue;
             if (allows_keyspace(u, rules->sets[i], keyspace, out)) return true;
+            if (auth_set_has_range_in(rules->sets[i], keyspace)) return true;
         }
     }
     *out = (struct auth_verdict){.reason = AUTH_KEYSPACE_DENIED};
+    return false;
+}
+
+static u8 etcd_access(const struct auth_user *u, const struct auth_set *s, str keyspace)
+{
+    struct auth_request read = {.command = STR(AUTH_ETCD_READ), .categories = ACL_READ};
+    struct auth_request write = {.command = STR(AUTH_ETCD_WRITE), .categories = ACL_WRITE};
+    struct auth_verdict v;
+
+    if (!allows_keyspace(u, s, keyspace, &v)) return 0;
+    return (u8)((allows_command(s, &read, &v) ? AUTH_READ : 0) |
+                (allows_command(s, &write, &v) ? AUTH_WRITE : 0));
+}
+
+void auth_visit_sets(const struct auth_user *u, str keyspace, const struct auth_place *place,
+                     auth_set_fn visit, void *context)
+{
+    struct auth_verdict v;
+
+    if (!auth_may_come(u, place, &v)) return;
+    for (u32 g = 0; g < u->count; g++) {
+        const struct auth_rules *rules = u->grants[g].rules;
+        for (u32 i = 0; i < rules->set_count; i++) {
+            const struct auth_set *s = rules->sets[i];
+            if (conditions_hold(rules->sets[0], place, &v) && conditions_hold(s, place, &v))
+                visit(context, s, etcd_access(u, s, keyspace));
+        }
+    }
+}
+
+bool auth_depends_on_time(const struct auth_user *u)
+{
+    for (u32 g = 0; g < u->count; g++)
+        for (u32 i = 0; i < u->grants[g].rules->set_count; i++)
+            if (find_kind(u->grants[g].rules->sets[i], AUTH_HOURS)) return true;
     return false;
 }
 

@@ -3,9 +3,10 @@
  *
  *     $argon2id$v=19$m=19456,t=2,p=1$<salt>$<hash>     both in base64 without padding
  *
- * or "#" and 64 hex digits, SHA-256 as in an ACL file of Redis. */
+ * or "#" and 64 hex digits, SHA-256 as in an ACL file of Redis, or bcrypt (bcrypt.h). */
 #include "security/auth/auth.h"
 #include "base/assert.h"
+#include "security/auth/bcrypt.h"
 
 #include <sodium.h>
 
@@ -55,6 +56,7 @@ bool auth_is_password(str hash, str password)
     if (sodium_init() < 0) panic("auth: cannot initialize libsodium");
     if (password.len > AUTH_PASSWORD_BYTES_MAX || !auth_is_hash(hash)) return false;
     if (hash.at[0] == '#') return is_sha256(password, str_from(hash.at + 1, hash.len - 1));
+    if (auth_is_bcrypt(hash)) return auth_bcrypt_matches(hash, password);
     memcpy(text, hash.at, hash.len);
     return crypto_pwhash_str_verify(text, (const char *)password.at, password.len) == 0;
 }
@@ -79,6 +81,7 @@ bool auth_is_hash(str hash)
 {
     size_t len = sizeof prefix - 1;
 
+    if (auth_is_bcrypt(hash)) return true;
     if (hash.len == 65 && hash.at[0] == '#') {
         for (size_t i = 1; i < hash.len; i++)
             if (!(hash.at[i] >= '0' && hash.at[i] <= '9') &&

@@ -1,7 +1,7 @@
 /* See rules.h. A row of `prefixes` says how a kind of word begins; what is special about a kind has a function. */
 #include "security/auth/rules.h"
 
-#include "security/auth/auth.h"
+#include "security/auth/range.h"
 #include "base/mem.h"
 
 #include <stdio.h>
@@ -22,6 +22,10 @@ static const char behind_all_channels[] =
     "'resetchannels' to start with an empty list of channels";
 static const char bad_network[] = "from= is an address or a network such as 10.0.0.0/8";
 static const char bad_hours[] = "hours= is in UTC, such as 08:00-18:00 or mon-fri/08:00-18:00";
+static const char bad_range[] =
+    "range= is r, w or rw, a keyspace and a non-empty key range, such as rw:etcd:/app/* or "
+    "r:etcd:a:m; write %XX for other bytes";
+static const char no_range[] = "no range= rule has these bounds";
 static const char only_outside[] =
     "passwords, roles and home= apply to the whole user and are not allowed in a selector";
 
@@ -194,6 +198,44 @@ static const char *take_channel(struct auth_set *s, str word)
     return NULL;
 }
 
+/* ---- key ranges ---- */
+
+/* An access of 0 removes the rule. A second rule with the same bounds replaces the first. */
+static const char *set_range(struct auth_set *s, u8 access, str bounds)
+{
+    struct buf bytes = {0}, text = {0};
+    struct auth_range_rule rule;
+    const char *problem = bad_range;
+
+    if (auth_range_parse(bounds, &bytes, &rule)) {
+        auth_range_print(&rule, &text);
+        struct auth_word w = {.kind = AUTH_RANGE, .access = access, .text = buf_str(&text)};
+        struct auth_word *same = find_word(s, AUTH_RANGE, w.text);
+        problem = access || same ? NULL : no_range;
+        if (same && access)
+            same->access = access;
+        else if (same)
+            remove_word(s, (u32)(same - s->words));
+        else if (access)
+            add_word(s, &w);
+    }
+    buf_done(&bytes);
+    buf_done(&text);
+    return problem;
+}
+
+/* `text` follows "range=". */
+static const char *take_range(struct auth_set *s, str text)
+{
+    for (u32 access = AUTH_READ; access <= (AUTH_READ | AUTH_WRITE); access++) {
+        str name = str_of(auth_range_access_name((u8)access));
+        if (text.len > name.len && str_begins(text, name) && text.at[name.len] == ':')
+            return set_range(s, (u8)access,
+                             str_from(text.at + name.len + 1, text.len - name.len - 1));
+    }
+    return bad_range;
+}
+
 /* ---- where and when ---- */
 
 static const char *read_network(str text, struct auth_word *out)
@@ -312,6 +354,12 @@ static const char *take_in_set(struct auth_set *s, str word, bool outside)
     } else if (str_is_word(word, "resetchannels")) {
         remove_kind(s, AUTH_CHANNEL);
         s->all_channels = false;
+    } else if (str_is_word(word, "resetranges")) {
+        remove_kind(s, AUTH_RANGE);
+    } else if (has_prefix(word, "range=")) {
+        return take_range(s, str_from(word.at + 6, word.len - 6));
+    } else if (has_prefix(word, "norange=")) {
+        return set_range(s, 0, str_from(word.at + 8, word.len - 8));
     } else if (str_is_word(word, "allcommands")) {
         return take_command(s, STR("+@all"));
     } else if (str_is_word(word, "nocommands")) {
@@ -486,6 +534,7 @@ void auth_word_print(const struct auth_word *w, struct buf *out)
     if (w->kind == AUTH_COMMAND) buf_append_text(out, w->allows ? "+" : "-");
     if (w->kind == AUTH_KEY) buf_append_text(out, of_keys[w->access]);
     if (w->kind == AUTH_CHANNEL) buf_append_text(out, "&");
+    if (w->kind == AUTH_RANGE) buf_printf(out, "range=%s:", auth_range_access_name(w->access));
     if (named[w->kind].name) buf_append_text(out, named[w->kind].name);
     buf_append_str(out, w->text);
 }
@@ -513,6 +562,7 @@ void auth_set_print(const struct auth_set *s, struct buf *out)
 
     for (u32 kind = AUTH_KEYSPACE; kind <= AUTH_CERT; kind++)
         print_kind(s, (enum auth_kind)kind, out, begun);
+    print_kind(s, AUTH_RANGE, out, begun);
     put_blank(out, begun);
     auth_set_print_what(s, out);
 }

@@ -3,6 +3,7 @@
  *     on off nopass resetpass #SHA256 $argon2id$... !HASH      the user itself
  *     +get -get +config|get +select|0 +@read -@admin           commands
  *     ~orders:* %R~stock:* allkeys resetkeys                   keys
+ *     range=rw:KEYSPACE:KEY*  norange=...  resetranges         binary keys of an etcd keyspace: range.h
  *     &news.* allchannels resetchannels                        channels
  *     keyspace=PATTERN                                         only there, and in the home
  *     from=10.0.0.0/8  hours=mon-fri/08:00-18:00  cert=NAME    only from there, then (UTC), with that certificate
@@ -33,12 +34,13 @@ enum auth_kind {
     AUTH_KEY,
     AUTH_CHANNEL,
     AUTH_COMMAND,
+    AUTH_RANGE, /* range.h */
     AUTH_KINDS
 };
 
 struct auth_word {
     u8 kind;
-    u8 access;    /* of keys: enum auth_access */
+    u8 access;    /* of keys and ranges: enum auth_access */
     bool allows;  /* of commands; they are in the order given, the last one that fits decides */
     u32 category; /* of commands: +@read; 0: a name */
     str text;     /* owned, without what stands before it: "orders:*", "config|get", "@read" */

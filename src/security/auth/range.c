@@ -1,0 +1,156 @@
+/* The text of a range rule. See range.h. */
+#include "security/auth/range.h"
+
+#include "base/hex.h"
+
+static const u8 zero_byte[1];
+
+static bool is_unbounded(str end) { return end.len == 1 && end.at[0] == 0; }
+
+bool auth_range_is_empty(struct auth_range r)
+{
+    return r.end.len && !is_unbounded(r.end) && str_compare(r.key, r.end) >= 0;
+}
+
+const char *auth_range_access_name(u8 access)
+{
+    static const char *const names[] = {"", "r", "w", "rw"};
+
+    return names[access & (AUTH_READ | AUTH_WRITE)];
+}
+
+/* The length of the first key after all keys with this prefix; 0: there is no such key. */
+static size_t prefix_end_bytes(str prefix)
+{
+    size_t len = prefix.len;
+
+    while (len && prefix.at[len - 1] == 0xff) len--;
+    return len;
+}
+
+static bool is_prefix_range(struct auth_range r)
+{
+    size_t len = prefix_end_bytes(r.key);
+
+    if (!len) return is_unbounded(r.end);
+    return r.end.len == len && mem_equal(r.key.at, r.end.at, len - 1) &&
+           r.end.at[len - 1] == r.key.at[len - 1] + 1;
+}
+
+/* ---- parsing ---- */
+
+/* Decodes text up to the next ':' or '*'. */
+static bool read_field(str *text, struct buf *out)
+{
+    while (text->len && text->at[0] != ':' && text->at[0] != '*') {
+        u8 byte = text->at[0];
+        size_t taken = byte == '%' ? 3 : 1;
+
+        if (text->len < taken) return false;
+        if (byte == '%' && !hex_read(str_from(text->at + 1, 2), &byte, 1)) return false;
+        buf_append_u8(out, byte);
+        *text = str_from(text->at + taken, text->len - taken);
+    }
+    return true;
+}
+
+static bool skip(str *text, u8 separator)
+{
+    if (!text->len || text->at[0] != separator) return false;
+    *text = str_from(text->at + 1, text->len - 1);
+    return true;
+}
+
+/* The prefix is what `bytes` holds from `key_at` on. */
+static void append_prefix_end(struct buf *bytes, size_t key_at)
+{
+    size_t len = prefix_end_bytes(str_from(buf_bytes(bytes) + key_at, bytes->len - key_at));
+
+    if (!len) {
+        buf_append_u8(bytes, 0);
+        return;
+    }
+    u8 *end = buf_reserve(bytes, len);
+    mem_copy(end, buf_bytes(bytes) + key_at, len);
+    end[len - 1]++;
+    buf_extend(bytes, len);
+}
+
+bool auth_range_parse(str text, struct buf *bytes, struct auth_range_rule *out)
+{
+    buf_clear(bytes);
+    if (!read_field(&text, bytes) || !bytes->len || !skip(&text, ':')) return false;
+    size_t key_at = bytes->len;
+    if (!read_field(&text, bytes)) return false;
+    size_t end_at = bytes->len;
+
+    if (skip(&text, '*')) {
+        append_prefix_end(bytes, key_at);
+    } else if (skip(&text, ':')) {
+        if (!read_field(&text, bytes)) return false;
+        if (bytes->len == end_at) buf_append_u8(bytes, 0);
+    }
+    if (text.len || bytes->len == key_at) return false;
+
+    const u8 *at = buf_bytes(bytes);
+    struct auth_range range = {str_from(at + key_at, end_at - key_at),
+                               str_from(at + end_at, bytes->len - end_at)};
+    /* No key is empty, so the lowest key is one zero byte. */
+    if (!range.key.len) range.key = str_from(zero_byte, 1);
+    if (auth_range_is_empty(range)) return false;
+    *out = (struct auth_range_rule){.keyspace = str_from(at, key_at), .range = range};
+    return true;
+}
+
+/* ---- printing ---- */
+
+static void print_field(str field, struct buf *out)
+{
+    for (size_t i = 0; i < field.len; i++) {
+        u8 byte = field.at[i];
+
+        if (byte > ' ' && byte < 127 && !strchr("%:*()\"'\\", byte)) {
+            buf_append_u8(out, byte);
+        } else {
+            buf_append_u8(out, '%');
+            hex_append(out, &byte, 1);
+        }
+    }
+}
+
+void auth_range_print(const struct auth_range_rule *rule, struct buf *out)
+{
+    struct auth_range r = rule->range;
+
+    print_field(rule->keyspace, out);
+    buf_append_u8(out, ':');
+    if (is_unbounded(r.end) && str_equal(r.key, str_from(zero_byte, 1))) {
+        buf_append_u8(out, '*');
+        return;
+    }
+    print_field(r.key, out);
+    if (!r.end.len) return;
+    if (is_prefix_range(r)) {
+        buf_append_u8(out, '*');
+        return;
+    }
+    buf_append_u8(out, ':');
+    if (!is_unbounded(r.end)) print_field(r.end, out);
+}
+
+bool auth_set_has_range_in(const struct auth_set *s, str keyspace)
+{
+    struct buf prefix = {0};
+    bool found = false;
+
+    for (u32 i = 0; i < s->count && !found; i++) {
+        if (s->words[i].kind != AUTH_RANGE) continue;
+        if (!prefix.len) {
+            print_field(keyspace, &prefix);
+            buf_append_u8(&prefix, ':');
+        }
+        found = str_begins(s->words[i].text, buf_str(&prefix));
+    }
+    buf_done(&prefix);
+    return found;
+}
