@@ -2,6 +2,7 @@
  * credentials, but for the probes of load balancers, which are told yes or no and nothing else. */
 #include "frontend/admin/admin_internal.h"
 
+#include "server/access/authorize.h"
 #include "security/auth/basic.h"
 #include "base/mem.h"
 #include "security/jwt/jwt.h"
@@ -170,12 +171,10 @@ static bool has_any_right(struct admin_request *r, u32 rights)
 {
     struct admin_client *c = r->client;
     const struct auth_user *u = access_user(access_of(c), &c->principal);
-    struct auth_place place = principal_place(access_of(c), &c->principal);
-    struct auth_verdict v;
 
     for (u32 right = ADMIN_RIGHT_READ; u && right <= ADMIN_RIGHT_BACKUP; right++) {
         struct auth_request q = request_of((enum admin_right)right, r->keyspace);
-        if (rights & BIT(right) && auth_may(u, &q, &place, &v)) return true;
+        if (rights & BIT(right) && access_would_allow(access_of(c), &c->principal, &q)) return true;
     }
     return false;
 }

@@ -81,7 +81,10 @@ static const char *sort_option(const struct auth_request *r, str pattern)
 static void put_refusal(struct resp_writer *w, const struct auth_request *r,
                         const struct auth_verdict *v, const char *before)
 {
-    if (v->reason == AUTH_KEYSPACE_DENIED && !r->keyspace.len)
+    if (v->reason == AUTH_NO_USER)
+        resp_errorf(w, "%sNOAUTH Authentication required: %s has auth=required", before,
+                    r->keyspace.len ? "the keyspace" : "a keyspace of this cluster");
+    else if (v->reason == AUTH_KEYSPACE_DENIED && !r->keyspace.len)
         resp_errorf(w,
                     "%sNOPERM this user has no permissions to run the '%.*s' command: it covers "
                     "all keyspaces, and home= or keyspace= restricts the user",

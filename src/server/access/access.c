@@ -79,10 +79,13 @@ void access_look(struct access *a)
     a->looked_at = a->self->now;
     const struct core *map = a->map ? map_newest(a->map) : NULL;
     u64 epoch = map ? core_users_epoch(map) : 0;
-    bool is_awaited = map && (!core_cluster(map) || a->self->users_may_be_old);
+    const struct core_cluster *cluster = map ? core_cluster(map) : NULL;
+    bool is_awaited = map && (!cluster || a->self->users_may_be_old);
+    bool is_required_new = cluster && cluster->epoch != a->required.map_epoch &&
+                           required_update(a, map);
     bool serves_anonymous = anonymous_is_served(a, map);
     if (LIKELY(epoch == a->epoch && is_awaited == a->is_awaited &&
-               serves_anonymous == a->serves_anonymous && a->version))
+               serves_anonymous == a->serves_anonymous && a->version && !is_required_new))
         return;
     a->serves_anonymous = serves_anonymous;
     a->has_anonymous_user = map && anonymous_user_exists(map);
@@ -214,6 +217,7 @@ bool access_may(struct access *a, struct principal *p, const struct auth_request
     if (LIKELY(access_is_open(a))) return true;
     struct user_here *u = resolve(a, p);
     struct auth_place place = principal_place(a, p);
+    if (u && UNLIKELY(required_refuses(a, p, r))) u = NULL;
     if (u && (auth_may_all(u->rules) || auth_may(u->rules, r, &place, out))) return true;
     if (!u) out->reason = a->is_awaited ? AUTH_NO_MAP : AUTH_NO_USER;
     access_refused(a, p, r, out);

@@ -44,6 +44,12 @@ struct access {
     u64 epoch, version;
     struct hash_table users;
 
+    struct { /* required.c */
+        u64 map_epoch;
+        u64 keyspaces; /* a digest of those with auth=required; 0: there is none */
+        bool has_administrator;
+    } required;
+
     struct { /* passwords.c */
         struct list jobs;
         bool is_running;
@@ -68,5 +74,7 @@ void access_tell_login(struct access *a, const struct access_login *l, str name)
 enum auth_reason access_enter(struct access *a, struct principal *p, str name, bool is_verified);
 bool anonymous_is_served(const struct access *a, const struct core *map);
 bool anonymous_user_exists(const struct core *map);
+bool required_update(struct access *a, const struct core *map); /* true: the keyspaces changed */
+bool required_refuses(struct access *a, const struct principal *p, const struct auth_request *r);
 void passwords_init(struct access *a);
 void passwords_done(struct access *a);

@@ -2,6 +2,7 @@
 #include "model/core/testing/core_fixture.h"
 #undef map_epoch
 #include "server/access/authorize.h"
+#include "server/access/tokens.h"
 
 /* A map that the test changes by commands of the core, and jobs that run when it says so. */
 static struct world {
@@ -11,7 +12,7 @@ static struct world {
     struct map map;
     struct access *a;
     struct env_job *job;
-    u64 chance;
+    u64 chance, wall_us;
     u32 hashed;
 } w;
 
@@ -25,7 +26,7 @@ static u64 fake_random(struct env *e)
 static u64 fake_wall_us(struct env *e)
 {
     (void)e;
-    return 1;
+    return w.wall_us + 1;
 }
 static void fake_submit(struct env *e, struct env_job *job)
 {
@@ -41,7 +42,7 @@ static void begin(void)
 
     w = (struct world){.env.ops = &ops};
     fixture_init(&w.f);
-    found(&w.f, 1);
+    found_at_level(&w.f, 1);
     w.self = (struct self){
         .env = &w.env, .now = NANOS_SEC, .config.member_count = 1, .identity.boot = 1};
     w.self.config.is_insecure = true;
@@ -207,6 +208,134 @@ TEST(access, name_that_nothing_has_is_no_rule)
     end();
 }
 
+#define PASSWORD_HASH "#5e884898da28047151d0e56f8dc6292773603d0d6aabbdd62a11ef721d1542d8"
+
+static void create_etcd_keyspace(const char *auth)
+{
+    const struct core_setting_row rows[] = {{STR("model"), STR("etcd")}, {STR("auth"), str_of(auth)},
+                                            {STR("replicas"), STR("1")}};
+    struct core_command cmd = {.op = CORE_KS_CREATE, .flags = CORE_ACCEPT_RISK, .name = STR("etcd"), .row_count = 3};
+
+    CHECK_EQ(DO(&w.f, .op = CORE_VERSION_RAISE, .version = 3), CORE_OK);
+    memcpy(cmd.rows, rows, sizeof rows);
+    CHECK_EQ(fixture_do(&w.f, &cmd), CORE_OK);
+    w.self.now++;
+}
+
+TEST(access, ranges_and_bcrypt_need_level_3)
+{
+    const char *bcrypt = "$2a$04$abcdefghijklmnopqrstuu2r9OfJnfCsdneAXAGHnS4UpFFP8WIrW";
+
+    begin();
+    CHECK_EQ(DO(&w.f, .op = CORE_VERSION_RAISE, .version = 2), CORE_OK);
+    CHECK(strstr(refusal(bcrypt), "level 3"));
+    CHECK(strstr(refusal("range=r:etcd:a"), "level 3"));
+    CHECK(strstr(refusal("(range=r:etcd:a)"), "level 3"));
+    create_etcd_keyspace("required");
+    CHECK_STR(str_of(refusal(bcrypt)), "");
+    CHECK_STR(str_of(refusal("range=rw:etcd:a*")), "");
+    CHECK(strstr(refusal("range=r:nosuch:a"), "no such keyspace"));
+    CHECK(strstr(refusal("range=r:default:a"), "model=etcd"));
+    end();
+}
+
+static bool may(struct principal *p, struct auth_request r)
+{
+    struct auth_verdict v;
+    bool allowed = access_may(w.a, p, &r, &v);
+
+    CHECK_EQ(access_would_allow(w.a, p, &r), allowed);
+    return allowed;
+}
+
+TEST(access, auth_required_refuses_anonymous_clients_and_their_ways_around_it)
+{
+    struct auth_request get = {.command = STR("get"), .keyspace = STR("etcd")};
+    struct access_wish drop = {.name = STR("root"), .drops = true};
+    struct core_command cmd;
+    struct principal p;
+
+    begin();
+    create_etcd_keyspace("required");
+    principal_init(w.a, &p, "10.0.0.1:7", (str){0});
+    set_user("ann", "on " PASSWORD_HASH " ~* +get");
+    CHECK(!may(&p, get));
+    CHECK(may(&p, auth_verb_request(AUTH_ADMIN_USERS, (str){0}))); /* no administrator exists yet */
+
+    set_user("root", "on " PASSWORD_HASH " role=admin");
+    CHECK_EQ(access_scope(w.a, &p), ACCESS_BY_OPERATION);
+    CHECK(!may(&p, auth_verb_request(AUTH_ADMIN_USERS, (str){0})));
+    CHECK(!may(&p, auth_verb_request(AUTH_ADMIN_WRITE, STR("etcd"))));
+    CHECK(!may(&p, auth_verb_request(AUTH_ADMIN_BACKUP, STR("etcd"))));
+    CHECK(may(&p, auth_verb_request(AUTH_ADMIN_READ, (str){0})));
+    CHECK_EQ(ask(&p, "flushall"), AUTH_OK); /* in another keyspace */
+    CHECK(strstr(access_change(w.f.core, &drop, NULL, &cmd), "no user would be left"));
+
+    CHECK_EQ(log_in(&p, "etcd", "any"), AUTH_OK); /* the keyspace's user, without a password */
+    CHECK(!may(&p, get));
+    CHECK_EQ(log_in(&p, "ann", "password"), AUTH_OK);
+    CHECK(may(&p, get));
+    principal_done(&p);
+    end();
+}
+
+static bool accepts(const struct buf *token, bool is_renewal)
+{
+    struct principal p;
+
+    principal_init(w.a, &p, "10.0.0.1:7", (str){0});
+    bool ok = access_token_login(w.a, &p, buf_str(token), is_renewal) == ACCESS_TOKEN_OK;
+    CHECK_EQ(str_equal(principal_name(&p), STR("ann")), ok);
+    principal_done(&p);
+    return ok;
+}
+
+static void issue(struct buf *token)
+{
+    buf_clear(token);
+    CHECK(access_token_issue(w.a, STR("ann"), token));
+    CHECK(accepts(token, false));
+}
+
+TEST(access, token_ends_with_its_expiry_or_a_change_of_its_user)
+{
+    struct buf token = {0};
+
+    begin();
+    set_user("ann", "on " PASSWORD_HASH);
+    CHECK(!access_token_issue(w.a, STR("default"), &token));
+    issue(&token);
+    set_user("bob", "on");
+    w.wall_us += ACCESS_TOKEN_LIFETIME_US - 1;
+    CHECK(accepts(&token, false));
+    w.wall_us++;
+    CHECK(!accepts(&token, false));
+    CHECK(accepts(&token, true));
+    set_user("ann", "on " PASSWORD_HASH " +get");
+    CHECK(!accepts(&token, true));
+    buf_done(&token);
+    end();
+}
+
+TEST(access, token_lasts_until_a_rotation_of_the_secret_completes)
+{
+    struct secrets *secrets = &w.self.secrets;
+    struct buf token = {0};
+
+    begin();
+    set_user("ann", "on " PASSWORD_HASH);
+    issue(&token); /* the first round starts without a secret */
+    for (u64 generation = 1; generation <= 2; generation++) {
+        secret_make(&w.env, generation, &secrets->newest);
+        CHECK(accepts(&token, false));
+        secrets->agreed = secrets->newest;
+        CHECK(!accepts(&token, true));
+        issue(&token);
+    }
+    buf_done(&token);
+    end();
+}
+
 TEST(access, certificate_names_a_user)
 {
     struct principal p;
@@ -348,11 +477,17 @@ TEST(access, client_that_has_to_log_in_is_allowed_nothing)
     end();
 }
 
-TEST_MAIN(RUN(access, scope_tells_what_a_verdict_depends_on),
-          RUN(access, operation_of_another_protocol_is_judged_by_categories_keys_and_keyspace),
-          RUN(access, client_that_has_to_log_in_is_allowed_nothing),
-          RUN(access, user_without_a_password_serves_this_host_only),
-          RUN(access, everybody_may_do_everything_until_the_first_user_is_made),
-          RUN(access, password_is_hashed_once), RUN(access, who_guesses_is_heard_less_often),
+TEST_MAIN(RUN(access, everybody_may_do_everything_until_the_first_user_is_made),
+          RUN(access, password_is_hashed_once),
+          RUN(access, who_guesses_is_heard_less_often),
           RUN(access, changed_rules_hold_at_once_and_a_dropped_user_is_gone),
-          RUN(access, name_that_nothing_has_is_no_rule), RUN(access, certificate_names_a_user))
+          RUN(access, name_that_nothing_has_is_no_rule),
+          RUN(access, ranges_and_bcrypt_need_level_3),
+          RUN(access, auth_required_refuses_anonymous_clients_and_their_ways_around_it),
+          RUN(access, token_ends_with_its_expiry_or_a_change_of_its_user),
+          RUN(access, token_lasts_until_a_rotation_of_the_secret_completes),
+          RUN(access, certificate_names_a_user),
+          RUN(access, user_without_a_password_serves_this_host_only),
+          RUN(access, scope_tells_what_a_verdict_depends_on),
+          RUN(access, operation_of_another_protocol_is_judged_by_categories_keys_and_keyspace),
+          RUN(access, client_that_has_to_log_in_is_allowed_nothing))

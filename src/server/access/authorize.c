@@ -1,12 +1,15 @@
 /* See authorize.h. */
 #include "server/access/authorize.h"
 
+#include "server/access/access_internal.h"
+
 enum access_scope access_scope(struct access *a, struct principal *p)
 {
     if (LIKELY(access_is_open(a))) return ACCESS_ALL;
     const struct auth_user *u = access_user(a, p);
     if (!u) return access_is_awaited(a) ? ACCESS_NEEDS_MAP : ACCESS_NEEDS_LOGIN;
-    if (auth_may_all(u)) return ACCESS_ALL;
+    if (auth_may_all(u))
+        return UNLIKELY(a->required.keyspaces) && !p->is_verified ? ACCESS_BY_OPERATION : ACCESS_ALL;
     return auth_needs_keys(u) ? ACCESS_BY_KEY : ACCESS_BY_OPERATION;
 }
 
@@ -17,7 +20,7 @@ bool access_would_allow(struct access *a, struct principal *p, const struct auth
 
     if (!u) return access_is_open(a);
     struct auth_place place = principal_place(a, p);
-    return auth_may(u, r, &place, &v);
+    return !required_refuses(a, p, r) && auth_may(u, r, &place, &v);
 }
 
 bool access_may_enter(struct access *a, struct principal *p, const struct auth_request *r,
@@ -25,7 +28,8 @@ bool access_may_enter(struct access *a, struct principal *p, const struct auth_r
 {
     const struct auth_user *u = access_user(a, p);
 
-    if (!u) return access_may(a, p, r, out); /* no user's rules apply: all or nothing */
+    /* no user's rules apply: all or nothing */
+    if (!u || required_refuses(a, p, r)) return access_may(a, p, r, out);
     struct auth_place place = principal_place(a, p);
     if (auth_may_enter(u, r->keyspace, &place, out)) return true;
     access_refused(a, p, r, out);

@@ -2,6 +2,10 @@
  * gets the command, it says so, and who asked makes them anew. */
 #include "server/access/access.h"
 
+#include "security/auth/bcrypt.h"
+#include "security/auth/range.h"
+#include "server/access/required.h"
+
 #define SINCE_LEVEL 2
 
 static const char everything[] = "on nopass ~* &* +@all";
@@ -50,6 +54,37 @@ static const char *find_unknown(const struct core *map, str word)
     return !word.len || core_keyspace_named(map, word) ? NULL : "there is no such keyspace: quorate ks list shows them";
 }
 
+/* A node of level 2 cannot parse these words, and would treat the whole user as disabled. */
+static bool needs_level_3(const struct auth_rules *r)
+{
+    for (u32 i = 0; i < r->set_count; i++) {
+        for (u32 j = 0; j < r->sets[i]->count; j++) {
+            const struct auth_word *w = &r->sets[i]->words[j];
+            if (w->kind == AUTH_RANGE || (w->kind == AUTH_PASSWORD && auth_is_bcrypt(w->text)))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* `word` is a valid rule. A range in another kind of keyspace would silently allow nothing. */
+static const char *check_range_keyspace(const struct core *map, str word)
+{
+    struct buf bytes = {0};
+    struct auth_range_rule rule;
+    const struct core_keyspace *k = NULL;
+
+    if (!takes_prefix(&word, "range=")) return NULL;
+    size_t bounds_at = word.at[1] == ':' ? 2 : 3;
+    if (auth_range_parse(str_from(word.at + bounds_at, word.len - bounds_at), &bytes, &rule))
+        k = core_keyspace_named(map, rule.keyspace);
+    buf_done(&bytes);
+    if (!k) return "there is no such keyspace: quorate ks list shows them";
+    return k->settings[CORE_MODEL] == CORE_MODEL_ETCD
+               ? NULL
+               : "range= applies only to keyspaces with model=etcd: use ~PATTERN";
+}
+
 static const char *take_words(const struct core *map, struct auth_rules *r, struct access_wish *w)
 {
     for (w->bad = 0; w->bad < w->count; w->bad++) {
@@ -59,7 +94,11 @@ static const char *take_words(const struct core *map, struct auth_rules *r, stru
         if (w->is_role && is_for_users(word))
             return "this rule applies only to users, not to roles";
         const char *problem = auth_rules_take(r, word);
+        if (!problem && core_cluster(map)->version < 3 && needs_level_3(r))
+            problem = "range rules and bcrypt hashes need format level 3; upgrade all nodes, then "
+                      "run `quorate version raise`";
         if (!problem && !w->is_restored) problem = find_unknown(map, word);
+        if (!problem && !w->is_restored) problem = check_range_keyspace(map, word);
         if (problem) return problem;
     }
     return NULL;
@@ -83,18 +122,20 @@ static bool administers(const struct core *map, str name, str rules)
     return does;
 }
 
-/* Would nobody be left who may change users? */
+/* Would nobody be left who may change users? Anonymous users do not count while a keyspace has
+ * auth=required: required.h. */
 static bool locks_out(const struct core *map, const struct access_wish *w, str rules)
 {
     u32 count;
     const struct core_user *const *users = core_users(map, &count);
+    bool (*counts)(const struct core *, str, str) =
+        access_any_keyspace_requires_auth(map) ? access_is_administrator : administers;
 
-    if (w->is_role || !administers(map, w->name, access_rules(map, false, w->name))) return false;
-    if (!w->drops && administers(map, w->name, rules)) return false;
+    if (w->is_role || !counts(map, w->name, access_rules(map, false, w->name))) return false;
+    if (!w->drops && counts(map, w->name, rules)) return false;
     for (u32 i = 0; i < count; i++) {
         str name = core_str(&users[i]->name);
-        if (!users[i]->is_role && !str_equal(name, w->name) &&
-            administers(map, name, users[i]->rules))
+        if (!users[i]->is_role && !str_equal(name, w->name) && counts(map, name, users[i]->rules))
             return false;
     }
     return true;

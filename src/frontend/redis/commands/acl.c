@@ -29,7 +29,8 @@ static const char *command_problem(str word)
     str name = str_from(word.at + 1, word.len - 1);
     if (str_equal(name, STR("admin.read")) || str_equal(name, STR("admin.write")) ||
         str_equal(name, STR("admin.users")) || str_equal(name, STR("admin.backup")) ||
-        str_equal(name, STR("admin.metrics")))
+        str_equal(name, STR("admin.metrics")) || str_equal(name, STR("etcd.read")) ||
+        str_equal(name, STR("etcd.write")))
         return NULL;
     const u8 *bar = memchr(name.at, '|', name.len);
     size_t len = bar ? (size_t)(bar - name.at) : name.len;
