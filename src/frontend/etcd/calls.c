@@ -107,6 +107,7 @@ static void on_close(struct grpc_call *grpc)
     list_remove(&call->held_link);
     list_remove(&call->timer_link);
     if (call->method->on_close) call->method->on_close(call);
+    etcd_permissions_close(call);
     mem_free(call);
 }
 
@@ -145,6 +146,7 @@ static void submit(struct etcd_call *call, str body, etcd_reply_fn on_reply)
 
 void etcd_call_write(struct etcd_call *call, str body, etcd_reply_fn on_reply)
 {
+    if (etcd_defer_for_leases(call, body, on_reply)) return;
     call->request.is_write = true;
     submit(call, body, on_reply);
 }

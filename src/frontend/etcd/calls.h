@@ -161,6 +161,9 @@ struct etcd_call {
     const struct etcd_method *method;
     struct etcd_endpoint *endpoint;
     size_t message_bytes; /* of the latest message */
+    struct etcd_client *client;           /* client.c */
+    struct etcd_audit *audit;             /* permissions.c */
+    struct etcd_lease_check *lease_check; /* permissions.c */
     struct etcd_request request;
     etcd_reply_fn on_reply;
     /* Optional: takes the errors of call->request. Without it they end the call. */

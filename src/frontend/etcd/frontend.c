@@ -15,6 +15,7 @@
 static const struct etcd_service *const services[] = {
     &etcd_kv_service,     &etcd_snapshot_service, &etcd_cluster_service, &etcd_maintenance_service,
     &etcd_health_service, &etcd_lease_service,    &etcd_lock_service,    &etcd_watch_service,
+    &etcd_auth_service,   &etcd_users_service,    &etcd_roles_service,
 };
 
 static const char wants_tls[] = "HTTP/1.1 400 Bad Request\r\nContent-Type: text/plain\r\n"

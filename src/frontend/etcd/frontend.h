@@ -12,6 +12,8 @@ extern const struct etcd_service etcd_lease_service;
 extern const struct etcd_service etcd_lock_service;
 extern const struct etcd_service etcd_watch_service;
 
+extern const struct etcd_service etcd_auth_service, etcd_users_service, etcd_roles_service;
+
 void etcd_services_reset(struct etcd_endpoint *e);
 
 /* members.c */

@@ -74,6 +74,7 @@ void exchange_mark_finished(struct grpc_exchange *x, enum grpc_code code)
     x->is_finished = true;
     exchange_drop_input(x);
     list_remove(&x->writable);
+    if (x->call) x->call->code = code;
     if (x->call) list_push(&s->ended, &x->ended);
     if (!x->method) return;
     s->stats.calls_open--;

@@ -274,7 +274,8 @@ static void start_call(struct grpc_exchange *x)
     const struct grpc_handler *handler = x->conn->server->config.handler;
 
     x->call = handler->new_call(x->conn, x->method);
-    *x->call = (struct grpc_call){x->method, x->conn, x->deadline, x};
+    *x->call = (struct grpc_call){
+        .method = x->method, .conn = x->conn, .deadline = x->deadline, .exchange = x};
     if (x->method && handler->on_start) handler->on_start(x->call);
 }
 

@@ -32,6 +32,7 @@ struct grpc_call {
     const struct grpc_method *method; /* NULL: a GET request */
     struct grpc_conn *conn;           /* NULL after on_close */
     nanos deadline;                   /* from grpc-timeout; NANOS_NEVER: none */
+    enum grpc_code code;              /* its status, for on_close */
     struct grpc_exchange *exchange;   /* private */
 };
 
