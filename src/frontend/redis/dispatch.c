@@ -13,6 +13,7 @@
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/cut.h"
 #include "frontend/redis/direct_read.h"
+#include "frontend/redis/etcd_keys.h"
 #include "frontend/redis/monitor.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/rights.h"
@@ -230,12 +231,17 @@ static bool refuse_listener(struct call *call)
     return false;
 }
 
+static bool has_rights(const struct call *call, struct resp_writer *w)
+{
+    return redis_rights_allow(call, call->command, call->argv, call->argc, w);
+}
+
 /* False: the refusal is replied. */
-static bool may_run(struct call *call)
+static bool may_run(struct call *call, bool (*check)(const struct call *, struct resp_writer *))
 {
     struct buf refusal = {0};
     struct resp_writer scratch = {&refusal, call->client->settings.proto};
-    bool may = redis_rights_allow(call, call->command, call->argv, call->argc, &scratch);
+    bool may = check(call, &scratch);
 
     if (!may) {
         struct resp_writer w = redis_reply_begin(call->client);
@@ -252,6 +258,7 @@ static bool check_values(struct call *call)
 {
     char error[OVERSIZE_ERROR_BYTES];
 
+    if (call->client->keyspace->is_mvcc && !may_run(call, redis_etcd_accepts)) return false;
     if (redis_oversize_value(call->client, call->command, call->argv, call->argc, error))
         return refuse_with(call, error);
     return true;
@@ -259,16 +266,6 @@ static bool check_values(struct call *call)
 
 /* Existence, subcommand, arity, permission. The subcommand takes its container's place in the call.
  * False: the error is replied. */
-static bool uses_keyspace(const struct redis_command *cmd)
-{
-    static const char *const prefixes[] = {"at", "watch", "debug", "q.", "cluster|countkeysinslot",
-                                           "cluster|getkeysinslot"};
-
-    for (size_t i = 0; i < ARRAY_LEN(prefixes); i++)
-        if (str_begins(str_of(cmd->name), str_of(prefixes[i]))) return true;
-    return cmd->run != NULL;
-}
-
 static bool check_call(struct call *call)
 {
     if (UNLIKELY(!call->command)) {
@@ -290,17 +287,13 @@ static bool check_call(struct call *call)
     if (call->command->flags & CMD_DEBUG && !call->door->config->debug_commands)
         return refuse_with(
             call, "ERR DEBUG command not allowed. Start the node with --debug-commands on.");
-    if (UNLIKELY(!access_is_open(call->door->access)) && !may_run(call)) return false;
+    if (UNLIKELY(!access_is_open(call->door->access)) && !may_run(call, has_rights)) return false;
     if (UNLIKELY(is_too_new(call, call->command, 0))) return refuse_newer(call);
     if (UNLIKELY(redis_client_only_listens(call->client)) && !is_for_listeners(call->command))
         return refuse_listener(call);
     if (call->command->flags & CMD_NO_MULTI && redis_transaction_is_open(call->client))
         return refuse_with(call, "ERR Command not allowed inside a transaction");
-    if (UNLIKELY(routes_model(call->door->routes, call->client->keyspace) != CORE_MODEL_REDIS) &&
-        uses_keyspace(call->command))
-        return refuse_with(call, "ERR this keyspace has model=etcd, which does not support the "
-                                 "command; use an etcd client");
-    if (UNLIKELY(routes_value_bytes_max(call->door->routes, call->client->keyspace)))
+    if (UNLIKELY(routes_fresh(call->door->routes, call->client->keyspace)->checks_commands))
         return check_values(call);
     return true;
 }
@@ -528,14 +521,32 @@ static bool refuse_keeper(struct call *call)
     return true;
 }
 
+/* Returns false if it has to come here again. */
+static bool submit_to_etcd(struct call *call)
+{
+    struct client *c = call->client;
+    struct partition *h = routes_only(call->door->routes, c->keyspace);
+
+    if (c->gone && call->command->flags & CMD_READONLY) return true;
+    if (admission_is_shed(&c->admission)) {
+        redis_refuse_shed(c, call->request_bytes);
+        return true;
+    }
+    if (h && must_wait(call, h)) return wait_for_room(call);
+    redis_etcd_submit(call, h);
+    return true;
+}
+
 static bool submit_call(struct call *call)
 {
     struct client *c = call->client;
     struct entry header = {.op = ENTRY_COMMAND, .flags = redis_client_entry_flags(c)};
     bool moves;
 
-    if (UNLIKELY(routes_fence(call->door->routes, c->keyspace)) && refuse_unfenced(call))
-        return true;
+    if (UNLIKELY(routes_fresh(call->door->routes, c->keyspace)->checks_submits)) {
+        if (c->keyspace->is_mvcc) return submit_to_etcd(call);
+        if (refuse_unfenced(call)) return true;
+    }
     if (UNLIKELY(call->command->flags & CMD_BLOCKING) && redis_block_is_meant(call, &moves))
         return submit_blocking(call, moves);
     struct partition *h = find_partition(call, &header);
@@ -578,7 +589,7 @@ static bool run_call(struct call *call)
         redis_transaction_queue(call);
     else if (UNLIKELY(c->tx && c->tx->thinker) && redis_thinking_takes(call))
         taken = true;
-    else if (UNLIKELY(redis_is_fenced(call->command, call->argc)))
+    else if (UNLIKELY(redis_is_fenced(call->command, call->argc)) && !c->keyspace->is_mvcc)
         redis_fenced_run(call);
     else if (call->command->run)
         taken = submit_call(call);

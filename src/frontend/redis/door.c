@@ -5,6 +5,7 @@
 #include "server/node/node_calls.h"
 #include "frontend/redis/blocking.h"
 #include "frontend/redis/commands/acl_change.h"
+#include "frontend/redis/etcd_keys.h"
 #include "frontend/redis/commands/keyspace_settings.h"
 #include "frontend/redis/door_state.h"
 #include "frontend/redis/monitor.h"
@@ -117,6 +118,7 @@ void redis_door_free(void *door)
     if (!d) return;
     redis_keyspace_changes_drop(d);
     acl_changes_drop(d);
+    redis_etcd_cursors_free(d->etcd_cursors);
     acl_log_reset(&d->acl_log);
     while ((at = list_first(&d->frontend.connections)))
         redis_client_free(CONTAINER_OF(at, struct client, admission.link));

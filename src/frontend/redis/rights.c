@@ -8,6 +8,7 @@
 #include "frontend/redis/commands/keyspace_settings.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/etcd_keys.h"
 #include "frontend/redis/place.h"
 
 /* ---- what a command asks for ---- */
@@ -195,6 +196,9 @@ bool redis_rights_allow(const struct call *call, const struct redis_command *cmd
         return (d->config->sentinel_anonymous && sentinel_is_discovery(cmd, argv, argc)) ||
                refuse_stranger(c, cmd, w);
     if (is_about_another(cmd)) return true;
+    if (UNLIKELY(routes_fresh(d->routes, c->keyspace)->is_mvcc) &&
+        redis_etcd_ranges_allow(call, cmd, argv, argc))
+        return true;
     struct rights_question q = question_of(c, scope == ACCESS_BY_KEY, cmd, argv, argc);
     bool may = access_may(d->access, &c->principal, &q.request, &v);
     if (!may) {

@@ -96,8 +96,8 @@ static void make_of_map(struct keyspace_routes *k, const struct core_keyspace *f
     if (!from) return; /* dropped: the name stays, to be told */
     k->is_range = from->settings[CORE_PARTITIONS] == 0;
     k->name = from->name;
-    k->model = (u8)from->settings[CORE_MODEL];
     k->fence = from->settings[CORE_FENCE];
+    k->is_mvcc = from->settings[CORE_MODEL] == CORE_MODEL_ETCD;
     u64 defaults[CORE_KEYSPACE_SETTINGS], bytes_max = from->settings[CORE_VALUE_BYTES_MAX];
     core_keyspace_settings_default(defaults);
     k->value_bytes_max = bytes_max == defaults[CORE_VALUE_BYTES_MAX] ? 0 : bytes_max;
@@ -133,6 +133,8 @@ void routes_refresh(struct routes *r, struct keyspace_routes *k)
         make_of_map(k, core_keyspace(map, k->id));
     else
         make_alone(k);
+    k->checks_commands = k->is_mvcc || k->value_bytes_max;
+    k->checks_submits = k->is_mvcc || k->fence;
     k->only = k->count == 1 ? find(r, k->items[0].part) : NULL;
     k->version = r->version;
 }

@@ -38,7 +38,10 @@ struct keyspace_routes {
     u64 value_bytes_max; /* of an argument of a write; 0: only --value-max holds */
     /* Of struct engine_traits; all false with a leader, and until the map is known. */
     bool merges_writes, self_governed, single_key;
-    u8 model;           /* enum core_model_index */
+    bool is_mvcc; /* it has model=etcd */
+    /* Unions of the fields above, so that a request to an ordinary keyspace tests one flag. */
+    bool checks_commands; /* value_bytes_max or is_mvcc */
+    bool checks_submits;  /* fence or is_mvcc */
     u8 entry_flags;     /* that its requests have besides their connection's */
     struct route *items;
     u16 near[SLOTS / 64]; /* the route of each 64th slot: begin to look there */
@@ -90,16 +93,16 @@ static inline u64 routes_fence(struct routes *r, struct keyspace_routes *k)
     return k->fence;
 }
 
-static inline u8 routes_model(struct routes *r, struct keyspace_routes *k)
-{
-    if (UNLIKELY(k->version != r->version)) routes_refresh(r, k);
-    return k->model;
-}
-
 static inline u64 routes_value_bytes_max(struct routes *r, struct keyspace_routes *k)
 {
     if (UNLIKELY(k->version != r->version)) routes_refresh(r, k);
     return k->value_bytes_max;
+}
+
+static inline const struct keyspace_routes *routes_fresh(struct routes *r, struct keyspace_routes *k)
+{
+    if (UNLIKELY(k->version != r->version)) routes_refresh(r, k);
+    return k;
 }
 
 /* How many partitions; 0: there is no such keyspace (any more). */
