@@ -1,11 +1,13 @@
 """Other hosts get nothing without credentials. Each node has a network namespace, and this script
 is the other host."""
 import functools
+import http.client
+import json
 import os
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 
 from lib.cluster import (EXTRA_PORT, LONG_REQUEST_TIMEOUT, Cluster, Node, binary, http_get,
                          run_limited)
@@ -14,11 +16,12 @@ from lib.ledger import Agent, open_ledger
 from lib.namespaces import Network
 from lib.patience import TRANSIENT
 from lib.released import LEVEL_2, RELEASED, released_binary
-from lib.report import expect, wait_until
+from lib.report import WATCHDOG, expect, wait_until
 from lib.resp import Client, Closed
 from lib.tls import Authority
 
 PASSWORD = "admin-password"
+ETCD_PORT = 2379  # in the node's own namespace
 OWN_ADDRESS = "10.77.0.254"  # on the bridge of lib.namespaces.Network
 CLOSE = "quorate settings anonymous=local"
 
@@ -148,6 +151,36 @@ def new_cluster(directory: str) -> None:
         node.is_insecure = False
         start(node)
         expect_closed(node, "after --insecure was dropped")
+
+
+def etcd_call(node: Node, path: str, token: str = "", **body: str) -> dict[str, str]:
+    with closing(http.client.HTTPConnection(node.host, ETCD_PORT, timeout=WATCHDOG)) as connection:
+        connection.request("POST", f"/v3/{path}", json.dumps(body), {"Authorization": token})
+        return dict(json.load(connection.getresponse()))
+
+
+def etcd_listener(directory: str) -> None:
+    def expect_refused(text: str) -> None:
+        for path in ("kv/put", "kv/range", "auth/user/add", "cluster/member/list", "lease/grant"):
+            reply = etcd_call(node, path, key="aw==", name="me")
+            expect(text in reply.get("message", ""), f"{path}: {reply}")
+        expect(http_get(node.host, ETCD_PORT, "/metrics")[0] != 200, "/metrics is served")
+
+    with one_host(directory, "etcd") as node:
+        locally(node, "ks", "create", "etcd", "model=etcd", "replicas=1", "--accept-risk")
+        node.terminate()
+        node.flags += ["--etcd", f"{node.host}:{ETCD_PORT}"]
+        start(node)
+        wait_until(lambda: "only local clients" in str(etcd_call(node, "auth/status")),
+                   "the etcd listener says why it refuses another host")
+        expect_refused("only local clients")
+        add_users(node)
+        expect_refused("user name is empty")
+        for name in ("default", "etcd", "guest"):
+            reply = etcd_call(node, "auth/authenticate", name=name, password="any")
+            expect("token" not in reply, f"{name} gets a token without a password")
+        token = etcd_call(node, "auth/authenticate", name="admin", password=PASSWORD)["token"]
+        expect("header" in etcd_call(node, "kv/put", token, key="aw=="), "admin is refused")
 
 
 def upgraded_cluster(directory: str) -> None:
@@ -315,6 +348,7 @@ def agent_on_a_network_address(directory: str) -> None:
 
 CASES = [
     ("a new cluster serves no other host without credentials", new_cluster),
+    ("the etcd listener serves no other host without credentials", etcd_listener),
     ("an upgraded cluster goes on serving anonymous clients, and warns until it is closed",
      upgraded_cluster),
     ("one command closes an upgraded cluster that has no users", upgraded_cluster_without_users),
