@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strconv"
 	"time"
@@ -27,10 +28,18 @@ type comparison struct {
 	requests, differences int
 }
 
-// clearIDs leaves only the revision in each header.
+// clearIDs leaves only the revision in each header. It also clears the lease of a key without a
+// value, which etcd 3.7 omits from most keys_only ranges.
 func clearIDs(message protoreflect.Message) {
 	if header, is := message.Interface().(*pb.ResponseHeader); is {
 		header.ClusterId, header.MemberId, header.RaftTerm = 0, 0, 0
+	}
+	if reply, is := message.Interface().(*pb.RangeResponse); is {
+		for _, kv := range reply.Kvs {
+			if len(kv.Value) == 0 {
+				kv.Lease = 0
+			}
+		}
 	}
 	message.Range(func(field protoreflect.FieldDescriptor, value protoreflect.Value) bool {
 		if field.Message() != nil && field.IsList() {
@@ -44,10 +53,17 @@ func clearIDs(message protoreflect.Message) {
 	})
 }
 
+func shortened(text string) string {
+	return regexp.MustCompile(`x{9,}|y{9,}|z{9,}`).ReplaceAllStringFunc(text, func(run string) string {
+		return fmt.Sprint(run[:1], "*", len(run))
+	})
+}
+
 func (c *comparison) same(what string, got [2]string) {
 	if got[0] == got[1] {
 		return
 	}
+	what, got[0], got[1] = shortened(what), shortened(got[0]), shortened(got[1])
 	at := 0
 	for at < min(len(got[0]), len(got[1])) && got[0][at] == got[1][at] {
 		at++
@@ -95,7 +111,7 @@ func (c *comparison) request() {
 	case kind < 24:
 		c.call("KV/DeleteRange", c.delete(), &pb.DeleteRangeResponse{})
 	case kind < 35:
-		c.call("KV/Txn", c.txn(3), &pb.TxnResponse{})
+		c.call("KV/Txn", c.txn(3, true), &pb.TxnResponse{})
 	case kind < 37:
 		grant := &pb.LeaseGrantRequest{ID: c.lease(), TTL: 3600 + c.sometimes(10, 9e9)}
 		c.call("Lease/LeaseGrant", grant, &pb.LeaseGrantResponse{})

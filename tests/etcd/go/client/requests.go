@@ -97,26 +97,37 @@ func (g *generator) compare() *pb.Compare {
 	return c
 }
 
-func (g *generator) operations(depth int) (list []*pb.RequestOp) {
+// operations avoids three requests on which Quorate differs on purpose. etcd misses an overlap of
+// a put with a delete that has no end, or that lies in a later nested Txn. It also takes a negative
+// revision within a Txn for a compacted one, and elsewhere for the current one.
+func (g *generator) operations(depth int, mayDelete bool) (list []*pb.RequestOp) {
+	nestedMayDelete := mayDelete
 	for range g.IntN(4) {
 		op := &pb.RequestOp{}
 		switch kind := g.IntN(7); {
 		case kind < 3:
 			op.Request = &pb.RequestOp_RequestPut{RequestPut: g.put()}
-		case kind == 3:
-			op.Request = &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: g.delete()}
+		case kind == 3 && mayDelete:
+			request := g.delete()
+			if string(request.RangeEnd) == "\x00" {
+				request.RangeEnd = []byte("\xff\xff\xff")
+			}
+			op.Request = &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: request}
 		case kind == 4 && depth > 0:
-			op.Request = &pb.RequestOp_RequestTxn{RequestTxn: g.txn(depth - 1)}
+			op.Request = &pb.RequestOp_RequestTxn{RequestTxn: g.txn(depth-1, nestedMayDelete)}
+			nestedMayDelete = false
 		default:
-			op.Request = &pb.RequestOp_RequestRange{RequestRange: g.get()}
+			request := g.get()
+			request.Revision = max(request.Revision, 0)
+			op.Request = &pb.RequestOp_RequestRange{RequestRange: request}
 		}
 		list = append(list, op)
 	}
 	return list
 }
 
-func (g *generator) txn(depth int) *pb.TxnRequest {
-	txn := &pb.TxnRequest{Success: g.operations(depth), Failure: g.operations(depth)}
+func (g *generator) txn(depth int, mayDelete bool) *pb.TxnRequest {
+	txn := &pb.TxnRequest{Success: g.operations(depth, mayDelete), Failure: g.operations(depth, mayDelete)}
 	for range g.IntN(3) {
 		txn.Compare = append(txn.Compare, g.compare())
 	}
