@@ -209,7 +209,7 @@ struct part {
         u32 rows; /* to look at */
         u64 tick; /* the latest entry that removes some */
         nanos serving_since;
-        nanos jump_seen_at; /* the latest stamp.jumped_at that the machine was told of */
+        bool time_jumped; /* and the machine has not been told */
     } sweep;
 
     struct {                   /* evict.c */

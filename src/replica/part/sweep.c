@@ -14,6 +14,7 @@
 #define SHARE_IDLE 3        /* one part in so many of the time goes into looking ... */
 #define SHARE_BUSY 12       /* ... and while others have something to do */
 #define BUSY       8        /* writes under way */
+#define JUMP_US    1000000   /* half of the shortest lease */
 #define OUTAGE     NANOS_SEC /* a look that is so late means that the node has not been running */
 
 void sweep_look(struct part *p)
@@ -24,9 +25,21 @@ void sweep_look(struct part *p)
     p->sweep.next_at = p->now + LOOK_EVERY;
 }
 
+static void note_outage(struct part *p)
+{
+    bool is_late = p->now > p->sweep.next_at && p->now - p->sweep.next_at > OUTAGE;
+
+    if (is_late || p->disk_full) p->sweep.serving_since = p->now;
+}
+
+void sweep_on_time_jump(struct part *p, u64 jump_us)
+{
+    if (jump_us >= JUMP_US) p->sweep.time_jumped = true;
+}
+
 void sweep_rest(struct part *p)
 {
-    if (p->disk_full) p->sweep.serving_since = p->now;
+    note_outage(p);
     if (p->now >= p->sweep.next_at) p->sweep.next_at = p->now + LOOK_EVERY;
 }
 
@@ -87,10 +100,10 @@ static void maintain(struct part *p)
                                 .serving_for = p->now - p->sweep.serving_since};
     struct buf body = {0};
 
-    look.time_jumped = p->stamp.jumped_at != p->sweep.jump_seen_at;
+    look.time_jumped = p->sweep.time_jumped; /* after stamp_time_us, which notices a jump */
     p->machine->ops->find_maintenance(p->machine, &look, &body);
     u64 index = body.len ? ticks_propose(p, look.now_us, buf_str(&body)) : 0;
-    if (index || !body.len) p->sweep.jump_seen_at = p->stamp.jumped_at;
+    if (index || !body.len) p->sweep.time_jumped &= !look.time_jumped;
     if (index) {
         p->sweep.tick = index;
         p->sweep.next_at = p->now + NANOS_MS;
@@ -101,7 +114,7 @@ static void maintain(struct part *p)
 void sweep_turn(struct part *p)
 {
     if (p->now < p->sweep.next_at) return;
-    if (p->now - p->sweep.next_at > OUTAGE) p->sweep.serving_since = p->now;
+    note_outage(p);
     p->sweep.next_at = merge_is_frozen(p) ? p->now + LOOK_EVERY : NANOS_NEVER;
     if (merge_is_frozen(p)) return;
     sweep_look(p);
