@@ -153,9 +153,11 @@ static void put_keyspace(struct buf *out, const struct json *j, u32 k,
     buf_append_u8(out, '{');
     json_put_text(out, &first, "name", json_get_str(j, k, "name"));
     for (size_t i = 0; i < ARRAY_LEN(numbers); i++)
-        json_put_number(out, &first, numbers[i], json_get_u64(j, k, numbers[i]));
+        if (json_get(j, k, numbers[i])) /* a model may lack a setting */
+            json_put_number(out, &first, numbers[i], json_get_u64(j, k, numbers[i]));
     for (size_t i = 0; i < ARRAY_LEN(settings); i++)
-        json_put_text(out, &first, settings[i], json_get_str(j, k, settings[i]));
+        if (json_get(j, k, settings[i]))
+            json_put_text(out, &first, settings[i], json_get_str(j, k, settings[i]));
     for (size_t i = 0; i < ARRAY_LEN(copies) && backup_is_eventual(j, k); i++)
         json_put_text(out, &first, copies[i], json_get_str(j, k, copies[i]));
     if (json_get(j, k, "model")) json_put_text(out, &first, "model", json_get_str(j, k, "model"));

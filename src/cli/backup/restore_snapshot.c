@@ -79,20 +79,20 @@ static bool verify(struct snapshot *s)
 static bool create_if_missing(struct snapshot *s)
 {
     const struct json *j = &s->call->answer;
-    char name[3 * CORE_NAME_BYTES_MAX + 1], body[sizeof name + 32];
+    char name[3 * CORE_NAME_BYTES_MAX + 1], body[sizeof name + 48];
 
     if (!call_get(s->call, "/v1/keyspaces")) return false;
     u32 all = json_get(j, 0, "keyspaces");
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k))
         if (str_equal(json_get_str(j, k, "name"), str_of(s->keyspace))) return true;
     if (!url_put(name, sizeof name, s->keyspace)) return fail(s, "the keyspace's name is too long");
-    /* As many replicas as the keyspace `default` has: one on a single node. */
-    u64 replicas = 0;
-    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k))
-        if (json_get_u64(j, k, "id") == CORE_KEYSPACE_DEFAULT)
-            replicas = json_get_u64(j, k, "replicas");
-    (void)snprintf(body, sizeof body, "name=%s&model=etcd&replicas=%u", name,
-                   replicas ? (u32)replicas : 3);
+    if (!call_get(s->call, "/v1/nodes")) return false;
+    u32 nodes = json_get(j, 0, "nodes"), up = 0;
+    for (u32 n = json_each(j, nodes, 0); n; n = json_each(j, nodes, n))
+        up += str_equal(json_get_str(j, n, "state"), STR("up"));
+    /* Like one that a listener creates, it starts on the nodes there are and grows to three. */
+    (void)snprintf(body, sizeof body, "name=%s&model=etcd%s", name,
+                   up < 3 && !s->call->accept_risk ? "&accept-risk=1" : "");
     return call_post(s->call, "/v1/keyspaces", body);
 }
 
