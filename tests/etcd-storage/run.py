@@ -55,13 +55,20 @@ def fill(cluster, count, size, keys=None, at=None):
 
 
 def local_hash(cluster, node, at_revision):
+    """A node that is behind would ask the leader, so the others are paused."""
+    others = [other for other in cluster.nodes if other is not node and other.serving()]
+    for other in others:
+        other.pause()
     status, reply = cluster.post("/v3/maintenance/hashkv", {"revision": at_revision}, node)
+    for other in others:
+        other.resume()
     return status == 200 and reply["hash"]
 
 
 def expect_equal_replicas(cluster, nodes):
     now = revision(cluster)
-    hashes = {wait_until(lambda n=node: local_hash(cluster, n, now), f"node {node.id} has revision {now}")
+    hashes = {wait_until(lambda n=node: local_hash(cluster, n, now),
+                         f"node {node.id} has revision {now}", every=1)
               for node in nodes}
     equal(len(hashes), 1, "different hashes")
 
@@ -182,7 +189,7 @@ def replicas(directory):
     key = Path(directory, "master-key")
     key.touch(0o600)
     key.write_text(os.urandom(32).hex())
-    flags = ["--master-key-file", str(key), "--value-max", "256KB", "--log-keep", "2MB",
+    flags = ["--master-key-file", str(key), "--value-max", "256KB", "--log-keep", "1MB",
              "--checkpoint-dirty", "1MB", "--wal-segment", "2MB"]
     with EtcdApiCluster(os.path.join(directory, "replicas"), flags=flags) as cluster:
         cluster.start()
@@ -191,11 +198,11 @@ def replicas(directory):
         leader = cluster.etcd_leader()
         behind = next(node for node in cluster.nodes if node is not leader)
         behind.kill9()
-        fill(cluster, 400, 100_000, keys=50, at=leader)
+        fill(cluster, 200, 100_000, keys=50, at=leader)
         behind.start()
-        fill(cluster, 50, 100_000, keys=50, at=leader)
+        fill(cluster, 20, 100_000, keys=50, at=leader)
+        wait_until(lambda: behind.metric("snapshots_installed_total"), "a snapshot is installed")
         expect_equal_replicas(cluster, cluster.nodes)
-        expect(behind.metric("snapshots_installed_total") > 0, "it caught up without a snapshot")
 
         joined = cluster.add_node().start()
         cluster.wait_ready()

@@ -149,6 +149,24 @@ TEST(limits, a_write_whose_reply_would_be_too_large_changes_nothing)
     fixture_done(&f);
 }
 
+TEST(limits, a_key_may_have_100_kilobytes)
+{
+    static char key[100 * KIB];
+    struct fixture f;
+
+    memset(key, 'k', sizeof key - 1);
+    fixture_init(&f);
+    CHECK_EQ(grant(&f, 1, 5), MVCC_OK);
+    CHECK_EQ(put_leased(&f, key, STR("v"), 1), MVCC_OK);
+    fixture_restart(&f);
+    CHECK_EQ(get(&f, key, 0).key.len, sizeof key - 1);
+    fixture_wait(&f, 5001);
+    fixture_maintain(&f);
+    CHECK_EQ(get(&f, key, 0).version, 0);
+    CHECK_STR(get(&f, key, 2).value, "v");
+    fixture_done(&f);
+}
+
 TEST(limits, an_entry_of_another_model_is_refused)
 {
     struct fixture f;
@@ -451,6 +469,7 @@ TEST_MAIN(RUN(history, an_old_version_is_found_in_a_logarithmic_number_of_reads)
           RUN(history, after_the_fetch_a_page_needs_no_blocking_read_of_values),
           RUN(history, the_hash_of_a_revision_depends_on_nothing_later),
           RUN(limits, a_write_whose_reply_would_be_too_large_changes_nothing),
+          RUN(limits, a_key_may_have_100_kilobytes),
           RUN(limits, an_entry_of_another_model_is_refused),
           RUN(limits, the_space_alarm_refuses_puts_and_grants_but_no_delete),
           RUN(fence, only_the_token_of_the_oldest_key_writes),
