@@ -1,11 +1,13 @@
 #!/usr/bin/python3
 """The storage of a keyspace with model=etcd, on real processes: backups, snapshots, accepted
 losses, replicas that catch up or move, encryption, memory and disk space."""
+
 import base64
 import contextlib
 import os
 import shutil
 import sys
+import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
@@ -25,6 +27,7 @@ def equal(got, wanted, what=""):
 
 def call(cluster, path, body, at=None):
     """The reply of a request that may be repeated. It waits for a leader and for room."""
+
     def answer():
         status, reply = cluster.post(f"/v3/{path}", body, at)
         expect(status in (200, 429, 503), f"{path}: {status} {reply}")
@@ -67,9 +70,14 @@ def local_hash(cluster, node, at_revision):
 
 def expect_equal_replicas(cluster, nodes):
     now = revision(cluster)
-    hashes = {wait_until(lambda n=node: local_hash(cluster, n, now),
-                         f"node {node.id} has revision {now}", every=1)
-              for node in nodes}
+    hashes = {
+        wait_until(
+            lambda n=node: local_hash(cluster, n, now),
+            f"node {node.id} has revision {now}",
+            every=1,
+        )
+        for node in nodes
+    }
     equal(len(hashes), 1, "different hashes")
 
 
@@ -103,8 +111,9 @@ def refusal(cluster, *words):
 
 def backup(directory):
     place = os.path.join(directory, "backup")
-    with EtcdApiCluster(os.path.join(directory, "source"), 1,
-                        settings=["replicas=1", "history-revisions=100000"]) as source:
+    with EtcdApiCluster(
+        os.path.join(directory, "source"), 1, settings=["replicas=1", "history-revisions=100000"]
+    ) as source:
         source.start()
         source.make_keyspace("empty", "model=etcd", "replicas=1")
         wanted, old_revision = populate(source)
@@ -127,14 +136,19 @@ def snapshot(directory):
         source.start()
         wanted, old_revision = populate(source)
         leader = source.etcd_leader()
-        source.etcdctl("snapshot", "save", path, at=next(n for n in source.nodes if n is not leader))
+        source.etcdctl(
+            "snapshot", "save", path, at=next(n for n in source.nodes if n is not leader)
+        )
     good = path.read_bytes()
     with EtcdApiCluster(os.path.join(directory, "restored"), 1) as target:
         target.node(1).start()
         target.wait_ready()
-        for damaged, words in [(good[:-600], "damaged"), (good[:-1] + bytes([good[-1] ^ 1]), "SHA-256"),
-                               (good[:9000] + bytes([good[9000] ^ 1]) + good[9001:], "damaged"),
-                               (bytes(4096), "quorate import")]:
+        for damaged, words in [
+            (good[:-600], "damaged"),
+            (good[:-1] + bytes([good[-1] ^ 1]), "SHA-256"),
+            (good[:9000] + bytes([good[9000] ^ 1]) + good[9001:], "damaged"),
+            (bytes(4096), "quorate import"),
+        ]:
             path.write_bytes(damaged)
             expect(words in refusal(target, "restore", str(path)), f"no word of {words}")
         path.write_bytes(good)
@@ -164,7 +178,9 @@ def lost_log(directory):
 
 
 def lost_memory(directory):
-    with EtcdApiCluster(os.path.join(directory, "memory"), settings=["durability=memory"]) as cluster:
+    with EtcdApiCluster(
+        os.path.join(directory, "memory"), settings=["durability=memory"]
+    ) as cluster:
         cluster.start()
         group = next(g["id"] for g in cluster.ask("/v1/groups")["groups"] if g["id"] > 2)
         fill(cluster, 50, 10)
@@ -189,8 +205,18 @@ def replicas(directory):
     key = Path(directory, "master-key")
     key.touch(0o600)
     key.write_text(os.urandom(32).hex())
-    flags = ["--master-key-file", str(key), "--value-max", "256KB", "--log-keep", "1MB",
-             "--checkpoint-dirty", "1MB", "--wal-segment", "2MB"]
+    flags = [
+        "--master-key-file",
+        str(key),
+        "--value-max",
+        "256KB",
+        "--log-keep",
+        "1MB",
+        "--checkpoint-dirty",
+        "1MB",
+        "--wal-segment",
+        "2MB",
+    ]
     with EtcdApiCluster(os.path.join(directory, "replicas"), flags=flags) as cluster:
         cluster.start()
         call(cluster, "lease/grant", {"ID": 7, "TTL": 3600})
@@ -207,8 +233,14 @@ def replicas(directory):
         joined = cluster.add_node().start()
         cluster.wait_ready()
         cluster.drain(leader.id)
-        wait_until(lambda: any(n["id"] == leader.id and n["state"] == "drained"
-                               for n in cluster.ask("/v1/nodes")["nodes"]), "the node is drained", every=0.2)
+        wait_until(
+            lambda: any(
+                n["id"] == leader.id and n["state"] == "drained"
+                for n in cluster.ask("/v1/nodes")["nodes"]
+            ),
+            "the node is drained",
+            every=0.2,
+        )
         leader.kill9()
         expect_equal_replicas(cluster, [node for node in cluster.nodes if node is not leader])
         old = call(cluster, "kv/range", {**ALL, "revision": first, "serializable": True}, joined)
@@ -218,7 +250,26 @@ def replicas(directory):
         cluster.kill_all()
         for node in cluster.nodes:
             for path in Path(node.dir).rglob("*"):
-                expect(not path.is_file() or SECRET not in path.read_bytes(), f"{path} is not encrypted")
+                expect(
+                    not path.is_file() or SECRET not in path.read_bytes(),
+                    f"{path} is not encrypted",
+                )
+
+
+def outage(directory):
+    with EtcdApiCluster(os.path.join(directory, "outage"), 1) as cluster:
+        cluster.start()
+        node = cluster.node(1)
+        for lease, stop, go_on in [(1, node.pause, node.resume), (2, node.kill9, cluster.start)]:
+            call(cluster, "lease/grant", {"ID": lease, "TTL": 3})
+            put(cluster, "held", "v", lease=lease)
+            stop()
+            time.sleep(4)  # the outage, which outlasts the lease
+            go_on()
+            put(cluster, "other", "v")
+            renewed = call(cluster, "lease/keepalive", {"ID": lease})["result"]
+            equal(renewed.get("TTL"), "3", "the renewal after the outage")
+            wait_until(lambda: len(rows(cluster)) == 1, "the lease ends without renewals")
 
 
 def store_bytes(node):
@@ -237,14 +288,16 @@ def space(directory):
         for old in range(2, 2000, 5):
             call(cluster, "kv/range", {"key": b64(f"k{old % 100:05}"), "revision": old})
         peak = node.memory_kb("VmHWM") // 1024
-        print(f"    500 MB of history: {peak} MiB resident at most, {store_bytes(node) // MIB} MiB stored")
-        if not os.environ.get("SANITIZE"):
-            expect(peak < 256, f"{peak} MiB are resident")
+        print(f"    500 MB of history: {peak} MiB resident, {store_bytes(node) // MIB} MiB stored")
+        expect(peak < 256, f"{peak} MiB are resident")
         expect(store_bytes(node) > 350 * MIB, "the history is not on disk")
         wanted = rows(cluster)
         call(cluster, "kv/compaction", {"revision": revision(cluster), "physical": True})
-        wait_until(lambda: store_bytes(node) < 60 * MIB,
-                   lambda: f"the space returns; {store_bytes(node) // MIB} MiB are stored", every=0.2)
+        wait_until(
+            lambda: store_bytes(node) < 60 * MIB,
+            lambda: f"{store_bytes(node) // MIB} MiB become less than 60",
+            every=0.2,
+        )
         node.kill9()
         cluster.start()
         equal(rows(cluster), wanted, "rows")
@@ -262,12 +315,22 @@ def redis(directory):
 
 
 if __name__ == "__main__":
-    run_cases("etcd-storage", [
-        ("a backup restores keys, versions and leases, above all earlier revisions", backup),
-        ("a file from etcdctl snapshot save is restored, and a damaged one is refused", snapshot),
-        ("an accepted loss of the only log raises the revision once", lost_log),
-        ("an accepted loss with durability=memory raises the revision once", lost_memory),
-        ("encrypted replicas catch up by snapshot and move, with history and leases", replicas),
-        ("history beyond --memory stays on disk, and its space returns after a compaction", space),
-        ("a Redis command that does not apply gets an error", redis),
-    ])
+    run_cases(
+        "etcd-storage",
+        [
+            ("a backup restores keys, versions and leases, above all earlier revisions", backup),
+            (
+                "a file from etcdctl snapshot save is restored, and a damaged one is refused",
+                snapshot,
+            ),
+            ("an accepted loss of the only log raises the revision once", lost_log),
+            ("an accepted loss with durability=memory raises the revision once", lost_memory),
+            ("encrypted replicas catch up by snapshot and move, with history and leases", replicas),
+            ("the holder of a lease can renew it after an outage", outage),
+            (
+                "history beyond --memory stays on disk, and its space returns after a compaction",
+                space,
+            ),
+            ("a Redis command that does not apply gets an error", redis),
+        ],
+    )

@@ -27,7 +27,7 @@ void mvcc_reclaim(struct mvcc *m)
 }
 
 /* The sweep stays strictly below the compaction revision. A watch may start there, and needs that
- * revision's deletes and previous values. */
+ * revision's deletes. */
 void mvcc_sweep(struct mvcc *m, u32 count)
 {
     struct mvcc_position end = {m->state.compacted, 0};
