@@ -20,9 +20,9 @@ from lib.cluster import DIE_WITH_PARENT, LANES, ROOT, binary_path
 
 # The suites of `make test`, longest first. Together they must stay within its budget.
 QUICK = [
-    "unit", "tidy", "sim", "instructions", "redis", "differential", "cost", "upkeep", "registers",
-    "released", "transactions", "bank", "chaos/jobs", "chaos/kill9", "history", "types", "startup",
-    "members", "reference",
+    "unit", "tidy", "sim", "instructions", "etcd", "redis", "differential", "cost", "upkeep",
+    "registers", "released", "transactions", "bank", "chaos/jobs", "chaos/kill9", "history",
+    "types", "startup", "members", "reference",
 ]
 # These keep every processor busy, so they run one after another, beside the others.
 COMPUTING = ["unit", "tidy", "sim", "instructions", "fuzz", "mutants", "portable"]
