@@ -50,7 +50,8 @@ static void decode_as_stored(str input)
     assert(!again.len || str_equal(buf_str(&again), input));
     buf_done(&again);
     for (u32 type = MVCC_RECORD_STATE; type <= MVCC_RECORD_KEY; type++) {
-        struct backup_row record = {.type = (u8)type, .key = {input.at, input.len % 9}, .value = input};
+        struct backup_row record = {
+            .type = (u8)type, .key = {input.at, input.len % 9}, .value = input};
         (void)mvcc_backup_format.inspect(&record, STR(""), &item);
     }
 }

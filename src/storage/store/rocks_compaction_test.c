@@ -1,6 +1,7 @@
 /* Compaction gives space back and nothing else: what a reader sees is the same before and after. */
 #include "base/testing/test.h"
 #include "storage/store/rocks_internal.h"
+#include "storage/store/store_internal.h"
 #include "storage/store/testing/test_dir.h"
 
 #include <dirent.h>
@@ -178,7 +179,47 @@ TEST(rocks, what_a_compaction_deletes_is_swept)
     test_dir_remove(&dir);
 }
 
-TEST_MAIN(RUN(rocks, what_a_compaction_deletes_is_swept), RUN(rocks, the_first_rows_survive_a_compaction_under_the_first_snapshot),
+enum { REGION_ROWS = 400, REGION_KEY_BYTES = 17 };
+
+/* Rows first, first + 1, ... of a table in key order. */
+static void fill_region(struct kvs_row *rows, u8 (*keys)[REGION_KEY_BYTES], u32 table, u32 first, bool is_delete)
+{
+    static const u8 value[1024];
+
+    for (u32 i = 0; i < REGION_ROWS; i++) {
+        keys[i][0] = ZONE_HEAD;
+        put_u32be(keys[i] + 1, table);
+        put_u64(keys[i] + 5, 0);
+        put_u32be(keys[i] + 13, first + i);
+        rows[i] = (struct kvs_row){.key = {keys[i], REGION_KEY_BYTES}, .value = {value, is_delete ? 0 : sizeof value}, .is_delete = is_delete};
+    }
+}
+
+TEST(rocks, a_large_ingest_has_a_file_for_each_table_and_for_its_leading_deletes)
+{
+    static struct kvs_row rows[3][REGION_ROWS];
+    static u8 keys[3][REGION_ROWS][REGION_KEY_BYTES];
+    struct test_dir dir;
+
+    test_dir_make(&dir);
+    struct kvs *k = open_rocks(&dir);
+    fill_region(rows[0], keys[0], 7, 0, false);
+    fill_region(rows[1], keys[1], 8, 0, true);
+    fill_region(rows[2], keys[2], 8, 5000, false);
+    const rocksdb_livefiles_t *before = rocksdb_livefiles(rocks_of(k)->db);
+    CHECK_OK(k->ops->ingest(k, NULL, 0, (const struct kvs_row *)rows, (size_t)3 * REGION_ROWS));
+    const rocksdb_livefiles_t *after = rocksdb_livefiles(rocks_of(k)->db);
+    CHECK_EQ(rocksdb_livefiles_count(after) - rocksdb_livefiles_count(before), 3);
+    rocksdb_livefiles_destroy(before);
+    rocksdb_livefiles_destroy(after);
+    /* A close must not meet a compaction that is still running. */
+    k->ops->reclaim(k, (struct kvs_range){rows[0][0].key, rows[2][0].key});
+    k->ops->close(k);
+    test_dir_remove(&dir);
+}
+
+TEST_MAIN(RUN(rocks, a_large_ingest_has_a_file_for_each_table_and_for_its_leading_deletes),
+          RUN(rocks, what_a_compaction_deletes_is_swept), RUN(rocks, the_first_rows_survive_a_compaction_under_the_first_snapshot),
           RUN(rocks, goes_to_the_disk_in_small_pieces),
           RUN(rocks, what_a_snapshot_sees_survives_compactions),
           RUN(rocks, space_of_overwritten_rows_is_given_back_by_itself),
