@@ -15,6 +15,7 @@ option(QUORATE_MUTANTS "compile the mutants in, to prove the checkers" OFF)
 option(QUORATE_FAULTS "compile fault injection in (failing allocations)" OFF)
 option(QUORATE_FUZZ "build the libFuzzer harnesses (clang only)" OFF)
 set(QUORATE_SANITIZE "" CACHE STRING "address,undefined or thread")
+set(QUORATE_PROFILE "" CACHE STRING "generate or use: the two builds of tools/release.sh")
 
 add_compile_options(-Wall -Wextra -Wconversion -Wshadow -Werror -Wvla -fno-strict-aliasing
                     -ffp-contract=off -fno-omit-frame-pointer
@@ -33,6 +34,13 @@ endif()
 if(QUORATE_SANITIZE)
     add_compile_options(-fsanitize=${QUORATE_SANITIZE} -fno-sanitize-recover=all)
     add_link_options(-fsanitize=${QUORATE_SANITIZE})
+endif()
+if(QUORATE_PROFILE STREQUAL "generate")
+    add_compile_options(-fprofile-generate -g0 -Wno-error)
+    add_link_options(-fprofile-generate)
+elseif(QUORATE_PROFILE STREQUAL "use")
+    # Code that the training did not run is optimised as usual. Warnings depend on the profile, so they are no errors here.
+    add_compile_options(-fprofile-use -fprofile-partial-training -fprofile-correction -Wno-missing-profile -Wno-error)
 endif()
 if(QUORATE_FUZZ)
     set(CMAKE_C_FLAGS_RELWITHDEBINFO "-O1 -gline-tables-only") # half of the suite's time is compiling

@@ -8,7 +8,7 @@ N ?= 5
 RUN_TESTS = BUILD=$(BUILD) tests/run.py $(if $(LANES),--lanes $(LANES))
 PREFIX ?= /usr/local
 
-.PHONY: build run install deb tarball package-test test test-all stress test-redis docs sim fuzz mutants chaos bench bench-rest tidy clean help \
+.PHONY: build run install release deb tarball package-test test test-all stress test-redis docs sim fuzz mutants chaos bench bench-rest tidy clean help \
         setup setup-tests
 .DEFAULT_GOAL := build
 
@@ -29,14 +29,21 @@ run: build
 install: build
 	@DESTDIR=$(DESTDIR) cmake --install $(BUILD) --prefix $(PREFIX)
 
-# Packages are written to the build directory.
-deb: build
+# The program with profile-guided optimisation, in $(BUILD)/release.
+release: setup
+	@tools/release.sh $(BUILD)/release
+
+# Packages are written to the build directory. With PROFILE=no they contain the ordinary build.
+PACKAGED = $(if $(filter no,$(PROFILE)),$(BUILD),$(BUILD)/release)
+PACKAGED_TARGET = $(if $(filter no,$(PROFILE)),build,release)
+
+deb: $(PACKAGED_TARGET)
 	@rm -f $(BUILD)/quorate_*.deb
-	@cd $(BUILD) && cpack -G DEB >cpack.log || { cat cpack.log; exit 1; }
+	@cd $(PACKAGED) && cpack -G DEB -B $(abspath $(BUILD)) >cpack.log || { cat cpack.log; exit 1; }
 	@ls $(BUILD)/quorate_*.deb
 
-tarball: build
-	@tools/tarball.sh $(BUILD)
+tarball: $(PACKAGED_TARGET)
+	@tools/tarball.sh $(PACKAGED) $(BUILD)
 
 # Both of them on a bare Debian in a directory: as root, with debootstrap.
 package-test: setup-tests build
@@ -107,6 +114,7 @@ help:
 	@echo "make build     build/quorate"
 	@echo "make run       build, then a local cluster of three nodes (quorate demo; ARGS=... adds flags)"
 	@echo "make install   to PREFIX (/usr/local), below DESTDIR if given"
+	@echo "make release   the program with profile-guided optimisation, which the packages contain (unless PROFILE=no)"
 	@echo "make deb       a Debian package; make tarball: an archive for any Linux with glibc 2.36"
 	@echo "make package-test  both on a bare Debian in a directory"
 	@echo "make test      the quick suites, within 15 minutes; the last line counts (SUITES=\"unit ...\" for others)"

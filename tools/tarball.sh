@@ -1,9 +1,10 @@
 #!/bin/sh
-# tools/tarball.sh BUILD: an archive in BUILD that needs no other package: the program with every library
+# tools/tarball.sh BUILD OUT: an archive in OUT that needs no other package: the program with every library
 # but glibc's, and their licences. Runs where glibc is as new as here.
 set -eu
 cd "$(dirname "$0")/.."
 build=$1
+out=$2
 ninja -C "$build" quorate_portable >/dev/null
 version=$(sed -n 's/^set(CPACK_PACKAGE_VERSION "\(.*\)")$/\1/p' "$build/CPackConfig.cmake")
 name="quorate-$version-linux-$(uname -m)"
@@ -28,6 +29,6 @@ for library in $(ldd "$build/quorate_portable" | awk '$2 == "=>" {print $3}'); d
     licence "$(basename "$(readlink -f "$library")")"
 done
 
-rm -f "$build"/quorate-*.tar.gz
-tar -C "$stage" --owner=0 --group=0 --sort=name -czf "$build/$name.tar.gz" "$name"
-echo "$build/$name.tar.gz"
+rm -f "$out"/quorate-*.tar.gz
+tar -C "$stage" --owner=0 --group=0 --sort=name -czf "$out/$name.tar.gz" "$name"
+echo "$out/$name.tar.gz"
