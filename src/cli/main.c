@@ -27,7 +27,7 @@ const struct command commands_table[] = {
     {"rebalance", "show, pause and resume rebalancing", rebalance_main, &rebalance_noun},
     {"backup", "write a consistent backup of all keyspaces to a directory", backup_main, &backup_noun},
     {"restore", "restore a backup into a cluster", restore_main, &restore_noun},
-    {"import", "import keys from a running Redis or Valkey, or from its files", import_main, NULL},
+    {"import", "import keys from a running Redis, Valkey or etcd, or from Redis files", import_main, NULL},
     {"feed", "print the change feed of a keyspace", feed_main, &feed_noun},
     {"saga", "define, start and inspect sagas", saga_main, &saga_noun},
     {"export", "export a keyspace as a Redis dump file (RDB)", export_main, &export_noun},

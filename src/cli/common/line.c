@@ -219,14 +219,28 @@ static bool shake(struct line *l, const struct http_place *to, u32 timeout_ms, c
 }
 
 static bool begin_tls(struct line *l, const struct http_place *to, const struct tls_options *o,
-                      u32 timeout_ms, char *problem, size_t size)
+                      bool is_http2, u32 timeout_ms, char *problem, size_t size)
 {
     struct tls_context *context;
 
     if (tls_context_new(o, &context, problem, size)) return false;
     l->tls = tls_dial(context, to->host);
     tls_context_free(context);
+    if (is_http2) tls_offer_http2(l->tls);
     return shake(l, to, timeout_ms, problem, size);
+}
+
+static bool dial_line(struct line *l, const struct http_place *to, const struct tls_options *tls,
+                      bool is_http2, u32 timeout_ms, char *problem, size_t size)
+{
+    *l = (struct line){.fd = dial_to(to->host, to->port, timeout_ms, problem, size)};
+    if (l->fd < 0) return false;
+    l->is_open = true;
+    if (!tls || begin_tls(l, to, tls, is_http2, timeout_ms, problem, size)) return true;
+    bool is_rejected = !l->tls || tls_state(l->tls) == TLS_BROKEN;
+    line_close(l);
+    l->is_rejected = is_rejected;
+    return false;
 }
 
 bool line_dial(struct line *l, const struct http_place *to, u32 timeout_ms, char *problem,
@@ -234,14 +248,13 @@ bool line_dial(struct line *l, const struct http_place *to, u32 timeout_ms, char
 {
     struct tls_options o;
 
-    *l = (struct line){.fd = dial_to(to->host, to->port, timeout_ms, problem, size)};
-    if (l->fd < 0) return false;
-    l->is_open = true;
-    if (!place_wants_tls(to, &o) || begin_tls(l, to, &o, timeout_ms, problem, size)) return true;
-    bool is_rejected = !l->tls || tls_state(l->tls) == TLS_BROKEN;
-    line_close(l);
-    l->is_rejected = is_rejected;
-    return false;
+    return dial_line(l, to, place_wants_tls(to, &o) ? &o : NULL, false, timeout_ms, problem, size);
+}
+
+bool line_dial_http2(struct line *l, const struct http_place *to, const struct tls_options *tls,
+                     u32 timeout_ms, char *problem, size_t size)
+{
+    return dial_line(l, to, tls, true, timeout_ms, problem, size);
 }
 
 bool line_was_rejected(struct line *l, const struct http_place *to, char *problem, size_t size)

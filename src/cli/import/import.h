@@ -215,6 +215,7 @@ u64 import_lag(struct import *m);     /* bytes of writes that are not done here 
 
 /* redis://[user:password@]host:port[/db] */
 bool import_read_url(const char *text, struct import_source *out, char *problem, size_t size);
+void import_hide_password(char *url);
 void import_open_source(struct import *m, const struct import_source *s, struct loader *l);
 void import_open_target(struct import *m, struct loader *l);
 /* The database here of one there. False: there is none. */

@@ -6,6 +6,7 @@
 #include "cli/common/progress.h"
 #include "cli/common/values.h"
 #include "cli/common/who.h"
+#include "cli/import/etcd_cmd.h"
 #include "runtime/env/env_real.h"
 
 #include <dirent.h>
@@ -77,6 +78,8 @@ static void print_help(void)
         "  quorate import redis://10.0.0.9:6379 --to 10.1.0.1:6379 --switch\n"
         "  quorate import /var/lib/redis/dump.rdb --to 10.1.0.1:6379 --keyspace orders\n",
         PAUSE_S);
+    printf("\n");
+    etcd_import_print_help();
 }
 
 static int refuse(const char *format, ...) PRINTF_LIKE(1, 2);
@@ -154,6 +157,7 @@ void import_print_names(void)
     for (u32 i = 0; i < ARRAY_LEN(valued); i++) puts(valued[i]);
     puts("--user\n--password-file\n--tls-ca\n--switch\n--skip-unsupported\n--verify\n--dry-run\n--"
          "json\n--failover-disabled\n--help");
+    puts("--node\n--resume\n--source-ca\n--source-cert\n--source-key");
 }
 
 static bool take_switch(struct import_options *o, const char *arg)
@@ -174,7 +178,7 @@ static bool take_switch(struct import_options *o, const char *arg)
 }
 
 /* From now on `ps` does not show it. */
-static void hide_password(char *url)
+void import_hide_password(char *url)
 {
     char *at = strstr(url, "://"), *end = strrchr(url, '@');
 
@@ -194,7 +198,7 @@ static int take_args(struct import_options *o, int argc, char **argv, const char
         } else if (flag) {
             int wrong = take_value(o, flag, ++i < argc ? argv[i] : NULL);
             if (wrong) return wrong;
-            if (!strcmp(flag, "--to")) hide_password(argv[i]);
+            if (!strcmp(flag, "--to")) import_hide_password(argv[i]);
         } else if (argv[i][0] == '-') {
             if (!take_switch(o, argv[i])) return refuse("unknown option %s", argv[i]);
         } else if (*source) {
@@ -248,6 +252,7 @@ int import_main(int argc, char **argv)
             print_help();
             return 0;
         }
+    if (etcd_import_is_named(argc, argv)) return etcd_import_main(argc, argv);
     int wrong = take_args(&m.o, argc, argv, &source);
     if (wrong) return wrong;
     m.o.is_server = strstr(source, "://");
@@ -255,7 +260,7 @@ int import_main(int argc, char **argv)
     m.o.source.db = -1;
     if (m.o.is_server && !import_read_url(source, &m.o.source, problem, sizeof problem))
         return refuse("%s", problem);
-    if (m.o.is_server) hide_password((char *)(uintptr_t)source);
+    if (m.o.is_server) import_hide_password((char *)(uintptr_t)source);
     name_dir(&m.o, source);
     progress_hold_signals();
     m.stop_fd = progress_signals();
