@@ -43,7 +43,8 @@ def transcript(cluster):
         TRANSCRIPT.write_text(got, encoding="utf-8")
         return
     steps = [re.split(r"^(?=\S*\$ )", text, flags=re.MULTILINE) for text in (got, wanted)]
-    differing = [f"{ours}--- etcd:\n{theirs}" for ours, theirs in zip(*steps) if ours != theirs]
+    differing = [f"{ours}--- etcd:\n{theirs}"
+                 for ours, theirs in zip(*steps, strict=True) if ours != theirs]
     expect(not differing, "\n".join(differing))
 
 
@@ -234,8 +235,8 @@ def redis_commands(cluster):
 
 def redis_refusals(cluster):
     with redis_client(cluster) as client:
-        for words in ("INCR n", "EXPIRE n 1", "SET n 1 EX 5", "EVAL return 0", "FLUSHALL", "WATCH n",
-                      "AT local GET n", "Q.TXN BEGIN", "DBSIZE", "SCAN 7", "BLPOP n 0"):
+        for words in ("INCR n", "EXPIRE n 1", "SET n 1 EX 5", "EVAL return 0", "FLUSHALL",
+                      "WATCH n", "AT local GET n", "Q.TXN BEGIN", "DBSIZE", "SCAN 7", "BLPOP n 0"):
             refused(client.call(*words.split()), "model=etcd")
         refused(client.call("SET", "", "v"), "empty")
         refused(client.call("SET", "n", "v" * 2_000_000), "larger")

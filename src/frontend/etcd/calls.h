@@ -160,7 +160,7 @@ struct etcd_call {
     struct grpc_call grpc;
     const struct etcd_method *method;
     struct etcd_endpoint *endpoint;
-    size_t message_bytes; /* of the latest message */
+    size_t message_bytes;                 /* of the latest message */
     struct etcd_client *client;           /* client.c */
     struct etcd_audit *audit;             /* permissions.c */
     struct etcd_lease_check *lease_check; /* permissions.c */

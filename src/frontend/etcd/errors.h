@@ -29,26 +29,37 @@
     X(ETCD_TIMEOUT, GRPC_UNAVAILABLE, "etcdserver: request timed out")                             \
     X(ETCD_STOPPED, GRPC_UNAVAILABLE, "etcdserver: server stopped")                                \
     X(ETCD_CORRUPT, GRPC_DATA_LOSS, "etcdserver: corrupt cluster")                                 \
-    X(ETCD_USER_EMPTY, GRPC_INVALID_ARGUMENT, "etcdserver: user name is empty") \
-    X(ETCD_ROLE_EMPTY, GRPC_INVALID_ARGUMENT, "etcdserver: role name is empty") \
-    X(ETCD_AUTH_FAILED, GRPC_INVALID_ARGUMENT, "etcdserver: authentication failed, invalid user ID or password") \
-    X(ETCD_PERMISSION_NOT_GIVEN, GRPC_INVALID_ARGUMENT, "etcdserver: permission not given") \
-    X(ETCD_INVALID_AUTH_MANAGEMENT, GRPC_INVALID_ARGUMENT, "etcdserver: invalid auth management") \
-    X(ETCD_ROOT_USER_MISSING, GRPC_FAILED_PRECONDITION, "etcdserver: root user does not exist") \
-    X(ETCD_ROOT_ROLE_MISSING, GRPC_FAILED_PRECONDITION, "etcdserver: root user does not have root role") \
-    X(ETCD_USER_EXISTS, GRPC_FAILED_PRECONDITION, "etcdserver: user name already exists") \
-    X(ETCD_USER_NOT_FOUND, GRPC_FAILED_PRECONDITION, "etcdserver: user name not found") \
-    X(ETCD_ROLE_EXISTS, GRPC_FAILED_PRECONDITION, "etcdserver: role name already exists") \
-    X(ETCD_ROLE_NOT_FOUND, GRPC_FAILED_PRECONDITION, "etcdserver: role name not found") \
-    X(ETCD_ROLE_NOT_GRANTED, GRPC_FAILED_PRECONDITION, "etcdserver: role is not granted to the user") \
-    X(ETCD_PERMISSION_NOT_GRANTED, GRPC_FAILED_PRECONDITION, "etcdserver: permission is not granted to the role") \
-    X(ETCD_AUTH_NOT_ENABLED, GRPC_FAILED_PRECONDITION, "etcdserver: authentication is not enabled") \
-    X(ETCD_INVALID_TOKEN, GRPC_UNAUTHENTICATED, "etcdserver: invalid auth token") \
-    X(ETCD_NOT_LOCAL, GRPC_PERMISSION_DENIED, "quorate: this node accepts only local clients, because the cluster has no users; create a user from the node's machine, or start the node with --insecure") \
-    X(ETCD_TOO_MANY_LOGINS, GRPC_RESOURCE_EXHAUSTED, "quorate: too many failed logins from this address; wait a second") \
-    X(ETCD_PASSWORD_TOO_LONG, GRPC_INVALID_ARGUMENT, "quorate: a password can have at most 1024 bytes") \
-    X(ETCD_BAD_PASSWORD_HASH, GRPC_INVALID_ARGUMENT, "quorate: hashedPassword must be the base64 of a bcrypt hash with a cost of 4 to 14") \
-    X(ETCD_ROLE_BUILT_IN, GRPC_FAILED_PRECONDITION, "quorate: this role is built in, and can only be granted and revoked") \
+    X(ETCD_USER_EMPTY, GRPC_INVALID_ARGUMENT, "etcdserver: user name is empty")                    \
+    X(ETCD_ROLE_EMPTY, GRPC_INVALID_ARGUMENT, "etcdserver: role name is empty")                    \
+    X(ETCD_AUTH_FAILED, GRPC_INVALID_ARGUMENT,                                                     \
+      "etcdserver: authentication failed, invalid user ID or password")                            \
+    X(ETCD_PERMISSION_NOT_GIVEN, GRPC_INVALID_ARGUMENT, "etcdserver: permission not given")        \
+    X(ETCD_INVALID_AUTH_MANAGEMENT, GRPC_INVALID_ARGUMENT, "etcdserver: invalid auth management")  \
+    X(ETCD_ROOT_USER_MISSING, GRPC_FAILED_PRECONDITION, "etcdserver: root user does not exist")    \
+    X(ETCD_ROOT_ROLE_MISSING, GRPC_FAILED_PRECONDITION,                                            \
+      "etcdserver: root user does not have root role")                                             \
+    X(ETCD_USER_EXISTS, GRPC_FAILED_PRECONDITION, "etcdserver: user name already exists")          \
+    X(ETCD_USER_NOT_FOUND, GRPC_FAILED_PRECONDITION, "etcdserver: user name not found")            \
+    X(ETCD_ROLE_EXISTS, GRPC_FAILED_PRECONDITION, "etcdserver: role name already exists")          \
+    X(ETCD_ROLE_NOT_FOUND, GRPC_FAILED_PRECONDITION, "etcdserver: role name not found")            \
+    X(ETCD_ROLE_NOT_GRANTED, GRPC_FAILED_PRECONDITION,                                             \
+      "etcdserver: role is not granted to the user")                                               \
+    X(ETCD_PERMISSION_NOT_GRANTED, GRPC_FAILED_PRECONDITION,                                       \
+      "etcdserver: permission is not granted to the role")                                         \
+    X(ETCD_AUTH_NOT_ENABLED, GRPC_FAILED_PRECONDITION,                                             \
+      "etcdserver: authentication is not enabled")                                                 \
+    X(ETCD_INVALID_TOKEN, GRPC_UNAUTHENTICATED, "etcdserver: invalid auth token")                  \
+    X(ETCD_NOT_LOCAL, GRPC_PERMISSION_DENIED,                                                      \
+      "quorate: this node accepts only local clients, because the cluster has no users; create a " \
+      "user from the node's machine, or start the node with --insecure")                           \
+    X(ETCD_TOO_MANY_LOGINS, GRPC_RESOURCE_EXHAUSTED,                                               \
+      "quorate: too many failed logins from this address; wait a second")                          \
+    X(ETCD_PASSWORD_TOO_LONG, GRPC_INVALID_ARGUMENT,                                               \
+      "quorate: a password can have at most 1024 bytes")                                           \
+    X(ETCD_BAD_PASSWORD_HASH, GRPC_INVALID_ARGUMENT,                                               \
+      "quorate: hashedPassword must be the base64 of a bcrypt hash with a cost of 4 to 14")        \
+    X(ETCD_ROLE_BUILT_IN, GRPC_FAILED_PRECONDITION,                                                \
+      "quorate: this role is built in, and can only be granted and revoked")                       \
     X(ETCD_FENCED, GRPC_FAILED_PRECONDITION,                                                       \
       "quorate: the token in quorate-fence does not hold the lock")                                \
     X(ETCD_FENCE_REQUIRED, GRPC_FAILED_PRECONDITION,                                               \

@@ -265,7 +265,7 @@ static void encode_scan_piece(str resume, str pattern, u32 count, struct buf *bo
     str prefix = str_from(pattern.at, 0);
     struct buf end = {0};
 
-    while (prefix.len < pattern.len && !memchr("*?[\\", pattern.at[prefix.len], 4)) prefix.len++;
+    while (prefix.len < pattern.len && !strchr("*?[\\", pattern.at[prefix.len])) prefix.len++;
     buf_append_str(&end, prefix);
     while (end.len && buf_bytes(&end)[end.len - 1] == 0xff) buf_truncate(&end, end.len - 1);
     if (end.len)

@@ -18,7 +18,8 @@ static bool is_in_alphabet(u8 c)
 bool auth_is_bcrypt(str hash)
 {
     if (hash.len != AUTH_BCRYPT_BYTES || !str_begins(hash, STR("$2"))) return false;
-    if (!memchr("aby", hash.at[2], 3) || hash.at[3] != '$' || hash.at[6] != '$') return false;
+    if (hash.at[2] != 'a' && hash.at[2] != 'b' && hash.at[2] != 'y') return false;
+    if (hash.at[3] != '$' || hash.at[6] != '$') return false;
     if (!is_digit(hash.at[4]) || !is_digit(hash.at[5])) return false;
     for (size_t i = SALT_AT; i < hash.len; i++)
         if (!is_in_alphabet(hash.at[i])) return false;

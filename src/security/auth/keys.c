@@ -72,7 +72,7 @@ static void add_pattern(struct auth_keys *k, u8 access, str pattern)
     size_t literal = 0;
 
     if (!pattern.len) return;
-    while (literal < pattern.len && !memchr("*?[\\", pattern.at[literal], 4)) literal++;
+    while (literal < pattern.len && !strchr("*?[\\", pattern.at[literal])) literal++;
     if (literal == pattern.len) {
         add_range(k, access, (struct auth_range){.key = pattern});
     } else if (literal == pattern.len - 1 && pattern.at[literal] == '*') {

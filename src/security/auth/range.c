@@ -93,6 +93,7 @@ bool auth_range_parse(str text, struct buf *bytes, struct auth_range_rule *out)
     if (text.len || bytes->len == key_at) return false;
 
     const u8 *at = buf_bytes(bytes);
+    assert(at);
     struct auth_range range = {str_from(at + key_at, end_at - key_at),
                                str_from(at + end_at, bytes->len - end_at)};
     /* No key is empty, so the lowest key is one zero byte. */

@@ -9,7 +9,8 @@ enum access_scope access_scope(struct access *a, struct principal *p)
     const struct auth_user *u = access_user(a, p);
     if (!u) return access_is_awaited(a) ? ACCESS_NEEDS_MAP : ACCESS_NEEDS_LOGIN;
     if (auth_may_all(u))
-        return UNLIKELY(a->required.keyspaces) && !p->is_verified ? ACCESS_BY_OPERATION : ACCESS_ALL;
+        return UNLIKELY(a->required.keyspaces) && !p->is_verified ? ACCESS_BY_OPERATION
+                                                                  : ACCESS_ALL;
     return auth_needs_keys(u) ? ACCESS_BY_KEY : ACCESS_BY_OPERATION;
 }
 
