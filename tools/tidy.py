@@ -14,6 +14,7 @@ import os
 import re
 import subprocess
 import sys
+import tempfile
 import textwrap
 
 import layers
@@ -175,12 +176,14 @@ def check_headers(report, files):
              "-D_GNU_SOURCE", "-I" + os.path.join(ROOT, "src"), "-isystem", "/usr/share/include/llhttp"]
 
     def compile_alone(path):
-        done = subprocess.run(["cc", *flags, "-include", path, "-x", "c", "/dev/null"],
+        done = subprocess.run(["cc", *flags, "-isystem", generated, "-include", path, "-x", "c", "/dev/null"],
                               capture_output=True, text=True)
         first = next((l for l in done.stderr.splitlines() if "error" in l), "")
         return path, done.returncode, first
 
-    with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
+    with (tempfile.TemporaryDirectory() as generated,
+          concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool):
+        report.problems += lint.generate_headers(generated)
         for path, failed, first in pool.map(compile_alone, headers):
             if failed:
                 report.add(path, 0, f"does not compile alone: {first}")
