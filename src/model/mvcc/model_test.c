@@ -187,9 +187,9 @@ static enum mvcc_status expected_status(struct world *w)
         if (item->kind == MVCC_RANGE && revision_status(w, item->range.revision))
             return revision_status(w, item->range.revision);
         if (item->kind != MVCC_PUT) continue;
+        if (item->put.lease && !w->deadline_us[item->put.lease]) return MVCC_LEASE_NOT_FOUND;
         if (item->put.flags > MVCC_PREVIOUS && !now(w, (u32)(item->put.key.at[0] - 'a'))->version)
             return MVCC_KEY_NOT_FOUND;
-        if (item->put.lease && !w->deadline_us[item->put.lease]) return MVCC_LEASE_NOT_FOUND;
     }
     return MVCC_OK;
 }

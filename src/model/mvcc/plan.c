@@ -165,10 +165,11 @@ static enum mvcc_status check_put(struct mvcc *m, const struct mvcc_put *put)
     struct mvcc_key_row row;
 
     if (mvcc_has_alarm(m, MVCC_ALARM_NOSPACE)) return MVCC_NO_SPACE;
+    if (put->lease && !mvcc_lease_find(m, put->lease)) return MVCC_LEASE_NOT_FOUND;
     if ((put->flags & (MVCC_KEEP_VALUE | MVCC_KEEP_LEASE)) &&
         !(mvcc_key_get(m, put->key, &row) && mvcc_key_is_live(&row)))
         return MVCC_KEY_NOT_FOUND;
-    return put->lease && !mvcc_lease_find(m, put->lease) ? MVCC_LEASE_NOT_FOUND : MVCC_OK;
+    return MVCC_OK;
 }
 
 /* The rows that a step returns, as a range. False: it returns none. */

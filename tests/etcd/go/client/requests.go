@@ -50,7 +50,7 @@ func (g *generator) someRevision() int64 {
 }
 
 func (g *generator) get() *pb.RangeRequest {
-	return &pb.RangeRequest{
+	request := &pb.RangeRequest{
 		Key: g.key(), RangeEnd: g.end(), Limit: g.sometimes(2, g.Int64N(6)-1),
 		Revision:     g.sometimes(3, g.someRevision()),
 		SortOrder:    pb.RangeRequest_SortOrder(g.sometimes(2, g.Int64N(3)) + g.sometimes(200, 7)),
@@ -60,6 +60,11 @@ func (g *generator) get() *pb.RangeRequest {
 		MinCreateRevision: g.sometimes(8, g.someRevision()),
 		MaxCreateRevision: g.sometimes(8, g.someRevision()),
 	}
+	// Given a target but no order, etcd applies the limit before it sorts. Quorate sorts first.
+	if request.Limit > 0 && request.SortTarget != pb.RangeRequest_KEY {
+		request.SortOrder = max(request.SortOrder, pb.RangeRequest_ASCEND)
+	}
+	return request
 }
 
 func (g *generator) put() *pb.PutRequest {
