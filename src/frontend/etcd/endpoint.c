@@ -57,11 +57,16 @@ static void on_created(struct wish *w, const struct wish_answer *a)
 
     e->is_creating = false;
     e->create_at = e->frontend->self->now + CREATE_INTERVAL;
-    if (status == CORE_OK || status == CORE_EXISTS || status == CORE_BUSY ||
-        status == CORE_NOT_FOUNDED)
+    if (!a->reply && a->failed->kind == OUTCOME_NOT_TRUSTED)
+        snprintf(e->problem, sizeof e->problem,
+                 "quorate: this node has no replica of group 1, so it cannot create the keyspace; "
+                 "run quorate ks create NAME model=etcd");
+    else if (status == CORE_OK || status == CORE_EXISTS || status == CORE_BUSY ||
+             status == CORE_NOT_FOUNDED)
         return;
-    snprintf(e->problem, sizeof e->problem, "quorate: cannot create the keyspace: %.*s",
-             STR_ARG(a->reply->reason));
+    else
+        snprintf(e->problem, sizeof e->problem, "quorate: cannot create the keyspace: %.*s",
+                 STR_ARG(a->reply->reason));
     e->create_at = e->refused_until = e->frontend->self->now + REFUSAL_TIME;
 }
 

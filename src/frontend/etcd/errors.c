@@ -46,6 +46,7 @@ enum etcd_error etcd_error_of_outcome(enum outcome_kind kind)
     case OUTCOME_SESSIONS_FULL: return ETCD_TOO_MANY_REQUESTS;
     case OUTCOME_DISK_FULL: return ETCD_NO_SPACE;
     case OUTCOME_STALE: return ETCD_TOO_STALE;
+    case OUTCOME_NOT_TRUSTED: return ETCD_NOT_TRUSTED;
     case OUTCOME_TOO_NEW: return ETCD_LEADER_TOO_OLD;
     default: return ETCD_TIMEOUT;
     }

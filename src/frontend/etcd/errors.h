@@ -77,6 +77,9 @@
     X(ETCD_TOO_MANY_ALARMS, GRPC_RESOURCE_EXHAUSTED, "quorate: too many alarms are active")        \
     X(ETCD_IN_USE, GRPC_FAILED_PRECONDITION,                                                       \
       "quorate: clients have already written to this keyspace")                                    \
+    X(ETCD_NOT_TRUSTED, GRPC_FAILED_PRECONDITION,                                                  \
+      "quorate: only a node with a replica of group 1 can change the cluster; use another "        \
+      "endpoint")                                                                                  \
     X(ETCD_DROPPED, GRPC_UNAVAILABLE, "quorate: the keyspace was dropped")                         \
     X(ETCD_LEADER_TOO_OLD, GRPC_FAILED_PRECONDITION,                                               \
       "quorate: the leader runs an older program that lacks this request")                         \
