@@ -27,7 +27,7 @@ function levelName(level: string, leaderless: boolean): string {
 }
 
 function rowsOf(s: Survey): Row[] {
-  const rows: Row[] = s.keyspaces.map((k, place) => ({ place, name: k.name, level: k.level, leaderless: k.leaderless, durability: k.durability, groups: 0, bad: {}, bytes: 0, behind: 0 }));
+  const rows: Row[] = s.keyspaces.map((k, place) => ({ place, name: k.name, level: k.level || "lease", leaderless: k.leaderless, durability: k.durability, groups: 0, bad: {}, bytes: 0, behind: 0 }));
   for (const [, k, , state, size, behind] of s.groups) {
     const r = rows[k];
     if (!r) continue;

@@ -40,14 +40,17 @@ static void add_keyspace(struct table *t, const struct json *j, u32 k)
         table_cell(t, "0-15");
     else
         table_cell(t, "%lu", id);
-    table_str(t, json_get_str(j, k, "partitions"));
+    table_str(t, json_get(j, k, "partitions") ? json_get_str(j, k, "partitions") : STR("-"));
     table_cell(t, "%lu", json_get_u64(j, k, "groups"));
     table_cell(t, "%lu", json_get_u64(j, k, "led"));
     table_cell(t, "%lu%s", json_get_u64(j, k, "replicas"),
                json_get_true(j, k, "accepted-risk") ? "!" : "");
-    table_str(t, json_get_str(j, k, "consistency"));
+    table_str(t, survey_consistency(j, k));
     table_str(t, json_get_str(j, k, "durability"));
-    table_cell(t, "%s", units_bytes(json_get_u64(j, k, "value-bytes-max")).at);
+    if (json_get(j, k, "value-bytes-max"))
+        table_cell(t, "%s", units_bytes(json_get_u64(j, k, "value-bytes-max")).at);
+    else
+        table_cell(t, "-");
     table_str(t, json_get(j, k, "model") ? json_get_str(j, k, "model") : STR("-"));
 }
 

@@ -382,7 +382,7 @@ static void print_all(const struct report *r)
                "sequential disk flushes. Q.EXPLAIN measures one command.\n");
         return;
     }
-    if (!str_equal(setting(r, "consistency"), STR("linearizable"))) {
+    if (!str_equal(survey_consistency(j, r->look.keyspace), STR("linearizable"))) {
         print_eventual(r);
         return;
     }

@@ -177,3 +177,10 @@ bool survey_needs_loss(const struct survey_voters *v)
     if (MUTANT(loss_advised_too_early)) return v->well < v->all;
     return others < majority && others + v->crashed >= majority; /* else nothing but a backup helps */
 }
+
+str survey_consistency(const struct json *j, u32 keyspace)
+{
+    str consistency = json_get_str(j, keyspace, "consistency");
+
+    return consistency.len ? consistency : STR("linearizable");
+}

@@ -61,5 +61,7 @@ bool survey_needs_loss(const struct survey_voters *v);
 u64 survey_lag(const struct json *local, u32 group);
 /* The same for a group without a leader, as the member sees it that is furthest ahead; *ms: for how long, of nodes that answer. */
 u64 survey_lag_of_members(struct survey *s, u64 group, u64 *ms);
+/* Of a keyspace's document. A model without the setting is linearizable. */
+str survey_consistency(const struct json *j, u32 keyspace);
 /* One sentence about concurrent writes. False: there were none. */
 bool survey_say_conflicts(const struct survey *s, struct buf *out);

@@ -463,7 +463,7 @@ void why_say(struct look *l, str keyspace, why_fn fn, void *context)
     }
     if (l->keyspace &&
         (is_led_by_none(l) ||
-         !str_equal(json_get_str(&l->answer, l->keyspace, "consistency"), STR("linearizable")))) {
+         !str_equal(survey_consistency(&l->answer, l->keyspace), STR("linearizable")))) {
         say_eventual(&y, keyspace);
         return;
     }
