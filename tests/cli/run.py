@@ -20,7 +20,7 @@ import logins
 import secured_verbs
 import words
 from lib import walfile
-from lib.cluster import ADMIN_PORT, DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, PEER_PORT, REDIS_PORT, binary, free_offset, http_get
+from lib.cluster import ADMIN_PORT, DIE_WITH_PARENT, EXTRA_PORT, LONG_REQUEST_TIMEOUT, PEER_PORT, REDIS_PORT, binary, free_offset, http_get
 from lib.namespaces import in_namespaces, must
 from lib.report import WATCHDOG, Skip, aim, expect, run_cases, wait_until
 from lib.resp import Client
@@ -349,6 +349,16 @@ def demo_stops_by_an_ignored_sigint(directory):
         expect(not any(is_alive(pid) for pid in nodes), "a node is left")
 
 
+def demo_runs_without_etcd_if_its_port_is_taken(directory):
+    offset = free_offset(extra=3)
+    with socket.create_server(("127.0.0.1", EXTRA_PORT + offset + 1)), \
+            running(directory, *demo_words(directory, offset, "--etcd-port", str(EXTRA_PORT))) as demo:
+        demo.wait_for("ready\n")
+        for claim in ("without the etcd API", str(EXTRA_PORT + offset + 1), "--etcd-port"):
+            expect(claim in demo.text(), f"no {claim!r} in {demo.text()}")
+        expect(demo.stop(signal.SIGINT) == 0, "it does not end with 0")
+
+
 def demo_stops_although_a_node_is_frozen(directory):
     with running(directory, *demo_words(directory, free_offset())) as demo:
         demo.wait_for("ready\n")
@@ -449,6 +459,7 @@ CASES = [
     ("every way to the disk serves", disk_choices_serve),
     ("variables and a file set the same names", variables_and_a_file_set_the_same_names),
     ("an open-file limit too low is named", few_open_files_are_named),
+    ("the demo runs without etcd if a port of that is taken", demo_runs_without_etcd_if_its_port_is_taken),
     ("the demo stops by SIGINT although it was inherited as ignored", demo_stops_by_an_ignored_sigint),
     ("the demo stops although a node is frozen", demo_stops_although_a_node_is_frozen),
     ("the nodes end with the demo", nodes_end_with_the_demo),

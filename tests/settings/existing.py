@@ -28,11 +28,6 @@ class Existing:
 EXISTING = [
     Existing("--sentinel-master --sentinel-port", "tests/sentinel/run.py",
              "master names and a second port are configured"),
-    Existing("--etcd", "src/cli/start/node_settings_test.c",
-             "etcd_listeners_accumulate_and_default_to_keyspace_etcd"),
-    Existing("--etcd-request-max --etcd-progress-interval", "src/cli/start/node_settings_test.c",
-             "etcd_defaults_are_the_nodes_and_follow_the_value_limit",
-             spelled="etcd_request_bytes_max etcd_progress_interval"),
     Existing("--sentinel-anonymous", "tests/sentinel/run.py",
              "with --sentinel-anonymous a client needs a password only for the master"),
     Existing("--unix-socket --unix-socket-mode", "tests/server/run.py",
