@@ -196,12 +196,12 @@ class Shell:
         self.process.wait()
 
 
-def run_page(page, directory):
+def run_page(page, directory, make_shell=Shell):
     examples = parse((ROOT / page).read_text(encoding="utf-8"), page)
     expect(examples, f"{page} has no shell example")
     if not shutil.which("redis-cli") or not shutil.which("curl"):
         raise Skip("redis-cli and curl are needed")
-    with Shell(Path(directory, page.stem)) as shell:
+    with make_shell(Path(directory, page.stem)) as shell:
         shell.start_demo()
         for example in examples:
             wanted = "\n".join(example.output)
