@@ -55,6 +55,30 @@ TEST(replicate, pipelines_without_waiting_for_answers) /* §10.2.2 */
     fixture_done(&f);
 }
 
+static void commit_entry(struct fixture *f, const char *pos)
+{
+    CHECK_OK(propose(f, 1, 10));
+    persisted(f, pos);
+    receive(f, ack(3, f, pos_of(pos).index));
+    CHECK_OK(step(f, (struct raft_event){.kind = RAFT_APPLIED, .index = pos_of(pos).index}));
+}
+
+TEST(replicate, a_commit_is_announced_once_and_only_where_readers_wait)
+{
+    struct fixture f = with_log("1/1");
+    become_settled_leader(&f);
+    commit_entry(&f, "2/3");
+    CHECK_EQ(sent_count(&f, RAFT_APPEND, 2), 0);
+    CHECK_OK(step(&f, (struct raft_event){.kind = RAFT_ANNOUNCE, .peer = 2}));
+    CHECK_EQ(sent(&f, RAFT_APPEND, 2)->append.commit, 3);
+    commit_entry(&f, "2/4");
+    CHECK_EQ(sent(&f, RAFT_APPEND, 2)->append.commit, 4);
+    CHECK_EQ(sent_count(&f, RAFT_APPEND, 3), 0);
+    receive(&f, ack(2, &f, 4));
+    CHECK_EQ(sent_count(&f, RAFT_APPEND, 2), 0);
+    fixture_done(&f);
+}
+
 TEST(replicate, followers_hear_what_everybody_has_on_disk)
 {
     struct fixture f = with_log("1/1");
@@ -435,6 +459,7 @@ int main(void)
         RUN(replicate, entries_leave_in_the_step_that_takes_them),
         RUN(replicate, a_new_leader_probes_with_one_message),
         RUN(replicate, pipelines_without_waiting_for_answers),
+        RUN(replicate, a_commit_is_announced_once_and_only_where_readers_wait),
         RUN(replicate, followers_hear_what_everybody_has_on_disk),
         RUN(replicate, stops_at_the_windows_message_count),
         RUN(replicate, stops_at_the_windows_bytes),

@@ -129,14 +129,15 @@ static void send_progress(struct watch_stream *s, i64 id)
     watch_stream_send(s, &response, s->call.endpoint->watches->head);
 }
 
-/* Sends the events that add_event has gathered. */
-static void send_events(struct etcd_watcher *w, bool is_fragment)
+/* Sends the events that add_event has gathered. Some clients resume after the header's revision, so
+ * that is the last one which the response covers, not the current one. */
+static void send_events(struct etcd_watcher *w, u64 through, bool is_fragment)
 {
     struct etcd_watches *ws = w->watches;
     u8 header[4 * (1 + PROTOBUF_VARINT_BYTES_MAX)], start[sizeof header + 32];
 
     if (!ws->response.len) return;
-    Etcdserverpb__ResponseHeader h = etcd_header(ws->endpoint, watch_revision(ws));
+    Etcdserverpb__ResponseHeader h = etcd_header(ws->endpoint, through);
     u8 *at = protobuf_put_number(header, 1, h.cluster_id);
     at = protobuf_put_number(at, 2, h.member_id);
     at = protobuf_put_number(at, 3, (u64)h.revision);
@@ -160,7 +161,7 @@ static void add_event(struct etcd_watcher *w, const struct watch_event *e)
 
     if (e->is_delete ? w->no_delete : w->no_put) return;
     if (w->fragment && out->len + bytes > watch_config(w->watches)->etcd_request_bytes_max)
-        send_events(w, true);
+        send_events(w, e->revision, true);
     u8 *at = buf_reserve(out, 1 + PROTOBUF_VARINT_BYTES_MAX);
     buf_extend(out, (size_t)(protobuf_put_length(at, FIELD_EVENTS, bytes) - at));
     buf_append(out, e->encoded, bytes);
@@ -181,8 +182,8 @@ static u32 serve_from_ring(struct etcd_watcher *w)
         add_event(w, e);
         bytes += e->plain_bytes;
     }
-    send_events(w, false);
     w->next = at < ws->ring_end ? ws->ring[at]->revision : ws->head + 1;
+    send_events(w, w->next - 1, false);
     place(w);
     return RESPONSE_STEPS + at - first + (u32)(bytes / 256);
 }
@@ -213,7 +214,7 @@ static bool serve_from_reply(struct etcd_watcher *w, const struct mvcc_reply *re
         add_event(w, e);
         mem_free(e);
     }
-    send_events(w, false);
+    send_events(w, events.through, false);
     w->next = events.through + 1;
     if (MUTANT(etcd_catch_up_repeats_revision) && w->next >= w->watches->ring_from) w->next--;
     w->is_unverified = false;

@@ -309,6 +309,12 @@ TEST(etcd_check, progress_promises_that_no_event_is_missing)
     expect(&s, "missed put a=x");
     w->no_put = true;
     expect(&s, NULL);
+    put(&s, "b", "y", 3);
+    w = watch(&s, 2, 3);
+    event(&s, w, "a", "x", 2);
+    expect(&s, NULL);
+    w->notices[1].revision = 3;
+    expect(&s, "missed put b=y");
     end(&s);
 }
 

@@ -69,7 +69,7 @@ static bool check_nothing_missed(struct cursor *at, i64 last)
     return !missed || fail_with_events(at, NULL, missed);
 }
 
-/* A response holds whole revisions. */
+/* A response holds whole revisions, and a client may resume after the revision of its header. */
 static bool check_events(struct cursor *at)
 {
     const struct etcd_notice *n = at->notice;
@@ -87,7 +87,7 @@ static bool check_events(struct cursor *at)
         at->delivered = got->kv.mod_revision;
     }
     at->checker->coverage[ETCD_COVERED_EVENTS] += n->event_count;
-    return check_nothing_missed(at, at->delivered);
+    return check_nothing_missed(at, n->revision);
 }
 
 static bool check_floor(const struct cursor *at)
