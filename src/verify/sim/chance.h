@@ -20,6 +20,7 @@ enum chance {
     CHANCE_SETTINGS,
     CHANCE_REACTORS,
     CHANCE_DATAGRAMS,
+    CHANCE_ETCD,
     CHANCE_COUNT,
 };
 

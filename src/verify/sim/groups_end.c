@@ -4,6 +4,7 @@
 #include "verify/sim/groups_internal.h"
 
 #include "base/mem.h"
+#include "model/mvcc/machine.h"
 #include "verify/sim/churn.h"
 #include "verify/sim/sides.h"
 #include "verify/sim/swarm/ledgers.h"
@@ -183,7 +184,7 @@ static void compare_group(struct world *w, struct group *g)
 {
     u64 first = 0, digest;
     u32 seen = 0;
-    bool by_key = false;
+    bool by_key = false, is_mvcc = false;
 
     for (u32 i = 0; i < g->seat_count && !w->stopped; i++) {
         struct seat *s = g->seats[i];
@@ -194,11 +195,13 @@ static void compare_group(struct world *w, struct group *g)
         }
         if (seen++ == 0) first = digest;
         by_key = part_span(s->part) && part_span(s->part)->by_key;
+        is_mvcc = mvcc_machine_stats(part_machine(s->part), &(struct mvcc_stats){0});
         if (digest != first) group_say(s, "differs from others in its state at rest");
     }
     world_trace(w, first);
     struct witness_log log = {
-        .part = g->part, .by_key = by_key, .entries = g->entries, .count = g->count, .bytes = &g->bytes, .digest = first};
+        .part = g->part, .is_mvcc = is_mvcc, .by_key = by_key,
+        .entries = g->entries, .count = g->count, .bytes = &g->bytes, .digest = first};
     if (seen && !w->stopped && g->part != PART_CORE && !g->inherited && !g->reshaped)
         witness_run(w, &log);
 }

@@ -6,6 +6,7 @@
 #include "verify/sim/disk.h"
 #include "verify/sim/duties.h"
 #include "verify/sim/engine.h"
+#include "verify/sim/etcd/etcd.h"
 #include "verify/sim/faults.h"
 #include "verify/sim/host.h"
 #include "verify/sim/net.h"
@@ -91,6 +92,7 @@ static void fire_start(struct world *w, void *context, u64 number)
     h->turn = node_program;
     h->config.pid = 1000 * h->id + h->boot;
     settings_at_start(h);
+    if (w->options->etcd) sim_etcd_configure(h);
     h->in_turn = true;
     h->ahead = 0;
     reactors_begin(h);

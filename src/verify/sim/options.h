@@ -27,6 +27,7 @@ struct sim_options {
     bool eventual; /* of a cluster: the keyspaces that the operator makes always take writes */
     bool transactions; /* of a cluster: it has a keyspace of several partitions from the beginning */
     bool past; /* the same, with history */
+    bool etcd; /* of a cluster: its nodes serve the etcd API to clients of that protocol */
     bool swarm; /* of a cluster: each seed draws its features, and with them the modes here */
     bool upgrade; /* of a cluster: its nodes begin as older programs, get newer ones and older ones again, and are raised */
     enum sim_mode mode;

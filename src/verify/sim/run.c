@@ -8,6 +8,7 @@
 #include "verify/sim/client.h"
 #include "verify/sim/churn.h"
 #include "verify/sim/cluster.h"
+#include "verify/sim/etcd/etcd.h"
 #include "verify/sim/faults.h"
 #include "verify/sim/groups.h"
 #include "verify/sim/lock_ages.h"
@@ -248,6 +249,8 @@ static void run_phases(struct world *w)
     if (w->sides && o->mode != SIM_SAFETY && !run_until(w, TOGETHER_MAX, sides_are_equal))
         world_violation(w, "after healing, both sides do not come together within %llu s",
                         (unsigned long long)(TOGETHER_MAX / NANOS_SEC));
+    if (!w->stopped && w->etcd && o->mode != SIM_SAFETY && !o->past) sim_etcd_check_liveness(w, calm_at + RECOVERY);
+    if (!w->stopped && w->etcd) sim_etcd_finish(w);
     if (!w->stopped) audit(w);
     if (!run_until(w, w->cluster ? CONVERGE_CLUSTER_MAX : CONVERGE_MAX, observe_converged)) {
         describe_nodes(w, nodes, sizeof nodes);
@@ -262,6 +265,7 @@ static void run_phases(struct world *w)
     if (!w->stopped && w->sides) sides_final(w);
     if (faults_skew_clocks(w)) forget_reads(w, healed_at);
     standstill_forget_reads(w);
+    if (w->etcd) sim_etcd_forget_reads(w, healed_at + RECOVERY);
 }
 
 static void write_history(const struct world *w)
@@ -298,6 +302,7 @@ void run_end(struct world *w)
             host_crash(w->hosts[i], false, "the end of the world");
         }
     net_free(w->net);
+    sim_etcd_free(w);
     for (u32 i = 0; i < w->host_count; i++) host_free(w->hosts[i]);
     for (u32 i = 0; i < w->client_count; i++) client_free(w->clients[i]);
     http_client_free(w->http_client);
@@ -324,6 +329,11 @@ static void make_cluster(struct world *w)
         w->nodes = o->nodes ? o->nodes : (u32)prng_between(p, 4, 6);
         u32 least = swarm_has(w, FEATURE_LEDGER) ? 4 : 3, most = (u32)u64_min(w->nodes, WORLD_VOTERS_MAX);
         w->founders = (u32)u64_min(most, o->founders ? o->founders : prng_between(p, least, 5));
+        return;
+    }
+    if (o->etcd) { /* some nodes have no replica of the keyspace */
+        w->nodes = o->nodes ? o->nodes : (u32)prng_between(p, 3, 5);
+        w->founders = (u32)u64_min(u64_min(w->nodes, WORLD_VOTERS_MAX), o->founders ? o->founders : prng_between(p, 3, 4));
         return;
     }
     if (o->eventual) {
@@ -371,6 +381,8 @@ void run_seed(const struct sim_options *options, u64 seed, struct run_result *ou
     if (options->history_path) write_history(w);
     findings_init(&f);
     check_history(w->history, &f);
+    u64 etcd[ETCD_COVERED_COUNT] = {0};
+    if (w->etcd && !w->stopped) sim_etcd_check(w, &f, etcd);
     *out = (struct run_result){.seed = seed,
                                .trace_hash = w->trace_hash,
                                .events = w->events,
@@ -382,6 +394,7 @@ void run_seed(const struct sim_options *options, u64 seed, struct run_result *ou
                                .violations = w->violation_count + f.violations,
                                .undecided = f.undecided,
                                .simulated = w->now};
+    mem_copy(out->etcd, etcd, sizeof etcd);
     if (w->swarm) out->reached = w->swarm->reached;
     if (w->steps) mem_copy(out->deaths, steps_deaths(w->steps), sizeof out->deaths);
     tell(w, &f, out);

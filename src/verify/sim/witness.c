@@ -6,6 +6,7 @@
 
 #include "base/hash.h"
 #include "model/kv/redis/machine.h"
+#include "model/mvcc/machine.h"
 #include "replica/part/session.h"
 #include "server/node/node_calls.h"
 #include "verify/sim/groups.h"
@@ -147,7 +148,7 @@ static bool replay_entry(struct world *w, struct replay *r, const struct witness
 void witness_run(struct world *w, const struct witness_log *log)
 {
     struct replay r = {.image = kvs_image_new()};
-    struct store_options so = {.part = log->part, .by_key = log->by_key, .memory_bytes_max = 1024 * MIB};
+    struct store_options so = {.part = log->part, .by_key = log->by_key || log->is_mvcc, .memory_bytes_max = 1024 * MIB};
     struct kv_options ko = {.span.by_key = log->by_key,
                             .value_bytes_max = w->hosts[0]->config.value_bytes_max,
                             .step_budget = w->hosts[0]->config.entry_steps,
@@ -162,7 +163,8 @@ void witness_run(struct world *w, const struct witness_log *log)
     so.keyspace_count = ko.keyspace_count;
     r.kvs = kvs_memory_open(r.image);
     r.store = store_new(r.kvs, &so);
-    r.machine = kv_machine_new(kv_new(r.store, &ko));
+    struct mvcc_options mo = {.keyspace_first = ko.keyspace_first, .turn_rows = 1}; /* it pauses at other keys */
+    r.machine = log->is_mvcc ? mvcc_machine_new(r.store, &mo) : kv_machine_new(kv_new(r.store, &ko));
     r.kv = kv_machine_kv(r.machine);
     r.sessions = session_table_new();
     for (u64 index = 1; index <= log->count && well; index++) well = replay_entry(w, &r, log, index, &reply);

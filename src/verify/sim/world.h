@@ -7,7 +7,7 @@
 #include "verify/sim/heap.h"
 #include "verify/sim/options.h"
 
-#define WORLD_HOSTS_MAX 44
+#define WORLD_HOSTS_MAX 48
 #define WORLD_NODES_MAX 15
 #define WORLD_VOTERS_MAX 7 /* of a group: more nodes need a cluster */
 #define WORLD_VIOLATIONS_MAX 8
@@ -26,6 +26,7 @@ struct history;
 struct client;
 struct swarm;
 struct http_client;
+struct sim_etcd;
 
 struct world {
     const struct sim_options *options;
@@ -52,6 +53,7 @@ struct world {
     struct sides *sides; /* of keyspaces that always take writes; NULL: there are none */
     struct swarm *swarm; /* owned; NULL without --swarm */
     struct http_client *http_client; /* the same */
+    struct sim_etcd *etcd; /* owned; NULL without etcd clients */
     struct history *history;
     struct client *clients[WORLD_HOSTS_MAX];
     u32 client_count;

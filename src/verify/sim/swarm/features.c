@@ -37,6 +37,7 @@ static const struct {
     [FEATURE_REACTORS] = {"reactors", 20},
     [FEATURE_SMALL_LIMITS] = {"small-limits", 40},
     [FEATURE_NO_REPLICA] = {"no-replica", 100}, /* clients connect to any node */
+    [FEATURE_ETCD] = {"etcd", 35},
 };
 
 u32 feature_count(void)

@@ -34,6 +34,8 @@ enum feature {
     FEATURE_REACTORS,
     FEATURE_SMALL_LIMITS,
     FEATURE_NO_REPLICA,
+    /* A keyspace with model=etcd, and the clients of etcd/. */
+    FEATURE_ETCD,
     /* The rows of workload/table.c follow. */
     FEATURE_WORKLOADS,
     FEATURES_MAX = 64,

@@ -48,14 +48,16 @@ static feature_set complete(struct prng *p, feature_set drawn)
     return drawn;
 }
 
-static feature_set draw_features(struct prng *p)
+/* etcd has a stream of chance of its own, so a seed draws the same other features either way. */
+static feature_set draw_features(struct prng *p, struct prng *etcd)
 {
     feature_set drawn;
 
     do {
         drawn = 0;
         for (u32 feature = 0; feature < feature_count(); feature++)
-            if (prng_below(p, 100) < feature_percent(feature)) drawn |= FEATURE_BIT(feature);
+            if (prng_below(feature == FEATURE_ETCD ? etcd : p, 100) < feature_percent(feature))
+                drawn |= FEATURE_BIT(feature);
         drawn = complete(p, drawn);
     } while (__builtin_popcountll(drawn >> FEATURE_WORKLOADS) > WORKLOADS_MAX);
     return drawn;
@@ -63,10 +65,11 @@ static feature_set draw_features(struct prng *p)
 
 feature_set swarm_features_of(u64 seed)
 {
-    struct prng p;
+    struct prng p, etcd;
 
     prng_init(&p, seed, CHANCE_SWARM);
-    return draw_features(&p);
+    prng_init(&etcd, seed, CHANCE_ETCD);
+    return draw_features(&p, &etcd);
 }
 
 bool swarm_wants_seed(const struct sim_options *o, u64 seed)
@@ -84,8 +87,10 @@ void swarm_draw(struct world *w)
     struct swarm *s = w->swarm = mem_zalloc(sizeof *s);
     struct sim_options *o = &s->options;
 
-    s->drawn = draw_features(world_chance(w, CHANCE_SWARM));
+    s->drawn = draw_features(world_chance(w, CHANCE_SWARM), world_chance(w, CHANCE_ETCD));
     *o = *w->options;
+    if (o->etcd) s->drawn |= FEATURE_BIT(FEATURE_ETCD);
+    o->etcd = swarm_has(w, FEATURE_ETCD);
     o->memory = swarm_has(w, FEATURE_MEMORY);
     o->eventual = s->drawn & KINDS_EVENTUAL;
     o->upgrade = swarm_has(w, FEATURE_UPGRADE);
