@@ -243,7 +243,8 @@ static void answer_stream(struct keep_alive *k, const struct mvcc_reply *reply)
         return;
     }
     for (u32 i = 0; i < k->sent; i++)
-        send_renewed(&k->call, reply->revision, id_at(k, i), (i64)reader_u64(&granted));
+        if (!MUTANT(etcd_renewal_answered_before_commit))
+            send_renewed(&k->call, reply->revision, id_at(k, i), (i64)reader_u64(&granted));
     buf_consume(&k->ids, (size_t)k->sent * ID_BYTES);
     k->permitted -= k->sent;
     advance(&k->call);
@@ -275,7 +276,7 @@ static void keep_alive(struct etcd_call *call, const ProtobufCMessage *message)
     }
     if (!k->link.next) list_init(&k->link);
     if (MUTANT(etcd_renewal_answered_before_commit))
-        send_renewed(call, e->floor, request->id, MVCC_TTL_S_MIN);
+        send_renewed(call, u64_max(e->floor, 1), request->id, MVCC_TTL_S_MIN);
     buf_append_u64(&k->ids, (u64)request->id);
     advance(call);
 }

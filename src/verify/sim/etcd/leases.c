@@ -2,7 +2,8 @@
  * milliseconds of its deadline, where the renewal races the expiry; or it is revoked or abandoned. */
 #include "verify/sim/etcd/workloads.h"
 
-enum { LEASE_COUNT = 8, KEY_COUNT = 12 };
+/* A long lease outlasts the time for which a new leader expires nothing. */
+enum { LEASE_COUNT = 8, KEY_COUNT = 12, SHORT_TTL_SEC = 2, LONG_TTL_SEC = 8 };
 
 struct held_lease {
     i64 id; /* 0: none */
@@ -35,7 +36,7 @@ static void use(struct client *c, struct held_lease *l)
 
     l->is_busy = true;
     if (!l->id)
-        l->id = session_grant(c, (i64)prng_between(&c->chance, 2, 3));
+        l->id = session_grant(c, chance_one_in(&c->chance, 4) ? LONG_TTL_SEC : SHORT_TTL_SEC);
     else if (l->is_last_moment || action < 45)
         ask(c, ETCD_METHOD_RENEW, l->id);
     else if (action < 85)
