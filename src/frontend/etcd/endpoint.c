@@ -87,6 +87,7 @@ void etcd_endpoint_create(struct etcd_endpoint *e)
     if (!map || e->is_creating || f->self->now < e->create_at || core_keyspace_named(map, e->name))
         return;
     if (core_cluster(map)->version < 3) {
+        if (routes_map_is_awaited(f->routes)) return; /* the level may have been raised since */
         snprintf(e->problem, sizeof e->problem,
                  "quorate: the etcd API needs format level 3; run quorate version raise");
         e->create_at = e->refused_until = f->self->now + REFUSAL_TIME;
