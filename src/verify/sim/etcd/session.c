@@ -21,7 +21,8 @@ static const struct {
     {GRPC_INVALID_ARGUMENT, ETCD_RESULT_NO_KEY, "etcdserver: key not found"},
     {GRPC_NOT_FOUND, ETCD_RESULT_NO_LEASE, "etcdserver: requested lease not found"},
     {GRPC_FAILED_PRECONDITION, ETCD_RESULT_FENCED, "fenc"},
-    {GRPC_FAILED_PRECONDITION, ETCD_RESULT_REFUSED, "keyspace"}, /* it cannot be created yet */
+    {GRPC_FAILED_PRECONDITION, ETCD_RESULT_REFUSED, "format level"}, /* the node's map is old */
+    {GRPC_FAILED_PRECONDITION, ETCD_RESULT_REFUSED, "keyspace"},     /* it cannot be created yet */
     {GRPC_RESOURCE_EXHAUSTED, ETCD_RESULT_REFUSED, "etcdserver: too many requests"},
     {GRPC_RESOURCE_EXHAUSTED, ETCD_RESULT_REFUSED, "mvcc: database space exceeded"},
     {GRPC_UNAVAILABLE, ETCD_RESULT_REFUSED, "etcdserver: no leader"},

@@ -47,6 +47,7 @@ struct session {
     u32 watch_stream;
     struct session_watcher watchers[SESSION_WATCHERS_MAX];
     i64 watch_count;
+    bool has_watched;     /* the stream has had a response */
     nanos progress_asked; /* 0: no request is open */
     nanos stalled_until;  /* the client reads nothing of the watch stream */
 };

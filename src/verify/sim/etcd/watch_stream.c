@@ -101,6 +101,7 @@ void session_watch_lost(struct client *c)
     struct session *s = session_of(c);
 
     s->watch_stream = 0;
+    s->has_watched = false;
     s->progress_asked = s->stalled_until = 0;
     for (u32 i = 0; i < SESSION_WATCHERS_MAX; i++) s->watchers[i].record = NULL;
 }
@@ -146,6 +147,7 @@ static void on_response(struct client *c, const Etcdserverpb__WatchResponse *m)
         return;
     }
     n.revision = m->compact_revision ? m->compact_revision : m->header->revision;
+    s->has_watched = true;
     if (m->n_events) read_events(c, m, &n);
     if (m->created) n.kind = ETCD_NOTICE_CREATED;
     if (m->canceled) n.kind = ETCD_NOTICE_COMPACTED;
@@ -173,7 +175,7 @@ void session_on_watch_event(struct client *c, const struct grpc_client_event *ev
     }
     world_say(c->host->world, c->host, "etcd: the watch stream ended: %s", event->status.message);
     bool lacks_keyspace = event->status.code == GRPC_FAILED_PRECONDITION &&
-                          session_shared(c)->told == 1;
+                          !session_of(c)->has_watched;
     if (!lacks_keyspace && event->status.code != GRPC_UNAVAILABLE &&
         event->status.code != GRPC_RESOURCE_EXHAUSTED)
         world_violation(c->host->world, "etcd: a watch stream ended with %s: %s",
