@@ -14,7 +14,7 @@ FLAGS = ["--memory", "256MB"]
 
 @contextlib.contextmanager
 def stream(cluster, *requests, at=None, headers=None):
-    """Sends the requests on one stream of the JSON gateway. Yields a function for the next response."""
+    """Sends the requests on one JSON stream. Yields a function for the next response."""
     with contextlib.closing(cluster.http(at)) as connection:
         connection.request("POST", "/v3/watch", "\n".join(map(json.dumps, requests)), headers or {})
         reply = connection.getresponse()
@@ -42,7 +42,8 @@ def answers_of(cluster):
         put(cluster, "a", value)
     cluster.post("/v3/kv/compaction", {"revision": 3})
     requests = [create("x", watch_id=1), create("x"), create("x"), create("x", watch_id=1),
-                create("b", "a"), create("a", "a"), create("x", start_revision=-1), create("", "\0")]
+                create("b", "a"), create("a", "a"), create("x", start_revision=-1),
+                create("", "\0")]
     seen = []
     for sent, count in [(requests, len(requests)), ([create("a", start_revision=2)], 2),
                         ([create("a", start_revision=3, filters=["NODELETE"])], 2)]:
@@ -71,7 +72,8 @@ def fragments(directory):
             request = create("k", "l", start_revision=last + 1, prev_kv=True, fragment=fragment)
             with stream(cluster, request) as receive:
                 expect(receive()["created"], "the watch is created")
-                got = [(len(r["events"]), r.get("fragment", False)) for r in (receive() for _ in wanted)]
+                responses = [receive() for _ in wanted]
+                got = [(len(r["events"]), r.get("fragment", False)) for r in responses]
                 expect(got == wanted, f"events and fragment flags: {got}")
 
 
@@ -87,7 +89,7 @@ def oversized_revision(directory):
             cluster.post("/v3/kv/deleterange", {"key": b64("k"), "range_end": b64("l")})
             revision = put(cluster, "z", "1")
             expect(len(plain()["events"]) == 40, "all deletes arrive without previous values")
-            expect("too large" in previous()["cancel_reason"], "the other watcher is told why it ends")
+            expect("too large" in previous()["cancel_reason"], "a cancellation says why")
             expect(int(other()["events"][0]["kv"]["mod_revision"]) == revision, "the feed goes on")
 
 
@@ -102,18 +104,18 @@ def without_leader(directory):
             for node in others:
                 node.kill9()
             ending = strict()
-            expect(ending["error"]["message"] == "etcdserver: no leader", f"the stream ends: {ending}")
+            expect(ending["error"]["message"] == "etcdserver: no leader", f"the end: {ending}")
             for node in others:
                 node.start()
             cluster.wait_serving()
             revision = put(cluster, "k", "1")
-            expect(int(patient()["events"][0]["kv"]["mod_revision"]) == revision, "the other goes on")
+            expect(int(patient()["events"][0]["kv"]["mod_revision"]) == revision, "it goes on")
 
 
 CASES = [
     ("watch ids, refusals and compaction are as in etcd", same_as_etcd),
     ("a large revision comes in fragments only if the watcher asks for them", fragments),
-    ("a revision beyond the reply limit ends only the watchers that it is too large for", oversized_revision),
+    ("an oversized revision ends only the watchers that it is too large for", oversized_revision),
     ("without a leader only streams with hasleader end", without_leader),
 ]
 

@@ -45,16 +45,16 @@ struct etcd_steps {
 
 /* A request of the KV service, or an operation inside a Txn. */
 struct etcd_step {
-    enum etcd_step_kind kind;
     struct etcd_span span;
+    enum etcd_step_kind kind;
     /* Range */
-    i64 revision, limit, mod_min, mod_max, create_min, create_max;
     enum etcd_field sort_by;
+    i64 revision, limit, mod_min, mod_max, create_min, create_max;
     bool descending, keys_only, count_only, serializable;
     /* Put and DeleteRange */
+    bool prev_kv, ignore_value, ignore_lease;
     str value;
     i64 lease;
-    bool prev_kv, ignore_value, ignore_lease;
     /* Txn */
     struct etcd_condition *conditions;
     u32 condition_count;
