@@ -198,7 +198,7 @@ def tls(source, target):
 
 
 CASES = [
-    ("the import follows writes, a restart of the source and a kill of the target's leader", follow),
+    ("the import follows writes, a restart of the source and a kill of a leader", follow),
     ("a resumed import repairs the target, and switches only when the source is idle", resume),
     ("the target goes on with the source's next revision and takes no second import", go_on),
     ("the commands of docs/how-to/migrate-etcd.md work", guide),

@@ -110,7 +110,7 @@ struct admission_conn {
     struct admission_frontend *frontend;
     struct stream *stream;
     struct list link;
-    u64 consumed; /* bytes of input since the connection opened */
+    u64 consumed;         /* bytes of input since the connection opened */
     size_t demultiplexed; /* input that waits for `serve` outside stream->in */
     bool is_rejected, is_closed, is_established;
     bool writes;         /* the latest request did; a reader does not wait for the write window */

@@ -99,6 +99,7 @@ void exchange_close_ended(struct grpc_server *s)
     while ((at = list_first(&s->ended))) {
         struct grpc_exchange *x = CONTAINER_OF(at, struct grpc_exchange, ended);
         struct grpc_call *call = x->call;
+        assert(call);
         list_remove(at);
         x->call = NULL;
         call->exchange = NULL;

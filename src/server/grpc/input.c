@@ -261,6 +261,7 @@ static void deliver_end(struct grpc_exchange *x)
 static void deliver_get(struct grpc_exchange *x)
 {
     str target = x->head.target.len ? buf_str(&x->head.target) : STR("/");
+    assert(target.at);
     const u8 *mark = memchr(target.at, '?', target.len);
     str path = str_from(target.at, mark ? (size_t)(mark - target.at) : target.len);
 

@@ -112,6 +112,7 @@ static void refuse_unknown_method(struct grpc_exchange *x, str path)
     const struct grpc_server_config *config = &x->conn->server->config;
     size_t name_at = path.len;
 
+    assert(path.at);
     while (name_at && path.at[name_at - 1] != '/') name_at--;
     if (name_at < 2) {
         exchange_fail(x, GRPC_UNIMPLEMENTED, "malformed method name: \"%.*s\"", STR_ARG(path));

@@ -7,8 +7,8 @@
 /* A message that is being written. */
 struct level {
     const ProtobufCMessage *message;
+    size_t element; /* the next value of the field */
     u32 field;      /* an index into the descriptor */
-    size_t element; /* the next value of that field */
     bool has_members;
 };
 

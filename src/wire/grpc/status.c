@@ -60,7 +60,7 @@ err grpc_timeout_parse(str value, nanos *out)
         count = 10 * count + (u64)(value.at[i] - '0');
     }
     for (size_t i = 0; i < ARRAY_LEN(units); i++) {
-        if (value.at[value.len - 1] != units[i].letter) continue;
+        if (value.at[value.len - 1] != (u8)units[i].letter) continue;
         if (__builtin_mul_overflow(count, units[i].length, out)) *out = NANOS_NEVER;
         return OK;
     }
