@@ -28,7 +28,8 @@ class Requests:
 
     def range(self):
         pick = self.random.randrange
-        request = self.span() | self.some(0.3, limit=pick(4), sort_order=pick(3), sort_target=pick(5))
+        request = self.span()
+        request |= self.some(0.3, limit=pick(4), sort_order=pick(3), sort_target=pick(5))
         request |= self.some(0.1, revision=self.past(), serializable=True, count_only=True,
                              min_mod_revision=self.past(), max_create_revision=self.past())
         # etcd cuts before it sorts when no order is named, and cannot sort by a value it omits.

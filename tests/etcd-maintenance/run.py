@@ -162,7 +162,8 @@ def metrics_need_a_login(cluster):
     expect("use another endpoint" in refusal, refusal)
     cluster.etcdctl("user", "grant-role", "root", "root", at=cluster.node(1))
     cluster.etcdctl("auth", "enable", at=cluster.node(1))
-    token = cluster.post("/v3/auth/authenticate", {"name": "root", "password": "secret"})[1]["token"]
+    root = {"name": "root", "password": "secret"}
+    token = cluster.post("/v3/auth/authenticate", root)[1]["token"]
     wrong = "Basic " + base64.b64encode(b"root:wrong").decode()
     for login, is_served in ("", False), (wrong, False), (token, True):
         status, text = get(cluster, "/metrics", headers={"Authorization": login} if login else {})

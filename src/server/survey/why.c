@@ -461,9 +461,8 @@ void why_say(struct look *l, str keyspace, why_fn fn, void *context)
         say_ledger(&y, keyspace);
         return;
     }
-    if (l->keyspace &&
-        (is_led_by_none(l) ||
-         !str_equal(survey_consistency(&l->answer, l->keyspace), STR("linearizable")))) {
+    if (l->keyspace && (is_led_by_none(l) || !str_equal(survey_consistency(&l->answer, l->keyspace),
+                                                        STR("linearizable")))) {
         say_eventual(&y, keyspace);
         return;
     }
