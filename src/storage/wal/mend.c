@@ -17,6 +17,8 @@ static err make_file(struct wal *w, const struct wal_file_header *h)
             w->config.dir, (unsigned long long)h->seq);
     j->kind = WAL_JOB_MAKE;
     j->from_spare = j->renamed = false;
+    j->zeroed = 0;
+    j->zeros_max = UINT64_MAX;
     j->header = *h;
     j->file = NULL;
     wal_job_run(&j->job);
