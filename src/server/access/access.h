@@ -23,13 +23,13 @@ struct user_here; /* one user as this node knows it */
 struct principal {
     str name;               /* owned; empty: it is `default` */
     struct user_here *user; /* held; NULL: not looked for yet */
+    char *certificate;      /* owned; NULL: it has none */
     bool has_address;
     u8 address[16];
-    char *certificate; /* owned; NULL: it has none */
-    bool is_local;     /* the client is on this host */
-    bool is_verified;  /* it has shown a password, a certificate or a token */
-    bool is_known;     /* it may be that user */
-    bool is_gone;      /* its user was dropped: end the connection */
+    bool is_local;    /* the client is on this host */
+    bool is_verified; /* it has shown a password, a certificate or a token */
+    bool is_known;    /* it may be that user */
+    bool is_gone;     /* its user was dropped: end the connection */
 };
 
 /* `address` as env's peer_name gives it; `certificate`: the name in the client's, verified; empty: none. */
