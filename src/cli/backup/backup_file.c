@@ -66,7 +66,8 @@ bool backup_writer_open(struct backup_writer *w, const char *dir, const char *ki
         say(w->problem, "cannot create %s: %s", w->path, strerror(errno));
         return false;
     }
-    backup_header_encode(key ? BACKUP_FILE_SEALED : BACKUP_FILE_PLAIN, keyspace, group, stamp, header);
+    backup_header_encode(key ? BACKUP_FILE_SEALED : BACKUP_FILE_PLAIN, keyspace, group, stamp,
+                         header);
     if (key) backup_seal_new(&w->seal, keys, key, str_from(header, sizeof header), seal);
     return write_all(w, header, sizeof header) && (!key || write_all(w, seal, sizeof seal));
 }
@@ -298,7 +299,8 @@ static bool read_block(struct backup_reader *r)
     u64 all = reader_u64(&r->rows), all_bytes = reader_u64(&r->rows);
     if (!r->is_locked && (r->rows.bad || all != r->row_count || all_bytes != r->row_bytes))
         return damaged(r, "rows are missing");
-    if (!r->is_snapshot && fgetc(r->file) != EOF) return damaged(r, "unexpected data after the end");
+    if (!r->is_snapshot && fgetc(r->file) != EOF)
+        return damaged(r, "unexpected data after the end");
     return false;
 }
 

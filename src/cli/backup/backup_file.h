@@ -63,7 +63,7 @@ struct backup_reader {
     u32 keyspace, crc;
     bool ended;
     bool is_snapshot; /* a trailer follows the last block */
-    bool is_locked; /* encrypted, and the key is not there: it can be skipped, and counted */
+    bool is_locked;   /* encrypted, and the key is not there: it can be skipped, and counted */
     struct backup_seal seal;
     char problem[BACKUP_PROBLEM_MAX];
 };

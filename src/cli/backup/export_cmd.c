@@ -280,7 +280,9 @@ static bool may_export(const struct export *x, const struct backup_cut *c, const
                       "quorate backup",
                       name);
     if (str_equal(json_get_str(j, k, "model"), STR("etcd")))
-        return refuse(x, "keyspace %s has model=etcd, which a dump file cannot represent; use quorate backup", name);
+        return refuse(
+            x, "keyspace %s has model=etcd, which a dump file cannot represent; use quorate backup",
+            name);
     if (backup_leaves_out(j, k))
         return refuse(x, "keyspace %s is a ledger and cannot be exported", name);
     return true;

@@ -445,7 +445,8 @@ const struct noun restore_noun = {
     "Restore the keyspaces of a backup. In the target cluster, these keyspaces must be missing or "
     "empty. Its partitions and\n"
     "nodes may differ from the original's. A new cluster also gets the users, roles and settings.\n"
-    "In place of DIR, a file from `etcdctl snapshot save` is restored into KEYSPACE (default: etcd).",
+    "In place of DIR, a file from `etcdctl snapshot save` is restored into KEYSPACE (default: "
+    "etcd).",
     verbs, ARRAY_LEN(verbs),
     "  quorate restore /var/backups/monday\n"
     "  quorate restore /var/backups/monday --node 10.1.0.1:8379\n"

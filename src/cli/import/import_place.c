@@ -58,8 +58,8 @@ bool import_read_url(const char *text, struct import_source *out, char *problem,
     snprintf(
         problem, size,
         "the source must be redis://[user:password@]host:port[/db], rediss:// for TLS, or a file");
-    if (!from || (!is_tls && !is_etcd && strncmp(text, "redis://", 8) &&
-                  strncmp(text, "valkey://", 9)))
+    if (!from ||
+        (!is_tls && !is_etcd && strncmp(text, "redis://", 8) && strncmp(text, "valkey://", 9)))
         return false;
     from += 3;
     const char *user_end = strrchr(from, '@');
@@ -69,7 +69,9 @@ bool import_read_url(const char *text, struct import_source *out, char *problem,
     size_t len = slash ? (size_t)(slash - from) : strlen(from);
     if (len + 6 >= sizeof place) return false;
     snprintf(place, sizeof place, "%.*s%s", (int)len, from,
-             memchr(from, ':', len) && from[len - 1] != ']' ? "" : is_etcd ? ":2379" : ":6379");
+             memchr(from, ':', len) && from[len - 1] != ']' ? ""
+             : is_etcd                                      ? ":2379"
+                                                            : ":6379");
     if (!value_host_port(place, out->place.host, &out->place.port)) return false;
     out->place.tls = is_tls ? PLACE_TLS_ALWAYS : PLACE_TLS_NEVER;
     if (slash && slash[1]) {

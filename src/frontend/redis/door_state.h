@@ -63,14 +63,14 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     struct wishes wishes;         /* what clients want of the core */
     struct list keyspace_changes; /* commands/keyspace_settings.c */
     struct etcd_cursors *etcd_cursors; /* etcd_keys.c */
-    struct list acl_changes;      /* commands/acl_change.c */
-    struct acl_log acl_log;       /* commands/acl_log.c */
-    struct retries retries;       /* retry.c */
-    struct rcblock *entries;      /* dispatch.c: where the next write's entry lies */
-    struct buf exec;              /* commands/transaction.c: a reply that is put together */
-    struct stale_read stale_read; /* sample_commands.c */
-    struct remembered remembered; /* commands/remembered.c */
-    struct sentinel sentinel;     /* commands/sentinel.c */
+    struct list acl_changes;           /* commands/acl_change.c */
+    struct acl_log acl_log;            /* commands/acl_log.c */
+    struct retries retries;            /* retry.c */
+    struct rcblock *entries;           /* dispatch.c: where the next write's entry lies */
+    struct buf exec;                   /* commands/transaction.c: a reply that is put together */
+    struct stale_read stale_read;      /* sample_commands.c */
+    struct remembered remembered;      /* commands/remembered.c */
+    struct sentinel sentinel;          /* commands/sentinel.c */
     u32 sent_scripts[4096];       /* script_retry.c: by hash of connection, partition and SHA-1 */
     struct redis_stats stats;     /* stats.c */
     struct calls calls;           /* calls.c */

@@ -37,7 +37,7 @@ struct machine_work { /* an entry that takes longer than a turn */
     bool waits;       /* it has taken them */
     u64 kept_bytes;   /* to take it back */
     bool settled;     /* something of it cannot be taken back, so it may end only there */
-    bool is_final;    /* it never waits and cannot be stopped; a snapshot is installed after its end */
+    bool is_final; /* it never waits and cannot be stopped; a snapshot is installed after its end */
 };
 enum machine_stop {                      /* numbers are in logs: docs/formats/entry.md */
                     MACHINE_FORGET = 0,  /* it will be applied again, or never, as the state goes */
@@ -207,7 +207,8 @@ struct machine_ops {
     err (*find_expired)(struct machine *m, u64 now_us, u32 rows, struct buf *tick_body, u32 *found);
     /* In place of find_expired: the body of one TICK in the machine's own format, whose first u32 is
      * not 0. Empty: nothing is due. The leader looks again when that entry is applied. */
-    void (*find_maintenance)(const struct machine *m, const struct machine_look *look, struct buf *tick_body);
+    void (*find_maintenance)(const struct machine *m, const struct machine_look *look,
+                             struct buf *tick_body);
 
     /* ---- Limits of memory (machine/cache.h). Optional, all: there is none ---- */
 

@@ -14,7 +14,7 @@
 #define SHARE_IDLE 3        /* one part in so many of the time goes into looking ... */
 #define SHARE_BUSY 12       /* ... and while others have something to do */
 #define BUSY       8        /* writes under way */
-#define JUMP_US    1000000   /* half of the shortest lease */
+#define JUMP_US    1000000  /* half of the shortest lease */
 #define OUTAGE     NANOS_SEC /* a look that is so late means that the node has not been running */
 
 void sweep_look(struct part *p)

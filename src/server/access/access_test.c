@@ -212,9 +212,10 @@ TEST(access, name_that_nothing_has_is_no_rule)
 
 static void create_etcd_keyspace(const char *auth)
 {
-    const struct core_setting_row rows[] = {{STR("model"), STR("etcd")}, {STR("auth"), str_of(auth)},
-                                            {STR("replicas"), STR("1")}};
-    struct core_command cmd = {.op = CORE_KS_CREATE, .flags = CORE_ACCEPT_RISK, .name = STR("etcd"), .row_count = 3};
+    const struct core_setting_row rows[] = {
+        {STR("model"), STR("etcd")}, {STR("auth"), str_of(auth)}, {STR("replicas"), STR("1")}};
+    struct core_command cmd = {
+        .op = CORE_KS_CREATE, .flags = CORE_ACCEPT_RISK, .name = STR("etcd"), .row_count = 3};
 
     CHECK_EQ(DO(&w.f, .op = CORE_VERSION_RAISE, .version = 3), CORE_OK);
     memcpy(cmd.rows, rows, sizeof rows);
@@ -478,8 +479,7 @@ TEST(access, client_that_has_to_log_in_is_allowed_nothing)
 }
 
 TEST_MAIN(RUN(access, everybody_may_do_everything_until_the_first_user_is_made),
-          RUN(access, password_is_hashed_once),
-          RUN(access, who_guesses_is_heard_less_often),
+          RUN(access, password_is_hashed_once), RUN(access, who_guesses_is_heard_less_often),
           RUN(access, changed_rules_hold_at_once_and_a_dropped_user_is_gone),
           RUN(access, name_that_nothing_has_is_no_rule),
           RUN(access, ranges_and_bcrypt_need_level_3),

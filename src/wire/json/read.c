@@ -96,7 +96,8 @@ static bool parse_escape(struct parser *p, struct buf *out)
         if (digit < 0) return false;
         code = code << 4 | (u32)digit;
     }
-    if (p->is_unicode && code >> 10 == 0xd800 >> 10 && !parse_surrogate_pair(p, &code)) return false;
+    if (p->is_unicode && code >> 10 == 0xd800 >> 10 && !parse_surrogate_pair(p, &code))
+        return false;
     put_code(out, code, p->is_unicode);
     return true;
 }
