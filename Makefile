@@ -33,9 +33,9 @@ install: build
 release: setup
 	@tools/release.sh $(BUILD)/release
 
-# Packages are written to the build directory. With PROFILE=no they contain the ordinary build.
-PACKAGED = $(if $(filter no,$(PROFILE)),$(BUILD),$(BUILD)/release)
-PACKAGED_TARGET = $(if $(filter no,$(PROFILE)),build,release)
+# Packages are written to the build directory. With PROFILE=yes they contain the profile-guided build.
+PACKAGED = $(if $(filter yes,$(PROFILE)),$(BUILD)/release,$(BUILD))
+PACKAGED_TARGET = $(if $(filter yes,$(PROFILE)),release,build)
 
 deb: $(PACKAGED_TARGET)
 	@rm -f $(BUILD)/quorate_*.deb
@@ -114,7 +114,7 @@ help:
 	@echo "make build     build/quorate"
 	@echo "make run       build, then a local cluster of three nodes (quorate demo; ARGS=... adds flags)"
 	@echo "make install   to PREFIX (/usr/local), below DESTDIR if given"
-	@echo "make release   the program with profile-guided optimisation, which the packages contain (unless PROFILE=no)"
+	@echo "make release   the program with profile-guided optimisation, which the packages contain with PROFILE=yes"
 	@echo "make deb       a Debian package; make tarball: an archive for any Linux with glibc 2.36"
 	@echo "make package-test  both on a bare Debian in a directory"
 	@echo "make test      the quick suites, within 15 minutes; the last line counts (SUITES=\"unit ...\" for others)"
