@@ -3,16 +3,20 @@
  * no value. This has no effect on any result. */
 #include "model/mvcc/mvcc_internal.h"
 
-#define ROWS_MAX  512 /* of one request */
-#define BYTES_MAX (2 * MVCC_PIECE_BYTES)
+#define ROWS_MAX 512 /* of one request */
 
 struct fetch {
     struct mvcc *m;
     u64 ticket, bytes;
     u32 rows;
+    u32 reply_bytes_max; /* rows beyond the reply would only evict those that it needs */
 };
 
-static bool has_room(const struct fetch *f) { return f->rows < ROWS_MAX && f->bytes < BYTES_MAX; }
+/* `bytes` counts stored rows, which are longer than the rows of a reply. */
+static bool has_room(const struct fetch *f)
+{
+    return f->rows < ROWS_MAX && f->bytes < 2 * (u64)f->reply_bytes_max;
+}
 
 static u64 fetch_row(struct fetch *f, enum mvcc_table table, str key)
 {
@@ -96,6 +100,7 @@ static void fetch_events(struct fetch *f, const struct mvcc_changes *changes)
     for (; has_room(f) && mvcc_cursor_next(&c) && !mvcc_change_decode(c.key, c.value, &change);
          f->rows++) {
         if (is_filtered && !mvcc_span_contains(changes->span, change.row.key)) continue;
+        f->bytes += c.value.len;
         if (change.self.flags & MVCC_HAS_VALUE_ROW) {
             fetch_position(f, MVCC_TABLE_VALUES, change.self.at);
             /* The row does not tell the length of its value. */
@@ -113,8 +118,10 @@ static void fetch_events(struct fetch *f, const struct mvcc_changes *changes)
 
 u64 mvcc_fetch(struct mvcc *m, const struct mvcc_request *request)
 {
-    struct fetch f = {.m = m};
+    struct fetch f = {.m = m, .reply_bytes_max = MVCC_PIECE_BYTES};
 
+    if (request->kind == MVCC_RANGE_PIECE) f.reply_bytes_max = request->piece.budget.bytes_max;
+    if (request->kind == MVCC_CHANGES) f.reply_bytes_max = request->changes.budget.bytes_max;
     if (request->kind == MVCC_TXN) fetch_txn(&f, request);
     if (request->kind == MVCC_RANGE_PIECE) fetch_range(&f, &request->piece.range);
     if (request->kind == MVCC_CHANGES) fetch_events(&f, &request->changes);

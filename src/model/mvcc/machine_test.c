@@ -64,6 +64,16 @@ TEST(history, a_direct_read_declines_a_row_on_disk)
     fixture_done(&f);
 }
 
+static void fetch_rows(struct fixture *f)
+{
+    f->machine->ops->fetch(f->machine,
+                           &(struct entry){.op = ENTRY_COMMAND, .body = buf_str(&f->body)});
+    for (struct env_job *job; (job = store_next_fetch(f->store));) {
+        job->run(job);
+        CHECK(store_fetch_done(f->store, job));
+    }
+}
+
 TEST(history, after_the_fetch_a_page_needs_no_blocking_read_of_values)
 {
     static u8 large[5000];
@@ -75,15 +85,38 @@ TEST(history, after_the_fetch_a_page_needs_no_blocking_read_of_values)
     get(&f, "k000049", 0); /* opens the tables */
     mvcc_encode_range_piece(&(struct mvcc_range){.span = {STR("k"), STR("l")}, .limit = 20},
                             (struct mvcc_budget){0}, &f.body);
-    f.machine->ops->fetch(f.machine,
-                          &(struct entry){.op = ENTRY_COMMAND, .body = buf_str(&f.body)});
-    for (struct env_job *job; (job = store_next_fetch(f.store));) {
-        job->run(job);
-        CHECK(store_fetch_done(f.store, job));
-    }
+    fetch_rows(&f);
     u64 misses = store_stats(f.store)->misses;
     CHECK_EQ(fixture_send(&f), MVCC_OK);
     CHECK_EQ(store_stats(f.store)->misses, misses);
+    fixture_done(&f);
+}
+
+TEST(history, a_fetch_stays_near_the_budget_of_its_request)
+{
+    static u8 value[1000];
+    const struct mvcc_budget budget = {.bytes_max = 4 * sizeof value};
+    struct fixture f;
+
+    fixture_init(&f);
+    put_many(&f, 100, str_from(value, sizeof value), 0);
+    put_many(&f, 100, str_from(value, sizeof value), 0);
+    for (u32 is_range = 0; is_range < 2; is_range++) {
+        fixture_restart(&f);
+        get(&f, "k000099", 0); /* opens the tables */
+        if (is_range)
+            mvcc_encode_range_piece(&(struct mvcc_range){.span = {STR("k"), STR("l")}}, budget,
+                                    &f.body);
+        else
+            mvcc_encode_changes(
+                &(struct mvcc_changes){.from = 102, .flags = MVCC_PREVIOUS, .budget = budget},
+                &f.body);
+        fetch_rows(&f);
+        CHECK(store_stats(f.store)->rows_fetched <= 8);
+        u64 misses = store_stats(f.store)->misses;
+        CHECK_EQ(fixture_send(&f), MVCC_OK);
+        CHECK_EQ(store_stats(f.store)->misses, misses);
+    }
     fixture_done(&f);
 }
 
@@ -467,6 +500,7 @@ TEST(loss, raises_the_revision_and_hides_a_key_without_its_value)
 TEST_MAIN(RUN(history, an_old_version_is_found_in_a_logarithmic_number_of_reads),
           RUN(history, a_count_reads_no_value), RUN(history, a_direct_read_declines_a_row_on_disk),
           RUN(history, after_the_fetch_a_page_needs_no_blocking_read_of_values),
+          RUN(history, a_fetch_stays_near_the_budget_of_its_request),
           RUN(history, the_hash_of_a_revision_depends_on_nothing_later),
           RUN(limits, a_write_whose_reply_would_be_too_large_changes_nothing),
           RUN(limits, a_key_may_have_100_kilobytes),
