@@ -3,6 +3,22 @@
 #include <isa-l/crc.h>
 #include <isa-l/crc64.h>
 
+#ifdef __x86_64__
+#include <immintrin.h>
+
+__attribute__((target("avx"))) static void zero_upper(void) { _mm256_zeroupper(); }
+
+/* The AVX-512 routines of ISA-L 2.30 return without VZEROUPPER. Recent Intel processors then save
+ * and restore the vector registers around the caller's SSE instructions, which takes 300 ns: twenty
+ * times as long as the checksum of a small entry. */
+static void leave_avx(void)
+{
+    if (__builtin_cpu_supports("avx")) zero_upper();
+}
+#else
+static void leave_avx(void) {}
+#endif
+
 u32 crc32c_more(u32 crc, const void *data, size_t bytes)
 {
     unsigned char *at = (unsigned char *)(uintptr_t)data; /* ISA-L reads only, but says not so */
@@ -14,6 +30,7 @@ u32 crc32c_more(u32 crc, const void *data, size_t bytes)
         at += step;
         bytes -= (size_t)step;
     }
+    leave_avx();
     return ~state;
 }
 
@@ -22,5 +39,8 @@ u32 crc32c(const void *data, size_t bytes) { return crc32c_more(0, data, bytes);
 /* ISA-L inverts before and after. */
 u64 crc64_jones(const void *data, size_t bytes)
 {
-    return ~crc64_jones_refl(UINT64_MAX, data, bytes);
+    u64 state = crc64_jones_refl(UINT64_MAX, data, bytes);
+
+    leave_avx();
+    return ~state;
 }
