@@ -138,6 +138,12 @@ def probes(cluster):
     expect(status == 503 and "[-]linearizable_read" in text, text)
     for path in "/livez", "/health?serializable=true", "/readyz?exclude=linearizable_read":
         equal((path, get(cluster, path, node)[0]), (path, 200))
+    node.terminate()
+    node.start()
+    wait_until(lambda: node.ask("/v1/groups"), "the node has started")
+    wait_until(lambda: get(cluster, "/health?serializable=true", node)[0] == 200,
+               "a node that has started without a quorum serves local reads")
+    equal(get(cluster, "/livez", node)[0], 200)
 
 
 def replace_member(cluster):
@@ -146,6 +152,8 @@ def replace_member(cluster):
     new.start()
     wait_until(lambda: members(cluster, cluster.node(1)).get(new.id) == [cluster.endpoint(new)],
                "the new node is a member")
+    wait_until(lambda: re.search(rf"^{new.id} +up", cluster.quorate("status"), re.M),
+               "the new node can take replicas")
     cluster.etcdctl("member", "remove", 3, at=cluster.node(1))
     equal(sorted(members(cluster, new)), [1, 2, new.id])
     wait_until(lambda: re.search(r"^3 +drained", cluster.quorate("status"), re.M),

@@ -106,7 +106,10 @@ void etcd_endpoint_create(struct etcd_endpoint *e)
 
 struct partition *etcd_endpoint_partition(struct etcd_endpoint *e)
 {
-    return etcd_endpoint_refresh(e) ? routes_only(e->frontend->routes, e->route) : NULL;
+    u64 part;
+
+    if (!etcd_endpoint_refresh(e)) return NULL;
+    return routes_find(e->frontend->routes, e->route, STR(""), &part);
 }
 
 node_id etcd_endpoint_leader(struct etcd_endpoint *e)

@@ -525,7 +525,8 @@ static bool refuse_keeper(struct call *call)
 static bool submit_to_etcd(struct call *call)
 {
     struct client *c = call->client;
-    struct partition *h = routes_only(call->door->routes, c->keyspace);
+    u64 part;
+    struct partition *h = routes_find(call->door->routes, c->keyspace, STR(""), &part);
 
     if (c->gone && call->command->flags & CMD_READONLY) return true;
     if (admission_is_shed(&c->admission)) {

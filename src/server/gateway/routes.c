@@ -176,7 +176,11 @@ struct partition *routes_at(struct routes *r, struct keyspace_routes *k, u32 at,
     assert(at < k->count);
     struct route *route = &k->items[at];
     *part = route->part;
-    if (UNLIKELY(!route->partition)) route->partition = find(r, route->part);
+    if (UNLIKELY(!route->partition)) {
+        /* A replica that a start finds on disk gets its gateway later, without a new version. */
+        route->partition = find(r, route->part);
+        if (k->count == 1) k->only = route->partition;
+    }
     return route->partition;
 }
 
