@@ -8,7 +8,8 @@ import sys
 import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import Cluster, free_offset
+from lib.cluster import Cluster, free_offset, http_get
+from lib.etcd import EtcdApiCluster, b64
 from lib.history import History
 from lib.load import Load, judge
 from lib.namespaces import in_namespaces, mount_tmpfs
@@ -218,6 +219,27 @@ def joins_full(suite, cluster):
     cluster.first_write(cluster.nodes, "joined")
 
 
+def etcd_full(suite):
+    with EtcdApiCluster(os.path.join(suite.dir, "etcd"), 1, FLAGS) as cluster:
+        node = cluster.node(1)
+        os.makedirs(node.dir)
+        mount_tmpfs(node.dir, f"{SIZE_MB}m")
+        cluster.start()
+        put = {"key": b64("k"), "value": b64(os.urandom(100_000))}
+
+        def health(query=""):
+            return http_get(node.host, cluster.etcd_port(node), f"/health{query}")
+
+        def is_refused():
+            return "database space exceeded" in cluster.post("/v3/kv/put", put)[1].get("message", "")
+
+        fill(node)
+        wait_until(lambda: is_refused() and "ALARM NOSPACE" in health()[1], "writes and /health fail")
+        expect(health("?exclude=NOSPACE")[0] == 200, "reads fail on a full disk")
+        os.unlink(ballast(node))
+        wait_until(lambda: not is_refused() and health()[0] == 200, "writes and /health succeed again")
+
+
 def main():
     words = argparse.ArgumentParser(description=__doc__)
     words.add_argument("--short", action="store_true")
@@ -258,6 +280,8 @@ def main():
                     joins_full(suite, cluster)
             finally:
                 cluster.kill_all()
+        with suite.case("an etcd keyspace on a full disk refuses writes, and fails /health"):
+            etcd_full(suite)
 
     run("diskfull", body)
 

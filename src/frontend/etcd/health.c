@@ -3,6 +3,8 @@
 
 #include "frontend/etcd/permissions.h"
 #include "replica/part/status.h"
+#include "server/peers/peers.h"
+#include "wire/json/json.h"
 
 #define PROBE_TIME (2 * NANOS_SEC)
 #define TEXT       "text/plain; charset=utf-8"
@@ -40,13 +42,16 @@ static void respond_health(struct probe *p, const char *read_error, u32 alarms)
 {
     struct buf *body = etcd_body(p->call.endpoint);
     u32 active = alarms & ~p->ignored_alarms;
+    struct buf reason = {0};
 
-    buf_printf(body, "{\"health\":\"%s\",\"reason\":\"", read_error || active ? "false" : "true");
     if (active)
-        buf_printf(body, "ALARM %s", etcd_alarm_name((u8)__builtin_ctz(active)));
+        buf_printf(&reason, "ALARM %s", etcd_alarm_name((u8)__builtin_ctz(active)));
     else if (read_error)
-        buf_printf(body, "RANGE ERROR:%s", read_error);
-    buf_append_text(body, "\"}");
+        buf_printf(&reason, "RANGE ERROR:%s", read_error);
+    buf_printf(body, "{\"health\":\"%s\",\"reason\":", reason.len ? "false" : "true");
+    json_put(body, buf_str(&reason));
+    buf_append_u8(body, '}');
+    buf_done(&reason);
     grpc_call_respond(&p->call.grpc, read_error || active ? 503 : 200, "application/json",
                       buf_str(body));
 }
@@ -94,12 +99,32 @@ static void respond(struct etcd_call *call, const char *read_error, u32 alarms)
 
 static void on_probe_failed(struct etcd_call *call, enum etcd_error error)
 {
-    respond(call, etcd_error_status(error).message, 0);
+    const char *problem = call->endpoint->problem;
+
+    respond(call, problem[0] ? problem : etcd_error_status(error).message, 0);
 }
 
 static void on_probe_timeout(struct etcd_call *call)
 {
     on_probe_failed(call, etcd_endpoint_leader(call->endpoint) ? ETCD_TIMEOUT : ETCD_NO_LEADER);
+}
+
+/* Do full disks leave no quorum for writes? Those then get the error of the NOSPACE alarm. */
+static bool lacks_space(const struct etcd_endpoint *e)
+{
+    const struct etcd_frontend *f = e->frontend;
+    struct peer_view peers[NODE_MEMBERS_MAX];
+    u32 count = peers_view(node_peers(f->node), peers, NODE_MEMBERS_MAX);
+    u32 voters = etcd_voter_on(e, f->self->config.self) != 0;
+    u32 full = voters && self_is_full(f->self), down = 0;
+
+    for (const struct peer_view *peer = peers; peer < peers + count; peer++) {
+        if (!etcd_voter_on(e, peer->id)) continue;
+        voters++;
+        down += !peer->alive;
+        full += peer->alive && peer->status.marks & STATUS_DISK_FULL;
+    }
+    return full && 2 * (voters - full - down) <= voters;
 }
 
 static void on_probed(struct etcd_call *call, struct mvcc_reply *reply)
@@ -113,6 +138,7 @@ static void on_probed(struct etcd_call *call, struct mvcc_reply *reply)
         return;
     }
     while (mvcc_alarm_next(&summary.alarms, &alarm)) alarms |= (u32)BIT(alarm.type);
+    if (lacks_space(call->endpoint)) alarms |= (u32)BIT(MVCC_ALARM_NOSPACE);
     respond(call, NULL, alarms);
 }
 
