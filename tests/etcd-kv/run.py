@@ -5,7 +5,8 @@ import random
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.etcd import EtcdApiCluster, RealEtcd, b64
+from lib.cluster import http_get
+from lib.etcd import EtcdApiCluster, RealEtcd, b64, expect_line
 from lib.report import expect, run_cases, wait_until
 
 FLAGS = ["--memory", "256MB"]
@@ -140,8 +141,17 @@ def keyspace_changes(directory):
         cluster.start()
         put = {"key": b64("k")}
         first = cluster.post("/v3/kv/put", put)[1]["header"]
-        cluster.quorate("ks", "drop", "etcd", "--yes")
+        redis = cluster.node(1).client()
+        redis.must("SELECT", "etcd")
+        with cluster.running(cluster.etcdctl_command("watch", "k", "--rev=1")) as watch:
+            expect_line(watch, "PUT")
+            cluster.quorate("ks", "drop", "etcd", "--yes")
+            wait_until(watch.poll, "the watch fails, and does not resume in a new keyspace")
+        reply = redis.call("GET", "k")
+        expect("was dropped" in str(reply), f"a Redis client: {reply}")
         cluster.quorate("ks", "create", "etcd", "replicas=1")
+        health = http_get("127.0.0.1", cluster.etcd_port(cluster.node(1)), "/health")
+        expect(health[0] == 503 and "model=redis" in health[1], f"/health: {health}")
         status, reply = cluster.post("/v3/kv/put", put)
         expect(status == 400 and "model=redis" in reply["message"], f"another model: {reply}")
         cluster.quorate("ks", "drop", "etcd", "--yes")

@@ -80,7 +80,8 @@
     X(ETCD_NOT_TRUSTED, GRPC_FAILED_PRECONDITION,                                                  \
       "quorate: only a node with a replica of group 1 can change the cluster; use another "        \
       "endpoint")                                                                                  \
-    X(ETCD_DROPPED, GRPC_UNAVAILABLE, "quorate: the keyspace was dropped")                         \
+    /* Not Unavailable: a client would resume its watches in the next keyspace of that name. */    \
+    X(ETCD_DROPPED, GRPC_ABORTED, "quorate: the keyspace was dropped")                             \
     X(ETCD_LEADER_TOO_OLD, GRPC_FAILED_PRECONDITION,                                               \
       "quorate: the leader runs an older program that lacks this request")                         \
     X(ETCD_INTERNAL, GRPC_INTERNAL, "quorate: the keyspace gave an unexpected reply")

@@ -6,6 +6,7 @@
 #include "frontend/redis/commands/fence.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/place.h"
 #include "frontend/redis/rights.h"
 #include "model/mvcc/reply.h"
 #include "security/auth/range.h"
@@ -478,7 +479,9 @@ void redis_etcd_submit(struct call *call, struct partition *h)
     struct mvcc_guard guard = {0};
 
     call->w = redis_reply_begin(call->client);
-    if (!h)
+    if (!routes_count(call->door->routes, call->client->keyspace))
+        redis_place_refuse(call->client, &(struct place){.verdict = PLACE_GONE}, &call->w);
+    else if (!h)
         resp_error(&call->w, "TRYAGAIN this node does not know the keyspace's partition yet; "
                              "nothing was done");
     else if (!redis_is_fenced(call->command, call->argc) || take_fence(call, &guard))
