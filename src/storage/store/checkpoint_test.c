@@ -213,7 +213,8 @@ TEST(checkpoint, keys_that_begin_alike_are_written_in_their_order)
 TEST(checkpoint, those_of_two_partitions_that_are_gathered_are_one_step)
 {
     struct fixture f = fixture(MIB);
-    struct store_options options = {.part = PART, .memory_bytes_max = MIB, .keyspace_first = 1, .keyspace_count = 99};
+    struct store_options options = {
+        .part = PART, .memory_bytes_max = MIB, .keyspace_first = 1, .keyspace_count = 99};
     store_free(f.store);
     f.store = store_new(f.kvs, &options);
     struct store *other = open_other(&f);
@@ -224,7 +225,8 @@ TEST(checkpoint, those_of_two_partitions_that_are_gathered_are_one_step)
 
     put(&f, "k", "1");
     store_put(other, 101, STR("k"), STR("2"), (str){0});
-    struct store_checkpoint *a = store_freeze(f.store, NULL, 0), *b = store_freeze(other, &local, 1);
+    struct store_checkpoint *a = store_freeze(f.store, NULL, 0),
+                            *b = store_freeze(other, &local, 1);
     CHECK(a->job.gathers);
     CHECK(b->job.gathers);
     a->job.with = &b->job;
@@ -263,7 +265,36 @@ TEST(checkpoint, one_that_deletes_ranges_is_not_gathered)
     done(&f);
 }
 
-TEST_MAIN(RUN(checkpoint, nothing_is_durable_before_the_job_and_all_of_it_after),
+/* As a node loads rows: a turn writes far more rows than the steps that it grants to store_tidy. */
+TEST(checkpoint, a_bulk_load_stays_in_its_budget_with_checkpoints_of_full_size)
+{
+    enum { BUDGET = 2 * MIB, DIRTY = BUDGET / 4, VALUE = 200, TURN_ROWS = 100, TURNS = 400 };
+    static const u8 value[VALUE];
+    struct fixture f = fixture(BUDGET);
+    struct store_checkpoint *running = NULL;
+
+    for (u32 turn = 0, key = 0; turn < TURNS; turn++) {
+        for (u32 i = 0; i < TURN_ROWS; i++, key++)
+            store_put(f.store, KS, str_from(&key, sizeof key), str_from(value, VALUE), (str){0});
+        if (running) {
+            running->job.run(&running->job);
+            CHECK_OK(store_checkpoint_done(running));
+        }
+        size_t dirty = store_dirty_bytes(f.store);
+        CHECK(!store_budget_needs_checkpoint(f.store->options.budget, dirty, dirty));
+        running = dirty >= DIRTY ? store_freeze(f.store, NULL, 0) : NULL;
+        store_tidy(f.store, 8);
+        CHECK(store_memory_bytes(f.store) < BUDGET + BUDGET / 8);
+    }
+    if (running) CHECK_OK(finish(&f, running));
+    const struct store_stats *stats = store_stats(f.store);
+    CHECK(stats->evicted > TURNS * TURN_ROWS / 2);
+    CHECK(stats->checkpoint_bytes / stats->checkpoints > DIRTY * 3 / 4);
+    done(&f);
+}
+
+TEST_MAIN(RUN(checkpoint, a_bulk_load_stays_in_its_budget_with_checkpoints_of_full_size),
+          RUN(checkpoint, nothing_is_durable_before_the_job_and_all_of_it_after),
           RUN(checkpoint,
               a_row_changed_during_a_checkpoint_stays_dirty_and_the_old_value_is_written),
           RUN(checkpoint, a_deleted_key_stays_away_after_its_tombstone_was_written),

@@ -161,11 +161,13 @@ TEST(fetch, rows_of_a_dropped_keyspace_stay_gone)
 
 TEST(fetch, stores_borrow_only_memory_that_the_process_leaves_unused)
 {
-    CHECK_EQ(store_budget_with_loan(400, 100, 1000, 200), 400); /* no need */
-    CHECK_EQ(store_budget_with_loan(400, 400, 1000, 500), 700);
-    CHECK_EQ(store_budget_with_loan(400, 700, 1000, 1000), 500); /* others have grown */
-    CHECK_EQ(store_budget_with_loan(400, 700, 1000, 2000), 400);
-    CHECK_EQ(store_budget_with_loan(400, 400, 1000, 0), 400); /* unknown */
+    const u64 own = 400 * MIB, memory = 1000 * MIB;
+
+    CHECK_EQ(store_budget_with_loan(own, 100 * MIB, memory, 200 * MIB), own); /* no need */
+    CHECK_EQ(store_budget_with_loan(own, own, memory, 500 * MIB), 668 * MIB);
+    CHECK_EQ(store_budget_with_loan(own, 700 * MIB, memory, memory), 468 * MIB); /* others grew */
+    CHECK_EQ(store_budget_with_loan(own, 700 * MIB, memory, 2 * memory), own);
+    CHECK_EQ(store_budget_with_loan(own, own, memory, 0), own); /* unknown */
 }
 
 TEST_MAIN(RUN(fetch, stores_borrow_only_memory_that_the_process_leaves_unused),

@@ -17,7 +17,8 @@ struct store *store_new(struct kvs *kvs, const struct store_options *options)
     list_init(&s->fetches.batches);
     if (!kvs->stores.next) list_init(&kvs->stores);
     struct list *other = list_first(&kvs->stores);
-    s->slabs = other ? slabs_ref(CONTAINER_OF(other, struct store, neighbours)->slabs) : slabs_new();
+    s->slabs = other ? slabs_ref(CONTAINER_OF(other, struct store, neighbours)->slabs)
+                     : slabs_new();
     list_push(&kvs->stores, &s->neighbours);
     s->broken = extents_load(s); /* whoever asks for the marker will meet it */
     return s;
@@ -57,8 +58,8 @@ void store_free(struct store *s)
         checkpoint_free(s->running);
     }
     for (u32 i = 0; i < s->keyspace_count; i++) keyspace_free_all(s->keyspaces[i]);
-    LIST_EACH_SAFE (l, &s->dying) keyspace_free_all(CONTAINER_OF(l, struct keyspace, link));
-    LIST_EACH_SAFE (l, &s->shed) keyspace_free_all(CONTAINER_OF(l, struct keyspace, link));
+    LIST_EACH_SAFE(l, &s->dying) keyspace_free_all(CONTAINER_OF(l, struct keyspace, link));
+    LIST_EACH_SAFE(l, &s->shed) keyspace_free_all(CONTAINER_OF(l, struct keyspace, link));
     list_remove(&s->neighbours);
     extents_done(&s->extents);
     extents_done(&s->durable);
@@ -88,9 +89,13 @@ bool store_frozen_has(const struct store *s, const struct row *r)
            (s->settling.count && r->generation == s->settling_generation);
 }
 
+/* Rows that a checkpoint has written do not count, although store_tidy has yet to mark them clean:
+ * they would make the next checkpoint due at once. */
 size_t store_dirty_bytes(const struct store *s)
 {
-    return s->current.bytes + s->settling.bytes + (s->running ? s->running->rows.bytes : 0);
+    size_t thawing = s->settling_thaws ? s->settling.bytes : 0;
+
+    return s->current.bytes + thawing + (s->running ? s->running->rows.bytes : 0);
 }
 
 size_t store_memory_bytes(const struct store *s)
@@ -145,7 +150,8 @@ void store_check(struct store *s)
     for (u32 i = 0; i < s->keyspace_count; i++) {
         struct keyspace *ks = s->keyspaces[i];
         const struct keyspace *before = i ? s->keyspaces[i - 1] : NULL;
-        assert(!before || before->zone < ks->zone || (before->zone == ks->zone && before->id < ks->id));
+        assert(!before || before->zone < ks->zone ||
+               (before->zone == ks->zone && before->id < ks->id));
         assert(!store_is_dropped(s, ks->id));
         current += check_keyspace(s, ks);
         values += ks->values;

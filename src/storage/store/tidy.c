@@ -3,6 +3,9 @@
 #include "storage/store/store_internal.h"
 
 enum { LEAF_STEPS = 4 }; /* rows freed in a row cost less than rows looked at */
+/* A new row is settled once, and the clock passes it about three times before its eviction. */
+enum { STEPS_PER_NEW_ROW = 4, EARNED_STEPS_MAX = 100000 };
+#define ENGINE_BUFFERS (32 * MIB) /* of checkpoints and compactions, which may start after a loan */
 
 /* ---- rows of the finished checkpoint ---- */
 
@@ -147,14 +150,12 @@ static bool over_budget(struct store *s)
 bool store_budget_needs_checkpoint(const struct store_budget *b, size_t all_dirty,
                                    size_t most_dirty)
 {
-    bool eviction_lags = b->bytes > b->bytes_max + b->bytes_max / 8;
-
-    return most_dirty >= b->bytes_max / 64 && (all_dirty >= b->bytes_max / 2 || eviction_lags);
+    return most_dirty >= b->bytes_max / 64 && all_dirty >= b->bytes_max / 2;
 }
 
 size_t store_budget_with_loan(size_t own, size_t used, u64 memory, u64 resident)
 {
-    u64 others = resident - u64_min(used, resident), target = memory / 5 * 4;
+    u64 others = resident - u64_min(used, resident) + ENGINE_BUFFERS, target = memory / 5 * 4;
 
     if (!resident || used < own / 4 * 3) return own;
     return size_max(own, target - u64_min(others, target));
@@ -297,17 +298,31 @@ static void pack(struct store *s, u32 steps)
     s->packed = slabs_unused(s->slabs);
 }
 
+/* Memory may not grow faster than it is given back, however few steps the caller grants. */
+static u32 earned_steps(struct store *s)
+{
+    const struct store_budget *b = s->options.budget;
+    u64 rows = s->cached_since_tidy + s->stats.rows_written - s->written_at_tidy;
+
+    s->cached_since_tidy = 0;
+    s->written_at_tidy = s->stats.rows_written;
+    /* If all rows are referenced, the clock makes a whole round before it evicts one. */
+    if (b->bytes > b->bytes_max + b->bytes_max / 32) rows *= 4;
+    return (u32)u64_min(STEPS_PER_NEW_ROW * rows, EARNED_STEPS_MAX);
+}
+
 bool store_tidy(struct store *s, u32 steps)
 {
     if (s->moments.active) return true;
     s->moments.in_a_row = 0;
-    /* Memory may not grow faster than it is given back, however few steps the caller grants. */
-    steps += (u32)u64_min(2 * s->cached_since_tidy, 100000);
-    s->cached_since_tidy = 0;
-    steps = settle(s, steps);
+    u32 earned = earned_steps(s);
+    steps = settle(s, steps + earned / 2);
     steps = free_dying(s, steps);
     steps = lives_sweep(s, steps);
-    if (list_is_empty(&s->dying)) pack(s, turn_clock(s, steps));
+    if (list_is_empty(&s->dying)) {
+        u32 left = turn_clock(s, steps + earned);
+        pack(s, left < steps ? left : steps);
+    }
     return s->settling.count || !list_is_empty(&s->dying) || s->unswept.count || can_evict(s) ||
            s->is_packing;
 }
