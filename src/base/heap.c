@@ -15,6 +15,8 @@
 #define GROWTH                                                                                     \
     (16 * MIB) /* at a time, so that nearly all of it is asked for before it is touched */
 #define OWN_MAPPING (32 * MIB) /* as glibc would find out by itself, were it not told the others */
+#define BYTES_PER_ARENA (256 * MIB)
+#define ARENAS_MAX      128
 
 #ifdef __GLIBC__
 void heap_begin(struct heap *h)
@@ -23,6 +25,11 @@ void heap_begin(struct heap *h)
     mallopt(M_MMAP_THRESHOLD, (int)OWN_MAPPING);
     mallopt(M_TRIM_THRESHOLD, (int)(2 * OWN_MAPPING));
     mallopt(M_TOP_PAD, (int)GROWTH);
+}
+
+void heap_limit_arenas(u64 memory_bytes)
+{
+    mallopt(M_ARENA_MAX, (int)u64_min(u64_max(memory_bytes / BYTES_PER_ARENA, 1), ARENAS_MAX));
 }
 
 /* All of it, whenever its end has moved: the kernel knows what it was told before, but for what went back and came again. */
@@ -56,6 +63,7 @@ static void count_allocated(struct heap_use *out)
 }
 #else
 void heap_begin(struct heap *h) { *h = (struct heap){0}; }
+void heap_limit_arenas(u64 memory_bytes) { (void)memory_bytes; }
 void heap_turn(struct heap *h) { (void)h; }
 void heap_rest(struct heap *h, bool has_worked) { (void)h, (void)has_worked; }
 static void count_allocated(struct heap_use *out) { (void)out; }

@@ -14,6 +14,9 @@ struct heap {
 };
 
 void heap_begin(struct heap *h);
+/* Before the first thread. Memory that is free in one of malloc's arenas is of no use to the others,
+ * so a process with a small budget gets few of them. */
+void heap_limit_arenas(u64 memory_bytes);
 void heap_turn(struct heap *h);
 /* Takes about 10 ms for each 100 MB that it returns. `has_worked`: memory may have been freed since the last call. */
 void heap_rest(struct heap *h, bool has_worked);
