@@ -35,9 +35,9 @@ enum {
      * node, the admin door's and refused clients' 128. With the least the pieces are fewer. */
     FILES_BESIDE_CLIENTS = 1800,
     FILES_BESIDE_LEAST = 768,
-    BLOCK_CACHE_PERCENT = 10, /* of --memory */
+    BLOCK_CACHE_PERCENT = 10,   /* of --memory */
     STORE_PATH_MAX = 1024,
-    REACTOR_MEMORY_MB = 512, /* of --memory, for each that nobody asked for */
+    REACTOR_MEMORY_MB = 512,    /* of --memory, for each that nobody asked for */
     SPACE_LOOK_MS = 1000,
     SPACE_LOOKS_TOLD = 60, /* one in so many that found a full disk */
 };
@@ -55,13 +55,11 @@ struct running {
 
 static void print_help(void)
 {
-    printf(
-        "Usage: quorate start [FLAGS]\n\n"
-        "Run one node. With an empty directory and no --peers, the node founds a durable one-node\n"
-        "cluster that needs no configuration. With --peers, the node is one of a fixed set of "
-        "founding\n"
-        "members and never founds a cluster alone. SIGTERM and SIGINT stop the node cleanly.\n"
-        "SIGHUP reopens the log files and reloads certificates and token keys.\n");
+    printf("Usage: quorate start [FLAGS]\n\n"
+           "Run one node. With an empty directory and no --peers, the node founds a durable one-node\n"
+           "cluster that needs no configuration. With --peers, the node is one of a fixed set of founding\n"
+           "members and never founds a cluster alone. SIGTERM and SIGINT stop the node cleanly.\n"
+           "SIGHUP reopens the log files and reloads certificates and token keys.\n");
     settings_print_help(FOR_START, stdout);
     printf("\nExamples:\n"
            "  quorate start\n"
@@ -84,8 +82,7 @@ static bool file_limit_raise(const struct settings *s, struct node_config *c, ch
                              size_t size)
 {
     struct rlimit limit;
-    rlim_t need = (rlim_t)c->clients_max + FILES_BESIDE_LEAST,
-           all = (rlim_t)c->clients_max + FILES_BESIDE_CLIENTS;
+    rlim_t need = (rlim_t)c->clients_max + FILES_BESIDE_LEAST, all = (rlim_t)c->clients_max + FILES_BESIDE_CLIENTS;
     char name[128];
 
     if (getrlimit(RLIMIT_NOFILE, &limit)) return true;
@@ -95,8 +92,9 @@ static bool file_limit_raise(const struct settings *s, struct node_config *c, ch
     limit.rlim_cur = limit.rlim_max; /* not root: as far as we may */
     setrlimit(RLIMIT_NOFILE, &limit);
     if (limit.rlim_cur >= need) return true;
-    u32 possible = limit.rlim_cur > FILES_BESIDE_LEAST ? (u32)(limit.rlim_cur - FILES_BESIDE_LEAST)
-                                                       : 0;
+    u32 possible = limit.rlim_cur > FILES_BESIDE_LEAST
+                       ? (u32)(limit.rlim_cur - FILES_BESIDE_LEAST)
+                       : 0;
     if (settings_is_set(s, SET_CLIENTS_MAX) || possible == 0) {
         settings_spell(s, SET_CLIENTS_MAX, name, sizeof name);
         snprintf(problem, size,
@@ -126,14 +124,11 @@ static u32 deleted_files_max(u32 clients_max)
 {
     struct rlimit limit;
 
-    if (getrlimit(RLIMIT_NOFILE, &limit) ||
-        limit.rlim_cur > (rlim_t)clients_max + FILES_BESIDE_CLIENTS)
-        return 0;
+    if (getrlimit(RLIMIT_NOFILE, &limit) || limit.rlim_cur > (rlim_t)clients_max + FILES_BESIDE_CLIENTS) return 0;
     return (u32)(limit.rlim_cur - u64_min(limit.rlim_cur, clients_max)) / 8 + 1;
 }
 
-static err open_kvs(void *context, const struct keys *keys, struct kvs **out, char *problem,
-                    size_t problem_size)
+static err open_kvs(void *context, const struct keys *keys, struct kvs **out, char *problem, size_t problem_size)
 {
     const struct store_place *place = context;
     const struct kvs_rocks_options options = {
@@ -167,9 +162,7 @@ static void explain_ports(const struct node_config *c)
         char holder[128];
         if (port_is_free(l->host, l->port)) continue;
         port_holder(l->port, holder, sizeof holder);
-        fprintf(stderr,
-                "quorate: port %u is in use by %s; stop it or choose another one with --etcd\n",
-                l->port, holder);
+        fprintf(stderr, "quorate: port %u is in use by %s; stop it or choose another one with --etcd\n", l->port, holder);
     }
 }
 
@@ -177,8 +170,7 @@ static void warn_of_mount(struct env *env, const char *dir)
 {
     if (mounted_with("/proc/self/mounts", dir, "discard"))
         env_log(env, LOG_WARN,
-                "%s is on a file system mounted with discard: writes stall while the disk trims "
-                "deleted files; mount it with nodiscard, "
+                "%s is on a file system mounted with discard: writes stall while the disk trims deleted files; mount it with nodiscard, "
                 "and run fstrim periodically",
                 dir);
 }
@@ -195,8 +187,7 @@ static void print_announced(const struct node_config *c)
     doors_of(c, &me, &d);
     const char *redis = d.listener[LISTENER_REDIS];
     if (str_equal(address_print(here, sizeof here, c->host, c->redis_port), str_of(redis))) return;
-    printf("  advertised as %s to clients%s\n", redis,
-           c->announce_is_guess ? "; --announce names another address" : "");
+    printf("  advertised as %s to clients%s\n", redis, c->announce_is_guess ? "; --announce names another address" : "");
 }
 
 static void print_banner(const struct running *r, const struct node_config *c, const char *dir,
@@ -245,8 +236,7 @@ static bool turn(void *context)
     bool more = node_turn(r->node);
 
     memory_watch_turn(&r->memory, r->env, r->node);
-    if (node_failure(r->node) || node_stopped(r->node) || node_begins_again(r->node))
-        env_real_stop(r->env);
+    if (node_failure(r->node) || node_stopped(r->node) || node_begins_again(r->node)) env_real_stop(r->env);
     return more;
 }
 
@@ -263,9 +253,8 @@ static void become_new(const struct running *r, u64 most)
 static void start_again(const struct running *r, bool wants_space)
 {
     if (!r->env || (!wants_space && !kvs_rocks_is_damaged(r->store))) return;
-    env_log(r->env, LOG_ERROR, "%s",
-            wants_space ? "the node restarts, and resumes when there is disk space"
-                        : "the store is damaged: the node restarts to repair it");
+    env_log(r->env, LOG_ERROR, "%s", wants_space ? "the node restarts, and resumes when there is disk space"
+                                                 : "the store is damaged: the node restarts to repair it");
     become_new(r, wants_space ? AGAIN_ALWAYS : AGAIN_MAX);
 }
 
@@ -302,9 +291,8 @@ static u32 reactors_wanted(const struct settings *s)
     return (u32)u64_max(u64_min(processors_allowed(), most), 1);
 }
 
-static err open_once(struct running *r, const struct settings *s,
-                     const struct env_real_options *options, const struct node_config *config,
-                     char *problem, size_t size)
+static err open_once(struct running *r, const struct settings *s, const struct env_real_options *options,
+                     const struct node_config *config, char *problem, size_t size)
 {
     err e = env_real_new(options, &r->env, problem, size);
     if (e) return e;
@@ -317,21 +305,17 @@ static err open_once(struct running *r, const struct settings *s,
 }
 
 /* A full disk is waited for, as whoever makes space there should not have to start the node as well. */
-static err open_node(struct running *r, const struct settings *s,
-                     const struct env_real_options *options, const struct node_config *config,
-                     char *problem, size_t size)
+static err open_node(struct running *r, const struct settings *s, const struct env_real_options *options,
+                     const struct node_config *config, char *problem, size_t size)
 {
     for (u64 looks = 0;; looks++) {
         problem[0] = 0;
         err e = open_once(r, s, options, config, problem, size);
         if (e != ERR_NO_SPACE) return e;
         if (looks % SPACE_LOOKS_TOLD == 0)
-            fprintf(stderr,
-                    "quorate start: %s; the node resumes automatically when there is space\n",
-                    problem[0] ? problem : err_text(e));
+            fprintf(stderr, "quorate start: %s; the node resumes automatically when there is space\n", problem[0] ? problem : err_text(e));
         close_env(r);
-        notify_manager(
-            "STATUS=the disk is full; the node resumes automatically when there is space");
+        notify_manager("STATUS=the disk is full; the node resumes automatically when there is space");
         poll(NULL, 0, SPACE_LOOK_MS);
     }
 }
@@ -353,11 +337,8 @@ static int start(const struct settings *s, int argc, char **argv)
     options.handles_hangup = true;
     options.log_json = strcmp(settings_text(s, SET_LOG_FORMAT), "json") == 0;
     options.log_path = settings_text(s, SET_LOG_FILE);
-    if (options.log_path &&
-        (options.log_fd = open(options.log_path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640)) <
-            0) {
-        fprintf(stderr, "quorate start: --log-file %s cannot be written: %s\n", options.log_path,
-                strerror(errno));
+    if (options.log_path && (options.log_fd = open(options.log_path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0640)) < 0) {
+        fprintf(stderr, "quorate start: --log-file %s cannot be written: %s\n", options.log_path, strerror(errno));
         return 2;
     }
     if (!node_config_from(s, &config, problem, sizeof problem) ||
@@ -367,14 +348,12 @@ static int start(const struct settings *s, int argc, char **argv)
         fprintf(stderr, "quorate start: %s\n", problem);
         return 2;
     }
-    struct store_place place = {.memory_bytes = config.memory_bytes,
-                                .clients_max = config.clients_max};
+    struct store_place place = {.memory_bytes = config.memory_bytes, .clients_max = config.clients_max};
     r.memory.memory_bytes = config.memory_bytes;
     heap_limit_arenas(config.memory_bytes);
     snprintf(place.path, sizeof place.path, "%s/store", dir);
     r.store = place.path;
-    struct master_key master = {.file = settings_text(s, SET_MASTER_KEY_FILE),
-                                .command = settings_text(s, SET_MASTER_KEY_COMMAND)};
+    struct master_key master = {.file = settings_text(s, SET_MASTER_KEY_FILE), .command = settings_text(s, SET_MASTER_KEY_COMMAND)};
     options.tls.strangers = config.traces.by_tls || config.saga_http[0];
     if (master.file || master.command) {
         keep_memory_off_disk();
@@ -392,8 +371,7 @@ static int start(const struct settings *s, int argc, char **argv)
     if (e) {
         fprintf(stderr, "quorate start: %s\n", problem[0] ? problem : err_text(e));
         if (e == ERR_ADDRESS_IN_USE) explain_ports(&config);
-        if (e == ERR_CORRUPT || e == ERR_IO)
-            start_again(&r, false); /* its log was carried out on what cannot be read */
+        if (e == ERR_CORRUPT || e == ERR_IO) start_again(&r, false); /* its log was carried out on what cannot be read */
     } else {
         print_banner(&r, &config, dir, options.buffered, options.tls.admins == ENV_TLS_ON);
         warn_of_mount(r.env, dir);

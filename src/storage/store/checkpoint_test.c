@@ -213,8 +213,7 @@ TEST(checkpoint, keys_that_begin_alike_are_written_in_their_order)
 TEST(checkpoint, those_of_two_partitions_that_are_gathered_are_one_step)
 {
     struct fixture f = fixture(MIB);
-    struct store_options options = {
-        .part = PART, .memory_bytes_max = MIB, .keyspace_first = 1, .keyspace_count = 99};
+    struct store_options options = {.part = PART, .memory_bytes_max = MIB, .keyspace_first = 1, .keyspace_count = 99};
     store_free(f.store);
     f.store = store_new(f.kvs, &options);
     struct store *other = open_other(&f);
@@ -225,8 +224,7 @@ TEST(checkpoint, those_of_two_partitions_that_are_gathered_are_one_step)
 
     put(&f, "k", "1");
     store_put(other, 101, STR("k"), STR("2"), (str){0});
-    struct store_checkpoint *a = store_freeze(f.store, NULL, 0),
-                            *b = store_freeze(other, &local, 1);
+    struct store_checkpoint *a = store_freeze(f.store, NULL, 0), *b = store_freeze(other, &local, 1);
     CHECK(a->job.gathers);
     CHECK(b->job.gathers);
     a->job.with = &b->job;

@@ -32,16 +32,15 @@ struct kvs_iter {
  * alike whose files somebody copied back as another user. */
 static bool is_refusal(const char *text)
 {
-    return strstr(text, "Permission denied") || strstr(text, "not permitted") ||
-           strstr(text, "Too many open files") || strstr(text, "Cannot allocate memory");
+    return strstr(text, "Permission denied") || strstr(text, "not permitted") || strstr(text, "Too many open files") ||
+           strstr(text, "Cannot allocate memory");
 }
 
 /* The C API gives text only. RocksDB 7.8 writes statuses as "IO error: No space left on device:
  * ...", "Corruption: ...". */
 static err text_err(const char *text)
 {
-    if (strstr(text, "No space left") || strstr(text, "NoSpace") || strstr(text, "quota exceeded"))
-        return ERR_NO_SPACE;
+    if (strstr(text, "No space left") || strstr(text, "NoSpace") || strstr(text, "quota exceeded")) return ERR_NO_SPACE;
     if (strstr(text, "lock hold by") || strstr(text, "While lock file")) return ERR_LOCKED;
     if (strstr(text, ROCKS_LOCKED)) return ERR_WRONG_KEY;
     if (is_refusal(text)) return ERR_DENIED;
@@ -93,7 +92,7 @@ err rocks_look_into(const struct rocks *r, int fd, struct crypt_file *out, u64 *
 /* ---- options ---- */
 
 enum { OPEN_FILES_MAX = 256 };
-enum { INFO_LOG_HEADERS = 5 }; /* InfoLogLevel::HEADER_LEVEL */
+enum { INFO_LOG_HEADERS = 5 };         /* InfoLogLevel::HEADER_LEVEL */
 
 /* Compactions and the log share the disk. Without this a compaction keeps it busy for 10 to 100 ms at a time: by what the kernel has
  * of a file when it is synced, and by space that was reserved for a file and goes back (a discard). */
@@ -107,10 +106,7 @@ static rocksdb_options_t *be_gentle(rocksdb_options_t *o, const struct rocks_cip
     rocksdb_options_t *gentle = rocksdb_options_create();
     if (cipher) rocks_cipher_option(cipher, env, sizeof env);
     /* The kernel reads ahead without an access hint, too. RocksDB 9 gives none, and ignores that option. */
-    snprintf(
-        texts, sizeof texts,
-        "strict_bytes_per_sync=true;allow_fallocate=false;access_hint_on_compaction_start=NONE;%s",
-        env);
+    snprintf(texts, sizeof texts, "strict_bytes_per_sync=true;allow_fallocate=false;access_hint_on_compaction_start=NONE;%s", env);
     rocksdb_get_options_from_string(o, texts, gentle, &text);
     if (text) panic("RocksDB refuses its options: %s", text);
     rocksdb_options_destroy(o);
@@ -165,12 +161,10 @@ static rocksdb_options_t *make_options(const struct kvs_rocks_options *options,
 
 /* ---- reads ---- */
 
-static err get_row(struct rocks *r, const rocksdb_readoptions_t *read, str key, struct buf *out,
-                   bool *found)
+static err get_row(struct rocks *r, const rocksdb_readoptions_t *read, str key, struct buf *out, bool *found)
 {
     char *text = NULL;
-    rocksdb_pinnableslice_t *p = rocksdb_get_pinned(r->db, read, (const char *)key.at, key.len,
-                                                    &text);
+    rocksdb_pinnableslice_t *p = rocksdb_get_pinned(r->db, read, (const char *)key.at, key.len, &text);
     *found = false;
     if (text) return rocks_err(r, text);
     if (!p) return OK;
@@ -193,8 +187,7 @@ static err rocks_get_cached(struct kvs *k, str key, struct buf *out, bool *found
     struct rocks *r = rocks_of(k);
     char *text = NULL;
     size_t bytes = 0;
-    rocksdb_pinnableslice_t *p = rocksdb_get_pinned(r->db, r->read_cached, (const char *)key.at,
-                                                    key.len, &text);
+    rocksdb_pinnableslice_t *p = rocksdb_get_pinned(r->db, r->read_cached, (const char *)key.at, key.len, &text);
     const char *value = p ? rocksdb_pinnableslice_value(p, &bytes) : NULL;
     bool is_known = !text && (!p || bytes);
 
@@ -205,8 +198,7 @@ static err rocks_get_cached(struct kvs *k, str key, struct buf *out, bool *found
     return is_known ? OK : ERR_WOULD_BLOCK;
 }
 
-static err rocks_snapshot_get(struct kvs *k, struct kvs_snapshot *s, str key, struct buf *out,
-                              bool *found)
+static err rocks_snapshot_get(struct kvs *k, struct kvs_snapshot *s, str key, struct buf *out, bool *found)
 {
     return get_row(rocks_of(k), s->read, key, out, found);
 }
@@ -219,8 +211,7 @@ static struct kvs_snapshot *rocks_snapshot_new(struct kvs *k)
     s->pin = rocksdb_create_snapshot(r->db);
     s->read = rocksdb_readoptions_create();
     rocksdb_readoptions_set_snapshot(s->read, s->pin);
-    rocksdb_readoptions_set_fill_cache(s->read,
-                                       0); /* who reads as of a snapshot reads everything, once */
+    rocksdb_readoptions_set_fill_cache(s->read, 0); /* who reads as of a snapshot reads everything, once */
     r->open++;
     return s;
 }
@@ -236,8 +227,7 @@ static void rocks_snapshot_free(struct kvs *k, struct kvs_snapshot *s)
     r->open--;
 }
 
-static struct kvs_iter *rocks_iter_new(struct kvs *k, struct kvs_snapshot *s, enum kvs_view view,
-                                       str end)
+static struct kvs_iter *rocks_iter_new(struct kvs *k, struct kvs_snapshot *s, enum kvs_view view, str end)
 {
     struct rocks *r = rocks_of(k);
     struct kvs_iter *i = mem_zalloc(sizeof *i);
@@ -259,8 +249,7 @@ static struct kvs_iter *rocks_iter_new(struct kvs *k, struct kvs_snapshot *s, en
 static u64 rocks_version(struct kvs *k)
 {
     uint64_t version = 0;
-    int failed = rocksdb_property_int(rocks_of(k)->db, "rocksdb.current-super-version-number",
-                                      &version);
+    int failed = rocksdb_property_int(rocks_of(k)->db, "rocksdb.current-super-version-number", &version);
     assert(!failed);
     return version;
 }
@@ -447,8 +436,7 @@ static bool lacks_beginning(const struct rocks *r)
     bool has_current = access((const char *)buf_bytes(&path), F_OK) == 0;
     buf_done(&path);
     DIR *d = has_current ? NULL : opendir(r->dir);
-    for (struct dirent *e; d && (e = readdir(d));)
-        has_files |= strstr(e->d_name, ".sst") || strstr(e->d_name, "MANIFEST");
+    for (struct dirent *e; d && (e = readdir(d));) has_files |= strstr(e->d_name, ".sst") || strstr(e->d_name, "MANIFEST");
     if (d) closedir(d);
     return has_files;
 }
@@ -493,8 +481,7 @@ err kvs_rocks_open(const char *dir, const struct kvs_rocks_options *options, str
 
     err e = open_rocks(r);
     if (e) {
-        snprintf(problem, problem_size, "cannot open the store in %s: %s", dir,
-                 r->problem_is_set ? r->problem : err_text(e));
+        snprintf(problem, problem_size, "cannot open the store in %s: %s", dir, r->problem_is_set ? r->problem : err_text(e));
         rocks_close(&r->base);
         return e;
     }

@@ -17,8 +17,7 @@ struct store *store_new(struct kvs *kvs, const struct store_options *options)
     list_init(&s->fetches.batches);
     if (!kvs->stores.next) list_init(&kvs->stores);
     struct list *other = list_first(&kvs->stores);
-    s->slabs = other ? slabs_ref(CONTAINER_OF(other, struct store, neighbours)->slabs)
-                     : slabs_new();
+    s->slabs = other ? slabs_ref(CONTAINER_OF(other, struct store, neighbours)->slabs) : slabs_new();
     list_push(&kvs->stores, &s->neighbours);
     s->broken = extents_load(s); /* whoever asks for the marker will meet it */
     return s;
@@ -58,8 +57,8 @@ void store_free(struct store *s)
         checkpoint_free(s->running);
     }
     for (u32 i = 0; i < s->keyspace_count; i++) keyspace_free_all(s->keyspaces[i]);
-    LIST_EACH_SAFE(l, &s->dying) keyspace_free_all(CONTAINER_OF(l, struct keyspace, link));
-    LIST_EACH_SAFE(l, &s->shed) keyspace_free_all(CONTAINER_OF(l, struct keyspace, link));
+    LIST_EACH_SAFE (l, &s->dying) keyspace_free_all(CONTAINER_OF(l, struct keyspace, link));
+    LIST_EACH_SAFE (l, &s->shed) keyspace_free_all(CONTAINER_OF(l, struct keyspace, link));
     list_remove(&s->neighbours);
     extents_done(&s->extents);
     extents_done(&s->durable);
@@ -150,8 +149,7 @@ void store_check(struct store *s)
     for (u32 i = 0; i < s->keyspace_count; i++) {
         struct keyspace *ks = s->keyspaces[i];
         const struct keyspace *before = i ? s->keyspaces[i - 1] : NULL;
-        assert(!before || before->zone < ks->zone ||
-               (before->zone == ks->zone && before->id < ks->id));
+        assert(!before || before->zone < ks->zone || (before->zone == ks->zone && before->id < ks->id));
         assert(!store_is_dropped(s, ks->id));
         current += check_keyspace(s, ks);
         values += ks->values;

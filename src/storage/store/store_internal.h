@@ -48,8 +48,7 @@ void page_number_append(struct buf *out, u64 page);
 void escaped_append(struct buf *out, str key); /* and its end */
 /* What the keys of all pages of a life begin with, and of no others. */
 void life_key_append(struct buf *out, bool by_key, u32 keyspace, const struct store_life *life);
-void page_key_append(struct buf *out, bool by_key, u32 keyspace, const struct store_life *life,
-                     u64 page);
+void page_key_append(struct buf *out, bool by_key, u32 keyspace, const struct store_life *life, u64 page);
 /* The local rows of a partition. Appends to `b`; the range borrows from it. */
 void local_range_put(struct buf *b, u64 part, struct kvs_range *out);
 
@@ -60,8 +59,7 @@ enum row_flags {
     ROW_DIRTY = BIT(0),      /* newer than the kvs, in a generation */
     ROW_REFERENCED = BIT(1), /* CLOCK: read or written since the hand passed */
     ROW_DETACHED = BIT(2),   /* frozen and replaced: only the frozen generation still holds it */
-    ROW_NEW = BIT(
-        3), /* dirty, and the kvs has no row of its key, nor will a checkpoint that runs write one */
+    ROW_NEW = BIT(3),        /* dirty, and the kvs has no row of its key, nor will a checkpoint that runs write one */
 };
 
 /* Of a head in the order of hashes the row has the user's key alone: the rest of the encoded key follows from it. Rows of runs.c keep the
@@ -84,26 +82,11 @@ struct row {
 
 enum { ROW_BYTES = offsetof(struct row, bytes), LONG_ROW_BYTES = 8 };
 
-static inline bool row_needs_long(size_t klen, size_t vlen)
-{
-    return klen > UINT8_MAX || vlen > UINT16_MAX;
-}
-static inline size_t row_klen(const struct row *r)
-{
-    return UNLIKELY(r->is_long) ? get_u32(r->bytes) : r->klen;
-}
-static inline size_t row_vlen(const struct row *r)
-{
-    return UNLIKELY(r->is_long) ? get_u32(r->bytes + 4) : r->vlen;
-}
-static inline const u8 *row_data(const struct row *r)
-{
-    return r->bytes + (UNLIKELY(r->is_long) ? LONG_ROW_BYTES : 0);
-}
-static inline str row_value(const struct row *r)
-{
-    return str_from(row_data(r) + row_klen(r), row_vlen(r));
-}
+static inline bool row_needs_long(size_t klen, size_t vlen) { return klen > UINT8_MAX || vlen > UINT16_MAX; }
+static inline size_t row_klen(const struct row *r) { return UNLIKELY(r->is_long) ? get_u32(r->bytes) : r->klen; }
+static inline size_t row_vlen(const struct row *r) { return UNLIKELY(r->is_long) ? get_u32(r->bytes + 4) : r->vlen; }
+static inline const u8 *row_data(const struct row *r) { return r->bytes + (UNLIKELY(r->is_long) ? LONG_ROW_BYTES : 0); }
+static inline str row_value(const struct row *r) { return str_from(row_data(r) + row_klen(r), row_vlen(r)); }
 static inline str row_key(const struct row *r) /* encoded */
 {
     assert(r->is_whole);
@@ -131,10 +114,7 @@ static inline u64 key_word(str key, size_t from)
     if (key.len > from) mem_copy(bytes, key.at + from, key.len - from);
     return get_u64be(bytes);
 }
-static inline bool key_begins(str key, str prefix)
-{
-    return key.len >= prefix.len && mem_equal(key.at, prefix.at, prefix.len);
-}
+static inline bool key_begins(str key, str prefix) { return key.len >= prefix.len && mem_equal(key.at, prefix.at, prefix.len); }
 
 /* What malloc takes for `bytes`, by glibc's rules: the number the memory budget is kept in. */
 static inline size_t heap_bytes(size_t bytes)
@@ -147,26 +127,18 @@ enum { PAGE_ROW_STEP = 128 };
 
 static inline size_t row_bytes(bool is_page, size_t klen, size_t vlen)
 {
-    size_t bytes = ROW_BYTES + (UNLIKELY(row_needs_long(klen, vlen)) ? (size_t)LONG_ROW_BYTES : 0) +
-                   klen + vlen;
+    size_t bytes = ROW_BYTES + (UNLIKELY(row_needs_long(klen, vlen)) ? (size_t)LONG_ROW_BYTES : 0) + klen + vlen;
 
     return is_page ? round_up(bytes, PAGE_ROW_STEP) : bytes;
 }
-static inline size_t row_block(const struct row *r)
-{
-    return row_bytes(r->is_page, row_klen(r), row_vlen(r));
-}
+static inline size_t row_block(const struct row *r) { return row_bytes(r->is_page, row_klen(r), row_vlen(r)); }
 
 /* A value may change in place as long as this stays the same. */
 static inline size_t row_memory(const struct row *r) { return slab_bytes(row_block(r)); }
-static inline void row_free(struct slabs *slabs, struct row *r)
-{
-    slab_free(slabs, r, row_block(r));
-}
+static inline void row_free(struct slabs *slabs, struct row *r) { slab_free(slabs, r, row_block(r)); }
 
 struct keyspace;
-struct row *row_new(enum row_kind kind, const struct keyspace *ks, u64 position, str key, str head,
-                    str body);
+struct row *row_new(enum row_kind kind, const struct keyspace *ks, u64 position, str key, str head, str body);
 struct row *row_clone(struct slabs *slabs, const struct row *r);
 /* Another value, where the block is as large as a new one would be. The bytes are not the row's own. */
 bool row_write(struct row *r, str head, str body);
@@ -195,48 +167,43 @@ size_t generation_memory(const struct generation *g); /* of its arrays */
 struct keyspace {
     u32 id;
     u8 zone;
-    u64 rows;            /* entries: values and tombstones */
-    u64 values, clean;   /* of these */
-    bool complete;       /* all its rows are in memory: what is not found here does not exist */
-    size_t *memory;      /* the store's account */
+    u64 rows;          /* entries: values and tombstones */
+    u64 values, clean; /* of these */
+    bool complete;     /* all its rows are in memory: what is not found here does not exist */
+    size_t *memory;    /* the store's account */
     struct slabs *slabs; /* of rows and leaves */
-    u64 free_position;   /* dying: everything before is gone */
-    struct list link;    /* in store.dying */
-    bool by_key;         /* then runs.c has the rows, else table.c */
+    u64 free_position; /* dying: everything before is gone */
+    struct list link; /* in store.dying */
+    bool by_key;      /* then runs.c has the rows, else table.c */
     struct run **runs;
-    struct fence *fences;             /* where each begins */
+    struct fence *fences; /* where each begins */
     u32 run_count, run_cap, run_last; /* run_last: where something was found last */
-    u64 *recent;                      /* of pages: found lately, by hash; NULL: none */
-    u32 recent_count;                 /* a power of two, or 0 */
-    u64 *pages[64]; /* of 256 slots each; a word is nothing, a leaf or an inner node */
+    u64 *recent; /* of pages: found lately, by hash; NULL: none */
+    u32 recent_count;    /* a power of two, or 0 */
+    u64 *pages[64];   /* of 256 slots each; a word is nothing, a leaf or an inner node */
 };
 
 /* Where a key is, or belongs. Void after any change of the keyspace. */
 struct place {
-    u64 *child;      /* the word that holds the leaf; NULL: the page is missing */
+    u64 *child; /* the word that holds the leaf; NULL: the page is missing */
     struct run *run; /* of a keyspace by key, instead; NULL: there is none */
     u32 run_at;
-    u32 index; /* of the entry in the leaf or run */
+    u32 index;  /* of the entry in the leaf or run */
     u8 depth;
     bool found;
 };
 
-struct keyspace *keyspace_new(u8 zone, u32 id, bool by_key, bool complete, struct slabs *slabs,
-                              size_t *memory);
+struct keyspace *keyspace_new(u8 zone, u32 id, bool by_key, bool complete, struct slabs *slabs, size_t *memory);
 void keyspace_free_nodes(struct keyspace *ks); /* the leaves are gone; frees ks */
 /* What store_stats counts of it when it goes: pages are parts of what their heads stand for. */
-static inline u64 keyspace_objects(const struct keyspace *ks)
-{
-    return ks->zone == ZONE_HEAD ? ks->values : 0;
-}
+static inline u64 keyspace_objects(const struct keyspace *ks) { return ks->zone == ZONE_HEAD ? ks->values : 0; }
 
 struct place table_locate(struct keyspace *ks, u64 position, str key);
 void table_prefetch_leaf(struct keyspace *ks, u64 position); /* first this, */
 void table_prefetch_row(struct keyspace *ks, u64 position);  /* and this when it has arrived */
-struct row *table_row(struct place at);                      /* of a found place */
+struct row *table_row(struct place at); /* of a found place */
 void table_replace(struct keyspace *ks, struct place at, struct row *with);
-void table_insert(struct keyspace *ks, struct place at, u64 position,
-                  struct row *r); /* of a place not found */
+void table_insert(struct keyspace *ks, struct place at, u64 position, struct row *r); /* of a place not found */
 void table_remove(struct keyspace *ks, struct place at);
 
 /* Rows in order, from the first that is not below an encoded key. Void after any change of the keyspace. */
@@ -277,8 +244,7 @@ void runs_move(struct keyspace *ks, struct keyspace *to, str lower, str upper);
 
 /* ---- recent.c: the shorter way to a page that was found before ---- */
 
-struct row *recent_find(const struct keyspace *ks, u64 position,
-                        str key); /* NULL: look into the table */
+struct row *recent_find(const struct keyspace *ks, u64 position, str key); /* NULL: look into the table */
 void recent_note(struct keyspace *ks, struct row *r);
 void recent_forget(struct keyspace *ks, const struct row *r); /* before it leaves the table */
 void recent_forget_all(struct keyspace *ks);
@@ -297,7 +263,7 @@ void id_set_done(struct id_set *set);
 struct checkpoint;
 struct keyspace *store_keyspace(struct store *s, u32 id);        /* NULL: not met yet, or dropped */
 struct keyspace *store_keyspace_ensure(struct store *s, u32 id); /* not one that was dropped */
-struct keyspace *store_pages(struct store *s, u32 id);           /* the same of pages */
+struct keyspace *store_pages(struct store *s, u32 id); /* the same of pages */
 struct keyspace *store_pages_ensure(struct store *s, u32 id);
 bool store_has_no_pages(struct store *s, u32 id);
 struct keyspace *store_table_of(struct store *s, const struct row *r);
@@ -312,7 +278,7 @@ struct life_set {
         size_t at;
         u64 pages_max;
         u32 len;
-    } * all;
+    } *all;
     u32 count, cap;
     struct buf bytes;
 };
@@ -321,8 +287,7 @@ static inline str life_at(const struct life_set *set, u32 i)
     return str_from(buf_bytes(&set->bytes) + set->all[i].at, set->all[i].len);
 }
 void life_set_add(struct life_set *set, str prefix, u64 pages_max);
-void life_set_order(const struct life_set *set,
-                    struct life_set *out); /* ascending; out borrows the bytes */
+void life_set_order(const struct life_set *set, struct life_set *out); /* ascending; out borrows the bytes */
 void life_set_done(struct life_set *set);
 u32 lives_sweep(struct store *s, u32 steps); /* free their rows in memory; returns the steps left */
 
@@ -347,7 +312,7 @@ void fetches_done(struct fetches *f);
 
 /* ---- the store ---- */
 
-struct moments {        /* moments.c */
+struct moments { /* moments.c */
     u64 latest, reader; /* reader: who is asking now; 0: nobody of these */
     u32 active, in_a_row;
     struct old_row *all;
@@ -355,7 +320,7 @@ struct moments {        /* moments.c */
     u32 *buckets;
     u32 bucket_count;
     size_t bytes;
-    err failed;         /* the kvs's, for whoever reads next */
+    err failed; /* the kvs's, for whoever reads next */
     store_past_fn past; /* whom reads ask first; NULL: nobody */
     void *past_context;
 };
@@ -379,12 +344,12 @@ struct store {
     struct keyspace **keyspaces; /* live ones, by zone and id */
     u32 keyspace_count, keyspace_cap;
     struct keyspace *last, *last_pages; /* the ones used last, or NULL */
-    struct id_set dropped;              /* since the last freeze: ranges of the next checkpoint */
-    struct list shed;                   /* keyspaces of a split's other half, on their way out */
+    struct id_set dropped; /* since the last freeze: ranges of the next checkpoint */
+    struct list shed;      /* keyspaces of a split's other half, on their way out */
 
     /* lives.c */
-    struct life_set lives;   /* dropped since the last freeze */
-    struct life_set unswept; /* rows in memory may be theirs: from the end on */
+    struct life_set lives;    /* dropped since the last freeze */
+    struct life_set unswept;  /* rows in memory may be theirs: from the end on */
 
     /* extents.c */
     struct list neighbours;              /* in kvs.stores */
@@ -397,21 +362,21 @@ struct store {
 
     /* front.c */
     struct buf key, value, edited; /* scratch */
-    struct buf page;               /* the encoded key of the latest page, */
-    struct named_life {            /* which is of this life */
+    struct buf page;       /* the encoded key of the latest page, */
+    struct named_life {    /* which is of this life */
         u32 keyspace, n;
         u64 ver;
         struct buf key;
     } named;
-    struct { /* hints whose leaf is on its way: their rows are asked for next */
+    struct {               /* hints whose leaf is on its way: their rows are asked for next */
         u32 keyspace;
         u64 position;
     } hinted[4];
     u32 hint_at;
     bool memory_only;
-    size_t memory;       /* of rows and tables */
-    struct slabs *slabs; /* one for all stores of a kvs: they hand rows over */
-    u64 clean_rows;      /* in live keyspaces */
+    size_t memory;         /* of rows and tables */
+    struct slabs *slabs;   /* one for all stores of a kvs: they hand rows over */
+    u64 clean_rows;        /* in live keyspaces */
 
     struct fetches fetches;
 
@@ -420,9 +385,9 @@ struct store {
     u16 generation;
 
     /* checkpoint.c */
-    struct checkpoint *running;         /* its job is submitted or about to be */
-    struct store_extents reclaims;      /* for the next one */
-    bool installing;                    /* a stage's job is submitted or about to be, */
+    struct checkpoint *running; /* its job is submitted or about to be */
+    struct store_extents reclaims; /* for the next one */
+    bool installing;            /* a stage's job is submitted or about to be, */
     const struct store_extents *coming; /* with the rows of these; NULL: of its whole block */
 
     /* tidy.c */
@@ -432,12 +397,12 @@ struct store {
     bool settling_thaws;      /* it failed: its rows go back to current */
     bool settling_is_retired; /* an install came between: all its rows are in dying keyspaces */
     struct hand clock;
-    struct hand packer; /* of rows that lie in sparse slabs */
+    struct hand packer;       /* of rows that lie in sparse slabs */
     bool is_packing;
-    bool packs_all;  /* a test's wish: rows move all the time */
-    size_t packed;   /* what slabs had unused when it was last through, or less since */
-    bool evicts_all; /* within store_evict_clean */
-    bool held;       /* store_hold: nothing is evicted */
+    bool packs_all;           /* a test's wish: rows move all the time */
+    size_t packed;            /* what slabs had unused when it was last through, or less since */
+    bool evicts_all;       /* within store_evict_clean */
+    bool held;             /* store_hold: nothing is evicted */
     struct moments moments;
     u64 cached_since_tidy; /* rows that misses brought in: tidy may evict as many more */
     u64 written_at_tidy;   /* stats.rows_written then */
@@ -450,8 +415,7 @@ void store_check(struct store *s); /* asserts every invariant; slow */
 /* Before a row of the table is changed, or one is made at this place, while moments.active. */
 void moments_keep(struct store *s, struct keyspace *ks, struct place at, u64 position, str key);
 /* What the reader at moments.reader sees there; false: what the table has. */
-bool moments_get(struct store *s, const struct keyspace *ks, u64 position, str key, str *value,
-                 bool *found);
+bool moments_get(struct store *s, const struct keyspace *ks, u64 position, str key, str *value, bool *found);
 
 /* ---- front.c ---- */
 
@@ -462,10 +426,9 @@ void store_put_clone(struct store *s, struct keyspace *ks, struct place at);
 /* Reads s->key into s->value. */
 MUST_USE err store_ask_kvs(struct store *s, bool only_cached, bool *found);
 /* Makes a clean row of a value from the kvs. */
-struct row *store_cache_row(struct store *s, struct keyspace *ks, struct place at, u64 position,
-                            str key, str stored);
+struct row *store_cache_row(struct store *s, struct keyspace *ks, struct place at, u64 position, str key, str stored);
 void hand_begin(struct hand *h);
-void store_row_free(struct store *s, struct row *r); /* with its memory account, no other */
+void store_row_free(struct store *s, struct row *r);   /* with its memory account, no other */
 
 /* ---- tidy.c ---- */
 
@@ -509,15 +472,13 @@ bool extents_have(const struct store_extents *x, str key);
 /* Extents tell of heads. Where are the pages of the same slots or keys? */
 void extents_to_pages(struct store_extents *x);
 void extents_add_pages(struct store_extents *x); /* behind what there is */
-bool extents_have_page(const struct store_extents *x, bool by_key,
-                       str encoded); /* or what it begins with, down to the life */
+bool extents_have_page(const struct store_extents *x, bool by_key, str encoded); /* or what it begins with, down to the life */
 void extents_subtract(struct store_extents *x, struct kvs_range gone);
 err extents_decode(str row, struct store_extents *out);
 void extents_whole_block(const struct store_options *o, struct store_extents *out);
 err extents_load(struct store *s);
 void extents_are_durable(struct store *s, const struct store_extents *x, bool is_cut);
-void extents_of_keyspace(const struct store *s, u32 keyspace,
-                         struct store_extents *out); /* what it has of that id; adds */
+void extents_of_keyspace(const struct store *s, u32 keyspace, struct store_extents *out); /* what it has of that id; adds */
 bool store_has_key(const struct store *s, str encoded);
 err extents_claim(struct store *s, const struct store_extents *wanted, struct store_victims *v);
 void extents_to_delete(const struct store *s, struct store_extents *out);
