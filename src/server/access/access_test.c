@@ -280,6 +280,41 @@ TEST(access, auth_required_refuses_anonymous_clients_and_their_ways_around_it)
     end();
 }
 
+static bool is_role_change_refused(const char *word)
+{
+    str words[] = {str_of(word)};
+    struct access_wish wish = {
+        .is_role = true, .drops = !word[0], .name = STR("ops"), .words = words, .count = 1};
+    struct core_command cmd;
+    struct buf rules = {0};
+    const char *problem = access_change(w.f.core, &wish, &rules, &cmd);
+
+    buf_done(&rules);
+    CHECK(!problem || strstr(problem, "no user would be left"));
+    return problem != NULL;
+}
+
+TEST(access, a_change_of_a_role_cannot_remove_the_last_administrator)
+{
+    begin();
+    create_etcd_keyspace("required");
+    CHECK_EQ(DO(&w.f, .op = CORE_USER_SET, .flags = CORE_IS_ROLE, .name = STR("ops"),
+                .key = STR("on ~* +@all")),
+             CORE_OK);
+    CHECK(!is_role_change_refused("-@all")); /* no administrator exists yet */
+
+    set_user("ann", "on " PASSWORD_HASH " role=ops");
+    CHECK(is_role_change_refused("-@all"));
+    CHECK(is_role_change_refused("-admin.users"));
+    CHECK(is_role_change_refused(""));
+    CHECK(!is_role_change_refused("-get"));
+
+    set_user("root", "on " PASSWORD_HASH " role=admin");
+    CHECK(!is_role_change_refused("-@all"));
+    CHECK(!is_role_change_refused(""));
+    end();
+}
+
 static bool accepts(const struct buf *token, bool is_renewal)
 {
     struct principal p;
@@ -484,6 +519,7 @@ TEST_MAIN(RUN(access, everybody_may_do_everything_until_the_first_user_is_made),
           RUN(access, name_that_nothing_has_is_no_rule),
           RUN(access, ranges_and_bcrypt_need_level_3),
           RUN(access, auth_required_refuses_anonymous_clients_and_their_ways_around_it),
+          RUN(access, a_change_of_a_role_cannot_remove_the_last_administrator),
           RUN(access, token_ends_with_its_expiry_or_a_change_of_its_user),
           RUN(access, token_lasts_until_a_rotation_of_the_secret_completes),
           RUN(access, certificate_names_a_user),

@@ -47,11 +47,15 @@ static bool takes_prefix(str *word, const char *prefix)
 static const char *find_unknown(const struct core *map, str word)
 {
     if (takes_prefix(&word, "role="))
-        return auth_role_named(word) || core_user_named(map, true, word) ? NULL : "there is no such role: quorate role list shows them";
+        return auth_role_named(word) || core_user_named(map, true, word)
+                   ? NULL
+                   : "there is no such role: quorate role list shows them";
     if (!takes_prefix(&word, "keyspace=") && !takes_prefix(&word, "home=")) return NULL;
     for (size_t i = 0; i < word.len; i++)
         if (memchr("*?[\\", word.at[i], 4)) return NULL; /* a pattern is also for those to come */
-    return !word.len || core_keyspace_named(map, word) ? NULL : "there is no such keyspace: quorate ks list shows them";
+    return !word.len || core_keyspace_named(map, word)
+               ? NULL
+               : "there is no such keyspace: quorate ks list shows them";
 }
 
 /* A node of level 2 cannot parse these words, and would treat the whole user as disabled. */
@@ -111,34 +115,52 @@ struct auth_user *access_read_rules(const struct core *map, str name, str rules)
     return auth_user_new(name, rules, role_rules, (void *)(uintptr_t)map);
 }
 
-static bool administers(const struct core *map, str name, str rules)
+/* The users and roles of a map, with or without a change. */
+struct outlook {
+    const struct core *map;
+    const struct access_wish *change; /* NULL: none */
+    str rules;                        /* of its user or role; empty: dropped */
+};
+
+static str outlook_rules(const struct outlook *o, bool is_role, str name)
 {
-    struct auth_user *u = rules.len ? access_read_rules(map, name, rules) : NULL;
-    struct auth_request r = auth_verb_request(AUTH_ADMIN_USERS, (str){0});
-    struct auth_verdict v;
-    bool does = u && auth_user_rules(u)->on && auth_may(u, &r, NULL, &v);
+    bool is_changed = o->change && o->change->is_role == is_role &&
+                      str_equal(o->change->name, name);
+
+    return is_changed ? o->rules : access_rules(o->map, is_role, name);
+}
+
+static str outlook_role(void *outlook, str name) { return outlook_rules(outlook, true, name); }
+
+static bool manages_users(struct outlook *o, str name, bool needs_credentials)
+{
+    str rules = outlook_rules(o, false, name);
+    struct auth_user *u = rules.len ? auth_user_new(name, rules, outlook_role, o) : NULL;
+    bool does = access_manages_users(u, needs_credentials);
 
     auth_user_free(u);
     return does;
 }
 
-/* Would nobody be left who may change users? Anonymous users do not count while a keyspace has
- * auth=required: required.h. */
-static bool locks_out(const struct core *map, const struct access_wish *w, str rules)
+/* Anonymous users do not count while a keyspace has auth=required: required.h. */
+static bool has_manager(struct outlook o)
 {
     u32 count;
-    const struct core_user *const *users = core_users(map, &count);
-    bool (*counts)(const struct core *, str, str) =
-        access_any_keyspace_requires_auth(map) ? access_is_administrator : administers;
+    const struct core_user *const *users = core_users(o.map, &count);
+    bool needs_credentials = access_any_keyspace_requires_auth(o.map);
 
-    if (w->is_role || !counts(map, w->name, access_rules(map, false, w->name))) return false;
-    if (!w->drops && counts(map, w->name, rules)) return false;
-    for (u32 i = 0; i < count; i++) {
-        str name = core_str(&users[i]->name);
-        if (!users[i]->is_role && !str_equal(name, w->name) && counts(map, name, users[i]->rules))
-            return false;
-    }
-    return true;
+    if (!count) return manages_users(&o, STR("default"), needs_credentials);
+    for (u32 i = 0; i < count; i++)
+        if (!users[i]->is_role && manages_users(&o, core_str(&users[i]->name), needs_credentials))
+            return true;
+    return false;
+}
+
+/* Would the change of a user or a role leave nobody who may manage users? */
+static bool locks_out(const struct core *map, const struct access_wish *w, str rules)
+{
+    return !has_manager((struct outlook){map, w, rules}) &&
+           has_manager((struct outlook){.map = map});
 }
 
 static const char locked_out[] = "no user would be left who may manage users: create an "

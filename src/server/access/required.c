@@ -12,13 +12,20 @@ bool access_requires_auth(struct access *a, str keyspace)
     return k && k->settings[CORE_AUTH];
 }
 
+bool access_manages_users(const struct auth_user *u, bool needs_credentials)
+{
+    struct auth_request r = auth_verb_request(AUTH_ADMIN_USERS, (str){0});
+    struct auth_verdict v;
+
+    if (!u || !auth_user_rules(u)->on) return false;
+    return !(needs_credentials && auth_is_anonymous(auth_user_rules(u))) &&
+           auth_may(u, &r, NULL, &v);
+}
+
 bool access_is_administrator(const struct core *map, str name, str rules)
 {
     struct auth_user *u = rules.len ? access_read_rules(map, name, rules) : NULL;
-    struct auth_request r = auth_verb_request(AUTH_ADMIN_USERS, (str){0});
-    struct auth_verdict v;
-    bool is = u && auth_user_rules(u)->on && !auth_is_anonymous(auth_user_rules(u)) &&
-              auth_may(u, &r, NULL, &v);
+    bool is = access_manages_users(u, true);
 
     auth_user_free(u);
     return is;
