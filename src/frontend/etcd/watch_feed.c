@@ -170,7 +170,7 @@ void watch_feed_turn(struct etcd_watches *ws)
     if (ws->reader.entry || watch_now(ws) < ws->read_at) return;
     struct buf *body = etcd_body(ws->endpoint);
     struct mvcc_changes changes = {.from = ws->head ? ws->head + 1 : 0,
-                                   .flags = MVCC_PREVIOUS | MVCC_WAIT,
+                                   .flags = MVCC_PREVIOUS | MVCC_WAIT | MVCC_UNSWEPT,
                                    .budget = {(u32)watch_config(ws)->etcd_piece_bytes, BATCH_ROWS}};
 
     mvcc_encode_changes(&changes, body);

@@ -6,12 +6,22 @@
 #define RECLAIM_BYTES_MIN (16 * MIB)
 #define STEPS             10 /* automatic compaction moves in tenths of what it keeps */
 
+/* The readers of watches get this long for the changes that a compaction has overtaken. */
+#define SWEEP_DELAY_US 250000
+
+/* A sweep that is already due is not put off again, so frequent compactions cannot starve it. */
+static void move_compacted(struct mvcc *m, u64 revision)
+{
+    if (!mvcc_sweep_is_due(m)) m->sweep_after_us = mvcc_time_us(m) + SWEEP_DELAY_US;
+    m->state.compacted = u64_max(m->state.compacted, revision);
+}
+
 enum mvcc_status mvcc_compact(struct mvcc *m, u64 revision)
 {
     if (revision > m->state.revision) return MVCC_FUTURE_REVISION;
     /* A first compaction at 0 succeeds, and does nothing. */
     if (m->state.compacted && revision <= m->state.compacted) return MVCC_COMPACTED;
-    m->state.compacted = revision;
+    move_compacted(m, revision);
     return MVCC_OK;
 }
 
@@ -108,7 +118,7 @@ void mvcc_retention_run(struct mvcc *m)
     struct mvcc_retention *r = &state->retention;
     u64 time_us = mvcc_time_us(m);
 
-    state->compacted = u64_max(state->compacted, retention_target(state, time_us));
+    move_compacted(m, retention_target(state, time_us));
     while (expired_samples(r, time_us) > 1)
         mem_remove(r->samples, 0, &r->sample_count, sizeof r->samples[0]);
     if (!sample_is_due(state, time_us)) return;

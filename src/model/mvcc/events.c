@@ -8,6 +8,17 @@ u64 mvcc_first_event(const struct mvcc *m)
     return m->state.loaded ? u64_max(m->state.compacted, m->state.loaded + 1) : m->state.compacted;
 }
 
+/* The sweep removes nothing that a later change needs. A reader from before a revision jump must
+ * not pass the jump, so a compaction that is far ahead counts at once. */
+static bool is_unswept(const struct mvcc *m, const struct mvcc_changes *changes)
+{
+    struct mvcc_position sweep = m->state.sweep;
+
+    return changes->flags & MVCC_UNSWEPT && changes->from >= sweep.revision + (sweep.sub > 0) &&
+           changes->from > m->state.loaded &&
+           changes->from + MVCC_REVISION_JUMP / 2 > m->state.compacted;
+}
+
 static void append_event(struct mvcc *m, struct mvcc_change *change, bool with_previous,
                          struct buf *out)
 {
@@ -50,7 +61,8 @@ static struct mvcc_position append_events(struct mvcc *m, const struct mvcc_chan
         }
         /* Like etcd, show no row from before the compaction revision. Kubernetes relies on it. */
         bool with_previous = (changes->flags & MVCC_PREVIOUS) &&
-                             change.self.at.revision > m->state.compacted;
+                             (change.self.at.revision > m->state.compacted ||
+                              is_unswept(m, changes));
         if (!is_filtered || mvcc_span_contains(changes->span, change.row.key))
             append_event(m, &change, with_previous, out);
     }
@@ -65,7 +77,8 @@ enum mvcc_status mvcc_changes_run(struct mvcc *m, const struct mvcc_changes *cha
     struct mvcc_position next = {last + 1, 0};
     size_t at = out->len;
 
-    if (changes->from && changes->from < mvcc_first_event(m)) return MVCC_COMPACTED;
+    if (changes->from && changes->from < mvcc_first_event(m) && !is_unswept(m, changes))
+        return MVCC_COMPACTED;
     buf_append_u64(out, 0);
     buf_append_u64(out, mvcc_first_event(m));
     buf_append_u32(out, 0);

@@ -159,6 +159,34 @@ static enum mvcc_status changes(struct fixture *f, u64 from, u8 flags, struct mv
     return f->reply.status;
 }
 
+TEST(history, a_following_reader_gets_compacted_changes_until_they_are_swept)
+{
+    const u8 following = MVCC_PREVIOUS | MVCC_UNSWEPT;
+    struct fixture f;
+    struct mvcc_events events = {0};
+    struct mvcc_event event;
+
+    fixture_init(&f);
+    for (u32 i = 0; i < 3; i++) put(&f, "k", "v");
+    mvcc_encode_compact(4, &f.body);
+    CHECK_EQ(fixture_send(&f), MVCC_OK);
+    CHECK_EQ(fixture_look(&f, 60 * NANOS_SEC, false).len, 0); /* the sweep waits */
+    CHECK_EQ(changes(&f, 3, MVCC_PREVIOUS, &events), MVCC_COMPACTED);
+    CHECK_EQ(changes(&f, 3, following, &events), MVCC_OK);
+    for (u64 revision = 3; revision <= 4; revision++) {
+        CHECK(mvcc_event_next(&events.events, &event) && event.has_previous);
+        CHECK_EQ(event.previous.mod_revision, revision - 1);
+    }
+    fixture_maintain(&f);
+    CHECK_EQ(changes(&f, 3, following, &events), MVCC_COMPACTED);
+    CHECK_EQ(changes(&f, 4, following, &events), MVCC_OK);
+    CHECK(mvcc_event_next(&events.events, &event) && event.has_previous);
+
+    mvcc_revision_jump(mvcc_of(&f), 1);
+    CHECK_EQ(changes(&f, 5, following, &events), MVCC_COMPACTED);
+    fixture_done(&f);
+}
+
 TEST(limits, a_write_whose_reply_would_be_too_large_changes_nothing)
 {
     static u8 large[MIB];
@@ -502,6 +530,7 @@ TEST_MAIN(RUN(history, an_old_version_is_found_in_a_logarithmic_number_of_reads)
           RUN(history, after_the_fetch_a_page_needs_no_blocking_read_of_values),
           RUN(history, a_fetch_stays_near_the_budget_of_its_request),
           RUN(history, the_hash_of_a_revision_depends_on_nothing_later),
+          RUN(history, a_following_reader_gets_compacted_changes_until_they_are_swept),
           RUN(limits, a_write_whose_reply_would_be_too_large_changes_nothing),
           RUN(limits, a_key_may_have_100_kilobytes),
           RUN(limits, an_entry_of_another_model_is_refused),

@@ -35,7 +35,7 @@ void mvcc_maintenance_find(const struct mvcc *m, const struct machine_look *look
 
     if (look->time_jumped && m->leases.count) flags |= TICK_RESTARTS_LEASES;
     if (mvcc_retention_is_due(m, time_us)) flags |= TICK_APPLIES_RETENTION;
-    if (mvcc_sweep_is_due(m))
+    if (mvcc_sweep_is_due(m) && time_us >= m->sweep_after_us)
         sweep = SWEEP_CHANGES *
                 (m->state.compacted - m->state.sweep.revision > SWEEP_BACKLOG ? 4 : 1);
     buf_append_u32(body, flags | TICK_MAINTAINS);

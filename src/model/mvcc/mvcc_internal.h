@@ -85,8 +85,9 @@ struct mvcc {
     struct mvcc_leases leases;
     struct mvcc_plan plan;
     struct mvcc_work work;
-    u32 sub;         /* changes of the open revision; 0: the next change opens a new one */
-    u64 swept_bytes; /* since the last mvcc_reclaim, or the start */
+    u32 sub;            /* changes of the open revision; 0: the next change opens a new one */
+    u64 sweep_after_us; /* a leader proposes no sweep before this time */
+    u64 swept_bytes;    /* since the last mvcc_reclaim, or the start */
     struct buf scratch, kept_value;
 };
 

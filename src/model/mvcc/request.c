@@ -365,7 +365,7 @@ static void read_load(struct reader *r, struct mvcc_request *out)
 
 static void read_changes(struct reader *r, struct mvcc_changes *out)
 {
-    out->flags = mvcc_read_below(r, MVCC_WAIT << 1);
+    out->flags = mvcc_read_below(r, MVCC_UNSWEPT << 1);
     out->from = reader_u64(r);
     out->to = reader_u64(r);
     out->sub = reader_u32(r);

@@ -206,6 +206,8 @@ void mvcc_encode_range_piece(const struct mvcc_range *range, struct mvcc_budget 
 #define MVCC_SPLIT_REVISIONS BIT(1)
 /* While `from` lies in the future, a replica holds a read of level `local` for a while. */
 #define MVCC_WAIT BIT(2)
+/* For a reader that follows the keyspace: compacted changes count until the sweep has removed them. */
+#define MVCC_UNSWEPT BIT(3)
 
 struct mvcc_changes {      /* whole revisions, so the last one may exceed the budget */
     u64 from;              /* the first revision; 0: no events, only the current revision */

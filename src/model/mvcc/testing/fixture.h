@@ -140,10 +140,11 @@ static inline struct buf fixture_look(struct fixture *f, nanos serving_for, bool
     return body;
 }
 
-/* Applies the maintenance of an established leader until none is due. */
+/* Applies the maintenance of an established leader until none is due. Sweeps are not delayed. */
 static inline void fixture_maintain(struct fixture *f)
 {
     for (bool is_due = true; is_due;) {
+        mvcc_of(f)->sweep_after_us = 0;
         struct buf body = fixture_look(f, 60 * NANOS_SEC, false);
         is_due = body.len != 0;
         if (is_due) fixture_apply(f, ENTRY_TICK, buf_str(&body));
