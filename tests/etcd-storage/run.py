@@ -177,6 +177,30 @@ def lost_log(directory):
         equal(put(cluster, "new", "w"), told + JUMP + 1, "revision after another start")
 
 
+def lost_log_and_crash(directory):
+    """The node stops at its first write to the log, then at its second, and so on."""
+    with EtcdApiCluster(os.path.join(directory, "crashing"), 1) as cluster:
+        cluster.start()
+        node = cluster.node(1)
+        accepted = Path(node.dir, "accept-loss")
+        put(cluster, "kept", "v")
+        node.terminate()
+        cluster.start()
+        told = put(cluster, "lost", "v")
+        node.kill9()
+        shutil.rmtree(os.path.join(node.dir, "wal"))
+        accepted.touch()
+        failing = 0
+        while accepted.exists():
+            failing += 1
+            node.start(QUORATE_FAIL_SYNC_AT=str(failing))
+            wait_until(lambda: not node.alive() or not accepted.exists(), "the node starts or stops")
+            node.kill9()
+        cluster.start()
+        revision = put(cluster, "new", "v")
+        expect(revision >= told + JUMP, f"revision {revision} follows {told}")
+
+
 def lost_memory(directory):
     with EtcdApiCluster(
         os.path.join(directory, "memory"), settings=["durability=memory"]
@@ -324,6 +348,7 @@ if __name__ == "__main__":
                 snapshot,
             ),
             ("an accepted loss of the only log raises the revision once", lost_log),
+            ("a crash right after an accepted loss does not lose the raise", lost_log_and_crash),
             ("an accepted loss with durability=memory raises the revision once", lost_memory),
             ("encrypted replicas catch up by snapshot and move, with history and leases", replicas),
             ("the holder of a lease can renew it after an outage", outage),

@@ -1,5 +1,6 @@
 /* Entries that the partition itself writes: TICKs, by which keys expire and stamps tell their time,
  * the first slots, and what split.c and merge.c ask for. */
+#include "replica/part/loss.h"
 #include "replica/part/part_internal.h"
 
 u64 ticks_under_way(const struct part *p, u64 now_us)
@@ -93,6 +94,22 @@ static u64 propose_tick(struct part *p, u64 hlc, str body)
     return index;
 }
 
+static bool has_noted_own_loss(struct part *p)
+{
+    struct buf body = {0};
+
+    if (p->ticks.has_noted_own_loss || !p->options.accepts_loss) return true;
+    if (p->ticks.loss_noted_term) p->machine->ops->note_loss(p->machine, p->ticks.loss_noted_term, &body);
+    p->ticks.has_noted_own_loss = raft_config(p->raft)->count > 1 || (p->ticks.loss_noted_term && !body.len);
+    buf_done(&body);
+    return p->ticks.has_noted_own_loss;
+}
+
+bool part_has_logged_loss(struct part *p)
+{
+    return !p->machine->ops->note_loss || (has_noted_own_loss(p) && part_durable(p) >= p->apply.applied);
+}
+
 /* A recovery is in the group's configuration, so every leader knows of it. A node that is alone knows of its loss for one start. */
 bool ticks_note_loss(struct part *p)
 {
@@ -100,16 +117,14 @@ bool ticks_note_loss(struct part *p)
     struct buf body = {0};
 
     if (LIKELY(!p->machine->ops->note_loss || p->ticks.loss_noted_term == term)) return true;
-    const struct raft_config *config = raft_config(p->raft);
-    const struct raft_recoveries *recoveries = &config->recoveries;
+    const struct raft_recoveries *recoveries = &raft_config(p->raft)->recoveries;
     u64 loss = recoveries->count ? recoveries->items[recoveries->count - 1].term : 0;
-    if (p->options.accepts_loss && config->count == 1 && !p->ticks.has_noted_own_loss) loss = term;
+    if (!has_noted_own_loss(p)) loss = term;
     if (loss) p->machine->ops->note_loss(p->machine, loss, &body);
     bool is_noted = !body.len || propose_tick(p, stamp_next(p, stamp_time_us(p)), buf_str(&body));
     buf_done(&body);
     if (!is_noted) return false;
     p->ticks.loss_noted_term = term;
-    p->ticks.has_noted_own_loss = true;
     return true;
 }
 

@@ -3,6 +3,7 @@
 #include "server/host/alone.h"
 
 #include "base/mutant.h"
+#include "replica/part/loss.h"
 #include "replica/part/status.h"
 #include "server/host/host.h"
 #include "server/self/directory.h"
@@ -45,4 +46,13 @@ err alone_is_whole(struct replica_host *host, char *problem, size_t size)
         return alone_lacks(wal_is_doubtful(host->wal) || part_marker(p), problem, size);
     }
     return OK;
+}
+
+bool alone_has_logged_loss(struct replica_host *host)
+{
+    for (u32 i = 0; i < parts_count(host->parts); i++) {
+        struct partition *h = parts_at(host->parts, i);
+        if (h->lodging.at || (h->part && !part_has_logged_loss(h->part))) return false;
+    }
+    return true;
 }

@@ -10,3 +10,6 @@ bool alone_is_node(const struct replica_host *host);
  * what is missing and what helps. */
 MUST_USE err alone_is_whole(struct replica_host *host, char *problem, size_t size);
 MUST_USE err alone_lacks(bool log, char *problem, size_t size); /* says so */
+/* After a start with the file `accept-loss`. False: a crash would now make a replica forget the
+ * loss, so the file has to stay. */
+bool alone_has_logged_loss(struct replica_host *host);

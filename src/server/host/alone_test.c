@@ -1,5 +1,6 @@
 /* When a cluster of one starts, and when it says what is missing. */
 #include "base/testing/test.h"
+#include "replica/part/loss.h"
 #include "replica/part/status.h"
 #include "server/host/alone.h"
 #include "server/host/host.h"
@@ -12,10 +13,7 @@ static struct {
 } found;
 static char problem[600];
 
-u32 parts_count(const struct parts *p)
-{
-    return (void)p, 1;
-}
+u32 parts_count(const struct parts *p) { return (void)p, 1; }
 struct partition *parts_at(struct parts *p, u32 i)
 {
     static struct partition h = {.id = PART_DEFAULT};
@@ -28,18 +26,10 @@ struct replica_row *replicas_find(const struct replicas *r, u64 part)
 {
     return (void)r, (void)part, &found.row;
 }
-bool part_is_damaged(const struct part *p)
-{
-    return (void)p, found.damaged;
-}
-bool part_is_blank(const struct part *p)
-{
-    return (void)p, found.blank;
-}
-u64 part_marker(const struct part *p)
-{
-    return (void)p, found.marker;
-}
+bool part_is_damaged(const struct part *p) { return (void)p, found.damaged; }
+bool part_is_blank(const struct part *p) { return (void)p, found.blank; }
+bool part_has_logged_loss(struct part *p) { return (void)p, true; }
+u64 part_marker(const struct part *p) { return (void)p, found.marker; }
 struct part_durability part_durability(struct part *p)
 {
     return (void)p, (struct part_durability){.recovering = found.crashed};
@@ -49,18 +39,9 @@ bool part_stored_members(struct store *store, struct raft_config *out)
     *out = found.config;
     return store && out->count;
 }
-struct raft *part_raft(struct part *p)
-{
-    return (void)p, NULL;
-}
-const struct raft_config *raft_config(const struct raft *r)
-{
-    return (void)r, &found.config;
-}
-bool wal_is_doubtful(const struct wal *w)
-{
-    return (void)w, found.log_doubtful;
-}
+struct raft *part_raft(struct part *p) { return (void)p, NULL; }
+const struct raft_config *raft_config(const struct raft *r) { return (void)r, &found.config; }
+bool wal_is_doubtful(const struct wal *w) { return (void)w, found.log_doubtful; }
 
 static bool starts(void)
 {

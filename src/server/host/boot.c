@@ -85,8 +85,8 @@ static err add_replicas(struct replica_host *host, char *problem, size_t size)
 
     err e = replicas_open(env, &host->replicas, &found);
     if (e)
-        snprintf(problem, size, "the file `replicas` of the directory cannot be read: %s%s", err_text(e),
-                 e == ERR_CORRUPT ? ". " DIRECTORY_REMEDY : "");
+        snprintf(problem, size, "the file `replicas` of the directory cannot be read: %s%s",
+                 err_text(e), e == ERR_CORRUPT ? ". " DIRECTORY_REMEDY : "");
     if (!e && !replicas_are_of(&host->replicas, host->self->config.self)) {
         snprintf(problem, size,
                  "the directory's file `replicas`, which lists its replicas, belongs to another "
@@ -219,7 +219,8 @@ err host_forget_accepted(struct replica_host *host)
         host->replicas.dirty = true;
         e = replicas_save(&host->replicas);
     }
-    if (!e) e = host->self->env->ops->file_unlink(host->self->env, ACCEPT_LOSS);
+    if (e || !alone_has_logged_loss(host)) return e; /* the node calls again */
+    e = host->self->env->ops->file_unlink(host->self->env, ACCEPT_LOSS);
 
     env_log(host->self->env, LOG_WARN,
             "the node continues with the remaining data, as the file `" ACCEPT_LOSS

@@ -24,7 +24,8 @@ static const struct txn_model *txn_model_of_keyspace(const void *context, u32 ke
     return node_model_of(map ? core_keyspace(map, keyspace) : NULL)->txn;
 }
 
-static struct machine *core_machine(void *context, struct store *store, const struct parts_place *place)
+static struct machine *core_machine(void *context, struct store *store,
+                                    const struct parts_place *place)
 {
     (void)context, (void)place;
     return core_machine_new(core_new(store));
@@ -60,8 +61,12 @@ static err open_state(struct node *n, char *problem, size_t size)
                              .on_txns = node_on_txns,
                              .log = node_on_log};
 
-    struct parts_ways ways = {
-        .free = gateway_free, .turn = gateway_turn, .deadline = gateway_deadline, .fail_all = gateway_fail_all, .may_leave = node_on_may_leave, .settled = node_on_settled};
+    struct parts_ways ways = {.free = gateway_free,
+                              .turn = gateway_turn,
+                              .deadline = gateway_deadline,
+                              .fail_all = gateway_fail_all,
+                              .may_leave = node_on_may_leave,
+                              .settled = node_on_settled};
 
     return host_open_store(&n->host, &host, &ways, problem, size);
 }
@@ -109,17 +114,27 @@ static bool is_silent(const void *context, node_id node)
 
 err node_boot_member(struct node *n, char *problem, size_t size)
 {
-    struct peer_handlers handlers = {
-        .context = n, .on_frame = node_on_frame, .on_lost = node_on_lost, .on_met = node_on_met, .on_join = node_on_join,
-        .is_removed = node_is_removed, .may_renew = node_may_renew, .on_removed = node_on_removed, .may_learn = node_may_learn, .on_learned = node_on_learned,
-        .is_latest = node_is_latest, .on_refused = node_on_refused, .on_admitted = node_on_admitted, .is_blank = node_on_blank};
+    struct peer_handlers handlers = {.context = n,
+                                     .on_frame = node_on_frame,
+                                     .on_lost = node_on_lost,
+                                     .on_met = node_on_met,
+                                     .on_join = node_on_join,
+                                     .is_removed = node_is_removed,
+                                     .may_renew = node_may_renew,
+                                     .on_removed = node_on_removed,
+                                     .may_learn = node_may_learn,
+                                     .on_learned = node_on_learned,
+                                     .is_latest = node_is_latest,
+                                     .on_refused = node_on_refused,
+                                     .on_admitted = node_on_admitted,
+                                     .is_blank = node_on_blank};
 
     make_alone(&n->self.config);
     n->peers = peers_new(&n->self, &handlers);
-    n->host = (struct replica_host){
-        .self = &n->self,
-        .machines = {[REPLICA_CORE] = core_machine},
-        .accepts_loss = n->self.config.member_count == 1 && directory_has(n->self.env, ACCEPT_LOSS)};
+    n->host = (struct replica_host){.self = &n->self,
+                                    .machines = {[REPLICA_CORE] = core_machine},
+                                    .accepts_loss = n->self.config.member_count == 1 &&
+                                                    directory_has(n->self.env, ACCEPT_LOSS)};
     node_models_register(&n->host);
     engines_register(&n->self, &n->host);
     n->host.support = support_new(&n->self, &n->host, n->peers);
@@ -133,7 +148,8 @@ err node_boot_member(struct node *n, char *problem, size_t size)
     if (!n->self.config.fixed_members) open_way(n, PART_CORE);
     host_erase_rest(&n->host);
     e = peers_open(n->peers, problem, size);
-    if (!e && !MUTANT(others_lives_forgotten)) lives_decode(peers_lives(n->peers), wal_kept(n->host.wal));
+    if (!e && !MUTANT(others_lives_forgotten))
+        lives_decode(peers_lives(n->peers), wal_kept(n->host.wal));
     if (!e && !n->self.config.fixed_members) n->cluster = cluster_new(&n->host, n->peers, &n->map);
     n->event_spread = event_spread_new(&n->self, n->peers);
     n->gossip = gossip_new(&n->self, n->peers, NODE_GOSSIP);
@@ -144,11 +160,16 @@ err node_boot_member(struct node *n, char *problem, size_t size)
     n->self.users_may_be_old = n->cluster && n->self.had_users;
     n->access = access_new(&n->self, node_map(n));
     n->txns = txns_new(&n->self, node_map(n), n->host.parts,
-                       &(struct txns_calls){.open = node_open_txns, .model = txn_model_of_keyspace, .time_us = time_of, .is_silent = is_silent, .context = n});
+                       &(struct txns_calls){.open = node_open_txns,
+                                            .model = txn_model_of_keyspace,
+                                            .time_us = time_of,
+                                            .is_silent = is_silent,
+                                            .context = n});
     n->audit = audit_new(&n->self);
     access_tell(n->access, audit_on_access, n->audit);
     if (!e) e = open_doors(n, problem, size);
     if (!e && n->host.accepts_loss) e = host_forget_accepted(&n->host);
+    n->keeps_accept_loss = n->host.accepts_loss && directory_has(n->self.env, ACCEPT_LOSS);
     if (!e) space_begin(n);
     return e;
 }
@@ -158,9 +179,11 @@ void node_tell_start(struct node *n)
     struct part *p = n->main->part;
 
     self_event(&n->self, LOG_INFO,
-            "node starts node=%u boot=%u members=%u applied=%" PRIu64 " last=%" PRIu64 " disk=%s",
-            n->self.config.self, n->self.identity.boot, n->self.config.member_count, p ? part_applied(p) : 0,
-            p ? raft_last(part_raft(p)).index : 0, n->self.env->disk_how ? n->self.env->disk_how : "?");
+               "node starts node=%u boot=%u members=%u applied=%" PRIu64 " last=%" PRIu64
+               " disk=%s",
+               n->self.config.self, n->self.identity.boot, n->self.config.member_count,
+               p ? part_applied(p) : 0, p ? raft_last(part_raft(p)).index : 0,
+               n->self.env->disk_how ? n->self.env->disk_how : "?");
 }
 
 static err boot(struct node *n, char *problem, size_t size)
@@ -178,8 +201,8 @@ static err boot(struct node *n, char *problem, size_t size)
     return e;
 }
 
-err node_new(struct env *env, const struct node_config *config, const struct door_ops *const *doors, char *problem,
-             size_t problem_size, struct node **out)
+err node_new(struct env *env, const struct node_config *config, const struct door_ops *const *doors,
+             char *problem, size_t problem_size, struct node **out)
 {
     struct node *n = mem_zalloc(sizeof *n);
 

@@ -1,5 +1,6 @@
 /* The node: the turn that does all its work. See node.h. */
 #include "replica/part/status.h"
+#include "server/host/alone.h"
 #include "server/node/node_state.h"
 #include "server/self/guard.h"
 
@@ -347,6 +348,14 @@ static bool join_turn(struct node *n)
     return true;
 }
 
+static void watch_accepted_loss(struct node *n)
+{
+    if (LIKELY(!n->keeps_accept_loss) || !alone_has_logged_loss(&n->host)) return;
+    n->keeps_accept_loss = false;
+    err e = host_forget_accepted(&n->host);
+    if (e) self_fail(&n->self, "cannot remove the file `accept-loss`", e);
+}
+
 bool node_turn(struct node *n)
 {
     bool more;
@@ -368,6 +377,7 @@ bool node_turn(struct node *n)
     space_turn(n);
     encryption_turn(n);
     watch_log(n);
+    watch_accepted_loss(n);
     if (n->duties) duties_turn(n->duties);
     if (n->cluster) cluster_turn(n->cluster, n->self.now);
     if (UNLIKELY(n->self.users_may_be_old) && cluster_knows_users(n->cluster)) {

@@ -34,7 +34,7 @@ struct node {
     struct scripts scripts;
     struct txns *txns;       /* over several partitions */
     struct cluster *cluster; /* NULL: its members are fixed */
-    struct joiner *joiner; /* until the cluster has answered; nothing else exists then */
+    struct joiner *joiner;   /* until the cluster has answered; nothing else exists then */
     struct {
         const struct door_ops *ops;
         void *door;
@@ -46,22 +46,23 @@ struct node {
     struct traces traces;                     /* likewise */
     struct admission admission;               /* likewise */
     struct audit *audit;
-    struct access *access;                    /* likewise */
+    struct access *access; /* likewise */
     nanos started_at, next_status_at, next_stop_look, next_log_look;
     struct {
         nanos since;
         u64 busy_us;
         u16 thousandths;
-    } load; /* of the loop: node.c */
-    nanos told_at; /* the others, by STATUS, */
-    u64 told_epoch; /* which map this node has */
-    bool is_exposed;   /* the log has said that other hosts are served without credentials */
+    } load;          /* of the loop: node.c */
+    nanos told_at;   /* the others, by STATUS, */
+    u64 told_epoch;  /* which map this node has */
+    bool is_exposed; /* the log has said that other hosts are served without credentials */
     struct buf unproven_remedy; /* of peers_say_unproven, at the latest STATUS */
     u64 told_connects; /* peers_stats then: a peer sends no request before it has heard this node */
     u64 log_looks; /* times the log was so long that all partitions were asked for a checkpoint */
-    u64 alerts; /* violations that a checker told */
+    u64 alerts;    /* violations that a checker told */
     struct space space;
     struct encryption encryption;
+    bool keeps_accept_loss; /* the file: alone_has_logged_loss */
     bool resigned, stopped;
     nanos stop_asked_at; /* 0: not asked */
 };
