@@ -375,6 +375,72 @@ TEST(overload, takes_the_memory_of_an_upload_that_stopped)
     end();
 }
 
+TEST(overload, sheds_waiting_calls_only_beside_another_keyspace)
+{
+    begin();
+    struct share *other = share_hold(&f.admission.bulkhead, CORE_KEYSPACE_DEFAULT + 1);
+    fixture_is_overloaded = true;
+    for (u32 i = 0; i < 3; i++) put(STR("shed"));
+    for (u32 i = 0; i < 60; i++) pass(50 * NANOS_MS);
+    CHECK(!next());
+    for (u32 i = 0; i < 60; i++) {
+        bulkhead_note_work(&f.admission.bulkhead, other);
+        pass(50 * NANOS_MS);
+    }
+    for (u32 i = 0; i < 3; i++) expect_end(GRPC_RESOURCE_EXHAUSTED, "too many requests");
+    CHECK(f.admission.reached[LIMIT_KEYSPACE_SHARE] >= 3);
+    CHECK_EQ(f.calls, 0);
+    fixture_is_overloaded = false;
+    check_put_works();
+    share_release(other);
+    end();
+}
+
+/* Opens a stream that the client does not read, with this much unsent. */
+static void stall_with(size_t bytes)
+{
+    Mvccpb__KeyValue kv = MVCCPB__KEY_VALUE__INIT;
+
+    grpc_client_pause(client, start(FIXTURE_WATCH), true);
+    run();
+    kv.value = protobuf_bytes(str_from(large, MIB));
+    for (size_t sent = 0; sent < bytes; sent += MIB) grpc_call_send(f.latest, &kv.base);
+    run();
+    for (u32 i = 0; i < 30 && f.stream; i++) {
+        f.self.now += 100 * NANOS_MS;
+        admission_turn(&f.admission);
+        run();
+    }
+}
+
+static void check_evicted(void)
+{
+    CHECK(!f.stream);
+    CHECK_EQ(f.calls_open, 0);
+    CHECK_EQ(f.admission.reached[LIMIT_MEMORY_REPLIES], 1);
+    CHECK_EQ(f.admission.bulkhead.room.bytes, 0);
+}
+
+TEST(overload, evicts_a_stalled_reader_once_a_request_lacks_memory)
+{
+    begin();
+    stall_with(FIXTURE_BUDGET + MIB);
+    check_put_works();
+    put(str_from(large, MIB));
+    expect_end(GRPC_RESOURCE_EXHAUSTED, "too many requests");
+    for (u32 i = 0; i < 15 && f.stream; i++) pass(100 * NANOS_MS);
+    check_evicted();
+    end();
+}
+
+TEST(overload, evicts_a_reader_with_twice_the_budget_at_once)
+{
+    begin();
+    stall_with(2 * FIXTURE_BUDGET + MIB);
+    check_evicted();
+    end();
+}
+
 TEST(connection, beyond_the_limit_learns_the_name_of_the_limit)
 {
     begin();
@@ -446,6 +512,9 @@ TEST_MAIN(RUN(unary, is_answered_however_the_bytes_are_split),
           RUN(overload, delays_calls_but_not_cancellation),
           RUN(overload, refuses_input_beyond_the_memory_budget),
           RUN(overload, takes_the_memory_of_an_upload_that_stopped),
+          RUN(overload, sheds_waiting_calls_only_beside_another_keyspace),
+          RUN(overload, evicts_a_stalled_reader_once_a_request_lacks_memory),
+          RUN(overload, evicts_a_reader_with_twice_the_budget_at_once),
           RUN(connection, beyond_the_limit_learns_the_name_of_the_limit),
           RUN(connection, stays_while_it_answers_pings),
           RUN(connection, that_is_silent_or_breaks_the_protocol_is_closed),

@@ -6,6 +6,7 @@
 
 #define JSON_EXPANSION    2u /* a JSON text may be this much longer than message_bytes_max */
 #define IDLE_BUFFER_BYTES (4 * KIB)
+#define EVICTION_TIME     (2 * NANOS_SEC) /* admission needs several checks to call a reader slow */
 
 /* ---- memory ---- */
 
@@ -42,6 +43,16 @@ void exchange_refuse(struct grpc_exchange *x, enum limit_id limit)
 
     admission_count_limit(config->admission, limit);
     exchange_finish(x, config->overloaded.code, config->overloaded.message);
+}
+
+/* The client will try again, so it counts as waiting for memory. */
+static void refuse_for_memory(struct grpc_exchange *x)
+{
+    struct grpc_server *s = x->conn->server;
+
+    s->needs_memory_until = grpc_now(s) + EVICTION_TIME;
+    admission_await_memory(s->config.admission);
+    exchange_refuse(x, LIMIT_MEMORY_LARGE_REQUESTS);
 }
 
 /* ---- the queue ---- */
@@ -136,7 +147,7 @@ static void update(struct grpc_exchange *x)
 void exchange_begin_input(struct grpc_exchange *x)
 {
     if (!has_memory(x->conn, memory_of(x)))
-        exchange_refuse(x, LIMIT_MEMORY_LARGE_REQUESTS);
+        refuse_for_memory(x);
     else if (is_client_stream(x))
         update(x);
     else
@@ -147,7 +158,7 @@ void exchange_on_data(struct grpc_exchange *x, str piece)
 {
     if (x->is_finished) return;
     if (!has_memory(x->conn, piece.len)) {
-        exchange_refuse(x, LIMIT_MEMORY_LARGE_REQUESTS);
+        refuse_for_memory(x);
         return;
     }
     if (x->method) buf_append_str(&x->input.bytes, piece);

@@ -246,6 +246,13 @@ static void evict_reader(struct admission_conn *conn)
     grpc_conn_close(CONTAINER_OF(conn, struct grpc_conn, admission), false);
 }
 
+static bool needs_memory(struct admission_frontend *frontend)
+{
+    const struct grpc_server *s = CONTAINER_OF(frontend, struct grpc_server, admission);
+
+    return grpc_now(s) < s->needs_memory_until;
+}
+
 /* ---- the server ---- */
 
 static void set_defaults(struct grpc_server_config *c)
@@ -268,8 +275,10 @@ static void set_defaults(struct grpc_server_config *c)
 struct grpc_server *grpc_server_new(const struct grpc_server_config *config)
 {
     /* Admission calls its other operations only after admission_request_input. */
-    static const struct admission_ops ops = {
-        .serve = grpc_conn_serve, .progress = progress, .evict_reader = evict_reader};
+    static const struct admission_ops ops = {.serve = grpc_conn_serve,
+                                             .progress = progress,
+                                             .evict_reader = evict_reader,
+                                             .before_requests = needs_memory};
     struct grpc_server *s = mem_zalloc(sizeof *s);
 
     s->config = *config;

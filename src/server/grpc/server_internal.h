@@ -91,7 +91,8 @@ struct grpc_server {
     struct list ended;    /* exchanges that are due on_close */
     struct list spare;
     u32 spare_count;
-    nanos next_check; /* of deadlines */
+    nanos next_check;         /* of deadlines */
+    nanos needs_memory_until; /* after a refusal for memory, slow readers are evicted so long */
     bool is_stopping;
     struct protobuf_arena request_arena;
     size_t *path_lengths; /* of config.methods */
