@@ -267,12 +267,7 @@ static void encode_scan_piece(str resume, str pattern, u32 count, struct buf *bo
     struct buf end = {0};
 
     while (prefix.len < pattern.len && !strchr("*?[\\", pattern.at[prefix.len])) prefix.len++;
-    buf_append_str(&end, prefix);
-    while (end.len && buf_bytes(&end)[end.len - 1] == 0xff) buf_truncate(&end, end.len - 1);
-    if (end.len)
-        buf_bytes(&end)[end.len - 1]++;
-    else
-        buf_append_u8(&end, 0);
+    auth_prefix_end(prefix, &end);
     str from = str_compare(resume, prefix) > 0 ? resume : prefix;
     struct mvcc_range range = {.span = {from.len ? from : STR("\0"), buf_str(&end)},
                                .flags = MVCC_KEYS_ONLY};

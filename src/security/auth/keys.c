@@ -51,12 +51,7 @@ static void add_prefix(struct auth_keys *k, u8 access, str prefix)
 {
     struct buf end = {0};
 
-    buf_append_str(&end, prefix);
-    while (end.len && buf_bytes(&end)[end.len - 1] == 0xff) buf_truncate(&end, end.len - 1);
-    if (end.len)
-        buf_bytes(&end)[end.len - 1]++;
-    else
-        buf_append_u8(&end, 0);
+    auth_prefix_end(prefix, &end);
     add_range(k, access, (struct auth_range){prefix, buf_str(&end)});
     buf_done(&end);
 }

@@ -28,6 +28,14 @@ static size_t prefix_end_bytes(str prefix)
     return len;
 }
 
+void auth_prefix_end(str prefix, struct buf *out)
+{
+    size_t len = prefix_end_bytes(prefix);
+
+    if (len) buf_append(out, prefix.at, len - 1);
+    buf_append_u8(out, len ? (u8)(prefix.at[len - 1] + 1) : 0);
+}
+
 static bool is_prefix_range(struct auth_range r)
 {
     size_t len = prefix_end_bytes(r.key);

@@ -22,6 +22,9 @@ struct auth_range {
     str key, end;
 };
 
+/* Appends the `end` of the range of all keys that begin with `prefix`. */
+void auth_prefix_end(str prefix, struct buf *out);
+
 /* ---- the text of a rule, after "range=ACCESS:" ---- */
 
 struct auth_range_rule {
