@@ -1,45 +1,7 @@
-/* application/x-www-form-urlencoded (WHATWG URL, section 5): of a query and of a POST's body alike.
- */
+/* The parameters of a request, from its query and from the body of a POST. */
 #include "frontend/admin/admin_internal.h"
 
-#include "base/hex.h"
-
-/* Decoded, at *to, which moves on; false: a broken escape. */
-static bool decode(str s, char **to, str *out)
-{
-    char *from = *to, *at = from;
-
-    for (size_t i = 0; i < s.len; i++) {
-        u8 c = s.at[i];
-        if (c == '%') {
-            i32 high = i + 2 < s.len ? hex_digit(s.at[i + 1]) : -1;
-            i32 low = high >= 0 ? hex_digit(s.at[i + 2]) : -1;
-            if (low < 0) return false;
-            c = (u8)(high << 4 | low);
-            i += 2;
-        } else if (c == '+') {
-            c = ' ';
-        }
-        *at++ = (char)c;
-    }
-    *to = at;
-    *out = str_from(from, (size_t)(at - from));
-    return true;
-}
-
-static bool add_pair(struct admin_params *p, str pair, char **to)
-{
-    const u8 *equals = memchr(pair.at, '=', pair.len);
-    size_t name_len = equals ? (size_t)(equals - pair.at) : pair.len;
-    struct admin_param row = {0};
-
-    if (p->count == ADMIN_PARAMS_MAX) return false;
-    if (!decode(str_from(pair.at, name_len), to, &row.name)) return false;
-    str value = equals ? str_from(equals + 1, pair.len - name_len - 1) : (str){0};
-    if (!decode(value, to, &row.value)) return false;
-    p->rows[p->count++] = row;
-    return true;
-}
+#include "wire/http/form.h"
 
 bool admin_params_add(struct admin_params *p, str encoded)
 {
@@ -47,14 +9,12 @@ bool admin_params_add(struct admin_params *p, str encoded)
     char *to = last ? (char *)(uintptr_t)(last->value.at + last->value.len) : p->text;
 
     assert((size_t)(to - p->text) + encoded.len <= sizeof p->text);
-    while (encoded.len) {
-        const u8 *end = memchr(encoded.at, '&', encoded.len);
-        size_t len = end ? (size_t)(end - encoded.at) : encoded.len;
-        if (len && !add_pair(p, str_from(encoded.at, len), &to)) return false;
-        len = size_min(len + 1, encoded.len);
-        encoded = str_from(encoded.at + len, encoded.len - len);
+    for (struct http_field pair;;) {
+        enum http_form_step step = http_form_next(&encoded, &to, &pair);
+        if (step != HTTP_FORM_PAIR) return step == HTTP_FORM_END;
+        if (p->count == ADMIN_PARAMS_MAX) return false;
+        p->rows[p->count++] = (struct admin_param){.name = pair.name, .value = pair.value};
     }
-    return true;
 }
 
 static struct admin_param *find(struct admin_params *p, const char *name)
