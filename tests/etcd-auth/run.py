@@ -9,6 +9,7 @@ import os
 import re
 import shlex
 import sys
+import time
 from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
@@ -135,6 +136,20 @@ def watches(cluster):
         expect("seen/b" not in watcher.communicate(timeout=120)[0], "an event after the revocation")
     done = cluster.try_etcdctl("watch", "seen/a", user="watcher:secret")
     expect(done.returncode and "permission denied" in done.stderr, done)
+
+
+def hours(cluster):
+    """The window ends with the current minute, or with the next if little of it is left."""
+    add_user(cluster, "shift", ("READ", "shift"))
+    start = cluster.etcdctl_json("put", "shift/a", "1")["header"]["revision"]
+    watch = cluster.etcdctl_command("watch", "shift/a", "--rev", start)
+    with cluster.running(watch, at=cluster.node(3), user="shift:secret") as watcher:
+        expect_line(watcher, "PUT")
+        now = time.time()
+        first, end = (time.strftime("%H:%M", time.gmtime(now + s)) for s in (-3600, 65))
+        cluster.quorate("user", "set", "shift", f"hours={first}-{end}")
+        watcher.communicate(timeout=180)
+        expect(time.time() >= (now + 65) // 60 * 60, "the watch ended within its hours")
 
 
 def tokens(cluster):
@@ -297,6 +312,7 @@ CASES = [
     ("both branches and nested compares of a Txn are checked", transactions),
     ("a lease is as protected as its keys", leases),
     ("a running watch ends when its permission is revoked", watches),
+    ("a running watch ends with the hours of its user", hours),
     ("every node accepts a token, until its user or the cluster secret changes", tokens),
     ("a client certificate names a user", certificates),
     ("auth=required holds on the Redis and admin ports", other_listeners),

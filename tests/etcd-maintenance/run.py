@@ -3,14 +3,19 @@
 settings treat an etcd keyspace."""
 import base64
 import contextlib
+import hmac
 import json
 import os
 import re
 import sys
+import time
+from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.etcd import EtcdApiCluster, b64, expect_line
 from lib.report import Failed, expect, run, wait_until
+
+JWT_SECRET = b"a secret of at least thirty-two bytes"
 
 
 def equal(got, wanted):
@@ -83,6 +88,7 @@ def alarms(cluster):
     refused(cluster, ["put", "a", "1"], "database space exceeded")
     equal(get(cluster, "/health"), (503, '{"health":"false","reason":"ALARM NOSPACE"}'))
     equal(get(cluster, "/health?exclude=NOSPACE")[0], 200)
+    equal(get(cluster, "/health?exclude=CORRUPT&exclude=NO%53PACE")[0], 200)
     cluster.etcdctl("alarm", "disarm")
     cluster.etcdctl("put", "a", "1")
     equal(cluster.post("/v3/maintenance/alarm", {"action": 7})[0], 400)
@@ -163,6 +169,19 @@ def replace_member(cluster):
         equal(int(reply["kvs"][0]["mod_revision"]), revision)
 
 
+def basic(login):
+    return f"Basic {b64(login)}"
+
+
+def jwt(user, secret=JWT_SECRET):
+    def encode(data):
+        return base64.urlsafe_b64encode(data).rstrip(b"=")
+
+    claims = {"sub": user, "exp": int(time.time()) + 3600}
+    text = b".".join(encode(json.dumps(part).encode()) for part in ({"alg": "HS256"}, claims))
+    return f"Bearer {text.decode()}.{encode(hmac.digest(secret, text, 'sha256')).decode()}"
+
+
 def metrics_need_a_login(cluster):
     """Node 3 is drained. Once there is a user, it may not change the cluster."""
     cluster.etcdctl("user", "add", "root:secret", at=cluster.node(1))
@@ -172,10 +191,16 @@ def metrics_need_a_login(cluster):
     cluster.etcdctl("auth", "enable", at=cluster.node(1))
     root = {"name": "root", "password": "secret"}
     token = cluster.post("/v3/auth/authenticate", root)[1]["token"]
-    wrong = "Basic " + base64.b64encode(b"root:wrong").decode()
-    for login, is_served in ("", False), (wrong, False), (token, True):
+    for name, rule in ("prometheus", "+admin.metrics"), ("app", "+get"):
+        with cluster.node(1).client() as client:
+            client.must("AUTH", "root", "secret")
+            client.must("ACL", "SETUSER", name, "on", ">secret", rule)
+    for login, wanted in (("", 400), (token, 200), (f"Bearer {token}", 200),
+                          (basic("root:secret"), 200), (basic("prometheus:secret"), 200),
+                          (basic("app:secret"), 403), (basic("root:wrong"), 401), ("Basic !", 401),
+                          (jwt("prometheus"), 200), (jwt("app"), 403), (jwt("root", b"forged"), 401)):
         status, text = get(cluster, "/metrics", headers={"Authorization": login} if login else {})
-        equal((status == 200, "quorate_up" in text), (is_served, is_served))
+        equal((login, status, "quorate_up" in text), (login, wanted, wanted == 200))
     equal(get(cluster, "/readyz"), (200, "ok\n"))
 
 
@@ -192,7 +217,11 @@ CASES = [
 
 
 def main(suite):
-    with EtcdApiCluster(suite.dir, flags=["--memory", "256MB"]) as cluster:
+    key = Path(suite.dir, "jwt-key")
+    key.write_bytes(JWT_SECRET)
+    key.chmod(0o600)
+    flags = ["--memory", "256MB", "--jwt-key-file", str(key)]
+    with EtcdApiCluster(suite.dir, flags=flags) as cluster:
         cluster.start()
         for claim, case in CASES:
             with suite.case(claim):

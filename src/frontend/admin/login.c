@@ -3,11 +3,9 @@
 #include "frontend/admin/admin_internal.h"
 
 #include "server/access/authorize.h"
-#include "security/auth/basic.h"
 #include "base/mem.h"
-#include "security/jwt/jwt.h"
 #include "server/access/access.h"
-#include "server/node/audit.h"
+#include "server/node/http_login.h"
 #include "server/self/guard.h"
 
 #define PEER_NAME_BYTES 128
@@ -34,42 +32,15 @@ static void on_login(struct access_login *l)
     admin_http_known(c);
 }
 
-static void take_token(struct admin_client *c, str token)
-{
-    const struct jwt *j = c->door->self->config.jwt;
-    char user[JWT_USER_BYTES], from[PEER_NAME_BYTES];
-
-    enum jwt_fault f = j ? jwt_check(j, token, env_wall_us(c->door->env), user) : JWT_FORGED;
-    if (f == JWT_GOOD) {
-        c->login.reason = access_assume(access_of(c), &c->principal, str_of(user));
-        return;
-    }
-    c->login.why = j ? jwt_fault_text(f)
-                     : "this node does not accept tokens: start it with --jwt-key-file";
-    env_peer_name(c->door->env, &c->http.stream, from, sizeof from);
-    audit_tell(node_audit(c->door->node), &(struct audit_event){.event = "refused",
-                                                                .from = str_of(from),
-                                                                .what = STR("token"),
-                                                                .reason = c->login.why});
-}
-
 /* False: the answer comes later. */
 static bool take_credentials(struct admin_client *c)
 {
-    char room[AUTH_BASIC_BYTES_MAX];
-    str text = str_from(c->credentials, c->credentials_bytes), name, password;
-
-    c->login.reason = AUTH_PASSWORD_WRONG;
-    if (auth_scheme_is(&text, "bearer")) {
-        take_token(c, text);
-        return true;
-    }
-    if (!auth_basic_read(text, room, &name, &password)) return true;
     c->login.access.done = on_login;
-    bool is_known = access_login(access_of(c), &c->login.access, &c->principal, name, password);
-    auth_wipe(room, sizeof room);
+    bool is_known = node_http_login(c->door->node, &c->http.stream,
+                                    str_from(c->credentials, c->credentials_bytes),
+                                    &c->login.access, &c->principal, &c->login.why);
     c->login.is_awaited = !is_known;
-    if (is_known) c->login.reason = c->login.access.reason;
+    c->login.reason = is_known ? c->login.access.reason : AUTH_PASSWORD_WRONG;
     return is_known;
 }
 

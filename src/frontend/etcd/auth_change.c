@@ -40,20 +40,9 @@ void etcd_change_plan(struct etcd_change *change)
     if (grpc_call_is_open(&change->call.grpc)) change->plan(change, etcd_auth_map(&change->call));
 }
 
-/* The response of every change has only a header, as field 1. */
 void etcd_change_succeed(struct etcd_change *change)
 {
-    struct etcd_endpoint *e = change->call.endpoint;
-    Etcdserverpb__ResponseHeader header = etcd_header(e, e->floor);
-    Etcdserverpb__AuthEnableResponse response = ETCDSERVERPB__AUTH_ENABLE_RESPONSE__INIT;
-    struct buf bytes = {0};
-
-    response.header = &header;
-    protobuf_encode(&response.base, &bytes);
-    str encoded = buf_str(&bytes);
-    grpc_call_send_encoded(&change->call.grpc, &encoded, 1);
-    grpc_call_finish(&change->call.grpc, GRPC_OK, NULL);
-    buf_done(&bytes);
+    etcd_call_reply_header(&change->call, change->call.endpoint->floor);
 }
 
 static void refuse(struct etcd_change *change, str reason)

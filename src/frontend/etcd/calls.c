@@ -20,6 +20,20 @@ void etcd_call_fail(struct etcd_call *call, enum etcd_error error)
     grpc_call_finish(&call->grpc, status.code, status.message);
 }
 
+void etcd_call_reply_header(struct etcd_call *call, u64 revision)
+{
+    const ProtobufCMessageDescriptor *type = call->method->grpc.response;
+    struct protobuf_arena *arena = &call->endpoint->frontend->arena;
+    Etcdserverpb__ResponseHeader header = etcd_header(call->endpoint, revision);
+    u8 *response = protobuf_arena_alloc(arena, type->sizeof_message);
+
+    assert(type->n_fields == 1 && type->fields[0].descriptor == header.base.descriptor);
+    protobuf_c_message_init(type, response);
+    *(Etcdserverpb__ResponseHeader **)(void *)(response + type->fields[0].offset) = &header;
+    grpc_call_reply(&call->grpc, (const ProtobufCMessage *)(void *)response);
+    protobuf_arena_reset(arena);
+}
+
 /* ---- the life of a call ---- */
 
 static struct grpc_call *new_call(struct grpc_conn *conn, const struct grpc_method *grpc)
@@ -98,10 +112,8 @@ static void on_get(struct grpc_call *grpc, str path, str query)
     etcd_get(call_of(grpc), path, query);
 }
 
-static void on_close(struct grpc_call *grpc)
+static void free_call(struct etcd_call *call)
 {
-    struct etcd_call *call = call_of(grpc);
-
     etcd_request_cancel(&call->request);
     list_remove(&call->link);
     list_remove(&call->held_link);
@@ -109,6 +121,23 @@ static void on_close(struct grpc_call *grpc)
     if (call->method->on_close) call->method->on_close(call);
     etcd_permissions_close(call);
     mem_free(call);
+}
+
+static bool completes_write(const struct etcd_call *call)
+{
+    return call->completes_write && call->request.is_write;
+}
+
+static void on_close(struct grpc_call *grpc)
+{
+    struct etcd_call *call = call_of(grpc);
+
+    if (!completes_write(call) || !call->request.entry) free_call(call);
+}
+
+void etcd_calls_done(struct etcd_endpoint *e)
+{
+    LIST_EACH_SAFE(at, &e->calls) free_call(CONTAINER_OF(at, struct etcd_call, link));
 }
 
 const struct grpc_handler etcd_handler = {.new_call = new_call,
@@ -126,19 +155,22 @@ static void on_done(struct etcd_request *r, enum etcd_error error, struct mvcc_r
 {
     struct etcd_call *call = CONTAINER_OF(r, struct etcd_call, request);
 
-    if (!grpc_call_is_open(&call->grpc)) return;
+    if (!grpc_call_is_open(&call->grpc) && !completes_write(call)) return;
     if (!error)
         call->on_reply(call, reply);
     else if (call->on_error)
         call->on_error(call, error);
     else
         etcd_call_fail(call, error);
+    if (!call->grpc.conn) free_call(call); /* on_close has left it for this reply */
 }
 
 static void submit(struct etcd_call *call, str body, etcd_reply_fn on_reply)
 {
+    nanos wanted = completes_write(call) ? NANOS_NEVER : call->grpc.deadline;
+
     call->on_reply = on_reply;
-    call->request.deadline = u64_min(call->grpc.deadline, etcd_default_deadline(call->endpoint));
+    call->request.deadline = u64_min(wanted, etcd_default_deadline(call->endpoint));
     call->request.conn = call->grpc.conn;
     call->request.done = on_done;
     etcd_request_submit(call->endpoint, &call->request, body);

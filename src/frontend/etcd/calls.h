@@ -166,6 +166,9 @@ struct etcd_call {
     struct etcd_lease_check *lease_check; /* permissions.c */
     struct etcd_request request;
     etcd_reply_fn on_reply;
+    /* The write in call->request goes on if the call ends, and on_reply still gets its reply. The
+     * method's on_close waits for that. */
+    bool completes_write;
     /* Optional: takes the errors of call->request. Without it they end the call. */
     void (*on_error)(struct etcd_call *call, enum etcd_error error);
     void (*on_timer)(struct etcd_call *call);
@@ -175,10 +178,13 @@ struct etcd_call {
 
 extern const struct grpc_handler etcd_handler;
 void etcd_calls_turn(struct etcd_endpoint *e); /* starts or fails the held calls */
+void etcd_calls_done(struct etcd_endpoint *e); /* at shutdown, after the server is freed */
 void etcd_timers_turn(struct etcd_frontend *f);
 nanos etcd_timers_deadline(const struct etcd_frontend *f);
 
 void etcd_call_fail(struct etcd_call *call, enum etcd_error error);
+/* Ends a call whose response has no field but the header. */
+void etcd_call_reply_header(struct etcd_call *call, u64 revision);
 /* Both use call->request, which must be idle. `on_reply` gets only replies with MVCC_OK. */
 void etcd_call_write(struct etcd_call *call, str body, etcd_reply_fn on_reply);
 void etcd_call_read(struct etcd_call *call, str body, struct level level, etcd_reply_fn on_reply);

@@ -10,6 +10,13 @@
 #define ADDRESS_BYTES 128
 #define MINUTE_US     60000000
 
+static u64 minute_of(u64 wall_us) { return wall_us / MINUTE_US + 1; }
+
+u64 etcd_minute(const struct etcd_endpoint *e)
+{
+    return minute_of(env_wall_us(e->frontend->self->env));
+}
+
 void etcd_principal_init(struct etcd_call *call, struct principal *out)
 {
     struct etcd_frontend *f = call->endpoint->frontend;
@@ -83,7 +90,7 @@ static void compute_keys(struct etcd_client *c)
         return;
     }
     if (auth_may_all(u)) return;
-    if (auth_depends_on_time(u)) c->minute = place.now_us / MINUTE_US + 1;
+    if (auth_depends_on_time(u)) c->minute = minute_of(place.now_us);
     if (auth_may_enter(u, c->keyspace, &place, &v))
         c->keys = auth_keys_new(u, c->keyspace, &place, AUTH_RANGES_AND_PATTERNS);
     else
@@ -147,15 +154,13 @@ static struct etcd_client *find_client(struct etcd_call *call)
 
 struct etcd_client *etcd_client_of(struct etcd_call *call)
 {
-    struct env *env = call->endpoint->frontend->self->env;
-
     if (!call->client) {
         call->client = find_client(call);
         call->client->refs++;
     }
     struct etcd_client *c = call->client;
     if (UNLIKELY(c->version != access_version(c->access) ||
-                 (c->minute && c->minute != env_wall_us(env) / MINUTE_US + 1)))
+                 (c->minute && c->minute != etcd_minute(call->endpoint))))
         evaluate(c, false);
     return c;
 }

@@ -29,5 +29,7 @@ struct etcd_client {
 struct etcd_client *etcd_client_of(struct etcd_call *call);
 void etcd_client_release(struct etcd_client *c); /* accepts NULL */
 
+u64 etcd_minute(const struct etcd_endpoint *e); /* of the wall clock; never 0 */
+
 /* The address and certificate of the call's connection, without a login. */
 void etcd_principal_init(struct etcd_call *call, struct principal *out);

@@ -122,6 +122,7 @@ static void free_frontend(void *door)
     if (!f) return;
     grpc_server_free(f->server);
     for (struct etcd_endpoint *e = f->endpoints; e < f->endpoints + f->endpoint_count; e++) {
+        etcd_calls_done(e);
         for (u32 i = 0; i < ARRAY_LEN(services); i++)
             if (services[i]->done) services[i]->done(e);
         if (e->is_creating) wish_drop(&e->creation);

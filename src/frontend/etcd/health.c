@@ -1,9 +1,11 @@
 /* The gRPC health service and the plain GET routes. Only /metrics needs a login. */
 #include "frontend/etcd/frontend.h"
 
-#include "frontend/etcd/permissions.h"
+#include "base/mem.h"
+#include "frontend/etcd/scrape.h"
 #include "replica/part/status.h"
 #include "server/peers/peers.h"
+#include "wire/http/form.h"
 #include "wire/json/json.h"
 
 #define PROBE_TIME (2 * NANOS_SEC)
@@ -17,25 +19,24 @@ static const char *const check_names[CHECKS] = {"data_corruption", "serializable
 /* A probe is one read, at the strongest level that its checks ask for. */
 struct probe {
     struct etcd_call call;
-    bool is_json, is_verbose; /* is_json: the answer has the form of /health */
-    u32 checks;               /* a bit for each */
-    u32 ignored_alarms;       /* a bit for each type */
+    bool is_json, is_verbose;  /* is_json: the answer has the form of /health */
+    u32 checks;                /* a bit for each */
+    u32 ignored_alarms;        /* a bit for each type */
+    struct etcd_scrape scrape; /* of /metrics instead */
 };
 
+/* A NULL `value` matches any. */
 static bool query_has(str query, const char *name, const char *value)
 {
-    str wanted = str_of(name);
+    char *decoded = mem_alloc(query.len + 1), *room = decoded;
+    struct http_field pair;
+    bool has = false;
 
-    for (size_t start = 0, end = 0; start < query.len; start = ++end) {
-        while (end < query.len && query.at[end] != '&') end++;
-        str pair = str_from(query.at + start, end - start);
-        if (!str_begins(pair, wanted)) continue;
-        if (pair.len == wanted.len && !value) return true;
-        if (pair.len == wanted.len || pair.at[wanted.len] != '=') continue;
-        str found = str_from(pair.at + wanted.len + 1, pair.len - wanted.len - 1);
-        if (!value || str_equal(found, str_of(value))) return true;
-    }
-    return false;
+    while (!has && http_form_next(&query, &room, &pair) == HTTP_FORM_PAIR)
+        has = str_equal(pair.name, str_of(name)) &&
+              (!value || str_equal(pair.value, str_of(value)));
+    mem_free(decoded);
+    return has;
 }
 
 static void respond_health(struct probe *p, const char *read_error, u32 alarms)
@@ -196,19 +197,15 @@ static void get_health(struct probe *p, str query)
     start_probe(p);
 }
 
-static void get_metrics(struct etcd_call *call)
+static void close_get(struct etcd_call *call)
 {
-    struct buf body = {0};
-
-    if (!etcd_identify(call) || !etcd_may_administer(call, AUTH_ADMIN_READ, false)) return;
-    node_metrics(call->endpoint->frontend->node, &body);
-    etcd_put_compatible_metrics(call->endpoint, &body);
-    grpc_call_respond(&call->grpc, 200, "text/plain; version=0.0.4; charset=utf-8", buf_str(&body));
-    buf_done(&body);
+    etcd_scrape_done(&CONTAINER_OF(call, struct probe, call)->scrape);
 }
 
-const struct etcd_method etcd_get_method = {
-    .call_bytes = sizeof(struct probe), .is_public = true, .needs_no_keyspace = true};
+const struct etcd_method etcd_get_method = {.call_bytes = sizeof(struct probe),
+                                            .is_public = true,
+                                            .needs_no_keyspace = true,
+                                            .on_close = close_get};
 
 void etcd_get(struct etcd_call *call, str path, str query)
 {
@@ -219,7 +216,7 @@ void etcd_get(struct etcd_call *call, str path, str query)
                           STR("{\"etcdserver\":\"" ETCD_VERSION "\",\"etcdcluster\":\"" ETCD_VERSION
                               "\",\"storage\":\"" ETCD_VERSION "\"}"));
     else if (str_equal(path, STR("/metrics")))
-        get_metrics(call);
+        etcd_scrape_begin(&p->scrape, call);
     else if (str_equal(path, STR("/health")))
         get_health(p, query);
     else if (select_checks(p, path, query, STR("/livez"), BIT(SERIALIZABLE_READ)))

@@ -118,15 +118,6 @@ struct compact_call {
 
 static void ask_sweep(struct etcd_call *call);
 
-static void reply_compacted(struct etcd_call *call, u64 revision)
-{
-    Etcdserverpb__ResponseHeader header = etcd_header(call->endpoint, revision);
-    Etcdserverpb__CompactionResponse response = ETCDSERVERPB__COMPACTION_RESPONSE__INIT;
-
-    response.header = &header;
-    grpc_call_reply(&call->grpc, &response.base);
-}
-
 static void on_sweep_status(struct etcd_call *call, struct mvcc_reply *reply)
 {
     struct mvcc_summary summary;
@@ -134,7 +125,7 @@ static void on_sweep_status(struct etcd_call *call, struct mvcc_reply *reply)
     if (mvcc_summary_decode(reply->body, &summary))
         etcd_call_fail(call, ETCD_INTERNAL);
     else if (summary.swept >= CONTAINER_OF(call, struct compact_call, call)->sweep_to)
-        reply_compacted(call, reply->revision);
+        etcd_call_reply_header(call, reply->revision);
     else
         etcd_call_set_timer(call, SWEEP_POLL_INTERVAL, ask_sweep);
 }
@@ -157,7 +148,7 @@ static void on_compacted(struct etcd_call *call, struct mvcc_reply *reply)
     if (CONTAINER_OF(call, struct compact_call, call)->sweep_to)
         ask_sweep(call);
     else
-        reply_compacted(call, reply->revision);
+        etcd_call_reply_header(call, reply->revision);
 }
 
 static void compact(struct etcd_call *call, const ProtobufCMessage *message)

@@ -9,8 +9,6 @@
 #define QUEUED_IDS_MAX 4096  /* of one stream, which pauses there */
 #define BATCH_IDS_MAX  32768 /* an entry takes no further stream beyond this */
 
-static const struct mvcc_span all_keys = {{(const u8 *)"", 1}, {(const u8 *)"", 1}};
-
 /* ---- permissions: a lease belongs to those who may write all its keys ---- */
 
 static bool decode_info(struct etcd_call *call, const struct mvcc_reply *reply,
@@ -96,7 +94,7 @@ static void revoke_lease(struct etcd_call *call, const ProtobufCMessage *message
 {
     const Etcdserverpb__LeaseRevokeRequest *request = (const void *)message;
     CONTAINER_OF(call, struct revoke_call, call)->id = request->id;
-    if (etcd_can_write(call, all_keys))
+    if (etcd_can_write_all(call))
         submit_revoke(call);
     else
         read_lease(call, request->id, true, on_keys_to_revoke);
@@ -195,7 +193,7 @@ static void advance(struct etcd_call *call)
     if (!grpc_call_is_open(&call->grpc)) return;
     u32 queued = (u32)(k->ids.len / ID_BYTES);
     if (k->permitted < queued && !k->is_checking) {
-        k->is_checking = !etcd_can_write(call, all_keys);
+        k->is_checking = !etcd_can_write_all(call);
         if (k->is_checking)
             read_lease(call, id_at(k, k->permitted), true, on_keys_to_renew);
         else

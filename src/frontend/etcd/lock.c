@@ -258,6 +258,7 @@ static void enqueue(struct etcd_call *call)
     struct mvcc_put put = {buf_str(&l->key), buf_str(&l->value), l->lease, MVCC_PREVIOUS};
     mvcc_encode_put(&put, body);
     buf_done(&l->value);
+    call->completes_write = true; /* only the reply tells which key to withdraw */
     if (etcd_may_request(call, buf_str(body))) etcd_call_write(call, buf_str(body), on_enqueued);
 }
 
@@ -301,17 +302,9 @@ static void campaign(struct etcd_call *call, const ProtobufCMessage *message)
 
 /* ---- Unlock, Resign and Proclaim ---- */
 
-/* The three responses have the same single field. */
 static void reply_header(struct etcd_call *call, struct mvcc_reply *reply)
 {
-    Etcdserverpb__ResponseHeader header = etcd_header(call->endpoint, reply->revision);
-    V3lockpb__UnlockResponse response = V3LOCKPB__UNLOCK_RESPONSE__INIT;
-    response.header = &header;
-    struct buf *encoded = etcd_body(call->endpoint);
-    protobuf_encode(&response.base, encoded);
-    str message = buf_str(encoded);
-    grpc_call_send_encoded(&call->grpc, &message, 1);
-    grpc_call_finish(&call->grpc, GRPC_OK, NULL);
+    etcd_call_reply_header(call, reply->revision);
 }
 
 /* NULL: the call has failed. */

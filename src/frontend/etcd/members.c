@@ -64,28 +64,34 @@ static void describe(struct etcd_call *call, const struct core_node *node, struc
     m->message.clienturls = m->client_urls;
 }
 
-/* MemberListResponse and MemberRemoveResponse have the same fields, so one encoding serves both. */
-static void reply_members(struct etcd_call *call)
+/* The list lies in the frontend's arena. */
+static Etcdserverpb__Member **list_members(struct etcd_call *call, size_t *out_count)
 {
     struct protobuf_arena *arena = &call->endpoint->frontend->arena;
-    Etcdserverpb__ResponseHeader header = etcd_header(call->endpoint, 0);
-    Etcdserverpb__MemberListResponse response = ETCDSERVERPB__MEMBER_LIST_RESPONSE__INIT;
     u32 count;
     const struct core_node *const *nodes = core_nodes(map_of(call), &count);
+    Etcdserverpb__Member **list = protobuf_arena_alloc(arena,
+                                                       count * sizeof(Etcdserverpb__Member *));
 
-    response.header = &header;
-    response.members = protobuf_arena_alloc(arena, count * sizeof(Etcdserverpb__Member *));
+    *out_count = 0;
     for (u32 i = 0; i < count; i++) {
         if (!is_member(call->endpoint, nodes[i])) continue;
         struct member *m = protobuf_arena_alloc(arena, sizeof *m);
         describe(call, nodes[i], m);
-        response.members[response.n_members++] = &m->message;
+        list[(*out_count)++] = &m->message;
     }
-    struct buf *encoded = etcd_body(call->endpoint);
-    protobuf_encode(&response.base, encoded);
-    grpc_call_send_encoded(&call->grpc, (str[]){buf_str(encoded)}, 1);
-    grpc_call_finish(&call->grpc, GRPC_OK, NULL);
-    protobuf_arena_reset(arena);
+    return list;
+}
+
+static void reply_members(struct etcd_call *call)
+{
+    Etcdserverpb__ResponseHeader header = etcd_header(call->endpoint, 0);
+    Etcdserverpb__MemberListResponse response = ETCDSERVERPB__MEMBER_LIST_RESPONSE__INIT;
+
+    response.header = &header;
+    response.members = list_members(call, &response.n_members);
+    grpc_call_reply(&call->grpc, &response.base);
+    protobuf_arena_reset(&call->endpoint->frontend->arena);
 }
 
 static void on_quorum_confirmed(struct etcd_call *call, struct mvcc_reply *reply)
@@ -110,6 +116,17 @@ struct remove_call {
     bool is_draining;
 };
 
+static void reply_removed(struct etcd_call *call)
+{
+    Etcdserverpb__ResponseHeader header = etcd_header(call->endpoint, 0);
+    Etcdserverpb__MemberRemoveResponse response = ETCDSERVERPB__MEMBER_REMOVE_RESPONSE__INIT;
+
+    response.header = &header;
+    response.members = list_members(call, &response.n_members);
+    grpc_call_reply(&call->grpc, &response.base);
+    protobuf_arena_reset(&call->endpoint->frontend->arena);
+}
+
 static void on_drained(struct wish *drain, const struct wish_answer *answer)
 {
     struct remove_call *r = CONTAINER_OF(drain, struct remove_call, drain);
@@ -121,7 +138,7 @@ static void on_drained(struct wish *drain, const struct wish_answer *answer)
         etcd_call_fail(&r->call, etcd_error_of_outcome(answer->failed->kind));
     } else if (answer->reply->status == CORE_OK) {
         (void)etcd_endpoint_refresh(r->call.endpoint);
-        reply_members(&r->call);
+        reply_removed(&r->call);
     } else {
         snprintf(text, sizeof text, "quorate: %.*s", STR_ARG(answer->reply->reason));
         grpc_call_finish(&r->call.grpc, GRPC_FAILED_PRECONDITION, text);

@@ -59,6 +59,8 @@ static struct etcd_client *logged_in(struct etcd_call *call)
     return NULL;
 }
 
+bool etcd_is_logged_in(struct etcd_call *call) { return logged_in(call) != NULL; }
+
 bool etcd_identify(struct etcd_call *call) { return call->method->is_public || logged_in(call); }
 
 /* ---- administration ---- */
@@ -143,9 +145,13 @@ bool etcd_can_read(struct etcd_call *call, struct mvcc_span span)
 
 bool etcd_can_write(struct etcd_call *call, struct mvcc_span span)
 {
-    if (!str_equal(span.key, all_keys.key) || !str_equal(span.end, all_keys.end))
-        return can_use(call, AUTH_WRITE, span);
+    return can_use(call, AUTH_WRITE, span);
+}
+
+bool etcd_can_write_all(struct etcd_call *call)
+{
     struct etcd_client *c = etcd_client_of(call);
+
     return !c->refusal && covers(c, AUTH_WRITE, all_keys);
 }
 
@@ -270,8 +276,7 @@ bool etcd_defer_for_leases(struct etcd_call *call, str body, etcd_reply_fn on_re
 {
     struct mvcc_request r;
 
-    if (LIKELY(!call->client || !call->client->keys) || etcd_can_write(call, all_keys))
-        return false;
+    if (LIKELY(!call->client || !call->client->keys) || etcd_can_write_all(call)) return false;
     if (call->lease_check && body.at == buf_bytes(&call->lease_check->body)) return false;
     if (mvcc_request_decode(body, &r) || r.kind != MVCC_TXN) return false;
     struct reader items = reader_of(r.txn.items);

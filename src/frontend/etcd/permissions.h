@@ -5,6 +5,7 @@
 #include "frontend/etcd/calls.h"
 #include "security/auth/auth.h"
 
+bool etcd_is_logged_in(struct etcd_call *call); /* and may enter the keyspace */
 /* Runs before a method's on_start. A client of a method that is not public must be allowed to
  * enter the keyspace. */
 bool etcd_identify(struct etcd_call *call);
@@ -19,8 +20,9 @@ void etcd_audit_argument(struct etcd_call *call, str word); /* after etcd_may_ad
 
 /* These leave the call open, for a stream that refuses a single message. */
 bool etcd_can_read(struct etcd_call *call, struct mvcc_span span);
-/* For all keys it records no refusal: callers ask that only to skip the checks of single keys. */
 bool etcd_can_write(struct etcd_call *call, struct mvcc_span span);
+/* Records no refusal: callers ask only to skip the checks of single keys. */
+bool etcd_can_write_all(struct etcd_call *call);
 
 /* For etcd_call_write. Attaching a key to a lease needs write permission on the lease's other
  * keys. True: the leases are being read, and `body` is submitted if they pass. */

@@ -11,7 +11,9 @@
 #define FLOOR_WAIT   (150 * NANOS_MS)
 
 /* A local read that is behind the floor asks the leader. If the leader does not answer in time, the
- * read is local again, so a node without a quorum still serves it. */
+ * read is local again, so a node without a quorum still serves it. The floor of session
+ * reads (replica/part/follow.c) cannot do this: it is a time, and such a read fails without a
+ * leader. */
 enum attempt { ATTEMPT_FIRST, ATTEMPT_LEADER, ATTEMPT_LAST };
 
 nanos etcd_default_deadline(const struct etcd_endpoint *e)

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "frontend/etcd/client.h"
 #include "frontend/etcd/frontend.h"
 #include "frontend/etcd/permissions.h"
 #include "server/access/access.h"
@@ -225,17 +226,22 @@ static void check_leader(struct etcd_watches *ws)
     etcd_request_submit(ws->endpoint, &ws->probe, buf_str(body));
 }
 
-/* A watcher ends when its client loses the permission. */
+/* A watcher ends when its client loses the permission, by a change of the users or by hours=. */
 static void check_permissions(struct etcd_watches *ws)
 {
+    if (list_is_empty(&ws->streams)) return;
     u64 version = access_version(node_access(ws->endpoint->frontend->node));
+    u64 minute = etcd_minute(ws->endpoint);
+    bool have_users_changed = version != ws->access_version;
 
-    if (version == ws->access_version) return;
+    if (!have_users_changed && minute == ws->access_minute) return;
     ws->access_version = version;
+    ws->access_minute = minute;
     LIST_EACH(at, &ws->streams)
     {
         struct watch_stream *s = CONTAINER_OF(at, struct watch_stream, link);
         if (!grpc_call_is_open(&s->call.grpc)) continue;
+        if (!have_users_changed && !etcd_client_of(&s->call)->minute) continue;
         LIST_EACH_SAFE(l, &s->watchers)
         {
             struct etcd_watcher *w = CONTAINER_OF(l, struct etcd_watcher, in_stream);

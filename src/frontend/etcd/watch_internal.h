@@ -102,8 +102,8 @@ struct etcd_watches {
     u64 notify_revision; /* not 0: progress notifications wait until the head is here */
 
     /* watch.c */
-    u64 access_version; /* at which the watchers' permissions were checked */
-    u32 leader_streams; /* that have needs_leader */
+    u64 access_version, access_minute; /* at which the watchers' permissions were checked */
+    u32 leader_streams;                /* that have needs_leader */
     struct etcd_request probe;
     nanos probe_at, confirmed_at;
 };
