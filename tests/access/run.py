@@ -1,18 +1,20 @@
 #!/usr/bin/python3
 """Access control: which hosts are served, and that no path skips the check of a user's rules.
 
-    tests/access/run.py [anonymous] [users] [routes] [CONFIGURATION...]"""
+    tests/access/run.py [anonymous] [users] [routes] [etcd] [CONFIGURATION...]"""
 import os
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 sys.path.append(os.path.join(sys.path[0], "differential"))
 import anonymous
+import etcd_api
 import users
 from calls import WRAPPERS, calls_of, unknown_wrappers
 from canaries import PASSWORD
 from lib.cluster import LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT, Cluster
 from lib.commands import read_table
+from lib.etcd import EtcdApiCluster
 from lib.keyspaces import CONFIGURATIONS, Keyspace
 from lib.namespaces import in_namespaces
 from lib.patience import administer
@@ -21,7 +23,7 @@ from matrix import Matrix
 from routes import check_routes
 
 FLAGS = ["--memory", "256MB", *LONG_REQUEST_TIMEOUT, *LONG_ELECTION_TIMEOUT]
-PARTS = ["anonymous", "users", "routes", *(each.name for each in CONFIGURATIONS)]
+PARTS = ["anonymous", "users", "routes", "etcd", *(each.name for each in CONFIGURATIONS)]
 WANTED = sys.argv[1:] or PARTS
 FAULTS_SHOWN = 20
 
@@ -91,7 +93,12 @@ def body(suite: Suite) -> None:
             case(suite.dir)
     if "users" in WANTED:
         check_users(suite)
-    if set(WANTED) - {"anonymous", "users"}:
+    if "etcd" in WANTED:
+        with (suite.case("no RPC of the etcd API serves a user who lacks its right"),
+              EtcdApiCluster(os.path.join(suite.dir, "etcd"), 1, FLAGS) as cluster):
+            cluster.start()
+            expect_none(etcd_api.check_rpcs(cluster))
+    if set(WANTED) - {"anonymous", "users", "etcd"}:
         with Cluster(os.path.join(suite.dir, "rules"), 4, FLAGS, extra_ports=1) as cluster:
             cluster.start()
             check_rules(suite, cluster)

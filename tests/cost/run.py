@@ -4,7 +4,7 @@ elements as at 1,000, in every configuration. A step is a row that a node's stor
 writes, or a KiB that it writes; /metrics counts them. Without LONG=1 the large size is 10,000,
 and three configurations run.
 
-    tests/cost/run.py [--size N] [--verbose] [CONFIGURATION...]"""
+    tests/cost/run.py [--size N] [--verbose] [etcd] [CONFIGURATION...]"""
 import argparse
 import itertools
 import os
@@ -13,10 +13,12 @@ import sys
 from dataclasses import dataclass
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import etcd_api
 from cases import CASES, DESTRUCTIVE, LIBRARY, NOT_MEASURED
 from known import KNOWN
-from lib.cluster import LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT, Cluster
+from lib.cluster import LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT, Cluster, Node
 from lib.commands import Command, read_table, select
+from lib.etcd import EtcdApiCluster
 from lib.keyspaces import CONFIGURATIONS, Keyspace
 from lib.refusals import Call, Refusals
 from lib.report import Suite, expect, run, wait_until
@@ -80,6 +82,13 @@ def load_requests(size: int) -> dict[str, list[tuple]]:
     }
 
 
+def steps_of(node: Node) -> float:
+    counters = {name: int(value) for name, value in COUNTERS.findall(node.metrics())}
+    expect(len(counters) == 6, f"/metrics has only these counters of the store: {counters}")
+    sweep, written = counters.pop("sweep_reads"), counters.pop("written_bytes")
+    return sum(counters.values()) - sweep + written / 1024
+
+
 class Meter:
     def __init__(self, keyspace: Keyspace, table: dict[str, Command]):
         self.node = keyspace.cluster.node(1)
@@ -91,10 +100,7 @@ class Meter:
         self.loaded: set[str] = set()
 
     def steps(self) -> float:
-        counters = {name: int(value) for name, value in COUNTERS.findall(self.node.metrics())}
-        expect(len(counters) == 6, f"/metrics has only these counters of the store: {counters}")
-        sweep, written = counters.pop("sweep_reads"), counters.pop("written_bytes")
-        return sum(counters.values()) - sweep + written / 1024
+        return steps_of(self.node)
 
     def calls(self, requests: str) -> list[Call]:
         values = {**KEYS, "mid": self.size // 2, "n": next(self.numbers), "library": LIBRARY}
@@ -186,6 +192,16 @@ def check(suite: Suite, keyspace: Keyspace, table: dict[str, Command],
     expect(not faults, "\n    ".join(faults))
 
 
+def check_etcd(suite: Suite, options: argparse.Namespace) -> None:
+    with (suite.case("etcd: point requests, pages and recent watches stay constant"),
+          EtcdApiCluster(os.path.join(suite.dir, "etcd"), 1, FLAGS) as cluster):
+        cluster.start()
+        lines = etcd_api.check(cluster, lambda: steps_of(cluster.node(1)), (SMALL, options.size),
+                               RATIO)
+        for line in lines if options.verbose else ():
+            suite.say(line)
+
+
 def check_classes(table: dict[str, Command]) -> None:
     measured = {name_of(table, request) for case in parse_cases()
                 for request in case.requests.split("; ")}
@@ -203,7 +219,10 @@ def body(suite: Suite) -> None:
     options = parser.parse_args()
     by_name = {configuration.name: configuration for configuration in CONFIGURATIONS}
     table = {}
-    for name in options.names or (by_name if IS_LONG else SHORT_CONFIGURATIONS):
+    names = options.names or ["etcd", *(by_name if IS_LONG else SHORT_CONFIGURATIONS)]
+    if "etcd" in names:
+        check_etcd(suite, options)
+    for name in (name for name in names if name != "etcd"):
         nodes, *settings = CLUSTERS[by_name[name].kind]
         flags = FLAGS + LONG_ELECTION_TIMEOUT if nodes > 1 else FLAGS
         with (suite.case(f"{name}: constant and logarithmic commands stay so"),
@@ -213,8 +232,9 @@ def body(suite: Suite) -> None:
                 table = read_table(client)
             keyspace = Keyspace(cluster, "measured", by_name[name], *settings, "--accept-risk")
             check(suite, keyspace, table, options)
-    with suite.case("each command has a case, or a reason to have none"):
-        check_classes(table)
+    if names != ["etcd"]:
+        with suite.case("each command has a case, or a reason to have none"):
+            check_classes(table)
 
 
 if __name__ == "__main__":

@@ -5,7 +5,7 @@ import contextlib
 import json
 import tempfile
 
-from lib.etcd import b64, cluster_under_test, read_line
+from lib.etcd import EtcdApiCluster, b64, cluster_under_test, read_line
 from lib.report import expect, wait_until
 
 
@@ -54,8 +54,6 @@ def locks(cluster):
 
     with begin(cluster, node, "lock/lock", name=name, lease=second):
         wait_for_queue(cluster, "jobs", 2)
-        for _ in range(3):  # the server has the reply to its write before the call is cancelled
-            cluster.post("/v3/kv/put", {"key": b64("other")}, node)
     wait_for_queue(cluster, "jobs", 1)
 
     with begin(cluster, node, "lock/lock", name=name, lease=second) as expired:
@@ -76,6 +74,26 @@ def locks(cluster):
             wait_for_queue(cluster, "jobs", 2)
             released = call(cluster, "lease/revoke", ID=int(lease, 16))["header"]["revision"]
             expect(int(answer(without_lease)["header"]["revision"]) >= int(released), "too early")
+
+
+def cancelled_in_flight(directory):
+    """The followers are paused, so the deadline passes while the key is being written."""
+    with EtcdApiCluster(tempfile.mkdtemp(dir=directory), flags=["--request-timeout", "60s"]) as c:
+        c.start()
+        for path in "lock/lock", "election/campaign":
+            lease, leader = grant(c), c.etcd_leader()
+            before = int(call(c, "kv/put", key=b64("other"))["header"]["revision"])
+            followers = [node for node in c.nodes if node is not leader]
+            for node in followers:
+                node.pause()
+            status, reply = c.post(f"/v3/{path}", {"name": b64("jobs"), "lease": lease}, leader,
+                                   {"grpc-timeout": "1S"})
+            expect(status == 504, f"{path}: {reply}")
+            for node in followers:
+                node.resume()
+            wait_until(lambda before=before: c.etcdctl_json("get", "other")["header"]["revision"]
+                       == before + 2, f"the key of {path} is written and deleted")
+            wait_for_queue(c, "jobs", 0)
 
 
 def elections(cluster):

@@ -12,7 +12,9 @@ from functools import partial
 from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from locks import elections, lease_permissions, locks, on_new_cluster, renewals
+import kv
+import watch
+from locks import cancelled_in_flight, elections, lease_permissions, locks, on_new_cluster, renewals
 from transcript import same_output
 
 from lib.etcd import (
@@ -126,11 +128,14 @@ if __name__ == "__main__":
     run_cases("etcd-compat", [
         ("random requests get etcd's replies, errors and events", random_requests),
         ("etcdctl prints what it prints with etcd", same_output),
+        *kv.CASES,
+        *watch.CASES,
         ("etcd's robustness traffic is linearizable under kills and pauses",
          partial(robustness, "etcd")),
         ("Kubernetes' robustness traffic is linearizable under kills and pauses",
          partial(robustness, "kubernetes")),
         ("the Lock service grants a lock in order", partial(on_new_cluster, locks)),
+        ("a call that ends before its key is written leaves no key", cancelled_in_flight),
         ("the Election service reports every leader and value", partial(on_new_cluster, elections)),
         ("a Lease stream answers every renewal in order", partial(on_new_cluster, renewals)),
         ("a Lease call needs permission for its keys", partial(on_new_cluster, lease_permissions)),

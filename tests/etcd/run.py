@@ -101,12 +101,18 @@ def limits(cluster):
         finish(go)
 
 
+def health(cluster):
+    with cluster.running([program("client"), "health"], user="") as go:
+        finish(go)
+
+
 CASES = [
     ("a user gets only the key ranges of its roles", users),
     ("KV, Txn, watch, lease and lock survive a kill -9 of the leader", through_kill),
     ("the lock of a killed client ends with its lease", expiry),
     ("the JSON gateway serves requests and refuses bad ones", gateway),
     ("oversized, malformed and deeply nested requests get errors", limits),
+    ("grpc.health answers without a login", health),
 ]
 
 

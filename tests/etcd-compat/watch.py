@@ -1,13 +1,9 @@
-#!/usr/bin/python3
 """The Watch service on real processes: what the simulator's clients do not ask for."""
 import contextlib
 import json
-import os
-import sys
 
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.etcd import EtcdApiCluster, RealEtcd, b64
-from lib.report import expect, run_cases
+from lib.report import expect
 
 FLAGS = ["--memory", "256MB"]
 
@@ -112,12 +108,38 @@ def without_leader(directory):
             expect(int(patient()["events"][0]["kv"]["mod_revision"]) == revision, "it goes on")
 
 
+def compaction_in_one_batch(directory):
+    """The node is paused while the requests arrive, so it applies them in one iteration."""
+    with EtcdApiCluster(directory + "/batch", 1, FLAGS) as cluster:
+        cluster.start()
+        revision, node = put(cluster, "k", "0"), cluster.node(1)
+        with stream(cluster, create("k", prev_kv=True)) as receive, contextlib.ExitStack() as stack:
+            expect(receive()["created"], "created")
+            connections = [stack.enter_context(contextlib.closing(cluster.http())) for _ in range(3)]
+            compactions = 0
+            while compactions < 3:
+                requests = [("put", {"key": b64("k")})] * 2
+                requests.append(("compaction", {"revision": revision + 2}))
+                node.pause()
+                for connection, (name, body) in zip(connections, requests, strict=True):
+                    connection.request("POST", f"/v3/kv/{name}", json.dumps(body))
+                node.resume()
+                replies = [json.loads(c.getresponse().read()) for c in connections]
+                compactions += "header" in replies[2]  # it may have come before the puts
+                events = []
+                while len(events) < 2:
+                    response = receive()
+                    expect("events" in response, f"the watcher ends: {response}")
+                    events += response["events"]
+                previous = [int(e.get("prev_kv", {}).get("mod_revision", 0)) for e in events]
+                expect(previous == [revision, revision + 1], f"after {revision}: {events}")
+                revision += 2
+
+
 CASES = [
     ("watch ids, refusals and compaction are as in etcd", same_as_etcd),
     ("a large revision comes in fragments only if the watcher asks for them", fragments),
     ("an oversized revision ends only the watchers that it is too large for", oversized_revision),
     ("without a leader only streams with hasleader end", without_leader),
+    ("a compaction right after a write spares its watchers", compaction_in_one_batch),
 ]
-
-if __name__ == "__main__":
-    run_cases("etcd-watch", CASES)

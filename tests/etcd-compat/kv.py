@@ -1,97 +1,55 @@
-#!/usr/bin/python3
-"""The KV service beside etcd on random requests, and the life of an endpoint's keyspace."""
-import os
-import random
-import sys
-
-sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+"""The KV service through the JSON gateway, and the life of an endpoint's keyspace."""
 from lib.cluster import http_get
 from lib.etcd import EtcdApiCluster, RealEtcd, b64, expect_line
-from lib.report import expect, run_cases, wait_until
+from lib.report import expect, wait_until
 
 FLAGS = ["--memory", "256MB"]
-KEYS = ["a", "b", "b/1", "b/2", "c", "d", "e", "f"]
 
 
-class Requests:
-    def __init__(self, seed):
-        self.random, self.revision = random.Random(seed), 1
-
-    def some(self, chance, **fields):
-        return {name: value for name, value in fields.items() if self.random.random() < chance}
-
-    def past(self):
-        return self.random.randint(max(1, self.revision - 12), self.revision + 1)
-
-    def span(self, ends=(*KEYS, "\0")):
-        key = "" if self.random.random() < 0.005 else self.random.choice(KEYS)
-        return {"key": b64(key)} | self.some(0.5, range_end=b64(self.random.choice(ends)))
-
-    def range(self):
-        pick = self.random.randrange
-        request = self.span()
-        request |= self.some(0.3, limit=pick(4), sort_order=pick(3), sort_target=pick(5))
-        request |= self.some(0.1, revision=self.past(), serializable=True, count_only=True,
-                             min_mod_revision=self.past(), max_create_revision=self.past())
-        # etcd cuts before it sorts when no order is named, and cannot sort by a value it omits.
-        if request.get("sort_target"):
-            request["sort_order"] = 1 + pick(2)
-        return request | (self.some(0.2, keys_only=True) if request.get("sort_target") != 4 else {})
-
-    def put(self):
-        request = {"key": self.span()["key"]} | self.some(0.9, value=b64(str(self.random.random())))
-        return request | self.some(0.3, prev_kv=True) | self.some(0.03, ignore_value=True)
-
-    def delete_range(self):  # etcd does not see that a delete without an end covers a put
-        return self.span(ends=KEYS) | self.some(0.5, prev_kv=True)
-
-    def compare(self):
-        target, operand = self.random.choice([
-            (0, {"version": self.random.randrange(3)}), (1, {"create_revision": self.past()}),
-            (2, {"mod_revision": self.past()}), (3, {"value": b64("0.5")}), (4, {"lease": 0})])
-        return self.span() | {"target": target, "result": self.random.randrange(4)} | operand
-
-    def txn(self, depth=0):
-        def operation():
-            kind = self.random.choice(["range", "range", "put", "delete_range", "txn"][:5 - depth])
-            return {f"request_{kind}": self.txn(1) if kind == "txn" else getattr(self, kind)()}
-
-        return {name: [make() for _ in range(self.random.randrange(3))] for name, make in
-                (("compare", self.compare), ("success", operation), ("failure", operation))}
-
-    def next(self):
-        kind = self.random.choices(["range", "put", "deleterange", "txn", "compaction"],
-                                   [30, 30, 3, 30, 2])[0]
-        make = {"deleterange": self.delete_range, "compaction": lambda: {"revision": self.past()}}
-        return f"/v3/kv/{kind}", (make.get(kind) or getattr(self, kind))()
+def json_requests():
+    """Every field of the KV requests. The random requests of the Go client cover their meaning."""
+    a, span = {"key": b64("a")}, {"key": b64("a"), "range_end": b64("\0")}
+    for key in "abc":
+        yield "put", {"key": b64(key), "value": b64(key * 2)}
+    for options in ({"prev_kv": True}, {"ignore_value": True}, {"ignore_lease": True},
+                    {"lease": 7}, {"key": ""}):
+        yield "put", a | options
+    for options in ({}, {"limit": 2}, {"revision": "3"}, {"revision": 99}, {"keys_only": True},
+                    {"count_only": True, "serializable": True}, {"key": b64("z")},
+                    {"sort_order": "DESCEND", "sort_target": "MOD"},
+                    {"sort_order": 1, "sort_target": 4},
+                    {"min_mod_revision": 4, "max_mod_revision": 5},
+                    {"min_create_revision": 3, "max_create_revision": 3}):
+        yield "range", span | options
+    operations = [{"request_put": a | {"prev_kv": True}}, {"request_range": span},
+                  {"request_txn": {"success": [{"request_delete_range": {"key": b64("b")}}]}}]
+    for target, operand in enumerate(({"version": 1}, {"create_revision": 2}, {"mod_revision": 3},
+                                      {"value": b64("cc")}, {"lease": 0})):
+        yield "txn", {"compare": [span | operand | {"target": target, "result": target % 4}],
+                      "success": operations, "failure": operations[1:2]}
+    yield "txn", {"success": operations[:1] * 2}
+    yield "deleterange", span | {"prev_kv": True}
+    for revision in (4, 4, 99):
+        yield "compaction", {"revision": revision}
+    yield "range", a | {"revision": 2}
 
 
 def comparable(answer):
     status, reply = answer
     if status != 200:
-        return reply["code"], reply["message"]
+        return status, reply["code"], reply["message"]
     return reply | {"header": reply["header"]["revision"]}
 
 
 def same_as_etcd(directory):
-    seed = int(os.environ.get("SEED", 1))
-    requests = Requests(seed)
-    with (EtcdApiCluster(f"{directory}/ours", flags=FLAGS) as ours,
-          RealEtcd(f"{directory}/etcd", 1) as etcd):
+    with (EtcdApiCluster(f"{directory}/kv", 1, FLAGS) as ours,
+          RealEtcd(f"{directory}/kv-etcd", 1) as etcd):
         ours.start()
         etcd.start()
-        for i in range(900):
-            path, request = requests.next()
-            node = ours.nodes[i // 100 % 3]
-            if i % 100 == 0:  # raises this endpoint's floor, for the serializable reads
-                ours.post("/v3/kv/range", {"key": b64("a")}, node)
-            got = comparable(ours.post(path, request, node))
-            if "duplicate key" in str(got) and str(request).count("request_txn") > 1:
-                continue  # etcd misses a put in a nested Txn that a later nested Txn deletes
-            wanted = comparable(etcd.post(path, request))
-            expect(got == wanted, f"seed {seed}, step {i}: {path} {request}\n{got}\n{wanted}")
-            if isinstance(got, dict):
-                requests.revision = int(got["header"])
+        for name, request in json_requests():
+            got, wanted = (comparable(side.post(f"/v3/kv/{name}", request))
+                           for side in (ours, etcd))
+            expect(got == wanted, f"{name} {request}\n{got}\n{wanted}")
 
 
 def long_ranges(directory):
@@ -161,11 +119,8 @@ def keyspace_changes(directory):
 
 
 CASES = [
-    ("random KV requests get etcd's answers", same_as_etcd),
+    ("KV requests in JSON get etcd's answers", same_as_etcd),
     ("a range in several pieces has the right rows, count and order", long_ranges),
     ("a serializable read sees its endpoint's writes, and needs no quorum", without_quorum),
     ("a dropped keyspace is created again, and one of another model is refused", keyspace_changes),
 ]
-
-if __name__ == "__main__":
-    run_cases("etcd-kv", CASES)

@@ -1,0 +1,89 @@
+"""Requests of the etcd API take as many steps with many keys, or a long history, as with few.
+
+A Range reports the count of its whole span whatever its limit, so the spans here have a fixed size."""
+import contextlib
+import json
+from collections.abc import Callable
+
+from lib.etcd import EtcdApiCluster, b64
+from lib.report import expect, wait_until
+
+HISTORY_PER_KEY = 10  # the history of one key grows by one change for so many keys
+
+
+def call(cluster: EtcdApiCluster, path: str, **body) -> dict:
+    status, reply = cluster.post(f"/v3/{path}", body)
+    expect(status == 200, f"{path}: {reply}")
+    return reply
+
+
+def put_of(key: str) -> dict:
+    return {"request_put": {"key": b64(key), "value": b64("v")}}
+
+
+def grow(cluster: EtcdApiCluster, first: int, end: int) -> None:
+    """Writes the keys key/FIRST to before key/END, and lengthens the history of `hot`."""
+    with contextlib.closing(cluster.http()) as connection:
+        for at in range(first, end, HISTORY_PER_KEY):
+            keys = ["hot", *(f"key/{i:06}" for i in range(at, at + HISTORY_PER_KEY))]
+            connection.request("POST", "/v3/kv/txn", json.dumps({"success": [*map(put_of, keys)]}))
+            reply = connection.getresponse()
+            expect(reply.status == 200, reply.read())
+
+
+def watch(cluster: EtcdApiCluster, **create) -> None:
+    with contextlib.closing(cluster.http()) as connection:
+        connection.request("POST", "/v3/watch", json.dumps({"create_request": create}))
+        stream = connection.getresponse()
+        responses = [json.loads(stream.readline())["result"] for _ in range(2)]
+        expect("events" in responses[1], f"no events: {responses}")
+
+
+def requests(cluster: EtcdApiCluster) -> dict[str, Callable[[], object]]:
+    hot, one = {"key": b64("hot")}, {"key": b64("key/000500")}
+    page = {"key": b64("key/000500"), "range_end": b64("key/000550"), "limit": 5}
+    everything = {"key": b64("\0"), "range_end": b64("\0")}
+    recent = int(call(cluster, "kv/range", **hot)["header"]["revision"]) - 3
+
+    def lease() -> None:
+        granted = call(cluster, "lease/grant", TTL=600)["ID"]
+        call(cluster, "kv/put", key=b64("leased"), lease=granted)
+        call(cluster, "lease/revoke", ID=granted)
+
+    return {
+        "a watch of one key": lambda: watch(cluster, **hot, start_revision=recent, prev_kv=True),
+        "a watch of all keys": lambda: watch(cluster, **everything, start_revision=recent),
+        "a Range of one key": lambda: call(cluster, "kv/range", **hot),
+        "a Range at a recent revision": lambda: call(cluster, "kv/range", **hot, revision=recent),
+        "a Range at an early revision": lambda: call(cluster, "kv/range", **hot, revision=2),
+        "a Range with a limit": lambda: call(cluster, "kv/range", **page),
+        "a Put": lambda: call(cluster, "kv/put", **hot, prev_kv=True),
+        "a Txn": lambda: call(cluster, "kv/txn", compare=[one], failure=[put_of("hot")]),
+        "a DeleteRange": lambda: [call(cluster, f"kv/{verb}", **one)
+                                  for verb in ("deleterange", "put")],
+        "a lease with a key": lease,
+    }
+
+
+def check(cluster: EtcdApiCluster, steps: Callable[[], float], sizes: tuple[int, int],
+          ratio: int) -> list[str]:
+    """A line for each request. Background work only adds steps, so the least count is taken."""
+    def measure(request: Callable[[], object]) -> float:
+        before = steps()
+        request()
+        return steps() - before
+
+    grow(cluster, 0, sizes[0])
+    small = {name: min(measure(each) for _ in range(2)) for name, each in requests(cluster).items()}
+    grow(cluster, *sizes)
+    lines = []
+    for name, request in requests(cluster).items():
+        found: list[float] = []
+
+        def is_decided(name=name, request=request, found=found) -> bool:
+            found.append(measure(request))
+            return found[-1] <= ratio * small[name] or (len(found) > 5 and steps() == steps())
+        wait_until(is_decided, f"{name} is measured on an idle node")
+        lines.append(f"{name}: {small[name]:.0f} steps at {sizes[0]}, {min(found):.0f} at {sizes[1]}")
+        expect(0 < min(found) <= ratio * small[name], lines[-1])
+    return lines
