@@ -1,6 +1,7 @@
 #include "frontend/admin/restore.h"
 
 #include "base/mem.h"
+#include "security/auth/range.h"
 #include "server/node/audit.h"
 #include "server/node/backup_formats.h"
 #include "server/node/backup_restore.h"
@@ -51,6 +52,16 @@ static bool may(void *context, struct auth_request *request)
     return access_may(node_access(a->client->door->node), &a->client->principal, request, &verdict);
 }
 
+static bool has_all_keys(const struct auth_user *user, str keyspace, const struct auth_place *place)
+{
+    struct auth_keys *keys = auth_keys_new(user, keyspace, place, AUTH_RANGES_AND_PATTERNS);
+    bool has_all = auth_keys_cover(keys, AUTH_READ | AUTH_WRITE,
+                                   (struct auth_range){STR("\0"), STR("\0")});
+
+    auth_keys_free(keys);
+    return has_all;
+}
+
 /* The right to use this route is no right to write keys. */
 static void take_rights(struct admin_restore *a)
 {
@@ -61,10 +72,12 @@ static void take_rights(struct admin_restore *a)
     const struct auth_user *user = access_user(access, principal);
     a->batch.policy.may = may;
     a->batch.policy.context = a;
+    a->batch.policy.lacks_keys = !user;
     if (!user || auth_may_all(user)) return;
     struct auth_place place = principal_place(access, principal);
     auth_print_here(user, core_str(&a->keyspace), &place, &a->rights);
     a->batch.policy.rights = buf_str(&a->rights);
+    a->batch.policy.lacks_keys = !has_all_keys(user, core_str(&a->keyspace), &place);
 }
 
 /* The client has the user and the address for as long as the POST's own line is not written. */

@@ -133,10 +133,10 @@ static bool decode(u8 db, str body, const struct restore_policy *policy, struct 
         buf_append_text(reason, "the request is not part of a restore into model=etcd");
         return false;
     }
-    /* A load sets revisions, so no rule about keys can allow it. */
-    if (policy->rights.len) {
-        buf_append_text(reason,
-                        "NOPERM a restore into model=etcd needs a user without restrictions");
+    /* A load sets the revision of the whole keyspace, so the right to some keys is not enough. */
+    if (policy->lacks_keys) {
+        buf_append_text(reason, "NOPERM a restore or import into model=etcd needs a user who may "
+                                "read and write all keys of the keyspace");
         return false;
     }
     if (body.len > policy->value_bytes_max + MIB) {
