@@ -55,7 +55,8 @@ static void on_status(struct etcd_call *call, struct mvcc_reply *reply)
     response.header = &header;
     response.errors = errors;
     response.version = response.storageversion = ETCD_VERSION;
-    response.dbsize = response.dbsizeinuse = (i64)summary.bytes;
+    /* etcdctl divides by the size, also for an empty keyspace. */
+    response.dbsize = response.dbsizeinuse = (i64)u64_max(summary.bytes, 1);
     response.raftterm = e->term;
     response.downgradeinfo = &downgrade;
     struct part *replica = etcd_local_replica(e->frontend, e->part);
