@@ -62,6 +62,7 @@ void etcd_put_status(const void *frontend, struct buf *out)
             json_put_number(out, &first, "compacted", r->stats.compacted);
             json_put_number(out, &first, "keys", r->stats.keys);
             json_put_number(out, &first, "leases", r->stats.leases);
+            json_put_number(out, &first, "alarms", r->stats.alarms);
             json_put_bool(out, &first, "leads", r->leads);
         }
         buf_append_u8(out, '}');

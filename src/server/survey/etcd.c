@@ -23,6 +23,7 @@ static bool add_node(const struct json *local, str keyspace, struct survey_etcd 
         out->compacted = json_get_u64(local, k, "compacted");
         out->keys = json_get_u64(local, k, "keys");
         out->leases = json_get_u64(local, k, "leases");
+        out->alarms = json_get_u64(local, k, "alarms");
         return true;
     }
     return false;

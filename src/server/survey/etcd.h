@@ -4,8 +4,8 @@
 #include "server/survey/survey.h"
 
 struct survey_etcd {
-    bool has_replica; /* a replica answers; the next four are from the newest one */
-    u64 revision, compacted, keys, leases;
+    bool has_replica; /* a replica answers; the next five are from the newest one */
+    u64 revision, compacted, keys, leases, alarms;
     u64 watchers;         /* of all nodes that answer */
     struct buf endpoints; /* HOST:PORT,... of the nodes that listen for it */
 };

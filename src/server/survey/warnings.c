@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "base/units.h"
+#include "server/survey/etcd.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -431,6 +432,43 @@ static bool warn_of_outsiders(struct survey *s, u32 g, struct warnings *w)
     return any;
 }
 
+static bool warn_of_alarms(const struct survey *s, str keyspace, struct warnings *w)
+{
+    struct survey_etcd etcd;
+    bool has_alarms = survey_etcd(s, keyspace, &etcd) && etcd.alarms;
+
+    buf_done(&etcd.endpoints);
+    if (has_alarms)
+        warn(w, WARNING_OUTAGE,
+             "keyspace %.*s refuses writes, because a client has raised an alarm: see etcdctl "
+             "alarm list, and run etcdctl alarm disarm",
+             STR_ARG(keyspace));
+    return has_alarms;
+}
+
+/* The list of nodes leaves out those that were removed. */
+static bool is_removed(const struct survey *s, u64 node)
+{
+    u32 nodes = json_get(&s->nodes, 0, "nodes");
+
+    if (survey_place_of(s, node) < s->count) return false;
+    for (u32 n = json_each(&s->nodes, nodes, 0); n; n = json_each(&s->nodes, nodes, n))
+        if (json_get_u64(&s->nodes, n, "id") == node) return false;
+    return true;
+}
+
+static bool has_removed_voter(const struct survey *s, u32 g)
+{
+    const struct json *j = &s->groups;
+    u32 members = json_get(j, g, "members");
+
+    for (u32 m = members ? json_each(j, members, 0) : 0; m; m = json_each(j, members, m))
+        if (!str_equal(json_get_str(j, m, "role"), STR("learner")) &&
+            is_removed(s, json_get_u64(j, m, "node")))
+            return true;
+    return false;
+}
+
 static bool warn_of_group(struct survey *s, u32 g, struct warnings *w)
 {
     const struct json *j = &s->groups, *l = NULL;
@@ -447,19 +485,32 @@ static bool warn_of_group(struct survey *s, u32 g, struct warnings *w)
         warn_of_no_leader(s, g, w);
         return true;
     }
+    str keyspace = json_get_str(j, g, "keyspace");
     bool is_moving = json_get_str(j, json_get(j, g, "operation"), "kind").len > 0;
-    return (led && warn_of_led(l, led, id, json_get_str(j, g, "keyspace"), w)) || is_moving;
+    bool has_alarms = warn_of_alarms(s, keyspace, w);
+    return (led && warn_of_led(l, led, id, keyspace, w)) || is_moving || has_alarms;
 }
 
-bool warnings_concern(struct survey *s, u32 group) { return warn_of_group(s, group, NULL); }
+bool warnings_concern(struct survey *s, u32 group)
+{
+    return warn_of_group(s, group, NULL) || has_removed_voter(s, group);
+}
 
 void warnings_take(struct survey *s, struct warnings *w)
 {
     u32 groups = json_get(&s->groups, 0, "groups"), blocked = json_get(&s->plan, 0, "blocked");
+    u32 short_groups = 0;
 
     warn_of_nodes(s, w);
-    for (u32 g = json_each(&s->groups, groups, 0); g; g = json_each(&s->groups, groups, g))
+    for (u32 g = json_each(&s->groups, groups, 0); g; g = json_each(&s->groups, groups, g)) {
         warn_of_group(s, g, w);
+        short_groups += has_removed_voter(s, g);
+    }
+    if (short_groups)
+        warn(w, WARNING_TROUBLE,
+             "%u group%s a replica on a removed node: stop no other node until the rebuild has "
+             "finished; see quorate rebalance status",
+             short_groups, short_groups == 1 ? " has" : "s have");
     for (u32 i = json_each(&s->plan, blocked, 0); i; i = json_each(&s->plan, blocked, i))
         warn(w, WARNING_NOTE, "%.*s", STR_ARG(json_str(&s->plan, i)));
     if (json_get_true(&s->plan, 0, "paused"))
