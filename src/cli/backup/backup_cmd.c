@@ -2,6 +2,7 @@
 #include "base/hex.h"
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/backup_file.h"
+#include "cli/backup/restore_snapshot.h"
 #include "cli/common/commands.h"
 #include "cli/common/progress.h"
 #include "cli/common/table.h"
@@ -436,6 +437,7 @@ static int backup_check(struct verb_call *call)
     u64 keys, bytes;
     u32 locked;
 
+    if (restore_is_snapshot(call->words[0])) return restore_verify_snapshot(call);
     if (!backup_keys_open(&secrets, call)) return 2;
     bool found = backup_keys_find(&secrets, call, call->keys_file);
     bool whole = found && backup_verify(call->words[0], &secrets, &keys, &bytes, &locked);
@@ -462,8 +464,8 @@ static int backup_keep_keys(struct verb_call *call)
 }
 
 static const struct verb verbs[] = {
-    {"verify", "DIR", "read a whole backup and verify every checksum", 1, 1, VERB_TELLS | VERB_KEYS,
-     backup_check},
+    {"verify", "DIR", "read a whole backup or etcdctl snapshot, and verify every checksum", 1, 1,
+     VERB_TELLS | VERB_KEYS, backup_check},
     {"keys", "FILE",
      "rewrite the key file of encrypted backups, without the keys of dropped or erased keyspaces",
      1, 1, VERB_TELLS, backup_keep_keys},

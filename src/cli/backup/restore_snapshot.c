@@ -1,10 +1,12 @@
 /* See restore_snapshot.h. The file is a row file with a trailer (docs/formats/mvcc.md). */
 #include "cli/backup/restore_snapshot.h"
 
+#include "base/units.h"
 #include "cli/backup/backup_file.h"
 #include "cli/backup/restore_client.h"
 #include "cli/common/progress.h"
 #include "model/core/core.h"
+#include "model/mvcc/backup.h"
 #include "security/crypt/sha256.h"
 
 #include <sys/stat.h>
@@ -16,7 +18,7 @@ struct snapshot {
     const char *path, *keyspace;
     char dir[BACKUP_DIR_MAX];
     str name; /* within `dir` */
-    u64 bytes;
+    u64 bytes, keys;
 };
 
 bool restore_is_snapshot(const char *path)
@@ -62,7 +64,7 @@ static bool verify(struct snapshot *s)
     struct backup_row row;
     bool is_snapshot = backup_reader_open(&reader, s->dir, s->name, NULL) && reader.is_snapshot;
 
-    while (is_snapshot && backup_reader_next(&reader, &row)) continue;
+    while (is_snapshot && backup_reader_next(&reader, &row)) s->keys += row.type == MVCC_RECORD_KEY;
     s->bytes = reader.bytes;
     backup_reader_close(&reader);
     if (!is_snapshot)
@@ -72,8 +74,20 @@ static bool verify(struct snapshot *s)
             "it and run quorate import etcd://HOST:PORT",
             s->path);
     if (!reader.problem[0] && checksum_matches(s->path)) return true;
-    return !call_fail(s->call, "FAILED", "%s is damaged (%s): nothing was written", s->path,
+    return !call_fail(s->call, "CORRUPT", "%s is damaged (%s): it cannot be restored", s->path,
                       reader.problem[0] ? reader.problem : "its SHA-256 differs");
+}
+
+int restore_verify_snapshot(struct verb_call *call)
+{
+    struct snapshot s = {.call = call, .path = call->words[0]};
+
+    if (!split_path(&s) || !verify(&s)) return 1;
+    if (call->json)
+        printf("{\"keys\":%lu,\"bytes\":%lu,\"locked-files\":0}\n", s.keys, s.bytes);
+    else
+        printf("%s is intact: %lu keys, %s\n", s.path, s.keys, units_bytes(s.bytes).at);
+    return 0;
 }
 
 static bool create_if_missing(struct snapshot *s)
