@@ -98,6 +98,15 @@ TEST(json, stream_has_a_line_for_each_message_and_no_timeout)
     fixture_done(&f);
 }
 
+TEST(json, stream_has_a_chunk_for_each_message)
+{
+    fixture_init(&f);
+    post("/v3/watch", "", "{\"version\":1}{\"version\":2}");
+    expect("HTTP/1.1 200", "{\"result\":{\"version\":\"1\"}}\n\r\n"
+                           "1b\r\n{\"result\":{\"version\":\"2\"}}\n\r\n");
+    fixture_done(&f);
+}
+
 TEST(json, stream_waits_for_a_full_socket)
 {
     Mvccpb__KeyValue kv = MVCCPB__KEY_VALUE__INIT;
@@ -148,6 +157,6 @@ TEST(get, is_answered_under_overload)
 TEST_MAIN(RUN(json, unary_calls_share_a_connection), RUN(json, errors_have_a_status_and_a_code),
           RUN(json, endless_message_is_refused),
           RUN(json, stream_has_a_line_for_each_message_and_no_timeout),
-          RUN(json, stream_waits_for_a_full_socket),
+          RUN(json, stream_has_a_chunk_for_each_message), RUN(json, stream_waits_for_a_full_socket),
           RUN(json, waiting_call_is_cancelled_when_the_client_leaves),
           RUN(get, is_answered_under_overload))

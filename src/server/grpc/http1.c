@@ -93,6 +93,17 @@ static void write_output(struct grpc_exchange *x, size_t bytes)
     exchange_on_sent(x, bytes);
 }
 
+/* A message of a stream is a line. Some clients parse each chunk as exactly one message. */
+static void write_line(struct grpc_exchange *x)
+{
+    str line = buf_str(&x->stream.out);
+    const u8 *end = memchr(line.at, '\n', line.len);
+
+    if (end) line.len = (size_t)(end - line.at) + 1;
+    http_conn_write(&x->conn->http, line);
+    write_output(x, line.len);
+}
+
 static void flush(struct grpc_conn *c)
 {
     struct grpc_exchange *x = c->current;
@@ -109,10 +120,7 @@ static void flush(struct grpc_conn *c)
         assert(!e);
         if (x->is_finished) write_output(x, x->stream.out.len);
     }
-    if (x->stream.out.len && http_conn_is_writable(&c->http)) {
-        http_conn_write(&c->http, buf_str(&x->stream.out));
-        write_output(x, x->stream.out.len);
-    }
+    while (x->stream.out.len && http_conn_is_writable(&c->http)) write_line(x);
     if (!x->is_finished) http_conn_set_timeout(&c->http, NANOS_NEVER);
     if (!x->is_finished || x->stream.out.len) return;
     if (http_conn_is_streaming(&c->http)) http_conn_end(&c->http);
