@@ -270,25 +270,47 @@ struct page_name {
     str key;
 };
 
-static struct page_name name_page(struct store *s, u32 keyspace, const struct store_life *life,
-                                  u64 page)
+static void encode_life(struct store *s, u32 keyspace, const struct store_life *life)
 {
     struct named_life *last = &s->named;
 
-    if (s->page.len && last->keyspace == keyspace && last->ver == life->ver && last->n == life->n &&
-        str_equal(buf_str(&last->key), life->key)) {
-        buf_truncate(&s->page, s->page.len - PAGE_NUMBER_BYTES); /* the prefix is the same */
-        page_number_append(&s->page, page);
-    } else {
-        buf_clear(&s->page);
-        page_key_append(&s->page, s->options.by_key, keyspace, life, page);
-        *last = (struct named_life){keyspace, life->n, life->ver, last->key};
-        buf_clear(&last->key);
-        buf_append_str(&last->key, life->key);
-    }
-    const u8 *encoded = buf_bytes(&s->page);
-    return (struct page_name){get_u64be(encoded + 5), str_from(encoded + HEAD_PREFIX_BYTES,
-                                                               s->page.len - HEAD_PREFIX_BYTES)};
+    buf_clear(&s->page);
+    life_key_append(&s->page, s->options.by_key, keyspace, life);
+    *last = (struct named_life){keyspace, life->n, life->ver, last->key};
+    buf_clear(&last->key);
+    buf_append_str(&last->key, life->key);
+}
+
+/* What the encoded keys of the life's pages begin with. It is kept from call to call. */
+static inline str name_life(struct store *s, u32 keyspace, const struct store_life *life)
+{
+    const struct named_life *last = &s->named;
+
+    if (UNLIKELY(!s->page.len || last->keyspace != keyspace || last->ver != life->ver ||
+                 last->n != life->n || !str_equal(buf_str(&last->key), life->key)))
+        encode_life(s, keyspace, life);
+    return buf_str(&s->page);
+}
+
+/* Of a page of the life that was named last. The number lies behind the live bytes of s->page. */
+static struct page_name name_page(struct store *s, u64 page)
+{
+    size_t life_len = s->page.len;
+
+    assert(page < PAGES_MAX);
+    page_number_append(&s->page, page);
+    str encoded = buf_str(&s->page);
+    buf_truncate(&s->page, life_len);
+    return (struct page_name){get_u64be(encoded.at + 5), str_from(encoded.at + HEAD_PREFIX_BYTES,
+                                                                  encoded.len - HEAD_PREFIX_BYTES)};
+}
+
+static void write_page(struct store *s, enum row_kind kind, struct keyspace *ks, u64 page, str head,
+                       str body)
+{
+    struct page_name name = name_page(s, page);
+
+    write_row(s, kind, ks, name.position, name.key, head, body);
 }
 
 err store_page_get(struct store *s, u32 keyspace, const struct store_life *life, u64 page,
@@ -300,29 +322,31 @@ err store_page_get(struct store *s, u32 keyspace, const struct store_life *life,
         if (store_is_dropped(s, keyspace)) return OK;
         ks = store_pages_ensure(s, keyspace);
     }
-    struct page_name name = name_page(s, keyspace, life, page);
-    struct row *r = s->moments.reader ? NULL : recent_find(ks, name.position, name.key);
-    return r ? answer(s, r, value, found) : read_row(s, ks, name.position, name.key, value, found);
+    str prefix = name_life(s, keyspace, life);
+    struct row *r = s->moments.reader ? NULL : recent_find(ks, prefix, page);
+    if (r) return answer(s, r, value, found);
+    struct page_name name = name_page(s, page);
+    return read_row(s, ks, name.position, name.key, value, found);
 }
 
 void store_page_put(struct store *s, u32 keyspace, const struct store_life *life, u64 page,
                     str head, str body)
 {
-    struct page_name name = name_page(s, keyspace, life, page);
+    str prefix = name_life(s, keyspace, life);
     struct keyspace *ks = store_pages_ensure(s, keyspace);
-    struct row *r = s->moments.active ? NULL : recent_find(ks, name.position, name.key);
+    struct row *r = s->moments.active ? NULL : recent_find(ks, prefix, page);
     if (r && put_in_place(s, ks, r, head, body))
         count_write(s, head, body);
     else
-        write_row(s, ROW_VALUE, ks, name.position, name.key, head, body);
+        write_page(s, ROW_VALUE, ks, page, head, body);
 }
 
 void store_page_edit(struct store *s, u32 keyspace, const struct store_life *life, u64 page,
                      const struct edit *edit)
 {
-    struct page_name name = name_page(s, keyspace, life, page);
+    str prefix = name_life(s, keyspace, life);
     struct keyspace *ks = store_pages_ensure(s, keyspace);
-    struct row *r = s->moments.active ? NULL : recent_find(ks, name.position, name.key);
+    struct row *r = s->moments.active ? NULL : recent_find(ks, prefix, page);
 
     if (r && !row_is_frozen(s, r) && row_edit(r, edit)) {
         note_written(s, ks, r);
@@ -330,12 +354,11 @@ void store_page_edit(struct store *s, u32 keyspace, const struct store_life *lif
         return;
     }
     edit_copy(edit, &s->edited);
-    write_row(s, ROW_VALUE, ks, name.position, name.key, buf_str(&s->edited), (str){0});
+    write_page(s, ROW_VALUE, ks, page, buf_str(&s->edited), (str){0});
 }
 
 void store_page_delete(struct store *s, u32 keyspace, const struct store_life *life, u64 page)
 {
-    struct page_name name = name_page(s, keyspace, life, page);
-    write_row(s, ROW_TOMBSTONE, store_pages_ensure(s, keyspace), name.position, name.key, (str){0},
-              (str){0});
+    (void)name_life(s, keyspace, life);
+    write_page(s, ROW_TOMBSTONE, store_pages_ensure(s, keyspace), page, (str){0}, (str){0});
 }

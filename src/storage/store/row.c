@@ -85,10 +85,12 @@ bool row_write(struct row *r, str head, str body)
 bool row_edit(struct row *r, const struct edit *edit)
 {
     u8 *value = value_of(r);
+    size_t vlen = edit_len(edit);
 
-    if (value != edit->old.at || !keeps_block(r, edit_len(edit))) return false;
-    size_t vlen = splice_apply(edit->change, value, edit->old.len);
-    put_lengths(r, row_klen(r), splice_apply(edit->patch, value, vlen));
+    if (value != edit->old.at || (vlen != row_vlen(r) && !keeps_block(r, vlen))) return false;
+    splice_apply(edit->change, value, edit->old.len);
+    if (edit->patch.drop) splice_apply(edit->patch, value, vlen);
+    put_lengths(r, row_klen(r), vlen);
     return true;
 }
 

@@ -150,8 +150,6 @@ static u32 run_of(const struct keyspace *ks, const struct wanted *w)
     return run ? run - 1 : 0;
 }
 
-static u64 page_number(str key) { return get_u64be(key.at + key.len - 8) & HASH48_MASK; }
-
 static bool is_page_of(const struct row *r, u64 position, str life)
 {
     str key = row_user_key(r);

@@ -45,6 +45,7 @@ u64 key_position(bool by_key, str key);
 enum { LIFE_BYTES = 12, PAGE_NUMBER_BYTES = 6 };
 #define PAGES_MAX ((u64)1 << 48)
 void page_number_append(struct buf *out, u64 page);
+static inline u64 page_number(str key) { return get_u64be(key.at + key.len - 8) & HASH48_MASK; }
 void escaped_append(struct buf *out, str key); /* and its end */
 /* What the keys of all pages of a life begin with, and of no others. */
 void life_key_append(struct buf *out, bool by_key, u32 keyspace, const struct store_life *life);
@@ -244,7 +245,8 @@ void runs_move(struct keyspace *ks, struct keyspace *to, str lower, str upper);
 
 /* ---- recent.c: the shorter way to a page that was found before ---- */
 
-struct row *recent_find(const struct keyspace *ks, u64 position, str key); /* NULL: look into the table */
+/* `life` is what life_key_append gives. NULL: look into the table. */
+struct row *recent_find(const struct keyspace *ks, str life, u64 page);
 void recent_note(struct keyspace *ks, struct row *r);
 void recent_forget(struct keyspace *ks, const struct row *r); /* before it leaves the table */
 void recent_forget_all(struct keyspace *ks);
@@ -362,8 +364,8 @@ struct store {
 
     /* front.c */
     struct buf key, value, edited; /* scratch */
-    struct buf page;       /* the encoded key of the latest page, */
-    struct named_life {    /* which is of this life */
+    struct buf page;       /* what the keys of the latest pages begin with, */
+    struct named_life {    /* which are of this life */
         u32 keyspace, n;
         u64 ver;
         struct buf key;
