@@ -11,6 +11,7 @@ void buf_init(struct buf *b, size_t limit) { *b = (struct buf){.limit = limit}; 
 
 void buf_done(struct buf *b)
 {
+    if (!b->data) return;
     mem_free(b->data);
     buf_init(b, b->limit);
 }

@@ -25,9 +25,8 @@ u32 resp_format_i64(i64 v, u8 out[RESP_I64_TEXT])
     return len;
 }
 
-static void put_header(struct buf *out, u8 type, i64 number)
+static inline u32 format_header(u8 at[HEADER_MAX], u8 type, i64 number)
 {
-    u8 *at = buf_reserve(out, HEADER_MAX);
     u32 len;
 
     at[0] = type;
@@ -43,7 +42,12 @@ static void put_header(struct buf *out, u8 type, i64 number)
     }
     at[len] = '\r';
     at[len + 1] = '\n';
-    buf_extend(out, len + 2);
+    return len + 2;
+}
+
+static void put_header(struct buf *out, u8 type, i64 number)
+{
+    buf_extend(out, format_header(buf_reserve(out, HEADER_MAX), type, number));
 }
 
 void resp_simple(struct resp_writer *w, const char *text)
@@ -100,11 +104,12 @@ void resp_integer(struct resp_writer *w, i64 v) { put_header(w->out, ':', v); }
 
 static void put_blob(struct buf *out, u8 type, str s)
 {
-    put_header(out, type, (i64)s.len);
-    u8 *at = buf_reserve(out, s.len + 2);
-    mem_copy(at, s.at, s.len);
-    memcpy(at + s.len, "\r\n", 2);
-    buf_extend(out, s.len + 2);
+    u8 *at = buf_reserve(out, HEADER_MAX + s.len + 2);
+    u32 header = format_header(at, type, (i64)s.len);
+
+    memcpy(at + header + s.len, "\r\n", 2);
+    buf_extend(out, header + s.len + 2);
+    mem_copy(at + header, s.at, s.len);
 }
 
 void resp_bulk(struct resp_writer *w, str s) { put_blob(w->out, '$', s); }
