@@ -15,11 +15,18 @@
  * key | bytes | size:u32 */
 #define NOTE_FIXED_BYTES 55 /* before the key */
 
-static void note(struct view *v, const struct undone *u)
+static inline u8 *put_bytes(u8 *to, str bytes)
+{
+    mem_copy(to, bytes.at, bytes.len);
+    return to + bytes.len;
+}
+
+/* Inlined, so that each caller writes only the fields that it has. */
+__attribute__((always_inline)) static inline void note(struct view *v, const struct undone *u)
 {
     struct buf *b = &v->kv->undo;
-    size_t start = b->len;
-    u8 *fixed = buf_reserve(b, NOTE_FIXED_BYTES);
+    size_t size = NOTE_FIXED_BYTES + u->life.key.len + u->head.len + u->bytes.len;
+    u8 *fixed = buf_reserve(b, size + 4);
 
     fixed[0] = u->kind;
     fixed[1] = u->db;
@@ -32,11 +39,11 @@ static void note(struct view *v, const struct undone *u)
     put_u64(fixed + 31, u->before);
     put_u64(fixed + 39, u->created_ver);
     put_u64(fixed + 47, u->deleted_ver);
-    buf_extend(b, NOTE_FIXED_BYTES);
-    buf_append_str(b, u->life.key);
-    buf_append_str(b, u->head);
-    buf_append_str(b, u->bytes);
-    buf_append_u32(b, (u32)(b->len - start));
+    u8 *to = put_bytes(fixed + NOTE_FIXED_BYTES, u->life.key);
+    to = put_bytes(to, u->head);
+    to = put_bytes(to, u->bytes);
+    put_u32(to, (u32)size);
+    buf_extend(b, size + 4);
     v->marks.fresh |= !u->before;
 }
 
