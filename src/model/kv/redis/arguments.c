@@ -80,9 +80,11 @@ void kv_reply_too_many_steps(struct kv_call *c)
                 (unsigned long long)kv_options(c->machine->kv)->step_budget);
 }
 
+#define REPLY_BYTES_SPARE (2 * MIB)
+
 size_t kv_reply_bytes_max(const struct kv *kv)
 {
-    return 2 * kv_options(kv)->value_bytes_max + 2 * MIB;
+    return 2 * kv_options(kv)->value_bytes_max + REPLY_BYTES_SPARE;
 }
 
 static bool is_short(struct kv_call *c, u64 bytes)
@@ -101,7 +103,8 @@ bool kv_reply_fits(struct kv_call *c, size_t before)
 {
     size_t bytes = c->w.out->len - before;
 
-    if (UNLIKELY(bytes > kv_reply_bytes_max(c->machine->kv))) buf_truncate(c->w.out, before);
+    if (LIKELY(bytes <= REPLY_BYTES_SPARE)) return true;
+    if (bytes > kv_reply_bytes_max(c->machine->kv)) buf_truncate(c->w.out, before);
     return is_short(c, bytes);
 }
 

@@ -4,7 +4,6 @@
 #include "base/mem.h"
 
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 /* ---- ids ---- */
@@ -65,13 +64,21 @@ bool streams_get_id(struct kv_call *c, str arg, u64 seq, bool strict, struct str
 
 bool streams_read_id(str arg, struct stream_id *out) { return read_id(arg, 0, true, out, NULL); }
 
+/* Writes the digits backwards from `end`, and returns where they begin. */
+static u8 *prepend_number(u8 *end, u64 number)
+{
+    do *--end = (u8)('0' + number % 10);
+    while (number /= 10);
+    return end;
+}
+
 void streams_reply_id(struct kv_call *c, struct stream_id id)
 {
-    char text[48];
+    u8 text[48], *end = text + sizeof text, *at = prepend_number(end, id.seq);
 
-    int len = snprintf(text, sizeof text, "%llu-%llu", (unsigned long long)id.ms,
-                       (unsigned long long)id.seq);
-    resp_bulk(&c->w, str_from(text, (size_t)len));
+    *--at = '-';
+    at = prepend_number(at, id.ms);
+    resp_bulk(&c->w, str_from(at, (size_t)(end - at)));
 }
 
 bool streams_save(struct kv_call *c, struct value *x, err e)
@@ -150,8 +157,7 @@ static bool get_add_option(struct kv_call *c, u32 *at, struct options *o)
         o->message.is_replay = true;
     } else {
         o->id_at = *at;
-        o->any = str_equal(word, STR("*"));
-        if (o->any || read_id(word, 0, true, &o->id, &o->any_seq)) return true;
+        if (read_id(word, 0, true, &o->id, &o->any_seq)) return true;
         reply_bad_id(c);
         return false;
     }
@@ -164,7 +170,10 @@ static bool get_options(struct kv_call *c, bool is_add, struct options *o)
     for (u32 at = 2; at < c->argc && !o->id_at; at++) {
         str word = c->argv[at];
         bool more = at + 1 < c->argc, good = true;
-        if (more && str_is_word(word, "maxlen")) {
+        if (is_add && str_equal(word, STR("*"))) {
+            o->id_at = at;
+            o->any = true;
+        } else if (more && str_is_word(word, "maxlen")) {
             good = get_trim(c, &at, false, &o->trim);
         } else if (more && str_is_word(word, "minid")) {
             good = get_trim(c, &at, true, &o->trim);
