@@ -188,7 +188,6 @@ err set_walk_hash(struct value *x, u32 hash, struct set_walk *w)
 
 err set_next(struct set_walk *w, str *member)
 {
-    struct tree_element element;
     str key;
 
     assert(w->at < w->set->head.count);
@@ -196,8 +195,7 @@ err set_next(struct set_walk *w, str *member)
     err e = value_charge(w->set, 1);
     if (e) return e;
     if (value_is_flat(w->set)) return value_next_text(&w->texts, member) ? OK : ERR_CORRUPT;
-    e = tree_next(&w->cursor, &element);
-    if (!e) e = tree_read(w->cursor.tree, &element.key, &key);
+    e = tree_next_key(&w->cursor, &key);
     if (!e && key.len < ELEMENT_HASH_BYTES) e = ERR_CORRUPT;
     if (!e) *member = element_of_key(key);
     return e;

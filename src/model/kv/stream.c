@@ -61,15 +61,13 @@ static err read_own(struct value *x, str *out)
 {
     struct tree *t;
     struct tree_cursor c;
-    struct tree_element element;
     struct reader r;
 
     if (value_is_flat(x)) return flat_own(x, &r, out);
     err e = value_tree(x, STREAM_NAMES, &t);
     if (!e) e = tree_find(t, STREAM_OWN_KEY, &c);
     if (!e && !c.found) e = ERR_CORRUPT;
-    if (!e) e = tree_next(&c, &element);
-    if (!e) e = tree_read(t, &element.value, out);
+    if (!e) e = tree_found_value(&c, out);
     return e || is_own(*out) ? e : ERR_CORRUPT;
 }
 

@@ -21,7 +21,6 @@ err stream_row_get(struct value *x, u8 tree, str key, size_t len, str *out, bool
 {
     struct tree *t;
     struct tree_cursor c;
-    struct tree_element element;
 
     *found = false;
     if (value_is_flat(x)) return OK;
@@ -29,8 +28,7 @@ err stream_row_get(struct value *x, u8 tree, str key, size_t len, str *out, bool
     if (!e) e = tree_find(t, key, &c);
     if (e || !c.found) return e;
     *found = true;
-    e = tree_next(&c, &element);
-    if (!e) e = tree_read(t, &element.value, out);
+    e = tree_found_value(&c, out);
     return e || !len || out->len == len ? e : ERR_CORRUPT;
 }
 

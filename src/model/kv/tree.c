@@ -8,8 +8,7 @@ struct target {
     u64 rank; /* without a key; beyond the end: the end */
 };
 
-#define THE_END    UINT64_MAX
-#define LINE_BYTES 64 /* of a processor's cache */
+#define THE_END UINT64_MAX
 
 err tree_get_page(struct tree *t, u64 page, str *out)
 {
@@ -51,12 +50,11 @@ static err descend(struct tree_cursor *c, u32 height, u64 page, str bytes, u64 c
         if (!to.key && to.rank != THE_END) to.rank -= p.before;
         if (!height) break;
         const u8 *child = bytes.at + p.offset;
-        if (!tree_page_count(bytes)) return ERR_CORRUPT;
         page = tree_child_page(child);
         count = tree_child_count(child);
+        if (!page || !count) return ERR_CORRUPT;
         e = tree_get_page(t, page, &bytes);
         if (e) return e;
-        for (u32 i = LINE_BYTES; i < bytes.len; i += LINE_BYTES) __builtin_prefetch(bytes.at + i);
     }
     c->found = p.found;
     return tree_page_count(bytes) == count ? OK : ERR_CORRUPT;
@@ -115,39 +113,79 @@ err tree_settle(struct tree_cursor *c)
     return c->path[0].at < tree_page_count(c->path[0].bytes) ? OK : change_leaf(c, true);
 }
 
-static inline bool take_text(const u8 **at, const u8 *end, enum tree_text_kind kind,
-                             struct tree_text *out)
+static inline size_t take_text(str page, size_t at, enum tree_text_kind kind, struct tree_text *out)
 {
-    const u8 *from = *at;
-    str bytes;
+    if (UNLIKELY(at >= page.len || !tree_is_short(page.at[at])))
+        return tree_decode_text(page, at, kind, out);
+    size_t len = page.at[at] / 2;
+    *out = (struct tree_text){.encoded = str_from(page.at + at, 1 + len),
+                              .start = str_from(page.at + at + 1, len),
+                              .len = len};
+    return at + 1 + len;
+}
 
-    if (UNLIKELY(!tree_take_short(at, end, &bytes))) return tree_take_text(at, end, kind, out);
-    *out = (struct tree_text){
-        .encoded = str_from(from, 1 + bytes.len), .start = bytes, .len = bytes.len};
-    return true;
+/* The cursor passes the element that ends at this offset. */
+static inline err advance(struct tree_cursor *c, size_t end)
+{
+    struct tree_step *s = &c->path[0];
+
+    if (end > s->bytes.len) return ERR_CORRUPT;
+    s->at++;
+    s->offset = (u32)end;
+    c->rank++;
+    c->found = false;
+    return OK;
 }
 
 err tree_next(struct tree_cursor *c, struct tree_element *out)
 {
-    struct tree_step *s = &c->path[0];
     u8 shape = c->tree->shape;
     err e = tree_settle(c);
 
     if (e) return e;
-    const u8 *at = s->bytes.at + s->offset, *end = s->bytes.at + s->bytes.len;
-    if (!(shape & TREE_KEYS))
+    str page = c->path[0].bytes;
+    size_t at = c->path[0].offset;
+    if (shape & TREE_KEYS)
+        at = take_text(page, at, TREE_KEY, &out->key);
+    else
         out->key = (struct tree_text){0};
-    else if (!take_text(&at, end, TREE_KEY, &out->key))
-        return ERR_CORRUPT;
-    if (!(shape & TREE_VALUES))
+    if (shape & TREE_VALUES)
+        at = take_text(page, at, TREE_VALUE, &out->value);
+    else
         out->value = (struct tree_text){0};
-    else if (!take_text(&at, end, TREE_VALUE, &out->value))
-        return ERR_CORRUPT;
-    s->at++;
-    s->offset = (u32)(at - s->bytes.at);
-    c->rank++;
-    c->found = false;
-    return OK;
+    return advance(c, at);
+}
+
+static err next_any_key(struct tree_cursor *c, str *key)
+{
+    struct tree_element element;
+    err e = tree_next(c, &element);
+
+    return e ? e : tree_read(c->tree, &element.key, key);
+}
+
+err tree_next_key(struct tree_cursor *c, str *key)
+{
+    const struct tree_step *s = &c->path[0];
+    str page = s->bytes;
+    size_t at = s->offset;
+
+    if (UNLIKELY(c->tree->shape != TREE_KEYS || s->at >= tree_page_count(page) || at >= page.len ||
+                 !tree_is_short(page.at[at])))
+        return next_any_key(c, key);
+    *key = str_from(page.at + at + 1, page.at[at] / 2);
+    return advance(c, at + 1 + key->len);
+}
+
+err tree_found_value(struct tree_cursor *c, str *value)
+{
+    str page = c->path[0].bytes;
+    size_t at = tree_text_end(page, c->path[0].offset, TREE_KEY);
+    struct tree_text text;
+
+    assert(c->found);
+    if (take_text(page, at, TREE_VALUE, &text) > page.len) return ERR_CORRUPT;
+    return tree_read(c->tree, &text, value);
 }
 
 err tree_prev(struct tree_cursor *c, struct tree_element *out)

@@ -103,6 +103,11 @@ MUST_USE err tree_at(struct tree *t, u64 rank, struct tree_cursor *c);
 /* Step over an element. Only where there is one: c->rank tells. */
 MUST_USE err tree_next(struct tree_cursor *c, struct tree_element *out);
 MUST_USE err tree_prev(struct tree_cursor *c, struct tree_element *out);
+/* tree_next and tree_read of the key, in one. */
+MUST_USE err tree_next_key(struct tree_cursor *c, str *key);
+
+/* The value of the element that tree_find found. The cursor stays before the element. */
+MUST_USE err tree_found_value(struct tree_cursor *c, str *value);
 
 /* All bytes of a key or a value, borrowed from its page. */
 MUST_USE err tree_read(struct tree *t, const struct tree_text *text, str *out);

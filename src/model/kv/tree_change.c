@@ -8,6 +8,7 @@
 #define ROOT_LEAF_ELEMENTS 512
 #define ROOT_INNER_BYTES   512
 #define NO_NEW_ENTRY       UINT32_MAX
+#define ENCODED_TEXT_MAX   (10 + TREE_INLINE_MAX) /* the longest tag that a page may have, too */
 
 /* Half of the limits for what comes back into the head, or it would soon leave again. */
 static bool fits_in_head(str page, u32 part)
@@ -16,22 +17,26 @@ static bool fits_in_head(str page, u32 part)
     return page.len <= TREE_ROOT_BYTES / part && tree_page_count(page) <= ROOT_LEAF_ELEMENTS / part;
 }
 
-static void append_text(struct tree *t, struct buf *out, str text, enum tree_text_kind kind)
+/* Writes at most ENCODED_TEXT_MAX bytes, and returns how many. */
+static size_t encode_text(struct tree *t, u8 *out, str text, enum tree_text_kind kind)
 {
     bool is_long = text.len > tree_inline_max(kind);
     u64 tag = (u64)text.len * 2 + is_long;
+    size_t len = 0;
 
-    for (; tag >= 0x80; tag >>= 7) buf_append_u8(out, (u8)(tag | 0x80));
-    buf_append_u8(out, (u8)tag);
+    for (; tag >= 0x80; tag >>= 7) out[len++] = (u8)(tag | 0x80);
+    out[len++] = (u8)tag;
     if (!is_long) {
-        buf_append_str(out, text);
-        return;
+        mem_copy(out + len, text.at, text.len);
+        return len + text.len;
     }
     u64 page = t->pages->ops->next(t->pages);
     u8 head[TREE_PAGE_HEADER] = {t->id, TREE_TEXT_HEIGHT};
+    size_t start = kind == TREE_VALUE ? 0 : TREE_KEY_START;
     t->pages->ops->put(t->pages, page, str_from(head, sizeof head), text);
-    buf_append(out, &page, 6);
-    if (kind != TREE_VALUE) buf_append(out, text.at, TREE_KEY_START);
+    mem_copy(out + len, &page, 6);
+    mem_copy(out + len + 6, text.at, start);
+    return len + 6 + start;
 }
 
 /* A damaged entry may name a page that the cursor stands in, whose bytes are still needed. */
@@ -69,7 +74,8 @@ static err make_separator(struct tree *t, const struct tree_text *left,
     if (e) return e;
     while (same < below.len && same < above.len && below.at[same] == above.at[same]) same++;
     if (same == above.len) return ERR_CORRUPT; /* not in order */
-    append_text(t, &t->text, str_from(above.at, same + 1), TREE_INNER_KEY);
+    u8 *room = buf_reserve(&t->text, ENCODED_TEXT_MAX);
+    buf_extend(&t->text, encode_text(t, room, str_from(above.at, same + 1), TREE_INNER_KEY));
     return OK;
 }
 
@@ -302,10 +308,22 @@ static bool keeps_shape(const struct tree_cursor *c, size_t leaf_bytes, i32 by)
     size_t max = (size_t)1 << t->page_log2;
     str leaf = c->path[0].bytes;
 
-    if (!top || leaf_bytes > max || (leaf_bytes < leaf.len && leaf_bytes <= max / 4)) return false;
+    if (!top) return leaf_bytes <= TREE_ROOT_BYTES && (i64)t->count + by <= ROOT_LEAF_ELEMENTS;
+    if (leaf_bytes > max || (leaf_bytes < leaf.len && leaf_bytes <= max / 4)) return false;
     for (u32 level = 1; by && level < top; level++)
         if (c->path[level].bytes.len > max) return false;
     return !by || fits_in_head(tree_root(t), 1);
+}
+
+static void edit_page(struct tree *t, u64 page, const struct edit *edit)
+{
+    if (page) {
+        t->pages->ops->edit(t->pages, page, edit);
+        return;
+    }
+    if (!t->root.len) buf_append_str(&t->root, t->opened);
+    buf_splice(&t->root, edit->change);
+    buf_splice(&t->root, edit->patch);
 }
 
 /* The common change: the leaf is edited, and each page above it gets a new count. */
@@ -317,19 +335,17 @@ static err change_in_place(struct tree_cursor *c, u32 drop, str with, i32 by)
     u8 count[4];
 
     put_u16(count, (u16)((i32)tree_page_count(s->bytes) + by));
-    struct edit edit = {s->bytes, {s->offset, drop, with}, {2, 2, str_from(count, 2)}};
-    t->pages->ops->edit(t->pages, s->page, &edit);
+    edit_page(t, s->page,
+              &(struct edit){s->bytes, {s->offset, drop, with}, {2, 2, str_from(count, 2)}});
     if (!by) return OK;
     t->count = (u64)((i64)t->count + by);
     for (u32 level = 1; level <= top; level++) {
         s = &c->path[level];
         i32 more = MUTANT(tree_count_stays_below) && level > 1 ? 0 : by;
         put_u32(count, (u32)((i64)tree_child_count(s->bytes.at + s->offset) + more));
-        edit = (struct edit){.old = s->bytes, .change = {s->offset + 6, 4, str_from(count, 4)}};
-        if (level < top) t->pages->ops->edit(t->pages, s->page, &edit);
+        edit_page(t, s->page,
+                  &(struct edit){s->bytes, {s->offset + 6, 4, str_from(count, 4)}, {0}});
     }
-    if (!t->root.len) buf_append_str(&t->root, t->opened);
-    buf_splice(&t->root, edit.change);
     return by > 0 ? OK : shrink(t);
 }
 
@@ -369,30 +385,33 @@ static err change(struct tree_cursor *c, u32 drop, str with, i32 by)
 err tree_insert(struct tree_cursor *c, str key, str value)
 {
     struct tree *t = c->tree;
+    u8 entry[2 * ENCODED_TEXT_MAX];
+    size_t len = 0;
 
     assert(!c->found);
     if (t->count == UINT32_MAX) return ERR_TOO_BIG;
-    buf_clear(&t->text);
-    if (t->shape & TREE_KEYS) append_text(t, &t->text, key, TREE_KEY);
-    if (t->shape & TREE_VALUES) append_text(t, &t->text, value, TREE_VALUE);
-    return change(c, 0, buf_str(&t->text), 1);
+    if (t->shape & TREE_KEYS) len = encode_text(t, entry, key, TREE_KEY);
+    if (t->shape & TREE_VALUES) len += encode_text(t, entry + len, value, TREE_VALUE);
+    return change(c, 0, str_from(entry, len), 1);
 }
 
 err tree_replace(struct tree_cursor *c, str value)
 {
     struct tree *t = c->tree;
-    struct tree_entry entry;
+    struct tree_entry old;
+    u8 entry[2 * ENCODED_TEXT_MAX];
 
     assert(t->shape & TREE_VALUES);
     err e = tree_settle(c);
     if (e) return e;
-    e = tree_entry_from(t, c->path[0].bytes, c->path[0].offset, &entry);
+    e = tree_entry_from(t, c->path[0].bytes, c->path[0].offset, &old);
     if (e) return e;
-    buf_clear(&t->text);
-    buf_append_str(&t->text, entry.key.encoded);
-    append_text(t, &t->text, value, TREE_VALUE);
-    e = remove_text(c, &entry.value);
-    return e ? e : change(c, entry.to - entry.from, buf_str(&t->text), 0);
+    size_t len = old.key.encoded.len;
+    assert(len <= ENCODED_TEXT_MAX);
+    mem_copy(entry, old.key.encoded.at, len);
+    len += encode_text(t, entry + len, value, TREE_VALUE);
+    e = remove_text(c, &old.value);
+    return e ? e : change(c, old.to - old.from, str_from(entry, len), 0);
 }
 
 err tree_remove_some(struct tree_cursor *c, u64 count, u64 *removed)

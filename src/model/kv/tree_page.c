@@ -37,27 +37,19 @@ static void read_text(struct reader *r, enum tree_text_kind kind, struct tree_te
     out->encoded = str_from(from, (size_t)(r->at - from));
 }
 
-/* Pages are cut once for a change, so one may pass its limit by some entries. */
-static size_t page_bytes_bound(const struct tree *t)
+size_t tree_decode_text(str page, size_t at, enum tree_text_kind kind, struct tree_text *out)
 {
-    size_t entry_max = 2 * (TREE_INLINE_MAX + 2);
-
-    return size_max((size_t)1 << t->page_log2, TREE_ROOT_BYTES) + 3 * entry_max;
-}
-
-bool tree_take_text(const u8 **at, const u8 *end, enum tree_text_kind kind, struct tree_text *out)
-{
-    struct reader r = {.at = *at, .end = end};
-
+    if (at >= page.len) return page.len + 1;
+    struct reader r = reader_of(str_from(page.at + at, page.len - at));
     read_text(&r, kind, out);
-    *at = r.at;
-    return !r.bad;
+    return r.bad ? page.len + 1 : at + out->encoded.len;
 }
 
-bool tree_page_is_good(const struct tree *t, u32 height, str page)
+size_t tree_long_text_end(str page, size_t at, enum tree_text_kind kind)
 {
-    if (page.len < TREE_PAGE_HEADER || page.len > page_bytes_bound(t)) return false;
-    return page.at[0] == t->id && tree_page_height(page) == height;
+    struct tree_text text;
+
+    return tree_decode_text(page, at, kind, &text);
 }
 
 err tree_entries_open(struct tree_entries *it, const struct tree *t, u32 height, str page)
@@ -111,11 +103,10 @@ err tree_entry_from(const struct tree *t, str page, u32 offset, struct tree_entr
 
 err tree_entry_number(const struct tree *t, str page, u32 at, struct tree_entry *out)
 {
-    const u8 *from = page.at + TREE_PAGE_HEADER, *end = page.at + page.len;
+    size_t from = TREE_PAGE_HEADER;
 
-    for (; at; at--)
-        if (!tree_pass_entry(t->shape, tree_page_height(page), &from, end)) return ERR_CORRUPT;
-    return tree_entry_from(t, page, (u32)(from - page.at), out);
+    for (; at; at--) from = tree_entry_end(t->shape, tree_page_height(page), page, from);
+    return from > page.len ? ERR_CORRUPT : tree_entry_from(t, page, (u32)from, out);
 }
 
 void tree_entry_at(const struct tree *t, str page, u32 at, struct tree_entry *out)
@@ -125,18 +116,32 @@ void tree_entry_at(const struct tree *t, str page, u32 at, struct tree_entry *ou
     assert(!e);
 }
 
+static err inner_elements(u8 shape, str page, u64 *out)
+{
+    size_t at = TREE_PAGE_HEADER;
+    u64 elements = 0;
+
+    for (u32 count = tree_page_count(page); count; count--) {
+        if (at + TREE_CHILD_BYTES > page.len) return ERR_CORRUPT;
+        if (!tree_child_page(page.at + at) || !tree_child_count(page.at + at)) return ERR_CORRUPT;
+        elements += tree_child_count(page.at + at);
+        at = tree_entry_end(shape, 1, page, at);
+    }
+    *out = elements;
+    return at == page.len ? OK : ERR_CORRUPT;
+}
+
 err tree_page_elements(const struct tree *t, u32 height, str page, u64 *out)
 {
-    const u8 *at = page.at + TREE_PAGE_HEADER, *end = page.at + page.len;
+    size_t at = TREE_PAGE_HEADER;
 
     *out = 0;
     if (!tree_page_is_good(t, height, page)) return ERR_CORRUPT;
-    for (u32 count = tree_page_count(page); count; count--) {
-        const u8 *from = at;
-        if (!tree_pass_entry(t->shape, height, &at, end)) return ERR_CORRUPT;
-        *out += height ? tree_child_count(from) : 1;
-    }
-    return at == end ? OK : ERR_CORRUPT;
+    if (height) return inner_elements(t->shape, page, out);
+    for (u32 count = tree_page_count(page); count; count--)
+        at = tree_entry_end(t->shape, 0, page, at);
+    *out = tree_page_count(page);
+    return at == page.len ? OK : ERR_CORRUPT;
 }
 
 void tree_page_begin(struct buf *b, const struct tree *t, u32 height, u32 count)

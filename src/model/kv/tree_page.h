@@ -31,29 +31,33 @@ struct tree_entries {
     u32 at, count;
 };
 
-/* Is this a page of the tree, by its first bytes? */
-bool tree_page_is_good(const struct tree *t, u32 height, str page);
-
-/* ---- Texts and entries of a page that nobody has checked ---- */
-
-/* Pass a text with one byte of length, as most are; it is in *out. */
-static inline bool tree_take_short(const u8 **at, const u8 *end, str *out)
+/* Is this a page of the tree, by its first bytes? Pages are cut once for a change, so one may pass
+ * its limit by some entries. */
+static inline bool tree_page_is_good(const struct tree *t, u32 height, str page)
 {
-    const u8 *text = *at;
+    size_t entry_max = 2 * (TREE_INLINE_MAX + 2);
+    size_t bound = size_max((size_t)1 << t->page_log2, TREE_ROOT_BYTES) + 3 * entry_max;
 
-    if (UNLIKELY(text >= end || *text & 0x81 || end - text <= *text >> 1)) return false;
-    *out = str_from(text + 1, *text >> 1);
-    *at = text + 1 + out->len;
-    return true;
+    if (page.len < TREE_PAGE_HEADER || page.len > bound) return false;
+    return page.at[0] == t->id && page.at[1] == height;
 }
-bool tree_take_text(const u8 **at, const u8 *end, enum tree_text_kind kind, struct tree_text *out);
 
-static inline bool tree_pass_text(const u8 **at, const u8 *end, enum tree_text_kind kind)
+/* ---- Texts and entries of a page that nobody has checked ----
+ *
+ * These functions take the offset of a text or an entry and return the offset behind it. After
+ * damage, that offset and all that follow from it are beyond the page's length, so a loop may check
+ * once at its end. */
+
+/* Most texts are short: inline, behind one byte with twice their length. */
+static inline bool tree_is_short(u8 tag) { return !(tag & 0x81); }
+
+size_t tree_decode_text(str page, size_t at, enum tree_text_kind kind, struct tree_text *out);
+size_t tree_long_text_end(str page, size_t at, enum tree_text_kind kind);
+
+static inline size_t tree_text_end(str page, size_t at, enum tree_text_kind kind)
 {
-    struct tree_text text;
-    str bytes;
-
-    return LIKELY(tree_take_short(at, end, &bytes)) || tree_take_text(at, end, kind, &text);
+    if (LIKELY(at < page.len && tree_is_short(page.at[at]))) return at + 1 + page.at[at] / 2;
+    return tree_long_text_end(page, at, kind);
 }
 
 /* page:u48 | count:u32 */
@@ -61,16 +65,11 @@ static inline bool tree_pass_text(const u8 **at, const u8 *end, enum tree_text_k
 static inline u64 tree_child_page(const u8 *at) { return get_u32(at) | (u64)get_u16(at + 4) << 32; }
 static inline u32 tree_child_count(const u8 *at) { return get_u32(at + 6); }
 
-static inline bool tree_pass_entry(u8 shape, u32 height, const u8 **at, const u8 *end)
+static inline size_t tree_entry_end(u8 shape, u32 height, str page, size_t at)
 {
-    if (height) {
-        if (end - *at < TREE_CHILD_BYTES) return false;
-        if (!tree_child_page(*at) || !tree_child_count(*at)) return false;
-        *at += TREE_CHILD_BYTES;
-        return !(shape & TREE_KEYS) || tree_pass_text(at, end, TREE_INNER_KEY);
-    }
-    if (shape & TREE_KEYS && !tree_pass_text(at, end, TREE_KEY)) return false;
-    return !(shape & TREE_VALUES) || tree_pass_text(at, end, TREE_VALUE);
+    if (height) at += TREE_CHILD_BYTES;
+    if (shape & TREE_KEYS) at = tree_text_end(page, at, height ? TREE_INNER_KEY : TREE_KEY);
+    return shape & TREE_VALUES && !height ? tree_text_end(page, at, TREE_VALUE) : at;
 }
 
 /* The entry that begins at this byte; the one with this number. */

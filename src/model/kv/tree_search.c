@@ -2,36 +2,59 @@
  * and short, so to pass them costs less than to fetch the page. */
 #include "model/kv/tree_page.h"
 
-/* A key that is looked for. Its first bytes, as a number, decide nearly every comparison. */
+#define PREFIX_BYTES 16
+
+/* A key that is looked for. Its first bytes, as two numbers, decide nearly every comparison. */
 struct wanted {
     str key;
-    u64 first;
+    u64 high, low; /* padded with zeros */
 };
 
-static u64 few_bytes(const u8 *at, size_t len)
+static struct wanted wanted_of(str key)
 {
-    u64 bytes = 0;
+    u8 padded[PREFIX_BYTES] = {0};
+    const u8 *prefix = key.at;
 
-    for (size_t i = 0; i < len; i++) bytes |= (u64)at[i] << (56 - 8 * i);
-    return bytes;
+    if (key.len < PREFIX_BYTES) {
+        mem_copy(padded, key.at, key.len);
+        prefix = padded;
+    }
+    return (struct wanted){key, get_u64be(prefix), get_u64be(prefix + 8)};
 }
 
-/* Up to eight, and zeros behind them. */
-static inline u64 first_bytes(str s, const u8 *end)
+/* Whether the key at `text` is short and its prefix shows it to be below the wanted one. The page
+ * must have PREFIX_BYTES behind the tag. They may include bytes behind the key, which can only turn
+ * the answer to false; the keys are then compared in full. */
+static inline bool is_clearly_below(const u8 *text, const struct wanted *w)
 {
-    if (UNLIKELY(end - s.at < 8)) return few_bytes(s.at, s.len);
-    u64 bytes = get_u64be(s.at);
-    return s.len < 8 ? bytes & ~(UINT64_MAX >> 8 * s.len) : bytes;
+    u64 high = get_u64be(text + 1);
+
+    if (UNLIKELY(!tree_is_short(*text))) return false;
+    return LIKELY(high < w->high) || (high == w->high && get_u64be(text + 9) < w->low);
 }
 
-/* A key that is not short. Of one with a page of its own most differ in their first bytes. */
-static err compare_long(struct tree *t, str key, enum tree_text_kind kind, const u8 **at,
-                        const u8 *end, int *order)
+/* Likewise, by the first 8 bytes. */
+static inline bool is_clearly_above(str page, size_t at, const struct wanted *w)
 {
+    if (at + 8 >= page.len || !tree_is_short(page.at[at])) return false;
+    u64 high = get_u64be(page.at + at + 1);
+    u32 len = page.at[at] / 2;
+    return (len < 8 ? high & ~(UINT64_MAX >> 8 * len) : high) > w->high;
+}
+
+/* Compares `key` with the one at this offset. Most keys with a page of their own differ in their
+ * first bytes. */
+static err compare_at(struct tree *t, str key, str page, size_t at, int *order)
+{
+    enum tree_text_kind kind = tree_page_height(page) ? TREE_INNER_KEY : TREE_KEY;
     struct tree_text text;
     str all;
 
-    if (!tree_take_text(at, end, kind, &text)) return ERR_CORRUPT;
+    if (LIKELY(at < page.len && tree_is_short(page.at[at]) && at + page.at[at] / 2 < page.len)) {
+        *order = str_compare(key, str_from(page.at + at + 1, page.at[at] / 2));
+        return OK;
+    }
+    if (tree_decode_text(page, at, kind, &text) > page.len) return ERR_CORRUPT;
     str start = text.page ? str_from(key.at, size_min(key.len, text.start.len)) : key;
     *order = str_compare(start, text.start);
     if (*order || !text.page) return OK;
@@ -40,87 +63,96 @@ static err compare_long(struct tree *t, str key, enum tree_text_kind kind, const
     return e;
 }
 
-/* Compare with the key at *at, and pass it. */
-static inline err compare_next(struct tree *t, const struct wanted *w, enum tree_text_kind kind,
-                               const u8 **at, const u8 *end, int *order)
+/* To the last child whose first key is not above the wanted one. The first child has no key. */
+static err search_inner(struct tree *t, str page, struct wanted w, struct tree_place *out)
 {
-    str key;
-
-    if (UNLIKELY(!tree_take_short(at, end, &key)))
-        return compare_long(t, w->key, kind, at, end, order);
-    u64 first = first_bytes(key, end);
-    *order = w->first < first ? -1 : 1;
-    if (UNLIKELY(w->first == first)) *order = str_compare(w->key, key);
-    return OK;
-}
-
-/* To the last child whose first key is not above the wanted one. */
-static err search_inner(struct tree *t, str page, const struct wanted *w, struct tree_place *out)
-{
-    const u8 *at = page.at + TREE_PAGE_HEADER, *end = page.at + page.len;
-    u32 count = tree_page_count(page);
+    size_t child = TREE_PAGE_HEADER, next = tree_entry_end(TREE_KEYS, 1, page, child);
+    u32 count = tree_page_count(page), at = 0;
     u64 before = 0;
-    int order = 1;
+    int order;
 
-    for (u32 i = 0; i < count; i++) {
-        const u8 *from = at;
-        if (UNLIKELY(end - at <= TREE_CHILD_BYTES)) return ERR_CORRUPT;
-        at += TREE_CHILD_BYTES;
-        err e = compare_next(t, w, TREE_INNER_KEY, &at, end, &order);
-        if (UNLIKELY(e)) return e;
-        if (order < 0 && i) break; /* the first child has no key */
-        out->at = i;
-        out->offset = (u32)(from - page.at);
-        out->before = before;
-        before += tree_child_count(from);
+    if (next > page.len) return ERR_CORRUPT;
+    for (;; at++) { /* the inner loop passes most entries, and makes no call */
+        for (; next + TREE_CHILD_BYTES + PREFIX_BYTES < page.len; at++) {
+            const u8 *key = page.at + TREE_CHILD_BYTES + next;
+            if (!is_clearly_below(key, &w)) break;
+            before += tree_child_count(page.at + child);
+            child = next;
+            next += TREE_CHILD_BYTES + 1 + (size_t)*key / 2;
+        }
+        if (at + 1 >= count || is_clearly_above(page, next + TREE_CHILD_BYTES, &w)) break;
+        err e = compare_at(t, w.key, page, next + TREE_CHILD_BYTES, &order);
+        if (e) return e;
+        if (order < 0) break;
+        before += tree_child_count(page.at + child);
+        child = next;
+        next = tree_entry_end(TREE_KEYS, 1, page, child);
     }
-    return OK;
+    *out = (struct tree_place){.at = at, .offset = (u32)child, .before = before};
+    return at < count ? OK : ERR_CORRUPT;
 }
 
 /* To the first element that is not below the wanted key. */
-static err search_leaf(struct tree *t, str page, const struct wanted *w, struct tree_place *out)
+static err search_leaf(struct tree *t, str page, struct wanted w, struct tree_place *out)
 {
-    const u8 *at = page.at + TREE_PAGE_HEADER, *end = page.at + page.len;
-    u32 count = tree_page_count(page), i = 0;
-    const u8 *from = at;
+    size_t next = TREE_PAGE_HEADER;
+    u32 count = tree_page_count(page), at = 0;
+    bool has_values = t->shape & TREE_VALUES;
     int order = 1;
 
-    for (; i < count; i++) {
-        from = at;
-        err e = compare_next(t, w, TREE_KEY, &at, end, &order);
-        if (UNLIKELY(e)) return e;
+    for (;; at++) {
+        for (; next + PREFIX_BYTES < page.len && is_clearly_below(page.at + next, &w); at++) {
+            size_t end = next + 1 + (size_t)page.at[next] / 2;
+            if (has_values) {
+                if (UNLIKELY(end >= page.len || !tree_is_short(page.at[end]))) break;
+                end += 1 + (size_t)page.at[end] / 2;
+            }
+            next = end;
+        }
+        if (at >= count || is_clearly_above(page, next, &w)) break;
+        err e = compare_at(t, w.key, page, next, &order);
+        if (e) return e;
         if (order <= 0) break;
-        if (t->shape & TREE_VALUES && !tree_pass_text(&at, end, TREE_VALUE)) return ERR_CORRUPT;
-        from = at;
+        next = tree_entry_end(t->shape, 0, page, next);
     }
-    *out = (struct tree_place){
-        .at = i, .offset = (u32)(from - page.at), .before = i, .found = order == 0};
-    return OK;
+    *out = (struct tree_place){.at = at, .offset = (u32)next, .before = at, .found = order == 0};
+    return at > count || next > page.len ? ERR_CORRUPT : OK;
 }
 
 err tree_search_key(struct tree *t, u32 height, str page, str key, struct tree_place *out)
 {
-    struct wanted w = {key, first_bytes(key, key.at + key.len)};
+    struct wanted w = wanted_of(key);
 
-    *out = (struct tree_place){.offset = TREE_PAGE_HEADER};
-    return height ? search_inner(t, page, &w, out) : search_leaf(t, page, &w, out);
+    return height ? search_inner(t, page, w, out) : search_leaf(t, page, w, out);
+}
+
+/* To the child that has the element, or to the last one. */
+static err rank_in_inner(u8 shape, str page, u64 rank, struct tree_place *out)
+{
+    size_t at = TREE_PAGE_HEADER;
+    u32 count = tree_page_count(page);
+    u64 before = 0;
+
+    for (u32 i = 0; i < count && at + TREE_CHILD_BYTES <= page.len; i++) {
+        u64 through = before + tree_child_count(page.at + at);
+        if (through > rank || i + 1 == count) {
+            *out = (struct tree_place){.at = i, .offset = (u32)at, .before = before};
+            return OK;
+        }
+        before = through;
+        at = tree_entry_end(shape, 1, page, at);
+    }
+    return ERR_CORRUPT;
 }
 
 err tree_search_rank(struct tree *t, u32 height, str page, u64 rank, struct tree_place *out)
 {
-    const u8 *at = page.at + TREE_PAGE_HEADER, *end = page.at + page.len;
-    u32 count = tree_page_count(page), i = 0;
-    u64 before = 0;
+    size_t at = TREE_PAGE_HEADER;
+    u32 before = (u32)u64_min(rank, tree_page_count(page));
+    u8 shape = t->shape;
 
-    *out = (struct tree_place){.offset = TREE_PAGE_HEADER};
-    for (; i < count && before <= rank; i++) {
-        const u8 *from = at;
-        if (!height && before == rank) break;
-        if (!tree_pass_entry(t->shape, height, &at, end)) return ERR_CORRUPT;
-        *out = (struct tree_place){.at = i, .offset = (u32)(from - page.at), .before = before};
-        before += height ? tree_child_count(from) : 1;
-    }
-    if (!height)
-        *out = (struct tree_place){.at = i, .offset = (u32)(at - page.at), .before = before};
-    return OK;
+    if (height) return rank_in_inner(shape, page, rank, out);
+    for (u32 i = 0; i < before; i++) at = tree_entry_end(shape, 0, page, at);
+    *out = (struct tree_place){.at = before, .offset = (u32)at, .before = before};
+    return at > page.len ? ERR_CORRUPT : OK;
 }

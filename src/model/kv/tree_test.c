@@ -180,13 +180,25 @@ static str some_bytes(struct pair *p, u8 *room, size_t same, u32 kinds)
     return str_from(room, same + 8 + (same ? 0 : len * (kind % 7 == 0)));
 }
 
-/* Changes at random that let the tree grow, shrink and end, again and again. */
-static void race(u8 shape, u8 page_log2, size_t same, u32 changes, u64 seed)
+static u64 mix_pages(const struct pair *p, u64 digest)
+{
+    str root = tree_root(&p->tree);
+
+    for (u64 i = 0; i < p->pages.cap; i++)
+        if (p->pages.at[i].at)
+            digest = hash_mix(digest + i, hash64(p->pages.at[i].at, p->pages.at[i].len));
+    return hash_mix(digest + p->pages.steps, hash64(root.at, root.len));
+}
+
+/* Changes at random that let the tree grow, shrink and end, again and again. Returns a digest of
+ * the pages and the steps on the way. */
+static u64 race(u8 shape, u8 page_log2, size_t same, u32 changes, u64 seed)
 {
     struct pair p;
     u8 key_room[8192], value_room[8192];
     bool grows = true;
     u32 most = 0;
+    u64 digest = 0;
 
     pair_init(&p, shape, page_log2, seed);
     p.reopens = seed % 2;
@@ -212,6 +224,7 @@ static void race(u8 shape, u8 page_log2, size_t same, u32 changes, u64 seed)
         }
         if (chance == 0) check_walk(&p, at == p.count + 1 ? 0 : u64_min(at, p.count), 50, i % 2);
         if (i % 4001 == 0) check_all(&p);
+        if (i % 101 == 0) digest = mix_pages(&p, digest);
         most = p.count > most ? p.count : most;
     }
     check_all(&p);
@@ -221,6 +234,7 @@ static void race(u8 shape, u8 page_log2, size_t same, u32 changes, u64 seed)
     CHECK_EQ(tree_root(&p.tree).len, 4);
     CHECK(most > 600);
     pair_done(&p);
+    return digest;
 }
 
 /* Of each kind; QUORATE_TREE_CHANGES=1000000 for a million in all. */
@@ -321,10 +335,20 @@ TEST(tree, has_the_same_bytes_on_every_replica)
     pair_done(&p[1]);
 }
 
+/* Replicas of different releases must make the same pages and count the same steps. */
+TEST(tree, keeps_the_released_pages_and_steps)
+{
+    CHECK_EQ(race(TREE_KEYS | TREE_VALUES, 10, 0, 10000, 11), 0x442c1959b410e85bULL);
+    CHECK_EQ(race(TREE_KEYS, 10, 0, 10000, 12), 0xc704c3cf1378a514ULL);
+    CHECK_EQ(race(TREE_KEYS, 10, 1000, 4000, 13), 0x197657278390d058ULL);
+    CHECK_EQ(race(TREE_VALUES, 10, 0, 10000, 14), 0x0dfc6e65ddd4096eULL);
+}
+
 TEST_MAIN(RUN(tree, of_keys_and_values_equals_an_array), RUN(tree, of_keys_equals_an_array),
           RUN(tree, of_places_equals_an_array), RUN(tree, of_large_pages_equals_an_array),
           RUN(tree, tells_keys_apart_behind_1000_bytes),
           RUN(tree, tells_keys_apart_behind_400_bytes),
           RUN(tree, that_grows_at_one_end_leaves_full_pages),
           RUN(tree, keeps_elements_of_16_megabytes_in_pages_of_their_own),
-          RUN(tree, has_the_same_bytes_on_every_replica))
+          RUN(tree, has_the_same_bytes_on_every_replica),
+          RUN(tree, keeps_the_released_pages_and_steps))

@@ -96,7 +96,12 @@ static const struct tree_pages_ops pages_ops = {
 
 err value_open(struct value *x, struct view *v, u8 db, str key, const struct kv_row *row, u8 type)
 {
-    *x = (struct value){.view = v, .db = db, .key = key, .found = row != NULL, .head.type = type};
+    memset(x, 0, offsetof(struct value, tree));
+    x->view = v;
+    x->db = db;
+    x->key = key;
+    x->found = row != NULL;
+    x->head.type = type;
     x->pages.ops = &pages_ops;
     if (!row) return OK;
     assert(row->head.type == type);
@@ -118,21 +123,22 @@ void value_close(struct value *x)
         if (x->is_open[i]) tree_done(&x->tree[i]);
 }
 
-/* A root as it lies in the row; empty: there is none. */
-static err root_in_row(const struct value *x, u32 id, str *out)
+/* The roots as they lie in the row; an empty one: there is none. */
+static err roots_in_row(const struct value *x, str out[VALUE_TREES])
 {
-    struct reader r = reader_of(x->row.value);
+    bool has_roots = x->found && x->row.head.flags & HEAD_PAGES; /* else it has grown just now */
+    str row = x->row.value;
+    u32 trees = has_roots ? row.at[13] : 0;
+    size_t at = HEAD_PAGED_BYTES;
 
-    *out = STR("");
-    if (!x->found || !(x->row.head.flags & HEAD_PAGES)) return OK; /* it has grown just now */
-    reader_str(&r, 13);
-    u32 trees = reader_u8(&r);
-    reader_str(&r, HEAD_PAGED_BYTES - 14);
-    for (u32 i = 0; i < trees && i <= id; i++) {
-        str root = reader_str(&r, reader_u16(&r));
-        if (i == id) *out = root;
+    for (u32 i = 0; i < VALUE_TREES; i++) {
+        out[i] = STR("");
+        if (i >= trees) continue;
+        if (at + 2 > row.len || at + 2 + get_u16(row.at + at) > row.len) return ERR_CORRUPT;
+        out[i] = str_from(row.at + at + 2, get_u16(row.at + at));
+        at += 2 + out[i].len;
     }
-    return r.bad || trees > VALUE_TREES ? ERR_CORRUPT : OK;
+    return trees > VALUE_TREES ? ERR_CORRUPT : OK;
 }
 
 static err open_tree(struct value *x, struct tree *t, u8 id, str root)
@@ -144,35 +150,35 @@ static err open_tree(struct value *x, struct tree *t, u8 id, str root)
 
 err value_tree(struct value *x, u8 id, struct tree **out)
 {
-    str root;
+    str roots[VALUE_TREES];
 
     assert(id < VALUE_TREES && !value_is_flat(x));
     *out = &x->tree[id];
     if (x->is_open[id]) return OK;
-    err e = root_in_row(x, id, &root);
-    if (!e) e = open_tree(x, &x->tree[id], id, root);
+    err e = roots_in_row(x, roots);
+    if (!e) e = open_tree(x, &x->tree[id], id, roots[id]);
     x->is_open[id] = !e;
     return e;
 }
 
 static err save_trees(struct value *x)
 {
-    u8 head[HEAD_PAGED_BYTES] = {0};
-    struct buf roots = {0};
+    u8 head[HEAD_PAGED_BYTES] = {0}, body[VALUE_TREES * (2 + TREE_ROOT_BYTES)];
+    str roots[VALUE_TREES];
     u32 trees = 0;
+    size_t len = 0;
+    err e = roots_in_row(x, roots);
 
-    buf_reserve(&roots, x->row.value.len);
+    if (e) return e;
     for (u32 i = 0; i < VALUE_TREES; i++) {
-        str root = tree_root(&x->tree[i]);
-        err e = x->is_open[i] ? OK : root_in_row(x, i, &root);
-        if (e) {
-            buf_done(&roots);
-            return e;
-        }
-        bool is_empty = x->is_open[i] && !x->tree[i].count;
-        buf_append_u16(&roots, is_empty ? 0 : (u16)root.len);
-        if (!is_empty) buf_append_str(&roots, root);
-        if (!is_empty && root.len) trees = i + 1;
+        if (x->is_open[i]) roots[i] = x->tree[i].count ? tree_root(&x->tree[i]) : STR("");
+        if (roots[i].len > TREE_ROOT_BYTES) return ERR_CORRUPT;
+        if (roots[i].len) trees = i + 1;
+    }
+    for (u32 i = 0; i < trees; i++) {
+        put_u16(body + len, (u16)roots[i].len);
+        mem_copy(body + len + 2, roots[i].at, roots[i].len);
+        len += 2 + roots[i].len;
     }
     put_u64(head, x->life.ver);
     put_u32(head + 8, x->life.n);
@@ -180,11 +186,8 @@ static err save_trees(struct value *x)
     head[13] = (u8)trees;
     put_u64(head + 16, x->next_page);
     put_u64(head + 24, x->page_bytes);
-    size_t len = 0;
-    for (u32 i = 0; i < trees; i++) len += 2 + get_u16(buf_bytes(&roots) + len);
     view_put_value(x->view, x->db, x->key, x->found ? &x->row : NULL, &x->head,
-                   str_from(head, sizeof head), str_from(buf_bytes(&roots), len));
-    buf_done(&roots);
+                   str_from(head, sizeof head), str_from(body, len));
     return OK;
 }
 
@@ -304,16 +307,16 @@ static err copy_pages(struct view *v, u8 db, str key, const struct kv_row *row, 
     struct value from, to;
     struct tree t;
     u8 head[HEAD_PAGED_BYTES];
+    str roots[VALUE_TREES];
     err e = value_open(&from, v, db, key, row, row->head.type);
 
     if (!e) e = value_open(&to, v, to_db, to_key, NULL, row->head.type);
+    if (!e) e = roots_in_row(&from, roots);
     if (e) return e;
     to.life = view_life(v, to_key);
     for (u8 id = 0; id < VALUE_TREES && !e; id++) {
-        str root;
-        e = root_in_row(&from, id, &root);
-        if (e || !root.len) continue;
-        e = open_tree(&from, &t, id, root);
+        if (!roots[id].len) continue;
+        e = open_tree(&from, &t, id, roots[id]);
         if (e) continue;
         e = tree_each_page(&t, copy_page, &to);
         tree_done(&t);

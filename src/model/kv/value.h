@@ -39,8 +39,8 @@ struct value {
     u64 next_page, page_bytes;
     u64 unwritten_page; /* the latest number given out, until its page is put; or 0 */
     u8 page_log2;
-    struct tree tree[VALUE_TREES];
-    bool is_open[VALUE_TREES]; /* of these; the others are as they lie in the row */
+    bool is_open[VALUE_TREES];     /* the other trees are as they lie in the row */
+    struct tree tree[VALUE_TREES]; /* last: those that are not open are not initialised */
 };
 
 /* `row` is the key's from view_find, or NULL: a new value of this type. */
@@ -84,7 +84,13 @@ MUST_USE err value_tree(struct value *x, u8 id, struct tree **out);
 /* Count steps that are no page's, as those of a walk over elements. */
 MUST_USE static inline err value_charge(struct value *x, u64 steps)
 {
-    return x->pages.ops->charge(&x->pages, steps);
+    struct view *v = x->view;
+
+    if (UNLIKELY(v->steps + steps > v->steps_max || v->failed ||
+                 (v->rest && v->steps + steps >= v->rest_at)))
+        return x->pages.ops->charge(&x->pages, steps);
+    v->steps += steps;
+    return OK;
 }
 
 /* The key's value at another key, where nothing is; a new one there. `row` is that of view_find. */

@@ -73,55 +73,44 @@ static err insert_flat(struct value *x, str member, double score)
 
 /* ---- trees ---- */
 
-static err find_in_order(struct value *x, double score, str member, struct buf *key,
-                         struct tree_cursor *c)
+/* The key is left in x->tree_key. */
+static err find_in_order(struct value *x, double score, str member, struct tree_cursor *c)
 {
     struct tree *t;
     err e = value_tree(x, ORDER, &t);
 
-    zset_order_key(score, member, key);
-    return e ? e : tree_find(t, buf_str(key), c);
+    zset_order_key(score, member, &x->tree_key);
+    return e ? e : tree_find(t, buf_str(&x->tree_key), c);
 }
 
 static err insert_in_order(struct value *x, double score, str member)
 {
     struct tree_cursor c;
-    struct buf key = {0};
-    err e = find_in_order(x, score, member, &key, &c);
+    err e = find_in_order(x, score, member, &c);
 
     if (!e && c.found) e = ERR_CORRUPT;
-    if (!e) e = tree_insert(&c, buf_str(&key), (str){0});
-    buf_done(&key);
-    return e;
+    return e ? e : tree_insert(&c, buf_str(&x->tree_key), (str){0});
 }
 
 static err remove_from_order(struct value *x, double score, str member)
 {
     struct tree_cursor c;
-    struct buf key = {0};
-    err e = find_in_order(x, score, member, &key, &c);
+    err e = find_in_order(x, score, member, &c);
 
     if (!e && !c.found) e = ERR_CORRUPT;
-    if (!e) e = tree_remove(&c);
-    buf_done(&key);
-    return e;
+    return e ? e : tree_remove(&c);
 }
 
 static err find_score(struct value *x, struct zset_place *p)
 {
     struct tree *t;
-    struct tree_element element;
-    struct buf key = {0};
     str text;
     err e = value_tree(x, SCORES, &t);
 
-    element_key(p->member, &key);
-    if (!e) e = tree_find(t, buf_str(&key), &p->cursor);
-    buf_done(&key);
+    element_key(p->member, &x->tree_key);
+    if (!e) e = tree_find(t, buf_str(&x->tree_key), &p->cursor);
     if (e || !p->cursor.found) return e;
-    struct tree_cursor c = p->cursor;
-    e = tree_next(&c, &element);
-    if (!e) e = tree_read(t, &element.value, &text);
+    e = tree_found_value(&p->cursor, &text);
     if (!e && !zset_read_score(text, &p->score)) e = ERR_CORRUPT;
     p->found = !e;
     return e;
@@ -131,7 +120,6 @@ static err put_in_trees(struct zset_place *p, double score)
 {
     struct value *x = p->zset;
     u8 bytes[ZSET_SCORE_BYTES];
-    struct buf key = {0};
     err e = OK;
 
     zset_put_score(score, bytes);
@@ -139,9 +127,8 @@ static err put_in_trees(struct zset_place *p, double score)
         e = tree_replace(&p->cursor, str_from(bytes, sizeof bytes));
         if (!e && !MUTANT(old_score_stays)) e = remove_from_order(x, p->score, p->member);
     } else {
-        element_key(p->member, &key);
-        e = tree_insert(&p->cursor, buf_str(&key), str_from(bytes, sizeof bytes));
-        buf_done(&key);
+        element_key(p->member, &x->tree_key);
+        e = tree_insert(&p->cursor, buf_str(&x->tree_key), str_from(bytes, sizeof bytes));
     }
     return e ? e : insert_in_order(x, score, p->member);
 }
@@ -277,14 +264,12 @@ err zset_remove_range(struct value *x, u64 at, u64 count)
 err zset_rank(struct zset_place *p, u64 *rank)
 {
     struct tree_cursor c;
-    struct buf key = {0};
 
     assert(p->found);
     *rank = p->rank;
     if (value_is_flat(p->zset)) return OK;
-    err e = find_in_order(p->zset, p->score, p->member, &key, &c);
+    err e = find_in_order(p->zset, p->score, p->member, &c);
     if (!e && !c.found) e = ERR_CORRUPT;
     *rank = e ? 0 : c.rank;
-    buf_done(&key);
     return e;
 }

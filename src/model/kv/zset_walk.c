@@ -126,48 +126,51 @@ static err read_zero(struct value *x, struct zset_member *m)
     return e;
 }
 
-static err read_element(struct zset_walk *w, const struct tree_element *element,
-                        struct zset_member *out)
+static inline err read_order_key(struct value *x, str key, struct zset_member *out)
 {
-    struct tree *t = w->cursor.tree;
-    size_t before = w->by_hash ? ELEMENT_HASH_BYTES : ZSET_SCORE_BYTES;
-    str key = element->key.start, score;
-    err e = LIKELY(!element->key.page) ? OK : tree_read(t, &element->key, &key);
-
-    if (e) return e;
-    if (key.len < before) return ERR_CORRUPT;
-    out->member = str_from(key.at + before, key.len - before);
-    if (w->by_hash) {
-        e = tree_read(t, &element->value, &score);
-        return !e && !zset_read_score(score, &out->score) ? ERR_CORRUPT : e;
-    }
+    if (key.len < ZSET_SCORE_BYTES) return ERR_CORRUPT;
+    out->member = str_from(key.at + ZSET_SCORE_BYTES, key.len - ZSET_SCORE_BYTES);
     out->score = zset_score_of_bits(get_u64be(key.at));
     if (isnan(out->score)) return ERR_CORRUPT;
-    return out->score == 0 ? read_zero(w->zset, out) : OK;
+    return out->score == 0 ? read_zero(x, out) : OK;
+}
+
+static err step_in_tree(struct zset_walk *w, bool forwards, struct zset_member *out)
+{
+    struct tree *t = w->cursor.tree;
+    struct tree_element element;
+    str key, score;
+    err e = forwards ? tree_next(&w->cursor, &element) : tree_prev(&w->cursor, &element);
+
+    if (!e) e = tree_read(t, &element.key, &key);
+    if (e) return e;
+    if (!w->by_hash) return read_order_key(w->zset, key, out);
+    if (key.len < ELEMENT_HASH_BYTES) return ERR_CORRUPT;
+    out->member = element_of_key(key);
+    e = tree_read(t, &element.value, &score);
+    return !e && !zset_read_score(score, &out->score) ? ERR_CORRUPT : e;
 }
 
 err zset_next(struct zset_walk *w, struct zset_member *out)
 {
-    struct tree_element element;
+    str key;
 
     assert(w->at < w->zset->head.count);
     err e = value_charge(w->zset, 1);
     if (e) return e;
     if (value_is_flat(w->zset)) return read_flat(w, w->at++, out);
     w->at++;
-    e = tree_next(&w->cursor, &element);
-    return e ? e : read_element(w, &element, out);
+    if (w->by_hash) return step_in_tree(w, true, out);
+    e = tree_next_key(&w->cursor, &key);
+    return e ? e : read_order_key(w->zset, key, out);
 }
 
 err zset_prev(struct zset_walk *w, struct zset_member *out)
 {
-    struct tree_element element;
-
     assert(w->at > 0);
     err e = value_charge(w->zset, 1);
     if (e) return e;
     if (value_is_flat(w->zset)) return read_flat(w, --w->at, out);
     w->at--;
-    e = tree_prev(&w->cursor, &element);
-    return e ? e : read_element(w, &element, out);
+    return step_in_tree(w, false, out);
 }
