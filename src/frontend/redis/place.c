@@ -152,34 +152,29 @@ const char redis_absent_text[] =
 /* --- what was sent by an older map --- */
 
 /* The first key of a command; false: it has none. */
-static bool first_key(const struct entry_command *c, bool keys_only, str *key)
+/* A partition refuses a request if it lacks any one of the keys. */
+static bool any_key_moved(const struct routes *routes, u64 part, const struct entry_command *c,
+                          bool keys_only)
 {
-    u32 at = 0;
+    bool moved = false;
 
-    if (c->argc == 0) return false;
-    if (!keys_only) {
-        const struct redis_command *cmd = command_of(&kv_commands, c->argv, c->argc);
-        if (!cmd) return false;
-        struct key_walk k = command_keys(cmd, c->argv, c->argc);
-        if (!command_next_key(&k, &at)) return false;
-    }
-    *key = c->argv[at];
-    return true;
+    for (u32 i = 0; keys_only && i < c->argc && !moved; i++)
+        moved = !routes_covers(routes, part, c->argv[i]);
+    const struct redis_command *cmd = keys_only || !c->argc
+                                          ? NULL
+                                          : command_of(&kv_commands, c->argv, c->argc);
+    if (!cmd) return moved;
+    struct key_walk k = command_keys(cmd, c->argv, c->argc);
+    for (u32 at; !moved && command_next_key(&k, &at);)
+        moved = !routes_covers(routes, part, c->argv[at]);
+    return moved;
 }
 
-/* The first watched key of an EXEC, or that of its first command with one. */
-static bool first_exec_key(struct reader *r, struct entry_command *c, str *key)
+static bool any_watch_moved(const struct routes *routes, u64 part, struct reader *exec)
 {
-    if (reader_u32(r)) {
-        reader_take(r, 1 + 1 + 8);
-        *key = reader_str(r, reader_u32(r));
-        return !r->bad;
-    }
-    for (u32 count = reader_u32(r); count; count--) {
-        if (entry_decode_command(r, c)) return false;
-        if (first_key(c, false, key)) return true;
-        entry_command_done(c);
-        *c = (struct entry_command){0};
+    for (u32 count = reader_u32(exec); count && !exec->bad; count--) {
+        reader_take(exec, 1 + 1 + 8);
+        if (!routes_covers(routes, part, reader_str(exec, reader_u32(exec)))) return true;
     }
     return false;
 }
@@ -239,16 +234,14 @@ bool redis_entry_moved(struct redis_door *d, u64 part, enum gateway_kind kind,
                        const struct entry *e)
 {
     struct reader r = reader_of(e->op == ENTRY_EXEC ? e->body : entry_command_in(e->op, e->body));
-    struct entry_command c = {0};
-    bool found = false;
-    str key;
+    bool moved = e->op == ENTRY_EXEC && any_watch_moved(d->routes, part, &r);
+    u32 count = e->op == ENTRY_EXEC ? reader_u32(&r) : reader_left(&r) != 0;
 
-    if (e->op == ENTRY_EXEC)
-        found = first_exec_key(&r, &c, &key);
-    else if (reader_left(&r) && !entry_decode_command(&r, &c))
-        found = first_key(&c, kind == GATEWAY_VERSIONS, &key);
-    bool moved = (found && !routes_covers(d->routes, part, key)) || is_other_span(d, part, &c);
-    entry_command_done(&c);
+    for (struct entry_command c; count && !moved && !entry_decode_command(&r, &c); count--) {
+        moved = any_key_moved(d->routes, part, &c, kind == GATEWAY_VERSIONS) ||
+                is_other_span(d, part, &c);
+        entry_command_done(&c);
+    }
     return moved;
 }
 

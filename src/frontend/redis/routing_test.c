@@ -311,6 +311,32 @@ TEST(routing, what_was_sent_by_an_older_map_goes_on_to_the_new_place)
     cluster_close(&cf);
 }
 
+/* Otherwise the gateway repeats it until its deadline, with all later writes of its connection. */
+TEST(routing, a_request_has_moved_if_any_of_its_keys_has)
+{
+    static const char *const requests[] = {
+        "MSET f 0 b 0\r\n", /* slots 3168 and 3300 */
+        "MGET f b\r\n",
+        "MULTI\r\nSET f 0\r\nSET b 0\r\nEXEC\r\n",
+        "WATCH f b\r\n",
+        "MSET f 0 {f}2 0\r\n",
+    };
+    struct cluster_fixture cf = cluster_open();
+
+    for (u32 i = 0; i < ARRAY_LEN(requests); i++) {
+        struct far_end *e = fixture_connect(cf.f);
+        fixture_send(cf.f, e, "SELECT 16\r\n");
+        fixture_send(cf.f, e, requests[i]);
+        CHECK_EQ(cf.f->request_count, i + 1);
+        CHECK(!cf.f->requests[i]->moved(cf.f->requests[i]));
+    }
+    cluster_split(&cf, cluster_part(&cf, ORDERS, 0), 3200, (str){0});
+    cluster_host_all(&cf);
+    for (u32 i = 0; i < ARRAY_LEN(requests); i++)
+        CHECK_EQ(cf.f->requests[i]->moved(cf.f->requests[i]), i + 1 < ARRAY_LEN(requests));
+    cluster_close(&cf);
+}
+
 /* The upper half has copied its sessions by then, and would not know this one. */
 TEST(routing, a_session_is_not_opened_in_a_partition_that_was_split_since)
 {
@@ -459,6 +485,7 @@ TEST_MAIN(RUN(routing, a_new_command_waits_until_the_cluster_works_at_its_level)
           RUN(routing, a_dropped_keyspace_is_said_to_be),
           RUN(routing, a_split_moves_the_keys_of_the_upper_half),
           RUN(routing, what_was_sent_by_an_older_map_goes_on_to_the_new_place),
+          RUN(routing, a_request_has_moved_if_any_of_its_keys_has),
           RUN(routing, a_session_is_not_opened_in_a_partition_that_was_split_since),
           RUN(routing, what_is_about_all_begins_again_after_a_split),
           RUN(routing, wait_is_about_all_partitions_written),
