@@ -153,7 +153,12 @@ def snapshot(directory):
             expect(words in refusal(target, "restore", str(path)), f"no word of {words}")
         path.write_bytes(good)
         expect("model=redis" in refusal(target, "restore", str(path), "default"), "another model")
-        target.quorate("restore", str(path))
+        with ThreadPoolExecutor(1) as pool:
+            restored = pool.submit(target.quorate, "restore", str(path))
+            while not restored.done():
+                count = target.post("/v3/kv/range", {**ALL, "count_only": True})[1].get("count")
+                expect(count in (None, str(len(wanted))), f"a client sees only {count} keys")
+            restored.result()
         expect_restored(target, wanted, old_revision)
         expect("written to" in refusal(target, "restore", str(path)), "a second restore")
 

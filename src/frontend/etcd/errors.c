@@ -29,6 +29,7 @@ enum etcd_error etcd_error_of_status(u8 mvcc_status)
     case MVCC_FENCE_REQUIRED: return ETCD_FENCE_REQUIRED;
     case MVCC_REPLY_TOO_LARGE: return ETCD_REPLY_TOO_LARGE;
     case MVCC_IN_USE: return ETCD_IN_USE;
+    case MVCC_RESTORING: return ETCD_RESTORING;
     case MVCC_TOO_MANY_ALARMS: return ETCD_TOO_MANY_ALARMS;
     default: return ETCD_INTERNAL;
     }

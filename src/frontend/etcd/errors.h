@@ -77,6 +77,8 @@
     X(ETCD_TOO_MANY_ALARMS, GRPC_RESOURCE_EXHAUSTED, "quorate: too many alarms are active")        \
     X(ETCD_IN_USE, GRPC_FAILED_PRECONDITION,                                                       \
       "quorate: clients have already written to this keyspace")                                    \
+    X(ETCD_RESTORING, GRPC_UNAVAILABLE,                                                            \
+      "quorate: a restore of this keyspace has not finished; if it has failed, drop the keyspace") \
     X(ETCD_NOT_TRUSTED, GRPC_FAILED_PRECONDITION,                                                  \
       "quorate: only a node with a replica of group 1 can change the cluster; use another "        \
       "endpoint")                                                                                  \

@@ -138,6 +138,11 @@ static void on_probed(struct etcd_call *call, struct mvcc_reply *reply)
         on_probe_failed(call, ETCD_INTERNAL);
         return;
     }
+    if (summary.is_restoring &&
+        CONTAINER_OF(call, struct probe, call)->checks & BIT(LINEARIZABLE_READ)) {
+        on_probe_failed(call, ETCD_RESTORING);
+        return;
+    }
     while (mvcc_alarm_next(&summary.alarms, &alarm)) alarms |= (u32)BIT(alarm.type);
     if (lacks_space(call->endpoint)) alarms |= (u32)BIT(MVCC_ALARM_NOSPACE);
     respond(call, NULL, alarms);

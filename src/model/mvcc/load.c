@@ -5,7 +5,7 @@
 static void finish(struct mvcc *m)
 {
     if (m->state.is_loading) mvcc_leases_restart(m);
-    m->state.is_loading = false;
+    m->state.is_loading = m->state.is_restoring = false;
 }
 
 void mvcc_mark_in_use(struct mvcc *m)
@@ -72,6 +72,7 @@ enum mvcc_status mvcc_load(struct mvcc *m, str records)
     if (!leases_exist(m, records)) return MVCC_LEASE_NOT_FOUND;
     for (u8 kind; mvcc_load_next(&r, &kind, &row);) {
         state->is_loading = true;
+        state->is_restoring |= kind == MVCC_LOAD_REVISION;
         if (kind == MVCC_LOAD_LEASE) {
             mvcc_lease_set(m, row.lease, row.version);
         } else if (kind == MVCC_LOAD_LEASE_DROP) {

@@ -29,6 +29,13 @@ static bool is_refused_as_corrupt(const struct mvcc *m, u8 kind)
     return uses_data && mvcc_has_alarm(m, MVCC_ALARM_CORRUPT);
 }
 
+/* All loads of a restore have one revision, so a client that read half of the keys would never
+ * learn of the others. A watch has nothing to see until the end. */
+static bool waits_for_restore(u8 kind)
+{
+    return kind != MVCC_LOAD && kind != MVCC_STATUS && kind != MVCC_ALARM && kind != MVCC_CHANGES;
+}
+
 static enum mvcc_status run_txn(struct mvcc *m, const struct mvcc_request *request, struct buf *out)
 {
     enum mvcc_status status = m->work.is_deleting ? MVCC_OK : mvcc_plan_make(m, request);
@@ -58,6 +65,7 @@ static enum mvcc_status run(struct mvcc *m, const struct mvcc_request *r, u64 ti
                             struct buf *out)
 {
     if (UNLIKELY(m->state.alarm_count) && is_refused_as_corrupt(m, r->kind)) return MVCC_CORRUPT;
+    if (UNLIKELY(m->state.is_restoring) && waits_for_restore(r->kind)) return MVCC_RESTORING;
     switch (r->kind) {
     case MVCC_TXN: return run_txn(m, r, out);
     case MVCC_COMPACT: return mvcc_compact(m, r->compact_revision);

@@ -463,6 +463,23 @@ static enum mvcc_status load(struct fixture *f, enum mvcc_load_kind kind, struct
     return fixture_send(f);
 }
 
+TEST(load, a_restore_refuses_clients_until_its_end)
+{
+    struct fixture f;
+
+    fixture_init(&f);
+    CHECK_EQ(load(&f, MVCC_LOAD_REVISION, (struct mvcc_row){.mod_revision = 90}), MVCC_OK);
+    CHECK_EQ(load(&f, MVCC_LOAD_KEY, (struct mvcc_row){STR("k"), STR("v"), 5, 70, 3, 0}), MVCC_OK);
+    fixture_restart(&f);
+    CHECK(summary(&f).is_restoring);
+    CHECK_EQ(compact(&f, 90), MVCC_RESTORING);
+    CHECK_EQ(load(&f, MVCC_LOAD_FINISH, (struct mvcc_row){0}), MVCC_OK);
+    CHECK(!summary(&f).is_restoring);
+    CHECK_EQ(get(&f, "k", 0).version, 3);
+    CHECK_EQ(put(&f, "k", "mine"), 91);
+    fixture_done(&f);
+}
+
 TEST(load, keeps_revisions_and_may_be_repeated)
 {
     struct fixture f;
@@ -544,5 +561,6 @@ TEST_MAIN(RUN(history, an_old_version_is_found_in_a_logarithmic_number_of_reads)
           RUN(leases, a_long_revoke_pauses_and_makes_one_revision),
           RUN(retention, keeps_the_last_revisions_and_at_most_a_tenth_more),
           RUN(retention, keeps_its_time_across_restarts_and_then_compacts_an_idle_keyspace),
+          RUN(load, a_restore_refuses_clients_until_its_end),
           RUN(load, keeps_revisions_and_may_be_repeated),
           RUN(loss, raises_the_revision_and_hides_a_key_without_its_value))

@@ -33,6 +33,7 @@ struct mvcc_state { /* all of it is in the checkpoint record */
     u32 load_sub;            /* makes the positions of loaded rows distinct */
     u64 loss_term;           /* of the latest accepted loss */
     bool in_use, is_loading;
+    bool is_restoring;  /* the load is a restore, which clients must not see or end */
     bool has_lost_rows; /* an operator accepted a loss, so a missing row is no error */
     struct mvcc_retention retention;
     u32 alarm_count;

@@ -21,6 +21,7 @@ const char *mvcc_status_text(u8 status)
         [MVCC_IN_USE] = "clients have written to the keyspace: load into a new one",
         [MVCC_TOO_MANY_ALARMS] = "too many alarms are active",
         [MVCC_MALFORMED] = "the request is not one for a keyspace with model=etcd",
+        [MVCC_RESTORING] = "a restore of the keyspace has not finished",
     };
 
     return status < MVCC_STATUSES ? texts[status] : "unknown status";
@@ -113,6 +114,7 @@ err mvcc_summary_decode(struct reader body, struct mvcc_summary *out)
     out->leases = reader_u64(&body);
     out->changes = reader_u64(&body);
     out->in_use = mvcc_read_below(&body, 2);
+    out->is_restoring = mvcc_read_below(&body, 2);
     out->alarms = body;
     return body.bad ? ERR_MALFORMED : OK;
 }

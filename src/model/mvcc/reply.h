@@ -32,6 +32,7 @@ enum mvcc_status { /* stored numbers */
                    MVCC_TOO_MANY_ALARMS = 13, /* MVCC_ALARMS_MAX */
                    MVCC_MALFORMED =
                        14, /* the request does not decode, or a write was sent as a read */
+                   MVCC_RESTORING = 15, /* between MVCC_LOAD_REVISION and MVCC_LOAD_FINISH */
                    MVCC_STATUSES
 };
 const char *mvcc_status_text(u8 status); /* a sentence for people */
@@ -106,6 +107,7 @@ struct mvcc_summary {
     u64 keys, leases;
     u64 changes; /* in the history, the current version of each key included */
     bool in_use; /* a load would be refused */
+    bool is_restoring;
     struct reader alarms;
 };
 MUST_USE err mvcc_summary_decode(struct reader body, struct mvcc_summary *out);

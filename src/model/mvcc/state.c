@@ -3,6 +3,7 @@
 #include "model/mvcc/mvcc_internal.h"
 
 #define STATE_FORMAT 1
+#define RESTORING    2 /* as the byte is_loading */
 
 static void append_alarm(struct mvcc_alarm alarm, struct buf *out)
 {
@@ -29,7 +30,7 @@ void mvcc_state_encode(const struct mvcc_state *state, struct buf *out)
     buf_append_u32(out, state->load_sub);
     buf_append_u64(out, state->loss_term);
     buf_append_u8(out, state->in_use);
-    buf_append_u8(out, state->is_loading);
+    buf_append_u8(out, state->is_restoring ? RESTORING : state->is_loading);
     buf_append_u8(out, state->has_lost_rows);
     buf_append_u64(out, retention->window_us);
     buf_append_u64(out, retention->revisions);
@@ -65,7 +66,9 @@ err mvcc_state_decode(str bytes, struct mvcc_state *out)
     out->load_sub = reader_u32(&r);
     out->loss_term = reader_u64(&r);
     out->in_use = mvcc_read_below(&r, 2);
-    out->is_loading = mvcc_read_below(&r, 2);
+    u8 loading = mvcc_read_below(&r, RESTORING + 1);
+    out->is_loading = loading != 0;
+    out->is_restoring = loading == RESTORING;
     out->has_lost_rows = mvcc_read_below(&r, 2);
     retention->window_us = reader_u64(&r);
     retention->revisions = reader_u64(&r);
@@ -116,6 +119,7 @@ void mvcc_summary_append(const struct mvcc *m, struct buf *out)
     buf_append_u64(out, m->leases.count);
     buf_append_u64(out, m->state.changes);
     buf_append_u8(out, m->state.in_use);
+    buf_append_u8(out, m->state.is_restoring);
     for (u32 i = 0; i < m->state.alarm_count; i++) append_alarm(m->state.alarms[i], out);
 }
 
