@@ -14,21 +14,62 @@ static struct ballot get_ballot(struct reader *r)
     return (struct ballot){time, reader_u64(r)};
 }
 
+static struct rcbuf *command_entry(const str *argv, u32 argc)
+{
+    struct buf body = {0};
+
+    entry_encode_command(0, argv, argc, &body);
+    struct rcbuf *entry = entry_make(
+        &(struct entry){.apply_ver = ENTRY_APPLY_VER, .op = ENTRY_COMMAND, .body = buf_str(&body)});
+    buf_done(&body);
+    return entry;
+}
+
 struct rcbuf *register_entry(str key, const struct paxos_ask *ask)
 {
-    struct buf what = {0}, body = {0};
+    struct buf what = {0};
 
     buf_append_u8(&what, (u8)ask->kind);
     buf_append_u64(&what, ask->epoch);
     put_ballot(&what, ask->ballot);
     put_ballot(&what, ask->kind >= PAXOS_ACCEPT ? ask->next : ask->have);
     const str argv[] = {STR("register"), key, buf_str(&what), ask->state};
-    entry_encode_command(0, argv, ask->kind == PAXOS_ACCEPT ? 4 : 3, &body);
-    struct rcbuf *entry = entry_make(
-        &(struct entry){.apply_ver = ENTRY_APPLY_VER, .op = ENTRY_COMMAND, .body = buf_str(&body)});
+    struct rcbuf *entry = command_entry(argv, ask->kind == PAXOS_ACCEPT ? 4 : 3);
     buf_done(&what);
-    buf_done(&body);
     return entry;
+}
+
+void register_reads_add(struct buf *reads, str key, struct ballot have)
+{
+    buf_append_u32(reads, (u32)key.len);
+    buf_append_str(reads, key);
+    put_ballot(reads, have);
+}
+
+struct rcbuf *register_reads_entry(u64 epoch, str reads)
+{
+    struct buf argument = {0};
+
+    buf_append_u64(&argument, epoch);
+    buf_append_str(&argument, reads);
+    struct rcbuf *entry = command_entry((const str[]){STR(REGISTER_READS), buf_str(&argument)}, 2);
+    buf_done(&argument);
+    return entry;
+}
+
+struct register_reads register_reads_of(str argument)
+{
+    struct register_reads r = {.in = reader_of(argument), .ask.kind = PAXOS_READ};
+
+    r.ask.epoch = reader_u64(&r.in);
+    return r;
+}
+
+bool register_reads_next(struct register_reads *r)
+{
+    r->key = reader_str(&r->in, reader_u32(&r->in));
+    r->ask.have = get_ballot(&r->in);
+    return !r->in.bad;
 }
 
 err register_ask_decode(str bytes, struct paxos_ask *out)

@@ -21,8 +21,8 @@ struct registers {
     u64 lacks; /* not 0: it lost what it promised */
     u64 rows, bytes;
     u64 passing; /* rows that need not stay: registers_machine_find_past */
-    u64 floor; /* of registers without a row */
-    u64 epoch; /* of its partition's members; 0: its node has not told it yet */
+    u64 floor;   /* of registers without a row */
+    u64 epoch;   /* of its partition's members; 0: its node has not told it yet */
     struct buf row, state;
     struct buf looked_to; /* registers_machine_find_past goes on there */
 };
@@ -171,6 +171,10 @@ static err answer(struct registers *r, str key, const struct paxos_ask *ask, str
     struct acceptor a;
     bool found;
 
+    if (r->lacks) { /* nobody knows what it promised */
+        register_said_encode(&(struct paxos_said){0}, out);
+        return OK;
+    }
     bool tells = ask->kind == PAXOS_TELL,
          reads = ask->kind == PAXOS_READ || ask->kind == PAXOS_LIST;
     bool passes = (tells || r->epoch) && acceptor_passes(&r->epoch, ask->epoch, !reads);
@@ -188,7 +192,8 @@ static err answer(struct registers *r, str key, const struct paxos_ask *ask, str
     if (ask->kind == PAXOS_PREPARE) said.agrees = believes && acceptor_promise(&a, ask->ballot);
     if (ask->kind == PAXOS_ACCEPT)
         said.agrees = believes && acceptor_accept(&a, ask->ballot, ask->next);
-    if (ask->kind == PAXOS_FORGET && !found) { /* it has less of a floor than the others, if it missed the deletion */
+    if (ask->kind == PAXOS_FORGET &&
+        !found) { /* it has less of a floor than the others, if it missed the deletion */
         said.agrees = believes;
         if (believes) r->floor = u64_max(r->floor, ask->next.time);
     } else if (ask->kind == PAXOS_FORGET) {
@@ -206,6 +211,29 @@ static err answer(struct registers *r, str key, const struct paxos_ask *ask, str
     return OK;
 }
 
+static bool is_reads(const struct entry_command *words)
+{
+    return words->argc == 2 && str_equal(words->argv[0], STR(REGISTER_READS));
+}
+
+static err answer_reads(struct registers *r, str argument, struct buf *out)
+{
+    const size_t first = out->len;
+
+    for (struct register_reads each = register_reads_of(argument); register_reads_next(&each);) {
+        size_t at = out->len;
+        buf_append_u32(out, 0);
+        err e = answer(r, each.key, &each.ask, STR(""), out);
+        if (e) return e;
+        put_u32(buf_bytes(out) + at, (u32)(out->len - at - 4));
+        if (at > first && out->len - first > REGISTER_READS_REPLY_BYTES) {
+            buf_truncate(out, at);
+            break;
+        }
+    }
+    return OK;
+}
+
 static err run(struct registers *r, const struct entry *e, bool writes, struct buf *out)
 {
     struct reader in = reader_of(e->body);
@@ -213,17 +241,18 @@ static err run(struct registers *r, const struct entry *e, bool writes, struct b
     struct paxos_ask ask;
 
     err failed = OK;
-    bool is_whole = !entry_decode_command(&in, &words); /* it is in the log: no reason to stop at each start */
+    bool is_whole = !entry_decode_command(
+        &in, &words); /* it is in the log: no reason to stop at each start */
     bool is_ask = is_whole && words.argc >= 3 && str_equal(words.argv[0], STR("register")) &&
                   !register_ask_decode(words.argv[2], &ask) &&
                   (words.argc == 4) == (ask.kind == PAXOS_ACCEPT) &&
                   (words.argc < 4 || register_is_state(words.argv[3])) &&
                   writes == (ask.kind != PAXOS_READ && ask.kind != PAXOS_LIST);
-    if (!is_ask) { /* a client's: his node does not know yet what this partition is */
+    if (is_whole && !writes && is_reads(&words)) {
+        failed = answer_reads(r, words.argv[1], out);
+    } else if (!is_ask) { /* a client's: his node does not know yet what this partition is */
         struct resp_writer w = {out, 2};
         resp_error(&w, "TRYAGAIN this node has no map of the cluster yet");
-    } else if (r->lacks) { /* nobody knows what it promised */
-        register_said_encode(&(struct paxos_said){0}, out);
     } else {
         failed = answer(r, words.argv[1], &ask, words.argc == 4 ? words.argv[3] : STR(""), out);
     }
@@ -249,6 +278,12 @@ static err read(struct machine *m, const struct entry *e, u64 now_us, u64 seed, 
     return e->op == ENTRY_COMMAND ? run(registers_of(m), e, false, out) : ERR_UNSUPPORTED;
 }
 
+static u64 fetch_key(struct registers *r, str key)
+{
+    place_row(r, key);
+    return store_fetch(r->store, r->keyspace, buf_str(&r->row));
+}
+
 static u64 fetch(struct machine *m, const struct entry *e)
 {
     struct registers *r = registers_of(m);
@@ -256,10 +291,11 @@ static u64 fetch(struct machine *m, const struct entry *e)
     struct entry_command words;
 
     if (e->op != ENTRY_COMMAND || entry_decode_command(&in, &words)) return 0;
-    bool has_key = words.argc >= 3;
-    if (has_key) place_row(r, words.argv[1]);
+    u64 ticket = words.argc >= 3 ? fetch_key(r, words.argv[1]) : 0;
+    struct register_reads each = register_reads_of(is_reads(&words) ? words.argv[1] : STR(""));
+    while (register_reads_next(&each)) ticket = u64_max(ticket, fetch_key(r, each.key));
     entry_command_done(&words);
-    return has_key ? store_fetch(r->store, r->keyspace, buf_str(&r->row)) : 0;
+    return ticket;
 }
 
 /* ---- */
@@ -341,8 +377,11 @@ bool registers_machine_stats(const struct machine *m, struct register_stats *out
     const struct registers *r = registers_of(m);
 
     if (m->ops != &registers_ops) return false;
-    *out = (struct register_stats){
-        .rows = r->rows, .passing = r->passing, .floor = r->floor, .epoch = r->epoch, .lacks = r->lacks};
+    *out = (struct register_stats){.rows = r->rows,
+                                   .passing = r->passing,
+                                   .floor = r->floor,
+                                   .epoch = r->epoch,
+                                   .lacks = r->lacks};
     return true;
 }
 

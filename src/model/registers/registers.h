@@ -3,6 +3,7 @@
  * The machine is what one replica promised and accepted, in a log of its own. It knows no command of clients but what a proposer asks:
  *
  *     register KEY ASK [STATE]     a write: PREPARE and ACCEPT. A read: READ
+ *     register.reads READS         a read: the READs of several keys
  *
  * The runner is the proposer's: it runs clients' commands on the state of one register. */
 #pragma once
@@ -52,6 +53,19 @@ MUST_USE err registers_machine_find_past(struct machine *m, const struct registe
 
 struct rcbuf *register_entry(str key, const struct paxos_ask *ask); /* a reference */
 MUST_USE err register_ask_decode(str bytes, struct paxos_ask *out); /* its state is apart */
+/* Several READs in one request (level 3). The reply has len:u32 and `said` for at least the first
+ * READ, and ends before it would exceed REGISTER_READS_REPLY_BYTES. */
+#define REGISTER_READS             "register.reads"
+#define REGISTER_READS_REPLY_BYTES (512 * KIB)
+void register_reads_add(struct buf *reads, str key, struct ballot have);
+struct rcbuf *register_reads_entry(u64 epoch, str reads); /* a reference */
+struct register_reads {
+    struct reader in;
+    str key;
+    struct paxos_ask ask;
+};
+struct register_reads register_reads_of(str argument);
+bool register_reads_next(struct register_reads *r); /* false: at the end, or at a malformed READ */
 void register_said_encode(const struct paxos_said *said, struct buf *out);
 MUST_USE err register_said_decode(str bytes, struct paxos_said *out); /* borrowed */
 

@@ -93,6 +93,61 @@ TEST(replica, keeps_what_it_promised_and_accepted)
     teardown(&f);
 }
 
+/* Asks for these one-byte keys, and returns the number of answers. Borrowed from the fixture. */
+static u32 read_together(struct fixture *f, const char *keys, struct paxos_said *out)
+{
+    struct buf reads = {0};
+    struct entry e;
+    bool need_tick;
+    u32 count = 0;
+
+    for (; *keys; keys++) register_reads_add(&reads, str_from(keys, 1), none);
+    struct rcbuf *bytes = register_reads_entry(1, buf_str(&reads));
+    buf_clear(&f->reply);
+    CHECK_OK(entry_decode(rcbuf_str(bytes), &e));
+    CHECK_OK(f->machine->ops->read(f->machine, &e, 1, 1, &f->reply, &need_tick));
+    for (struct reader in = reader_of(buf_str(&f->reply)); reader_left(&in);)
+        CHECK_OK(register_said_decode(reader_str(&in, reader_u32(&in)), &out[count++]));
+    rcbuf_unref(bytes);
+    buf_done(&reads);
+    return count;
+}
+
+static void accept_text(struct fixture *f, struct ballot ballot, size_t bytes)
+{
+    struct register_state *s = mem_zalloc(sizeof *s);
+    u8 *text = mem_zalloc(bytes);
+    struct buf state = {0};
+
+    s->is_there = true;
+    s->text = str_from(text, bytes);
+    register_encode(s, &state);
+    struct paxos_ask accept = {.kind = PAXOS_ACCEPT, .ballot = ballot, .state = buf_str(&state)};
+    CHECK(ask(f, &accept).agrees);
+    buf_done(&state);
+    mem_free(text);
+    mem_free(s);
+}
+
+TEST(replica, answers_several_reads_in_order_up_to_the_reply_limit)
+{
+    struct paxos_said said[3];
+    struct fixture f;
+
+    setup(&f);
+    accept_text(&f, one, REGISTER_READS_REPLY_BYTES / 2);
+    CHECK_EQ(read_together(&f, "xkk", said), 2);
+    CHECK(said[0].agrees && ballot_equal(said[0].accepted, none) && !said[0].state.len);
+    CHECK(said[1].agrees && ballot_equal(said[1].accepted, one));
+    accept_text(&f, two, REGISTER_BYTES_MAX);
+    CHECK_EQ(read_together(&f, "kx", said), 1);
+    CHECK(said[0].state.len > REGISTER_BYTES_MAX);
+    f.machine->ops->lost(f.machine, 1);
+    CHECK_EQ(read_together(&f, "kx", said), 2);
+    CHECK(!said[0].agrees && !said[1].agrees);
+    teardown(&f);
+}
+
 /* It is in the log, and would come again at each start. */
 TEST(replica, goes_on_behind_what_is_no_message)
 {
@@ -424,6 +479,7 @@ TEST(commands, of_several_keys_are_refused_by_name)
 }
 
 TEST_MAIN(RUN(commands, that_no_keyspace_has_are_refused),
+          RUN(replica, answers_several_reads_in_order_up_to_the_reply_limit),
           RUN(replica, goes_on_behind_what_is_no_message),
           RUN(replica, keeps_what_it_promised_and_accepted),
           RUN(replica, takes_part_in_nothing_after_it_lost_its_promises),

@@ -22,6 +22,8 @@ static struct engine *proposers_new(struct gateway *front)
     list_init(&p->idle);
     list_init(&p->told);
     list_init(&p->sent);
+    list_init(&p->to_start);
+    list_init(&p->reads_sent);
     p->next = NANOS_NEVER;
     return &p->set.engine;
 }
@@ -91,6 +93,7 @@ static void look_at_members(struct proposers *p)
     (void)replica_set_look_at_map(&p->set);
     struct proposer_members now = members_of(&p->set);
     if (are_equal(&now, &p->members)) return;
+    reads_send(p);
     p->members = now;
     p->idle_bytes_max = idle_room(p);
     LIST_EACH(l, &p->idle)
@@ -111,7 +114,9 @@ void asked_begin(struct asked *a)
     }
     keyed_wake(a->key);
     list_push(&a->key->queue, &a->link);
-    p->next = 0; /* with what else this turn brings */
+    p->next = u64_min(p->next, a->deadline);
+    if (a->key->proposer.phase == PHASE_IDLE && list_is_empty(&a->key->start_link))
+        list_push(&p->to_start, &a->key->start_link); /* with what else this turn brings */
 }
 
 /* WATCH: the EXEC that follows is refused. */
@@ -165,8 +170,7 @@ void proposers_choose_again(struct proposers *p, str key, void (*chosen)(void *,
 static void proposers_submit(struct engine *engine, struct gateway_request *r)
 {
     struct proposers *p = proposers_from(engine);
-    struct asked *a = mem_zalloc(sizeof *a);
-    struct buf name = {0};
+    struct asked *a = mem_alloc(sizeof *a);
     struct entry e = {0};
 
     look_at_members(p);
@@ -179,8 +183,9 @@ static void proposers_submit(struct engine *engine, struct gateway_request *r)
                               : proposers_self(p)->now + proposers_self(p)->config.request_timeout;
     a->turn = (struct turn){.order = r->order, .looks = r->kind != GATEWAY_WRITE};
     a->turn.changes = !a->turn.looks;
-    if (!answers_itself(p, a, &e, &name)) a->key = keyed_find(p, buf_str(&name));
-    buf_done(&name);
+    buf_clear(&p->name);
+    if (!answers_itself(p, a, &e, &p->name)) a->key = keyed_find(p, buf_str(&p->name));
+    if (p->name.cap > SCRATCH_BYTES_MAX) buf_done(&p->name);
     r->asked = a;
     r->state = REQUEST_SENT;
     parts_touch(p->set.front->parts, p->set.front->partition);
@@ -278,6 +283,14 @@ static void look_at_time(struct keyed *k)
                        : proposer_on_time(&k->proposer, proposers_now(p)));
 }
 
+static void start_batches(struct proposers *p)
+{
+    for (struct list *l; (l = list_first(&p->to_start));) {
+        list_remove(l);
+        look_at_time(CONTAINER_OF(l, struct keyed, start_link));
+    }
+}
+
 static void proposers_on_peer_lost(struct engine *e, node_id peer)
 {
     struct proposers *p = proposers_from(e);
@@ -307,6 +320,8 @@ static void proposers_turn(struct engine *e, nanos now)
         p->next = NANOS_NEVER;
         each_busy(p, look_at_time);
     }
+    start_batches(p);
+    reads_send(p);
     replica_set_turn(&p->set, now);
 }
 
@@ -315,7 +330,7 @@ static nanos proposers_deadline(const struct engine *e)
     const struct proposers *p = proposers_from(e);
     nanos upkeep = u64_min(forgetting_deadline(p->forgetting), moving_deadline(p->moving));
 
-    if (!list_is_empty(&p->told)) return 0;
+    if (!list_is_empty(&p->told) || !list_is_empty(&p->to_start) || p->reads) return 0;
     return u64_min(u64_min(p->next, upkeep), replica_set_deadline(&p->set));
 }
 
@@ -328,7 +343,7 @@ static bool proposers_is_idle(const struct engine *e)
 {
     const struct proposers *p = proposers_from(e);
 
-    return has_no_requests(p) && replica_set_is_idle(&p->set);
+    return has_no_requests(p) && !p->reads && replica_set_is_idle(&p->set);
 }
 
 static void refuse_all(struct keyed *k)
@@ -352,6 +367,7 @@ static void proposers_fail_all(struct engine *e)
         tell(p);
         each_busy(p, refuse_all);
     }
+    reads_send(p);
     while (!replica_set_fail_requests(&p->set)) continue;
 }
 
@@ -377,6 +393,10 @@ static void proposers_free(struct engine *e)
         list_remove(l);
         mem_free(CONTAINER_OF(l, struct sent, link));
     }
+    reads_free(p);
+    buf_done(&p->name);
+    buf_done(&p->reply);
+    buf_done(&p->replies);
     hash_table_done(&p->table);
     forgetting_free(p->forgetting);
     moving_free(p->moving);

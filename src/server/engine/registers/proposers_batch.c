@@ -3,7 +3,6 @@
 
 #define BATCH_MAX      64
 #define SESSION_MAX_US (31 * 24 * 3600 * 1000000ULL)
-#define ASK_TIME       (2 * NANOS_SEC) /* then a member's answer is no use any more */
 #define LOOK_AGAIN     (50 * NANOS_MS) /* whether enough members are in reach */
 
 /* ---- answers ---- */
@@ -87,8 +86,11 @@ static void answer_batch(struct keyed *k)
         struct gateway_reply reply = {.outcome = {.kind = (enum outcome_kind)kind},
                                       .bytes = reader_str(&r, reader_u32(&r))};
         bool is_write = a->client && a->client->kind == GATEWAY_WRITE;
-        struct cost cost = cost_of(k, is_write);
-        if (a->client && a->client->wants_cost) reply.cost = &cost;
+        struct cost cost;
+        if (a->client && a->client->wants_cost) {
+            cost = cost_of(k, is_write);
+            reply.cost = &cost;
+        }
         if (is_write && a->client->order) a->client->order->least_copies = k->all->set.majority;
         asked_answer(a, &reply);
     }
@@ -120,7 +122,7 @@ static bool has_room(const struct register_state *s, const struct entry *e)
 }
 
 /* True: the state is another one now. */
-static bool run_one(struct proposers *p, struct asked *a, u64 now_us)
+static bool run_one(struct proposers *p, struct asked *a, u64 now_us, struct buf *reply)
 {
     static const struct session_id none;
     struct register_state *s = p->state;
@@ -129,10 +131,9 @@ static bool run_one(struct proposers *p, struct asked *a, u64 now_us)
 
     err bad = entry_decode(rcbuf_str(a->entry), &e);
     assert(!bad);
-    buf_clear(&a->reply);
     a->outcome = OUTCOME_REPLY;
     if (!a->turn.changes || mem_equal(e.session.bytes, none.bytes, sizeof none.bytes))
-        return runner_run(p->runner, s, now_us, &e, &a->reply);
+        return runner_run(p->runner, s, now_us, &e, reply);
     if (session_end(&e) > s->time_us + SESSION_MAX_US) { /* of another keyspace */
         a->outcome = OUTCOME_SESSION_UNKNOWN;
         return false;
@@ -143,7 +144,7 @@ static bool run_one(struct proposers *p, struct asked *a, u64 now_us)
         return false;
     case REGISTER_HAS_RUN:
         if (!ran->is_kept) a->outcome = OUTCOME_SESSION_NOT_KEPT;
-        buf_append_str(&a->reply, ran->reply);
+        buf_append_str(reply, ran->reply);
         return false;
     case REGISTER_RUNS: break;
     }
@@ -151,10 +152,10 @@ static bool run_one(struct proposers *p, struct asked *a, u64 now_us)
         a->outcome = OUTCOME_SESSIONS_FULL;
         return false;
     }
-    (void)runner_run(p->runner, s, now_us, &e, &a->reply);
+    (void)runner_run(p->runner, s, now_us, &e, reply);
     /* Also of what did nothing: a copy of it may be on its way elsewhere, and would do something later. */
     struct done d = {
-        .number = e.seq, .until_us = session_end(&e), .is_kept = true, .reply = buf_str(&a->reply)};
+        .number = e.seq, .until_us = session_end(&e), .is_kept = true, .reply = buf_str(reply)};
     mem_copy(d.origin, e.session.bytes, sizeof d.origin);
     return register_note_done(s, &d);
 }
@@ -173,7 +174,7 @@ static enum proposer_does run_batch(struct keyed *k)
 {
     struct proposers *p = k->all;
     struct proposer *by = &k->proposer;
-    struct buf state = {0}, replies = {0};
+    struct buf state = {0}, *replies = &p->replies;
     u64 now_us = proposers_time_us(p);
     bool changes = false;
 
@@ -189,47 +190,55 @@ static enum proposer_does run_batch(struct keyed *k)
         proposer_give_up(by);
         return PROPOSER_RESTS;
     }
+    buf_clear(replies);
     LIST_EACH(l, &k->batch)
     {
         struct asked *a = CONTAINER_OF(l, struct asked, link);
+        /* The state borrows the reply of a write until it is encoded. */
+        struct buf *reply = a->turn.changes ? &a->reply : &p->reply;
+        buf_clear(reply);
         changes |= a->chosen ? run_nothing(p->state, now_us, buf_str(&by->state))
-                             : run_one(p, a, now_us);
-    }
-    LIST_EACH(l, &k->batch)
-    {
-        const struct asked *a = CONTAINER_OF(l, struct asked, link);
-        buf_append_u8(&replies, a->outcome);
-        buf_append_u32(&replies, (u32)a->reply.len);
-        buf_append_str(&replies, buf_str(&a->reply));
+                             : run_one(p, a, now_us, reply);
+        buf_append_u8(replies, a->outcome);
+        buf_append_u32(replies, (u32)reply->len);
+        buf_append_str(replies, buf_str(reply));
     }
     if (changes) register_encode(p->state, &state);
-    enum proposer_does does = proposer_ran(by, buf_str(&state), buf_str(&replies),
-                                           proposers_now(p));
+    enum proposer_does does = proposer_ran(by, buf_str(&state), buf_str(replies), proposers_now(p));
     buf_done(&state);
-    buf_done(&replies);
+    if (replies->cap > SCRATCH_BYTES_MAX) {
+        buf_done(replies);
+        buf_done(&p->reply);
+    }
     return does;
 }
 
 /* ---- rounds ---- */
 
-static void on_said(struct gateway_request *req, const struct gateway_reply *reply)
+void keyed_on_said(struct keyed *k, node_id node, u32 round, str bytes, struct paxos_now now)
 {
-    struct sent *s = CONTAINER_OF(req, struct sent, req);
-    struct keyed *k = s->key;
-    struct proposers *p = k->all;
+    const struct proposer_members *m = &k->all->members;
     struct paxos_said said;
     u32 member = 0;
 
-    k->under_way--;
-    while (member < ARRAY_LEN(p->members.nodes) && p->members.nodes[member] != s->node) member++;
-    bool is_heard = !reply->failed && !reply->outcome.kind && member < ARRAY_LEN(p->members.nodes);
-    u32 round = s->round;
-    list_remove(&s->link);
-    mem_free(s);
-    if (is_heard && !register_said_decode(reply->bytes, &said) && register_is_state(said.state))
-        keyed_go_on(k, proposer_on_said(&k->proposer, member, round, &said, proposers_now(p)));
+    while (member < ARRAY_LEN(m->nodes) && m->nodes[member] != node) member++;
+    bool is_member = member < ARRAY_LEN(m->nodes);
+    if (is_member && !register_said_decode(bytes, &said) && register_is_state(said.state))
+        keyed_go_on(k, proposer_on_said(&k->proposer, member, round, &said, now));
     else if (round == k->proposer.round) /* its disk is full, or it has too much to do */
         keyed_go_on(k, keyed_miss(k, member));
+}
+
+static void on_said(struct gateway_request *req, const struct gateway_reply *reply)
+{
+    struct sent *s = CONTAINER_OF(req, struct sent, req);
+    bool is_heard = !reply->failed && !reply->outcome.kind;
+
+    list_remove(&s->link);
+    keyed_on_said(s->key, s->node, s->round, is_heard ? reply->bytes : STR(""),
+                  proposers_now(s->key->all));
+    keyed_release(s->key);
+    mem_free(s);
 }
 
 enum proposer_does keyed_miss(struct keyed *k, u32 member)
@@ -240,11 +249,11 @@ enum proposer_does keyed_miss(struct keyed *k, u32 member)
     return proposer_on_said(by, member, by->round, &(struct paxos_said){0}, proposers_now(k->all));
 }
 
-static u32 in_reach(struct proposers *p, u32 members)
+u32 proposers_in_reach(const struct proposers *p, u32 members)
 {
     u32 near = 0;
 
-    for (u32 i = 0; i < ARRAY_LEN(p->members.nodes); i++) {
+    for (u32 i = 0; members >> i; i++) {
         struct set_member *at = members & BIT(i) ? replica_set_find(&p->set, p->members.nodes[i])
                                                  : NULL;
         if (at && replica_set_is_in_reach(&p->set, at)) near |= BIT(i);
@@ -252,40 +261,43 @@ static u32 in_reach(struct proposers *p, u32 members)
     return near;
 }
 
+void keyed_send(struct keyed *k, node_id node)
+{
+    struct proposers *p = k->all;
+    const struct proposer *by = &k->proposer;
+    struct gateway *g = replica_set_route(&p->set, node);
+
+    if (!g) return; /* the members have changed, so the proposer begins again */
+    struct sent *s = mem_alloc(sizeof *s);
+    *s = (struct sent){.key = k, .node = node, .round = by->round};
+    s->req = (struct gateway_request){.kind = by->ask.kind == PAXOS_READ ? GATEWAY_READ
+                                                                         : GATEWAY_WRITE,
+                                      .entry = register_entry(str_from(k->name, k->len), &by->ask),
+                                      .deadline = proposers_self(p)->now + ASK_TIME,
+                                      .done = on_said};
+    k->under_way++;
+    list_push(&p->sent, &s->link);
+    gateway_submit(g, &s->req);
+}
+
 static enum proposer_does send(struct keyed *k)
 {
     struct proposers *p = k->all;
     struct proposer *by = &k->proposer;
-
-    if (!proposer_may_succeed(
-            by,
-            in_reach(p, by->to))) { /* on the small side of a cut nobody is asked again and again */
-        proposer_put_off(by, proposers_self(p)->now + LOOK_AGAIN);
-        return PROPOSER_RESTS;
-    }
-    struct rcbuf *entry = register_entry(str_from(k->name, k->len), &by->ask);
     enum proposer_does does = PROPOSER_RESTS;
-    u32 away = 0;
+    u32 in_reach;
 
-    for (u32 i = 0; i < ARRAY_LEN(p->members.nodes); i++) {
-        struct set_member *at = by->to & BIT(i) ? replica_set_find(&p->set, p->members.nodes[i])
-                                                : NULL;
-        if (!at || !replica_set_is_in_reach(&p->set, at)) {
-            away |= by->to & BIT(i);
-            continue;
+    if (!reads_add(k, &in_reach)) {
+        in_reach = proposers_in_reach(p, by->to);
+        /* On the small side of a cut nobody is asked again and again. */
+        if (!proposer_may_succeed(by, in_reach)) {
+            proposer_put_off(by, proposers_self(p)->now + LOOK_AGAIN);
+            return PROPOSER_RESTS;
         }
-        struct sent *s = mem_zalloc(sizeof *s);
-        *s = (struct sent){.key = k, .node = at->node, .round = by->round};
-        s->req = (struct gateway_request){
-            .kind = by->ask.kind == PAXOS_READ ? GATEWAY_READ : GATEWAY_WRITE,
-            .entry = rcbuf_from(rcbuf_str(entry)), /* each gateway writes into its own */
-            .deadline = proposers_self(p)->now + ASK_TIME,
-            .done = on_said};
-        k->under_way++;
-        list_push(&p->sent, &s->link);
-        gateway_submit(at->gateway, &s->req);
+        for (u32 i = 0; in_reach >> i; i++)
+            if (in_reach & BIT(i)) keyed_send(k, p->members.nodes[i]);
     }
-    rcbuf_unref(entry);
+    u32 away = by->to & ~in_reach;
     for (u32 i = 0; away >> i && does == PROPOSER_RESTS; i++)
         if (away & BIT(i)) does = keyed_miss(k, i);
     return does;

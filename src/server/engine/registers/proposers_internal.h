@@ -1,4 +1,4 @@
-/* Between proposers.c, proposers_keys.c and proposers_batch.c. */
+/* Between proposers.c, proposers_keys.c, proposers_batch.c and proposers_reads.c. */
 #pragma once
 
 #include "base/hash.h"
@@ -7,6 +7,9 @@
 #include "server/engine/replica_set/program_order.h"
 #include "server/engine/registers/proposers.h"
 #include "server/engine/replica_set/replica_set.h"
+
+#define ASK_TIME          (2 * NANOS_SEC) /* then a member's answer is no use any more */
+#define SCRATCH_BYTES_MAX (16 * KIB)      /* a larger scratch buffer is freed after use */
 
 struct asked { /* a client's request */
     struct proposers *all;
@@ -31,7 +34,8 @@ struct keyed { /* a register that is used here */
     u32 held; /* requests that wait for their turn */
     bool is_busy;
     struct hash_link in_table;
-    struct list link; /* among those at work, or those at rest, the latest first */
+    struct list link;       /* among those at work, or those at rest, the latest first */
+    struct list start_link; /* in `to_start`, or empty */
     u32 len;
     u8 name[];
 };
@@ -62,6 +66,10 @@ struct proposers {
     u64 actor;
     struct hash_table table;
     struct list busy, idle, told, sent; /* told: answered at the next turn */
+    struct list to_start;               /* idle proposers with new requests, for the next turn */
+    struct reads *reads;                /* gathered for the next turn to send; NULL: none */
+    struct list reads_sent;
+    struct buf name, reply, replies; /* scratch */
     u32 idle_count;
     size_t idle_bytes, idle_bytes_max;
     u64 last_number; /* of a batch of a register that is not used here any more */
@@ -109,6 +117,8 @@ struct keyed *keyed_find(struct proposers *p, str name);
 void keyed_wake(struct keyed *k);
 void keyed_rest(struct keyed *k); /* its state and promise are kept, while there is room */
 void keyed_forget(struct keyed *k);
+/* Ends one count of `under_way`. The register may be gone afterwards. */
+void keyed_release(struct keyed *k);
 
 /* ---- proposers_batch.c: requests that run together, until they are answered ---- */
 
@@ -121,3 +131,14 @@ void asked_answer(struct asked *a, const struct gateway_reply *reply); /* once *
 void asked_refuse(struct asked *a, enum outcome_kind kind);
 void asked_leave_order(struct asked *a);
 void asked_free(struct asked *a);
+u32 proposers_in_reach(const struct proposers *p, u32 members);
+void keyed_send(struct keyed *k, node_id node); /* the proposer's `ask`, in a request of its own */
+/* `said` is empty if the member gave no answer. */
+void keyed_on_said(struct keyed *k, node_id node, u32 round, str said, struct paxos_now now);
+
+/* ---- proposers_reads.c: READs of several registers in one request ---- */
+
+/* Takes the proposer's `ask` for the members `*in_reach`. False: it cannot share a request. */
+bool reads_add(struct keyed *k, u32 *in_reach);
+void reads_send(struct proposers *p);
+void reads_free(struct proposers *p); /* after the gateways */

@@ -4,6 +4,8 @@
 #include "base/hash.h"
 
 #define IDLE_MAX 4096 /* registers whose latest state and promise are kept here */
+/* Without a promise, such a state costs less to read again than to keep. */
+#define SMALL_STATE_BYTES 1024
 
 void keyed_forget(struct keyed *k)
 {
@@ -11,6 +13,7 @@ void keyed_forget(struct keyed *k)
 
     p->last_number = u64_max(p->last_number, k->proposer.number);
     list_remove(&k->link);
+    list_remove(&k->start_link);
     hash_table_remove(&p->table, &k->in_table);
     proposer_done(&k->proposer);
     mem_free(k);
@@ -19,6 +22,21 @@ void keyed_forget(struct keyed *k)
 static size_t bytes_of(const struct keyed *k)
 {
     return sizeof *k + k->len + k->proposer.state.cap + k->proposer.found_state.cap;
+}
+
+static void evict(struct keyed *k)
+{
+    k->all->idle_count--;
+    k->all->idle_bytes -= bytes_of(k);
+    keyed_forget(k);
+}
+
+void keyed_release(struct keyed *k)
+{
+    const struct proposer *by = &k->proposer;
+    bool saves_work = !by->only_reads || by->held.time || by->state.len > SMALL_STATE_BYTES;
+
+    if (!--k->under_way && !k->is_busy && !k->held && !saves_work) evict(k);
 }
 
 static void make_room(struct proposers *p)
@@ -30,9 +48,7 @@ static void make_room(struct proposers *p)
         l = l->prev;
         if (k->under_way || k->held)
             continue; /* a member that was not needed answers yet, or somebody comes back to it */
-        p->idle_count--;
-        p->idle_bytes -= bytes_of(k);
-        keyed_forget(k);
+        evict(k);
     }
 }
 
@@ -41,9 +57,10 @@ void keyed_rest(struct keyed *k)
     struct proposers *p = k->all;
 
     for (u32 i = 0; i < PROPOSER_TRIES_KEPT; i++) buf_done(&k->proposer.ran[i].replies);
-    buf_shrink(&k->proposer.state);
+    if (k->proposer.state.cap > k->proposer.state.len) buf_shrink(&k->proposer.state);
     buf_done(&k->proposer.found_state);
     k->is_busy = false;
+    list_remove(&k->start_link);
     list_remove(&k->link);
     list_insert_before(p->idle.next, &k->link);
     p->idle_count++;
@@ -81,6 +98,7 @@ struct keyed *keyed_find(struct proposers *p, str name)
     proposer_set_members(&k->proposer, p->members.epoch, p->members.old, p->members.new);
     list_init(&k->queue);
     list_init(&k->batch);
+    list_init(&k->start_link);
     hash_table_add(&p->table, &k->in_table, hash);
     list_push(&p->idle, &k->link);
     p->idle_count++;

@@ -46,15 +46,12 @@ static void close_registers(void)
     kvs_image_free(image);
 }
 
-static void say(u32 which, const struct paxos_said *said)
+static void reply_with(u32 which, str reply)
 {
-    struct buf b = {0};
-
-    register_said_encode(said, &b);
     const struct asked *a = &w.asked[which];
-    struct forward_reply r = {.status = PART_DONE, .hlc = 1, .reply = buf_str(&b)};
+    struct forward_reply r = {.status = PART_DONE, .hlc = 1, .reply = reply};
     struct part_answer here = {
-        .to = {1, 1, a->number}, .status = PART_DONE, .hlc = 1, .reply = buf_str(&b)};
+        .to = {1, 1, a->number}, .status = PART_DONE, .hlc = 1, .reply = reply};
     struct frame f = {.req = a->number};
     struct buf body = {0};
 
@@ -64,8 +61,40 @@ static void say(u32 which, const struct paxos_said *said)
     else
         CHECK_OK(gateway_on_reply(w.g, a->at, &f, buf_str(&body)));
     buf_done(&body);
+}
+
+/* The number of READs that share this request; 0: it is a separate one. */
+static u32 shared_reads(u32 which)
+{
+    struct entry e;
+    struct entry_command words;
+    u32 count = 0;
+
+    CHECK_OK(entry_decode(rcbuf_str(w.asked[which].entry), &e));
+    struct reader r = reader_of(e.body);
+    CHECK_OK(entry_decode_command(&r, &words));
+    if (str_equal(words.argv[0], STR(REGISTER_READS)))
+        for (struct register_reads each = register_reads_of(words.argv[1]);
+             register_reads_next(&each);)
+            count++;
+    entry_command_done(&words);
+    return count;
+}
+
+/* Answers the first `count` READs of a shared request, or a separate request. */
+static void say_each(u32 which, const struct paxos_said *said, u32 count)
+{
+    struct buf b = {0};
+
+    for (u32 i = 0; i < count; i++) {
+        if (shared_reads(which)) buf_append_u32(&b, (u32)(1 + 16 + 16 + said[i].state.len));
+        register_said_encode(&said[i], &b);
+    }
+    reply_with(which, buf_str(&b));
     buf_done(&b);
 }
+
+static void say(u32 which, const struct paxos_said *said) { say_each(which, said, 1); }
 
 /* ---- members that forget ---- */
 
@@ -413,7 +442,121 @@ TEST(proposers, a_held_request_has_its_time_from_the_answer_before_it)
     close_registers();
 }
 
-TEST_MAIN(RUN(proposers, a_held_request_has_its_time_from_the_answer_before_it),
+/* ---- reads that share a request ---- */
+
+struct two_reads {
+    struct op a, b;
+    struct buf states[2];
+    struct paxos_said said[2]; /* a is "A", and b is "B" */
+};
+
+/* Requests 0 to 2 are then those of nodes 1 to 3, if these are at level 3. */
+static void read_two(struct two_reads *t, u32 at_level_3)
+{
+    struct register_state *s = mem_zalloc(sizeof *s);
+
+    *t = (struct two_reads){0};
+    for (u32 i = 0; i < 2; i++) {
+        s->is_there = true;
+        s->text = i ? STR("B") : STR("A");
+        register_encode(s, &t->states[i]);
+        t->said[i] = (struct paxos_said){
+            .agrees = true, .accepted = one, .state = buf_str(&t->states[i])};
+    }
+    mem_free(s);
+    open_registers();
+    w.at_level_3 = at_level_3;
+    submit_words(&t->a, GATEWAY_READ, NULL, "get", "a");
+    submit_words(&t->b, GATEWAY_READ, NULL, "get", "b");
+    turn(0);
+}
+
+static void check_and_close(struct two_reads *t)
+{
+    CHECK_STR(str_of(t->a.reply), "$1\r\nA\r\n");
+    CHECK_STR(str_of(t->b.reply), "$1\r\nB\r\n");
+    buf_done(&t->states[0]);
+    buf_done(&t->states[1]);
+    close_registers();
+}
+
+TEST(reads, share_one_request_to_each_member_and_wait_for_a_majority)
+{
+    struct two_reads t;
+
+    read_two(&t, BIT(2) | BIT(3));
+    CHECK_EQ(w.count, 3);
+    for (u32 i = 0; i < 3; i++) CHECK_EQ(shared_reads(i), 2);
+    say_each(0, t.said, 2);
+    CHECK(!t.a.done && !t.b.done);
+    say_each(2, t.said, 2);
+    say_each(1, t.said, 2);
+    CHECK(t.a.done == 1 && t.b.done == 1);
+    check_and_close(&t);
+}
+
+TEST(reads, repair_only_the_register_on_which_members_differ)
+{
+    struct two_reads t;
+
+    read_two(&t, BIT(2) | BIT(3));
+    say_each(0, t.said, 2);
+    say_each(1, (struct paxos_said[]){t.said[0], {.agrees = true}}, 2);
+    CHECK(t.a.done && !t.b.done);
+    turn(0);
+    CHECK_EQ(w.count, 5);
+    CHECK_EQ(w.asked[3].kind, GATEWAY_WRITE);
+    say(3, &(struct paxos_said){.agrees = true, .accepted = one});
+    check_and_close(&t);
+}
+
+TEST(reads, that_a_reply_leaves_out_are_sent_separately)
+{
+    struct two_reads t;
+
+    read_two(&t, BIT(2) | BIT(3));
+    say_each(0, t.said, 2);
+    say_each(1, t.said, 1);
+    CHECK(t.a.done && !t.b.done);
+    turn(0);
+    CHECK_EQ(w.count, 4);
+    CHECK(w.asked[3].at == 2 && !shared_reads(3));
+    say(3, &t.said[1]);
+    check_and_close(&t);
+}
+
+TEST(reads, reach_a_member_of_level_2_separately)
+{
+    struct two_reads t;
+
+    read_two(&t, BIT(3));
+    CHECK_EQ(w.count, 4);
+    CHECK(w.asked[1].at == 2 && !shared_reads(1) && w.asked[2].at == 2 && !shared_reads(2));
+    say_each(3, t.said, 2);
+    say(1, &t.said[0]);
+    say(2, &t.said[1]);
+    check_and_close(&t);
+}
+
+TEST(reads, count_a_malformed_reply_as_no_answer)
+{
+    struct two_reads t;
+
+    read_two(&t, BIT(2) | BIT(3));
+    say_each(0, t.said, 2);
+    reply_with(1, STR("-TRYAGAIN this node has no map of the cluster yet\r\n"));
+    turn(0);
+    CHECK(!t.a.done && !t.b.done && w.count == 3);
+    say_each(2, t.said, 2);
+    check_and_close(&t);
+}
+
+TEST_MAIN(RUN(reads, share_one_request_to_each_member_and_wait_for_a_majority),
+          RUN(reads, repair_only_the_register_on_which_members_differ),
+          RUN(reads, that_a_reply_leaves_out_are_sent_separately),
+          RUN(reads, reach_a_member_of_level_2_separately),
+          RUN(reads, count_a_malformed_reply_as_no_answer),
+          RUN(proposers, a_held_request_has_its_time_from_the_answer_before_it),
           RUN(moving, needs_more_than_half_of_an_even_number_of_members),
           RUN(forgetting, waits_for_each_member),
           RUN(proposers, take_a_state_that_is_none_for_no_answer),

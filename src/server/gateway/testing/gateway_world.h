@@ -27,7 +27,7 @@ static struct world {
     struct gateway *g;
     node_id leader, near;
     const struct core *map; /* NULL: none has come yet */
-    u32 away;               /* nodes, as bits */
+    u32 away, at_level_3;   /* nodes, as bits */
     struct asked asked[ASKED_MAX];
     u32 count;
     struct frame frame; /* being sent */
@@ -47,7 +47,7 @@ struct op { /* a request and what came of it */
 
 /* ---- in place of the node, its peers and its partition ---- */
 
-u32 peers_level(const struct peers *p, node_id of) { return (void)p, (void)of, 2; }
+u32 peers_level(const struct peers *p, node_id of) { return (void)p, w.at_level_3 & BIT(of) ? 3 : 2; }
 struct machine *part_machine(struct part *p)
 {
     static const struct machine_ops none;
