@@ -262,6 +262,11 @@ static bool is_better(const struct replica_set *s, const struct set_member *m,
     return is_late(s, best) && !is_late(s, m);
 }
 
+static bool is_usable(const struct replica_set *s, const struct set_member *m)
+{
+    return m->in_new && !m->lacks && replica_set_is_in_reach(s, m);
+}
+
 /* The local replica, else one in this datacentre, else any in reach. The choice stays until another
  * is better: a write supersedes only what its replica has seen, and pipelined requests overlap only
  * at one replica. */
@@ -269,13 +274,13 @@ struct set_member *replica_set_nearest(struct replica_set *s)
 {
     struct set_member *best = NULL;
     u32 best_at = 0;
+    struct set_member *own = replica_set_find(s, s->front->self->config.self);
 
+    if (own && is_usable(s, own)) return own;
     for (u32 i = 0; i < s->count; i++) {
         u32 at = (i + s->nearest) % s->count;
         struct set_member *m = replica_set_at(s, at);
-        if (!m->in_new || m->lacks || !replica_set_is_in_reach(s, m)) continue;
-        if (!is_remote(s, m)) return m;
-        if (best && !is_better(s, m, best)) continue;
+        if (!is_usable(s, m) || (best && !is_better(s, m, best))) continue;
         best = m;
         best_at = at;
     }
