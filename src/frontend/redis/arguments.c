@@ -24,6 +24,13 @@ static const struct secret {
     {"config", "tls-key-file-pass", 1},
 };
 
+static bool has_secrets(str command)
+{
+    for (size_t i = 0; i < ARRAY_LEN(secrets); i++)
+        if (str_is_word(command, secrets[i].command)) return true;
+    return false;
+}
+
 bool redis_arg_is_secret(const str *argv, u32 at)
 {
     if (at == 0) return false;
@@ -41,16 +48,18 @@ bool redis_arg_is_secret(const str *argv, u32 at)
 
 static void put_arg(struct resp_writer *w, str arg)
 {
-    char text[SHOWN_ARG_BYTES + 48];
+    static const char open[] = "... (", close[] = " more bytes)";
+    u8 text[SHOWN_ARG_BYTES + sizeof open + RESP_I64_TEXT + sizeof close];
 
     if (arg.len <= SHOWN_ARG_BYTES) {
         resp_bulk(w, arg);
         return;
     }
-    memcpy(text, arg.at, SHOWN_ARG_BYTES);
-    int more = snprintf(text + SHOWN_ARG_BYTES, sizeof text - SHOWN_ARG_BYTES,
-                        "... (%zu more bytes)", arg.len - SHOWN_ARG_BYTES);
-    resp_bulk(w, str_from(text, SHOWN_ARG_BYTES + (size_t)more));
+    u8 *at = mempcpy(text, arg.at, SHOWN_ARG_BYTES);
+    at = mempcpy(at, open, sizeof open - 1);
+    at += resp_format_i64((i64)(arg.len - SHOWN_ARG_BYTES), at);
+    at = mempcpy(at, close, sizeof close - 1);
+    resp_bulk(w, str_from(text, (size_t)(at - text)));
 }
 
 /* The last string says how many are left out. */
@@ -66,9 +75,11 @@ void redis_args_trim(const str *argv, u32 argc, struct buf *out)
 {
     struct resp_writer w = {out, 2};
     u32 shown = argc > SHOWN_ARGS ? SHOWN_ARGS - 1 : argc;
+    bool may_redact = argc && has_secrets(argv[0]);
 
     resp_array(&w, argc > SHOWN_ARGS ? SHOWN_ARGS : argc);
-    for (u32 i = 0; i < shown; i++) put_arg(&w, redis_arg_is_secret(argv, i) ? redacted : argv[i]);
+    for (u32 i = 0; i < shown; i++)
+        put_arg(&w, may_redact && redis_arg_is_secret(argv, i) ? redacted : argv[i]);
     if (shown < argc) put_rest(&w, argc - shown);
 }
 

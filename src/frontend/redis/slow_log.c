@@ -5,10 +5,13 @@
 #include "server/node/node_calls.h"
 #include "frontend/redis/door_state.h"
 
+/* An overloaded node logs every request and shows few, so only SLOWLOG GET formats an entry. */
 struct slow_entry {
     struct list link;
+    u64 id, time_us, took_us;
+    str args, address, name; /* in `bytes` */
     size_t len;
-    u8 reply[]; /* its element of SLOWLOG GET, which is the same in RESP2 and RESP3 */
+    u8 bytes[];
 };
 
 void redis_slow_log_init(struct slow_log *l)
@@ -39,24 +42,27 @@ void redis_slow_log_reset(struct slow_log *l)
     while (l->count) drop_oldest(l);
 }
 
+static str keep(struct slow_entry *e, str s)
+{
+    u8 *at = e->bytes + e->len;
+
+    mem_copy(at, s.at, s.len);
+    e->len += s.len;
+    return str_from(at, s.len);
+}
+
 void redis_slow_log_add(struct client *c, u64 us, str args)
 {
     struct redis_door *d = c->door;
     struct slow_log *l = &d->slow_log;
-    struct buf text = {0};
-    struct resp_writer w = {&text, 2};
+    str address = str_of(redis_client_address(c)), name = str_of(c->name ? c->name : "");
+    size_t len = args.len + address.len + name.len;
+    struct slow_entry *e = mem_alloc(sizeof *e + len);
 
-    resp_array(&w, 6);
-    resp_integer(&w, (i64)l->last_id++);
-    resp_integer(&w, (i64)(node_time_us(d->node) / 1000000));
-    resp_integer(&w, (i64)us);
-    buf_append_str(&text, args);
-    resp_bulk_text(&w, redis_client_address(c));
-    resp_bulk_text(&w, c->name ? c->name : "");
-    struct slow_entry *e = mem_alloc(sizeof *e + text.len);
-    e->len = text.len;
-    mem_copy(e->reply, buf_bytes(&text), text.len);
-    buf_done(&text);
+    *e = (struct slow_entry){.id = l->last_id++, .time_us = node_time_us(d->node), .took_us = us};
+    e->args = keep(e, args);
+    e->address = keep(e, address);
+    e->name = keep(e, name);
     list_insert_before(l->entries.next, &e->link);
     l->count++;
     l->bytes += sizeof *e + e->len;
@@ -72,6 +78,12 @@ void redis_slow_log_reply(const struct slow_log *l, u32 count, struct resp_write
     {
         const struct slow_entry *e = CONTAINER_OF(at, struct slow_entry, link);
         if (!left--) break;
-        buf_append(w->out, e->reply, e->len);
+        resp_array(w, 6);
+        resp_integer(w, (i64)e->id);
+        resp_integer(w, (i64)(e->time_us / 1000000));
+        resp_integer(w, (i64)e->took_us);
+        buf_append_str(w->out, e->args);
+        resp_bulk(w, e->address);
+        resp_bulk(w, e->name);
     }
 }
