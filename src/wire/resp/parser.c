@@ -161,12 +161,38 @@ static enum resp_status parse_bulk_length(struct resp_parser *p, str input)
     return RESP_REQUEST;
 }
 
+/* Most requests arrive whole, and need no record of a place to continue from. Returns the request's
+ * length, or 0 if the request is incomplete, unusual or over a limit: the general path decides. */
+static size_t parse_whole(struct resp_parser *p, str input)
+{
+    const size_t have = size_min(input.len, p->request_max), bulk_max = p->bulk_max;
+    str *args = p->args;
+    size_t at, bytes;
+    i64 count, length;
+
+    if (!header_line_fast(input.at, have, &count, &at) || count > p->args_cap) return 0;
+    for (i64 i = 0; i < count; i++) {
+        if (!header_line_fast(input.at + at, have - at, &length, &bytes)) return 0;
+        if (input.at[at] != '$' || (size_t)length > bulk_max) return 0;
+        args[i] = str_from(input.at + at + bytes, (size_t)length);
+        at += bytes + (size_t)length + 2;
+        if (at > have) return 0;
+    }
+    p->argc = (u32)count;
+    return at;
+}
+
 enum resp_status resp_parse(struct resp_parser *p, str input, size_t *consumed)
 {
     if (p->at == 0 && p->argc) begin(p);
     if (input.len == 0) return RESP_INCOMPLETE;
     if (input.at[0] != '*') return resp_parse_inline(p, input, consumed);
     if (p->args_wanted < 0) {
+        size_t whole = p->scanned ? 0 : parse_whole(p, input);
+        if (LIKELY(whole)) {
+            *consumed = whole;
+            return RESP_REQUEST;
+        }
         enum resp_status s = parse_count(p, input);
         if (s != RESP_REQUEST) return s;
     }
