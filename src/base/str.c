@@ -30,10 +30,12 @@ static u8 lower(u8 c) { return c >= 'A' && c <= 'Z' ? (u8)(c | 0x20) : c; }
 
 bool str_is_word(str s, const char *word)
 {
-    size_t i = 0;
-    for (; i < s.len; i++)
-        if (word[i] == 0 || lower(s.at[i]) != lower((u8)word[i])) return false;
-    return word[i] == 0;
+    for (size_t i = 0; i < s.len; i++) {
+        u8 ours = (u8)word[i], differs = s.at[i] ^ ours;
+        bool is_letter = (u8)((ours | 0x20) - 'a') < 26;
+        if (is_letter ? differs & ~0x20 : differs || !ours) return false;
+    }
+    return word[s.len] == 0;
 }
 
 bool str_equal_word(str a, str b)
