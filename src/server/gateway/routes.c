@@ -125,10 +125,9 @@ static struct partition *find(const struct routes *r, u64 part)
 
 void routes_refresh(struct routes *r, struct keyspace_routes *k)
 {
-    const struct core *map = routes_map(r);
-
     if (k->version == r->version) return;
     if (MUTANT(routes_outlive_their_map) && k->count) return;
+    const struct core *map = routes_map(r);
     if (map)
         make_of_map(k, core_keyspace(map, k->id));
     else
