@@ -65,7 +65,7 @@ static void slot_free(struct slot *s)
         mem_free(s);
         return;
     }
-    list_push(&d->slots.free, &s->link);
+    list_insert_before(d->slots.free.next, &s->link); /* reused first, while it is in the cache */
     d->slots.free_count++;
 }
 

@@ -6,6 +6,8 @@
 #define APPLY_ENTRIES_PER_TURN 512 /* under a millisecond: another partition has something to do, too */
 #define APPLY_BYTES_PER_TURN   (4 * MIB)
 #define HINTS_AHEAD            16 /* so many waits for memory overlap */
+#define ENTRIES_AHEAD          8  /* of a hint, which reads its entry */
+#define ENTRY_HINT_BYTES       384
 
 static void tell(enum outcome_kind kind, struct buf *reply, enum part_status *status)
 {
@@ -223,6 +225,10 @@ static void hint(struct part *p, u64 index)
     const struct raft_entry *re = raft_entry_at(p->raft, index);
     struct entry e;
 
+    if (index + ENTRIES_AHEAD <= p->apply.target) {
+        const u8 *later = (const u8 *)raft_entry_at(p->raft, index + ENTRIES_AHEAD)->data;
+        for (u32 at = 0; later && at < ENTRY_HINT_BYTES; at += 64) __builtin_prefetch(later + at);
+    }
     if (re->kind != RAFT_COMMAND || !p->machine->ops->prefetch) return;
     if (!entry_decode(rcbuf_str(re->data), &e)) p->machine->ops->prefetch(p->machine, &e);
 }

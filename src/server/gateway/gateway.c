@@ -111,6 +111,16 @@ static void forget_size(struct gateway *g, const struct gateway_request *r)
     g->stats.inflight_bytes -= gateway_request_bytes(r);
 }
 
+/* Answers mostly come in the order of the list, a disk write after the requests were last used. The
+ * frontend's state follows its request in memory. */
+static void prefetch_request(const struct list *link)
+{
+    uintptr_t request = (uintptr_t)link - offsetof(struct gateway_request, link);
+
+    for (u32 at = 0; at < 3 * sizeof(struct gateway_request); at += 64)
+        __builtin_prefetch((const void *)(request + at), 1);
+}
+
 void gateway_complete(struct gateway *g, struct gateway_request *r,
                      const struct gateway_reply *reply)
 {
@@ -120,6 +130,7 @@ void gateway_complete(struct gateway *g, struct gateway_request *r,
     nanos now = g->self->now;
     if (!reply->failed) g->answered_at = now;
     if (gateway_is_write(r) && !reply->failed) delay_note(&g->delay, now, now - r->asked_at);
+    prefetch_request(r->link.next);
     list_remove(&r->link);
     forget_size(g, r);
     bool no_matter = now < r->deadline || reply->outcome.kind == OUTCOME_BUSY;
