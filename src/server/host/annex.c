@@ -171,10 +171,15 @@ static void on_release(void *context, u64 part, u64 index)
     say(context, SLIP_RELEASE, NULL, &f, sizeof f);
 }
 
+static void on_retain(void *context, const struct wal_retention *r)
+{
+    say(context, SLIP_RETAIN, NULL, r, sizeof *r);
+}
+
 static void on_hold(void *context, bool hold) { say(context, SLIP_HOLD, NULL, &hold, sizeof hold); }
 
 static const struct wal_lane_ops lane_ops = {
-    .stage = on_stage, .release = on_release, .hold = on_hold};
+    .stage = on_stage, .release = on_release, .retain = on_retain, .hold = on_hold};
 
 /* ---- what home tells ---- */
 

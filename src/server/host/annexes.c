@@ -234,6 +234,7 @@ static void take_slip(struct parts *ps, struct annex *a, const struct slip *s)
         f = slip_head(s, sizeof *f, &rest);
         wal_release(ps->wal, f->part, f->index);
         break;
+    case SLIP_RETAIN: wal_retain(ps->wal, slip_head(s, sizeof(struct wal_retention), &rest)); break;
     case SLIP_HOLD: wal_hold(ps->wal, *(const bool *)slip_head(s, sizeof(bool), &rest)); break;
     case SLIP_JOB:
         env_job_submit(ps->env, *(struct env_job *const *)slip_head(s, sizeof(void *), &rest));

@@ -24,6 +24,7 @@ enum slip_kind {
     SLIP_STAGE,   /* struct wal_frame, the payload */
     SLIP_MARK,    /* counts as one of them */
     SLIP_RELEASE, /* struct wal_frame: part and index */
+    SLIP_RETAIN,  /* struct wal_retention */
     SLIP_HOLD,    /* bool */
     SLIP_JOB,     /* struct env_job *: to be run */
     SLIP_STATE,   /* struct lodger_state, as of now */

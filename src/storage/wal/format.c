@@ -81,6 +81,8 @@ static bool is_unit(const u8 *at) { return get_u32(at) == UNIT_MAGIC || is_seale
 
 u32 wal_unit_start(const u8 *unit) { return is_sealed(unit) ? WAL_SEALED_HEADER : WAL_UNIT_HEADER; }
 
+u32 wal_unit_len(const u8 *unit) { return get_u32(unit + 36); }
+
 static bool matches(u32 stored, u32 computed)
 {
     return stored == computed || MUTANT(wal_checksums_ignored);
@@ -119,7 +121,7 @@ const char *wal_unit_check(const u8 *at, u64 room, struct wal_place place,
     static const u8 zero[16];
 
     if (room < WAL_BLOCK || !is_unit(at)) return "no unit";
-    u32 len = get_u32(at + 36);
+    u32 len = wal_unit_len(at);
     if (!is_at_its_place(at, place))
         return "written for another place or an earlier use of the file";
     if (len < wal_unit_start(at) || len > room) return "length";

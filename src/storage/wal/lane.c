@@ -10,6 +10,8 @@ struct wal *wal_lane_new(const struct wal_lane_ops *ops, void *context)
     return w;
 }
 
+bool wal_is_lane(const struct wal *w) { return w->lane.ops; }
+
 u64 wal_lane_stage(struct wal *w, const struct wal_frame *f, const str *parts, u32 count)
 {
     w->lane.used += WAL_FRAME_OVERHEAD;

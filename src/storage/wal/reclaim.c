@@ -1,6 +1,6 @@
 /* Which file is not needed any more. Per segment and part: the largest entry and marker index in
  * it. Per part: what its owner released, and the newest hard state, which must outlive every file
- * it was in. */
+ * it was in. A released file may be retained for a follower that is behind. */
 #include "storage/wal/wal_internal.h"
 
 #include "base/assert.h"
@@ -101,8 +101,16 @@ static void note_hard_state(struct wal_part *part, const struct wal_segment *s,
     part->hard_lsn = lsn;
 }
 
+static void note_entry(struct wal_run *run, u64 index, u64 lsn)
+{
+    if (!run->first || index != run->last + 1) *run = (struct wal_run){.first = index, .lsn = lsn};
+    run->last = index;
+}
+
 static void forget_uses(struct wal *w, u32 part)
 {
+    w->parts.parts[part].run = (struct wal_run){0};
+    w->parts.parts[part].retention.from = 0;
     for (u32 i = 0; i < w->segments.count; i++) {
         struct wal_segment *s = w->segments.at[i];
         for (u32 j = 0; j < s->use_count; j++)
@@ -152,10 +160,12 @@ void wal_reclaim_note(struct wal *w, struct wal_segment *s, const struct wal_fra
     if (f->type == WAL_PAD) return;
     u32 at = part_at(p, f->part);
     note_replica(w, at, f->repl);
+    if (f->type == WAL_TRUNC_SUFFIX || f->type == WAL_SNAP_DONE) p->parts[at].run = (struct wal_run){0};
     switch (f->type) {
     case WAL_ENTRY: {
         struct wal_use *use = use_of(p, at, s);
         use->entry_last = u64_max(use->entry_last, f->index);
+        note_entry(&p->parts[at].run, f->index, lsn);
         break;
     }
     case WAL_HARD_STATE:
@@ -179,6 +189,33 @@ void wal_reclaim_release(struct wal *w, u64 part, u64 index)
     p->released = u64_max(p->released, index);
 }
 
+void wal_reclaim_retain(struct wal *w, const struct wal_retention *r)
+{
+    u32 at = part_at(&w->parts, r->part);
+
+    w->parts.parts[at].retention = *r;
+}
+
+struct wal_run wal_reclaim_run(struct wal *w, u64 part)
+{
+    u32 at = part_at(&w->parts, part);
+
+    return w->parts.parts[at].run;
+}
+
+const struct wal_segment *wal_reclaim_find(struct wal *w, u64 part, u64 index)
+{
+    u32 at = part_at(&w->parts, part);
+
+    for (u32 i = 0; i < w->segments.count; i++) {
+        const struct wal_segment *s = w->segments.at[i];
+        if (s->end_lsn < w->parts.parts[at].run.lsn) continue;
+        for (u32 j = 0; j < s->use_count; j++)
+            if (s->uses[j].part == at && s->uses[j].entry_last >= index) return s;
+    }
+    return NULL;
+}
+
 void wal_reclaim_renewed(struct wal *w, u64 part, u64 lsn)
 {
     u32 at = part_at(&w->parts, part);
@@ -198,25 +235,25 @@ void wal_reclaim_renewed(struct wal *w, u64 part, u64 lsn)
 
 u64 wal_reclaim_holder(const struct wal *w)
 {
-    const struct wal_segment *s = w->segments.at[0];
+    const struct wal_segment *s = w->segments.at[w->segments.retained];
 
-    for (u32 i = 0; i < s->use_count && w->segments.head > 0; i++) {
+    for (u32 i = 0; i < s->use_count && w->segments.head > w->segments.retained; i++) {
         const struct wal_part *part = &w->parts.parts[s->uses[i].part];
         if (s->uses[i].entry_last > part->released) return part->id;
     }
     return 0;
 }
 
-/* Nothing but hard states, if those, keeps the oldest segment. */
-static bool is_released(const struct wal *w)
+/* Recovery needs nothing but hard states, if those, of the segment at this place in the row. */
+static bool is_released(const struct wal *w, u32 at)
 {
     const struct wal_segments *row = &w->segments;
 
-    if (row->head == 0) return false;
-    const struct wal_segment *s = row->at[0];
+    if (row->head <= at) return false;
+    const struct wal_segment *s = row->at[at];
     u64 durable = w->units.durable;
     if (durable < s->end_lsn || durable < s->pin_lsn) return false;
-    if (durable <= row->at[1]->start_lsn) return false; /* no unit in a later file is durable */
+    if (durable <= row->at[at + 1]->start_lsn) return false; /* no unit in a later file is durable */
 
     for (u32 i = 0; i < s->use_count; i++) {
         const struct wal_use *use = &s->uses[i];
@@ -227,10 +264,27 @@ static bool is_released(const struct wal *w)
     return true;
 }
 
+/* Of the oldest segment, which is released. */
+static bool is_retained(const struct wal *w)
+{
+    const struct wal_segments *row = &w->segments;
+    const struct wal_segment *s = row->at[0];
+    u64 others = row->retained ? row->at[row->retained]->start_lsn - row->at[1]->start_lsn : 0;
+
+    if (w->stats.full || row->holders) return false;
+    for (u32 i = 0; i < s->use_count; i++) {
+        const struct wal_retention *r = &w->parts.parts[s->uses[i].part].retention;
+        if (r->from && s->uses[i].entry_last >= r->from && others < r->bytes_max) return true;
+    }
+    return false;
+}
+
 void wal_reclaim_restage(struct wal *w)
 {
     if (MUTANT(wal_recycle_forgets_hard_state)) return;
-    if (!is_released(w)) return;
+    if (!is_released(w, 0)) return;
+    while (is_retained(w) && is_released(w, w->segments.retained)) w->segments.retained++;
+    if (is_retained(w)) return;
 
     const struct wal_segment *s = w->segments.at[0];
     for (u32 i = 0; i < s->use_count; i++) {
@@ -245,7 +299,7 @@ void wal_reclaim_restage(struct wal *w)
 
 bool wal_reclaim_may_retire(const struct wal *w)
 {
-    if (!is_released(w)) return false;
+    if (!is_released(w, 0) || is_retained(w)) return false;
 
     const struct wal_segment *s = w->segments.at[0];
     for (u32 i = 0; i < s->use_count; i++) {

@@ -168,7 +168,8 @@ static void plan_retire(struct wal *w)
     j->kind = WAL_JOB_RETIRE;
     j->renamed = j->from_spare = false;
     j->retire_seq = g->seq;
-    j->keep = s->spare_count < WAL_SPARES_MAX && g->bytes == w->config.segment_bytes;
+    u32 spares_max = s->retained ? WAL_SPARES_RETAINED : WAL_SPARES_MAX;
+    j->keep = s->spare_count < spares_max && g->bytes == w->config.segment_bytes;
     j->file = g->file;
     g->file = NULL;
 
@@ -177,6 +178,7 @@ static void plan_retire(struct wal *w)
     s->count--;
     s->head--;
     s->ready--;
+    if (s->retained) s->retained--;
     memmove(s->at, s->at + 1, s->count * sizeof *s->at);
 }
 

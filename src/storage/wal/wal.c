@@ -251,6 +251,14 @@ void wal_release(struct wal *w, u64 part, u64 index)
         wal_reclaim_release(w, part, index);
 }
 
+void wal_retain(struct wal *w, const struct wal_retention *r)
+{
+    if (UNLIKELY(w->lane.ops))
+        w->lane.ops->retain(w->lane.context, r);
+    else
+        wal_reclaim_retain(w, r);
+}
+
 /* Of a lane nobody knows its files. */
 bool wal_is_held_by(const struct wal *w, u64 part) { return !w->lane.ops && wal_reclaim_holder(w) == part; }
 
@@ -269,7 +277,12 @@ void wal_forget_others(struct wal *w, bool (*is_known)(void *context, u64 part),
 u64 wal_bytes_live(const struct wal *w)
 {
     if (UNLIKELY(w->lane.ops)) return w->lane.told.bytes_live;
-    return wal_units_end(w) - w->segments.at[0]->start_lsn;
+    return wal_units_end(w) - w->segments.at[w->segments.retained]->start_lsn;
+}
+
+u64 wal_bytes_retained(const struct wal *w)
+{
+    return w->segments.at[w->segments.retained]->start_lsn - w->segments.at[0]->start_lsn;
 }
 
 void wal_accept_damage(struct wal *w)

@@ -135,7 +135,27 @@ void wal_renewed(struct wal *w, u64 part, u64 lsn);
 void wal_forget(struct wal *w, u64 part);
 /* After recovery: what it found of parts that are not known here any more is not needed. */
 void wal_forget_others(struct wal *w, bool (*is_known)(void *context, u64 part), void *context);
-u64 wal_bytes_live(const struct wal *w);
+u64 wal_bytes_live(const struct wal *w); /* what recovery needs: retained files are not counted */
+
+/* Released files stay while they have entries of `part` from index `from` on (0: none), up to about bytes_max of
+ * files. A log that is short of space retains nothing. */
+struct wal_retention {
+    u64 part, from, bytes_max;
+};
+void wal_retain(struct wal *w, const struct wal_retention *r);
+u64 wal_bytes_retained(const struct wal *w);
+
+/* ---- read.c: durable entries of one part, while the log is in use; not for a lane ---- */
+
+struct wal_reader;
+struct wal_reader *wal_reader_new(u64 part);
+void wal_reader_free(struct wal_reader *r);
+/* The job that reads the next piece of the log in search of entry `index`. The caller sets its owner and submits it.
+ * NULL: the log does not have that entry. */
+struct env_job *wal_reader_begin(struct wal *w, struct wal_reader *r, u64 index);
+/* After the job: hands over the piece's entries from `index` on, which may be none. An error means that the entry
+ * behind these cannot be read; the log itself goes on. */
+MUST_USE err wal_reader_end(struct wal *w, struct wal_reader *r, wal_replay_fn on_entry, void *context);
 
 const struct wal_stats *wal_stats(const struct wal *w);
 struct wal_pressure { /* on its limits, now */
@@ -177,6 +197,7 @@ str wal_kept(const struct wal *w); /* until the next wal_keep */
 struct wal_lane_ops {
     void (*stage)(void *context, const struct wal_frame *f, const str *parts, u32 count);
     void (*release)(void *context, u64 part, u64 index);
+    void (*retain)(void *context, const struct wal_retention *r);
     void (*hold)(void *context, bool hold);
 };
 struct wal_lane_state {
@@ -186,6 +207,7 @@ struct wal_lane_state {
     bool full;
 };
 struct wal *wal_lane_new(const struct wal_lane_ops *ops, void *context); /* wal_free */
+bool wal_is_lane(const struct wal *w);
 void wal_lane_set(struct wal *lane, const struct wal_lane_state *s);
 u64 wal_lane_mark(struct wal *lane); /* as if a frame was staged, and nobody told of it */
 struct wal_lane_state wal_lane_view(const struct wal *w); /* of the log itself, but for `durable` */

@@ -5,6 +5,7 @@
  *   segment.c  struct wal_segments: the files of the log and which is next
  *   job.c      the blocking work of making and retiring files
  *   reclaim.c  struct wal_parts: what each part still needs, which file may go
+ *   read.c     struct wal_reader: one part's entries, while the log is in use
  *   scan.c     reading files at boot: headers, images, the proven end V
  *   walk.c     torn tail or damage: the order of reading
  *   recover.c  cutting the tail, taking up the log again
@@ -27,6 +28,7 @@
 #define WAL_FRAME_HEADER 40
 #define WAL_FORMAT       1
 #define WAL_SPARES_MAX   16 /* as many as a log at its limit is released at once: a file that is deleted may be a discard of 64 MB */
+#define WAL_SPARES_RETAINED 2 /* the same of retained files: the log does not soon need as many again */
 #define WAL_QUIET        (20 * NANOS_MS) /* silence after which an empty unit proves the last one */
 #define WAL_RETRY_FULL   (1 * NANOS_SEC) /* out of space: try to make the next segment this often */
 #define WAL_WITNESS_EVERY (100 * NANOS_MS) /* at most this long the witness does not know what is durable */
@@ -81,6 +83,7 @@ str wal_frame_encode(u8 *to, const struct wal_frame *f, const str *parts, u32 co
 
 /* Where the frames of a unit begin. */
 u32 wal_unit_start(const u8 *unit);
+u32 wal_unit_len(const u8 *unit); /* as its header says, unchecked */
 
 /* Step through the frames of a valid unit: *offset starts at wal_unit_start. False at the end. */
 bool wal_frame_next(const u8 *unit, u32 len, u32 *offset, struct wal_frame *f, str *payload);
@@ -127,6 +130,7 @@ struct wal_segments {
     struct wal_segment **at; /* oldest first; consecutive seq */
     u32 count, cap;
     u32 head;  /* where units are placed now */
+    u32 retained; /* segments [0, retained) are released, and stayed because of wal_retain */
     u32 ready; /* segments [0, ready) exist on disk; the next one to make is at[ready] */
     u64 spares[WAL_SPARES_MAX];
     u32 spare_count;
@@ -202,8 +206,15 @@ void wal_job_run(struct env_job *job);
 
 /* --- reclaim.c --- */
 
+struct wal_run { /* consecutive entries that nothing has truncated or replaced */
+    u64 first, last; /* 0: none */
+    u64 lsn;         /* of the first one's frame */
+};
+
 struct wal_part {
     u64 id, released; /* by the replica below */
+    struct wal_run run; /* the newest */
+    struct wal_retention retention;
     u32 repl;         /* the latest that wrote for the part */
     struct wal_frame hard_frame; /* the newest hard state staged, kept to stage it again */
     u8 *hard;
@@ -229,7 +240,11 @@ void wal_reclaim_note(struct wal *w, struct wal_segment *s, const struct wal_fra
 void wal_reclaim_forget(struct wal *w, u64 part);
 void wal_reclaim_forget_others(struct wal *w, bool (*is_known)(void *context, u64 part), void *context);
 void wal_reclaim_release(struct wal *w, u64 part, u64 index);
-u64 wal_reclaim_holder(const struct wal *w); /* the first part whose entries hold the oldest segment; 0: none */
+void wal_reclaim_retain(struct wal *w, const struct wal_retention *r);
+struct wal_run wal_reclaim_run(struct wal *w, u64 part);
+/* The oldest segment that may have this entry of the part's run; NULL: none has. */
+const struct wal_segment *wal_reclaim_find(struct wal *w, u64 part, u64 index);
+u64 wal_reclaim_holder(const struct wal *w); /* the first part whose entries hold the oldest live segment; 0: none */
 void wal_reclaim_renewed(struct wal *w, u64 part, u64 lsn);
 
 /* Stage again what keeps the oldest segment from going, if nothing else does. */
