@@ -483,7 +483,7 @@ static void check_quiet(struct world *w)
     w->quiet++;
 }
 
-static u64 totals[24];
+static u64 totals[25];
 
 static void run_seed(u64 seed, u32 milliseconds, bool members_change, bool memory)
 {
@@ -514,7 +514,8 @@ static void run_seed(u64 seed, u32 milliseconds, bool members_change, bool memor
                           w->wipes,         w->healed,    w->truncations, w->transfers,
                           w->changes,       w->joint,     w->changes_cut, w->told_removed,
                           w->killed,        w->fortified, w->withdrawn,   w->quiet,
-                          w->recoveries,    w->lost,      w->left_behind, w->power_cuts};
+                          w->recoveries,    w->lost,      w->left_behind, w->power_cuts,
+                          w->loads};
     for (size_t i = 0; i < ARRAY_LEN(counts); i++) totals[i] += counts[i];
     world_free(w);
 }
@@ -526,7 +527,7 @@ static void run_seeds(u64 to, bool members_change, bool memory)
         "leases",        "installs",      "crashes",     "wipes",  "healed",
         "truncations",   "transfers",     "changes",     "joint",  "changes cut off",
         "told removed",  "machines lost", "fortified",   "withdrawn", "quiet at the end",
-        "recoveries",    "entries lost",  "left behind", "power cuts"};
+        "recoveries",    "entries lost",  "left behind", "power cuts", "loads"};
     u64 from = 1;
     const char *seeds = getenv("RAFT_SEEDS");
     if (seeds) sscanf(seeds, "%lu-%lu", &from, &to);
@@ -535,7 +536,7 @@ static void run_seeds(u64 to, bool members_change, bool memory)
     for (u64 seed = from; seed <= to; seed++) run_seed(seed, 5000, members_change, memory);
     for (size_t i = 0; i < ARRAY_LEN(names); i++) {
         if (!members_change && i >= 12 && i < 17) continue;
-        if (!memory && i >= 20) continue;
+        if (!memory && i >= 20 && i < 24) continue;
         if (memory && (i == 8 || i == 16)) continue; /* wipes */
         printf("%s%lu %s", i ? ", " : "", totals[i], names[i]);
         bool rare = members_change && i == 22; /* where members stay it is met as well */

@@ -1,5 +1,6 @@
 #include "algorithms/raft/progress.h"
 
+#include "algorithms/raft/tail.h"
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/mutant.h"
@@ -12,7 +13,16 @@ void progress_init(struct progress *p, u32 ring_max)
 
 void progress_done(struct progress *p)
 {
+    progress_unload(p);
     mem_free(p->ring);
+}
+
+void progress_unload(struct progress *p)
+{
+    if (!p->loaded) return;
+    tail_done(p->loaded);
+    mem_free(p->loaded);
+    p->loaded = NULL;
 }
 
 void progress_trim(struct progress *p)
@@ -46,6 +56,7 @@ void progress_reset(struct progress *p, u64 next)
 {
     struct inflight *ring = p->ring;
     u32 cap = p->ring_cap;
+    progress_unload(p);
     progress_init(p, p->ring_max);
     p->ring = ring;
     p->ring_cap = cap;

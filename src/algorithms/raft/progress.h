@@ -6,6 +6,8 @@
 
 #include "base/types.h"
 
+struct tail;
+
 struct inflight {
     u64 last;  /* index of the message's last entry */
     u64 bytes; /* of payload */
@@ -50,6 +52,8 @@ struct progress {
         bool done;
     } catching_up;
 
+    struct tail *loaded; /* owned, or NULL: entries that the host has read back for it (catch_up.c) */
+
     struct inflight *ring; /* owned. REPLICATE: sent and not acknowledged, oldest first */
     u32 ring_max, ring_cap, ring_head, ring_count; /* cap grows up to max */
     u64 inflight_bytes;
@@ -57,6 +61,7 @@ struct progress {
 
 void progress_init(struct progress *p, u32 ring_max);
 void progress_done(struct progress *p);
+void progress_unload(struct progress *p); /* frees `loaded` */
 /* Nothing is in flight: give the window's memory back. */
 void progress_trim(struct progress *p);
 /* A new leadership: nothing is known. */

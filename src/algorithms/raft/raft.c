@@ -211,7 +211,8 @@ static void dispatch(struct raft *r, const struct raft_event *ev)
     case RAFT_APPLIED: commit_on_applied(r, ev->index); break;
     case RAFT_COMMITTED: commit_on_told(r, ev->pos); break;
     case RAFT_READ: read_begin(r, ev->context); break;
-    case RAFT_COMPACT: snapshot_on_compact(r, ev->index); break;
+    case RAFT_COMPACT: snapshot_on_compact(r, ev); break;
+    case RAFT_LOADED: catch_up_on_loaded(r, ev); break;
     case RAFT_RESTORED: snapshot_on_restored(r, ev); break;
     case RAFT_TRANSFER: transfer_begin(r, ev->peer); break;
     case RAFT_UNREACHABLE: replicate_on_unreachable(r, ev->peer, ev->rejected); break;
@@ -237,6 +238,7 @@ static void actions_clear(struct raft_actions *out)
     out->append.from = out->append.to = out->apply.from = out->apply.to = 0;
     out->read_count = 0;
     out->snapshot_to = 0;
+    out->wants_load = false;
     out->events = 0;
 }
 
@@ -400,6 +402,8 @@ bool raft_peer_status(const struct raft *r, replica_id peer, struct raft_peer_st
         .heard_at = replicate_heard_at(r, slot),
         .impaired = p->impaired,
         .caught_up = change_is_caught_up(r, slot, r->now),
+        .catches_up = catch_up_is_needed(r, slot),
+        .load_from = catch_up_load_from(r, slot),
         .catch_up_rounds = p->catching_up.rounds,
     };
     return true;

@@ -183,7 +183,8 @@ enum raft_event_kind {
     RAFT_APPLIED,   /* index. A leader tells the others of no commit beyond it */
     RAFT_COMMITTED, /* pos: an entry that its leader said is committed; known from now on if the log has that very entry */
     RAFT_READ,      /* context: a linearizable read wants a read index */
-    RAFT_COMPACT,   /* index: entries <= index may go from the tail (a durable snapshot has them) */
+    RAFT_COMPACT,   /* index: entries <= index may go from the tail (a durable snapshot has them).
+                       stored_from */
     RAFT_RESTORED,  /* pos, config: the host installed a snapshot durably; the log restarts there
                        (a matching suffix is kept). peer: who sent it */
     RAFT_TRANSFER,  /* peer: hand leadership over to it; until it ends proposals are refused */
@@ -209,6 +210,8 @@ enum raft_event_kind {
     RAFT_ANNOUNCE, /* peer: readers wait there. For RAFT_ANNOUNCE_TIME a leader tells it of each commit at once,
                       instead of with the next entry or heartbeat */
     RAFT_NEEDS_SNAPSHOT, /* the host can never apply the next entry. A follower is then as after RAFT_ABANDONED */
+    RAFT_LOADED, /* peer, entries, count: consecutive entries of this log from the peer's load_from on, or none.
+                    stored_from: above load_from if that entry cannot be read */
 };
 
 struct raft_proposal {
@@ -221,7 +224,9 @@ struct raft_event {
     enum raft_event_kind kind;
     const struct raft_message *message;
     const struct raft_proposal *proposals;
+    const struct raft_entry *entries;
     u32 count;
+    u64 stored_from; /* the host may be able to read entries back from this index on; 0: it reads none */
     struct log_pos pos;
     u64 index, context, saved_term;
     replica_id peer;
@@ -273,6 +278,7 @@ struct raft_actions { /* carry these out from top to bottom; good until the next
     struct raft_read_done reads[RAFT_READS_MAX];
     u32 read_count;
     replica_id snapshot_to; /* 0: none; else this peer needs entries the tail no longer has */
+    bool wants_load;        /* a peer has a load_from (raft_peer_status) */
     u32 events;          /* raft_out_event bits */
 };
 
@@ -393,6 +399,8 @@ struct raft_peer_status {
     nanos heard_at; /* itself, or its node in its place; 0: never */
     bool impaired;
     bool caught_up;      /* a learner: promoting it would not hold commits up (§4.2.1) */
+    bool catches_up;     /* it is sent entries that have left the tail, */
+    u64 load_from;       /* and the host is to read them from this index on (RAFT_LOADED); 0: not now */
     u32 catch_up_rounds; /* it took so far; more than 10: it is too slow */
 };
 bool raft_peer_status(const struct raft *r, replica_id peer, struct raft_peer_status *out);

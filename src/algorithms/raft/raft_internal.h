@@ -136,6 +136,7 @@ struct raft {
     struct reads reads;
     struct transfer transfer;
     struct recovering recovering;
+    u64 stored_from; /* snapshot.c, catch_up.c: as the host said last */
     bool ahead;     /* raft.c: RAFT_AHEAD */
     bool needs_snapshot; /* append.c: RAFT_NEEDS_SNAPSHOT, until one is installed */
     bool abandoned; /* append.c: the group was recovered to less than was applied here */
@@ -304,6 +305,15 @@ bool replicate_heard_recently(const struct raft *r, u32 slot);
 bool replicate_reaches(const struct raft *r, u32 slot);
 u64 replicate_uncommitted_bytes(const struct raft *r);
 
+/* catch_up.c */
+bool catch_up_is_possible(const struct raft *r, u64 prev); /* from the host's log, behind entry `prev` */
+bool catch_up_is_needed(const struct raft *r, u32 slot);
+/* The tail, or what was loaded for this peer: the one that has the term of `prev`. NULL: neither has. */
+const struct tail *catch_up_log_at(const struct raft *r, const struct progress *p, u64 prev);
+u64 catch_up_load_from(const struct raft *r, u32 slot);
+void catch_up_on_loaded(struct raft *r, const struct raft_event *ev);
+void catch_up_trim(struct raft *r, u32 slot); /* before sending: the messages of a step borrow entries */
+
 /* commit.c */
 void commit_boot(struct raft *r, u64 applied);
 void commit_on_persisted(struct raft *r, struct log_pos pos);
@@ -354,4 +364,4 @@ void snapshot_on_sent(struct raft *r, const struct raft_event *ev);
 void snapshot_on_status(struct raft *r, const struct raft_message *m, u32 from);
 err snapshot_check_restored(const struct raft *r, const struct raft_event *ev);
 void snapshot_on_restored(struct raft *r, const struct raft_event *ev);
-void snapshot_on_compact(struct raft *r, u64 index);
+void snapshot_on_compact(struct raft *r, const struct raft_event *ev);

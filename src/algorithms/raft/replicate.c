@@ -171,8 +171,8 @@ static struct raft_append *append_to(struct raft *r, u32 slot, u64 prev_index)
     struct raft_append *a =
         &raft_message_to(r, &r->out->send, RAFT_APPEND, r->membership.ids[slot])->append;
     /* {0,0} claims nothing; the term of what was compacted away is not known here. */
-    if (prev_index >= r->tail.base.index)
-        a->prev = (struct log_pos){tail_term_at(&r->tail, prev_index), prev_index};
+    const struct tail *t = catch_up_log_at(r, p, prev_index);
+    if (t) a->prev = (struct log_pos){tail_term_at(t, prev_index), prev_index};
     a->commit = p->commit_sent = commit_to_tell(r);
     a->shared = replicate_shared(r);
     a->sent_at = r->now;
@@ -214,9 +214,12 @@ static bool send_append(struct raft *r, u32 slot)
 
     if (!takes_entries(r, p) || p->state == PROGRESS_SNAPSHOT || (p->state == PROGRESS_PROBE && p->paused))
         return false;
-    if (p->next <= t->base.index) { /* whatever is still in flight, what comes next is gone */
-        if (!p->full) snapshot_begin(r, slot);
-        return false;
+    if (p->next <= t->base.index) { /* whatever is still in flight, what comes next has left the tail */
+        t = catch_up_log_at(r, p, p->next - 1);
+        if (!t || p->next > t->last.index) {
+            if (!p->full && !catch_up_is_possible(r, p->next - 1)) snapshot_begin(r, slot);
+            return false;
+        }
     }
     if (window == 0) {
         note_full_window(r, p);
@@ -259,13 +262,15 @@ void replicate_pump(struct raft *r)
 {
     for (u32 slot = 0; slot < r->membership.count; slot++) {
         if (slot == r->membership.self) continue;
+        const struct progress *p = &r->leading.peers[slot];
+        if (UNLIKELY(p->loaded != NULL)) catch_up_trim(r, slot);
         do {
             if (!outbox_has_room(&r->out->send)) {
                 r->more = true;
                 return;
             }
         } while (send_append(r, slot));
-        const struct progress *p = &r->leading.peers[slot];
+        if (UNLIKELY(p->next <= r->tail.base.index) && catch_up_load_from(r, slot)) r->out->wants_load = true;
         if (UNLIKELY(r->now < p->announce_until) && p->state == PROGRESS_REPLICATE && p->commit_sent < commit_to_tell(r))
             replicate_heartbeat(r, slot);
     }
@@ -387,7 +392,10 @@ static void on_rejected(struct raft *r, struct progress *p, const struct raft_me
     if (p->state == PROGRESS_SNAPSHOT || refused <= p->match || !answers_current) return;
 
     u64 agreed = u64_min(a->hint.index, refused - 1);
-    if (agreed >= t->base.index) agreed = tail_last_with_term_at_most(t, agreed, a->hint.term);
+    if (agreed >= t->base.index)
+        agreed = tail_last_with_term_at_most(t, agreed, a->hint.term);
+    else if (a->hint.index >= refused && catch_up_is_possible(r, agreed))
+        agreed = u64_min(agreed, a->commit); /* a search for the conflict would read the disk at each step */
     TRACE(r, "%u has no " POS " -> probe after %" PRIu64, m->from, POS_ARG(a->prev),
           u64_max(agreed, p->match));
     progress_become_probe(p, u64_max(agreed, p->match) + 1);
@@ -415,7 +423,11 @@ static void on_accepted(struct raft *r, struct progress *p, const struct raft_me
         return;
     }
     switch (p->state) {
-    case PROGRESS_PROBE: progress_become_replicate(p, known + 1); break;
+    case PROGRESS_PROBE:
+        /* A heartbeat that named no entry does not refute `next`: the probe from disk will test it. */
+        if (!a->prev.index && known + 1 < p->next && catch_up_is_possible(r, p->next - 1)) break;
+        progress_become_replicate(p, known + 1);
+        break;
     case PROGRESS_REPLICATE:
         if (p->full) progress_become_probe(p, known + 1); /* it took nothing after that */
         break;

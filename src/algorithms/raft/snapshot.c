@@ -97,6 +97,7 @@ void snapshot_on_restored(struct raft *r, const struct raft_event *ev)
     if (MUTANT(snapshot_keeps_conflicting_suffix) && tail_has(t, pos.index)) keep = true;
     if (r->abandoned) keep = false;
     r->needs_snapshot = false;
+    r->stored_from = 0;
     assert(keep || r->marks.commit < pos.index || MUTANT(stale_snapshot_rolls_back));
     TRACE(r, "snapshot " POS " installed -> %s", POS_ARG(pos),
           keep ? "keep the entries after it" : "begin the log there");
@@ -116,9 +117,10 @@ void snapshot_on_restored(struct raft *r, const struct raft_event *ev)
     tell_leader(r, ev->peer, pos);
 }
 
-void snapshot_on_compact(struct raft *r, u64 index)
+void snapshot_on_compact(struct raft *r, const struct raft_event *ev)
 {
-    u64 upto = u64_min(index, r->marks.applied); /* the rest is not in any snapshot */
+    u64 upto = u64_min(ev->index, r->marks.applied); /* the rest is not in any snapshot */
+    r->stored_from = ev->stored_from;
     if (!tail_has(&r->tail, upto)) return;
     membership_compact(r, upto);
     tail_compact(&r->tail, upto);

@@ -44,6 +44,7 @@ struct disk { /* what survives */
     struct raft_hard_state hard;
     struct snapshot snapshot;
     u64 first, last;        /* entries (first, last] */
+    u64 unreadable;         /* the entries behind this one can be read back */
     struct disk_entry *log; /* by index */
 };
 
@@ -171,7 +172,7 @@ static inline void disk_install(struct disk *d, const struct snapshot *s)
 {
     bool keeps = d->last >= s->pos.index && d->log[s->pos.index].term == s->pos.term;
     d->snapshot = *s;
-    d->first = s->pos.index;
+    d->first = d->unreadable = s->pos.index;
     if (!keeps) d->last = s->pos.index;
 }
 
@@ -191,6 +192,14 @@ static inline struct rcbuf *payload_of_id(u64 id)
     return data;
 }
 
+static inline struct raft_entry disk_entry_at(const struct disk *d, u64 index)
+{
+    struct rcbuf *data = payload_of_id(d->log[index].id);
+    u32 kind = d->log[index].id & CONFIG_ID ? RAFT_CONFIG : data ? RAFT_COMMAND : RAFT_NOOP;
+
+    return (struct raft_entry){{d->log[index].term, index}, kind, data};
+}
+
 /* `founding`: the members before the first snapshot; NULL: this replica joins, and does not know. */
 static inline void host_boot(struct host *h, u64 now, const struct raft_config *founding)
 {
@@ -203,12 +212,9 @@ static inline void host_boot(struct host *h, u64 now, const struct raft_config *
     raft_boot_hard_state(h->raft, &d->hard);
     raft_boot_snapshot(h->raft, d->snapshot.pos);
     for (u64 i = d->snapshot.pos.index + 1; i <= d->last; i++) {
-        struct rcbuf *data = payload_of_id(d->log[i].id);
-        bool is_config = d->log[i].id & CONFIG_ID;
-        u32 kind = is_config ? RAFT_CONFIG : data ? RAFT_COMMAND : RAFT_NOOP;
-        struct raft_entry e = {{d->log[i].term, i}, kind, data};
+        struct raft_entry e = disk_entry_at(d, i);
         raft_boot_entry(h->raft, &e);
-        rcbuf_unref(data);
+        rcbuf_unref(e.data);
     }
     h->applied = h->commit_seen = d->snapshot.pos.index;
     h->state = d->snapshot.state;

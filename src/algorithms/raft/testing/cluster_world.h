@@ -80,7 +80,7 @@ struct world {
 
     u64 steps, elections, commits, reads_done, reads_refused, leases, installs, crashes, wipes,
         healed, truncations, transfers, changes, joint, told_removed, killed, changes_cut, fortified, withdrawn,
-        quiet, recoveries, lost, left_behind, power_cuts;
+        quiet, recoveries, lost, left_behind, power_cuts, loads;
 };
 
 static bool world_tracing;
@@ -393,6 +393,31 @@ static inline void hold_or_send(struct world *w, struct host *h, const struct ra
     }
 }
 
+/* In every third world the hosts read their logs back. */
+static inline u64 stored_from(const struct world *w, const struct host *h)
+{
+    return w->seed % 3 == 1 ? h->disk.unreadable + 1 : 0;
+}
+
+static inline void load_for_peers(struct world *w, struct host *h)
+{
+    for (replica_id id = 1; id <= w->nodes; id++) {
+        struct raft_peer_status s;
+        struct raft_entry entries[40];
+        struct raft_event ev = {.peer = id, .entries = entries};
+
+        if (!raft_peer_status(h->raft, id, &s) || !s.load_from || prng_below(&w->prng, 4)) continue;
+        u64 most = 1 + prng_below(&w->prng, ARRAY_LEN(entries));
+        if (chance(w, 10000)) h->disk.unreadable = u64_max(h->disk.unreadable, s.load_from);
+        for (u64 i = s.load_from; i > h->disk.unreadable && i <= raft_first(h->raft).index && ev.count < most; i++)
+            entries[ev.count++] = disk_entry_at(&h->disk, i);
+        ev.stored_from = stored_from(w, h);
+        w->loads++;
+        world_report(w, h, RAFT_LOADED, ev);
+        for (u32 i = 0; i < ev.count; i++) rcbuf_unref(entries[i].data);
+    }
+}
+
 static inline void carry_out(struct world *w, struct host *h)
 {
     struct raft_actions *out = w->out;
@@ -424,11 +449,13 @@ static inline void carry_out(struct world *w, struct host *h)
 
     u64 from = out->apply.from, to = out->apply.to;
     replica_id snapshot_to = out->snapshot_to;
+    bool wants_load = out->wants_load;
     if (from) {
         apply_range(w, h, from, to);
         world_report(w, h, RAFT_APPLIED, (struct raft_event){.index = to});
     }
     if (snapshot_to) world_offer_snapshot(w, h, snapshot_to);
+    if (wants_load) load_for_peers(w, h);
 }
 
 /* ---- support between nodes */
@@ -599,7 +626,8 @@ static inline void disk_finish(struct world *w, struct host *h)
         world_report(w, h, RAFT_SAVED,
                      (struct raft_event){.saved_term = saved.term, .saved_memory = saved.memory});
     if (persisted.index) world_report(w, h, RAFT_PERSISTED, (struct raft_event){.pos = persisted});
-    if (compacted) world_report(w, h, RAFT_COMPACT, (struct raft_event){.index = compacted});
+    if (compacted)
+        world_report(w, h, RAFT_COMPACT, (struct raft_event){.index = compacted, .stored_from = stored_from(w, h)});
 }
 
 /* A snapshot arrived whole: install it durably behind everything staged, then say so. The core must
