@@ -12,6 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from lib.cluster import Node
 from lib.etcd import EtcdApiCluster, b64
 from lib.report import Failed, expect, run_cases, wait_until
 
@@ -230,23 +231,52 @@ def lost_memory(directory):
         expect(put(cluster, "new", "w") < 2 * JUMP, "the next leader raised the revision again")
 
 
-def replicas(directory):
+def encrypted_with_short_log(directory):
     key = Path(directory, "master-key")
     key.touch(0o600)
     key.write_text(os.urandom(32).hex())
-    flags = [
-        "--master-key-file",
-        str(key),
-        "--value-max",
-        "256KB",
-        "--log-keep",
-        "1MB",
-        "--checkpoint-dirty",
-        "1MB",
-        "--wal-segment",
-        "2MB",
-    ]
-    with EtcdApiCluster(os.path.join(directory, "replicas"), flags=flags) as cluster:
+    flags = "--value-max 256KB --log-keep 1MB --checkpoint-dirty 1MB --wal-segment 2MB".split()
+    return EtcdApiCluster(
+        os.path.join(directory, "cluster"), flags=["--master-key-file", str(key), *flags]
+    )
+
+
+def catch_up(directory):
+    with encrypted_with_short_log(directory) as cluster:
+        cluster.start()
+        fill(cluster, 350, 200_000)
+
+        def term():
+            return call(cluster, "kv/range", {"key": b64("none")})["header"]["raft_term"]
+
+        def outage_under_one_leader(stop, resume):
+            """Only the leader retains its log, so an outage with an election proves nothing."""
+            expect_equal_replicas(cluster, cluster.nodes)
+            began, leader = term(), cluster.etcd_leader()
+            behind = next(node for node in cluster.nodes if node is not leader)
+            wait_until(lambda: not leader.metric("wal_retained_bytes"), "nothing is retained")
+            read = leader.metric("wal_entries_read_total")
+            sent = leader.metric("snapshots_sent_total")
+            stop(behind)
+            fill(cluster, 250, 200_000, keys=50, at=leader)
+            retained = leader.metric("wal_retained_bytes")
+            resume(behind)
+            fill(cluster, 50, 200_000, keys=50, at=leader)
+            wait_until(lambda: not leader.metric("wal_retained_bytes"), "the log is recycled")
+            if term() != began:
+                return False
+            expect(retained > 8 * MIB, f"only {retained} bytes of log were retained")
+            equal(leader.metric("snapshots_sent_total"), sent, "snapshots")
+            expect(leader.metric("wal_entries_read_total") > read, "no entry was read from disk")
+            return True
+
+        for outage in [(Node.pause, Node.resume), (Node.kill9, Node.start)]:
+            wait_until(lambda o=outage: outage_under_one_leader(*o), "a leader outlasts the outage")
+        expect_equal_replicas(cluster, cluster.nodes)
+
+
+def replicas(directory):
+    with encrypted_with_short_log(directory) as cluster:
         cluster.start()
         call(cluster, "lease/grant", {"ID": 7, "TTL": 3600})
         first = put(cluster, "leased", "v", lease=7)
@@ -356,6 +386,7 @@ if __name__ == "__main__":
             ("a crash right after an accepted loss does not lose the raise", lost_log_and_crash),
             ("an accepted loss with durability=memory raises the revision once", lost_memory),
             ("encrypted replicas catch up by snapshot and move, with history and leases", replicas),
+            ("a follower of a large keyspace catches up from the log on disk", catch_up),
             ("the holder of a lease can renew it after an outage", outage),
             (
                 "history beyond --memory stays on disk, and its space returns after a compaction",

@@ -169,11 +169,7 @@ static void boot_push(struct part *p, struct boot_log *b, const struct wal_repla
             b->entries = mem_resize_array(b->entries, b->cap, sizeof *b->entries);
         }
     }
-    b->entries[b->start + b->count++] = (struct raft_entry){
-        .pos = {r->frame.term, r->frame.index},
-        .kind = r->frame.flags,
-        .data = r->payload.len ? rcbuf_from(r->payload) : NULL,
-    };
+    b->entries[b->start + b->count++] = log_entry_of(r);
     b->bytes += r->payload.len;
     while (b->count > 1 && b->bytes > checkpoint_keep_bytes(p) &&
            boot_at(b, 0)->pos.index <= p->checkpoint.marker.index)

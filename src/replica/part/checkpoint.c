@@ -152,9 +152,9 @@ static bool is_due(const struct part *p)
 
 static void compact(struct part *p, u64 to)
 {
-    struct raft_event ev = {.kind = RAFT_COMPACT, .index = to};
-
-    if (to > raft_first(p->raft).index) log_step_or_fail(p, &ev);
+    if (to <= raft_first(p->raft).index) return;
+    struct raft_event ev = {.kind = RAFT_COMPACT, .index = to, .stored_from = catch_up_stored_from(p)};
+    log_step_or_fail(p, &ev);
 }
 
 /* Up to which entry the oldest may go, so that `keep` bytes of the newest stay. */
@@ -170,7 +170,7 @@ static u64 cut_place(const struct part *p, u64 limit, u64 floor, u64 keep)
 }
 
 /* What every member has on disk leaves memory before it is in a checkpoint: from here it is read at a start only, out of the
- * log. A few stay, for one whose last writes a crash has torn. Who needs more gets a snapshot (shipping.c). If checkpoints
+ * log. A few stay, for one whose last writes a crash has torn. Who needs more gets it from disk (catch_up.c) or a snapshot. If checkpoints
  * lag behind, entries stay, and with them the limit on what the next start has to read. */
 static void drop_shared(struct part *p)
 {
@@ -265,6 +265,7 @@ err checkpoint_on_job(struct part *p)
     wal_stage(p->wal, &f, NULL, 0);
     /* The hard state outlives the files of the log, and names the marker. A full disk's last space is for elections. */
     if (!wal_stats(p->wal)->full) log_stage_hard_state(p, raft_hard_state(p->raft));
+    catch_up_retain(p);
     wal_release(p->wal, p->options.id, pos.index);
     split_on_checkpoint(p, pos.index);
     merge_on_checkpoint(p, pos.index);

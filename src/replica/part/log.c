@@ -57,6 +57,13 @@ u64 log_stage_entry(struct part *p, u64 index)
     return wal_stage(p->wal, &f, &payload, 1);
 }
 
+struct raft_entry log_entry_of(const struct wal_replayed *r)
+{
+    return (struct raft_entry){.pos = {r->frame.term, r->frame.index},
+                               .kind = r->frame.flags,
+                               .data = r->payload.len ? rcbuf_from(r->payload) : NULL};
+}
+
 bool log_has_ahead(const struct part *p, u8 op)
 {
     for (u64 i = p->apply.applied + 1; i <= raft_last(p->raft).index; i++) {
@@ -125,6 +132,7 @@ static void carry_out(struct part *p, const struct raft_actions *a)
     if (a->events & (RAFT_STEPPED_DOWN | RAFT_TRUNCATED)) p->submit.ended_leadership = true;
     if (a->events & RAFT_BECAME_LEADER) submit_on_became_leader(p);
     for (u32 i = 0; i < a->read_count; i++) read_on_confirmed(p, &a->reads[i]);
+    if (a->wants_load) p->catch_up.is_wanted = true;
     if (a->snapshot_to) shipping_begin(p, a->snapshot_to);
     if ((a->events & RAFT_LEADER_CHANGED) && raft_leader(p->raft)) tell(p, raft_is_leader(p->raft) ? "leads" : "follows");
     if (a->events) members_on_events(p, a->events);

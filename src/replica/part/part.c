@@ -26,6 +26,7 @@ err part_new(struct env *env, struct store *store, struct machine *machine,
     memory_init(p);
     evict_init(p);
     fetch_init(p);
+    catch_up_init(p);
     p->raft = raft_new(&p->options.raft);
     fifo_init(&p->log.staged, sizeof(struct staged));
     fifo_init(&p->log.held, sizeof(struct held));
@@ -68,6 +69,7 @@ void part_free(struct part *p)
     work_drop_killers(p);
     checkpoint_found_space(p);
     shipping_free(p);
+    catch_up_free(p);
     part_cut_end(p);
     waits_free(p);
     locked_free(p);
@@ -258,6 +260,7 @@ void part_transfer(struct part *p, replica_id to)
 err part_on_job(struct part *p, struct env_job *job)
 {
     p->now = env_mono(p->env);
+    if (catch_up_takes_job(p, job)) return OK;
     if (job->is_read) {
         if (!store_fetch_done(p->store, job)) env_job_submit(p->env, job);
         return OK;
@@ -289,6 +292,7 @@ static err turn_beside_work(struct part *p)
     checkpoint_start_held(p);
     read_turn_beside_work(p);
     err e = shipping_turn(p);
+    catch_up_turn(p);
     waits_turn(p);
     track_turn(p); /* answers of writes before it may wait for clients with copies */
     return e ? e : p->failed;
@@ -324,6 +328,7 @@ err part_turn(struct part *p, bool *more)
     if (held && !read_holds_apply(p)) *more = true; /* what it held back can be applied now */
     if (!e) e = checkpoint_turn(p);
     if (!e) e = shipping_turn(p);
+    if (!e) catch_up_turn(p);
     if (!e) split_turn(p);
     if (!e) merge_turn(p);
     if (!e) waits_turn(p);
@@ -357,7 +362,7 @@ nanos part_deadline(const struct part *p)
                                  p->checkpoint.retry_at));
     if (raft_is_leader(p->raft)) at = u64_min(at, u64_min(u64_min(p->sweep.next_at, p->evict.next_at), u64_min(stamp_deadline(p), past_deadline(p))));
     at = u64_min(at, u64_min(follow_deadline(p), u64_min(waits_deadline(p), track_deadline(p))));
-    at = u64_min(at, locked_deadline(p));
+    at = u64_min(at, u64_min(locked_deadline(p), catch_up_deadline(p)));
     if (p->submit.queue.count || p->read.ready.count || p->read.waits.count)
         at = u64_min(at, p->now + 10 * NANOS_MS);
     return at;
@@ -409,7 +414,7 @@ const struct part_stats *part_stats(struct part *p)
 }
 bool part_may_be_freed(const struct part *p)
 {
-    return !p->checkpoint.running && !p->shipping.in.committing &&
+    return !p->checkpoint.running && !p->shipping.in.committing && !catch_up_is_reading(p) &&
            !store_checkpoint_running(p->store) && !store_is_fetching(p->store, UINT64_MAX);
 }
 
@@ -429,6 +434,7 @@ bool part_meets_others(const struct part *p)
 bool part_is_by_itself(const struct part *p)
 {
     if (part_meets_others(p) || p->shipping.out || p->cut.state != PART_CUT_NONE) return false;
+    if (catch_up_is_active(p)) return false;
     return !p->track && !feed_wants(&p->feed, FEED_NOTICE) && !members_is_silent(p) && !part_is_damaged(p);
 }
 

@@ -136,7 +136,7 @@ struct part_host {
     /* The incarnation of a node's directory, as it said itself; NULL: not known. Optional. */
     const u8 *(*incarnation)(void *context, node_id node);
 
-    /* May a snapshot to this node begin? It counts until `shipped`. Optional: always. */
+    /* May a snapshot or a catch-up from disk to this node begin? It counts until `shipped`. Optional: always. */
     bool (*ship)(void *context, node_id to);
     void (*shipped)(void *context, node_id to);
     /* Is there still somebody for the answer to a read, and a way for a long one? Else it does not
@@ -213,6 +213,7 @@ struct part_options {
     u16 slot_first, slot_last;
     /* tail kept for slow followers after a checkpoint; at six times that the next one is due */
     u64 log_bytes_keep;
+    u64 catch_up_bytes_min; /* from this size on, followers catch up from the log on disk; 0: never */
     size_t snapshot_chunk_bytes;
     u64 checkpoint_dirty_bytes;
     nanos checkpoint_every;

@@ -8,6 +8,7 @@ bool part_gathered(const struct part *p); /* host.gathered */
 
 /* log.c */
 u64 log_stage_hard_state(struct part *p, const struct raft_hard_state *hs);
+struct raft_entry log_entry_of(const struct wal_replayed *r); /* with a copy of the payload */
 u64 log_stage_entry(struct part *p, u64 index);
 bool log_has_ahead(const struct part *p, u8 op); /* an entry of this operation that is not applied yet */
 err log_step(struct part *p, struct raft_event *ev); /* one raft_step, carried out */
@@ -320,6 +321,17 @@ void checkpoint_found_space(struct part *p); /* or it is over */
 u64 checkpoint_keep_bytes(const struct part *p); /* log_bytes_keep, or less under a tail share */
 bool checkpoint_tail_exceeds(const struct part *p, u32 shares);
 bool checkpoint_lacks_space(const struct part *p);
+
+/* catch_up.c */
+void catch_up_init(struct part *p);
+void catch_up_free(struct part *p);
+u64 catch_up_stored_from(const struct part *p); /* for raft_event */
+void catch_up_retain(struct part *p);           /* before the log is released */
+void catch_up_turn(struct part *p);
+nanos catch_up_deadline(const struct part *p);
+bool catch_up_takes_job(struct part *p, const struct env_job *job);
+bool catch_up_is_active(const struct part *p);
+bool catch_up_is_reading(const struct part *p);
 
 /* renew.c */
 void renew_turn(struct part *p);

@@ -373,6 +373,13 @@ struct part {
         struct part_rows *rows; /* WRITING and READY */
     } cut;
 
+    struct {                 /* catch_up.c */
+        struct list loaders; /* struct loader */
+        bool is_wanted;      /* Raft has asked for entries: log.c */
+        u64 unreadable;      /* the newest entry that could not be read back */
+        struct wal_retention retention;
+    } catch_up;
+
     struct {                  /* shipping.c */
         struct outgoing *out; /* owned; RAFT_MEMBERS_MAX of them, or NULL: none yet */
         struct incoming in;

@@ -58,6 +58,7 @@ static struct part_options options_of(struct replica_host *host)
                  .tail_bytes_max = tail,
                  .uncommitted_bytes_max = tail / 2},
         .log_bytes_keep = tail / 8,
+        .catch_up_bytes_min = c->catch_up_bytes_min,
         .snapshot_chunk_bytes = c->snapshot_chunk_bytes,
         .checkpoint_dirty_bytes = u64_min(c->checkpoint_dirty_bytes, c->memory_bytes / 8),
         .checkpoint_every = c->checkpoint_every,

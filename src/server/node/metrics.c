@@ -74,6 +74,7 @@ static void add_up(struct totals *t, const struct partition *h)
     t->sum.queue_bytes += s->queue_bytes;
     t->sum.checkpoints += s->checkpoints;
     t->sum.snapshots_sent += s->snapshots_sent;
+    t->sum.entries_read_back += s->entries_read_back;
     t->sum.snapshots_installed += s->snapshots_installed;
     t->store.hits += st->hits;
     t->store.misses += st->misses;
@@ -153,6 +154,11 @@ static void wal_metrics(struct node *n, const struct totals *t, struct buf *out)
     GAUGE("wal_segments", "Log files.", s->segments);
     COUNTER("wal_recycled_total", "Log files recycled.", s->recycled);
     GAUGE("wal_live_bytes", "Bytes of log kept for recovery.", wal_bytes_live(n->host.wal));
+    GAUGE("wal_retained_bytes", "Bytes of log kept only for followers that are behind.",
+          wal_bytes_retained(n->host.wal));
+    COUNTER("wal_entries_read_total",
+            "Entries read from the log on disk for followers that were behind.",
+            t->sum.entries_read_back);
     GAUGE("wal_full", "1 while the log has no next file.", s->full);
     GAUGE("disk_full",
           "1 while this node's disk is full. Other nodes take over leadership, and writes on this "

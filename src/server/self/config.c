@@ -20,6 +20,7 @@ void node_config_defaults(struct node_config *c)
         .clients_max = 10000,
         .redis_version = REDIS_VERSION,
         .wal_segment_bytes = 64 * MIB,
+        .catch_up_bytes_min = 64 * MIB,
         .wal_units_in_flight = 2,
         .log_bytes_max = 256 * MIB,
         .reserve_bytes = 12 * MIB,

@@ -21,6 +21,7 @@ enum chance {
     CHANCE_REACTORS,
     CHANCE_DATAGRAMS,
     CHANCE_ETCD,
+    CHANCE_CATCH_UP,
     CHANCE_COUNT,
 };
 
