@@ -1,4 +1,7 @@
 """The KV service through the JSON gateway, and the life of an endpoint's keyspace."""
+import contextlib
+import json
+
 from lib.cluster import http_get
 from lib.etcd import EtcdApiCluster, RealEtcd, b64, expect_line
 from lib.report import expect, wait_until
@@ -98,7 +101,8 @@ def keyspace_changes(directory):
     with EtcdApiCluster(directory + "/life", 1, FLAGS) as cluster:
         cluster.start()
         put = {"key": b64("k")}
-        first = cluster.post("/v3/kv/put", put)[1]["header"]
+        for _ in range(3):
+            first = cluster.post("/v3/kv/put", put)[1]["header"]
         redis = cluster.node(1).client()
         redis.must("SELECT", "etcd")
         with cluster.running(cluster.etcdctl_command("watch", "k", "--rev=1")) as watch:
@@ -116,6 +120,10 @@ def keyspace_changes(directory):
         second = cluster.post("/v3/kv/put", put)[1]["header"]
         expect(second["revision"] == "2" and second["cluster_id"] != first["cluster_id"],
                f"a new keyspace: {second}, after {first}")
+        with contextlib.closing(cluster.http()) as connection:
+            connection.request("POST", "/v3/watch", json.dumps({"create_request": put}))
+            created = json.loads(connection.getresponse().readline())["result"]
+        expect(created["header"]["revision"] == "2", f"a watch from now: {created}")
 
 
 CASES = [

@@ -463,6 +463,36 @@ static enum mvcc_status load(struct fixture *f, enum mvcc_load_kind kind, struct
     return fixture_send(f);
 }
 
+static struct mvcc_records export_piece(struct fixture *f, struct mvcc_export at)
+{
+    struct mvcc_records records;
+
+    mvcc_encode_export(&at, &f->body);
+    CHECK_EQ(fixture_send(f), MVCC_OK);
+    CHECK_OK(mvcc_records_decode(f->reply.body, &records));
+    return records;
+}
+
+TEST(export, a_later_piece_has_the_revision_of_the_first)
+{
+    struct fixture f;
+
+    fixture_init(&f);
+    put(&f, "a", "1");
+    put(&f, "b", "old");
+    struct mvcc_export rest = {export_piece(&f, (struct mvcc_export){0}).next.revision, STR("b")};
+    put(&f, "b", "new");
+    u64 last = put(&f, "c", "new");
+    struct mvcc_records records = export_piece(&f, rest);
+    CHECK_EQ(records.next.revision, rest.revision);
+    CHECK_EQ(records.count, 1);
+    CHECK(memmem(records.bytes.at, records.bytes.len, "old", 3));
+    CHECK_EQ(compact(&f, last), MVCC_OK);
+    mvcc_encode_export(&rest, &f.body);
+    CHECK_EQ(fixture_send(&f), MVCC_COMPACTED);
+    fixture_done(&f);
+}
+
 TEST(load, a_restore_refuses_clients_until_its_end)
 {
     struct fixture f;
@@ -561,6 +591,7 @@ TEST_MAIN(RUN(history, an_old_version_is_found_in_a_logarithmic_number_of_reads)
           RUN(leases, a_long_revoke_pauses_and_makes_one_revision),
           RUN(retention, keeps_the_last_revisions_and_at_most_a_tenth_more),
           RUN(retention, keeps_its_time_across_restarts_and_then_compacts_an_idle_keyspace),
+          RUN(export, a_later_piece_has_the_revision_of_the_first),
           RUN(load, a_restore_refuses_clients_until_its_end),
           RUN(load, keeps_revisions_and_may_be_repeated),
           RUN(loss, raises_the_revision_and_hides_a_key_without_its_value))

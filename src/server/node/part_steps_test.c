@@ -254,7 +254,7 @@ TEST(steps, a_batch_of_sets_is_logged_twice_and_applied)
 }
 
 /* The leader's process was paused, so its latest iteration is older than the request. */
-TEST(steps, a_direct_read_needs_the_lease_at_its_own_time)
+TEST(steps, a_direct_read_needs_its_key_and_the_lease_at_its_own_time)
 {
     const str get[] = {STR("GET"), STR("k")};
     struct replica leader, follower;
@@ -269,6 +269,9 @@ TEST(steps, a_direct_read_needs_the_lease_at_its_own_time)
     CHECK(!part_read_direct(follower.part, &e, now, &reply));
     CHECK(part_read_direct(leader.part, &e, now, &reply));
     CHECK(!part_read_direct(leader.part, &e, now + 3600 * NANOS_SEC, &reply));
+    struct machine *m = part_machine(leader.part);
+    m->ops->set_slots(m, 0, store_slot(get[1]) - 1); /* as after a split that the map lacks */
+    CHECK(!part_read_direct(leader.part, &e, now, &reply));
     CHECK_STR(buf_str(&reply), "$-1\r\n");
     buf_done(&body);
     buf_done(&reply);
@@ -277,4 +280,4 @@ TEST(steps, a_direct_read_needs_the_lease_at_its_own_time)
 }
 
 TEST_MAIN(RUN(steps, a_batch_of_sets_is_logged_twice_and_applied),
-          RUN(steps, a_direct_read_needs_the_lease_at_its_own_time))
+          RUN(steps, a_direct_read_needs_its_key_and_the_lease_at_its_own_time))

@@ -125,6 +125,23 @@ TEST(pages, dropped_while_a_checkpoint_writes_them_they_go_with_the_next)
     done(&f);
 }
 
+TEST(pages, an_edit_does_not_reach_a_running_checkpoint)
+{
+    struct fixture f = fixture(MIB);
+    struct edit edit = {.change = {0, 3, STR("new")}};
+    bool found;
+
+    put_page(&f, &LIFE, 1, "old page");
+    struct store_checkpoint *c = store_freeze(f.store, NULL, 0);
+    CHECK_OK(store_page_get(f.store, KS, &LIFE, 1, &edit.old, &found));
+    store_page_edit(f.store, KS, &LIFE, 1, &edit);
+    CHECK_OK(finish(&f, c));
+    CHECK(page_is(&f, &LIFE, 1, "new page"));
+    reopen(&f); /* the log will repeat the edit */
+    CHECK(page_is(&f, &LIFE, 1, "old page"));
+    done(&f);
+}
+
 TEST(pages, a_keyspace_takes_its_pages_with_it)
 {
     struct fixture f = fixture(MIB);
@@ -306,6 +323,7 @@ TEST(pages, and_keyspaces_that_are_dropped_count_until_their_memory_is_free)
 TEST_MAIN(RUN(pages, are_found_by_life_and_number_and_survive_a_restart),
           RUN(pages, a_life_goes_with_the_checkpoint_that_writes_its_head),
           RUN(pages, dropped_while_a_checkpoint_writes_them_they_go_with_the_next),
+          RUN(pages, an_edit_does_not_reach_a_running_checkpoint),
           RUN(pages, a_keyspace_takes_its_pages_with_it),
           RUN(pages, leave_memory_when_it_is_short_and_come_back),
           RUN(pages, of_a_life_that_was_dropped_stay_for_a_reader_who_rests),
