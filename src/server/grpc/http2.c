@@ -163,6 +163,7 @@ void grpc_http2_start(struct grpc_conn *c)
     c->session = http2_new(&(struct http2_config){.is_server = true,
                                                   .handler = &handler,
                                                   .owner = c,
+                                                  .slabs = c->server->slabs,
                                                   .window_bytes = GRPC_WINDOW_BYTES,
                                                   .streams_max = c->server->config.calls_max,
                                                   .fields_bytes_max = GRPC_FIELDS_BYTES_MAX});

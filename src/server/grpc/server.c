@@ -1,6 +1,8 @@
 /* Connections, their timers, and the order of the steps in a flush. */
 #include "server/grpc/server_internal.h"
 
+#include "base/slab.h"
+
 #define CHECK_INTERVAL_MIN (5 * NANOS_MS) /* a check visits every call */
 #define REJECTED_TIME      (2 * NANOS_SEC)
 
@@ -283,6 +285,7 @@ struct grpc_server *grpc_server_new(const struct grpc_server_config *config)
 
     s->config = *config;
     set_defaults(&s->config);
+    s->slabs = slabs_new();
     s->next_check = NANOS_NEVER;
     list_init(&s->dirty);
     list_init(&s->writable);
@@ -304,6 +307,7 @@ void grpc_server_free(struct grpc_server *s)
     LIST_EACH_SAFE(at, &s->admission.connections) grpc_conn_free(conn_at(at));
     admission_frontend_done(&s->admission);
     exchange_free_spares(s);
+    slabs_unref(s->slabs);
     protobuf_arena_done(&s->request_arena);
     mem_free(s->method_stats);
     mem_free(s->path_lengths);

@@ -1,5 +1,7 @@
 #include "wire/grpc/http2.h"
 
+#include "base/slab.h"
+
 #include <nghttp2/nghttp2.h>
 
 #define CONNECTION_WINDOW_BYTES (16 << 20)
@@ -11,6 +13,7 @@ struct http2 {
     struct http2_config config;
     struct buf *out; /* during http2_flush */
     size_t out_max;
+    struct http2_stream *receiving; /* the stream of the current header block, or NULL */
     bool is_established, is_going_away, has_failed, is_broken;
 };
 
@@ -36,14 +39,51 @@ static size_t convert_fields(struct http_field_list fields, nghttp2_nv out[FIELD
     return fields.count;
 }
 
+/* ---- memory: nghttp2 makes seven small allocations for a call. Each has its size before it ---- */
+
+static void *allocate(size_t bytes, void *slabs)
+{
+    size_t *block = slab_alloc(slabs, sizeof *block + bytes);
+
+    *block = bytes;
+    return block + 1;
+}
+
+static void deallocate(void *memory, void *slabs)
+{
+    if (!memory) return;
+    size_t *block = (size_t *)memory - 1;
+    slab_free(slabs, block, sizeof *block + *block);
+}
+
+static void *allocate_zeroed(size_t count, size_t bytes, void *slabs)
+{
+    size_t total;
+
+    if (__builtin_mul_overflow(count, bytes, &total)) return NULL;
+    return memset(allocate(total, slabs), 0, total);
+}
+
+static void *reallocate(void *old, size_t bytes, void *slabs)
+{
+    void *memory = allocate(bytes, slabs);
+
+    if (old) mem_copy(memory, old, size_min(((size_t *)old)[-1], bytes));
+    deallocate(old, slabs);
+    return memory;
+}
+
 /* ---- receiving ---- */
 
 static int on_begin_headers(nghttp2_session *session, const nghttp2_frame *frame, void *owner)
 {
     struct http2 *h = owner;
 
-    if (!h->config.is_server || frame->headers.cat != NGHTTP2_HCAT_REQUEST) return 0;
-    struct http2_stream *s = h->config.handler->on_open(h->config.owner);
+    if (!h->config.is_server || frame->headers.cat != NGHTTP2_HCAT_REQUEST) {
+        h->receiving = stream_of(session, frame->hd.stream_id);
+        return 0;
+    }
+    struct http2_stream *s = h->receiving = h->config.handler->on_open(h->config.owner);
     s->id = frame->hd.stream_id;
     return nghttp2_session_set_stream_user_data(session, s->id, s);
 }
@@ -52,9 +92,9 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
                      size_t name_len, const u8 *value, size_t value_len, u8 flags, void *owner)
 {
     struct http2 *h = owner;
-    struct http2_stream *s = stream_of(session, frame->hd.stream_id);
+    struct http2_stream *s = h->receiving;
 
-    (void)flags;
+    (void)session, (void)frame, (void)flags;
     if (s) h->config.handler->on_field(s, str_from(name, name_len), str_from(value, value_len));
     return 0;
 }
@@ -95,6 +135,7 @@ static int on_stream_close(nghttp2_session *session, i32 id, u32 error, void *ow
     struct http2 *h = owner;
     struct http2_stream *s = stream_of(session, id);
 
+    if (s == h->receiving) h->receiving = NULL;
     if (s) h->config.handler->on_close(s, error);
     return 0;
 }
@@ -229,11 +270,13 @@ struct http2 *http2_new(const struct http2_config *config)
         {NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, config->fields_bytes_max},
         {NGHTTP2_SETTINGS_ENABLE_PUSH, 0}, /* only a client sends this one */
     };
+    nghttp2_mem slabs = {config->slabs, allocate, deallocate, allocate_zeroed, reallocate};
+    nghttp2_mem *mem = config->slabs ? &slabs : NULL;
 
     h->config = *config;
     check_memory(config->is_server
-                     ? nghttp2_session_server_new2(&h->session, callbacks, h, options)
-                     : nghttp2_session_client_new2(&h->session, callbacks, h, options));
+                     ? nghttp2_session_server_new3(&h->session, callbacks, h, options, mem)
+                     : nghttp2_session_client_new3(&h->session, callbacks, h, options, mem));
     nghttp2_session_callbacks_del(callbacks);
     nghttp2_option_del(options);
     check_memory(

@@ -18,6 +18,7 @@ enum http2_error {
 };
 
 struct http2;
+struct slabs;
 
 /* Embedded in its owner, zeroed, and in use until on_close or http2_free. */
 struct http2_stream {
@@ -41,6 +42,7 @@ struct http2_config {
     bool is_server;
     const struct http2_handler *handler;
     void *owner;
+    struct slabs *slabs;               /* for the session, which they outlive; NULL: malloc */
     u32 window_bytes;                  /* of each stream */
     u32 streams_max, fields_bytes_max; /* announced; the owner enforces the second */
 };
