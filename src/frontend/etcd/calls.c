@@ -3,6 +3,7 @@
 #include "frontend/etcd/frontend.h"
 
 #include "base/mem.h"
+#include "base/slab.h"
 #include "frontend/etcd/permissions.h"
 #include "server/gateway/routes.h"
 
@@ -22,25 +23,29 @@ void etcd_call_fail(struct etcd_call *call, enum etcd_error error)
 
 void etcd_call_reply_header(struct etcd_call *call, u64 revision)
 {
-    const ProtobufCMessageDescriptor *type = call->method->grpc.response;
-    struct protobuf_arena *arena = &call->endpoint->frontend->arena;
-    Etcdserverpb__ResponseHeader header = etcd_header(call->endpoint, revision);
-    u8 *response = protobuf_arena_alloc(arena, type->sizeof_message);
+    u8 header[ETCD_HEADER_BYTES_MAX];
+    u8 *end = etcd_encode_header(header, call->endpoint, revision);
 
-    assert(type->n_fields == 1 && type->fields[0].descriptor == header.base.descriptor);
-    protobuf_c_message_init(type, response);
-    *(Etcdserverpb__ResponseHeader **)(void *)(response + type->fields[0].offset) = &header;
-    grpc_call_reply(&call->grpc, (const ProtobufCMessage *)(void *)response);
-    protobuf_arena_reset(arena);
+    assert(call->method->grpc.response->fields[0].descriptor ==
+           &etcdserverpb__response_header__descriptor);
+    grpc_call_send_encoded(&call->grpc, (str[]){str_from(header, (size_t)(end - header))}, 1);
+    grpc_call_finish(&call->grpc, GRPC_OK, NULL);
 }
 
 /* ---- the life of a call ---- */
 
+static size_t call_bytes(const struct etcd_method *method)
+{
+    return size_max(method->call_bytes, sizeof(struct etcd_call));
+}
+
 static struct grpc_call *new_call(struct grpc_conn *conn, const struct grpc_method *grpc)
 {
     const struct etcd_method *method = grpc ? grpc->data : &etcd_get_method;
-    struct etcd_call *call = mem_zalloc(size_max(method->call_bytes, sizeof *call));
+    struct etcd_frontend *f = grpc_conn_server_data(conn);
+    struct etcd_call *call = slab_alloc(f->slabs, call_bytes(method));
 
+    memset(call, 0, call_bytes(method));
     call->method = method;
     call->endpoint = grpc_conn_tag(conn);
     list_push(&call->endpoint->calls, &call->link);
@@ -120,7 +125,7 @@ static void free_call(struct etcd_call *call)
     list_remove(&call->timer_link);
     if (call->method->on_close) call->method->on_close(call);
     etcd_permissions_close(call);
-    mem_free(call);
+    slab_free(call->endpoint->frontend->slabs, call, call_bytes(call->method));
 }
 
 static bool completes_write(const struct etcd_call *call)

@@ -24,13 +24,15 @@
 #include "server/node/node.h"
 #include "wire/etcd/messages.h"
 
-#define ETCD_VERSION "3.7.0"
+#define ETCD_VERSION          "3.7.0"
+#define ETCD_HEADER_BYTES_MAX (2 + 4 * (1 + PROTOBUF_VARINT_BYTES_MAX))
 
 struct etcd_call;
 struct etcd_frontend;
 struct keyspace_routes;
 struct routes;
 struct share;
+struct slabs;
 
 /* ---- endpoint.c: a listener and its keyspace ---- */
 
@@ -72,6 +74,7 @@ struct etcd_frontend {
     u32 endpoint_count;
     struct etcd_endpoint endpoints[NODE_ETCD_LISTENERS_MAX];
 
+    struct slabs *slabs;         /* of calls */
     struct list timers;          /* of calls, in no order */
     u32 requests;                /* submitted and not answered */
     size_t gathered_bytes;       /* of ranges that are read in pieces */
@@ -88,6 +91,8 @@ node_id etcd_endpoint_leader(struct etcd_endpoint *e);              /* 0: none i
 
 /* A member id is the node's id. */
 Etcdserverpb__ResponseHeader etcd_header(const struct etcd_endpoint *e, u64 revision);
+/* Encodes that header as field 1 of a response, without protobuf-c. Returns the end. */
+u8 *etcd_encode_header(u8 *at, const struct etcd_endpoint *e, u64 revision);
 struct buf *etcd_body(struct etcd_endpoint *e); /* an empty buffer, until the next call of this */
 
 /* ---- request.c: one entry on its way to the keyspace ---- */
@@ -183,7 +188,7 @@ void etcd_timers_turn(struct etcd_frontend *f);
 nanos etcd_timers_deadline(const struct etcd_frontend *f);
 
 void etcd_call_fail(struct etcd_call *call, enum etcd_error error);
-/* Ends a call whose response has no field but the header. */
+/* Ends a call with a response in which only the header, field 1, is set. */
 void etcd_call_reply_header(struct etcd_call *call, u64 revision);
 /* Both use call->request, which must be idle. `on_reply` gets only replies with MVCC_OK. */
 void etcd_call_write(struct etcd_call *call, str body, etcd_reply_fn on_reply);

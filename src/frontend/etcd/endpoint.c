@@ -128,6 +128,19 @@ Etcdserverpb__ResponseHeader etcd_header(const struct etcd_endpoint *e, u64 revi
     return header;
 }
 
+u8 *etcd_encode_header(u8 *at, const struct etcd_endpoint *e, u64 revision)
+{
+    Etcdserverpb__ResponseHeader h = etcd_header(e, revision);
+    u8 *fields = at + 2; /* the length takes one byte */
+
+    u8 *end = protobuf_put_number(fields, 1, h.cluster_id);
+    end = protobuf_put_number(end, 2, h.member_id);
+    end = protobuf_put_number(end, 3, (u64)h.revision);
+    end = protobuf_put_number(end, 4, h.raft_term);
+    protobuf_put_length(at, 1, (size_t)(end - fields));
+    return end;
+}
+
 struct buf *etcd_body(struct etcd_endpoint *e)
 {
     buf_clear(&e->frontend->body);

@@ -2,6 +2,7 @@
 #include "frontend/etcd/frontend.h"
 
 #include "base/mem.h"
+#include "base/slab.h"
 #include "frontend/etcd/door.h"
 #include "server/gateway/routes.h"
 
@@ -46,6 +47,7 @@ static void make_server(struct etcd_frontend *f, u32 kind)
     const struct node_config *config = &f->self->config;
 
     list_methods(f);
+    f->slabs = slabs_new();
     f->server = grpc_server_new(&(struct grpc_server_config){
         .env = f->self->env,
         .now = &f->self->now,
@@ -130,6 +132,7 @@ static void free_frontend(void *door)
         routes_release(e->route);
     }
     routes_free(f->routes);
+    slabs_unref(f->slabs);
     protobuf_arena_done(&f->arena);
     buf_done(&f->body);
     mem_free(f->methods);

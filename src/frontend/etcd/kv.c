@@ -35,6 +35,8 @@ static void on_written(struct etcd_call *call, struct mvcc_reply *reply)
 
     if (!mvcc_result_next(&reply->body, &result)) {
         etcd_call_fail(call, ETCD_INTERNAL);
+    } else if (result.kind == MVCC_PUT && !reader_left(&result.rows)) {
+        etcd_call_reply_header(call, reply->revision);
     } else if (result.kind == MVCC_PUT) {
         Etcdserverpb__PutResponse *response = etcd_put_response(arena_of(call), &result);
         response->header = &header;

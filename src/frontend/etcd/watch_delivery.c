@@ -11,7 +11,6 @@ enum {
     RESPONSE_STEPS = 20, /* what a response costs besides */
     SCAN_STEPS = 2000,   /* for one response */
     CATCH_UP_ROWS = 2000,
-    FIELD_HEADER = 1,
     FIELD_WATCH_ID = 2,
     FIELD_FRAGMENT = 7,
     FIELD_EVENTS = 11,
@@ -134,17 +133,11 @@ static void send_progress(struct watch_stream *s, i64 id)
 static void send_events(struct etcd_watcher *w, u64 through, bool is_fragment)
 {
     struct etcd_watches *ws = w->watches;
-    u8 header[4 * (1 + PROTOBUF_VARINT_BYTES_MAX)], start[sizeof header + 32];
+    u8 start[ETCD_HEADER_BYTES_MAX + 2 * (1 + PROTOBUF_VARINT_BYTES_MAX)];
 
     if (!ws->response.len) return;
-    Etcdserverpb__ResponseHeader h = etcd_header(ws->endpoint, through);
-    u8 *at = protobuf_put_number(header, 1, h.cluster_id);
-    at = protobuf_put_number(at, 2, h.member_id);
-    at = protobuf_put_number(at, 3, (u64)h.revision);
-    size_t header_bytes = (size_t)(protobuf_put_number(at, 4, h.raft_term) - header);
-    at = protobuf_put_length(start, FIELD_HEADER, header_bytes);
-    mem_copy(at, header, header_bytes);
-    at = protobuf_put_number(at + header_bytes, FIELD_WATCH_ID, (u64)w->id);
+    u8 *at = etcd_encode_header(start, ws->endpoint, through);
+    at = protobuf_put_number(at, FIELD_WATCH_ID, (u64)w->id);
     at = protobuf_put_number(at, FIELD_FRAGMENT, is_fragment);
 
     const str pieces[] = {str_from(start, (size_t)(at - start)), buf_str(&ws->response)};
