@@ -1,6 +1,6 @@
-/* What clients of the etcd API asked and were told. All times are of one clock.
+/* The requests and replies of etcd clients. All times come from one clock.
  *
- * The history owns everything that it points to. Strings come from etcd_history_text, and arrays
+ * The history owns all referenced memory. Strings come from etcd_history_text, and arrays
  * from etcd_history_alloc. Each non-empty value may be written by one request only. */
 #pragma once
 
@@ -69,13 +69,13 @@ enum etcd_method {
     ETCD_METHOD_TIME_TO_LIVE,
     ETCD_METHOD_REVOKE,
     ETCD_METHOD_LOCK,
-    ETCD_METHOD_UNLOCK, /* `step` is the delete that it stands for */
+    ETCD_METHOD_UNLOCK, /* `step` is the equivalent delete */
 };
 
 enum etcd_result {
-    ETCD_RESULT_UNKNOWN, /* it may take effect at any later time */
+    ETCD_RESULT_UNKNOWN, /* the request may take effect at any later time */
     ETCD_RESULT_OK,
-    ETCD_RESULT_REFUSED, /* for lack of a leader or of resources: it had no effect */
+    ETCD_RESULT_REFUSED, /* for lack of a leader or of resources; without effect */
     ETCD_RESULT_COMPACTED,
     ETCD_RESULT_FUTURE,
     ETCD_RESULT_NO_KEY,
@@ -90,17 +90,20 @@ struct etcd_record {
     nanos invoked, returned;
 
     struct etcd_step step;
-    str lock;  /* the name to lock; on a KV request the lock that fences it */
+    str lock;  /* the name to lock; on a KV request, the lock of the fence */
     i64 token; /* of the fence */
     i64 lease;
     i64 compact_revision;
+    bool is_streamed;    /* a Range is sent as RangeStream */
+    bool is_election;    /* Lock is sent as Campaign, and Unlock as Resign */
+    i64 leader_revision; /* of a Resign */
 
     enum etcd_result result;
     i64 revision;      /* of the reply's header; 0: there was none */
-    i64 ttl_sec;       /* that a grant or renewal promised */
-    str reply;         /* of a KV request, as the etcd_reply functions write it */
+    i64 ttl_sec;       /* promised by a grant or renewal */
+    str reply;         /* of a KV request, in the form of the etcd_reply functions */
     bool wrote;        /* the reply shows a put or a deleted key */
-    bool may_be_stale; /* a clock broke the bound that reads under a leader's lease rely on */
+    bool may_be_stale; /* a clock broke the bound of the leader's lease */
 };
 
 struct etcd_change {
@@ -119,7 +122,7 @@ enum etcd_notice_kind {
 /* A response to one watcher. */
 struct etcd_notice {
     enum etcd_notice_kind kind;
-    nanos asked; /* when the client sent the request that this answers; 0: there was none */
+    nanos asked; /* when the client sent the matching request; 0: there was none */
     nanos received;
     i64 revision; /* of the header; for ETCD_NOTICE_COMPACTED the compaction revision */
     struct etcd_change *events;

@@ -1,4 +1,4 @@
-/* Finds the cause of every revision, and runs it on the model. */
+/* Finds the cause of every revision, and runs the cause on the model. */
 #include "verify/check/etcd/check_internal.h"
 
 #include "base/mem.h"
@@ -6,8 +6,8 @@
 #include <stdio.h>
 
 struct evidence {                     /* about one revision */
-    const struct etcd_record *writer; /* whose reply claims it */
-    const struct etcd_change *events; /* as a watch of all keys saw it */
+    const struct etcd_record *writer; /* the request with a reply for the revision */
+    const struct etcd_change *events; /* from a watch of all keys */
     u32 event_count;
 };
 
@@ -15,7 +15,7 @@ struct replay {
     struct etcd_checker *checker;
     struct evidence *evidence; /* by revision */
     i64 last;
-    const struct etcd_record **suspects; /* requests that may have written without saying so */
+    const struct etcd_record **suspects; /* possible writes without a reply to prove a write */
     u32 suspect_count;
 };
 
@@ -65,7 +65,7 @@ static bool collect(struct replay *p)
     return true;
 }
 
-/* ---- revisions that no reply claims ---- */
+/* ---- revisions without a reply ---- */
 
 static bool explains(const struct etcd_trial *t, const struct evidence *e)
 {
@@ -76,7 +76,7 @@ static bool explains(const struct etcd_trial *t, const struct evidence *e)
     return true;
 }
 
-/* Lock creates the caller's key if that is missing. A Lock that does not succeed may delete it. */
+/* Lock creates the caller's key if the key is missing. A failed Lock may delete the key. */
 static bool lock_step(const struct etcd_model *m, const struct etcd_record *r,
                       const struct etcd_change *seen, struct etcd_step *out)
 {
@@ -91,8 +91,8 @@ static bool lock_step(const struct etcd_model *m, const struct etcd_record *r,
                            : !etcd_state_find(&m->states[m->revision], seen->kv.key);
 }
 
-/* Only a new value identifies its request. Any of several requests may have made a delete, so each
- * of those stays a suspect. */
+/* Only a new value identifies a request. Any of several requests may have made a delete, so all
+ * such requests stay suspects. */
 static bool identifies_its_request(const struct etcd_trial *t)
 {
     for (u32 i = 0; i < t->next.change_count; i++) {
@@ -187,7 +187,7 @@ bool etcd_check_replay(struct etcd_checker *c)
     struct replay p = {.checker = c,
                        .last = timeline_highest(&c->told, ALL_ENDPOINTS, NANOS_NEVER)};
 
-    /* A request makes two revisions at most: a Lock its put and its delete, a grant an expiry. */
+    /* A request makes two revisions at most: a Lock a put and a delete, a grant an expiry. */
     if (p.last > 1 + 2 * (i64)c->history->record_count) {
         etcd_check_fail(c, NULL, "%u requests cannot make revision %lld", c->history->record_count,
                         (long long)p.last);

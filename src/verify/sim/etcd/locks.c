@@ -1,5 +1,6 @@
 /* Clients take turns at one lock and write behind its fence. A holder sometimes pauses beyond its
- * lease and then writes again. A waiter sometimes loses its lease. */
+ * lease and then writes again. A waiter sometimes loses its lease. Every second client uses
+ * the Election service, on the same keys. */
 #include "verify/sim/etcd/workloads.h"
 
 #define LOCK_NAME   STR("lock")
@@ -13,12 +14,15 @@ struct locker {
     nanos renew_at, paused_until;
 };
 
+static bool uses_election(const struct client *c) { return c->number % 2; }
+
 static void ask(struct client *c, enum etcd_method method)
 {
     const struct locker *l = c->state;
     struct etcd_record r = {.method = method, .lease = l->lease};
 
     if (method == ETCD_METHOD_LOCK) r.lock = LOCK_NAME;
+    r.is_election = method == ETCD_METHOD_LOCK && uses_election(c);
     session_call(c, &r);
 }
 
@@ -33,6 +37,8 @@ static void hold(struct client *c, struct locker *l)
 
     if (chance_one_in(&c->chance, 4)) {
         r = (struct etcd_record){.method = ETCD_METHOD_UNLOCK,
+                                 .is_election = uses_election(c),
+                                 .leader_revision = l->token,
                                  .step = {.kind = ETCD_STEP_DELETE, .span = own_key(c, l)}};
     } else if (chance_one_in(&c->chance, 25)) {
         l->paused_until = client_now(c) + chance_between(&c->chance, NANOS_SEC, 4 * NANOS_SEC);

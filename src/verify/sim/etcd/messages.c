@@ -96,6 +96,19 @@ static void encode_step(struct client *c, const struct etcd_step *s, struct buf 
     }
 }
 
+static void encode_unlock(const struct etcd_record *r, struct buf *out)
+{
+    struct buf leader = {0};
+
+    if (!r->is_election) {
+        put_bytes(out, 1, r->step.span.key);
+        return;
+    }
+    put_bytes(&leader, 2, r->step.span.key);
+    put_number(&leader, 3, r->leader_revision);
+    put_message(out, 1, &leader);
+}
+
 void session_encode(struct client *c, const struct etcd_record *r, struct buf *out)
 {
     switch (r->method) {
@@ -112,7 +125,7 @@ void session_encode(struct client *c, const struct etcd_record *r, struct buf *o
         put_bytes(out, 1, r->lock);
         put_number(out, 2, r->lease);
         break;
-    case ETCD_METHOD_UNLOCK: put_bytes(out, 1, r->step.span.key); break;
+    case ETCD_METHOD_UNLOCK: encode_unlock(r, out); break;
     }
 }
 
@@ -143,6 +156,15 @@ struct grpc_client_request session_method(const struct etcd_record *r)
     };
     struct method m = r->method == ETCD_METHOD_KV ? steps[r->step.kind] : others[r->method];
 
+    if (r->is_streamed)
+        m = (struct method){"/etcdserverpb.KV/RangeStream",
+                            &etcdserverpb__range_stream_response__descriptor};
+    if (r->is_election && r->method == ETCD_METHOD_LOCK)
+        m = (struct method){"/v3electionpb.Election/Campaign",
+                            &v3electionpb__campaign_response__descriptor};
+    if (r->is_election && r->method == ETCD_METHOD_UNLOCK)
+        m = (struct method){"/v3electionpb.Election/Resign",
+                            &v3electionpb__resign_response__descriptor};
     return (struct grpc_client_request){.path = m.path, .response = m.response};
 }
 
@@ -164,6 +186,7 @@ struct etcd_kv session_read_kv(struct client *c, const Mvccpb__KeyValue *kv)
 struct reply_reader {
     struct client *client;
     struct buf text;
+    str streamed; /* the rows of earlier messages */
     bool wrote;
 };
 
@@ -180,6 +203,7 @@ static void read_step(struct reply_reader *r, enum etcd_step_kind kind, const vo
     if (kind == ETCD_STEP_RANGE) {
         const Etcdserverpb__RangeResponse *m = message;
         etcd_reply_open(&r->text, kind, m->count, m->more);
+        buf_append_str(&r->text, r->streamed);
         add_kvs(r, m->kvs, m->n_kvs);
     } else if (kind == ETCD_STEP_PUT) {
         const Etcdserverpb__PutResponse *m = message;
@@ -204,8 +228,26 @@ static void read_step(struct reply_reader *r, enum etcd_step_kind kind, const vo
     etcd_reply_close(&r->text);
 }
 
+static const Etcdserverpb__RangeResponse *range_in(const void *stream_response)
+{
+    return ((const Etcdserverpb__RangeStreamResponse *)stream_response)->range_response;
+}
+
+bool session_read_piece(struct client *c, const ProtobufCMessage *message, struct etcd_record *r)
+{
+    struct reply_reader reader = {.client = c};
+
+    if (!r->is_streamed || range_in(message)->header) return false;
+    buf_append_str(&reader.text, r->reply);
+    add_kvs(&reader, range_in(message)->kvs, range_in(message)->n_kvs);
+    r->reply = etcd_history_text(&session_shared(c)->history, buf_str(&reader.text));
+    buf_done(&reader.text);
+    return true;
+}
+
 void session_read_reply(struct client *c, const void *message, struct etcd_record *r)
 {
+    if (r->is_streamed) message = range_in(message);
     const ProtobufCMessageDescriptor *type = ((const ProtobufCMessage *)message)->descriptor;
     u32 offset = protobuf_c_message_descriptor_get_field_by_name(type, "header")->offset;
     const Etcdserverpb__ResponseHeader *header = *(
@@ -218,7 +260,7 @@ void session_read_reply(struct client *c, const void *message, struct etcd_recor
     r->result = ETCD_RESULT_OK;
     r->revision = header->revision;
     if (r->method == ETCD_METHOD_KV) {
-        struct reply_reader reader = {.client = c};
+        struct reply_reader reader = {.client = c, .streamed = r->reply};
         read_step(&reader, r->step.kind, message);
         r->reply = etcd_history_text(&session_shared(c)->history, buf_str(&reader.text));
         r->wrote = reader.wrote;

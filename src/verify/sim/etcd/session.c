@@ -154,9 +154,14 @@ static void finish(struct client *c, const struct etcd_record *r, const void *me
 
 static void on_message(struct client *c, const struct grpc_client_event *event)
 {
-    struct etcd_record *r = take_record(session_of(c), event->call);
+    struct session *s = session_of(c);
     struct sim_etcd *e = session_shared(c);
 
+    for (u32 i = 0; i < s->call_count; i++)
+        if (s->calls[i].number == event->call &&
+            session_read_piece(c, event->message, s->calls[i].record))
+            return;
+    struct etcd_record *r = take_record(s, event->call);
     if (!r) {
         world_violation(c->host->world, "etcd: client %u got a reply to nothing", c->number);
         return;
@@ -193,6 +198,9 @@ static void on_end(struct client *c, const struct grpc_client_event *event)
         world_say(c->host->world, c->host, "etcd: status: %s", event->status.message);
         r->returned = client_now(c);
         r->result = result_of(c, r, event);
+        /* A RangeStream of the current revision cannot start again once it has sent rows. */
+        if (r->result == ETCD_RESULT_COMPACTED && r->reply.len && !r->step.revision)
+            r->result = ETCD_RESULT_REFUSED;
         finish(c, r, NULL);
     }
     /* As a real client, it sometimes tries another endpoint. */

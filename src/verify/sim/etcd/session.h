@@ -107,6 +107,8 @@ void session_watch_lost(struct client *c);
 
 /* messages.c */
 void session_encode(struct client *c, const struct etcd_record *r, struct buf *out);
+/* True: the message is not the last of a RangeStream, and its rows were added to r->reply. */
+bool session_read_piece(struct client *c, const ProtobufCMessage *message, struct etcd_record *r);
 void session_read_reply(struct client *c, const void *message, struct etcd_record *r);
 struct etcd_kv session_read_kv(struct client *c, const Mvccpb__KeyValue *kv); /* NULL: zeros */
 /* Sets the path and the type of the response. */

@@ -133,6 +133,14 @@ static struct etcd_step draw_step(struct generator *g, u32 depth)
     return s;
 }
 
+static void send_step(struct client *c, const struct etcd_step *s)
+{
+    bool is_streamed = s->kind == ETCD_STEP_RANGE && chance_one_in(&c->chance, 3);
+
+    session_call(
+        c, &(struct etcd_record){.method = ETCD_METHOD_KV, .step = *s, .is_streamed = is_streamed});
+}
+
 static void turn(struct client *c)
 {
     struct generator *g = c->state;
@@ -141,7 +149,7 @@ static void turn(struct client *c)
     *g = (struct generator){.client = c, .chance = &c->chance, .last_value = g->last_value};
     struct etcd_step s = draw_step(g, 0);
     s.serializable = s.kind == ETCD_STEP_RANGE && chance_one_in(&c->chance, 3);
-    session_kv(c, &s);
+    send_step(c, &s);
 }
 
 static void on_reply(struct client *c, const struct etcd_record *r, const void *message)
@@ -150,7 +158,7 @@ static void on_reply(struct client *c, const struct etcd_record *r, const void *
     if (!r->wrote || c->stopping || chance_one_in(&c->chance, 2)) return;
     struct etcd_step s = draw_range(c->state);
     s.serializable = !chance_one_in(&c->chance, 3);
-    session_kv(c, &s);
+    send_step(c, &s);
 }
 
 const struct session_workload session_txns = {
