@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Instructions of each step of a SET (16 at once, 256 B values, at the leader and one follower), and of a whole GET, lone GET, HGETALL,
-ZADD and LPUSH on one node, counted by callgrind and held within 3% of those in counts.json.
+ZADD, LPUSH and etcd Put on one node, counted by callgrind and held within 3% of those in counts.json.
 Time says little on a shared machine; these numbers are the same every time with one compiler, C library and kind of processor, and
 are not compared with those of another.
 
@@ -20,7 +20,7 @@ from lib.report import WATCHDOG, Skip, expect, run_cases
 COUNTS = os.path.join(HERE, "counts.json")
 BUILD = os.path.dirname(binary_path())
 PROGRAMS = {"frontend_door_steps_test": ("parse", "reply"), "server_part_steps_test": ("propose", "log_unit", "follow", "apply"),
-            "sim_command_steps_test": ("get", "lone_get", "hgetall", "zadd", "lpush")}
+            "sim_command_steps_test": ("get", "lone_get", "hgetall", "zadd", "lpush"), "sim_put_steps_test": ("etcd_put",)}
 SETS = 16 * 100  # each program makes so many
 NEAR = 0.03
 
