@@ -81,7 +81,8 @@ def first_answer(cluster: EtcdApiCluster, path: str, body: dict, token: str) -> 
 
 
 def check_rpcs(cluster: EtcdApiCluster) -> list[str]:
-    defined = {name for proto in Path(ROOT, "src/wire/etcd").glob("*.proto") if proto.stem != "health"
+    protos = Path(ROOT, "src/wire/etcd").glob("*.proto")
+    defined = {name for proto in protos if proto.stem != "health"
                for name in re.findall(r"rpc (\w+)", proto.read_text(encoding="utf-8"))}
     expect(defined == {*CALLS, *WITHOUT_JSON}, f"no calls for {defined ^ {*CALLS, *WITHOUT_JSON}}")
     cluster.post("/v3/lease/grant", {"ID": LEASE, "TTL": 3600})

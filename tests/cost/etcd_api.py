@@ -1,6 +1,6 @@
 """Requests of the etcd API take as many steps with many keys, or a long history, as with few.
 
-A Range reports the count of its whole span whatever its limit, so the spans here have a fixed size."""
+A Range counts its whole span whatever its limit, so the spans have a fixed size."""
 import contextlib
 import json
 from collections.abc import Callable
@@ -84,6 +84,7 @@ def check(cluster: EtcdApiCluster, steps: Callable[[], float], sizes: tuple[int,
             found.append(measure(request))
             return found[-1] <= ratio * small[name] or (len(found) > 5 and steps() == steps())
         wait_until(is_decided, f"{name} is measured on an idle node")
-        lines.append(f"{name}: {small[name]:.0f} steps at {sizes[0]}, {min(found):.0f} at {sizes[1]}")
+        lines.append(f"{name}: {small[name]:.0f} steps at {sizes[0]}, "
+                     f"{min(found):.0f} at {sizes[1]}")
         expect(0 < min(found) <= ratio * small[name], lines[-1])
     return lines

@@ -115,7 +115,8 @@ def compaction_in_one_batch(directory):
         revision, node = put(cluster, "k", "0"), cluster.node(1)
         with stream(cluster, create("k", prev_kv=True)) as receive, contextlib.ExitStack() as stack:
             expect(receive()["created"], "created")
-            connections = [stack.enter_context(contextlib.closing(cluster.http())) for _ in range(3)]
+            connections = [stack.enter_context(contextlib.closing(cluster.http()))
+                           for _ in range(3)]
             compactions = 0
             while compactions < 3:
                 requests = [("put", {"key": b64("k")})] * 2

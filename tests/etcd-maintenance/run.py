@@ -198,7 +198,8 @@ def metrics_need_a_login(cluster):
     for login, wanted in (("", 400), (token, 200), (f"Bearer {token}", 200),
                           (basic("root:secret"), 200), (basic("prometheus:secret"), 200),
                           (basic("app:secret"), 403), (basic("root:wrong"), 401), ("Basic !", 401),
-                          (jwt("prometheus"), 200), (jwt("app"), 403), (jwt("root", b"forged"), 401)):
+                          (jwt("prometheus"), 200), (jwt("app"), 403),
+                          (jwt("root", b"forged"), 401)):
         status, text = get(cluster, "/metrics", headers={"Authorization": login} if login else {})
         equal((login, status, "quorate_up" in text), (login, wanted, wanted == 200))
     equal(get(cluster, "/readyz"), (200, "ok\n"))

@@ -200,7 +200,7 @@ def lost_log_and_crash(directory):
         while accepted.exists():
             failing += 1
             node.start(QUORATE_FAIL_SYNC_AT=str(failing))
-            wait_until(lambda: not node.alive() or not accepted.exists(), "the node starts or stops")
+            wait_until(lambda: not node.alive() or not accepted.exists(), "a start or a stop")
             node.kill9()
         cluster.start()
         revision = put(cluster, "new", "v")

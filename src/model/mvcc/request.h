@@ -181,8 +181,8 @@ enum mvcc_load_kind { /* stored numbers; each record is a row, of which it uses 
                       MVCC_LOAD_DELETE = 2,     /* key, mod_revision */
                       MVCC_LOAD_LEASE = 3,      /* lease; version: granted seconds */
                       MVCC_LOAD_LEASE_DROP = 4, /* lease. Skipped while it has keys */
-                      MVCC_LOAD_REVISION = 5, /* mod_revision: the least revision. Begins a restore */
-                      MVCC_LOAD_FINISH = 6,   /* mod_revision: the same. Leases begin to expire */
+                      MVCC_LOAD_REVISION = 5,   /* mod_revision: the least. Begins a restore */
+                      MVCC_LOAD_FINISH = 6,     /* the same. Leases begin to expire */
 };
 void mvcc_encode_load(struct buf *out); /* then any number of records */
 void mvcc_encode_load_record(enum mvcc_load_kind kind, const struct mvcc_row *row, struct buf *out);

@@ -97,6 +97,7 @@ static void write_output(struct grpc_exchange *x, size_t bytes)
 static void write_line(struct grpc_exchange *x)
 {
     str line = buf_str(&x->stream.out);
+    assert(line.at);
     const u8 *end = memchr(line.at, '\n', line.len);
 
     if (end) line.len = (size_t)(end - line.at) + 1;
