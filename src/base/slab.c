@@ -3,25 +3,24 @@
 #include "base/assert.h"
 #include "base/list.h"
 #include "base/mem.h"
+#include "base/slab_region.h"
 
 #include <pthread.h>
 
 enum { STEP = 8, SIZES = SLAB_OBJECT_MAX / STEP + 1 };
-enum {
-    SLAB_BYTES = 32 * 1024,
-    SLAB_END = SLAB_BYTES - 8 /* glibc's header: so they lie side by side */
-};
+enum { SLABS_BEFORE_REGIONS = 128 }; /* a small store gets no huge page */
 enum {
     SPARE_MIN = 32,
     SPARE_PART = 8
 }; /* empty slabs that are kept: so many, or an eighth of the others */
 
 struct slab {
-    struct list link; /* of its size while it has room, or spare */
-    void *freed;      /* objects that came back, each with a pointer to the next one */
-    u32 fresh;        /* where those begin that nobody has had yet */
-    u16 used;         /* objects */
-    u16 bytes;        /* of an object */
+    struct list link;           /* of its size while it has room, or spare */
+    struct slab_region *region; /* NULL: the slab is a block of malloc */
+    void *freed;                /* objects that came back, each with a pointer to the next one */
+    u32 fresh;                  /* where those begin that nobody has had yet */
+    u16 used;                   /* objects */
+    u16 bytes;                  /* of an object */
 };
 
 struct slabs {
@@ -31,6 +30,7 @@ struct slabs {
     size_t used;           /* bytes */
     size_t count, spare_count;
     struct list spare;
+    struct list regions;          /* with unused slabs */
     struct list with_room[SIZES]; /* sparse ones last, so that they run empty */
 };
 
@@ -40,6 +40,7 @@ struct slabs *slabs_new(void)
 
     s->refs = 1;
     list_init(&s->spare);
+    list_init(&s->regions);
     for (u32 i = 0; i < SIZES; i++) list_init(&s->with_room[i]);
     return s;
 }
@@ -50,11 +51,20 @@ struct slabs *slabs_ref(struct slabs *s)
     return s;
 }
 
+static void slab_release(struct slabs *s, struct slab *slab)
+{
+    if (slab->region)
+        slab_region_give(&s->regions, slab->region, slab);
+    else
+        mem_free(slab);
+}
+
 void slabs_unref(struct slabs *s)
 {
     if (!s || --s->refs) return;
     if (s->is_shared) pthread_mutex_destroy(&s->mutex);
-    LIST_EACH_SAFE(l, &s->spare) mem_free(CONTAINER_OF(l, struct slab, link));
+    LIST_EACH_SAFE(l, &s->spare) slab_release(s, CONTAINER_OF(l, struct slab, link));
+    assert(list_is_empty(&s->regions));
     for (u32 i = 0; i < SIZES; i++) assert(list_is_empty(&s->with_room[i]));
     mem_free(s);
 }
@@ -102,17 +112,21 @@ static size_t by_malloc(size_t bytes)
 static struct slab *slab_open(struct slabs *s, size_t bytes)
 {
     struct list *first = list_first(&s->spare);
+    struct slab_region *region = NULL;
     struct slab *slab;
 
     if (first) {
         list_remove(first);
         s->spare_count--;
         slab = CONTAINER_OF(first, struct slab, link);
+        region = slab->region;
+    } else if (s->count >= SLABS_BEFORE_REGIONS) {
+        slab = slab_region_take(&s->regions, &region);
     } else {
         slab = mem_alloc_aligned(SLAB_BYTES, SLAB_END);
     }
     s->count++;
-    *slab = (struct slab){.fresh = sizeof *slab, .bytes = (u16)bytes};
+    *slab = (struct slab){.region = region, .fresh = sizeof *slab, .bytes = (u16)bytes};
     list_init(&slab->link);
     list_push(&s->with_room[bytes / STEP], &slab->link);
     return slab;
@@ -126,7 +140,7 @@ static void slab_close(struct slabs *s, struct slab *slab)
         s->spare_count++;
         list_push(&s->spare, &slab->link);
     } else {
-        mem_free(slab);
+        slab_release(s, slab);
     }
 }
 

@@ -1,5 +1,6 @@
 #include "base/slab.h"
 
+#include "base/heap.h"
 #include "base/mem.h"
 #include "base/prng.h"
 #include "base/testing/test.h"
@@ -144,7 +145,31 @@ TEST(slab, threads_share_them)
     slabs_unref(s);
 }
 
-TEST_MAIN(RUN(slab, objects_of_all_sizes_do_not_touch),
+/* Single slabs are emptied all over the regions. Their neighbours keep their bytes. */
+TEST(slab, that_is_empty_returns_its_pages)
+{
+    enum { OBJECTS = 32 * 1024, BYTES = 1024, KEPT_EVERY = 500 };
+    struct object *objects = mem_zalloc_array(OBJECTS, sizeof *objects);
+    struct slabs *s = slabs_new();
+
+    for (u32 round = 1; round <= 2; round++) {
+        for (u32 i = 0; i < OBJECTS; i++) {
+            if (objects[i].at) continue;
+            objects[i] = (struct object){slab_alloc(s, BYTES), BYTES, (u8)(i | 1)};
+            memset(objects[i].at, objects[i].mark, BYTES);
+        }
+        u64 before = heap_resident();
+        for (u32 i = 0; i < OBJECTS; i++)
+            if (i % KEPT_EVERY) drop(s, &objects[i]);
+        bool has_slabs = slabs_used(s) > 0; /* not with a sanitizer */
+        if (has_slabs) CHECK(heap_resident() + OBJECTS * BYTES / 2 < before);
+    }
+    for (u32 i = 0; i < OBJECTS; i += KEPT_EVERY) drop(s, &objects[i]);
+    mem_free(objects);
+    slabs_unref(s);
+}
+
+TEST_MAIN(RUN(slab, that_is_empty_returns_its_pages), RUN(slab, objects_of_all_sizes_do_not_touch),
           RUN(slab, rounds_to_eight_and_to_what_malloc_takes),
           RUN(slab, that_is_empty_serves_another_size), RUN(slab, that_is_sparse_runs_empty),
           RUN(slab, threads_share_them))
