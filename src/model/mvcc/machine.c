@@ -1,6 +1,7 @@
 /* The operations of replica/machine/machine.h: framing of replies, and dispatch. */
 #include "base/hash.h"
 #include "model/mvcc/mvcc_internal.h"
+#include "storage/store/resident.h"
 
 #define TURN_ROWS        2048 /* about 2 ms */
 #define SCRATCH_KEEP_MAX MIB
@@ -409,6 +410,7 @@ struct machine *mvcc_machine_new(struct store *store, const struct mvcc_options 
     m->options = *options;
     if (!m->options.turn_rows) m->options.turn_rows = TURN_ROWS;
     m->state.revision = 1;
+    store_keep_resident(store, options->keyspace_first + MVCC_TABLE_KEYS);
     return &m->base;
 }
 

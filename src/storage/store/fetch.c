@@ -31,7 +31,7 @@ struct fetch_batch {
         size_t key_end, value_end; /* offsets in `keys` and `values` */
         bool found;
     } rows[BATCH_KEYS];
-    struct buf keys, values;
+    struct buf keys, values; /* of a chunk of the resident table: its first key, and its rows */
 };
 
 static struct fetch_batch *batch_at(const struct list *link)
@@ -143,16 +143,20 @@ static void read_batch(struct env_job *job)
     }
 }
 
-/* The batch that takes the next key; NULL: too many are in flight. */
-static struct fetch_batch *open_batch(struct store *s)
+/* On a worker thread. */
+static void read_chunk(struct env_job *job)
+{
+    struct fetch_batch *b = CONTAINER_OF(job, struct fetch_batch, job);
+
+    job->result = resident_read_chunk(b->kvs, &b->keys, &b->values);
+}
+
+static struct fetch_batch *add_batch(struct store *s, void (*run)(struct env_job *job))
 {
     struct fetches *f = &s->fetches;
-    struct fetch_batch *b = f->unsubmitted ? batch_at(f->batches.prev) : NULL;
+    struct fetch_batch *b = mem_zalloc(sizeof *b);
 
-    if (b && b->count < BATCH_KEYS && b->epoch == f->epoch) return b;
-    if (f->batch_count == BATCHES_MAX) return NULL;
-    b = mem_zalloc(sizeof *b);
-    b->job = (struct env_job){.run = read_batch, .is_read = true};
+    b->job = (struct env_job){.run = run, .is_read = true};
     b->kvs = s->kvs;
     b->ticket = ++f->last_ticket;
     b->epoch = f->epoch;
@@ -161,6 +165,16 @@ static struct fetch_batch *open_batch(struct store *s)
     f->batch_count++;
     if (!f->unsubmitted) f->unsubmitted = &b->link;
     return b;
+}
+
+/* The batch that takes the next key; NULL: too many are in flight. */
+static struct fetch_batch *open_batch(struct store *s)
+{
+    struct fetches *f = &s->fetches;
+    struct fetch_batch *b = f->unsubmitted ? batch_at(f->batches.prev) : NULL;
+
+    if (b && b->count < BATCH_KEYS && b->epoch == f->epoch) return b;
+    return f->batch_count >= BATCHES_MAX ? NULL : add_batch(s, read_batch);
 }
 
 /* `at` is the place of the encoded key, which the memtable lacks. */
@@ -249,8 +263,11 @@ u64 store_probe_end(struct store *s)
 struct env_job *store_next_fetch(struct store *s)
 {
     struct fetches *f = &s->fetches;
-    struct list *at = f->unsubmitted;
+    struct buf from = {0};
 
+    if (s->resident.is_set && !f->unsubmitted && resident_begin_chunk(s, &from))
+        add_batch(s, read_chunk)->keys = from;
+    struct list *at = f->unsubmitted;
     if (!at) return NULL;
     f->unsubmitted = at->next == &f->batches ? NULL : at->next;
     return &batch_at(at)->job;
@@ -282,6 +299,8 @@ bool store_fetch_done(struct store *s, struct env_job *job)
     struct fetch_batch *b = CONTAINER_OF(job, struct fetch_batch, job);
     bool is_current = b->epoch == s->fetches.epoch;
 
+    if (job->run == read_chunk)
+        resident_end_chunk(s, job->result, is_current, buf_str(&b->values), buf_str(&b->keys));
     s->stats.kvs_reads += b->done - b->first;
     s->stats.rows_fetched += b->done - b->first;
     for (u32 i = b->first; i < b->done && is_current; i++) take_row(s, b, i);

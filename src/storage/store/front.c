@@ -140,20 +140,6 @@ static void write_row(struct store *s, enum row_kind kind, struct keyspace *ks, 
     }
 }
 
-void store_prefetch(struct store *s, u32 keyspace, str key)
-{
-    struct keyspace *ks = store_keyspace(s, keyspace);
-    if (!ks) return;
-    u64 position = key_position(s->options.by_key, key);
-    table_prefetch_leaf(ks, position);
-
-    u32 at = s->hint_at++ % ARRAY_LEN(s->hinted);
-    struct keyspace *before = store_keyspace(s, s->hinted[at].keyspace);
-    if (before) table_prefetch_row(before, s->hinted[at].position);
-    s->hinted[at].keyspace = keyspace;
-    s->hinted[at].position = position;
-}
-
 void store_put(struct store *s, u32 keyspace, str key, str head, str body)
 {
     write_row(s, ROW_VALUE, store_keyspace_ensure(s, keyspace),
@@ -253,6 +239,7 @@ static inline err read_row(struct store *s, struct keyspace *ks, u64 position, s
 
 err store_get(struct store *s, u32 keyspace, str key, str *value, bool *found)
 {
+    if (prefetch_is_pending(&s->prefetch)) prefetch_advance(s);
     struct keyspace *ks = store_keyspace(s, keyspace);
     *found = false;
     if (UNLIKELY(!ks)) {

@@ -76,6 +76,7 @@ void store_free(struct store *s)
     buf_done(&s->named.key);
     buf_done(&s->value);
     buf_done(&s->edited);
+    buf_done(&s->resident.next);
     buf_done(&s->clock.key);
     buf_done(&s->packer.key);
     mem_free(s);

@@ -10,6 +10,7 @@
  *   extents.c     which rows are this store's
  *   moments.c     rows as they were, for readers that rest
  *   past.c        and those that an owner keeps for longer
+ *   prefetch.c    hints of reads to come        resident.c    a table that stays in memory
  *   store.c       birth, death, invariants
  */
 #pragma once
@@ -171,6 +172,8 @@ struct keyspace {
     u64 rows;          /* entries: values and tombstones */
     u64 values, clean; /* of these */
     bool complete;     /* all its rows are in memory: what is not found here does not exist */
+    bool is_resident;  /* store_keep_resident; only then: */
+    size_t row_bytes;  /* the memory of its rows */
     size_t *memory;    /* the store's account */
     struct slabs *slabs; /* of rows and leaves */
     u64 free_position; /* dying: everything before is gone */
@@ -200,8 +203,9 @@ void keyspace_free_nodes(struct keyspace *ks); /* the leaves are gone; frees ks 
 static inline u64 keyspace_objects(const struct keyspace *ks) { return ks->zone == ZONE_HEAD ? ks->values : 0; }
 
 struct place table_locate(struct keyspace *ks, u64 position, str key);
-void table_prefetch_leaf(struct keyspace *ks, u64 position); /* first this, */
-void table_prefetch_row(struct keyspace *ks, u64 position);  /* and this when it has arrived */
+void table_prefetch_slot(struct keyspace *ks, u64 position); /* in this order, */
+void table_prefetch_leaf(struct keyspace *ks, u64 position); /* each when the one before */
+void table_prefetch_row(struct keyspace *ks, u64 position);  /* has arrived */
 struct row *table_row(struct place at); /* of a found place */
 void table_replace(struct keyspace *ks, struct place at, struct row *with);
 void table_insert(struct keyspace *ks, struct place at, u64 position, struct row *r); /* of a place not found */
@@ -312,6 +316,37 @@ bool fetches_take_absent(struct fetches *f, str encoded);
 bool fetches_probe(struct store *s, struct keyspace *ks, struct place at);
 void fetches_done(struct fetches *f);
 
+/* ---- resident.c ---- */
+
+struct resident_table {
+    bool is_set;
+    bool is_reading, is_interrupted; /* a chunk; by a restart of the load */
+    bool has_failed;                 /* the latest load, or rows were evicted after it */
+    u32 keyspace;
+    u64 failed_at;   /* stats.checkpoints then */
+    struct buf next; /* the encoded key at which the load goes on; empty: the first */
+};
+bool resident_is_protected(const struct store *s, const struct keyspace *ks); /* from eviction */
+void resident_restart(struct store *s, bool was_evicted);                     /* rows have left the table */
+bool resident_begin_chunk(struct store *s, struct buf *from);                 /* false: none is due */
+/* On a worker. `from` becomes the first key of the next chunk, or empty at the table's end. */
+MUST_USE err resident_read_chunk(struct kvs *kvs, struct buf *from, struct buf *rows);
+void resident_end_chunk(struct store *s, err e, bool is_current, str rows, str next);
+
+/* ---- prefetch.c ---- */
+
+enum { PREFETCH_HINTS = 8 };
+
+struct prefetch {
+    u32 slots, leaves, rows; /* hints that have entered each stage */
+    struct prefetch_hint {
+        u64 position;
+        u32 keyspace;
+    } hints[PREFETCH_HINTS];
+};
+static inline bool prefetch_is_pending(const struct prefetch *p) { return p->rows != p->slots; }
+void prefetch_advance(struct store *s); /* for each read: no further hint may come to move the last ones on */
+
 /* ---- the store ---- */
 
 struct moments { /* moments.c */
@@ -370,17 +405,14 @@ struct store {
         u64 ver;
         struct buf key;
     } named;
-    struct {               /* hints whose leaf is on its way: their rows are asked for next */
-        u32 keyspace;
-        u64 position;
-    } hinted[4];
-    u32 hint_at;
     bool memory_only;
     size_t memory;         /* of rows and tables */
     struct slabs *slabs;   /* one for all stores of a kvs: they hand rows over */
     u64 clean_rows;        /* in live keyspaces */
 
+    struct prefetch prefetch;
     struct fetches fetches;
+    struct resident_table resident;
 
     /* the generation that writes go to */
     struct generation current;

@@ -19,7 +19,7 @@
 #include "storage/store/store_internal.h"
 
 enum { PAGE_SLOTS = 256 };
-enum { CACHE_LINE_BYTES = 64, PREFETCH_LINES = 5 }; /* a small row, or the beginning of a large one */
+enum { CACHE_LINE_BYTES = 64, PREFETCH_LINES = 4 }; /* a small row, or the beginning of a large one */
 enum { FAN_BITS = 6, FAN = 1 << FAN_BITS };
 enum { DEPTH_MAX = 5 };           /* 30 of the hash's 48 bits; the tag takes the 16 behind */
 enum { LEAF_ENTRIES_MAX = 1024 }; /* except at DEPTH_MAX */
@@ -243,12 +243,20 @@ struct place table_locate(struct keyspace *ks, u64 position, str key)
     return at;
 }
 
+void table_prefetch_slot(struct keyspace *ks, u64 position)
+{
+    const u64 *word = slot_word(ks, position);
+    if (word) __builtin_prefetch(word);
+}
+
 void table_prefetch_leaf(struct keyspace *ks, u64 position)
 {
-    struct place at = place_of(ks, position); /* none, of a keyspace by key */
+    struct place at = place_of(ks, position);
     if (!at.child || !*at.child) return;
     u64 home = home_of(tag_at(position, at.depth), class_homes(child_class(*at.child)));
-    __builtin_prefetch(&child_leaf(*at.child)->entry[home]);
+    const u8 *entry = (const u8 *)&child_leaf(*at.child)->entry[home];
+    __builtin_prefetch(entry);
+    __builtin_prefetch(entry + CACHE_LINE_BYTES); /* in a full leaf, entries lie well behind their home */
 }
 
 void table_prefetch_row(struct keyspace *ks, u64 position)
@@ -272,6 +280,7 @@ void table_replace(struct keyspace *ks, struct place at, struct row *with)
 {
     assert(at.found);
     if (at.run) {
+        if (ks->is_resident) ks->row_bytes += row_memory(with) - row_memory(runs_row(at));
         runs_replace(ks, at, with);
         return;
     }
@@ -305,6 +314,7 @@ static bool leaf_insert(u64 child, u32 index, u64 entry)
 void table_insert(struct keyspace *ks, struct place at, u64 position, struct row *r)
 {
     if (ks->by_key) {
+        if (ks->is_resident) ks->row_bytes += row_memory(r);
         runs_insert(ks, at, r);
         return;
     }
@@ -334,6 +344,7 @@ void table_remove(struct keyspace *ks, struct place at)
 {
     assert(at.found);
     if (at.run) {
+        if (ks->is_resident) ks->row_bytes -= row_memory(runs_row(at));
         runs_remove(ks, at);
         return;
     }

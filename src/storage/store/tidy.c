@@ -169,9 +169,16 @@ void store_settle(struct store *s, struct store_budget *budget)
     s->options.budget = budget;
 }
 
+static u64 protected_rows(struct store *s)
+{
+    const struct keyspace *ks = s->resident.is_set ? store_keyspace(s, s->resident.keyspace) : NULL;
+
+    return ks && resident_is_protected(s, ks) ? ks->clean : 0;
+}
+
 static bool can_evict(struct store *s)
 {
-    return (over_budget(s) || s->evicts_all) && s->clean_rows > 0 && !s->held;
+    return (over_budget(s) || s->evicts_all) && s->clean_rows > protected_rows(s) && !s->held;
 }
 
 void store_hold(struct store *s, bool held) { s->held = held; }
@@ -197,6 +204,7 @@ static void evict(struct store *s, struct keyspace *ks, struct place at)
     }
     ks->clean--;
     s->clean_rows--;
+    if (ks->is_resident) resident_restart(s, true);
     if (ks->zone == ZONE_PAGE) s->fetches.warm_probes = 0;
     if (!MUTANT(evict_keeps_keyspace_complete)) ks->complete = false;
     store_row_free(s, r);
@@ -209,6 +217,10 @@ static u32 turn_clock(struct store *s, u32 steps)
         if (!ks) {
             hand_begin(&s->clock);
             continue; /* there is one: it has a clean row */
+        }
+        if (resident_is_protected(s, ks)) {
+            hand_leave(&s->clock, ks);
+            continue;
         }
         struct table_walk w;
         walk_seek(&w, ks, buf_str(&s->clock.key));
