@@ -48,8 +48,10 @@ void mvcc_sweep(struct mvcc *m, u32 count)
 
     if (!mvcc_sweep_is_due(m)) return;
     if (MUTANT(etcd_sweep_includes_compaction_revision)) end.revision++;
+    m->sweep_writes = m->sweep_changes ? m->state.changes - m->sweep_changes : 0;
     mvcc_cursor_open(&c, m, MVCC_TABLE_CHANGES, mvcc_position_key(m->state.sweep, &from),
                      mvcc_position_key(end, &to));
+    mvcc_cursor_expect(&c, (u64)count + 1);
     while (mvcc_cursor_next(&c) && mvcc_change_parse(m, &c, &change)) {
         if (!count--) {
             end = change.self.at;
@@ -59,6 +61,7 @@ void mvcc_sweep(struct mvcc *m, u32 count)
     }
     mvcc_cursor_close(&c);
     m->state.sweep = end;
+    m->sweep_changes = mvcc_sweep_is_due(m) ? m->state.changes : 0;
     m->swept_bytes += bytes - m->state.bytes;
     /* The engine rewrites at most the live rows, so this costs at most one write per dead byte. */
     if (!mvcc_sweep_is_due(m) && m->swept_bytes >= u64_max(RECLAIM_BYTES_MIN, m->state.bytes))

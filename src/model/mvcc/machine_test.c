@@ -159,6 +159,36 @@ static enum mvcc_status changes(struct fixture *f, u64 from, u8 flags, struct mv
     return f->reply.status;
 }
 
+/* Returns the changes that the entry removed. */
+static u64 sweep_after_writes(struct fixture *f, u32 writes)
+{
+    mvcc_of(f)->sweep_after_us = 0;
+    struct buf body = fixture_look(f, 60 * NANOS_SEC, false);
+
+    put_many(f, writes, STR("v"), 0); /* they were in the log before the entry */
+    u64 changes = mvcc_of(f)->state.changes, scanned = store_stats(f->store)->rows_scanned;
+    fixture_apply(f, ENTRY_TICK, buf_str(&body));
+    buf_done(&body);
+    CHECK(store_stats(f->store)->rows_scanned - scanned <= 256 + 1);
+    return changes - mvcc_of(f)->state.changes;
+}
+
+TEST(history, a_sweep_keeps_just_ahead_of_the_writes)
+{
+    struct fixture f;
+
+    fixture_init(&f);
+    for (u32 i = 0; i < 2000; i++) put(&f, "k", "v");
+    mvcc_encode_compact(2000, &f.body);
+    CHECK_EQ(fixture_send(&f), MVCC_OK);
+    sweep_after_writes(&f, 0);
+    CHECK_EQ(sweep_after_writes(&f, 100), 256);
+    CHECK_EQ(sweep_after_writes(&f, 2), 150);
+    CHECK_EQ(sweep_after_writes(&f, 0), 64);
+    CHECK_EQ(sweep_after_writes(&f, 0), 256);
+    fixture_done(&f);
+}
+
 TEST(history, a_following_reader_gets_compacted_changes_until_they_are_swept)
 {
     const u8 following = MVCC_PREVIOUS | MVCC_UNSWEPT;
@@ -572,7 +602,8 @@ TEST(loss, raises_the_revision_and_hides_a_key_without_its_value)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(history, an_old_version_is_found_in_a_logarithmic_number_of_reads),
+TEST_MAIN(RUN(history, a_sweep_keeps_just_ahead_of_the_writes),
+          RUN(history, an_old_version_is_found_in_a_logarithmic_number_of_reads),
           RUN(history, a_count_reads_no_value), RUN(history, a_direct_read_declines_a_row_on_disk),
           RUN(history, after_the_fetch_a_page_needs_no_blocking_read_of_values),
           RUN(history, a_fetch_stays_near_the_budget_of_its_request),

@@ -9,8 +9,10 @@
 /* After an outage, the holders of leases get this long to renew them. */
 #define GRACE         (3 * NANOS_SEC)
 #define EXPIRE_MAX    256
-#define SWEEP_CHANGES 256
-#define SWEEP_BACKLOG 100000 /* revisions; beyond it an entry sweeps four times as much */
+#define SWEEP_MIN     64 /* changes that one entry visits */
+#define SWEEP_IDLE    256
+#define SWEEP_MAX     1024
+#define SWEEP_BACKLOG 100000 /* revisions; beyond it an idle keyspace sweeps at the maximum */
 
 enum tick_flags {
     TICK_MAINTAINS = BIT(0),
@@ -28,6 +30,17 @@ bool mvcc_maintenance_is_possible(const struct mvcc *m)
     return (retention->window_us || retention->revisions) && m->state.compacted < m->state.revision;
 }
 
+/* Beside writes, a sweep takes only the time that it needs to gain on them: it visits three changes
+ * for every two that were written between its last two entries. */
+static u32 sweep_size(const struct mvcc *m)
+{
+    const struct mvcc_state *state = &m->state;
+
+    if (m->sweep_writes)
+        return (u32)u64_min(u64_max(m->sweep_writes / 2 * 3, SWEEP_MIN), SWEEP_MAX);
+    return state->compacted - state->sweep.revision > SWEEP_BACKLOG ? SWEEP_MAX : SWEEP_IDLE;
+}
+
 void mvcc_maintenance_find(const struct mvcc *m, const struct machine_look *look, struct buf *body)
 {
     u64 time_us = look->now_us + m->state.ahead_us;
@@ -35,9 +48,7 @@ void mvcc_maintenance_find(const struct mvcc *m, const struct machine_look *look
 
     if (look->time_jumped && m->leases.count) flags |= TICK_RESTARTS_LEASES;
     if (mvcc_retention_is_due(m, time_us)) flags |= TICK_APPLIES_RETENTION;
-    if (mvcc_sweep_is_due(m) && time_us >= m->sweep_after_us)
-        sweep = SWEEP_CHANGES *
-                (m->state.compacted - m->state.sweep.revision > SWEEP_BACKLOG ? 4 : 1);
+    if (mvcc_sweep_is_due(m) && time_us >= m->sweep_after_us) sweep = sweep_size(m);
     buf_append_u32(body, flags | TICK_MAINTAINS);
     buf_append_u32(body, sweep);
     if (look->serving_for >= GRACE && !m->state.is_loading)

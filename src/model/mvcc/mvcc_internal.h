@@ -89,6 +89,8 @@ struct mvcc {
     u32 sub;            /* changes of the open revision; 0: the next change opens a new one */
     u64 sweep_after_us; /* a leader proposes no sweep before this time */
     u64 swept_bytes;    /* since the last mvcc_reclaim, or the start */
+    u64 sweep_changes;  /* state.changes after the latest entry of an unfinished sweep, or 0 */
+    u64 sweep_writes;   /* the changes written between that entry and the one before it */
     struct buf scratch, kept_value;
 };
 
@@ -117,6 +119,7 @@ struct mvcc_cursor {
 void mvcc_cursor_open(struct mvcc_cursor *c, struct mvcc *m, enum mvcc_table table, str from,
                       str to);
 void mvcc_cursor_open_span(struct mvcc_cursor *c, struct mvcc *m, struct mvcc_span span); /* keys */
+void mvcc_cursor_expect(struct mvcc_cursor *c, u64 rows); /* so that one scan reads them all */
 bool mvcc_cursor_next(struct mvcc_cursor *c);
 void mvcc_cursor_close(struct mvcc_cursor *c);
 

@@ -44,6 +44,12 @@ void mvcc_cursor_open_span(struct mvcc_cursor *c, struct mvcc *m, struct mvcc_sp
     *c = (struct mvcc_cursor){.m = m, .table = MVCC_TABLE_KEYS, .key = span.key, .has_more = true};
 }
 
+void mvcc_cursor_expect(struct mvcc_cursor *c, u64 rows)
+{
+    assert(c->batch_rows && rows);
+    c->batch_rows = (u32)u64_min(rows, BATCH_ROWS_MAX);
+}
+
 static bool copy_row(void *context, str key, str value)
 {
     struct buf *batch = context;
