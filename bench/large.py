@@ -88,12 +88,13 @@ def device_rate(directory: str) -> float:
     return total
 
 
-def cold_round(target: Target, directory: str) -> tuple[float, float]:
+def cold_round(target: Target, directory: str, pipeline: int) -> tuple[float, float]:
     """Cold GETs per second, and the median in ms of resident GETs beside them."""
     second = ("--warmup", "0s", "--duration", "1s", *GET)
     target.load(*second, "--keys", HOT_KEYS, "--rate", 5000)
     drop_page_cache([path for path in Path(directory).rglob("*.sst") if path.is_file()])
-    words = target.load_words(*second, "--keys", LARGE_KEYS, "--rate", "max")
+    words = target.load_words(*second, "--keys", LARGE_KEYS, "--rate", "max",
+                              "--pipeline", pipeline)  # fmt: skip
     with subprocess.Popen(words, stdout=subprocess.PIPE) as cold:
         hot = target.load(*second, "--keys", HOT_KEYS, "--rate", 1000, "--connections", 4)
         rate = json.loads(cold.communicate()[0])["rate"]
@@ -104,14 +105,17 @@ def cold_rows(servers: Servers, rounds: int) -> list[Row]:
     target = target_of(servers.quorate(1, "--memory", f"{MEMORY_MB}MB"), "Quorate")
     fill(target, LARGE_KEYS, LARGE_VALUE)
     written = target.written_bytes() / (LARGE_KEYS * LARGE_VALUE)
-    runs = [cold_round(target, servers.directory) for _ in range(rounds)]
-    rate, median = (statistics.median(each) for each in zip(*runs, strict=True))
-    return [
-        ("bytes written per byte loaded", written, "at most 8"),
-        ("cold GETs per second", rate, ""),
-        ("the same, relative to the device", rate / device_rate(servers.directory), "0.5"),
-        ("median of resident GETs beside them, ms", median, "at most 0.3"),
-    ]
+    rows: list[Row] = [("bytes written per byte loaded", written, "at most 8")]
+    for pipeline, name in (16, "pipeline 16"), (1, "no pipelining"):
+        runs = [cold_round(target, servers.directory, pipeline) for _ in range(rounds)]
+        rate, median = (statistics.median(each) for each in zip(*runs, strict=True))
+        rows += [
+            (f"cold GETs per second, {name}", rate, ""),
+            ("the same, relative to the device", rate / device_rate(servers.directory), "0.5"),
+            ("median of resident GETs beside them, ms", median, "at most 0.3"),
+        ]
+    peak = resident_kb(target.pids[0], "VmHWM") / 1024
+    return [*rows, ("peak resident memory, MiB", peak, f"at most {MEMORY_MB}")]
 
 
 def main() -> int:
