@@ -2,6 +2,7 @@
 """Redis's commands about the server and its connections, where they need a real node."""
 
 import os
+import re
 import stat
 import sys
 
@@ -30,6 +31,39 @@ def reload_reads_from_disk(node):
             expect(values == [b"%d" % i for i in range(100)], f"after {word}: {values}")
             wait_until(lambda m=misses: node.metric("store_engine_reads_total") >= m + 100,
                        f"each read after {word} misses the cache")
+
+
+def status_shows_the_miss_rate(cluster, node):
+    """The rate counts from the node's start, so this case is the first."""
+    gets = [("GET", f"cold{i}") for i in range(2000)]
+    with node.client() as client:
+        client.pipeline([("SET", key, "v") for _, key in gets])
+        client.pipeline(gets)
+        expect("misses" not in cluster.quorate("status"), "reads from memory count as misses")
+        client.must("DEBUG", "RELOAD")
+        client.pipeline(gets)
+    status = cluster.quorate("status")
+    shown = re.search(r"(\d+)% misses", status)
+    expect(shown and 10 <= int(shown[1]) <= 50, f"after 2,000 cold reads of 6,000: {status}")
+
+
+def workers_read_cold_rows(cluster, keyspace, *settings):
+    def fetched():
+        return sum(node.metric("store_fetched_rows_total") for node in cluster.nodes)
+
+    keys = [f"key{i}" for i in range(50)]
+    cluster.make_keyspace(keyspace, *settings)
+    with cluster.nodes[0].client() as client:
+        wait_until(lambda: client.call("SELECT", keyspace) == "OK", "the node knows the keyspace")
+        for key in keys:
+            wait_until(lambda k=key: client.call("SET", k, k * 1000) == "OK", f"{key} is written")
+        for node in cluster.nodes:
+            with node.client() as other:
+                other.must("DEBUG", "RELOAD")
+        before = fetched()
+        for key in keys:
+            expect(client.call("GET", key) == key.encode() * 1000, f"{key} has another value")
+    wait_until(lambda: fetched() >= before + len(keys), "workers have read the rows")
 
 
 def active_expiry_can_be_paused(node):
@@ -144,6 +178,8 @@ def unix_socket_serves_without_tls(directory):
 def body(suite):
     with Cluster(os.path.join(suite.dir, "one"), nodes=1, flags=FLAGS) as cluster:
         node = cluster.start()
+        with suite.case("status shows the share of reads that miss memory"):
+            status_shows_the_miss_rate(cluster, node)
         with suite.case("after DEBUG RELOAD and LOADAOF reads come from disk"):
             reload_reads_from_disk(node)
         with suite.case("DEBUG SET-ACTIVE-EXPIRE stops and starts the sweep"):
@@ -156,6 +192,10 @@ def body(suite):
         cluster.start()
         with suite.case("WAITAOF counts the replicas that have the writes on disk"):
             waitaof_counts_disks(cluster)
+        with suite.case("workers read the cold rows of an eventual keyspace"):
+            workers_read_cold_rows(cluster, "carts", "consistency=eventual")
+        with suite.case("workers read the cold rows of registers"):
+            workers_read_cold_rows(cluster, "flags", "consistency=linearizable", "leader=none")
         with suite.case("CONFIG SET requirepass protects every node"):
             requirepass_protects_every_node(cluster)
     with suite.case("a Unix socket serves without TLS, also after kill -9"):
