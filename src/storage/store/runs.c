@@ -20,9 +20,10 @@ struct run {
     struct row *rows[RUN_ROWS];
 };
 
-/* Not above a run's first row, and above all before it. Only the first bytes are kept: where they are a key's, too, the first row decides. */
+/* Not above a run's first row, and above all before it. Only the first bytes are kept: where they are a key's, too, the first row decides.
+ * Four words reach the number of a page, so the runs of one large value are told apart without a look at their rows. */
 struct fence {
-    u64 words[3];
+    u64 words[4];
 };
 
 static size_t arrays_memory(const struct keyspace *ks)
@@ -61,8 +62,8 @@ static void run_close(struct keyspace *ks, u32 at)
 
 static struct fence fence_of(bool has_position, u64 position, str key)
 {
-    if (has_position) return (struct fence){{position, key_word(key, 0), key_word(key, 8)}};
-    return (struct fence){{key_word(key, 0), key_word(key, 8), key_word(key, 16)}};
+    if (has_position) return (struct fence){{position, key_word(key, 0), key_word(key, 8), key_word(key, 16)}};
+    return (struct fence){{key_word(key, 0), key_word(key, 8), key_word(key, 16), key_word(key, 24)}};
 }
 
 static struct fence fence_of_row(const struct keyspace *ks, const struct row *r)
