@@ -85,7 +85,7 @@ static err change_leaf(struct tree_cursor *c, bool forwards)
 {
     u32 top = tree_page_height(tree_root(c->tree)), level = 1;
     u64 rank = c->rank;
-    struct tree_entry child;
+    u8 shape = c->tree->shape;
     str bytes;
 
     for (;; level++) {
@@ -94,15 +94,16 @@ static err change_leaf(struct tree_cursor *c, bool forwards)
         if (forwards ? s->at + 1 < tree_page_count(s->bytes) : s->at > 0) break;
     }
     struct tree_step *s = &c->path[level];
-    err e = forwards ? tree_entry_from(c->tree, s->bytes, s->offset, &child)
-                     : tree_entry_number(c->tree, s->bytes, s->at - 1, &child);
-    if (!e && forwards) e = tree_entry_from(c->tree, s->bytes, child.to, &child);
-    if (!e) e = tree_get_page(c->tree, child.page, &bytes);
+    size_t at = forwards ? s->offset : TREE_PAGE_HEADER;
+    for (u32 pass = forwards ? 1 : s->at - 1; pass; pass--)
+        at = tree_entry_end(shape, level, s->bytes, at);
+    if (tree_entry_end(shape, level, s->bytes, at) > s->bytes.len) return ERR_CORRUPT;
+    u64 page = tree_child_page(s->bytes.at + at), count = tree_child_count(s->bytes.at + at);
+    err e = page && count ? tree_get_page(c->tree, page, &bytes) : ERR_CORRUPT;
     if (e) return e;
     s->at = forwards ? s->at + 1 : s->at - 1;
-    s->offset = child.from;
-    e = descend(c, level - 1, child.page, bytes, child.count,
-                (struct target){.rank = forwards ? 0 : THE_END});
+    s->offset = (u32)at;
+    e = descend(c, level - 1, page, bytes, count, (struct target){.rank = forwards ? 0 : THE_END});
     c->rank = rank;
     return e;
 }

@@ -152,7 +152,10 @@ err tree_search_rank(struct tree *t, u32 height, str page, u64 rank, struct tree
     u8 shape = t->shape;
 
     if (height) return rank_in_inner(shape, page, rank, out);
-    for (u32 i = 0; i < before; i++) at = tree_entry_end(shape, 0, page, at);
+    if (before == tree_page_count(page))
+        at = page.len;
+    else
+        for (u32 i = 0; i < before; i++) at = tree_entry_end(shape, 0, page, at);
     *out = (struct tree_place){.at = before, .offset = (u32)at, .before = before};
     return at > page.len ? ERR_CORRUPT : OK;
 }
