@@ -50,6 +50,7 @@ static err descend(struct tree_cursor *c, u32 height, u64 page, str bytes, u64 c
         if (!to.key && to.rank != THE_END) to.rank -= p.before;
         if (!height) break;
         const u8 *child = bytes.at + p.offset;
+        if (p.before + tree_child_count(child) > count) return ERR_CORRUPT;
         page = tree_child_page(child);
         count = tree_child_count(child);
         if (!page || !count) return ERR_CORRUPT;
