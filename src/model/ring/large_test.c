@@ -235,7 +235,31 @@ TEST(scope, replicas_agree_while_one_has_dropped_the_record_of_a_new_key)
     ring_world_done(&w);
 }
 
-TEST_MAIN(RUN(scope, replicas_agree_while_one_has_dropped_the_record_of_a_new_key),
+/* Node 0 has only strings and looks the rows of a key up. Node 1 has a collection and scans them. */
+TEST(scope, the_digest_of_a_string_is_the_same_with_and_without_a_scan)
+{
+    static const char *const writes[] = {"SET k a",    "SET k b", "EXPIRE k 100", "SET k c KEEPTTL",
+                                         "PERSIST k",  "DEL k",   "INCR k",       "SET k d EX 5",
+                                         "EXPIRE k 9", "UNLINK k"};
+    struct ring_world w;
+
+    ring_world_init(&w, 1);
+    ring_say(&w, 1, "SADD other a");
+    ring_say(&w, 0, "SET kk neighbour");
+    CHECK_EQ(sum_at(&w, 0, "GET k"), sum_at(&w, 1, "GET k"));
+    for (u32 i = 0; i < ARRAY_LEN(writes); i++) {
+        if (ring_say(&w, 0, writes[i]).at[0] == '-') fail_msg("%s fails", writes[i]);
+        u64 scanned = rows_read(&w), digest = sum_at(&w, 0, "GET k");
+        CHECK_EQ(rows_read(&w), scanned);
+        if (digest == sum_at(&w, 1, "GET k")) fail_msg("the digest misses %s", writes[i]);
+        ring_push(&w, 0, 1);
+        if (digest != sum_at(&w, 1, "GET k")) fail_msg("the digests differ after %s", writes[i]);
+    }
+    ring_world_done(&w);
+}
+
+TEST_MAIN(RUN(scope, the_digest_of_a_string_is_the_same_with_and_without_a_scan),
+          RUN(scope, replicas_agree_while_one_has_dropped_the_record_of_a_new_key),
           RUN(siblings, come_as_deltas_that_fit_in_an_entry),
           RUN(siblings, come_to_an_empty_replica_in_entries_that_fit),
           RUN(siblings, are_restored_one_by_one), RUN(scope, a_point_read_does_not_scan_its_key),
