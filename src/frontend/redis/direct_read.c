@@ -50,17 +50,16 @@ void redis_direct_reads_done(struct direct_reads *r)
     buf_done(&r->body);
 }
 
-/* A read mostly waits for memory. Hints for the next requests of a pipeline let those waits
- * overlap. */
-static void hint_next(const struct call *call, struct partition *h)
+/* A read mostly waits for memory. Hints for up to `most` requests from this input offset on let
+ * those waits overlap. */
+static void hint_from(struct client *c, struct partition *h, size_t at, u8 most)
 {
-    struct client *c = call->client;
-    struct direct_reads *r = &call->door->direct;
+    struct direct_reads *r = &c->door->direct;
     str in = buf_str(&c->stream.in);
-    size_t at = call->request_bytes, bytes;
+    size_t bytes;
 
-    if (c->input.hinted && --c->input.hinted) return;
-    for (; at < in.len && c->input.hinted < HINTS_MAX; at += bytes, c->input.hinted++) {
+    for (c->input.hinted = 0; at < in.len && c->input.hinted < most;
+         at += bytes, c->input.hinted++) {
         str next = str_from(in.at + at, size_min(in.len - at, REQUEST_BYTES_MAX));
         if (resp_parse(&r->ahead, next, &bytes) != RESP_REQUEST) {
             resp_parser_done(&r->ahead);
@@ -73,6 +72,15 @@ static void hint_next(const struct call *call, struct partition *h)
         gateway_prefetch(h->gateway,
                          &(struct entry){.op = ENTRY_COMMAND, .body = buf_str(&r->body)});
     }
+}
+
+void redis_direct_reads_on_input(struct client *c)
+{
+    if (!c->input.read_directly) return;
+    c->input.read_directly = false;
+    routes_look(c->door->routes);
+    struct partition *h = routes_only(c->door->routes, c->keyspace);
+    if (h) hint_from(c, h, 0, 1); /* more would have left the TLB again before their turn */
 }
 
 bool redis_read_direct(const struct call *call, struct partition *h, const struct entry *header)
@@ -106,6 +114,8 @@ bool redis_read_direct(const struct call *call, struct partition *h, const struc
     admission_note_read(&c->admission);
     count(call, reply);
     redis_reply_end(c, &w, call->request_bytes);
-    if (c->keyspace->only) hint_next(call, h);
+    if (!c->keyspace->only) return true;
+    c->input.read_directly = true;
+    if (!c->input.hinted || !--c->input.hinted) hint_from(c, h, call->request_bytes, HINTS_MAX);
     return true;
 }

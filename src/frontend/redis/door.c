@@ -214,6 +214,7 @@ void redis_door_on_event(void *door, const struct env_event *ev)
     switch (ev->kind) {
     case ENV_RECEIVED:
         if (UNLIKELY(c->admission.is_rejected) && !c->closing) send_refusal(c);
+        redis_direct_reads_on_input(c);
         redis_client_received(c);
         break;
     case ENV_ENDED: redis_client_ended(c); break;

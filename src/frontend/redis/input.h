@@ -11,6 +11,7 @@ struct client;
 struct client_input {           /* stream.in */
     struct resp_parser *parser; /* borrowed from the door while a request is under way */
     bool is_half;               /* what is there is the beginning of a request */
+    bool read_directly;         /* direct_read.c: since input last arrived */
     u8 hinted;                  /* direct_read.c: so many next requests have had their hints */
 };
 

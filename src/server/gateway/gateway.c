@@ -182,13 +182,20 @@ void gateway_submit(struct gateway *g, struct gateway_request *r)
     parts_touch(g->parts, g->partition);
 }
 
+/* A replica of a Raft partition runs on this event loop. */
+static bool runs_here(const struct gateway *g)
+{
+    const struct partition *h = g->partition;
+
+    return !g->engine && !h->lodging.at && h->part && !h->retiring;
+}
+
 bool gateway_read_direct(struct gateway *g, const struct entry *e, struct gateway_order *order,
                          nanos now, struct buf *out)
 {
     struct partition *h = g->partition;
 
-    if (g->engine || h->lodging.at || !h->part || h->retiring) return false;
-    if (!part_read_direct(h->part, e, now, out)) return false;
+    if (!runs_here(g) || !part_read_direct(h->part, e, now, out)) return false;
     order->seen_hlc = u64_max(order->seen_hlc, machine_clock_hlc(part_machine(h->part)));
     order->lost = false;
     g->stats.requests++;
@@ -199,9 +206,9 @@ bool gateway_read_direct(struct gateway *g, const struct entry *e, struct gatewa
 
 void gateway_prefetch(struct gateway *g, const struct entry *e)
 {
-    struct machine *m = part_machine(g->partition->part);
+    struct machine *m = runs_here(g) ? part_machine(g->partition->part) : NULL;
 
-    if (m->ops->prefetch) m->ops->prefetch(m, e);
+    if (m && m->ops->prefetch) m->ops->prefetch(m, e);
 }
 
 void gateway_cancel(struct gateway *g, struct gateway_request *r)
