@@ -23,6 +23,13 @@ void redis_queue_init(struct reply_queue *q)
     q->reply_guess = MIB; /* until known */
 }
 
+/* A batch of slots is larger than the processor's nearest caches. */
+static void prefetch_slot(const struct slot *s)
+{
+    for (size_t at = 0; at < offsetof(struct slot, inline_bytes); at += 64)
+        __builtin_prefetch((const u8 *)s + at, 1);
+}
+
 static struct slot *slot_take(struct redis_door *d)
 {
     struct list *at = list_first(&d->slots.free);
@@ -34,6 +41,7 @@ static struct slot *slot_take(struct redis_door *d)
     }
     list_remove(at);
     d->slots.free_count--;
+    if (d->slots.free_count) prefetch_slot(CONTAINER_OF(d->slots.free.next, struct slot, link));
     return CONTAINER_OF(at, struct slot, link);
 }
 
