@@ -461,7 +461,8 @@ bool view_charge(struct view *v, u64 steps)
 
 void kv_prefetch(struct kv *kv, u8 db, str key)
 {
-    if (db < KV_DATABASES && kv_has_key(kv, key))
+    /* A useless hint for a foreign key costs less than computing the slot of every key. */
+    if (db < KV_DATABASES && (kv->dbs[db].segment_count == 1 || kv_has_key(kv, key)))
         store_prefetch(kv->store, kv_keyspace_of(&kv->dbs[db], key), key);
 }
 
