@@ -44,6 +44,8 @@ def requests(cluster: EtcdApiCluster) -> dict[str, Callable[[], object]]:
     page = {"key": b64("key/000500"), "range_end": b64("key/000550"), "limit": 5}
     everything = {"key": b64("\0"), "range_end": b64("\0")}
     recent = int(call(cluster, "kv/range", **hot)["header"]["revision"]) - 3
+    quiet = f"quiet{recent}"
+    call(cluster, "kv/put", key=b64(f"{quiet}/a"))
 
     def lease() -> None:
         granted = call(cluster, "lease/grant", TTL=600)["ID"]
@@ -53,6 +55,11 @@ def requests(cluster: EtcdApiCluster) -> dict[str, Callable[[], object]]:
     return {
         "a watch of one key": lambda: watch(cluster, **hot, start_revision=recent, prev_kv=True),
         "a watch of all keys": lambda: watch(cluster, **everything, start_revision=recent),
+        "a watch of a quiet key, from the first revision":
+            lambda: watch(cluster, key=b64(f"{quiet}/a"), start_revision=1),
+        "a watch of a quiet range, from the first revision":
+            lambda: watch(cluster, key=b64(f"{quiet}/"), range_end=b64(f"{quiet}0"),
+                          start_revision=1),
         "a Range of one key": lambda: call(cluster, "kv/range", **hot),
         "a Range at a recent revision": lambda: call(cluster, "kv/range", **hot, revision=recent),
         "a Range at an early revision": lambda: call(cluster, "kv/range", **hot, revision=2),

@@ -1,6 +1,8 @@
 /* The feed of watches: a slice of the changes table. */
 #include "model/mvcc/mvcc_internal.h"
 
+#define WALK_ROWS 16 /* what a walk along a key's links is assumed to read */
+
 enum events_places { AT_THROUGH = 0, AT_NEXT_SUB = 16, AT_EVENTS = 20 };
 
 u64 mvcc_first_event(const struct mvcc *m)
@@ -17,6 +19,33 @@ static bool is_unswept(const struct mvcc *m, const struct mvcc_changes *changes)
     return changes->flags & MVCC_UNSWEPT && changes->from >= sweep.revision + (sweep.sub > 0) &&
            changes->from > m->state.loaded &&
            changes->from + MVCC_REVISION_JUMP / 2 > m->state.compacted;
+}
+
+/* A watcher of quiet keys resumes far back, and a scan from there would pass the changes of all other
+ * keys. The span's key rows tell its next change. They are read only while that is the cheaper way. */
+struct mvcc_position mvcc_changes_start(struct mvcc *m, const struct mvcc_changes *changes)
+{
+    struct mvcc_position asked = {changes->from, changes->sub};
+    u64 first = m->state.revision + 1;
+    struct mvcc_cursor c;
+    struct mvcc_key_row row;
+    struct mvcc_change change;
+
+    if (!changes->span.key.len || asked.sub || asked.revision >= first || m->state.has_lost_rows)
+        return asked;
+    u64 rows = 0, rows_max = u64_min(first - asked.revision, changes->budget.rows_max);
+    mvcc_cursor_open_span(&c, m, changes->span);
+    while (first > asked.revision && mvcc_cursor_next(&c)) {
+        if (rows++ >= rows_max || !mvcc_key_parse(m, c.value, &row)) {
+            first = asked.revision;
+        } else if (mvcc_link_at(row.links, 0).at.revision >= asked.revision) {
+            bool is_found = mvcc_change_after(m, row.links, asked.revision - 1, &change);
+            first = u64_min(first, is_found ? change.self.at.revision : asked.revision);
+            rows += WALK_ROWS;
+        }
+    }
+    mvcc_cursor_close(&c);
+    return (struct mvcc_position){first, 0};
 }
 
 static void append_event(struct mvcc *m, struct mvcc_change *change, bool with_previous,
@@ -38,7 +67,7 @@ static void append_event(struct mvcc *m, struct mvcc_change *change, bool with_p
 
 /* Appends the events through revision `last`, and returns the first position that it leaves out. */
 static struct mvcc_position append_events(struct mvcc *m, const struct mvcc_changes *changes,
-                                          u64 last, struct buf *out)
+                                          struct mvcc_position start, u64 last, struct buf *out)
 {
     struct mvcc_position next = {last + 1, 0};
     struct mvcc_position_key from, to;
@@ -48,8 +77,8 @@ static struct mvcc_position append_events(struct mvcc *m, const struct mvcc_chan
     size_t at = out->len;
     u64 visited = 0;
 
-    mvcc_cursor_open(&c, m, MVCC_TABLE_CHANGES,
-                     mvcc_position_key((struct mvcc_position){changes->from, changes->sub}, &from),
+    if (start.revision > last) return next;
+    mvcc_cursor_open(&c, m, MVCC_TABLE_CHANGES, mvcc_position_key(start, &from),
                      mvcc_position_key(next, &to));
     while (mvcc_cursor_next(&c) && mvcc_change_parse(m, &c, &change)) {
         bool may_stop = !change.self.at.sub || (changes->flags & MVCC_SPLIT_REVISIONS);
@@ -82,12 +111,13 @@ enum mvcc_status mvcc_changes_run(struct mvcc *m, const struct mvcc_changes *cha
     buf_append_u64(out, 0);
     buf_append_u64(out, mvcc_first_event(m));
     buf_append_u32(out, 0);
-    if (changes->from && changes->from <= last) next = append_events(m, changes, last, out);
+    struct mvcc_position start = changes->from ? mvcc_changes_start(m, changes) : next;
+    next = append_events(m, changes, start, last, out);
     if (next.sub && !(changes->flags & MVCC_SPLIT_REVISIONS)) {
         if (next.revision == changes->from) return MVCC_REPLY_TOO_LARGE;
         /* The revisions before the oversized one can still be delivered. */
         buf_truncate(out, at + AT_EVENTS);
-        next = append_events(m, changes, next.revision - 1, out);
+        next = append_events(m, changes, start, next.revision - 1, out);
     }
     put_u64(buf_bytes(out) + at + AT_THROUGH, next.revision - 1);
     put_u32(buf_bytes(out) + at + AT_NEXT_SUB, next.sub);

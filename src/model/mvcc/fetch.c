@@ -94,9 +94,9 @@ static void fetch_events(struct fetch *f, const struct mvcc_changes *changes)
     bool is_filtered = changes->span.key.len || changes->span.end.len;
 
     if (!changes->from || changes->from > f->m->state.revision) return;
+    if (changes->from < f->m->state.sweep.revision) return; /* it is compacted */
     mvcc_cursor_open(&c, f->m, MVCC_TABLE_CHANGES,
-                     mvcc_position_key((struct mvcc_position){changes->from, changes->sub}, &from),
-                     STR(""));
+                     mvcc_position_key(mvcc_changes_start(f->m, changes), &from), STR(""));
     for (; has_room(f) && mvcc_cursor_next(&c) && !mvcc_change_decode(c.key, c.value, &change);
          f->rows++) {
         if (is_filtered && !mvcc_span_contains(changes->span, change.row.key)) continue;

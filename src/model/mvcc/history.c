@@ -78,20 +78,25 @@ bool mvcc_version_load(struct mvcc *m, struct mvcc_version *version)
 }
 
 /* Every change above a readable revision exists, so the walk meets nothing that was swept. */
-static bool find_older(struct mvcc *m, str links, u64 revision, struct mvcc_version *out)
+bool mvcc_change_after(struct mvcc *m, str links, u64 revision, struct mvcc_change *out)
 {
-    struct mvcc_change change;
-
-    while (links.len && mvcc_link_at(links, 0).at.revision > revision) {
+    do {
         u32 oldest = 0;
         while (oldest + 1 < mvcc_link_count(links) &&
                mvcc_link_at(links, oldest + 1).at.revision > revision)
             oldest++;
-        if (!get_change(m, mvcc_link_at(links, oldest).at, &change)) return false;
-        links = change.links;
-    }
-    if (!links.len) return false;
-    out->link = mvcc_link_at(links, 0);
+        if (!get_change(m, mvcc_link_at(links, oldest).at, out)) return false;
+        links = out->links;
+    } while (links.len && mvcc_link_at(links, 0).at.revision > revision);
+    return true;
+}
+
+static bool find_older(struct mvcc *m, str links, u64 revision, struct mvcc_version *out)
+{
+    struct mvcc_change change;
+
+    if (!mvcc_change_after(m, links, revision, &change) || !change.links.len) return false;
+    out->link = mvcc_link_at(change.links, 0);
     if ((out->link.flags & MVCC_IS_DELETE) || !get_change(m, out->link.at, &change)) return false;
     out->row = change.row;
     out->row.value = STR("");

@@ -128,6 +128,8 @@ void mvcc_cursor_close(struct mvcc_cursor *c);
 bool mvcc_key_get(struct mvcc *m, str key, struct mvcc_key_row *out); /* also a deleted one */
 bool mvcc_key_parse(struct mvcc *m, str value, struct mvcc_key_row *out);
 bool mvcc_change_parse(struct mvcc *m, const struct mvcc_cursor *c, struct mvcc_change *out);
+/* A key's first change above `revision`. The first of its `links` must be above it. */
+bool mvcc_change_after(struct mvcc *m, str links, u64 revision, struct mvcc_change *out);
 
 struct mvcc_version {    /* a key as of some revision */
     struct mvcc_row row; /* without the value, until mvcc_version_load */
@@ -173,6 +175,8 @@ bool mvcc_work_pauses(struct mvcc *m, str key);
 /* ---- events.c ---- */
 
 u64 mvcc_first_event(const struct mvcc *m); /* the lowest revision that Changes accepts */
+/* Where a scan for the changes begins. Their span has no change from `from` to before there. */
+struct mvcc_position mvcc_changes_start(struct mvcc *m, const struct mvcc_changes *changes);
 enum mvcc_status mvcc_changes_run(struct mvcc *m, const struct mvcc_changes *changes,
                                   struct buf *out);
 
