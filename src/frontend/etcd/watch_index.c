@@ -1,10 +1,9 @@
-/* Finds the watchers of a key: single keys in a hash table, ranges in an interval tree. The tree is
- * implicit in a sorted array, and is computed again before the first search after a change. */
+/* Finds the watchers of a key: single keys in a hash table, ranges in an interval tree. That is an
+ * AVL tree ordered by span. Its height, and so the depth of the recursion, stays below 48. */
 #include "frontend/etcd/watch_internal.h"
 
 #include "base/hash.h"
 #include "base/mem.h"
-#include "base/search.h"
 
 static bool is_open_ended(struct mvcc_span span) { return str_equal(span.end, STR("\0")); }
 
@@ -14,12 +13,94 @@ static int compare_spans(struct mvcc_span a, struct mvcc_span b)
     return order ? order : str_compare(a.end, b.end);
 }
 
-static u32 place_of(const struct watch_index *index, struct mvcc_span span)
+/* ---- the tree. A function that changes a subtree returns its new root ---- */
+
+static u32 height_of(const struct watch_group *root) { return root ? root->height : 0; }
+
+static bool ends_after(struct mvcc_span span, str key)
 {
-    u32 at;
-    LOWER_BOUND(at, index->range_count, compare_spans(index->ranges[at]->span, span) < 0);
-    return at;
+    return is_open_ended(span) || str_compare(key, span.end) < 0;
 }
+
+static struct watch_group *summarize(struct watch_group *root)
+{
+    root->height = 1;
+    root->furthest = root;
+    for (u32 side = 0; side < 2; side++) {
+        const struct watch_group *child = root->children[side];
+        if (!child) continue;
+        if (child->height >= root->height) root->height = child->height + 1;
+        if (!is_open_ended(root->furthest->span) &&
+            ends_after(child->furthest->span, root->furthest->span.end))
+            root->furthest = child->furthest;
+    }
+    return root;
+}
+
+/* The child on this side becomes the root. */
+static struct watch_group *rotate(struct watch_group *root, bool side)
+{
+    struct watch_group *child = root->children[side];
+
+    assert(child);
+    root->children[side] = child->children[!side];
+    child->children[!side] = summarize(root);
+    return summarize(child);
+}
+
+static struct watch_group *balance(struct watch_group *root)
+{
+    bool side = height_of(root->children[1]) > height_of(root->children[0]);
+    struct watch_group *taller = root->children[side];
+
+    if (!taller || taller->height <= height_of(root->children[!side]) + 1) return summarize(root);
+    if (height_of(taller->children[!side]) > height_of(taller->children[side]))
+        root->children[side] = rotate(taller, !side);
+    return rotate(root, side);
+}
+
+static struct watch_group *insert_range(struct watch_group *root, struct watch_group *group)
+{
+    if (!root) return summarize(group);
+    bool side = compare_spans(group->span, root->span) > 0;
+    root->children[side] = insert_range(root->children[side], group);
+    return balance(root);
+}
+
+static struct watch_group *remove_range(struct watch_group *root, struct watch_group *group)
+{
+    assert(root);
+    if (root != group) {
+        bool side = compare_spans(group->span, root->span) > 0;
+        root->children[side] = remove_range(root->children[side], group);
+        return balance(root);
+    }
+    struct watch_group *successor = group->children[1];
+    if (!successor) return group->children[0];
+    while (successor->children[0]) successor = successor->children[0];
+    successor->children[1] = remove_range(group->children[1], successor);
+    successor->children[0] = group->children[0];
+    return balance(successor);
+}
+
+static struct watch_group *find_range(struct watch_group *root, struct mvcc_span span)
+{
+    for (int order; root && (order = compare_spans(span, root->span));)
+        root = root->children[order > 0];
+    return root;
+}
+
+/* A NULL key visits all. */
+static void visit_ranges(struct watch_group *root, const str *key, u64 revision, watch_group_fn fn)
+{
+    for (; root && (!key || ends_after(root->furthest->span, *key)); root = root->children[1]) {
+        visit_ranges(root->children[0], key, revision, fn);
+        if (key && str_compare(root->span.key, *key) > 0) return;
+        if (!key || ends_after(root->span, *key)) fn(root, revision);
+    }
+}
+
+/* ---- the index ---- */
 
 static struct watch_group *find_key(const struct watch_index *index, str key)
 {
@@ -53,23 +134,15 @@ static struct watch_group *group_new(struct watch_index *index, struct mvcc_span
 
 struct watch_group *watch_index_hold(struct watch_index *index, struct mvcc_span span)
 {
-    struct watch_group *group;
+    struct watch_group *group = span.end.len ? find_range(index->ranges, span)
+                                             : find_key(index, span.key);
 
-    if (span.end.len) {
-        u32 at = place_of(index, span);
-        if (at == index->range_count || compare_spans(index->ranges[at]->span, span) != 0) {
-            index->ranges = mem_insert(index->ranges, at, &index->range_count, &index->range_cap,
-                                       sizeof *index->ranges);
-            index->ranges[at] = group_new(index, span);
-            index->is_tree_stale = true;
-        }
-        group = index->ranges[at];
-    } else {
-        group = find_key(index, span.key);
-        if (!group) {
-            group = group_new(index, span);
+    if (!group) {
+        group = group_new(index, span);
+        if (span.end.len)
+            index->ranges = insert_range(index->ranges, group);
+        else
             hash_table_add(&index->keys, &group->by_key, hash64(span.key.at, span.key.len));
-        }
     }
     group->watcher_count++;
     index->bytes += sizeof(struct etcd_watcher);
@@ -80,13 +153,10 @@ void watch_index_release(struct watch_index *index, struct watch_group *group)
 {
     index->bytes -= sizeof(struct etcd_watcher);
     if (--group->watcher_count) return;
-    if (group->span.end.len) {
-        mem_remove(index->ranges, place_of(index, group->span), &index->range_count,
-                   sizeof *index->ranges);
-        index->is_tree_stale = true;
-    } else {
+    if (group->span.end.len)
+        index->ranges = remove_range(index->ranges, group);
+    else
         hash_table_remove(&index->keys, &group->by_key);
-    }
     index->bytes -= group_bytes(group->span);
     mem_free(group);
 }
@@ -95,64 +165,15 @@ void watch_index_done(struct watch_index *index)
 {
     assert(index->bytes == 0);
     hash_table_done(&index->keys);
-    mem_free(index->ranges);
-}
-
-/* ---- the tree. Its depth, and so that of the recursion, is at most 32 ---- */
-
-static const struct watch_group *further(const struct watch_group *a, const struct watch_group *b)
-{
-    if (!b || is_open_ended(a->span)) return a;
-    return is_open_ended(b->span) || str_compare(b->span.end, a->span.end) > 0 ? b : a;
-}
-
-static const struct watch_group *build(struct watch_group **ranges, u32 low, u32 high)
-{
-    if (low == high) return NULL;
-    u32 middle = low + (high - low) / 2;
-    struct watch_group *root = ranges[middle];
-
-    root->furthest = further(root, build(ranges, low, middle));
-    root->furthest = further(root->furthest, build(ranges, middle + 1, high));
-    return root->furthest;
-}
-
-static bool ends_after(struct mvcc_span span, str key)
-{
-    return is_open_ended(span) || str_compare(key, span.end) < 0;
-}
-
-static void search(struct watch_group **ranges, u32 low, u32 high, str key, u64 revision,
-                   watch_group_fn fn)
-{
-    while (low < high) {
-        u32 middle = low + (high - low) / 2;
-        struct watch_group *root = ranges[middle];
-        if (!ends_after(root->furthest->span, key)) return;
-        search(ranges, low, middle, key, revision, fn);
-        if (str_compare(root->span.key, key) > 0) return;
-        if (ends_after(root->span, key)) fn(root, revision);
-        low = middle + 1;
-    }
-}
-
-static void visit_all(struct watch_index *index, u64 revision, watch_group_fn fn)
-{
-    for (u32 i = 0; i < index->range_count; i++) fn(index->ranges[i], revision);
-    for (u32 i = 0; i < index->keys.cap; i++)
-        for (struct hash_link *l = index->keys.buckets[i]; l; l = l->next)
-            fn(CONTAINER_OF(l, struct watch_group, by_key), revision);
 }
 
 void watch_index_visit(struct watch_index *index, const str *key, u64 revision, watch_group_fn fn)
 {
-    if (!key) {
-        visit_all(index, revision, fn);
-        return;
-    }
-    struct watch_group *group = find_key(index, *key);
+    struct watch_group *group = key ? find_key(index, *key) : NULL;
+
     if (group) fn(group, revision);
-    if (index->is_tree_stale) (void)build(index->ranges, 0, index->range_count);
-    index->is_tree_stale = false;
-    search(index->ranges, 0, index->range_count, *key, revision, fn);
+    visit_ranges(index->ranges, key, revision, fn);
+    for (u32 i = 0; !key && i < index->keys.cap; i++)
+        for (struct hash_link *l = index->keys.buckets[i]; l; l = l->next)
+            fn(CONTAINER_OF(l, struct watch_group, by_key), revision);
 }

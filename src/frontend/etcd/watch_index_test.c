@@ -53,4 +53,23 @@ TEST(watch_index, visits_exactly_the_spans_that_have_the_key)
     watch_index_done(&index);
 }
 
-TEST_MAIN(RUN(watch_index, visits_exactly_the_spans_that_have_the_key))
+TEST(watch_index, stays_shallow_when_ranges_come_and_go_in_order)
+{
+    enum { COUNT = 4096, HEIGHT_MAX = 17 }; /* 1.44 log2(COUNT) */
+    static struct watch_group *groups[COUNT];
+    struct watch_index index = {0};
+    u8 key[4];
+
+    for (u32 i = 0; i < 2 * COUNT; i++) {
+        put_u32be(key, i % 2 ? i : UINT32_MAX - i); /* from both ends to the middle */
+        if (i >= COUNT) watch_index_release(&index, groups[i % COUNT]);
+        groups[i % COUNT] = watch_index_hold(&index, (struct mvcc_span){{key, 4}, STR("\0")});
+        CHECK(index.ranges->height <= HEIGHT_MAX);
+    }
+    for (u32 i = 0; i < COUNT; i++) watch_index_release(&index, groups[i]);
+    CHECK(!index.ranges);
+    watch_index_done(&index);
+}
+
+TEST_MAIN(RUN(watch_index, visits_exactly_the_spans_that_have_the_key),
+          RUN(watch_index, stays_shallow_when_ranges_come_and_go_in_order))

@@ -28,14 +28,15 @@ struct watch_group {       /* the watchers of one span */
     struct list idle;
     u32 watcher_count;
     struct hash_link by_key;
-    const struct watch_group *furthest; /* of a range: whose end is the highest in its subtree */
+    /* Of a range, in the tree. */
+    struct watch_group *children[2];    /* lower and higher spans */
+    const struct watch_group *furthest; /* whose end is the highest in this subtree */
+    u32 height;
 };
 
 struct watch_index {
     struct hash_table keys;
-    struct watch_group **ranges; /* sorted; also a tree whose root is the middle */
-    u32 range_count, range_cap;
-    bool is_tree_stale;
+    struct watch_group *ranges; /* the root */
     size_t bytes;
 };
 
