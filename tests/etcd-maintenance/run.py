@@ -141,7 +141,7 @@ def probes(cluster):
     cluster.node(3).kill9()
     wait_until(lambda: get(cluster, "/health", node)[0] == 503, "/health fails without a quorum")
     status, text = get(cluster, "/readyz", node)
-    expect(status == 503 and "[-]linearizable_read" in text, text)
+    expect(status == 503 and "[-]linearizable_read" in text and text.count("[-]") == 1, text)
     for path in "/livez", "/health?serializable=true", "/readyz?exclude=linearizable_read":
         equal((path, get(cluster, path, node)[0]), (path, 200))
     node.terminate()

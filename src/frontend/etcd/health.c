@@ -16,12 +16,13 @@ enum check { DATA_CORRUPTION, SERIALIZABLE_READ, LINEARIZABLE_READ, NON_LEARNER,
 static const char *const check_names[CHECKS] = {"data_corruption", "serializable_read",
                                                 "linearizable_read", "non_learner"};
 
-/* A probe is one read, at the strongest level that its checks ask for. */
+/* A probe is a read. /readyz reads locally first, so that a lost quorum fails only its own check. */
 struct probe {
     struct etcd_call call;
-    bool is_json, is_verbose;  /* is_json: the answer has the form of /health */
-    u32 checks;                /* a bit for each */
-    u32 ignored_alarms;        /* a bit for each type */
+    bool is_json, is_verbose;   /* is_json: the answer has the form of /health */
+    u32 checks;                 /* a bit for each */
+    u32 alarms, ignored_alarms; /* a bit for each type */
+    bool has_read;
     struct etcd_scrape scrape; /* of /metrics instead */
 };
 
@@ -39,10 +40,10 @@ static bool query_has(str query, const char *name, const char *value)
     return has;
 }
 
-static void respond_health(struct probe *p, const char *read_error, u32 alarms)
+static void respond_health(struct probe *p, const char *read_error)
 {
     struct buf *body = etcd_body(p->call.endpoint);
-    u32 active = alarms & ~p->ignored_alarms;
+    u32 active = p->alarms & ~p->ignored_alarms;
     struct buf reason = {0};
 
     if (active)
@@ -58,25 +59,25 @@ static void respond_health(struct probe *p, const char *read_error, u32 alarms)
 }
 
 /* NULL: the check has passed. */
-static const char *failure_of(const struct probe *p, enum check c, const char *read_error,
-                              u32 alarms)
+static const char *failure_of(const struct probe *p, enum check c, const char *read_error)
 {
     struct node_local local;
 
-    if (c == DATA_CORRUPTION && alarms & BIT(MVCC_ALARM_CORRUPT)) return "alarm activated: CORRUPT";
-    if (c != NON_LEARNER) return read_error;
+    if (c == DATA_CORRUPTION && p->alarms & BIT(MVCC_ALARM_CORRUPT))
+        return "alarm activated: CORRUPT";
+    if (c != NON_LEARNER) return c == LINEARIZABLE_READ || !p->has_read ? read_error : NULL;
     node_local(p->call.endpoint->frontend->node, &local);
     return local.is_refilling ? "this node is resyncing replicas" : NULL;
 }
 
-static void respond_checks(struct probe *p, const char *read_error, u32 alarms)
+static void respond_checks(struct probe *p, const char *read_error)
 {
     struct buf *body = etcd_body(p->call.endpoint);
     bool has_failed = false;
 
     for (enum check c = 0; c < CHECKS; c++) {
         if (!(p->checks & BIT(c))) continue;
-        const char *failure = failure_of(p, c, read_error, alarms);
+        const char *failure = failure_of(p, c, read_error);
         if (failure)
             buf_printf(body, "[-]%s failed: %s\n", check_names[c], failure);
         else
@@ -88,21 +89,21 @@ static void respond_checks(struct probe *p, const char *read_error, u32 alarms)
     grpc_call_respond(&p->call.grpc, has_failed ? 503 : 200, TEXT, buf_str(body));
 }
 
-static void respond(struct etcd_call *call, const char *read_error, u32 alarms)
+static void respond(struct etcd_call *call, const char *read_error)
 {
     struct probe *p = CONTAINER_OF(call, struct probe, call);
 
     if (p->is_json)
-        respond_health(p, read_error, alarms);
+        respond_health(p, read_error);
     else
-        respond_checks(p, read_error, alarms);
+        respond_checks(p, read_error);
 }
 
 static void on_probe_failed(struct etcd_call *call, enum etcd_error error)
 {
     const char *problem = call->endpoint->problem;
 
-    respond(call, problem[0] ? problem : etcd_error_status(error).message, 0);
+    respond(call, problem[0] ? problem : etcd_error_status(error).message);
 }
 
 static void on_probe_timeout(struct etcd_call *call)
@@ -130,27 +131,31 @@ static bool lacks_space(const struct etcd_endpoint *e)
 
 static void on_probed(struct etcd_call *call, struct mvcc_reply *reply)
 {
+    struct probe *p = CONTAINER_OF(call, struct probe, call);
     struct mvcc_summary summary;
     struct mvcc_alarm alarm;
-    u32 alarms = 0;
 
     if (mvcc_summary_decode(reply->body, &summary)) {
         on_probe_failed(call, ETCD_INTERNAL);
         return;
     }
-    if (summary.is_restoring &&
-        CONTAINER_OF(call, struct probe, call)->checks & BIT(LINEARIZABLE_READ)) {
+    if (summary.is_restoring && p->checks & BIT(LINEARIZABLE_READ)) {
         on_probe_failed(call, ETCD_RESTORING);
         return;
     }
-    while (mvcc_alarm_next(&summary.alarms, &alarm)) alarms |= (u32)BIT(alarm.type);
-    if (lacks_space(call->endpoint)) alarms |= (u32)BIT(MVCC_ALARM_NOSPACE);
-    respond(call, NULL, alarms);
+    p->alarms = 0;
+    while (mvcc_alarm_next(&summary.alarms, &alarm)) p->alarms |= (u32)BIT(alarm.type);
+    if (lacks_space(call->endpoint)) p->alarms |= (u32)BIT(MVCC_ALARM_NOSPACE);
+    p->has_read = true;
+    if (p->checks & BIT(LINEARIZABLE_READ) && call->request.level.kind == LEVEL_LOCAL)
+        etcd_call_read_summary(call, ETCD_LINEARIZABLE, on_probed);
+    else
+        respond(call, NULL);
 }
 
 static void start_probe(struct probe *p)
 {
-    bool needs_quorum = p->checks & BIT(LINEARIZABLE_READ);
+    bool needs_quorum = p->is_json && p->checks & BIT(LINEARIZABLE_READ);
 
     p->call.on_error = on_probe_failed;
     etcd_call_set_timer(&p->call, PROBE_TIME, on_probe_timeout);
@@ -189,7 +194,7 @@ static void get_livez(struct probe *p)
         }
     }
     p->checks = 0;
-    respond_checks(p, NULL, 0);
+    respond_checks(p, NULL);
 }
 
 static void get_health(struct probe *p, str query)
