@@ -4,6 +4,7 @@
 transcript.txt has the output of etcd 3.7. `SERVER=etcd run.py` checks that file against etcd
 itself, and with UPDATE=1 rewrites the outputs."""
 import base64
+import contextlib
 import json
 import os
 import re
@@ -163,6 +164,12 @@ def tokens(cluster):
     succeeds(read("Bearer " + token, None))
     claims = base64.urlsafe_b64decode(token + "==").replace(b"\x06holder", b"\x04root")
     equal(read(base64.urlsafe_b64encode(claims).decode().rstrip("="), None), invalid)
+    with contextlib.closing(cluster.http()) as connection:  # a client renews on this response
+        connection.request("POST", "/v3/watch", json.dumps({"create_request": {"key": b64("t")}}),
+                           {"Authorization": "expired"})
+        refused = json.loads(connection.getresponse().readline())["result"]
+    equal(refused["cancel_reason"], f"rpc error: code = Unauthenticated desc = {invalid}")
+    equal((refused["canceled"], refused["header"].get("revision")), (True, None))
 
     cluster.quorate("secret", "renew")
     for node in cluster.nodes:

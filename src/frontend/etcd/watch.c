@@ -133,11 +133,31 @@ static void pause_requests(struct watch_stream *s)
     watch_stream_queue(s);
 }
 
+/* As etcd does, refuse the watcher and keep the stream. A client then logs in and tries again. */
+static void refuse_token(struct etcd_call *call, const Etcdserverpb__WatchRequest *m)
+{
+    Etcdserverpb__ResponseHeader header = etcd_header(call->endpoint, 0);
+    Etcdserverpb__WatchResponse response = ETCDSERVERPB__WATCH_RESPONSE__INIT;
+    char reason[] = "rpc error: code = Unauthenticated desc = etcdserver: invalid auth token";
+
+    if (m->request_union_case != ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST) return;
+    response.header = &header;
+    response.watch_id = WATCH_WHOLE_STREAM;
+    response.created = response.canceled = true;
+    response.cancel_reason = reason;
+    grpc_call_send(&call->grpc, &response.base);
+    if (!grpc_call_is_writable(&call->grpc)) etcd_call_fail(call, ETCD_INVALID_TOKEN);
+}
+
 static void on_message(struct etcd_call *call, const ProtobufCMessage *message)
 {
     struct watch_stream *s = CONTAINER_OF(call, struct watch_stream, call);
     const Etcdserverpb__WatchRequest *m = (const Etcdserverpb__WatchRequest *)message;
 
+    if (!s->link.next) {
+        refuse_token(call, m);
+        return;
+    }
     assert(call->endpoint->watches->head);
     switch (m->request_union_case) {
     case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_CREATE_REQUEST:
@@ -163,8 +183,9 @@ static void on_message(struct etcd_call *call, const ProtobufCMessage *message)
 static void on_start(struct etcd_call *call)
 {
     struct watch_stream *s = CONTAINER_OF(call, struct watch_stream, call);
-    struct etcd_watches *ws = watches_of(call->endpoint);
 
+    if (etcd_client_of(call)->refusal == ETCD_INVALID_TOKEN || !etcd_is_logged_in(call)) return;
+    struct etcd_watches *ws = watches_of(call->endpoint);
     if (list_is_empty(&ws->streams))
         ws->notify_at = watch_now(ws) + watch_config(ws)->etcd_progress_interval;
     list_init(&s->watchers);
@@ -304,6 +325,7 @@ static const struct etcd_method methods[] = {
               .client_streams = true,
               .server_streams = true},
      .call_bytes = sizeof(struct watch_stream),
+     .is_public = true, /* on_start checks the login */
      .on_start = on_start,
      .on_message = on_message,
      .on_writable = on_writable,
