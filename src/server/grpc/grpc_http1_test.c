@@ -59,6 +59,8 @@ TEST(json, errors_have_a_status_and_a_code)
     expect("HTTP/1.1 400", "the request ends before its message does\"}");
     post("/v3/put", "", "{}{}");
     expect("HTTP/1.1 400", "the request is not exactly one message\"}");
+    post("/v3/put", "Origin: http://other.example\r\n", "{}");
+    expect("HTTP/1.1 403", "are not accepted\"}");
     post("/v3/nope", "", "{}");
     expect("HTTP/1.1 404", "{\"code\":5,\"message\":\"Not Found\"}");
     post("/test.KV/Put", "Content-Type: application/grpc\r\n", "");

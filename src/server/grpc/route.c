@@ -146,13 +146,22 @@ static void set_method(struct grpc_exchange *x, const struct grpc_method *method
     exchange_stats(x)->started++;
 }
 
+/* A browser lets any page post to any address, and adds the user's address and certificate. */
+static bool is_from_web_page(const struct grpc_exchange *x)
+{
+    return http_fields_get((struct http_fields){buf_str(&x->head.fields)}, "origin").at != NULL;
+}
+
 static void route_http(struct grpc_exchange *x, str target)
 {
     const struct grpc_server *s = x->conn->server;
     const struct grpc_method *method = find_json_method(s, target);
 
     x->format = EXCHANGE_JSON;
-    if (method && x->head.verb == VERB_POST)
+    if (method && is_from_web_page(x))
+        exchange_finish(x, GRPC_PERMISSION_DENIED,
+                        "requests from web pages (with an Origin header) are not accepted");
+    else if (method && x->head.verb == VERB_POST)
         set_method(x, method);
     else if (method)
         refuse_http(x, 405, GRPC_UNIMPLEMENTED);
