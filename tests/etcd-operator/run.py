@@ -109,6 +109,8 @@ def alarm(cluster):
                           f"https://{cluster.node(1).host}:2379/v3/maintenance/alarm",
                           "-d", '{"action": "ACTIVATE", "memberID": 1, "alarm": "NOSPACE"}']))
     wait_status(cluster, "keyspace etcd refuses writes")
+    why = cluster.run(cluster.by_certificate("admin"), "why-unavailable", "etcd")
+    expect("alarm disarm" in why.stdout, f"{why}")
     succeeds(etcdctl(cluster, "alarm", "disarm"))
     wait_until(lambda: "alarm" not in cluster.quorate("status"), "the warning ends")
 

@@ -52,3 +52,12 @@ bool survey_etcd(const struct survey *s, str keyspace, struct survey_etcd *out)
         add_endpoints(&s->nodes, n, keyspace, &out->endpoints);
     return is_known;
 }
+
+bool survey_etcd_has_alarms(const struct survey *s, str keyspace)
+{
+    struct survey_etcd etcd = {0};
+
+    for (u32 i = 0; i < s->count; i++)
+        if (s->each[i].answers) add_node(&s->each[i].local, keyspace, &etcd);
+    return etcd.alarms;
+}

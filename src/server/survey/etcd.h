@@ -12,3 +12,4 @@ struct survey_etcd {
 
 /* False: no node reports an etcd keyspace of this name. Release out->endpoints in any case. */
 bool survey_etcd(const struct survey *s, str keyspace, struct survey_etcd *out);
+bool survey_etcd_has_alarms(const struct survey *s, str keyspace);

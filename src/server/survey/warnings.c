@@ -434,10 +434,8 @@ static bool warn_of_outsiders(struct survey *s, u32 g, struct warnings *w)
 
 static bool warn_of_alarms(const struct survey *s, str keyspace, struct warnings *w)
 {
-    struct survey_etcd etcd;
-    bool has_alarms = survey_etcd(s, keyspace, &etcd) && etcd.alarms;
+    bool has_alarms = survey_etcd_has_alarms(s, keyspace);
 
-    buf_done(&etcd.endpoints);
     if (has_alarms)
         warn(w, WARNING_OUTAGE,
              "keyspace %.*s refuses writes, because a client has raised an alarm: see etcdctl "

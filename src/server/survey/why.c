@@ -1,6 +1,7 @@
 #include "server/survey/why.h"
 
 #include "base/units.h"
+#include "server/survey/etcd.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -405,6 +406,20 @@ static u64 unsafe_leader(const struct look *l)
     return 0;
 }
 
+/* An etcd keyspace with an active alarm: the one named, or any if none is named. Empty: none. */
+static str alarmed_keyspace(const struct survey *s, str named)
+{
+    const struct json *j = &s->groups;
+    u32 groups = json_get(j, 0, "groups");
+
+    for (u32 g = json_each(j, groups, 0); g; g = json_each(j, groups, g)) {
+        str keyspace = json_get_str(j, g, "keyspace");
+        if ((!named.len || str_equal(keyspace, named)) && survey_etcd_has_alarms(s, keyspace))
+            return keyspace;
+    }
+    return STR("");
+}
+
 /* Each replica takes part by itself: what counts is how many answer. */
 static void say_eventual(const struct why *y, str keyspace)
 {
@@ -470,6 +485,7 @@ void why_say(struct look *l, str keyspace, why_fn fn, void *context)
     buf_printf(&name, keyspace.len ? "keyspace %.*s" : "the cluster%.*s", STR_ARG(keyspace));
     buf_append_u8(&name, 0);
     const char *what = (const char *)buf_bytes(&name);
+    str alarmed = alarmed_keyspace(&l->survey, keyspace);
     if (c.unavailable)
         say(&y, WHY_HEADLINE, "%s: %u of %u groups unavailable; %u of %u nodes answer", what,
             c.unavailable, l->count, answering, l->survey.count);
@@ -481,6 +497,10 @@ void why_say(struct look *l, str keyspace, why_fn fn, void *context)
             "%s refuses writes (CLOCKUNSAFE): the clock of node %lu may be off by more than half "
             "of clock-bound; synchronise all clocks with NTP, or raise clock-bound",
             what, unsafe_leader(l));
+    else if (alarmed.len)
+        say(&y, WHY_HEADLINE,
+            "keyspace %.*s refuses writes while an alarm is active; run etcdctl alarm disarm",
+            STR_ARG(alarmed));
     else if (c.weak)
         say(&y, WHY_HEADLINE,
             "%s is available, with reduced redundancy: %u of %u groups lack a replica; %u of %u "
