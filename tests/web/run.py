@@ -8,7 +8,8 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.browser import Browser
-from lib.cluster import LONG_REQUEST_TIMEOUT, ROOT, Cluster, Node
+from lib.cluster import LONG_REQUEST_TIMEOUT, ROOT, Node
+from lib.etcd import EtcdApiCluster, b64
 from lib.report import WATCHDOG, Suite, expect, wait_until
 
 
@@ -33,7 +34,7 @@ def main() -> None:
     browser = Browser(f"{suite.dir}/browser")
     sources = Sources()
     browser.open()
-    with Cluster(suite.dir, flags=["--memory", "128MB", *LONG_REQUEST_TIMEOUT]) as cluster:
+    with EtcdApiCluster(suite.dir, flags=["--memory", "128MB", *LONG_REQUEST_TIMEOUT]) as cluster:
         cluster.start()
         cluster.leader()
         one, two, three = cluster.nodes
@@ -50,6 +51,15 @@ def main() -> None:
             browser.does("leaderless", page_of(one), "flags")
         with suite.case("a keyspace that cannot be listed shows no keys of the previous one"):
             browser.does("unlisted", page_of(one), "flags")
+        with suite.case("an etcd keyspace is shown with its numbers, endpoints and alarms"):
+            lease = cluster.post("/v3/lease/grant", {"TTL": 3600})[1]["ID"]
+            for key in "a", "b", "a":
+                cluster.post("/v3/kv/put", {"key": b64(key), "value": b64("the value"), "lease": lease})
+            cluster.post("/v3/kv/compaction", {"revision": 3})
+            alarm = {"memberID": 1, "alarm": "NOSPACE"}
+            cluster.post("/v3/maintenance/alarm", alarm | {"action": "ACTIVATE"})
+            browser.does("etcd", page_of(one), cluster.endpoints().replace("http://", ""))
+            cluster.post("/v3/maintenance/alarm", alarm | {"action": "DEACTIVATE"})
         with suite.case("a dead node is named, and what to do"):
             three.kill9()
             browser.does("dead", page_of(one), "3")

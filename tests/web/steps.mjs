@@ -151,6 +151,24 @@ const steps = {
     assert.equal(await page.getByRole("region", { name: "Keys" }).getByRole("button").count(), 0, "keys of the previous keyspace");
   },
 
+  /** Keyspace etcd is at revision 4 and compacted at 3, with two keys, a lease and an alarm. */
+  async etcd(endpoints) {
+    await page.goto(origin);
+    await page.getByRole("button", { name: "etcd", exact: true }).click();
+    const load = page.getByRole("region", { name: "Load of etcd" });
+    await reads(load, /revision\s+compacted\s+keys\s+leases\s+watchers\s+4\s+3\s+2\s+1\s+0/i);
+    await load.getByText(`etcd endpoints: ${endpoints.replaceAll(",", ", ")}`).waitFor();
+    await reads(page.getByRole("region", { name: "Health" }), /keyspace etcd refuses writes/);
+    assert.doesNotMatch(await page.locator("main").innerText(), /Nothing is wrong/);
+    await shoot("etcd");
+    await fits("etcd");
+    await page.goto(`${origin}/#/keys`);
+    await page.getByRole("combobox", { name: "Keyspace" }).selectOption("etcd");
+    await page.getByRole("button", { name: "a", exact: true }).click();
+    await reads(page.getByRole("region", { name: "Value" }), /the value/);
+    await shoot("etcd-keys");
+  },
+
   /** This user may not run PTTL. */
   async expiry(user, password) {
     await page.goto(`${origin}/#/keys`);

@@ -8,7 +8,7 @@ import { call, calls, quoted, RedisError, shown, text, type Argument, type Reply
 interface Key {
   name: Uint8Array;
   id: string; // the same bytes, to compare
-  type: string;
+  type: string; // a Redis type, or "etcd"
   ttl: number | null; // ms; -1: it stays; null: the node refused to tell
 }
 
@@ -76,6 +76,8 @@ async function piece(keyspace: string, level: string, key: Key, from: string): P
       const found = (Array.isArray(r) ? r : []).map((e) => (Array.isArray(e) ? [items([e[0] ?? null])[0]!, bytesOf(pairs(items(e[1])).map(([f, v]) => `${quoted(f!)}=${quoted(v!)}`).join(" "))] : []));
       return { rows: found, next: found.length === PAGE ? shown(found.at(-1)![0]!) : "" };
     }
+    case "etcd":
+      return { rows: items([await ask("GET", key.name)]).map((value) => [value]), next: "" };
     default: {
       const value = await ask("GETRANGE", key.name, String(start), String(start + 65535));
       return { rows: value instanceof Uint8Array ? [[value]] : [], next: value instanceof Uint8Array && value.length === 65536 ? String(start + 65536) : "" };
@@ -136,6 +138,7 @@ function Value({ keyspace, level, item }: { keyspace: string; level: string; ite
     const size = SIZES[item.type];
     place.current?.scrollIntoView({ block: "nearest" });
     more("", []);
+    if (item.type === "etcd") return;
     calls(keyspace, [["MEMORY", "USAGE", item.name], ["OBJECT", "ENCODING", item.name], [size?.[0] ?? "STRLEN", item.name]].map((w) => at(level, w))).then(([memory, encoding, length]) => {
       const n = Number(length instanceof RedisError ? 0 : length);
       setFacts([size ? plural(n, size[1], size[2]) : bytes(n), ...(typeof memory === "number" ? [`${bytes(memory)} of memory`] : []), ...(encoding instanceof Uint8Array ? [text(encoding)] : [])]);
@@ -147,7 +150,7 @@ function Value({ keyspace, level, item }: { keyspace: string; level: string; ite
       <h2 class="key">{shown(item.name)}</h2>
       <p class="quiet">{[item.type, ...facts, item.ttl === null ? "expiry unknown" : item.ttl < 0 ? "does not expire" : `expires in ${ms(item.ttl)}`].join(" · ")}</p>
       {problem && <p class="problem" role="alert">{problem}</p>}
-      {item.type === "string" && rows[0]?.[0] && <Text value={rows[0][0]} />}
+      {!heads && rows[0]?.[0] && <Text value={rows[0][0]} />}
       {heads && (
         <div class="scroll">
           <table class="list">
@@ -163,7 +166,7 @@ function Value({ keyspace, level, item }: { keyspace: string; level: string; ite
 
 /* ---- the list ---- */
 
-export function Keys({ names, keyspace, onKeyspace }: { names: string[]; keyspace: string; onKeyspace: (name: string) => void }): JSX.Element {
+export function Keys({ names, keyspace, isEtcd, onKeyspace }: { names: string[]; keyspace: string; isEtcd: boolean; onKeyspace: (name: string) => void }): JSX.Element {
   const [level, setLevel] = useState("");
   const [pattern, setPattern] = useState("");
   const [type, setType] = useState("");
@@ -192,10 +195,10 @@ export function Keys({ names, keyspace, onKeyspace }: { names: string[]; keyspac
         at_ = text(next);
         if (at_ === "0") break;
       }
-      const told = await calls(keyspace, found.flatMap((k) => [at(level, ["TYPE", k]), at(level, ["PTTL", k])]));
+      const told = isEtcd ? [] : await calls(keyspace, found.flatMap((k) => [at(level, ["TYPE", k]), at(level, ["PTTL", k])]));
       if (mine !== round.current) return;
       const known = new Set(before.map((k) => k.id));
-      const fresh = found.map((name, i) => ({ name, id: quoted(name), type: refusal(told[2 * i]) ? "?" : text(told[2 * i]), ttl: ttlOf(told[2 * i + 1]) }))
+      const fresh = found.map((name, i) => ({ name, id: quoted(name), type: isEtcd ? "etcd" : refusal(told[2 * i]) ? "?" : text(told[2 * i]), ttl: ttlOf(told[2 * i + 1]) }))
         .filter((k) => k.type !== "none" && !known.has(k.id) && known.add(k.id))
         .sort((a, b) => a.id.localeCompare(b.id, "en", { numeric: true }));
       setKeys([...before, ...fresh]);
@@ -220,7 +223,7 @@ export function Keys({ names, keyspace, onKeyspace }: { names: string[]; keyspac
       void scan("0", []);
     }, pattern ? 250 : 0);
     return () => clearTimeout(timer);
-  }, [keyspace, level, pattern, type]);
+  }, [keyspace, isEtcd, level, pattern, type]);
 
   return (
     <div class="keys">

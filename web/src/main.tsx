@@ -118,7 +118,7 @@ function App(): JSX.Element {
             <Keyspaces live={live} survey={survey} cut={cut} theme={theme} />
           </>
         )}
-        {view === "keys" && <Keys names={names} keyspace={keyspace} onKeyspace={setKeyspace} />}
+        {view === "keys" && <Keys names={names} keyspace={keyspace} isEtcd={Boolean(survey?.keyspaces.find((k) => k.name === keyspace)?.etcd)} onKeyspace={setKeyspace} />}
         {view === "console" && <Console names={names} keyspace={keyspace} onKeyspace={setKeyspace} />}
       </main>
     </>
