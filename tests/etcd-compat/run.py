@@ -115,6 +115,10 @@ def node_client():
         return ["node", shutil.copy(HERE / "node_client.js", place)]
 
 
+def go_packages():
+    return [program("packages")]
+
+
 def usual_program(installed, directory):
     words = installed()
     with cluster_under_test(fresh(directory)) as cluster:
@@ -139,6 +143,7 @@ if __name__ == "__main__":
         ("the Election service reports every leader and value", partial(on_new_cluster, elections)),
         ("a Lease stream answers every renewal in order", partial(on_new_cluster, renewals)),
         ("a Lease call needs permission for its keys", partial(on_new_cluster, lease_permissions)),
+        ("the packages of the Go client work", partial(usual_program, go_packages)),
         ("the Python clients run their usual programs", partial(usual_program, python_client)),
         ("the Node client runs its usual programs", partial(usual_program, node_client)),
         ("with fencing no older token wins, and without it one does", fencing),
