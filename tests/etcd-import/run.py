@@ -167,6 +167,24 @@ def refusals(source, target):
     check_import(command(url, target, "--to", "127.0.0.1:1"), 2, "use --node")
 
 
+def replaced(source, target):
+    words = command(url_of(source), target, "--keyspace", "replaced")
+    with subprocess.Popen([*DIE_WITH_PARENT, *words], stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True) as child:
+        try:
+            while not read_line(child).startswith("following"):
+                pass
+            child.send_signal(signal.SIGSTOP)
+            target.quorate("ks", "drop", "replaced", "--yes")
+            target.make_keyspace("replaced", "model=etcd")
+            child.send_signal(signal.SIGCONT)
+            put(source, "marker", "3")
+            output = child.communicate(timeout=WATCHDOG)[0]
+        finally:
+            child.kill()
+    expect(child.returncode == 1 and "dropped" in output, output)
+
+
 def users(source, target):
     source.etcdctl("user", "add", "root:p@ss")
     source.etcdctl("user", "grant-role", "root", "root")
@@ -203,6 +221,7 @@ CASES = [
     ("the target goes on with the source's next revision and takes no second import", go_on),
     ("the commands of docs/how-to/migrate-etcd.md work", guide),
     ("a wrong keyspace, port or flag gets a clear error", refusals),
+    ("an import ends when its keyspace is dropped and created again", replaced),
     ("a source with authentication needs a user", users),
     ("a source with TLS is verified, and gets a client certificate", tls),
 ]

@@ -167,6 +167,9 @@ bool restore_client_open(struct restore_client *c, const struct http_place *node
     if (ok && json_parse(&j, buf_str(&a.body)) == OK) {
         c->model = restore_model_named(json_get_str(&j, 0, "model"));
         c->sink.value_bytes_max = json_get_u64(&j, 0, "value-bytes-max");
+        u64 id = json_get_u64(&j, 0, "id"); /* an older node gives none */
+        if (id)
+            (void)snprintf(c->path, sizeof c->path, "/v1/keyspaces/%s/restore?id=%lu", escaped, id);
     }
     json_done(&j);
     http_answer_done(&a);

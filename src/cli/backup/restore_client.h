@@ -19,7 +19,7 @@ struct restore_client {
     void *context;
 
     struct http_place place;
-    char keyspace[256], path[800];
+    char keyspace[256], path[832];
     struct buf batch, replies;
 };
 

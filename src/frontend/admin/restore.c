@@ -38,6 +38,7 @@ void admin_get_restore(struct admin_request *r)
     buf_append_u8(out, '{');
     json_put_text(out, &first, "model", str_of(restore_model_of(k)->name));
     json_put_number(out, &first, "value-bytes-max", r->door->self->config.value_bytes_max);
+    json_put_number(out, &first, "id", k->id);
     buf_append_text(out, "}\n");
 }
 
@@ -139,12 +140,24 @@ static void drop(struct admin_client *c)
     restore_free(a);
 }
 
+/* A keyspace of the same name lacks the earlier batches. An etcd client creates one at once. */
+static bool was_replaced(struct admin_request *r, const struct core_keyspace *k)
+{
+    str text = admin_param(r->params, "id");
+    i64 id;
+
+    if (!text.len || (str_to_i64(text, &id) && id == k->id)) return false;
+    admin_refuse(r->reply, 404, "NOSUCH", "keyspace %.*s was dropped and created again meanwhile",
+                 STR_ARG(r->name));
+    return true;
+}
+
 void admin_post_restore(struct admin_request *r)
 {
     const struct core_keyspace *k = find_keyspace(r);
     struct admin_door *d = r->door;
 
-    if (!k) return;
+    if (!k || was_replaced(r, k)) return;
     if (node_is_stopping(d->node)) {
         admin_refuse(r->reply, 503, "NOTREADY", "this node is stopping");
         return;
