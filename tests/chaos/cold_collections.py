@@ -115,7 +115,8 @@ class Owner:
         if kind < 940:
             return [value.read(key, self.rng, 300 if kind < 500 else 2)]
         if kind < 980:  # over several partitions, each part runs and is undone before the commit
-            writes = [self.write(*pair) for pair in self.rng.choices(list(self.values.items()), k=4)]
+            chosen = self.rng.choices(list(self.values.items()), k=4)
+            writes = [self.write(*pair) for pair in chosen]
             queued = [(words, "QUEUED") for words, _ in writes]
             return [(("MULTI",), "OK"), *queued, (("EXEC",), [reply for _, reply in writes])]
         if kind < 998:

@@ -314,12 +314,10 @@ TEST(routing, what_was_sent_by_an_older_map_goes_on_to_the_new_place)
 /* Otherwise the gateway repeats it until its deadline, with all later writes of its connection. */
 TEST(routing, a_request_has_moved_if_any_of_its_keys_has)
 {
+    /* The slot of f is 3168, and that of b 3300. */
     static const char *const requests[] = {
-        "MSET f 0 b 0\r\n", /* slots 3168 and 3300 */
-        "MGET f b\r\n",
-        "MULTI\r\nSET f 0\r\nSET b 0\r\nEXEC\r\n",
-        "WATCH f b\r\n",
-        "MSET f 0 {f}2 0\r\n",
+        "MSET f 0 b 0\r\n", "MGET f b\r\n",        "MULTI\r\nSET f 0\r\nSET b 0\r\nEXEC\r\n",
+        "WATCH f b\r\n",    "MSET f 0 {f}2 0\r\n",
     };
     struct cluster_fixture cf = cluster_open();
 
