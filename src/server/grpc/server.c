@@ -145,7 +145,8 @@ static nanos check_exchange(struct grpc_exchange *x, nanos now)
     if (x->is_detached || !x->head.is_routed) return x->deadline > now ? x->deadline : NANOS_NEVER;
     if (x->deadline <= now) {
         x->deadline = NANOS_NEVER;
-        if (x->stream.out.len) x->conn->transport->abort(x); /* trailers could wait for ever */
+        bool is_stalled = x->output.is_head_sent && x->stream.out.len;
+        if (is_stalled) x->conn->transport->abort(x); /* trailers could wait for ever */
         exchange_finish(x, GRPC_DEADLINE_EXCEEDED, "context deadline exceeded");
     }
     if (exchange_upload_deadline(x) <= now) exchange_refuse(x, LIMIT_MEMORY_LARGE_REQUESTS);
