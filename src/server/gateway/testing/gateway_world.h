@@ -47,7 +47,10 @@ struct op { /* a request and what came of it */
 
 /* ---- in place of the node, its peers and its partition ---- */
 
-u32 peers_level(const struct peers *p, node_id of) { return (void)p, w.at_level_3 & BIT(of) ? 3 : 2; }
+u32 peers_level(const struct peers *p, node_id of)
+{
+    return (void)p, w.at_level_3 & BIT(of) ? 3 : 2;
+}
 struct machine *part_machine(struct part *p)
 {
     static const struct machine_ops none;
