@@ -30,7 +30,8 @@ install: build
 	@DESTDIR=$(DESTDIR) cmake --install $(BUILD) --prefix $(PREFIX)
 
 # The program with profile-guided optimisation, in $(BUILD)/release.
-release: setup
+release:
+	@tools/setup.sh build release
 	@tools/release.sh $(BUILD)/release
 
 # Packages are written to the build directory. With PROFILE=yes they contain the profile-guided build.

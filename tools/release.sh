@@ -7,17 +7,31 @@ cd "$(dirname "$0")/.."
 dir=$1
 offset=${PORT_OFFSET:-21000}
 port=$((6379 + offset))
+etcd_port=$((2379 + offset))
 data=$(mktemp -d)
 demo=
 trap 'if [ -n "$demo" ]; then kill "$demo"; wait; fi; rm -rf "$data"' EXIT
+
+fail() {
+    cat "$data/log" >&2
+    echo "release: $1" >&2
+    exit 1
+}
 
 build() {
     cmake -S . -B "$dir" -G Ninja -DQUORATE_PROFILE="$1" >/dev/null
     ninja -C "$dir" quorate
 }
 
+# The load generator is the same program. Its own profile goes to the temporary directory.
+client() {
+    GCOV_PREFIX="$data/client" "$dir/quorate" "$@" >/dev/null
+}
+
+# Connections are spread over all nodes, so both the leader's path and forwarding are trained.
 load() {
-    "$dir/quorate" bench load "127.0.0.1:$port" --rate max --warmup 0s --duration 1s --keys 50000 --pipeline 16 "$@" >/dev/null
+    # shellcheck disable=SC2086 # one word for each address
+    client bench load $addresses --rate max --warmup 0s --duration 1s --keys 50000 --pipeline 16 "$@"
 }
 
 train_strings() {
@@ -26,30 +40,76 @@ train_strings() {
     load --reads 50 --pipeline 1 "$@"
 }
 
-# train NODES: each node writes its profile when it stops.
+train_collections() {
+    fields=$(printf ' field%s {value}' 0 1 2 3 4 5 6 7 8 9)
+    load --command "HSET h{key}$fields" --size 16 --keys 5000 --fill
+    load --command 'HGETALL h{key}' --keys 5000
+    for words in 'HSET hash {key} {value}' 'HGET hash {key}' 'LPUSH list {value}' 'RPOP list' \
+        'ZADD sorted {random} {key}' 'ZRANGE sorted 500 519' 'XADD stream * field {value}' 'INCR n{key}'; do
+        load --command "$words" --size 16
+    done
+    load --command 'SADD set {key}' --keys 1000000000
+}
+
+# grpc METHOD COUNT MESSAGE: calls the etcd API. MESSAGE is protobuf as a printf format, under 256 bytes.
+grpc() {
+    # shellcheck disable=SC2059 # the escapes in the format are the message's bytes
+    printf "$3" >"$data/message"
+    printf '\000\000\000\000%b' "\\0$(printf %o "$(wc -c <"$data/message")")" | cat - "$data/message" >"$data/frame"
+    url=http://127.0.0.1:$etcd_port/etcdserverpb.$1
+    type='content-type: application/grpc'
+    curl --silent --noproxy '*' --http2-prior-knowledge --data-binary "@$data/frame" --header "$type" \
+        --dump-header - --output /dev/null "$url" | grep -q '^grpc-status: 0' || fail "the etcd call $1 failed"
+    h2load --requests "$2" --clients 20 --max-concurrent-streams 5 --data "$data/frame" --header "$type" "$url" |
+        grep -q " $2 succeeded" || fail "the etcd calls $1 failed under load"
+}
+
+# GCC optimises rarely executed code for size, so a short training would be worse than none.
+train_etcd() {
+    value=$(printf %0100d 0)
+    for digit in 0 1 2 3 4 5 6 7 8 9; do
+        key="\\012\\005key/$digit"
+        put="$key\\022\\144$value"
+        grpc KV/Put 5000 "$put"
+        grpc KV/Range 5000 "$key"
+        grpc KV/Range 1000 '\012\004key/\022\004key0'
+        # If the key's version is greater than 0, put.
+        grpc KV/Txn 2000 "\\012\\013\\010\\001\\032\\005key/$digit\\040\\000\\022\\157\\022\\155$put"
+    done
+}
+
+# train NODES
 train() {
+    addresses=$(seq -f 127.0.0.1:%.0f "$port" $((port + $1 - 1)))
+    : >"$data/log"
     "$dir/quorate" demo --nodes "$1" --dir "$data/$1" --port-offset "$offset" --request-timeout 30s >"$data/log" 2>&1 &
     demo=$!
-    until grep -qw ready "$data/log"; do
-        kill -0 "$demo" 2>/dev/null || { cat "$data/log"; demo=; exit 1; }
+    until grep -qx ready "$data/log"; do
+        kill -0 "$demo" 2>/dev/null || { demo=; fail "the cluster did not start"; }
         sleep 0.2
     done
     train_strings
-    for words in 'HSET h{key} a {value} b {value} c {value}' 'HGETALL h{key}' 'HSET hash {key} {value}' 'HGET hash {key}' \
-        'LPUSH list {value}' 'RPOP list' 'SADD set {key}' 'ZADD sorted {random} {key}' 'ZRANGE sorted 500 519' \
-        'XADD stream * field {value}' 'INCR n{key}'; do
-        load --command "$words" --size 16
-    done
-    "$dir/quorate" ks create many partitions=hash:8 "replicas=$1" --node "127.0.0.1:$((port + 2000))" >/dev/null
+    train_collections
+    train_etcd
+    client ks create many partitions=hash:8 "replicas=$1" --node "127.0.0.1:$((port + 2000))"
     train_strings --user many --pass -
     if [ "$1" -gt 1 ]; then
-        "$dir/quorate" ks create leaderless leader=none --node "127.0.0.1:$((port + 2000))" >/dev/null
+        client ks create leaderless leader=none --node "127.0.0.1:$((port + 2000))"
         train_strings --user leaderless --pass - --keys 10000
     fi
-    kill "$demo"
+    stop_nodes
+    rm -rf "${data:?}/$1"
+}
+
+# A node writes its profile when it exits. The demo would kill a node that takes over 7 s to stop, so
+# the nodes are stopped directly. The demo exits when the last one has.
+stop_nodes() {
+    ! grep -q '^node [0-9]* died' "$data/log" || fail "a node died during the training"
+    # shellcheck disable=SC2046 # one word for each process
+    kill $(awk '$2 ~ /^127\.0\.0\.1:/ { print $4 }' "$data/log")
     wait "$demo" || true
     demo=
-    : >"$data/log"
+    ! grep '^node [0-9]* died' "$data/log" | grep -qv 'exit code 0;' || fail "a node did not stop cleanly"
 }
 
 # A profile fits only the source that it was made from.
@@ -57,7 +117,6 @@ source=$(find src CMakeLists.txt tools/release.sh -type f -exec cksum {} + | sor
 if [ "$(cat "$dir/profiled" 2>/dev/null)" != "$source" ]; then
     build generate
     find "$dir" -name '*.gcda' -delete
-    : >"$data/log"
     train 1
     train 3
     echo "$source" >"$dir/profiled"
