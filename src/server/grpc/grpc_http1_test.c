@@ -83,6 +83,17 @@ TEST(json, endless_message_is_refused)
     fixture_done(&f);
 }
 
+TEST(json, a_response_made_at_the_deadline_is_sent)
+{
+    fixture_init(&f);
+    post("/v3/lock", "Grpc-Timeout: 1S\r\n", "{}");
+    f.self.now += NANOS_SEC;
+    grpc_call_finish(f.latest, GRPC_UNAVAILABLE, "no leader");
+    run();
+    expect("HTTP/1.1 503", "no leader\"}");
+    fixture_done(&f);
+}
+
 TEST(json, stream_has_a_line_for_each_message_and_no_timeout)
 {
     fixture_init(&f);
@@ -157,7 +168,7 @@ TEST(get, is_answered_under_overload)
 }
 
 TEST_MAIN(RUN(json, unary_calls_share_a_connection), RUN(json, errors_have_a_status_and_a_code),
-          RUN(json, endless_message_is_refused),
+          RUN(json, endless_message_is_refused), RUN(json, a_response_made_at_the_deadline_is_sent),
           RUN(json, stream_has_a_line_for_each_message_and_no_timeout),
           RUN(json, stream_has_a_chunk_for_each_message), RUN(json, stream_waits_for_a_full_socket),
           RUN(json, waiting_call_is_cancelled_when_the_client_leaves),
