@@ -151,7 +151,6 @@ const char redis_absent_text[] =
 
 /* --- what was sent by an older map --- */
 
-/* The first key of a command; false: it has none. */
 /* A partition refuses a request if it lacks any one of the keys. */
 static bool any_key_moved(const struct routes *routes, u64 part, const struct entry_command *c,
                           bool keys_only)
