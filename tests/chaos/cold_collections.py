@@ -16,6 +16,7 @@ from lib.resp import RespError
 
 CLIENTS, KEYS, ELEMENTS, ELEMENT_BYTES = 3, 30, 1000, 500
 ALONE, PIPELINED = (1,), (1, 1, 1, 24)  # requests that a client sends at once
+READS = ("HMGET", "ZRANGE", "LRANGE")
 FLAGS = ["--memory", "64MB", "--value-max", "1MB", "--log-keep", "1MB", *LONG_REQUEST_TIMEOUT]
 
 # Runs the commands in ARGV, each after its length. The error of a limit then undoes the script.
@@ -140,6 +141,9 @@ class Owner:
                 if depths == ALONE and str(replies[-1]).startswith("NOQUORUM"):
                     continue
                 for (words, wanted), reply in zip(steps, replies, strict=True):
+                    # A read cannot be repeated at a new leader if writes were sent behind it.
+                    if len(batch) > 1 and words[0] in READS and str(reply).startswith("NOQUORUM"):
+                        continue
                     is_right = isinstance(reply, wanted) if wanted is RespError else reply == wanted
                     expect(is_right, f"{words!r:.60}: {reply!r:.200}, not {wanted!r:.80}")
                 at += len(batch)
