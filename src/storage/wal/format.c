@@ -157,8 +157,10 @@ str wal_frame_encode(u8 *to, const struct wal_frame *f, const str *parts, u32 co
 {
     u8 *payload = to + WAL_FRAME_HEADER;
     u8 *at = payload;
+    u32 crc = 0; /* of the parts: reading the copy would wait for its stores */
 
     for (u32 i = 0; i < count; i++) {
+        crc = crc32c_more(crc, parts[i].at, parts[i].len);
         mem_copy(at, parts[i].at, parts[i].len);
         at += parts[i].len;
     }
@@ -174,7 +176,7 @@ str wal_frame_encode(u8 *to, const struct wal_frame *f, const str *parts, u32 co
     put_u64(to + 16, f->index);
     put_u32(to + 24, f->term);
     put_u32(to + 28, f->repl);
-    put_u32(to + 36, crc32c(payload, payload_bytes));
+    put_u32(to + 36, crc);
     put_u32(to + 32, crc32c_more(crc32c(to, 32), to + 36, 4));
     return str_from(payload, payload_bytes);
 }
