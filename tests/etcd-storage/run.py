@@ -231,18 +231,18 @@ def lost_memory(directory):
         expect(put(cluster, "new", "w") < 2 * JUMP, "the next leader raised the revision again")
 
 
-def encrypted_with_short_log(directory):
+def encrypted_with_short_log(directory, name):
     key = Path(directory, "master-key")
     key.touch(0o600)
     key.write_text(os.urandom(32).hex())
     flags = "--value-max 256KB --log-keep 1MB --checkpoint-dirty 1MB --wal-segment 2MB".split()
     return EtcdApiCluster(
-        os.path.join(directory, "cluster"), flags=["--master-key-file", str(key), *flags]
+        os.path.join(directory, name), flags=["--master-key-file", str(key), *flags]
     )
 
 
 def catch_up(directory):
-    with encrypted_with_short_log(directory) as cluster:
+    with encrypted_with_short_log(directory, "catch-up") as cluster:
         cluster.start()
         fill(cluster, 350, 200_000)
 
@@ -276,7 +276,7 @@ def catch_up(directory):
 
 
 def replicas(directory):
-    with encrypted_with_short_log(directory) as cluster:
+    with encrypted_with_short_log(directory, "cluster") as cluster:
         cluster.start()
         call(cluster, "lease/grant", {"ID": 7, "TTL": 3600})
         first = put(cluster, "leased", "v", lease=7)
