@@ -1,5 +1,6 @@
 """The programs as they were released, whose clusters, directories and clients every later one goes on with. Each is built from this
 repository's own history, unless its environment variable names a ready binary."""
+import fcntl
 import functools
 import os
 import subprocess
@@ -34,6 +35,13 @@ def released_binary(release=RELEASED):
     if given:
         return os.path.abspath(given)
     place = os.path.join(ROOT, f"build-{release}")
+    os.makedirs(place, exist_ok=True)
+    with open(os.path.join(place, "lock"), "w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # suites run at the same time
+        return _built(release, place)
+
+
+def _built(release, place):
     program = os.path.join(place, "out", "quorate")
     if os.access(program, os.X_OK):
         return program
