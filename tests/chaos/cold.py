@@ -46,6 +46,9 @@ class Owner:
                 batch = steps[at : at + self.random.choice((1, PIPELINE))]
                 replies = client.pipeline([words for words, _ in batch])
                 for (words, wanted), reply in zip(batch, replies, strict=True):
+                    # A read cannot be repeated at a new leader if writes were sent behind it.
+                    if words[0] in ("GET", "MGET") and str(reply).startswith("NOQUORUM"):
+                        continue
                     expect(reply == wanted, f"{words[:2]}: {reply!r:.80}, not {wanted!r:.80}")
                 at += len(batch)
 
