@@ -46,10 +46,13 @@ ROWS = [
     ("stalled", "p99_ratio", "Put p99 with 1,000 stalled watchers, over p99 without", "≤ 1.2"),
     ("fanout", "events", "events of 100 Puts received by 10,000 watchers", "1,000,000"),
     ("fanout", "rate", "events/s to those watchers", ""),
-    ("large", "rate", "{gib:g} GiB of 15 KB values: Put/s", ""),
-    ("large", "compacting", "the same during compaction, as a fraction", "≥ 0.9"),
-    ("large", "peak_mib", "peak resident memory of a node, MiB", "≤ {memory}"),
-    ("large", "catch_up", "catch-up under load after a stop of {stop:g} s, s", "catches up"),
+]
+# Quorate alone, because no target is a ratio: (figure, label, target)
+LARGE_ROWS = [
+    ("rate", "Put/s", ""),
+    ("compacting", "the same during compaction, as a fraction", "≥ 0.9"),
+    ("peak_mib", "peak resident memory of a node, MiB", "≤ {memory}"),
+    ("catch_up", "catch-up under load after a stop of {stop:g} s, s", "catches up"),
 ]
 
 
@@ -215,9 +218,9 @@ def measure(options: Options) -> Iterator[tuple[str, str, Figures]]:
                 names.reverse()
                 for name in names:
                     yield what, name, MEASUREMENTS[what](sides[name], options)
-    for name in sorted(names) if "large" in options.rows else []:
-        with started(name, options) as side:  # one at a time, for the disk's sake
-            yield "large", name, large(side, options)
+    if "large" in options.rows:
+        with started("Quorate", options) as side:
+            yield "large", "Quorate", large(side, options)
 
 
 def number(value: float) -> str:
@@ -226,14 +229,20 @@ def number(value: float) -> str:
     return f"{value:,.0f}" if value >= 100 else f"{value:.2f}"
 
 
+def large_section(figures: Figures, options: Options, machine: str) -> str:
+    rows = [[label.format(**vars(options)), target.format(**vars(options)), number(figures[figure])]
+            for figure, label, target in LARGE_ROWS]
+    table = docs.table([f"{options.gib:g} GiB of 15 KB values", "target", "Quorate"], rows)
+    return f"{machine}. One run.\n\n{table}"
+
+
 def section(results: dict[str, dict[str, list[Figures]]], options: Options, machine: str) -> str:
     rows = []
     for what, figure, label, target in ROWS:
         if len(results.get(what, {})) == 2:
             ours, theirs = (statistics.median(one[figure] for one in results[what][name])
                             for name in ("Quorate", "etcd"))
-            texts = [text.format(**vars(options)) for text in (label, target)]
-            rows.append([*texts, number(ours), number(theirs), f"{ours / theirs:.2f}"])
+            rows.append([label, target, number(ours), number(theirs), f"{ours / theirs:.2f}"])
     table = docs.table(["measurement", "target", "Quorate", "etcd", "ratio"], rows)
     return f"{machine}. Medians of {options.rounds} rounds of {options.seconds:g} s.\n\n{table}"
 
@@ -260,11 +269,15 @@ def main() -> int:
             print(what, name, *(f"{k}={number(v)}" for k, v in figures.items()), flush=True)
             results.setdefault(what, {}).setdefault(name, []).append(figures)
     finally:  # a failure in one row keeps the rows before it
-        body = section(results, options, machine)
         path = docs.save("etcd", {"machine": machine, "options": vars(options), "rows": results})
-        print(f"\n{body}\n\nwritten to {os.path.relpath(path)}")
-        if options.docs:
-            docs.write_section("etcd", body, {})
+        bodies = {}
+        if results.keys() - {"large"}:
+            bodies["etcd"] = section(results, options, machine)
+        if "large" in results:
+            bodies["large etcd"] = large_section(results["large"]["Quorate"][0], options, machine)
+        print("", *bodies.values(), f"written to {os.path.relpath(path)}", sep="\n\n")
+        for name, body in bodies.items() if options.docs else []:
+            docs.write_section(name, body, {})
     return 0
 
 

@@ -21,6 +21,7 @@ from lib.resp import Client
 
 PEERS = ("redis-8.8", "valkey-9.1")
 KEYS = 100_000
+WARM_UP_SECONDS = 3  # of writes: a new log allocates its files, and a running one reuses them
 HASH = "HSET {key} " + " ".join(f"field{i} {{value}}" for i in range(10))
 ZADD = "ZADD sorted {random} {key}"
 
@@ -139,6 +140,8 @@ def main() -> int:
     with tempfile.TemporaryDirectory(prefix="quorate-bench-") as directory:
         with Servers(directory, args.port) as servers:
             targets = start_all(servers)
+            for target in targets.values():
+                measure(target, SET, WARM_UP_SECONDS)
             for row in ROWS:
                 if args.rows and not any(part in row.name for part in args.rows):
                     continue
