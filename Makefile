@@ -34,9 +34,9 @@ release:
 	@tools/setup.sh build release
 	@tools/release.sh $(BUILD)/release
 
-# Packages are written to the build directory. With PROFILE=yes they contain the profile-guided build.
-PACKAGED = $(if $(filter yes,$(PROFILE)),$(BUILD)/release,$(BUILD))
-PACKAGED_TARGET = $(if $(filter yes,$(PROFILE)),release,build)
+# Packages are written to the build directory. With PROFILE=no they contain the ordinary build.
+PACKAGED = $(if $(filter no,$(PROFILE)),$(BUILD),$(BUILD)/release)
+PACKAGED_TARGET = $(if $(filter no,$(PROFILE)),build,release)
 
 deb: $(PACKAGED_TARGET)
 	@rm -f $(BUILD)/quorate_*.deb
@@ -82,11 +82,11 @@ chaos: setup-tests build
 	@LONG=1 $(RUN_TESTS) chaos
 
 # A quarter of an hour of throughput, then the latency aims of the tests. ARGS=--docs writes docs/reference/performance.md, too.
-bench: setup-tests build
+bench: setup-tests build $(PACKAGED_TARGET)
 	@ninja -C $(BUILD) floor slow_disk >/dev/null
-	@QUORATE_BIN=$(BUILD)/quorate bench/versus.py $(filter --docs,$(ARGS))
-	@QUORATE_BIN=$(BUILD)/quorate bench/large.py $(filter --docs,$(ARGS))
-	@QUORATE_BIN=$(BUILD)/quorate bench/etcd.py $(filter --docs,$(ARGS))
+	@QUORATE_BIN=$(PACKAGED)/quorate bench/versus.py $(filter --docs,$(ARGS))
+	@QUORATE_BIN=$(PACKAGED)/quorate bench/large.py $(filter --docs,$(ARGS))
+	@QUORATE_BIN=$(PACKAGED)/quorate bench/etcd.py $(filter --docs,$(ARGS))
 	@QUORATE_BIN=$(BUILD)/quorate bench/run.py $(ARGS)
 	@QUORATE_BIN=$(BUILD)/quorate bench/slow_disk.py $(ARGS)
 	@QUORATE_BIN=$(BUILD)/quorate bench/eventual.py
@@ -115,7 +115,7 @@ help:
 	@echo "make build     build/quorate"
 	@echo "make run       build, then a local cluster of three nodes (quorate demo; ARGS=... adds flags)"
 	@echo "make install   to PREFIX (/usr/local), below DESTDIR if given"
-	@echo "make release   the program with profile-guided optimisation, which the packages contain with PROFILE=yes"
+	@echo "make release   the program with profile-guided optimisation, which the packages contain (unless PROFILE=no)"
 	@echo "make deb       a Debian package; make tarball: an archive for any Linux with glibc 2.36"
 	@echo "make package-test  both on a bare Debian in a directory"
 	@echo "make test      the quick suites, within 15 minutes; the last line counts (SUITES=\"unit ...\" for others)"

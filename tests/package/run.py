@@ -18,10 +18,11 @@ BUILD = os.path.join(ROOT, os.environ.get("BUILD", "build"))
 INSTALLED = """bin/quorate lib/systemd/system/quorate.service share/man/man1/quorate.1 share/man/man1/quorate-ks.1 share/bash-completion/completions/quorate
 share/zsh/site-functions/_quorate share/fish/vendor_completions.d/quorate.fish
 share/doc/quorate/copyright share/doc/quorate/examples/one.yaml""".split()
+PROFILE = "yes" if os.environ.get("LONG") else "no"  # the profile-guided build compiles twice
 
 
 def make(*words: str) -> str:
-    return must(["flock", BUILD, "make", "-s", "-C", ROOT, f"BUILD={BUILD}", *words], 30 * MINUTES)
+    return must(["flock", BUILD, "make", "-s", "-C", ROOT, f"BUILD={BUILD}", f"PROFILE={PROFILE}", *words], 60 * MINUTES)
 
 
 def git(*words: str) -> str:

@@ -65,7 +65,7 @@ on_debian13() {
     check "make builds on Debian 13" inside make build BUILD=/build || return
     check "the main job runs there, plain and encrypted, also on data from this machine's build" \
         tests/portable/main_job.py "$root"
-    check "make deb and make tarball work there" inside make deb tarball BUILD=/build
+    check "make deb and make tarball work there" inside make deb tarball BUILD=/build PROFILE=no
     check "the unit tests compile there" inside ninja -C /build || return
     check "the unit tests of numbers, scripts, the store and HTTP pass there" \
         unit_tests /build '^(base_(f80|exact)_|script_|store_|frontend_admin_|wire_http_)'
