@@ -209,14 +209,20 @@ void udp_close_all(struct real_env *r);
 
 enum { JOB_THREADS_MAX = 2 * JOB_CLASS_SLOTS + JOB_READ_SLOTS };
 
+struct job_pool {
+    struct jobs *jobs;
+    u32 thread_count;
+    uv_cond_t wanted;
+    u32 slots_used;
+    struct list ready; /* jobs that have a slot and no thread yet */
+};
+
 struct jobs {
     uv_thread_t threads[JOB_THREADS_MAX];
     u32 thread_count;
-    uv_mutex_t mutex; /* guards the fields from `queue` to `stopping` */
-    uv_cond_t wanted;
+    uv_mutex_t mutex; /* guards the fields from `queue` to `stopping`, but for thread counts */
     struct job_queue queue;
-    u32 slots_used;
-    struct list ready; /* jobs that have a slot and no thread yet */
+    struct job_pool reads, others;
     struct list done;
     bool stopping;
     uv_async_t *wake;
