@@ -183,6 +183,14 @@ static void ask_paused(struct churn *c, bool paused)
 
 /* ---- the cluster's secret ---- */
 
+/* Two members may each have made a secret of the same generation. */
+static bool has_newer_secret(const struct secrets *s, const struct secrets *than)
+{
+    struct secret_name a = secret_name_of(&s->newest), b = secret_name_of(&than->newest);
+
+    return secret_is_newer(&a, &b);
+}
+
 /* A machine that begins anew is given what the others have by now. */
 static void give_secret(struct world *w, struct host *h)
 {
@@ -190,7 +198,7 @@ static void give_secret(struct world *w, struct host *h)
         const struct host *other = w->hosts[i];
         bool counts = is_member(other) && node_may_renew(other->node, node_self(other->node)->config.self);
         const struct secrets *s = counts ? &node_self(other->node)->secrets : NULL;
-        if (other != h && s && s->newest.generation > h->config.secret.newest.generation) h->config.secret = *s;
+        if (other != h && s && has_newer_secret(s, &h->config.secret)) h->config.secret = *s;
     }
 }
 
@@ -202,11 +210,11 @@ void churn_on_copied_back(struct world *w, struct host *h)
 
 bool churn_on_old_secret(struct world *w, struct host *h)
 {
-    u64 had = h->config.secret.newest.generation;
+    struct secrets had = h->config.secret;
 
     if (!node_is_joining(h->node)) return false;
     give_secret(w, h);
-    return h->config.secret.newest.generation > had;
+    return has_newer_secret(&h->config.secret, &had);
 }
 
 static void new_secret(struct churn *c)
