@@ -14,7 +14,7 @@
 #define SMALL_HEAP (32 * MIB) /* a node at rest keeps small pages, of which it touches few */
 #define GROWTH                                                                                     \
     (16 * MIB) /* at a time, so that nearly all of it is asked for before it is touched */
-#define OWN_MAPPING (32 * MIB) /* as glibc would find out by itself, were it not told the others */
+#define OWN_MAPPING     (32 * MIB) /* as glibc would find out by itself, were it not told the others */
 #define BYTES_PER_ARENA (256 * MIB)
 #define ARENAS_MAX      128
 

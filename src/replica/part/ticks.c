@@ -99,15 +99,18 @@ static bool has_noted_own_loss(struct part *p)
     struct buf body = {0};
 
     if (p->ticks.has_noted_own_loss || !p->options.accepts_loss) return true;
-    if (p->ticks.loss_noted_term) p->machine->ops->note_loss(p->machine, p->ticks.loss_noted_term, &body);
-    p->ticks.has_noted_own_loss = raft_config(p->raft)->count > 1 || (p->ticks.loss_noted_term && !body.len);
+    if (p->ticks.loss_noted_term)
+        p->machine->ops->note_loss(p->machine, p->ticks.loss_noted_term, &body);
+    p->ticks.has_noted_own_loss = raft_config(p->raft)->count > 1 ||
+                                  (p->ticks.loss_noted_term && !body.len);
     buf_done(&body);
     return p->ticks.has_noted_own_loss;
 }
 
 bool part_has_logged_loss(struct part *p)
 {
-    return !p->machine->ops->note_loss || (has_noted_own_loss(p) && part_durable(p) >= p->apply.applied);
+    return !p->machine->ops->note_loss ||
+           (has_noted_own_loss(p) && part_durable(p) >= p->apply.applied);
 }
 
 /* A recovery is in the group's configuration, so every leader knows of it. A node that is alone knows of its loss for one start. */
