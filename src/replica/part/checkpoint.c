@@ -4,7 +4,6 @@
 #include "replica/part/part_internal.h"
 
 #define LOG_PAUSE NANOS_SEC
-#define SHARED_BYTES_KEEP (2 * MIB) /* of entries that every member has: the log's writes in flight */
 
 struct local_rows { /* keys and values live in one buffer until the store has copied them */
     struct part *part;
@@ -175,7 +174,7 @@ static u64 cut_place(const struct part *p, u64 limit, u64 floor, u64 keep)
  * lag behind, entries stay, and with them the limit on what the next start has to read. */
 static void drop_shared(struct part *p)
 {
-    u64 keep = u64_min(checkpoint_keep_bytes(p) / 4, SHARED_BYTES_KEEP);
+    u64 keep = u64_min(checkpoint_keep_bytes(p) / 4, p->options.raft.inflight_bytes_max / 2);
 
     if (raft_tail_bytes(p->raft) <= 2 * keep || bytes_since_marker(p) > 16 * p->options.log_bytes_keep) return;
     if (bytes_since_marker(p) / 4 > tail_share(p)) return;
