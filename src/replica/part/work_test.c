@@ -254,7 +254,7 @@ TEST(work, goes_on_though_the_log_in_memory_is_full)
     u64 max = o->part->options.raft.tail_bytes_max, before = raft_tail_bytes(r);
 
     o->part->host.answer = take_answer;
-    o->part->options.log_bytes_keep = 4 * max; /* no checkpoint makes room */
+    o->part->options.log_bytes_keep = 4 * max;          /* no checkpoint makes room */
     o->part->options.raft.inflight_bytes_max = 2 * max; /* and shared entries stay */
     ask_long(o, 1);
     fixture_run(&o->f, has_answers);
