@@ -49,6 +49,8 @@ enum frame_type {
     FRAME_EVENTS_HAVE = 37, /* events/events.h. Level 2 */
     FRAME_EVENTS = 38,
     FRAME_ENGINE = 39, /* part; body: a frame of src/model/ledger/frames.h, or of engine/ledger/ledgers_internal.h. Level 2 */
+    FRAME_RECORDS_REQUEST = 40, /* wire/peer/records.h. Level 3 */
+    FRAME_RECORDS = 41,
 };
 
 /* Before the two sides believe each other. */

@@ -5,6 +5,7 @@
 #include "wire/peer/map.h"
 #include "wire/peer/messages.h"
 #include "wire/peer/proof.h"
+#include "wire/peer/records.h"
 #include "wire/peer/track.h"
 
 #include "base/assert.h"
@@ -19,6 +20,8 @@ static void decode_all(str body)
     struct forward_reply r;
     struct snapshot_chunk c;
     struct snapshot_ack a;
+    struct records_request rq;
+    struct records_reply rr;
     struct ping p;
     struct read_index_reply i;
     struct join_request j;
@@ -41,6 +44,8 @@ static void decode_all(str body)
     any |= snapshot_chunk_decode(body, &c) == OK && c.rows.len <= body.len;
     any |= snapshot_ack_decode(body, &a) == OK;
     any |= read_index_reply_decode(body, &i) == OK;
+    any |= records_request_decode(body, &rq) == OK && rq.from <= rq.to;
+    any |= records_reply_decode(body, &rr) == OK && rr.batches.len <= body.len;
     any |= ping_decode(body, &p) == OK;
     any |= pong_decode(body, &p) == OK;
     any |= track_ask_decode(body, &ta) == OK && ta.prefixes.len <= body.len;
