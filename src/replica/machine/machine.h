@@ -12,6 +12,7 @@ struct cache;
 struct feed;
 struct kv_txns;
 struct machine;
+struct machine_files;
 struct store_extents;
 struct victims;
 
@@ -81,6 +82,7 @@ struct machine_ops {
      * They are restored behind state_decode, which forgets them. Optional, both: there are none. */
     void (*rows)(struct machine *m, enum machine_rows which, machine_row_fn fn, void *context);
     err (*row_restore)(struct machine *m, str key, str value);
+    const struct machine_files *files; /* machine/files.h. Optional: it has none */
     /* Some rows are lost: what the state says of rows is taken from those that are there.
      * Optional: it says nothing of them. */
     err (*recount)(struct machine *m);
@@ -209,6 +211,8 @@ struct machine_ops {
      * not 0. Empty: nothing is due. The leader looks again when that entry is applied. */
     void (*find_maintenance)(const struct machine *m, const struct machine_look *look,
                              struct buf *tick_body);
+    /* Before this time find_maintenance finds nothing, unless an entry is applied. Optional: 0. */
+    u64 (*maintenance_due_us)(const struct machine *m);
 
     /* ---- Limits of memory (machine/cache.h). Optional, all: there is none ---- */
 

@@ -21,6 +21,8 @@
 
 struct feed;
 struct part;
+struct segment_pool;
+struct segments;
 
 /* ---- requests and answers ---- */
 
@@ -128,6 +130,7 @@ struct part_host {
     void (*log)(void *context, enum log_level level, const char *line);
     /* One for all partitions of a thread, NULL to begin; its owner frees it. */
     struct raft_actions **scratch;
+    struct segment_pool *segment_pool; /* needed for machines with files */
 
     /* Room and place for one frame to a peer: append the body, then peer_end. NULL: not connected
      * or its queue is full, the frame is dropped (Raft repairs that). */
@@ -263,6 +266,7 @@ const struct part_options *part_options(const struct part *p);
 struct raft *part_raft(struct part *p);
 struct machine *part_machine(struct part *p);
 struct store *part_store(struct part *p);
+struct segments *part_segments(const struct part *p); /* NULL: its machine has no files */
 
 /* ---- turns and events ---- */
 

@@ -211,6 +211,14 @@ bool fetch_holds_read(const struct part *p, const struct queued *q);
 bool fetch_holds_apply(struct part *p);
 void fetch_submit(struct part *p); /* the jobs of all that was asked for */
 
+/* files.c. With p->files.segments NULL only the first two may be called. */
+void files_attach(struct part *p);
+void files_detach(struct part *p);
+err files_load(struct part *p); /* the list of the store's checkpoint */
+void files_park_read(struct part *p, const struct queued *q); /* it returned READ_PARKED */
+err files_turn(struct part *p, bool *more);
+nanos files_deadline(const struct part *p);
+
 /* ahead.c */
 /* True: it is given when the log is on disk up to there. */
 bool ahead_holds(struct part *p, const struct part_answer *a, u64 upto);
@@ -243,7 +251,7 @@ void newer_tell(struct part *p, const struct raft_entry *re);
 /* read.c */
 void read_admit(struct part *p, const struct queued *q);
 /* Run a read on the applied state at this time, into p->read.reply. *need_tick: it met what expired since. */
-enum read_result { READ_DONE, READ_GOES_ON, READ_NEEDS_TICK, READ_WRONG_PLACE, READ_LOCKED, READ_OUT_OF_ORDER, READ_NOT_WANTED };
+enum read_result { READ_DONE, READ_GOES_ON, READ_NEEDS_TICK, READ_WRONG_PLACE, READ_LOCKED, READ_OUT_OF_ORDER, READ_NOT_WANTED, READ_PARKED };
 static inline bool read_may_begin(const struct part *p) { return LIKELY(!p->read.no_more) || p->read.walking; }
 bool read_has_read_much(const struct part *p); /* in this turn: the rest takes the next one */
 err read_state(struct part *p, struct queued *q, u64 now_us, enum read_result *result);

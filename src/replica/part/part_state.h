@@ -268,6 +268,14 @@ struct part {
         u64 looked_at;       /* the latest entry whose rows were asked for */
     } fetch;
 
+    struct {                       /* files.c */
+        struct segments *segments; /* NULL: the machine has no files */
+        struct fifo parked;        /* struct queued: reads that wait for the disk */
+        u64 progress;              /* segments_read_progress when they last ran */
+        nanos due_at;              /* the machine's next upkeep */
+    } files;
+    struct transfers *transfers; /* of batches to and from other replicas; NULL: none */
+
     struct feed feed; /* what the entry being applied has changed: apply.c */
     bool has_txns;    /* some over several partitions are open: part.c, apply.c */
     struct locked

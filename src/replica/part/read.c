@@ -211,6 +211,7 @@ static err run_read(struct part *p, struct queued *q)
     case READ_WRONG_PLACE: finish(p, q, PART_WRONG_PLACE, str_from("", 0)); break;
     case READ_OUT_OF_ORDER: finish(p, q, PART_OUT_OF_ORDER, str_from("", 0)); break;
     case READ_LOCKED: locked_park(p, q); break;
+    case READ_PARKED: panic("no read is parked yet");
     case READ_NOT_WANTED: finish(p, q, PART_OVERLOADED, STR("peer.queue-bytes")); break;
     }
     return OK;

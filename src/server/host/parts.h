@@ -206,6 +206,10 @@ bool parts_checkpoint_is_under_way(struct parts *ps);
 struct snapshot_slots *parts_snapshot_slots(struct parts *ps); /* on their way from here */
 struct tail_budget *parts_tail_budget(struct parts *ps); /* unlimited until tail_budget_init */
 size_t parts_memory(struct parts *ps);
+/* The segment files of all replicas (storage/segments/pool.h). Opening blocks, and precedes parts_add. */
+MUST_USE err parts_open_segments(struct parts *ps, const struct node_config *c,
+                                 const struct keys *keys);
+struct segment_pool *parts_segment_pool(const struct parts *ps); /* NULL: not opened */
 /* The front tables' budget: how much of it is used, and how often it was exceeded. */
 /* Lets memtables borrow the part of `memory_bytes` that the process does not use, and takes it back
  * when `resident_bytes` has grown otherwise. */
