@@ -74,13 +74,13 @@ struct etcd_frontend {
     u32 endpoint_count;
     struct etcd_endpoint endpoints[NODE_ETCD_LISTENERS_MAX];
 
-    struct slabs *slabs;         /* of calls */
-    struct list timers;          /* of calls, in no order */
-    u32 requests;                /* submitted and not answered */
-    size_t gathered_bytes;       /* of ranges that are read in pieces */
-    nanos stop_at;               /* NANOS_NEVER: the node is not stopping */
-    struct buf body;             /* etcd_body */
-    struct protobuf_arena arena; /* for one response; its user resets it */
+    struct slabs *slabs;    /* of calls */
+    struct list timers;     /* of calls, in no order */
+    u32 requests;           /* submitted and not answered */
+    size_t gathered_bytes;  /* of ranges that are read in pieces */
+    nanos stop_at;          /* NANOS_NEVER: the node is not stopping */
+    struct buf body;        /* etcd_body */
+    struct mem_arena arena; /* for one response; its user resets it */
 };
 
 /* Follows the cluster map. True: the keyspace exists and is served. */

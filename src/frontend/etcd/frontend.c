@@ -133,7 +133,7 @@ static void free_frontend(void *door)
     }
     routes_free(f->routes);
     slabs_unref(f->slabs);
-    protobuf_arena_done(&f->arena);
+    mem_arena_done(&f->arena);
     buf_done(&f->body);
     mem_free(f->methods);
     mem_free(f);

@@ -6,7 +6,7 @@
 
 #define SWEEP_POLL_INTERVAL (20 * NANOS_MS)
 
-static struct protobuf_arena *arena_of(struct etcd_call *call)
+static struct mem_arena *arena_of(struct etcd_call *call)
 {
     return &call->endpoint->frontend->arena;
 }
@@ -14,7 +14,7 @@ static struct protobuf_arena *arena_of(struct etcd_call *call)
 static void send_response(struct etcd_call *call, const ProtobufCMessage *response)
 {
     grpc_call_reply(&call->grpc, response);
-    protobuf_arena_reset(arena_of(call));
+    mem_arena_reset(arena_of(call));
 }
 
 static void write_or_fail(struct etcd_call *call, enum etcd_error error, const struct buf *body,
@@ -85,7 +85,7 @@ static void on_txn(struct etcd_call *call, struct mvcc_reply *reply)
                                                             reply->body);
 
     if (!response) {
-        protobuf_arena_reset(arena_of(call));
+        mem_arena_reset(arena_of(call));
         etcd_call_fail(call, ETCD_INTERNAL);
         return;
     }

@@ -39,20 +39,19 @@ enum etcd_error etcd_encode_txn(const Etcdserverpb__TxnRequest *r, struct buf *b
 /* ---- kv_reply.c. Responses lie in the arena, borrow from the reply, and have no header ---- */
 
 /* The rows in the order of `options`, cut at its limit. */
-Etcdserverpb__RangeResponse *etcd_range_response(struct protobuf_arena *arena,
+Etcdserverpb__RangeResponse *etcd_range_response(struct mem_arena *arena,
                                                  const struct etcd_range_options *options,
                                                  const struct mvcc_result *result);
-Etcdserverpb__PutResponse *etcd_put_response(struct protobuf_arena *arena,
+Etcdserverpb__PutResponse *etcd_put_response(struct mem_arena *arena,
                                              const struct mvcc_result *result);
-Etcdserverpb__DeleteRangeResponse *etcd_delete_response(struct protobuf_arena *arena,
+Etcdserverpb__DeleteRangeResponse *etcd_delete_response(struct mem_arena *arena,
                                                         const struct mvcc_result *result);
 /* NULL: the results do not fit the operations. */
-Etcdserverpb__TxnResponse *etcd_txn_response(struct protobuf_arena *arena,
-                                             const struct etcd_txn *txn, struct reader results);
+Etcdserverpb__TxnResponse *etcd_txn_response(struct mem_arena *arena, const struct etcd_txn *txn,
+                                             struct reader results);
 /* `count` encoded rows, sorted. *count becomes at most the limit. */
-struct mvcc_row *etcd_sort_rows(struct protobuf_arena *arena,
-                                const struct etcd_range_options *options, struct reader rows,
-                                size_t *count);
+struct mvcc_row *etcd_sort_rows(struct mem_arena *arena, const struct etcd_range_options *options,
+                                struct reader rows, size_t *count);
 
 /* ---- range.c ---- */
 

@@ -3,17 +3,17 @@
 
 #include <stdlib.h>
 
-static void *new_message(struct protobuf_arena *arena, const ProtobufCMessageDescriptor *type)
+static void *new_message(struct mem_arena *arena, const ProtobufCMessageDescriptor *type)
 {
-    void *message = protobuf_arena_alloc(arena, type->sizeof_message);
+    void *message = mem_arena_alloc(arena, type->sizeof_message);
 
     protobuf_c_message_init(type, message);
     return message;
 }
 
-static void *new_pointers(struct protobuf_arena *arena, size_t count)
+static void *new_pointers(struct mem_arena *arena, size_t count)
 {
-    return protobuf_arena_alloc(arena, (count + 1) * sizeof(void *));
+    return mem_arena_alloc(arena, (count + 1) * sizeof(void *));
 }
 
 Mvccpb__KeyValue etcd_key_value(const struct mvcc_row *row)
@@ -63,16 +63,15 @@ static int compare_rows(const void *left, const void *right)
     return order ? order : str_compare(a->row.key, b->row.key);
 }
 
-struct mvcc_row *etcd_sort_rows(struct protobuf_arena *arena,
-                                const struct etcd_range_options *options, struct reader rows,
-                                size_t *count)
+struct mvcc_row *etcd_sort_rows(struct mem_arena *arena, const struct etcd_range_options *options,
+                                struct reader rows, size_t *count)
 {
     size_t room = size_min(*count, reader_left(&rows) / MVCC_ROW_FIXED_BYTES), found = 0;
-    struct mvcc_row *out = protobuf_arena_alloc(arena, (room + 1) * sizeof *out);
+    struct mvcc_row *out = mem_arena_alloc(arena, (room + 1) * sizeof *out);
 
     while (found < room && mvcc_row_next(&rows, &out[found])) found++;
     if (options->is_sorted && found > 1) {
-        struct sorted_row *sorted = protobuf_arena_alloc(arena, found * sizeof *sorted);
+        struct sorted_row *sorted = mem_arena_alloc(arena, found * sizeof *sorted);
         for (size_t i = 0; i < found; i++) sorted[i] = (struct sorted_row){out[i], options};
         qsort(sorted, found, sizeof *sorted, compare_rows);
         for (size_t i = 0; i < found; i++) out[i] = sorted[i].row;
@@ -81,7 +80,7 @@ struct mvcc_row *etcd_sort_rows(struct protobuf_arena *arena,
     return out;
 }
 
-static Mvccpb__KeyValue **key_values(struct protobuf_arena *arena,
+static Mvccpb__KeyValue **key_values(struct mem_arena *arena,
                                      const struct etcd_range_options *options,
                                      const struct mvcc_result *result, size_t *count)
 {
@@ -90,7 +89,7 @@ static Mvccpb__KeyValue **key_values(struct protobuf_arena *arena,
     const struct mvcc_row *rows = etcd_sort_rows(arena, options, result->rows, count);
     Mvccpb__KeyValue **pointers = new_pointers(arena, *count);
     for (size_t i = 0; i < *count; i++) {
-        pointers[i] = protobuf_arena_alloc(arena, sizeof **pointers);
+        pointers[i] = mem_arena_alloc(arena, sizeof **pointers);
         *pointers[i] = etcd_key_value(&rows[i]);
         if (options->keys_only) pointers[i]->value.len = 0;
     }
@@ -99,7 +98,7 @@ static Mvccpb__KeyValue **key_values(struct protobuf_arena *arena,
 
 /* ---- single operations ---- */
 
-Etcdserverpb__RangeResponse *etcd_range_response(struct protobuf_arena *arena,
+Etcdserverpb__RangeResponse *etcd_range_response(struct mem_arena *arena,
                                                  const struct etcd_range_options *options,
                                                  const struct mvcc_result *result)
 {
@@ -111,7 +110,7 @@ Etcdserverpb__RangeResponse *etcd_range_response(struct protobuf_arena *arena,
     return r;
 }
 
-Etcdserverpb__PutResponse *etcd_put_response(struct protobuf_arena *arena,
+Etcdserverpb__PutResponse *etcd_put_response(struct mem_arena *arena,
                                              const struct mvcc_result *result)
 {
     Etcdserverpb__PutResponse *r = new_message(arena, &etcdserverpb__put_response__descriptor);
@@ -123,7 +122,7 @@ Etcdserverpb__PutResponse *etcd_put_response(struct protobuf_arena *arena,
     return r;
 }
 
-Etcdserverpb__DeleteRangeResponse *etcd_delete_response(struct protobuf_arena *arena,
+Etcdserverpb__DeleteRangeResponse *etcd_delete_response(struct mem_arena *arena,
                                                         const struct mvcc_result *result)
 {
     Etcdserverpb__DeleteRangeResponse *r = new_message(
@@ -142,7 +141,7 @@ struct open_response {
     u32 next, stop; /* the chosen branch, as indexes of operations */
 };
 
-static struct open_response open_response(struct protobuf_arena *arena, const struct etcd_op *ops,
+static struct open_response open_response(struct mem_arena *arena, const struct etcd_op *ops,
                                           u32 index, const struct mvcc_result *result)
 {
     Etcdserverpb__TxnResponse *r = new_message(arena, &etcdserverpb__txn_response__descriptor);
@@ -156,7 +155,7 @@ static struct open_response open_response(struct protobuf_arena *arena, const st
 }
 
 /* The header of an inner response has only the revision. */
-static void fill_response(struct protobuf_arena *arena, const struct etcd_op *op,
+static void fill_response(struct mem_arena *arena, const struct etcd_op *op,
                           const struct mvcc_result *result, Etcdserverpb__TxnResponse *nested,
                           Etcdserverpb__ResponseOp *out)
 {
@@ -183,8 +182,8 @@ static void fill_response(struct protobuf_arena *arena, const struct etcd_op *op
     }
 }
 
-Etcdserverpb__TxnResponse *etcd_txn_response(struct protobuf_arena *arena,
-                                             const struct etcd_txn *txn, struct reader results)
+Etcdserverpb__TxnResponse *etcd_txn_response(struct mem_arena *arena, const struct etcd_txn *txn,
+                                             struct reader results)
 {
     const struct etcd_op *ops = (const struct etcd_op *)buf_bytes(&txn->ops);
     struct open_response open[ETCD_TXN_OPS_MAX + 1];

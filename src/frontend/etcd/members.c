@@ -67,16 +67,15 @@ static void describe(struct etcd_call *call, const struct core_node *node, struc
 /* The list lies in the frontend's arena. */
 static Etcdserverpb__Member **list_members(struct etcd_call *call, size_t *out_count)
 {
-    struct protobuf_arena *arena = &call->endpoint->frontend->arena;
+    struct mem_arena *arena = &call->endpoint->frontend->arena;
     u32 count;
     const struct core_node *const *nodes = core_nodes(map_of(call), &count);
-    Etcdserverpb__Member **list = protobuf_arena_alloc(arena,
-                                                       count * sizeof(Etcdserverpb__Member *));
+    Etcdserverpb__Member **list = mem_arena_alloc(arena, count * sizeof(Etcdserverpb__Member *));
 
     *out_count = 0;
     for (u32 i = 0; i < count; i++) {
         if (!is_member(call->endpoint, nodes[i])) continue;
-        struct member *m = protobuf_arena_alloc(arena, sizeof *m);
+        struct member *m = mem_arena_alloc(arena, sizeof *m);
         describe(call, nodes[i], m);
         list[(*out_count)++] = &m->message;
     }
@@ -91,7 +90,7 @@ static void reply_members(struct etcd_call *call)
     response.header = &header;
     response.members = list_members(call, &response.n_members);
     grpc_call_reply(&call->grpc, &response.base);
-    protobuf_arena_reset(&call->endpoint->frontend->arena);
+    mem_arena_reset(&call->endpoint->frontend->arena);
 }
 
 static void on_quorum_confirmed(struct etcd_call *call, struct mvcc_reply *reply)
@@ -124,7 +123,7 @@ static void reply_removed(struct etcd_call *call)
     response.header = &header;
     response.members = list_members(call, &response.n_members);
     grpc_call_reply(&call->grpc, &response.base);
-    protobuf_arena_reset(&call->endpoint->frontend->arena);
+    mem_arena_reset(&call->endpoint->frontend->arena);
 }
 
 static void on_drained(struct wish *drain, const struct wish_answer *answer)

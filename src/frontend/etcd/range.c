@@ -54,7 +54,7 @@ static void prune_rows(struct etcd_range_call *r)
     const struct mvcc_row *rows = etcd_sort_rows(&f->arena, &r->options,
                                                  reader_of(buf_str(&r->rows)), &count);
     for (size_t i = 0; i < count; i++) mvcc_row_encode(&rows[i], &kept);
-    protobuf_arena_reset(&f->arena);
+    mem_arena_reset(&f->arena);
     drop_rows(r);
     r->rows = kept;
     r->row_count = (u32)count;
@@ -86,7 +86,7 @@ static bool gather_rows(struct etcd_range_call *r, const struct mvcc_result *pie
 /* In a stream, only the last message has the header, `count` and `more`. */
 static void send_rows(struct etcd_range_call *r, struct mvcc_result result, bool is_last)
 {
-    struct protobuf_arena *arena = &r->call.endpoint->frontend->arena;
+    struct mem_arena *arena = &r->call.endpoint->frontend->arena;
     Etcdserverpb__ResponseHeader header = etcd_header(r->call.endpoint, r->revision);
     Etcdserverpb__RangeStreamResponse message = ETCDSERVERPB__RANGE_STREAM_RESPONSE__INIT;
 
@@ -96,7 +96,7 @@ static void send_rows(struct etcd_range_call *r, struct mvcc_result result, bool
     if (is_last) message.range_response->header = &header;
     grpc_call_send(&r->call.grpc, streams(r) ? &message.base : &message.range_response->base);
     if (is_last) grpc_call_finish(&r->call.grpc, GRPC_OK, NULL);
-    protobuf_arena_reset(arena);
+    mem_arena_reset(arena);
     r->has_sent = true;
 }
 

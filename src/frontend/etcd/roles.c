@@ -167,18 +167,18 @@ static void revoke_permission(struct etcd_call *call, const ProtobufCMessage *me
 
 /* ---- RoleGet and RoleList ---- */
 
-static ProtobufCBinaryData copy_bytes(struct protobuf_arena *arena, str s)
+static ProtobufCBinaryData copy_bytes(struct mem_arena *arena, str s)
 {
-    ProtobufCBinaryData copy = {.len = s.len, .data = protobuf_arena_alloc(arena, s.len + 1)};
+    ProtobufCBinaryData copy = {.len = s.len, .data = mem_arena_alloc(arena, s.len + 1)};
 
     mem_copy(copy.data, s.at, s.len);
     return copy;
 }
 
-static Authpb__Permission *new_permission(struct protobuf_arena *arena, u8 access,
+static Authpb__Permission *new_permission(struct mem_arena *arena, u8 access,
                                           struct auth_range range)
 {
-    Authpb__Permission *p = protobuf_arena_alloc(arena, sizeof *p);
+    Authpb__Permission *p = mem_arena_alloc(arena, sizeof *p);
 
     authpb__permission__init(p);
     p->permtype = (Authpb__Permission__Type)(access - 1);
@@ -203,13 +203,13 @@ static void reply_permissions(struct etcd_call *call, const struct auth_set *set
 {
     Etcdserverpb__ResponseHeader header = etcd_header(call->endpoint, call->endpoint->floor);
     Etcdserverpb__AuthRoleGetResponse response = ETCDSERVERPB__AUTH_ROLE_GET_RESPONSE__INIT;
-    struct protobuf_arena *arena = &call->endpoint->frontend->arena;
+    struct mem_arena *arena = &call->endpoint->frontend->arena;
     u32 count = set ? set->count : 0;
     struct auth_range_rule rule;
     struct buf bytes = {0};
 
     response.header = &header;
-    response.perm = protobuf_arena_alloc(arena, (count + 1) * sizeof(Authpb__Permission *));
+    response.perm = mem_arena_alloc(arena, (count + 1) * sizeof(Authpb__Permission *));
     if (!set)
         response.perm[response.n_perm++] = new_permission(arena, AUTH_READ | AUTH_WRITE,
                                                           (struct auth_range){STR(""), STR("\0")});
@@ -221,7 +221,7 @@ static void reply_permissions(struct etcd_call *call, const struct auth_set *set
     }
     qsort((void *)response.perm, response.n_perm, sizeof(Authpb__Permission *), by_key);
     grpc_call_reply(&call->grpc, &response.base);
-    protobuf_arena_reset(arena);
+    mem_arena_reset(arena);
     buf_done(&bytes);
 }
 

@@ -216,7 +216,7 @@ static void decode_and_deliver(struct grpc_exchange *x, str encoded)
         admission_establish(&x->conn->admission);
         s->config.handler->on_message(x->call, message, encoded.len);
     }
-    protobuf_arena_reset(&s->request_arena);
+    mem_arena_reset(&s->request_arena);
 }
 
 static void deliver_json(struct grpc_exchange *x, str text)

@@ -122,7 +122,7 @@ void grpc_call_send(struct grpc_call *call, const ProtobufCMessage *message)
 
 static void send_encoded_as_json(struct grpc_call *call, const str *pieces, u32 count)
 {
-    struct protobuf_arena arena = {0};
+    struct mem_arena arena = {0};
     struct buf whole = {0};
     ProtobufCMessage *message;
 
@@ -132,7 +132,7 @@ static void send_encoded_as_json(struct grpc_call *call, const str *pieces, u32 
         grpc_call_finish(call, GRPC_INTERNAL, "the response cannot be converted to JSON");
     else
         grpc_call_send(call, message);
-    protobuf_arena_done(&arena);
+    mem_arena_done(&arena);
     buf_done(&whole);
 }
 

@@ -309,7 +309,7 @@ void grpc_server_free(struct grpc_server *s)
     admission_frontend_done(&s->admission);
     exchange_free_spares(s);
     slabs_unref(s->slabs);
-    protobuf_arena_done(&s->request_arena);
+    mem_arena_done(&s->request_arena);
     mem_free(s->method_stats);
     mem_free(s->path_lengths);
     mem_free(s);

@@ -95,7 +95,7 @@ struct grpc_server {
     nanos needs_memory_until; /* after a refusal for memory, slow readers are evicted so long */
     bool is_stopping;
     struct slabs *slabs; /* of the HTTP/2 sessions */
-    struct protobuf_arena request_arena;
+    struct mem_arena request_arena;
     size_t *path_lengths; /* of config.methods */
     struct grpc_server_stats stats;
     struct grpc_method_stats *method_stats;

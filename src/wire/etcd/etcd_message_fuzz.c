@@ -16,7 +16,7 @@ static void check_message(const ProtobufCMessageDescriptor *type, str bytes)
 {
     char problem[PROTOBUF_JSON_PROBLEM_BYTES];
     struct buf text = {0}, encoded = {0}, again = {0};
-    struct protobuf_arena arena = {0};
+    struct mem_arena arena = {0};
     struct json_splitter splitter = {0};
     ProtobufCMessage *message;
 
@@ -28,7 +28,7 @@ static void check_message(const ProtobufCMessageDescriptor *type, str bytes)
         protobuf_to_json(message, &again);
         assert(str_equal(buf_str(&text), buf_str(&again)));
     }
-    protobuf_arena_done(&arena);
+    mem_arena_done(&arena);
     buf_done(&text);
     buf_done(&encoded);
     buf_done(&again);

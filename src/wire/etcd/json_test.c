@@ -12,7 +12,7 @@ static const ProtobufCMessageDescriptor *const member = &etcdserverpb__member__d
 static void check(const ProtobufCMessageDescriptor *type, const char *text, const char *wanted)
 {
     char problem[PROTOBUF_JSON_PROBLEM_BYTES] = "not decoded";
-    struct protobuf_arena arena = {0};
+    struct mem_arena arena = {0};
     struct buf encoded = {0}, out = {0};
     ProtobufCMessage *message;
 
@@ -23,7 +23,7 @@ static void check(const ProtobufCMessageDescriptor *type, const char *text, cons
         protobuf_to_json(message, &out);
     buf_append_u8(&out, 0);
     assert_string_equal((const char *)buf_bytes(&out), wanted);
-    protobuf_arena_done(&arena);
+    mem_arena_done(&arena);
     buf_done(&encoded);
     buf_done(&out);
 }
@@ -128,7 +128,7 @@ TEST(json, splitter_ignores_braces_in_strings)
 TEST(protobuf, limits_count_levels_and_fields)
 {
     const str bytes = STR("\x12\x02\x22\x00\x0a\x00"); /* success { request_txn {} } compare {} */
-    struct protobuf_arena arena = {0};
+    struct mem_arena arena = {0};
     ProtobufCMessage *message;
 
     CHECK_OK(protobuf_decode(txn, bytes, (struct protobuf_limits){3, 3}, &arena, &message));
@@ -138,7 +138,7 @@ TEST(protobuf, limits_count_levels_and_fields)
              ERR_TOO_BIG);
     CHECK_EQ(protobuf_decode(txn, str_from(bytes.at, 3), PROTOBUF_TRUSTED, &arena, &message),
              ERR_MALFORMED);
-    protobuf_arena_done(&arena);
+    mem_arena_done(&arena);
 }
 
 TEST_MAIN(RUN(json, omits_defaults_and_ignores_unknown_names), RUN(json, integers_are_exact),

@@ -37,7 +37,7 @@ struct grpc_client {
     struct call **calls;   /* by number */
     u32 count, cap, last_number;
     struct list ready;
-    struct protobuf_arena arena;
+    struct mem_arena arena;
     struct buf message; /* of the latest END event */
 };
 
@@ -191,7 +191,7 @@ void grpc_client_free(struct grpc_client *c)
     while (c->count) free_call(c->calls[c->count - 1]);
     mem_free((void *)c->calls);
     mem_free(c->authority);
-    protobuf_arena_done(&c->arena);
+    mem_arena_done(&c->arena);
     buf_done(&c->message);
     mem_free(c);
 }
@@ -285,7 +285,7 @@ bool grpc_client_next(struct grpc_client *c, struct grpc_client_event *out)
 {
     struct list *at;
 
-    protobuf_arena_reset(&c->arena);
+    mem_arena_reset(&c->arena);
     while ((at = list_first(&c->ready))) {
         if (next_of_call(CONTAINER_OF(at, struct call, ready), out)) return true;
         list_remove(at);

@@ -72,7 +72,7 @@ static err check(const ProtobufCMessageDescriptor *type, str bytes, struct proto
     }
 }
 
-static void *allocate(void *arena, size_t bytes) { return protobuf_arena_alloc(arena, bytes); }
+static void *allocate(void *arena, size_t bytes) { return mem_arena_alloc(arena, bytes); }
 
 static void keep(void *arena, void *memory)
 {
@@ -81,8 +81,7 @@ static void keep(void *arena, void *memory)
 }
 
 err protobuf_decode(const ProtobufCMessageDescriptor *type, str bytes,
-                    struct protobuf_limits limits, struct protobuf_arena *arena,
-                    ProtobufCMessage **out)
+                    struct protobuf_limits limits, struct mem_arena *arena, ProtobufCMessage **out)
 {
     ProtobufCAllocator allocator = {allocate, keep, arena};
 

@@ -3,7 +3,7 @@
 #pragma once
 
 #include "base/buf.h"
-#include "wire/grpc/arena.h"
+#include "base/arena.h"
 
 #include <protobuf-c/protobuf-c.h>
 
@@ -30,7 +30,7 @@ struct protobuf_limits {
  * ERR_TOO_BIG: beyond a limit. ERR_MALFORMED: not a message of this type, or a `string` field has a
  * NUL byte or is not UTF-8. An enum field may have any value. */
 MUST_USE err protobuf_decode(const ProtobufCMessageDescriptor *type, str bytes,
-                             struct protobuf_limits limits, struct protobuf_arena *arena,
+                             struct protobuf_limits limits, struct mem_arena *arena,
                              ProtobufCMessage **out);
 
 void protobuf_encode(const ProtobufCMessage *message, struct buf *out); /* appends */
