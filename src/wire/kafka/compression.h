@@ -1,0 +1,13 @@
+/* The four compression formats of record batches, by their libraries. Internal to this folder. */
+#pragma once
+
+#include "wire/kafka/batch.h"
+
+/* Appends to `out`, which is empty and has no limit. Memory grows with the bytes that come out,
+ * not with what a header claims. ERR_TOO_BIG: more than `bytes_max` would come out.
+ * ERR_MALFORMED: the input is damaged, incomplete, or followed by something else. */
+MUST_USE err kafka_decompress(enum kafka_compression format, str input, size_t bytes_max,
+                              struct buf *out);
+
+/* Appends to `out`. Snappy is written with xerial framing, which all clients read. */
+void kafka_compress(enum kafka_compression format, str input, struct buf *out);
