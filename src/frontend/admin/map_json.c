@@ -105,6 +105,7 @@ void admin_get_keyspaces(struct admin_request *r)
     json_put_name(out, &first, "keyspaces");
     buf_append_u8(out, '[');
     for (u32 i = 0; i < count; i++) {
+        if (core_keyspace_model(all[i])->is_kafka) continue;
         if (i) buf_append_u8(out, ',');
         put_keyspace(out, all[i]);
     }
@@ -184,7 +185,8 @@ static str keyspace_of_listener(const struct core *map, const struct listener_ad
     const struct core_keyspace *const *all = core_keyspaces(map, &count);
 
     for (u32 i = 0; i < count; i++)
-        if (listener_keyspace_hash(core_str(&all[i]->name)) == l->keyspace)
+        if (listener_keyspace_hash(core_str(&all[i]->name)) == l->keyspace &&
+            !core_keyspace_model(all[i])->is_kafka)
             return core_str(&all[i]->name);
     return STR("");
 }
@@ -364,7 +366,8 @@ static void put_group(struct buf *out, const struct core *map, const struct core
 
     buf_append_u8(out, '{');
     json_put_number(out, &first, "id", p->id);
-    json_put_text(out, &first, "keyspace", k ? core_str(&k->name) : (str){0});
+    struct core_text label = k ? core_keyspace_label(k) : (struct core_text){0};
+    json_put_text(out, &first, "keyspace", core_str(&label));
     if (p->is_range) {
         json_put_text(out, &first, "from", p->from);
         json_put_text(out, &first, "to", p->to);

@@ -54,6 +54,7 @@ static const core_handler handlers[CORE_OPS_END] = {
     [CORE_USER_SET] = core_do_user_set,
     [CORE_USER_DROP] = core_do_user_drop,
     [CORE_KS_KEY] = core_do_ks_key,
+    [CORE_TOPIC] = core_do_topic,
 };
 
 static void run(struct core_call *call)

@@ -19,6 +19,7 @@ static const char *const fields_of[CORE_OPS_END] = {
     [CORE_PART_DONE] = "pe",    [CORE_PART_LEADER] = "ptr",     [CORE_SETTINGS] = "R",
     [CORE_VERSION_RAISE] = "v", [CORE_ID_BLOCK_TAKE] = "K",
     [CORE_USER_SET] = "feab",   [CORE_USER_DROP] = "fa",      [CORE_KS_KEY] = "ka",
+    [CORE_TOPIC] = "B",
 };
 
 static void put_short(struct buf *out, str s)
@@ -98,6 +99,10 @@ void core_command_encode(const struct core_command *c, struct buf *out)
         case 't': buf_append_u64(out, c->term); break;
         case 'l': buf_append_u16(out, c->slot); break;
         case 'b': put_long(out, c->key); break;
+        case 'B':
+            buf_append_u32(out, (u32)c->key.len);
+            buf_append_str(out, c->key);
+            break;
         case 'a': put_short(out, c->name); break;
         case 'S': put_spec(out, &c->nodes[0]); break;
         default: put_list(c, *f, out);
@@ -174,6 +179,7 @@ err core_command_decode(str bytes, struct core_command *out)
         case 't': out->term = reader_u64(&r); break;
         case 'l': out->slot = reader_u16(&r); break;
         case 'b': out->key = reader_str(&r, reader_u16(&r)); break;
+        case 'B': out->key = reader_str(&r, reader_u32(&r)); break;
         case 'a': out->name = get_short(&r); break;
         case 'S':
             out->node_count = 1;

@@ -91,7 +91,7 @@ static void take_keyspace(struct core *c, const struct core_object *o, struct to
     } else if (old->part_count) {
         c->is_linked = false;
     }
-    hash_table_remove(&c->keyspace_names, &old->by_name);
+    core_unindex_keyspace(c, old);
     core_keyspace_free(old);
 }
 

@@ -105,7 +105,12 @@ enum core_text_setting {
     CORE_TEXT_SETTINGS
 };
 
-enum core_model_index { CORE_MODEL_REDIS, CORE_MODEL_ETCD }; /* values of CORE_MODEL */
+enum core_model_index { /* values of CORE_MODEL */
+    CORE_MODEL_REDIS,
+    CORE_MODEL_ETCD,
+    CORE_MODEL_TOPIC,
+    CORE_MODEL_COORDINATOR,
+};
 
 enum core_auth {
     CORE_AUTH_OPTIONAL, /* the cluster's rules for anonymous clients apply */
@@ -139,6 +144,7 @@ struct core_model {
     u32 texts;      /* the same for text settings */
     bool can_split; /* its partitions may split and merge */
     bool is_ordered; /* its rows are stored in key order, also with partitions=hash:N */
+    bool is_kafka;   /* topics.h manages it: no keyspace name, number or command reaches it */
 };
 const struct core_model *core_model_at(u64 index); /* NULL: past the last one */
 bool core_model_has_setting(const struct core_model *m, enum core_keyspace_setting s);
@@ -193,6 +199,11 @@ enum core_op_step {
     CORE_STEPS
 };
 
+struct core_topic_config { /* Kafka's settings, by enum core_topic_setting: topic_settings.h */
+    u64 is_set;            /* a bit for each */
+    i64 values[64];        /* 0 where not set */
+};
+
 struct core_cluster {
     struct core_uuid uuid;
     u32 version; /* the format level in use; a node serves the levels min..max */
@@ -200,6 +211,7 @@ struct core_cluster {
     u32 next_node, next_keyspace;
     u64 next_part, next_id[CORE_ID_KINDS];
     u64 settings[CORE_CLUSTER_SETTINGS];
+    struct core_topic_config topic_defaults;
 };
 
 struct core_node {
@@ -245,6 +257,8 @@ struct core_part {
     u32 leader;      /* replica number; 0: not known */
     u32 prefer_node; /* pinned there; 0: anywhere */
     struct core_op op;
+    u32 assigned_count; /* of a topic's partition: an operator chose its nodes; 0: the planner does */
+    u32 assigned[CORE_VOTERS_MAX];
 };
 
 struct core_keyspace {
@@ -258,6 +272,11 @@ struct core_keyspace {
     struct core_part **parts; /* in order of their spans: derived, not encoded */
     u32 part_count, part_cap;
     struct hash_link by_name;
+
+    /* With model=topic: topics.h. */
+    struct core_uuid topic_id;
+    struct core_topic_config topic_config;
+    struct hash_link by_topic_id;
 };
 
 struct core_user { /* or a role: users.c */
@@ -291,6 +310,7 @@ enum core_op_code {
     CORE_USER_SET, /* level 2, as the next one: who sends it looks at core_cluster()->version */
     CORE_USER_DROP,
     CORE_KS_KEY, /* likewise */
+    CORE_TOPIC,  /* level 3: core_topic_command */
     CORE_OPS_END
 };
 
@@ -387,7 +407,7 @@ MUST_USE err core_apply(struct core *c, str payload, struct buf *reply);
 const struct core_cluster *core_cluster(const struct core *c);   /* NULL: not founded */
 const struct core_node *core_node(const struct core *c, u32 id); /* NULL: no such */
 const struct core_keyspace *core_keyspace(const struct core *c, u32 id);
-const struct core_keyspace *core_keyspace_named(const struct core *c, str name);
+const struct core_keyspace *core_keyspace_named(const struct core *c, str name); /* never a topic */
 const struct core_part *core_part(const struct core *c, u64 id);
 const struct core_user *core_user_named(const struct core *c, bool is_role, str name);
 const struct core_user *const *core_users(const struct core *c, u32 *count); /* in no order for people */
@@ -402,7 +422,7 @@ str core_node_address(const struct core_node *n, enum listener_protocol protocol
 /* Of a rack DATACENTRE/LABEL; empty: it was started without one. */
 str core_datacentre(const struct core_node *n);
 const struct core_node *const *core_nodes(const struct core *c, u32 *count); /* by id */
-const struct core_keyspace *const *core_keyspaces(const struct core *c, u32 *count);
+const struct core_keyspace *const *core_keyspaces(const struct core *c, u32 *count); /* topics too */
 bool core_keyspace_name_is_valid(str name); /* by its length and characters */
 u32 core_keyspaces_max(const struct core *c); /* at its level */
 const struct core_part *const *core_parts(const struct core *c, u32 *count);
@@ -428,6 +448,8 @@ const struct engine_traits *core_engine_traits(const struct core_keyspace *k); /
 const struct engine_traits *core_part_traits(const struct core *c, const struct core_part *p);
 
 const struct core_model *core_keyspace_model(const struct core_keyspace *k);
+/* For displays that list all kinds together: NAME, topic:NAME or kafka:coordinator. */
+struct core_text core_keyspace_label(const struct core_keyspace *k);
 bool core_keyspace_can_split(const struct core_keyspace *k); /* both engine and model allow it */
 
 /* The partition of a place; NULL: no such keyspace, or it is cut the other way. */

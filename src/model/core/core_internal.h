@@ -23,7 +23,8 @@ struct core {
     u32 node_count, node_cap;
     struct core_keyspace **keyspaces; /* by id */
     u32 keyspace_count, keyspace_cap;
-    struct hash_table keyspace_names;
+    struct hash_table keyspace_names; /* of all models */
+    struct hash_table topic_ids;
     struct core_part **parts; /* by id */
     u32 part_count, part_cap;
     struct core_user **users; /* by id; users.c */
@@ -47,6 +48,7 @@ void core_node_free(struct core_node *n);
 void core_keyspace_free(struct core_keyspace *k);
 void core_part_free(struct core_part *p);
 void core_index_keyspace(struct core *c, struct core_keyspace *k);
+void core_unindex_keyspace(struct core *c, struct core_keyspace *k);
 void core_note_change(struct core *c, enum core_object_kind kind, u64 id); /* at the map's epoch */
 void core_empty(struct core *c);
 void core_count_replicas(struct core *c, const struct core_part *p, i32 by);
@@ -122,6 +124,7 @@ void core_do_version_raise(struct core_call *call);
 void core_do_id_block(struct core_call *call);
 void core_do_user_set(struct core_call *call);
 void core_do_user_drop(struct core_call *call);
+void core_do_topic(struct core_call *call);
 
 /* ---- settings.c ---- */
 
@@ -145,7 +148,18 @@ u32 core_nodes_up(const struct core *c);
 struct core_keyspace *core_make_keyspace(struct core_call *call, str name,
                                          const u64 settings[CORE_KEYSPACE_SETTINGS],
                                          const str texts[CORE_TEXT_SETTINGS]);
+/* A new partition of `k` on these nodes. The caller sets its span and adds it. */
+struct core_part *core_make_part(struct core *c, const struct core_keyspace *k,
+                                 struct core_node *const *nodes, u32 count);
+void core_delete_keyspace(struct core_call *call, struct core_keyspace *k);
 bool core_check_pin(struct core_call *call, u32 node); /* 0: to none. False: it is refused */
+
+/* ---- topics.c, topic_settings.c ---- */
+
+u64 core_name_hash(str name); /* equal for names that differ only in '.' and '_' */
+void core_topic_config_encode(const struct core_topic_config *config, struct buf *out);
+/* False: it has a setting of a newer program. A value out of range sets r->bad. */
+bool core_topic_config_decode(struct reader *r, struct core_topic_config *out);
 
 /* ---- users.c ---- */
 
@@ -160,6 +174,8 @@ u32 core_rack_numbers(const struct core *c,
                       u32 *out); /* of each node; nodes without a label share none */
 struct core_placer;
 struct core_placer *core_placer_new(const struct core *c);
+/* Among equals, the node with this place (modulo their number) gets the first leader. */
+void core_placer_rotate(struct core_placer *p, u32 by);
 void core_placer_free(struct core_placer *p);
 /* Up to `want` nodes, no two alike, spread over racks, fewest replicas first; how many. The first
  * one has the fewest first places: it is the natural leader. */
@@ -175,6 +191,8 @@ bool core_replica_is_lost(const struct core *c, const struct core_part *p,
 bool core_part_lives_on(const struct core *c, const struct core_part *p, u32 node);
 void core_seat_founders(struct core_call *call, struct core_part *p);
 void core_bind_founder_to_disk(struct core_call *call, const struct core_node *n); /* its old one */
+u32 core_part_wanted(const struct core *c, const struct core_part *p); /* replicas */
+bool core_part_is_assigned_to(const struct core_part *p, u32 node);
 u32 core_part_voters(const struct core_part *p);
 struct core_member *core_part_add(struct core *c, struct core_part *p, const struct core_node *n,
                                   enum core_role role);

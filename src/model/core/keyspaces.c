@@ -19,13 +19,10 @@ bool core_keyspace_can_split(const struct core_keyspace *k)
     return core_engine_traits(k)->can_split && core_keyspace_model(k)->can_split;
 }
 
-static struct core_part *make_part(struct core_call *call, struct core_keyspace *k,
-                                   struct core_placer *placer)
+struct core_part *core_make_part(struct core *c, const struct core_keyspace *k,
+                                 struct core_node *const *nodes, u32 count)
 {
-    struct core *c = call->core;
-    struct core_node *nodes[CORE_VOTERS_MAX];
     struct core_part *p = mem_zalloc(sizeof *p);
-    u32 count = core_placer_next(placer, (u32)k->settings[CORE_REPLICAS], nodes);
 
     assert(count > 0);
     p->id = c->cluster.next_part++;
@@ -72,7 +69,9 @@ struct core_keyspace *core_make_keyspace(struct core_call *call, str name,
     core_add_keyspace(c, k);
     core_save_keyspace(call, k);
     for (u32 i = 0; i < (count ? count : 1); i++) {
-        struct core_part *p = make_part(call, k, placer);
+        struct core_node *nodes[CORE_VOTERS_MAX];
+        u32 placed = core_placer_next(placer, (u32)k->settings[CORE_REPLICAS], nodes);
+        struct core_part *p = core_make_part(c, k, nodes, placed);
         p->is_range = count == 0;
         if (count) {
             p->slot_first = (u16)((u64)i * SLOTS / count);
@@ -317,6 +316,7 @@ static struct core_keyspace *the_keyspace(struct core_call *call)
 {
     struct core_keyspace *k = core_find_keyspace(call->core, call->cmd->keyspace);
 
+    if (k && core_keyspace_model(k)->is_kafka) k = NULL;
     if (!k)
         core_refuse(call, CORE_NO_SUCH, "there is no keyspace %u; quorate ks list shows them",
                     call->cmd->keyspace);
@@ -353,9 +353,18 @@ void core_do_ks_set(struct core_call *call)
     core_save_keyspace(call, k);
 }
 
-void core_do_ks_drop(struct core_call *call)
+void core_delete_keyspace(struct core_call *call, struct core_keyspace *k)
 {
     struct core *c = call->core;
+
+    for (u32 i = 0; i < k->part_count; i++) core_note_gone(call, CORE_PART, k->parts[i]->id);
+    core_note_gone(call, CORE_KS, k->id);
+    core_drop_keyspace(c, k);
+    for (u32 i = 0; i < c->node_count; i++) core_note_drained(call, c->nodes[i]->id);
+}
+
+void core_do_ks_drop(struct core_call *call)
+{
     struct core_keyspace *k = the_keyspace(call);
 
     if (!k) return;
@@ -372,10 +381,7 @@ void core_do_ks_drop(struct core_call *call)
                     STR_ARG(core_str(&k->name)));
         return;
     }
-    for (u32 i = 0; i < k->part_count; i++) core_note_gone(call, CORE_PART, k->parts[i]->id);
-    core_note_gone(call, CORE_KS, k->id);
-    core_drop_keyspace(c, k);
-    for (u32 i = 0; i < c->node_count; i++) core_note_drained(call, c->nodes[i]->id);
+    core_delete_keyspace(call, k);
 }
 
 bool core_check_pin(struct core_call *call, u32 node)

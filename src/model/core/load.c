@@ -88,6 +88,8 @@ static bool spans_are_whole(const struct core_keyspace *k)
         slot = (u32)p->slot_last + 1;
         key = p->to;
     }
+    if (k->settings[CORE_MODEL] == CORE_MODEL_TOPIC) /* one slot for each partition */
+        return slot == k->part_count && slot == k->settings[CORE_PARTITIONS];
     return k->settings[CORE_PARTITIONS] == 0 ? key.len == 0 : slot == SLOTS;
 }
 

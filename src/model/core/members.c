@@ -62,6 +62,19 @@ u32 core_part_voters(const struct core_part *p)
     return voters;
 }
 
+u32 core_part_wanted(const struct core *c, const struct core_part *p)
+{
+    if (p->assigned_count) return p->assigned_count;
+    return (u32)core_find_keyspace(c, p->keyspace)->settings[CORE_REPLICAS];
+}
+
+bool core_part_is_assigned_to(const struct core_part *p, u32 node)
+{
+    for (u32 i = 0; i < p->assigned_count; i++)
+        if (p->assigned[i] == node) return true;
+    return false;
+}
+
 static u32 next_replica(struct core_part *p)
 {
     if (MUTANT(core_replica_number_reused))

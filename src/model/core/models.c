@@ -2,8 +2,9 @@
 #include "model/core/core.h"
 #include "replica/machine/machine_kind.h"
 
-#define SETTING(s) ((u64)1 << (s))
-#define ETCD_ONLY  (SETTING(CORE_HISTORY_REVISIONS) | SETTING(CORE_AUTH))
+#define SETTING(s)     ((u64)1 << (s))
+#define ETCD_ONLY      (SETTING(CORE_HISTORY_REVISIONS) | SETTING(CORE_AUTH))
+#define KAFKA_SETTINGS (SETTING(CORE_REPLICAS) | SETTING(CORE_PARTITIONS))
 
 static const struct core_model models[] = {
     [CORE_MODEL_REDIS] = {.name = "redis",
@@ -17,6 +18,16 @@ static const struct core_model models[] = {
                                      SETTING(CORE_FENCE) | SETTING(CORE_HISTORY) | ETCD_ONLY,
                          .texts = UINT32_MAX,
                          .is_ordered = true},
+    [CORE_MODEL_TOPIC] = {.name = "topic",
+                          .machine = REPLICA_TOPIC,
+                          .settings = KAFKA_SETTINGS | SETTING(CORE_DURABILITY),
+                          .is_ordered = true,
+                          .is_kafka = true},
+    [CORE_MODEL_COORDINATOR] = {.name = "coordinator",
+                                .machine = REPLICA_COORDINATOR,
+                                .settings = KAFKA_SETTINGS,
+                                .is_ordered = true,
+                                .is_kafka = true},
 };
 
 const struct core_model *core_model_at(u64 index)

@@ -49,8 +49,10 @@ bool core_check_spec(struct core_call *call, const struct core_node_spec *s)
         core_refuse(call, CORE_INVALID,
                     "a node needs a peer address, and addresses are host:port without spaces");
     else if (level < 3 && !listeners_are_fixed(&s->listeners))
-        core_refuse(call, CORE_VERSION, "listeners beside Redis and admin need level 3 and the cluster works at %u: "
-                    "when all nodes know that, quorate version raise", level);
+        core_refuse(call, CORE_VERSION,
+                    "listeners beside Redis and admin need level 3 and the cluster works at %u: "
+                    "when all nodes know that, quorate version raise",
+                    level);
     else if (!text_is_plain(s->rack, CORE_RACK_BYTES_MAX))
         core_refuse(call, CORE_INVALID, "a rack's label is at most %d letters without spaces",
                     CORE_RACK_BYTES_MAX);
@@ -227,12 +229,14 @@ static struct core_node *the_node(struct core_call *call)
     return NULL;
 }
 
-static bool is_another_nodes(struct core_call *call, const struct core_node *n, const struct core_uuid *u)
+static bool is_another_nodes(struct core_call *call, const struct core_node *n,
+                             const struct core_uuid *u)
 {
     const struct core_node *other = find_incarnation(call->core, u);
 
     if (!other || other == n) return false;
-    core_refuse(call, CORE_EXISTS, "that disk is node %u: a directory belongs to one node", other->id);
+    core_refuse(call, CORE_EXISTS, "that disk is node %u: a directory belongs to one node",
+                other->id);
     return true;
 }
 
@@ -303,14 +307,16 @@ static bool others_can_hold(struct core_call *call, const struct core_node *leav
         const struct core_part *p = c->parts[i];
         const struct core_keyspace *k = core_find_keyspace(c, p->keyspace);
         u32 voters = core_part_voters(p);
-        if (c->cluster.version >= 2) /* programs of level 1 refuse it, and have this entry in their log, too */
-            voters = (u32)u64_min(voters, k->settings[CORE_REPLICAS]);
+        if (c->cluster.version >=
+            2) /* programs of level 1 refuse it, and have this entry in their log, too */
+            voters = (u32)u64_min(voters, core_part_wanted(c, p));
         if (voters <= others || !has_to_leave(c, p, leaving->id)) continue;
+        struct core_text label = core_keyspace_label(k);
         core_refuse(call, CORE_UNSAFE,
                     "node %u cannot be emptied: keyspace %.*s has %u replicas and %u other node%s "
                     "could hold them; join %u more node%s first, or set replicas=%u for it",
-                    leaving->id, STR_ARG(core_str(&k->name)), voters, others,
-                    others == 1 ? "" : "s", voters - others, voters - others == 1 ? "" : "s",
+                    leaving->id, STR_ARG(core_str(&label)), voters, others, others == 1 ? "" : "s",
+                    voters - others, voters - others == 1 ? "" : "s",
                     others > 1 ? (others - 1) | 1 : 1);
         return false;
     }
@@ -367,7 +373,8 @@ static bool others_have_quorums(struct core_call *call, const struct core_node *
         if (!here || here->role != CORE_VOTER) continue;
         for (u32 j = 0; j < p->member_count; j++) {
             const struct core_member *m = &p->members[j];
-            if (m->role != CORE_VOTER || m->node == lost->id || core_replica_is_lost(c, p, m)) continue;
+            if (m->role != CORE_VOTER || m->node == lost->id || core_replica_is_lost(c, p, m))
+                continue;
             left += core_find_node(c, m->node)->state != CORE_REMOVED;
         }
         /* One replica of an eventual keyspace can fill others. Older programs refuse this. */

@@ -38,11 +38,6 @@ static void begin(struct core_call *call, struct core_part *p, struct core_op op
     core_save_part(call, p);
 }
 
-static u64 wanted_replicas(const struct core *c, const struct core_part *p)
-{
-    return core_find_keyspace(c, p->keyspace)->settings[CORE_REPLICAS];
-}
-
 /* ---- members: MOVE and REMOVE ---- */
 
 /* A replica of registers that has lost its promises cannot be refilled, as nobody else knows them: another member takes its place, on its own node. */
@@ -72,7 +67,7 @@ static void begin_move(struct core_call *call, struct core_part *p)
     else if (out && (!leaving || leaving->role != CORE_VOTER))
         core_refuse(call, CORE_NO_SUCH, "partition %llu has no voter number %u",
                     (unsigned long long)p->id, out);
-    else if (!out && core_part_voters(p) >= wanted_replicas(c, p))
+    else if (!out && core_part_voters(p) >= core_part_wanted(c, p))
         core_refuse(call, CORE_UNSAFE,
                     CORE_WORDING(call,
                                  "partition %llu has its %u replicas: name the one that leaves, or "
@@ -98,14 +93,14 @@ static void begin_remove(struct core_call *call, struct core_part *p)
                     (unsigned long long)p->id, call->cmd->replica);
         return;
     }
-    if (core_part_voters(p) <= wanted_replicas(call->core, p) &&
+    if (core_part_voters(p) <= core_part_wanted(call->core, p) &&
         !MUTANT(core_removed_below_wanted)) {
         core_refuse(
             call, CORE_UNSAFE,
             "partition %llu has %u replicas and its keyspace keeps %llu: move one instead, or "
             "set replicas lower first",
             (unsigned long long)p->id, core_part_voters(p),
-            (unsigned long long)wanted_replicas(call->core, p));
+            (unsigned long long)core_part_wanted(call->core, p));
         return;
     }
     begin(call, p, (struct core_op){.kind = CORE_OP_REMOVE, .out = m->replica});
@@ -228,7 +223,8 @@ void core_do_part_begin(struct core_call *call)
     }
     const struct core_model *model = core_keyspace_model(core_keyspace(call->core, p->keyspace));
     if (cuts && !model->can_split) {
-        core_refuse(call, CORE_INVALID, "partitions of a keyspace with model=%s neither split nor merge", model->name);
+        core_refuse(call, CORE_INVALID,
+                    "partitions of a keyspace with model=%s neither split nor merge", model->name);
         return;
     }
     switch (call->cmd->kind) {
@@ -258,7 +254,9 @@ static bool may_follow(u8 kind, u8 step, u8 next)
  * acknowledged meanwhile, as nothing counted without them. Those of a ledger change by its own word. */
 bool core_move_hangs(const struct core *c, const struct core_part *p)
 {
-    if (p->op.kind != CORE_OP_MOVE || p->op.step != CORE_STEP_SWAP || core_part_traits(c, p)->has_leader) return false;
+    if (p->op.kind != CORE_OP_MOVE || p->op.step != CORE_STEP_SWAP ||
+        core_part_traits(c, p)->has_leader)
+        return false;
     if (core_part_traits(c, p)->self_governed) return false;
     return core_node(c, core_part_member(p, p->op.in)->node)->state == CORE_REMOVED;
 }
@@ -269,7 +267,8 @@ void core_do_part_step(struct core_call *call)
     u8 next = call->cmd->step;
 
     if (!p) return;
-    bool may = may_follow(p->op.kind, p->op.step, next) || (next == CORE_STEP_UNDO && core_move_hangs(call->core, p));
+    bool may = may_follow(p->op.kind, p->op.step, next) ||
+               (next == CORE_STEP_UNDO && core_move_hangs(call->core, p));
     if (!may) {
         core_refuse(call, CORE_INVALID, "step %u does not follow step %u of %s", next, p->op.step,
                     op_words[p->op.kind]);
@@ -344,7 +343,8 @@ static void done_split(struct core_call *call, struct core_part *p)
     upper->slot_last = p->slot_last;
     upper->from = str_copy(p->op.key);
     upper->to = p->to; /* handed over */
-    upper->next_replica = p->next_replica + 1; /* so that its members never look like founders: it has a past */
+    upper->next_replica = p->next_replica +
+                          1; /* so that its members never look like founders: it has a past */
     upper->member_count = p->member_count;
     memcpy(upper->members, p->members, sizeof upper->members);
     if (c->cluster.version >= 3) bind_to_disks(c, upper, p->op.begun);

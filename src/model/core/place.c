@@ -6,6 +6,7 @@ struct seat {
     struct core_node *node;
     u32 rack;
     u32 replicas, firsts;
+    u32 rank;   /* the lowest wins among those with equally few firsts */
     bool taken; /* for the partition being placed */
 };
 
@@ -68,6 +69,16 @@ struct core_placer *core_placer_new(const struct core *c)
     return p;
 }
 
+void core_placer_rotate(struct core_placer *p, u32 by)
+{
+    for (u32 i = 0; i < p->count; i++) p->all[(i + by % p->count) % p->count].rank = i;
+}
+
+static bool leads_before(const struct seat *a, const struct seat *b)
+{
+    return a->firsts != b->firsts ? a->firsts < b->firsts : a->rank < b->rank;
+}
+
 void core_placer_free(struct core_placer *p)
 {
     mem_free(p->seats);
@@ -111,7 +122,7 @@ u32 core_placer_next(struct core_placer *p, u32 want, struct core_node **out)
     for (u32 i = 0; i < count; i++) {
         chosen[i]->taken = false;
         p->rack_used[chosen[i]->rack]--;
-        if (chosen[i]->firsts < chosen[first]->firsts) first = i;
+        if (leads_before(chosen[i], chosen[first])) first = i;
     }
     for (u32 i = 0; i < count; i++) out[i] = chosen[(first + i) % count]->node;
     if (count) chosen[first]->firsts++;

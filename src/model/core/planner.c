@@ -105,6 +105,7 @@ void core_plan_make(const struct core *c, const struct core_facts *facts, struct
     if (p.may_begin) {
         plan_repairs(&p);
         plan_drains(&p);
+        plan_assignments(&p);
         plan_surplus(&p);
         plan_racks(&p);
         plan_balance(&p);

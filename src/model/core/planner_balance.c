@@ -87,6 +87,7 @@ static bool may_move(const struct planner *p, const struct seen_part *s)
 {
     const struct core_member *leader = core_part_member(s->part, s->part->leader);
 
+    if (s->is_assigned) return false;
     if (s->taken || s->self_governed || !s->fact || s->live < s->voters || s->voters != s->wanted) return false;
     return !leader || planner_has_slot(p, planner_node(p, leader->node));
 }

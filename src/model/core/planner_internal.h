@@ -30,6 +30,7 @@ struct seen_part {
     u32 wanted;
     bool taken; /* has an operation, or a step of this plan */
     bool can_split;
+    bool is_assigned; /* an operator chose its nodes, and none of them is leaving */
     bool is_leaderless; /* nobody leads it, and a replica on a new disk is filled where it is */
     bool self_governed; /* its members decide: a move makes a replica that they may take, and is over when they did */
 };
@@ -81,6 +82,7 @@ void plan_progress(struct planner *p); /* planner_repair.c */
 void plan_stuck(struct planner *p);    /* planner_stuck.c */
 void plan_repairs(struct planner *p);  /* planner_repair.c again */
 void plan_drains(struct planner *p);
+void plan_assignments(struct planner *p);
 void plan_surplus(struct planner *p);
 void plan_racks(struct planner *p);
 void plan_balance(struct planner *p); /* planner_balance.c */

@@ -79,6 +79,7 @@ static struct seen_node *find_place(struct planner *p, const struct seen_part *s
         struct seen_node *n = &p->nodes[i];
         if (!n->placeable || !planner_has_slot(p, n) || n->room < s->weight) continue;
         if (core_part_lives_on(p->core, s->part, n->node->id)) continue;
+        if (s->is_assigned && !core_part_is_assigned_to(s->part, n->node->id)) continue;
         if (best && n->load >= best->load && best_racks >= s->wanted) continue;
         u32 racks = planner_racks_of(p, s, out, n);
         if (MUTANT(core_plan_ignores_racks)) racks = 0;
@@ -231,9 +232,40 @@ void plan_drains(struct planner *p)
     }
 }
 
+/* ---- assignments of a topic's partitions ---- */
+
+static bool is_astray(const struct seen_part *s, const struct core_member *m)
+{
+    return s->is_assigned && !core_part_is_assigned_to(s->part, m->node);
+}
+
+static void move_to_assigned(struct planner *p, struct seen_part *s, const struct core_member *m)
+{
+    if (!planner_quorum_holds(p, s, 0, 0) || !leader_has_slot(p, s)) return;
+    if (!planner_has_slot(p, planner_node(p, m->node))) return;
+    struct seen_node *to = find_place(p, s, m->replica);
+    if (!to) return;
+    struct core_plan_step *step = plan_add(
+        p, s, CORE_PLAN_MOVE, CORE_WHY_PIN,
+        "partition %llu is assigned to node %u: the replica on node %u moves there", id_of(s),
+        to->node->id, m->node);
+    plan_move(p, s, step, to, m);
+}
+
+void plan_assignments(struct planner *p)
+{
+    for (u32 i = 0; i < p->part_count && !planner_is_full(p); i++) {
+        struct seen_part *s = &p->parts[i];
+        if (s->voters != s->wanted) continue;
+        for (u32 m = 0; m < s->part->member_count && !s->taken; m++)
+            if (is_astray(s, &s->part->members[m])) move_to_assigned(p, s, &s->part->members[m]);
+    }
+}
+
 /* ---- too many ---- */
 
-/* How gladly it is given up: gone, silent, leaving, sharing a rack, on the fullest node. */
+/* How gladly it is given up: gone, not assigned, silent, leaving, sharing a rack, on the fullest
+ * node. */
 static u32 gladness(struct planner *p, const struct seen_part *s, const struct core_member *m)
 {
     const struct seen_node *n = planner_node(p, m->node);
@@ -241,8 +273,8 @@ static u32 gladness(struct planner *p, const struct seen_part *s, const struct c
 
     bool gone = n->gone || planner_is_lost(p, s, m);
 
-    return (gone ? 8u : 0) + (n->alive ? 0 : 4u) + (n->leaving ? 2u : 0) +
-           (planner_racks_of(p, s, m->replica, NULL) == all ? 1u : 0);
+    return (gone ? 16u : 0) + (is_astray(s, m) ? 8u : 0) + (n->alive ? 0 : 4u) +
+           (n->leaving ? 2u : 0) + (planner_racks_of(p, s, m->replica, NULL) == all ? 1u : 0);
 }
 
 void plan_surplus(struct planner *p)
@@ -314,6 +346,7 @@ void plan_racks(struct planner *p)
     if (MUTANT(core_plan_ignores_racks) || nobody_takes(p)) return;
     for (u32 i = 0; i < p->part_count && !planner_is_full(p); i++) {
         struct seen_part *s = &p->parts[i];
+        if (s->is_assigned) continue;
         if (s->taken || s->self_governed || s->live < s->voters || s->voters != s->wanted) continue;
         u32 racks = planner_racks_of(p, s, 0, NULL);
         if (racks < s->voters && racks < p->racks_usable) part_racks(p, s, racks);

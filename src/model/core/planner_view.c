@@ -56,6 +56,15 @@ static void see_node(struct planner *p, struct seen_node *n, const struct core_n
     }
 }
 
+static bool assignment_holds(const struct planner *p, const struct core_part *part)
+{
+    for (u32 i = 0; i < part->assigned_count; i++)
+        if (!core_find_node(p->core, part->assigned[i]) ||
+            planner_node(p, part->assigned[i])->leaving)
+            return false;
+    return part->assigned_count > 0;
+}
+
 /* The facts come in the order of the partitions: one pass for both. */
 static void see_part(struct planner *p, struct seen_part *s, const struct core_part *part, u32 *at)
 {
@@ -65,7 +74,8 @@ static void see_part(struct planner *p, struct seen_part *s, const struct core_p
     s->part = part;
     s->fact = *at < f->part_count && f->parts[*at].part == part->id ? &f->parts[*at] : NULL;
     s->weight = WEIGHT_LEAST + (s->fact ? s->fact->bytes : 0);
-    s->wanted = (u32)core_find_keyspace(p->core, part->keyspace)->settings[CORE_REPLICAS];
+    s->wanted = core_part_wanted(p->core, part);
+    s->is_assigned = assignment_holds(p, part);
     /* Founders begin with the members as they were made: until their group has had a leader, these stay. */
     bool has_begun = part->leader_term != 0 || MUTANT(founders_are_moved);
     s->taken = part->op.kind != CORE_OP_NONE || !has_begun;

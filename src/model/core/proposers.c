@@ -2,6 +2,7 @@
  * nothing. Every other node is heard in what nodes need, and in no more: what an administrator wants has to come in by a node whose word
  * counts, and there the door has judged who asks. */
 #include "model/core/core_internal.h"
+#include "model/core/topics.h"
 
 static bool is_of(const struct core_part *p, u32 node)
 {
@@ -18,6 +19,16 @@ static bool sets_notices_alone(const struct core_command *cmd)
     return cmd->row_count > 0;
 }
 
+/* Kafka clients cause these at whichever node they use, and they harm no data. */
+static bool creates_on_use(const struct core_command *cmd)
+{
+    struct core_topic_change change;
+
+    if (core_topic_change_decode(cmd->key, &change)) return false;
+    return change.action == CORE_TOPIC_CREATE_ON_USE ||
+           change.action == CORE_TOPIC_CREATE_COORDINATOR;
+}
+
 bool core_may_propose(const struct core *c, u32 node, const struct core_command *cmd)
 {
     if (!core_has_users(c) || is_of(core_part(c, CORE_GROUP), node)) return true;
@@ -28,6 +39,7 @@ bool core_may_propose(const struct core *c, u32 node, const struct core_command 
     case CORE_PART_STEP:
     case CORE_PART_DONE: return is_of(core_part(c, cmd->part), node);
     case CORE_KS_SET: return sets_notices_alone(cmd);
+    case CORE_TOPIC: return creates_on_use(cmd);
     default: return false;
     }
 }

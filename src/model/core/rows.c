@@ -69,7 +69,7 @@ void core_cluster_encode(const struct core_cluster *o, struct buf *out)
     u64 normal[CORE_CLUSTER_SETTINGS];
 
     core_settings_default(normal);
-    buf_append_u8(out, ROW_FMT);
+    buf_append_u8(out, o->topic_defaults.is_set ? ROW_FMT_EXTENDED : ROW_FMT);
     put_uuid(out, &o->uuid);
     buf_append_u32(out, o->version);
     buf_append_u64(out, o->epoch);
@@ -78,6 +78,7 @@ void core_cluster_encode(const struct core_cluster *o, struct buf *out)
     buf_append_u64(out, o->next_part);
     put_settings(out, o->next_id, CORE_ID_KINDS);
     put_settings(out, o->settings, settings_told(o->settings, normal, CORE_CLUSTER_SETTINGS, CLUSTER_SETTINGS_FIRST));
+    if (o->topic_defaults.is_set) core_topic_config_encode(&o->topic_defaults, out);
 }
 
 err core_cluster_decode(str row, struct core_cluster *out)
@@ -87,7 +88,8 @@ err core_cluster_decode(str row, struct core_cluster *out)
     *out = (struct core_cluster){0};
     core_settings_default(out->settings);
     for (u32 i = 0; i < CORE_ID_KINDS; i++) out->next_id[i] = 1;
-    if (reader_u8(&r) != ROW_FMT) return ERR_UNSUPPORTED;
+    u8 fmt = reader_u8(&r);
+    if (fmt != ROW_FMT && fmt != ROW_FMT_EXTENDED) return ERR_UNSUPPORTED;
     get_uuid(&r, &out->uuid);
     out->version = reader_u32(&r);
     out->epoch = reader_u64(&r);
@@ -96,7 +98,9 @@ err core_cluster_decode(str row, struct core_cluster *out)
     out->next_part = reader_u64(&r);
     if (!get_settings(&r, out->next_id, CORE_ID_KINDS)) return ERR_UNSUPPORTED;
     if (!get_settings(&r, out->settings, CORE_CLUSTER_SETTINGS)) return ERR_UNSUPPORTED;
-    return finish(&r);
+    if (fmt == ROW_FMT) return finish(&r);
+    if (!core_topic_config_decode(&r, &out->topic_defaults)) return ERR_UNSUPPORTED;
+    return out->topic_defaults.is_set ? finish(&r) : ERR_CORRUPT;
 }
 
 void core_node_encode(const struct core_node *o, struct buf *out)
@@ -192,6 +196,10 @@ void core_keyspace_encode(const struct core_keyspace *o, struct buf *out)
     put_text(out, &o->name);
     put_settings(out, o->settings, settings_told(o->settings, normal, CORE_KEYSPACE_SETTINGS, KEYSPACE_SETTINGS_FIRST));
     if (has_texts) put_texts(out, o);
+    if (o->settings[CORE_MODEL] == CORE_MODEL_TOPIC) {
+        put_uuid(out, &o->topic_id);
+        core_topic_config_encode(&o->topic_config, out);
+    }
     if (o->key.len) put_text(out, &o->key);
 }
 
@@ -211,6 +219,10 @@ err core_keyspace_decode(str row, struct core_keyspace *out)
     if (!get_settings(&r, out->settings, CORE_KEYSPACE_SETTINGS)) return ERR_UNSUPPORTED;
     if (!r.bad && !core_model_at(out->settings[CORE_MODEL])) return ERR_UNSUPPORTED;
     if (fmt == ROW_FMT_EXTENDED && !get_texts(&r, out)) return ERR_UNSUPPORTED;
+    if (out->settings[CORE_MODEL] == CORE_MODEL_TOPIC) {
+        get_uuid(&r, &out->topic_id);
+        if (!core_topic_config_decode(&r, &out->topic_config)) return ERR_UNSUPPORTED;
+    }
     bool has_key = reader_left(&r) > 0;
     if (has_key) get_text(&r, &out->key);
     if (out->id == 0 || risk > 1 || (has_key && out->key.len <= CORE_KEY_NAME_BYTES)) return ERR_CORRUPT;
@@ -293,7 +305,7 @@ static void get_op(struct reader *r, struct core_op *op)
 
 void core_part_encode(const struct core_part *o, struct buf *out)
 {
-    buf_append_u8(out, ROW_FMT);
+    buf_append_u8(out, o->assigned_count ? ROW_FMT_EXTENDED : ROW_FMT);
     buf_append_u64(out, o->id);
     buf_append_u32(out, o->keyspace);
     buf_append_u64(out, o->epoch);
@@ -319,6 +331,16 @@ void core_part_encode(const struct core_part *o, struct buf *out)
     buf_append_u32(out, o->leader);
     buf_append_u32(out, o->prefer_node);
     put_op(out, &o->op);
+    if (o->assigned_count) buf_append_u8(out, (u8)o->assigned_count);
+    for (u32 i = 0; i < o->assigned_count; i++) buf_append_u32(out, o->assigned[i]);
+}
+
+static void get_assigned(struct reader *r, struct core_part *out)
+{
+    u32 count = reader_u8(r);
+
+    if (count == 0 || count > CORE_VOTERS_MAX) r->bad = true;
+    while (!r->bad && out->assigned_count < count) out->assigned[out->assigned_count++] = reader_u32(r);
 }
 
 static void get_members(struct reader *r, struct core_part *out)
@@ -348,7 +370,8 @@ err core_part_decode(str row, struct core_part *out)
     struct reader r = reader_of(row);
 
     *out = (struct core_part){0};
-    if (reader_u8(&r) != ROW_FMT) return ERR_UNSUPPORTED;
+    u8 fmt = reader_u8(&r);
+    if (fmt != ROW_FMT && fmt != ROW_FMT_EXTENDED) return ERR_UNSUPPORTED;
     out->id = reader_u64(&r);
     out->keyspace = reader_u32(&r);
     out->epoch = reader_u64(&r);
@@ -369,6 +392,7 @@ err core_part_decode(str row, struct core_part *out)
     out->leader = reader_u32(&r);
     out->prefer_node = reader_u32(&r);
     get_op(&r, &out->op);
+    if (fmt == ROW_FMT_EXTENDED) get_assigned(&r, out);
     bool fits = out->id && !r.bad && !reader_left(&r);
     if (fits && out->is_range && out->to.len && str_compare(out->from, out->to) >= 0) fits = false;
     if (!fits) {

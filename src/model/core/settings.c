@@ -180,7 +180,8 @@ static void describe(const struct setting *s, char *out, size_t size)
     } else if (s->words == lock_names) {
         snprintf(out, size, "the name of a lock, up to %d of a-z, 0-9, - and _, or none", LOCK_NAME_MAX);
     } else if (s->words == model_names) {
-        for (u64 i = 0; core_model_at(i); i++) add_word(out, size, " or ", core_model_at(i)->name);
+        for (u64 i = 0; core_model_at(i); i++)
+            if (!core_model_at(i)->is_kafka) add_word(out, size, " or ", core_model_at(i)->name);
     } else if (s->words) {
         for (u32 i = 0; s->words[i]; i++) add_word(out, size, " or ", s->words[i]);
         if (s->words == conflict_words) add_word(out, size, " or ", "function:NAME, of up to 10 letters, digits and '_'");
@@ -213,7 +214,7 @@ static bool parse_level(str text, u64 *out)
 static bool parse_model(str text, u64 *out)
 {
     for (u64 i = 0; core_model_at(i); i++) {
-        if (!str_equal(text, str_of(core_model_at(i)->name))) continue;
+        if (core_model_at(i)->is_kafka || !str_equal(text, str_of(core_model_at(i)->name))) continue;
         *out = i;
         return true;
     }

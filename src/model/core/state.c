@@ -5,6 +5,7 @@
 #include "base/bytes.h"
 #include "base/hash.h"
 #include "base/search.h"
+#include "model/core/topics.h"
 
 struct core *core_new(struct store *store)
 {
@@ -43,7 +44,8 @@ void core_empty(struct core *c)
     for (u32 i = 0; i < c->user_count; i++) core_user_free(c->users[i]);
     c->node_count = c->keyspace_count = c->part_count = c->user_count = 0;
     hash_table_done(&c->keyspace_names);
-    c->keyspace_names = (struct hash_table){0};
+    hash_table_done(&c->topic_ids);
+    c->keyspace_names = c->topic_ids = (struct hash_table){0};
     c->is_linked = false;
     c->users_epoch = 0;
     c->founded = false;
@@ -84,16 +86,24 @@ struct core_keyspace *core_find_keyspace(const struct core *c, u32 id)
 
 void core_index_keyspace(struct core *c, struct core_keyspace *k)
 {
-    hash_table_add(&c->keyspace_names, &k->by_name, hash64(k->name.bytes, k->name.len));
+    hash_table_add(&c->keyspace_names, &k->by_name, core_name_hash(core_str(&k->name)));
+    if (core_is_topic(k))
+        hash_table_add(&c->topic_ids, &k->by_topic_id, hash64(&k->topic_id, sizeof k->topic_id));
+}
+
+void core_unindex_keyspace(struct core *c, struct core_keyspace *k)
+{
+    hash_table_remove(&c->keyspace_names, &k->by_name);
+    if (core_is_topic(k)) hash_table_remove(&c->topic_ids, &k->by_topic_id);
 }
 
 const struct core_keyspace *core_keyspace_named(const struct core *c, str name)
 {
-    struct hash_link *l = hash_table_find(&c->keyspace_names, hash64(name.at, name.len));
+    struct hash_link *l = hash_table_find(&c->keyspace_names, core_name_hash(name));
 
     for (; l; l = hash_table_next(l)) {
         const struct core_keyspace *k = CONTAINER_OF(l, struct core_keyspace, by_name);
-        if (str_equal(core_str(&k->name), name)) return k;
+        if (str_equal(core_str(&k->name), name) && !core_keyspace_model(k)->is_kafka) return k;
     }
     return NULL;
 }
@@ -337,7 +347,7 @@ void core_drop_keyspace(struct core *c, struct core_keyspace *k)
     }
     c->part_count = kept;
     delete_row(c, CORE_KS, k->id);
-    hash_table_remove(&c->keyspace_names, &k->by_name);
+    core_unindex_keyspace(c, k);
     take_out((void **)c->keyspaces, &c->keyspace_count, k);
     core_keyspace_free(k);
 }

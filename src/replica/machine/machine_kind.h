@@ -9,5 +9,7 @@ enum replica_machine {
     REPLICA_REGISTERS = 4,
     REPLICA_LEDGER = 5,
     REPLICA_MVCC = 6,
+    REPLICA_TOPIC = 7,
+    REPLICA_COORDINATOR = 8,
     REPLICA_MACHINES
 };

@@ -32,7 +32,8 @@ static bool add_change(const struct cluster *c, const struct core *map, u8 kind,
     switch (kind) {
     case CORE_CLUSTER:
         return now->version == before->version &&
-               mem_equal(now->settings, before->settings, sizeof now->settings);
+               mem_equal(now->settings, before->settings, sizeof now->settings) &&
+               mem_equal(&now->topic_defaults, &before->topic_defaults, sizeof now->topic_defaults);
     case CORE_KS: return add_keyspace(c, core_keyspace(map, (u32)id), out);
     case CORE_PART: return add_part(c, core_part(map, id), out);
     case CORE_USER: return true;

@@ -54,7 +54,8 @@ u32 routes_numbered(const struct routes *r, u32 id)
 
     if (id == CORE_KEYSPACE) return 0; /* the cluster's own */
     if (!map) return id == CORE_KEYSPACE_DEFAULT ? id : 0;
-    return core_keyspace(map, id) ? id : 0;
+    const struct core_keyspace *k = core_keyspace(map, id);
+    return k && !core_keyspace_model(k)->is_kafka ? id : 0;
 }
 
 u32 routes_named(const struct routes *r, str name)

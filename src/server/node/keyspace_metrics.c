@@ -17,7 +17,7 @@ static struct core_text name_of(const struct core *map, u32 keyspace)
     struct core_text name = {0};
     char text[32] = "default";
 
-    if (k) return k->name;
+    if (k) return core_keyspace_label(k);
     if (keyspace != CORE_KEYSPACE_DEFAULT) snprintf(text, sizeof text, "number %u", keyspace);
     name.len = (u8)strlen(text);
     memcpy(name.bytes, text, name.len);

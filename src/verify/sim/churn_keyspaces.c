@@ -21,7 +21,7 @@ u32 churn_keyspace_of(const struct world *w, struct prng *p, feature_set kinds)
 
     for (u32 i = 0; i < count && fit < KEYSPACES_MAX; i++)
         if (all[i]->id >= CORE_KEYSPACE_FIRST && !churn_drops(w, all[i]->id) &&
-            all[i]->settings[CORE_MODEL] != CORE_MODEL_ETCD &&
+            all[i]->settings[CORE_MODEL] == CORE_MODEL_REDIS &&
             (!kinds || kinds & FEATURE_BIT(feature_of_keyspace(all[i]))))
             made[fit++] = all[i]->id;
     return fit ? made[prng_below(p, fit)] : 0;

@@ -1,0 +1,352 @@
+/* Whether the map accepts a change of topics. The sender asks before it proposes the change, and
+ * every replica asks again when it applies the entry. */
+#include "model/core/topics_internal.h"
+
+#include <stdio.h>
+
+struct check {
+    const struct core *core;
+    const struct core_topic_change *change;
+    struct topic_decision *decision;
+    enum core_topic_refusal refusal;
+    struct buf *reason;
+};
+
+/* Returns false. */
+PRINTF_LIKE(3, 4)
+static bool refuse(struct check *k, enum core_topic_refusal refusal, const char *format, ...)
+{
+    char text[1024];
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(text, sizeof text, format, args);
+    va_end(args);
+    buf_append_text(k->reason, text);
+    k->refusal = refusal;
+    return false;
+}
+
+static i64 cluster_setting(const struct check *k, enum core_topic_setting s)
+{
+    return core_topic_setting(k->core, NULL, s);
+}
+
+/* ---- names ---- */
+
+static bool check_new_name(struct check *k)
+{
+    static const struct core_uuid nil;
+    str name = k->change->name;
+
+    if (!core_topic_name_is_valid(name))
+        return refuse(k, CORE_TOPIC_BAD_NAME,
+                      "a topic's name is 1 to %d letters, digits, '.', '_' and '-', and neither "
+                      "\".\" nor \"..\"",
+                      CORE_NAME_BYTES_MAX);
+    if (core_topic_named(k->core, name))
+        return refuse(k, CORE_TOPIC_EXISTS, "topic %.*s already exists", STR_ARG(name));
+    const struct core_keyspace *other = core_topic_colliding(k->core, name);
+    if (other)
+        return refuse(k, CORE_TOPIC_BAD_NAME,
+                      "topic %.*s collides with topic %.*s, because the metrics of Kafka's clients "
+                      "do not tell '.' from '_'",
+                      STR_ARG(name), STR_ARG(core_str(&other->name)));
+    if (mem_equal(&k->change->id, &nil, sizeof nil)) return true;
+    other = core_topic_with_id(k->core, k->change->id.bytes);
+    return !other || refuse(k, CORE_TOPIC_EXISTS, "topic %.*s already has that id",
+                            STR_ARG(core_str(&other->name)));
+}
+
+static bool find_topic(struct check *k)
+{
+    const struct core_keyspace *topic = core_topic_with_id(k->core, k->change->id.bytes);
+
+    if (!topic) return refuse(k, CORE_TOPIC_UNKNOWN, "the topic does not exist");
+    k->decision->topic = topic;
+    k->decision->partitions = topic->part_count;
+    k->decision->replicas = (u32)topic->settings[CORE_REPLICAS];
+    k->decision->config = topic->topic_config;
+    return true;
+}
+
+/* ---- partitions and replicas ---- */
+
+static bool check_room(struct check *k, u32 keyspaces, u32 parts)
+{
+    const struct core *c = k->core;
+
+    if (c->keyspace_count + keyspaces > CORE_KEYSPACES_MAX)
+        return refuse(k, CORE_TOPIC_AT_LIMIT,
+                      "a cluster has at most %d topics and keyspaces together "
+                      "(limit=cluster.keyspaces): delete some",
+                      CORE_KEYSPACES_MAX);
+    if (c->part_count + parts > CORE_PARTS_MAX)
+        return refuse(
+            k, CORE_TOPIC_AT_LIMIT,
+            "a cluster has at most %d partitions (limit=cluster.groups), and this one has "
+            "%u: delete topics, or ask for fewer",
+            CORE_PARTS_MAX, c->part_count);
+    if (c->cluster.next_part + parts > CORE_PART_IDS_END)
+        return refuse(k, CORE_TOPIC_AT_LIMIT,
+                      "a cluster creates at most %d partitions in its life "
+                      "(limit=cluster.group-ids), and this one has created %llu: restore a backup "
+                      "into a new cluster",
+                      CORE_PART_IDS_END - 1, (unsigned long long)c->cluster.next_part - 1);
+    return core_nodes_up(c) > 0 ||
+           refuse(k, CORE_TOPIC_BAD_REPLICAS, "no node is up: undrain one, or join one");
+}
+
+static bool take_partitions(struct check *k, u32 count)
+{
+    const struct core_keyspace *topic = k->decision->topic;
+
+    if (count > CORE_TOPIC_PARTITIONS_MAX)
+        return refuse(k, CORE_TOPIC_BAD_PARTITIONS, "a topic has at most %d partitions",
+                      CORE_TOPIC_PARTITIONS_MAX);
+    if (topic && count <= topic->part_count)
+        return refuse(k, CORE_TOPIC_BAD_PARTITIONS,
+                      "topic %.*s already has %u partition%s, and partitions can only be added",
+                      STR_ARG(core_str(&topic->name)), topic->part_count,
+                      topic->part_count == 1 ? "" : "s");
+    k->decision->partitions = count;
+    return check_room(k, !topic, count - (topic ? topic->part_count : 0));
+}
+
+/* Two replicas stop when either fails, so they become three where there are three nodes. */
+static u32 tolerant(const struct check *k, u32 replicas)
+{
+    return replicas == 2 && core_nodes_up(k->core) >= 3 ? 3 : replicas;
+}
+
+static bool take_replicas(struct check *k)
+{
+    u32 replicas = k->change->replicas, up = core_nodes_up(k->core);
+
+    if (replicas > CORE_VOTERS_MAX)
+        return refuse(k, CORE_TOPIC_BAD_REPLICAS, "a partition has at most %d replicas",
+                      CORE_VOTERS_MAX);
+    if (replicas > up)
+        return refuse(k, CORE_TOPIC_BAD_REPLICAS,
+                      "a replication factor of %u needs as many nodes, and %u %s up", replicas, up,
+                      up == 1 ? "is" : "are");
+    if (replicas) k->decision->replicas = tolerant(k, replicas);
+    return true;
+}
+
+static bool check_nodes(struct check *k, size_t first, u32 count)
+{
+    for (u32 i = 0; i < count; i++) {
+        u32 id = assignment_node(k->change->assignment, first + i);
+        const struct core_node *n = core_find_node(k->core, id);
+        if (!n || n->state != CORE_UP)
+            return refuse(k, CORE_TOPIC_BAD_ASSIGNMENT,
+                          "the assignment names node %d, which is not a member that is up",
+                          (i32)id);
+        for (u32 j = 0; j < i; j++)
+            if (assignment_node(k->change->assignment, first + j) == id)
+                return refuse(k, CORE_TOPIC_BAD_ASSIGNMENT,
+                              "the assignment names node %u twice for one partition", id);
+    }
+    return true;
+}
+
+static bool take_assignment(struct check *k, u32 partitions)
+{
+    size_t bytes = k->change->assignment.len, unit = (size_t)partitions * sizeof(u32);
+
+    if (!bytes) return true;
+    if (!unit || bytes % unit || bytes / unit > CORE_VOTERS_MAX)
+        return refuse(k, CORE_TOPIC_BAD_ASSIGNMENT,
+                      "an assignment names the same number of nodes, 1 to %d, for each of the %u "
+                      "partitions that it places",
+                      CORE_VOTERS_MAX, partitions);
+    u32 each = k->decision->nodes_each = (u32)(bytes / unit);
+    for (u32 i = 0; i < partitions; i++)
+        if (!check_nodes(k, (size_t)i * each, each)) return false;
+    return true;
+}
+
+/* ---- settings ---- */
+
+static bool take_settings(struct check *k, enum core_topic_scope scope)
+{
+    struct core_topic_config *config = &k->decision->config;
+
+    for (u32 s = 0; s < CORE_TOPIC_SETTINGS; s++) {
+        const struct core_topic_setting_info *info = core_topic_setting_info(s);
+        if (k->change->unset & CORE_TOPIC_BIT(s)) {
+            config->is_set &= ~CORE_TOPIC_BIT(s);
+            config->values[s] = 0;
+        }
+        if (!core_topic_config_has(&k->change->set, s)) continue;
+        if (!info->names[scope])
+            return refuse(k, CORE_TOPIC_BAD_SETTING, "%s is not a setting of %s",
+                          info->names[!scope], scope == CORE_OF_TOPIC ? "a topic" : "the cluster");
+        core_topic_config_put(config, s, k->change->set.values[s]);
+    }
+    return true;
+}
+
+static i64 new_value(const struct check *k, enum core_topic_setting s, enum core_topic_scope scope)
+{
+    const struct core_topic_config *config = &k->decision->config;
+
+    if (core_topic_config_has(config, s)) return config->values[s];
+    return scope == CORE_OF_TOPIC ? cluster_setting(k, s) : core_topic_setting_info(s)->normal;
+}
+
+static bool check_compaction_lags(struct check *k, enum core_topic_scope scope)
+{
+    return new_value(k, CORE_TOPIC_MIN_COMPACTION_LAG_MS, scope) <=
+               new_value(k, CORE_TOPIC_MAX_COMPACTION_LAG_MS, scope) ||
+           refuse(k, CORE_TOPIC_BAD_SETTING,
+                  "min.compaction.lag.ms must not exceed max.compaction.lag.ms");
+}
+
+static bool check_min_insync(struct check *k, u32 replicas)
+{
+    i64 wanted = k->decision->config.values[CORE_TOPIC_MIN_INSYNC_REPLICAS];
+
+    return wanted <= replicas / 2 + 1 ||
+           refuse(
+               k, CORE_TOPIC_BAD_SETTING,
+               "min.insync.replicas=%lld is more than a majority of %u replica%s, and a majority "
+               "acknowledges a record: use at most %u",
+               (long long)wanted, replicas, replicas == 1 ? "" : "s", replicas / 2 + 1);
+}
+
+/* The fewest replicas that a partition will have. Assignments end with a new replication factor. */
+static u32 fewest_replicas(const struct check *k)
+{
+    const struct core_keyspace *topic = k->change->replicas ? NULL : k->decision->topic;
+    u32 fewest = topic ? CORE_VOTERS_MAX : k->decision->replicas;
+
+    for (u32 i = 0; topic && i < topic->part_count; i++)
+        fewest = (u32)u64_min(fewest, core_part_wanted(k->core, topic->parts[i]));
+    if (!topic || k->decision->partitions == topic->part_count) return fewest;
+    return (u32)u64_min(fewest,
+                        k->decision->nodes_each ? k->decision->nodes_each : k->decision->replicas);
+}
+
+static bool take_topic_settings(struct check *k)
+{
+    if (!take_settings(k, CORE_OF_TOPIC)) return false;
+    if (new_value(k, CORE_TOPIC_DURABILITY, CORE_OF_TOPIC) &&
+        (new_value(k, CORE_TOPIC_FLUSH_MESSAGES, CORE_OF_TOPIC) != INT64_MAX ||
+         new_value(k, CORE_TOPIC_FLUSH_MS, CORE_OF_TOPIC) != INT64_MAX))
+        return refuse(k, CORE_TOPIC_BAD_SETTING,
+                      "flush.messages and flush.ms need quorate.durability=disk");
+    return check_compaction_lags(k, CORE_OF_TOPIC) && check_min_insync(k, fewest_replicas(k));
+}
+
+/* ---- the actions ---- */
+
+static bool check_create(struct check *k)
+{
+    struct topic_decision *d = k->decision;
+    u32 partitions = k->change->partitions;
+
+    d->replicas = tolerant(k, (u32)cluster_setting(k, CORE_TOPIC_DEFAULT_REPLICATION_FACTOR));
+    if (!partitions) partitions = (u32)cluster_setting(k, CORE_TOPIC_NUM_PARTITIONS);
+    if (!check_new_name(k) || !take_partitions(k, partitions) || !take_replicas(k) ||
+        !take_assignment(k, partitions))
+        return false;
+    if (d->nodes_each) d->replicas = d->nodes_each;
+    return take_topic_settings(k);
+}
+
+static bool check_create_on_use(struct check *k)
+{
+    if (!cluster_setting(k, CORE_TOPIC_AUTO_CREATE))
+        return refuse(k, CORE_TOPIC_DISABLED,
+                      "topics are not created on first use (auto.create.topics.enable=false)");
+    return check_create(k);
+}
+
+static bool check_alter(struct check *k)
+{
+    const struct core_topic_change *change = k->change;
+
+    if (!find_topic(k)) return false;
+    const struct core_keyspace *topic = k->decision->topic;
+    if (change->if_changed && change->if_changed != topic->changed)
+        return refuse(k, CORE_TOPIC_STALE, "topic %.*s was changed concurrently: try again",
+                      STR_ARG(core_str(&topic->name)));
+    if (change->partitions && !take_partitions(k, change->partitions)) return false;
+    return take_replicas(k) && take_assignment(k, k->decision->partitions - topic->part_count) &&
+           take_topic_settings(k);
+}
+
+static bool check_delete(struct check *k)
+{
+    if (!cluster_setting(k, CORE_TOPIC_DELETE_ENABLE))
+        return refuse(k, CORE_TOPIC_DISABLED,
+                      "deleting topics is turned off (delete.topic.enable=false)");
+    return find_topic(k);
+}
+
+static bool check_assign(struct check *k)
+{
+    const struct topic_decision *d = k->decision;
+
+    if (!find_topic(k)) return false;
+    if (k->change->partitions >= d->partitions)
+        return refuse(k, CORE_TOPIC_UNKNOWN, "topic %.*s has no partition %d",
+                      STR_ARG(core_str(&d->topic->name)), (i32)k->change->partitions);
+    return take_assignment(k, 1) &&
+           check_min_insync(k, d->nodes_each ? d->nodes_each : d->replicas);
+}
+
+static bool check_defaults(struct check *k)
+{
+    enum { USUAL_REPLICAS = 3 };
+
+    k->decision->config = k->core->cluster.topic_defaults;
+    return take_settings(k, CORE_OF_CLUSTER) && check_compaction_lags(k, CORE_OF_CLUSTER) &&
+           check_min_insync(k, USUAL_REPLICAS);
+}
+
+static bool check_coordinator(struct check *k)
+{
+    if (core_coordinator(k->core))
+        return refuse(k, CORE_TOPIC_EXISTS, "the group coordinator already exists");
+    return check_room(k, 1, CORE_COORDINATOR_PARTITIONS);
+}
+
+enum core_topic_refusal core_topic_decide(const struct core *c,
+                                          const struct core_topic_change *change,
+                                          struct topic_decision *out, struct buf *reason)
+{
+    static bool (*const checks[CORE_TOPIC_ACTIONS_END])(struct check *) = {
+        [CORE_TOPIC_CREATE] = check_create,
+        [CORE_TOPIC_CREATE_ON_USE] = check_create_on_use,
+        [CORE_TOPIC_ALTER] = check_alter,
+        [CORE_TOPIC_DELETE] = check_delete,
+        [CORE_TOPIC_ASSIGN] = check_assign,
+        [CORE_TOPIC_SET_DEFAULTS] = check_defaults,
+        [CORE_TOPIC_CREATE_COORDINATOR] = check_coordinator,
+    };
+    struct check k = {.core = c, .change = change, .decision = out, .reason = reason};
+
+    assert(change->action > 0 && change->action < CORE_TOPIC_ACTIONS_END);
+    *out = (struct topic_decision){0};
+    if (!c || !c->founded)
+        refuse(&k, CORE_TOPIC_STALE, "this node has no cluster map yet: try again");
+    else if (c->cluster.version < CORE_TOPIC_LEVEL)
+        refuse(&k, CORE_TOPIC_NEEDS_LEVEL,
+               "topics need format level %d, and the cluster is at level %u: upgrade every node, "
+               "then run quorate version raise",
+               CORE_TOPIC_LEVEL, c->cluster.version);
+    else
+        checks[change->action](&k);
+    return k.refusal;
+}
+
+enum core_topic_refusal core_topic_check(const struct core *c,
+                                         const struct core_topic_change *change, struct buf *reason)
+{
+    struct topic_decision decision;
+
+    return core_topic_decide(c, change, &decision, reason);
+}

@@ -1,0 +1,289 @@
+/* The table of Kafka's settings, their text form and their bytes. See topic_settings.h. */
+#include "model/core/topic_settings.h"
+
+#include "model/core/core_internal.h"
+#include "model/core/topics.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#define HOUR_MS ((i64)3600 * 1000)
+#define DAY_MS  (24 * HOUR_MS)
+#define MILLION 1000000
+
+static const char *const boolean_words[] = {"false", "true", NULL};
+static const char *const cleanup_words[] = {"delete", "compact", NULL};
+static const char *const timestamp_words[] = {"CreateTime", "LogAppendTime", NULL};
+static const char *const durability_words[] = {"disk", "memory", NULL};
+static const char *const compression_words[] = {"producer", NULL};
+static const char *const no_words[] = {NULL};
+
+#define BOOLEAN(value)                                                                             \
+    .type = CORE_TYPE_BOOLEAN, .normal = (value), .most = 1, .words = boolean_words
+#define INT(value, a, b) .type = CORE_TYPE_INT, .normal = (value), .least = (a), .most = (b)
+#define LONG(value, a)   .type = CORE_TYPE_LONG, .normal = (value), .least = (a), .most = INT64_MAX
+#define WORD(list)       .type = CORE_TYPE_WORD, .most = ARRAY_LEN(list) - 2, .words = (list)
+/* Only Kafka's default is accepted. */
+#define FIXED(kind, value, why)                                                                    \
+    .type = (kind), .normal = (value), .least = (value), .most = (value), .limit = (why)
+#define ALWAYS_FALSE(why) FIXED(CORE_TYPE_BOOLEAN, 0, why), .words = boolean_words
+
+#define AS_SENT   "batches are stored as the producer compressed them"
+#define OWN_FILES "Quorate manages its segment files and their index by itself"
+#define NO_THROTTLE                                                                                \
+    "the cluster settings moves-per-node and moves-at-once pace the copying of replicas"
+#define NO_TIERS "there is no tiered storage"
+
+static const struct core_topic_setting_info settings[CORE_TOPIC_SETTINGS] = {
+    [CORE_TOPIC_CLEANUP_POLICY] = {{"cleanup.policy", "log.cleanup.policy"},
+                                   .type = CORE_TYPE_LIST,
+                                   .normal = CORE_CLEANUP_DELETE,
+                                   .most = CORE_CLEANUP_DELETE | CORE_CLEANUP_COMPACT,
+                                   .words = cleanup_words},
+    [CORE_TOPIC_RETENTION_MS] = {{"retention.ms", "log.retention.ms"}, LONG(7 * DAY_MS, -1)},
+    [CORE_TOPIC_RETENTION_BYTES] = {{"retention.bytes", "log.retention.bytes"}, LONG(-1, -1)},
+    [CORE_TOPIC_SEGMENT_BYTES] = {{"segment.bytes", "log.segment.bytes"},
+                                  INT(1 << 30, 1024, INT32_MAX)},
+    [CORE_TOPIC_SEGMENT_MS] = {{"segment.ms", "log.roll.ms"}, LONG(7 * DAY_MS, 1)},
+    [CORE_TOPIC_MAX_MESSAGE_BYTES] = {{"max.message.bytes", "message.max.bytes"},
+                                      INT((1 << 20) + 12, 0, 16 << 20),
+                                      .limit = "a batch is one entry of the replicated log"},
+    [CORE_TOPIC_LOG_APPEND_TIME] = {{"message.timestamp.type", "log.message.timestamp.type"},
+                                    WORD(timestamp_words)},
+    [CORE_TOPIC_TIMESTAMP_BEFORE_MAX_MS] = {{"message.timestamp.before.max.ms",
+                                             "log.message.timestamp.before.max.ms"},
+                                            LONG(INT64_MAX, 0)},
+    [CORE_TOPIC_TIMESTAMP_AFTER_MAX_MS] = {{"message.timestamp.after.max.ms",
+                                            "log.message.timestamp.after.max.ms"},
+                                           LONG(HOUR_MS, 0)},
+    [CORE_TOPIC_DELETE_RETENTION_MS] = {{"delete.retention.ms", "log.cleaner.delete.retention.ms"},
+                                        LONG(DAY_MS, 0)},
+    [CORE_TOPIC_MIN_COMPACTION_LAG_MS] = {{"min.compaction.lag.ms",
+                                           "log.cleaner.min.compaction.lag.ms"},
+                                          LONG(0, 0)},
+    [CORE_TOPIC_MAX_COMPACTION_LAG_MS] = {{"max.compaction.lag.ms",
+                                           "log.cleaner.max.compaction.lag.ms"},
+                                          LONG(INT64_MAX, 1)},
+    [CORE_TOPIC_MIN_CLEANABLE_DIRTY_PPM] = {{"min.cleanable.dirty.ratio",
+                                             "log.cleaner.min.cleanable.ratio"},
+                                            .type = CORE_TYPE_RATIO,
+                                            .normal = MILLION / 2,
+                                            .most = MILLION},
+    [CORE_TOPIC_MIN_INSYNC_REPLICAS] = {{"min.insync.replicas", "min.insync.replicas"},
+                                        INT(2, 1, CORE_VOTERS_MAX / 2 + 1),
+                                        .limit =
+                                            "a majority of the replicas acknowledges a record"},
+    [CORE_TOPIC_DURABILITY] = {{"quorate.durability"}, WORD(durability_words)},
+
+    [CORE_TOPIC_FLUSH_MESSAGES] = {{"flush.messages"}, LONG(INT64_MAX, 1)},
+    [CORE_TOPIC_FLUSH_MS] = {{"flush.ms"}, LONG(INT64_MAX, 0)},
+    [CORE_TOPIC_COMPRESSION_TYPE] = {{"compression.type", "compression.type"},
+                                     WORD(compression_words),
+                                     .limit = AS_SENT},
+    [CORE_TOPIC_GZIP_LEVEL] = {{"compression.gzip.level"}, FIXED(CORE_TYPE_INT, -1, AS_SENT)},
+    [CORE_TOPIC_LZ4_LEVEL] = {{"compression.lz4.level"}, FIXED(CORE_TYPE_INT, 9, AS_SENT)},
+    [CORE_TOPIC_ZSTD_LEVEL] = {{"compression.zstd.level"}, FIXED(CORE_TYPE_INT, 3, AS_SENT)},
+    [CORE_TOPIC_UNCLEAN_ELECTION] = {{"unclean.leader.election.enable",
+                                      "unclean.leader.election.enable"},
+                                     ALWAYS_FALSE("a leader always has every acknowledged record")},
+    [CORE_TOPIC_FILE_DELETE_DELAY_MS] = {{"file.delete.delay.ms"},
+                                         FIXED(CORE_TYPE_LONG, 60000, OWN_FILES)},
+    [CORE_TOPIC_INDEX_INTERVAL_BYTES] = {{"index.interval.bytes"},
+                                         FIXED(CORE_TYPE_INT, 4096, OWN_FILES)},
+    [CORE_TOPIC_SEGMENT_INDEX_BYTES] = {{"segment.index.bytes"},
+                                        FIXED(CORE_TYPE_INT, 10 << 20, OWN_FILES)},
+    [CORE_TOPIC_SEGMENT_JITTER_MS] = {{"segment.jitter.ms"}, FIXED(CORE_TYPE_LONG, 0, OWN_FILES)},
+    [CORE_TOPIC_PREALLOCATE] = {{"preallocate"}, ALWAYS_FALSE(OWN_FILES)},
+    [CORE_TOPIC_LEADER_THROTTLED_REPLICAS] = {{"leader.replication.throttled.replicas"},
+                                              FIXED(CORE_TYPE_LIST, 0, NO_THROTTLE),
+                                              .words = no_words},
+    [CORE_TOPIC_FOLLOWER_THROTTLED_REPLICAS] = {{"follower.replication.throttled.replicas"},
+                                                FIXED(CORE_TYPE_LIST, 0, NO_THROTTLE),
+                                                .words = no_words},
+    [CORE_TOPIC_REMOTE_STORAGE] = {{"remote.storage.enable"}, ALWAYS_FALSE(NO_TIERS)},
+    [CORE_TOPIC_REMOTE_COPY_DISABLE] = {{"remote.log.copy.disable"}, ALWAYS_FALSE(NO_TIERS)},
+    [CORE_TOPIC_REMOTE_DELETE_ON_DISABLE] = {{"remote.log.delete.on.disable"},
+                                             ALWAYS_FALSE(NO_TIERS)},
+    [CORE_TOPIC_LOCAL_RETENTION_MS] = {{"local.retention.ms"}, FIXED(CORE_TYPE_LONG, -2, NO_TIERS)},
+    [CORE_TOPIC_LOCAL_RETENTION_BYTES] = {{"local.retention.bytes"},
+                                          FIXED(CORE_TYPE_LONG, -2, NO_TIERS)},
+
+    [CORE_TOPIC_AUTO_CREATE] = {{NULL, "auto.create.topics.enable"}, BOOLEAN(1)},
+    [CORE_TOPIC_DELETE_ENABLE] = {{NULL, "delete.topic.enable"}, BOOLEAN(1)},
+    [CORE_TOPIC_NUM_PARTITIONS] = {{NULL, "num.partitions"}, INT(1, 1, CORE_TOPIC_PARTITIONS_MAX)},
+    [CORE_TOPIC_DEFAULT_REPLICATION_FACTOR] = {{NULL, "default.replication.factor"},
+                                               INT(3, 1, CORE_VOTERS_MAX)},
+    [CORE_TOPIC_PRODUCER_EXPIRATION_MS] = {{NULL, "producer.id.expiration.ms"},
+                                           INT(DAY_MS, 1, INT32_MAX)},
+};
+_Static_assert(CORE_TOPIC_SETTINGS < 64, "struct core_topic_config has a bit for each");
+
+const struct core_topic_setting_info *core_topic_setting_info(enum core_topic_setting s)
+{
+    assert(s < CORE_TOPIC_SETTINGS);
+    return &settings[s];
+}
+
+enum core_topic_setting core_topic_setting_named(enum core_topic_scope scope, str name)
+{
+    u32 s = 0;
+
+    for (; s < CORE_TOPIC_SETTINGS; s++)
+        if (settings[s].names[scope] && str_equal(name, str_of(settings[s].names[scope]))) break;
+    return s;
+}
+
+i64 core_topic_setting(const struct core *c, const struct core_keyspace *k,
+                       enum core_topic_setting s)
+{
+    const struct core_topic_config *defaults = &c->cluster.topic_defaults;
+
+    if (k && core_topic_config_has(&k->topic_config, s)) return k->topic_config.values[s];
+    i64 value = core_topic_config_has(defaults, s) ? defaults->values[s] : settings[s].normal;
+    if (k && s == CORE_TOPIC_MIN_INSYNC_REPLICAS) /* as in Kafka, it never exceeds the replicas */
+        return (i64)u64_min((u64)value, k->settings[CORE_REPLICAS]);
+    return value;
+}
+
+/* ---- text ---- */
+
+static str trim(str text)
+{
+    while (text.len && text.at[0] == ' ') text = str_from(text.at + 1, text.len - 1);
+    while (text.len && text.at[text.len - 1] == ' ') text.len--;
+    return text;
+}
+
+static bool parse_word(const char *const *words, str text, i64 *out)
+{
+    for (i64 i = 0; words[i]; i++) {
+        if (!str_equal_word(text, str_of(words[i]))) continue;
+        *out = i;
+        return true;
+    }
+    return false;
+}
+
+static bool parse_list(const char *const *words, str text, i64 *out)
+{
+    *out = 0;
+    while (text.len) {
+        const u8 *comma = memchr(text.at, ',', text.len);
+        size_t len = comma ? (size_t)(comma - text.at) : text.len, skip = comma ? len + 1 : len;
+        i64 word;
+        if (!parse_word(words, trim(str_from(text.at, len)), &word)) return false;
+        *out |= (i64)1 << word;
+        text = str_from(text.at + skip, text.len - skip);
+    }
+    return true;
+}
+
+static bool parse_ratio(str text, i64 *out)
+{
+    char digits[64], *end;
+
+    if (!text.len || text.len >= sizeof digits) return false;
+    snprintf(digits, sizeof digits, "%.*s", STR_ARG(text));
+    double ratio = strtod(digits, &end);
+    if (end != digits + text.len || !(ratio >= 0 && ratio <= 1)) return false;
+    *out = (i64)(ratio * MILLION + 0.5);
+    return true;
+}
+
+static bool parse(const struct core_topic_setting_info *info, str text, i64 *out)
+{
+    if (info->type == CORE_TYPE_RATIO) return parse_ratio(text, out);
+    if (info->type == CORE_TYPE_LIST) return parse_list(info->words, text, out);
+    return info->words ? parse_word(info->words, text, out) : str_to_i64(text, out);
+}
+
+static void describe(enum core_topic_setting s, struct buf *out)
+{
+    const struct core_topic_setting_info *info = &settings[s];
+
+    if (info->least == info->most) {
+        buf_append_text(out, info->type == CORE_TYPE_LIST ? "empty" : "");
+        core_topic_setting_print(s, info->least, out);
+    } else if (info->type == CORE_TYPE_RATIO) {
+        buf_append_text(out, "a number from 0 to 1");
+    } else if (info->words) {
+        buf_printf(out, "%s or %s%s", info->words[0], info->words[1],
+                   info->type == CORE_TYPE_LIST ? ", or both with a comma" : "");
+    } else if (info->most == INT64_MAX) {
+        buf_printf(out, "a whole number of at least %lld", (long long)info->least);
+    } else {
+        buf_printf(out, "a whole number from %lld to %lld", (long long)info->least,
+                   (long long)info->most);
+    }
+    if (info->limit) buf_printf(out, ", because %s", info->limit);
+}
+
+bool core_topic_setting_parse(enum core_topic_scope scope, enum core_topic_setting s, str text,
+                              i64 *out, struct buf *reason)
+{
+    const struct core_topic_setting_info *info = core_topic_setting_info(s);
+    i64 value;
+
+    if (parse(info, trim(text), &value) && value >= info->least && value <= info->most) {
+        *out = value;
+        return true;
+    }
+    buf_printf(reason, "%s must be ", info->names[scope]);
+    describe(s, reason);
+    return false;
+}
+
+static void print_ratio(i64 ppm, struct buf *out)
+{
+    int digits = 6;
+    i64 fraction = ppm % MILLION;
+
+    for (; digits > 1 && fraction % 10 == 0; digits--) fraction /= 10;
+    buf_printf(out, "%lld.%0*lld", (long long)(ppm / MILLION), digits, (long long)fraction);
+}
+
+/* The last word first, which gives the usual "compact,delete". */
+static void print_list(const char *const *words, i64 bits, struct buf *out)
+{
+    for (u32 i = 62; bits; i--) {
+        if (!(bits >> i)) continue;
+        bits -= (i64)1 << i;
+        buf_printf(out, "%s%s", words[i], bits ? "," : "");
+    }
+}
+
+void core_topic_setting_print(enum core_topic_setting s, i64 value, struct buf *out)
+{
+    const struct core_topic_setting_info *info = core_topic_setting_info(s);
+
+    assert(value >= info->least && value <= info->most);
+    if (info->type == CORE_TYPE_RATIO)
+        print_ratio(value, out);
+    else if (info->type == CORE_TYPE_LIST)
+        print_list(info->words, value, out);
+    else if (info->words)
+        buf_append_text(out, info->words[value]);
+    else
+        buf_printf(out, "%lld", (long long)value);
+}
+
+/* ---- bytes: is_set:u64 | value:i64 for each bit, lowest first ---- */
+
+void core_topic_config_encode(const struct core_topic_config *config, struct buf *out)
+{
+    buf_append_u64(out, config->is_set);
+    for (u32 s = 0; s < CORE_TOPIC_SETTINGS; s++)
+        if (core_topic_config_has(config, s)) buf_append_u64(out, (u64)config->values[s]);
+}
+
+bool core_topic_config_decode(struct reader *r, struct core_topic_config *out)
+{
+    *out = (struct core_topic_config){.is_set = reader_u64(r)};
+    if (out->is_set >> CORE_TOPIC_SETTINGS) return false;
+    for (u32 s = 0; s < CORE_TOPIC_SETTINGS; s++) {
+        if (!core_topic_config_has(out, s)) continue;
+        out->values[s] = (i64)reader_u64(r);
+        if (out->values[s] < settings[s].least || out->values[s] > settings[s].most) r->bad = true;
+    }
+    return true;
+}

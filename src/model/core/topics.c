@@ -1,0 +1,147 @@
+/* Lookups of topics and of the coordinator, and topic names and ids. See topics.h. */
+#include "model/core/topics.h"
+
+#include "base/hash.h"
+#include "model/core/topics_internal.h"
+
+/* ---- names ---- */
+
+bool core_topic_name_is_valid(str name)
+{
+    return core_keyspace_name_is_valid(name) && !str_equal(name, STR(".")) &&
+           !str_equal(name, STR(".."));
+}
+
+static struct core_text fold(str name)
+{
+    struct core_text folded = {.len = (u8)size_min(name.len, CORE_TEXT_BYTES_MAX)};
+
+    for (u32 i = 0; i < folded.len; i++) folded.bytes[i] = name.at[i] == '.' ? '_' : name.at[i];
+    return folded;
+}
+
+u64 core_name_hash(str name)
+{
+    struct core_text folded = fold(name);
+
+    return hash64(folded.bytes, folded.len);
+}
+
+static bool is_same_folded(str a, str b)
+{
+    struct core_text x = fold(a), y = fold(b);
+
+    return str_equal(core_str(&x), core_str(&y));
+}
+
+static const struct core_keyspace *find(const struct core *c, enum core_model_index model, str name,
+                                        bool (*matches)(str a, str b))
+{
+    struct hash_link *l = hash_table_find(&c->keyspace_names, core_name_hash(name));
+
+    for (; l; l = hash_table_next(l)) {
+        const struct core_keyspace *k = CONTAINER_OF(l, struct core_keyspace, by_name);
+        if (k->settings[CORE_MODEL] == model && matches(core_str(&k->name), name)) return k;
+    }
+    return NULL;
+}
+
+const struct core_keyspace *core_topic_named(const struct core *c, str name)
+{
+    return find(c, CORE_MODEL_TOPIC, name, str_equal);
+}
+
+const struct core_keyspace *core_topic_colliding(const struct core *c, str name)
+{
+    return find(c, CORE_MODEL_TOPIC, name, is_same_folded);
+}
+
+const struct core_keyspace *core_coordinator(const struct core *c)
+{
+    return find(c, CORE_MODEL_COORDINATOR, COORDINATOR_NAME, str_equal);
+}
+
+struct core_text core_keyspace_label(const struct core_keyspace *k)
+{
+    str prefix = core_is_topic(k) ? STR("topic:") : STR("kafka:");
+    struct core_text label = {0};
+
+    if (!core_keyspace_model(k)->is_kafka) return k->name;
+    label.len = (u8)size_min(prefix.len + k->name.len, sizeof label.bytes);
+    mem_copy(label.bytes, prefix.at, prefix.len);
+    mem_copy(label.bytes + prefix.len, k->name.bytes, label.len - prefix.len);
+    return label;
+}
+
+/* ---- ids ---- */
+
+const struct core_keyspace *core_topic_with_id(const struct core *c, const u8 id[16])
+{
+    struct hash_link *l = hash_table_find(&c->topic_ids, hash64(id, 16));
+
+    for (; l; l = hash_table_next(l)) {
+        const struct core_keyspace *k = CONTAINER_OF(l, struct core_keyspace, by_topic_id);
+        if (mem_equal(k->topic_id.bytes, id, 16)) return k;
+    }
+    return NULL;
+}
+
+static const char id_digits[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+
+void core_topic_id_print(const u8 id[16], char out[CORE_TOPIC_ID_TEXT_BYTES])
+{
+    for (u32 bit = 0; bit < 128; bit += 6) {
+        u32 pair = (u32)id[bit / 8] << 8 | (bit / 8 < 15 ? id[bit / 8 + 1] : 0);
+        *out++ = id_digits[pair >> (10 - bit % 8) & 63];
+    }
+    *out = 0;
+}
+
+bool core_topic_id_parse(str text, u8 out[16])
+{
+    u8 bytes[17] = {0};
+
+    if (text.len != CORE_TOPIC_ID_TEXT_BYTES - 1) return false;
+    for (u32 bit = 0; bit < 128; bit += 6) {
+        const char *digit = memchr(id_digits, text.at[bit / 6], sizeof id_digits - 1);
+        if (!digit) return false;
+        u32 pair = (u32)(digit - id_digits) << (10 - bit % 8);
+        bytes[bit / 8] |= (u8)(pair >> 8);
+        bytes[bit / 8 + 1] |= (u8)pair;
+    }
+    if (bytes[16]) return false;
+    mem_copy(out, bytes, 16);
+    return true;
+}
+
+/* ---- partitions ---- */
+
+const struct core_keyspace *core_topic_next(const struct core *c, u32 *at)
+{
+    while (*at < c->keyspace_count) {
+        const struct core_keyspace *k = c->keyspaces[(*at)++];
+        if (core_is_topic(k)) return k;
+    }
+    return NULL;
+}
+
+u32 core_topic_replica_nodes(const struct core_part *p, u32 out[CORE_MEMBERS_MAX])
+{
+    u32 count = 0;
+
+    for (u32 i = 0; i < p->assigned_count; i++)
+        if (core_part_member_on(p, p->assigned[i])) out[count++] = p->assigned[i];
+    for (u32 i = 0; i < p->member_count; i++) {
+        const struct core_member *m = &p->members[i];
+        bool is_first_on_node = core_part_member_on(p, m->node) == m; /* a new disk makes two */
+        if (is_first_on_node && !core_part_is_assigned_to(p, m->node)) out[count++] = m->node;
+    }
+    return count;
+}
+
+const struct core_part *core_coordinator_partition(const struct core *c, str name)
+{
+    const struct core_keyspace *k = core_coordinator(c);
+
+    return k ? core_lookup_slot(c, k->id, store_slot(name)) : NULL;
+}
