@@ -9,9 +9,12 @@
  *   - stays on the node's first event loop. */
 #pragma once
 
-#include "base/types.h"
+#include "base/buf.h"
+
+#define MACHINE_OWN_ROW UINT32_MAX /* in place of a keyspace, for backup_row */
 
 struct machine;
+struct segment_batch;
 struct segments;
 
 struct machine_files {
@@ -21,4 +24,17 @@ struct machine_files {
      * It changes nothing that is replicated. `now_us` is the cluster's time. Returns the time by
      * which the machine wants another turn; 0: none. Optional. */
     u64 (*turn)(struct machine *m, u64 now_us);
+
+    /* Takes the first batch off *bytes, with all of it in out->head. False: they begin with no whole
+     * batch. It is called on workers, for batches that go to another replica or come from one. */
+    bool (*split)(str *bytes, struct segment_batch *out);
+    /* A repair has replaced the files from this offset on with those of another replica, which may
+     * have compacted less. */
+    void (*refilled)(struct machine *m, u64 from);
+
+    /* A backup has one record from `backup_head`, then the batches from *start on in records of
+     * `backup_type`, then what backup_row makes of the machine's own rows (MACHINE_OWN_ROW).
+     * `state` is that of backup_begin, whose count covers only the last kind. */
+    void (*backup_head)(str state, struct buf *out, u64 *start);
+    u8 backup_type;
 };

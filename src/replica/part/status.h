@@ -49,6 +49,7 @@ struct part_stats {
         ticks, checkpoints, snapshots_sent, snapshots_installed, elections, apply_stalls,
         long_entries, queue_bytes, sessions, recoveries;
     u64 entries_read_back; /* from the log on disk, for followers */
+    u64 record_bytes_sent, record_bytes_received, repairs; /* of segment files: transfers.h */
     u64 client_sessions;   /* of the sessions, those of clients */
     /* times a limit was reached: of requests refused, and of batches or rounds that had to wait */
     u64 queue_refused, tail_full, uncommitted_full, wal_short, reads_full;
