@@ -15,7 +15,7 @@ mkdir -p "$state/lists/partial" "$state/archives/partial"
 touch "$state/status"
 apt=(apt-get -q -o APT::Architecture=arm64 -o APT::Architectures=arm64 -o APT::Sandbox::User=root
     -o "Dir::State=$state" -o "Dir::State::status=$state/status" -o "Dir::Cache=$state")
-mapfile -t libraries < <(sed -n 's/^13: //; /^lib.*-dev$/p' "$list")
+mapfile -t libraries < <(sed -n 's/^13: //; /^z\?lib.*-dev$/p' "$list")
 "${apt[@]}" update
 "${apt[@]}" install -y --download-only --no-install-recommends libc6-dev "${libraries[@]}"
 
