@@ -1,0 +1,27 @@
+/* The state machine of one partition of a keyspace with model=topic: a log of Kafka record batches
+ * in segment files. Entries carry the bodies of request.h and get the replies of reply.h. */
+#pragma once
+
+#include "model/topic/reply.h"
+#include "model/topic/settings.h"
+
+struct machine;
+
+#define TOPIC_PRODUCERS_MAX 16384 /* of a partition */
+
+/* Zero means the default. Tests and the simulator choose small values. */
+struct topic_options {
+    u32 producers_max;    /* the same on all replicas of a partition */
+    u32 compaction_keys;  /* that one pass of compaction keeps in memory */
+    u32 retention_gap_ms; /* between two entries that advance the start offset */
+};
+
+/* The partition attaches the segments (replica/machine/files.h). The machine deletes and compacts
+ * nothing until it has its settings. */
+struct machine *topic_machine_new(const struct topic_options *options);
+
+/* Both are called on the replica's thread, or while the replica is held. They return false for a
+ * machine of another kind. */
+bool topic_machine_configure(struct machine *m, const struct topic_settings *settings);
+bool topic_machine_stats(const struct machine *m, struct topic_offsets *offsets,
+                         struct topic_stats *stats);

@@ -1,0 +1,82 @@
+/* Requests to the state machine of a topic's partition: the bodies of ENTRY_COMMAND entries, for
+ * writes and for reads. The bytes are in docs/formats/topic.md and the replies in reply.h.
+ *
+ *     topic_request_encode(&(struct topic_request){.kind = TOPIC_FETCH, .fetch = fetch}, &body);
+ *
+ * The frontend checks a batch (CRC, framing, size, keys, timestamps) before it sends one. The
+ * machine checks only the batch's header, and never decompresses when it applies an entry. */
+#pragma once
+
+#include "base/buf.h"
+
+#define TOPIC_FORMAT          0x74       /* the first byte of every request */
+#define TOPIC_FETCH_BYTES_MAX (8 * MIB)  /* a greater `bytes_max` means this */
+#define TOPIC_END_OFFSET      UINT64_MAX /* for TOPIC_DELETE_RECORDS: everything */
+
+/* Stored numbers. */
+enum topic_kind {
+    /* Writes. */
+    TOPIC_PRODUCE = 1,
+    TOPIC_DELETE_RECORDS = 2,
+    TOPIC_LOAD = 3, /* of a restore */
+    /* Reads. Any replica can answer them, and has only committed records. */
+    TOPIC_FETCH = 32,
+    TOPIC_LIST_OFFSET = 33,
+    TOPIC_EPOCH_END = 34, /* OffsetForLeaderEpoch */
+    TOPIC_PRODUCERS = 35, /* DescribeProducers */
+    TOPIC_DESCRIBE = 36,
+};
+
+static inline bool topic_kind_is_write(u8 kind) { return kind < TOPIC_FETCH; }
+
+struct topic_produce {
+    str batch;         /* exactly one record batch. It is the end of the body, without a length */
+    i64 max_timestamp; /* of its records; a batch header that has another is corrected */
+    bool log_append_time; /* the records get the time of the entry */
+};
+
+/* Stored numbers. */
+enum topic_fetch_flags {
+    TOPIC_READ_COMMITTED = BIT(0), /* stop at the last stable offset */
+    TOPIC_AT_LEAST_ONE = BIT(1),   /* return the first batch even if it exceeds `bytes_max` */
+    /* A read of level `local` waits while the replica has nothing at `offset`
+     * (machine_ops.read_waits). The wait may end early, with no records. */
+    TOPIC_WAIT = BIT(2),
+};
+
+/* Whole batches, from the one that holds `offset` or the next after it. With `bytes_max` 0 and
+ * without TOPIC_AT_LEAST_ONE, the reply has only the offsets and never needs the disk. */
+struct topic_fetch {
+    u64 offset;
+    u32 bytes_max;
+    u8 flags;
+};
+
+/* Kafka's special timestamps. */
+enum {
+    TOPIC_LATEST = -1,
+    TOPIC_EARLIEST = -2,
+    TOPIC_MAX_TIMESTAMP = -3,
+    TOPIC_EARLIEST_LOCAL = -4, /* the same as TOPIC_EARLIEST; lower values find nothing */
+};
+
+struct topic_list_offset {
+    i64 timestamp; /* 0 or more: the first record with this timestamp or a greater one */
+    bool read_committed;
+};
+
+struct topic_request {
+    u8 kind;
+    union {
+        struct topic_produce produce;
+        u64 delete_before; /* the new start offset, or TOPIC_END_OFFSET */
+        str load;
+        struct topic_fetch fetch;
+        struct topic_list_offset list_offset;
+        i32 leader_epoch; /* TOPIC_EPOCH_END */
+    };
+};
+
+void topic_request_encode(const struct topic_request *request, struct buf *out); /* appends */
+/* Borrows from the body. ERR_UNSUPPORTED: a kind that only a newer program knows. */
+MUST_USE err topic_request_decode(str body, struct topic_request *out);
