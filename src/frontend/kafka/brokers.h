@@ -1,0 +1,40 @@
+/* The cluster as Kafka clients see it. A broker is a node with a Kafka listener, and its id is the
+ * node's. A leader epoch is a Raft term. */
+#pragma once
+
+#include "frontend/kafka/call.h"
+
+struct kafka_broker {
+    i32 id, port;
+    str host, rack; /* in the call's arena; `rack` is null if the node has none */
+};
+
+/* False: the node has no Kafka listener, or is removed. */
+bool kafka_find_broker(struct kafka_call *call, node_id node, struct kafka_broker *out);
+/* This node, or another that has been heard from lately. */
+bool kafka_node_is_alive(struct kafka_frontend *f, node_id node);
+/* The living brokers by id, in the call's arena. */
+u32 kafka_living_brokers(struct kafka_call *call, struct kafka_broker **out);
+/* This node if it may change topics, or else one that may. */
+i32 kafka_controller_id(struct kafka_frontend *f);
+str kafka_cluster_id(struct kafka_call *call); /* 22 characters of base64url, as in Kafka */
+
+struct kafka_leader {
+    node_id node; /* 0: none is known */
+    i32 epoch;
+};
+/* By this node's replica if there is one, because the cluster map lags behind an election. */
+struct kafka_leader kafka_leader_of(struct kafka_frontend *f, const struct core_part *p);
+
+/* The broker that clients should use for the partition. That is its leader, unless the leader has
+ * no Kafka listener: then it is the first living broker, which forwards. 0: there is none. */
+node_id kafka_broker_of(struct kafka_frontend *f, const struct core_part *p);
+
+/* A partition as Metadata and DescribeTopicPartitions describe it. */
+struct kafka_placement {
+    enum kafka_error error; /* KAFKA_NONE or KAFKA_LEADER_NOT_AVAILABLE */
+    i32 leader_id, leader_epoch;
+    u32 replica_count, in_sync_count, offline_count;
+    i32 *replicas, *in_sync, *offline; /* in the call's arena. In sync: the living voters */
+};
+struct kafka_placement kafka_placement_of(struct kafka_call *call, const struct core_part *p);

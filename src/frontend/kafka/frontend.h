@@ -1,0 +1,118 @@
+/* The Kafka frontend of a node, and its connections. Handlers start from call.h. */
+#pragma once
+
+#include "base/hash_table.h"
+#include "server/admission/admission.h"
+#include "server/cluster/wish.h"
+#include "server/gateway/routes.h"
+#include "server/host/schedule.h"
+#include "server/node/node.h"
+#include "wire/kafka/codec.h"
+
+struct kafka_call;
+struct kafka_conn;
+struct kafka_handler;
+
+/* What security/ decides about each connection and request. */
+enum kafka_verdict { KAFKA_PASS, KAFKA_WAIT /* ask again in a few milliseconds */, KAFKA_CLOSE };
+struct kafka_guard {
+    void (*on_connect)(struct kafka_conn *c); /* makes c->login */
+    void (*on_free)(struct kafka_conn *c);    /* after the connection's last call */
+    /* When a request begins to arrive, and perhaps again. `handler` is NULL for a bare frame. */
+    enum kafka_verdict (*admit)(struct kafka_conn *c, const struct kafka_handler *handler);
+    bool (*may_stay)(struct kafka_conn *c); /* asked again whenever access_version changes */
+    /* Charges a call that is about to end to its quotas. Returns throttle_time_ms. The connection
+     * parses nothing for that long. */
+    u32 (*throttle)(struct kafka_call *call);
+};
+
+struct kafka_api_stats {
+    u64 requests;
+    nanos time; /* from the start of a call to its end */
+};
+
+struct kafka_stats {
+    u64 accepted, rejected, malformed, idle_closed;
+    u64 requests, bytes_in, bytes_out;
+    u64 produced_batches, produced_records, produced_bytes, refused_batches, unknown_batches;
+    u64 fetched_bytes, follower_fetches, throttled;
+    struct kafka_api_stats apis[KAFKA_API_KEYS];
+};
+
+struct kafka_frontend {
+    struct node *node;
+    struct self *self; /* self->now is the time of this iteration */
+    struct routes *routes;
+    struct kafka_stats stats;
+
+    /* Each service sets its own in `init`. */
+    const struct kafka_guard *guard;
+    struct kafka_security *security;
+    struct kafka_groups *groups;
+    struct kafka_admin *admin;
+    struct kafka_producer_ids *producer_ids;
+    struct kafka_fetches *fetches;
+
+    /* The rest is private to the listener. */
+    const struct kafka_handler *handlers[KAFKA_API_KEYS];
+    struct listener listener;
+    struct admission_frontend admission; /* has the list of connections */
+    struct wishes wishes;
+    struct schedule timers; /* of steps */
+    struct list background; /* calls */
+    struct list ended;      /* calls that the flush frees */
+    struct list unrouted;   /* steps whose partition has no gateway yet */
+    struct list dirty;      /* connections that the flush visits */
+    struct list paused;     /* connections with a `resume_at` */
+    struct buf body;        /* kafka_body */
+    u64 access_version;     /* at the latest check of the connections */
+    nanos next_idle_check, stop_at;
+    bool is_listening;
+};
+
+struct kafka_conn {
+    struct kafka_frontend *frontend;
+    struct stream stream;
+    char peer[NODE_HOST_MAX + 8]; /* "10.0.0.7:50312" */
+    struct kafka_login *login;    /* the guard's */
+    bool is_logged_in; /* set by the guard's `admit`; until then a request has at most 32 KiB */
+    /* Set by SaslHandshake version 0, and cleared when the login ends. Meanwhile each frame is a
+     * call to this handler of SaslAuthenticate, whose request and response are the bare
+     * `auth_bytes`. A response with an error closes the connection. */
+    const struct kafka_handler *bare_sasl;
+
+    /* The rest is private to the listener. */
+    struct admission_conn admission;
+    struct list calls; /* whose responses are not in stream.out, oldest first */
+    struct admission_backlog backlog;
+    u32 running; /* calls that have not ended */
+    u32 refs;    /* calls that are not freed */
+    /* Of the latest call, after kafka_pipeline. */
+    const struct kafka_handler *pipelined;
+    struct hash_table orders; /* of its writes, by partition */
+    u64 full_partition;       /* a write has used up the room of its gateway; 0: none */
+    u64 written_bytes;
+    nanos active_at, resume_at;
+    struct list dirty, paused;
+    bool is_receiving; /* the input ends inside a request */
+    bool is_draining;  /* it parses no more, and closes after its responses */
+    bool is_closing;   /* it sends no more */
+};
+
+/* The part of a call that only the listener uses. */
+struct kafka_call_internal {
+    struct list link; /* in conn->calls or frontend->background, and then in frontend->ended */
+    struct kafka_request_header header;
+    struct list steps;
+    u32 holds, jobs;
+    void (*then)(struct kafka_call *call);
+    struct buf output; /* the response, while an earlier one is missing */
+    bool is_bare, is_started, has_ended;
+};
+
+/* The cluster map, borrowed until the handler or callback returns. NULL: this node has none yet.
+ * A handler never starts without one. */
+const struct core *kafka_map(struct kafka_frontend *f);
+
+/* Closes the connection once the responses to the requests so far are sent. */
+void kafka_conn_drain(struct kafka_conn *c);
