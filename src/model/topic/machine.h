@@ -11,9 +11,9 @@ struct machine;
 
 /* Zero means the default. Tests and the simulator choose small values. */
 struct topic_options {
-    u32 producers_max;    /* the same on all replicas of a partition */
-    u32 compaction_keys;  /* that one pass of compaction keeps in memory */
-    u32 retention_gap_ms; /* between two entries that advance the start offset */
+    u32 producers_max;   /* the same on all replicas of a partition */
+    u32 compaction_keys; /* that one pass of compaction keeps in memory */
+    u32 upkeep_gap_ms; /* between advances of the start offset, and between looks for compaction */
 };
 
 /* The partition attaches the segments (replica/machine/files.h). The machine deletes and compacts

@@ -13,6 +13,7 @@
 
 #define MACHINE_OWN_ROW UINT32_MAX /* in place of a keyspace, for backup_row */
 
+struct entry;
 struct machine;
 struct segment_batch;
 struct segments;
@@ -24,6 +25,11 @@ struct machine_files {
      * It changes nothing that is replicated. `now_us` is the cluster's time. Returns the time by
      * which the machine wants another turn; 0: none. Optional. */
     u64 (*turn)(struct machine *m, u64 now_us);
+
+    /* While disks are full, the log's reserve takes only entries that let a replica delete a file.
+     * The first stands in for find_maintenance, and the second judges a client's write. */
+    void (*find_space)(const struct machine *m, u64 now_us, struct buf *tick_body);
+    bool (*frees_space)(const struct machine *m, const struct entry *e);
 
     /* Takes the first batch off *bytes, with all of it in out->head. False: they begin with no whole
      * batch. It is called on workers, for batches that go to another replica or come from one. */

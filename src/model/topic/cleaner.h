@@ -1,0 +1,40 @@
+/* The part of compaction that runs on a worker. It first notes the last offset of each key in a
+ * range of offsets, in a table of bounded size. It then copies batches without the records that
+ * these supersede. Keys are compared by a hash of 128 bits. */
+#pragma once
+
+#include "base/hash128.h"
+#include "storage/segments/file.h"
+
+struct cleaner_slot {
+    struct hash128 key;
+    u64 end; /* the key's last offset + 1; 0: the slot is free */
+};
+
+struct cleaner {
+    /* Set before cleaner_init. */
+    u64 start;             /* records below it are deleted already */
+    u64 first, end;        /* the offsets to note. cleaner_note lowers `end` if the table is full */
+    u64 tombstones_before; /* tombstones below it are dropped; at most `first` */
+    u64 log_end;           /* the batch that ends here stays, also without records */
+
+    /* Results of cleaner_copy. */
+    u64 removed_to; /* the greatest offset of a dropped tombstone + 1 */
+    u64 removed_records;
+    bool keeps_new_tombstone; /* between `first` and `end` */
+
+    struct cleaner_slot *slots;
+    u32 slot_count, keys_left;
+    struct buf records, batch;
+};
+
+void cleaner_init(struct cleaner *c, u32 keys_max);
+void cleaner_done(struct cleaner *c);
+
+/* Both take whole batches, in the order of their offsets. ERR_FULL: the table is full, and nothing
+ * more is to be noted. Other errors are those of reading records, or of `out`. */
+MUST_USE err cleaner_note(struct cleaner *c, str batches);
+MUST_USE err cleaner_copy(struct cleaner *c, str batches, struct segment_writer *out);
+
+/* Takes the first batch off `rest`, for an index. False: it does not begin with one. */
+bool topic_next_batch(str *rest, struct segment_batch *out);

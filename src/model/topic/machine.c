@@ -1,0 +1,318 @@
+/* The operations of replica/machine/machine.h: framing of replies, and dispatch. */
+#include "model/topic/cleaner.h"
+#include "model/topic/topic_internal.h"
+#include "replica/machine/files.h"
+
+#define COMPACTION_KEYS   750000 /* a table of 24 MB */
+#define UPKEEP_GAP_MS     1000
+#define SEGMENT_BYTES_MAX (2048 * MIB)
+
+_Static_assert(SEGMENT_BYTES_MAX + 2 * KAFKA_RECORDS_BYTES_MAX < SEGMENT_FILE_BYTES_MAX,
+              "a file may grow when compaction compresses its batches again");
+
+static struct topic *mine(const struct machine *base)
+{
+    return CONTAINER_OF(base, struct topic, base);
+}
+
+static void reply_with(const struct topic *t, struct topic_reply *reply, struct buf *out)
+{
+    reply->offsets = topic_offsets_of(t);
+    topic_reply_encode(reply, out);
+}
+
+static void refuse(const struct topic *t, u8 kind, enum topic_status status, struct buf *out)
+{
+    reply_with(t, &(struct topic_reply){.status = (u8)status, .kind = kind}, out);
+}
+
+static err decode(const struct entry *e, struct topic_request *out)
+{
+    *out = (struct topic_request){0};
+    return e->op == ENTRY_COMMAND ? topic_request_decode(e->body, out) : ERR_MALFORMED;
+}
+
+/* ---- Writes ---- */
+
+static enum topic_status delete_records(struct topic *t, u64 before)
+{
+    if (before == TOPIC_END_OFFSET) before = t->state.end;
+    if (before > t->state.end) return TOPIC_BEYOND_END;
+    topic_trim(t, before);
+    return TOPIC_OK;
+}
+
+static enum topic_status run_write(struct topic *t, const struct topic_request *request, u64 term,
+                                   struct topic_reply *reply)
+{
+    if (t->state.is_restoring) return TOPIC_RESTORING;
+    switch (request->kind) {
+    case TOPIC_PRODUCE: return topic_produce(t, &request->produce, term, &reply->produced);
+    case TOPIC_DELETE_RECORDS: return delete_records(t, request->delete_before);
+    default: return TOPIC_MALFORMED;
+    }
+}
+
+static err apply(struct machine *base, const struct entry *e, u64 ver, struct buf *out)
+{
+    struct topic *t = mine(base);
+    struct topic_request request;
+
+    (void)ver;
+    t->state.clock = u64_max(t->state.clock, e->hlc);
+    if (e->op == ENTRY_TICK) return topic_maintenance_apply(t, e->body);
+    err bad = decode(e, &request);
+    if (bad == ERR_UNSUPPORTED) return bad;
+    struct topic_reply reply = {.kind = request.kind};
+    reply.status = (u8)(bad ? TOPIC_MALFORMED : run_write(t, &request, e->term, &reply));
+    reply_with(t, &reply, out);
+    return OK;
+}
+
+static bool newer(const struct machine *base, const struct entry *e, struct buf *name)
+{
+    struct topic_request request;
+
+    (void)base;
+    if (decode(e, &request) != ERR_UNSUPPORTED) return false;
+    buf_printf(name, "request %u of model=topic", request.kind);
+    return true;
+}
+
+/* ---- Reads ---- */
+
+static struct topic_stats describe(const struct topic *t, u64 now_ms)
+{
+    const struct segment_list *list = segments_list(t->segments);
+    struct topic_stats stats = t->counters;
+
+    stats.bytes = segments_bytes(t->segments);
+    stats.files = list->count;
+    stats.producers = t->producers.live;
+    stats.cleaned_to = t->compaction.cleaned_to;
+    stats.removed_to = list->removed_to;
+    topic_retention_describe(t, now_ms, &stats);
+    return stats;
+}
+
+static err run_read(struct topic *t, const struct topic_request *request, u64 now_us,
+                    struct buf *out)
+{
+    struct topic_reply reply = {.kind = request->kind};
+    err e = OK;
+
+    switch (request->kind) {
+    case TOPIC_FETCH: return topic_fetch(t, &request->fetch, out);
+    case TOPIC_LIST_OFFSET: e = topic_list_offset(t, &request->list_offset, &reply.position); break;
+    case TOPIC_EPOCH_END:
+        reply.position = topic_epochs_end_of(&t->epochs, request->leader_epoch, t->state.end);
+        break;
+    case TOPIC_PRODUCERS: break;
+    case TOPIC_DESCRIBE: reply.stats = describe(t, now_us / 1000); break;
+    default: reply.status = TOPIC_MALFORMED; break;
+    }
+    reply_with(t, &reply, out);
+    if (request->kind == TOPIC_PRODUCERS) topic_producers_describe(&t->producers, out);
+    return e;
+}
+
+static err read(struct machine *base, const struct entry *e, u64 now_us, u64 seed, struct buf *out,
+                bool *need_tick)
+{
+    struct topic *t = mine(base);
+    struct topic_request request;
+    size_t len = out->len;
+    err failed = OK;
+
+    (void)seed;
+    *need_tick = false;
+    if (decode(e, &request))
+        refuse(t, request.kind, TOPIC_MALFORMED, out);
+    else if (t->state.is_restoring && request.kind != TOPIC_DESCRIBE)
+        refuse(t, request.kind, TOPIC_RESTORING, out);
+    else
+        failed = run_read(t, &request, now_us, out);
+    if (failed) buf_truncate(out, len);
+    if (failed != ERR_CORRUPT) return failed;
+    refuse(t, request.kind, TOPIC_UNREADABLE, out);
+    return OK;
+}
+
+static bool read_waits(const struct machine *base, const struct entry *e)
+{
+    struct topic_request request;
+
+    return !decode(e, &request) && request.kind == TOPIC_FETCH &&
+           topic_fetch_waits(mine(base), &request.fetch);
+}
+
+/* ---- State ---- */
+
+static void machine_free(struct machine *base)
+{
+    struct topic *t = mine(base);
+
+    assert(!t->compaction.round); /* it ended with the segments */
+    topic_epochs_done(&t->epochs);
+    topic_producers_done(&t->producers);
+    mem_free(t);
+}
+
+static void state_encode(const struct machine *base, struct buf *out)
+{
+    topic_state_encode(mine(base), out);
+}
+
+static err state_decode(struct machine *base, str bytes)
+{
+    topic_compaction_load(mine(base));
+    return topic_state_decode(mine(base), bytes);
+}
+
+static void rows(struct machine *base, enum machine_rows which, machine_row_fn fn, void *context)
+{
+    topic_producers_rows(&mine(base)->producers, which, fn, context);
+}
+
+static err row_restore(struct machine *base, str key, str value)
+{
+    return topic_producers_restore(&mine(base)->producers, key, value);
+}
+
+/* Any producer may have lost its row, so none is required to begin at sequence 0. */
+static err recount(struct machine *base)
+{
+    mine(base)->producers.expired_end = UINT64_MAX;
+    return OK;
+}
+
+static err digest(struct machine *base, u64 *out)
+{
+    *out = topic_state_digest(mine(base));
+    return OK;
+}
+
+static u64 clock_hlc(const struct machine *base) { return mine(base)->state.clock; }
+
+static u64 ahead_us(const struct machine *base) { return mine(base)->state.ahead_us; }
+
+static u64 bytes(const struct machine *base) { return segments_bytes(mine(base)->segments); }
+
+/* ---- Upkeep ---- */
+
+static bool may_expire(const struct machine *base)
+{
+    const struct topic *t = mine(base);
+
+    return t->producers.live || (t->settings.deletes && t->state.start < t->state.end);
+}
+
+static void find_maintenance(const struct machine *base, const struct machine_look *look,
+                             struct buf *body)
+{
+    topic_maintenance_find(mine(base), look->now_us, body);
+}
+
+static u64 maintenance_due_us(const struct machine *base)
+{
+    return topic_maintenance_due_us(mine(base));
+}
+
+static void find_space(const struct machine *base, u64 now_us, struct buf *body)
+{
+    topic_maintenance_find_space(mine(base), now_us, body);
+}
+
+static bool frees_space(const struct machine *base, const struct entry *e)
+{
+    struct topic_request request;
+
+    return !decode(e, &request) && request.kind == TOPIC_DELETE_RECORDS &&
+           (request.delete_before == TOPIC_END_OFFSET ||
+            request.delete_before <= mine(base)->state.end) &&
+           topic_trim_frees_file(mine(base), request.delete_before);
+}
+
+static void refilled(struct machine *base, u64 from)
+{
+    topic_compaction_forget_from(mine(base), from);
+}
+
+static void attach(struct machine *base, struct segments *s) { mine(base)->segments = s; }
+
+/* A snapshot may bring a start offset beyond files that this replica has kept. */
+static u64 turn(struct machine *base, u64 now_us)
+{
+    struct topic *t = mine(base);
+    const struct segment_list *list = segments_list(t->segments);
+
+    t->now_ms = now_us / 1000;
+    if (list->count && list->files[0].end <= t->state.start)
+        segments_drop_before(t->segments, t->state.start);
+    u64 next_ms = topic_compaction_turn(t);
+    return next_ms > UINT64_MAX / 1000 ? 0 : next_ms * 1000;
+}
+
+static const struct machine_files topic_files = {
+    .attach = attach,
+    .turn = turn,
+    .split = topic_next_batch,
+    .refilled = refilled,
+    .find_space = find_space,
+    .frees_space = frees_space,
+};
+
+static const struct machine_ops topic_ops = {
+    .free = machine_free,
+    .files = &topic_files,
+    .state_encode = state_encode,
+    .state_decode = state_decode,
+    .rows = rows,
+    .row_restore = row_restore,
+    .recount = recount,
+    .digest = digest,
+    .clock_hlc = clock_hlc,
+    .ahead_us = ahead_us,
+    .apply = apply,
+    .newer = newer,
+    .read = read,
+    .read_waits = read_waits,
+    .may_expire = may_expire,
+    .find_maintenance = find_maintenance,
+    .maintenance_due_us = maintenance_due_us,
+    .bytes = bytes,
+};
+
+struct machine *topic_machine_new(const struct topic_options *options)
+{
+    struct topic *t = mem_zalloc(sizeof *t);
+
+    t->base.ops = &topic_ops;
+    t->options = *options;
+    if (!t->options.producers_max) t->options.producers_max = TOPIC_PRODUCERS_MAX;
+    if (!t->options.compaction_keys) t->options.compaction_keys = COMPACTION_KEYS;
+    if (!t->options.upkeep_gap_ms) t->options.upkeep_gap_ms = UPKEEP_GAP_MS;
+    t->settings = TOPIC_SETTINGS_DEFAULT;
+    t->settings.deletes = false;
+    t->settings.producer_expiration_ms = TOPIC_UNLIMITED;
+    return &t->base;
+}
+
+bool topic_machine_configure(struct machine *base, const struct topic_settings *settings)
+{
+    if (base->ops != &topic_ops) return false;
+    struct topic *t = mine(base);
+    t->settings = *settings;
+    t->settings.segment_bytes = u64_min(settings->segment_bytes, SEGMENT_BYTES_MAX);
+    topic_compaction_look_soon(t);
+    return true;
+}
+
+bool topic_machine_stats(const struct machine *base, struct topic_offsets *offsets,
+                         struct topic_stats *stats)
+{
+    if (base->ops != &topic_ops) return false;
+    *offsets = topic_offsets_of(mine(base));
+    *stats = describe(mine(base), mine(base)->now_ms);
+    return true;
+}
