@@ -2,7 +2,7 @@
  * while this replica is leader with a quorum in reach, and answered when applied. A request still
  * queued can be refused for certain; once proposed, only its application or the loss of leadership
  * ends it. */
-#include "replica/part/part_internal.h"
+#include "replica/part/sweep.h"
 
 #define PROPOSALS_PER_BATCH 1024
 #define LARGE_BYTES_FREE    MIB /* of replies: nobody looks whose they are */
@@ -316,6 +316,19 @@ static err propose_some(struct part *p, bool *progress)
     return OK;
 }
 
+/* On full disks a write that frees space may use the log's reserve, one at a time. */
+static bool propose_to_free_space(struct part *p, struct queued *q)
+{
+    if (p->sweep.tick > p->apply.applied || !sweep_write_frees_space(p, q->req.entry)) return false;
+    struct raft_proposal proposal = {.kind = RAFT_COMMAND, .data = q->req.entry};
+    struct pending who = {.waiter = q->req.from, .wants_cost = q->req.wants_cost, .queued_at = q->arrived};
+    stamp_entry(p, q->req.entry, stamp_time_us(p), p->now);
+    if (submit_propose(p, &proposal, &who, 1)) return false;
+    p->sweep.tick = raft_last(p->raft).index;
+    queue_pop(p);
+    return true;
+}
+
 /* May writes enter the log now? Without a quorum in reach they would only become UNKNOWN. */
 static bool accepts_writes(struct part *p)
 {
@@ -388,7 +401,7 @@ err submit_turn(struct part *p)
         } else if (may_overtake(p, q) && waits_answer_try(p, &q->req, &told)) {
             refuse_with(p, q, PART_TOLD, part_tell(p, &told));
         } else if (raft_is_read_only(p->raft)) {
-            refuse(p, q, PART_DISK_FULL);
+            if (!accepts || !propose_to_free_space(p, q)) refuse(p, q, PART_DISK_FULL);
         } else if (UNLIKELY(p->past.bound_us) && past_refuses(p, q->req.entry)) {
             refuse_with(p, q, PART_BUSY, past_unsafe(p));
         } else if (!can_keep_reply(p, q)) {
@@ -421,6 +434,7 @@ err submit_turn(struct part *p)
         evict_turn(p);
         past_turn(p);
     } else {
+        if (accepts && !work_is_under_way(p)) sweep_for_space(p);
         sweep_rest(p);
         evict_rest(p);
         past_rest(p);

@@ -1,7 +1,9 @@
 /* The leader looks for keys whose time is over, and has them removed by TICK entries. It looks at rows in their order, now and then;
  * where many of them have expired it goes on, a short while at a time and for a share of all time. The more has expired, the more
  * a look finds: so whatever comes, garbage stops growing, and nobody waits for long. */
-#include "replica/part/part_internal.h"
+#include "replica/part/sweep.h"
+
+#include "replica/machine/files.h"
 
 #define LOOK_EVERY (100 * NANOS_MS)
 #define ROWS_MIN   64
@@ -16,6 +18,7 @@
 #define BUSY       8        /* writes under way */
 #define JUMP_US    1000000  /* half of the shortest lease */
 #define OUTAGE     NANOS_SEC /* a look that is so late means that the node has not been running */
+#define SLEEP_MAX_US ((u64)60 * 1000000) /* so that a step of the clock delays nothing for long */
 
 void sweep_look(struct part *p)
 {
@@ -93,6 +96,41 @@ static u32 sweep(struct part *p, u32 rows)
     return found;
 }
 
+/* A machine that knows when its maintenance is due is not asked before. That time changes with
+ * entries and with settings, so each turn of the leader checks it. */
+static void look_when_due(struct part *p)
+{
+    const struct machine_ops *ops = p->machine->ops;
+
+    if (p->sweep.next_at <= p->now + LOOK_EVERY || !ops->may_expire(p->machine)) return;
+    u64 due_us = ops->maintenance_due_us(p->machine), now_us = stamp_time_us(p);
+    u64 sleep_us = due_us > now_us ? u64_min(due_us - now_us, SLEEP_MAX_US) : 0;
+    p->sweep.next_at = u64_min(p->sweep.next_at, p->now + u64_max(sleep_us * 1000, LOOK_EVERY));
+}
+
+void sweep_for_space(struct part *p)
+{
+    const struct machine_files *files = p->machine->ops->files;
+    struct buf body = {0};
+
+    if (!files || !files->find_space) return;
+    if (p->machine->ops->maintenance_due_us) look_when_due(p);
+    if (p->now < p->sweep.next_at || p->sweep.tick > p->apply.applied) return;
+    u64 now_us = u64_max(stamp_time_us(p), machine_time_us(p->machine));
+    files->find_space(p->machine, now_us, &body);
+    if (body.len) p->sweep.tick = ticks_propose(p, now_us, buf_str(&body));
+    buf_done(&body);
+}
+
+bool sweep_write_frees_space(const struct part *p, const struct rcbuf *entry)
+{
+    const struct machine_files *files = p->machine->ops->files;
+    struct entry e;
+
+    return files && files->frees_space && !entry_decode(rcbuf_str(entry), &e) &&
+           files->frees_space(p->machine, &e);
+}
+
 /* One entry is under way at a time, so maintenance takes its turns among the clients' writes. */
 static void maintain(struct part *p)
 {
@@ -107,12 +145,16 @@ static void maintain(struct part *p)
     if (index) {
         p->sweep.tick = index;
         p->sweep.next_at = p->now + NANOS_MS;
+    } else if (!body.len && p->machine->ops->maintenance_due_us) {
+        p->sweep.next_at = NANOS_NEVER;
+        look_when_due(p);
     }
     buf_done(&body);
 }
 
 void sweep_turn(struct part *p)
 {
+    if (p->machine->ops->maintenance_due_us) look_when_due(p);
     if (p->now < p->sweep.next_at) return;
     note_outage(p);
     p->sweep.next_at = merge_is_frozen(p) ? p->now + LOOK_EVERY : NANOS_NEVER;
