@@ -131,7 +131,7 @@ enable_testing()
 
 # These run a second time, with everything they write encrypted.
 set(encrypted_too store_kvs_contract_test store_rocks_crash_test store_rocks_damage_test wal_crash_test wal_recover_test
-    wal_unit_test)
+    wal_unit_test segments_segments_test segments_crash_test)
 
 # Optimizing the code of a test takes longer than running it, except for these. The libraries under test are always optimized.
 set(optimized_tests raft_cluster_test swim_cluster_test pbft_cluster_test pbft_overload_test paxos_model_test crdt_leaf_test kv_redis_split_test

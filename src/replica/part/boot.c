@@ -86,6 +86,7 @@ err boot_load_marker(struct part *p, struct raft_config *config)
 
     buf_init(&bytes, 0);
     err e = store_local_get(p->store, ROW_MARKER, str_from("", 0), &bytes, &found);
+    if (!e && p->files.segments) e = files_load(p);
     if (!e)
         e = found ? marker_decode(p, buf_str(&bytes), &pos, config)
                   : p->machine->ops->state_decode(p->machine, str_from("", 0));

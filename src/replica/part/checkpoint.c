@@ -1,9 +1,11 @@
 /* Checkpoints: freeze the front table's dirty rows at the applied index together with the marker
  * and the sessions that changed, write them off the reactor, then let the log go. Marker <= durable
- * holds because the job waits for the log: with entries that count in memory what is applied may not be durable yet. */
-#include "replica/part/part_internal.h"
+ * holds because the job waits for the log: with entries that count in memory what is applied may not be durable yet.
+ * The job also waits until the machine's segment files are synced, because its rows list them. */
+#include "replica/part/files.h"
 
-#define LOG_PAUSE NANOS_SEC
+#define LOG_PAUSE   NANOS_SEC
+#define FILES_PAUSE (200 * NANOS_MS) /* between checkpoints that only a change of files asks for */
 
 struct local_rows { /* keys and values live in one buffer until the store has copied them */
     struct part *part;
@@ -50,6 +52,11 @@ static void add_machines(void *context, str key, str value)
     add_row(context, ROW_MACHINE, key, value, value.at == NULL);
 }
 
+static void add_segments(void *context, u8 kind, str sub, str value)
+{
+    add_row(context, kind, sub, value, value.at == NULL);
+}
+
 static void freeze(struct part *p)
 {
     struct local_rows l = {.part = p};
@@ -65,6 +72,7 @@ static void freeze(struct part *p)
         session_each_changed(p->sessions, false, add_session, &l);
     if (p->machine->ops->rows)
         p->machine->ops->rows(p->machine, MACHINE_ROWS_CHANGED, add_machines, &l);
+    if (p->files.segments) segments_freeze(p->files.segments, add_segments, &l);
     split_add_rows(p, add_childs, &l);
     l.rows = mem_zalloc_array(l.count, sizeof *l.rows);
     for (size_t i = 0; i < l.count; i++)
@@ -80,9 +88,11 @@ static void freeze(struct part *p)
     if (MUTANT(log_released_before_checkpoint))
         wal_release(p->wal, p->options.id, p->apply.applied);
     p->checkpoint.running->job.owner = p;
-    p->checkpoint.held = raft_durable(p->raft) < p->apply.applied && !MUTANT(checkpoint_ahead_of_log);
-    p->checkpoint.wait_lsn = p->checkpoint.held ? wal_staged(p->wal) : 0;
-    if (!p->checkpoint.held) env_job_submit(p->env, &p->checkpoint.running->job);
+    bool is_ahead = raft_durable(p->raft) < p->apply.applied && !MUTANT(checkpoint_ahead_of_log);
+    p->checkpoint.wait_lsn = is_ahead ? wal_staged(p->wal) : 0;
+    p->checkpoint.running->job.result = ERR_CANCELLED; /* until it has run */
+    p->checkpoint.held = true;
+    checkpoint_start_held(p);
     buf_done(&marker);
     buf_done(&l.bytes);
     mem_free(l.places);
@@ -92,8 +102,25 @@ static void freeze(struct part *p)
 void checkpoint_start_held(struct part *p)
 {
     if (LIKELY(!p->checkpoint.held) || wal_durable(p->wal) < p->checkpoint.wait_lsn) return;
+    err synced = p->files.segments ? segments_synced(p->files.segments) : OK;
+    if (synced == ERR_WOULD_BLOCK) return;
     p->checkpoint.held = false;
-    env_job_submit(p->env, &p->checkpoint.running->job);
+    if (!synced) {
+        env_job_submit(p->env, &p->checkpoint.running->job);
+        return;
+    }
+    p->checkpoint.running->job.result = synced;
+    err e = checkpoint_on_job(p);
+    if (!p->failed) p->failed = e;
+}
+
+nanos checkpoint_files_due_at(const struct part *p)
+{
+    const struct segments *s = p->files.segments;
+
+    if (!s || !p->apply.applied || p->checkpoint.running || p->shipping.in.committing) return NANOS_NEVER;
+    if (!segments_wants_checkpoint(s) && !segments_lacks_space(s)) return NANOS_NEVER;
+    return u64_max(p->checkpoint.last_at + FILES_PAUSE, p->checkpoint.retry_at);
 }
 
 /* What the next start reads into memory, to carry it out again. */
@@ -139,6 +166,7 @@ static bool is_due(const struct part *p)
     bool installs = p->shipping.in.committing && !MUTANT(checkpoint_beside_an_install);
     if (p->checkpoint.running || installs || p->now < p->checkpoint.retry_at) return false;
     if (split_holds_checkpoints(p) || store_has_moments(p->store)) return false;
+    if (UNLIKELY(p->files.segments) && p->now >= checkpoint_files_due_at(p)) return true;
     if (p->apply.applied == p->checkpoint.marker.index) return false;
     if (cut_wants_checkpoint(p) || store_wants_reclaim(p->store)) return true;
     if (p->checkpoint.marker.index < p->checkpoint.at_least && p->apply.applied >= p->checkpoint.at_least) return true;
@@ -237,6 +265,7 @@ err checkpoint_on_job(struct part *p)
     p->checkpoint.running = NULL;
     p->checkpoint.last_at = p->now;
     err e = store_checkpoint_done(c);
+    if (p->files.segments) segments_thaw(p->files.segments, e == OK);
     if (e == ERR_NO_SPACE) {
         p->host.log(
             p->host.context, LOG_ERROR,
@@ -251,7 +280,7 @@ err checkpoint_on_job(struct part *p)
         return OK;
     }
     if (e) return e;
-    assert(pos.index > p->checkpoint.marker.index);
+    assert(pos.index > p->checkpoint.marker.index || (p->files.segments && pos.index == p->checkpoint.marker.index));
     assert(pos.index <= raft_durable(p->raft));
     p->checkpoint.marker = pos;
     p->checkpoint.tells_loss = false;
@@ -277,6 +306,7 @@ err checkpoint_on_job(struct part *p)
 /* Half, so that whatever has been taken already finds its place, and no single entry can be too large for the rest. */
 bool checkpoint_lacks_space(const struct part *p)
 {
+    if (UNLIKELY(p->files.segments) && segments_lacks_space(p->files.segments)) return true;
     return p->checkpoint.no_space && (store_dirty_bytes(p->store) > p->options.dirty_bytes_max / 2 ||
                                       raft_tail_bytes(p->raft) > p->options.raft.tail_bytes_max / 2 ||
                                       checkpoint_tail_exceeds(p, 1));

@@ -282,6 +282,10 @@ static err serve(struct part *p, struct queued *q, bool *goes_on)
     switch (result) {
     case READ_DONE: answer(p, q, PART_DONE, buf_str(&p->read.reply)); break;
     case READ_WRONG_PLACE: answer(p, q, PART_WRONG_PLACE, str_from("", 0)); break;
+    case READ_PARKED:
+        submit_unqueue(p, &q->req);
+        files_park_read(p, q);
+        break;
     case READ_GOES_ON:
         p->read.walk_follows = *goes_on = true;
         *(struct queued *)fifo_push_front(&p->follow.reads) = *q;

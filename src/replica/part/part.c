@@ -1,5 +1,5 @@
 /* The door of a partition: creation, frames, jobs, the turn. It decides nothing. */
-#include "replica/part/part_internal.h"
+#include "replica/part/files.h"
 
 /* Who is alone in a log has rows that no other replica has. Those of a neighbour's directory are
  * not what this one promised. */
@@ -44,6 +44,7 @@ err part_new(struct env *env, struct store *store, struct machine *machine,
     p->boot.config = mem_zalloc(sizeof *p->boot.config);
     if (!p->joins) *p->boot.config = *options->members;
     p->options.members = NULL;
+    files_attach(p);
     err e = boot_load_marker(p, p->boot.config);
     if (!e && is_anothers(p)) e = ERR_WRONG_IDENTITY;
     if (!e && options->has_lost_rows) e = boot_recount(p, p->boot.config);
@@ -101,6 +102,7 @@ void part_free(struct part *p)
     raft_free(p->raft);
     mem_free(p->scratch);
     session_table_free(p->sessions);
+    files_detach(p);
     p->machine->ops->free(p->machine);
     buf_done(&p->split.rows);
     mem_free(p);
@@ -326,6 +328,7 @@ err part_turn(struct part *p, bool *more)
     if (!e) e = read_turn(p);
     if (p->read.walking || p->read.aside.count || read_has_read_much(p)) *more = true;
     if (held && !read_holds_apply(p)) *more = true; /* what it held back can be applied now */
+    if (!e && p->files.segments) e = files_turn(p, more);
     if (!e) e = checkpoint_turn(p);
     if (!e) e = shipping_turn(p);
     if (!e) catch_up_turn(p);
@@ -363,6 +366,7 @@ nanos part_deadline(const struct part *p)
     if (raft_is_leader(p->raft)) at = u64_min(at, u64_min(u64_min(p->sweep.next_at, p->evict.next_at), u64_min(stamp_deadline(p), past_deadline(p))));
     at = u64_min(at, u64_min(follow_deadline(p), u64_min(waits_deadline(p), track_deadline(p))));
     at = u64_min(at, u64_min(locked_deadline(p), catch_up_deadline(p)));
+    if (p->files.segments) at = u64_min(at, u64_min(files_deadline(p), checkpoint_files_due_at(p)));
     if (p->submit.queue.count || p->read.ready.count || p->read.waits.count)
         at = u64_min(at, p->now + 10 * NANOS_MS);
     return at;
@@ -370,7 +374,8 @@ nanos part_deadline(const struct part *p)
 
 bool part_waits_for_log(const struct part *p)
 {
-    return p->log.staged.count || p->log.held.count || p->shipping.in.waiting || p->checkpoint.held;
+    return p->log.staged.count || p->log.held.count || p->shipping.in.waiting ||
+           (p->checkpoint.held && p->checkpoint.wait_lsn > wal_durable(p->wal));
 }
 
 u64 part_id(const struct part *p)
@@ -414,6 +419,7 @@ const struct part_stats *part_stats(struct part *p)
 }
 bool part_may_be_freed(const struct part *p)
 {
+    if (p->files.segments && segments_is_busy(p->files.segments)) return false;
     return !p->checkpoint.running && !p->shipping.in.committing && !catch_up_is_reading(p) &&
            !store_checkpoint_running(p->store) && !store_is_fetching(p->store, UINT64_MAX);
 }
@@ -434,7 +440,7 @@ bool part_meets_others(const struct part *p)
 bool part_is_by_itself(const struct part *p)
 {
     if (part_meets_others(p) || p->shipping.out || p->cut.state != PART_CUT_NONE) return false;
-    if (catch_up_is_active(p)) return false;
+    if (catch_up_is_active(p) || p->files.segments) return false;
     return !p->track && !feed_wants(&p->feed, FEED_NOTICE) && !members_is_silent(p) && !part_is_damaged(p);
 }
 

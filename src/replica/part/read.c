@@ -126,7 +126,10 @@ err read_state(struct part *p, struct queued *q, u64 now_us, enum read_result *r
         failed = ops->versions ? ops->versions(p->machine, &e, now_us, reply) : ERR_UNSUPPORTED;
     else
         failed = ops->read(p->machine, &e, now_us, q->req.from.number, reply, &need_tick);
-    if (failed) return failed;
+    if (UNLIKELY(failed)) {
+        *result = READ_PARKED;
+        return failed == ERR_WOULD_BLOCK && p->files.segments ? OK : failed;
+    }
     p->read.saw = ops->saw ? ops->saw(p->machine) : p->apply.applied;
     *result = READ_WRONG_PLACE; /* its words are keys, so that machine_covers cannot say it */
     if (q->req.kind == PART_VERSIONS && !reply->len) return OK;
@@ -211,7 +214,7 @@ static err run_read(struct part *p, struct queued *q)
     case READ_WRONG_PLACE: finish(p, q, PART_WRONG_PLACE, str_from("", 0)); break;
     case READ_OUT_OF_ORDER: finish(p, q, PART_OUT_OF_ORDER, str_from("", 0)); break;
     case READ_LOCKED: locked_park(p, q); break;
-    case READ_PARKED: panic("no read is parked yet");
+    case READ_PARKED: files_park_read(p, q); break;
     case READ_NOT_WANTED: finish(p, q, PART_OVERLOADED, STR("peer.queue-bytes")); break;
     }
     return OK;

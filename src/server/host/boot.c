@@ -7,6 +7,7 @@
 #include "server/host/alone.h"
 #include "server/host/mending.h"
 #include "server/self/directory.h"
+#include "storage/segments/pool.h"
 
 #include <stdio.h>
 
@@ -148,6 +149,11 @@ err host_open_store(struct replica_host *host, const struct part_host *calls,
     if (e) return e;
     host->parts = parts_new(host->self->env, host->kvs, c->memory_bytes / 5 * 2, calls, ways);
     tail_budget_init(parts_tail_budget(host->parts), host_tails_bytes_max(&host->self->config));
+    e = parts_open_segments(host->parts, c, host->self->identity.disk_keys.keys);
+    if (e) {
+        snprintf(problem, size, "cannot list the directory `" SEGMENTS_DIR "`: %s", err_text(e));
+        return e;
+    }
     e = c->fixed_members ? add_fixed(host, problem, size) : add_replicas(host, problem, size);
     if (!e) e = mending_end(host);
     if (e && !problem[0]) snprintf(problem, size, "cannot read the state store: %s", err_text(e));
@@ -203,7 +209,9 @@ err host_open_log(struct replica_host *host, char *problem, size_t size)
         snprintf(problem, size, "cannot open the log in wal/r0: %s", err_text(e));
     explain_keys(e, problem, size);
     bool is_alone = c->member_count == 1 && !c->fixed_members;
-    return e || !is_alone ? e : alone_is_whole(host, problem, size);
+    if (!e && is_alone) e = alone_is_whole(host, problem, size);
+    if (!e) segment_pool_start(parts_segment_pool(host->parts)); /* a refused start deletes nothing */
+    return e;
 }
 
 /* ---- afterwards ---- */

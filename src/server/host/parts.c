@@ -3,6 +3,7 @@
 #include "server/host/parts_internal.h"
 
 #include "base/search.h"
+#include "storage/segments/pool.h"
 
 #define PRESS_EVERY (50 * NANOS_MS)
 #define TURN_TIME   (2 * NANOS_MS)
@@ -36,8 +37,10 @@ static void partition_free(struct parts *ps, struct partition *h)
 void parts_free(struct parts *ps)
 {
     if (!ps) return;
+    segment_pool_stop(ps->host.segment_pool);
     for (u32 i = 0; i < ps->count; i++) partition_free(ps, parts_at(ps, i));
     parts_drop_rows(ps);
+    segment_pool_free(ps->host.segment_pool);
     annexes_free(ps);
     mem_free(ps->left);
     mem_free(ps->items);
@@ -401,6 +404,7 @@ err parts_turn(struct parts *ps, nanos now, bool *more)
     if (ps->budget.bytes > ps->budget.bytes_max) make_room(ps, now);
     share_tails(ps, now);
     retire_drop_rows(ps, now);
+    if (ps->host.segment_pool) segment_pool_turn(ps->host.segment_pool, now);
     *more |= !list_is_empty(&ps->schedule.ready);
     return OK;
 }
@@ -408,11 +412,17 @@ err parts_turn(struct parts *ps, nanos now, bool *more)
 nanos parts_deadline(const struct parts *ps)
 {
     nanos at = u64_min(schedule_deadline(&ps->schedule), annexes_deadline(ps));
+
+    if (ps->host.segment_pool) at = u64_min(at, segment_pool_deadline(ps->host.segment_pool));
     return u64_min(at, tail_budget_deadline(&ps->tails));
 }
 
 err parts_on_job(struct parts *ps, struct env_job *job)
 {
+    if (ps->host.segment_pool && job->owner == ps->host.segment_pool) {
+        segment_pool_on_job(ps->host.segment_pool, job);
+        return OK;
+    }
     for (u32 i = job->is_read ? place_of(ps, job->stream) : 0; i < ps->count; i++) {
         struct partition *h = ps->items[i];
         if (job->owner == h) {
@@ -433,7 +443,9 @@ size_t parts_memory(struct parts *ps)
         const struct partition *h = parts_at(ps, i);
         if (h->part) bytes += store_memory_bytes(h->store) + raft_tail_bytes(part_raft(h->part));
     }
-    return bytes;
+    if (!ps->host.segment_pool) return bytes;
+    const struct segment_pool_stats *s = segment_pool_stats(ps->host.segment_pool);
+    return bytes + s->dirty_bytes + s->cache_bytes + s->index_bytes;
 }
 
 void parts_lend_memory(struct parts *ps, u64 memory_bytes, u64 resident_bytes)

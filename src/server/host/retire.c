@@ -3,9 +3,10 @@
  *     parts_retire --> it lets go of log and store --> a job deletes its rows --> erased
  *     was_merged  --> the same                     --> its neighbour has them --> erased
  *
- * Rows that a backup still reads stay until it is done, apart from the table. */
+ * Segment files go first, since that needs no free space. Rows that a backup still reads stay until it is done, apart from the table. */
 #include "replica/part/backup.h"
 #include "server/host/parts_internal.h"
+#include "storage/segments/segments.h"
 
 #define ERASE_AGAIN NANOS_SEC
 #define TIDY_STEP   4096 /* rows of the front table that one turn gives back */
@@ -82,7 +83,9 @@ void retire_turn(struct parts *ps, struct partition *h)
     bool has_rows = !h->was_merged;
 
     store_tidy(h->store, TIDY_STEP);
+    if (part_segments(h->part)) segments_cancel_pass(part_segments(h->part));
     if (!part_may_be_freed(h->part)) return;
+    if (part_segments(h->part)) segment_pool_erase(ps->host.segment_pool, h->id);
     free_part(ps, h);
     h->retiring = h->was_merged = false;
     list_remove(&h->turn.on_log);

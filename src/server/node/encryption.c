@@ -5,6 +5,7 @@
 #include "replica/part/status.h"
 #include "server/node/node_state.h"
 #include "server/self/metric.h"
+#include "storage/segments/pool.h"
 
 #include <stdio.h>
 
@@ -93,7 +94,8 @@ void node_encryption(const struct node *n, struct encryption_view *out)
     const struct encryption *x = &n->encryption;
 
     *out = x->view;
-    out->is_busy = x->is_asked || x->job.run || x->view.files_left;
+    out->files_left += segment_pool_files_to_reseal(parts_segment_pool(n->host.parts));
+    out->is_busy = x->is_asked || x->job.run || out->files_left;
 }
 
 bool node_renew_key(struct node *n)
@@ -106,11 +108,13 @@ bool node_renew_key(struct node *n)
 
 void encryption_metrics(const struct node *n, struct buf *out)
 {
-    const struct encryption_view *v = &n->encryption.view;
+    struct encryption_view view;
+    const struct encryption_view *v = &view;
 
+    node_encryption(n, &view);
     metric_gauge(out, "encryption_key",
                  "Number of the key that encrypts new data; 0 if encryption is off.",
                  v->is_on ? v->newest : 0);
     metric_gauge(out, "encryption_files_left",
-                 "Tables that do not use the current key and are being rewritten.", v->files_left);
+                 "Files that do not use the current key and are being rewritten.", v->files_left);
 }

@@ -8,6 +8,7 @@
 
 #include "base/crc.h"
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "base/search.h"
 
 #include <inttypes.h>
@@ -307,7 +308,7 @@ err segment_writer_sync(struct segment_writer *w)
     if (e) return e;
     if (env->ops->file_sync(env, w->file)) return ERR_IO;
     writer_close(w);
-    if (w->has_durable_name) return OK;
+    if (w->has_durable_name || MUTANT(segment_name_not_synced)) return OK;
     e = env->ops->dir_sync(env, SEGMENTS_DIR);
     if (!e) e = env->ops->dir_sync(env, "");
     w->has_durable_name = !e;

@@ -30,7 +30,11 @@ MUST_USE err segment_pool_open(struct env *env, const struct segment_pool_option
 /* All replicas are loaded. Files that none of them lists are deleted in the background, except the
  * staged files of those replicas. */
 void segment_pool_start(struct segment_pool *pool);
-/* After its replicas, when no job runs any more. Accepts NULL. */
+/* The start found a staged file of this partition. */
+bool segment_pool_has_staged(const struct segment_pool *pool, u64 part);
+/* The node's jobs have stopped for good: every task ends with ERR_CANCELLED. Accepts NULL. */
+void segment_pool_stop(struct segment_pool *pool);
+/* After its replicas. Accepts NULL. */
 void segment_pool_free(struct segment_pool *pool);
 
 void segment_pool_turn(struct segment_pool *pool, nanos now);
@@ -44,7 +48,7 @@ u64 segment_pool_new_number(struct segment_pool *pool); /* for a file */
 /* A bulk job. The pool queues any number of them. Tasks of one `stream` run in order. */
 struct segment_task {
     err (*run)(struct segment_task *t); /* on a worker */
-    /* On the event loop, exactly once. ERR_CANCELLED: from segment_pool_free. */
+    /* On the event loop, exactly once. ERR_CANCELLED: from segment_pool_stop. */
     void (*done)(struct segment_task *t, err result);
     u64 stream;
     struct env_job job; /* the pool's */
@@ -64,7 +68,7 @@ void segment_pool_unpin(struct segment_pool *pool, u64 part);
 bool segment_pool_is_pinned(const struct segment_pool *pool, u64 part);
 
 /* Files that lack the newest key. While there are any, the pool rewrites them one at a time. */
-u32 segment_pool_reseal(struct segment_pool *pool);
+u32 segment_pool_files_to_reseal(const struct segment_pool *pool);
 
 struct segment_pool_stats {
     u64 files, disk_bytes;                     /* that replicas list */

@@ -58,18 +58,20 @@ struct segment_pass {
                  struct segment_writer *out);
     /* On the event loop, exactly once. OK: the files have just been replaced. Else nothing has
      * changed: the error of `visit` or of the disk; ERR_STALE: the files were dropped or replaced
-     * meanwhile; ERR_CANCELLED: from segments_free. */
+     * meanwhile; ERR_CANCELLED: the node stops. */
     void (*done)(struct segment_pass *p, err result);
 };
 /* False: another pass runs on this node, or the range has no file, or one that is damaged or not
  * settled. *p stays the caller's, and must live until `done`. */
 bool segments_begin_pass(struct segments *s, struct segment_pass *p);
+void segments_cancel_pass(struct segments *s);     /* if it has one: it ends soon, with ERR_STALE */
 bool segments_is_pinned(const struct segments *s); /* segment_pool_pin */
 
 /* ---- for the partition ---- */
 
 struct segments *segments_new(struct segment_pool *pool, u64 part, u32 replica);
-/* Unless the node is stopping, only when it is not busy. Deletes no file. Accepts NULL. */
+/* One that is busy is freed only when the node's jobs have stopped for good. Deletes no file.
+ * Accepts NULL. */
 void segments_free(struct segments *s);
 bool segments_is_busy(const struct segments *s); /* a job of it is queued or running */
 struct segment_pool *segments_pool(const struct segments *s);
@@ -82,11 +84,9 @@ void segments_load(struct segments *s, struct segment_list *l);
 /* At the end of each turn of the partition. An error: a write or a sync has failed for another
  * reason than space, and the node must stop. */
 MUST_USE err segments_turn(struct segments *s);
-/* No entry should be applied now: too many bytes are queued. The pool wakes the replica later. */
-bool segments_is_full(struct segments *s);
+/* No entry should be applied now: too many bytes are queued on this node. */
+bool segments_is_full(const struct segments *s);
 bool segments_lacks_space(const struct segments *s); /* its latest write found none */
-/* Changes whenever a read that returned ERR_WOULD_BLOCK is worth repeating. */
-u64 segments_read_progress(const struct segments *s);
 
 /* A checkpoint, in three steps:
  *
