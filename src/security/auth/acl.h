@@ -2,7 +2,7 @@
  *
  *     allow=read,write:topic:orders      one resource
  *     allow=read:group:billing-*         the names with this prefix
- *     deny=all:topic:*@10.0.0.0/8        every topic, for clients with such an address
+ *     deny=all:topic:*:10.0.0.0/8        every topic, for clients with such an address
  *     allow=describe:cluster             the cluster has no name
  *     noallow=...  nodeny=...  resetacls remove operations, or all bindings
  *
@@ -14,7 +14,8 @@
 
 #include "security/auth/auth.h"
 
-#define AUTH_EVERYONE "*" /* the name of that role */
+#define AUTH_EVERYONE           "*" /* the name of that role */
+#define AUTH_ACL_NAME_BYTES_MAX 1024
 
 /* The operations that command rules see for a request to read or write topics and groups. */
 #define AUTH_KAFKA_READ  "kafka.read"
@@ -64,22 +65,31 @@ struct auth_acl {
     str host; /* an address or a network; empty: any */
 };
 
-/* False: the text is malformed. `out` borrows from `text`, and from `name`, which is overwritten. */
+/* False: the text is malformed. The host is borrowed from `text`, and only its characters are
+ * checked. `name` is overwritten with the name. */
 MUST_USE bool auth_acl_parse(str text, struct buf *name, struct auth_acl *out);
-/* Appends the canonical text. */
-void auth_acl_print(const struct auth_acl *acl, struct buf *out);
+void auth_acl_print(const struct auth_acl *acl, struct buf *out); /* the canonical text */
+struct auth_acl auth_acl_of(const struct auth_word *w); /* AUTH_ALLOW or AUTH_DENY; borrows */
 bool auth_acl_matches_name(const struct auth_acl *acl, str name);
 
-/* ---- decisions ---- */
+/* ---- decisions: acl_decide.c ---- */
 
 struct auth_acl_question {
     enum kafka_operation operation;
     enum kafka_resource resource;
     str name;
-    bool is_any_name; /* in place of `name`: is the operation allowed on at least one resource? */
-    bool is_about_users; /* on the cluster: command rules must allow admin.users */
+    bool is_any_name;    /* in place of `name`: is the operation allowed on some resource? */
+    bool is_about_users; /* command rules must allow admin.users */
 };
 
-/* `place` NULL: from somewhere, at some time. */
-bool auth_acl_allows(const struct auth_user *u, const struct auth_acl_question *q,
-                     const struct auth_place *place, struct auth_verdict *out);
+/* `everyone`: the rules of the role `*`, or NULL. */
+bool auth_acl_allows(const struct auth_user *u, const struct auth_rules *everyone,
+                     const struct auth_acl_question *q, const struct auth_place *place,
+                     struct auth_verdict *out);
+
+/* ---- decide.c ---- */
+
+/* The rules outside selectors: at index 0 the user's own, then those of each role. NULL: the end. */
+const struct auth_set *auth_user_set(const struct auth_user *u, u32 index, str *role);
+bool auth_conditions_hold(const struct auth_set *s, const struct auth_place *place);
+bool auth_is_in_network(const struct auth_word *w, const struct auth_place *p);

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/glob.h"
+#include "security/auth/acl.h"
 #include "security/auth/range.h"
 
 #include <stdio.h>
@@ -135,7 +136,7 @@ bool auth_needs_keys(const struct auth_user *u) { return u->needs_keys; }
 
 /* ---- where and when ---- */
 
-static bool is_in_network(const struct auth_word *w, const struct auth_place *p)
+bool auth_is_in_network(const struct auth_word *w, const struct auth_place *p)
 {
     u32 whole = w->network.bits / 8, rest = w->network.bits % 8;
 
@@ -166,7 +167,7 @@ static const struct {
     enum auth_reason reason;
     bool (*holds)(const struct auth_word *w, const struct auth_place *p);
 } conditions[] = {
-    {AUTH_FROM, AUTH_FROM_ELSEWHERE, is_in_network},
+    {AUTH_FROM, AUTH_FROM_ELSEWHERE, auth_is_in_network},
     {AUTH_HOURS, AUTH_OTHER_HOURS, is_in_hours},
     {AUTH_CERT, AUTH_OTHER_CERT, is_with_cert},
 };
@@ -391,6 +392,20 @@ void auth_visit_sets(const struct auth_user *u, str keyspace, const struct auth_
                 visit(context, s, etcd_access(u, s, keyspace));
         }
     }
+}
+
+bool auth_conditions_hold(const struct auth_set *s, const struct auth_place *place)
+{
+    struct auth_verdict v;
+
+    return conditions_hold(s, place, &v);
+}
+
+const struct auth_set *auth_user_set(const struct auth_user *u, u32 index, str *role)
+{
+    if (index >= u->count) return NULL;
+    *role = u->grants[index].role;
+    return u->grants[index].rules->sets[0];
 }
 
 bool auth_depends_on_time(const struct auth_user *u)

@@ -1,7 +1,7 @@
 /* The text of a range rule. See range.h. */
 #include "security/auth/range.h"
 
-#include "base/hex.h"
+#include "security/auth/field.h"
 
 static const u8 zero_byte[1];
 
@@ -47,28 +47,6 @@ static bool is_prefix_range(struct auth_range r)
 
 /* ---- parsing ---- */
 
-/* Decodes text up to the next ':' or '*'. */
-static bool read_field(str *text, struct buf *out)
-{
-    while (text->len && text->at[0] != ':' && text->at[0] != '*') {
-        u8 byte = text->at[0];
-        size_t taken = byte == '%' ? 3 : 1;
-
-        if (text->len < taken) return false;
-        if (byte == '%' && !hex_read(str_from(text->at + 1, 2), &byte, 1)) return false;
-        buf_append_u8(out, byte);
-        *text = str_from(text->at + taken, text->len - taken);
-    }
-    return true;
-}
-
-static bool skip(str *text, u8 separator)
-{
-    if (!text->len || text->at[0] != separator) return false;
-    *text = str_from(text->at + 1, text->len - 1);
-    return true;
-}
-
 /* The prefix is what `bytes` holds from `key_at` on. */
 static void append_prefix_end(struct buf *bytes, size_t key_at)
 {
@@ -87,15 +65,15 @@ static void append_prefix_end(struct buf *bytes, size_t key_at)
 bool auth_range_parse(str text, struct buf *bytes, struct auth_range_rule *out)
 {
     buf_clear(bytes);
-    if (!read_field(&text, bytes) || !bytes->len || !skip(&text, ':')) return false;
+    if (!auth_field_read(&text, bytes) || !bytes->len || !auth_field_skip(&text, ':')) return false;
     size_t key_at = bytes->len;
-    if (!read_field(&text, bytes)) return false;
+    if (!auth_field_read(&text, bytes)) return false;
     size_t end_at = bytes->len;
 
-    if (skip(&text, '*')) {
+    if (auth_field_skip(&text, '*')) {
         append_prefix_end(bytes, key_at);
-    } else if (skip(&text, ':')) {
-        if (!read_field(&text, bytes)) return false;
+    } else if (auth_field_skip(&text, ':')) {
+        if (!auth_field_read(&text, bytes)) return false;
         if (bytes->len == end_at) buf_append_u8(bytes, 0);
     }
     if (text.len || bytes->len == key_at) return false;
@@ -113,38 +91,24 @@ bool auth_range_parse(str text, struct buf *bytes, struct auth_range_rule *out)
 
 /* ---- printing ---- */
 
-static void print_field(str field, struct buf *out)
-{
-    for (size_t i = 0; i < field.len; i++) {
-        u8 byte = field.at[i];
-
-        if (byte > ' ' && byte < 127 && !strchr("%:*()\"'\\", byte)) {
-            buf_append_u8(out, byte);
-        } else {
-            buf_append_u8(out, '%');
-            hex_append(out, &byte, 1);
-        }
-    }
-}
-
 void auth_range_print(const struct auth_range_rule *rule, struct buf *out)
 {
     struct auth_range r = rule->range;
 
-    print_field(rule->keyspace, out);
+    auth_field_print(rule->keyspace, out);
     buf_append_u8(out, ':');
     if (is_unbounded(r.end) && str_equal(r.key, str_from(zero_byte, 1))) {
         buf_append_u8(out, '*');
         return;
     }
-    print_field(r.key, out);
+    auth_field_print(r.key, out);
     if (!r.end.len) return;
     if (is_prefix_range(r)) {
         buf_append_u8(out, '*');
         return;
     }
     buf_append_u8(out, ':');
-    if (!is_unbounded(r.end)) print_field(r.end, out);
+    if (!is_unbounded(r.end)) auth_field_print(r.end, out);
 }
 
 bool auth_set_has_range_in(const struct auth_set *s, str keyspace)
@@ -155,7 +119,7 @@ bool auth_set_has_range_in(const struct auth_set *s, str keyspace)
     for (u32 i = 0; i < s->count && !found; i++) {
         if (s->words[i].kind != AUTH_RANGE) continue;
         if (!prefix.len) {
-            print_field(keyspace, &prefix);
+            auth_field_print(keyspace, &prefix);
             buf_append_u8(&prefix, ':');
         }
         found = str_begins(s->words[i].text, buf_str(&prefix));

@@ -1,8 +1,12 @@
 /* See rules.h. A row of `prefixes` says how a kind of word begins; what is special about a kind has a function. */
 #include "security/auth/rules.h"
 
+#include "security/auth/acl.h"
+#include "security/auth/quota.h"
 #include "security/auth/range.h"
+#include "security/auth/scram.h"
 #include "base/mem.h"
+#include "base/mutant.h"
 
 #include <stdio.h>
 
@@ -26,6 +30,15 @@ static const char bad_range[] =
     "range= is r, w or rw, a keyspace and a non-empty key range, such as rw:etcd:/app/* or "
     "r:etcd:a:m; write %XX for other bytes";
 static const char no_range[] = "no range= rule has these bounds";
+static const char bad_acl[] =
+    "allow= and deny= are operations, a resource and an optional address, such as "
+    "read,write:topic:orders, read:group:app-*:10.0.0.0/8 or describe:cluster";
+static const char no_acl[] = "no rule has these operations on this resource";
+static const char bad_quota[] =
+    "a quota is produce or fetch, bytes per second or none, and a client id, such as "
+    "quota=produce:10mb or clientquota=fetch:1mb:reports";
+static const char bad_scram[] = "this is no SCRAM credential; `quorate user password` makes one";
+static const char no_scram[] = "the user has no credential for this SCRAM mechanism";
 static const char only_outside[] =
     "passwords, roles and home= apply to the whole user and are not allowed in a selector";
 
@@ -338,6 +351,118 @@ static const char *take_named(struct auth_set *s, enum auth_kind kind, str text)
     return NULL;
 }
 
+static bool take_prefix(str *word, const char *prefix)
+{
+    if (!has_prefix(*word, prefix)) return false;
+    *word = str_from(word->at + strlen(prefix), word->len - strlen(prefix));
+    return true;
+}
+
+/* ---- ACL bindings, quotas and SCRAM credentials: never in a selector ---- */
+
+/* Bindings that differ only in their operations share one word. */
+static const char *merge_acl(struct auth_set *s, const struct auth_word *w, bool removes)
+{
+    for (u32 i = 0; i < s->count; i++) {
+        struct auth_word *same = &s->words[i];
+        if (same->kind != w->kind || same->acl.resource != w->acl.resource ||
+            same->acl.is_prefix != w->acl.is_prefix || same->acl.name_bytes != w->acl.name_bytes ||
+            !str_equal(same->text, w->text))
+            continue;
+        if (removes && w->acl.operations & ~same->acl.operations) return no_acl;
+        same->acl.operations = removes ? same->acl.operations & ~w->acl.operations
+                                       : same->acl.operations | w->acl.operations;
+        if (!same->acl.operations) remove_word(s, i);
+        return NULL;
+    }
+    if (removes) return no_acl;
+    add_word(s, w);
+    return NULL;
+}
+
+static const char *take_acl(struct auth_set *s, enum auth_kind kind, str text, bool removes)
+{
+    struct buf bytes = {0};
+    struct auth_acl acl;
+    struct auth_word w = {.kind = (u8)kind};
+    const char *problem = bad_acl;
+
+    if (auth_acl_parse(text, &bytes, &acl) && !(acl.host.len && read_network(acl.host, &w))) {
+        w.acl.operations = acl.operations;
+        w.acl.name_bytes = (u16)acl.name.len;
+        w.acl.resource = (u8)acl.resource;
+        w.acl.is_prefix = acl.is_prefix;
+        buf_append_str(&bytes, acl.host);
+        w.text = buf_str(&bytes);
+        problem = merge_acl(s, &w, removes);
+    }
+    buf_done(&bytes);
+    return problem;
+}
+
+static const char *take_quota(struct auth_set *s, str text, bool ignores_user)
+{
+    struct buf client = {0};
+    struct auth_word w;
+    bool is_valid = auth_quota_parse(text, ignores_user, &client, &w);
+
+    for (u32 i = s->count; is_valid && i-- > 0;)
+        if (auth_quota_is_same(&s->words[i], &w)) remove_word(s, i);
+    if (is_valid && w.quota.rate) add_word(s, &w);
+    buf_done(&client);
+    return is_valid ? NULL : bad_quota;
+}
+
+static const char *drop_scram(struct auth_set *s, enum scram_mechanism mechanism)
+{
+    const struct auth_word *w = scram_find(s, mechanism);
+
+    if (w) remove_word(s, (u32)(w - s->words));
+    return w ? NULL : no_scram;
+}
+
+/* A user has one credential for each mechanism. */
+static const char *take_scram(struct auth_set *s, str word)
+{
+    struct scram_credential c;
+
+    if (!scram_credential_parse(word, &c)) return bad_scram;
+    drop_scram(s, c.mechanism);
+    add_word(s, &(struct auth_word){.kind = AUTH_SCRAM, .text = word, .mechanism = (u8)c.mechanism});
+    return NULL;
+}
+
+/* False: it is another kind of word. */
+static bool take_kafka_word(struct auth_set *s, str word, const char **problem)
+{
+    *problem = NULL;
+    if (take_prefix(&word, "allow=")) {
+        *problem = take_acl(s, AUTH_ALLOW, word, false);
+    } else if (take_prefix(&word, "deny=")) {
+        *problem = take_acl(s, AUTH_DENY, word, false);
+    } else if (take_prefix(&word, "noallow=")) {
+        *problem = take_acl(s, AUTH_ALLOW, word, true);
+    } else if (take_prefix(&word, "nodeny=")) {
+        *problem = take_acl(s, AUTH_DENY, word, true);
+    } else if (str_is_word(word, "resetacls")) {
+        remove_kind(s, AUTH_ALLOW);
+        remove_kind(s, AUTH_DENY);
+    } else if (take_prefix(&word, "quota=")) {
+        *problem = take_quota(s, word, false);
+    } else if (take_prefix(&word, "clientquota=")) {
+        *problem = take_quota(s, word, true);
+    } else if (str_is_word(word, "resetquotas")) {
+        remove_kind(s, AUTH_QUOTA);
+    } else if (has_prefix(word, SCRAM_WORD_PREFIX)) {
+        *problem = take_scram(s, word);
+    } else if (take_prefix(&word, "noscram=")) {
+        *problem = drop_scram(s, scram_mechanism_of_hash(word));
+    } else {
+        return false;
+    }
+    return true;
+}
+
 /* ---- one word of a set ---- */
 
 static const char *take_in_set(struct auth_set *s, str word, bool outside)
@@ -413,6 +538,8 @@ static const char *drop_hash(struct auth_rules *r, str hash)
             !(text.at[0] == '#' && str_equal(str_from(text.at + 1, text.len - 1), hash)))
             continue;
         remove_word(s, i);
+        /* The SCRAM credentials may have been made from this password. */
+        if (!MUTANT(kafka_scram_outlives_password)) remove_kind(s, AUTH_SCRAM);
         return NULL;
     }
     return no_password;
@@ -461,13 +588,17 @@ static void reset(struct auth_rules *r)
 
 const char *auth_rules_take(struct auth_rules *r, str word)
 {
+    const char *problem;
+
     if (word.len == 0) return bad_syntax;
     if (word.at[0] == '(') return take_parentheses(r, word);
     if (has_blank(word)) return bad_syntax;
+    if (take_kafka_word(r->sets[0], word, &problem)) return problem;
     if (str_is_word(word, "on") || str_is_word(word, "off")) {
         r->on = str_is_word(word, "on");
     } else if (str_is_word(word, "nopass") || str_is_word(word, "resetpass")) {
         remove_kind(r->sets[0], AUTH_PASSWORD);
+        remove_kind(r->sets[0], AUTH_SCRAM);
         r->nopass = str_is_word(word, "nopass");
     } else if (str_is_word(word, "sanitize-payload") ||
                str_is_word(word, "skip-sanitize-payload")) {
@@ -531,6 +662,16 @@ void auth_word_print(const struct auth_word *w, struct buf *out)
 {
     static const char *const of_keys[] = {"", "%R~", "%W~", "~"};
 
+    if (w->kind == AUTH_ALLOW || w->kind == AUTH_DENY) {
+        struct auth_acl acl = auth_acl_of(w);
+        buf_append_text(out, w->kind == AUTH_ALLOW ? "allow=" : "deny=");
+        auth_acl_print(&acl, out);
+        return;
+    }
+    if (w->kind == AUTH_QUOTA) {
+        auth_quota_print(w, out);
+        return;
+    }
     if (w->kind == AUTH_COMMAND) buf_append_text(out, w->allows ? "+" : "-");
     if (w->kind == AUTH_KEY) buf_append_text(out, of_keys[w->access]);
     if (w->kind == AUTH_CHANNEL) buf_append_text(out, "&");
@@ -562,7 +703,8 @@ void auth_set_print(const struct auth_set *s, struct buf *out)
 
     for (u32 kind = AUTH_KEYSPACE; kind <= AUTH_CERT; kind++)
         print_kind(s, (enum auth_kind)kind, out, begun);
-    print_kind(s, AUTH_RANGE, out, begun);
+    for (u32 kind = AUTH_RANGE; kind <= AUTH_QUOTA; kind++)
+        print_kind(s, (enum auth_kind)kind, out, begun);
     put_blank(out, begun);
     auth_set_print_what(s, out);
 }
@@ -601,6 +743,7 @@ static void print_rules(const struct auth_rules *r, bool with_hashes, struct buf
     buf_append_text(out, r->on ? "on" : "off");
     if (r->nopass) buf_append_text(out, " nopass");
     if (with_hashes) print_kind(r->sets[0], AUTH_PASSWORD, out, begun);
+    if (with_hashes) print_kind(r->sets[0], AUTH_SCRAM, out, begun);
     if (r->home.len) {
         buf_append_text(out, " home=");
         buf_append_str(out, r->home);

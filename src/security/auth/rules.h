@@ -4,6 +4,9 @@
  *     +get -get +config|get +select|0 +@read -@admin           commands
  *     ~orders:* %R~stock:* allkeys resetkeys                   keys
  *     range=rw:KEYSPACE:KEY*  norange=...  resetranges         binary keys of an etcd keyspace: range.h
+ *     allow=read:topic:orders  deny=...  resetacls             Kafka's ACL bindings: acl.h
+ *     quota=produce:10mb  clientquota=...  resetquotas         Kafka's quotas: quota.h
+ *     $scram-sha-256$...  noscram=sha-256                      SCRAM credentials: scram.h
  *     &news.* allchannels resetchannels                        channels
  *     keyspace=PATTERN                                         only there, and in the home
  *     from=10.0.0.0/8  hours=mon-fri/08:00-18:00  cert=NAME    only from there, then (UTC), with that certificate
@@ -35,6 +38,10 @@ enum auth_kind {
     AUTH_CHANNEL,
     AUTH_COMMAND,
     AUTH_RANGE, /* range.h */
+    AUTH_ALLOW, /* acl.h */
+    AUTH_DENY,
+    AUTH_QUOTA, /* quota.h */
+    AUTH_SCRAM, /* scram.h */
     AUTH_KINDS
 };
 
@@ -52,7 +59,19 @@ struct auth_word {
             u16 from, to; /* minutes of the day */
             u8 days;      /* bit 0: Monday */
         } hours;
+        struct { /* `text` is the client id */
+            u64 rate;
+            u8 direction, client;
+            bool ignores_user;
+        } quota;
+        u8 mechanism; /* of SCRAM */
     };
+    struct { /* `text` is the name followed by the host, and `network` is the parsed host */
+        u32 operations;
+        u16 name_bytes;
+        u8 resource;
+        bool is_prefix;
+    } acl;
 };
 
 struct auth_set { /* one request must be allowed by one set */

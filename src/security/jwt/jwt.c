@@ -225,6 +225,17 @@ enum jwt_fault jwt_check(const struct jwt *j, str token, u64 now_us, char user[J
     return f;
 }
 
+u64 jwt_expiry_us(str token)
+{
+    u8 room[TOKEN_BYTES_MAX];
+    struct json claims;
+
+    next_part(&token);
+    u64 seconds = read_object(next_part(&token), room, &claims) ? time_of(&claims, "exp", 0) : 0;
+    json_done(&claims);
+    return u64_min(seconds, INT64_MAX / 1000000) * 1000000;
+}
+
 const char *jwt_fault_text(enum jwt_fault f)
 {
     static const char *const texts[] = {

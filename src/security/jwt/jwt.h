@@ -48,3 +48,4 @@ enum jwt_fault {
 };
 const char *jwt_fault_text(enum jwt_fault f); /* a sentence without its end */
 enum jwt_fault jwt_check(const struct jwt *j, str token, u64 now_us, char user[JWT_USER_BYTES]);
+u64 jwt_expiry_us(str token); /* since 1970, of a token that jwt_check has accepted */

@@ -2,6 +2,7 @@
  * gets the command, it says so, and who asked makes them anew. */
 #include "server/access/access.h"
 
+#include "security/auth/acl.h"
 #include "security/auth/bcrypt.h"
 #include "security/auth/range.h"
 #include "server/access/required.h"
@@ -71,6 +72,28 @@ static bool needs_level_3(const struct auth_rules *r)
     return false;
 }
 
+/* Of Kafka's rules. Each is refused where it would have no effect or an ambiguous one. */
+static const char *check_kafka_rules(const struct core *map, const struct auth_rules *r,
+                                     const struct access_wish *w)
+{
+    bool is_star = str_equal(w->name, STR(AUTH_EVERYONE));
+
+    for (u32 i = 0; i < r->sets[0]->count; i++) {
+        const struct auth_word *word = &r->sets[0]->words[i];
+        if (word->kind < AUTH_ALLOW) continue;
+        if (core_cluster(map)->version < 3)
+            return "ACL bindings, quotas and SCRAM credentials need format level 3; upgrade all "
+                   "nodes, then run `quorate version raise`";
+        if (is_star && !w->is_role) return "Kafka's rules for all users belong to the role `*`";
+        if (word->kind == AUTH_SCRAM && r->nopass)
+            return "this user needs no password: give it one before a SCRAM credential";
+        if (word->kind != AUTH_QUOTA || is_star) continue;
+        if (word->quota.ignores_user) return "clientquota= applies only to the role `*`";
+        if (w->is_role) return "quota= applies only to users and to the role `*`";
+    }
+    return NULL;
+}
+
 /* `word` is a valid rule. A range in another kind of keyspace would silently allow nothing. */
 static const char *check_range_keyspace(const struct core *map, str word)
 {
@@ -101,6 +124,7 @@ static const char *take_words(const struct core *map, struct auth_rules *r, stru
         if (!problem && core_cluster(map)->version < 3 && needs_level_3(r))
             problem = "range rules and bcrypt hashes need format level 3; upgrade all nodes, then "
                       "run `quorate version raise`";
+        if (!problem) problem = check_kafka_rules(map, r, w);
         if (!problem && !w->is_restored) problem = find_unknown(map, word);
         if (!problem && !w->is_restored) problem = check_range_keyspace(map, word);
         if (problem) return problem;

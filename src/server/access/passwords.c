@@ -3,6 +3,8 @@
  * wait for one answer. Wrong ones are counted by where they came from: behind a burst of 30, one a second is heard. */
 #include "server/access/access_internal.h"
 
+#include "server/access/credentials.h"
+
 #define GUESSES_AT_ONCE (30 * NANOS_SEC)
 #define JOB_STREAM      0x70617373u /* passwords: one at a time, beside checkpoints and the like */
 
@@ -262,6 +264,22 @@ bool access_login(struct access *a, struct access_login *l, struct principal *p,
     memcpy(j->address, address, sizeof j->address);
     begin_next(a);
     return false;
+}
+
+enum auth_reason access_login_by_proof(struct access *a, struct principal *p, str name, bool is_right)
+{
+    struct access_login l = {.principal = p, .reason = AUTH_TOO_MANY};
+    u8 address[16];
+
+    memcpy(address, p->address, sizeof address);
+    mask(address);
+    if (!guesses_too_much(a, address)) {
+        if (is_right) return access_assume(a, p, name);
+        note_wrong(a, address);
+        l.reason = AUTH_PASSWORD_WRONG;
+    }
+    access_tell_login(a, &l, name);
+    return l.reason;
 }
 
 void access_cancel(struct access_login *l)

@@ -30,7 +30,8 @@ static const char *command_problem(str word)
     if (str_equal(name, STR("admin.read")) || str_equal(name, STR("admin.write")) ||
         str_equal(name, STR("admin.users")) || str_equal(name, STR("admin.backup")) ||
         str_equal(name, STR("admin.metrics")) || str_equal(name, STR("etcd.read")) ||
-        str_equal(name, STR("etcd.write")))
+        str_equal(name, STR("etcd.write")) || str_equal(name, STR("kafka.read")) ||
+        str_equal(name, STR("kafka.write")))
         return NULL;
     const u8 *bar = memchr(name.at, '|', name.len);
     size_t len = bar ? (size_t)(bar - name.at) : name.len;

@@ -1,0 +1,175 @@
+/* See scram.h. */
+#include "security/auth/scram.h"
+
+#include "security/auth/auth.h"
+
+#include <sodium.h>
+
+const char *scram_hash_name(enum scram_mechanism m)
+{
+    return m == SCRAM_SHA_256 ? "sha-256" : "sha-512";
+}
+
+enum scram_mechanism scram_mechanism_of_hash(str name)
+{
+    for (enum scram_mechanism m = SCRAM_SHA_256; m < SCRAM_MECHANISMS_END; m++)
+        if (str_equal(name, str_of(scram_hash_name(m)))) return m;
+    return 0;
+}
+
+size_t scram_key_bytes(enum scram_mechanism m)
+{
+    return m == SCRAM_SHA_256 ? crypto_hash_sha256_BYTES : crypto_hash_sha512_BYTES;
+}
+
+/* ---- the stored word ---- */
+
+void scram_base64_append(struct buf *out, const u8 *data, size_t bytes)
+{
+    size_t room = sodium_base64_encoded_len(bytes, sodium_base64_VARIANT_ORIGINAL);
+
+    sodium_bin2base64((char *)buf_reserve(out, room), room, data, bytes,
+                      sodium_base64_VARIANT_ORIGINAL);
+    buf_extend(out, room - 1); /* without the NUL */
+}
+
+bool scram_base64_read(str text, u8 *out, size_t room, size_t *bytes)
+{
+    return text.len && sodium_base642bin(out, room, (const char *)text.at, text.len, NULL, bytes,
+                                         NULL, sodium_base64_VARIANT_ORIGINAL) == 0;
+}
+
+static str next_field(str *text)
+{
+    const u8 *end = text->len ? memchr(text->at, '$', text->len) : NULL;
+    str field = str_from(text->at, end ? (size_t)(end - text->at) : 0);
+
+    if (end) *text = str_from(end + 1, text->len - field.len - 1);
+    return field;
+}
+
+static bool read_key(str text, enum scram_mechanism m, u8 *out)
+{
+    size_t bytes;
+
+    return scram_base64_read(text, out, SCRAM_KEY_BYTES_MAX, &bytes) && bytes == scram_key_bytes(m);
+}
+
+bool scram_credential_parse(str word, struct scram_credential *out)
+{
+    const str prefix = STR(SCRAM_WORD_PREFIX);
+    struct scram_credential c = {0};
+    i64 iterations;
+
+    if (!str_begins(word, prefix)) return false;
+    word = str_from(word.at + prefix.len, word.len - prefix.len);
+    c.mechanism = scram_mechanism_of_hash(next_field(&word));
+    if (!c.mechanism || !str_to_i64(next_field(&word), &iterations)) return false;
+    if (iterations < SCRAM_ITERATIONS_MIN || iterations > SCRAM_ITERATIONS_MAX) return false;
+    c.iterations = (u32)iterations;
+    if (!scram_base64_read(next_field(&word), c.salt, sizeof c.salt, &c.salt_bytes)) return false;
+    if (!read_key(next_field(&word), c.mechanism, c.stored_key)) return false;
+    if (!read_key(word, c.mechanism, c.server_key)) return false;
+    *out = c;
+    return true;
+}
+
+void scram_credential_print(const struct scram_credential *c, struct buf *out)
+{
+    buf_printf(out, SCRAM_WORD_PREFIX "%s$%u$", scram_hash_name(c->mechanism), c->iterations);
+    scram_base64_append(out, c->salt, c->salt_bytes);
+    buf_append_u8(out, '$');
+    scram_base64_append(out, c->stored_key, scram_key_bytes(c->mechanism));
+    buf_append_u8(out, '$');
+    scram_base64_append(out, c->server_key, scram_key_bytes(c->mechanism));
+}
+
+const struct auth_word *scram_find(const struct auth_set *s, enum scram_mechanism m)
+{
+    for (u32 i = 0; i < s->count; i++)
+        if (s->words[i].kind == AUTH_SCRAM && s->words[i].mechanism == m) return &s->words[i];
+    return NULL;
+}
+
+/* ---- keys: RFC 5802, section 3 ---- */
+
+static void hash(enum scram_mechanism m, const u8 *key, u8 *out)
+{
+    if (m == SCRAM_SHA_256)
+        crypto_hash_sha256(out, key, crypto_hash_sha256_BYTES);
+    else
+        crypto_hash_sha512(out, key, crypto_hash_sha512_BYTES);
+}
+
+static void hmac(enum scram_mechanism m, str key, str message, u8 *out)
+{
+    if (m == SCRAM_SHA_256) {
+        crypto_auth_hmacsha256_state state;
+        crypto_auth_hmacsha256_init(&state, key.at, key.len);
+        crypto_auth_hmacsha256_update(&state, message.at, message.len);
+        crypto_auth_hmacsha256_final(&state, out);
+    } else {
+        crypto_auth_hmacsha512_state state;
+        crypto_auth_hmacsha512_init(&state, key.at, key.len);
+        crypto_auth_hmacsha512_update(&state, message.at, message.len);
+        crypto_auth_hmacsha512_final(&state, out);
+    }
+}
+
+void scram_set_salted_password(struct scram_credential *c, str salted_password)
+{
+    u8 client_key[SCRAM_KEY_BYTES_MAX];
+
+    hmac(c->mechanism, salted_password, STR("Client Key"), client_key);
+    hash(c->mechanism, client_key, c->stored_key);
+    hmac(c->mechanism, salted_password, STR("Server Key"), c->server_key);
+    auth_wipe(client_key, sizeof client_key);
+}
+
+/* PBKDF2 with one block of output. */
+void scram_set_password(struct scram_credential *c, str password)
+{
+    size_t bytes = scram_key_bytes(c->mechanism);
+    u8 block[SCRAM_SALT_BYTES_MAX + 4] = {0};
+    u8 salted[SCRAM_KEY_BYTES_MAX] = {0};
+
+    mem_copy(block, c->salt, c->salt_bytes);
+    block[c->salt_bytes + 3] = 1;
+    for (u32 round = 0; round < c->iterations; round++) {
+        hmac(c->mechanism, password, str_from(block, round ? bytes : c->salt_bytes + 4), block);
+        for (size_t i = 0; i < bytes; i++) salted[i] ^= block[i];
+    }
+    scram_set_salted_password(c, str_from(salted, bytes));
+    auth_wipe(block, sizeof block);
+    auth_wipe(salted, sizeof salted);
+}
+
+bool scram_proof_is_right(const struct scram_credential *c, str auth_message, const u8 *proof)
+{
+    size_t bytes = scram_key_bytes(c->mechanism);
+    u8 client_key[SCRAM_KEY_BYTES_MAX];
+    u8 stored_key[SCRAM_KEY_BYTES_MAX];
+
+    hmac(c->mechanism, str_from(c->stored_key, bytes), auth_message, client_key);
+    for (size_t i = 0; i < bytes; i++) client_key[i] ^= proof[i];
+    hash(c->mechanism, client_key, stored_key);
+    auth_wipe(client_key, sizeof client_key);
+    return sodium_memcmp(stored_key, c->stored_key, bytes) == 0;
+}
+
+void scram_server_signature(const struct scram_credential *c, str auth_message,
+                            u8 out[SCRAM_KEY_BYTES_MAX])
+{
+    hmac(c->mechanism, str_from(c->server_key, scram_key_bytes(c->mechanism)), auth_message, out);
+}
+
+/* The stored key is zero, and nobody knows a preimage of that. */
+void scram_decoy(enum scram_mechanism m, str key, str name, struct scram_credential *out)
+{
+    u8 salt_key[SCRAM_KEY_BYTES_MAX];
+
+    *out = (struct scram_credential){m, SCRAM_ITERATIONS, .salt_bytes = AUTH_SALT_BYTES};
+    hmac(m, key, STR("quorate scram decoy"), salt_key);
+    hmac(m, str_from(salt_key, scram_key_bytes(m)), name, out->salt);
+    auth_wipe(salt_key, sizeof salt_key);
+}
