@@ -1,5 +1,6 @@
 /* `quorate user` and `quorate role`: who may do what. Passwords are hashed here, so that no other machine sees them. */
-#include "security/auth/auth.h"
+#include "security/auth/acl.h"
+#include "security/auth/scram.h"
 #include "cli/common/commands.h"
 #include "cli/common/table.h"
 #include "cli/common/verbs.h"
@@ -27,7 +28,8 @@ static void add_user(struct table *t, const struct json *j, u32 u)
     if (nopass)
         table_cell(t, "none needed");
     else
-        table_cell(t, "%lu", json_get_u64(j, u, "passwords"));
+        table_cell(t, "%lu%s", json_get_u64(j, u, "passwords"),
+                   json_get_true(j, u, "scram") ? " + SCRAM" : "");
     table_str(t, json_get_str(j, u, "rules"));
 }
 
@@ -112,6 +114,22 @@ static bool put_password(struct buf *out, str password)
     return put;
 }
 
+static bool put_scram(struct buf *out, str password)
+{
+    struct buf word = {0};
+    bool put = true;
+
+    for (enum scram_mechanism m = SCRAM_SHA_256; put && m < SCRAM_MECHANISMS_END; m++) {
+        struct scram_credential c = {m, SCRAM_ITERATIONS, .salt_bytes = AUTH_SALT_BYTES};
+        if (getrandom(c.salt, c.salt_bytes, 0) != AUTH_SALT_BYTES) return false;
+        scram_set_password(&c, password);
+        scram_credential_print(&c, &word);
+        put = put_word(out, buf_str(&word));
+        buf_done(&word);
+    }
+    return put;
+}
+
 static int post(struct verb_call *call, const struct buf *words, const char *done)
 {
     struct buf text = {0};
@@ -165,15 +183,19 @@ static int password(struct verb_call *call)
 {
     char first[AUTH_PASSWORD_BYTES_MAX + 2], again[AUTH_PASSWORD_BYTES_MAX + 2];
     struct buf words = {0};
+    bool with_scram = call->word_count > 1;
     int status;
 
+    if (with_scram && strcmp(call->words[1], "scram") != 0)
+        return call_fail(call, "INVALID", "only `scram` may follow the name; nothing was done");
     if (!who_read_secret("New password: ", first, sizeof first))
         return call_fail(call, "INVALID",
                          "expected the password as one line of input; nothing was done");
     if (isatty(STDIN_FILENO) && (!who_read_secret("Repeat the password: ", again, sizeof again) ||
                                  strcmp(first, again) != 0))
         return call_fail(call, "INVALID", "the passwords do not match; nothing was done");
-    if (put_word(&words, STR("resetpass")) && put_password(&words, str_of(first)))
+    if (put_word(&words, STR("resetpass")) && put_password(&words, str_of(first)) &&
+        (!with_scram || put_scram(&words, str_of(first))))
         status = post(call, &words, "now has only this password");
     else
         status = call_fail(call, "INVALID", "a password has at most %d bytes",
@@ -253,12 +275,11 @@ static bool find_verb(str name, str keyspace, struct auth_request *out)
     return str_equal(out->command, name);
 }
 
-static int tell(struct verb_call *call, const struct auth_user *u, const struct auth_request *r,
-                const struct scene *s)
+static int print_verdict(struct verb_call *call, const struct auth_user *u,
+                         const struct auth_request *r, const struct scene *s, struct auth_verdict v)
 {
-    struct auth_verdict v;
     struct buf text = {0}, rule = {0}, supposed = {0}, out = {0};
-    bool first = true, may = auth_may(u, r, &s->place, &v);
+    bool first = true, may = v.reason == AUTH_OK;
 
     auth_explain(u, r, &v, &text);
     if (may) auth_print_supposed(u, &v, &s->place, &supposed);
@@ -287,6 +308,37 @@ static int tell(struct verb_call *call, const struct auth_user *u, const struct 
     return may ? 0 : 1;
 }
 
+static int tell(struct verb_call *call, const struct auth_user *u, const struct auth_request *r,
+                const struct scene *s)
+{
+    struct auth_verdict v;
+
+    auth_may(u, r, &s->place, &v);
+    return print_verdict(call, u, r, s, v);
+}
+
+/* kafka OPERATION RESOURCE [NAME] */
+static int explain_kafka(struct verb_call *call, const struct auth_user *u, const struct scene *s)
+{
+    struct auth_acl_question q = {.name = s->argc > 3 ? s->argv[3] : KAFKA_CLUSTER_NAME};
+    struct auth_verdict v;
+
+    if (s->argc >= 3) {
+        q.operation = auth_operation_named(s->argv[1]);
+        q.resource = auth_resource_named(s->argv[2]);
+    }
+    if (q.operation <= KAFKA_OP_ALL || !q.resource ||
+        s->argc != (q.resource == KAFKA_ON_CLUSTER ? 3 : 4))
+        return call_fail(call, "INVALID",
+                         "expected an operation and a resource, such as `kafka read topic orders` "
+                         "or `kafka describe cluster`");
+    struct auth_rules *everyone = auth_rules_parse(role_rules(&call->answer, STR(AUTH_EVERYONE)));
+    auth_acl_allows(u, everyone, &q, &s->place, &v);
+    int status = print_verdict(call, u, &(struct auth_request){0}, s, v);
+    auth_rules_free(everyone);
+    return status;
+}
+
 static int explain(struct verb_call *call)
 {
     struct scene s = {0};
@@ -308,6 +360,8 @@ static int explain(struct verb_call *call)
     if (cmd && cmd->flags & CMD_CONTAINER && s.argc > 1) cmd = redis_sub(cmd, s.argv[1]);
     if (find_verb(s.argv[0], s.keyspace, &verb)) {
         status = tell(call, u, &verb, &s);
+    } else if (str_is_word(s.argv[0], "kafka")) {
+        status = explain_kafka(call, u, &s);
     } else if (!cmd || !command_takes(cmd, s.argc)) {
         status = call_fail(call, "INVALID",
                            cmd ? "invalid arguments for %.*s" : "there is no command %.*s",
@@ -330,8 +384,10 @@ static const struct verb verbs[] = {
      "create a user or change its rules: on, off, role=NAME, +get, -@admin, '~orders:*', "
      "home=KEYSPACE, from=10.0.0.0/8, ... (docs/reference/security.md)",
      2, VERB_WORDS_MAX, VERB_POSTS | VERB_MINUS, set},
-    {"password", "NAME", "set a user's password, from a prompt or one line of standard input", 1, 1,
-     VERB_POSTS, password},
+    {"password", "NAME [scram]",
+     "set a user's password, from a prompt or one line of standard input; with scram, also for "
+     "Kafka's SCRAM",
+     1, 2, VERB_POSTS, password},
     {"del", "NAME", "delete a user and close its connections", 1, 1, VERB_POSTS | VERB_ASKS, del},
     {"explain", "NAME [keyspace=NAME] [from=ADDRESS] [at=TIME] [cert=NAME] COMMAND [KEY...]",
      "show whether a user may run a command, and the deciding rule; exit status 1 if denied", 2,
@@ -347,6 +403,8 @@ const struct noun user_noun = {
     "  quorate user password admin\n"
     "  quorate user set shop on +@read +@write '~cart:*' home=orders from=10.0.0.0/8\n"
     "  quorate user explain shop get cart:7\n"
+    "  quorate user set billing on allow=read:topic:orders allow=read:group:billing\n"
+    "  quorate user explain billing kafka read topic orders\n"
     "  quorate user set default off\n"};
 
 static const struct verb role_verbs[] = {

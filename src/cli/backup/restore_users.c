@@ -1,6 +1,6 @@
 #include "cli/backup/restore_users.h"
 
-#include "security/auth/auth.h"
+#include "security/auth/acl.h"
 #include "base/hex.h"
 #include "base/mem.h"
 #include "cli/common/who.h"
@@ -137,12 +137,13 @@ static bool next_role(str *rules, str *role)
     return false;
 }
 
-/* A user keeps the name of a role that was dropped. */
+/* A user keeps the name of a role that was dropped. The role `*` applies to every user. */
 static bool is_named_by_present_user(const struct accounts *s, str name)
 {
     const struct json *j = &s->present;
     u32 all = json_get(j, 0, "users");
 
+    if (str_equal(name, STR(AUTH_EVERYONE)) && !json_get_true(j, 0, "open")) return true;
     for (u32 i = json_each(j, all, 0); i; i = json_each(j, all, i))
         for (str rules = json_get_str(j, i, "rules"), role; next_role(&rules, &role);)
             if (str_equal(role, name)) return true;
@@ -151,6 +152,10 @@ static bool is_named_by_present_user(const struct accounts *s, str name)
 
 static bool has_other_role(struct accounts *s, str rules)
 {
+    str everyone = backup_role_rules(s, STR(AUTH_EVERYONE));
+
+    if (everyone.len && !str_equal(everyone, present_rules(s, true, STR(AUTH_EVERYONE))))
+        return true;
     for (str role; next_role(&rules, &role);)
         if (!auth_role_named(role) &&
             !str_equal(backup_role_rules(s, role), present_rules(s, true, role)))

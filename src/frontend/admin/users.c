@@ -1,6 +1,7 @@
 /* Users and roles as people read and write them: rules in the words of auth/rules.h. Hashes of passwords leave for a backup
  * alone; others are told that there is one. */
 #include "base/hex.h"
+#include "security/auth/scram.h"
 #include "server/access/access.h"
 #include "frontend/admin/commands.h"
 
@@ -44,6 +45,8 @@ static void put_rules(struct buf *out, str name, bool is_role, str text)
         json_put_bool(out, &first, "on", r->on);
         json_put_bool(out, &first, "without-password", r->nopass);
         json_put_number(out, &first, "passwords", passwords);
+        if (scram_find(own, SCRAM_SHA_256) || scram_find(own, SCRAM_SHA_512))
+            json_put_bool(out, &first, "scram", true);
     }
     if (r) auth_rules_print_public(r, &rules);
     if (!r) json_put_bool(out, &first, "understood", false); /* of a newer program */
