@@ -1,0 +1,24 @@
+/* See frontend/kafka/audit.h. */
+#include "frontend/kafka/audit.h"
+
+#include "frontend/kafka/security/security.h"
+#include "server/node/audit.h"
+
+void kafka_audit(struct kafka_call *call, str subject, enum kafka_error result)
+{
+    struct buf what = {0};
+
+    if (!call->conn || !call->frontend->self->config.has_audit) return;
+    buf_printf(&what, "%s ", kafka_schema_of(call->handler->key)->name);
+    buf_append_str(&what, subject);
+    audit_tell(node_audit(call->frontend->node),
+               &(struct audit_event){.event = "admin",
+                                     .user = principal_name(&call->conn->login->identity.principal),
+                                     .from = str_of(call->conn->peer),
+                                     .what = buf_str(&what),
+                                     .result = result == KAFKA_NONE ? "OK"
+                                               : result == KAFKA_REQUEST_TIMED_OUT
+                                                   ? AUDIT_UNKNOWN
+                                                   : kafka_error_name(result)});
+    buf_done(&what);
+}
