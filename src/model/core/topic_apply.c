@@ -116,15 +116,40 @@ static struct core_uuid make_id(const struct core *c, u32 keyspace)
     return id;
 }
 
-static void update(struct core_call *call, struct core_keyspace *k, str assignment,
-                   const struct topic_decision *d)
+static void take_decision(struct core_keyspace *k, const struct topic_decision *d)
 {
     k->settings[CORE_PARTITIONS] = d->partitions;
     k->settings[CORE_REPLICAS] = d->replicas;
     k->settings[CORE_DURABILITY] = (u64)d->config.values[CORE_TOPIC_DURABILITY];
     k->topic_config = d->config;
+}
+
+static void init_topic(struct core_keyspace *k, str name, const struct topic_decision *d)
+{
+    *k = (struct core_keyspace){.name.len = (u8)name.len};
+    mem_copy(k->name.bytes, name.at, name.len);
+    core_keyspace_settings_default(k->settings);
+    k->settings[CORE_MODEL] = CORE_MODEL_TOPIC;
+    take_decision(k, d);
+}
+
+void core_topic_preview(const struct core *c, const struct core_topic_change *create,
+                        struct core_keyspace *out)
+{
+    struct topic_decision decision;
+    struct buf reason = {0};
+    enum core_topic_refusal refusal = core_topic_decide(c, create, &decision, &reason);
+
+    assert(!refusal);
+    init_topic(out, create->name, &decision);
+}
+
+static void save(struct core_call *call, struct core_keyspace *k, str assignment,
+                 const struct topic_decision *d)
+{
     core_save_keyspace(call, k);
     add_partitions(call, k, assignment, d);
+    buf_append_u32(&call->result, k->id);
 }
 
 static void create(struct core_call *call, const struct core_topic_change *change,
@@ -134,15 +159,11 @@ static void create(struct core_call *call, const struct core_topic_change *chang
     struct core *c = call->core;
     struct core_keyspace *k = mem_zalloc(sizeof *k);
 
+    init_topic(k, change->name, d);
     k->id = c->cluster.next_keyspace++;
-    k->name.len = (u8)change->name.len;
-    mem_copy(k->name.bytes, change->name.at, change->name.len);
     k->topic_id = mem_equal(&change->id, &nil, sizeof nil) ? make_id(c, k->id) : change->id;
-    core_keyspace_settings_default(k->settings);
-    k->settings[CORE_MODEL] = CORE_MODEL_TOPIC;
     core_add_keyspace(c, k);
-    update(call, k, change->assignment, d);
-    buf_append_u32(&call->result, k->id);
+    save(call, k, change->assignment, d);
 }
 
 static void create_coordinator(struct core_call *call)
@@ -166,8 +187,8 @@ static void carry_out(struct core_call *call, const struct core_topic_change *ch
     case CORE_TOPIC_CREATE_ON_USE: create(call, change, d); break;
     case CORE_TOPIC_ALTER:
         if (change->replicas) end_assignments(call, k);
-        update(call, k, change->assignment, d);
-        buf_append_u32(&call->result, k->id);
+        take_decision(k, d);
+        save(call, k, change->assignment, d);
         break;
     case CORE_TOPIC_DELETE: core_delete_keyspace(call, k); break;
     case CORE_TOPIC_ASSIGN:

@@ -196,12 +196,20 @@ static i64 new_value(const struct check *k, enum core_topic_setting s, enum core
     return scope == CORE_OF_TOPIC ? cluster_setting(k, s) : core_topic_setting_info(s)->normal;
 }
 
+/* `low` must be at most `high`, or with a `gap` of 1 below it. */
+static bool check_order(struct check *k, enum core_topic_scope scope, enum core_topic_setting low,
+                        enum core_topic_setting high, i64 gap)
+{
+    return new_value(k, low, scope) <= new_value(k, high, scope) - gap ||
+           refuse(k, CORE_TOPIC_BAD_SETTING, "%s must %s %s",
+                  core_topic_setting_info(low)->names[scope], gap ? "be below" : "not exceed",
+                  core_topic_setting_info(high)->names[scope]);
+}
+
 static bool check_compaction_lags(struct check *k, enum core_topic_scope scope)
 {
-    return new_value(k, CORE_TOPIC_MIN_COMPACTION_LAG_MS, scope) <=
-               new_value(k, CORE_TOPIC_MAX_COMPACTION_LAG_MS, scope) ||
-           refuse(k, CORE_TOPIC_BAD_SETTING,
-                  "min.compaction.lag.ms must not exceed max.compaction.lag.ms");
+    return check_order(k, scope, CORE_TOPIC_MIN_COMPACTION_LAG_MS, CORE_TOPIC_MAX_COMPACTION_LAG_MS,
+                       0);
 }
 
 static bool check_min_insync(struct check *k, u32 replicas)
@@ -304,7 +312,11 @@ static bool check_defaults(struct check *k)
 
     k->decision->config = k->core->cluster.topic_defaults;
     return take_settings(k, CORE_OF_CLUSTER) && check_compaction_lags(k, CORE_OF_CLUSTER) &&
-           check_min_insync(k, USUAL_REPLICAS);
+           check_min_insync(k, USUAL_REPLICAS) &&
+           check_order(k, CORE_OF_CLUSTER, CORE_TOPIC_GROUP_MIN_SESSION_MS,
+                       CORE_TOPIC_GROUP_MAX_SESSION_MS, 0) &&
+           check_order(k, CORE_OF_CLUSTER, CORE_TOPIC_CONSUMER_HEARTBEAT_MS,
+                       CORE_TOPIC_CONSUMER_SESSION_MS, 1);
 }
 
 static bool check_coordinator(struct check *k)

@@ -115,6 +115,18 @@ static const struct core_topic_setting_info settings[CORE_TOPIC_SETTINGS] = {
                                                INT(3, 1, CORE_VOTERS_MAX)},
     [CORE_TOPIC_PRODUCER_EXPIRATION_MS] = {{NULL, "producer.id.expiration.ms"},
                                            INT(DAY_MS, 1, INT32_MAX)},
+    [CORE_TOPIC_OFFSETS_RETENTION_MINUTES] = {{NULL, "offsets.retention.minutes"},
+                                              INT(7 * 24 * 60, 1, INT32_MAX)},
+    [CORE_TOPIC_GROUP_MIN_SESSION_MS] = {{NULL, "group.min.session.timeout.ms"},
+                                         INT(6000, 1, INT32_MAX)},
+    [CORE_TOPIC_GROUP_MAX_SESSION_MS] = {{NULL, "group.max.session.timeout.ms"},
+                                         INT(30 * 60 * 1000, 1, INT32_MAX)},
+    [CORE_TOPIC_GROUP_INITIAL_DELAY_MS] = {{NULL, "group.initial.rebalance.delay.ms"},
+                                           INT(500, 0, INT32_MAX)},
+    [CORE_TOPIC_CONSUMER_SESSION_MS] = {{NULL, "group.consumer.session.timeout.ms"},
+                                        INT(45000, 1000, INT32_MAX)},
+    [CORE_TOPIC_CONSUMER_HEARTBEAT_MS] = {{NULL, "group.consumer.heartbeat.interval.ms"},
+                                          INT(2000, 50, INT32_MAX)},
 };
 _Static_assert(CORE_TOPIC_SETTINGS < 64, "struct core_topic_config has a bit for each");
 

@@ -105,6 +105,10 @@ enum core_topic_refusal {
 enum core_topic_refusal
 core_topic_check(const struct core *c, const struct core_topic_change *change, struct buf *reason);
 
+/* The name, settings and topic_config that an accepted CREATE would give the topic. */
+void core_topic_preview(const struct core *c, const struct core_topic_change *create,
+                        struct core_keyspace *out);
+
 /* The command for cluster_ask or wish_begin. It borrows from `body`, which the caller frees. A
  * successful creation or ALTER returns keyspace:u32. */
 void core_topic_command(const struct core_topic_change *change, struct buf *body,

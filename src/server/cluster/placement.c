@@ -400,6 +400,8 @@ static void carry_out_settings(struct cluster *c, const struct core *map, struct
                                                 .bytes_max = k->settings[CORE_HISTORY_BYTES],
                                                 .revisions = k->settings[CORE_HISTORY_REVISIONS],
                                                 .changed = k->changed});
+    host_configure_fn configure = c->host->configure[core_keyspace_model(k)->machine];
+    if (configure) configure(part_machine(h->part), map, k);
     parts_touch(c->parts, h);
 }
 

@@ -9,6 +9,13 @@
 #include "server/host/walltime.h"
 #include "server/self/self.h"
 
+struct core;
+struct core_keyspace;
+
+/* Gives a state machine the settings of its keyspace that only its model knows. */
+typedef void (*host_configure_fn)(struct machine *m, const struct core *map,
+                                  const struct core_keyspace *k);
+
 struct replica_host {
     struct self *self;
     struct support *support;
@@ -17,8 +24,9 @@ struct replica_host {
     struct wal *wal;
     struct slow_disk disk; /* of the log */
     struct parts *parts;
-    struct replicas replicas;                    /* the catalog */
-    parts_machine_fn machines[REPLICA_MACHINES]; /* who makes them, by enum replica_machine */
+    struct replicas replicas;                      /* the catalog */
+    parts_machine_fn machines[REPLICA_MACHINES];   /* who makes them, by enum replica_machine */
+    host_configure_fn configure[REPLICA_MACHINES]; /* NULL: it has none */
 
     /* As this start found it. */
     bool accepts_loss; /* an operator goes on with what is left: server/self/directory.h */

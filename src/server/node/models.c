@@ -6,7 +6,9 @@
 #include "model/kv/redis/prepare.h"
 #include "model/mvcc/backup.h"
 #include "model/mvcc/machine.h"
+#include "model/topic/machine.h"
 #include "server/node/node_state.h"
+#include "server/node/topic_settings.h"
 
 #define WALK_ROWS_PER_TURN 10000 /* about 2 ms */
 
@@ -34,9 +36,17 @@ static struct machine *mvcc_machine(void *context, struct store *store,
     return mvcc_machine_new(store, &(struct mvcc_options){.keyspace_first = place->keyspace_first});
 }
 
+static struct machine *topic_machine(void *context, struct store *store,
+                                     const struct parts_place *place)
+{
+    (void)context, (void)store, (void)place;
+    return topic_machine_new(&(struct topic_options){0});
+}
+
 static const struct node_model models[REPLICA_MACHINES] = {
     [REPLICA_REDIS] = {redis_machine, &kv_txn_model, &kv_backup_format},
     [REPLICA_MVCC] = {mvcc_machine, NULL, &mvcc_backup_format},
+    [REPLICA_TOPIC] = {topic_machine, .configure = node_configure_topic},
 };
 
 const struct node_model *node_model_of(const struct core_keyspace *k)
@@ -48,6 +58,8 @@ const struct node_model *node_model_at(u32 machine) { return &models[machine]; }
 
 void node_models_register(struct replica_host *host)
 {
-    for (u32 i = 0; i < REPLICA_MACHINES; i++)
+    for (u32 i = 0; i < REPLICA_MACHINES; i++) {
         if (models[i].make_machine) host->machines[i] = models[i].make_machine;
+        host->configure[i] = models[i].configure;
+    }
 }

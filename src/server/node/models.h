@@ -12,6 +12,7 @@ struct node_model {
     parts_machine_fn make_machine;      /* its context is the node's struct self */
     const struct txn_model *txn;        /* for the transaction coordinator */
     const struct backup_format *backup; /* of its records, with the model that restores them */
+    host_configure_fn configure;        /* optional */
 };
 
 /* NULL stands for the keyspace `default` before the node has a cluster map. */

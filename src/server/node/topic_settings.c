@@ -1,0 +1,36 @@
+/* See topic_settings.h. */
+#include "server/node/topic_settings.h"
+
+#include "base/assert.h"
+#include "model/core/topic_settings.h"
+#include "model/topic/machine.h"
+
+/* Kafka writes "no limit" as -1 in some settings and as the greatest number in others. */
+static u64 value_of(const struct core *map, const struct core_keyspace *k,
+                    enum core_topic_setting s)
+{
+    i64 value = core_topic_setting(map, k, s);
+
+    return value < 0 || value == INT64_MAX ? TOPIC_UNLIMITED : (u64)value;
+}
+
+void node_configure_topic(struct machine *m, const struct core *map, const struct core_keyspace *k)
+{
+    u64 policy = value_of(map, k, CORE_TOPIC_CLEANUP_POLICY);
+    struct topic_settings settings = {
+        .deletes = policy & CORE_CLEANUP_DELETE,
+        .compacts = policy & CORE_CLEANUP_COMPACT,
+        .retention_ms = value_of(map, k, CORE_TOPIC_RETENTION_MS),
+        .retention_bytes = value_of(map, k, CORE_TOPIC_RETENTION_BYTES),
+        .segment_bytes = value_of(map, k, CORE_TOPIC_SEGMENT_BYTES),
+        .segment_ms = (u64)core_topic_setting(map, k, CORE_TOPIC_SEGMENT_MS),
+        .min_compaction_lag_ms = (u64)core_topic_setting(map, k, CORE_TOPIC_MIN_COMPACTION_LAG_MS),
+        .max_compaction_lag_ms = value_of(map, k, CORE_TOPIC_MAX_COMPACTION_LAG_MS),
+        .delete_retention_ms = (u64)core_topic_setting(map, k, CORE_TOPIC_DELETE_RETENTION_MS),
+        .min_cleanable_dirty_ppm = (u32)value_of(map, k, CORE_TOPIC_MIN_CLEANABLE_DIRTY_PPM),
+        .producer_expiration_ms = value_of(map, k, CORE_TOPIC_PRODUCER_EXPIRATION_MS),
+    };
+    bool is_topic = topic_machine_configure(m, &settings);
+
+    assert(is_topic);
+}
