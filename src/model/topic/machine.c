@@ -8,7 +8,7 @@
 #define SEGMENT_BYTES_MAX (2048 * MIB)
 
 _Static_assert(SEGMENT_BYTES_MAX + 2 * KAFKA_RECORDS_BYTES_MAX < SEGMENT_FILE_BYTES_MAX,
-              "a file may grow when compaction compresses its batches again");
+               "a file may grow when compaction compresses its batches again");
 
 static struct topic *mine(const struct machine *base)
 {
