@@ -3,6 +3,7 @@
 #include "server/node/space.h"
 
 #include "server/node/node_state.h"
+#include "server/node/segment_metrics.h"
 
 /* Partitions write only what finds room in the log that there is. */
 static void tell_parts(struct node *n, bool full)
@@ -75,4 +76,5 @@ void space_metrics(const struct node *n, struct buf *out)
                          "# TYPE quorate_node_disk_full gauge\n");
     put_node(out, n->self.config.self, self_is_full(&n->self));
     for (u32 i = 0; i < count; i++) put_node(out, peers[i].id, peers[i].alive && peers[i].status.marks & STATUS_DISK_FULL);
+    segment_metrics(parts_segment_pool(n->host.parts), out);
 }
