@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-enum { STEPS = 500, BATCH_RECORDS = 6, RECORDS_MAX = STEPS * BATCH_RECORDS };
+enum { STEPS = 500, BATCH_RECORDS = 6, RECORDS_MAX = (STEPS + 1) * BATCH_RECORDS };
 enum { KEYS = 24, PRODUCERS = 12, GAP_MS = 10, VALUE_BYTES_MAX = 60 };
 
 struct model_record {
@@ -30,7 +30,7 @@ struct model_producer {
 struct world {
     struct fixture *f;
     struct prng prng;
-    bool log_append_time;
+    bool log_append_time, only_tombstones;
     u64 start, end;
     struct model_record records[RECORDS_MAX];
     struct model_producer producers[PRODUCERS];
@@ -56,6 +56,7 @@ static struct topic_reply send(struct world *w, struct kafka_batch header, i32 c
                                    .timestamp = (i64)(now_ms - below(w, 40)),
                                    .appended_ms = now_ms,
                                    .epoch = (i32)w->f->term};
+        if (w->only_tombstones) r->value_bytes = 0;
         memset(values[i], r->fill, VALUE_BYTES_MAX);
         records[i] = (struct kafka_record){.timestamp = r->timestamp, .key = str_from(&r->key, 1)};
         if (r->value_bytes) records[i].value = str_from(values[i], r->value_bytes);
@@ -273,6 +274,8 @@ static void check_rest(struct world *w)
 {
     bool has_later[KEYS] = {0};
 
+    w->only_tombstones = true; /* so the last batch becomes empty */
+    expect_append(w, KAFKA_BATCH_NO_PRODUCER, 2);
     w->f->settings.min_cleanable_dirty_ppm = 0;
     fixture_configure(w->f);
     for (u32 i = 0; i < 200; i++) {
@@ -344,7 +347,7 @@ static void run(u64 seed, bool deletes, bool compacts)
     mem_free(w);
 }
 
-static u64 seeds(void) { return getenv("SEEDS") ? strtoull(getenv("SEEDS"), NULL, 10) : 6; }
+static u64 seeds(void) { return getenv("SEEDS") ? strtoull(getenv("SEEDS"), NULL, 10) : 12; }
 
 TEST(model, agrees_under_retention)
 {

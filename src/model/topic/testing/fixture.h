@@ -3,6 +3,8 @@
  * them again. A reply is valid until the next request. */
 #pragma once
 
+#define FAKE_FILES_MAX 2048 /* each pass of a compaction makes a file */
+
 #include "model/topic/machine.h"
 #include "replica/machine/files.h"
 #include "replica/machine/machine.h"

@@ -18,7 +18,9 @@
 #include <stdlib.h>
 
 #define FAKE_SECTOR    512
+#ifndef FAKE_FILES_MAX
 #define FAKE_FILES_MAX 256
+#endif
 #define FAKE_OPS_MAX   64
 
 struct fake_write {
