@@ -130,7 +130,7 @@ set_source_files_properties(src/model/saga/saga.c PROPERTIES OBJECT_DEPENDS ${sa
 enable_testing()
 
 # These run a second time, with everything they write encrypted.
-set(encrypted_too store_kvs_contract_test store_rocks_crash_test store_rocks_damage_test wal_crash_test wal_recover_test
+set(encrypted_too part_transfers_test store_kvs_contract_test store_rocks_crash_test store_rocks_damage_test wal_crash_test wal_recover_test
     wal_unit_test segments_segments_test segments_crash_test)
 
 # Optimizing the code of a test takes longer than running it, except for these. The libraries under test are always optimized.

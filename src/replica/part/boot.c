@@ -1,7 +1,7 @@
 /* Boot: the store's marker, then what the write-ahead log says, then Raft. "The marker wins":
  * entries that do not connect to it are dropped; hard state never is. docs/formats/marker.md,
  * docs/formats/wal.md. */
-#include "replica/part/part_internal.h"
+#include "replica/part/transfers.h"
 
 #include "base/bytes.h"
 
@@ -461,6 +461,7 @@ err part_boot(struct part *p, struct wal *wal)
     raft_boot_done(p->raft, p->apply.applied, p->now);
     members_boot(p);
     memory_booted(p);
+    transfers_boot(p);
     boot_clear(b, (struct log_pos){0, 0});
     mem_free(b->entries);
     mem_free(b->config);

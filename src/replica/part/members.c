@@ -4,7 +4,7 @@
  *
  * Frames without replica numbers are of a node that knows founding members only, whose numbers are
  * their nodes'. */
-#include "replica/part/part_internal.h"
+#include "replica/part/transfers.h"
 
 #include <stdio.h>
 
@@ -130,6 +130,7 @@ void members_on_peer_lost(struct part *p, node_id node, bool restarted)
         struct raft_event ev = {.kind = RAFT_UNREACHABLE, .peer = id, .rejected = restarted};
         log_step_or_fail(p, &ev);
         shipping_on_peer_lost(p, id);
+        transfers_on_peer_lost(p, id);
     }
 }
 

@@ -1,5 +1,5 @@
 /* The door of a partition: creation, frames, jobs, the turn. It decides nothing. */
-#include "replica/part/files.h"
+#include "replica/part/transfers.h"
 
 /* Who is alone in a log has rows that no other replica has. Those of a neighbour's directory are
  * not what this one promised. */
@@ -102,6 +102,7 @@ void part_free(struct part *p)
     raft_free(p->raft);
     mem_free(p->scratch);
     session_table_free(p->sessions);
+    transfers_free(p);
     files_detach(p);
     p->machine->ops->free(p->machine);
     buf_done(&p->split.rows);
@@ -164,6 +165,8 @@ err part_on_frame(struct part *p, node_id from, const struct frame *f, str body)
     case FRAME_READ_INDEX_REPLY: return follow_on_index(p, sender, f, body);
     case FRAME_SNAPSHOT_CHUNK: return shipping_on_chunk(p, sender, body);
     case FRAME_SNAPSHOT_ACK: return shipping_on_ack(p, sender, body);
+    case FRAME_RECORDS_REQUEST:
+    case FRAME_RECORDS: return transfers_on_frame(p, sender, f, body);
     default: return OK; /* a newer program's, which can do without an answer from this one */
     }
 }
@@ -330,6 +333,7 @@ err part_turn(struct part *p, bool *more)
     if (held && !read_holds_apply(p)) *more = true; /* what it held back can be applied now */
     if (!e && p->files.segments) e = files_turn(p, more);
     if (!e) e = checkpoint_turn(p);
+    if (!e && p->files.segments) transfers_turn(p);
     if (!e) e = shipping_turn(p);
     if (!e) catch_up_turn(p);
     if (!e) split_turn(p);
@@ -367,6 +371,7 @@ nanos part_deadline(const struct part *p)
     at = u64_min(at, u64_min(follow_deadline(p), u64_min(waits_deadline(p), track_deadline(p))));
     at = u64_min(at, u64_min(locked_deadline(p), catch_up_deadline(p)));
     if (p->files.segments) at = u64_min(at, u64_min(files_deadline(p), checkpoint_files_due_at(p)));
+    if (UNLIKELY(p->transfers)) at = u64_min(at, transfers_deadline(p));
     if (p->submit.queue.count || p->read.ready.count || p->read.waits.count)
         at = u64_min(at, p->now + 10 * NANOS_MS);
     return at;

@@ -3,7 +3,7 @@
  * connection resumes at the first unacknowledged chunk; a restarted receiver asks for chunk 0
  * again. Source: Ongaro 2014 §5; the install rules answer RELIABILITY group E (stale, mixed, torn
  * installs). */
-#include "replica/part/part_internal.h"
+#include "replica/part/transfers.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -69,6 +69,7 @@ static void let_go(struct part *p, struct outgoing *o)
 {
     if (!o->snapshot) return;
     store_snapshot_free(o->snapshot);
+    serve_end_snapshot(p, o->to);
     if (p->host.shipped) p->host.shipped(p->host.context, o->node);
 }
 
@@ -127,6 +128,7 @@ static err read_chunk(struct part *p, struct outgoing *o, struct sent_chunk *c)
 {
     buf_init(&c->bytes, 0);
     err e = store_snapshot_chunk(o->snapshot, &o->cursor, p->options.snapshot_chunk_bytes, &c->bytes, &c->last);
+    if (!e) serve_omit_local_rows(p, &c->bytes, &o->cursor, &c->last);
     if (!e && shipping_lacks_marker(p, o, buf_str(&c->bytes), c->last)) {
         p->host.log(p->host.context, LOG_ERROR,
                     "a snapshot of the store lacks its checkpoint record: the node stops so that "
@@ -156,6 +158,8 @@ static err outgoing_turn(struct part *p, struct outgoing *o)
         o->index_term = p->checkpoint.marker.term;
         o->snap_id = (u64)p->options.boot << 32 | ++p->shipping.next_snap_id;
         tell(p, "snapshot begins", o->to, o->index);
+        err e = serve_begin_snapshot(p, o->to, o->snap_id);
+        if (e) return e;
     }
     if (p->now >= o->last_progress + GIVE_UP_AFTER) {
         outgoing_end(p, o, true, true);
@@ -220,6 +224,15 @@ err shipping_on_ack(struct part *p, replica_id from, str body)
     return OK;
 }
 
+void shipping_on_records(struct part *p, replica_id to, u64 bytes)
+{
+    struct outgoing *o = outgoing_to(p, to);
+
+    if (!o) return;
+    o->acked_bytes += bytes;
+    o->last_progress = p->now;
+}
+
 u64 part_snapshot_sent(const struct part *p, replica_id to)
 {
     for (u32 i = 0; i < places(p); i++)
@@ -245,6 +258,7 @@ static void incoming_abort(struct part *p)
 
     assert(!in->committing);
     if (in->install) store_install_abort(in->install);
+    refill_end(p, false);
     *in = (struct incoming){0};
 }
 
@@ -288,7 +302,8 @@ err shipping_on_chunk(struct part *p, replica_id from, str body)
     if (c.term > raft_term(p->raft)) return OK; /* its heartbeat brings the term first */
     bool same = in->install && in->from == from &&
                 (in->snap_id == c.snap_id || MUTANT(chunks_of_two_snapshots_mixed));
-    if (in->committing || in->waiting) {
+    bool lacks_records = in->waiting && refill_is_under_way(p); /* its sender may be gone */
+    if (in->committing || (in->waiting && (same || !lacks_records))) {
         if (same) ack(p, from, c.snap_id, in->next_seq, SNAPSHOT_WANT);
         return OK;
     }
@@ -320,6 +335,7 @@ err shipping_on_chunk(struct part *p, replica_id from, str body)
         if (c.last) {
             in->waiting = true;
             in->wait_lsn = wal_staged(p->wal);
+            refill_begin(p, from, c.snap_id);
         }
     }
     ack(p, from, c.snap_id, in->next_seq, SNAPSHOT_WANT);
@@ -342,6 +358,15 @@ static bool victims_are_still(struct part *p, bool still)
     return all;
 }
 
+static void incoming_refuse(struct part *p)
+{
+    replica_id from = p->shipping.in.from;
+    u64 snap_id = p->shipping.in.snap_id;
+
+    incoming_abort(p);
+    ack(p, from, snap_id, 0, SNAPSHOT_REFUSED);
+}
+
 static void incoming_turn(struct part *p)
 {
     struct incoming *in = &p->shipping.in;
@@ -355,14 +380,19 @@ static void incoming_turn(struct part *p)
         answer_stale(p, from, snap_id);
         return;
     }
-    if (!store_install_may_commit(in->install)) {
-        replica_id from = in->from;
-        u64 snap_id = in->snap_id;
-        incoming_abort(p);
-        ack(p, from, snap_id, 0, SNAPSHOT_REFUSED);
+    err e = refill_state(p);
+    if (e == ERR_WOULD_BLOCK) return;
+    if (e || !store_install_may_commit(in->install)) {
+        incoming_refuse(p);
         return;
     }
     if (work_is_final(p) || !victims_are_still(p, true)) return;
+    e = refill_stage(p, in->install);
+    if (e) {
+        if (e != ERR_STALE && e != ERR_NO_SPACE) p->failed = e;
+        incoming_refuse(p);
+        return;
+    }
     if (work_forget(p)) p->failed = ERR_START_AGAIN; /* what it cannot take back is not to be installed over */
     struct wal_frame f = {.type = WAL_SNAP_BEGIN,
                           .part = p->options.id,
@@ -422,6 +452,7 @@ static err install_end(struct part *p)
     p->shipping.in = (struct incoming){0};
     err e = store_install_done(in.install);
     for (u32 i = 0; i < gone.count && !e; i++) merge_release(p, gone.part[i]);
+    if (!e || e == ERR_NO_SPACE) refill_end(p, !e);
     if (e == ERR_NO_SPACE) {
         ack(p, in.from, in.snap_id, 0, SNAPSHOT_REFUSED);
         return OK;

@@ -75,6 +75,9 @@ static void add_up(struct totals *t, const struct partition *h)
     t->sum.checkpoints += s->checkpoints;
     t->sum.snapshots_sent += s->snapshots_sent;
     t->sum.entries_read_back += s->entries_read_back;
+    t->sum.record_bytes_sent += s->record_bytes_sent;
+    t->sum.record_bytes_received += s->record_bytes_received;
+    t->sum.repairs += s->repairs;
     t->sum.snapshots_installed += s->snapshots_installed;
     t->store.hits += st->hits;
     t->store.misses += st->misses;
@@ -142,6 +145,9 @@ static void part_metrics(const struct totals *t, struct buf *out)
     COUNTER("checkpoints_total", "Checkpoints finished.", s->checkpoints);
     COUNTER("snapshots_sent_total", "Snapshots sent to followers.", s->snapshots_sent);
     COUNTER("snapshots_installed_total", "Snapshots installed here.", s->snapshots_installed);
+    COUNTER("segment_sent_bytes_total", "Bytes of records sent to other replicas for snapshots and repairs.", s->record_bytes_sent);
+    COUNTER("segment_received_bytes_total", "Bytes of records received for snapshots and repairs.", s->record_bytes_received);
+    COUNTER("segment_repairs_total", "Times that damaged segment files were replaced from another replica.", s->repairs);
 }
 
 static void wal_metrics(struct node *n, const struct totals *t, struct buf *out)
