@@ -51,6 +51,7 @@ static void put_file(struct buf *out, const struct backup_group *g, const struct
     buf_append_text(out, buf_bytes(out)[out->len - 1] == '[' ? "{" : ",{");
     json_put_number(out, &first, "group", g->id);
     json_put_number(out, &first, "keyspace", g->keyspace);
+    if (g->partition) json_put_number(out, &first, "slot-first", g->partition);
     json_put_text(out, &first, "file", str_of(file));
     json_put_number(out, &first, "rows", w->rows);
     json_put_number(out, &first, "row-bytes", w->row_bytes);
@@ -68,7 +69,7 @@ static bool take_group(struct backup *b, const struct backup_group *g, struct pr
         return w.broke_off ? fail_for_now(b, w.problem) : fail(b, w.problem);
     if (w.has_newer_types && b->format < 2) b->format = 2;
     /* A program of level 2 would take the TTL records of level 3 for no TTL. */
-    if (g->is_eventual) b->format = json_get_u64(&b->cut.cluster, 0, "version") >= 3 ? 5 : 4;
+    if (g->is_eventual && b->format < 5) b->format = json_get_u64(&b->cut.cluster, 0, "version") >= 3 ? 5 : 4;
     put_file(manifest, g, &w);
     b->bytes += w.bytes;
     return true;
@@ -109,6 +110,7 @@ static bool take_scripts(struct backup *b, struct progress *progress, struct buf
     char what[300];
 
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
+        if (backup_is_of_kafka(j, k)) continue;
         const struct backup_group *g = b->cut.groups;
         while (g < end && g->keyspace != json_get_u64(j, k, "id")) g++;
         if (g == end || g->is_eventual || g->majority) continue;
@@ -142,6 +144,31 @@ static void put_key(struct buf *out, const struct backup_key *key)
     json_put_text(out, &first, "key", str_of(name));
 }
 
+static void put_topic(struct buf *out, const struct json *j, u32 k)
+{
+    u32 settings = json_get(j, k, "settings");
+    bool first = false;
+
+    json_put_text(out, &first, "topic-id", json_get_str(j, k, "topic-id"));
+    json_put_number(out, &first, "groups", json_get_u64(j, k, "groups"));
+    buf_append_text(out, ",\"settings\":{");
+    for (u32 s = json_each(j, settings, 0), count = 0; s; s = json_each(j, settings, s)) {
+        if (count++) buf_append_u8(out, ',');
+        json_put(out, json_name(j, s));
+        buf_append_u8(out, ':');
+        json_put(out, json_str(j, s));
+    }
+    buf_append_u8(out, '}');
+}
+
+static u32 count_topics(const struct json *j)
+{
+    u32 all = json_get(j, 0, "keyspaces"), count = 0;
+
+    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) count += backup_is_topic(j, k);
+    return count;
+}
+
 static void put_keyspace(struct buf *out, const struct json *j, u32 k,
                          const struct backup_keys *keys)
 {
@@ -170,12 +197,14 @@ static void put_keyspace(struct buf *out, const struct json *j, u32 k,
         if (text.len) json_put_text(out, &first, core_text_setting_name(s), text);
     }
     json_put_bool(out, &first, "accepted-risk", json_get_true(j, k, "accepted-risk"));
+    if (backup_is_topic(j, k)) put_topic(out, j, k);
     if (key) put_key(out, key);
     buf_append_u8(out, '}');
 }
 
-static void put_head(struct buf *out, const struct backup_cut *c)
+static void put_head(struct buf *out, struct backup *b)
 {
+    const struct backup_cut *c = &b->cut;
     const struct json *j = &c->keyspaces;
     u32 all = json_get(j, 0, "keyspaces"), count = 0;
     bool first = true;
@@ -193,6 +222,7 @@ static void put_head(struct buf *out, const struct backup_cut *c)
         if (str_equal(json_get_str(j, k, "name"), STR("core")) || backup_leaves_out(j, k)) continue;
         if (count++) buf_append_u8(out, ',');
         put_keyspace(out, j, k, c->keys);
+        if (backup_is_of_kafka(j, k)) b->format = 6;
     }
     buf_append_u8(out, ']');
 }
@@ -206,7 +236,7 @@ static bool write_all(struct backup *b)
 
     for (u32 i = 0; i < c->group_count; i++) all += c->groups[i].bytes;
     buf_append_u8(&manifest, '{');
-    put_head(&manifest, c);
+    put_head(&manifest, b);
     progress_begin(&progress, "backup", all);
     buf_append_text(&manifest, ",\"users\":[");
     bool ok = take_users(b, &manifest);
@@ -311,6 +341,7 @@ static void print_json(const struct backup *b)
     buf_append_u8(&out, '{');
     json_put_number(&out, &first, "stamp", b->cut.stamp);
     json_put_number(&out, &first, "groups", b->cut.group_count);
+    json_put_number(&out, &first, "topics", count_topics(j));
     json_put_number(&out, &first, "bytes", b->bytes);
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
         if (!backup_leaves_out(j, k)) continue;
@@ -327,7 +358,7 @@ static void print_json(const struct backup *b)
 static int backup_take(struct verb_call *call)
 {
     struct backup b = {.dir = call->words[0],
-                       .cut = {.place = call->place, .takes_eventual = true}};
+                       .cut = {.place = call->place, .takes_eventual = true, .takes_topics = true}};
     struct backup_keys keys;
 
     if (!keys_are_kept(call) || !backup_keys_open(&keys, call)) return 2;
@@ -354,6 +385,7 @@ static int backup_take(struct verb_call *call)
     } else {
         printf("%s holds all keyspaces as of timestamp %lu: %u groups, %s\n", b.dir, b.cut.stamp,
                b.cut.group_count, units_bytes(b.bytes).at);
+        if (count_topics(&b.cut.keyspaces)) printf("topics: %u\n", count_topics(&b.cut.keyspaces));
         print_left_out(&b.cut.keyspaces);
     }
     backup_cut_done(&b.cut);
@@ -474,7 +506,7 @@ static const struct verb verbs[] = {
 
 const struct noun backup_noun = {
     "backup",
-    "Back up all keyspaces as of one timestamp into a new directory, while the cluster keeps "
+    "Back up all keyspaces and topics as of one timestamp into a new directory, while the cluster keeps "
     "serving.\n"
     "Writes pause for a few milliseconds while the nodes agree on the timestamp.",
     verbs, ARRAY_LEN(verbs),

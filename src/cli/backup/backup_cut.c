@@ -1,6 +1,7 @@
 #include "cli/backup/backup_cut.h"
 
 #include "base/mem.h"
+#include "base/search.h"
 #include "cli/common/progress.h"
 #include "cli/common/values.h"
 #include "runtime/env/env_real.h"
@@ -8,6 +9,7 @@
 #include <poll.h>
 #include <stdarg.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -105,6 +107,16 @@ bool backup_is_of_registers(const struct json *keyspaces, u32 k)
     return str_equal(json_get_str(keyspaces, k, "leader"), STR("none"));
 }
 
+bool backup_is_topic(const struct json *keyspaces, u32 k)
+{
+    return str_equal(json_get_str(keyspaces, k, "model"), STR("topic"));
+}
+
+bool backup_is_coordinator(const struct json *keyspaces, u32 k)
+{
+    return str_equal(json_get_str(keyspaces, k, "model"), STR("coordinator"));
+}
+
 /* A ledger's copies are its members. */
 bool backup_leaves_out(const struct json *keyspaces, u32 k)
 {
@@ -120,6 +132,13 @@ static u32 majority_of(const struct json *j, u32 g)
     return voters / 2 + 1;
 }
 
+static int by_id(const void *a, const void *b)
+{
+    const struct backup_group *x = a, *y = b;
+
+    return (x->id > y->id) - (x->id < y->id);
+}
+
 static void list_groups(struct backup_cut *c)
 {
     const struct json *j = &c->map;
@@ -131,7 +150,8 @@ static void list_groups(struct backup_cut *c)
         str keyspace = json_get_str(j, g, "keyspace");
         u32 k = find_keyspace(&c->keyspaces, keyspace);
         bool is_eventual = k && backup_is_eventual(&c->keyspaces, k);
-        bool is_left_out = k && backup_leaves_out(&c->keyspaces, k);
+        bool is_left_out = k && (backup_leaves_out(&c->keyspaces, k) ||
+                                 (!c->takes_topics && backup_is_of_kafka(&c->keyspaces, k)));
         if (str_equal(keyspace, STR("core")) || is_left_out ||
             (is_eventual && !c->takes_eventual)) {
             c->others[c->other_count++] = json_get_u64(j, g, "id");
@@ -142,9 +162,11 @@ static void list_groups(struct backup_cut *c)
             .id = json_get_u64(j, g, "id"),
             .keyspace = k ? json_get_u64(&c->keyspaces, k, "id") : 0,
             .bytes = json_get_u64(j, g, "bytes") * u64_max(majority, 1),
+            .partition = (u32)json_get_u64(j, g, "slot-first"),
             .is_eventual = is_eventual,
             .majority = majority};
     }
+    qsort(c->groups, c->group_count, sizeof *c->groups, by_id); /* searched while writes are held */
 }
 
 static bool list_nodes(struct backup_cut *c, const struct json *j)
@@ -174,7 +196,7 @@ bool backup_cut_ask(struct backup_cut *c, const char *path, struct json *out)
 {
     char at_leader[128];
 
-    snprintf(at_leader, sizeof at_leader, "%s?leader=1", path);
+    snprintf(at_leader, sizeof at_leader, "%s%cleader=1", path, strchr(path, '?') ? '&' : '?');
     return ask(c, &c->place, "GET", at_leader, out);
 }
 
@@ -196,7 +218,7 @@ static bool look(struct backup_cut *c)
     /* A keyspace that is made between these two is known, and its groups are not: hold sees that. */
     bool ok = backup_cut_ask(c, "/v1/cluster", &c->cluster) &&
               backup_cut_ask(c, "/v1/groups", &c->map) &&
-              backup_cut_ask(c, "/v1/keyspaces", &c->keyspaces) &&
+              backup_cut_ask(c, BACKUP_KEYSPACES_PATH, &c->keyspaces) &&
               backup_cut_ask(c, "/v1/nodes", &nodes) && list_nodes(c, &nodes);
     if (ok) list_groups(c);
     if (!ok && c->node_count) c->place = c->nodes[env_real_random() % c->node_count].place;
@@ -230,9 +252,10 @@ void backup_cut_done(struct backup_cut *c)
 
 static struct backup_group *group_of(struct backup_cut *c, u64 id)
 {
-    for (u32 i = 0; i < c->group_count; i++)
-        if (c->groups[i].id == id) return &c->groups[i];
-    return NULL;
+    u32 at;
+
+    LOWER_BOUND(at, c->group_count, c->groups[at].id < id);
+    return at < c->group_count && c->groups[at].id == id ? &c->groups[at] : NULL;
 }
 
 /* Did the map name it when it was asked for? */

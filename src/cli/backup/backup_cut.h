@@ -15,10 +15,12 @@ struct backup_node {
     bool is_older;  /* its program has no /v1/backup/drain */
 };
 
-#define BACKUP_MEMBERS_MAX 16
+#define BACKUP_MEMBERS_MAX    16
+#define BACKUP_KEYSPACES_PATH "/v1/keyspaces?kafka=1" /* with topics and the coordinator */
 
 struct backup_group { /* one that has to be in it */
     u64 id, keyspace, bytes;
+    u32 partition; /* its number in a topic */
     u32 node; /* in nodes: who cut it */
     bool held, cut;
     bool is_eventual; /* any replica that may hold does */
@@ -43,11 +45,18 @@ struct backup_cut {
     nanos kept_at;                  /* backup_cut_keep */
     const struct backup_keys *keys; /* of the files; NULL: they are plain */
     bool takes_eventual;            /* their keyspaces, too */
+    bool takes_topics;              /* and the coordinator */
     char problem[512];              /* of the latest call that returned false */
 };
 
 bool backup_is_eventual(const struct json *keyspaces, u32 k);
 bool backup_is_of_registers(const struct json *keyspaces, u32 k);
+bool backup_is_topic(const struct json *keyspaces, u32 k);
+bool backup_is_coordinator(const struct json *keyspaces, u32 k);
+static inline bool backup_is_of_kafka(const struct json *keyspaces, u32 k)
+{
+    return backup_is_topic(keyspaces, k) || backup_is_coordinator(keyspaces, k);
+}
 /* This one; whoever made the backup says so. */
 bool backup_leaves_out(const struct json *keyspaces, u32 k);
 

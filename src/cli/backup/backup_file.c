@@ -20,7 +20,7 @@
  * last block has rows = 0 and the payload rows:u64 | bytes of all rows:u64. */
 enum {
     FMT = 1,
-    FMT_MAX = 5,    /* of a manifest */
+    FMT_MAX = 6,    /* of a manifest */
     FIRST_TYPE = 1, /* the only type of rows under a manifest of format 1 */
     HEADER_BYTES = BACKUP_HEADER_BYTES,
     BLOCK_HEAD = BACKUP_BLOCK_HEAD_BYTES,

@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "base/hex.h"
 #include "base/mem.h"
+#include "cli/backup/backup_cut.h"
 #include "cli/common/put_file.h"
 #include "cli/common/read_file.h"
 #include "cli/common/verbs.h"
@@ -82,7 +83,7 @@ static bool tell(struct verb_call *call, const struct backup_keys *k, str name,
                  const u8 secret[CIPHER_KEY_BYTES])
 {
     u8 wrapped[WRAPPED_KEY_BYTES];
-    char hex[2 * sizeof wrapped + 1] = "", plain[256], word[256], path[300], body[sizeof hex + 8];
+    char hex[2 * sizeof wrapped + 1] = "", plain[256], word[300], path[340], body[sizeof hex + 8];
 
     key_wrap(k->cipher, k->masters.at[0], secret, wrapped);
     hex_write(wrapped, sizeof wrapped, hex);
@@ -167,7 +168,7 @@ bool backup_keys_write(struct verb_call *call, const char *file)
 
     if (!call_get(call, "/v1/cluster")) return false;
     snprintf(cluster, sizeof cluster, "%.*s", STR_ARG(json_get_str(j, 0, "cluster")));
-    if (!is_of_cluster(call, file, str_of(cluster)) || !call_get(call, "/v1/keyspaces"))
+    if (!is_of_cluster(call, file, str_of(cluster)) || !call_get(call, BACKUP_KEYSPACES_PATH))
         return false;
     buf_append_u8(&out, '{');
     json_put_text(&out, &first, "cluster", str_of(cluster));
@@ -227,7 +228,7 @@ bool backup_keys_find(struct backup_keys *k, struct verb_call *call, const char 
 
     if (!k->cipher) return true;
     if (!file) {
-        if (!call_get(call, "/v1/keyspaces")) return false;
+        if (!call_get(call, BACKUP_KEYSPACES_PATH)) return false;
         open_all(k, &call->answer, "keyspaces", "backup-key");
         return true;
     }

@@ -273,7 +273,7 @@ static bool may_export(const struct export *x, const struct backup_cut *c, const
     const struct json *j = &c->keyspaces;
     u32 k = find_keyspace(c, str_of(name));
 
-    if (!k) return refuse(x, "there is no keyspace %s", name);
+    if (!k || backup_is_of_kafka(j, k)) return refuse(x, "there is no keyspace %s", name);
     if (backup_is_eventual(j, k))
         return refuse(x,
                       "keyspace %s has concurrent values that a dump file cannot represent; use "

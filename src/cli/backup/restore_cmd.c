@@ -9,6 +9,7 @@
 #include "cli/backup/restore_client.h"
 #include "cli/backup/restore_settings.h"
 #include "cli/backup/restore_snapshot.h"
+#include "cli/backup/restore_topics.h"
 #include "cli/backup/restore_users.h"
 #include "cli/common/table.h"
 #include "cli/common/values.h"
@@ -28,6 +29,7 @@ struct restore {
     struct restore_users users;
     bool is_whole; /* all of the backup, into a cluster that has no other keyspace */
     struct restore_counts counts;
+    struct buf topic_ids; /* of the topics that are restored */
     u32 settings; /* of the cluster, that were changed */
     u32 erased;   /* keyspaces whose key is nowhere */
 };
@@ -208,11 +210,18 @@ static bool load_files(struct restore *r, u32 k, const char *list)
 
     client.progress = add_progress;
     client.context = &r->progress;
-    for (u32 f = files ? json_each(j, files, 0) : 0; f && ok; f = json_each(j, files, f))
-        if (json_get_u64(j, f, "keyspace") == json_get_u64(j, k, "id"))
-            ok = restore_client_load(&client, r->dir, json_get_str(j, f, "file"), &r->secrets,
-                                     &r->counts);
-    if (!ok)
+    client.sink.topic_ids = buf_str(&r->topic_ids);
+    u64 id = json_get_u64(j, k, "id");
+    for (u32 f = files ? json_each(j, files, 0) : 0; f && ok; f = json_each(j, files, f)) {
+        if (json_get_u64(j, f, "keyspace") != id) continue;
+        client.sink.partition = (u32)json_get_u64(j, f, "slot-first");
+        ok = restore_client_load(&client, r->dir, json_get_str(j, f, "file"), &r->secrets,
+                                 &r->counts);
+    }
+    if (!ok && backup_is_of_kafka(j, k))
+        refuse(r, "%s; %.*s is incomplete: delete the restored topics before another restore",
+               client.sink.problem, STR_ARG(name));
+    else if (!ok)
         refuse(r,
                "%s; keyspace %.*s is incomplete: empty the keyspaces again (FLUSHALL, quorate ks "
                "drop) before another restore",
@@ -282,13 +291,17 @@ static bool look_at_target(struct restore *r)
     for (u32 i = 1; i < call->word_count; i++)
         if (!is_in_backup(r, str_of(call->words[i])))
             return refuse(r, "%s has no keyspace %s", r->dir, call->words[i]);
-    if (!call_get(call, "/v1/keyspaces")) return false;
+    if (!call_get(call, BACKUP_KEYSPACES_PATH)) return false;
     r->is_whole = call->word_count == 1 && !call->only;
     u32 all = json_get(j, 0, "keyspaces");
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
         str name = json_get_str(j, k, "name");
         r->is_whole &= str_equal(name, STR("core")) || is_in_backup(r, name);
     }
+    const struct json *m = &r->manifest;
+    all = json_get(m, r->root, "keyspaces");
+    for (u32 k = json_each(m, all, 0); k && (!call->only || strcmp(call->only, "keyspaces") == 0); k = json_each(m, all, k))
+        if (backup_is_topic(m, k) && is_wanted(r, k) && !restore_topic_is_absent(call, j, m, k)) return false;
     return restore_users_look(&r->users);
 }
 
@@ -329,6 +342,25 @@ static bool load_users(struct restore *r)
     return ok;
 }
 
+/* The committed offsets come last, and only those of the restored topics. */
+static bool restore_topics(struct restore *r)
+{
+    const struct json *j = &r->manifest;
+    u32 all = json_get(j, r->root, "keyspaces"), coordinator = 0;
+
+    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
+        if (backup_is_coordinator(j, k)) coordinator = k;
+        if (!backup_is_topic(j, k) || !is_wanted(r, k)) continue;
+        if (!restore_topic_create(r->call, j, k, &r->topic_ids)) return false;
+        if (!load_files(r, k, "groups")) return false;
+    }
+    if (!coordinator || !r->topic_ids.len) return true;
+    if (has_key(r, coordinator))
+        return restore_coordinator_create(r->call) && load_files(r, coordinator, "groups");
+    fprintf(stderr, "the committed offsets are not restored: the key of kafka:coordinator is missing\n");
+    return true;
+}
+
 struct target {
     u64 number;
     bool made;
@@ -342,13 +374,13 @@ static bool restore_keyspaces(struct restore *r, u64 bytes, struct target *to)
 
     /* All of them first, so that nothing is written if one is refused. */
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k), i++)
-        if (is_wanted(r, k) && !prepare(r, k, &to[i].number, &to[i].made)) return false;
+        if (is_wanted(r, k) && !backup_is_of_kafka(j, k) && !prepare(r, k, &to[i].number, &to[i].made)) return false;
     /* Users before keys, so that no key is ever open to everybody. */
     if (!r->call->only && !(load_settings(r) && load_users(r))) return false;
     progress_begin(&r->progress, "restore", bytes);
     i = 0;
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k), i++) {
-        if (!is_wanted(r, k)) continue;
+        if (!is_wanted(r, k) || backup_is_of_kafka(j, k)) continue;
         if (to[i].made && !restore_text_settings(r->call, j, k)) return false;
         if (to[i].made && !to[i].number && !set_settings(r, k, early_settings)) return false;
         /* Scripts last, because nodes begin to drive sagas as soon as their functions are there. */
@@ -356,6 +388,7 @@ static bool restore_keyspaces(struct restore *r, u64 bytes, struct target *to)
         if (to[i].made && !set_settings(r, k, limit_settings)) return false;
         if (to[i].made && !set_settings(r, k, backup_late_settings)) return false;
     }
+    if (!restore_topics(r)) return false;
     progress_end(&r->progress);
     return true;
 }
@@ -386,7 +419,9 @@ static void print_result(const struct restore *r, u64 stamp)
     const struct {
         const char *name;
         u32 count;
-    } parts[] = {{"libraries", r->counts.libraries},
+    } parts[] = {{"topics", (u32)(r->topic_ids.len / 16)},
+                 {"offsets", r->counts.offsets},
+                 {"libraries", r->counts.libraries},
                  {"scripts", r->counts.scripts},
                  {"users", r->users.users},
                  {"roles", r->users.roles},
@@ -434,6 +469,7 @@ static int restore_run(struct verb_call *call)
     json_done(&r.manifest);
     backup_keys_done(&r.secrets);
     if (ok) print_result(&r, stamp);
+    buf_done(&r.topic_ids);
     return ok ? 0 : 1;
 }
 
@@ -451,6 +487,7 @@ const struct noun restore_noun = {
     "  quorate restore /var/backups/monday\n"
     "  quorate restore /var/backups/monday --node 10.1.0.1:8379\n"
     "  quorate restore /var/backups/monday orders\n"
+    "  quorate restore /var/backups/monday topic:events\n"
     "  quorate restore /var/backups/monday --only users\n"
     "  quorate restore snapshot.db\n"};
 

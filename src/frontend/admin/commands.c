@@ -4,6 +4,7 @@
 #include "frontend/admin/commands.h"
 
 #include "base/hex.h"
+#include "frontend/admin/backup_topics.h"
 
 #include <stdio.h>
 
@@ -132,11 +133,11 @@ bool admin_make_ks_pin(struct admin_request *r, const struct core *map, struct c
 /* key=HEX, encrypted by whoever asks; without it the keyspace has none any more. */
 bool admin_make_ks_key(struct admin_request *r, const struct core *map, struct core_command *cmd)
 {
-    const struct core_keyspace *k = the_keyspace(r, map);
+    const struct core_keyspace *k = admin_backup_keyspace(map, r->name);
     str hex = admin_param(r->params, "key");
     u8 *at = (u8 *)(uintptr_t)hex.at; /* of our copy of the request; two digits become one byte */
 
-    if (!k) return false;
+    if (!k) return the_keyspace(r, map); /* which refuses the request */
     if (core_cluster(map)->version < 2) {
         admin_refuse(r->reply, 409, "VERSION", "backup keys need format level 2: upgrade all nodes, then run quorate version raise");
         return false;

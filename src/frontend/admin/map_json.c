@@ -2,6 +2,7 @@
 #include "frontend/admin/admin_internal.h"
 
 #include "base/hex.h"
+#include "frontend/admin/backup_topics.h"
 #include "base/search.h"
 #include "model/core/reads.h"
 #include "server/self/rack.h"
@@ -105,9 +106,13 @@ void admin_get_keyspaces(struct admin_request *r)
     json_put_name(out, &first, "keyspaces");
     buf_append_u8(out, '[');
     for (u32 i = 0; i < count; i++) {
-        if (core_keyspace_model(all[i])->is_kafka) continue;
+        bool is_kafka = core_keyspace_model(all[i])->is_kafka;
+        if (is_kafka && !admin_param(r->params, "kafka").len) continue;
         if (i) buf_append_u8(out, ',');
-        put_keyspace(out, all[i]);
+        if (is_kafka)
+            admin_put_kafka_keyspace(out, map, all[i]);
+        else
+            put_keyspace(out, all[i]);
     }
     buf_append_text(out, "]}\n");
 }

@@ -1,6 +1,7 @@
 #include "frontend/admin/restore.h"
 
 #include "base/mem.h"
+#include "frontend/admin/backup_topics.h"
 #include "security/auth/range.h"
 #include "server/node/audit.h"
 #include "server/node/backup_formats.h"
@@ -18,7 +19,7 @@ struct admin_restore {
 static const struct core_keyspace *find_keyspace(struct admin_request *r)
 {
     const struct core *map = admin_map(r);
-    const struct core_keyspace *k = map ? core_keyspace_named(map, r->name) : NULL;
+    const struct core_keyspace *k = map ? admin_backup_keyspace(map, r->name) : NULL;
 
     if (k && restore_model_of(k)) return k;
     if (map)
@@ -165,7 +166,7 @@ void admin_post_restore(struct admin_request *r)
     struct admin_restore *a = mem_zalloc(sizeof *a);
     a->wait.drop = drop;
     a->client = r->client;
-    a->keyspace = k->name;
+    a->keyspace = core_keyspace_label(k);
     a->body = r->client->upload;
     r->client->upload = (struct buf){0};
     a->batch = (struct restore_batch){
@@ -175,6 +176,7 @@ void admin_post_restore(struct admin_request *r)
         .keyspace = k->id,
         .model = restore_model_of(k),
         .policy = {.level = core_cluster(admin_map(r))->version,
+                   .map_epoch = core_cluster(admin_map(r))->epoch,
                    .value_bytes_max = d->self->config.value_bytes_max},
         .requests = buf_str(&a->body),
         .finished = on_finished};

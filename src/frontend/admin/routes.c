@@ -3,6 +3,7 @@
 #include "frontend/admin/admin.h"
 #include "frontend/admin/commands.h"
 #include "frontend/admin/page.h"
+#include "frontend/admin/backup_topics.h"
 #include "frontend/admin/restore.h"
 
 #include <stdarg.h>
@@ -158,6 +159,9 @@ static const struct route {
      .right = ADMIN_RIGHT_BACKUP,
      .get = admin_get_backup,
      .what = "backup snapshots of the groups that this node leads; stamp=N keeps that snapshot alive"},
+    {.path = "/v1/backup/coordinator",
+     .make = admin_make_coordinator,
+     .what = "create the coordinator of consumer groups, for a restore"},
     {.path = "/v1/backup/cut",
      .right = ADMIN_RIGHT_BACKUP,
      .post = admin_post_backup_cut,

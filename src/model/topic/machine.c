@@ -1,4 +1,5 @@
 /* The operations of replica/machine/machine.h: framing of replies, and dispatch. */
+#include "model/topic/backup.h"
 #include "model/topic/cleaner.h"
 #include "model/topic/topic_internal.h"
 #include "replica/machine/files.h"
@@ -45,6 +46,7 @@ static enum topic_status delete_records(struct topic *t, u64 before)
 static enum topic_status run_write(struct topic *t, const struct topic_request *request, u64 term,
                                    struct topic_reply *reply)
 {
+    if (request->kind == TOPIC_LOAD) return topic_load(t, request->load, term);
     if (t->state.is_restoring) return TOPIC_RESTORING;
     switch (request->kind) {
     case TOPIC_PRODUCE: return topic_produce(t, &request->produce, term, &reply->produced);
@@ -198,6 +200,11 @@ static u64 ahead_us(const struct machine *base) { return mine(base)->state.ahead
 
 static u64 bytes(const struct machine *base) { return segments_bytes(mine(base)->segments); }
 
+static void backup_begin(const struct machine *base, struct buf *state, u64 *count)
+{
+    topic_backup_begin(mine(base), state, count);
+}
+
 /* ---- Upkeep ---- */
 
 static bool may_expire(const struct machine *base)
@@ -258,6 +265,8 @@ static const struct machine_files topic_files = {
     .turn = turn,
     .split = topic_next_batch,
     .refilled = refilled,
+    .backup_head = topic_backup_head,
+    .backup_type = TOPIC_RECORD_BATCHES,
     .find_space = find_space,
     .frees_space = frees_space,
 };
@@ -281,6 +290,8 @@ static const struct machine_ops topic_ops = {
     .find_maintenance = find_maintenance,
     .maintenance_due_us = maintenance_due_us,
     .bytes = bytes,
+    .backup_begin = backup_begin,
+    .backup_row = topic_backup_row,
 };
 
 struct machine *topic_machine_new(const struct topic_options *options)

@@ -188,7 +188,7 @@ void topic_producers_rows(struct topic_producers *t, enum machine_rows which, ma
     buf_done(&value);
 }
 
-err topic_producers_restore(struct topic_producers *t, str key, str value)
+static err decode_row(str key, str value, struct topic_producer *out)
 {
     struct reader r = reader_of(value);
     struct topic_producer p = {.active_us = reader_u64(&r)};
@@ -203,7 +203,30 @@ err topic_producers_restore(struct topic_producers *t, str key, str value)
         batch->base_offset = reader_u64(&r);
         batch->timestamp = (i64)reader_u64(&r);
     }
-    if (reader_end(&r) || !p.count || p.id > INT64_MAX || find_live(t, p.id)) return ERR_MALFORMED;
+    if (reader_end(&r) || !p.count || p.id > INT64_MAX) return ERR_MALFORMED;
+    *out = p;
+    return OK;
+}
+
+err topic_producers_restore(struct topic_producers *t, str key, str value)
+{
+    struct topic_producer p;
+
+    if (decode_row(key, value, &p) || find_live(t, p.id)) return ERR_MALFORMED;
     *add(t, p.id, p.active_us) = p;
     return OK;
+}
+
+enum topic_status topic_producers_load(struct topic_producers *t, str key, str value, u64 now_us,
+                                       u32 live_max)
+{
+    struct topic_producer p;
+
+    if (decode_row(key, value, &p)) return TOPIC_MALFORMED;
+    if (find_live(t, p.id)) return TOPIC_OK;
+    if (t->live >= live_max) return TOPIC_TOO_MANY_PRODUCERS;
+    p.active_us = now_us;
+    p.is_changed = true;
+    *add(t, p.id, now_us) = p;
+    return TOPIC_OK;
 }

@@ -51,3 +51,6 @@ void topic_producers_describe(const struct topic_producers *t, struct buf *out);
 void topic_producers_rows(struct topic_producers *t, enum machine_rows which, machine_row_fn fn,
                           void *context);
 MUST_USE err topic_producers_restore(struct topic_producers *t, str key, str value);
+/* A row from a backup, also for the second time. The producer counts as active now. */
+enum topic_status topic_producers_load(struct topic_producers *t, str key, str value, u64 now_us,
+                                       u32 live_max);

@@ -80,6 +80,16 @@ void topic_append(struct topic *t, const struct kafka_batch *batch, u64 offset, 
 /* When the active file has to be closed; TOPIC_UNLIMITED: never, or there is none. */
 u64 topic_roll_due_ms(const struct topic *t);
 
+/* ---- backup.c ---- */
+
+void topic_backup_begin(const struct topic *t, struct buf *state, u64 *rows);
+void topic_backup_head(str state, struct buf *out, u64 *start);
+MUST_USE err topic_backup_row(const struct machine_backup *b, u32 keyspace, str key, str value,
+                              u64 *from, struct buf *out, bool *told);
+/* The end of batches that ascend from `from`. 0: there are none, or they cannot be loaded. */
+u64 topic_batches_end(str batches, u64 from, bool checks_crc);
+enum topic_status topic_load(struct topic *t, str load, u64 term);
+
 /* ---- fetch.c, search.c. Their errors are those of segments_read ---- */
 
 MUST_USE err topic_fetch(struct topic *t, const struct topic_fetch *request, struct buf *out);

@@ -30,3 +30,17 @@ void backup_block_head_encode(u32 rows, str payload, u8 out[BACKUP_BLOCK_HEAD_BY
     put_u32(out + 4, rows);
     put_u32(out + 8, crc32c_more(crc32c(out, 8), payload.at, payload.len));
 }
+
+bool restore_sink_has_topic(const struct restore_sink *s, str id)
+{
+    for (size_t at = 0; id.len == 16 && at < s->topic_ids.len; at += id.len)
+        if (mem_equal(s->topic_ids.at + at, id.at, id.len)) return true;
+    return false;
+}
+
+bool restore_policy_allows_all(const struct restore_policy *policy, struct buf *reason)
+{
+    if (!policy->lacks_keys && !policy->rights.len) return true;
+    buf_append_text(reason, "NOPERM the restore of topics needs a user without restrictions");
+    return false;
+}

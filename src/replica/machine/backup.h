@@ -47,6 +47,7 @@ enum backup_item {
     BACKUP_ITEM_KEY,
     BACKUP_ITEM_LIBRARY, /* a restore goes on if this or a script is refused */
     BACKUP_ITEM_SCRIPT,
+    BACKUP_ITEM_OFFSET, /* committed by a consumer group; the key is the id of the topic */
 };
 
 /* The way from a restorer to one keyspace. Between two flushes, requests may run in any order and
@@ -59,9 +60,13 @@ struct restore_sink {
     bool (*flush)(struct restore_sink *s, struct buf *replies);
     u64 value_bytes_max; /* of the cluster */
     u64 seed;            /* random, and new for each restorer */
+    u32 partition;       /* of a topic: the one that the file belongs to */
+    str topic_ids;       /* of the topics that were restored, 16 bytes each */
     bool is_refused;     /* the keyspace has refused a request, and takes further ones */
     char problem[512];
 };
+
+bool restore_sink_has_topic(const struct restore_sink *s, str id);
 
 struct backup_format {
     u64 types; /* bit N: records of type N belong to this format */
@@ -88,6 +93,7 @@ struct backup_format {
 
 struct restore_policy { /* what a request must obey */
     u32 level;          /* the cluster's format level */
+    u64 map_epoch;      /* of a cluster map that has the keyspace */
     u64 value_bytes_max;
     u64 keyspace_value_bytes_max; /* 0: the keyspace has no limit of its own */
     /* The rules of the user, for entries that carry them (entry.h). Empty: no restriction. */
@@ -98,11 +104,15 @@ struct restore_policy { /* what a request must obey */
     void *context;
 };
 
-enum restore_place { RESTORE_AT_KEY, RESTORE_AT_ANY, RESTORE_AT_ALL };
+/* For records that no rule on keys describes. False: a sentence is appended to `reason`. */
+bool restore_policy_allows_all(const struct restore_policy *policy, struct buf *reason);
+
+enum restore_place { RESTORE_AT_KEY, RESTORE_AT_ANY, RESTORE_AT_ALL, RESTORE_AT_NUMBER };
 
 struct restore_entry {
-    enum restore_place place; /* the partition that has `key`, any one, or each one */
+    enum restore_place place; /* the partition that has `key`, any one, each one, or `partition` */
     str key;                  /* borrowed from the request */
+    u32 partition;
     bool is_write;
     u8 op; /* enum entry_op */
     struct buf body;
@@ -113,7 +123,8 @@ enum restore_verdict { RESTORE_DONE, RESTORE_RETRY, RESTORE_REFUSED };
 
 struct restore_model {
     const char *name;
-    /* In the command line: asks whether the sink's keyspace holds anything. */
+    /* In the command line: asks whether the sink's keyspace holds anything. NULL for the models of
+     * the Kafka API, whose restore creates what it loads. */
     bool (*has_keys)(struct restore_sink *sink, bool *out);
 
     /* Fills in `out`, whose buffers come empty. The request is untrusted: an entry that passes must

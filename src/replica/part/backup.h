@@ -52,7 +52,7 @@ void part_rows_keep(struct part_rows *r, u64 stamp);
 /* The next rows, in the order of the store.
  *
  *   cursor      where to go on; empty at first
- *   bytes       about so many are appended to `out`
+ *   bytes       about so many are appended to `out`; none while a worker reads segment files
  *   ERR_STALE   the cut has another stamp, or is not whole */
 MUST_USE err part_rows_next(struct part_rows *r, u64 stamp, struct buf *cursor, size_t bytes,
                             struct buf *out, u32 *rows, bool *last);

@@ -1,5 +1,8 @@
 /* A backup's cut through this partition: part.h says why it is one through all of them. */
-#include "replica/part/part_internal.h"
+#include "replica/part/transfers.h"
+
+#include "replica/machine/backup.h"
+#include "replica/machine/files.h"
 
 #define WRITE_PATIENCE (60 * NANOS_SEC)  /* from the barrier to its checkpoint */
 #define READ_PATIENCE  (120 * NANOS_SEC) /* from one piece of rows to the next */
@@ -14,18 +17,30 @@ struct part_rows {
     struct buf state; /* the machine's, as of the barrier */
     u64 keys, told; /* that there are at the barrier; that were read */
     struct store_snapshot *snapshot; /* NULL: the checkpoint is not written yet */
+
+    struct { /* of a machine with files */
+        struct segment_source *source;
+        u64 from; /* of the piece that is being read */
+        bool is_reading, is_done;
+        u64 damaged; /* the file that could not be read; 0: none */
+        err why;
+    } batches;
 };
 
 void part_rows_free(struct part_rows *r)
 {
     if (!r) return;
     store_snapshot_free(r->snapshot);
+    segment_source_free(r->batches.source);
     buf_done(&r->state);
     mem_free(r);
 }
 
 static void give_up(struct part *p, enum part_cut_state state)
 {
+    const struct part_rows *r = p->cut.rows;
+
+    if (r && r->batches.damaged) segments_mark_damaged(p->files.segments, r->batches.damaged, r->batches.why);
     part_rows_free(p->cut.rows);
     p->cut.rows = NULL;
     p->cut.state = state;
@@ -135,11 +150,23 @@ void cut_on_freeze(struct part *p)
     if (cut_wants_checkpoint(p)) p->cut.frozen = true;
 }
 
+static err open_batches(struct part *p)
+{
+    struct segment_list list = {0};
+
+    if (!p->files.segments) return OK;
+    struct segment_user user = transfers_user(p);
+    user.wake = NULL; /* the rows may outlive the replica, and their reader asks again */
+    err e = files_read_list(p, &list);
+    if (!e) p->cut.rows->batches.source = segment_source_new(&user, &list);
+    return e;
+}
+
 void cut_on_checkpoint(struct part *p, u64 index, bool written)
 {
     if (p->cut.state != PART_CUT_WRITING || !p->cut.frozen) return;
     assert(index == p->cut.index || MUTANT(backup_beyond_its_stamp));
-    if (!written) {
+    if (!written || open_batches(p)) {
         give_up(p, PART_CUT_FAILED);
         return;
     }
@@ -218,6 +245,14 @@ struct rows_walk {
     struct buf done; /* the store's cursor behind all that was told to its end */
 };
 
+static bool is_own_row(const struct part_rows *r, str encoded, u32 *keyspace, str *key)
+{
+    u8 kind;
+
+    *keyspace = MACHINE_OWN_ROW;
+    return r->machine->files && store_snapshot_local(encoded, &kind, key) && kind == ROW_MACHINE;
+}
+
 /* All of it, or as much as there is room for: then w->from is not 0. */
 static err put_row(struct rows_walk *w, str encoded, str value)
 {
@@ -227,7 +262,7 @@ static err put_row(struct rows_walk *w, str encoded, str value)
     bool told = false;
     str key;
 
-    if (store_snapshot_key(encoded, &keyspace, &key)) { /* sessions and the marker stay here */
+    if (store_snapshot_key(encoded, &keyspace, &key) || is_own_row(r, encoded, &keyspace, &key)) { /* sessions and the marker stay here */
         do {
             err e = r->machine->backup_row(&b, keyspace, key, value, &w->from, w->out, &told);
             if (e) return e;
@@ -284,6 +319,43 @@ static err next_rows(struct rows_walk *w, struct buf *cursor, size_t bytes, bool
     return e;
 }
 
+/* The first record of a machine with files. */
+static void put_head(struct part_rows *r, struct buf *cursor, struct buf *out, u32 *rows)
+{
+    r->machine->files->backup_head(buf_str(&r->state), out, &r->batches.from);
+    r->batches.is_reading = r->batches.is_done = false;
+    buf_append_u64(cursor, 0);
+    *rows = 1;
+}
+
+/* Appends the piece that a worker has read, if it is there, and starts to read the next. */
+static err put_batches(struct part_rows *r, size_t bytes, struct buf *out, u32 *rows)
+{
+    struct segment_source *source = r->batches.source;
+    struct segment_piece piece = {.next = r->batches.from};
+    u64 end = segment_source_outline(source).end, number = 0;
+
+    if (segment_source_is_busy(source)) return OK;
+    err e = r->batches.is_reading ? segment_source_piece(source, &piece, &number) : OK;
+    if (e) {
+        env_log(r->env, LOG_ERROR, "backup: cannot read the records of partition %llu: %s",
+                (unsigned long long)r->part, err_text(e));
+        r->batches.damaged = segment_error_is_damage(e) ? number : 0;
+        r->batches.why = e;
+        return ERR_STALE;
+    }
+    *rows = piece.batches.len > 0;
+    if (*rows) backup_row_encode(&(struct backup_row){.type = r->machine->files->backup_type, .value = piece.batches}, out);
+    r->batches.from = piece.next;
+    r->batches.is_reading = piece.next < end;
+    r->batches.is_done = piece.next >= end;
+    if (r->batches.is_done)
+        segment_source_drop_piece(source);
+    else
+        segment_source_read(source, piece.next, end, bytes);
+    return OK;
+}
+
 err part_rows_next(struct part_rows *r, u64 stamp, struct buf *cursor, size_t bytes, struct buf *out,
                    u32 *rows, bool *last)
 {
@@ -293,6 +365,12 @@ err part_rows_next(struct part_rows *r, u64 stamp, struct buf *cursor, size_t by
     if (!cursor->len) r->told = 0; /* from the beginning */
     if (r->stamp != stamp) return ERR_STALE;
     r->until = env_mono(r->env) + READ_PATIENCE;
+    if (r->batches.source && (!cursor->len || !r->batches.is_done)) {
+        *last = false;
+        if (cursor->len) return put_batches(r, bytes, out, rows);
+        put_head(r, cursor, out, rows);
+        return OK;
+    }
     err e = next_rows(&w, cursor, bytes, last);
     buf_done(&w.done);
     *rows = w.told;

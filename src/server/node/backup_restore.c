@@ -17,7 +17,7 @@ struct restore_call { /* one entry for one partition */
     u32 index; /* of its request in the batch */
     str bytes; /* of that request */
     u64 part;
-    bool has_key;
+    bool has_key, is_numbered;
     str key;
 };
 
@@ -81,6 +81,7 @@ static bool has_moved(const struct gateway_request *request)
 {
     const struct restore_call *c = CONTAINER_OF(request, struct restore_call, request);
 
+    if (c->is_numbered) return false; /* such partitions never split */
     return !c->has_key || !routes_covers(c->batch->routes, c->part, c->key);
 }
 
@@ -115,6 +116,7 @@ static void submit(struct restore_batch *b, struct partition *to, u64 part, str 
     c->bytes = b->request;
     c->part = part;
     c->has_key = b->entry.place == RESTORE_AT_KEY;
+    c->is_numbered = b->entry.place == RESTORE_AT_NUMBER;
     c->key = b->entry.key;
     list_push(&b->calls, &c->link);
     b->call_count++;
@@ -140,10 +142,16 @@ static void submit_to_all(struct restore_batch *b)
 /* Returns whether the partition has room for more. */
 static bool submit_to_one(struct restore_batch *b)
 {
+    u32 number = b->entry.place == RESTORE_AT_NUMBER ? b->entry.partition : 0;
     u64 part;
+
+    if (number >= routes_count(b->routes, b->table)) {
+        fail(b, b->next, RESTORE_REFUSED, STR("ERR the topic has no such partition"));
+        return false;
+    }
     struct partition *to = b->entry.place == RESTORE_AT_KEY
                                ? routes_find(b->routes, b->table, b->entry.key, &part)
-                               : routes_at(b->routes, b->table, 0, &part);
+                               : routes_at(b->routes, b->table, number, &part);
 
     submit(b, to, part, buf_str(&b->entry.body));
     return to && gateway_room(to->gateway, kind_of(&b->entry)) && !gateway_full(to->gateway);

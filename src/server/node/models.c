@@ -6,6 +6,7 @@
 #include "model/kv/redis/prepare.h"
 #include "model/mvcc/backup.h"
 #include "model/mvcc/machine.h"
+#include "model/topic/backup.h"
 #include "model/topic/machine.h"
 #include "server/node/node_state.h"
 #include "server/node/topic_settings.h"
@@ -46,7 +47,7 @@ static struct machine *topic_machine(void *context, struct store *store,
 static const struct node_model models[REPLICA_MACHINES] = {
     [REPLICA_REDIS] = {redis_machine, &kv_txn_model, &kv_backup_format},
     [REPLICA_MVCC] = {mvcc_machine, NULL, &mvcc_backup_format},
-    [REPLICA_TOPIC] = {topic_machine, .configure = node_configure_topic},
+    [REPLICA_TOPIC] = {topic_machine, NULL, &topic_backup_format, .configure = node_configure_topic},
 };
 
 const struct node_model *node_model_of(const struct core_keyspace *k)

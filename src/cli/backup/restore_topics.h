@@ -1,0 +1,15 @@
+/* What a restore needs for topics and the group coordinator, apart from their records. A manifest
+ * lists them among the keyspaces, as topic:NAME and kafka:coordinator. `k` is such an element. A
+ * false result has been reported. */
+#pragma once
+
+#include "cli/common/verbs.h"
+
+/* A topic is restored with its id, so it cannot go into one that exists. `present` is the answer to
+ * BACKUP_KEYSPACES_PATH. */
+bool restore_topic_is_absent(struct verb_call *call, const struct json *present,
+                             const struct json *manifest, u32 k);
+/* Appends the topic's id of 16 bytes to `ids`. */
+bool restore_topic_create(struct verb_call *call, const struct json *manifest, u32 k,
+                          struct buf *ids);
+bool restore_coordinator_create(struct verb_call *call); /* unless it exists */

@@ -1,0 +1,82 @@
+#include "frontend/admin/backup_topics.h"
+
+#include "base/hex.h"
+#include "frontend/admin/admin_internal.h"
+#include "model/core/topics.h"
+
+const struct core_keyspace *admin_backup_keyspace(const struct core *map, str label)
+{
+    const u8 *colon = label.len ? memchr(label.at, ':', label.len) : NULL;
+
+    if (!colon) return core_keyspace_named(map, label);
+    str name = str_from(colon + 1, (size_t)(label.at + label.len - colon - 1));
+    const struct core_keyspace *candidates[] = {core_topic_named(map, name), core_coordinator(map)};
+    for (size_t i = 0; i < ARRAY_LEN(candidates); i++) {
+        if (!candidates[i]) continue;
+        struct core_text its = core_keyspace_label(candidates[i]);
+        if (str_equal(core_str(&its), label)) return candidates[i];
+    }
+    return NULL;
+}
+
+bool admin_make_coordinator(struct admin_request *r, const struct core *map,
+                            struct core_command *cmd)
+{
+    struct core_topic_change change = {.action = CORE_TOPIC_CREATE_COORDINATOR};
+    struct buf reason = {0};
+
+    bool is_refused = core_topic_check(map, &change, &reason);
+    if (is_refused)
+        admin_refuse(r->reply, 409, "REFUSED", "%.*s", STR_ARG(buf_str(&reason)));
+    else
+        core_topic_command(&change, &r->made, cmd);
+    buf_done(&reason);
+    return !is_refused;
+}
+
+/* With what the topic inherits from the cluster: under the shorter retention of another cluster, a
+ * restored topic would lose its records. */
+static void put_settings(struct buf *out, const struct core *map, const struct core_keyspace *k)
+{
+    struct buf text = {0};
+    bool first = true;
+
+    buf_append_u8(out, '{');
+    for (u32 s = 0; s < CORE_TOPIC_SETTINGS; s++) {
+        const struct core_topic_setting_info *info = core_topic_setting_info(s);
+        i64 value = core_topic_setting(map, k, s);
+        bool is_set = core_topic_config_has(&k->topic_config, s) || value != info->normal;
+        if (!is_set || !info->names[CORE_OF_TOPIC]) continue;
+        buf_clear(&text);
+        core_topic_setting_print(s, value, &text);
+        json_put_text(out, &first, info->names[CORE_OF_TOPIC], buf_str(&text));
+    }
+    buf_append_u8(out, '}');
+    buf_done(&text);
+}
+
+void admin_put_kafka_keyspace(struct buf *out, const struct core *map,
+                              const struct core_keyspace *k)
+{
+    struct core_text label = core_keyspace_label(k);
+    struct buf key = {0};
+    bool first = true;
+
+    buf_append_u8(out, '{');
+    json_put_text(out, &first, "name", core_str(&label));
+    json_put_number(out, &first, "id", k->id);
+    json_put_text(out, &first, "model", str_of(core_keyspace_model(k)->name));
+    json_put_number(out, &first, "groups", k->part_count);
+    json_put_number(out, &first, "replicas", k->settings[CORE_REPLICAS]);
+    if (core_is_topic(k)) {
+        char id[CORE_TOPIC_ID_TEXT_BYTES];
+        core_topic_id_print(k->topic_id.bytes, id);
+        json_put_text(out, &first, "topic-id", str_of(id));
+        json_put_name(out, &first, "settings");
+        put_settings(out, map, k);
+    }
+    hex_append(&key, k->key.bytes, k->key.len);
+    if (key.len) json_put_text(out, &first, "backup-key", buf_str(&key));
+    buf_append_u8(out, '}');
+    buf_done(&key);
+}

@@ -1,0 +1,157 @@
+/* Turns the records of backup.h into loads, and checks those in the node. A restore request is
+ * `partition:u32 | load`. */
+#include "model/topic/backup.h"
+#include "model/topic/topic_internal.h"
+
+static bool is_head(str value)
+{
+    return value.len == TOPIC_HEAD_BYTES && get_u64(value.at) <= get_u64(value.at + 8);
+}
+
+static err inspect(const struct backup_row *row, str previous_key, enum backup_item *out)
+{
+    struct topic_producers scratch = {0};
+
+    (void)previous_key;
+    *out = BACKUP_ITEM_NONE;
+    if (row->type == TOPIC_RECORD_HEAD) return is_head(row->value) ? OK : ERR_MALFORMED;
+    if (row->type == TOPIC_RECORD_BATCHES)
+        return topic_batches_end(row->value, 0, true) ? OK : ERR_MALFORMED;
+    err e = topic_producers_restore(&scratch, row->key, row->value);
+    topic_producers_done(&scratch);
+    return e;
+}
+
+/* ---- In the command line ---- */
+
+struct restorer {
+    struct restore_sink *sink;
+    struct buf head, request;
+    u64 end; /* of the batches so far */
+};
+
+static void *restorer_new(struct restore_sink *sink)
+{
+    struct restorer *r = mem_zalloc(sizeof *r);
+
+    r->sink = sink;
+    return r;
+}
+
+static struct buf *begin_load(struct restorer *r, enum topic_load_kind kind)
+{
+    buf_clear(&r->request);
+    buf_append_u32(&r->request, r->sink->partition);
+    buf_append_u8(&r->request, (u8)kind);
+    return &r->request;
+}
+
+static bool send_load(struct restorer *r, str rest)
+{
+    buf_append_str(&r->request, rest);
+    return r->sink->send(r->sink, 0, buf_str(&r->request));
+}
+
+static bool flush(struct restorer *r) { return r->sink->flush(r->sink, NULL); }
+
+/* Such a partition gets no load. A late copy of its first load would close it for ever. */
+static bool was_never_written(const struct restorer *r)
+{
+    return get_u64(buf_bytes(&r->head) + 8) == 0;
+}
+
+static bool restore(void *restorer, const struct backup_row *row)
+{
+    struct restorer *r = restorer;
+
+    if ((row->type == TOPIC_RECORD_HEAD) != (r->head.len == 0)) return false;
+    if (row->type == TOPIC_RECORD_HEAD) {
+        buf_append_str(&r->head, row->value);
+        begin_load(r, TOPIC_LOAD_BEGIN);
+        return was_never_written(r) || (send_load(r, STR("")) && flush(r));
+    }
+    if (row->type == TOPIC_RECORD_PRODUCER) {
+        buf_append_u32(begin_load(r, TOPIC_LOAD_PRODUCER), (u32)row->key.len);
+        buf_append_str(&r->request, row->key);
+        return send_load(r, row->value);
+    }
+    buf_append_u64(begin_load(r, TOPIC_LOAD_BATCHES), r->end);
+    r->end = topic_batches_end(row->value, r->end, false);
+    return r->end && send_load(r, row->value);
+}
+
+static bool restore_end(void *restorer)
+{
+    struct restorer *r = restorer;
+
+    if (!flush(r)) return false;
+    begin_load(r, TOPIC_LOAD_FINISH);
+    return was_never_written(r) || (send_load(r, buf_str(&r->head)) && flush(r));
+}
+
+static void restorer_free(void *restorer)
+{
+    struct restorer *r = restorer;
+
+    buf_done(&r->head);
+    buf_done(&r->request);
+    mem_free(r);
+}
+
+/* ---- In the node ---- */
+
+/* The machine checks the rest. */
+static bool has_valid_batches(str load)
+{
+    struct reader r = reader_of(load);
+
+    if (reader_u8(&r) != TOPIC_LOAD_BATCHES) return true;
+    u64 previous_end = reader_u64(&r);
+    return topic_batches_end(reader_str(&r, reader_left(&r)), previous_end, true);
+}
+
+static bool decode(u8 db, str request, const struct restore_policy *policy,
+                   struct restore_entry *out, struct buf *reason)
+{
+    struct reader r = reader_of(request);
+
+    out->partition = reader_u32(&r);
+    str load = reader_str(&r, reader_left(&r));
+    if (db || !load.len || !has_valid_batches(load)) {
+        buf_append_text(reason, "the request is not part of the restore of a topic");
+        return false;
+    }
+    if (!restore_policy_allows_all(policy, reason)) return false;
+    if (load.len > policy->value_bytes_max + MIB) {
+        buf_append_text(reason, "TOOBIG a batch is over the limit (--value-max)");
+        return false;
+    }
+    out->place = RESTORE_AT_NUMBER;
+    out->is_write = true;
+    out->op = ENTRY_COMMAND;
+    topic_request_encode(&(struct topic_request){.kind = TOPIC_LOAD, .load = load}, &out->body);
+    return true;
+}
+
+static enum restore_verdict judge(str request, str bytes, struct buf *reason)
+{
+    struct topic_reply reply;
+
+    (void)request;
+    u8 status = topic_reply_decode(bytes, &reply) ? TOPIC_MALFORMED : reply.status;
+    if (!status) return RESTORE_DONE;
+    buf_append_text(reason, topic_status_text(status));
+    return status == TOPIC_OUT_OF_SEQUENCE ? RESTORE_RETRY : RESTORE_REFUSED;
+}
+
+static const struct restore_model model = {.name = "topic", .decode = decode, .judge = judge};
+
+const struct backup_format topic_backup_format = {
+    .types = BIT(TOPIC_RECORD_HEAD) | BIT(TOPIC_RECORD_BATCHES) | BIT(TOPIC_RECORD_PRODUCER),
+    .inspect = inspect,
+    .model = &model,
+    .restorer_new = restorer_new,
+    .restore = restore,
+    .restore_end = restore_end,
+    .restorer_free = restorer_free,
+};
