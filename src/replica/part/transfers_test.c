@@ -315,6 +315,7 @@ TEST(repair, dropped_tombstones_on_either_side_replace_all_files)
         struct file_group *g = equal_replicas();
         struct file_replica *r = &g->at[0];
         g->at[2].is_cut_off = true;
+        for (u32 i = 0; i < 2; i++) fill(&g->at[i], 200, 201); /* the last batch always stays */
         if (is_peers) compact(&g->at[1], 0, 200, first_of(190));
         for (u64 n = 0; !is_peers && n < 200; n += EACH) compact(r, n, n + EACH, first_of(190));
         find_damage(r, 1);
@@ -322,7 +323,7 @@ TEST(repair, dropped_tombstones_on_either_side_replace_all_files)
         CHECK(is_repaired_within(r, 120 * NANOS_SEC));
         CHECK_EQ(r->refilled_from, 0);
         CHECK_EQ(list_of(r)->removed_to, first_of(190));
-        expect_batches(r->rig, 0, 199, 1 + is_peers);
+        expect_batches(r->rig, 0, 201, 1 + is_peers);
         group_free(g);
     }
 }
