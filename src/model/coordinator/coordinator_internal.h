@@ -1,0 +1,164 @@
+/* The state of the coordinator. All of it is in memory, and every change is also written to a row.
+ * Fields marked "soft" are neither stored nor replicated. They decide what the leader proposes and
+ * what a read answers, but never what an entry does. */
+#pragma once
+
+#include "base/list.h"
+#include "model/coordinator/machine.h"
+#include "model/coordinator/reply.h"
+#include "model/coordinator/request.h"
+#include "replica/machine/machine.h"
+
+#define MICROS_MS 1000ULL
+
+struct member {
+    struct coordinator_member is; /* borrows from `record` */
+    str record;
+    u64 heard_us; /* soft: its latest request */
+};
+
+struct members { /* sorted by id */
+    struct member **at;
+    u32 count, cap;
+};
+
+struct group {
+    struct coordinator_group is; /* borrows from `record`; has no phase that is derived */
+    str record;
+    struct members members, pending;
+    struct coordinator_offset *offsets; /* sorted; each owns its metadata */
+    u32 offset_count, offset_cap;
+    u64 bytes;
+    u64 checked_map_epoch; /* soft: the target assignment is right for this cluster map */
+    struct list occupied;
+};
+
+struct coordinator {
+    struct machine base;
+    struct store *store;
+    u32 keyspace;
+    u64 clock, ahead_us;
+
+    struct group **groups; /* sorted by id */
+    u32 group_count, group_cap;
+    struct list occupied; /* groups with members or pending members, in no defined order */
+    u64 bytes, offset_count;
+
+    u64 restarted_us; /* soft: the log's time jumped, and all timeouts began again */
+    u32 next_to_age;  /* soft: the group whose offsets are looked at next */
+    struct buf key, value;
+};
+
+/* A request while it runs. */
+struct coordinator_call {
+    struct coordinator *c;
+    const struct coordinator_request *request;
+    struct group *group; /* NULL: it does not exist */
+    bool is_write;
+    u64 time_us, seed;
+
+    u8 flags; /* of the reply */
+    i32 epoch;
+    struct buf member, body;
+};
+
+static inline u64 coordinator_time_us(const struct coordinator *c) { return hlc_us(c->clock); }
+
+static inline i32 next_epoch(i32 epoch) { return epoch == INT32_MAX ? 1 : epoch + 1; }
+
+/* ---- state.c: the only file that changes groups, members and offsets ---- */
+
+enum coordinator_row {
+    COORDINATOR_ROW_GROUP = 'g',
+    COORDINATOR_ROW_MEMBER = 'm',
+    COORDINATOR_ROW_OFFSET = 'o'
+};
+
+/* The value of a row whose key begins with COORDINATOR_ROW_OFFSET. */
+MUST_USE err coordinator_offset_row_decode(str value, str *group, struct coordinator_offset *out);
+MUST_USE err coordinator_load(struct coordinator *c);
+void coordinator_clear(struct coordinator *c); /* the memory; rows stay */
+
+u32 coordinator_group_place(const struct coordinator *c, str id); /* of the first not below id */
+struct group *coordinator_group_find(const struct coordinator *c, str id);
+struct member *coordinator_member_find(const struct members *members, str id);
+struct member *coordinator_instance_find(const struct group *g, str instance); /* empty: NULL */
+struct coordinator_offset *coordinator_offset_find(const struct group *g,
+                                                   const struct coordinator_partition *p);
+
+/* A put adds or replaces. Its argument may borrow from the old record, which it frees. */
+struct group *coordinator_group_put(struct coordinator *c, const struct coordinator_group *is);
+struct member *coordinator_member_put(struct coordinator *c, struct group *g,
+                                      const struct coordinator_member *is);
+void coordinator_offset_put(struct coordinator *c, struct group *g,
+                            const struct coordinator_offset *is);
+void coordinator_group_delete(struct coordinator *c, struct group *g); /* with all that it has */
+void coordinator_member_delete(struct coordinator *c, struct group *g, struct member *m);
+/* Deletes the offsets for which `is_dropped` holds. */
+void coordinator_offsets_delete(struct coordinator *c, struct group *g,
+                                bool (*is_dropped)(const struct coordinator_offset *, const void *),
+                                const void *context);
+
+/* What a record counts towards the limits. */
+u64 coordinator_member_bytes(struct coordinator *c, str group, const struct coordinator_member *is);
+u64 coordinator_offset_bytes(str group, const struct coordinator_offset *is);
+/* May the call's group, which need not exist, grow by so much? */
+enum coordinator_status coordinator_room(const struct coordinator_call *call, u64 bytes);
+/* The same for a member's new record. `old` NULL: it is a further member. */
+enum coordinator_status coordinator_member_room(const struct coordinator_call *call,
+                                                const struct member *old,
+                                                const struct coordinator_member *is);
+
+/* ---- members.c: what both group protocols share ---- */
+
+/* Appends a new member id to call->member. */
+str coordinator_make_member_id(struct coordinator_call *call, str prefix);
+/* The member that a request names, which thereby counts as alive. */
+enum coordinator_status coordinator_identify(const struct coordinator_call *call,
+                                             enum coordinator_group_type type, struct member **out);
+/* Gives a static member's place to its successor. */
+struct member *coordinator_member_replace(struct coordinator *c, struct group *g,
+                                          struct member *old, const struct coordinator_member *is);
+void coordinator_set_profile(struct coordinator_member *m, const struct coordinator_profile *p);
+/* Removes a member that has left or is taken for dead, and rebalances. */
+void coordinator_evict(struct coordinator *c, struct group *g, struct member *m);
+enum coordinator_status coordinator_leave(struct coordinator_call *call);
+
+/* ---- classic.c ---- */
+
+enum coordinator_status coordinator_join(struct coordinator_call *call);
+enum coordinator_status coordinator_join_result(struct coordinator_call *call);
+enum coordinator_status coordinator_sync(struct coordinator_call *call);
+enum coordinator_status coordinator_sync_result(struct coordinator_call *call);
+enum coordinator_status coordinator_heartbeat(struct coordinator_call *call);
+void coordinator_rebalance(struct coordinator *c, struct group *g);
+void coordinator_end_delay(struct coordinator *c, struct group *g);
+void coordinator_end_phase(struct coordinator *c, struct group *g); /* its time is over */
+
+/* ---- consumer.c ---- */
+
+enum coordinator_status coordinator_consumer_heartbeat(struct coordinator_call *call);
+enum coordinator_status coordinator_assign(struct coordinator_call *call);
+void coordinator_raise_epoch(struct coordinator *c, struct group *g);
+enum coordinator_phase coordinator_consumer_phase(const struct group *g);
+
+/* ---- offsets.c ---- */
+
+enum coordinator_status coordinator_commit(struct coordinator_call *call);
+enum coordinator_status coordinator_fetch(struct coordinator_call *call);
+enum coordinator_status coordinator_delete_offsets(struct coordinator_call *call);
+enum coordinator_status coordinator_forget_topic(struct coordinator_call *call);
+bool coordinator_group_has_aged(const struct group *g, u64 time_us);
+void coordinator_age_group(struct coordinator *c, struct group *g); /* may delete it */
+
+/* ---- admin.c ---- */
+
+enum coordinator_status coordinator_describe(struct coordinator_call *call);
+enum coordinator_status coordinator_list(struct coordinator_call *call);
+enum coordinator_status coordinator_delete(struct coordinator_call *call);
+
+/* ---- timeouts.c ---- */
+
+void coordinator_timeouts_find(struct coordinator *c, const struct machine_look *look,
+                               struct buf *body);
+MUST_USE err coordinator_timeouts_apply(struct coordinator *c, str body);

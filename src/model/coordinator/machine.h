@@ -1,0 +1,12 @@
+/* The state machine of the group coordinator: consumer groups, their members and their committed
+ * offsets. Entries carry the bodies of request.h and get the replies of reply.h. */
+#pragma once
+
+#include "base/types.h"
+
+struct machine;
+struct store;
+
+/* The store is ordered by key, and outlives the machine. All rows are in store keyspace
+ * `keyspace`. */
+struct machine *coordinator_machine_new(struct store *store, u32 keyspace);

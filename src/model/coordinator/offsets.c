@@ -1,0 +1,166 @@
+/* Committed offsets: fencing of commits, fetches, and the three ways in which an offset goes. */
+#include "base/mutant.h"
+#include "model/coordinator/coordinator_internal.h"
+
+#define EMPTY_GROUP_US (600000 * MICROS_MS) /* a group without members and offsets stays so long */
+
+static enum coordinator_status check_classic(const struct coordinator_call *call)
+{
+    const struct coordinator_group *g = &call->group->is;
+    struct member *m;
+    enum coordinator_status status = coordinator_identify(call, COORDINATOR_CLASSIC, &m);
+
+    if (status) return status;
+    if (call->request->epoch != g->epoch) return COORDINATOR_WRONG_GENERATION;
+    return g->phase == COORDINATOR_SYNCING ? COORDINATOR_REBALANCING : COORDINATOR_OK;
+}
+
+static enum coordinator_status check_consumer(const struct coordinator_call *call)
+{
+    struct member *m;
+    enum coordinator_status status = coordinator_identify(call, COORDINATOR_CONSUMER, &m);
+
+    if (status) return status;
+    if (m->is.epoch == COORDINATOR_EPOCH_AWAY || call->request->epoch != m->is.epoch)
+        return COORDINATOR_STALE_EPOCH;
+    return COORDINATOR_OK;
+}
+
+/* A client that is no member may commit only while the group has none. */
+static enum coordinator_status check_committer(const struct coordinator_call *call)
+{
+    const struct coordinator_request *r = call->request;
+    const struct group *g = call->group;
+
+    if (r->epoch < 0 && (!g || !g->members.count)) return COORDINATOR_OK;
+    if (!g) return COORDINATOR_NO_GROUP;
+    if (MUTANT(group_commit_not_fenced)) return COORDINATOR_OK;
+    if (g->is.type == COORDINATOR_CLASSIC) return check_classic(call);
+    enum coordinator_status status = check_consumer(call);
+    if (status == COORDINATOR_UNKNOWN_MEMBER || r->commit.has_member_epochs) return status;
+    return COORDINATOR_NEEDS_MEMBER_EPOCH;
+}
+
+static u64 growth_by(const struct coordinator_call *call, str offsets)
+{
+    struct reader r = reader_of(offsets);
+    struct coordinator_offset o;
+    u64 bytes = 0;
+
+    while (coordinator_offset_next(&r, &o)) {
+        const struct coordinator_offset *old =
+            call->group ? coordinator_offset_find(call->group, &o.partition) : NULL;
+        bytes += old ? o.metadata.len - size_min(o.metadata.len, old->metadata.len)
+                     : coordinator_offset_bytes(call->request->group, &o);
+    }
+    return bytes;
+}
+
+enum coordinator_status coordinator_commit(struct coordinator_call *call)
+{
+    const struct coordinator_commit *commit = &call->request->commit;
+    struct reader offsets = reader_of(commit->offsets);
+    struct coordinator_offset o;
+    enum coordinator_status status = check_committer(call);
+
+    if (!status) status = coordinator_room(call, growth_by(call, commit->offsets));
+    if (status || !commit->offsets.len) return status;
+    if (!call->group)
+        call->group = coordinator_group_put(
+            call->c,
+            &(struct coordinator_group){.id = call->request->group, .phase_us = call->time_us});
+    while (coordinator_offset_next(&offsets, &o)) {
+        o.committed_us = call->time_us;
+        o.retention_ms = commit->retention_ms;
+        o.map_epoch = commit->map_epoch;
+        coordinator_offset_put(call->c, call->group, &o);
+    }
+    return COORDINATOR_OK;
+}
+
+enum coordinator_status coordinator_fetch(struct coordinator_call *call)
+{
+    const struct coordinator_request *r = call->request;
+    const struct group *g = call->group;
+
+    if (!g) return COORDINATOR_OK;
+    if (g->is.type == COORDINATOR_CONSUMER && r->epoch >= 0) {
+        enum coordinator_status status = check_consumer(call);
+        if (status) return status;
+    }
+    for (u32 i = 0; i < g->offset_count; i++)
+        if (r->fetch.wants_all ||
+            coordinator_set_has(r->fetch.partitions, &g->offsets[i].partition))
+            coordinator_offset_append(&g->offsets[i], &call->body);
+    return COORDINATOR_OK;
+}
+
+/* ---- Deletion ---- */
+
+static bool is_in_set(const struct coordinator_offset *o, const void *set)
+{
+    return coordinator_set_has(*(const str *)set, &o->partition);
+}
+
+/* The frontend has checked the subscriptions. They cannot change without a rebalance. */
+enum coordinator_status coordinator_delete_offsets(struct coordinator_call *call)
+{
+    if (!call->group) return COORDINATOR_NO_GROUP;
+    if (call->group->is.epoch != call->request->epoch) return COORDINATOR_CHANGED;
+    coordinator_offsets_delete(call->c, call->group, is_in_set, &call->request->deleted);
+    return COORDINATOR_OK;
+}
+
+/* A map that is older than a commit may lack the topic because it does not know it yet. */
+static bool is_forgotten(const struct coordinator_offset *o, const void *request)
+{
+    const struct coordinator_request *r = request;
+
+    return mem_equal(o->partition.topic, r->forget.topic, sizeof r->forget.topic) &&
+           o->map_epoch < r->forget.map_epoch;
+}
+
+enum coordinator_status coordinator_forget_topic(struct coordinator_call *call)
+{
+    for (u32 i = 0; i < call->c->group_count; i++)
+        coordinator_offsets_delete(call->c, call->c->groups[i], is_forgotten, call->request);
+    return COORDINATOR_OK;
+}
+
+/* ---- Expiry (KIP-211): the retention runs only while the group has no member ---- */
+
+struct age {
+    u64 empty_since_us, time_us;
+};
+
+static bool has_expired(const struct coordinator_offset *o, const void *context)
+{
+    const struct age *age = context;
+    u64 since_us = u64_max(o->committed_us, age->empty_since_us);
+
+    return age->time_us > since_us && (age->time_us - since_us) / MICROS_MS >= o->retention_ms;
+}
+
+static bool is_unused(const struct group *g, u64 time_us)
+{
+    return !g->offset_count && !g->pending.count && time_us >= g->is.phase_us + EMPTY_GROUP_US;
+}
+
+bool coordinator_group_has_aged(const struct group *g, u64 time_us)
+{
+    struct age age = {g->is.phase_us, time_us};
+
+    if (g->members.count) return false;
+    for (u32 i = 0; i < g->offset_count; i++)
+        if (has_expired(&g->offsets[i], &age)) return true;
+    return is_unused(g, time_us);
+}
+
+void coordinator_age_group(struct coordinator *c, struct group *g)
+{
+    struct age age = {g->is.phase_us, coordinator_time_us(c)};
+
+    if (g->members.count) return;
+    coordinator_offsets_delete(c, g, has_expired, &age);
+    if (is_unused(g, age.time_us)) coordinator_group_delete(c, g);
+}

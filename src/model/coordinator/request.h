@@ -1,0 +1,127 @@
+/* The requests of the coordinator: bodies of ENTRY_COMMAND (docs/formats/coordinator.md). A request
+ * goes to the partition of its group. Reads must be the leader's (LEVEL_LEASE), because a read that
+ * names a member also tells the leader that the member is alive.
+ *
+ * No request waits. A frontend that is told COORDINATOR_WAIT repeats the read. */
+#pragma once
+
+#include "model/coordinator/records.h"
+
+#define COORDINATOR_FORMAT 1
+
+/* The limits are rules of applying an entry, so a change needs a format level. */
+#define COORDINATOR_NAME_BYTES_MAX     512 /* ids, and names of protocols */
+#define COORDINATOR_METADATA_BYTES_MAX 4096
+#define COORDINATOR_PROTOCOLS_MAX      16   /* of a member */
+#define COORDINATOR_MEMBERS_MAX        4096 /* of a group */
+#define COORDINATOR_GROUP_BYTES_MAX    (16 * MIB)
+#define COORDINATOR_BYTES_MAX          (64 * MIB) /* of a partition */
+
+/* Stored numbers. After the semicolon: what follows the header of a successful reply. */
+enum coordinator_kind {
+    /* Offsets. */
+    COORDINATOR_COMMIT = 1,         /* write */
+    COORDINATOR_FETCH = 2,          /* read; the offsets that exist, in their order */
+    COORDINATOR_DELETE_OFFSETS = 3, /* write; refused unless `epoch` is still the group's */
+    COORDINATOR_FORGET_TOPIC = 4,   /* write, about all groups */
+
+    /* The classic protocol. */
+    COORDINATOR_JOIN = 5,        /* write; ask for the result next */
+    COORDINATOR_JOIN_RESULT = 6, /* read; the group, and for its leader all members */
+    COORDINATOR_SYNC = 7,        /* write of the leader; ask for the result next */
+    COORDINATOR_SYNC_RESULT = 8, /* read; the group and the member */
+    COORDINATOR_HEARTBEAT = 9,   /* read */
+    COORDINATOR_LEAVE = 10,      /* write; status:u8 for each member */
+
+    /* KIP-848. A heartbeat is a read first, and a write only if the read says so. */
+    COORDINATOR_CONSUMER_HEARTBEAT = 11, /* the member's set of partitions, to the end */
+    COORDINATOR_ASSIGN = 12,             /* write */
+
+    /* Administration. */
+    COORDINATOR_DESCRIBE = 13, /* read; the group and all members */
+    COORDINATOR_LIST = 14,     /* read; for each group from `group` on, a coordinator_listed */
+    COORDINATOR_DELETE = 15,   /* write */
+    COORDINATOR_KINDS
+};
+
+struct coordinator_profile { /* what a member says about itself */
+    str client_id, host;
+    u32 session_ms, rebalance_ms;
+};
+
+struct coordinator_commit {
+    str offsets; /* records; of each only partition, offset, leader epoch and metadata count */
+    u64 retention_ms;
+    u64 map_epoch;          /* of a cluster map that has all the topics */
+    bool has_member_epochs; /* the client knows KIP-848 */
+};
+
+struct coordinator_join {
+    struct coordinator_profile profile;
+    str protocol_type;
+    str protocols; /* pairs of name and metadata */
+    u32 delay_ms;  /* the first rebalance ends when nobody has joined for so long */
+    bool needs_id; /* a new dynamic member must come back with its id before it counts */
+};
+
+struct coordinator_sync {
+    str protocol_type, protocol; /* empty: not checked */
+    str assignments;             /* pairs of member id and assignment */
+};
+
+enum coordinator_heartbeat_flags {
+    /* These fields are given. The others are unchanged, and so are an empty rack and assignor and
+     * a rebalance timeout of 0. */
+    COORDINATOR_HAS_TOPICS = BIT(0),
+    COORDINATOR_HAS_REGEX = BIT(1),
+    COORDINATOR_HAS_OWNED = BIT(2),
+    /* The frontend has dealt with COORDINATOR_NEEDS_ASSIGNMENT: answer with the present target. */
+    COORDINATOR_IS_FINAL = BIT(3),
+    COORDINATOR_HEARTBEAT_FLAGS_END = BIT(4)
+};
+
+struct coordinator_heartbeat {
+    struct coordinator_profile profile;
+    u8 flags;
+    str rack, assignor;
+    str topics; /* a sorted list of names */
+    str regex;
+    str owned;     /* a set */
+    u64 map_epoch; /* of the frontend. With IS_FINAL: the target is right for that map; or 0 */
+};
+
+struct coordinator_assign { /* `epoch` and `roster` are the group's, as the assignor read them */
+    u64 roster;
+    u64 topics_hash, map_epoch;
+    str assignor;
+    str targets; /* pairs of member id and set, sorted by id; other members get nothing */
+};
+
+struct coordinator_request {
+    u8 kind;
+    str group;
+    str member, instance; /* empty: none */
+    i32 epoch;            /* generation or member epoch; -1: none */
+    union {
+        struct coordinator_commit commit;
+        struct {
+            bool wants_all;
+            str partitions; /* a set */
+        } fetch;
+        str deleted; /* DELETE_OFFSETS: a set */
+        struct {
+            u8 topic[16];
+            u64 map_epoch; /* of a map without the topic; later commits stay */
+        } forget;
+        struct coordinator_join join;
+        struct coordinator_sync sync; /* SYNC; SYNC_RESULT without assignments */
+        str leaving;                  /* LEAVE: pairs of member id and instance */
+        struct coordinator_heartbeat heartbeat;
+        struct coordinator_assign assign;
+        bool with_offsets; /* LIST */
+    };
+};
+
+void coordinator_request_encode(const struct coordinator_request *r, struct buf *out);
+/* Borrows from `body`. ERR_UNSUPPORTED: a later format or kind. */
+MUST_USE err coordinator_request_decode(str body, struct coordinator_request *out);
