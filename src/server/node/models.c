@@ -1,6 +1,7 @@
 /* See models.h. */
 #include "server/node/models.h"
 
+#include "model/coordinator/machine.h"
 #include "model/kv/redis/backup_format.h"
 #include "model/kv/redis/machine.h"
 #include "model/kv/redis/prepare.h"
@@ -44,10 +45,18 @@ static struct machine *topic_machine(void *context, struct store *store,
     return topic_machine_new(&(struct topic_options){0});
 }
 
+static struct machine *coordinator_machine(void *context, struct store *store,
+                                           const struct parts_place *place)
+{
+    (void)context;
+    return coordinator_machine_new(store, place->keyspace_first);
+}
+
 static const struct node_model models[REPLICA_MACHINES] = {
     [REPLICA_REDIS] = {redis_machine, &kv_txn_model, &kv_backup_format},
     [REPLICA_MVCC] = {mvcc_machine, NULL, &mvcc_backup_format},
     [REPLICA_TOPIC] = {topic_machine, NULL, &topic_backup_format, .configure = node_configure_topic},
+    [REPLICA_COORDINATOR] = {coordinator_machine},
 };
 
 const struct node_model *node_model_of(const struct core_keyspace *k)
