@@ -9,7 +9,7 @@
  * error of the write-back. Beyond the pool's bound on descriptors the job syncs at once. */
 #include "storage/segments/segments_internal.h"
 
-#define BLOCK_BYTES (120 * KIB) /* below the size from which the allocator maps pages */
+#define BLOCK_BYTES (128 * KIB)
 #define RETRY_AFTER NANOS_SEC
 
 struct output { /* a file that takes batches, or has some that are not synced */

@@ -42,7 +42,7 @@ static void forget_all(struct segments *s)
 void segments_free(struct segments *s)
 {
     if (!s) return;
-    if (s->tasks) segment_pool_stop(s->pool);
+    assert(!s->tasks);
     forget_all(s);
     segment_list_done(&s->list);
     list_remove(&s->link);

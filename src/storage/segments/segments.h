@@ -70,8 +70,7 @@ bool segments_is_pinned(const struct segments *s); /* segment_pool_pin */
 /* ---- for the partition ---- */
 
 struct segments *segments_new(struct segment_pool *pool, u64 part, u32 replica);
-/* One that is busy is freed only when the node's jobs have stopped for good. Deletes no file.
- * Accepts NULL. */
+/* Only when it is not busy, as after segment_pool_stop. Deletes no file. Accepts NULL. */
 void segments_free(struct segments *s);
 bool segments_is_busy(const struct segments *s); /* a job of it is queued or running */
 struct segment_pool *segments_pool(const struct segments *s);

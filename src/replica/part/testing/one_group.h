@@ -5,12 +5,14 @@
 #include "runtime/env/testing/real_fixture.h"
 #include "replica/part/part_internal.h"
 #include "replica/part/testing/text_machine.h"
+#include "storage/segments/pool.h"
 
 struct one {
     struct fixture f; /* first */
     struct kvs_image *image;
     struct kvs *kvs;
     struct wal *wal;
+    struct segment_pool *pool;
     struct part *part;
     u32 answered, wanted;
     enum part_cut_state state_wanted;
@@ -50,6 +52,8 @@ static inline void on_event(struct fixture *f, const struct env_event *ev)
     if (ev->kind != ENV_JOB_DONE) return;
     if (ev->job->owner == o->part)
         CHECK_OK(part_on_job(o->part, ev->job));
+    else if (ev->job->owner == o->pool)
+        segment_pool_on_job(o->pool, ev->job);
     else
         CHECK_OK(wal_on_job_done(o->wal, ev->job, now));
 }
@@ -59,6 +63,7 @@ static inline void turn(struct one *o)
     bool more = false;
 
     CHECK_OK(part_turn(o->part, &more));
+    segment_pool_turn(o->pool, env_mono(o->f.env));
     wal_flush(o->wal, env_mono(o->f.env));
     env_wake_at(o->f.env, env_mono(o->f.env) + NANOS_MS);
 }
@@ -133,8 +138,12 @@ static inline struct one *one_with(struct machine *(*make)(struct store *))
                              .salt = 7};
     struct store_options so = {
         .part = 2, .keyspace_first = 1, .keyspace_count = 1000, .memory_bytes_max = 64 * MIB};
+    struct segment_pool_options files = {
+        .extent_bytes = KIB, .write_bytes = MIB, .dirty_bytes_max = MIB, .cache_bytes_max = MIB};
 
     fixture_init(&o->f, NULL);
+    CHECK_OK(segment_pool_open(o->f.env, &files, &o->pool));
+    host.segment_pool = o->pool;
     o->f.on_event = on_event;
     o->image = kvs_image_new();
     o->kvs = kvs_memory_open(o->image);
@@ -145,6 +154,7 @@ static inline struct one *one_with(struct machine *(*make)(struct store *))
     CHECK_OK(o->f.env->ops->dir_make(o->f.env, "wal"));
     CHECK_OK(wal_open(o->f.env, &log, part_on_replay, part_on_damage, o->part, &o->wal));
     CHECK_OK(part_boot(o->part, o->wal));
+    segment_pool_start(o->pool);
     part_on_founding(o->part);
     fixture_run(&o->f, is_led);
     return o;
@@ -161,7 +171,9 @@ static inline void one_free(struct one *o)
     struct store *store = part_store(o->part);
 
     env_real_quiesce(o->f.env);
+    segment_pool_stop(o->pool);
     part_free(o->part);
+    segment_pool_free(o->pool);
     store_free(store);
     wal_free(o->wal);
     o->kvs->ops->close(o->kvs);
