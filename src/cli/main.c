@@ -20,6 +20,7 @@ const struct command commands_table[] = {
     {"why-divergent", "compare the replicas of a key in an eventual keyspace", why_divergent_main, &why_divergent_noun},
     {"explain", "describe the guarantees and anomalies of a keyspace", explain_main, &explain_noun},
     {"ks", "create, list, change and drop keyspaces", ks_main, &ks_noun},
+    {"topic", "create, list, describe, change and delete Kafka topics", topic_main, &topic_noun},
     {"node", "list, drain and remove nodes", node_main, &node_noun},
     {"group", "list, move, split and merge groups (partitions)", group_main, &group_noun},
     {"user", "manage users and test their permissions", user_main, &user_noun},

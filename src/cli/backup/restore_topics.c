@@ -62,7 +62,7 @@ bool restore_topic_create(struct verb_call *call, const struct json *manifest, u
 
     bool is_valid = settings && core_topic_id_parse(json_get_str(j, k, "topic-id"), id) &&
                     append_parameter(&body, STR("name"), topic_name(j, k)) &&
-                    append_parameter(&body, STR("id"), json_get_str(j, k, "topic-id")) &&
+                    append_parameter(&body, STR("topic-id"), json_get_str(j, k, "topic-id")) &&
                     append_parameter(&body, STR("partitions"), json_get_str(j, k, "groups"));
     for (u32 s = is_valid ? json_each(j, settings, 0) : 0; s && is_valid;
          s = json_each(j, settings, s))

@@ -22,6 +22,7 @@ static const struct {
     {NULL, "KEYSPACE", "/v1/keyspaces", "keyspaces", "name", "partitions"},
     {NULL, "[KEYSPACE]", "/v1/keyspaces", "keyspaces", "name", "partitions"},
     {"ks", "NAME", "/v1/keyspaces", "keyspaces", "name", "partitions"},
+    {"topic", "NAME", "/v1/topics", "topics", "name", "partitions"},
     {"node", "ID", "/v1/nodes", "nodes", "id", "redis"},
     {"group", "ID", "/v1/groups", "groups", "id", "keyspace"},
 };

@@ -24,6 +24,7 @@ static const struct placeholder {
     {"node", "ID", KIND_NUMBER, 1, UINT32_MAX},
     {"saga", "ID", KIND_TEXT, 0, TEXT_MAX},
     {"ks", "NAME", KIND_TEXT, 0, CORE_NAME_BYTES_MAX},
+    {"topic", "NAME", KIND_TEXT, 0, CORE_NAME_BYTES_MAX},
     {"cert", "DIR", KIND_TEXT, 0, 400},
     {"cert", "FILE.crt", KIND_TEXT, 0, 400},
     {"backup", "DIR", KIND_TEXT, 0, BACKUP_DIR_MAX},

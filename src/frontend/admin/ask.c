@@ -17,6 +17,9 @@ static void put_result(struct buf *out, bool *first, const struct core_command *
     switch (cmd->op) {
     case CORE_KS_CREATE:
     case CORE_NODE_JOIN: json_put_number(out, first, "id", reader_u32(&r)); break;
+    case CORE_TOPIC:
+        if (result.len) json_put_number(out, first, "id", reader_u32(&r));
+        break;
     case CORE_PART_BEGIN:
         if (cmd->kind == CORE_OP_MOVE) json_put_number(out, first, "replica", reader_u32(&r));
         if (cmd->kind == CORE_OP_SPLIT) json_put_number(out, first, "group", reader_u64(&r));

@@ -5,6 +5,7 @@
 #include "frontend/admin/backup_topics.h"
 #include "base/search.h"
 #include "model/core/reads.h"
+#include "model/core/topics.h"
 #include "server/self/rack.h"
 
 #include <stdio.h>
@@ -373,6 +374,12 @@ static void put_group(struct buf *out, const struct core *map, const struct core
     json_put_number(out, &first, "id", p->id);
     struct core_text label = k ? core_keyspace_label(k) : (struct core_text){0};
     json_put_text(out, &first, "keyspace", core_str(&label));
+    json_put_number(out, &first, "keyspace-id", p->keyspace);
+    if (k && core_keyspace_model(k)->is_kafka) {
+        u32 index;
+        LOWER_BOUND(index, k->part_count, k->parts[index]->slot_first < p->slot_first);
+        json_put_number(out, &first, "partition", index);
+    }
     if (p->is_range) {
         json_put_text(out, &first, "from", p->from);
         json_put_text(out, &first, "to", p->to);
@@ -410,7 +417,7 @@ void admin_get_groups(struct admin_request *r)
     u32 count, put = 0;
 
     if (!map) return;
-    const struct core_keyspace *k = keyspace.len ? core_keyspace_named(map, keyspace) : NULL;
+    const struct core_keyspace *k = core_keyspace_labelled(map, keyspace);
     const struct core_facts *facts = cluster_facts(node_cluster(r->door->node));
     const struct core_part *const *all = core_parts(map, &count);
     if (keyspace.len && !k) {
@@ -462,13 +469,17 @@ void admin_get_summary(struct admin_request *r)
 {
     const struct core *map = admin_map(r);
     bool first;
-    u32 nodes, keyspaces, parts, led = 0, under_way = 0;
+    u32 nodes, total, keyspaces = 0, topics = 0, parts, led = 0, under_way = 0;
 
     if (!map) return;
     const struct core_cluster *c = core_cluster(map);
     const struct core_part *const *all = core_parts(map, &parts);
     core_nodes(map, &nodes);
-    core_keyspaces(map, &keyspaces);
+    const struct core_keyspace *const *of_all_models = core_keyspaces(map, &total);
+    for (u32 i = 0; i < total; i++) {
+        keyspaces += !core_keyspace_model(of_all_models[i])->is_kafka;
+        topics += core_is_topic(of_all_models[i]);
+    }
     for (u32 i = 0; i < parts; i++) {
         led += all[i]->leader != 0;
         under_way += all[i]->op.kind != CORE_OP_NONE;
@@ -480,6 +491,7 @@ void admin_get_summary(struct admin_request *r)
     json_put_number(out, &first, "core-leader", map_core_leader(node_map(r->door->node)));
     json_put_number(out, &first, "nodes", nodes);
     json_put_number(out, &first, "keyspaces", keyspaces);
+    json_put_number(out, &first, "topics", topics);
     json_put_number(out, &first, "groups", parts);
     json_put_number(out, &first, "led", led);
     json_put_number(out, &first, "operations", under_way);

@@ -5,6 +5,7 @@
 #include "frontend/admin/page.h"
 #include "frontend/admin/backup_topics.h"
 #include "frontend/admin/restore.h"
+#include "frontend/admin/topics.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -230,6 +231,11 @@ static const struct route {
      .post = admin_post_transfer,
      .has_dry_run = true,
      .what = "transfer leadership: to=NODE"},
+    {.path = "/v1/kafka/settings",
+     .also = FOR_WRITE | FOR_BACKUP,
+     .get = admin_get_kafka_settings,
+     .make = admin_make_kafka_settings,
+     .what = "Kafka's broker settings, which include the defaults of topics; POST changes them"},
     {.path = "/v1/keyspaces",
      .also = FOR_WRITE | FOR_BACKUP,
      .told = true,
@@ -335,6 +341,19 @@ static const struct route {
     {.path = "/v1/survey",
      .get = page_get_survey,
      .what = "cluster health for the web page: warnings, remedies, groups and moves; refreshed at most once a second"},
+    {.path = "/v1/topics",
+     .also = FOR_WRITE | FOR_BACKUP,
+     .get = admin_get_topics,
+     .make = admin_make_topic_create,
+     .what = "all topics; POST creates a topic from name=NAME, partitions=N, replicas=N and settings"},
+    {.path = "/v1/topics/*",
+     .also = FOR_WRITE,
+     .get = admin_get_topic,
+     .make = admin_make_topic_alter,
+     .what = "one topic with the offsets of its partitions and the lag of its consumers; POST changes it"},
+    {.path = "/v1/topics/*/drop",
+     .make = admin_make_topic_delete,
+     .what = "delete the topic and all its records"},
     {.path = "/v1/users",
      .right = ADMIN_RIGHT_USERS,
      .get = admin_get_users,

@@ -54,6 +54,25 @@ err core_topic_change_decode(str body, struct core_topic_change *out)
     return reader_end(&r);
 }
 
+enum core_status core_topic_refusal_status(enum core_topic_refusal refusal)
+{
+    static const u8 statuses[CORE_TOPIC_REFUSALS] = {
+        [CORE_TOPIC_NEEDS_LEVEL] = CORE_VERSION,
+        [CORE_TOPIC_BAD_NAME] = CORE_INVALID,
+        [CORE_TOPIC_EXISTS] = CORE_EXISTS,
+        [CORE_TOPIC_UNKNOWN] = CORE_NO_SUCH,
+        [CORE_TOPIC_BAD_PARTITIONS] = CORE_INVALID,
+        [CORE_TOPIC_BAD_REPLICAS] = CORE_UNSAFE,
+        [CORE_TOPIC_BAD_ASSIGNMENT] = CORE_INVALID,
+        [CORE_TOPIC_BAD_SETTING] = CORE_INVALID,
+        [CORE_TOPIC_DISABLED] = CORE_UNSAFE,
+        [CORE_TOPIC_AT_LIMIT] = CORE_LIMIT,
+        [CORE_TOPIC_STALE] = CORE_STALE,
+    };
+
+    return statuses[refusal];
+}
+
 enum core_topic_refusal core_topic_refusal_of(const struct core_reply *reply)
 {
     if (reply->status == CORE_OK) return CORE_TOPIC_ACCEPTED;
@@ -205,19 +224,6 @@ static void carry_out(struct core_call *call, const struct core_topic_change *ch
 
 void core_do_topic(struct core_call *call)
 {
-    static const u8 statuses[CORE_TOPIC_REFUSALS] = {
-        [CORE_TOPIC_NEEDS_LEVEL] = CORE_VERSION,
-        [CORE_TOPIC_BAD_NAME] = CORE_INVALID,
-        [CORE_TOPIC_EXISTS] = CORE_EXISTS,
-        [CORE_TOPIC_UNKNOWN] = CORE_NO_SUCH,
-        [CORE_TOPIC_BAD_PARTITIONS] = CORE_INVALID,
-        [CORE_TOPIC_BAD_REPLICAS] = CORE_UNSAFE,
-        [CORE_TOPIC_BAD_ASSIGNMENT] = CORE_INVALID,
-        [CORE_TOPIC_BAD_SETTING] = CORE_INVALID,
-        [CORE_TOPIC_DISABLED] = CORE_UNSAFE,
-        [CORE_TOPIC_AT_LIMIT] = CORE_LIMIT,
-        [CORE_TOPIC_STALE] = CORE_STALE,
-    };
     struct core_topic_change change;
     struct topic_decision decision;
     struct buf reason = {0};
@@ -228,7 +234,7 @@ void core_do_topic(struct core_call *call)
     }
     enum core_topic_refusal refusal = core_topic_decide(call->core, &change, &decision, &reason);
     if (refusal) {
-        core_refuse(call, statuses[refusal], "%.*s", STR_ARG(buf_str(&reason)));
+        core_refuse(call, core_topic_refusal_status(refusal), "%.*s", STR_ARG(buf_str(&reason)));
         buf_append_u8(&call->result, (u8)refusal);
     } else {
         carry_out(call, &change, &decision);

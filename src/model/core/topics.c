@@ -4,6 +4,10 @@
 #include "base/hash.h"
 #include "model/core/topics_internal.h"
 
+/* Of labels. Both have the length that a struct core_text has beyond the longest name. */
+#define TOPIC_PREFIX    STR("topic:")
+#define INTERNAL_PREFIX STR("kafka:")
+
 /* ---- names ---- */
 
 bool core_topic_name_is_valid(str name)
@@ -61,9 +65,18 @@ const struct core_keyspace *core_coordinator(const struct core *c)
     return find(c, CORE_MODEL_COORDINATOR, COORDINATOR_NAME, str_equal);
 }
 
+const struct core_keyspace *core_keyspace_labelled(const struct core *c, str label)
+{
+    if (!str_begins(label, TOPIC_PREFIX) && !str_begins(label, INTERNAL_PREFIX))
+        return core_keyspace_named(c, label);
+    str name = str_from(label.at + TOPIC_PREFIX.len, label.len - TOPIC_PREFIX.len);
+    return find(c, str_begins(label, TOPIC_PREFIX) ? CORE_MODEL_TOPIC : CORE_MODEL_COORDINATOR,
+                name, str_equal);
+}
+
 struct core_text core_keyspace_label(const struct core_keyspace *k)
 {
-    str prefix = core_is_topic(k) ? STR("topic:") : STR("kafka:");
+    str prefix = core_is_topic(k) ? TOPIC_PREFIX : INTERNAL_PREFIX;
     struct core_text label = {0};
 
     if (!core_keyspace_model(k)->is_kafka) return k->name;

@@ -31,6 +31,8 @@ static inline bool core_is_topic(const struct core_keyspace *k)
 
 const struct core_keyspace *core_topic_named(const struct core *c, str name); /* NULL: none */
 const struct core_keyspace *core_topic_with_id(const struct core *c, const u8 id[16]); /* same */
+/* A keyspace of any model, by its core_keyspace_label. */
+const struct core_keyspace *core_keyspace_labelled(const struct core *c, str label);
 /* Iterates in the order of creation. *at is 0 at first; NULL is the end. */
 const struct core_keyspace *core_topic_next(const struct core *c, u32 *at);
 
@@ -113,6 +115,7 @@ void core_topic_preview(const struct core *c, const struct core_topic_change *cr
  * successful creation or ALTER returns keyspace:u32. */
 void core_topic_command(const struct core_topic_change *change, struct buf *body,
                         struct core_command *out);
+enum core_status core_topic_refusal_status(enum core_topic_refusal refusal);
 enum core_topic_refusal core_topic_refusal_of(const struct core_reply *reply);
 /* Borrows from `body`. */
 MUST_USE err core_topic_change_decode(str body, struct core_topic_change *out);

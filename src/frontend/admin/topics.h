@@ -1,0 +1,45 @@
+/* The routes for topics and for Kafka's cluster-wide settings. */
+#pragma once
+
+#include "frontend/admin/admin_internal.h"
+#include "model/core/topics.h"
+#include "model/topic/reply.h"
+
+/* ---- topic_commands.c ---- */
+
+/* The topic that the path names. NULL: the request is refused. */
+const struct core_keyspace *admin_find_topic(struct admin_request *r, const struct core *map);
+
+bool admin_make_topic_create(struct admin_request *r, const struct core *map,
+                             struct core_command *cmd);
+bool admin_make_topic_alter(struct admin_request *r, const struct core *map,
+                            struct core_command *cmd);
+bool admin_make_topic_delete(struct admin_request *r, const struct core *map,
+                             struct core_command *cmd);
+bool admin_make_kafka_settings(struct admin_request *r, const struct core *map,
+                               struct core_command *cmd);
+
+/* ---- topic_reads.c ---- */
+
+void admin_get_topic(struct admin_request *r);
+
+struct partition_report {
+    bool is_known; /* its leader has answered */
+    struct topic_offsets offsets;
+    struct topic_stats stats;
+};
+
+/* What the partitions and the coordinator have said about a topic. */
+struct topic_report {
+    struct partition_report *partitions;
+    u32 partition_count;
+    struct buf consumers; /* of struct coordinator_listed, each with this topic's offsets alone */
+    bool lacks_consumers; /* a partition of the coordinator has not answered */
+};
+
+/* ---- topic_json.c ---- */
+
+void admin_get_topics(struct admin_request *r);
+void admin_get_kafka_settings(struct admin_request *r);
+void admin_put_topic_report(struct admin_reply *reply, const struct core *map,
+                            const struct core_keyspace *topic, const struct topic_report *report);
