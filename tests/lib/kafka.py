@@ -25,7 +25,7 @@ from lib.cluster import DIE_WITH_PARENT, EXTRA_PORT, Cluster, Node, run_limited
 from lib.etcd import PEERS, SPARE_NODES, conda, locked
 from lib.install import install
 from lib.kafka_wire import Connection, Error
-from lib.report import WATCHDOG, Failed, Skip, expect, wait_until
+from lib.report import WATCHDOG, Skip, expect, wait_until
 from lib.tls import Authority
 
 KAFKA_VERSION = "4.4.0"

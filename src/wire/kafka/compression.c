@@ -15,6 +15,11 @@
 #define XERIAL_MAGIC       STR("\x82SNAPPY\0")
 #define XERIAL_BLOCK_BYTES (32 * KIB)
 
+/* The Java client reads an LZ4 frame only if it has independent blocks and no dictionary. */
+#define LZ4_FLAGS_AT           4
+#define LZ4_INDEPENDENT_BLOCKS 0x20
+#define LZ4_DICTIONARY         0x01
+
 /* ---- decompression by streams: gzip, LZ4 and zstd ---- */
 
 /* One call of a library. It lowers `input` and `room` by what it has used. */
@@ -99,8 +104,11 @@ static err decompress_gzip(str input, size_t bytes_max, struct buf *out)
 static err decompress_lz4(str input, size_t bytes_max, struct buf *out)
 {
     LZ4F_dctx *context;
-    size_t result = LZ4F_createDecompressionContext(&context, LZ4F_VERSION);
 
+    if (input.len <= LZ4_FLAGS_AT || !(input.at[LZ4_FLAGS_AT] & LZ4_INDEPENDENT_BLOCKS) ||
+        input.at[LZ4_FLAGS_AT] & LZ4_DICTIONARY)
+        return ERR_MALFORMED;
+    size_t result = LZ4F_createDecompressionContext(&context, LZ4F_VERSION);
     assert(!LZ4F_isError(result));
     err e = run_stream(step_lz4, context, input, bytes_max, out);
     LZ4F_freeDecompressionContext(context);
@@ -198,7 +206,6 @@ static void compress_snappy(str input, struct buf *out)
 
 static void compress_lz4(str input, struct buf *out)
 {
-    /* The Java client reads only independent blocks. */
     const LZ4F_preferences_t preferences = {.frameInfo.blockMode = LZ4F_blockIndependent};
     size_t room = LZ4F_compressFrameBound(input.len, &preferences);
     size_t bytes = LZ4F_compressFrame(buf_reserve(out, room), room, input.at, input.len,
