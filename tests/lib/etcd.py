@@ -57,13 +57,13 @@ def conda(name, *packages):
     return prefix / "bin"
 
 
-def go(place, *words):
+def go(place, *words, needs="go.etcd.io/etcd/client/v3"):
     """Run the Go tool in a module. etcd 3.7 needs Go 1.26, which Debian does not have."""
     tool = shutil.which("go")
     version = tool and run_limited([tool, "env", "GOVERSION"]).stdout
     if not version or version < "go1.26" or version[5] == ".":
         tool = str(conda("go-1.26", "go-nocgo=1.26") / "go")
-    install([tool, "-C", str(place), "mod", "download", "go.etcd.io/etcd/client/v3"])
+    install([tool, "-C", str(place), "mod", "download", needs])
     done = run_limited([tool, "-C", str(place), *words], BUILD_SECONDS)
     if done.returncode:
         raise Failed(f"go {' '.join(words)}: {done.stderr[-3000:]}")

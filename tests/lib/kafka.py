@@ -312,6 +312,21 @@ class Brokers:
             offset = batches[-1].base_offset + batches[-1].last_offset_delta + 1
         return found
 
+    def coordinator(self, group):
+        """The running node that FindCoordinator names."""
+        def find():
+            reply = self.call("FindCoordinator", 3, key=group)
+            return next((n for n in self.nodes
+                         if not reply.error_code and n.id == reply.node_id and n.serving()), None)
+
+        return wait_until(find, f"{group} has a coordinator", 0.05)
+
+    def committed_offsets(self, group, topic):
+        """By partition; empty while the coordinator changes."""
+        reply = self.call("OffsetFetch", 7, at=self.coordinator(group), group_id=group)
+        return {p.partition_index: p.committed_offset
+                for found in reply.topics if found.name == topic for p in found.partitions}
+
 
 class KafkaCluster(Brokers, Cluster):
     """Quorate nodes that each listen for the Kafka protocol."""

@@ -1,0 +1,65 @@
+#!/usr/bin/python3
+"""Kafka's clients and their own tests, on three nodes. Words select cases, as in
+`tests/kafka-compat/run.py kafkajs`. With SERVER=kafka they run on Kafka itself."""
+import contextlib
+import os
+import shutil
+import sys
+import tempfile
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import clients
+import franz
+import schemas
+import verifiable
+
+from lib.cluster import run_limited
+from lib.kafka import cluster_under_test, java, output_of
+from lib.report import WATCHDOG, expect, run
+
+
+def is_wanted(claim):
+    return not sys.argv[1:] or any(word in claim for word in sys.argv[1:])
+
+
+@contextlib.contextmanager
+def started(suite):
+    failed = suite.failed
+    with cluster_under_test(tempfile.mkdtemp(dir=suite.dir)) as cluster:
+        cluster.start()
+        yield cluster
+        cluster.wait_ready()  # fails if a node has crashed
+    if suite.failed == failed:
+        shutil.rmtree(cluster.dir)
+
+
+def client_compatibility(cluster):
+    cluster.create_topic("compatibility")
+    output = output_of(run_limited(java(
+        "ClientCompatibilityTest", "--bootstrap-server", cluster.bootstrap(),
+        "--topic", "compatibility", "--num-cluster-nodes", len(cluster.nodes)), 5 * WATCHDOG))
+    expect("SUCCESS" in output, output)
+
+
+def body(suite):
+    cases = [(f"{name} produces, consumes, rebalances and commits: {protocol} protocol",
+              clients.story, (name, protocol, install))
+             for name, protocol, install in clients.CLIENTS]
+    cases += [("ClientCompatibilityTest passes", client_compatibility, ()),
+              (f"VerifiableProducer and VerifiableConsumer go through {verifiable.KILLS} kills",
+               verifiable.through_kills, ())]
+
+    if is_wanted(claim := "the declared messages equal Kafka's schemas"):
+        with suite.case(claim):
+            schemas.check()
+    for claim, case, arguments in cases:
+        if is_wanted(claim):
+            with suite.case(claim), started(suite) as cluster:
+                case(cluster, *arguments)
+    if is_wanted("broker-tests"):
+        with started(suite) as cluster:
+            franz.broker_tests(suite, cluster)
+
+
+if __name__ == "__main__":
+    run("kafka-compat", body)
