@@ -1,0 +1,468 @@
+#!/usr/bin/python3
+"""The storage of topics, on real processes: replicas that catch up, move or repair a damaged file,
+encryption, backups, and memory."""
+
+import json
+import os
+import struct
+import sys
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+from lib import kafka_wire
+from lib.kafka import EARLIEST, KafkaCluster, now_ms
+from lib.kafka_wire import Error
+from lib.report import Failed, expect, run_cases, wait_until
+
+MB = 10**6
+SECRET = b"a-value-that-no-file-may-show"
+SHORT_LOG = ["--value-max", "1MB", "--log-keep", "4MB", "--wal-segment", "4MB"]
+
+
+def equal(got, wanted, what=""):
+    expect(got == wanted, f"{what}: {got!s:.300}, not {wanted!s:.300}")
+
+
+def master_key(directory):
+    key = Path(directory, "master-key")
+    if not key.exists():
+        key.touch(0o600)
+        key.write_text(os.urandom(32).hex())
+    return ["--master-key-file", str(key)]
+
+
+def new_cluster(directory, name, *flags):
+    cluster = KafkaCluster(os.path.join(directory, name), flags=[*SHORT_LOG, *flags])
+    cluster.start()
+    return cluster
+
+
+def fill(cluster, topic, megabytes, partition=0):
+    """One batch of 250 KB many times. The copies differ in their offsets."""
+    batch = kafka_wire.batch([SECRET + os.urandom(25_000) for _ in range(10)], now_ms())
+    data = [{"name": topic, "partition_data": [{"index": partition, "records": batch}]}]
+    left = 4 * megabytes
+    while left:
+        with cluster.connect(cluster.partition_leader(topic, partition)) as c:
+            while left:
+                count = min(left, 8)
+                for _ in range(count):
+                    c.send("Produce", 9, acks=-1, timeout_ms=20000, topic_data=data)
+                replies = [c.receive().responses[0].partition_responses[0] for _ in range(count)]
+                left -= sum(not reply.error_code for reply in replies)
+                if any(reply.error_code for reply in replies):
+                    break
+
+
+def fetch_at(c, topic, offset, partition=0):
+    wanted = {"partition": partition, "fetch_offset": offset, "partition_max_bytes": 4 * MB}
+    reply = c.call("Fetch", 12, topics=[{"topic": topic, "partitions": [wanted]}])
+    return reply.responses[0].partitions[0]
+
+
+def replica_data(cluster, node, topic, offset=None):
+    """The batches of one replica as it serves them, a response at a time, up to the leader's end."""
+    offset = cluster.offset_at(topic, 0, EARLIEST) if offset is None else offset
+    end = cluster.offset_at(topic)
+    with cluster.connect(node) as c:
+        while offset < end:
+            data = wait_until(
+                lambda at=offset: fetch_at(c, topic, at).records,
+                lambda at=offset: f"node {node.id} serves {at}: {fetch_at(c, topic, at)}",
+            )
+            *_, last = kafka_wire.batches(data)
+            offset = last.base_offset + last.last_offset_delta + 1
+            yield data
+
+
+def replica_summary(cluster, node, topic):
+    return [
+        (b.base_offset, b.count, hash(b.payload))
+        for data in replica_data(cluster, node, topic)
+        for b in kafka_wire.batches(data)
+    ]
+
+
+def expect_equal_replicas(cluster, topic, *nodes):
+    first, *others = (replica_summary(cluster, node, topic) for node in nodes)
+    expect(first, "the topic has batches")
+    for node, summary in zip(nodes[1:], others):
+        equal(summary, first, f"the batches of node {node.id}")
+
+
+def follower_of(cluster, topic):
+    leader = cluster.partition_leader(topic)
+    return next(node for node in cluster.nodes if node is not leader)
+
+
+def restart_the_living(cluster):
+    """A clean stop checkpoints everything, and no log is retained across it. So the replica that
+    is away needs a snapshot, however little it has missed."""
+    for node in [node for node in cluster.nodes if node.serving()]:
+        node.terminate()
+        node.start()
+    cluster.wait_ready()
+    cluster.wait_serving()
+
+
+def segment_files(node, suffix="seg"):
+    return sorted(Path(node.dir, "segments").glob(f"*.{suffix}"), key=lambda p: p.stat().st_mtime_ns)
+
+
+def expect_no_secret(cluster):
+    for node in cluster.nodes:
+        node.kill9()
+        for path in Path(node.dir).rglob("*"):
+            expect(not path.is_file() or SECRET not in path.read_bytes(), f"{path} is plain")
+
+
+def wait_for_install(cluster, node):
+    wait_until(
+        lambda: "records received" in node.log_since_start(), "a snapshot arrives", watchdog=240
+    )
+    cluster.wait_ready()
+    cluster.wait_serving()
+
+
+# ---- catch-up ----
+
+
+def catch_up(directory):
+    size = 2000 if os.environ.get("LONG") else 200
+    missed = size // 10
+    with new_cluster(directory, "catch-up") as cluster:
+        cluster.create_topic("t", replicas=3)
+        fill(cluster, "t", size - missed)
+        behind, end = follower_of(cluster, "t"), cluster.offset_at("t")
+        expect(list(replica_data(cluster, behind, "t", end - 1)), "the follower has all")
+        behind.kill9()
+        fill(cluster, "t", missed)
+        restart_the_living(cluster)
+        behind.start()
+        wait_for_install(cluster, behind)
+
+        received = behind.metric("segment_received_bytes_total") / MB
+        print(f"     missed {missed} MB of {size} MB, received {received:.0f} MB")
+        expect(0 < received < 1.5 * missed, f"{received} MB arrive")
+        expect_equal_replicas(cluster, "t", cluster.partition_leader("t"), behind)
+
+
+def resume(directory):
+    with new_cluster(directory, "resume", *master_key(directory)) as cluster:
+        cluster.create_topic("t", replicas=3, configs={"segment.bytes": 2 * MB})
+        behind = follower_of(cluster, "t")
+        behind.kill9()
+        fill(cluster, "t", 120)
+        restart_the_living(cluster)
+        staged = Path(behind.dir, "segments")
+
+        def interrupt(files):
+            """Pauses the receiver with so many staged files. False: it was too fast."""
+            def is_there():
+                return len(list(staged.glob("*.in"))) >= files
+            wait_until(lambda: is_there() or "records received" in behind.log(), "files", 0.001)
+            behind.pause()
+            return is_there()
+
+        behind.start()
+        was_interrupted = interrupt(10)
+        behind.kill9()
+        behind.start()
+        if was_interrupted and interrupt(20):
+            sender = cluster.partition_leader("t")
+            sender.kill9()
+            sender.start()
+        behind.resume()
+        if was_interrupted:
+            wait_for_install(cluster, behind)
+        received = behind.metric("segment_received_bytes_total") / MB
+        print(f"     after the crash, {received:.0f} MB of 120 MB")
+        expect(received < 110, f"{received} MB arrive after the crash")
+        expect_equal_replicas(cluster, "t", *cluster.nodes)
+        equal(segment_files(behind, "in"), [], "staged files")
+        expect_no_secret(cluster)
+
+
+def tombstones(directory):
+    configs = {"cleanup.policy": "compact", "delete.retention.ms": 100, "segment.ms": 100,
+               "min.cleanable.dirty.ratio": 0}
+    with new_cluster(directory, "tombstones", "--checkpoint-every", "1s") as cluster:
+        cluster.create_topic("t", replicas=3, configs=configs)
+        cluster.produce("t", 0, [("deleted", "old"), ("kept", "v")])
+        behind = follower_of(cluster, "t")
+
+        def keys_at(node):
+            data = replica_data(cluster, node, "t")
+            return {record.key for part in data for record in kafka_wire.records(part)}
+
+        equal(keys_at(behind), {b"deleted", b"kept"})
+        behind.terminate()
+        cluster.produce("t", 0, [("deleted", None)])
+        filler = kafka_wire.batch([("filler", os.urandom(250_000))], now_ms())
+        for _ in range(80):  # the log must not reach back to the tombstone
+            cluster.produce("t", 0, filler)
+        for node in cluster.nodes:
+            wait_until(lambda n=node: n is behind or b"deleted" not in keys_at(n), "no tombstone", 0.3)
+        restart_the_living(cluster)
+        behind.start()
+        wait_for_install(cluster, behind)
+        equal(keys_at(behind), {b"kept", b"filler"}, "the keys of the replica that was away")
+
+
+def moves(directory):
+    with new_cluster(directory, "moves", *master_key(directory)) as cluster:
+        cluster.create_topic("t", replicas=3, configs={"segment.bytes": 2 * MB,
+                                                       "retention.bytes": 30 * MB})
+        fill(cluster, "t", 40)
+        leaving = cluster.partition_leader("t")
+        joined = cluster.add_node().start()
+        cluster.wait_ready()
+        cluster.drain(leaving.id)
+
+        def is_drained():
+            fill(cluster, "t", 1)  # so retention deletes files during the move
+            nodes = cluster.ask("/v1/nodes")["nodes"]
+            return any(n["id"] == leaving.id and n["state"] == "drained" for n in nodes)
+
+        wait_until(is_drained, "the node is drained", 0.2)
+        wait_until(lambda: not list(Path(leaving.dir, "segments").iterdir()), "its files are gone")
+        expect(joined.metric("segment_received_bytes_total") > 20 * MB, "the records are copied")
+        cluster.quorate("topic", "set", "t", "retention.bytes=-1")
+        staying = [node for node in cluster.nodes if node is not leaving]
+
+        wiped = next(node for node in staying if node is not joined)
+        wiped.kill9()
+        wiped.wipe()
+        wiped.start()
+        wait_for_install(cluster, wiped)
+        expect_equal_replicas(cluster, "t", *staying)
+        expect_no_secret(cluster)
+
+
+# ---- repair ----
+
+
+def flip_byte(path, position):
+    with open(path, "r+b") as file:
+        file.seek(position)
+        byte = file.read(1)[0]
+        file.seek(position)
+        file.write(bytes([byte ^ 1]))
+
+
+def repair(directory):
+    with new_cluster(directory, "repair", *master_key(directory)) as cluster:
+        cluster.create_topic("t", replicas=3, configs={"segment.bytes": 2 * MB})
+        fill(cluster, "t", 20)
+        wanted = replica_summary(cluster, cluster.partition_leader("t"), "t")
+        for node in cluster.nodes:
+            equal(replica_summary(cluster, node, "t"), wanted)
+        for node in cluster.nodes:
+            node.terminate()
+        for node in cluster.nodes:  # no replica is whole, and the first file is damaged on two
+            files = sorted(segment_files(node), key=lambda p: int(p.stem.split("-")[1]))
+            flip_byte(files[node.id // 3], 400_000 * node.id)
+            files[1 + node.id].unlink()
+            os.truncate(files[5 + node.id], 300_000)
+        cluster.start()
+
+        for node in cluster.nodes:
+            equal(replica_summary(cluster, node, "t"), wanted, f"what node {node.id} serves")
+            wait_until(lambda n=node: n.metric("segment_repairs_total") == 3, "three repairs")
+            received = node.metric("segment_received_bytes_total") / MB
+            expect(received < 12, f"node {node.id} receives {received} MB for three files")
+        cluster.produce("t", 0, ["more"])
+        expect_equal_replicas(cluster, "t", *cluster.nodes)
+
+
+def lost_extent(directory):
+    with new_cluster(directory, "lost-extent") as cluster:
+        cluster.create_topic("t", replicas=1)
+        fill(cluster, "t", 2)
+        node = cluster.partition_leader("t")
+        node.terminate()
+        flip_byte(segment_files(node)[0], 1000)
+        cluster.start()
+        equal(cluster.try_fetch("t", 0, 0).error_code, Error.KAFKA_STORAGE_ERROR)
+        equal(len(cluster.consume("t", 0, 70)), 10, "the intact records")
+        equal(cluster.produce("t", 0, ["more"]), 80)
+        refused(cluster, "interrupted", "backup", os.path.join(directory, "never"))
+        expect(not os.path.exists(os.path.join(directory, "never")), "no backup is left")
+
+
+# ---- backups ----
+
+
+def refused(cluster, text, *words):
+    try:
+        cluster.quorate(*words)
+    except Failed as failure:
+        expect(text in str(failure), f"{failure} lacks {text}")
+    else:
+        raise Failed(f"quorate {' '.join(words)} succeeds")
+
+
+def at_coordinator(cluster, group, api, version, error_of, **fields):
+    def answer():
+        found = cluster.call("FindCoordinator", 3, key=group)
+        if found.error_code:
+            return None
+        reply = cluster.call(api, version, at=cluster.node(found.node_id), group_id=group, **fields)
+        return not error_of(reply) and reply
+
+    return wait_until(answer, f"{api} of {group}", 0.05)
+
+
+def commit(cluster, group, topic, offset):
+    partition = {"partition_index": 0, "committed_offset": offset, "committed_leader_epoch": 1000,
+                 "committed_metadata": "note"}
+    at_coordinator(cluster, group, "OffsetCommit", 8, lambda r: r.topics[0].partitions[0].error_code,
+                   topics=[{"name": topic, "partitions": [partition]}])
+
+
+def committed(cluster, group):
+    reply = at_coordinator(cluster, group, "OffsetFetch", 7, lambda r: r.error_code, topics=None)
+    return {t.name: (p.committed_offset, p.committed_leader_epoch, p.metadata)
+            for t in reply.topics for p in t.partitions}
+
+
+def settings_of(cluster, topic):
+    reply = cluster.call("DescribeConfigs", 4, resources=[
+        {"resource_type": 2, "resource_name": topic, "configuration_keys": None}])
+    return {config.name: config.value for config in reply.results[0].configs}
+
+
+def describe(cluster, topic):
+    found = cluster.topic_metadata(topic)
+    partitions = [
+        (cluster.offset_at(topic, p, EARLIEST), cluster.offset_at(topic, p), cluster.consume(topic, p))
+        for p in range(len(found.partitions))
+    ]
+    return found.topic_id, settings_of(cluster, topic), partitions
+
+
+def delete_records(cluster, topic, offset):
+    request = [{"name": topic, "partitions": [{"partition_index": 0, "offset": offset}]}]
+    _, reply = cluster.ask_leader(topic, 0, lambda node: cluster.call(
+        "DeleteRecords", 2, at=node, topics=request, timeout_ms=20000).topics[0].partitions[0])
+    equal(reply.low_watermark, offset)
+
+
+def backup(directory):
+    keys = [*master_key(directory), "--keys", os.path.join(directory, "backup.keys")]
+    path, topics = os.path.join(directory, "backup"), ("default", "table", "l" * 249)
+    with new_cluster(directory, "source", "--checkpoint-every", "1s") as source:
+        source.create_topic("default", partitions=3, configs={"retention.ms": 987654321})
+        source.create_topic("table", configs={"cleanup.policy": "compact", "segment.ms": 100,
+                                              "min.cleanable.dirty.ratio": 0})
+        source.create_topic(topics[2])
+        source.nodes[0].client().must("SET", "key", "beside a topic of the same name")
+        fill(source, "default", 6)
+        delete_records(source, "default", 15)  # inside a batch
+        producer = source.call("InitProducerId", 4, transactional_id=None).producer_id
+        sent = kafka_wire.batch(["once"], now_ms(), producer, 0, 0)
+        equal(source.produce("default", 2, sent), 0)
+        for i in range(30):
+            source.produce("table", 0, [(f"k{i % 3}", str(i))])
+        wait_until(lambda: len(source.consume("table")) == 3, "the table is compacted", 0.2)
+        commit(source, "readers", "default", 100)
+        commit(source, "readers", "table", 28)
+        wanted = {topic: describe(source, topic) for topic in topics}
+        equal(json.loads(source.quorate("backup", path, "--json", *keys))["topics"], 3)
+        source.quorate("backup", "verify", path, *keys)
+        for file in Path(path).iterdir():
+            expect(SECRET not in file.read_bytes(), f"{file} is plain")
+        refused(source, "already exists", "restore", path, "topic:table", *keys)
+
+        source.quorate("topic", "delete", "table", "--yes")
+        source.quorate("restore", path, "topic:table", *keys)
+        equal(describe(source, "table"), wanted["table"], "a topic that was deleted")
+        equal(committed(source, "readers"),
+              {"default": (100, 1000, "note"), "table": (28, -1, "note")})
+
+    with new_cluster(directory, "target") as target:
+        counts = json.loads(target.quorate("restore", path, "--json", *keys))
+        equal((counts["topics"], counts["offsets"], counts["keys"]), (3, 2, 1))
+        target.kill_all()
+        target.start()
+        for topic in topics:
+            equal(describe(target, topic), wanted[topic], topic)
+        equal(committed(target, "readers"), {"default": (100, -1, "note"), "table": (28, -1, "note")})
+        equal(target.produce("default", 2, sent), 0, "a repeated batch")
+        equal(target.produce("default", 2, ["next"]), 1)
+        equal(target.produce("default", 1, ["first"]), 0)
+        batch_epoch = struct.unpack_from(">i", target.try_fetch("table", 0, 0).records, 12)[0]
+        expect(batch_epoch <= target.topic_metadata("table").partitions[0].leader_epoch, "epochs")
+
+
+def backup_under_load(directory):
+    """A client copies from one topic to another, and commits what it has copied."""
+    path = os.path.join(directory, "moving")
+    with new_cluster(directory, "busy") as source, ThreadPoolExecutor() as pool:
+        source.create_topic("a")
+        source.create_topic("b")
+        commit(source, "copier", "a", 0)
+        stop = []
+
+        def copy():
+            while not stop:
+                offset = source.produce("a", 0, ["x"])
+                source.produce("b", 0, ["x"])
+                commit(source, "copier", "a", offset + 1)
+
+        copier = pool.submit(copy)
+        try:
+            wait_until(lambda: source.offset_at("b") > 20, "the client runs")
+            source.quorate("backup", path)
+        finally:
+            stop.append(True)
+        copier.result()
+    with new_cluster(directory, "busy-target") as target:
+        target.quorate("restore", path)
+        a, b = target.offset_at("a"), target.offset_at("b")
+        done = committed(target, "copier")["a"][0]
+        expect(20 <= done <= b <= a <= done + 1, f"a ends at {a}, b at {b}, committed is {done}")
+
+
+# ---- memory ----
+
+
+def busy_partitions(directory):
+    partitions, limit_mb = 1000, 256
+    flags = ["--memory", f"{limit_mb}MB"]
+    with KafkaCluster(os.path.join(directory, "memory"), flags=flags) as cluster:
+        cluster.start()
+        cluster.create_topic("t", partitions=partitions, replicas=3)
+        batch = kafka_wire.batch([os.urandom(16_000)], now_ms())
+        written = 0
+        while written < 2 * limit_mb * MB:
+            leaders = cluster.topic_metadata("t").partitions
+            for node in cluster.nodes:
+                data = [{"index": p.partition_index, "records": batch}
+                        for p in leaders if p.leader_id == node.id]
+                reply = cluster.call("Produce", 9, at=node, acks=-1, timeout_ms=20000,
+                                     topic_data=[{"name": "t", "partition_data": data}])
+                written += len(batch) * sum(
+                    not p.error_code for t in reply.responses for p in t.partition_responses)
+        peaks = [node.memory_kb("VmHWM") // 1024 for node in cluster.nodes]
+        print(f"     {written // MB} MB written; peak memory {peaks} MiB")
+        expect(max(peaks) <= limit_mb, f"the nodes took {peaks} MiB")
+        expect(cluster.consume("t", partitions - 1), "the last partition has records")
+
+
+if __name__ == "__main__":
+    run_cases(
+        "kafka-storage",
+        [
+            ("a follower that missed a tenth of a partition receives about that much", catch_up),
+            ("an encrypted transfer resumes after a crash on either side", resume),
+            ("a replica that was away longer than delete.retention.ms revives no key", tombstones),
+            ("replicas move and a wiped node is refilled, while retention runs", moves),
+            ("damaged, short and missing files are repaired, and never served", repair),
+            ("an extent without a second copy is an error, also for a backup", lost_extent),
+            ("a restore brings back topics, producers and committed offsets", backup),
+            ("topics and offsets in a backup under load are of one moment", backup_under_load),
+            ("1,000 busy partitions stay within --memory", busy_partitions),
+        ],
+    )
