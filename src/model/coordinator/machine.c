@@ -1,5 +1,6 @@
 /* The operations of replica/machine/machine.h: dispatch, and the checkpoint record. */
 #include "base/hash.h"
+#include "model/coordinator/backup.h"
 #include "model/coordinator/coordinator_internal.h"
 #include "storage/store/store.h"
 
@@ -187,6 +188,12 @@ static u64 ahead_us(const struct machine *base) { return mine(base)->ahead_us; }
 
 static u64 bytes(const struct machine *base) { return mine(base)->bytes; }
 
+static void backup_begin(const struct machine *base, struct buf *state, u64 *rows)
+{
+    (void)state;
+    *rows = CONTAINER_OF(base, struct coordinator, base)->offset_count;
+}
+
 static const struct machine_ops coordinator_ops = {
     .free = machine_free,
     .state_encode = state_encode,
@@ -201,6 +208,8 @@ static const struct machine_ops coordinator_ops = {
     .may_expire = may_expire,
     .find_maintenance = find_maintenance,
     .bytes = bytes,
+    .backup_begin = backup_begin,
+    .backup_row = coordinator_backup_row,
 };
 
 struct machine *coordinator_machine_new(struct store *store, u32 keyspace)

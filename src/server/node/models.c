@@ -1,6 +1,7 @@
 /* See models.h. */
 #include "server/node/models.h"
 
+#include "model/coordinator/backup.h"
 #include "model/coordinator/machine.h"
 #include "model/kv/redis/backup_format.h"
 #include "model/kv/redis/machine.h"
@@ -56,7 +57,7 @@ static const struct node_model models[REPLICA_MACHINES] = {
     [REPLICA_REDIS] = {redis_machine, &kv_txn_model, &kv_backup_format},
     [REPLICA_MVCC] = {mvcc_machine, NULL, &mvcc_backup_format},
     [REPLICA_TOPIC] = {topic_machine, NULL, &topic_backup_format, .configure = node_configure_topic},
-    [REPLICA_COORDINATOR] = {coordinator_machine},
+    [REPLICA_COORDINATOR] = {coordinator_machine, NULL, &coordinator_backup_format},
 };
 
 const struct node_model *node_model_of(const struct core_keyspace *k)

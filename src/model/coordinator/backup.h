@@ -1,0 +1,19 @@
+/* Committed offsets in a backup. Members are left out: consumers join again after a restore.
+ *
+ *     record 19   key: the topic's id; value: the group's id as a list item, and the offset record
+ *
+ * The offsets and the topics are cut at one stamp, so no offset lies beyond the end of its restored
+ * partition unless a client committed it that way. */
+#pragma once
+
+#include "replica/machine/backup.h"
+
+#define COORDINATOR_RECORD_OFFSET 19
+
+struct machine_backup;
+
+/* machine_ops.backup_row */
+MUST_USE err coordinator_backup_row(const struct machine_backup *b, u32 keyspace, str key,
+                                    str value, u64 *from, struct buf *out, bool *told);
+
+extern const struct backup_format coordinator_backup_format;
