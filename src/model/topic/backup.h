@@ -1,4 +1,4 @@
-/* The records of a partition in a backup, and the loads that restore them (docs/formats/topic.md).
+/* The records of a partition in a backup, and the loads that restore them (docs/formats/backup.md).
  *
  *     record 16   no key; start:u64 | end:u64 | expired_end:u64          first, and once
  *     record 17   no key; whole batches                                  in the order of offsets

@@ -4,7 +4,9 @@
  *          must encode to rows that give the same list
  *   name   one that is accepted must be written the same way
  *   edits  position:u16 | bit:u8, repeated, to a good file; bit 0 cuts the file there. A read must
- *          fail, or give the bytes that were written */
+ *          fail, or give the bytes that were written
+ *   trailer of a staged file. One that is accepted must be accepted when it is written again */
+#include "storage/segments/staged.h"
 #include "storage/segments/testing/segments_rig.h"
 
 int LLVMFuzzerTestOneInput(const u8 *data, size_t size);
@@ -86,9 +88,25 @@ static void fuzz_file(struct reader *r)
     segments_rig_free(rig);
 }
 
+static void fuzz_trailer(struct reader *r)
+{
+    struct staged_file f, again;
+    struct buf bytes = {0};
+
+    if (staged_trailer_decode(reader_str(r, reader_left(r)), &f)) return;
+    staged_trailer_encode(&f, &bytes);
+    err e = staged_trailer_decode(buf_str(&bytes), &again);
+    assert(!e && mem_equal(&f.label, &again.label, sizeof f.label));
+    assert(f.file.count == again.file.count && f.file.end <= f.label.next);
+    segment_file_done(&f.file);
+    segment_file_done(&again.file);
+    buf_done(&bytes);
+}
+
 int LLVMFuzzerTestOneInput(const u8 *data, size_t size)
 {
-    static void (*const targets[])(struct reader * r) = {fuzz_rows, fuzz_name, fuzz_file};
+    static void (*const targets[])(struct reader * r) = {fuzz_rows, fuzz_name, fuzz_file,
+                                                         fuzz_trailer};
     struct reader r = reader_of(str_from(data, size));
 
     targets[reader_u8(&r) % ARRAY_LEN(targets)](&r);
