@@ -228,7 +228,7 @@ def moves(directory):
         wait_until(is_drained, "the node is drained", 0.2)
         wait_until(lambda: not list(Path(leaving.dir, "segments").iterdir()), "its files are gone")
         expect(joined.metric("segment_received_bytes_total") > 20 * MB, "the records are copied")
-        cluster.quorate("topic", "set", "t", "retention.bytes=-1")
+        cluster.quorate("topic", "alter", "t", "retention.bytes=-1")
         staying = [node for node in cluster.nodes if node is not leaving]
 
         wiped = next(node for node in staying if node is not joined)
@@ -357,6 +357,7 @@ def backup(directory):
         source.create_topic("table", configs={"cleanup.policy": "compact", "segment.ms": 100,
                                               "min.cleanable.dirty.ratio": 0})
         source.create_topic(topics[2])
+        source.quorate("topic", "defaults", "log.retention.ms=-1")
         source.nodes[0].client().must("SET", "key", "beside a topic of the same name")
         fill(source, "default", 6)
         delete_records(source, "default", 15)  # inside a batch
@@ -384,6 +385,7 @@ def backup(directory):
     with new_cluster(directory, "target") as target:
         counts = json.loads(target.quorate("restore", path, "--json", *keys))
         equal((counts["topics"], counts["offsets"], counts["keys"]), (3, 2, 1))
+        equal(target.ask("/v1/kafka/settings")["settings"], {"log.retention.ms": "-1"})
         target.kill_all()
         target.start()
         for topic in topics:

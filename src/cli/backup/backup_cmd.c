@@ -144,21 +144,29 @@ static void put_key(struct buf *out, const struct backup_key *key)
     json_put_text(out, &first, "key", str_of(name));
 }
 
-static void put_topic(struct buf *out, const struct json *j, u32 k)
+/* Copies a member whose value is an object of texts, if there is one. */
+static void put_texts(struct buf *out, const struct json *j, u32 parent, const char *name)
 {
-    u32 settings = json_get(j, k, "settings");
-    bool first = false;
+    u32 texts = json_get(j, parent, name);
 
-    json_put_text(out, &first, "topic-id", json_get_str(j, k, "topic-id"));
-    json_put_number(out, &first, "groups", json_get_u64(j, k, "groups"));
-    buf_append_text(out, ",\"settings\":{");
-    for (u32 s = json_each(j, settings, 0), count = 0; s; s = json_each(j, settings, s)) {
+    if (!texts) return;
+    buf_printf(out, ",\"%s\":{", name);
+    for (u32 s = json_each(j, texts, 0), count = 0; s; s = json_each(j, texts, s)) {
         if (count++) buf_append_u8(out, ',');
         json_put(out, json_name(j, s));
         buf_append_u8(out, ':');
         json_put(out, json_str(j, s));
     }
     buf_append_u8(out, '}');
+}
+
+static void put_topic(struct buf *out, const struct json *j, u32 k)
+{
+    bool first = false;
+
+    json_put_text(out, &first, "topic-id", json_get_str(j, k, "topic-id"));
+    json_put_number(out, &first, "groups", json_get_u64(j, k, "groups"));
+    put_texts(out, j, k, "settings");
 }
 
 static u32 count_topics(const struct json *j)
@@ -216,6 +224,7 @@ static void put_head(struct buf *out, struct backup *b)
     json_put_number(out, &first, "unix-us", c->stamp >> 12);
     json_put_name(out, &first, "settings");
     put_settings(out, &c->cluster);
+    put_texts(out, j, 0, "kafka-settings");
     json_put_name(out, &first, "keyspaces");
     buf_append_u8(out, '[');
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {

@@ -315,7 +315,8 @@ static bool load_settings(struct restore *r)
     enum restore_settings_mode mode = r->is_whole ? RESTORE_IF_UNTOUCHED : RESTORE_NEVER;
 
     if (wants_only(r, "settings")) mode = RESTORE_ALWAYS;
-    return restore_settings(r->call, &r->manifest, r->root, mode, &r->settings);
+    return restore_settings(r->call, &r->manifest, r->root, mode, &r->settings) &&
+           restore_kafka_settings(r->call, &r->manifest, r->root, mode, &r->settings);
 }
 
 static bool load_users(struct restore *r)

@@ -81,3 +81,34 @@ bool restore_coordinator_create(struct verb_call *call)
     return has_keyspace(&call->answer, "model", STR("coordinator")) ||
            call_post_plain(call, "/v1/backup/coordinator", STR(""));
 }
+
+bool restore_kafka_settings(struct verb_call *call, const struct json *manifest, u32 root,
+                            enum restore_settings_mode mode, u32 *changed)
+{
+    const struct json *j = manifest, *here = &call->answer;
+    u32 wanted = json_get(j, root, "kafka-settings"), count = 0;
+    struct buf body = {0};
+    bool ok = true;
+
+    if (!wanted || !json_count(j, wanted)) return true;
+    if (!call_get(call, BACKUP_KEYSPACES_PATH)) return false;
+    u32 present = json_get(here, 0, "kafka-settings");
+    for (u32 s = json_each(j, wanted, 0); s; s = json_each(j, wanted, s)) {
+        char name[128];
+        (void)snprintf(name, sizeof name, "%.*s", STR_ARG(json_name(j, s)));
+        if (!present || !str_equal(json_get_str(here, present, name), json_str(j, s)))
+            count += append_parameter(&body, json_name(j, s), json_str(j, s));
+    }
+    bool is_untouched = !present || !json_count(here, present);
+    if (count && (mode == RESTORE_ALWAYS || (mode == RESTORE_IF_UNTOUCHED && is_untouched))) {
+        ok = call_post_plain(call, "/v1/kafka/settings", buf_str(&body));
+        *changed += count;
+    } else if (count) {
+        (void)fprintf(stderr,
+                      "the cluster keeps its Kafka settings; to apply those of the backup: "
+                      "quorate restore %s --only settings\n",
+                      call->words[0]);
+    }
+    buf_done(&body);
+    return ok;
+}

@@ -3,7 +3,7 @@
  * false result has been reported. */
 #pragma once
 
-#include "cli/common/verbs.h"
+#include "cli/backup/restore_settings.h"
 
 /* A topic is restored with its id, so it cannot go into one that exists. `present` is the answer to
  * BACKUP_KEYSPACES_PATH. */
@@ -13,3 +13,6 @@ bool restore_topic_is_absent(struct verb_call *call, const struct json *present,
 bool restore_topic_create(struct verb_call *call, const struct json *manifest, u32 k,
                           struct buf *ids);
 bool restore_coordinator_create(struct verb_call *call); /* unless it exists */
+/* Like restore_settings, for the cluster-wide Kafka settings. Adds to *changed. */
+bool restore_kafka_settings(struct verb_call *call, const struct json *manifest, u32 root,
+                            enum restore_settings_mode mode, u32 *changed);

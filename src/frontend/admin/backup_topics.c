@@ -35,9 +35,11 @@ bool admin_make_coordinator(struct admin_request *r, const struct core *map,
 }
 
 /* With what the topic inherits from the cluster: under the shorter retention of another cluster, a
- * restored topic would lose its records. */
+ * restored topic would lose its records. `k` NULL: the cluster's settings. */
 static void put_settings(struct buf *out, const struct core *map, const struct core_keyspace *k)
 {
+    const struct core_topic_config *own = k ? &k->topic_config : &core_cluster(map)->topic_defaults;
+    enum core_topic_scope scope = k ? CORE_OF_TOPIC : CORE_OF_CLUSTER;
     struct buf text = {0};
     bool first = true;
 
@@ -45,11 +47,11 @@ static void put_settings(struct buf *out, const struct core *map, const struct c
     for (u32 s = 0; s < CORE_TOPIC_SETTINGS; s++) {
         const struct core_topic_setting_info *info = core_topic_setting_info(s);
         i64 value = core_topic_setting(map, k, s);
-        bool is_set = core_topic_config_has(&k->topic_config, s) || value != info->normal;
-        if (!is_set || !info->names[CORE_OF_TOPIC]) continue;
+        bool is_set = core_topic_config_has(own, s) || value != info->normal;
+        if (!is_set || !info->names[scope]) continue;
         buf_clear(&text);
         core_topic_setting_print(s, value, &text);
-        json_put_text(out, &first, info->names[CORE_OF_TOPIC], buf_str(&text));
+        json_put_text(out, &first, info->names[scope], buf_str(&text));
     }
     buf_append_u8(out, '}');
     buf_done(&text);
@@ -79,4 +81,10 @@ void admin_put_kafka_keyspace(struct buf *out, const struct core *map,
     if (key.len) json_put_text(out, &first, "backup-key", buf_str(&key));
     buf_append_u8(out, '}');
     buf_done(&key);
+}
+
+void admin_put_kafka_defaults(struct buf *out, bool *first, const struct core *map)
+{
+    json_put_name(out, first, "kafka-settings");
+    put_settings(out, map, NULL);
 }

@@ -17,3 +17,5 @@ bool admin_make_coordinator(struct admin_request *r, const struct core *map,
 /* An element of GET /v1/keyspaces?kafka=1. */
 void admin_put_kafka_keyspace(struct buf *out, const struct core *map,
                               const struct core_keyspace *k);
+/* The member "kafka-settings" of that answer: the cluster-wide settings that are set. */
+void admin_put_kafka_defaults(struct buf *out, bool *first, const struct core *map);

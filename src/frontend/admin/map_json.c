@@ -104,11 +104,13 @@ void admin_get_keyspaces(struct admin_request *r)
     if (!map) return;
     struct buf *out = begin(r, map, &first);
     const struct core_keyspace *const *all = core_keyspaces(map, &count);
+    bool with_kafka = admin_param(r->params, "kafka").len;
+    if (with_kafka) admin_put_kafka_defaults(out, &first, map);
     json_put_name(out, &first, "keyspaces");
     buf_append_u8(out, '[');
     for (u32 i = 0; i < count; i++) {
         bool is_kafka = core_keyspace_model(all[i])->is_kafka;
-        if (is_kafka && !admin_param(r->params, "kafka").len) continue;
+        if (is_kafka && !with_kafka) continue;
         if (i) buf_append_u8(out, ',');
         if (is_kafka)
             admin_put_kafka_keyspace(out, map, all[i]);
