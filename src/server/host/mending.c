@@ -122,6 +122,8 @@ static u32 judge(struct mending *m)
                       !is_in_log(m->host, o);
         /* Of the core a part is worth nothing: a keyspace that it does not name is gone. */
         o->keeps = o->is_alone && o->part != PART_CORE && !store_lost_state(o->store);
+        /* Nor is a part of the index of segment files: it no longer says where extents begin. */
+        o->keeps &= !row || row->machine != REPLICA_TOPIC;
         alone += o->is_alone;
     }
     return alone;
