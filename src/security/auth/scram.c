@@ -35,6 +35,8 @@ void scram_base64_append(struct buf *out, const u8 *data, size_t bytes)
 
 bool scram_base64_read(str text, u8 *out, size_t room, size_t *bytes)
 {
+    for (size_t i = 0; i < text.len; i++)
+        if (text.at[i] > '~') return false; /* libsodium 1.0.18 takes such bytes for digits */
     return text.len && sodium_base642bin(out, room, (const char *)text.at, text.len, NULL, bytes,
                                          NULL, sodium_base64_VARIANT_ORIGINAL) == 0;
 }
