@@ -174,7 +174,15 @@ static void on_answer(struct kafka_call *call, void *context, const struct wish_
 {
     struct change *c = context;
 
-    if (!a->reply) {
+    if (!a->reply && a->failed->kind == OUTCOME_NOT_TRUSTED) {
+        end(call, c, KAFKA_NOT_CONTROLLER,
+            kafka_printf(&call->arena,
+                         "this broker has no replica of the metadata service, and may not change "
+                         "users; send the request to broker %llu",
+                         (unsigned long long)a->failed->number));
+        /* Java retries at a broker to which it is connected, whichever is the controller. */
+        kafka_conn_drain(call->conn);
+    } else if (!a->reply) {
         end(call, c, KAFKA_REQUEST_TIMED_OUT,
             STR("the metadata service did not answer; the change may have been made"));
     } else if (a->reply->status == CORE_OK) {
