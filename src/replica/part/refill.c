@@ -34,7 +34,10 @@ static err choose_range(struct part *p, const struct segment_outline *source)
     if (e) return e;
     u64 from = end_of(&own);
     segment_list_done(&own);
-    if (raft_is_abandoned(p->raft) || !segment_outline_continues(source, from)) from = 0;
+    bool keeps_files = from > source->first && segment_outline_continues(source, from);
+    if (!keeps_files || raft_is_abandoned(p->raft)) from = 0;
+    /* Committed entries have made these obsolete, and the new files may need their space. */
+    segments_drop_before(p->files.segments, source->first);
     pull_copy(p, (struct segment_range){.from = from, .to = source->end});
     return OK;
 }

@@ -75,7 +75,11 @@ TEST(catch_up, a_follower_behind_the_start_keeps_nothing)
     fill(follower, 0, 70);
     segments_drop_before(leader->rig->segments, first_of(100));
     replica_checkpoint(leader);
-    CHECK_EQ(snapshot_send(leader, follower), bytes_of(leader));
+    snapshot_start(leader, follower);
+    CHECK_EQ(snapshot_run(follower, 1), ERR_WOULD_BLOCK);
+    CHECK_EQ(bytes_of(follower), 0); /* it has made room */
+    CHECK_OK(snapshot_run(follower, UINT64_MAX));
+    snapshot_install(follower);
     CHECK_EQ(list_of(follower)->files[0].first, first_of(100));
     expect_batches(follower->rig, 100, 200, 1);
     expect_no_stray_files(follower);
