@@ -33,6 +33,7 @@ struct gateway *gateway_new(struct self *self, struct peers *peers, struct parts
 }
 err identity_write_members(struct env *e, const struct node_member *m, u32 count) { return (void)e, (void)m, (void)count, OK; }
 void identity_use_named(const struct node_config *c, struct node_member *m, u32 n) { (void)c, (void)m, (void)n; }
+struct machine *part_machine(struct part *p) { return (void)p, NULL; }
 u64 part_marker(const struct part *p) { return (void)p, 1; }
 void part_checkpoint(struct part *p) { (void)p; }
 bool part_waits_for_right(const struct part *p) { return (void)p, false; }
