@@ -245,6 +245,12 @@ static void ask_long(struct one *o, u32 more)
     last[o->wanted % ARRAY_LEN(last)].at_work = 0;
 }
 
+static bool has_log_space(struct fixture *f)
+{
+    turn(one_of(f));
+    return wal_space(one_of(f)->wal) > 2 * MIB;
+}
+
 /* Nothing leaves the log's end in memory before the entry has ended, so what lets it go on has to find room. */
 TEST(work, goes_on_though_the_log_in_memory_is_full)
 {
@@ -259,12 +265,13 @@ TEST(work, goes_on_though_the_log_in_memory_is_full)
     ask_long(o, 1);
     fixture_run(&o->f, has_answers);
     u64 least = raft_tail_bytes(r) - before - 1;
-    while (raft_tail_bytes(r) < max - 4 * MIB) {
+    while (raft_tail_bytes(r) < max - MIB) {
         ask_long(o, TEXT);
         fixture_run(&o->f, has_answers);
     }
     before = raft_tail_bytes(r);
     run(o, "slow 01");
+    fixture_run(&o->f, has_log_space); /* a worker may still be preparing the next file */
     u64 left = max - raft_tail_bytes(r) - (raft_tail_bytes(r) - before);
     ask(o, "slow 99", 0);
     for (; left > least + TEXT + least + 1; left -= least + TEXT) ask_long(o, TEXT);
