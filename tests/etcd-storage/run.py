@@ -286,6 +286,7 @@ def replicas(directory):
         fill(cluster, 200, 100_000, keys=50, at=leader)
         behind.start()
         fill(cluster, 20, 100_000, keys=50, at=leader)
+        cluster.wait_ready()
         wait_until(lambda: behind.metric("snapshots_installed_total"), "a snapshot is installed")
         expect_equal_replicas(cluster, cluster.nodes)
 
