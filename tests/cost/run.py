@@ -93,6 +93,7 @@ class Meter:
     def __init__(self, keyspace: Keyspace, table: dict[str, Command]):
         self.node = keyspace.cluster.node(1)
         self.client = keyspace.connect(self.node)
+        self.is_replicated = keyspace.configuration.kind in ("eventual", "causal")
         self.table = table
         self.refusals = Refusals(keyspace.configuration)
         self.size = 0
@@ -155,7 +156,9 @@ class Meter:
 
     def least(self, case: Case, enough: float) -> float:
         """The first measurement of at most `enough` steps, else the least of several that found
-        the node idle. A cold cache and the replication of earlier writes only add steps."""
+        the node idle. A cold cache and the replication of earlier writes only add steps. So does
+        a repair: replicas of an eventual keyspace compact a row at different times, and differ in
+        between. With several replicas, only the watchdog ends the search."""
         found, while_idle = [], 0
 
         def is_decided() -> bool:
@@ -164,7 +167,7 @@ class Meter:
                 self.load(self.size)
             found.append(self.measure(case))
             while_idle += found[-1] > enough and self.steps() == self.steps()
-            return found[-1] <= enough or while_idle == 5
+            return found[-1] <= enough or (while_idle == 5 and not self.is_replicated)
         wait_until(is_decided, lambda: f"{case.requests} on an idle node: {found[-5:]} steps")
         return min(found)
 
