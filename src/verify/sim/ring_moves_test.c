@@ -117,9 +117,7 @@ static bool is_long(void)
 TEST(ring_moves, lose_nothing_and_double_nothing)
 {
     const char *only = getenv("MOVES_SEED");
-    /* Seed 2 shows the stalled move that docs/reference/limitations.md describes. */
-    u64 first = only ? (u64)atoi(only) : is_long() ? 1 : 3;
-    u64 last = only ? first : is_long() ? 60 : 8;
+    u64 first = only ? (u64)atoi(only) : 1, last = only ? first : is_long() ? 60 : 6;
 
     for (u64 seed = first; seed <= last; seed++) one_world(seed);
 }

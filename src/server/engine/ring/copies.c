@@ -453,6 +453,7 @@ static void copies_free(struct engine *e)
     dots_done(&c->waits_for);
     dots_done(&c->wanted);
     dots_done(&c->nowhere);
+    dots_done(&c->fenced);
     mem_free(c);
 }
 

@@ -45,6 +45,8 @@ struct copies {
     nanos waits_since;
     struct dots wanted;  /* connections saw it, and no copy in reach had it */
     struct dots nowhere; /* nobody has it any more */
+    struct dots fenced;  /* the clock of a replica that leaves, once it had fence `fenced_at` */
+    u64 fenced_at;
     struct {
         struct gateway_request req;
         bool is_under_way;

@@ -335,15 +335,23 @@ bool copies_may_leave(struct engine *e)
 {
     struct copies *c = copies_from(e);
     struct part *part = c->set.front->partition->part;
-    struct dots mine = {0};
     u32 members = 0, have = 0;
     bool others_lack = false;
 
     if (!part || MUTANT(ring_leaves_at_once)) return true;
     (void)replica_set_look_at_map(&c->set);
-    if (ring_machine_fence(part_machine(part)) < c->fence_at) return false;
     const struct copy *own = find(c, c->set.front->self->config.self);
-    ring_machine_clock(part_machine(part), &mine);
+    /* If the partition returns to this node, the old replica receives the writes that are meant for
+     * its successor, and no report of another member catches up with its clock. After a fence, no
+     * quorum counts it for those writes, so the others need only what it had then. */
+    bool is_learner = own && own->member.is_member && !own->member.in_old && !own->member.in_new;
+    if (is_learner) c->fence_at = c->set.epoch;
+    if (ring_machine_fence(part_machine(part)) < c->fence_at) return false;
+    if (!is_learner || c->fenced_at != c->fence_at) {
+        dots_done(&c->fenced);
+        ring_machine_clock(part_machine(part), &c->fenced);
+        c->fenced_at = is_learner ? c->fence_at : 0;
+    }
     for (u32 i = 0; i < c->set.count; i++) {
         struct copy *at = &c->all[i];
         if (!at->member.in_new || !at->exchange) continue;
@@ -351,12 +359,11 @@ bool copies_may_leave(struct engine *e)
         if (own && own->member.is_member && at->member.goes &&
             !replica_set_is_in_reach(&c->set, &at->member))
             continue;
-        bool has = at->said_at && dots_covers(&at->said, &mine);
+        bool has = at->said_at && dots_covers(&at->said, &c->fenced);
         members++;
         have += has;
         others_lack |= !has && replica_set_is_in_reach(&c->set, &at->member);
         if (!has) exchange_soon(at->exchange);
     }
-    dots_done(&mine);
     return !others_lack && have && have >= (c->writes < members ? c->writes : members);
 }

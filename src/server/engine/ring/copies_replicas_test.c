@@ -645,6 +645,31 @@ TEST(copies, a_replica_that_left_stays_until_others_have_what_it_has)
     close_replicas();
 }
 
+TEST(copies, a_replica_whose_successor_is_a_learner_hands_over_what_it_had_at_the_fence)
+{
+    open_replicas();
+    ring->all[0].member.in_old = ring->all[0].member.in_new = false;
+    for (u32 i = 1; i < RING_NODES; i++)
+        ring->all[i].exchange = exchange_new(ring, ring->all[i].member.node);
+    ring_say(&sim.world, 0, "SET a 1");
+    all_say_what_they_have();
+    ring->set.epoch = 5;
+    CHECK(!copies_may_leave(w.g->engine));
+    CHECK_EQ(ring->fence_at, 5);
+    u8 epoch[8];
+    put_u64(epoch, 5);
+    const str fence[] = {STR("ring.fence"), str_from(epoch, sizeof epoch)};
+    (void)ring_do(&sim.world, &sim.world.nodes[0], true, fence, 2);
+    CHECK(!copies_may_leave(w.g->engine));
+    tell_others(0);
+    all_say_what_they_have();
+    ring_say(&sim.world, 0, "SET a 2");
+    CHECK(copies_may_leave(w.g->engine));
+    ring->set.epoch = 6;
+    CHECK(!copies_may_leave(w.g->engine)); /* a newer map needs a newer fence */
+    close_replicas();
+}
+
 /* Its own replica cannot begin before what it kept has gone, and the other one stays a member until that replica counts. */
 TEST(copies, who_stood_in_for_a_dead_member_and_takes_its_place_does_not_wait_for_it)
 {
@@ -755,6 +780,7 @@ TEST_MAIN(RUN(copies, who_lost_something_is_no_witness_for_another_one),
           RUN(copies, who_comes_or_stands_in_is_in_no_backup),
           RUN(copies, each_backup_asks_the_other_replicas_what_they_have),
           RUN(copies, a_replica_that_left_stays_until_others_have_what_it_has),
+          RUN(copies, a_replica_whose_successor_is_a_learner_hands_over_what_it_had_at_the_fence),
           RUN(copies, who_stood_in_for_a_dead_member_and_takes_its_place_does_not_wait_for_it),
           RUN(copies, causes_are_waited_for_while_a_member_may_have_them),
           RUN(copies, an_ended_key_goes_when_nobody_can_have_prolonged_it))
