@@ -140,6 +140,14 @@ static err read(struct machine *base, const struct entry *e, u64 now_us, u64 see
     return OK;
 }
 
+static bool read_direct(struct machine *base, const struct entry *e, u64 now_us, u64 seed,
+                        struct buf *out)
+{
+    bool need_tick;
+
+    return read(base, e, now_us, seed, out, &need_tick) == OK;
+}
+
 static bool read_waits(const struct machine *base, const struct entry *e)
 {
     struct topic_request request;
@@ -285,6 +293,7 @@ static const struct machine_ops topic_ops = {
     .apply = apply,
     .newer = newer,
     .read = read,
+    .read_direct = read_direct,
     .read_waits = read_waits,
     .may_expire = may_expire,
     .find_maintenance = find_maintenance,
@@ -325,5 +334,12 @@ bool topic_machine_stats(const struct machine *base, struct topic_offsets *offse
     if (base->ops != &topic_ops) return false;
     *offsets = topic_offsets_of(mine(base));
     *stats = describe(mine(base), mine(base)->now_ms);
+    return true;
+}
+
+bool topic_machine_offsets(const struct machine *base, struct topic_offsets *out)
+{
+    if (base->ops != &topic_ops || mine(base)->state.is_restoring) return false;
+    *out = topic_offsets_of(mine(base));
     return true;
 }

@@ -25,3 +25,5 @@ struct machine *topic_machine_new(const struct topic_options *options);
 bool topic_machine_configure(struct machine *m, const struct topic_settings *settings);
 bool topic_machine_stats(const struct machine *m, struct topic_offsets *offsets,
                          struct topic_stats *stats);
+/* Takes constant time. Also false while a restore loads the partition. */
+bool topic_machine_offsets(const struct machine *m, struct topic_offsets *out);

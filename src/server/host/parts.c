@@ -27,6 +27,11 @@ struct parts *parts_new(struct env *env, struct kvs *kvs, size_t memory_bytes_ma
 
 static void partition_free(struct parts *ps, struct partition *h)
 {
+    for (struct list *l; (l = list_first(&h->watches));) {
+        struct partition_watch *watch = CONTAINER_OF(l, struct partition_watch, link);
+        list_remove(l);
+        watch->on_turn(watch, NULL);
+    }
     if (h->erase) store_install_abort(h->erase); /* the next start finds it */
     ps->ways.free(h->gateway);
     part_free(h->part); /* both accept NULL */
@@ -106,6 +111,7 @@ static struct partition *partition_new(struct parts *ps, u64 id)
 
     h->id = id;
     list_init(&h->worked);
+    list_init(&h->watches);
     insert(ps, h);
     return h;
 }
@@ -369,6 +375,15 @@ bool parts_checkpoint_is_under_way(struct parts *ps)
     return false;
 }
 
+static void tell_watches(struct partition *h)
+{
+    LIST_EACH_SAFE(l, &h->watches)
+    {
+        struct partition_watch *watch = CONTAINER_OF(l, struct partition_watch, link);
+        watch->on_turn(watch, h);
+    }
+}
+
 /* With thousands of partitions at work, the rest of them waits for the next turn. */
 static bool is_long(const struct parts *ps, nanos began, u32 taken)
 {
@@ -396,6 +411,7 @@ err parts_turn(struct parts *ps, nanos now, bool *more)
             list_splice(&ps->schedule.ready, &batch);
             return e;
         }
+        tell_watches(h);
         if (again) parts_touch(ps, h);
         if (is_long(ps, began, ++taken)) break;
     }

@@ -62,6 +62,7 @@ struct partition {
 
     struct scheduled turn;
     struct list worked; /* among those of parts_worked */
+    struct list watches;
 
     struct {                       /* annexes.c */
         struct annex *at;          /* another reactor runs its replica; NULL: this one does */
@@ -194,6 +195,20 @@ u64 parts_turns(const struct parts *ps);
 /* Partitions whose replicas took a turn, by `worked`. reports.c empties the list. */
 struct list *parts_worked(struct parts *ps);
 void parts_note_worked(struct parts *ps, struct partition *h); /* as if it had taken one */
+
+/* `on_turn` is called after each turn of the partition on this reactor, until `link` is removed
+ * from its list. `h` is NULL if the partition is gone; the watch has ended then. The function may
+ * remove its own watch, and must leave all other work for later. */
+struct partition_watch {
+    struct list link;
+    void (*on_turn)(struct partition_watch *watch, struct partition *h);
+};
+static inline void partition_watch(struct partition *h, struct partition_watch *watch,
+                                   void (*on_turn)(struct partition_watch *, struct partition *))
+{
+    watch->on_turn = on_turn;
+    list_push(&h->watches, &watch->link);
+}
 
 /* ---- checkpoints ---- */
 
