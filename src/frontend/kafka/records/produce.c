@@ -1,0 +1,304 @@
+/* Produce. Each batch is copied once, into the entry that goes to its partition's log, and is
+ * validated there. The batches of a request are submitted together and in order, and only then may
+ * the connection's next request start. Every value of `acks` takes the same durable path. */
+#include "frontend/kafka/records/records_internal.h"
+#include "replica/machine/entry.h"
+#include "wire/kafka/batch.h"
+
+#include <stdio.h>
+
+/* The event loop decompresses at most this much for one request. The rest goes to a worker. */
+#define INLINE_RECORDS_BYTES (256 * KIB)
+#define ZSTD_SINCE           7 /* versions of Produce */
+#define TOPIC_IDS_SINCE      13
+
+struct produce_batch {
+    u64 part;
+    struct rcbuf *entry; /* NULL once it is submitted */
+    str bytes;           /* the batch, inside the entry */
+    struct kafka_batch_rules rules;
+    struct kafka_batch_verdict verdict;
+    bool log_append_time, is_validated;
+    struct kafka_partition_produce_response *result;
+};
+
+/* ---- results ---- */
+
+static void refuse(struct kafka_call *call, struct kafka_partition_produce_response *result,
+                   const struct core_part *p, enum kafka_error error, str message)
+{
+    struct kafka_produce *produce = call->state;
+    struct kafka_produce_response *response = call->response;
+
+    result->error_code = (i16)error;
+    result->error_message = message;
+    kafka_hint_leader(call, p, error, &result->current_leader, &response->node_endpoints);
+    if (!produce->first_error) produce->first_error = error;
+    if (error == KAFKA_REQUEST_TIMED_OUT)
+        call->frontend->stats.unknown_batches++;
+    else
+        call->frontend->stats.refused_batches++;
+}
+
+static void refuse_invalid(struct kafka_call *call, struct produce_batch *b)
+{
+    str problem = str_of(b->verdict.problem);
+
+    refuse(call, b->result, NULL, b->verdict.error, problem);
+    if (b->verdict.record_index < 0) return;
+    b->result->record_errors = KAFKA_NEW_ARRAY(&call->arena, batch_index_and_error_message, 1);
+    b->result->record_errors.at->batch_index = b->verdict.record_index;
+    b->result->record_errors.at->batch_index_error_message = problem;
+}
+
+static str explain(struct kafka_call *call, const struct kafka_reply *reply, u8 status)
+{
+    if (!reply->error) return str_of(topic_status_text(status));
+    struct buf *text = kafka_body(call);
+    outcome_say(&reply->outcome, text);
+    return kafka_copy_str(&call->arena, buf_str(text));
+}
+
+static void on_written(struct kafka_call *call, void *context, const struct kafka_reply *reply)
+{
+    struct produce_batch *b = context;
+    struct kafka_stats *stats = &call->frontend->stats;
+    struct topic_reply written;
+    enum kafka_error error = kafka_decode_topic_reply(reply, &written);
+
+    if (!reply->error) b->result->log_start_offset = (i64)written.offsets.start;
+    if (error) {
+        const struct core *map = kafka_map(call->frontend);
+        refuse(call, b->result, map ? core_part(map, b->part) : NULL, error,
+               explain(call, reply, written.status));
+        return;
+    }
+    b->result->base_offset = (i64)written.produced.base_offset;
+    b->result->log_append_time_ms = written.produced.log_append_time;
+    if (written.produced.is_duplicate) return;
+    stats->produced_batches++;
+    stats->produced_records += (u64)b->verdict.batch.record_count;
+    stats->produced_bytes += b->bytes.len;
+}
+
+/* With acks=0, closing the connection is the only way to report an error. */
+static void finish(struct kafka_call *call)
+{
+    const struct kafka_produce *produce = call->state;
+
+    if (produce->wants_response) {
+        kafka_respond(call);
+    } else if (produce->first_error) {
+        char why[96];
+        snprintf(why, sizeof why, "a batch with acks=0 failed with %s",
+                 kafka_error_name(produce->first_error));
+        kafka_disconnect(call, why);
+    } else {
+        kafka_finish(call);
+    }
+}
+
+/* ---- entries ---- */
+
+/* The body of the entry without the batch, which is its end. */
+static str body_head(struct kafka_call *call, const struct produce_batch *b)
+{
+    struct topic_produce produce = {.max_timestamp = b->verdict.max_timestamp,
+                                    .log_append_time = b->log_append_time};
+
+    return kafka_topic_body(call, &(struct topic_request){TOPIC_PRODUCE, .produce = produce});
+}
+
+static void copy_into_entry(struct kafka_call *call, struct produce_batch *b, str batch)
+{
+    size_t head_bytes = ENTRY_HEADER_BYTES + body_head(call, b).len;
+
+    b->entry = rcbuf_new(head_bytes + batch.len);
+    b->bytes = str_from(b->entry->data + head_bytes, batch.len);
+    mem_copy(b->entry->data + head_bytes, batch.at, batch.len);
+}
+
+static struct rcbuf *take_entry(struct kafka_call *call, struct produce_batch *b)
+{
+    struct rcbuf *entry = b->entry;
+    struct buf out = {.data = entry->data, .cap = entry->len, .limit = entry->len};
+    struct entry header = {.op = ENTRY_COMMAND, .body.len = entry->len - ENTRY_HEADER_BYTES};
+
+    entry_encode_header(&header, &out);
+    buf_append_str(&out, body_head(call, b));
+    assert(out.data + out.len == b->bytes.at);
+    b->entry = NULL;
+    return entry;
+}
+
+static void submit(struct kafka_call *call, void *context)
+{
+    struct kafka_produce *produce = context;
+
+    for (u32 i = 0; i < produce->count; i++) {
+        struct produce_batch *b = &produce->batches[i];
+        if (b->verdict.error)
+            refuse_invalid(call, b);
+        else if (call->version < ZSTD_SINCE &&
+                 kafka_batch_compression(&b->verdict.batch) == KAFKA_COMPRESSION_ZSTD)
+            refuse(call, b->result, NULL, KAFKA_UNSUPPORTED_COMPRESSION_TYPE, (str){0});
+        else
+            kafka_write_entry(call, b->part, take_entry(call, b), on_written, b);
+    }
+    kafka_pipeline(call);
+}
+
+void kafka_release_produce(struct kafka_call *call)
+{
+    struct kafka_produce *produce = call->state;
+
+    for (u32 i = 0; i < produce->count; i++) rcbuf_unref(produce->batches[i].entry);
+}
+
+/* ---- validation ---- */
+
+static bool is_compressed(str bytes)
+{
+    struct kafka_batch header;
+
+    return !kafka_batch_next(&bytes, &header) && kafka_batch_compression(&header);
+}
+
+/* Returns whether all batches have their verdict. */
+static bool validate_inline(struct kafka_produce *produce)
+{
+    size_t budget = INLINE_RECORDS_BYTES;
+    struct buf scratch = {0};
+    bool is_complete = true;
+
+    for (u32 i = 0; i < produce->count; i++) {
+        struct produce_batch *b = &produce->batches[i];
+        struct kafka_batch_rules rules = b->rules;
+        bool decompresses = is_compressed(b->bytes);
+        if (!decompresses || b->bytes.len < budget / 2) {
+            rules.records_bytes_max = decompresses ? budget : 0;
+            b->verdict = kafka_batch_validate(b->bytes, &rules, &scratch);
+            b->is_validated = !decompresses || b->verdict.error != KAFKA_MESSAGE_TOO_LARGE;
+            if (decompresses)
+                budget = b->verdict.error ? 0 : budget - size_min(budget, scratch.len);
+        }
+        is_complete &= b->is_validated;
+    }
+    buf_done(&scratch);
+    return is_complete;
+}
+
+static void validate_on_worker(void *context)
+{
+    struct kafka_produce *produce = context;
+    struct buf scratch = {0};
+
+    for (u32 i = 0; i < produce->count; i++) {
+        struct produce_batch *b = &produce->batches[i];
+        if (!b->is_validated) b->verdict = kafka_batch_validate(b->bytes, &b->rules, &scratch);
+    }
+    buf_done(&scratch);
+}
+
+/* ---- the request ---- */
+
+/* A batch with the topic's settings, and nothing else yet. */
+static struct produce_batch batch_for(struct kafka_call *call, const struct core_keyspace *k)
+{
+    const struct core *map = kafka_map(call->frontend);
+    i64 now_ms = (i64)(env_wall_us(call->frontend->self->env) / 1000);
+    i64 before_ms = core_topic_setting(map, k, CORE_TOPIC_TIMESTAMP_BEFORE_MAX_MS);
+    i64 after_ms = core_topic_setting(map, k, CORE_TOPIC_TIMESTAMP_AFTER_MAX_MS);
+    bool log_append_time = core_topic_setting(map, k, CORE_TOPIC_LOG_APPEND_TIME);
+    struct kafka_batch_rules rules = {
+        .bytes_max = (size_t)core_topic_setting(map, k, CORE_TOPIC_MAX_MESSAGE_BYTES),
+        .needs_keys = core_topic_setting(map, k, CORE_TOPIC_CLEANUP_POLICY) & CORE_CLEANUP_COMPACT,
+        .bounds_timestamps = !log_append_time,
+        .timestamp_min = now_ms - before_ms,
+        .timestamp_max = after_ms > INT64_MAX - now_ms ? INT64_MAX : now_ms + after_ms};
+
+    return (struct produce_batch){.rules = rules, .log_append_time = log_append_time};
+}
+
+static struct kafka_topic find_topic(struct kafka_call *call,
+                                     const struct kafka_topic_produce_data *data)
+{
+    const struct kafka_produce_request *request = call->request;
+
+    if (request->acks < -1 || request->acks > 1)
+        return (struct kafka_topic){.error = KAFKA_INVALID_REQUIRED_ACKS};
+    if (call->version >= TOPIC_IDS_SINCE)
+        return kafka_topic_with_id(call, KAFKA_OP_WRITE, data->topic_id);
+    return kafka_topic_named(call, KAFKA_OP_WRITE, data->name);
+}
+
+/* A producer with acks=0 would not send a refused batch again, so any node forwards its batches. */
+static enum kafka_error find_partition(struct kafka_call *call, struct kafka_topic topic, i32 index,
+                                       const struct core_part **out)
+{
+    const struct kafka_produce *produce = call->state;
+
+    if (!produce->wants_response)
+        return kafka_find_partition(call, topic, index, KAFKA_ANY_EPOCH, out);
+    return kafka_find_led_partition(call, topic, index, KAFKA_ANY_EPOCH, out);
+}
+
+static void take_topic(struct kafka_call *call, const struct kafka_topic_produce_data *data,
+                       struct kafka_topic_produce_response *response)
+{
+    struct kafka_produce *produce = call->state;
+    struct kafka_topic topic = find_topic(call, data);
+    struct produce_batch blank = {0};
+
+    if (!topic.error) blank = batch_for(call, topic.keyspace);
+    response->name = kafka_copy_str(&call->arena, data->name);
+    response->topic_id = data->topic_id;
+    response->partition_responses = KAFKA_NEW_ARRAY(&call->arena, partition_produce_response,
+                                                    data->partition_data.count);
+    for (u32 i = 0; i < data->partition_data.count; i++) {
+        const struct kafka_partition_produce_data *sent = &data->partition_data.at[i];
+        struct kafka_partition_produce_response *result = &response->partition_responses.at[i];
+        const struct core_part *p;
+        enum kafka_error error = find_partition(call, topic, sent->index, &p);
+
+        result->index = sent->index;
+        result->base_offset = -1;
+        call->record_bytes += sent->records.len;
+        if (error) {
+            refuse(call, result, p, error, (str){0});
+            continue;
+        }
+        struct produce_batch *b = &produce->batches[produce->count++];
+        *b = blank;
+        b->part = p->id;
+        b->result = result;
+        copy_into_entry(call, b, sent->records);
+    }
+}
+
+void kafka_handle_produce(struct kafka_call *call)
+{
+    const struct kafka_produce_request *request = call->request;
+    struct kafka_produce_response *response = call->response;
+    struct kafka_produce *produce = call->state;
+    size_t count = 0;
+
+    for (u32 i = 0; i < request->topic_data.count; i++)
+        count += request->topic_data.at[i].partition_data.count;
+    if (count > CORE_PARTS_MAX) {
+        kafka_disconnect(call, "a Produce request names more partitions than a cluster can have");
+        return;
+    }
+    kafka_set_timeout(call, request->timeout_ms);
+    produce->wants_response = request->acks != 0;
+    produce->batches = kafka_alloc(call, count, sizeof *produce->batches);
+    response->responses = KAFKA_NEW_ARRAY(&call->arena, topic_produce_response,
+                                          request->topic_data.count);
+    for (u32 i = 0; i < request->topic_data.count; i++)
+        take_topic(call, &request->topic_data.at[i], &response->responses.at[i]);
+    if (validate_inline(produce))
+        submit(call, produce);
+    else
+        kafka_run_job(call, validate_on_worker, submit, produce);
+    kafka_then(call, finish);
+}
