@@ -1,0 +1,239 @@
+/* ConsumerGroupHeartbeat (KIP-848). A heartbeat that changes nothing is one lease read. The reply to
+ * that read may ask for a write, or for a new target assignment and then the heartbeat again. */
+#include "frontend/kafka/groups/groups_internal.h"
+#include "model/coordinator/assignor.h"
+#include "model/coordinator/regex.h"
+
+#include <stdlib.h>
+
+#define CLIENT_IDS_SINCE 1
+#define EXPECTING_PAUSE_MS                                                                         \
+    100 /* the heartbeat interval of a member that has not reached its target */
+
+void kafka_release_consumer(struct kafka_call *call)
+{
+    struct kafka_consumer_state *s = call->state;
+
+    kafka_group_assignment_free(s->assignment);
+}
+
+static void fail(struct kafka_call *call, enum kafka_error error, str message)
+{
+    struct kafka_consumer_group_heartbeat_response *response = call->response;
+
+    response->error_code = error;
+    response->error_message = message;
+    kafka_respond(call);
+}
+
+/* ---- the response ---- */
+
+/* A client that may have missed a response says again what it owns. */
+static bool needs_assignment(const struct coordinator_request *r,
+                             const struct coordinator_reply *reply, str assigned)
+{
+    const struct coordinator_heartbeat *h = &r->heartbeat;
+    bool has_owned = h->flags & COORDINATOR_HAS_OWNED;
+
+    if (r->epoch < 0) return false;
+    return reply->epoch != r->epoch || reply->flags & COORDINATOR_REASSIGNED ||
+           (has_owned && (h->profile.rebalance_ms || !str_equal(h->owned, assigned)));
+}
+
+/* False: the client may not describe one of the topics. */
+static bool put_assignment(struct kafka_call *call, str set)
+{
+    struct kafka_consumer_group_heartbeat_response *response = call->response;
+    u32 count = kafka_set_count_topics(set);
+    struct kafka_consumer_group_heartbeat_topic_partitions_array topics = KAFKA_NEW_ARRAY(
+        &call->arena, consumer_group_heartbeat_topic_partitions, count);
+
+    for (u32 i = 0; i < count; i++) {
+        topics.at[i].partitions = kafka_set_take_topic(call, &set, &topics.at[i].topic_id);
+        const struct core_keyspace *k = core_topic_with_id(kafka_map(call->frontend),
+                                                           topics.at[i].topic_id.bytes);
+        if (k && !kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, core_str(&k->name)))
+            return false;
+    }
+    response->assignment = KAFKA_NEW(&call->arena, consumer_group_heartbeat_assignment);
+    response->assignment->topic_partitions = topics;
+    return true;
+}
+
+static void succeed(struct kafka_call *call, const struct coordinator_reply *reply)
+{
+    struct kafka_consumer_group_heartbeat_response *response = call->response;
+    const struct kafka_consumer_state *s = call->state;
+    str assigned = str_from(reply->body.at, reader_left(&reply->body));
+    u64 interval_ms = u64_min((u64)kafka_group_setting(call, CORE_TOPIC_CONSUMER_HEARTBEAT_MS),
+                              s->request.heartbeat.profile.session_ms / 3);
+
+    if (needs_assignment(&s->request, reply, assigned) && !put_assignment(call, assigned)) {
+        fail(call, KAFKA_TOPIC_AUTHORIZATION_FAILED, STR("not authorized for an assigned topic"));
+        return;
+    }
+    if (reply->flags & COORDINATOR_EXPECTS) interval_ms = u64_min(interval_ms, EXPECTING_PAUSE_MS);
+    response->member_id = reply->member;
+    response->member_epoch = reply->epoch;
+    response->heartbeat_interval_ms = (i32)interval_ms;
+    kafka_respond(call);
+}
+
+/* ---- the steps ---- */
+
+static void submit(struct kafka_call *call, enum kafka_group_access access);
+
+static void on_assigned(struct kafka_call *call, const struct kafka_group_answer *answer,
+                        u64 checked_map_epoch)
+{
+    struct kafka_consumer_state *s = call->state;
+
+    if (answer->error) {
+        fail(call, answer->error, answer->message);
+        return;
+    }
+    s->request.heartbeat.flags |= COORDINATOR_IS_FINAL;
+    s->request.heartbeat.map_epoch = checked_map_epoch;
+    submit(call, KAFKA_GROUP_READ);
+}
+
+static void on_reply(struct kafka_call *call, void *context, const struct kafka_reply *reply)
+{
+    struct kafka_consumer_state *s = context;
+    struct kafka_group_answer a = kafka_group_answer_of(call, s->request.group, reply);
+
+    if (a.error) {
+        fail(call, a.error, a.message);
+    } else if (a.reply.status == COORDINATOR_NEEDS_WRITE) {
+        submit(call, KAFKA_GROUP_WRITE);
+    } else if (a.reply.status == COORDINATOR_NEEDS_ASSIGNMENT) {
+        s->request.member = kafka_copy_str(&call->arena, a.reply.member);
+        s->assignment = kafka_group_assign(call, s->request.group, on_assigned);
+    } else {
+        succeed(call, &a.reply);
+    }
+}
+
+static void submit(struct kafka_call *call, enum kafka_group_access access)
+{
+    struct kafka_consumer_state *s = call->state;
+
+    if (access == KAFKA_GROUP_WRITE)
+        call->deadline = call->frontend->self->now + KAFKA_REQUEST_TIME;
+    enum kafka_error error = kafka_group_submit(call, access, &s->request, on_reply, s);
+    if (error) fail(call, error, (str){0});
+}
+
+/* ---- the request ---- */
+
+static int compare_names(const void *a, const void *b)
+{
+    return str_compare(*(const str *)a, *(const str *)b);
+}
+
+static str sorted_names(struct kafka_call *call, struct kafka_str_array names)
+{
+    str *sorted = kafka_alloc(call, names.count, sizeof *sorted);
+    struct buf *list = kafka_body(call);
+
+    mem_copy(sorted, names.at, names.count * sizeof *sorted);
+    qsort(sorted, names.count, sizeof *sorted, compare_names);
+    for (u32 i = 0; i < names.count; i++)
+        if (!i || !str_equal(sorted[i - 1], sorted[i])) coordinator_list_append(sorted[i], list);
+    return kafka_copy_str(&call->arena, buf_str(list));
+}
+
+static str owned_set(struct kafka_call *call,
+                     struct kafka_consumer_group_heartbeat_topic_partitions_array topics)
+{
+    struct buf *set = kafka_body(call);
+
+    /* kafka_group_submit refuses what is longer than the limit. */
+    for (u32 t = 0; t < topics.count; t++) {
+        for (u32 i = 0; i < topics.at[t].partitions.count; i++) {
+            struct coordinator_partition p = coordinator_partition_of(
+                topics.at[t].topic_id.bytes, (u32)topics.at[t].partitions.at[i]);
+            if (set->len > COORDINATOR_GROUP_BYTES_MAX)
+                return kafka_copy_str(&call->arena, buf_str(set));
+            buf_append(set, &p, sizeof p);
+        }
+    }
+    coordinator_set_sort(set);
+    return kafka_copy_str(&call->arena, buf_str(set));
+}
+
+/* NULL: the request is complete. */
+static const char *find_defect(const struct kafka_consumer_group_heartbeat_request *r, i32 version)
+{
+    if (r->member_epoch < COORDINATOR_EPOCH_AWAY) return "the member epoch is invalid";
+    if (!r->member_id.len && (r->member_epoch || version >= CLIENT_IDS_SINCE))
+        return "the member id is empty";
+    if (r->instance_id.at && !r->instance_id.len) return "the instance id is empty";
+    if (r->member_epoch == COORDINATOR_EPOCH_AWAY && !r->instance_id.len)
+        return "only a static member can leave with epoch -2";
+    if (r->member_epoch) return NULL;
+    if (r->rebalance_timeout_ms <= 0) return "a joining member needs a rebalance timeout";
+    if (!r->subscribed_topic_names.at && !r->subscribed_topic_regex.at)
+        return "a joining member needs a subscription";
+    return r->topic_partitions.count ? "a joining member cannot own partitions" : NULL;
+}
+
+static enum kafka_error check(struct kafka_call *call, str *message)
+{
+    const struct kafka_consumer_group_heartbeat_request *r = call->request;
+    const char *problem = find_defect(r, call->version);
+
+    if (problem) {
+        *message = str_of(problem);
+        return KAFKA_INVALID_REQUEST;
+    }
+    if (r->server_assignor.at && !assignor_exists(r->server_assignor)) {
+        *message = STR("the assignors are uniform and range");
+        return KAFKA_UNSUPPORTED_ASSIGNOR;
+    }
+    if (r->subscribed_topic_regex.len)
+        topic_regex_free(topic_regex_new(r->subscribed_topic_regex, &problem));
+    if (problem) {
+        *message = kafka_printf(&call->arena, "the regular expression is refused: %s", problem);
+        return KAFKA_INVALID_REGULAR_EXPRESSION;
+    }
+    for (u32 i = 0; i < r->subscribed_topic_names.count; i++)
+        if (!kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC,
+                             r->subscribed_topic_names.at[i]))
+            return KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    return KAFKA_NONE;
+}
+
+void kafka_handle_consumer_heartbeat(struct kafka_call *call)
+{
+    const struct kafka_consumer_group_heartbeat_request *r = call->request;
+    struct kafka_consumer_state *s = call->state;
+    str message = {0};
+    enum kafka_error error = r->member_epoch > 0 ? kafka_group_admit_heartbeat(call, r->group_id)
+                                                 : kafka_group_admit_member(call, r->group_id);
+
+    if (!error) error = check(call, &message);
+    if (error) {
+        fail(call, error, message);
+        return;
+    }
+    i32 session_ms = (i32)kafka_group_setting(call, CORE_TOPIC_CONSUMER_SESSION_MS);
+    s->request = (struct coordinator_request){
+        .kind = COORDINATOR_CONSUMER_HEARTBEAT,
+        .group = r->group_id,
+        .member = r->member_id,
+        .instance = r->instance_id,
+        .epoch = r->member_epoch,
+        .heartbeat = {.profile = kafka_group_profile(call, session_ms, r->rebalance_timeout_ms),
+                      .rack = r->rack_id,
+                      .assignor = r->server_assignor,
+                      .regex = r->subscribed_topic_regex,
+                      .map_epoch = kafka_group_map_epoch(call)}};
+    struct coordinator_heartbeat *h = &s->request.heartbeat;
+    if (r->subscribed_topic_regex.at) h->flags |= COORDINATOR_HAS_REGEX;
+    if (r->subscribed_topic_names.at) h->flags |= COORDINATOR_HAS_TOPICS;
+    if (r->topic_partitions.at || !r->member_epoch) h->flags |= COORDINATOR_HAS_OWNED;
+    h->topics = sorted_names(call, r->subscribed_topic_names);
+    h->owned = owned_set(call, r->topic_partitions);
+    submit(call, r->member_epoch < 0 ? KAFKA_GROUP_WRITE : KAFKA_GROUP_READ);
+}

@@ -1,0 +1,117 @@
+/* OffsetCommit. All acceptable partitions of a request are one entry, which the state machine fences. */
+#include "frontend/kafka/groups/groups_internal.h"
+
+#define MEMBER_EPOCHS_SINCE 9
+#define TOPIC_IDS_SINCE     10
+#define MINUTE_MS           60000
+
+const struct core_keyspace *kafka_offset_topic(struct kafka_call *call, enum kafka_operation op,
+                                               str name, struct kafka_uuid id,
+                                               enum kafka_error *error)
+{
+    const struct core *map = kafka_map(call->frontend);
+    bool has_id = call->version >= TOPIC_IDS_SINCE;
+    const struct core_keyspace *k = has_id ? core_topic_with_id(map, id.bytes)
+                                           : core_topic_named(map, name);
+
+    if (has_id && !k)
+        *error = KAFKA_UNKNOWN_TOPIC_ID;
+    else if (!kafka_authorize(call, op, KAFKA_ON_TOPIC, k ? core_str(&k->name) : name))
+        *error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    else
+        *error = k ? KAFKA_NONE : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    return *error ? NULL : k;
+}
+
+/* Gives the result to each partition that has no error of its own. */
+static void end_commit(struct kafka_call *call, enum kafka_error error)
+{
+    struct kafka_offset_commit_response *response = call->response;
+
+    if (error == KAFKA_GROUP_MAX_SIZE_REACHED || error == KAFKA_MESSAGE_TOO_LARGE)
+        error = KAFKA_INVALID_COMMIT_OFFSET_SIZE;
+    if (error == KAFKA_GROUP_ID_NOT_FOUND && call->version < MEMBER_EPOCHS_SINCE)
+        error = KAFKA_ILLEGAL_GENERATION;
+    for (u32 t = 0; t < response->topics.count; t++) {
+        struct kafka_offset_commit_response_partition_array all = response->topics.at[t].partitions;
+        for (u32 i = 0; i < all.count; i++)
+            if (!all.at[i].error_code) all.at[i].error_code = error;
+    }
+    kafka_respond(call);
+}
+
+static void on_committed(struct kafka_call *call, void *context, const struct kafka_reply *reply)
+{
+    const struct kafka_offset_commit_request *r = call->request;
+
+    (void)context;
+    end_commit(call, kafka_group_answer_of(call, r->group_id, reply).error);
+}
+
+static void add_topic(struct kafka_call *call, const struct kafka_offset_commit_request_topic *in,
+                      enum kafka_error error, struct kafka_offset_commit_response_topic *result,
+                      struct buf *records)
+{
+    const struct core_keyspace *k =
+        error ? NULL : kafka_offset_topic(call, KAFKA_OP_READ, in->name, in->topic_id, &error);
+
+    result->name = in->name;
+    result->topic_id = in->topic_id;
+    result->partitions = KAFKA_NEW_ARRAY(&call->arena, offset_commit_response_partition,
+                                         in->partitions.count);
+    for (u32 i = 0; i < in->partitions.count; i++) {
+        const struct kafka_offset_commit_request_partition *p = &in->partitions.at[i];
+        struct kafka_offset_commit_response_partition *out = &result->partitions.at[i];
+        out->partition_index = p->partition_index;
+        if (!k)
+            out->error_code = error;
+        else if (!core_topic_partition(k, p->partition_index))
+            out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+        else if (p->committed_metadata.len > COORDINATOR_METADATA_BYTES_MAX)
+            out->error_code = KAFKA_OFFSET_METADATA_TOO_LARGE;
+        else
+            coordinator_offset_append(
+                &(struct coordinator_offset){.partition = coordinator_partition_of(
+                                                 k->topic_id.bytes, (u32)p->partition_index),
+                                             .offset = p->committed_offset,
+                                             .leader_epoch = p->committed_leader_epoch,
+                                             .metadata = p->committed_metadata},
+                records);
+    }
+}
+
+static u64 retention_ms(struct kafka_call *call)
+{
+    const struct kafka_offset_commit_request *r = call->request;
+
+    if (r->retention_time_ms > 0) return (u64)r->retention_time_ms;
+    return (u64)kafka_group_setting(call, CORE_TOPIC_OFFSETS_RETENTION_MINUTES) * MINUTE_MS;
+}
+
+void kafka_handle_offset_commit(struct kafka_call *call)
+{
+    const struct kafka_offset_commit_request *r = call->request;
+    struct kafka_offset_commit_response *response = call->response;
+    enum kafka_error error = kafka_authorize(call, KAFKA_OP_READ, KAFKA_ON_GROUP, r->group_id)
+                                 ? KAFKA_NONE
+                                 : KAFKA_GROUP_AUTHORIZATION_FAILED;
+    struct buf records = {0};
+
+    response->topics = KAFKA_NEW_ARRAY(&call->arena, offset_commit_response_topic, r->topics.count);
+    for (u32 t = 0; t < r->topics.count; t++)
+        add_topic(call, &r->topics.at[t], error, &response->topics.at[t], &records);
+    struct coordinator_request request = {
+        .kind = COORDINATOR_COMMIT,
+        .group = r->group_id,
+        .member = r->member_id,
+        .instance = r->group_instance_id,
+        .epoch = r->generation_id_or_member_epoch,
+        .commit = {.offsets = buf_str(&records),
+                   .retention_ms = retention_ms(call),
+                   .map_epoch = kafka_group_map_epoch(call),
+                   .has_member_epochs = call->version >= MEMBER_EPOCHS_SINCE}};
+    if (records.len)
+        error = kafka_group_submit(call, KAFKA_GROUP_WRITE, &request, on_committed, NULL);
+    if (error || !records.len) end_commit(call, error);
+    buf_done(&records);
+}

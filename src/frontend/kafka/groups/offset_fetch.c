@@ -1,0 +1,269 @@
+/* OffsetFetch. The handler works on the form of version 8 and later, which names many groups. A
+ * request of an earlier version is converted to that form, and its response back. */
+#include "base/search.h"
+#include "frontend/kafka/groups/groups_internal.h"
+
+#define GROUP_ERROR_SINCE 2
+#define BATCHED_SINCE     8
+
+typedef struct kafka_offset_fetch_response_partitions partition_result;
+typedef struct kafka_offset_fetch_response_topics topic_result;
+typedef struct kafka_offset_fetch_response_group group_result;
+
+struct found { /* sorted by partition */
+    struct coordinator_offset *at;
+    u32 count;
+};
+
+static void put_offset(struct kafka_call *call, const struct coordinator_offset *o,
+                       partition_result *out)
+{
+    out->error_code = kafka_group_reserve(call, sizeof *out + o->metadata.len);
+    if (out->error_code) return;
+    out->committed_offset = o->offset;
+    out->committed_leader_epoch = o->leader_epoch;
+    out->metadata = kafka_copy_str(&call->arena, o->metadata);
+}
+
+static partition_result no_offset(i32 index, enum kafka_error error)
+{
+    return (partition_result){index, .committed_offset = -1, .committed_leader_epoch = -1,
+                              .metadata = STR(""), .error_code = error};
+}
+
+/* ---- the partitions that a request names ---- */
+
+/* "No offset" makes a consumer reset its position, so a node that may lack a topic only because its
+ * cluster map is old does not say that. */
+static enum kafka_error list_topic(struct kafka_call *call,
+                                   const struct kafka_offset_fetch_request_topics *in,
+                                   topic_result *result, struct buf *wanted)
+{
+    enum kafka_error error;
+    const struct core_keyspace *k = kafka_offset_topic(call, KAFKA_OP_DESCRIBE, in->name,
+                                                       in->topic_id, &error);
+    bool is_unknown = error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+
+    *result = (topic_result){in->name, in->topic_id,
+                             KAFKA_NEW_ARRAY(&call->arena, offset_fetch_response_partitions,
+                                             in->partition_indexes.count)};
+    if (k) mem_copy(result->topic_id.bytes, k->topic_id.bytes, sizeof result->topic_id);
+    for (u32 i = 0; i < in->partition_indexes.count; i++) {
+        i32 index = in->partition_indexes.at[i];
+        struct coordinator_partition p = coordinator_partition_of(result->topic_id.bytes,
+                                                                  (u32)index);
+        result->partitions.at[i] = no_offset(index, is_unknown ? KAFKA_NONE : error);
+        if (k) buf_append(wanted, &p, sizeof p);
+    }
+    return is_unknown && routes_map_is_awaited(call->frontend->routes)
+               ? KAFKA_COORDINATOR_LOAD_IN_PROGRESS
+               : KAFKA_NONE;
+}
+
+static void fill_topic(struct kafka_call *call, struct found found, topic_result *topic)
+{
+    for (u32 i = 0, at; i < topic->partitions.count; i++) {
+        partition_result *out = &topic->partitions.at[i];
+        struct coordinator_partition p = coordinator_partition_of(topic->topic_id.bytes,
+                                                                  (u32)out->partition_index);
+        LOWER_BOUND(at, found.count,
+                    coordinator_partition_compare(&found.at[at].partition, &p) < 0);
+        if (!out->error_code && at < found.count &&
+            !coordinator_partition_compare(&found.at[at].partition, &p))
+            put_offset(call, &found.at[at], out);
+    }
+}
+
+/* ---- all offsets of a group ---- */
+
+static u32 count_same_topic(struct found found, u32 first)
+{
+    u32 end = first + 1;
+
+    while (end < found.count &&
+           mem_equal(found.at[end].partition.topic, found.at[first].partition.topic,
+                     sizeof(struct kafka_uuid)))
+        end++;
+    return end - first;
+}
+
+static enum kafka_error list_all(struct kafka_call *call, struct found found, group_result *result)
+{
+    u32 topics = 0;
+
+    for (u32 first = 0; first < found.count; first += count_same_topic(found, first)) topics++;
+    enum kafka_error error = kafka_group_reserve(call, topics * sizeof(topic_result));
+    if (error) return error;
+    result->topics = KAFKA_NEW_ARRAY(&call->arena, offset_fetch_response_topics, topics);
+    result->topics.count = 0;
+    for (u32 first = 0, count; first < found.count; first += count) {
+        const struct coordinator_offset *offsets = &found.at[first];
+        const struct core_keyspace *k = core_topic_with_id(kafka_map(call->frontend),
+                                                           offsets->partition.topic);
+        count = count_same_topic(found, first);
+        if (!k && offsets->map_epoch > kafka_group_map_epoch(call))
+            return KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+        if (!k || !kafka_is_allowed(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, core_str(&k->name)))
+            continue;
+        topic_result *topic = &result->topics.at[result->topics.count++];
+        topic->name = kafka_copy_str(&call->arena, core_str(&k->name));
+        mem_copy(topic->topic_id.bytes, k->topic_id.bytes, sizeof topic->topic_id);
+        topic->partitions = KAFKA_NEW_ARRAY(&call->arena, offset_fetch_response_partitions, count);
+        for (u32 i = 0; i < count; i++) {
+            topic->partitions.at[i] = no_offset((i32)get_u32be(offsets[i].partition.index),
+                                                KAFKA_NONE);
+            put_offset(call, &offsets[i], &topic->partitions.at[i]);
+        }
+    }
+    return KAFKA_NONE;
+}
+
+/* ---- a group ---- */
+
+static void on_fetched(struct kafka_call *call, void *context, const struct kafka_reply *reply)
+{
+    group_result *result = context;
+    struct kafka_group_answer a = kafka_group_answer_of(call, result->group_id, reply);
+    struct coordinator_offset o;
+    struct found found = {0};
+    u32 cap = 0;
+
+    while (coordinator_offset_next(&a.reply.body, &o)) {
+        found.at = mem_grow(found.at, found.count, &cap, sizeof o);
+        found.at[found.count++] = o;
+    }
+    for (u32 t = 0; t < result->topics.count; t++) fill_topic(call, found, &result->topics.at[t]);
+    if (!a.error && !result->topics.at) a.error = list_all(call, found, result);
+    result->error_code = a.error;
+    mem_free(found.at);
+}
+
+static struct kafka_offset_fetch_request_group single_group(struct kafka_call *call)
+{
+    const struct kafka_offset_fetch_request *r = call->request;
+    struct kafka_offset_fetch_request_group group = {.group_id = r->group_id, .member_epoch = -1};
+
+    if (r->topics.at)
+        group.topics = KAFKA_NEW_ARRAY(&call->arena, offset_fetch_request_topics, r->topics.count);
+    for (u32 t = 0; t < r->topics.count; t++) {
+        group.topics.at[t].name = r->topics.at[t].name;
+        group.topics.at[t].partition_indexes = r->topics.at[t].partition_indexes;
+    }
+    return group;
+}
+
+static enum kafka_error list_wanted(struct kafka_call *call,
+                                    const struct kafka_offset_fetch_request_group *in,
+                                    group_result *result, struct buf *wanted)
+{
+    size_t bytes = 0;
+
+    for (u32 t = 0; t < in->topics.count; t++)
+        bytes += sizeof(topic_result) +
+                 in->topics.at[t].partition_indexes.count * sizeof(partition_result);
+    enum kafka_error error = kafka_group_reserve(call, bytes);
+    if (error || !in->topics.at) return error;
+    result->topics = KAFKA_NEW_ARRAY(&call->arena, offset_fetch_response_topics, in->topics.count);
+    for (u32 t = 0; t < in->topics.count; t++) {
+        enum kafka_error its = list_topic(call, &in->topics.at[t], &result->topics.at[t], wanted);
+        if (its) error = its;
+    }
+    coordinator_set_sort(wanted);
+    return error;
+}
+
+static bool start_group(struct kafka_call *call, u32 index)
+{
+    const struct kafka_offset_fetch_request *r = call->request;
+    struct kafka_offset_fetch_response *response = call->response;
+    struct kafka_offset_fetch_request_group in = call->version < BATCHED_SINCE
+                                                     ? single_group(call)
+                                                     : r->groups.at[index];
+    group_result *result = &response->groups.at[index];
+    struct buf wanted = {0};
+    enum kafka_error error = KAFKA_GROUP_AUTHORIZATION_FAILED;
+
+    if (kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_GROUP, in.group_id))
+        error = list_wanted(call, &in, result, &wanted);
+    struct coordinator_request request = {.kind = COORDINATOR_FETCH,
+                                          .group = in.group_id,
+                                          .member = in.member_id,
+                                          .epoch = in.member_epoch,
+                                          .fetch = {!in.topics.at, buf_str(&wanted)}};
+    if (!error) error = kafka_group_submit(call, KAFKA_GROUP_READ, &request, on_fetched, result);
+    buf_done(&wanted);
+    result->group_id = in.group_id;
+    result->error_code = error;
+    return !error;
+}
+
+/* ---- the response ---- */
+
+/* Version 1 can report the group's error only with each requested partition. */
+static void put_group_error(struct kafka_call *call, enum kafka_error error)
+{
+    const struct kafka_offset_fetch_request *r = call->request;
+    struct kafka_offset_fetch_response *response = call->response;
+
+    response->topics = KAFKA_NEW_ARRAY(&call->arena, offset_fetch_response_topic, r->topics.count);
+    for (u32 t = 0; t < r->topics.count; t++) {
+        struct kafka_i32_array indexes = r->topics.at[t].partition_indexes;
+        struct kafka_offset_fetch_response_topic *topic = &response->topics.at[t];
+        topic->name = r->topics.at[t].name;
+        topic->partitions = KAFKA_NEW_ARRAY(&call->arena, offset_fetch_response_partition,
+                                            indexes.count);
+        for (u32 i = 0; i < indexes.count; i++)
+            topic->partitions.at[i] = (struct kafka_offset_fetch_response_partition){
+                indexes.at[i], -1, -1, STR(""), error};
+    }
+}
+
+static void put_single_group(struct kafka_call *call, const group_result *group)
+{
+    struct kafka_offset_fetch_response *response = call->response;
+
+    response->error_code = group->error_code;
+    response->topics = KAFKA_NEW_ARRAY(&call->arena, offset_fetch_response_topic,
+                                       group->topics.count);
+    for (u32 t = 0; t < group->topics.count; t++) {
+        const topic_result *from = &group->topics.at[t];
+        struct kafka_offset_fetch_response_topic *topic = &response->topics.at[t];
+        topic->name = from->name;
+        topic->partitions = KAFKA_NEW_ARRAY(&call->arena, offset_fetch_response_partition,
+                                            from->partitions.count);
+        for (u32 i = 0; i < from->partitions.count; i++) {
+            const partition_result *p = &from->partitions.at[i];
+            topic->partitions.at[i] = (struct kafka_offset_fetch_response_partition){
+                p->partition_index, p->committed_offset, p->committed_leader_epoch, p->metadata,
+                p->error_code};
+        }
+    }
+}
+
+static void finish(struct kafka_call *call)
+{
+    struct kafka_offset_fetch_response *response = call->response;
+    group_result *groups = response->groups.at;
+
+    for (u32 i = 0; i < response->groups.count; i++)
+        if (groups[i].error_code) groups[i].topics.count = 0;
+    if (call->version < GROUP_ERROR_SINCE && groups->error_code == KAFKA_MESSAGE_TOO_LARGE) {
+        kafka_disconnect(call, "OffsetFetch names too many partitions");
+        return;
+    }
+    if (call->version < GROUP_ERROR_SINCE && groups->error_code)
+        put_group_error(call, groups->error_code);
+    else if (call->version < BATCHED_SINCE)
+        put_single_group(call, groups);
+    kafka_respond(call);
+}
+
+void kafka_handle_offset_fetch(struct kafka_call *call)
+{
+    const struct kafka_offset_fetch_request *r = call->request;
+    struct kafka_offset_fetch_response *response = call->response;
+    u32 count = call->version < BATCHED_SINCE ? 1 : r->groups.count;
+
+    response->groups = KAFKA_NEW_ARRAY(&call->arena, offset_fetch_response_group, count);
+    kafka_group_each(call, count, start_group, finish);
+}
