@@ -4,7 +4,7 @@
 set -u
 cd "$(dirname "$0")/../.." || exit 1
 programs=(core_mutants_test ring_mutants_test swim_mutants_test pbft_mutants_test ledger_mutants_test
-    paxos_model_test auth_mutants_test)
+    paxos_model_test auth_mutants_test coordinator_mutants_test)
 passed=0 failed=0
 
 count() {
