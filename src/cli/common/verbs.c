@@ -190,9 +190,10 @@ static int take_text(struct verb_call *call, char **args, int count)
 }
 
 /* Any other argument with a '=' in it, such as JSON, is a word. */
-static bool is_setting(const char *arg)
+static bool is_setting(const struct verb *v, const char *arg)
 {
-    size_t len = strspn(arg, "abcdefghijklmnopqrstuvwxyz0123456789-");
+    static const char with_dot[] = ".abcdefghijklmnopqrstuvwxyz0123456789-";
+    size_t len = strspn(arg, v->flags & VERB_DOTS ? with_dot : with_dot + 1);
 
     return len && arg[len] == '=';
 }
@@ -227,7 +228,7 @@ static int take_args(struct verb_call *call, char **args, int count)
             if (!flag_is(call, arg))
                 return refuse(call, "%s is not an option of this command; see quorate %s --help", arg,
                               call->noun->name);
-        } else if (v->flags & VERB_ROWS && is_setting(arg)) {
+        } else if (v->flags & VERB_ROWS && is_setting(v, arg)) {
             if (take_dry_run(call, arg)) continue;
             if (call->row_count == VERB_ROWS_MAX)
                 return refuse(call, "at most %d settings at once", VERB_ROWS_MAX);

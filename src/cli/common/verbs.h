@@ -21,6 +21,7 @@ enum verb_flags {
     VERB_MINUS = BIT(9), /* words may begin with one '-', as -@all */
     VERB_PROOF = BIT(10), /* of ledgers: --ledger and --extends */
     VERB_ONLY = BIT(11), /* --only */
+    VERB_DOTS = BIT(12), /* the names of its rows may have dots, as Kafka's settings do */
 };
 
 struct verb_call {

@@ -155,10 +155,14 @@ bool admin_make_topic_alter(struct admin_request *r, const struct core *map,
 {
     const struct core_keyspace *topic = admin_find_topic(r, map);
 
-    return topic &&
-           make_with_parameters(
-               r, map,
-               &(struct core_topic_change){.action = CORE_TOPIC_ALTER, .id = topic->topic_id}, cmd);
+    if (!topic) return false;
+    if (!admin_param_unknown(r->params).len) {
+        admin_refuse(r->reply, 400, "INVALID",
+                     "nothing to change: give partitions=TOTAL, replicas=N or a setting");
+        return false;
+    }
+    struct core_topic_change change = {.action = CORE_TOPIC_ALTER, .id = topic->topic_id};
+    return make_with_parameters(r, map, &change, cmd);
 }
 
 bool admin_make_topic_delete(struct admin_request *r, const struct core *map,
