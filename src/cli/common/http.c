@@ -223,7 +223,7 @@ bool url_put(char *out, size_t size, const char *word)
 
     for (; *word; word++) {
         u8 c = (u8)*word;
-        bool plain = isalnum(c) || c == '-' || c == '_' || c == '.';
+        bool plain = isalnum(c) || c == '-' || c == '_' || c == '.' || c == ':';
         if (at + 4 > size) return false;
         if (plain) {
             out[at++] = (char)c;

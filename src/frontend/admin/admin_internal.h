@@ -179,6 +179,8 @@ void admin_refuse(struct admin_reply *r, u32 status, const char *error, const ch
 
 /* map_json.c: the map as people read it. NULL and a refusal while this node has none. */
 const struct core *admin_map(struct admin_request *r);
+/* For a name that no keyspace has. True: it is a topic's name or label, and the request is refused. */
+bool admin_refuse_topic(struct admin_request *r, const struct core *map, str name);
 void admin_get_keyspaces(struct admin_request *r);
 void admin_get_keyspace(struct admin_request *r);
 void admin_get_versions(struct admin_request *r);

@@ -72,7 +72,7 @@ static const struct core_keyspace *the_keyspace(struct admin_request *r, const s
 {
     const struct core_keyspace *k = core_keyspace_named(map, r->name);
 
-    if (!k)
+    if (!k && !admin_refuse_topic(r, map, r->name))
         admin_refuse(r->reply, 404, "NOSUCH",
                      "there is no keyspace %.*s; quorate ks list shows them", STR_ARG(r->name));
     return k;

@@ -120,6 +120,20 @@ void admin_get_keyspaces(struct admin_request *r)
     buf_append_text(out, "]}\n");
 }
 
+bool admin_refuse_topic(struct admin_request *r, const struct core *map, str name)
+{
+    const struct core_keyspace *k = core_keyspace_labelled(map, name);
+
+    if (!k) k = core_topic_named(map, name);
+    if (!k || !core_is_topic(k)) return false;
+    str topic = core_str(&k->name);
+    admin_refuse(r->reply, 404, "NOSUCH",
+                 "%.*s is a topic, not a keyspace: see quorate topic --help, and quorate group "
+                 "list topic:%.*s",
+                 STR_ARG(topic), STR_ARG(topic));
+    return true;
+}
+
 void admin_get_keyspace(struct admin_request *r)
 {
     const struct core *map = admin_map(r);
@@ -127,6 +141,7 @@ void admin_get_keyspace(struct admin_request *r)
 
     if (!map) return;
     const struct core_keyspace *k = core_keyspace_named(map, r->name);
+    if (!k && admin_refuse_topic(r, map, r->name)) return;
     if (!k) {
         admin_refuse(r->reply, 404, "NOSUCH",
                      "there is no keyspace %.*s; quorate ks list shows them", STR_ARG(r->name));
@@ -422,6 +437,7 @@ void admin_get_groups(struct admin_request *r)
     const struct core_keyspace *k = core_keyspace_labelled(map, keyspace);
     const struct core_facts *facts = cluster_facts(node_cluster(r->door->node));
     const struct core_part *const *all = core_parts(map, &count);
+    if (keyspace.len && !k && admin_refuse_topic(r, map, keyspace)) return;
     if (keyspace.len && !k) {
         admin_refuse(r->reply, 404, "NOSUCH",
                      "there is no keyspace %.*s; quorate ks list shows them", STR_ARG(keyspace));

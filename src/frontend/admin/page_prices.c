@@ -95,6 +95,7 @@ void page_get_prices(struct admin_request *r)
     u32 count;
 
     if (!map) return;
+    if (!k && admin_refuse_topic(r, map, r->name)) return;
     if (!k || k->id == CORE_KEYSPACE) {
         admin_refuse(r->reply, 404, "NOSUCH",
                      "there is no keyspace %.*s for clients; quorate ks list shows the keyspaces",

@@ -86,6 +86,7 @@ void admin_get_price(struct admin_request *r)
 
     if (!map) return;
     const struct core_keyspace *k = core_keyspace_named(map, r->name);
+    if (!k && admin_refuse_topic(r, map, r->name)) return;
     if (!k || k->id == CORE_KEYSPACE) {
         admin_refuse(r->reply, 404, "NOSUCH", "there is no keyspace %.*s for clients; quorate ks list shows the keyspaces",
                      STR_ARG(r->name));

@@ -6,6 +6,7 @@
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/rights.h"
+#include "model/core/topics.h"
 
 static const char bad_password[] = "WRONGPASS invalid username-password pair or user is disabled.";
 
@@ -83,6 +84,15 @@ u32 redis_selected_keyspace(const struct call *call)
                                                                 : 0;
 }
 
+/* Where there are users, the existence of a topic is not told: that needs a right of Kafka's. */
+static bool names_topic(const struct call *call)
+{
+    const struct core *map = routes_map(call->door->routes);
+
+    return str_begins(call->argv[1], STR("topic:")) ||
+           (map && access_is_open(call->door->access) && core_topic_named(map, call->argv[1]));
+}
+
 void door_select(struct call *call)
 {
     u32 keyspace = redis_selected_keyspace(call);
@@ -96,6 +106,8 @@ void door_select(struct call *call)
         resp_simple(&call->w, "OK");
     } else if ((!is_number || db >= CORE_KEYSPACE_FIRST) && reply_map_awaited(call)) {
         return;
+    } else if (!is_number && names_topic(call)) {
+        resp_error(&call->w, "ERR this is a topic's name, and only Kafka clients can use a topic");
     } else if (!is_number) {
         resp_error(&call->w, "ERR value is not an integer or out of range");
     } else if (db < INT32_MIN || db > INT32_MAX) {
