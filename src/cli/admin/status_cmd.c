@@ -4,7 +4,10 @@
 #include "cli/common/commands.h"
 #include "cli/common/table.h"
 #include "server/survey/etcd.h"
+#include "server/survey/topics.h"
 #include "server/survey/warnings.h"
+
+#include <stdlib.h>
 
 enum { GROUPS_SHOWN = 32 };
 
@@ -158,6 +161,54 @@ static void print_etcd(const struct survey *s)
     table_print(&t, "", stdout);
 }
 
+/* ---- topics ---- */
+
+/* Those that need attention come first, and then the largest. */
+static int compare_topics(const void *a, const void *b)
+{
+    const struct survey_topic *x = a, *y = b;
+    bool x_lacks_leader = x->led < x->partitions, y_lacks_leader = y->led < y->partitions;
+
+    if (x_lacks_leader != y_lacks_leader) return x_lacks_leader ? -1 : 1;
+    if (x->is_holder_unusual != y->is_holder_unusual) return x->is_holder_unusual ? -1 : 1;
+    if (x->bytes != y->bytes) return x->bytes > y->bytes ? -1 : 1;
+    return str_compare(x->name, y->name);
+}
+
+static void add_topic(struct table *t, const struct survey_topic *topic)
+{
+    const char *at_least = topic->led < topic->partitions ? ">=" : "";
+
+    table_str(t, topic->name);
+    table_cell(t, "%u", topic->partitions);
+    table_cell(t, "%u", topic->led);
+    table_cell(t, "%s%lu", at_least, topic->offsets);
+    table_cell(t, "%s%s", at_least, units_bytes(topic->bytes).at);
+    if (topic->is_holder_unusual)
+        table_cell(t, "%.*s, in partition %u", STR_ARG(topic->holder), topic->holder_partition);
+    else
+        table_str(t, topic->holder.len ? topic->holder : STR("?"));
+}
+
+static void print_topics(struct survey *s)
+{
+    static const char *const headers[] = {"TOPIC",    ">PARTITIONS", ">LED",
+                                          ">OFFSETS", ">SIZE",       "LOW-WATER MARK HELD BY"};
+    u32 count;
+    struct survey_topic *topics = survey_topics(s, &count);
+    struct table t;
+
+    if (!count) return;
+    qsort(topics, count, sizeof *topics, compare_topics);
+    table_init(&t, headers, ARRAY_LEN(headers));
+    for (u32 i = 0; i < count && i < GROUPS_SHOWN; i++) add_topic(&t, &topics[i]);
+    printf("\n");
+    table_print(&t, "", stdout);
+    if (count > GROUPS_SHOWN)
+        printf("... %u more topics; quorate topic list shows all\n", count - GROUPS_SHOWN);
+    mem_free(topics);
+}
+
 /* ---- all of it ---- */
 
 static void print_warnings(struct survey *s)
@@ -232,6 +283,7 @@ static void print_all(struct survey *s)
     printf("\n");
     print_groups(s);
     print_etcd(s);
+    print_topics(s);
     print_moves(s);
     print_conflicts(s);
     print_warnings(s);
@@ -256,7 +308,7 @@ static int status_run(struct verb_call *call)
 static const struct verb verbs[] = {{NULL, "", "", 0, 0, 0, status_run}};
 
 const struct noun status_noun = {"status",
-                                 "Show the state of the cluster: nodes, groups (partitions), leaders, replication lag, disks and "
+                                 "Show the state of the cluster: nodes, groups (partitions), leaders, replication lag, topics, disks and "
                                  "warnings.",
                                  verbs, ARRAY_LEN(verbs),
                                  "  quorate status\n"

@@ -69,6 +69,11 @@ static void put_group(struct buf *out, const struct node_group *g)
     if (g->sagas_parked) json_put_number(out, &first, "sagas-parked", g->sagas_parked);
     if (g->obstacle) json_put_text(out, &first, "obstacle", str_of(g->obstacle));
     if (g->ahead_us >= 1000) json_put_number(out, &first, "time-ahead-ms", g->ahead_us / 1000);
+    if (g->start_holder) {
+        json_put_number(out, &first, "start", g->start_offset);
+        json_put_number(out, &first, "end", g->end_offset);
+        json_put_text(out, &first, "held-by", str_of(g->start_holder));
+    }
     if (g->peer_count) {
         json_put_name(out, &first, "peers");
         buf_append_u8(out, '[');

@@ -123,6 +123,8 @@ struct node_group {
     u32 recovery; /* enum raft_recovery_state, of what an operator asked for */
     u32 recovery_heard, recovery_of;
     const char *obstacle; /* cluster_obstacle; NULL: none */
+    const char *start_holder; /* of a topic's leader: topic_holder_name; NULL: it is none */
+    u64 start_offset, end_offset;
     u32 peer_count;
     struct node_group_peer peers[RAFT_MEMBERS_MAX];
 };

@@ -1,5 +1,6 @@
 /* A node's own numbers, for `quorate status` and `quorate top`. */
 #include "base/escape.h"
+#include "model/topic/machine.h"
 #include "replica/machine/entry.h"
 #include "replica/part/status.h"
 #include "server/gateway/gateway.h"
@@ -224,6 +225,17 @@ void node_put_door_status(const struct node *n, struct buf *out)
         if (n->doors[k].ops->status) n->doors[k].ops->status(n->doors[k].door, out);
 }
 
+static void see_topic(const struct partition *h, struct node_group *out)
+{
+    struct topic_offsets offsets;
+    struct topic_stats stats;
+
+    if (!topic_machine_stats(part_machine(h->part), &offsets, &stats)) return;
+    out->start_holder = topic_holder_name(stats.holder);
+    out->start_offset = offsets.start;
+    out->end_offset = offsets.end;
+}
+
 bool node_group(const struct node *n, u32 i, struct node_group *out)
 {
     struct partition *h = i < parts_count(n->host.parts) ? parts_at(n->host.parts, i) : NULL;
@@ -265,6 +277,7 @@ bool node_group(const struct node *n, u32 i, struct node_group *out)
     /* Where keys do not end by the log's time, nothing has to be mended. */
     if (part_machine(h->part)->ops->ahead_us) out->ahead_us = part_ahead_us(h->part);
     if (raft_is_leader(r)) see_peers(h, out);
+    if (raft_is_leader(r)) see_topic(h, out);
     for (u32 k = 0; k < n->door_count; k++)
         if (n->doors[k].ops->group) n->doors[k].ops->group(n->doors[k].door, out);
     return true;
