@@ -136,20 +136,22 @@ void members_on_peer_lost(struct part *p, node_id node, bool restarted)
 
 bool part_on_support(struct part *p, node_id node)
 {
-    struct raft_config c = *raft_config(p->raft);
-    bool told = false;
+    const struct raft_config *c = raft_config(p->raft);
+    replica_id there[RAFT_MEMBERS_MAX + ARRAY_LEN(p->members.contacts)];
+    u32 count = 0;
 
     p->now = env_mono(p->env);
-    for (u32 i = 0; i < c.count + ARRAY_LEN(p->members.contacts); i++) {
-        bool is_member = i < c.count;
-        node_id its = is_member ? c.members[i].node : p->members.contacts[i - c.count].node;
-        replica_id id = is_member ? c.members[i].id : p->members.contacts[i - c.count].id;
-        if (its != node || id == p->options.replica || node == p->options.self) continue;
-        struct raft_event ev = {.kind = RAFT_SUPPORT, .peer = id};
-        log_step_or_fail(p, &ev);
-        told = true;
+    for (u32 i = 0; i < c->count + ARRAY_LEN(p->members.contacts); i++) {
+        bool is_member = i < c->count;
+        node_id its = is_member ? c->members[i].node : p->members.contacts[i - c->count].node;
+        replica_id id = is_member ? c->members[i].id : p->members.contacts[i - c->count].id;
+        if (its == node && id != p->options.replica && node != p->options.self) there[count++] = id;
     }
-    return told;
+    for (u32 i = 0; i < count; i++) { /* a step may change the configuration */
+        struct raft_event ev = {.kind = RAFT_SUPPORT, .peer = there[i]};
+        log_step_or_fail(p, &ev);
+    }
+    return count > 0;
 }
 
 node_id part_leader(const struct part *p)

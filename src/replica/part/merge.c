@@ -381,7 +381,7 @@ err merge_apply_cancel(struct part *p, const struct entry *e, struct buf *reply,
 
 bool merge_took_rows(const struct part *p)
 {
-    return part_is_empty(p) && store_block_is_shared(p->store) && !MUTANT(merged_partition_comes_back);
+    return part_is_empty(p) && part_shares_block(p) && !MUTANT(merged_partition_comes_back);
 }
 
 /* ---- until it is durable, and behind that ---- */

@@ -109,6 +109,13 @@ void part_free(struct part *p)
     mem_free(p);
 }
 
+/* A machine with segment files never splits. The search visits every store of the node, which for
+ * each new partition of a large topic would take quadratic time. */
+bool part_shares_block(const struct part *p)
+{
+    return !p->machine->ops->files && store_block_is_shared(p->store);
+}
+
 /* A replica that joins, or a founding one that comes late, on a node where others have rows of this partition's ids: the log from
  * its beginning knows nothing of that. */
 static bool needs_snapshot(const struct part *p)
@@ -116,7 +123,7 @@ static bool needs_snapshot(const struct part *p)
     bool is_new = part_is_empty(p) && (p->joins || raft_last(p->raft).index == 0);
 
     if (is_new && !part_gathered(p)) return true; /* not yet, in any case */
-    return is_new && store_block_is_shared(p->store) && !MUTANT(joins_beside_the_child_by_log);
+    return is_new && part_shares_block(p) && !MUTANT(joins_beside_the_child_by_log);
 }
 
 /* An answer is a promise. Until the leader's node has said how much silence it counts on, the message is as good as lost. */

@@ -5,6 +5,7 @@
 
 /* part.c */
 bool part_gathered(const struct part *p); /* host.gathered */
+bool part_shares_block(const struct part *p); /* another store has rows under its ids */
 
 /* log.c */
 u64 log_stage_hard_state(struct part *p, const struct raft_hard_state *hs);

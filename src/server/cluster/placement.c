@@ -260,9 +260,11 @@ static bool comes_by_split(struct cluster *c, const struct core_part *p)
 {
     bool is_founded = is_as_founded(p) || MUTANT(child_beside_its_late_parent);
     struct span span = routes_span(p);
+    const struct core_keyspace *k = core_keyspace(map_newest(c->map), p->keyspace);
     /* Splits and merges leave a keyspace's first partition its id, which is the lowest. */
-    u64 lowest = core_keyspace(map_newest(c->map), p->keyspace)->parts[0]->id;
+    u64 lowest = k->parts[0]->id;
 
+    if (!core_keyspace_model(k)->can_split) return false;
     for (u32 i = first_row_from(c, lowest); i < c->replicas->count; i++) {
         const struct replica_row *row = &c->replicas->rows[i];
         if (row->part == p->id || placement_keyspace_of(row) != p->keyspace) continue;
