@@ -28,8 +28,7 @@ static const char *const no_words[] = {NULL};
     .type = (kind), .normal = (value), .least = (value), .most = (value), .limit = (why)
 #define ALWAYS_FALSE(why) FIXED(CORE_TYPE_BOOLEAN, 0, why), .words = boolean_words
 
-#define AS_SENT   "batches are stored as the producer compressed them"
-#define OWN_FILES "Quorate manages its segment files and their index by itself"
+#define AS_SENT "batches are stored as the producer compressed them"
 #define NO_THROTTLE                                                                                \
     "the cluster settings moves-per-node and moves-at-once pace the copying of replicas"
 #define NO_TIERS "there is no tiered storage"
@@ -80,20 +79,17 @@ static const struct core_topic_setting_info settings[CORE_TOPIC_SETTINGS] = {
     [CORE_TOPIC_COMPRESSION_TYPE] = {{"compression.type", "compression.type"},
                                      WORD(compression_words),
                                      .limit = AS_SENT},
-    [CORE_TOPIC_GZIP_LEVEL] = {{"compression.gzip.level"}, FIXED(CORE_TYPE_INT, -1, AS_SENT)},
-    [CORE_TOPIC_LZ4_LEVEL] = {{"compression.lz4.level"}, FIXED(CORE_TYPE_INT, 9, AS_SENT)},
-    [CORE_TOPIC_ZSTD_LEVEL] = {{"compression.zstd.level"}, FIXED(CORE_TYPE_INT, 3, AS_SENT)},
+    [CORE_TOPIC_GZIP_LEVEL] = {{"compression.gzip.level"}, INT(-1, -1, 9)},
+    [CORE_TOPIC_LZ4_LEVEL] = {{"compression.lz4.level"}, INT(9, 1, 17)},
+    [CORE_TOPIC_ZSTD_LEVEL] = {{"compression.zstd.level"}, INT(3, -131072, 22)},
     [CORE_TOPIC_UNCLEAN_ELECTION] = {{"unclean.leader.election.enable",
                                       "unclean.leader.election.enable"},
                                      ALWAYS_FALSE("a leader always has every acknowledged record")},
-    [CORE_TOPIC_FILE_DELETE_DELAY_MS] = {{"file.delete.delay.ms"},
-                                         FIXED(CORE_TYPE_LONG, 60000, OWN_FILES)},
-    [CORE_TOPIC_INDEX_INTERVAL_BYTES] = {{"index.interval.bytes"},
-                                         FIXED(CORE_TYPE_INT, 4096, OWN_FILES)},
-    [CORE_TOPIC_SEGMENT_INDEX_BYTES] = {{"segment.index.bytes"},
-                                        FIXED(CORE_TYPE_INT, 10 << 20, OWN_FILES)},
-    [CORE_TOPIC_SEGMENT_JITTER_MS] = {{"segment.jitter.ms"}, FIXED(CORE_TYPE_LONG, 0, OWN_FILES)},
-    [CORE_TOPIC_PREALLOCATE] = {{"preallocate"}, ALWAYS_FALSE(OWN_FILES)},
+    [CORE_TOPIC_FILE_DELETE_DELAY_MS] = {{"file.delete.delay.ms"}, LONG(60000, 0)},
+    [CORE_TOPIC_INDEX_INTERVAL_BYTES] = {{"index.interval.bytes"}, INT(4096, 0, INT32_MAX)},
+    [CORE_TOPIC_SEGMENT_INDEX_BYTES] = {{"segment.index.bytes"}, INT(10 << 20, 4, INT32_MAX)},
+    [CORE_TOPIC_SEGMENT_JITTER_MS] = {{"segment.jitter.ms"}, LONG(0, 0)},
+    [CORE_TOPIC_PREALLOCATE] = {{"preallocate"}, BOOLEAN(0)},
     [CORE_TOPIC_LEADER_THROTTLED_REPLICAS] = {{"leader.replication.throttled.replicas"},
                                               FIXED(CORE_TYPE_LIST, 0, NO_THROTTLE),
                                               .words = no_words},
