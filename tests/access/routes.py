@@ -37,7 +37,8 @@ def route_table(node: Node) -> list[str]:
 
 
 def paths_of(route: str, keyspaces: list[Keyspace], groups: list[str]) -> list[str]:
-    names = {"groups": groups, "nodes": ["1"], "users": ["operator"], "roles": ["reader"]}
+    names = {"groups": groups, "nodes": ["1"], "users": ["operator"], "roles": ["reader"],
+             "topics": ["events"]}
     if "*" not in route:
         return [route]
     return [route.replace("*", name)
@@ -56,6 +57,7 @@ def check_routes(cluster: Cluster, keyspaces: list[Keyspace]) -> list[str]:
             wait_until(lambda a=admin: a.call("SET", f"{CANARY}-name", SECRET) == "OK"
                        and a.call("SET", "theirs:string", SECRET) == "OK", "canaries are stored")
     administer(cluster, "user", "set", "client", *rules(keyspaces[0].name))
+    administer(cluster, "topic", "create", "events")
     groups = [str(keyspace.groups()[0]["id"]) for keyspace in keyspaces]
     faults, shown_to_admin = [], False
     for route in route_table(node):

@@ -82,6 +82,18 @@ def every_route(directory):
                    f"{path}: {found}")
 
 
+def topic_changes(directory):
+    with audited_node(directory) as (node, log):
+        for path, body in (("/v1/topics", "name=events&retention=7d"),
+                           ("/v1/topics/events", "retention.bytes=1024"),
+                           ("/v1/kafka/settings", "num.partitions=2"),
+                           ("/v1/topics/events/drop", "")):
+            request(node, "POST", path, body, AS_ADMIN)
+            found = [(e["what"], e["status"]) for e in log.new_changes()]
+            wanted = f"POST {path} {body.replace('&', ' ')}".strip()
+            expect(found == [(wanted, 200)], f"{path}: {found}")
+
+
 def administrative_commands(client):
     """{name: words of a request}"""
     rows = [row for info in client.must("COMMAND") for row in info[9] or [info]]
@@ -246,6 +258,7 @@ def commands_print_no_control_characters(directory):
 
 CASES = [
     ("every admin route that takes a POST leaves a line", every_route),
+    ("a change of topics has a line with its settings", topic_changes),
     ("every administrative Redis command leaves a line, also in MULTI", every_command),
     ("a line has the result and no secret, also through wrappers", results_and_wrappers),
     ("a mistyped password is not logged", mistyped_passwords),

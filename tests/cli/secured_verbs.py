@@ -133,6 +133,18 @@ def keyspaces_and_groups(q: Shell) -> None:
     q("changer", "rebalance", "resume", says="is resumed")
 
 
+def topics(q: Shell) -> None:
+    name = f"{q.tag}.events"
+    q("changer", "topic", "create", name, "partitions=2", "retention=7d", says="is created")
+    q("changer", "topic", "alter", name, "retention.bytes=1gb", says="is changed")
+    q("looker", "topic", "alter", name, "retention=1s", says="NOPERM", status=1)
+    q("looker", "topic", "list", says="7d, 1.0 GB")
+    q("looker", "topic", "describe", name, says="retention.bytes=1073741824")
+    q("changer", "topic", "defaults", "num.partitions=2", says="are changed")
+    q("looker", "topic", "defaults", says="auto.create.topics.enable")
+    q("changer", "topic", "delete", name, says="is deleted")
+
+
 def nodes_and_settings(q: Shell) -> None:
     q("changer", "rebalance", "pause")
     q("changer", "node", "drain", "4", says="is draining")
@@ -285,9 +297,9 @@ def stopped_node(q: Shell) -> None:
     q(None, "wal", "verify", node.dir, "--master-key-file", "master.key", says="0 damaged")
 
 
-STEPS = [looking, keyspaces_and_groups, users_and_roles, backup_and_restore, export_and_import,
-         feed_and_sagas, checkers_and_load, ledgers, nodes_and_settings, without_a_node,
-         stopped_node]
+STEPS = [looking, keyspaces_and_groups, topics, users_and_roles, backup_and_restore,
+         export_and_import, feed_and_sagas, checkers_and_load, ledgers, nodes_and_settings,
+         without_a_node, stopped_node]
 
 
 def every_verb_works(directory: str, tag: str) -> None:
