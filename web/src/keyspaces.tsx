@@ -26,7 +26,8 @@ function levelName(level: string, leaderless: boolean): string {
   return leaderless && level === "lease" ? "linearizable" : level;
 }
 
-function rowsOf(s: Survey): Row[] {
+/** One row for each of the survey's keyspaces, topics included. */
+export function rowsOf(s: Survey): Row[] {
   const rows: Row[] = s.keyspaces.map((k, place) => ({ place, name: k.name, level: k.level || "lease", leaderless: k.leaderless, durability: k.durability, groups: 0, bad: {}, bytes: 0, behind: 0 }));
   for (const [, k, , state, size, behind] of s.groups) {
     const r = rows[k];
@@ -39,7 +40,7 @@ function rowsOf(s: Survey): Row[] {
   return rows;
 }
 
-function health(r: Row): { tone: string; words: string; rank: number } {
+export function health(r: Row): { tone: string; words: string; rank: number } {
   const { unavailable = 0, full = 0, weak = 0 } = r.bad;
   if (unavailable) return { tone: "outage", words: unavailable === r.groups ? "unavailable" : `${unavailable} of ${r.groups} unavailable`, rank: 0 };
   if (full) return { tone: "outage", words: "no writes: disk full", rank: 1 };
@@ -113,7 +114,7 @@ export function Keyspaces({ live, survey, cut, theme }: { live: Live; survey: Su
   const [filter, setFilter] = useState("");
   const [all, setAll] = useState(false);
   const [chosen, choose] = useState("");
-  const rows = useMemo(() => rowsOf(survey), [survey]);
+  const rows = useMemo(() => rowsOf(survey).filter((r) => survey.keyspaces[r.place]?.model !== "topic"), [survey]);
   const after = useMemo(() => (cut.size ? outcomes(survey, cut) : null), [survey, cut]);
   const fitting = rows.filter((r) => r.name.includes(filter)).sort((a, b) => health(a).rank - health(b).rank || Number(a.name === "core") - Number(b.name === "core") || a.place - b.place);
   const shown = all ? fitting : fitting.slice(0, SHOWN);

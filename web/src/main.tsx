@@ -8,6 +8,7 @@ import { Keys } from "./keys";
 import { Keyspaces } from "./keyspaces";
 import { Nodes } from "./nodes";
 import { useSurvey, type Live } from "./survey";
+import { Topics } from "./topics";
 
 const VIEWS: [hash: string, name: string][] = [["", "Cluster"], ["keys", "Keys"], ["console", "Console"]];
 
@@ -95,7 +96,7 @@ function App(): JSX.Element {
     document.title = state ? `${live.problem ? "?" : state.tone === "well" ? "" : "! "}${state.words} – Quorate` : "Quorate";
   }, [state?.words, live.problem]);
   if (locked) return <LogIn refused={refused} onDone={() => lock(false)} />;
-  const names = survey?.keyspaces.map((k) => k.name).filter((n) => n !== "core") ?? ["default"];
+  const names = survey?.keyspaces.filter((k) => k.name !== "core" && k.model !== "topic" && k.model !== "coordinator").map((k) => k.name) ?? ["default"];
   return (
     <>
       <header>
@@ -116,6 +117,7 @@ function App(): JSX.Element {
             <Moves survey={survey} />
             <Nodes live={live} survey={survey} cut={cut} onCut={setCut} />
             <Keyspaces live={live} survey={survey} cut={cut} theme={theme} />
+            <Topics live={live} survey={survey} cut={cut} />
           </>
         )}
         {view === "keys" && <Keys names={names} keyspace={keyspace} isEtcd={Boolean(survey?.keyspaces.find((k) => k.name === keyspace)?.etcd)} onKeyspace={setKeyspace} />}

@@ -1,5 +1,5 @@
 /** The cluster as a picture: a row per node, by rack; a column per group, so that a group's replicas stand under each other. Where
- * there are too many groups, a column is a keyspace. */
+ * there are too many groups, a column is a keyspace; where there are too many keyspaces, all topics share one. */
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { outcomes } from "./cut";
@@ -19,9 +19,11 @@ function columnsOf(s: Survey): Column[] {
   if (sorted.length <= COLUMNS_MAX) return sorted.map((g) => ({ name: name(g), groups: [g] }));
   const by = new Map<number, Column>();
   for (const g of sorted) {
-    const column = by.get(g[1]) ?? { name: name(g), groups: [] };
+    const shares = s.keyspaces.length > COLUMNS_MAX && s.keyspaces[g[1]]?.model === "topic";
+    const place = shares ? -1 : g[1];
+    const column = by.get(place) ?? { name: shares ? "topics" : name(g), groups: [] };
     column.groups.push(g);
-    by.set(g[1], column);
+    by.set(place, column);
   }
   return [...by.values()];
 }

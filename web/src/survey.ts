@@ -30,15 +30,27 @@ export interface Etcd {
   keys?: number;
   leases?: number;
 }
+/** The last three cover only the partitions that are led. */
+export interface Topic {
+  name: string;
+  partitions: number;
+  led: number;
+  offsets: number;
+  bytes: number;
+  "held-by": string;
+}
+/** A topic is a keyspace too, with the name topic:NAME. */
 export interface Keyspace {
   id: number;
   name: string;
+  model: string;
   level: string;
   durability: string;
   partitions: string;
   replicas: number;
   leaderless: boolean;
   etcd?: Etcd;
+  topic?: Topic;
 }
 export type GroupState = "serves" | "weak" | "full" | "unavailable";
 export type Group = [id: number, keyspace: number, leader: number, state: GroupState, bytes: number, behind: number, voters: number[], learners: number[]];

@@ -1,8 +1,10 @@
 /* What the page is told of the cluster: survey/ judges, this puts it into one document (docs/reference/admin-api.md has its members). */
 #include "base/mem.h"
+#include "base/search.h"
 #include "frontend/admin/page.h"
 #include "server/survey/etcd.h"
 #include "server/survey/moves.h"
+#include "server/survey/topics.h"
 #include "server/survey/warnings.h"
 #include "server/survey/why.h"
 
@@ -288,10 +290,26 @@ static void put_etcd(struct judge *j, u32 item, bool *first)
     buf_done(&e.endpoints);
 }
 
+static void put_topic(struct buf *out, const struct survey_topic *t, bool *first)
+{
+    bool inner = true;
+
+    json_put_name(out, first, "topic");
+    buf_append_u8(out, '{');
+    json_put_text(out, &inner, "name", t->name);
+    json_put_number(out, &inner, "partitions", t->partitions);
+    json_put_number(out, &inner, "led", t->led);
+    json_put_number(out, &inner, "offsets", t->offsets);
+    json_put_number(out, &inner, "bytes", t->bytes);
+    json_put_text(out, &inner, "held-by", t->holder);
+    buf_append_u8(out, '}');
+}
+
 static void put_keyspaces(struct judge *j, bool *first)
 {
-    static const char *const texts[] = {"name", "level", "durability", "partitions"};
-    u32 count = 0;
+    static const char *const texts[] = {"name", "model", "level", "durability", "partitions"};
+    u32 count = 0, topic_count, at;
+    struct survey_topic *topics = survey_topics(&j->look.survey, &topic_count);
 
     json_put_name(j->out, first, "keyspaces");
     buf_append_u8(j->out, '[');
@@ -306,9 +324,14 @@ static void put_keyspaces(struct judge *j, bool *first)
         json_put_bool(j->out, &of_it, "leaderless",
                       is_leaderless(&j->keyspaces, j->keyspace_items[i]));
         put_etcd(j, j->keyspace_items[i], &of_it);
+        u64 id = json_get_u64(&j->keyspaces, j->keyspace_items[i], "id");
+        LOWER_BOUND(at, topic_count, topics[at].keyspace_id < id);
+        if (at < topic_count && topics[at].keyspace_id == id)
+            put_topic(j->out, &topics[at], &of_it);
         buf_append_u8(j->out, '}');
     }
     buf_append_u8(j->out, ']');
+    mem_free(topics);
 }
 
 static void put_members(struct buf *out, const struct json *groups, u32 item, const char *role)

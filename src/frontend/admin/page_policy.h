@@ -1,5 +1,5 @@
-/* Made by web/build.py from sources of this hash: a19ce0d5096be41d5822531d2e0dd747dc3f45031cd31df1b220a168440fcbe3 */
+/* Made by web/build.py from sources of this hash: 4c33a8840339811801ffb55ebbd5c543cead26e8f360a1415e96e2cb8e718fe8 */
 #pragma once
 
 /* clang-format off */
-#define PAGE_POLICY "default-src 'none'; script-src 'sha256-8DjnRr5YOOF5mnLfjRyowp3Z5jE3vOHG+N46fq4vswQ='; style-src 'sha256-9yRXB0NRfHYOt344aqtfNGlSBtR48edl7d5d82eQoyE='; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+#define PAGE_POLICY "default-src 'none'; script-src 'sha256-62WErhe7+lm3yN1G3pgErpi5Zj8Qh0RNLvN70LtNsVA='; style-src 'sha256-m2iH5n+4hFkAl3TfqcJrX0aiYJkubsft6zG/woyh9Bw='; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"

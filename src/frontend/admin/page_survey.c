@@ -24,8 +24,9 @@ struct survey_wait {
 };
 
 static const char *const paths[PAGE_WHATS] = {
-    [PAGE_CLUSTER] = "/v1/cluster", [PAGE_KEYSPACES] = "/v1/keyspaces", [PAGE_NODES] = "/v1/nodes",
-    [PAGE_GROUPS] = "/v1/groups",   [PAGE_PLAN] = "/v1/plan",           [PAGE_LOCAL] = "/v1/local",
+    [PAGE_CLUSTER] = "/v1/cluster", [PAGE_KEYSPACES] = "/v1/keyspaces?kafka=1",
+    [PAGE_NODES] = "/v1/nodes",     [PAGE_GROUPS] = "/v1/groups",
+    [PAGE_PLAN] = "/v1/plan",       [PAGE_LOCAL] = "/v1/local",
     [PAGE_VIEW] = "/cluster",
 };
 

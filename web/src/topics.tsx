@@ -1,0 +1,186 @@
+/** Topics: their size and state from the survey; of the chosen one, its consumer groups and partitions from /v1/topics/NAME. */
+import type { JSX } from "preact";
+import { useEffect, useMemo, useState } from "preact/hooks";
+import { get, Refused } from "./api";
+import { inWords, outcomes } from "./cut";
+import { bytes, count, list, plural } from "./format";
+import { health, rowsOf } from "./keyspaces";
+import type { Live, Survey } from "./survey";
+
+const SHOWN = 20;
+const EVERY = 3000;
+
+/** Offsets, sizes and lags are absent while a partition's leader does not answer. */
+interface Partition {
+  partition: number;
+  "leader-node": number;
+  start?: number;
+  end?: number;
+  bytes?: number;
+  "held-by"?: string;
+}
+interface Consumer {
+  group: string;
+  state: string;
+  members: number;
+  lag?: number;
+  offsets: { partition: number; lag?: number }[];
+}
+interface Report {
+  partitions: Partition[];
+  consumers: Consumer[];
+  "consumers-complete": boolean;
+}
+
+function exact(n: number | undefined): string {
+  return n?.toLocaleString("en") ?? "unknown";
+}
+
+function useReport(name: string): { report?: Report; problem?: string } {
+  const [state, set] = useState<{ report?: Report; problem?: string }>({});
+  useEffect(() => {
+    let timer = 0;
+    let ended = false;
+    const look = async (): Promise<void> => {
+      try {
+        const report = await get<Report>(`/v1/topics/${encodeURIComponent(name)}`);
+        if (!ended) set({ report });
+      } catch (e) {
+        if (!ended) set({ problem: e instanceof Refused ? e.message : "This node does not answer." });
+      }
+      if (!ended) timer = window.setTimeout(look, document.hidden ? 5 * EVERY : EVERY);
+    };
+    void look();
+    return () => {
+      ended = true;
+      clearTimeout(timer);
+    };
+  }, [name]);
+  return state;
+}
+
+function mostBehind(c: Consumer): string {
+  const worst = c.offsets.reduce((a, b) => ((b.lag ?? 0) > (a.lag ?? 0) ? b : a), { partition: 0, lag: 0 });
+  return worst.lag ? `partition ${worst.partition}, by ${exact(worst.lag)}` : "–";
+}
+
+function Consumers({ report }: { report: Report }): JSX.Element {
+  const groups = [...report.consumers].sort((a, b) => (b.lag ?? Number.MAX_VALUE) - (a.lag ?? Number.MAX_VALUE));
+  return (
+    <div>
+      {groups.length > 0 && (
+        <div class="scroll"><table aria-label="Consumer groups">
+          <thead><tr><th>consumer group</th><th>state</th><th class="n">members</th><th class="n">lag</th><th class="wide">most behind</th></tr></thead>
+          <tbody>
+            {groups.slice(0, SHOWN).map((c) => (
+              <tr key={c.group}>
+                <td class="last">{c.group}</td><td>{c.state}</td><td class="n">{c.members}</td><td class="n">{exact(c.lag)}</td><td class="wide">{mostBehind(c)}</td>
+              </tr>
+            ))}
+          </tbody>
+        </table></div>
+      )}
+      {groups.length > SHOWN && <p class="quiet">and {groups.length - SHOWN} more with less lag: quorate topic describe lists them</p>}
+      {!report["consumers-complete"] && <p class="state trouble">Consumer groups may be missing: a partition of the coordinator does not answer.</p>}
+      {report["consumers-complete"] && !groups.length && <p class="quiet">No consumer group has committed an offset.</p>}
+    </div>
+  );
+}
+
+function Partitions({ partitions }: { partitions: Partition[] }): JSX.Element {
+  const sorted = [...partitions].sort((a, b) => Number(b.end === undefined) - Number(a.end === undefined));
+  return (
+    <div>
+      <div class="scroll"><table aria-label="Partitions">
+        <thead><tr><th>partition</th><th>leader</th><th class="n">start</th><th class="n">end</th><th class="n">size</th><th class="wide">start held by</th></tr></thead>
+        <tbody>
+          {sorted.slice(0, SHOWN).map((p) => (
+            <tr key={p.partition}>
+              <th scope="row">{p.partition}</th><td>{p["leader-node"] ? `node ${p["leader-node"]}` : "none"}</td>
+              <td class="n">{exact(p.start)}</td><td class="n">{exact(p.end)}</td>
+              <td class="n">{p.bytes === undefined ? "unknown" : bytes(p.bytes)}</td><td class="wide">{p["held-by"] ?? "unknown"}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table></div>
+      {sorted.length > SHOWN && <p class="quiet">and {exact(sorted.length - SHOWN)} more: quorate topic describe lists them</p>}
+    </div>
+  );
+}
+
+function Chosen({ name }: { name: string }): JSX.Element {
+  const { report, problem } = useReport(name);
+  return (
+    <section class="chosen topic" aria-label={`Topic ${name}`}>
+      <h2>{name}</h2>
+      {problem && <p class="problem">{problem}</p>}
+      {report && <><Consumers report={report} /><Partitions partitions={report.partitions} /></>}
+    </section>
+  );
+}
+
+export function Topics({ live, survey, cut }: { live: Live; survey: Survey; cut: ReadonlySet<number> }): JSX.Element | null {
+  const [filter, setFilter] = useState("");
+  const [all, setAll] = useState(false);
+  const [chosen, choose] = useState("");
+  const rows = useMemo(() => rowsOf(survey).flatMap((row) => {
+    const topic = survey.keyspaces[row.place]?.topic;
+    if (!topic) return [];
+    // The survey lists only so many groups, but counts the leaders of all.
+    const unavailable = Math.max(row.bad.unavailable ?? 0, topic.partitions - topic.led);
+    const state = health({ ...row, groups: topic.partitions, bad: { ...row.bad, unavailable } });
+    return [{ ...topic, state, place: row.place, label: row.name }];
+  }), [survey]);
+  const after = useMemo(() => (cut.size ? outcomes(survey, cut) : null), [survey, cut]);
+  const selected = rows.find((r) => r.name === chosen) ?? rows[0];
+  if (!selected) return null;
+  const fitting = rows.filter((r) => r.name.includes(filter)).sort((a, b) => a.state.rank - b.state.rank || a.place - b.place);
+  return (
+    <div class="keyspaces">
+      <section aria-label="Topics">
+        <h2>
+          {plural(rows.length, "topic")}
+          {rows.length > 12 && <input type="search" placeholder="Filter" aria-label="Filter topics" value={filter} onInput={(e) => setFilter(e.currentTarget.value)} />}
+        </h2>
+        <div class="scroll">
+          <table class="list">
+            <thead>
+              <tr>
+                <th>name</th><th>state</th>
+                {after ? <><th>without node {list([...cut].sort((a, b) => a - b))}</th><th>on the isolated side</th></> : (
+                  <><th class="n">writes/s</th><th class="n wide">offsets</th><th class="n">size</th><th class="wide">start held by</th></>
+                )}
+                <th class="n wide">partitions</th>
+              </tr>
+            </thead>
+            <tbody>
+              {(all ? fitting : fitting.slice(0, SHOWN)).map((r) => {
+                const o = after?.get(r.place);
+                const atLeast = r.led < r.partitions ? "≥ " : "";
+                return (
+                  <tr key={r.name} class={r === selected ? "chosen" : ""} onClick={() => choose(r.name)}>
+                    <th scope="row"><button aria-pressed={r === selected}>{r.name}</button></th>
+                    <td class={`state ${r.state.tone}`}>{r.state.words}</td>
+                    {o ? [o.rest, o.cut].map((side, i) => {
+                      const w = o.groups ? inWords({ ...side, reads: 0 }, o.groups) : { tone: "", words: "unknown" }; // a topic has no weak reads
+                      return <td key={i} class={`state ${w.tone}`}>{w.words}</td>;
+                    }) : (
+                      <>
+                        <td class="n">{count(live.rates.get(r.label)?.writes ?? 0)}</td><td class="n wide">{atLeast}{count(r.offsets)}</td>
+                        <td class="n">{atLeast}{bytes(r.bytes)}</td><td class="wide">{r["held-by"] || "unknown"}</td>
+                      </>
+                    )}
+                    <td class="n wide">{r.partitions}</td>
+                  </tr>
+                );
+              })}
+            </tbody>
+          </table>
+        </div>
+        {fitting.length > SHOWN && <button class="more" onClick={() => setAll(!all)}>{all ? "Show fewer" : `Show all ${fitting.length}`}</button>}
+        {filter && !fitting.length && <p class="quiet">No topic has “{filter}” in its name.</p>}
+      </section>
+      <Chosen key={selected.name} name={selected.name} />
+    </div>
+  );
+}
