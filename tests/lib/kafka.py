@@ -321,6 +321,17 @@ class Brokers:
 
         return wait_until(find, f"{group} has a coordinator", 0.05)
 
+    def commit(self, group, topic, offsets):
+        """`offsets` are by partition. The client is no member of the group."""
+        partitions = [{"partition_index": p, "committed_offset": o} for p, o in offsets.items()]
+
+        def is_committed():
+            reply = self.call("OffsetCommit", 8, at=self.coordinator(group), group_id=group,
+                              topics=[{"name": topic, "partitions": partitions}])
+            return not any(p.error_code for p in reply.topics[0].partitions)
+
+        wait_until(is_committed, f"{group} commits offsets of {topic}", 0.1)
+
     def committed_offsets(self, group, topic):
         """By partition; empty while the coordinator changes."""
         reply = self.call("OffsetFetch", 7, at=self.coordinator(group), group_id=group)
