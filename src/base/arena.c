@@ -33,6 +33,14 @@ void *mem_arena_alloc(struct mem_arena *a, size_t bytes)
     return at;
 }
 
+size_t mem_arena_used(const struct mem_arena *a)
+{
+    size_t bytes = 0;
+
+    for (const struct mem_arena_block *b = a->blocks; b; b = b->next) bytes += b->bytes;
+    return bytes - a->left;
+}
+
 void mem_arena_reset(struct mem_arena *a)
 {
     struct mem_arena_block *kept = NULL;

@@ -13,5 +13,6 @@ struct mem_arena {
 
 /* Uninitialized, aligned to 8. */
 void *mem_arena_alloc(struct mem_arena *a, size_t bytes);
-void mem_arena_reset(struct mem_arena *a); /* frees everything but one small block */
+size_t mem_arena_used(const struct mem_arena *a); /* bytes given out, and gaps between them */
+void mem_arena_reset(struct mem_arena *a);        /* frees everything but one small block */
 void mem_arena_done(struct mem_arena *a);

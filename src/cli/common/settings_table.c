@@ -48,6 +48,8 @@ const struct setting settings_table[SETTING_COUNT] = {
          "offset added to every port; node i (counted from 0) uses Redis port 6379+i, peer port 7379+i and admin port 8379+i"},
     [SET_ETCD_PORT] = {"etcd-port", KIND_NUMBER, FOR_DEMO, "PORT", "2379", 0, 65535, cluster,
                        "node i serves the etcd API for keyspace etcd at this port plus i and --port-offset; 0 for none"},
+    [SET_KAFKA_PORT] = {"kafka-port", KIND_NUMBER, FOR_DEMO, "PORT", "9092", 0, 65535, cluster,
+                        "node i serves Kafka clients at this port plus i and --port-offset; 0 for none"},
     [SET_RESTART] = {"restart", KIND_SWITCH, FOR_DEMO, "on|off", "off", 0, 0, cluster,
                      "restart a dead node, with increasing delays, instead of only reporting it"},
     [SET_HOST] =
@@ -72,6 +74,8 @@ const struct setting settings_table[SETTING_COUNT] = {
     [SET_ETCD] = {"etcd", KIND_LIST, FOR_START | REPEATABLE, "[KEYSPACE=]HOST:PORT", NULL, 0, 0, doors,
                   "serve the etcd v3 API for a keyspace (default name: etcd), which the first request creates; repeat the flag for up "
                   "to 8 keyspaces"},
+    [SET_KAFKA] = {"kafka", KIND_TEXT, FOR_START, "HOST:PORT", NULL, 0, 0, doors,
+                   "serve Kafka clients at this address, like 127.0.0.1:9092; the node's id is its broker id"},
     [SET_ANNOUNCE] =
         {"announce", KIND_TEXT, FOR_START, "HOST", NULL, 0, 0, doors,
          "address advertised to clients and other nodes; set it in containers or behind NAT (default: --host; for 0.0.0.0, this "
@@ -83,6 +87,8 @@ const struct setting settings_table[SETTING_COUNT] = {
                                 "list)"},
     [SET_ANNOUNCE_ADMIN_PORT] = {"announce-admin-port", KIND_NUMBER, FOR_START, "PORT", NULL, 1, 65535, doors,
                                  "advertised admin port, if ports are mapped (default: --admin-port)"},
+    [SET_ANNOUNCE_KAFKA_PORT] = {"announce-kafka-port", KIND_NUMBER, FOR_START, "PORT", NULL, 1, 65535, doors,
+                                 "advertised Kafka port, if ports are mapped (default: the port of --kafka)"},
     [SET_REDIS_VERSION] = {"redis-version", KIND_TEXT, BOTH | PASSED_ON, "N.N.N", "7.0.15", 0, 0, doors,
                            "Redis version reported by INFO and HELLO; raise it for clients that require a newer version for a feature "
                            "such as client-side caching"},
@@ -137,6 +143,9 @@ const struct setting settings_table[SETTING_COUNT] = {
     [SET_ETCD_PROGRESS_INTERVAL] = {"etcd-progress-interval", KIND_DURATION, BOTH | PASSED_ON, "TIME", "10m", 10 * NANOS_MS,
                                     24 * 3600 * NANOS_SEC, timing,
                                     "interval between progress notifications of an idle etcd watch that asks for them"},
+    [SET_KAFKA_IDLE_TIMEOUT] = {"kafka-idle-timeout", KIND_DURATION, BOTH | PASSED_ON, "TIME", "10m", NANOS_SEC,
+                                24 * 3600 * NANOS_SEC, timing,
+                                "time without a request after which a Kafka connection is closed"},
     [SET_IO] = {"io", KIND_CHOICE, BOTH | PASSED_ON, "uring|thread|auto", "auto", 0, 0, disk,
                 "I/O method for durable writes; auto uses io_uring if the system allows it"},
     [SET_DIRECT] = {"direct", KIND_SWITCH, BOTH | PASSED_ON, "on|off", "on", 0, 0, disk,

@@ -41,7 +41,7 @@ struct demo {
     char program[MEMBER_PATH_MAX];
     u32 count;
     u16 offset;
-    u16 etcd_port; /* of the first node; 0: none */
+    u16 etcd_port, kafka_port; /* of the first node; 0: none */
     bool restart, found_data;
     bool announced;
     u32 ticks_served;
@@ -136,6 +136,14 @@ static void add_number(struct member *m, enum setting_id id, u64 value)
     add_flag(m, settings_table[id].name, text);
 }
 
+static void add_address(struct member *m, enum setting_id id, u32 port)
+{
+    char text[32];
+
+    snprintf(text, sizeof text, "%s:%u", here, port);
+    add_flag(m, settings_table[id].name, text);
+}
+
 static void member_prepare(struct demo *d, u32 i, const char *peers)
 {
     struct member *m = &d->members[i];
@@ -153,11 +161,8 @@ static void member_prepare(struct demo *d, u32 i, const char *peers)
     add_number(m, SET_REDIS_PORT, m->redis_port);
     add_number(m, SET_PEER_PORT, m->peer_port);
     add_number(m, SET_ADMIN_PORT, m->admin_port);
-    if (d->etcd_port) {
-        char address[32];
-        snprintf(address, sizeof address, "%s:%u", here, d->etcd_port + i);
-        add_flag(m, settings_table[SET_ETCD].name, address);
-    }
+    if (d->etcd_port) add_address(m, SET_ETCD, d->etcd_port + i);
+    if (d->kafka_port) add_address(m, SET_KAFKA, d->kafka_port + i);
     /* Variables are inherited, and --config is itself a flag: only flags need handing on. */
     for (u32 s = 0; s < SETTING_COUNT; s++) {
         if (!(settings_table[s].uses & PASSED_ON) || d->settings->value[s].source != SOURCE_FLAG)
@@ -185,17 +190,17 @@ static void members_prepare(struct demo *d)
     for (u32 i = 0; i < d->count; i++) member_prepare(d, i, peers);
 }
 
-/* Port 2379 is often taken by an etcd. That must not keep the rest of the demo from running. */
-static u16 choose_etcd_port(const struct demo *d)
+/* Ports 2379 and 9092 are often taken by an etcd or a Kafka. That must not keep the rest of the demo from running. */
+static u16 choose_port(const struct demo *d, enum setting_id setting, const char *api)
 {
     static const u32 others[] = {REDIS_PORT, PEER_PORT, ADMIN_PORT};
-    u32 base = (u32)settings_number(d->settings, SET_ETCD_PORT);
+    u32 base = (u32)settings_number(d->settings, setting);
     char holder[128], why[192] = "";
 
     if (!base) return 0;
     for (u32 i = 0; i < d->count && !why[0]; i++) {
         u32 port = base + d->offset + i;
-        bool is_own = false;
+        bool is_own = d->etcd_port && port - d->etcd_port < d->count;
         for (u32 o = 0; o < ARRAY_LEN(others); o++) is_own |= base + i - others[o] < d->count;
         if (port > UINT16_MAX) {
             snprintf(why, sizeof why, "there is no port %u", port);
@@ -207,7 +212,8 @@ static u16 choose_etcd_port(const struct demo *d)
         }
     }
     if (!why[0]) return (u16)(base + d->offset);
-    fprintf(stderr, "quorate demo: running without the etcd API, because %s; choose other ports with --etcd-port\n", why);
+    fprintf(stderr, "quorate demo: running without the %s API, because %s; choose other ports with --%s\n", api, why,
+            settings_table[setting].name);
     return 0;
 }
 
@@ -271,6 +277,8 @@ static void announce(struct demo *d, u32 leader)
     }
     for (u32 i = 0; i < d->count && d->etcd_port; i++)
         printf("%s%s:%u%s", i ? "," : "\n  etcd endpoints: ", here, d->etcd_port + i, i + 1 < d->count ? "" : "\n");
+    for (u32 i = 0; i < d->count && d->kafka_port; i++)
+        printf("%s%s:%u%s", i ? "," : "\n  Kafka brokers:  ", here, d->kafka_port + i, i + 1 < d->count ? "" : "\n");
     printf("\nTry: redis-cli%s -p %u SET k v; redis-cli%s -p %u GET k\nStop with Ctrl-C.\n", tls,
            d->members[0].redis_port, tls, d->members[d->count - 1].redis_port);
     fflush(stdout);
@@ -428,7 +436,8 @@ static int demo(const struct settings *s)
         goto done;
     }
     if (!demo_tls_begin(s, d->dir)) goto done;
-    d->etcd_port = choose_etcd_port(d);
+    d->etcd_port = choose_port(d, SET_ETCD_PORT, "etcd");
+    d->kafka_port = choose_port(d, SET_KAFKA_PORT, "Kafka");
     members_prepare(d);
     if (!ports_are_free(d)) goto done;
     if (!signals_take(d)) {

@@ -3,7 +3,7 @@
 #include "base/assert.h"
 #include "cli/start/announce.h"
 #include "cli/common/commands.h"
-#include "cli/start/etcd_settings.h"
+#include "cli/start/listener_settings.h"
 #include "cli/start/jwt_settings.h"
 #include "cli/start/secret_file.h"
 #include "cli/common/values.h"
@@ -91,6 +91,7 @@ static bool announced_from(const struct settings *s, struct node_config *c, char
     c->announce_redis_port = port_of(s, SET_ANNOUNCE_REDIS_PORT);
     c->announce_peer_port = port_of(s, SET_ANNOUNCE_PEER_PORT);
     c->announce_admin_port = port_of(s, SET_ANNOUNCE_ADMIN_PORT);
+    c->announce_kafka_port = port_of(s, SET_ANNOUNCE_KAFKA_PORT);
     if (!given) {
         c->announce_is_guess = host_is_any(c->host);
         if (c->announce_is_guess) announce_guess(c->host, c->seed_count ? c->seeds : NULL, c->announce);
@@ -317,5 +318,6 @@ bool node_config_from(const struct settings *s, struct node_config *c, char *pro
                  settings_text(s, SET_WAL_SEGMENT));
         return false;
     }
-    return etcd_settings_from(s, c, problem, size) && log_holds_values(c, problem, size);
+    return etcd_settings_from(s, c, problem, size) && kafka_settings_from(s, c, problem, size) &&
+           log_holds_values(c, problem, size);
 }

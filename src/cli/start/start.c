@@ -164,6 +164,11 @@ static void explain_ports(const struct node_config *c)
         port_holder(l->port, holder, sizeof holder);
         fprintf(stderr, "quorate: port %u is in use by %s; stop it or choose another one with --etcd\n", l->port, holder);
     }
+    if (c->kafka_port && !port_is_free(c->kafka_host, c->kafka_port)) {
+        char holder[128];
+        port_holder(c->kafka_port, holder, sizeof holder);
+        fprintf(stderr, "quorate: port %u is in use by %s; stop it or choose another one with --kafka\n", c->kafka_port, holder);
+    }
 }
 
 static void warn_of_mount(struct env *env, const char *dir)
@@ -215,6 +220,7 @@ static void print_banner(const struct running *r, const struct node_config *c, c
            buffered || r->env->direct_refused ? "buffered" : "O_DIRECT");
     for (const struct node_etcd_listener *l = c->etcd; l < c->etcd + c->etcd_count; l++)
         printf("  etcd     %s:%u (keyspace %s)\n", l->host, l->port, l->keyspace);
+    if (c->kafka_port) printf("  kafka    %s:%u\n", c->kafka_host, c->kafka_port);
     print_announced(&node_self(r->node)->config);
     fflush(stdout);
 }

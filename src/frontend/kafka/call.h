@@ -102,7 +102,8 @@ void kafka_set_timeout(struct kafka_call *call, i32 timeout_ms);
 /* Zeroed memory in the call's arena, never NULL. Parts of a response come from KAFKA_NEW_ARRAY. */
 void *kafka_alloc(struct kafka_call *call, size_t count, size_t bytes);
 
-/* These three end the call. Its memory stays valid until the end of the event-loop iteration.
+/* These three end the call. Its memory stays valid until the end of the event-loop iteration, when
+ * the handler's `release` runs. Until then, ending it again or starting a step has no effect.
  *
  * kafka_respond encodes call->response before it returns, so the response may borrow from the
  * cluster map or from a reply. It also sets throttle_time_ms. */

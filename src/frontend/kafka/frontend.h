@@ -66,8 +66,22 @@ struct kafka_frontend {
     struct list paused;     /* connections with a `resume_at` */
     struct buf body;        /* kafka_body */
     u64 access_version;     /* at the latest check of the connections */
-    nanos next_idle_check, stop_at;
+    nanos next_idle_check, next_resume, stop_at;
     bool is_listening;
+    struct { /* steps.c */
+        struct list waiting, running;
+        u32 count; /* running */
+    } jobs;
+    struct { /* conn.c: lines in the log */
+        nanos until;
+        u32 count;
+    } warnings;
+    struct { /* brokers.c: computed once in an iteration */
+        nanos seen_at;
+        u32 count;
+        node_id peers[NODE_MEMBERS_MAX];
+    } living;
+    char address[NODE_HOST_MAX + 8]; /* brokers.c: this node's, until the map has it */
 };
 
 struct kafka_conn {
@@ -94,6 +108,7 @@ struct kafka_conn {
     u64 written_bytes;
     nanos active_at, resume_at;
     struct list dirty, paused;
+    bool has_input_ended;
     bool is_receiving; /* the input ends inside a request */
     bool is_draining;  /* it parses no more, and closes after its responses */
     bool is_closing;   /* it sends no more */
@@ -106,8 +121,11 @@ struct kafka_call_internal {
     struct list steps;
     u32 holds, jobs;
     void (*then)(struct kafka_call *call);
-    struct buf output; /* the response, while an earlier one is missing */
-    bool is_bare, is_started, has_ended;
+    struct buf output;    /* the response, while an earlier one is missing */
+    size_t counted_bytes; /* in the node's memory budget */
+    bool is_bare, has_ended;
+    bool is_shed; /* by admission control: its writes are refused */
+    bool closes;  /* the connection closes in place of its response */
 };
 
 /* The cluster map, borrowed until the handler or callback returns. NULL: this node has none yet.

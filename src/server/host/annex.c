@@ -265,6 +265,7 @@ void annex_take(struct annex *a, nanos now)
 struct lodger_state annex_state(const struct partition *h)
 {
     return (struct lodger_state){.leader = part_leader(h->lodger.part),
+                                 .term = raft_term(part_raft(h->lodger.part)),
                                  .lacks_memory = part_lacks_memory(h->lodger.part),
                                  .busy = part_is_busy(h->lodger.part),
                                  .tail_demand = part_tail_demand(h->lodger.part)};
@@ -316,7 +317,8 @@ static void tell_state(struct annex *a, struct partition *h)
     bool is_near = s.tail_demand <= t->tail_demand + slack &&
                    t->tail_demand <= s.tail_demand + slack;
 
-    if (is_near && s.leader == t->leader && s.lacks_memory == t->lacks_memory && s.busy == t->busy)
+    if (is_near && s.leader == t->leader && s.term == t->term &&
+        s.lacks_memory == t->lacks_memory && s.busy == t->busy)
         return;
     h->lodger.told = s;
     say(a, SLIP_STATE, h, &s, sizeof s);

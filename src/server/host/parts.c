@@ -192,6 +192,12 @@ node_id partition_leader(const struct partition *h)
     return leader || !is_stranger ? leader : h->leader_hint;
 }
 
+u64 partition_term(const struct partition *h)
+{
+    if (UNLIKELY(h->lodging.at != NULL)) return h->lodging.state.term;
+    return h->part ? raft_term(part_raft(h->part)) : 0;
+}
+
 bool partition_lacks_memory(const struct partition *h)
 {
     if (UNLIKELY(h->lodging.at != NULL)) return h->lodging.state.lacks_memory;

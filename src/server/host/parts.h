@@ -26,6 +26,7 @@ struct parts;
 
 struct lodger_state { /* of a replica that another reactor runs: what is asked often */
     node_id leader;
+    u64 term;
     bool lacks_memory;
     const char *busy; /* part_is_busy */
     u64 tail_demand;  /* part_tail_demand, roughly */
@@ -147,6 +148,7 @@ struct partition *parts_at(struct parts *ps, u32 i); /* by id */
 /* One more whenever a partition comes or goes: what was found before may be gone. */
 u64 parts_changes(const struct parts *ps);
 node_id partition_leader(const struct partition *h); /* 0: unknown */
+u64 partition_term(const struct partition *h);       /* 0: there is no replica here */
 bool partition_lacks_memory(
     const struct partition *h); /* part_lacks_memory; false: there is no replica here */
 const char *partition_busy(const struct partition *h); /* part_is_busy, likewise */

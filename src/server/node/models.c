@@ -42,8 +42,12 @@ static struct machine *mvcc_machine(void *context, struct store *store,
 static struct machine *topic_machine(void *context, struct store *store,
                                      const struct parts_place *place)
 {
-    (void)context, (void)store, (void)place;
-    return topic_machine_new(&(struct topic_options){0});
+    const struct node_config *c = &((const struct self *)context)->config;
+
+    (void)store, (void)place;
+    return topic_machine_new(&(struct topic_options){.producers_max = c->topic_producers_max,
+                                                     .compaction_keys = c->topic_compaction_keys,
+                                                     .upkeep_gap_ms = c->topic_upkeep_gap_ms});
 }
 
 static struct machine *coordinator_machine(void *context, struct store *store,
@@ -56,7 +60,8 @@ static struct machine *coordinator_machine(void *context, struct store *store,
 static const struct node_model models[REPLICA_MACHINES] = {
     [REPLICA_REDIS] = {redis_machine, &kv_txn_model, &kv_backup_format},
     [REPLICA_MVCC] = {mvcc_machine, NULL, &mvcc_backup_format},
-    [REPLICA_TOPIC] = {topic_machine, NULL, &topic_backup_format, .configure = node_configure_topic},
+    [REPLICA_TOPIC] = {topic_machine, NULL, &topic_backup_format,
+                       .configure = node_configure_topic},
     [REPLICA_COORDINATOR] = {coordinator_machine, NULL, &coordinator_backup_format},
 };
 

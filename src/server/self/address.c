@@ -48,18 +48,23 @@ static bool is_named(const struct node_config *c)
 }
 
 /* node_host: what the node advertises for its other listeners. */
-static void add_etcd_listeners(const struct node_config *c, const char *node_host,
-                               struct doors *out)
+static const char *advertised_host(const struct node_config *c, const char *bound,
+                                   const char *node_host)
 {
     bool is_announced = c->announce[0] && !c->announce_is_guess;
 
+    return host_is_any(bound) || (is_announced && !host_is_loopback(bound)) ? node_host : bound;
+}
+
+static void add_etcd_listeners(const struct node_config *c, const char *node_host,
+                               struct doors *out)
+{
     for (out->etcd_count = 0; out->etcd_count < c->etcd_count; out->etcd_count++) {
         const struct node_etcd_listener *l = &c->etcd[out->etcd_count];
         u32 hash = listener_keyspace_hash(str_of(l->keyspace)), at = out->etcd_count;
-        bool is_elsewhere = host_is_any(l->host) || (is_announced && !host_is_loopback(l->host));
         for (; at > 0 && out->etcd[at - 1].keyspace > hash; at--) out->etcd[at] = out->etcd[at - 1];
         out->etcd[at].keyspace = hash;
-        address_print(out->etcd[at].address, DOOR_TEXT_MAX, is_elsewhere ? node_host : l->host,
+        address_print(out->etcd[at].address, DOOR_TEXT_MAX, advertised_host(c, l->host, node_host),
                       l->port);
     }
 }
@@ -85,6 +90,10 @@ void doors_of(const struct node_config *c, const struct node_member *me, struct 
         address_print(out->listener[protocol], DOOR_TEXT_MAX, host, port);
     }
     add_etcd_listeners(c, host, out);
+    out->kafka[0] = 0;
+    if (c->kafka_port)
+        address_print(out->kafka, DOOR_TEXT_MAX, advertised_host(c, c->kafka_host, host),
+                      c->announce_kafka_port ? c->announce_kafka_port : c->kafka_port);
 }
 
 struct listeners doors_listeners(const struct doors *d, u32 level)
@@ -96,5 +105,6 @@ struct listeners doors_listeners(const struct doors *d, u32 level)
     for (u32 i = 0; i < d->etcd_count; i++)
         listeners_add(&all, (struct listener_address){LISTENER_ETCD, d->etcd[i].keyspace,
                                                       str_of(d->etcd[i].address)});
+    listeners_add(&all, (struct listener_address){LISTENER_KAFKA, 0, str_of(d->kafka)});
     return listeners_at_level(&all, level);
 }

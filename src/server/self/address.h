@@ -17,6 +17,7 @@ bool host_is_loopback(const char *host); /* only this machine reaches it */
 struct doors { /* HOST:PORT each */
     char peer[DOOR_TEXT_MAX];
     char listener[LISTENER_ETCD][DOOR_TEXT_MAX]; /* of all keyspaces, by protocol; empty: none */
+    char kafka[DOOR_TEXT_MAX];                   /* empty: none */
     u32 etcd_count;
     struct {
         u32 keyspace; /* listener_keyspace_hash; ascending */

@@ -15,6 +15,7 @@ void node_config_defaults(struct node_config *c)
         .etcd_stream_bytes_max = MIB,
         .etcd_ring_bytes = 32 * MIB,
         .etcd_piece_bytes = MIB,
+        .kafka_idle_timeout = 600 * NANOS_SEC,
         .memory_bytes = 1024 * MIB,
         .value_bytes_max = 16 * MIB,
         .clients_max = 10000,

@@ -93,11 +93,16 @@ struct node_config { /* node_config_defaults fills everything; the command line 
     size_t etcd_stream_bytes_max; /* a stream pauses with this much unsent: 1 MiB */
     size_t etcd_ring_bytes;       /* of recent events, per keyspace: 32 MiB */
     size_t etcd_piece_bytes;      /* of one read of a Range or of changes: 1 MiB */
+    /* The same for topics (struct topic_options); 0: the default. */
+    u32 topic_producers_max, topic_compaction_keys, topic_upkeep_gap_ms;
+    char kafka_host[NODE_HOST_MAX];
+    u16 kafka_port;           /* 0: no listener */
+    nanos kafka_idle_timeout; /* 10 min */
     /* Where others find them, if that is elsewhere (containers, NAT); empty and 0: there. A guess is used where nothing else is
      * known. */
     char announce[NODE_HOST_MAX];
     bool announce_is_guess;
-    u16 announce_redis_port, announce_peer_port, announce_admin_port;
+    u16 announce_redis_port, announce_peer_port, announce_admin_port, announce_kafka_port;
     size_t memory_bytes;     /* budget of the node */
     size_t value_bytes_max;  /* 16 MiB */
     u32 clients_max;         /* 10000 */

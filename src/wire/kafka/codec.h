@@ -73,6 +73,9 @@ struct kafka_schema {
 
 const struct kafka_schema *kafka_schema_of(i32 key); /* NULL: unknown */
 
+/* Sets throttle_time_ms in a response of this API, if it has that field. */
+void kafka_set_throttle(const struct kafka_schema *schema, void *response, u32 ms);
+
 /* ---- requests and responses ----
  *
  * `frame` is what follows the size prefix; the encoders append the prefix too. `out` must have no

@@ -86,3 +86,13 @@ str kafka_printf(struct mem_arena *arena, const char *format, ...)
     va_end(args);
     return str_from(text, (size_t)length);
 }
+
+void kafka_set_throttle(const struct kafka_schema *schema, void *response, u32 ms)
+{
+    const struct kafka_type *type = schema->response();
+    i32 value = (i32)u64_min(ms, INT32_MAX);
+
+    for (u32 i = 0; i < type->field_count; i++)
+        if (strcmp(type->fields[i].name, "throttle_time_ms") == 0)
+            mem_copy((u8 *)response + type->fields[i].offset, &value, sizeof value);
+}

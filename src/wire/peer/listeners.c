@@ -10,6 +10,7 @@ const char *listener_protocol_name(u8 protocol)
         [LISTENER_REDIS] = "redis",
         [LISTENER_ADMIN] = "admin",
         [LISTENER_ETCD] = "etcd",
+        [LISTENER_KAFKA] = "kafka",
     };
 
     return protocol < LISTENER_PROTOCOLS_END ? names[protocol] : NULL;

@@ -17,6 +17,7 @@ enum listener_protocol {
     LISTENER_REDIS = 1,
     LISTENER_ADMIN = 2,
     LISTENER_ETCD = 3,
+    LISTENER_KAFKA = 4,
     LISTENER_PROTOCOLS_END
 };
 

@@ -1,4 +1,4 @@
-#include "cli/start/etcd_settings.h"
+#include "cli/start/listener_settings.h"
 
 #include "model/core/core.h"
 #include "server/self/address.h"
@@ -21,13 +21,12 @@ static bool hosts_overlap(const char *a, const char *b)
     return strcmp(a, b) == 0 || host_is_any(a) || host_is_any(b);
 }
 
-static bool is_address_taken(const struct node_config *c, const struct node_etcd_listener *l)
+static bool is_address_taken(const struct node_config *c, const char *host, u16 port)
 {
     for (u32 i = 0; i < c->etcd_count; i++)
-        if (c->etcd[i].port == l->port && hosts_overlap(c->etcd[i].host, l->host)) return true;
-    return hosts_overlap(c->host, l->host) &&
-           (l->port == c->redis_port || l->port == c->peer_port || l->port == c->admin_port ||
-            l->port == c->sentinel_port);
+        if (c->etcd[i].port == port && hosts_overlap(c->etcd[i].host, host)) return true;
+    return hosts_overlap(c->host, host) && (port == c->redis_port || port == c->peer_port ||
+                                            port == c->admin_port || port == c->sentinel_port);
 }
 
 /* Adds [KEYSPACE=]HOST:PORT to `c`. Returns NULL, or the reason for refusing it. */
@@ -50,7 +49,7 @@ static const char *add_listener(struct node_config *c, str item)
         if (listener_keyspace_hash(other) == listener_keyspace_hash(name))
             return "the name has the same checksum as that of another listener; choose another";
     }
-    if (is_address_taken(c, &l)) return "another listener of this node has this port";
+    if (is_address_taken(c, l.host, l.port)) return "another listener of this node has this port";
     if (c->etcd_count == NODE_ETCD_LISTENERS_MAX) return "a node has at most 8 etcd listeners";
     snprintf(l.keyspace, sizeof l.keyspace, "%.*s", STR_ARG(name));
     c->etcd[c->etcd_count++] = l;
@@ -75,4 +74,19 @@ bool etcd_settings_from(const struct settings *s, struct node_config *c, char *p
     snprintf(problem, size, "--etcd-request-max %s is above --value-max; raise both",
              settings_text(s, SET_ETCD_REQUEST_MAX));
     return false;
+}
+
+bool kafka_settings_from(const struct settings *s, struct node_config *c, char *problem,
+                         size_t size)
+{
+    const char *address = settings_text(s, SET_KAFKA), *why = NULL;
+
+    c->kafka_idle_timeout = settings_duration(s, SET_KAFKA_IDLE_TIMEOUT);
+    if (!address) return true;
+    if (!address_parse(str_of(address), c->kafka_host, &c->kafka_port) || !is_host(c->kafka_host))
+        why = "give HOST:PORT, like 127.0.0.1:9092";
+    else if (is_address_taken(c, c->kafka_host, c->kafka_port))
+        why = "another listener of this node has this port";
+    if (why) snprintf(problem, size, "--kafka %.128s: %s", address, why);
+    return !why;
 }

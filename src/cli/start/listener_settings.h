@@ -1,4 +1,4 @@
-/* The etcd listeners and their limits: from the settings into a node's configuration. */
+/* The etcd and Kafka listeners and their limits: from the settings into a node's configuration. */
 #pragma once
 
 #include "cli/common/settings.h"
@@ -7,3 +7,6 @@
 /* The other addresses and the value limit must be set in `c`. False: `problem` says why not. */
 bool etcd_settings_from(const struct settings *s, struct node_config *c, char *problem,
                         size_t size);
+/* The same for Kafka. Call it after etcd_settings_from. */
+bool kafka_settings_from(const struct settings *s, struct node_config *c, char *problem,
+                         size_t size);

@@ -1,0 +1,154 @@
+/* See brokers.h. */
+#include "frontend/kafka/brokers.h"
+
+#include "model/core/topics.h"
+#include "server/peers/peers.h"
+#include "server/self/address.h"
+
+static node_id self_id(const struct kafka_frontend *f) { return f->self->config.self; }
+
+bool kafka_node_is_alive(struct kafka_frontend *f, node_id node)
+{
+    if (node == self_id(f)) return true;
+    if (f->living.seen_at != f->self->now) {
+        struct peer_view peers[NODE_MEMBERS_MAX];
+        u32 count = peers_view(node_peers(f->node), peers, NODE_MEMBERS_MAX);
+        f->living.seen_at = f->self->now;
+        f->living.count = 0;
+        for (u32 i = 0; i < count; i++)
+            if (peers[i].alive) f->living.peers[f->living.count++] = peers[i].id;
+    }
+    for (u32 i = 0; i < f->living.count; i++)
+        if (f->living.peers[i] == node) return true;
+    return false;
+}
+
+/* ---- brokers ---- */
+
+/* This node knows its own address before the map does, and also below format level 3, where the map
+ * cannot hold it. So clients reach this node at least, and learn why they can create no topic. */
+static str address_of(struct kafka_frontend *f, const struct core_node *node)
+{
+    if (!node || node->state == CORE_REMOVED) return (str){0};
+    if (node->id != self_id(f)) return core_node_address(node, LISTENER_KAFKA);
+    if (!f->address[0]) {
+        struct node_member me = {.id = node->id};
+        struct doors doors;
+        if (!address_parse(core_str(&node->peer), me.host, &me.peer_port)) return (str){0};
+        doors_of(&f->self->config, &me, &doors);
+        mem_copy(f->address, doors.kafka, sizeof f->address);
+    }
+    str registered = core_node_address(node, LISTENER_KAFKA);
+    return registered.len ? registered : str_of(f->address);
+}
+
+static bool is_living_broker(struct kafka_frontend *f, const struct core_node *node)
+{
+    return address_of(f, node).len && kafka_node_is_alive(f, node->id);
+}
+
+bool kafka_find_broker(struct kafka_call *call, node_id node, struct kafka_broker *out)
+{
+    const struct core_node *n = core_node(kafka_map(call->frontend), node);
+    char host[NODE_HOST_MAX];
+    u16 port;
+
+    if (!address_parse(address_of(call->frontend, n), host, &port)) return false;
+    *out = (struct kafka_broker){
+        .id = (i32)node,
+        .port = port,
+        .host = kafka_copy_str(&call->arena, str_of(host)),
+        .rack = n->rack.len ? kafka_copy_str(&call->arena, core_str(&n->rack)) : (str){0}};
+    return true;
+}
+
+u32 kafka_living_brokers(struct kafka_call *call, struct kafka_broker **out)
+{
+    u32 count, living = 0;
+    const struct core_node *const *nodes = core_nodes(kafka_map(call->frontend), &count);
+
+    *out = kafka_alloc(call, count, sizeof **out);
+    for (u32 i = 0; i < count; i++)
+        if (kafka_node_is_alive(call->frontend, nodes[i]->id))
+            living += kafka_find_broker(call, nodes[i]->id, &(*out)[living]);
+    return living;
+}
+
+i32 kafka_controller_id(struct kafka_frontend *f)
+{
+    static const struct core_command change = {.op = CORE_TOPIC};
+    const struct core *map = kafka_map(f);
+    const struct core_part *metadata = core_part(map, CORE_GROUP);
+
+    if (core_may_propose(map, self_id(f), &change)) return (i32)self_id(f);
+    for (u32 i = 0; metadata && i < metadata->member_count; i++)
+        if (is_living_broker(f, core_node(map, metadata->members[i].node)))
+            return (i32)metadata->members[i].node;
+    return (i32)self_id(f); /* its refusals name a node to ask */
+}
+
+str kafka_cluster_id(struct kafka_call *call)
+{
+    char *text = kafka_alloc(call, CORE_TOPIC_ID_TEXT_BYTES, 1);
+
+    core_topic_id_print(core_cluster(kafka_map(call->frontend))->uuid.bytes, text);
+    return str_of(text);
+}
+
+/* ---- partitions ---- */
+
+struct kafka_leader kafka_leader_of(struct kafka_frontend *f, const struct core_part *p)
+{
+    const struct partition *local = parts_way(node_parts(f->node), p->id);
+    u64 term = local ? partition_term(local) : 0;
+    bool is_local_newer = term && term >= p->leader_term;
+
+    return (struct kafka_leader){.node = is_local_newer ? partition_leader(local)
+                                                        : core_part_leader_node(p),
+                                 .epoch = (i32)u64_min(u64_max(term, p->leader_term), INT32_MAX)};
+}
+
+node_id kafka_broker_of(struct kafka_frontend *f, const struct core_part *p)
+{
+    const struct core *map = kafka_map(f);
+    node_id leader = kafka_leader_of(f, p).node;
+    u32 count;
+
+    if (!leader || !kafka_node_is_alive(f, leader)) return 0;
+    if (address_of(f, core_node(map, leader)).len) return leader;
+    const struct core_node *const *nodes = core_nodes(map, &count);
+    for (u32 i = 0; i < count; i++)
+        if (is_living_broker(f, nodes[i])) return nodes[i]->id;
+    return 0;
+}
+
+static bool is_voter(const struct core_part *p, node_id node)
+{
+    for (u32 i = 0; i < p->member_count; i++)
+        if (p->members[i].node == node && p->members[i].role == CORE_VOTER) return true;
+    return false;
+}
+
+struct kafka_placement kafka_placement_of(struct kafka_call *call, const struct core_part *p)
+{
+    struct kafka_frontend *f = call->frontend;
+    node_id broker = kafka_broker_of(f, p);
+    u32 nodes[CORE_MEMBERS_MAX];
+    size_t count = core_topic_replica_nodes(p, nodes);
+    i32 *lists = kafka_alloc(call, 3 * count, sizeof *lists);
+    struct kafka_placement out = {.error = broker ? KAFKA_NONE : KAFKA_LEADER_NOT_AVAILABLE,
+                                  .leader_id = broker ? (i32)broker : -1,
+                                  .leader_epoch = kafka_leader_of(f, p).epoch,
+                                  .replicas = lists,
+                                  .in_sync = lists + count,
+                                  .offline = lists + 2 * count};
+
+    for (size_t i = 0; i < count; i++) {
+        out.replicas[out.replica_count++] = (i32)nodes[i];
+        if (!kafka_node_is_alive(f, nodes[i]))
+            out.offline[out.offline_count++] = (i32)nodes[i];
+        else if (is_voter(p, nodes[i]))
+            out.in_sync[out.in_sync_count++] = (i32)nodes[i];
+    }
+    return out;
+}

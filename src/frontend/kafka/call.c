@@ -1,0 +1,314 @@
+/* The life of a call, and the order of a connection's responses. */
+#include "frontend/kafka/call.h"
+
+#include "base/mem.h"
+#include "frontend/kafka/listener.h"
+#include "wire/kafka/messages/security.h"
+
+#define TIMEOUT_MS_MIN 1000
+#define TIMEOUT_MS_MAX 60000
+
+static struct kafka_call *call_at(struct list *link)
+{
+    return CONTAINER_OF(link, struct kafka_call, internal.link);
+}
+
+void *kafka_alloc(struct kafka_call *call, size_t count, size_t bytes)
+{
+    assert(!bytes || count <= SIZE_MAX / bytes);
+    return memset(mem_arena_alloc(&call->arena, count * bytes), 0, count * bytes);
+}
+
+void kafka_set_timeout(struct kafka_call *call, i32 timeout_ms)
+{
+    u64 ms = timeout_ms < TIMEOUT_MS_MIN ? TIMEOUT_MS_MIN
+                                         : u64_min((u64)timeout_ms, TIMEOUT_MS_MAX);
+
+    call->deadline = call->frontend->self->now + ms * NANOS_MS;
+}
+
+struct buf *kafka_body(struct kafka_call *call)
+{
+    buf_clear(&call->frontend->body);
+    return &call->frontend->body;
+}
+
+/* ---- the start ---- */
+
+static struct kafka_call *new_call(struct kafka_frontend *f, const struct kafka_handler *handler)
+{
+    struct kafka_call *call = mem_zalloc(sizeof *call);
+
+    call->frontend = f;
+    call->handler = handler;
+    call->client_id = STR("");
+    call->began_at = f->self->now;
+    call->deadline = f->self->now + KAFKA_REQUEST_TIME;
+    if (handler && handler->state_bytes) call->state = kafka_alloc(call, 1, handler->state_bytes);
+    list_init(&call->internal.steps);
+    return call;
+}
+
+struct kafka_call *kafka_background_call(struct kafka_frontend *f,
+                                         const struct kafka_handler *handler)
+{
+    struct kafka_call *call = new_call(f, handler);
+
+    list_push(&f->background, &call->internal.link);
+    return call;
+}
+
+static err decode(struct kafka_call *call, str frame)
+{
+    struct kafka_request_header *header = &call->internal.header;
+    void *request = NULL;
+
+    if (!(call->handler->flags & KAFKA_API_BORROWS)) frame = kafka_copy_str(&call->arena, frame);
+    if (call->internal.is_bare) {
+        struct kafka_sasl_authenticate_request *bare = KAFKA_NEW(&call->arena,
+                                                                 sasl_authenticate_request);
+        bare->auth_bytes = frame;
+        call->request = bare;
+        return OK;
+    }
+    err e = kafka_decode_request_header(frame, header);
+    if (e) return e;
+    if (call->handler == &kafka_unknown_version_handler)
+        header->api_version = 0;
+    else
+        e = kafka_decode_request(frame, &call->arena, &request);
+    if (header->client_id.len) call->client_id = kafka_copy_str(&call->arena, header->client_id);
+    header->client_id = call->client_id;
+    call->version = header->api_version;
+    call->request = request;
+    return e;
+}
+
+/* A decoded request counts in the node's budget as input, until its call is freed. */
+static void count_memory(struct kafka_call *call, size_t bytes)
+{
+    struct room *room = &call->frontend->admission.admission->bulkhead.room;
+
+    room_change(room, ROOM_INPUT, call->internal.counted_bytes, bytes);
+    call->internal.counted_bytes = bytes;
+}
+
+err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *handler, str frame)
+{
+    struct kafka_frontend *f = c->frontend;
+    struct kafka_call *call = new_call(f, handler);
+
+    call->internal.is_bare = c->bare_sasl != NULL;
+    err e = decode(call, frame);
+    if (e) {
+        mem_arena_done(&call->arena);
+        mem_free(call);
+        return e;
+    }
+    call->conn = c;
+    call->response = kafka_new(&call->arena, kafka_schema_of(handler->key)->response(), 1);
+    call->request_bytes = KAFKA_FRAME_PREFIX_BYTES + frame.len;
+    call->internal.is_shed = admission_is_shed(&c->admission);
+    count_memory(call, mem_arena_used(&call->arena));
+    list_push(&c->calls, &call->internal.link);
+    c->backlog.requests++;
+    c->backlog.request_bytes += call->request_bytes;
+    c->running++;
+    c->refs++;
+    c->pipelined = NULL;
+    f->stats.requests++;
+    f->stats.apis[handler->key].requests++;
+    handler->handle(call);
+    return OK;
+}
+
+void kafka_pipeline(struct kafka_call *call)
+{
+    struct kafka_conn *c = call->conn;
+
+    assert(!(call->handler->flags & KAFKA_API_WAITS));
+    if (c->calls.prev != &call->internal.link) return;
+    c->pipelined = call->handler;
+    kafka_conn_touch(c);
+}
+
+/* ---- steps ---- */
+
+void kafka_call_settle(struct kafka_call *call)
+{
+    kafka_call_fn next = call->internal.then;
+
+    if (!next || call->internal.holds || !list_is_empty(&call->internal.steps)) return;
+    call->internal.then = NULL;
+    next(call);
+}
+
+void kafka_then(struct kafka_call *call, kafka_call_fn next)
+{
+    if (call->internal.has_ended) return;
+    call->internal.then = next;
+    kafka_call_settle(call);
+}
+
+void kafka_cancel_steps(struct kafka_call *call)
+{
+    for (struct list *at; (at = list_first(&call->internal.steps));) {
+        struct kafka_step *s = CONTAINER_OF(at, struct kafka_step, link);
+        list_remove(at);
+        s->cancel(s);
+    }
+    call->internal.then = NULL;
+    call->internal.holds = 0;
+}
+
+void kafka_hold(struct kafka_call *call) { call->internal.holds++; }
+
+void kafka_unhold(struct kafka_call *call)
+{
+    if (!call->internal.holds) return; /* the steps were cancelled */
+    call->internal.holds--;
+    kafka_call_settle(call);
+}
+
+/* ---- the end ---- */
+
+static void retire(struct kafka_call *call)
+{
+    list_remove(&call->internal.link);
+    if (!call->internal.jobs) list_push(&call->frontend->ended, &call->internal.link);
+}
+
+void kafka_call_end_job(struct kafka_call *call)
+{
+    if (--call->internal.jobs == 0 && list_is_empty(&call->internal.link)) retire(call);
+}
+
+static void count_output(struct kafka_conn *c, size_t bytes)
+{
+    c->written_bytes += bytes;
+    c->frontend->stats.bytes_out += bytes;
+}
+
+/* Moves the responses whose turn has come to the stream. */
+static void send_in_order(struct kafka_conn *c)
+{
+    for (struct list *at; (at = list_first(&c->calls)) && call_at(at)->internal.has_ended;) {
+        struct kafka_call *call = call_at(at);
+        str output = buf_str(&call->internal.output);
+        if (output.len && !c->is_closing) {
+            buf_append_str(&c->stream.out, output);
+            count_output(c, output.len);
+        }
+        if (call->internal.closes) kafka_conn_close(c);
+        c->backlog.requests--;
+        c->backlog.request_bytes -= call->request_bytes;
+        c->backlog.reply_bytes -= output.len;
+        retire(call);
+    }
+    admission_count_replies(&c->admission, c->backlog.reply_bytes);
+}
+
+static void end(struct kafka_call *call)
+{
+    struct kafka_frontend *f = call->frontend;
+    struct kafka_conn *c = call->conn;
+
+    call->internal.has_ended = true;
+    kafka_cancel_steps(call);
+    if (!c) {
+        retire(call);
+        return;
+    }
+    f->stats.apis[call->handler->key].time += f->self->now - call->began_at;
+    c->running--;
+    c->active_at = f->self->now;
+    send_in_order(c);
+    kafka_conn_touch(c);
+}
+
+static u32 throttle(struct kafka_call *call)
+{
+    struct kafka_frontend *f = call->frontend;
+    u32 ms = f->guard->throttle(call);
+
+    if (!ms) return 0;
+    f->stats.throttled++;
+    kafka_conn_pause(call->conn, f->self->now + ms * NANOS_MS);
+    return ms;
+}
+
+static void encode(struct kafka_call *call, struct buf *out)
+{
+    if (!call->internal.is_bare) {
+        kafka_encode_response(&call->internal.header, call->response, out);
+        return;
+    }
+    const struct kafka_sasl_authenticate_response *response = call->response;
+    if (response->error_code) {
+        kafka_conn_drain(call->conn);
+        return;
+    }
+    put_u32be(buf_reserve(out, KAFKA_FRAME_PREFIX_BYTES), (u32)response->auth_bytes.len);
+    buf_extend(out, KAFKA_FRAME_PREFIX_BYTES);
+    buf_append_str(out, response->auth_bytes);
+}
+
+void kafka_respond(struct kafka_call *call)
+{
+    struct kafka_conn *c = call->conn;
+
+    if (call->internal.has_ended) return;
+    u32 throttle_ms = throttle(call);
+    if (throttle_ms)
+        kafka_set_throttle(kafka_schema_of(call->handler->key), call->response, throttle_ms);
+    if (c->is_closing) {
+        /* The client cannot read it. */
+    } else if (c->calls.next == &call->internal.link) {
+        size_t before = c->stream.out.len;
+        encode(call, &c->stream.out);
+        count_output(c, c->stream.out.len - before);
+    } else {
+        encode(call, &call->internal.output);
+        c->backlog.reply_bytes += call->internal.output.len;
+    }
+    end(call);
+}
+
+void kafka_finish(struct kafka_call *call)
+{
+    if (call->internal.has_ended) return;
+    if (call->conn) throttle(call);
+    end(call);
+}
+
+void kafka_call_cancel(struct kafka_call *call)
+{
+    if (call->internal.has_ended) return;
+    call->internal.closes = true;
+    end(call);
+}
+
+void kafka_disconnect(struct kafka_call *call, const char *why)
+{
+    if (call->internal.has_ended) return;
+    kafka_conn_warn(call->conn, "%s", why);
+    kafka_conn_drain(call->conn);
+    kafka_call_cancel(call);
+}
+
+void kafka_calls_free_ended(struct kafka_frontend *f)
+{
+    for (struct list *at; (at = list_first(&f->ended));) {
+        struct kafka_call *call = call_at(at);
+        list_remove(at);
+        if (call->handler && call->handler->release) call->handler->release(call);
+        if (call->conn) {
+            call->conn->refs--;
+            kafka_conn_touch(call->conn);
+        }
+        count_memory(call, 0);
+        buf_done(&call->internal.output);
+        mem_arena_done(&call->arena);
+        mem_free(call);
+    }
+}

@@ -1,0 +1,60 @@
+/* What the files of the listener call in each other. Handlers do not include this. */
+#pragma once
+
+#include "frontend/kafka/call.h"
+
+/* ---- services.c ---- */
+
+extern const struct kafka_service *const kafka_services[]; /* NULL ends it */
+
+void kafka_handle_metadata(struct kafka_call *call);
+/* Stands in for any version of ApiVersions that the node does not serve. */
+extern const struct kafka_handler kafka_unknown_version_handler;
+
+/* ---- conn.c ---- */
+
+void kafka_conn_accept(struct kafka_frontend *f, void *pending);
+void kafka_conn_on_event(struct kafka_conn *c, enum env_event_kind kind);
+void kafka_conn_free(struct kafka_conn *c);
+void kafka_conn_touch(struct kafka_conn *c); /* the flush of this iteration visits it */
+void kafka_conn_pause(struct kafka_conn *c, nanos until);
+/* Logs why the node ends the connection. At most ten such lines are written in a second. */
+void kafka_conn_warn(struct kafka_conn *c, const char *format, ...) PRINTF_LIKE(2, 3);
+void kafka_conn_close(struct kafka_conn *c); /* after what is in stream.out; it may still parse */
+void kafka_conn_abort(struct kafka_conn *c); /* at once, and it parses no more */
+void kafka_conn_cancel_waits(struct kafka_conn *c);
+void kafka_conns_turn(struct kafka_frontend *f);
+void kafka_conns_flush(struct kafka_frontend *f);
+
+/* ---- input.c ---- */
+
+extern const struct admission_ops kafka_admission_ops;
+
+/* ---- call.c ---- */
+
+/* Decodes a frame and runs its handler. An error of the decoder starts nothing. */
+MUST_USE err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *handler, str frame);
+void kafka_call_cancel(struct kafka_call *call); /* its connection closes in place of a response */
+void kafka_call_settle(struct kafka_call *call); /* after a step: perhaps runs its `then` */
+void kafka_call_end_job(struct kafka_call *call);
+void kafka_calls_free_ended(struct kafka_frontend *f);
+
+/* ---- steps.c, requests.c ---- */
+
+struct kafka_step {
+    struct kafka_call *call;
+    struct list link;                     /* in the call's steps */
+    void (*cancel)(struct kafka_step *s); /* stops the step and frees it */
+};
+
+void kafka_step_begin(struct kafka_call *call, struct kafka_step *s,
+                      void (*cancel)(struct kafka_step *s));
+void kafka_timers_turn(struct kafka_frontend *f);
+void kafka_job_done(struct kafka_frontend *f, struct env_job *job);
+void kafka_jobs_done(struct kafka_frontend *f); /* the workers have stopped */
+void kafka_requests_turn(struct kafka_frontend *f);
+
+/* ---- metrics.c ---- */
+
+void kafka_put_metrics(const void *door, struct buf *out);
+void kafka_put_status(const void *door, struct buf *out);

@@ -1,0 +1,180 @@
+/* Metadata: the living brokers, and the leaders and replicas of topics. */
+#include "frontend/kafka/admin/admin.h"
+#include "frontend/kafka/authorize.h"
+#include "frontend/kafka/brokers.h"
+#include "frontend/kafka/listener.h"
+#include "model/core/topics.h"
+#include "wire/kafka/messages/data.h"
+
+#include <stdlib.h>
+
+static void describe(struct kafka_call *call, const struct core_keyspace *topic,
+                     struct kafka_metadata_response_topic *result)
+{
+    const struct kafka_metadata_request *request = call->request;
+
+    result->name = core_str(&topic->name);
+    mem_copy(result->topic_id.bytes, topic->topic_id.bytes, sizeof result->topic_id.bytes);
+    if (request->include_topic_authorized_operations)
+        result->topic_authorized_operations = kafka_authorized_operations(call, KAFKA_ON_TOPIC,
+                                                                          result->name);
+    result->partitions = KAFKA_NEW_ARRAY(&call->arena, metadata_response_partition,
+                                         topic->part_count);
+    for (u32 i = 0; i < topic->part_count; i++) {
+        struct kafka_placement p = kafka_placement_of(call, topic->parts[i]);
+        result->partitions.at[i] = (struct kafka_metadata_response_partition){
+            .error_code = (i16)p.error,
+            .partition_index = (i32)i,
+            .leader_id = p.leader_id,
+            .leader_epoch = p.leader_epoch,
+            .replica_nodes = {p.replicas, p.replica_count},
+            .isr_nodes = {p.in_sync, p.in_sync_count},
+            .offline_replicas = {p.offline, p.offline_count}};
+    }
+}
+
+static void describe_all(struct kafka_call *call)
+{
+    struct kafka_metadata_response *response = call->response;
+    const struct core *map = kafka_map(call->frontend);
+    u32 most, at = 0;
+
+    core_keyspaces(map, &most);
+    response->topics = KAFKA_NEW_ARRAY(&call->arena, metadata_response_topic, most);
+    response->topics.count = 0;
+    for (const struct core_keyspace *topic; (topic = core_topic_next(map, &at));)
+        if (kafka_is_allowed(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, core_str(&topic->name)))
+            describe(call, topic, &response->topics.at[response->topics.count++]);
+}
+
+/* ---- the topics that a request names ---- */
+
+/* A node that hears of no metadata leader may have an old map. It must not call a topic unknown,
+ * because consumers would give up its partitions. */
+static enum kafka_error missing(struct kafka_call *call, enum kafka_error unknown)
+{
+    return routes_map_is_awaited(call->frontend->routes) ? KAFKA_LEADER_NOT_AVAILABLE : unknown;
+}
+
+static enum kafka_error describe_by_name(struct kafka_call *call, str name,
+                                         struct kafka_metadata_response_topic *result)
+{
+    const struct kafka_metadata_request *request = call->request;
+    const struct core *map = kafka_map(call->frontend);
+
+    result->name = name.at ? name : STR("");
+    if (!kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, result->name))
+        return KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    if (!core_topic_name_is_valid(name)) return KAFKA_INVALID_TOPIC_EXCEPTION;
+    const struct core_keyspace *topic = core_topic_named(map, name);
+    if (topic) {
+        describe(call, topic, result);
+        return KAFKA_NONE;
+    }
+    if (!request->allow_auto_topic_creation ||
+        !core_topic_setting(map, NULL, CORE_TOPIC_AUTO_CREATE))
+        return missing(call, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+    if (!kafka_authorize_create(call, name)) return KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    return kafka_create_on_use(call->frontend, name);
+}
+
+static enum kafka_error describe_by_id(struct kafka_call *call, struct kafka_uuid id,
+                                       struct kafka_metadata_response_topic *result)
+{
+    const struct core_keyspace *topic = core_topic_with_id(kafka_map(call->frontend), id.bytes);
+
+    result->topic_id = id;
+    if (!topic) return missing(call, KAFKA_UNKNOWN_TOPIC_ID);
+    if (!kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, core_str(&topic->name)))
+        return KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    describe(call, topic, result);
+    return KAFKA_NONE;
+}
+
+/* A topic is meant by its name if the request has one, and else by its id. */
+struct wanted {
+    str name;
+    struct kafka_uuid id;
+    u32 place; /* in the request */
+};
+
+static int compare_topics(const struct wanted *a, const struct wanted *b)
+{
+    int by_name = str_compare(a->name, b->name);
+
+    return by_name ? by_name : memcmp(a->id.bytes, b->id.bytes, sizeof a->id.bytes);
+}
+
+static int by_place(const void *a, const void *b)
+{
+    u32 x = ((const struct wanted *)a)->place, y = ((const struct wanted *)b)->place;
+
+    return (x > y) - (x < y);
+}
+
+static int by_topic(const void *a, const void *b)
+{
+    int order = compare_topics(a, b);
+
+    return order ? order : by_place(a, b);
+}
+
+/* Without repetitions, which would let a short request ask for a response of any length. */
+static u32 distinct_topics(struct kafka_call *call, struct wanted **out)
+{
+    const struct kafka_metadata_request *request = call->request;
+    struct wanted *all = kafka_alloc(call, request->topics.count, sizeof *all);
+    u32 count = 0;
+
+    for (u32 i = 0; i < request->topics.count; i++) {
+        const struct kafka_metadata_request_topic *t = &request->topics.at[i];
+        all[i] = (struct wanted){.name = t->name, .place = i};
+        if (!t->name.len) all[i].id = t->topic_id;
+    }
+    qsort(all, request->topics.count, sizeof *all, by_topic);
+    for (u32 i = 0; i < request->topics.count; i++)
+        if (!count || compare_topics(&all[count - 1], &all[i])) all[count++] = all[i];
+    qsort(all, count, sizeof *all, by_place);
+    *out = all;
+    return count;
+}
+
+static void describe_named(struct kafka_call *call)
+{
+    struct kafka_metadata_response *response = call->response;
+    struct wanted *wanted;
+    u32 count = distinct_topics(call, &wanted);
+
+    response->topics = KAFKA_NEW_ARRAY(&call->arena, metadata_response_topic, count);
+    for (u32 i = 0; i < count; i++) {
+        struct kafka_metadata_response_topic *result = &response->topics.at[i];
+        enum kafka_error error = kafka_uuid_is_zero(wanted[i].id)
+                                     ? describe_by_name(call, wanted[i].name, result)
+                                     : describe_by_id(call, wanted[i].id, result);
+        result->error_code = (i16)error;
+    }
+}
+
+void kafka_handle_metadata(struct kafka_call *call)
+{
+    const struct kafka_metadata_request *request = call->request;
+    struct kafka_metadata_response *response = call->response;
+    struct kafka_broker *brokers;
+    u32 count = kafka_living_brokers(call, &brokers);
+
+    response->brokers = KAFKA_NEW_ARRAY(&call->arena, metadata_response_broker, count);
+    for (u32 i = 0; i < count; i++)
+        response->brokers.at[i] = (struct kafka_metadata_response_broker){
+            brokers[i].id, brokers[i].host, brokers[i].port, brokers[i].rack};
+    response->cluster_id = kafka_cluster_id(call);
+    response->controller_id = kafka_controller_id(call->frontend);
+    if (request->include_cluster_authorized_operations)
+        response->cluster_authorized_operations = kafka_authorized_operations(
+            call, KAFKA_ON_CLUSTER, KAFKA_CLUSTER_NAME);
+    /* Version 0 has no null, and asks for all topics with an empty list. */
+    if (!request->topics.at || (call->version == 0 && request->topics.count == 0))
+        describe_all(call);
+    else
+        describe_named(call);
+    kafka_respond(call);
+}

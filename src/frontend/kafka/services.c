@@ -1,0 +1,53 @@
+/* The table of services, and ApiVersions, which tells it to clients. */
+#include "frontend/kafka/admin/admin.h"
+#include "frontend/kafka/groups/groups.h"
+#include "frontend/kafka/listener.h"
+#include "frontend/kafka/records/records.h"
+#include "frontend/kafka/security/service.h"
+#include "wire/kafka/messages/data.h"
+
+static void respond_with_versions(struct kafka_call *call)
+{
+    struct kafka_api_versions_response *response = call->response;
+
+    response->api_keys = KAFKA_NEW_ARRAY(&call->arena, api_version, KAFKA_API_KEYS);
+    response->api_keys.count = 0;
+    for (u32 key = 0; key < KAFKA_API_KEYS; key++) {
+        const struct kafka_handler *h = call->frontend->handlers[key];
+        if (!h) continue;
+        response->api_keys.at[response->api_keys.count++] = (struct kafka_api_version){
+            (i16)key, (i16)h->version_min, (i16)h->version_max};
+    }
+    kafka_respond(call);
+}
+
+/* The response has version 0, so that every client can read which versions to try (KIP-511). */
+static void refuse_version(struct kafka_call *call)
+{
+    struct kafka_api_versions_response *response = call->response;
+
+    response->error_code = KAFKA_UNSUPPORTED_VERSION;
+    respond_with_versions(call);
+}
+
+const struct kafka_handler kafka_unknown_version_handler = {
+    KAFKA_API_API_VERSIONS, 0, 0, refuse_version,
+    .flags = KAFKA_API_BEFORE_LOGIN | KAFKA_API_BORROWS};
+
+static const struct kafka_handler handlers[] = {
+    {KAFKA_API_API_VERSIONS, 0, 4, respond_with_versions,
+     .flags = KAFKA_API_BEFORE_LOGIN | KAFKA_API_BORROWS},
+    {KAFKA_API_METADATA, 0, 13, kafka_handle_metadata, .flags = KAFKA_API_BORROWS},
+};
+
+static const struct kafka_service discovery = {.handlers = handlers,
+                                               .handler_count = ARRAY_LEN(handlers)};
+
+const struct kafka_service *const kafka_services[] = {
+    &discovery,
+    &kafka_security_service,
+    &kafka_admin_service,
+    &kafka_records_service,
+    &kafka_groups_service,
+    NULL,
+};
