@@ -59,8 +59,9 @@ def build_target(name):
     return os.path.join(build, name)
 
 
-# A demo's etcd ports lie 4,000 below its Redis ports, in the range of another suite.
+# A demo's etcd and Kafka ports lie outside the ports that free_offset reserves.
 os.environ.setdefault("QUORATE_ETCD_PORT", "0")
+os.environ.setdefault("QUORATE_KAFKA_PORT", "0")
 
 
 def is_free(port):
