@@ -67,12 +67,9 @@ static const struct kafka_handler *find_handler(struct kafka_conn *c, const u8 *
 static bool passes_guard(struct kafka_conn *c, const struct kafka_handler *handler, u32 bytes)
 {
     struct kafka_frontend *f = c->frontend;
-    enum kafka_verdict verdict = KAFKA_WAIT;
+    enum kafka_verdict verdict = kafka_map(f) ? f->guard->admit(c, c->bare_sasl ? NULL : handler)
+                                              : KAFKA_WAIT;
 
-    if (c->admission.is_closed && handler->flags & KAFKA_API_BEFORE_LOGIN)
-        verdict = KAFKA_CLOSE;
-    else if (kafka_map(f))
-        verdict = f->guard->admit(c, c->bare_sasl ? NULL : handler);
     if (verdict == KAFKA_WAIT) kafka_conn_pause(c, f->self->now + WAIT_INTERVAL);
     if (verdict == KAFKA_CLOSE) kafka_conn_drain(c);
     if (verdict != KAFKA_PASS) return false;

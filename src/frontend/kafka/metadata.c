@@ -8,6 +8,8 @@
 
 #include <stdlib.h>
 
+#define TOPICS_MAX 100000u /* in one request, which is answered in one event-loop iteration */
+
 static void describe(struct kafka_call *call, const struct core_keyspace *topic,
                      struct kafka_metadata_response_topic *result)
 {
@@ -160,8 +162,12 @@ void kafka_handle_metadata(struct kafka_call *call)
     const struct kafka_metadata_request *request = call->request;
     struct kafka_metadata_response *response = call->response;
     struct kafka_broker *brokers;
-    u32 count = kafka_living_brokers(call, &brokers);
 
+    if (request->topics.count > TOPICS_MAX) {
+        kafka_disconnect(call, "a Metadata request names more than 100,000 topics");
+        return;
+    }
+    u32 count = kafka_living_brokers(call, &brokers);
     response->brokers = KAFKA_NEW_ARRAY(&call->arena, metadata_response_broker, count);
     for (u32 i = 0; i < count; i++)
         response->brokers.at[i] = (struct kafka_metadata_response_broker){
