@@ -26,7 +26,7 @@ from typing import Any
 ROOT = Path(__file__).resolve().parent.parent
 sys.path.insert(0, str(ROOT / "tests"))
 
-from lib.cluster import Cluster, Node, binary, run_limited  # noqa: E402
+from lib.cluster import EXTRA_PORT, Cluster, Node, binary, run_limited  # noqa: E402
 from lib.report import Failed, expect, wait_until  # noqa: E402
 
 NOTES = "tools/reference.toml"
@@ -375,7 +375,8 @@ def running_node(directory: str) -> Iterator[Node]:
         address = f"127.0.0.1:{sink.getsockname()[1]}"
         flags = ["--reactors", "2", "--audit-file", f"{directory}/audit.log",
                  "--saga-http", address, "--trace-to", f"http://{address}"]
-        with Cluster(directory, nodes=1, flags=flags, binary_file=program) as cluster:
+        with Cluster(directory, 1, flags, binary_file=program, extra_ports=1) as cluster:
+            cluster.node(1).flags += ["--kafka", f"127.0.0.1:{EXTRA_PORT + cluster.offset}"]
             cluster.start()
             yield cluster.node(1)
 

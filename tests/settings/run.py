@@ -10,6 +10,7 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import of_cluster  # noqa: F401 (each of these registers its tests)
 import of_etcd  # noqa: F401
+import of_kafka  # noqa: F401
 import of_keyspace  # noqa: F401
 import of_node  # noqa: F401
 import of_ports  # noqa: F401
