@@ -9,3 +9,5 @@ peers:
   3: 10.0.0.3:7379
 cluster-secret-file: /etc/quorate/secret
 memory: 4GB
+# Serve Kafka clients too. They are sent to this node's address in `peers`.
+# kafka: 0.0.0.0:9092

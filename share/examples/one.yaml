@@ -3,3 +3,4 @@
 dir: /var/lib/quorate
 host: 127.0.0.1
 memory: 1GB
+# kafka: 127.0.0.1:9092
