@@ -10,7 +10,6 @@
 #define FRAME_BYTES_MIN        10u /* a header without a client id */
 #define BEFORE_LOGIN_BYTES_MAX (32 * KIB)
 #define REQUEST_ROOM_BYTES     MIB /* a request may exceed --value-max by this much */
-#define TLS_HANDSHAKE          0x1603u
 #define WAIT_INTERVAL          (10 * NANOS_MS)
 
 static struct kafka_conn *conn_of(const struct admission_conn *admission)
@@ -32,9 +31,7 @@ static bool has_valid_size(struct kafka_conn *c, u32 bytes)
     size_t most = f->self->config.value_bytes_max + REQUEST_ROOM_BYTES;
 
     if (bytes <= most && (bytes >= FRAME_BYTES_MIN || c->bare_sasl)) return true;
-    if (bytes >> 16 == TLS_HANDSHAKE) {
-        kafka_conn_warn(c, "the client uses TLS, and this node does not");
-    } else if (bytes > most) {
+    if (bytes > most) {
         admission_count_limit(f->admission.admission, LIMIT_CLIENT_REQUEST);
         kafka_conn_warn(c, "a request of %u bytes exceeds %zu (--value-max plus 1MB)", bytes, most);
     } else {
