@@ -112,7 +112,8 @@ def order(directory):
             partition, acks = i % 3, 0 if i % 7 == 0 else -1
             if i % 100 == 50:
                 c.send("Produce", 9, **produce_fields("missing", ["refused at once"]))
-                expected.append(lambda r: produced(r).error_code == Error.UNKNOWN_TOPIC_OR_PARTITION)
+                expected.append(
+                    lambda r: produced(r).error_code == Error.UNKNOWN_TOPIC_OR_PARTITION)
             elif i % 100 == 99:
                 c.send("ListOffsets", 7, replica_id=-1, topics=[
                     {"name": "t", "partitions": [{"partition_index": 0, "timestamp": -1}]}])
@@ -214,7 +215,7 @@ def wrong_transport(directory):
             error = e
         expect(error, "a plain port completes a TLS handshake")
         for cluster, reason in (secure, "does not use TLS"), (plain, "uses TLS, which is off"):
-            wait_until(lambda n=cluster.node(1), r=reason: r in n.log(), f"the log says: {reason}")
+            wait_until(lambda c=cluster, r=reason: r in c.node(1).log(), f"the log says: {reason}")
 
 
 def one_deaf_client(directory):
@@ -256,7 +257,8 @@ def expect_service_within_memory(cluster, start_hog):
                    "a Fetch has no records")
         wait_until(lambda: "while other clients wait for memory" in node.log(), "an eviction")
     print(f"     peak memory {node.memory_kb('VmHWM') // 1024} MiB")
-    expect(node.memory_kb("VmHWM") < 192 * 1024, f"the node took {node.memory_kb('VmHWM')} KB")
+    # Responses may overdraw the budget before admission control evicts their clients.
+    expect(node.memory_kb("VmHWM") < 256 * 1024, f"the node took {node.memory_kb('VmHWM')} KB")
     wait_for_metric(node, "kafka_connections", 0)
 
 

@@ -134,4 +134,4 @@ def random_requests(directory):
         equal(cluster.produce("after", 0, ["v"]), 0, "the first offset of a new topic")
 
 
-CASES = [("4,000 random requests to all APIs get well-formed responses or a close", random_requests)]
+CASES = [("random requests to all APIs get well-formed responses or a close", random_requests)]

@@ -10,7 +10,7 @@
 #define ROUTE_INTERVAL (2 * NANOS_MS) /* while a request waits for its partition's gateway */
 #define STOP_WAIT_MAX  (3 * NANOS_SEC)
 
-#define EACH_SERVICE(s) for (const struct kafka_service *const *s = kafka_services; *s; s++)
+#define EACH_SERVICE(s) for (const struct kafka_service *const *(s) = kafka_services; *(s); (s)++)
 
 const struct core *kafka_map(struct kafka_frontend *f) { return routes_map(f->routes); }
 

@@ -92,10 +92,9 @@ static bool has_input(struct kafka_conn *c, size_t bytes)
 {
     if (c->stream.in.len >= bytes) return true;
     c->is_receiving = true;
-    if (c->has_input_ended)
-        kafka_conn_touch(c);
-    else if (bytes > c->stream.in.limit &&
-             admission_request_input(&c->admission, bytes) == ADMISSION_INPUT_GRANTED)
+    if (c->has_input_ended ||
+        (bytes > c->stream.in.limit &&
+         admission_request_input(&c->admission, bytes) == ADMISSION_INPUT_GRANTED))
         kafka_conn_touch(c);
     return false;
 }
