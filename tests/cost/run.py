@@ -4,7 +4,7 @@ elements as at 1,000, in every configuration. A step is a row that a node's stor
 writes, or a KiB that it writes; /metrics counts them. Without LONG=1 the large size is 10,000,
 and three configurations run.
 
-    tests/cost/run.py [--size N] [--verbose] [etcd] [CONFIGURATION...]"""
+    tests/cost/run.py [--size N] [--verbose] [etcd] [kafka] [CONFIGURATION...]"""
 import argparse
 import itertools
 import os
@@ -14,11 +14,13 @@ from dataclasses import dataclass
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import etcd_api
+import kafka_api
 from cases import CASES, DESTRUCTIVE, LIBRARY, NOT_MEASURED
 from known import KNOWN
 from lib.cluster import LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT, Cluster, Node
 from lib.commands import Command, read_table, select
 from lib.etcd import EtcdApiCluster
+from lib.kafka import KafkaCluster
 from lib.keyspaces import CONFIGURATIONS, Keyspace
 from lib.refusals import Call, Refusals
 from lib.report import Suite, expect, run, wait_until
@@ -205,6 +207,16 @@ def check_etcd(suite: Suite, options: argparse.Namespace) -> None:
             suite.say(line)
 
 
+def check_kafka(suite: Suite, options: argparse.Namespace) -> None:
+    with (suite.case("Kafka: produce, fetch and lookups by time stay constant"),
+          KafkaCluster(os.path.join(suite.dir, "kafka"), 1, FLAGS) as cluster):
+        cluster.start()
+        lines = kafka_api.check(cluster, lambda: steps_of(cluster.node(1)), (SMALL, options.size),
+                                RATIO)
+        for line in lines if options.verbose else ():
+            suite.say(line)
+
+
 def check_classes(table: dict[str, Command]) -> None:
     measured = {name_of(table, request) for case in parse_cases()
                 for request in case.requests.split("; ")}
@@ -222,10 +234,13 @@ def body(suite: Suite) -> None:
     options = parser.parse_args()
     by_name = {configuration.name: configuration for configuration in CONFIGURATIONS}
     table = {}
-    names = options.names or ["etcd", *(by_name if IS_LONG else SHORT_CONFIGURATIONS)]
+    names = options.names or ["etcd", "kafka", *(by_name if IS_LONG else SHORT_CONFIGURATIONS)]
     if "etcd" in names:
         check_etcd(suite, options)
-    for name in (name for name in names if name != "etcd"):
+    if "kafka" in names:
+        check_kafka(suite, options)
+    configurations = [name for name in names if name not in ("etcd", "kafka")]
+    for name in configurations:
         nodes, *settings = CLUSTERS[by_name[name].kind]
         flags = FLAGS + LONG_ELECTION_TIMEOUT if nodes > 1 else FLAGS
         with (suite.case(f"{name}: constant and logarithmic commands stay so"),
@@ -235,7 +250,7 @@ def body(suite: Suite) -> None:
                 table = read_table(client)
             keyspace = Keyspace(cluster, "measured", by_name[name], *settings, "--accept-risk")
             check(suite, keyspace, table, options)
-    if names != ["etcd"]:
+    if configurations:
         with suite.case("each command has a case, or a reason to have none"):
             check_classes(table)
 

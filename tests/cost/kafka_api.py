@@ -1,0 +1,70 @@
+"""A produce, a fetch and a lookup by time take as many steps in a long partition as in a short one.
+
+Here a step is also a read of a segment file, a run of batches from its cache, or 64 KiB read."""
+from collections.abc import Callable
+
+from lib import kafka_wire
+from lib.kafka import KafkaCluster, now_ms
+from lib.report import expect
+
+TOPIC, VALUE = "measured", "x" * 1000
+REQUEST_STEPS = 2
+ATTEMPTS = 5  # a cold cache and a checkpoint only add steps
+SEGMENT_STEPS = {"cache_hits": 1, "reads": 1, "read_bytes": 2**-16}
+
+
+def grow(cluster: KafkaCluster, first: int, end: int, began_ms: int) -> None:
+    """Appends batches of one record. Each hundred has a timestamp of its own."""
+    with cluster.connect() as c:
+        for at in range(first, end, 100):
+            data = [{"index": 0, "records": kafka_wire.batch([VALUE], began_ms + at)}]
+            for _ in range(100):
+                c.send("Produce", 9, acks=-1, timeout_ms=60000,
+                       topic_data=[{"name": TOPIC, "partition_data": data}])
+            replies = [c.receive().responses[0].partition_responses[0] for _ in range(100)]
+            expect(not any(reply.error_code for reply in replies), replies[-1])
+
+
+def requests(cluster: KafkaCluster, size: int, began_ms: int) -> dict[str, Callable[[], object]]:
+    def fetch(offset: int) -> None:
+        wanted = {"partition": 0, "fetch_offset": offset, "partition_max_bytes": 2000}
+        reply = cluster.call("Fetch", 12, topics=[{"topic": TOPIC, "partitions": [wanted]}])
+        found = kafka_wire.records(reply.responses[0].partitions[0].records)
+        expect([record.offset for record in found] == [offset], reply)
+
+    def find(at: int) -> None:
+        expect(cluster.offset_at(TOPIC, 0, began_ms + at) >= at, f"the offset of time {at}")
+
+    return {
+        "a Produce": lambda: cluster.produce(TOPIC, 0, kafka_wire.batch([VALUE], began_ms)),
+        "a Fetch at the start": lambda: fetch(0),
+        "a Fetch in the middle": lambda: fetch(size // 2),
+        "a Fetch at the end": lambda: fetch(size - 1),
+        "a lookup by time": lambda: find(size - 100),
+    }
+
+
+def check(cluster: KafkaCluster, store_steps: Callable[[], float], sizes: tuple[int, int],
+          ratio: float) -> list[str]:
+    """Returns a line for each request."""
+    def steps() -> float:
+        return store_steps() + sum(weight * cluster.node(1).metric(f"segment_{name}_total")
+                                   for name, weight in SEGMENT_STEPS.items())
+
+    def measure(request: Callable[[], object]) -> float:
+        before = steps()
+        request()
+        return steps() - before + REQUEST_STEPS
+
+    cluster.create_topic(TOPIC)
+    began_ms, found = now_ms() - 10**6, []
+    for first, size in zip((0, sizes[0]), sizes, strict=True):
+        grow(cluster, first, size, began_ms)
+        found.append({name: min(measure(request) for _ in range(ATTEMPTS))
+                      for name, request in requests(cluster, size, began_ms).items()})
+    small, large = found
+    lines = {name: f"{name}: {small[name]:.0f} steps at {sizes[0]}, {large[name]:.0f} at {sizes[1]}"
+             for name in small}
+    faults = [line for name, line in lines.items() if large[name] > ratio * small[name]]
+    expect(not faults, "\n    ".join(faults))
+    return list(lines.values())
