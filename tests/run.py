@@ -22,7 +22,7 @@ from lib.cluster import DIE_WITH_PARENT, LANES, ROOT, binary_path
 QUICK = [
     "unit", "tidy", "sim", "instructions", "etcd", "redis", "differential", "cost", "upkeep",
     "registers", "released", "transactions", "bank", "chaos/jobs", "chaos/kill9", "history",
-    "types", "startup", "members", "reference",
+    "types", "kafka", "startup", "members", "reference",
 ]
 # These keep every processor busy, so they run one after another, beside the others.
 COMPUTING = ["unit", "tidy", "sim", "instructions", "fuzz", "mutants", "portable"]

@@ -77,7 +77,8 @@ def racks(cluster):
     follower = wait_until(redirect, "the leader names the follower in the client's rack")
     rack = rack_of(follower)
     with cluster.connect(follower) as c:
-        equal(values(fetch(c, "racks", 0, rack_id=rack, min_bytes=1, max_wait_ms=FOREVER_MS)), ["a"])
+        first = fetch(c, "racks", 0, rack_id=rack, min_bytes=1, max_wait_ms=FOREVER_MS)
+        equal(values(first), ["a"])
         start_waiting(follower, c, "racks", {0: 1}, rack_id=rack)
         cluster.produce("racks", 0, ["b"])
         equal(values(partitions_of(c.receive())[0]), ["b"], "a long poll at a follower")

@@ -114,7 +114,7 @@ def session_memory(cluster, c):
     send_fetch(c, "wide", {0: 0}, session_epoch=0)
     send_fetch(c, "wide", dict.fromkeys(range(8000), 0), session_id=c.receive().session_id,
                session_epoch=1)
-    equal(c.receive().error_code, Error.FETCH_SESSION_ID_NOT_FOUND, "a session that grows too large")
+    equal(c.receive().error_code, Error.FETCH_SESSION_ID_NOT_FOUND, "a session grows too large")
     for _ in range(10):
         send_fetch(c, "wide", dict.fromkeys(range(1000), 0), session_epoch=0)
         c.receive()

@@ -63,7 +63,7 @@ def bad_batches(cluster, c):
         "65 MiB of zeros": (zstd_of_zeros(65), Error.MESSAGE_TOO_LARGE),
         "an unknown codec": (with_payload(good, 5, b"x"), Error.UNSUPPORTED_COMPRESSION_TYPE),
         "a time in the future": (batch([("k", "v", now_ms() + 10**8)]), Error.INVALID_TIMESTAMP),
-        **{f"noise as codec {codec}": (with_payload(good, codec, b"\xff" * 40), Error.INVALID_RECORD)
+        **{f"noise, codec {codec}": (with_payload(good, codec, b"\xff" * 40), Error.INVALID_RECORD)
            for codec in (GZIP, SNAPPY, LZ4, ZSTD)}}
     for name, (data, error) in cases.items():
         reply = produce(c, "strict", data)
@@ -132,7 +132,7 @@ def sequences(cluster, c):
 def transactional_id(cluster, c):
     reply = c.call("InitProducerId", 4, transactional_id="orders", transaction_timeout_ms=1000)
     equal((reply.error_code, reply.producer_id), (Error.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, -1))
-    wait_until(lambda: "transactions are not supported" in cluster.node(1).log(), "the log says why")
+    wait_until(lambda: "transactions are not supported" in cluster.node(1).log(), "a log line")
 
 
 def times(cluster, c):

@@ -9,6 +9,7 @@ from lib.report import WATCHDOG, expect, wait_until
 GZIP, SNAPPY, LZ4, ZSTD = 1, 2, 3, 4
 HEADER_BYTES = kafka_wire.BATCH_HEADER.size
 FOREVER_MS = 10 * WATCHDOG * 1000
+LZ4_HEADER = b"\x04\x22\x4d\x18\x60\x40\x82"  # blocks of 64 KiB
 ZSTD_HEADER = b"\x28\xb5\x2f\xfd\x00\x58"  # a window of 2 MiB
 
 
@@ -42,7 +43,7 @@ def compressed(records, codec):
     data = plain[HEADER_BYTES:]
     return with_payload(plain, codec, {
         SNAPPY: kafka_wire.uvarint(len(data)) + struct.pack("<BH", 61 << 2, len(data) - 1) + data,
-        LZ4: b"\x04\x22\x4d\x18\x60\x40\x82" + struct.pack("<I", len(data) | 1 << 31) + data + bytes(4),
+        LZ4: LZ4_HEADER + struct.pack("<I", len(data) | 1 << 31) + data + bytes(4),
         ZSTD: ZSTD_HEADER + zstd_block(len(data), 0, data, True)}[codec])
 
 
