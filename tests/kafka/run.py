@@ -1,12 +1,13 @@
 #!/usr/bin/python3
-"""kcat on three nodes, through a `kill -9` of a partition's leader. tests/kafka-compat has the
-long tests."""
+"""kcat on three nodes with TLS and users, through a `kill -9` of a partition's leader.
+tests/kafka-compat has the long tests."""
 import os
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.etcd import finish
-from lib.kafka import cluster_under_test, running
+from lib.kafka import KafkaCluster, running
+from lib.patience import administer
 from lib.report import expect, run, wait_until
 
 CODECS = ("gzip", "snappy", "lz4", "zstd")
@@ -48,13 +49,35 @@ def through_kill(cluster):
     same(cluster.kcat("-C", "-t", "events", "-e", *PROMPT), before + after)
 
 
+def in_group(cluster):
+    cluster.create_topic("orders")
+    for text in (lines("first", 10), lines("second", 10)):
+        cluster.produce("orders", 0, text.splitlines())
+        same(cluster.kcat("-G", "billing", "-e", "-X", "auto.offset.reset=earliest", *PROMPT,
+                          "orders"), text)
+
+
+def without_rights(cluster):
+    administer(cluster, "user", "set", "reader", "on", ">password", "allow=read:topic:orders")
+    cluster.login = ("reader", "password")
+    same(cluster.kcat("-C", "-t", "orders", "-c", 10, *PROMPT), lines("first", 10))
+    done = cluster.try_kcat("-P", "-t", "orders", text="forbidden\n")
+    expect(done.returncode and "Topic authorization failed" in done.stderr, done.stderr)
+
+
 def body(suite):
-    with cluster_under_test(suite.dir) as cluster:
+    with KafkaCluster(suite.dir, tls=True) as cluster:
         cluster.start()
+        administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
+        cluster.login = ("admin", "password")
         with suite.case("a topic is created on first use, and takes each compression"):
             compressed(cluster)
         with suite.case("an idempotent producer loses and repeats nothing when the leader dies"):
             through_kill(cluster)
+        with suite.case("a consumer group resumes at its committed offset"):
+            in_group(cluster)
+        with suite.case("a user who may only read cannot produce"):
+            without_rights(cluster)
 
 
 if __name__ == "__main__":
