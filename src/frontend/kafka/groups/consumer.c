@@ -231,9 +231,11 @@ void kafka_handle_consumer_heartbeat(struct kafka_call *call)
                       .map_epoch = kafka_group_map_epoch(call)}};
     struct coordinator_heartbeat *h = &s->request.heartbeat;
     if (r->subscribed_topic_regex.at) h->flags |= COORDINATOR_HAS_REGEX;
-    if (r->subscribed_topic_names.at) h->flags |= COORDINATOR_HAS_TOPICS;
+    if (r->subscribed_topic_names.at) {
+        h->flags |= COORDINATOR_HAS_TOPICS;
+        h->topics = sorted_names(call, r->subscribed_topic_names);
+    }
     if (r->topic_partitions.at || !r->member_epoch) h->flags |= COORDINATOR_HAS_OWNED;
-    h->topics = sorted_names(call, r->subscribed_topic_names);
-    h->owned = owned_set(call, r->topic_partitions);
+    if (r->topic_partitions.at) h->owned = owned_set(call, r->topic_partitions);
     submit(call, r->member_epoch < 0 ? KAFKA_GROUP_WRITE : KAFKA_GROUP_READ);
 }

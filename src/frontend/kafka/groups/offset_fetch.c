@@ -143,8 +143,8 @@ static struct kafka_offset_fetch_request_group single_group(struct kafka_call *c
     const struct kafka_offset_fetch_request *r = call->request;
     struct kafka_offset_fetch_request_group group = {.group_id = r->group_id, .member_epoch = -1};
 
-    if (r->topics.at)
-        group.topics = KAFKA_NEW_ARRAY(&call->arena, offset_fetch_request_topics, r->topics.count);
+    if (!r->topics.at) return group;
+    group.topics = KAFKA_NEW_ARRAY(&call->arena, offset_fetch_request_topics, r->topics.count);
     for (u32 t = 0; t < r->topics.count; t++) {
         group.topics.at[t].name = r->topics.at[t].name;
         group.topics.at[t].partition_indexes = r->topics.at[t].partition_indexes;

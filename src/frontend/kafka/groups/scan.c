@@ -18,7 +18,7 @@
 struct kafka_group_scan {
     nanos next_at;            /* NANOS_NEVER: one is under way */
     struct buf members, lags; /* the samples of the latest scan */
-    u64 omitted;
+    u64 omitted, cleanups;
 };
 
 struct pass {
@@ -136,6 +136,10 @@ void kafka_group_scan_metrics(const struct kafka_frontend *f, struct buf *out)
     metric_gauge(out, "kafka_consumer_groups_omitted",
                  "Groups that these two metrics leave out, because they have 10,000 series.",
                  scan->omitted);
+    metric_counter(out, "kafka_offset_cleanups_total",
+                   "Times that this node removed the committed offsets of a deleted topic from a "
+                   "partition of the coordinator.",
+                   scan->cleanups);
 }
 
 /* ---- end offsets ---- */
@@ -189,7 +193,8 @@ struct partition_pass {
 /* The next scan repeats a write that has failed. */
 static void on_forgotten(struct kafka_call *call, void *context, const struct kafka_reply *reply)
 {
-    (void)call, (void)context, (void)reply;
+    (void)context;
+    call->frontend->groups->scan->cleanups += !reply->error;
 }
 
 static void forget_if_deleted(struct kafka_call *call, struct partition_pass *p,
