@@ -1,6 +1,18 @@
 /* DeleteGroups and OffsetDelete. Both are written to the audit log. */
+#include "base/escape.h"
 #include "frontend/kafka/groups/groups_internal.h"
 #include "model/coordinator/regex.h"
+
+/* For the audit log. A group's id is any text, so it could imitate the words after it. */
+static str quoted(struct kafka_call *call, str id)
+{
+    struct buf text = {0};
+
+    escape_word(&text, id);
+    str copy = kafka_copy_str(&call->arena, buf_str(&text));
+    buf_done(&text);
+    return copy;
+}
 
 /* ---- DeleteGroups ---- */
 
@@ -12,7 +24,7 @@ static void on_group_deleted(struct kafka_call *call, void *context,
 
     result->error_code = a.error;
     result->error_message = a.message;
-    kafka_audit(call, result->group_id, a.error);
+    kafka_audit(call, quoted(call, result->group_id), a.error);
 }
 
 static bool delete_group(struct kafka_call *call, u32 index)
@@ -111,6 +123,7 @@ static void on_offsets_deleted(struct kafka_call *call, void *context,
     const struct deletion *d = context;
     const struct kafka_offset_delete_response *response = call->response;
     enum kafka_error error = kafka_group_answer_of(call, d->group.id, reply).error;
+    str id = quoted(call, d->group.id);
 
     for (u32 t = 0; t < response->topics.count; t++) {
         const struct kafka_offset_delete_response_topic *topic = &response->topics.at[t];
@@ -119,8 +132,8 @@ static void on_offsets_deleted(struct kafka_call *call, void *context,
             count += !topic->partitions.at[i].error_code;
         if (count)
             kafka_audit(call,
-                        kafka_printf(&call->arena, "%.*s topic=%.*s partitions=%u",
-                                     STR_ARG(d->group.id), STR_ARG(topic->name), count),
+                        kafka_printf(&call->arena, "%.*s topic=%.*s partitions=%u", STR_ARG(id),
+                                     STR_ARG(topic->name), count),
                         error);
     }
     end_deletion(call, error);
