@@ -132,7 +132,8 @@ static bool put_set(struct kafka_call *call, str set,
     return true;
 }
 
-static struct kafka_str_array names_of(struct kafka_call *call, str list)
+/* A member may subscribe to a topic of which it has no partition. */
+static struct kafka_str_array visible_names(struct kafka_call *call, str list)
 {
     struct reader r = reader_of(list);
     u32 count = 0;
@@ -140,7 +141,10 @@ static struct kafka_str_array names_of(struct kafka_call *call, str list)
     for (str name; coordinator_list_next(&r, &name);) count++;
     struct kafka_str_array names = kafka_new_str_array(&call->arena, count);
     r = reader_of(list);
-    for (u32 i = 0; i < count; i++) coordinator_list_next(&r, &names.at[i]);
+    names.count = 0;
+    for (str name; coordinator_list_next(&r, &name);)
+        if (kafka_is_allowed(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, name))
+            names.at[names.count++] = name;
     return names;
 }
 
@@ -160,7 +164,7 @@ static void on_consumer(struct kafka_call *call, void *context, const struct kaf
             .member_epoch = m.epoch,
             .client_id = m.client_id,
             .client_host = m.host,
-            .subscribed_topic_names = names_of(call, m.topics),
+            .subscribed_topic_names = visible_names(call, m.topics),
             .subscribed_topic_regex = kafka_null_if_empty(m.regex),
             .member_type = MEMBER_TYPE_CONSUMER};
         if (!put_set(call, m.assigned, &members.at[i].assignment) ||
