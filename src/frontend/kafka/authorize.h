@@ -49,6 +49,9 @@ bool kafka_authorize_idempotence(struct kafka_call *call);
 /* DESCRIBE or ALTER on the cluster, for a request about ACLs or credentials. */
 bool kafka_authorize_users(struct kafka_call *call, enum kafka_operation op);
 
+/* A hash of the name of the connection's user; 0 while the cluster has no users. */
+u64 kafka_user_key(struct kafka_call *call);
+
 /* The value of an authorized_operations field that the client did not ask for. */
 #define KAFKA_OPERATIONS_OMITTED INT32_MIN
 i32 kafka_authorized_operations(struct kafka_call *call, enum kafka_resource type, str name);

@@ -53,6 +53,7 @@ struct fetch_partition {
 
 struct fetch_session {
     i32 id, epoch; /* id 0: not cached. The epoch is that of the next request */
+    u64 owner;     /* kafka_user_key. To another user, the session does not exist */
     bool uses_topic_ids;
     struct hash_table topics, partitions;
     struct list order;

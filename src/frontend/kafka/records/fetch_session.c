@@ -199,8 +199,10 @@ static enum kafka_error begin_full(struct kafka_fetch *fetch)
     const struct kafka_fetch_request *request = call->request;
     struct fetch_session *s = mem_alloc(sizeof *s);
 
-    *s = (struct fetch_session){
-        .uses_topic_ids = call->version >= FETCH_TOPIC_IDS_SINCE, .bytes = sizeof *s, .call = call};
+    *s = (struct fetch_session){.owner = kafka_user_key(call),
+                                .uses_topic_ids = call->version >= FETCH_TOPIC_IDS_SINCE,
+                                .bytes = sizeof *s,
+                                .call = call};
     list_init(&s->order);
     list_init(&s->by_use);
     fetch->session = s;
@@ -234,6 +236,7 @@ enum kafka_error fetch_session_begin(struct kafka_fetch *fetch)
     struct kafka_fetches *all = fetch->call->frontend->fetches;
     struct fetch_session *named = find_session(all, request->session_id);
 
+    if (named && named->owner != kafka_user_key(fetch->call)) named = NULL;
     if (request->session_epoch != EPOCH_NEW && request->session_epoch != EPOCH_NONE)
         return begin_incremental(fetch, named);
     if (named) uncache(all, named);

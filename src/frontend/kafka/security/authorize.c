@@ -1,4 +1,5 @@
 /* See frontend/kafka/authorize.h. security/auth/acl.h decides. */
+#include "base/hash.h"
 #include "frontend/kafka/security/security.h"
 
 #define RECORDED_NAME_BYTES 256
@@ -70,6 +71,13 @@ bool kafka_authorize_users(struct kafka_call *call, enum kafka_operation op)
     return decide_and_record(call,
                              &(struct auth_acl_question){op, KAFKA_ON_CLUSTER, KAFKA_CLUSTER_NAME,
                                                          .is_about_users = true});
+}
+
+u64 kafka_user_key(struct kafka_call *call)
+{
+    const struct auth_user *u = kafka_user_of(call->conn);
+
+    return u ? hash64(auth_user_name(u).at, auth_user_name(u).len) : 0;
 }
 
 i32 kafka_authorized_operations(struct kafka_call *call, enum kafka_resource type, str name)
