@@ -5,6 +5,8 @@
  * waiting read (TOPIC_WAIT) at each partition. So does a node that forwards. */
 #include "frontend/kafka/records/fetch.h"
 
+#include "frontend/kafka/quota.h"
+
 static void wake(struct kafka_fetch *fetch)
 {
     if (list_is_empty(&fetch->woken))
@@ -151,9 +153,16 @@ void kafka_handle_fetch(struct kafka_call *call)
     struct kafka_fetch *fetch = call->state;
     nanos wait = request->max_wait_ms > 0 ? (nanos)request->max_wait_ms * NANOS_MS : 0;
 
+    size_t allowance = kafka_fetch_allowance(call);
+    if (!allowance) { /* the response has only the time to wait */
+        if (request->session_epoch > 0) response->error_code = KAFKA_FETCH_SESSION_ID_NOT_FOUND;
+        kafka_respond(call);
+        return;
+    }
     fetch->call = call;
     fetch->wait_until = call->frontend->self->now + wait;
-    fetch->bytes_max = response_limit(call->frontend->fetches, request->max_bytes);
+    fetch->bytes_max = size_min(response_limit(call->frontend->fetches, request->max_bytes),
+                                allowance);
     list_init(&fetch->woken);
     response->error_code = (i16)fetch_session_begin(fetch);
     if (response->error_code == KAFKA_INVALID_REQUEST)

@@ -50,6 +50,7 @@ struct kafka_exchange { /* from SaslHandshake to the end of SaslAuthenticate */
 struct kafka_login { /* of a connection */
     struct kafka_identity identity;
     struct kafka_exchange *exchange; /* owned; NULL: none is under way */
+    bool has_fetched;
 };
 
 /* ---- service.c ---- */

@@ -1,33 +1,56 @@
 /* Charges Produce and Fetch to their quotas. */
 #include "base/hash.h"
+#include "frontend/kafka/quota.h"
 #include "frontend/kafka/security/security.h"
 #include "security/auth/quota.h"
 
-/* Clients share a bucket if they agree in everything that the rule names. */
-static u64 bucket_key(const struct kafka_call *call, const struct auth_word *rule, str user)
-{
-    u64 key = hash_mix(call->frontend->security->rate_seed, rule->quota.direction);
+struct bucket {
+    u64 key;
+    u64 rate; /* 0: the client has no quota */
+};
 
-    key = hash_mix(key, rule->quota.ignores_user ? 0 : hash64(user.at, user.len));
-    return hash_mix(key, rule->quota.client == AUTH_CLIENT_ALL
-                             ? 0
-                             : hash64(call->client_id.at, call->client_id.len));
+/* Clients share a bucket if they agree in everything that the rule names. */
+static struct bucket bucket_of(struct kafka_call *call, enum auth_quota_direction direction)
+{
+    const struct auth_user *u = kafka_user_of(call->conn);
+    const struct auth_word *rule = auth_quota_find(
+        u ? auth_user_rules(u) : NULL, kafka_everyone(call->frontend), direction, call->client_id);
+
+    if (LIKELY(!rule)) return (struct bucket){0};
+    u64 key = hash_mix(call->frontend->security->rate_seed, direction);
+    key = hash_mix(key, rule->quota.ignores_user ? 0 : kafka_user_key(call));
+    key = hash_mix(key, rule->quota.client == AUTH_CLIENT_ALL
+                            ? 0
+                            : hash64(call->client_id.at, call->client_id.len));
+    return (struct bucket){key, rule->quota.rate};
+}
+
+static nanos charge(struct kafka_call *call, struct bucket b, size_t bytes)
+{
+    struct kafka_frontend *f = call->frontend;
+
+    return b.rate ? rates_charge(&f->security->rates, b.key, b.rate, bytes, f->self->now) : 0;
+}
+
+/* A connection that has waited is served even if others have added to the debt meanwhile.
+ * Otherwise the nearest of several consumers would get the whole rate. */
+size_t kafka_fetch_allowance(struct kafka_call *call)
+{
+    struct bucket b = bucket_of(call, AUTH_QUOTA_FETCH);
+    bool is_first = !call->conn->login->has_fetched;
+
+    call->conn->login->has_fetched = true;
+    if (LIKELY(!b.rate)) return SIZE_MAX;
+    return is_first && charge(call, b, 0) ? 0 : (size_t)u64_min(b.rate, SIZE_MAX);
 }
 
 u32 kafka_throttle(struct kafka_call *call)
 {
-    bool produces = call->handler->key == KAFKA_API_PRODUCE;
+    nanos wait = 0;
 
-    if (!produces && call->handler->key != KAFKA_API_FETCH) return 0;
-    const struct auth_user *u = kafka_user_of(call->conn);
-    const struct auth_word *rule = auth_quota_find(
-        u ? auth_user_rules(u) : NULL, kafka_everyone(call->frontend),
-        produces ? AUTH_QUOTA_PRODUCE : AUTH_QUOTA_FETCH, call->client_id);
-    if (LIKELY(!rule)) return 0;
-
-    nanos wait = rates_charge(&call->frontend->security->rates,
-                              bucket_key(call, rule, u ? auth_user_name(u) : STR("")),
-                              rule->quota.rate, produces ? call->request_bytes : call->record_bytes,
-                              call->frontend->self->now);
+    if (call->handler->key == KAFKA_API_PRODUCE)
+        wait = charge(call, bucket_of(call, AUTH_QUOTA_PRODUCE), call->request_bytes);
+    else if (call->handler->key == KAFKA_API_FETCH)
+        wait = charge(call, bucket_of(call, AUTH_QUOTA_FETCH), call->record_bytes);
     return (u32)((wait + NANOS_MS - 1) / NANOS_MS);
 }

@@ -1,0 +1,11 @@
+/* What the Fetch handler asks the quotas before it reads. The guard charges each response. */
+#pragma once
+
+#include "frontend/kafka/call.h"
+
+/* The bytes of records that a Fetch response should have at most: one second of the client's
+ * rate, so that the wait after it stays short. SIZE_MAX: the client has no quota.
+ *
+ * 0: send no records. The client is over its quota, and this is the first Fetch of its connection,
+ * which has not waited yet. */
+size_t kafka_fetch_allowance(struct kafka_call *call);
