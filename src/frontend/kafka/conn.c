@@ -174,6 +174,9 @@ static void check_connections(struct kafka_frontend *f, bool has_access_changed)
     LIST_EACH(at, &f->admission.connections)
     {
         struct kafka_conn *c = CONTAINER_OF(at, struct kafka_conn, admission.link);
+        /* Its quota may be higher now, or gone. If not, the next response renews the pause. */
+        if (has_access_changed && c->resume_at > f->self->now)
+            c->resume_at = f->next_resume = f->self->now;
         if (has_access_changed && !c->is_draining && !f->guard->may_stay(c)) {
             kafka_conn_warn(c, "its login is no longer valid");
             kafka_conn_abort(c);
