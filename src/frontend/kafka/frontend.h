@@ -134,3 +134,5 @@ const struct core *kafka_map(struct kafka_frontend *f);
 
 /* Closes the connection once the responses to the requests so far are sent. */
 void kafka_conn_drain(struct kafka_conn *c);
+/* Logs why the node ends the connection. At most ten such lines are written in a second. */
+void kafka_conn_warn(struct kafka_conn *c, const char *format, ...) PRINTF_LIKE(2, 3);

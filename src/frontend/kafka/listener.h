@@ -18,8 +18,6 @@ void kafka_conn_on_event(struct kafka_conn *c, enum env_event_kind kind);
 void kafka_conn_free(struct kafka_conn *c);
 void kafka_conn_touch(struct kafka_conn *c); /* the flush of this iteration visits it */
 void kafka_conn_pause(struct kafka_conn *c, nanos until);
-/* Logs why the node ends the connection. At most ten such lines are written in a second. */
-void kafka_conn_warn(struct kafka_conn *c, const char *format, ...) PRINTF_LIKE(2, 3);
 void kafka_conn_close(struct kafka_conn *c); /* after what is in stream.out; it may still parse */
 void kafka_conn_abort(struct kafka_conn *c); /* at once, and it parses no more */
 void kafka_conn_cancel_waits(struct kafka_conn *c);

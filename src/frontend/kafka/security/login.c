@@ -99,6 +99,13 @@ static enum kafka_verdict refuse(struct kafka_conn *c, const struct kafka_handle
 {
     struct auth_request r = {.command = str_of(handler ? kafka_schema_of(handler->key)->name : "")};
 
+    if (reason == AUTH_NOT_LOCAL)
+        kafka_conn_warn(c, "the cluster has no users, so it serves only local clients");
+    else if (c->login->identity.expires_us && !c->login->exchange)
+        kafka_conn_warn(c, "it sent %.*s after its token expired", STR_ARG(r.command));
+    else
+        kafka_conn_warn(c, "it sent %.*s without a login by SASL or a user's certificate",
+                        STR_ARG(r.command));
     access_refused(access_of(c), &c->login->identity.principal, &r,
                    &(struct auth_verdict){.reason = reason});
     return KAFKA_CLOSE;
