@@ -1,14 +1,15 @@
 #!/usr/bin/python3
 """Access control: which hosts are served, and that no path skips the check of a user's rules.
 
-    tests/access/run.py [anonymous] [users] [routes] [etcd] [CONFIGURATION...]"""
+    tests/access/run.py [anonymous] [users] [routes] [etcd] [kafka] [CONFIGURATION...]"""
 import os
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-sys.path.append(os.path.join(sys.path[0], "differential"))
+sys.path += [os.path.join(sys.path[0], name) for name in ("differential", "kafka-security")]
 import anonymous
 import etcd_api
+import rights
 import users
 from calls import WRAPPERS, calls_of, unknown_wrappers
 from canaries import PASSWORD
@@ -23,7 +24,8 @@ from matrix import Matrix
 from routes import check_routes
 
 FLAGS = ["--memory", "256MB", *LONG_REQUEST_TIMEOUT, *LONG_ELECTION_TIMEOUT]
-PARTS = ["anonymous", "users", "routes", "etcd", *(each.name for each in CONFIGURATIONS)]
+PARTS = ["anonymous", "users", "routes", "etcd", "kafka",
+         *(each.name for each in CONFIGURATIONS)]
 WANTED = sys.argv[1:] or PARTS
 FAULTS_SHOWN = 20
 
@@ -98,7 +100,10 @@ def body(suite: Suite) -> None:
               EtcdApiCluster(os.path.join(suite.dir, "etcd"), 1, FLAGS) as cluster):
             cluster.start()
             expect_none(etcd_api.check_rpcs(cluster))
-    if set(WANTED) - {"anonymous", "users", "etcd"}:
+    if "kafka" in WANTED:
+        with suite.case("no Kafka API serves a user who lacks its right"):
+            expect_none(rights.check_apis(suite.dir, suite.say))
+    if set(WANTED) - {"anonymous", "users", "etcd", "kafka"}:
         with Cluster(os.path.join(suite.dir, "rules"), 4, FLAGS, extra_ports=1) as cluster:
             cluster.start()
             check_rules(suite, cluster)
