@@ -1,5 +1,6 @@
 /* ListGroups. A client asks every broker and joins the lists, so a broker lists only the groups that
  * it coordinates. While a partition of the coordinator has no leader, no broker gives a list. */
+#include "base/mutant.h"
 #include "frontend/kafka/brokers.h"
 #include "frontend/kafka/groups/groups_internal.h"
 
@@ -85,6 +86,7 @@ void kafka_handle_list_groups(struct kafka_call *call)
 
     filter->sees_all = kafka_is_allowed(call, KAFKA_OP_DESCRIBE, KAFKA_ON_CLUSTER,
                                         KAFKA_CLUSTER_NAME);
+    if (MUTANT(access_kafka_lists_all_groups)) filter->sees_all = true;
     for (u32 phase = 0; phase < COORDINATOR_PHASES; phase++)
         if (is_wanted(r->states_filter, coordinator_phase_name(phase)))
             filter->phases |= BIT(phase);

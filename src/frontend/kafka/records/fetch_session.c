@@ -1,6 +1,7 @@
 /* Fetch sessions (KIP-227). A request with epoch 0 asks for a new session, and one with epoch -1
  * for none; both close the session that they name. Any other carries only changes. A client whose
  * session is gone starts again with a full request, so dropping a session is always safe. */
+#include "base/mutant.h"
 #include "base/hash.h"
 #include "frontend/kafka/records/fetch.h"
 
@@ -236,7 +237,9 @@ enum kafka_error fetch_session_begin(struct kafka_fetch *fetch)
     struct kafka_fetches *all = fetch->call->frontend->fetches;
     struct fetch_session *named = find_session(all, request->session_id);
 
-    if (named && named->owner != kafka_user_key(fetch->call)) named = NULL;
+    if (named && named->owner != kafka_user_key(fetch->call) &&
+        !MUTANT(access_kafka_session_without_owner))
+        named = NULL;
     if (request->session_epoch != EPOCH_NEW && request->session_epoch != EPOCH_NONE)
         return begin_incremental(fetch, named);
     if (named) uncache(all, named);

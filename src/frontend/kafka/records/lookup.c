@@ -1,4 +1,5 @@
 /* From the names in a request to a partition, and from the partition's reply to Kafka's error. */
+#include "base/mutant.h"
 #include "frontend/kafka/records/records_internal.h"
 
 #define ENDPOINTS_MAX 16 /* in one response. Without an address, a client asks for metadata */
@@ -17,6 +18,7 @@ struct kafka_topic kafka_topic_with_id(struct kafka_call *call, enum kafka_opera
     const struct core_keyspace *k = core_topic_with_id(kafka_map(call->frontend), id.bytes);
 
     if (!k) return (struct kafka_topic){.error = KAFKA_UNKNOWN_TOPIC_ID};
+    if (MUTANT(access_kafka_topic_id_needs_only_describe)) op = KAFKA_OP_DESCRIBE;
     if (!kafka_authorize(call, op, KAFKA_ON_TOPIC, core_str(&k->name)))
         return (struct kafka_topic){.error = KAFKA_TOPIC_AUTHORIZATION_FAILED};
     return (struct kafka_topic){k, KAFKA_NONE};

@@ -1,5 +1,6 @@
 /* DescribeUserScramCredentials and AlterUserScramCredentials. The client salts the password, so
  * nothing here is slow. */
+#include "base/mutant.h"
 #include "frontend/kafka/security/edits.h"
 #include "frontend/kafka/security/security.h"
 
@@ -192,6 +193,8 @@ void kafka_alter_scram(struct kafka_call *call)
         else if (access_is_open(call->frontend->security->access))
             kafka_result_fail(result, KAFKA_SECURITY_DISABLED, kafka_no_users_text);
     }
+    if (MUTANT(access_kafka_refused_change_is_made))
+        a.results = KAFKA_NEW_ARRAY(&call->arena, alter_user_scram_credentials_result, items).at;
     for (u32 i = 0; i < request->deletions.count; i++) add_deletion(&a, &request->deletions.at[i]);
     for (u32 i = 0; i < request->upsertions.count; i++)
         add_upsertion(&a, &request->upsertions.at[i]);

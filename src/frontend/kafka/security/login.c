@@ -2,6 +2,7 @@
  *
  * While the cluster has no users, every request of an admitted host passes. With users, a client
  * must prove who it is, by SASL or by its certificate. A user without a password is not enough. */
+#include "base/mutant.h"
 #include "frontend/kafka/security/security.h"
 #include "server/access/authorize.h"
 #include "server/access/credentials.h"
@@ -139,6 +140,7 @@ enum kafka_verdict kafka_login_admit(struct kafka_conn *c, const struct kafka_ha
         return refuse(c, handler, AUTH_NOT_LOCAL);
     if (UNLIKELY(access_is_awaited(access))) return KAFKA_WAIT;
     if (!handler || handler->flags & KAFKA_API_BEFORE_LOGIN) return KAFKA_PASS;
+    if (MUTANT(access_kafka_request_without_login)) return KAFKA_PASS;
     if (c->login->exchange || !(access_is_open(access) || has_valid_login(c)))
         return refuse(c, handler, AUTH_NO_USER);
     c->is_logged_in = true;
