@@ -87,8 +87,8 @@ def acl_command(cluster):
         expect(rights == ("write create describe", "read describe"), f"the rights are {rights}")
         found = listed("--topic", "bills-eu", "--resource-pattern-type", "match",
                        "--principal", "User:bill")
-        expect(found == [*(("User:bill", "*", op, "ALLOW") for op in ("CREATE", "DESCRIBE", "WRITE")),
-                         ("User:bill", "127.0.0.1", "READ", "DENY")], f"the list has {found}")
+        allowed = [("User:bill", "*", op, "ALLOW") for op in ("CREATE", "DESCRIBE", "WRITE")]
+        expect(found == [*allowed, ("User:bill", "127.0.0.1", "READ", "DENY")], f"listed: {found}")
         cluster.tool("AclCommand", "--remove", "--force", "--topic", "bills-eu")
         rights = rights_on(bill, "bills-eu"), rights_on(guest, "bills-eu")
         expect(rights == ("write create describe", ""), f"after --remove, the rights are {rights}")
@@ -128,7 +128,8 @@ def config_command_for_scram(cluster):
                             *words)
 
     configs("--alter", "--add-config", "SCRAM-SHA-512=[iterations=4500,password=first]")
-    works = [logs_in(cluster, "sam", m, "first") for m in ("SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN")]
+    works = [logs_in(cluster, "sam", m, "first")
+             for m in ("SCRAM-SHA-512", "SCRAM-SHA-256", "PLAIN")]
     expect(works == [True, False, False], f"SHA-512, SHA-256 and PLAIN work: {works}")
     expect("SCRAM-SHA-512=iterations=4500" in (text := configs("--describe")), text)
     with cluster.open_as("sam", "SCRAM-SHA-512", "first") as c:

@@ -19,7 +19,7 @@ def expect_refusal(cluster, what, attempt, text="SASL_AUTHENTICATION_FAILED", c=
         except Refused as refusal:
             expect(text in str(refusal), f"{what}: {refusal}")
             with contextlib.suppress(Closed):
-                raise Failed(f"{what}: then came {connection.receive_frame()}")
+                raise Failed(f"{what}: then came {connection.receive_frame()}") from None
             return str(refusal)
     raise Failed(f"{what} is accepted")
 

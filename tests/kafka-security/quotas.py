@@ -108,7 +108,8 @@ def config_command(cluster):
 
     entity = ("--user", "quinn", "--client", "my app")
     cluster.set_user("quinn", "on", "role=metered")
-    configs("--alter", *entity, "--add-config", f"producer_byte_rate={SLOW},consumer_byte_rate=2048")
+    configs("--alter", *entity, "--add-config",
+            f"producer_byte_rate={SLOW},consumer_byte_rate=2048")
     with connect(cluster, "quinn", "my app") as c:
         expect(produce(c, LARGE) > LONG_MS, "the quota has no effect")
     text = configs("--describe", "--entity-type", "users", "--entity-type", "clients")
