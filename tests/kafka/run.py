@@ -12,9 +12,10 @@ from lib.report import expect, run, wait_until
 
 CODECS = ("gzip", "snappy", "lz4", "zstd")
 IDEMPOTENT = ("-X", "enable.idempotence=true")
-# librdkafka's defaults wait up to a second between attempts.
+# librdkafka's defaults wait up to a second between attempts, and with TLS 40 ms for a TCP ACK.
 PROMPT = ("-X", "reconnect.backoff.max.ms=100", "-X", "fetch.wait.max.ms=20",
-          "-X", "fetch.error.backoff.ms=20", "-X", "topic.metadata.refresh.interval.ms=200")
+          "-X", "fetch.error.backoff.ms=20", "-X", "topic.metadata.refresh.interval.ms=200",
+          "-X", "socket.nagle.disable=true")
 
 
 def lines(prefix, count):
