@@ -186,6 +186,8 @@ class Check:
             wait_until(lambda group=group, topic=topic: errors_in(cluster.call(
                 "OffsetCommit", 8, at=cluster.coordinator(group), group_id=group,
                 topics=commit(topic, metadata=CANARY))) == {0}, f"{group} has an offset", 0.05)
+        wait_until(lambda: not cluster.call("ListGroups", 4).error_code,
+                   "each partition of the coordinator has a leader", 0.05)
         cluster.add_user(HIDDEN, "allow=read:transactional-id:x", "quota=fetch:1mb")
 
     def versions(self, r):
