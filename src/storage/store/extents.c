@@ -442,6 +442,7 @@ err extents_claim(struct store *s, const struct store_extents *wanted, struct st
 static void without_others(const struct store *s, const struct store_victims *v,
                            struct store_extents *x)
 {
+    if (!x->count) return; /* spares a deletion of thousands of empty stores the quadratic search */
     LIST_EACH (l, &s->kvs->stores) {
         const struct store *other = CONTAINER_OF(l, struct store, neighbours);
         bool is_victim = other == s;
