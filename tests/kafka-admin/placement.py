@@ -1,0 +1,74 @@
+"""Where the replicas of topics are. The cases share a cluster, which gains a fourth node."""
+from checks import TIMEOUT_MS, assignments, create, has_error, same, values, wait_replicas
+
+from lib.kafka_wire import Error
+from lib.report import wait_until
+
+
+def reassign(cluster, topic, replicas, partition=0, **fields):
+    return cluster.call("AlterPartitionReassignments", 1, timeout_ms=TIMEOUT_MS, **fields, topics=[
+        {"name": topic, "partitions": [{"partition_index": partition, "replicas": replicas}]}
+    ]).responses[0].partitions[0]
+
+
+def ongoing(cluster, topic):
+    reply = cluster.call("ListPartitionReassignments", 0, topics=None)
+    return [(p.replicas, p.adding_replicas, p.removing_replicas)
+            for t in reply.topics if t.name == topic for p in t.partitions]
+
+
+def replication_factor(cluster):
+    cluster.create_topic("spread", 6, replicas=1)
+    same(sorted(p.replica_nodes for p in cluster.topic_metadata("spread").partitions),
+         [[1], [1], [2], [2], [3], [3]])
+    cluster.produce("spread", 0, ["kept"])
+    for count in 3, 1:
+        cluster.quorate("topic", "alter", "spread", f"replicas={count}")
+        wait_replicas(cluster, "spread", lambda found, n=count: {len(r) for r in found} == {n})
+        same(values(cluster, "spread"), ["kept"])
+    cluster.quorate("topic", "delete", "spread")
+
+
+def cancelled_reassignment(cluster):
+    has_error(create(cluster, "stays", assignments=assignments([1])), Error.NONE)
+    has_error(reassign(cluster, "stays", None), Error.NO_REASSIGNMENT_IN_PROGRESS)
+    has_error(reassign(cluster, "stays", [9]), Error.INVALID_REPLICA_ASSIGNMENT)
+    has_error(reassign(cluster, "stays", []), Error.INVALID_REPLICA_ASSIGNMENT)
+    has_error(reassign(cluster, "stays", [2], partition=1), Error.UNKNOWN_TOPIC_OR_PARTITION)
+    has_error(reassign(cluster, "stays", [1, 2], allow_replication_factor_change=False),
+              Error.INVALID_REPLICATION_FACTOR)
+    cluster.quorate("rebalance", "pause")
+    has_error(reassign(cluster, "stays", [2]), Error.NONE)
+    same(ongoing(cluster, "stays"), [([2, 1], [2], [1])])
+    has_error(reassign(cluster, "stays", None), Error.NONE)
+    same(ongoing(cluster, "stays"), [])
+    cluster.quorate("rebalance", "resume")
+    wait_replicas(cluster, "stays", lambda found: found == [[1]])
+
+
+def drain(cluster):
+    cluster.create_topic("drained", 4)
+    has_error(create(cluster, "pinned", assignments=assignments([3])), Error.NONE)
+    partitions = [("pinned", 0), *(("drained", i) for i in range(4))]
+    for topic, partition in partitions:
+        cluster.produce(topic, partition, ["before"])
+    cluster.add_node()
+    cluster.start()
+    cluster.drain(3)
+    for topic, partition in partitions:
+        cluster.produce(topic, partition, ["during"])
+    wait_until(lambda: cluster.ask("/v1/nodes")["nodes"][2]["state"] == "drained",
+               lambda: cluster.quorate("rebalance", "status"), 0.2)
+    has_error(create(cluster, "late", assignments=assignments([3])),
+              Error.INVALID_REPLICA_ASSIGNMENT)
+    cluster.node(3).kill9()
+    wait_replicas(cluster, "drained", lambda found: all(set(r) == {1, 2, 4} for r in found))
+    for topic, partition in partitions:
+        same(values(cluster, topic, partition), ["before", "during"])
+
+
+CASES = [
+    ("placement: partitions are spread, and follow the replication factor", replication_factor),
+    ("placement: a reassignment is listed until it is cancelled", cancelled_reassignment),
+    ("placement: a drain moves every partition with its records, assigned or not", drain),
+]

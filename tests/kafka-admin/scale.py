@@ -1,0 +1,67 @@
+"""10,000 partitions on three nodes, in one topic and in many. Times and memory are recorded."""
+import contextlib
+import time
+
+from checks import TIMEOUT_MS, same, values
+
+from lib.report import aim, wait_until
+
+PARTITIONS = 10000
+WRITTEN = 20  # of the partitions
+
+
+@contextlib.contextmanager
+def measured(cluster, what, seconds):
+    began = time.monotonic()
+    yield
+    took = time.monotonic() - began
+    memory = max(node.memory_kb() for node in cluster.nodes if node.alive()) // 1024
+    print(f"    {what}: {took:.1f} s; then {memory} MB on the largest node", flush=True)
+    aim(took, seconds, what)
+    aim(memory, 300, f"memory after this: {what}", "MB")
+
+
+def wait_led(cluster, nodes):
+    """Until the cluster map has a leader among these nodes for every group."""
+    def are_led():
+        summary, listed = cluster.ask("/v1/cluster"), cluster.ask("/v1/nodes")
+        leaders = sum(n["leaders"] for n in listed["nodes"] if n["id"] in nodes) if listed else 0
+        return summary and leaders == summary["groups"] >= PARTITIONS
+
+    wait_until(are_led, "every partition has a leader", 0.25)
+
+
+def story(cluster, topics):
+    names, each = [f"large-{i}" for i in range(topics)], PARTITIONS // topics
+    written = [(names[i // each], i % each) for i in range(0, PARTITIONS, PARTITIONS // WRITTEN)]
+    size = f"{topics} x {each} partitions"
+
+    with measured(cluster, f"{size} are created and led", 10):
+        reply = cluster.call("CreateTopics", 4, timeout_ms=TIMEOUT_MS, topics=[
+            {"name": name, "num_partitions": each, "replication_factor": 3} for name in names])
+        same({t.error_code for t in reply.topics}, {0})
+        wait_led(cluster, {1, 2, 3})
+    for topic, partition in written:
+        cluster.produce(topic, partition, ["before"])
+    with measured(cluster, f"quorate status lists {size}", 2):
+        wait_until(lambda: f"{names[0]} " in cluster.quorate("status"), "status has the topic", 1)
+    with measured(cluster, f"{size} are led again after a kill", 10):
+        cluster.node(3).kill9()
+        wait_led(cluster, {1, 2})
+    for topic, partition in written:
+        cluster.produce(topic, partition, ["after"])
+        same(values(cluster, topic, partition), ["before", "after"])
+    with measured(cluster, f"a node restarts with {size}", 10):
+        cluster.start()
+    with measured(cluster, f"{size} are deleted from every node", 10):
+        reply = cluster.call("DeleteTopics", 3, topic_names=names, timeout_ms=TIMEOUT_MS)
+        same({t.error_code for t in reply.responses}, {0})
+        for node in cluster.nodes:
+            wait_until(lambda n=node: (local := n.ask("/v1/local")) and len(local["groups"]) == 2,
+                       f"node {node.id} has only the core and the default keyspace", 0.5)
+
+
+CASES = [
+    ("scale: one topic with 10,000 partitions", lambda cluster: story(cluster, 1)),
+    ("scale: 2,000 topics with 5 partitions", lambda cluster: story(cluster, 2000)),
+]
