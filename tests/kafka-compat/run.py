@@ -10,7 +10,9 @@ import tempfile
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import clients
 import franz
+import group_tool
 import schemas
+import streams
 import verifiable
 
 from lib.cluster import run_limited
@@ -46,6 +48,8 @@ def body(suite):
               clients.story, (name, protocol, install))
              for name, protocol, install in clients.CLIENTS]
     cases += [("ClientCompatibilityTest passes", client_compatibility, ()),
+              ("ConsumerGroupCommand describes, resets and deletes a group", group_tool.check, ()),
+              ("Streams counts words, and restores its state", streams.word_count, ()),
               (f"VerifiableProducer and VerifiableConsumer go through {verifiable.KILLS} kills",
                verifiable.through_kills, ())]
 
