@@ -68,7 +68,8 @@ err topic_fetch(struct topic *t, const struct topic_fetch *request, struct buf *
                          .room = u64_min(request->bytes_max, TOPIC_FETCH_BYTES_MAX),
                          .takes_any_size = request->flags & TOPIC_AT_LEAST_ONE};
 
-    if (request->offset < t->state.start) reply.status = TOPIC_BEFORE_START;
+    reply.offsets.start = topic_readable_start(t);
+    if (request->offset < reply.offsets.start) reply.status = TOPIC_BEFORE_START;
     if (request->offset > t->state.end) reply.status = TOPIC_BEYOND_END;
     topic_reply_encode(&reply, out);
     if (reply.status) return OK;

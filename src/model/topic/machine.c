@@ -175,6 +175,7 @@ static void state_encode(const struct machine *base, struct buf *out)
 
 static err state_decode(struct machine *base, str bytes)
 {
+    mine(base)->dropped_to = 0;
     topic_compaction_load(mine(base));
     return topic_state_decode(mine(base), bytes);
 }
@@ -248,6 +249,13 @@ static bool frees_space(const struct machine *base, const struct entry *e)
            topic_trim_frees_file(mine(base), request.delete_before);
 }
 
+static u64 start(const struct machine *base) { return mine(base)->state.start; }
+
+static void drop_before(struct machine *base, u64 offset)
+{
+    topic_drop_files_before(mine(base), offset);
+}
+
 static void refilled(struct machine *base, u64 from)
 {
     topic_compaction_forget_from(mine(base), from);
@@ -277,6 +285,8 @@ static const struct machine_files topic_files = {
     .backup_type = TOPIC_RECORD_BATCHES,
     .find_space = find_space,
     .frees_space = frees_space,
+    .start = start,
+    .drop_before = drop_before,
 };
 
 static const struct machine_ops topic_ops = {

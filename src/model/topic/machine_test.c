@@ -320,6 +320,22 @@ static const char *holder(struct fixture *f)
     return topic_holder_name(fixture_describe(f).stats.holder);
 }
 
+TEST(retention, a_replica_that_makes_room_early_refuses_reads_and_keeps_its_state)
+{
+    struct fixture *f = new_fixture();
+
+    f->settings.segment_bytes = 1024;
+    fixture_configure(f);
+    put_many(f, 20);
+    u64 digest = fixture_digest(f);
+    f->m->ops->files->drop_before(f->m, 12); /* inside the second file */
+    CHECK_EQ(fixture_fetch(f, 7, MIB, 0).status, TOPIC_BEFORE_START);
+    CHECK_EQ(fixture_fetch(f, 8, MIB, 0).status, TOPIC_OK);
+    CHECK_EQ(fixture_list_offset(f, TOPIC_EARLIEST).offset, 8);
+    CHECK_EQ(fixture_digest(f), digest);
+    fixture_free(f);
+}
+
 TEST(retention, names_what_holds_the_start_offset)
 {
     struct fixture *f = new_fixture();
@@ -462,6 +478,7 @@ TEST_MAIN(RUN(producers, expire_by_the_time_of_the_log_and_may_then_continue),
           RUN(retention, by_size_keeps_the_limit_and_at_most_twice_as_much_on_disk),
           RUN(retention, by_time_reaches_a_slow_topic_and_records_without_a_timestamp),
           RUN(retention, on_a_full_disk_logs_only_what_frees_a_file),
+          RUN(retention, a_replica_that_makes_room_early_refuses_reads_and_keeps_its_state),
           RUN(retention, names_what_holds_the_start_offset),
           RUN(compaction, waits_for_the_dirty_ratio_or_the_greatest_lag),
           RUN(compaction, keeps_a_tombstone_for_its_time_across_a_restart_and_then_an_empty_batch),

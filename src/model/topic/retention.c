@@ -54,6 +54,16 @@ void topic_trim(struct topic *t, u64 offset)
     segments_drop_before(t->segments, offset);
 }
 
+void topic_drop_files_before(struct topic *t, u64 offset)
+{
+    const struct segment_list *list = segments_list(t->segments);
+    u32 count = segment_list_find(list, offset);
+
+    if (!count) return;
+    t->dropped_to = u64_max(t->dropped_to, list->files[count - 1].end);
+    segments_drop_before(t->segments, offset);
+}
+
 bool topic_trim_frees_file(const struct topic *t, u64 offset)
 {
     const struct segment_list *list = segments_list(t->segments);

@@ -120,7 +120,7 @@ err topic_list_offset(struct topic *t, const struct topic_list_offset *request,
 {
     i64 wanted = request->timestamp;
     struct search s = {.topic = t,
-                       .first = t->state.start,
+                       .first = topic_readable_start(t),
                        .end = request->read_committed ? topic_stable_offset(t) : t->state.end,
                        .wants_greatest = wanted == TOPIC_MAX_TIMESTAMP,
                        .timestamp = wanted < 0 ? 0 : wanted,

@@ -44,11 +44,18 @@ struct topic {
 
     struct topic_compaction compaction;
     u64 now_ms;                  /* of the latest turn */
+    u64 dropped_to;              /* files below it went before the entry that deletes them came */
     u64 trimmed_at_ms;           /* when retention last advanced the start offset */
     struct topic_stats counters; /* only the counters are kept here */
 };
 
 static inline u64 topic_time_ms(const struct topic *t) { return machine_time_us(&t->base) / 1000; }
+
+/* The start offset for reads. It is this replica's own, so no reply to a write may depend on it. */
+static inline u64 topic_readable_start(const struct topic *t)
+{
+    return u64_max(t->state.start, t->dropped_to);
+}
 
 /* Transactions will hold this back at the first offset of the oldest open one. */
 static inline u64 topic_stable_offset(const struct topic *t) { return t->state.end; }
@@ -101,6 +108,7 @@ MUST_USE err topic_list_offset(struct topic *t, const struct topic_list_offset *
 
 /* Advances the start offset, if `offset` is beyond it. */
 void topic_trim(struct topic *t, u64 offset);
+void topic_drop_files_before(struct topic *t, u64 offset); /* machine_files.drop_before */
 bool topic_trim_frees_file(const struct topic *t, u64 offset);
 u64 topic_bytes_from(const struct topic *t, u64 offset);      /* from the extent that holds it */
 u64 topic_retention_start(const struct topic *t, u64 now_ms); /* that the settings ask for */

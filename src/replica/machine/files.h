@@ -30,6 +30,11 @@ struct machine_files {
      * The first stands in for find_maintenance, and the second judges a client's write. */
     void (*find_space)(const struct machine *m, u64 now_us, struct buf *tick_body);
     bool (*frees_space)(const struct machine *m, const struct entry *e);
+    /* Committed entries have deleted all batches below this offset. */
+    u64 (*start)(const struct machine *m);
+    /* Another replica has reported `start`. This one, which is behind, drops its files below that
+     * to make room, and refuses reads of them. Nothing that is replicated changes. */
+    void (*drop_before)(struct machine *m, u64 start);
 
     /* Takes the first batch off *bytes, with all of it in out->head. False: they begin with no whole
      * batch. It is called on workers, for batches that go to another replica or come from one. */

@@ -18,15 +18,6 @@ static void note_progress(struct part *p, struct pull *pull)
     pull->ask_pause = ASK_AGAIN;
 }
 
-static void send_request(struct part *p, replica_id to, const struct records_request *r)
-{
-    struct buf *out = members_begin(p, to, &(struct frame){.type = FRAME_RECORDS_REQUEST});
-
-    if (!out) return;
-    records_request_encode(r, out);
-    p->host.peer_end(p->host.context);
-}
-
 void pull_begin(struct part *p, replica_id source, const struct records_request *opening)
 {
     struct pull *pull = &transfers_of(p)->pull;
@@ -94,6 +85,7 @@ void pull_on_reply(struct part *p, replica_id from, const struct records_reply *
                                                 : "the source cannot serve the range now");
     } else if (pull->state == PULL_ASKING) {
         pull->outline = outline;
+        pull->start = r->start;
         pull->state = PULL_OUTLINED;
     } else if (!mem_equal(&outline, &pull->outline, sizeof outline)) {
         fail(pull, "the source's files have changed"); /* a late request has opened it anew */
@@ -144,7 +136,7 @@ void pull_turn(struct part *p)
     } else if (p->now >= pull->progress_at + TRANSFER_TIMEOUT) {
         fail(pull, "the source does not answer");
     } else if (p->now >= pull->ask_at) {
-        send_request(p, pull->source, &pull->request);
+        transfers_send_request(p, pull->source, &pull->request);
         pull->ask_at = p->now + pull->ask_pause;
         pull->ask_pause = u64_min(2 * pull->ask_pause, TRANSFER_TIMEOUT / 2);
     }
@@ -166,9 +158,9 @@ void pull_end(struct part *p, enum segment_intake_end how)
     struct pull *pull = &p->transfers->pull;
 
     if (pull_is_for(p, RECORDS_FOR_REPAIR) && how != INTAKE_STOPPED)
-        send_request(p, pull->source,
-                     &(struct records_request){.transfer = pull->request.transfer,
-                                               .purpose = RECORDS_FINISHED});
+        transfers_send_request(p, pull->source,
+                               &(struct records_request){.transfer = pull->request.transfer,
+                                                         .purpose = RECORDS_FINISHED});
     if (pull->intake && how == INTAKE_INTERRUPTED) pull_keep_staged(p);
     if (how == INTAKE_TAKEN) p->transfers->discard_at = 0;
     segment_intake_end(pull->intake, how);

@@ -3,6 +3,8 @@
  * sender's rows and the new list of files in one step. */
 #include "replica/part/transfers.h"
 
+#include "replica/machine/files.h"
+
 struct staging {
     struct part *part;
     struct store_install *install;
@@ -26,18 +28,20 @@ static u64 end_of(const struct segment_list *l)
 }
 
 /* A replica that has applied what a recovery gave up has other batches at the same offsets. */
-static err choose_range(struct part *p, const struct segment_outline *source)
+static err choose_range(struct part *p, const struct pull *pull)
 {
+    const struct segment_outline *source = &pull->outline;
     struct segment_list own = {0};
 
     err e = files_read_list(p, &own);
     if (e) return e;
     u64 from = end_of(&own);
     segment_list_done(&own);
-    bool keeps_files = from > source->first && segment_outline_continues(source, from);
+    bool keeps_files = from > u64_max(source->first, pull->start) &&
+                       segment_outline_continues(source, from);
     if (!keeps_files || raft_is_abandoned(p->raft)) from = 0;
     /* Committed entries have made these obsolete, and the new files may need their space. */
-    segments_drop_before(p->files.segments, source->first);
+    p->machine->ops->files->drop_before(p->machine, pull->start);
     pull_copy(p, (struct segment_range){.from = from, .to = source->end});
     return OK;
 }
@@ -57,7 +61,7 @@ err refill_state(struct part *p)
     if (p->apply.applied > p->checkpoint.marker.index && !p->checkpoint.no_space)
         part_checkpoint(p);
     else if (!p->checkpoint.running && !p->failed)
-        p->failed = choose_range(p, &pull->outline);
+        p->failed = choose_range(p, pull);
     return ERR_WOULD_BLOCK;
 }
 

@@ -2,6 +2,8 @@
  * one checkpoint, so no compaction can remove a tombstone between two of them. */
 #include "replica/part/transfers.h"
 
+#include "replica/machine/files.h"
+
 struct serving { /* one transfer to one replica */
     struct list link;
     replica_id to;
@@ -118,11 +120,18 @@ static void send_reply(struct part *p, replica_id to, const struct records_reply
     p->stats.record_bytes_sent += r->batches.len;
 }
 
-static struct records_reply reply_of(const struct serving *s)
+/* A recovery has given up what an abandoned replica has applied. */
+static u64 start_of(const struct part *p)
+{
+    return raft_is_abandoned(p->raft) ? 0 : p->machine->ops->files->start(p->machine);
+}
+
+static struct records_reply reply_of(const struct part *p, const struct serving *s)
 {
     struct segment_outline o = segment_source_outline(s->source);
 
     return (struct records_reply){.transfer = s->transfer,
+                                  .start = start_of(p),
                                   .first = o.first,
                                   .end = o.end,
                                   .removed_to = o.removed_to,
@@ -135,6 +144,10 @@ void serve_on_request(struct part *p, replica_id from, const struct records_requ
     bool opens = r->purpose == RECORDS_FOR_REPAIR && !r->bytes_max;
     struct serving *s = serving_of(p, from, purpose);
 
+    if (r->purpose == RECORDS_START_ONLY) {
+        send_reply(p, from, &(struct records_reply){.start = start_of(p)});
+        return;
+    }
     if (s && s->transfer != r->transfer) {
         if (opens) serving_free(p, s);
         s = NULL;
@@ -151,7 +164,7 @@ void serve_on_request(struct part *p, replica_id from, const struct records_requ
     }
     s->asked_at = p->now;
     if (!r->bytes_max) {
-        struct records_reply reply = reply_of(s);
+        struct records_reply reply = reply_of(p, s);
         send_reply(p, from, &reply);
     } else if (!s->owes_reply) {
         u64 bytes = u64_min(r->bytes_max, transfers_piece_bytes(p));
@@ -162,7 +175,7 @@ void serve_on_request(struct part *p, replica_id from, const struct records_requ
 
 static void send_piece(struct part *p, struct serving *s)
 {
-    struct records_reply reply = reply_of(s);
+    struct records_reply reply = reply_of(p, s);
     struct segment_piece piece;
     u64 number;
 

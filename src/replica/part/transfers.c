@@ -38,6 +38,15 @@ u64 transfers_piece_bytes(const struct part *p)
     return p->options.snapshot_chunk_bytes * ARRAY_LEN(p->shipping.out->window);
 }
 
+void transfers_send_request(struct part *p, replica_id to, const struct records_request *r)
+{
+    struct buf *out = members_begin(p, to, &(struct frame){.type = FRAME_RECORDS_REQUEST});
+
+    if (!out) return;
+    records_request_encode(r, out);
+    p->host.peer_end(p->host.context);
+}
+
 void transfers_log(struct part *p, enum log_level level, const char *format, ...)
 {
     struct buf line = {0};
@@ -67,11 +76,13 @@ void transfers_turn(struct part *p)
         pull_turn(p);
     }
     repair_turn(p);
+    reclaim_turn(p);
 }
 
 nanos transfers_deadline(const struct part *p)
 {
-    return u64_min(u64_min(serve_deadline(p), pull_deadline(p)), repair_deadline(p));
+    return u64_min(u64_min(serve_deadline(p), pull_deadline(p)),
+                   u64_min(repair_deadline(p), reclaim_deadline(p)));
 }
 
 err transfers_on_frame(struct part *p, replica_id from, const struct frame *f, str body)
@@ -86,8 +97,12 @@ err transfers_on_frame(struct part *p, replica_id from, const struct frame *f, s
         return e;
     }
     err e = records_reply_decode(body, &reply);
-    if (!e && p->transfers) pull_on_reply(p, from, &reply);
-    return e;
+    if (e || !p->transfers) return e;
+    if (reply.transfer)
+        pull_on_reply(p, from, &reply);
+    else
+        reclaim_on_start(p, reply.start);
+    return OK;
 }
 
 void transfers_on_peer_lost(struct part *p, replica_id peer)

@@ -3,7 +3,8 @@
  * that it lacks, and installs rows and files together. A repair pulls a range in the same way.
  *
  *   transfers.c   entry points            serve.c    answers another replica's requests
- *   pull.c        receives one range      refill.c   of a snapshot      repair.c   of damaged files */
+ *   pull.c        receives one range      refill.c   of a snapshot      repair.c   of damaged files
+ *   reclaim.c     frees space on a follower with a full disk */
 #pragma once
 
 #include "replica/part/files.h"
@@ -27,6 +28,7 @@ struct pull { /* pull.c */
     replica_id source;
     struct records_request request; /* the next one, or the one that is unanswered */
     struct segment_outline outline;
+    u64 start; /* the source's, when it sent the outline */
     struct segment_range range;
     struct segment_intake *intake;
     bool has_resumed, has_piece;
@@ -39,8 +41,9 @@ struct pull { /* pull.c */
 
 struct transfers {
     struct list servings; /* serve.c */
-    struct pull pull; /* a replica receives one range at a time */
-    nanos discard_at; /* pull.c: staged files may be left, until then; 0: there are none */
+    struct pull pull;     /* a replica receives one range at a time */
+    nanos discard_at;     /* pull.c: staged files may be left, until then; 0: there are none */
+    nanos reclaim_at;     /* reclaim.c: the next request */
 
     struct {          /* repair.c */
         u64 from, to; /* to 0: no range is chosen */
@@ -84,6 +87,7 @@ void refill_end(struct part *p, bool is_installed);
 struct transfers *transfers_of(struct part *p); /* creates them */
 struct segment_user transfers_user(struct part *p);
 u64 transfers_piece_bytes(const struct part *p);
+void transfers_send_request(struct part *p, replica_id to, const struct records_request *r);
 void transfers_log(struct part *p, enum log_level level, const char *format, ...) PRINTF_LIKE(3, 4);
 
 /* shipping.c: so many bytes of a snapshot's batches have left. */
@@ -108,3 +112,8 @@ void pull_keep_staged(struct part *p); /* for a while, then they are deleted */
 /* repair.c */
 void repair_turn(struct part *p);
 nanos repair_deadline(const struct part *p);
+
+/* reclaim.c */
+void reclaim_turn(struct part *p);
+nanos reclaim_deadline(const struct part *p);
+void reclaim_on_start(struct part *p, u64 start);

@@ -18,7 +18,7 @@ err records_request_decode(str body, struct records_request *out)
     out->to = reader_u64(&r);
     out->bytes_max = reader_u32(&r);
     out->purpose = reader_u8(&r);
-    if (out->purpose < RECORDS_FOR_SNAPSHOT || out->purpose > RECORDS_FINISHED)
+    if (out->purpose < RECORDS_FOR_SNAPSHOT || out->purpose > RECORDS_START_ONLY)
         return ERR_MALFORMED;
     return out->from > out->to ? ERR_MALFORMED : reader_end(&r);
 }
@@ -27,6 +27,7 @@ void records_reply_encode(const struct records_reply *r, struct buf *out)
 {
     buf_append_u64(out, r->transfer);
     buf_append_u8(out, r->status);
+    buf_append_u64(out, r->start);
     buf_append_u64(out, r->first);
     buf_append_u64(out, r->end);
     buf_append_u64(out, r->removed_to);
@@ -45,6 +46,7 @@ err records_reply_decode(str body, struct records_reply *out)
 
     out->transfer = reader_u64(&r);
     out->status = reader_u8(&r);
+    out->start = reader_u64(&r);
     out->first = reader_u64(&r);
     out->end = reader_u64(&r);
     out->removed_to = reader_u64(&r);

@@ -10,6 +10,7 @@ enum records_purpose {
     RECORDS_FOR_SNAPSHOT = 1, /* `transfer` is the id of a snapshot that the source is sending */
     RECORDS_FOR_REPAIR = 2,   /* the receiver has chosen `transfer` */
     RECORDS_FINISHED = 3,     /* a repair needs no more; there is no reply */
+    RECORDS_START_ONLY = 4,   /* `transfer` is 0, and the reply has only `start` */
 };
 
 struct records_request {
@@ -29,6 +30,7 @@ enum records_status {
 struct records_reply {
     u64 transfer;
     u8 status;
+    u64 start;                          /* committed entries have deleted all records below it */
     u64 first, end, removed_to, layout; /* struct segment_outline; constant during a transfer */
     u64 from, next;                     /* the piece has all the source's batches in this range */
     u64 created_ms, appended_ms;        /* of the source's file that holds them */

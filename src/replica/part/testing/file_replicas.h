@@ -58,6 +58,20 @@ FAKE void replica_refilled(struct machine *m, u64 from)
     CONTAINER_OF(m, struct file_replica, machine)->refilled_from = from;
 }
 
+/* The test's retention drops whole files, and its compaction keeps the first batch. */
+FAKE u64 replica_start(const struct machine *m)
+{
+    const struct segment_list *l = segments_list(
+        CONTAINER_OF(m, struct file_replica, machine)->rig->segments);
+
+    return l->count ? l->files->first : 0;
+}
+
+FAKE void replica_drop_before(struct machine *m, u64 start)
+{
+    segments_drop_before(CONTAINER_OF(m, struct file_replica, machine)->rig->segments, start);
+}
+
 FAKE void replica_commit(struct store_install *in)
 {
     store_install_prepare(in);
@@ -98,7 +112,9 @@ FAKE void replica_restart(struct file_replica *r, enum fake_crash_mode mode)
 
 FAKE void replica_init(struct file_group *g, replica_id id, u64 seed)
 {
-    static const struct machine_files files = {.split = split_test_batch,
+    static const struct machine_files files = {.start = replica_start,
+                                               .drop_before = replica_drop_before,
+                                               .split = split_test_batch,
                                                .refilled = replica_refilled};
     static const struct machine_ops ops = {.files = &files};
     struct file_replica *r = &g->at[id - 1];
@@ -125,8 +141,8 @@ FAKE void replica_init(struct file_group *g, replica_id id, u64 seed)
                                  .log = group_ignore_log};
     p->machine = &r->machine;
     p->files.segments = r->rig->segments;
-    p->store = store_new(r->kvs,
-                         &(struct store_options){.part = SEGMENTS_RIG_PART, .memory_bytes_max = MIB});
+    p->store = store_new(
+        r->kvs, &(struct store_options){.part = SEGMENTS_RIG_PART, .memory_bytes_max = MIB});
     members_init(p);
     p->raft = raft_new(&p->options.raft);
     for (node_id node = 1; node <= REPLICAS; node++) raft_config_found(&members, node);
