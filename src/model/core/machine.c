@@ -3,6 +3,8 @@
 #include "base/assert.h"
 #include "base/mem.h"
 #include "model/core/core.h"
+#include "model/core/topic_settings.h"
+#include "model/core/topics.h"
 #include "replica/machine/machine.h"
 
 struct core_machine {
@@ -55,6 +57,24 @@ static bool newer(const struct machine *m, const struct entry *e, struct buf *na
     return true;
 }
 
+/* An operator makes room by deleting a topic, or by changing its retention. */
+static bool frees_space(const struct machine *m, const struct entry *e)
+{
+    const u64 retention = CORE_TOPIC_BIT(CORE_TOPIC_CLEANUP_POLICY) |
+                          CORE_TOPIC_BIT(CORE_TOPIC_RETENTION_MS) |
+                          CORE_TOPIC_BIT(CORE_TOPIC_RETENTION_BYTES);
+    struct core_topic_change change;
+    struct core_command cmd;
+
+    (void)m;
+    if (e->op != ENTRY_COMMAND || core_command_decode(e->body, &cmd)) return false;
+    if (cmd.op != CORE_TOPIC || core_topic_change_decode(cmd.key, &change)) return false;
+    if (change.action == CORE_TOPIC_DELETE) return true;
+    bool is_setting = change.action == CORE_TOPIC_ALTER || change.action == CORE_TOPIC_SET_DEFAULTS;
+    return is_setting && !change.partitions && !change.replicas &&
+           (change.set.is_set | change.unset) & retention;
+}
+
 /* Whoever reads wants to know how new the map is; the map itself is read where it lies. */
 static err read(struct machine *m, const struct entry *e, u64 now_us, u64 seed, struct buf *out,
                 bool *need_tick)
@@ -86,6 +106,7 @@ static const struct machine_ops core_ops = {
     .apply = apply,
     .newer = newer,
     .read = read,
+    .frees_space = frees_space,
 };
 
 struct machine *core_machine_new(struct core *core)

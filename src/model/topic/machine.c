@@ -284,7 +284,6 @@ static const struct machine_files topic_files = {
     .backup_head = topic_backup_head,
     .backup_type = TOPIC_RECORD_BATCHES,
     .find_space = find_space,
-    .frees_space = frees_space,
     .start = start,
     .drop_before = drop_before,
 };
@@ -308,6 +307,7 @@ static const struct machine_ops topic_ops = {
     .may_expire = may_expire,
     .find_maintenance = find_maintenance,
     .maintenance_due_us = maintenance_due_us,
+    .frees_space = frees_space,
     .bytes = bytes,
     .backup_begin = backup_begin,
     .backup_row = topic_backup_row,

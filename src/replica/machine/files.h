@@ -13,7 +13,6 @@
 
 #define MACHINE_OWN_ROW UINT32_MAX /* in place of a keyspace, for backup_row */
 
-struct entry;
 struct machine;
 struct segment_batch;
 struct segments;
@@ -27,9 +26,8 @@ struct machine_files {
     u64 (*turn)(struct machine *m, u64 now_us);
 
     /* While disks are full, the log's reserve takes only entries that let a replica delete a file.
-     * The first stands in for find_maintenance, and the second judges a client's write. */
+     * This stands in for find_maintenance, as machine_ops.frees_space judges a client's write. */
     void (*find_space)(const struct machine *m, u64 now_us, struct buf *tick_body);
-    bool (*frees_space)(const struct machine *m, const struct entry *e);
     /* Committed entries have deleted all batches below this offset. */
     u64 (*start)(const struct machine *m);
     /* Another replica has reported `start`. This one, which is behind, drops its files below that

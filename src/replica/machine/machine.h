@@ -213,6 +213,9 @@ struct machine_ops {
                              struct buf *tick_body);
     /* Before this time find_maintenance finds nothing, unless an entry is applied. Optional: 0. */
     u64 (*maintenance_due_us)(const struct machine *m);
+    /* The write lets replicas delete files, so it may use the log's reserve while disks are full.
+     * Optional: none does. */
+    bool (*frees_space)(const struct machine *m, const struct entry *e);
 
     /* ---- Limits of memory (machine/cache.h). Optional, all: there is none ---- */
 

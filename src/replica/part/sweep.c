@@ -124,11 +124,11 @@ void sweep_for_space(struct part *p)
 
 bool sweep_write_frees_space(const struct part *p, const struct rcbuf *entry)
 {
-    const struct machine_files *files = p->machine->ops->files;
+    const struct machine_ops *ops = p->machine->ops;
     struct entry e;
 
-    return files && files->frees_space && !entry_decode(rcbuf_str(entry), &e) &&
-           files->frees_space(p->machine, &e);
+    return ops->frees_space && !entry_decode(rcbuf_str(entry), &e) &&
+           ops->frees_space(p->machine, &e);
 }
 
 /* One entry is under way at a time, so maintenance takes its turns among the clients' writes. */
