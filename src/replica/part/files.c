@@ -3,7 +3,9 @@
 #include "replica/machine/files.h"
 #include "replica/part/files.h"
 
-#define LOOK_AGAIN (10 * NANOS_MS) /* a parked read may have found no room for its load */
+/* The pool does not wake a replica when other replicas give back the memory that a parked read or
+ * the next entry needs. */
+#define LOOK_AGAIN (10 * NANOS_MS)
 
 void files_attach(struct part *p)
 {
@@ -156,5 +158,6 @@ err files_turn(struct part *p, bool *more)
 nanos files_deadline(const struct part *p)
 {
     if (p->shipping.in.committing) return NANOS_NEVER;
-    return p->files.parked.count ? u64_min(p->files.due_at, p->now + LOOK_AGAIN) : p->files.due_at;
+    bool waits_for_pool = p->files.parked.count || p->apply.stalled;
+    return waits_for_pool ? u64_min(p->files.due_at, p->now + LOOK_AGAIN) : p->files.due_at;
 }
