@@ -229,6 +229,24 @@ TEST(pool, plain_files_and_those_of_an_old_key_are_copied_under_the_newest)
     keys_free(keys);
 }
 
+TEST(pool, a_plain_file_counts_until_the_checkpoint_that_replaces_it)
+{
+    struct segments_rig *r = segments_rig_new(1, NULL);
+    struct keys *keys = keys_new();
+
+    fill_files(r, 1, 20);
+    CHECK_OK(keys_add(keys, (const u8 *)"the first key has thirty-two b..", 0));
+    r->options.keys = keys;
+    segments_rig_restart(r, FAKE_LOSE);
+    for (u32 i = 0; i < 5; i++) pass_time(r, 1);
+    CHECK_EQ(segments_list(r->segments)->files->key_id, 1);
+    CHECK(is_plain_anywhere(r, 3));
+    CHECK_EQ(segment_pool_files_to_reseal(r->pool), 1);
+    reseal_all(r);
+    segments_rig_free(r);
+    keys_free(keys);
+}
+
 TEST(pool, a_start_keeps_the_keys_of_listed_files_from_being_pruned)
 {
     struct keys *keys = keys_new();
@@ -261,4 +279,5 @@ TEST_MAIN(RUN(pool, many_busy_replicas_stay_within_the_limits_of_memory_and_desc
           RUN(pool, a_file_that_is_missing_at_a_start_is_marked),
           RUN(pool, the_scrubber_finds_each_kind_of_damage_at_its_pace),
           RUN(pool, plain_files_and_those_of_an_old_key_are_copied_under_the_newest),
+          RUN(pool, a_plain_file_counts_until_the_checkpoint_that_replaces_it),
           RUN(pool, a_start_keeps_the_keys_of_listed_files_from_being_pruned))

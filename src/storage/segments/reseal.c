@@ -16,6 +16,15 @@ static bool is_complete(const struct segment_pool *pool)
     return !pool->disk.keys || pool->reseal.key_id == newest_key(pool);
 }
 
+/* These stay on the disk until the next checkpoint, and the last one may still need their keys. */
+static u32 old_dropped_files(const struct segments *s, u32 newest)
+{
+    u32 count = 0;
+
+    for (u32 i = 0; i < s->dropped_count; i++) count += s->dropped[i].key_id != newest;
+    return count;
+}
+
 u32 segment_pool_files_to_reseal(const struct segment_pool *pool)
 {
     u32 newest = newest_key(pool), count = 0;
@@ -25,7 +34,7 @@ u32 segment_pool_files_to_reseal(const struct segment_pool *pool)
     {
         const struct segments *s = CONTAINER_OF(l, struct segments, link);
         for (u32 i = 0; i < s->list.count; i++) count += s->list.files[i].key_id != newest;
-        count += s->dropped_count; /* the store's checkpoint may still need their keys */
+        count += old_dropped_files(s, newest);
     }
     return count;
 }
@@ -63,7 +72,7 @@ static bool reseal_one(struct segments *s, u32 newest)
         pool->reseal.began = pool->now;
         pool->reseal.next_at = NANOS_NEVER;
     }
-    return has_old;
+    return has_old || old_dropped_files(s, newest);
 }
 
 void reseal_turn(struct segment_pool *pool)

@@ -153,7 +153,8 @@ static void drop_files(struct segments *s, u32 from, u32 to, bool are_expired)
     load_forget(s, l->files[from].first, l->files[to - 1].end);
     queue_evict(s, l->files[to - 1].end);
     for (struct segment_file *f = l->files + from; f < l->files + to; f++) {
-        add_dropped(s, (struct dropped_file){f->number, f->count, .is_expired = are_expired});
+        add_dropped(
+            s, (struct dropped_file){f->number, f->count, f->key_id, .is_expired = are_expired});
         if (MUTANT(segment_deleted_before_checkpoint))
             segment_pool_delete(s->pool, segments_name(s, f->number));
         queue_drop_file(s, f->number);

@@ -22,6 +22,7 @@ struct block {
 struct dropped_file { /* no longer in the list, but perhaps in a checkpoint */
     u64 number;
     u32 extents;
+    u32 key_id;      /* 0 also for an orphan, whose key is unknown */
     bool is_frozen;  /* the running checkpoint does not list it */
     bool is_expired; /* nothing would be lost if it were deleted now: segments_free_space */
 };
