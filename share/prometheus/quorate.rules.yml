@@ -61,6 +61,18 @@ groups:
             Other nodes take over as leaders. Free space on the node's file system, and the node resumes automatically.
             Never delete files in the node's --dir.
 
+      - alert: QuorateSegmentDamaged
+        expr: quorate_segment_damaged_files > 0
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $labels.instance }} has not repaired {{ $value }} damaged files of topics"
+          description: >-
+            The node's log names the partition and the offsets, and says why the repair fails. Start the nodes of the
+            other replicas, or make room on this node's disk. If no replica has the records, restore the topic from a
+            backup, or give the records up with Kafka's DeleteRecords.
+
       - alert: QuorateReplicaBehind
         expr: quorate_replication_lag_seconds > 10
         for: 2m

@@ -45,6 +45,10 @@ tests:
         values: '0x60'
       - series: 'quorate_partitions_without_leader{job="quorate",instance="no-leader"}'
         values: '2x60'
+      - series: 'quorate_segment_damaged_files{job="quorate",instance="well"}'
+        values: '0x10 1x5 0x45'
+      - series: 'quorate_segment_damaged_files{job="quorate",instance="damaged"}'
+        values: '1x60'
       - series: 'quorate_disk_full{job="quorate",instance="full"}'
         values: '1x60'
       - series: 'quorate_replication_lag_seconds{job="quorate",instance="behind"}'
@@ -88,6 +92,8 @@ tests:
           - labels: 'ALERTS{alertname="QuoratePartitionsWithoutLeader",alertstate="firing",severity="critical",job="quorate",instance="no-leader"}'
             value: 1
           - labels: 'ALERTS{alertname="QuorateDiskFull",alertstate="firing",severity="critical",job="quorate",instance="full"}'
+            value: 1
+          - labels: 'ALERTS{alertname="QuorateSegmentDamaged",alertstate="firing",severity="critical",job="quorate",instance="damaged"}'
             value: 1
           - labels: 'ALERTS{alertname="QuorateReplicaBehind",alertstate="firing",severity="warning",job="quorate",instance="behind"}'
             value: 1
