@@ -10,14 +10,14 @@
 #define ROWS_MAX   4096
 #define ENTRY_KEYS 256 /* removed by one entry, between two others */
 #define ENTRY_BYTES                                                                                \
-    (32 * KIB)              /* of their names, but for the last: a log takes two values and a MiB */
-#define DENSE      16       /* one expired row in so many is worth to go on */
-#define WHILE      NANOS_MS /* looking at once, about; removing takes as long */
-#define SHARE_IDLE 3        /* one part in so many of the time goes into looking ... */
-#define SHARE_BUSY 12       /* ... and while others have something to do */
-#define BUSY       8        /* writes under way */
-#define JUMP_US    1000000  /* half of the shortest lease */
-#define OUTAGE     NANOS_SEC /* a look that is so late means that the node has not been running */
+    (32 * KIB)          /* of their names, but for the last: a log takes two values and a MiB */
+#define DENSE        16 /* one expired row in so many is worth to go on */
+#define WHILE        NANOS_MS  /* looking at once, about; removing takes as long */
+#define SHARE_IDLE   3         /* one part in so many of the time goes into looking ... */
+#define SHARE_BUSY   12        /* ... and while others have something to do */
+#define BUSY         8         /* writes under way */
+#define JUMP_US      1000000   /* half of the shortest lease */
+#define OUTAGE       NANOS_SEC /* a look that is so late means that the node has not been running */
 #define SLEEP_MAX_US ((u64)60 * 1000000) /* so that a step of the clock delays nothing for long */
 
 void sweep_look(struct part *p)
