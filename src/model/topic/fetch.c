@@ -23,6 +23,8 @@ static err take_run(struct fetching *f, const struct segment_run *run, struct bu
 {
     struct kafka_batch batch;
 
+    /* Growing batch by batch would copy the reply several times. */
+    if (run->end < f->end && run->batches.len >= f->room / 16) buf_reserve(out, f->room);
     for (str rest = run->batches; rest.len;) {
         if (kafka_batch_next(&rest, &batch)) return ERR_CORRUPT;
         u64 end = (u64)kafka_batch_last_offset(&batch) + 1;

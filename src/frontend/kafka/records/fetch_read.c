@@ -181,6 +181,7 @@ static void read_later(struct kafka_call *call, struct fetch_partition *p, str b
 static bool read_records(struct kafka_fetch *fetch, struct fetch_partition *p, struct partition *h)
 {
     struct kafka_call *call = fetch->call;
+    const struct kafka_fetch_request *asked = call->request;
     struct fetch_progress *at = &p->progress;
 
     while (!at->is_full && at->next_offset < at->offsets.end) {
@@ -199,6 +200,8 @@ static bool read_records(struct kafka_fetch *fetch, struct fetch_partition *p, s
                                                          fetch->bytes ? 0 : TOPIC_AT_LEAST_ONE);
         str body = kafka_topic_body(call, &request);
         if (at->source == FETCH_LEADER && read_direct(p, h, body)) continue;
+        /* The disk reads on while the client takes what there is. */
+        if (at->records.len && (i64)fetch->bytes >= asked->min_bytes) return false;
         at->reserved_bytes = (u32)size_max(room, 1);
         fetch->reserved_bytes += at->reserved_bytes;
         call->frontend->fetches->record_bytes += at->reserved_bytes;
