@@ -4,6 +4,7 @@ encryption, backups, and memory."""
 
 import json
 import os
+import shutil
 import struct
 import sys
 from concurrent.futures import ThreadPoolExecutor
@@ -14,86 +15,8 @@ from lib import kafka_wire
 from lib.kafka import EARLIEST, KafkaCluster, now_ms
 from lib.kafka_wire import Error
 from lib.report import Failed, expect, run_cases, wait_until
-
-MB = 10**6
-SECRET = b"a-value-that-no-file-may-show"
-SHORT_LOG = ["--value-max", "1MB", "--log-keep", "4MB", "--wal-segment", "4MB"]
-
-
-def equal(got, wanted, what=""):
-    expect(got == wanted, f"{what}: {got!s:.300}, not {wanted!s:.300}")
-
-
-def master_key(directory):
-    key = Path(directory, "master-key")
-    if not key.exists():
-        key.touch(0o600)
-        key.write_text(os.urandom(32).hex())
-    return ["--master-key-file", str(key)]
-
-
-def new_cluster(directory, name, *flags):
-    cluster = KafkaCluster(os.path.join(directory, name), flags=[*SHORT_LOG, *flags])
-    cluster.start()
-    return cluster
-
-
-def fill(cluster, topic, megabytes, partition=0):
-    """One batch of 250 KB many times. The copies differ in their offsets."""
-    batch = kafka_wire.batch([SECRET + os.urandom(25_000) for _ in range(10)], now_ms())
-    data = [{"name": topic, "partition_data": [{"index": partition, "records": batch}]}]
-    left = 4 * megabytes
-    while left:
-        with cluster.connect(cluster.partition_leader(topic, partition)) as c:
-            while left:
-                count = min(left, 8)
-                for _ in range(count):
-                    c.send("Produce", 9, acks=-1, timeout_ms=20000, topic_data=data)
-                replies = [c.receive().responses[0].partition_responses[0] for _ in range(count)]
-                left -= sum(not reply.error_code for reply in replies)
-                if any(reply.error_code for reply in replies):
-                    break
-
-
-def fetch_at(c, topic, offset, partition=0):
-    wanted = {"partition": partition, "fetch_offset": offset, "partition_max_bytes": 4 * MB}
-    reply = c.call("Fetch", 12, topics=[{"topic": topic, "partitions": [wanted]}])
-    return reply.responses[0].partitions[0]
-
-
-def replica_data(cluster, node, topic, offset=None):
-    """The batches of one replica as it serves them, a response at a time, up to the leader's end."""
-    offset = cluster.offset_at(topic, 0, EARLIEST) if offset is None else offset
-    end = cluster.offset_at(topic)
-    with cluster.connect(node) as c:
-        while offset < end:
-            data = wait_until(
-                lambda at=offset: fetch_at(c, topic, at).records,
-                lambda at=offset: f"node {node.id} serves {at}: {fetch_at(c, topic, at)}",
-            )
-            *_, last = kafka_wire.batches(data)
-            offset = last.base_offset + last.last_offset_delta + 1
-            yield data
-
-
-def replica_summary(cluster, node, topic):
-    return [
-        (b.base_offset, b.count, hash(b.payload))
-        for data in replica_data(cluster, node, topic)
-        for b in kafka_wire.batches(data)
-    ]
-
-
-def expect_equal_replicas(cluster, topic, *nodes):
-    first, *others = (replica_summary(cluster, node, topic) for node in nodes)
-    expect(first, "the topic has batches")
-    for node, summary in zip(nodes[1:], others):
-        equal(summary, first, f"the batches of node {node.id}")
-
-
-def follower_of(cluster, topic):
-    leader = cluster.partition_leader(topic)
-    return next(node for node in cluster.nodes if node is not leader)
+from lib.topics import (MB, SECRET, delete_records, equal, expect_equal_replicas, fill, follower_of,
+                        master_key, new_cluster, replica_data, replica_summary, segment_files)
 
 
 def restart_the_living(cluster):
@@ -104,10 +27,6 @@ def restart_the_living(cluster):
         node.start()
     cluster.wait_ready()
     cluster.wait_serving()
-
-
-def segment_files(node, suffix="seg"):
-    return sorted(Path(node.dir, "segments").glob(f"*.{suffix}"), key=lambda p: p.stat().st_mtime_ns)
 
 
 def expect_no_secret(cluster):
@@ -240,6 +159,39 @@ def moves(directory):
         expect_no_secret(cluster)
 
 
+def key_rotation(directory):
+    def segments_of(node):
+        return {path.name for path in segment_files(node)}
+
+    def wait_for_key(cluster, number):
+        for node in cluster.nodes:
+            wait_until(lambda n=node: n.metric("encryption_key") == number
+                       and not n.metric("encryption_files_left"), f"all files have key {number}", 0.1)
+
+    with new_cluster(directory, "rotation") as cluster:
+        cluster.create_topic("t", replicas=3, configs={"segment.bytes": MB})
+        fill(cluster, "t", 4)
+        cluster.stop_all()
+        expect(SECRET in segment_files(cluster.node(1))[0].read_bytes(), "the first files are plain")
+        plain = {node: segments_of(node) for node in cluster.nodes}
+        cluster.flags += master_key(directory)
+        cluster.start()
+        fill(cluster, "t", 1)
+        wait_for_key(cluster, 1)
+        for node in cluster.nodes:
+            wait_until(lambda n=node: not plain[n] & segments_of(n), "the plain files are deleted")
+        cluster.quorate("encryption", "rotate")
+        fill(cluster, "t", 1)
+        wait_for_key(cluster, 2)
+        for _ in range(2):  # the first start removes the old key
+            cluster.kill_all()
+            cluster.start()
+            expect_equal_replicas(cluster, "t", *cluster.nodes)
+        for node in cluster.nodes:
+            equal(node.metric("segment_repairs_total"), 0, "repairs")
+            expect(all(SECRET not in path.read_bytes() for path in segment_files(node)), "encrypted")
+
+
 # ---- repair ----
 
 
@@ -261,7 +213,7 @@ def repair(directory):
         for node in cluster.nodes:
             node.terminate()
         for node in cluster.nodes:  # no replica is whole, and the first file is damaged on two
-            files = sorted(segment_files(node), key=lambda p: int(p.stem.split("-")[1]))
+            files = segment_files(node)
             flip_byte(files[node.id // 3], 400_000 * node.id)
             files[1 + node.id].unlink()
             os.truncate(files[5 + node.id], 300_000)
@@ -273,6 +225,36 @@ def repair(directory):
             received = node.metric("segment_received_bytes_total") / MB
             expect(received < 12, f"node {node.id} receives {received} MB for three files")
         cluster.produce("t", 0, ["more"])
+        expect_equal_replicas(cluster, "t", *cluster.nodes)
+
+
+def scrub(directory):
+    """No client reads the damaged replica. The first round begins a minute after the start."""
+    with new_cluster(directory, "scrub", "--checkpoint-every", "1s") as cluster:
+        cluster.create_topic("t", replicas=3, configs={"segment.bytes": 2 * MB})
+        fill(cluster, "t", 8)
+        node = follower_of(cluster, "t")
+        node.terminate()
+        damaged = segment_files(node)[0]
+        flip_byte(damaged, 1_000_000)
+        node.start()
+        cluster.wait_ready()
+        wait_until(lambda: node.metric("segment_repairs_total"), "a repair", 0.5, watchdog=240)
+        equal(node.metric("segment_reads_total"), 0, "reads for requests")
+        wait_until(lambda: not damaged.exists(), "the damaged file is deleted")
+        equal(node.metric("segment_damaged_files"), 0)
+        expect_equal_replicas(cluster, "t", *cluster.nodes)
+
+
+def lost_directory(directory):
+    with new_cluster(directory, "lost-directory") as cluster:
+        cluster.create_topic("t", replicas=3, configs={"segment.bytes": MB})
+        fill(cluster, "t", 6)
+        node = cluster.partition_leader("t")
+        node.terminate()
+        shutil.rmtree(Path(node.dir, "segments"))
+        cluster.start()
+        wait_until(lambda: not node.metric("segment_damaged_files"), "all files are repaired")
         expect_equal_replicas(cluster, "t", *cluster.nodes)
 
 
@@ -327,6 +309,14 @@ def committed(cluster, group):
             for t in reply.topics for p in t.partitions}
 
 
+def new_producer(cluster):
+    def ask():
+        reply = cluster.call("InitProducerId", 4, transactional_id=None)
+        return not reply.error_code and reply
+
+    return wait_until(ask, "a producer id", 0.05).producer_id
+
+
 def settings_of(cluster, topic):
     reply = cluster.call("DescribeConfigs", 4, resources=[
         {"resource_type": 2, "resource_name": topic, "configuration_keys": None}])
@@ -342,13 +332,6 @@ def describe(cluster, topic):
     return found.topic_id, settings_of(cluster, topic), partitions
 
 
-def delete_records(cluster, topic, offset):
-    request = [{"name": topic, "partitions": [{"partition_index": 0, "offset": offset}]}]
-    _, reply = cluster.ask_leader(topic, 0, lambda node: cluster.call(
-        "DeleteRecords", 2, at=node, topics=request, timeout_ms=20000).topics[0].partitions[0])
-    equal(reply.low_watermark, offset)
-
-
 def backup(directory):
     keys = [*master_key(directory), "--keys", os.path.join(directory, "backup.keys")]
     path, topics = os.path.join(directory, "backup"), ("default", "table", "l" * 249)
@@ -361,7 +344,7 @@ def backup(directory):
         source.nodes[0].client().must("SET", "key", "beside a topic of the same name")
         fill(source, "default", 6)
         delete_records(source, "default", 15)  # inside a batch
-        producer = source.call("InitProducerId", 4, transactional_id=None).producer_id
+        producer = new_producer(source)
         sent = kafka_wire.batch(["once"], now_ms(), producer, 0, 0)
         equal(source.produce("default", 2, sent), 0)
         for i in range(30):
@@ -393,6 +376,7 @@ def backup(directory):
         equal(committed(target, "readers"), {"default": (100, -1, "note"), "table": (28, -1, "note")})
         equal(target.produce("default", 2, sent), 0, "a repeated batch")
         equal(target.produce("default", 2, ["next"]), 1)
+        expect(new_producer(target) != producer, "a new producer gets the id of a restored one")
         equal(target.produce("default", 1, ["first"]), 0)
         batch_epoch = struct.unpack_from(">i", target.try_fetch("table", 0, 0).records, 12)[0]
         expect(batch_epoch <= target.topic_metadata("table").partitions[0].leader_epoch, "epochs")
@@ -461,6 +445,9 @@ if __name__ == "__main__":
             ("an encrypted transfer resumes after a crash on either side", resume),
             ("a replica that was away longer than delete.retention.ms revives no key", tombstones),
             ("replicas move and a wiped node is refilled, while retention runs", moves),
+            ("plain segment files are encrypted, and a new key replaces the old", key_rotation),
+            ("scrubbing repairs a damaged file that nobody reads", scrub),
+            ("a node that has lost all segment files gets them back", lost_directory),
             ("damaged, short and missing files are repaired, and never served", repair),
             ("an extent without a second copy is an error, also for a backup", lost_extent),
             ("a restore brings back topics, producers and committed offsets", backup),
