@@ -10,6 +10,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.browser import Browser
 from lib.cluster import LONG_REQUEST_TIMEOUT, ROOT, Node
 from lib.etcd import EtcdApiCluster, b64
+from lib.kafka import KafkaCluster
 from lib.report import WATCHDOG, Suite, expect, wait_until
 
 
@@ -27,6 +28,19 @@ class Sources:
 
 def page_of(node: Node) -> str:
     return f"http://{node.host}:{node.admin_port}"
+
+
+def topics(browser: Browser, directory: str) -> None:
+    with KafkaCluster(directory, flags=["--memory", "128MB", *LONG_REQUEST_TIMEOUT]) as cluster:
+        cluster.start()
+        cluster.create_topic("events", 2)
+        cluster.create_topic("lone", replicas=1)
+        cluster.produce("events", 1, ["x"] * 9)
+        cluster.commit("<b>slow</b>", "events", {0: 0, 1: 2})
+        browser.does("topics", page_of(cluster.node(1)))
+        holder = cluster.partition_leader("lone")
+        holder.kill9()
+        browser.does("leaderless_topic", page_of(next(n for n in cluster.nodes if n is not holder)))
 
 
 def main() -> None:
@@ -76,6 +90,8 @@ def main() -> None:
             browser.does("login", page_of(one))
         with suite.case("an expiry time that the node refuses to tell is shown as unknown"):
             browser.does("expiry", page_of(one), "bob", "secret")
+    with suite.case("topics are shown with their state, offsets and consumer lag"):
+        topics(browser, f"{suite.dir}/topics")
     with suite.case("the page in the program is what its sources give"):
         sources.judge()
     sys.exit(suite.finish())

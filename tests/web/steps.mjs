@@ -169,6 +169,36 @@ const steps = {
     await shoot("etcd-keys");
   },
 
+  /** Topic events has nine records in partition 1, of which a group has read two. Topic lone has one replica. */
+  async topics() {
+    await page.goto(origin);
+    const topics = page.getByRole("region", { name: "Topics" });
+    await reads(topics.getByRole("row", { name: /^events/ }), /available\s+[\d.]+\s+9\s+\d+ B\s+retention\.ms\s+2/);
+    const events = page.getByRole("region", { name: "Topic events" });
+    await reads(events.getByRole("table", { name: "Consumer groups" }), /<b>slow<\/b>\s+Empty\s+0\s+7\s+partition 1, by 7/);
+    await reads(events.getByRole("table", { name: "Partitions" }), /1\s+node \d\s+0\s+9\s+\d+ B\s+retention\.ms/);
+    await counts(page.getByText("topic:lone stops", { exact: true }), 1, "the node with the only replica");
+    assert.doesNotMatch(await page.getByRole("region", { name: "Keyspaces" }).innerText(), /events/);
+    await shoot("topics");
+    await fits("topics");
+    await topics.getByRole("button", { name: "lone" }).click();
+    await page.getByRole("region", { name: "Topic lone" }).getByText("No consumer group has committed an offset.").waitFor();
+    for (const node of [1, 2]) await page.getByLabel(`Cut off node ${node}`).check();
+    await reads(topics.getByRole("row", { name: /^events/ }), /nothing\s+reads and writes/);
+    await page.goto(`${origin}/#/keys`);
+    assert.deepEqual(await page.getByRole("combobox", { name: "Keyspace" }).getByRole("option").allInnerTexts(), ["default"]);
+  },
+
+  /** The only replica of topic lone is down. */
+  async leaderless_topic() {
+    await page.goto(origin);
+    const topics = page.getByRole("region", { name: "Topics" });
+    await reads(topics.getByRole("row", { name: /^lone/ }), /unavailable/);
+    await topics.getByRole("button", { name: "lone" }).click();
+    await reads(page.getByRole("region", { name: "Topic lone" }), /unknown\s+unknown\s+unknown/);
+    await shoot("topic-down");
+  },
+
   /** This user may not run PTTL. */
   async expiry(user, password) {
     await page.goto(`${origin}/#/keys`);
