@@ -22,6 +22,7 @@ enum chance {
     CHANCE_DATAGRAMS,
     CHANCE_ETCD,
     CHANCE_CATCH_UP,
+    CHANCE_KAFKA,
     CHANCE_COUNT,
 };
 

@@ -39,9 +39,13 @@ bool churn_has_no_leader(const struct world *w, str key)
 
 u32 churn_keyspaces_made(const struct core *map)
 {
-    u32 count;
-    (void)core_keyspaces(map, &count);
-    return count - 2; /* the core's and the default one */
+    u32 count, made = 0;
+    const struct core_keyspace *const *all = core_keyspaces(map, &count);
+
+    for (u32 i = 0; i < count; i++)
+        made += all[i]->settings[CORE_MODEL] != CORE_MODEL_TOPIC &&
+                all[i]->settings[CORE_MODEL] != CORE_MODEL_COORDINATOR;
+    return made - 2; /* the core's and the default one */
 }
 
 /* Only keys that expire may go, and no history has any of those: workload/spread.c writes them. */

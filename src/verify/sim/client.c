@@ -125,7 +125,8 @@ static void dial(struct client *c)
     struct world *w = c->host->world;
 
     do {
-        c->node = 1 + (u32)prng_below(&c->chance, w->nodes);
+        c->node = c->next_node ? c->next_node : 1 + (u32)prng_below(&c->chance, w->nodes);
+        c->next_node = 0;
     } while (c->node == w->avoided);
     c->link = CLIENT_DIALLING;
     buf_clear(&c->stream.in);

@@ -58,6 +58,7 @@ struct client {
     struct stream stream;
     enum { CLIENT_DOWN, CLIENT_DIALLING, CLIENT_UP, CLIENT_CLOSING } link;
     u32 node; /* connected to */
+    u32 next_node; /* of the next dial; 0: any */
     u32 db;   /* selected on this connection */
     bool has_user; /* this connection has logged in */
     bool keeps_user; /* it owns a session, so its next connection is that of the same user */

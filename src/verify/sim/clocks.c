@@ -4,7 +4,6 @@
 
 #define PPM 1000000
 #define WALL_STEADIER 50 /* somebody disciplines it: of the monotonic clock's drift so little is left over time */
-#define WALL_START_US 1700000000000000ull
 
 static i64 signed_draw(struct prng *p, u64 max)
 {

@@ -5,6 +5,8 @@
 #include "base/prng.h"
 #include "base/types.h"
 
+#define WALL_START_US 1700000000000000ull /* the true unix time at which a world starts */
+
 struct clocks {
     nanos mono_base;
     i64 drift_ppm;     /* of the monotonic clock without skew_ppm, and for a small part of the wall clock */

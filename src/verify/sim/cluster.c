@@ -8,6 +8,7 @@
 #include "verify/sim/etcd/etcd.h"
 #include "verify/sim/faults.h"
 #include "verify/sim/host.h"
+#include "verify/sim/kafka/kafka.h"
 #include "verify/sim/levels.h"
 #include "verify/sim/lock_ages.h"
 #include "verify/sim/members.h"
@@ -109,11 +110,12 @@ void cluster_make_clients(struct world *w)
 {
     if (w->swarm)
         swarm_make_clients(w);
-    else if (w->options->etcd && !w->options->workloads) /* the first client reads the Redis keys at the end */
+    else if ((w->options->etcd || w->options->kafka) && !w->options->workloads) /* the first client reads the Redis keys at the end */
         w->clients[w->client_count++] = client_new(w, 1, &workload_registers, 100 * NANOS_MS);
     else
         choose_clients(w);
     if (w->options->etcd) sim_etcd_make_clients(w);
+    if (w->options->kafka) sim_kafka_make_clients(w);
     for (u32 i = 0; i < w->nodes; i++) w->hosts[i]->config.open_kvs_context = w->hosts[i]->engine;
 }
 

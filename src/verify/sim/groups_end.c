@@ -4,7 +4,6 @@
 #include "verify/sim/groups_internal.h"
 
 #include "base/mem.h"
-#include "model/mvcc/machine.h"
 #include "verify/sim/churn.h"
 #include "verify/sim/sides.h"
 #include "verify/sim/swarm/ledgers.h"
@@ -180,11 +179,21 @@ bool groups_converged(const struct world *w, char *why, size_t size)
 
 /* ---- the states ---- */
 
+static enum replica_machine machine_of(const struct world *w, u64 part)
+{
+    const struct core *map = churn_map(w);
+    const struct core_part *p = core_part(map, part);
+    const struct core_keyspace *k = p ? core_keyspace(map, p->keyspace) : NULL;
+
+    return k ? (enum replica_machine)core_keyspace_model(k)->machine : REPLICA_REDIS;
+}
+
 static void compare_group(struct world *w, struct group *g)
 {
     u64 first = 0, digest;
     u32 seen = 0;
-    bool by_key = false, is_mvcc = false;
+    bool by_key = false;
+    struct env *env = NULL;
 
     for (u32 i = 0; i < g->seat_count && !w->stopped; i++) {
         struct seat *s = g->seats[i];
@@ -195,12 +204,12 @@ static void compare_group(struct world *w, struct group *g)
         }
         if (seen++ == 0) first = digest;
         by_key = part_span(s->part) && part_span(s->part)->by_key;
-        is_mvcc = mvcc_machine_stats(part_machine(s->part), &(struct mvcc_stats){0});
+        env = &seat_host(s)->env;
         if (digest != first) group_say(s, "differs from others in its state at rest");
     }
     world_trace(w, first);
     struct witness_log log = {
-        .part = g->part, .is_mvcc = is_mvcc, .by_key = by_key,
+        .part = g->part, .machine = machine_of(w, g->part), .env = env, .by_key = by_key,
         .entries = g->entries, .count = g->count, .bytes = &g->bytes, .digest = first};
     if (seen && !w->stopped && g->part != PART_CORE && !g->inherited && !g->reshaped)
         witness_run(w, &log);

@@ -9,6 +9,7 @@
 #include "verify/sim/etcd/etcd.h"
 #include "verify/sim/faults.h"
 #include "verify/sim/host.h"
+#include "verify/sim/kafka/kafka.h"
 #include "verify/sim/net.h"
 #include "verify/sim/levels.h"
 #include "verify/sim/observe.h"
@@ -93,6 +94,7 @@ static void fire_start(struct world *w, void *context, u64 number)
     h->config.pid = 1000 * h->id + h->boot;
     settings_at_start(h);
     if (w->options->etcd) sim_etcd_configure(h);
+    if (w->options->kafka) sim_kafka_configure(h);
     h->in_turn = true;
     h->ahead = 0;
     reactors_begin(h);

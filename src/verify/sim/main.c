@@ -6,6 +6,7 @@
 #include "base/str.h"
 #include "verify/sim/commit.h"
 #include "verify/sim/etcd/etcd.h"
+#include "verify/sim/kafka/kafka.h"
 #include "verify/sim/run.h"
 #include "verify/sim/swarm/swarm.h"
 
@@ -33,7 +34,7 @@ struct totals {
     nanos simulated;
     u64 deaths[STEP_PLACES]; /* steps.h */
     struct feature_pairs pairs;
-    u64 etcd[ETCD_COVERED_COUNT];
+    u64 etcd[ETCD_COVERED_COUNT], kafka[KAFKA_COVERED_COUNT];
 };
 
 static bool choose_mutant(const char *name)
@@ -82,6 +83,7 @@ static void print_replay(const struct sim_options *o, u64 seed)
     else if (o->swarm) printf(" --swarm");
     else if (o->cluster) printf(o->memory ? " --memory" : o->eventual ? " --eventual" : o->upgrade ? " --upgrade" : o->past ? " --past" : o->transactions ? " --transactions" : " --cluster");
     if (o->etcd) printf(" --etcd");
+    if (o->kafka) printf(" --kafka");
     if (o->plain) printf(" --plain");
     if (o->nodes) printf(" --nodes %u", o->nodes);
     if (o->reactors) printf(" --reactors %u", o->reactors);
@@ -105,6 +107,7 @@ static void report(const struct sim_options *o, const struct run_result *r, stru
     t->simulated += r->simulated;
     for (u32 i = 0; i < STEP_PLACES; i++) t->deaths[i] += r->deaths[i];
     for (u32 i = 0; i < ETCD_COVERED_COUNT; i++) t->etcd[i] += r->etcd[i];
+    for (u32 i = 0; i < KAFKA_COVERED_COUNT; i++) t->kafka[i] += r->kafka[i];
     feature_pairs_add(&t->pairs, r->reached);
     fputs(r->text, stdout);
     if (r->violations) print_replay(o, r->seed);
@@ -257,6 +260,7 @@ int sim_main(int argc, char **argv)
                (unsigned long long)t.merges, (unsigned long long)t.moves);
     if (o.transactions) steps_tell(t.deaths);
     if (o.etcd || t.etcd[ETCD_COVERED_REVISIONS]) sim_etcd_print_coverage(t.etcd);
+    if (o.kafka || t.kafka[KAFKA_COVERED_RECORDS]) sim_kafka_print_coverage(t.kafka);
     if (o.swarm) feature_pairs_print(&t.pairs);
     printf("%llu seeds, simulated %llus, %llu operations checked, %llu faults, %llu violations\n",
            (unsigned long long)t.seeds, (unsigned long long)(t.simulated / NANOS_SEC),

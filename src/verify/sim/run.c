@@ -11,6 +11,7 @@
 #include "verify/sim/etcd/etcd.h"
 #include "verify/sim/faults.h"
 #include "verify/sim/groups.h"
+#include "verify/sim/kafka/kafka.h"
 #include "verify/sim/lock_ages.h"
 #include "verify/sim/net.h"
 #include "verify/sim/observe.h"
@@ -251,6 +252,7 @@ static void run_phases(struct world *w)
                         (unsigned long long)(TOGETHER_MAX / NANOS_SEC));
     if (!w->stopped && w->etcd && o->mode != SIM_SAFETY && !o->past) sim_etcd_check_liveness(w, calm_at + RECOVERY);
     if (!w->stopped && w->etcd) sim_etcd_finish(w);
+    if (!w->stopped && w->kafka) sim_kafka_finish(w);
     if (!w->stopped) audit(w);
     if (!run_until(w, w->cluster ? CONVERGE_CLUSTER_MAX : CONVERGE_MAX, observe_converged)) {
         describe_nodes(w, nodes, sizeof nodes);
@@ -266,6 +268,7 @@ static void run_phases(struct world *w)
     if (faults_skew_clocks(w)) forget_reads(w, healed_at);
     standstill_forget_reads(w);
     if (w->etcd) sim_etcd_forget_reads(w, healed_at + RECOVERY);
+    if (w->kafka) sim_kafka_forget_reads(w, healed_at + RECOVERY);
 }
 
 static void write_history(const struct world *w)
@@ -303,6 +306,7 @@ void run_end(struct world *w)
         }
     net_free(w->net);
     sim_etcd_free(w);
+    sim_kafka_free(w);
     for (u32 i = 0; i < w->host_count; i++) host_free(w->hosts[i]);
     for (u32 i = 0; i < w->client_count; i++) client_free(w->clients[i]);
     http_client_free(w->http_client);
@@ -331,7 +335,7 @@ static void make_cluster(struct world *w)
         w->founders = (u32)u64_min(most, o->founders ? o->founders : prng_between(p, least, 5));
         return;
     }
-    if (o->etcd) { /* some nodes have no replica of the keyspace */
+    if (o->etcd || o->kafka) { /* some nodes have no replica of the keyspace */
         w->nodes = o->nodes ? o->nodes : (u32)prng_between(p, 3, 5);
         w->founders = (u32)u64_min(u64_min(w->nodes, WORLD_VOTERS_MAX), o->founders ? o->founders : prng_between(p, 3, 4));
         return;
@@ -381,8 +385,9 @@ void run_seed(const struct sim_options *options, u64 seed, struct run_result *ou
     if (options->history_path) write_history(w);
     findings_init(&f);
     check_history(w->history, &f);
-    u64 etcd[ETCD_COVERED_COUNT] = {0};
+    u64 etcd[ETCD_COVERED_COUNT] = {0}, kafka[KAFKA_COVERED_COUNT] = {0};
     if (w->etcd && !w->stopped) sim_etcd_check(w, &f, etcd);
+    if (w->kafka) sim_kafka_check(w, &f, kafka); /* its rules hold for any prefix of a run */
     *out = (struct run_result){.seed = seed,
                                .trace_hash = w->trace_hash,
                                .events = w->events,
@@ -395,6 +400,7 @@ void run_seed(const struct sim_options *options, u64 seed, struct run_result *ou
                                .undecided = f.undecided,
                                .simulated = w->now};
     mem_copy(out->etcd, etcd, sizeof etcd);
+    mem_copy(out->kafka, kafka, sizeof kafka);
     if (w->swarm) out->reached = w->swarm->reached;
     if (w->steps) mem_copy(out->deaths, steps_deaths(w->steps), sizeof out->deaths);
     tell(w, &f, out);

@@ -5,10 +5,14 @@
 #include "verify/sim/observe_internal.h"
 
 #include "base/hash.h"
+#include "model/coordinator/machine.h"
 #include "model/kv/redis/machine.h"
 #include "model/mvcc/machine.h"
+#include "model/topic/machine.h"
+#include "replica/machine/files.h"
 #include "replica/part/session.h"
 #include "server/node/node_calls.h"
+#include "storage/segments/segments.h"
 #include "verify/sim/groups.h"
 
 #define WITNESS_TURN_STEPS 1111
@@ -20,6 +24,8 @@ struct replay {
     struct machine *machine;
     struct kv *kv; /* the machine's */
     struct session_table *sessions;
+    struct segment_pool *pool; /* of a topic. It gets no turn, so the batches stay in memory */
+    struct segments *segments;
 };
 
 struct ending { /* of an entry that the log ended (part/work.c) */
@@ -56,7 +62,7 @@ static err replay_work(struct replay *r, const struct witness_log *log, const st
     struct ending ending;
     err failed = OK;
 
-    if (!ops->works(r->machine, &w)) return OK;
+    if (!ops->works || !ops->works(r->machine, &w)) return OK;
     bool ends = find_ending(log, index, w.steps_max, &ending);
     ops->work_allow(r->machine, ends ? ending.steps : UINT64_MAX);
     for (; !failed && ops->works(r->machine, &w); failed = ops->apply(r->machine, e, index, reply))
@@ -129,6 +135,7 @@ static bool replay_entry(struct world *w, struct replay *r, const struct witness
 
     str bytes = str_from(buf_bytes(log->bytes) + c->at, c->bytes);
     if (bytes.len == 0 || entry_decode(bytes, &e)) return true; /* a no-op or a configuration */
+    e.term = c->term;
     buf_clear(reply);
     if (replay_one(r, log, &e, index, reply, &ran)) {
         world_violation(w, "partition %llu: the entry at index %llu cannot be applied again", part, at);
@@ -145,10 +152,36 @@ static bool replay_entry(struct world *w, struct replay *r, const struct witness
     return true;
 }
 
+static struct machine *new_topic_machine(struct replay *r, const struct witness_log *log)
+{
+    const struct segment_pool_options options = {.extent_bytes = 64 * KIB, .write_bytes = 64 * KIB};
+    struct machine *m = topic_machine_new(&(struct topic_options){0});
+    err failed = segment_pool_open(log->env, &options, &r->pool);
+
+    assert(!failed);
+    r->segments = segments_new(r->pool, log->part, 0);
+    m->ops->files->attach(m, r->segments);
+    return m;
+}
+
+static struct machine *new_machine(struct replay *r, const struct witness_log *log,
+                                   const struct kv_options *ko)
+{
+    /* It pauses at other keys than the replicas. */
+    const struct mvcc_options mo = {.keyspace_first = ko->keyspace_first, .turn_rows = 1};
+
+    switch (log->machine) {
+    case REPLICA_MVCC: return mvcc_machine_new(r->store, &mo);
+    case REPLICA_TOPIC: return new_topic_machine(r, log);
+    case REPLICA_COORDINATOR: return coordinator_machine_new(r->store, ko->keyspace_first);
+    default: return kv_machine_new(kv_new(r->store, ko));
+    }
+}
+
 void witness_run(struct world *w, const struct witness_log *log)
 {
     struct replay r = {.image = kvs_image_new()};
-    struct store_options so = {.part = log->part, .by_key = log->by_key || log->is_mvcc, .memory_bytes_max = 1024 * MIB};
+    struct store_options so = {.part = log->part, .by_key = log->by_key || log->machine != REPLICA_REDIS, .memory_bytes_max = 1024 * MIB};
     struct kv_options ko = {.span.by_key = log->by_key,
                             .value_bytes_max = w->hosts[0]->config.value_bytes_max,
                             .step_budget = w->hosts[0]->config.entry_steps,
@@ -163,8 +196,7 @@ void witness_run(struct world *w, const struct witness_log *log)
     so.keyspace_count = ko.keyspace_count;
     r.kvs = kvs_memory_open(r.image);
     r.store = store_new(r.kvs, &so);
-    struct mvcc_options mo = {.keyspace_first = ko.keyspace_first, .turn_rows = 1}; /* it pauses at other keys */
-    r.machine = log->is_mvcc ? mvcc_machine_new(r.store, &mo) : kv_machine_new(kv_new(r.store, &ko));
+    r.machine = new_machine(&r, log, &ko);
     r.kv = kv_machine_kv(r.machine);
     r.sessions = session_table_new();
     for (u64 index = 1; index <= log->count && well; index++) well = replay_entry(w, &r, log, index, &reply);
@@ -172,7 +204,9 @@ void witness_run(struct world *w, const struct witness_log *log)
         world_violation(w, "partition %llu: replaying the log from its beginning ends in another state than the replicas'",
                         (unsigned long long)log->part);
     session_table_free(r.sessions);
+    segments_free(r.segments);
     r.machine->ops->free(r.machine);
+    segment_pool_free(r.pool);
     store_free(r.store);
     r.kvs->ops->close(r.kvs);
     kvs_image_free(r.image);
@@ -201,6 +235,7 @@ void observe_final(struct world *w)
     }
     world_trace(w, first);
     struct witness_log log = {.part = PART_DEFAULT,
+                              .machine = REPLICA_REDIS,
                               .entries = w->observer->entries,
                               .count = w->observer->count,
                               .bytes = &w->observer->bytes,

@@ -3,7 +3,10 @@
 #pragma once
 
 #include "base/buf.h"
+#include "replica/machine/machine_kind.h"
 #include "verify/sim/world.h"
+
+struct env;
 
 struct logged { /* what the first replica to apply an index saw there */
     u64 term, entry_hash, reply_hash;
@@ -13,7 +16,8 @@ struct logged { /* what the first replica to apply an index saw there */
 
 struct witness_log {
     u64 part;
-    bool is_mvcc; /* else a Redis machine ran it */
+    enum replica_machine machine;
+    struct env *env; /* of a replica; a topic's machine needs one, and writes nothing to it */
     bool by_key; /* its rows are in the order of their keys */
     const struct logged *entries; /* by index - 1 */
     u64 count;

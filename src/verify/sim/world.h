@@ -7,7 +7,7 @@
 #include "verify/sim/heap.h"
 #include "verify/sim/options.h"
 
-#define WORLD_HOSTS_MAX 48
+#define WORLD_HOSTS_MAX 64
 #define WORLD_NODES_MAX 15
 #define WORLD_VOTERS_MAX 7 /* of a group: more nodes need a cluster */
 #define WORLD_VIOLATIONS_MAX 8
@@ -27,6 +27,7 @@ struct client;
 struct swarm;
 struct http_client;
 struct sim_etcd;
+struct sim_kafka;
 
 struct world {
     const struct sim_options *options;
@@ -54,6 +55,7 @@ struct world {
     struct swarm *swarm; /* owned; NULL without --swarm */
     struct http_client *http_client; /* the same */
     struct sim_etcd *etcd; /* owned; NULL without etcd clients */
+    struct sim_kafka *kafka; /* owned; NULL without Kafka clients */
     struct history *history;
     struct client *clients[WORLD_HOSTS_MAX];
     u32 client_count;

@@ -38,6 +38,7 @@ static const struct {
     [FEATURE_SMALL_LIMITS] = {"small-limits", 40},
     [FEATURE_NO_REPLICA] = {"no-replica", 100}, /* clients connect to any node */
     [FEATURE_ETCD] = {"etcd", 35},
+    [FEATURE_KAFKA] = {"kafka", 30},
 };
 
 u32 feature_count(void)

@@ -36,6 +36,8 @@ enum feature {
     FEATURE_NO_REPLICA,
     /* A keyspace with model=etcd, and the clients of etcd/. */
     FEATURE_ETCD,
+    /* Topics, and the clients of kafka/. */
+    FEATURE_KAFKA,
     /* The rows of workload/table.c follow. */
     FEATURE_WORKLOADS,
     FEATURES_MAX = 64,

@@ -48,16 +48,20 @@ static feature_set complete(struct prng *p, feature_set drawn)
     return drawn;
 }
 
-/* etcd has a stream of chance of its own, so a seed draws the same other features either way. */
-static feature_set draw_features(struct prng *p, struct prng *etcd)
+/* etcd and Kafka have streams of chance of their own, so a seed draws the same other features either
+ * way. */
+static feature_set draw_features(struct prng *p, struct prng *etcd, struct prng *kafka)
 {
     feature_set drawn;
 
     do {
         drawn = 0;
-        for (u32 feature = 0; feature < feature_count(); feature++)
-            if (prng_below(feature == FEATURE_ETCD ? etcd : p, 100) < feature_percent(feature))
-                drawn |= FEATURE_BIT(feature);
+        for (u32 feature = 0; feature < feature_count(); feature++) {
+            struct prng *stream = feature == FEATURE_ETCD    ? etcd
+                                  : feature == FEATURE_KAFKA ? kafka
+                                                             : p;
+            if (prng_below(stream, 100) < feature_percent(feature)) drawn |= FEATURE_BIT(feature);
+        }
         drawn = complete(p, drawn);
     } while (__builtin_popcountll(drawn >> FEATURE_WORKLOADS) > WORKLOADS_MAX);
     return drawn;
@@ -65,11 +69,12 @@ static feature_set draw_features(struct prng *p, struct prng *etcd)
 
 feature_set swarm_features_of(u64 seed)
 {
-    struct prng p, etcd;
+    struct prng p, etcd, kafka;
 
     prng_init(&p, seed, CHANCE_SWARM);
     prng_init(&etcd, seed, CHANCE_ETCD);
-    return draw_features(&p, &etcd);
+    prng_init(&kafka, seed, CHANCE_KAFKA);
+    return draw_features(&p, &etcd, &kafka);
 }
 
 bool swarm_wants_seed(const struct sim_options *o, u64 seed)
@@ -87,10 +92,13 @@ void swarm_draw(struct world *w)
     struct swarm *s = w->swarm = mem_zalloc(sizeof *s);
     struct sim_options *o = &s->options;
 
-    s->drawn = draw_features(world_chance(w, CHANCE_SWARM), world_chance(w, CHANCE_ETCD));
+    s->drawn = draw_features(world_chance(w, CHANCE_SWARM), world_chance(w, CHANCE_ETCD),
+                             world_chance(w, CHANCE_KAFKA));
     *o = *w->options;
     if (o->etcd) s->drawn |= FEATURE_BIT(FEATURE_ETCD);
     o->etcd = swarm_has(w, FEATURE_ETCD);
+    if (o->kafka) s->drawn |= FEATURE_BIT(FEATURE_KAFKA);
+    o->kafka = swarm_has(w, FEATURE_KAFKA);
     o->memory = swarm_has(w, FEATURE_MEMORY);
     o->eventual = s->drawn & KINDS_EVENTUAL;
     o->upgrade = swarm_has(w, FEATURE_UPGRADE);

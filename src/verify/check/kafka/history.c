@@ -1,0 +1,17 @@
+#include "verify/check/kafka/history.h"
+
+void kafka_history_done(struct kafka_history *h)
+{
+    mem_free(h->records.at);
+    mem_free(h->batches.at);
+    mem_free(h->acks.at);
+    mem_free(h->deliveries.at);
+    mem_free(h->reads.at);
+    mem_free(h->bounds.at);
+    mem_free(h->deletions.at);
+    mem_free(h->searches.at);
+    mem_free(h->ownerships.at);
+    mem_free(h->commits.at);
+    mem_free(h->commit_reads.at);
+    *h = (struct kafka_history){0};
+}

@@ -1,0 +1,213 @@
+#include "verify/sim/kafka/kafka.h"
+
+#include "verify/sim/faults.h"
+#include "verify/sim/kafka/broker_client.h"
+#include "verify/sim/standstill.h"
+
+#include <stdio.h>
+
+#define PHASE_MAX     (40 * NANOS_SEC)
+#define STEP          (100 * NANOS_MS)
+#define READING_THINK (10 * NANOS_MS)
+#define DRIFT_SLACK   (200 * NANOS_MS) /* of wall clocks during a run */
+
+enum { KAFKA_LEVEL = 3 };
+
+void sim_kafka_configure(struct host *h)
+{
+    struct node_config *c = &h->config;
+    struct prng *p = world_chance(h->world, CHANCE_KAFKA);
+
+    /* Older programs have no such listener. */
+    c->kafka_port = c->level_max ? 0 : broker_protocol.port(h->world, h->id);
+    (void)snprintf(c->kafka_host, sizeof c->kafka_host, "%s", c->host);
+    /* A follower serves only the clients of its rack. */
+    if (!c->rack[0]) (void)snprintf(c->rack, sizeof c->rack, "n%u", h->id);
+    if (h->world->options->plain) return;
+    c->topic_compaction_keys = 8u << prng_below(p, 6);
+    c->topic_upkeep_gap_ms = (u32)prng_between(p, 50, 500);
+}
+
+/* ---- topics and clients ---- */
+
+static void add_topic(struct sim_kafka *k, enum sim_topic topic, const char *name, u32 partitions,
+                      struct kafka_log_rules rules)
+{
+    k->topics[topic] = (struct sim_topic_info){.name = str_of(name), .partitions = partitions};
+    for (u32 i = 0; i < partitions; i++) {
+        (void)snprintf(rules.name, sizeof rules.name, "%s-%u", name, i);
+        k->history.logs[topic * SIM_TOPIC_PARTITIONS + i] = rules;
+    }
+}
+
+static void draw_topics(struct sim_kafka *k, struct prng *p)
+{
+    u64 limits = prng_between(p, 1, 3);
+    struct kafka_log_rules recent = {0}, table = {.compacts = true};
+
+    if (limits & 1) recent.retention = prng_between(p, 1, 8) * NANOS_SEC;
+    if (limits & 2) recent.retention_bytes = prng_between(p, 4, 64) * KIB;
+    table.delete_retention = chance_one_in(p, 4) ? 8 * NANOS_SEC
+                                                 : prng_between(p, 100, 1000) * NANOS_MS;
+    add_topic(k, SIM_TOPIC_EVENTS, "events", 2, (struct kafka_log_rules){0});
+    add_topic(k, SIM_TOPIC_RECENT, "recent", 1, recent);
+    add_topic(k, SIM_TOPIC_TABLE, "table", 2, table);
+}
+
+kafka_log_set sim_kafka_all_logs(const struct sim_kafka *k)
+{
+    kafka_log_set logs = 0;
+
+    for (u32 i = 0; i < SIM_TOPICS; i++)
+        logs |= (BIT(k->topics[i].partitions) - 1) << i * SIM_TOPIC_PARTITIONS;
+    return logs;
+}
+
+void sim_kafka_make_clients(struct world *w)
+{
+    static const struct {
+        const struct broker_workload *workload;
+        u32 count, think_ms;
+    } rows[] = {{&broker_administrator, 1, 150},
+                {&broker_idempotent_producer, 2, 100},
+                {&broker_plain_producer, 1, 150},
+                {&broker_consumer, 1, 50},
+                {&broker_scanner, 1, 100},
+                {&broker_classic_member, SIM_MEMBERS, 150},
+                {&broker_incremental_member, SIM_MEMBERS, 150}};
+    struct sim_kafka *k = w->kafka = mem_zalloc(sizeof *k);
+
+    k->replicas = w->founders < 3 ? 1 : 3;
+    draw_topics(k, world_chance(w, CHANCE_KAFKA));
+    for (u32 row = 0; row < ARRAY_LEN(rows); row++)
+        for (u32 i = 0; i < rows[row].count; i++) {
+            struct client *c = client_new(w, w->client_count + 1, &rows[row].workload->base,
+                                          rows[row].think_ms * NANOS_MS);
+            c->needs.level = KAFKA_LEVEL;
+            w->clients[w->client_count++] = c;
+        }
+}
+
+void sim_kafka_free(struct world *w)
+{
+    if (!w->kafka) return;
+    for (u32 i = 0; i < w->client_count; i++)
+        if (w->clients[i]->protocol == &broker_protocol) broker_done(w->clients[i]);
+    kafka_history_done(&w->kafka->history);
+    mem_free(w->kafka);
+}
+
+/* ---- progress after healing: each function returns what is still missing, or NULL ---- */
+
+static const char *missing_writes(const struct world *w)
+{
+    const struct sim_kafka *k = w->kafka;
+    kafka_log_set all = sim_kafka_all_logs(k);
+
+    if (!k->is_complete) return "the administrator cannot create all partitions";
+    if (k->progress.written != all) return "a partition takes no records";
+    if (k->unanswered_batches) return "a batch of an idempotent producer is never acknowledged";
+    for (u32 group = 0; group < SIM_GROUPS; group++) {
+        kafka_log_set owned = 0;
+        for (u32 i = 0; i < SIM_MEMBERS; i++) owned |= k->progress.owned[group][i];
+        if (owned != all) return "a partition has no owner in a group";
+        if (k->progress.committed[group] != all) return "a group cannot commit an offset";
+    }
+    return NULL;
+}
+
+static const char *missing_reads(const struct world *w)
+{
+    const struct sim_kafka *k = w->kafka;
+    kafka_log_set all = sim_kafka_all_logs(k);
+
+    if (k->progress.listed != all) return "a partition does not tell its end offset";
+    if (k->progress.consumed != all) return "a consumer does not reach the end offset";
+    for (u32 group = 0; group < SIM_GROUPS; group++)
+        if (!k->progress.has_read_commits[group]) return "a group cannot fetch its offsets";
+    for (u32 i = 0; i < w->nodes; i++)
+        if (!w->hosts[i]->parked && !(k->progress.hosts_visited & BIT(i)))
+            return "a broker does not deliver the whole log of its replicas";
+    SIM_EACH_LOG(log, all)
+    if ((u32)__builtin_popcount(k->progress.scanned[log]) <= k->replicas / 2)
+        return "only a minority of a partition's replicas serves fetches";
+    return NULL;
+}
+
+static void run_phase(struct world *w, enum sim_kafka_phase phase,
+                      const char *(*missing)(const struct world *w))
+{
+    nanos end = w->now + PHASE_MAX;
+
+    w->kafka->phase = phase;
+    while (!w->stopped && w->now < end && missing(w)) world_run(w, w->now + STEP);
+    if (!w->stopped && missing(w))
+        world_violation(w, "kafka: liveness: %llu s after healing, %s",
+                        (unsigned long long)(PHASE_MAX / NANOS_SEC), missing(w));
+}
+
+static void set_stopping(struct world *w, bool stopping)
+{
+    for (u32 i = 0; i < w->client_count; i++) {
+        struct client *c = w->clients[i];
+        if (c->protocol != &broker_protocol) continue;
+        c->stopping = stopping;
+        if (c->workload == &broker_scanner.base) c->think_mean = READING_THINK;
+        broker_of(c)->paused_until = 0;
+        host_turn_by(c->host, w->now);
+    }
+}
+
+void sim_kafka_finish(struct world *w)
+{
+    set_stopping(w, false);
+    run_phase(w, SIM_KAFKA_SETTLING, missing_writes);
+    run_phase(w, SIM_KAFKA_READING, missing_reads);
+    set_stopping(w, true);
+}
+
+/* ---- the verdict ---- */
+
+static bool may_be_stale(const struct world *w, nanos until, nanos invoked, nanos returned)
+{
+    return (faults_skew_clocks(w) && invoked < until) ||
+           standstill_may_be_old(w, invoked, returned);
+}
+
+void sim_kafka_forget_reads(struct world *w, nanos until)
+{
+    struct kafka_history *h = &w->kafka->history;
+
+    for (u32 i = 0; i < h->bounds.count; i++) {
+        struct kafka_bounds *b = &h->bounds.at[i];
+        b->is_current &= !may_be_stale(w, until, b->invoked, b->returned);
+    }
+    for (u32 i = 0; i < h->searches.count; i++) {
+        struct kafka_time_search *s = &h->searches.at[i];
+        s->is_current &= !may_be_stale(w, until, s->invoked, s->returned);
+    }
+    for (u32 i = 0; i < h->commit_reads.count; i++) {
+        struct kafka_commit_read *r = &h->commit_reads.at[i];
+        r->is_current &= !may_be_stale(w, until, r->invoked, r->returned);
+    }
+}
+
+/* A time span may begin on a clock that is behind and end on one that is ahead. */
+void sim_kafka_check(struct world *w, struct findings *findings, u64 coverage[KAFKA_COVERED_COUNT])
+{
+    bool trusts_leases = !may_be_stale(w, NANOS_NEVER, 0, w->now);
+    const struct kafka_check_options options = {
+        .clock_slack = 2 * faults_wall_error_us(w) * 1000 + DRIFT_SLACK,
+        .member_timeout = trusts_leases ? SIM_MEMBER_TIMEOUT_MS * NANOS_MS : 0};
+
+    kafka_check(&w->kafka->history, &options, findings, coverage);
+}
+
+void sim_kafka_print_coverage(const u64 coverage[KAFKA_COVERED_COUNT])
+{
+    fputs("kafka:", stdout);
+    for (u32 i = 0; i < KAFKA_COVERED_COUNT; i++)
+        printf("%s %llu %s", i ? "," : "", (unsigned long long)coverage[i],
+               kafka_coverage_name((enum kafka_coverage)i));
+    putchar('\n');
+}

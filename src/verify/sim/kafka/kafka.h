@@ -1,0 +1,19 @@
+/* Clients of the Kafka protocol in a simulated cluster: with --kafka, and as a feature of the swarm. */
+#pragma once
+
+#include "verify/check/kafka/check.h"
+#include "verify/sim/world.h"
+
+/* Opens the node's listener, with limits that the small data of a run reaches. */
+void sim_kafka_configure(struct host *h);
+/* Sets w->kafka. */
+void sim_kafka_make_clients(struct world *w);
+void sim_kafka_free(struct world *w);
+
+/* After healing: every log must take records, every group must become stable and commit, and every
+ * replica must deliver its whole log. */
+void sim_kafka_finish(struct world *w);
+/* Marks the reads that may be stale: beside a standstill, and before `until` with skewed clocks. */
+void sim_kafka_forget_reads(struct world *w, nanos until);
+void sim_kafka_check(struct world *w, struct findings *findings, u64 coverage[KAFKA_COVERED_COUNT]);
+void sim_kafka_print_coverage(const u64 coverage[KAFKA_COVERED_COUNT]);
