@@ -20,6 +20,7 @@ struct produce_batch {
     struct kafka_batch_verdict verdict;
     bool log_append_time, is_validated;
     struct kafka_partition_produce_response *result;
+    bool knows_time; /* the timestamp limits in `rules` come from the cluster's time */
 };
 
 /* ---- results ---- */
@@ -44,6 +45,12 @@ static void refuse_invalid(struct kafka_call *call, struct produce_batch *b)
 {
     str problem = str_of(b->verdict.problem);
 
+    /* Producers do not retry INVALID_TIMESTAMP, and the fault may be this node's clock. */
+    if (b->verdict.error == KAFKA_INVALID_TIMESTAMP && !b->knows_time) {
+        refuse(call, b->result, NULL, KAFKA_NOT_ENOUGH_REPLICAS,
+               STR("the timestamp cannot be checked until a majority of the nodes' clocks agree"));
+        return;
+    }
     refuse(call, b->result, NULL, b->verdict.error, problem);
     if (b->verdict.record_index < 0) return;
     b->result->record_errors = KAFKA_NEW_ARRAY(&call->arena, batch_index_and_error_message, 1);
@@ -206,7 +213,7 @@ static void validate_on_worker(void *context)
 static struct produce_batch batch_for(struct kafka_call *call, const struct core_keyspace *k)
 {
     const struct core *map = kafka_map(call->frontend);
-    i64 now_ms = (i64)(env_wall_us(call->frontend->self->env) / 1000);
+    i64 now_ms = (i64)(node_time_us(call->frontend->node) / 1000);
     i64 before_ms = core_topic_setting(map, k, CORE_TOPIC_TIMESTAMP_BEFORE_MAX_MS);
     i64 after_ms = core_topic_setting(map, k, CORE_TOPIC_TIMESTAMP_AFTER_MAX_MS);
     bool log_append_time = core_topic_setting(map, k, CORE_TOPIC_LOG_APPEND_TIME);
@@ -217,7 +224,9 @@ static struct produce_batch batch_for(struct kafka_call *call, const struct core
         .timestamp_min = now_ms - before_ms,
         .timestamp_max = after_ms > INT64_MAX - now_ms ? INT64_MAX : now_ms + after_ms};
 
-    return (struct produce_batch){.rules = rules, .log_append_time = log_append_time};
+    return (struct produce_batch){.rules = rules,
+                                  .log_append_time = log_append_time,
+                                  .knows_time = node_knows_time(call->frontend->node)};
 }
 
 static struct kafka_topic find_topic(struct kafka_call *call,
