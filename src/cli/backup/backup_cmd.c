@@ -69,7 +69,8 @@ static bool take_group(struct backup *b, const struct backup_group *g, struct pr
         return w.broke_off ? fail_for_now(b, w.problem) : fail(b, w.problem);
     if (w.has_newer_types && b->format < 2) b->format = 2;
     /* A program of level 2 would take the TTL records of level 3 for no TTL. */
-    if (g->is_eventual && b->format < 5) b->format = json_get_u64(&b->cut.cluster, 0, "version") >= 3 ? 5 : 4;
+    if (g->is_eventual && b->format < 5)
+        b->format = json_get_u64(&b->cut.cluster, 0, "version") >= 3 ? 5 : 4;
     put_file(manifest, g, &w);
     b->bytes += w.bytes;
     return true;
@@ -515,7 +516,8 @@ static const struct verb verbs[] = {
 
 const struct noun backup_noun = {
     "backup",
-    "Back up all keyspaces and topics as of one timestamp into a new directory, while the cluster keeps "
+    "Back up all keyspaces and topics as of one timestamp into a new directory, while the cluster "
+    "keeps "
     "serving.\n"
     "Writes pause for a few milliseconds while the nodes agree on the timestamp.",
     verbs, ARRAY_LEN(verbs),

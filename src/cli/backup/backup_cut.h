@@ -21,7 +21,7 @@ struct backup_node {
 struct backup_group { /* one that has to be in it */
     u64 id, keyspace, bytes;
     u32 partition; /* its number in a topic */
-    u32 node; /* in nodes: who cut it */
+    u32 node;      /* in nodes: who cut it */
     bool held, cut;
     bool is_eventual; /* any replica that may hold does */
     u32 majority;     /* of registers so many replicas have to, each for itself: `at`. Else 0 */

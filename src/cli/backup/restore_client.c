@@ -222,7 +222,8 @@ static bool load_row(struct load *l, const struct backup_row *row)
         l->counts->keys += item == BACKUP_ITEM_KEY;
         l->counts->libraries += item == BACKUP_ITEM_LIBRARY;
         l->counts->scripts += item == BACKUP_ITEM_SCRIPT;
-        l->counts->offsets += item == BACKUP_ITEM_OFFSET && restore_sink_has_topic(&c->sink, row->key);
+        l->counts->offsets += item == BACKUP_ITEM_OFFSET &&
+                              restore_sink_has_topic(&c->sink, row->key);
         return true;
     }
     if (!c->sink.is_refused || !is_optional) return false;

@@ -30,8 +30,8 @@ struct restore {
     bool is_whole; /* all of the backup, into a cluster that has no other keyspace */
     struct restore_counts counts;
     struct buf topic_ids; /* of the topics that are restored */
-    u32 settings; /* of the cluster, that were changed */
-    u32 erased;   /* keyspaces whose key is nowhere */
+    u32 settings;         /* of the cluster, that were changed */
+    u32 erased;           /* keyspaces whose key is nowhere */
 };
 
 static bool refuse(const struct restore *r, const char *format, ...) PRINTF_LIKE(2, 3);
@@ -300,8 +300,10 @@ static bool look_at_target(struct restore *r)
     }
     const struct json *m = &r->manifest;
     all = json_get(m, r->root, "keyspaces");
-    for (u32 k = json_each(m, all, 0); k && (!call->only || strcmp(call->only, "keyspaces") == 0); k = json_each(m, all, k))
-        if (backup_is_topic(m, k) && is_wanted(r, k) && !restore_topic_is_absent(call, j, m, k)) return false;
+    for (u32 k = json_each(m, all, 0); k && (!call->only || strcmp(call->only, "keyspaces") == 0);
+         k = json_each(m, all, k))
+        if (backup_is_topic(m, k) && is_wanted(r, k) && !restore_topic_is_absent(call, j, m, k))
+            return false;
     return restore_users_look(&r->users);
 }
 
@@ -358,7 +360,8 @@ static bool restore_topics(struct restore *r)
     if (!coordinator || !r->topic_ids.len) return true;
     if (has_key(r, coordinator))
         return restore_coordinator_create(r->call) && load_files(r, coordinator, "groups");
-    fprintf(stderr, "the committed offsets are not restored: the key of kafka:coordinator is missing\n");
+    fprintf(stderr,
+            "the committed offsets are not restored: the key of kafka:coordinator is missing\n");
     return true;
 }
 
@@ -375,7 +378,9 @@ static bool restore_keyspaces(struct restore *r, u64 bytes, struct target *to)
 
     /* All of them first, so that nothing is written if one is refused. */
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k), i++)
-        if (is_wanted(r, k) && !backup_is_of_kafka(j, k) && !prepare(r, k, &to[i].number, &to[i].made)) return false;
+        if (is_wanted(r, k) && !backup_is_of_kafka(j, k) &&
+            !prepare(r, k, &to[i].number, &to[i].made))
+            return false;
     /* Users before keys, so that no key is ever open to everybody. */
     if (!r->call->only && !(load_settings(r) && load_users(r))) return false;
     progress_begin(&r->progress, "restore", bytes);

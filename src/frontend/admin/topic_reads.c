@@ -45,6 +45,7 @@ static void reads_free(struct topic_reads *t)
 static bool submit(struct read *read, str body,
                    void (*done)(struct gateway_request *, const struct gateway_reply *))
 {
+    assert(read->all);
     const struct partition *h = parts_way(node_parts(read->all->client->door->node), read->part);
     struct entry e = {.apply_ver = ENTRY_APPLY_VER, .op = ENTRY_COMMAND, .body = body};
 

@@ -48,7 +48,7 @@ struct kafka_handler {
     enum kafka_api_key key;
     i32 version_min, version_max; /* advertised by ApiVersions; any other closes the connection */
     kafka_call_fn handle;
-    u32 flags;
+    u64 flags;
     size_t state_bytes; /* of call->state */
     /* Optional. The call has been answered or cancelled: free what `state` owns, and leave lists.
      * It runs once for each call that `handle` has seen, and starts no step. */

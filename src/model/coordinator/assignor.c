@@ -130,6 +130,12 @@ static void give(struct plan *p, struct seat *seat, u32 slot)
 
 /* ---- uniform ---- */
 
+static bool is_before(const struct subject *topic, const u8 *id)
+{
+    assert(topic);
+    return memcmp(topic->is->id, id, 16) < 0;
+}
+
 static void keep_target(struct plan *p, struct seat *seat)
 {
     str target = seat->member->target;
@@ -137,7 +143,7 @@ static void keep_target(struct plan *p, struct seat *seat)
     for (u32 i = 0; i < coordinator_set_count(target); i++) {
         const struct coordinator_partition *held = coordinator_set_at(target, i);
         u32 at, index = get_u32be(held->index);
-        LOWER_BOUND(at, p->topic_count, memcmp(p->by_id[at]->is->id, held->topic, 16) < 0);
+        LOWER_BOUND(at, p->topic_count, is_before(p->by_id[at], held->topic));
         const struct subject *topic = p->by_id[at];
         if (!topic || !mem_equal(topic->is->id, held->topic, 16)) continue;
         if (!seat->subscribes[topic - p->topics] || index >= topic->is->partitions) continue;

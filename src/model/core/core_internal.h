@@ -191,7 +191,7 @@ bool core_replica_is_lost(const struct core *c, const struct core_part *p,
 bool core_part_lives_on(const struct core *c, const struct core_part *p, u32 node);
 void core_seat_founders(struct core_call *call, struct core_part *p);
 void core_bind_founder_to_disk(struct core_call *call, const struct core_node *n); /* its old one */
-u32 core_part_wanted(const struct core *c, const struct core_part *p); /* replicas */
+u32 core_part_wanted(const struct core *c, const struct core_part *p);             /* replicas */
 bool core_part_is_assigned_to(const struct core_part *p, u32 node);
 u32 core_part_voters(const struct core_part *p);
 struct core_member *core_part_add(struct core *c, struct core_part *p, const struct core_node *n,

@@ -200,7 +200,9 @@ static void carry_out(struct core_call *call, const struct core_topic_change *ch
                       const struct topic_decision *d)
 {
     struct core_keyspace *k = d->topic ? core_find_keyspace(call->core, d->topic->id) : NULL;
+    bool needs_topic = change->action == CORE_TOPIC_ALTER || change->action == CORE_TOPIC_ASSIGN;
 
+    assert(k || !needs_topic);
     switch (change->action) {
     case CORE_TOPIC_CREATE:
     case CORE_TOPIC_CREATE_ON_USE: create(call, change, d); break;

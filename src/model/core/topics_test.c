@@ -211,7 +211,7 @@ TEST(topics, spread_the_first_leaders_of_small_and_large_topics)
     u32 firsts[4] = {0}, at = 0;
 
     start(&f, 3, 3);
-    for (u8 name = 'a'; name < 'g'; name++)
+    for (u8 name = 'a'; name < (u8)'g'; name++)
         CHECK_EQ(CHANGE(&f, CORE_TOPIC_CREATE, .name = str_from(&name, 1)), CORE_TOPIC_ACCEPTED);
     CHECK_EQ(CREATE(&f, .partitions = 10002), CORE_TOPIC_ACCEPTED);
     for (const struct core_keyspace *k; (k = core_topic_next(f.core, &at));)

@@ -110,7 +110,7 @@ static void produce_idempotently(struct world *w)
     if (p->count)
         header.base_sequence = p->batches[p->count - 1].sequence + p->batches[p->count - 1].count;
     if (choice < 2) {
-        header.producer_epoch += (i16)choice;
+        header.producer_epoch = (i16)(header.producer_epoch + (i16)choice);
         header.base_sequence++;
         expect_refusal(w, header, TOPIC_OUT_OF_SEQUENCE);
     } else if (choice == 2 && p->epoch) {
@@ -161,7 +161,7 @@ static void check_record(const struct world *w, const struct kafka_record *got, 
     CHECK(str_equal(got->key, str_from(&r->key, 1)));
     CHECK_EQ(got->value.at != NULL, r->value_bytes > 0);
     CHECK_EQ(got->value.len, r->value_bytes);
-    if (r->value_bytes) CHECK_EQ(got->value.at[r->value_bytes - 1], r->fill);
+    if (got->value.at) CHECK_EQ(got->value.at[r->value_bytes - 1], r->fill);
     CHECK_EQ(got->timestamp, r->timestamp);
     CHECK_EQ(epoch, r->epoch);
 }
@@ -347,7 +347,11 @@ static void run(u64 seed, bool deletes, bool compacts)
     mem_free(w);
 }
 
-static u64 seeds(void) { return getenv("SEEDS") ? strtoull(getenv("SEEDS"), NULL, 10) : 12; }
+static u64 seeds(void)
+{
+    const char *count = getenv("SEEDS");
+    return count ? strtoull(count, NULL, 10) : 12;
+}
 
 TEST(model, agrees_under_retention)
 {

@@ -31,11 +31,11 @@ static void decode_as_stored(str input)
 static void produce(struct fixture *f, struct reader r)
 {
     struct kafka_record records[128];
-    struct kafka_batch header = {.attributes = reader_u8(&r) % KAFKA_COMPRESSIONS};
+    struct kafka_batch header = {.attributes = (i16)(reader_u8(&r) % KAFKA_COMPRESSIONS)};
     u32 count = 0;
 
     header.producer_id = reader_u8(&r) % 6 - 1;
-    header.producer_epoch = reader_u8(&r) % 3;
+    header.producer_epoch = (i16)(reader_u8(&r) % 3);
     header.base_sequence = reader_u8(&r);
     for (const u8 *at; (at = reader_take(&r, 2)); count++)
         records[count] = (struct kafka_record){.timestamp = at[1] ? (i64)f->now_ms - at[1] : -1,

@@ -48,9 +48,9 @@ struct part_stats {
     u64 proposed, applied, answered, reads_lease, reads_index, reads_near, duplicates, lock_waits,
         ticks, checkpoints, snapshots_sent, snapshots_installed, elections, apply_stalls,
         long_entries, queue_bytes, sessions, recoveries;
-    u64 entries_read_back; /* from the log on disk, for followers */
+    u64 entries_read_back;                                 /* from the log on disk, for followers */
     u64 record_bytes_sent, record_bytes_received, repairs; /* of segment files: transfers.h */
-    u64 client_sessions;   /* of the sessions, those of clients */
+    u64 client_sessions;                                   /* of the sessions, those of clients */
     /* times a limit was reached: of requests refused, and of batches or rounds that had to wait */
     u64 queue_refused, tail_full, uncommitted_full, wal_short, reads_full;
     u64 waits, wait_bytes, waits_refused; /* blocked clients, as far as this replica leads */

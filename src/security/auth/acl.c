@@ -116,7 +116,7 @@ static bool has_address_characters(str host)
     u32 colons = 0;
 
     for (size_t i = 0; i < host.len; i++) {
-        if (hex_digit(host.at[i]) < 0 && !memchr(".:/", host.at[i], 3)) return false;
+        if (hex_digit(host.at[i]) < 0 && !(host.at[i] && strchr(".:/", host.at[i]))) return false;
         colons += host.at[i] == ':';
     }
     return host.len && colons != 1;

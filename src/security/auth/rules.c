@@ -428,7 +428,8 @@ static const char *take_scram(struct auth_set *s, str word)
 
     if (!scram_credential_parse(word, &c)) return bad_scram;
     drop_scram(s, c.mechanism);
-    add_word(s, &(struct auth_word){.kind = AUTH_SCRAM, .text = word, .mechanism = (u8)c.mechanism});
+    add_word(s,
+             &(struct auth_word){.kind = AUTH_SCRAM, .text = word, .mechanism = (u8)c.mechanism});
     return NULL;
 }
 

@@ -266,7 +266,8 @@ bool access_login(struct access *a, struct access_login *l, struct principal *p,
     return false;
 }
 
-enum auth_reason access_login_by_proof(struct access *a, struct principal *p, str name, bool is_right)
+enum auth_reason access_login_by_proof(struct access *a, struct principal *p, str name,
+                                       bool is_right)
 {
     struct access_login l = {.principal = p, .reason = AUTH_TOO_MANY};
     u8 address[16];

@@ -64,7 +64,7 @@ static void fuzz_file(struct reader *r)
     struct segment_run run;
     u8 bytes[BYTES];
 
-    for (u8 n = 0; n < BATCHES; n++) {
+    for (u8 n = 0; n < (u8)BATCHES; n++) {
         memset(bytes, n + 1, BYTES);
         segments_append(rig->segments,
                         &(struct segment_batch){n, n + 1u, .body = str_from(bytes, BYTES)}, 0);
@@ -79,7 +79,7 @@ static void fuzz_file(struct reader *r)
         f->now[position] ^= (u8)(mask & -mask);
         if (!mask) f->now_bytes = position;
     }
-    for (u8 n = 0; n < BATCHES; n++) {
+    for (u8 n = 0; n < (u8)BATCHES; n++) {
         e = segments_rig_read(rig, n, 1, &run);
         memset(bytes, n + 1, BYTES);
         assert(e ? e == ERR_CORRUPT && segments_first_damaged(rig->segments)
