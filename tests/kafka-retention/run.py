@@ -14,8 +14,18 @@ from lib.kafka import EARLIEST, KafkaCluster, now_ms
 from lib.kafka_wire import Error
 from lib.namespaces import in_namespaces, mount_tmpfs, must
 from lib.report import Skip, expect, run_cases, wait_until
-from lib.topics import (FLAGS, MB, delete_records, equal, expect_equal_replicas, fill,
-                        follower_of, new_cluster, replica_data, segment_files)
+from lib.topics import (
+    FLAGS,
+    MB,
+    delete_records,
+    equal,
+    expect_equal_replicas,
+    fill,
+    follower_of,
+    new_cluster,
+    replica_data,
+    segment_files,
+)
 
 HOUR_MS = 3600_000
 RECORDS_PER_MB = 40  # of fill()
@@ -39,14 +49,20 @@ def start_of(cluster, topic):
 
 
 def wait_for_start(cluster, topic, offset):
-    wait_until(lambda: start_of(cluster, topic) >= offset,
-               lambda: f"{topic} starts at {offset}, not {start_of(cluster, topic)}", 0.1)
+    wait_until(
+        lambda: start_of(cluster, topic) >= offset,
+        lambda: f"{topic} starts at {offset}, not {start_of(cluster, topic)}",
+        0.1,
+    )
     equal(start_of(cluster, topic), offset, f"the start of {topic}")
 
 
 def wait_for_space(nodes, megabytes):
-    wait_until(lambda: all(segment_mb(node) <= megabytes for node in nodes),
-               lambda: f"files of {[segment_mb(node) for node in nodes]} MB shrink to {megabytes}", 0.1)
+    wait_until(
+        lambda: all(segment_mb(node) <= megabytes for node in nodes),
+        lambda: f"files of {[segment_mb(node) for node in nodes]} MB shrink to {megabytes}",
+        0.1,
+    )
 
 
 # ---- retention ----
@@ -56,7 +72,9 @@ def by_time(directory):
     with new_cluster(directory, "time") as cluster:
         cluster.create_topic("t", configs={"retention.ms": -1})
         for age_hours in (5, 3, 1):  # each batch is an extent of its own
-            cluster.produce("t", 0, kafka_wire.batch([bytes(70_000)], now_ms() - age_hours * HOUR_MS))
+            cluster.produce(
+                "t", 0, kafka_wire.batch([bytes(70_000)], now_ms() - age_hours * HOUR_MS)
+            )
         for start, hours in enumerate((4, 2), 1):
             cluster.quorate("topic", "alter", "t", f"retention.ms={hours * HOUR_MS}")
             wait_for_start(cluster, "t", start)
@@ -87,42 +105,63 @@ def level_use(directory):
             used.append(max(size_of(Path(node.dir).rglob("*")) for node in cluster.nodes) // MB)
         third = steps // 3
         middle, last = max(used[third:-third]), max(used[-third:])
-        print(f"     {step * steps} MB written; the largest directory by thirds: "
-              f"{max(used[:third])}, {middle}, {last} MB")
+        print(
+            f"     {step * steps} MB written; the largest directory by thirds: "
+            f"{max(used[:third])}, {middle}, {last} MB"
+        )
         expect(last < middle + step * third / 2, f"the directories grow: {used} MB")
         expect_equal_replicas(cluster, "t", *cluster.nodes)
 
 
 def holders(directory):
-    cases = {"retention.ms": {}, "retention.bytes": {"retention.ms": -1, "retention.bytes": MB},
-             "unlimited-retention": {"retention.ms": -1}, "cleanup.policy": {"cleanup.policy": "compact"},
-             "future-timestamp": {"retention.ms": 1}, "nothing": {"retention.ms": 1}}
+    cases = {
+        "retention.ms": {},
+        "retention.bytes": {"retention.ms": -1, "retention.bytes": MB},
+        "unlimited-retention": {"retention.ms": -1},
+        "cleanup.policy": {"cleanup.policy": "compact"},
+        "future-timestamp": {"retention.ms": 1},
+        "nothing": {"retention.ms": 1},
+    }
     with new_cluster(directory, "holders") as cluster:
+
         def held_by(topic):
-            return json.loads(cluster.quorate("topic", "describe", topic, "--json"))["partitions"][0]
+            return json.loads(cluster.quorate("topic", "describe", topic, "--json"))["partitions"][
+                0
+            ]
 
         for number, (holder, configs) in enumerate(cases.items()):
             topic = f"t{number}"
             cluster.create_topic(topic, configs=configs)
             ahead = HOUR_MS // 2 if holder == "future-timestamp" else -1000
             cluster.produce(topic, 0, kafka_wire.batch([("k", "v")], now_ms() + ahead))
-            wait_until(lambda t=topic, h=holder: held_by(t).get("held-by") == h,
-                       lambda t=topic, h=holder: f"{held_by(t)} names {h}", 0.1)
+            wait_until(
+                lambda t=topic, h=holder: held_by(t).get("held-by") == h,
+                lambda t=topic, h=holder: f"{held_by(t)} names {h}",
+                0.1,
+            )
             rows = cluster.quorate("topic", "describe", topic).partition("START HELD BY")[2]
             expect(holder in rows, f"the table lacks {holder}: {rows}")
 
 
 def compaction(directory):
-    configs = {"cleanup.policy": "compact", "segment.ms": 100, "delete.retention.ms": 100,
-               "min.cleanable.dirty.ratio": 0}
+    configs = {
+        "cleanup.policy": "compact",
+        "segment.ms": 100,
+        "delete.retention.ms": 100,
+        "min.cleanable.dirty.ratio": 0,
+    }
     with new_cluster(directory, "compaction", "--checkpoint-every", "1s") as cluster:
         cluster.create_topic("t", configs=configs)
         wanted = {}
         for turn in range(6):
             for attributes in (0, kafka_wire.GZIP):
-                records = [(f"k{i}".encode(), None if (i + turn) % 7 == 0 else f"{turn}".encode() * 200)
-                           for i in range(50 * attributes + 10 * turn, 300, 1 + attributes)]
-                first = cluster.produce("t", 0, kafka_wire.batch(records, now_ms(), attributes=attributes))
+                records = [
+                    (f"k{i}".encode(), None if (i + turn) % 7 == 0 else f"{turn}".encode() * 200)
+                    for i in range(50 * attributes + 10 * turn, 300, 1 + attributes)
+                ]
+                first = cluster.produce(
+                    "t", 0, kafka_wire.batch(records, now_ms(), attributes=attributes)
+                )
                 wanted |= {key: (first + i, value) for i, (key, value) in enumerate(records)}
             if turn % 2:
                 cluster.kill_all()
@@ -134,7 +173,9 @@ def compaction(directory):
             return [(r.offset, r.key, r.value) for part in data for r in kafka_wire.records(part)]
 
         for node in cluster.nodes:
-            wait_until(lambda n=node: len(records_at(n)) <= len(live), "only live records stay", 0.3)
+            wait_until(
+                lambda n=node: len(records_at(n)) <= len(live), "only live records stay", 0.3
+            )
             equal(records_at(node), live, f"the records of node {node.id}")
 
 
@@ -197,7 +238,7 @@ def write_until_refused(cluster, topic):
         if not reply.error_code:
             end = reply.base_offset + 1
         majority = sum(map(is_full, cluster.nodes)) > len(cluster.nodes) / 2
-        return reply.error_code == Error.KAFKA_STORAGE_ERROR and majority
+        return reply.error_code == Error.STORAGE_ERROR and majority
 
     wait_until(is_refused, "full disks refuse a write")
     return end
@@ -289,11 +330,17 @@ if __name__ == "__main__":
             ("a lower retention.bytes frees three full disks", all_full_by_size),
             ("deleting a topic frees three full disks", all_full_delete_topic),
             ("DeleteRecords frees three full disks", lambda d: all_full_delete_records(d, 3)),
-            ("DeleteRecords frees the full disk of a single node",
-             lambda d: all_full_delete_records(d, 1)),
-            ("retention by size frees the one full disk of three",
-             lambda d: one_full(d, "one-full", ["alter", "old", f"retention.bytes={2 * MB}"])),
-            ("deleting a topic frees the one full disk of three",
-             lambda d: one_full(d, "one-full-deleted", ["delete", "old", "--yes"])),
+            (
+                "DeleteRecords frees the full disk of a single node",
+                lambda d: all_full_delete_records(d, 1),
+            ),
+            (
+                "retention by size frees the one full disk of three",
+                lambda d: one_full(d, "one-full", ["alter", "old", f"retention.bytes={2 * MB}"]),
+            ),
+            (
+                "deleting a topic frees the one full disk of three",
+                lambda d: one_full(d, "one-full-deleted", ["delete", "old", "--yes"]),
+            ),
         ],
     )

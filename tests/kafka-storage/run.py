@@ -15,8 +15,20 @@ from lib import kafka_wire
 from lib.kafka import EARLIEST, KafkaCluster, now_ms
 from lib.kafka_wire import Error
 from lib.report import Failed, expect, run_cases, wait_until
-from lib.topics import (MB, SECRET, delete_records, equal, expect_equal_replicas, fill, follower_of,
-                        master_key, new_cluster, replica_data, replica_summary, segment_files)
+from lib.topics import (
+    MB,
+    SECRET,
+    delete_records,
+    equal,
+    expect_equal_replicas,
+    fill,
+    follower_of,
+    master_key,
+    new_cluster,
+    replica_data,
+    replica_summary,
+    segment_files,
+)
 
 
 def restart_the_living(cluster):
@@ -78,8 +90,10 @@ def resume(directory):
 
         def interrupt(files):
             """Pauses the receiver with so many staged files. False: it was too fast."""
+
             def is_there():
                 return len(list(staged.glob("*.in"))) >= files
+
             wait_until(lambda: is_there() or "records received" in behind.log(), "files", 0.001)
             behind.pause()
             return is_there()
@@ -104,8 +118,12 @@ def resume(directory):
 
 
 def tombstones(directory):
-    configs = {"cleanup.policy": "compact", "delete.retention.ms": 100, "segment.ms": 100,
-               "min.cleanable.dirty.ratio": 0}
+    configs = {
+        "cleanup.policy": "compact",
+        "delete.retention.ms": 100,
+        "segment.ms": 100,
+        "min.cleanable.dirty.ratio": 0,
+    }
     with new_cluster(directory, "tombstones", "--checkpoint-every", "1s") as cluster:
         cluster.create_topic("t", replicas=3, configs=configs)
         cluster.produce("t", 0, [("deleted", "old"), ("kept", "v")])
@@ -122,7 +140,9 @@ def tombstones(directory):
         for _ in range(80):  # the log must not reach back to the tombstone
             cluster.produce("t", 0, filler)
         for node in cluster.nodes:
-            wait_until(lambda n=node: n is behind or b"deleted" not in keys_at(n), "no tombstone", 0.3)
+            wait_until(
+                lambda n=node: n is behind or b"deleted" not in keys_at(n), "no tombstone", 0.3
+            )
         restart_the_living(cluster)
         behind.start()
         wait_for_install(cluster, behind)
@@ -131,8 +151,9 @@ def tombstones(directory):
 
 def moves(directory):
     with new_cluster(directory, "moves", *master_key(directory)) as cluster:
-        cluster.create_topic("t", replicas=3, configs={"segment.bytes": 2 * MB,
-                                                       "retention.bytes": 30 * MB})
+        cluster.create_topic(
+            "t", replicas=3, configs={"segment.bytes": 2 * MB, "retention.bytes": 30 * MB}
+        )
         fill(cluster, "t", 40)
         leaving = cluster.partition_leader("t")
         joined = cluster.add_node().start()
@@ -165,14 +186,21 @@ def key_rotation(directory):
 
     def wait_for_key(cluster, number):
         for node in cluster.nodes:
-            wait_until(lambda n=node: n.metric("encryption_key") == number
-                       and not n.metric("encryption_files_left"), f"all files have key {number}", 0.1)
+            wait_until(
+                lambda n=node: (
+                    n.metric("encryption_key") == number and not n.metric("encryption_files_left")
+                ),
+                f"all files have key {number}",
+                0.1,
+            )
 
     with new_cluster(directory, "rotation") as cluster:
         cluster.create_topic("t", replicas=3, configs={"segment.bytes": MB})
         fill(cluster, "t", 4)
         cluster.stop_all()
-        expect(SECRET in segment_files(cluster.node(1))[0].read_bytes(), "the first files are plain")
+        expect(
+            SECRET in segment_files(cluster.node(1))[0].read_bytes(), "the first files are plain"
+        )
         plain = {node: segments_of(node) for node in cluster.nodes}
         cluster.flags += master_key(directory)
         cluster.start()
@@ -189,7 +217,9 @@ def key_rotation(directory):
             expect_equal_replicas(cluster, "t", *cluster.nodes)
         for node in cluster.nodes:
             equal(node.metric("segment_repairs_total"), 0, "repairs")
-            expect(all(SECRET not in path.read_bytes() for path in segment_files(node)), "encrypted")
+            expect(
+                all(SECRET not in path.read_bytes() for path in segment_files(node)), "encrypted"
+            )
 
 
 # ---- repair ----
@@ -266,7 +296,7 @@ def lost_extent(directory):
         node.terminate()
         flip_byte(segment_files(node)[0], 1000)
         cluster.start()
-        equal(cluster.try_fetch("t", 0, 0).error_code, Error.KAFKA_STORAGE_ERROR)
+        equal(cluster.try_fetch("t", 0, 0).error_code, Error.STORAGE_ERROR)
         equal(len(cluster.consume("t", 0, 70)), 10, "the intact records")
         equal(cluster.produce("t", 0, ["more"]), 80)
         refused(cluster, "interrupted", "backup", os.path.join(directory, "never"))
@@ -297,16 +327,29 @@ def at_coordinator(cluster, group, api, version, error_of, **fields):
 
 
 def commit(cluster, group, topic, offset):
-    partition = {"partition_index": 0, "committed_offset": offset, "committed_leader_epoch": 1000,
-                 "committed_metadata": "note"}
-    at_coordinator(cluster, group, "OffsetCommit", 8, lambda r: r.topics[0].partitions[0].error_code,
-                   topics=[{"name": topic, "partitions": [partition]}])
+    partition = {
+        "partition_index": 0,
+        "committed_offset": offset,
+        "committed_leader_epoch": 1000,
+        "committed_metadata": "note",
+    }
+    at_coordinator(
+        cluster,
+        group,
+        "OffsetCommit",
+        8,
+        lambda r: r.topics[0].partitions[0].error_code,
+        topics=[{"name": topic, "partitions": [partition]}],
+    )
 
 
 def committed(cluster, group):
     reply = at_coordinator(cluster, group, "OffsetFetch", 7, lambda r: r.error_code, topics=None)
-    return {t.name: (p.committed_offset, p.committed_leader_epoch, p.metadata)
-            for t in reply.topics for p in t.partitions}
+    return {
+        t.name: (p.committed_offset, p.committed_leader_epoch, p.metadata)
+        for t in reply.topics
+        for p in t.partitions
+    }
 
 
 def new_producer(cluster):
@@ -318,15 +361,22 @@ def new_producer(cluster):
 
 
 def settings_of(cluster, topic):
-    reply = cluster.call("DescribeConfigs", 4, resources=[
-        {"resource_type": 2, "resource_name": topic, "configuration_keys": None}])
+    reply = cluster.call(
+        "DescribeConfigs",
+        4,
+        resources=[{"resource_type": 2, "resource_name": topic, "configuration_keys": None}],
+    )
     return {config.name: config.value for config in reply.results[0].configs}
 
 
 def describe(cluster, topic):
     found = cluster.topic_metadata(topic)
     partitions = [
-        (cluster.offset_at(topic, p, EARLIEST), cluster.offset_at(topic, p), cluster.consume(topic, p))
+        (
+            cluster.offset_at(topic, p, EARLIEST),
+            cluster.offset_at(topic, p),
+            cluster.consume(topic, p),
+        )
         for p in range(len(found.partitions))
     ]
     return found.topic_id, settings_of(cluster, topic), partitions
@@ -337,8 +387,14 @@ def backup(directory):
     path, topics = os.path.join(directory, "backup"), ("default", "table", "l" * 249)
     with new_cluster(directory, "source", "--checkpoint-every", "1s") as source:
         source.create_topic("default", partitions=3, configs={"retention.ms": 987654321})
-        source.create_topic("table", configs={"cleanup.policy": "compact", "segment.ms": 100,
-                                              "min.cleanable.dirty.ratio": 0})
+        source.create_topic(
+            "table",
+            configs={
+                "cleanup.policy": "compact",
+                "segment.ms": 100,
+                "min.cleanable.dirty.ratio": 0,
+            },
+        )
         source.create_topic(topics[2])
         source.quorate("topic", "defaults", "log.retention.ms=-1")
         source.nodes[0].client().must("SET", "key", "beside a topic of the same name")
@@ -362,8 +418,10 @@ def backup(directory):
         source.quorate("topic", "delete", "table", "--yes")
         source.quorate("restore", path, "topic:table", *keys)
         equal(describe(source, "table"), wanted["table"], "a topic that was deleted")
-        equal(committed(source, "readers"),
-              {"default": (100, 1000, "note"), "table": (28, -1, "note")})
+        equal(
+            committed(source, "readers"),
+            {"default": (100, 1000, "note"), "table": (28, -1, "note")},
+        )
 
     with new_cluster(directory, "target") as target:
         counts = json.loads(target.quorate("restore", path, "--json", *keys))
@@ -373,7 +431,9 @@ def backup(directory):
         target.start()
         for topic in topics:
             equal(describe(target, topic), wanted[topic], topic)
-        equal(committed(target, "readers"), {"default": (100, -1, "note"), "table": (28, -1, "note")})
+        equal(
+            committed(target, "readers"), {"default": (100, -1, "note"), "table": (28, -1, "note")}
+        )
         equal(target.produce("default", 2, sent), 0, "a repeated batch")
         equal(target.produce("default", 2, ["next"]), 1)
         expect(new_producer(target) != producer, "a new producer gets the id of a restored one")
@@ -425,12 +485,22 @@ def busy_partitions(directory):
         while written < 2 * limit_mb * MB:
             leaders = cluster.topic_metadata("t").partitions
             for node in cluster.nodes:
-                data = [{"index": p.partition_index, "records": batch}
-                        for p in leaders if p.leader_id == node.id]
-                reply = cluster.call("Produce", 9, at=node, acks=-1, timeout_ms=20000,
-                                     topic_data=[{"name": "t", "partition_data": data}])
+                data = [
+                    {"index": p.partition_index, "records": batch}
+                    for p in leaders
+                    if p.leader_id == node.id
+                ]
+                reply = cluster.call(
+                    "Produce",
+                    9,
+                    at=node,
+                    acks=-1,
+                    timeout_ms=20000,
+                    topic_data=[{"name": "t", "partition_data": data}],
+                )
                 written += len(batch) * sum(
-                    not p.error_code for t in reply.responses for p in t.partition_responses)
+                    not p.error_code for t in reply.responses for p in t.partition_responses
+                )
         peaks = [node.memory_kb("VmHWM") // 1024 for node in cluster.nodes]
         print(f"     {written // MB} MB written; peak memory {peaks} MiB")
         expect(max(peaks) <= limit_mb, f"the nodes took {peaks} MiB")

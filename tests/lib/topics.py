@@ -56,7 +56,7 @@ def fetch_at(c, topic, offset, partition=0):
 
 
 def replica_data(cluster, node, topic, offset=None):
-    """The batches of one replica as it serves them, a response at a time, up to the leader's end."""
+    """The batches that one replica serves, a response at a time, up to the leader's end."""
     offset = cluster.offset_at(topic, 0, EARLIEST) if offset is None else offset
     end = cluster.offset_at(topic)
     with cluster.connect(node) as c:
@@ -81,7 +81,7 @@ def replica_summary(cluster, node, topic):
 def expect_equal_replicas(cluster, topic, *nodes):
     first, *others = (replica_summary(cluster, node, topic) for node in nodes)
     expect(first, "the topic has batches")
-    for node, summary in zip(nodes[1:], others):
+    for node, summary in zip(nodes[1:], others, strict=True):
         equal(summary, first, f"the batches of node {node.id}")
 
 
