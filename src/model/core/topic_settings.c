@@ -103,6 +103,8 @@ static const struct core_topic_setting_info settings[CORE_TOPIC_SETTINGS] = {
     [CORE_TOPIC_LOCAL_RETENTION_MS] = {{"local.retention.ms"}, FIXED(CORE_TYPE_LONG, -2, NO_TIERS)},
     [CORE_TOPIC_LOCAL_RETENTION_BYTES] = {{"local.retention.bytes"},
                                           FIXED(CORE_TYPE_LONG, -2, NO_TIERS)},
+    [CORE_TOPIC_DEAD_LETTER_ENABLE] = {{"errors.deadletterqueue.group.enable"},
+                                       ALWAYS_FALSE("there are no share groups")},
 
     [CORE_TOPIC_AUTO_CREATE] = {{NULL, "auto.create.topics.enable"}, BOOLEAN(1)},
     [CORE_TOPIC_DELETE_ENABLE] = {{NULL, "delete.topic.enable"}, BOOLEAN(1)},
