@@ -39,7 +39,8 @@ def client_compatibility(cluster):
     cluster.create_topic("compatibility")
     output = output_of(run_limited(java(
         "ClientCompatibilityTest", "--bootstrap-server", cluster.bootstrap(),
-        "--topic", "compatibility", "--num-cluster-nodes", len(cluster.nodes)), 5 * WATCHDOG))
+        "--topic", "compatibility", "--num-cluster-nodes", len(cluster.nodes),
+        "--idempotent-producer-supported", "true"), 5 * WATCHDOG))
     expect("SUCCESS" in output, output)
 
 
