@@ -45,18 +45,18 @@ static void reads_free(struct topic_reads *t)
 static bool submit(struct read *read, str body,
                    void (*done)(struct gateway_request *, const struct gateway_reply *))
 {
-    assert(read->all);
-    const struct partition *h = parts_way(node_parts(read->all->client->door->node), read->part);
+    struct topic_reads *all = read->all;
+    const struct partition *h = parts_way(node_parts(all->client->door->node), read->part);
     struct entry e = {.apply_ver = ENTRY_APPLY_VER, .op = ENTRY_COMMAND, .body = body};
 
     if (!h || !h->gateway) return false;
     read->gateway = h->gateway;
     read->request = (struct gateway_request){.kind = GATEWAY_READ,
                                              .entry = entry_make(&e),
-                                             .deadline = read->all->deadline,
+                                             .deadline = all->deadline,
                                              .level.kind = LEVEL_LEASE,
                                              .done = done};
-    read->all->pending++;
+    all->pending++;
     gateway_submit(read->gateway, &read->request);
     return true;
 }

@@ -64,7 +64,7 @@ static inline i32 sim_partition_of(u32 log) { return (i32)(log % SIM_TOPIC_PARTI
 static inline u32 sim_first_log(kafka_log_set logs) { return (u32)__builtin_ctz(logs); }
 
 #define SIM_EACH_LOG(log, set)                                                                     \
-    for (u32 log##_rest = (set), log; log##_rest && (log = sim_first_log(log##_rest), true);       \
+    for (u32 log##_rest = (set), log; log##_rest && ((log) = sim_first_log(log##_rest), true);     \
          log##_rest &= log##_rest - 1)
 
 kafka_log_set sim_kafka_all_logs(const struct sim_kafka *k);

@@ -179,7 +179,7 @@ static void plain_turn(struct client *c)
     kafka_log_set logs = choose_logs(c);
     bool is_one_way = sim_kafka_of(c)->phase == SIM_KAFKA_RUNNING &&
                       chance_one_in(&c->chance, ONE_WAY_ONE_IN);
-    i16 acks = is_one_way ? 0 : chance_one_in(&c->chance, 2) ? 1 : -1;
+    i16 acks = (i16)(is_one_way ? 0 : chance_one_in(&c->chance, 2) ? 1 : -1);
 
     SIM_EACH_LOG(log, logs) fill_queue(c, log);
     for (u32 place = 0; place < IN_FLIGHT_MAX; place++) send_request(c, logs, place, acks);
