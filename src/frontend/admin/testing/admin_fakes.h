@@ -8,6 +8,7 @@
 
 #include "base/mem.h"
 #include "algorithms/raft/raft.h"
+#include "server/gateway/gateway.h"
 #include "server/node/door.h"
 #include "server/node/backup.h"
 #include "server/node/backup_formats.h"
@@ -56,6 +57,9 @@ struct access *node_access(const struct node *n) { return fixture_of(n)->access;
 struct peers *node_peers(const struct node *n) { return (struct peers *)(void *)fixture_of(n); }
 struct parts *node_parts(const struct node *n) { return (void)n, NULL; }
 struct partition *parts_find(struct parts *ps, u64 id) { return (void)ps, (void)id, NULL; }
+struct partition *parts_way(struct parts *ps, u64 id) { return (void)ps, (void)id, NULL; }
+void gateway_submit(struct gateway *g, struct gateway_request *req) { (void)g, (void)req; }
+void gateway_cancel(struct gateway *g, struct gateway_request *req) { (void)g, (void)req; }
 void peers_say_missing(const struct peers *p, const char *between, struct buf *out)
 {
     const struct fixture *f = (const struct fixture *)(const void *)p;
