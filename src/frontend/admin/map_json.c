@@ -391,18 +391,18 @@ static void put_group(struct buf *out, const struct core *map, const struct core
     json_put_number(out, &first, "id", p->id);
     struct core_text label = k ? core_keyspace_label(k) : (struct core_text){0};
     json_put_text(out, &first, "keyspace", core_str(&label));
-    json_put_number(out, &first, "keyspace-id", p->keyspace);
-    if (k && core_keyspace_model(k)->is_kafka) {
-        u32 index;
-        LOWER_BOUND(index, k->part_count, k->parts[index]->slot_first < p->slot_first);
-        json_put_number(out, &first, "partition", index);
-    }
     if (p->is_range) {
         json_put_text(out, &first, "from", p->from);
         json_put_text(out, &first, "to", p->to);
     } else {
         json_put_number(out, &first, "slot-first", p->slot_first);
         json_put_number(out, &first, "slot-last", p->slot_last);
+    }
+    json_put_number(out, &first, "keyspace-id", p->keyspace);
+    if (k && core_keyspace_model(k)->is_kafka) {
+        u32 index;
+        LOWER_BOUND(index, k->part_count, k->parts[index]->slot_first < p->slot_first);
+        json_put_number(out, &first, "partition", index);
     }
     json_put_number(out, &first, "epoch", p->epoch);
     json_put_number(out, &first, "leader-node", core_part_leader_node(p));
