@@ -217,7 +217,7 @@ TEST(v1, shows_nodes_groups_and_settings)
         "{\"replica\":2,\"node\":2,\"role\":\"voter\",\"caught-up\":false}],\"operation\":null}"));
     CHECK_EQ(ask(w, "GET", "/v1/cluster", "", &body), 200);
     CHECK(strstr(body, "\"version\":1,\"self\":1,\"core-leader\":1,\"nodes\":2,\"keyspaces\":2,"
-                       "\"groups\":2,\"led\":0,"
+                       "\"topics\":0,\"groups\":2,\"led\":0,"
                        "\"operations\":0,\"settings\":{\"replace-after\":300,"));
     CHECK_EQ(ask(w, "POST", "/v1/settings", "replace-after=10&paused=yes", &body), 200);
     CHECK_EQ(ask(w, "GET", "/v1/settings", "", &body), 200);
