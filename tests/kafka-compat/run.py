@@ -36,11 +36,14 @@ def started(suite):
 
 
 def client_compatibility(cluster):
+    features = ("offsets-for-times", "cluster-id", "create-topics", "describe-acls",
+                "describe-configs", "idempotent-producer")
+    supported = [word for name in features for word in (f"--{name}-supported", "true")]
     cluster.create_topic("compatibility")
     output = output_of(run_limited(java(
         "ClientCompatibilityTest", "--bootstrap-server", cluster.bootstrap(),
         "--topic", "compatibility", "--num-cluster-nodes", len(cluster.nodes),
-        "--idempotent-producer-supported", "true"), 5 * WATCHDOG))
+        "--expect-record-too-large-exception", "false", *supported), 5 * WATCHDOG))
     expect("SUCCESS" in output, output)
 
 
