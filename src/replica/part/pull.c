@@ -74,7 +74,7 @@ static void take_piece(struct part *p, struct pull *pull, const struct records_r
 void pull_on_reply(struct part *p, replica_id from, const struct records_reply *r)
 {
     struct pull *pull = &p->transfers->pull;
-    struct segment_outline outline = {r->first, r->end, r->removed_to, r->layout};
+    struct segment_outline outline = {r->first, r->end, r->removed_to, r->layout, r->recovery};
 
     pull->bytes += r->batches.len;
     p->stats.record_bytes_received += r->batches.len;

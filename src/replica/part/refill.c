@@ -27,7 +27,8 @@ static u64 end_of(const struct segment_list *l)
     return l->count ? l->files[l->count - 1].end : 0;
 }
 
-/* A replica that has applied what a recovery gave up has other batches at the same offsets. */
+/* A replica that has applied what a recovery gave up has other batches at the same offsets. After a
+ * restart it does not know that until the leader's next APPEND, so the recoveries are compared. */
 static err choose_range(struct part *p, const struct pull *pull)
 {
     const struct segment_outline *source = &pull->outline;
@@ -38,7 +39,8 @@ static err choose_range(struct part *p, const struct pull *pull)
     u64 from = end_of(&own);
     segment_list_done(&own);
     bool keeps_files = from > u64_max(source->first, pull->start) &&
-                       segment_outline_continues(source, from);
+                       segment_outline_continues(source, from) &&
+                       source->recovery == transfers_recovery(p);
     if (!keeps_files || raft_is_abandoned(p->raft)) from = 0;
     /* Committed entries have made these obsolete, and the new files may need their space. */
     p->machine->ops->files->drop_before(p->machine, pull->start);

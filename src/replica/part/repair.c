@@ -77,6 +77,10 @@ static void on_outline(struct part *p)
 {
     struct transfers *t = p->transfers;
 
+    if (t->pull.outline.recovery != transfers_recovery(p)) {
+        give_up_attempt(p, "one of the two replicas has missed a recovery");
+        return;
+    }
     if (t->repair.is_whole || !needs_all_files(t->repair.from, t->pull.outline.removed_to)) {
         pull_copy(p, (struct segment_range){.from = t->repair.from, .to = t->repair.to});
         return;

@@ -135,7 +135,8 @@ static struct records_reply reply_of(const struct part *p, const struct serving 
                                   .first = o.first,
                                   .end = o.end,
                                   .removed_to = o.removed_to,
-                                  .layout = o.layout};
+                                  .layout = o.layout,
+                                  .recovery = o.recovery};
 }
 
 void serve_on_request(struct part *p, replica_id from, const struct records_request *r)

@@ -22,11 +22,19 @@ static void wake(void *context)
     if (p->host.wake) p->host.wake(p->host.context, p->options.id);
 }
 
+u64 transfers_recovery(const struct part *p)
+{
+    const struct raft_recoveries *known = &raft_config(p->raft)->recoveries;
+
+    return known->count ? known->items[known->count - 1].term : 0;
+}
+
 struct segment_user transfers_user(struct part *p)
 {
     return (struct segment_user){.pool = segments_pool(p->files.segments),
                                  .part = p->options.id,
                                  .replica = p->options.replica,
+                                 .recovery = transfers_recovery(p),
                                  .split = p->machine->ops->files->split,
                                  .wake = wake,
                                  .context = p};

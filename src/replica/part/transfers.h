@@ -85,6 +85,7 @@ void refill_end(struct part *p, bool is_installed);
 
 /* transfers.c */
 struct transfers *transfers_of(struct part *p); /* creates them */
+u64 transfers_recovery(const struct part *p);   /* segment_outline.recovery */
 struct segment_user transfers_user(struct part *p);
 u64 transfers_piece_bytes(const struct part *p);
 void transfers_send_request(struct part *p, replica_id to, const struct records_request *r);

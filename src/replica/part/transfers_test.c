@@ -34,6 +34,14 @@ static void expect_no_stray_files(struct file_replica *r)
     CHECK_EQ(files_on_disk(r->rig), list_of(r)->count);
 }
 
+static void accept_recovery(struct file_replica *r)
+{
+    struct raft_config members = *raft_config(r->p.raft);
+
+    members.recoveries = (struct raft_recoveries){.count = 1, .items = {{.term = 5}}};
+    raft_boot_config(r->p.raft, &members, 0);
+}
+
 /* ---- catch-up ---- */
 
 TEST(catch_up, a_follower_receives_exactly_what_it_lacks)
@@ -171,6 +179,39 @@ TEST(catch_up, a_compacted_source_is_resumed_only_while_it_is_unchanged)
         expect_no_stray_files(follower);
         group_free(g);
     }
+}
+
+TEST(catch_up, a_follower_that_has_missed_a_recovery_keeps_nothing)
+{
+    for (u32 has_missed = 0; has_missed < 2; has_missed++) {
+        struct file_group *g = group_new(1);
+        struct file_replica *leader = &g->at[0], *follower = &g->at[1];
+        fill(leader, 0, 200);
+        fill(follower, 0, 70);
+        accept_recovery(leader);
+        if (!has_missed) accept_recovery(follower);
+
+        CHECK_EQ(snapshot_send(leader, follower) == bytes_of(leader), has_missed);
+        group_free(g);
+    }
+}
+
+TEST(catch_up, files_that_were_staged_before_a_recovery_are_not_resumed)
+{
+    struct file_group *g = group_new(1);
+    struct file_replica *follower = &g->at[1], *recovered = &g->at[2];
+
+    fill(&g->at[0], 0, 200);
+    fill(recovered, 0, 200);
+    snapshot_start(&g->at[0], follower);
+    CHECK_EQ(snapshot_run(follower, 20000), ERR_WOULD_BLOCK);
+    replica_restart(follower, FAKE_KEEP);
+    g->at[0].is_cut_off = true;
+    accept_recovery(recovered);
+
+    CHECK_EQ(snapshot_send(recovered, follower), bytes_of(recovered));
+    expect_no_stray_files(follower);
+    group_free(g);
 }
 
 TEST(catch_up, the_receiver_may_crash_at_any_step)
@@ -332,6 +373,20 @@ TEST(repair, dropped_tombstones_on_either_side_replace_all_files)
     }
 }
 
+TEST(repair, a_peer_that_has_missed_a_recovery_is_no_source)
+{
+    struct file_group *g = equal_replicas();
+    struct file_replica *r = &g->at[0];
+
+    accept_recovery(r);
+    find_damage(r, 1);
+    CHECK(!is_repaired_within(r, 10 * NANOS_SEC));
+    accept_recovery(&g->at[2]);
+    CHECK(is_repaired_within(r, 120 * NANOS_SEC));
+    CHECK_EQ(g->at[1].p.stats.record_bytes_sent, 0);
+    group_free(g);
+}
+
 TEST(repair, retention_ends_a_repair)
 {
     struct file_group *g = equal_replicas();
@@ -354,6 +409,8 @@ TEST_MAIN(RUN(catch_up, a_follower_receives_exactly_what_it_lacks),
           RUN(catch_up, retention_and_compaction_do_not_disturb_a_transfer),
           RUN(catch_up, another_leader_goes_on_where_the_first_has_stopped),
           RUN(catch_up, a_compacted_source_is_resumed_only_while_it_is_unchanged),
+          RUN(catch_up, a_follower_that_has_missed_a_recovery_keeps_nothing),
+          RUN(catch_up, files_that_were_staged_before_a_recovery_are_not_resumed),
           RUN(catch_up, the_receiver_may_crash_at_any_step),
           RUN(catch_up, a_full_disk_fails_the_snapshot_and_the_next_one_resumes),
           RUN(catch_up, staged_files_that_nobody_resumes_are_deleted),
@@ -361,4 +418,5 @@ TEST_MAIN(RUN(catch_up, a_follower_receives_exactly_what_it_lacks),
           RUN(repair, three_copies_of_a_file_with_different_damage_become_whole),
           RUN(repair, an_extent_that_no_replica_has_stays_an_error),
           RUN(repair, dropped_tombstones_on_either_side_replace_all_files),
+          RUN(repair, a_peer_that_has_missed_a_recovery_is_no_source),
           RUN(repair, retention_ends_a_repair))

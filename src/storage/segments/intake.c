@@ -86,6 +86,7 @@ static u32 order_chain(const struct segment_intake *in, struct found *found)
     for (u32 i = 0; i < found->count; i++) {
         struct staged_file f = found->at[i];
         if (f.label.base != base || f.label.from != next || f.label.next > in->range.to) continue;
+        if (f.label.recovery != source->recovery) continue;
         is_same_source &= f.label.layout == source->layout &&
                           f.label.removed_to == source->removed_to;
         next = f.label.next;
@@ -129,7 +130,8 @@ static err seal(struct segment_intake *in)
                                  .from = in->sealed_to,
                                  .next = in->next,
                                  .removed_to = in->source.removed_to,
-                                 .layout = in->source.layout};
+                                 .layout = in->source.layout,
+                                 .recovery = in->source.recovery};
     struct staged_file sealed;
 
     if (!in->is_writing) return OK;

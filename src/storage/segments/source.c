@@ -118,6 +118,7 @@ struct segment_source *segment_source_new(const struct segment_user *user,
     s->list = *list;
     *list = (struct segment_list){0};
     s->outline = outline_of(&s->list, user->replica);
+    s->outline.recovery = user->recovery;
     segment_pool_pin(user->pool, user->part);
     return s;
 }

@@ -18,6 +18,7 @@ struct segment_user { /* the replica on whose behalf a source or an intake works
     struct segment_pool *pool;
     u64 part;
     u32 replica;
+    u64 recovery; /* for the outline of a source */
     segment_split_fn split;
     void (*wake)(void *context); /* a job has ended. Optional */
     void *context;
@@ -27,6 +28,9 @@ struct segment_outline {
     u64 first, end; /* the offsets of all files; both 0: there is none */
     u64 removed_to;
     u64 layout; /* differs between replicas, and after any rewrite of a file below `removed_to` */
+    /* The term of the latest recovery with data loss that the replica has accepted; 0: none.
+     * Replicas that differ in it may have different batches at the same offsets. */
+    u64 recovery;
 };
 
 struct segment_piece {

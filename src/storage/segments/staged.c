@@ -24,6 +24,7 @@ void staged_trailer_encode(const struct staged_file *f, struct buf *out)
     buf_append_u64(out, f->label.next);
     buf_append_u64(out, f->label.removed_to);
     buf_append_u64(out, f->label.layout);
+    buf_append_u64(out, f->label.recovery);
     segment_list_each_row(&(struct segment_list){.files = &file, .count = 1}, append_row, out);
 }
 
@@ -39,6 +40,7 @@ err staged_trailer_decode(str bytes, struct staged_file *out)
     label.next = reader_u64(&r);
     label.removed_to = reader_u64(&r);
     label.layout = reader_u64(&r);
+    label.recovery = reader_u64(&r);
     while (!e && !r.bad && reader_left(&r)) {
         u8 kind = reader_u8(&r);
         u32 sub_len = reader_u32(&r), value_len = reader_u32(&r);

@@ -1,7 +1,7 @@
 /* A staged file is a segment file whose batches are followed by a trailer:
  *
- *     trailer := base:u64 | from:u64 | next:u64 | removed_to:u64 | layout:u64 | rows
- *                | bytes:u32 | crc:u32            bytes: of all before them; crc: of those bytes
+ *     trailer := base:u64 | from:u64 | next:u64 | removed_to:u64 | layout:u64 | recovery:u64
+ *                | rows | bytes:u32 | crc:u32     bytes: of all before them; crc: of those bytes
  *     rows    := ( kind:u8 | sub_len:u32 | value_len:u32 | sub | value )*      the file's, of list.h
  *
  * The file is written under an ordinary name, which a restart deletes because no checkpoint lists
@@ -11,9 +11,9 @@
 #include "storage/segments/list.h"
 
 struct staged_label {
-    u64 base;               /* where the first file of the transfer begins */
-    u64 from, next;         /* the file has all batches of its source in this range */
-    u64 removed_to, layout; /* of that source */
+    u64 base;                         /* where the first file of the transfer begins */
+    u64 from, next;                   /* the file has all batches of its source in this range */
+    u64 removed_to, layout, recovery; /* of that source */
 };
 
 struct staged_file {

@@ -32,6 +32,7 @@ void records_reply_encode(const struct records_reply *r, struct buf *out)
     buf_append_u64(out, r->end);
     buf_append_u64(out, r->removed_to);
     buf_append_u64(out, r->layout);
+    buf_append_u64(out, r->recovery);
     buf_append_u64(out, r->from);
     buf_append_u64(out, r->next);
     buf_append_u64(out, r->created_ms);
@@ -51,6 +52,7 @@ err records_reply_decode(str body, struct records_reply *out)
     out->end = reader_u64(&r);
     out->removed_to = reader_u64(&r);
     out->layout = reader_u64(&r);
+    out->recovery = reader_u64(&r);
     out->from = reader_u64(&r);
     out->next = reader_u64(&r);
     out->created_ms = reader_u64(&r);

@@ -32,6 +32,7 @@ struct records_reply {
     u8 status;
     u64 start;                          /* committed entries have deleted all records below it */
     u64 first, end, removed_to, layout; /* struct segment_outline; constant during a transfer */
+    u64 recovery;                       /* the same */
     u64 from, next;                     /* the piece has all the source's batches in this range */
     u64 created_ms, appended_ms;        /* of the source's file that holds them */
     bool ends_file;
