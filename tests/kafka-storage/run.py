@@ -301,6 +301,10 @@ def lost_extent(directory):
         equal(cluster.produce("t", 0, ["more"]), 80)
         refused(cluster, "interrupted", "backup", os.path.join(directory, "never"))
         expect(not os.path.exists(os.path.join(directory, "never")), "no backup is left")
+        warning = f"node {node.id} has 1 damaged segment file"
+        wait_until(lambda: warning in cluster.quorate("status"), "status names the damage", 0.1)
+        delete_records(cluster, "t", 80)
+        expect("damaged" not in cluster.quorate("status"), "the warning ends with the file")
 
 
 # ---- backups ----
@@ -519,7 +523,7 @@ if __name__ == "__main__":
             ("scrubbing repairs a damaged file that nobody reads", scrub),
             ("a node that has lost all segment files gets them back", lost_directory),
             ("damaged, short and missing files are repaired, and never served", repair),
-            ("an extent without a second copy is an error, also for a backup", lost_extent),
+            ("an extent without a second copy is an error in reads, backups and status", lost_extent),
             ("a restore brings back topics, producers and committed offsets", backup),
             ("topics and offsets in a backup under load are of one moment", backup_under_load),
             ("1,000 busy partitions stay within --memory", busy_partitions),

@@ -64,6 +64,9 @@ static void put_group(struct buf *out, const struct node_group *g)
     if (g->full) json_put_bool(out, &first, "full", true);
     json_put_number(out, &first, "last-term", g->last_term);
     put_durability(out, &first, g);
+    if (g->leaderless_for)
+        json_put_number(out, &first, "leaderless-ms", g->leaderless_for / NANOS_MS);
+    if (g->damaged_files) json_put_number(out, &first, "damaged-files", g->damaged_files);
     if (g->outside) json_put_bool(out, &first, "outside", true);
     if (g->executed) json_put_number(out, &first, "executed", g->executed);
     if (g->sagas_parked) json_put_number(out, &first, "sagas-parked", g->sagas_parked);

@@ -134,6 +134,7 @@ static void carry_out(struct part *p, const struct raft_actions *a)
     for (u32 i = 0; i < a->read_count; i++) read_on_confirmed(p, &a->reads[i]);
     if (a->wants_load) p->catch_up.is_wanted = true;
     if (a->snapshot_to) shipping_begin(p, a->snapshot_to);
+    if (a->events & RAFT_LEADER_CHANGED) p->log.leader_changed_at = p->now;
     if ((a->events & RAFT_LEADER_CHANGED) && raft_leader(p->raft)) tell(p, raft_is_leader(p->raft) ? "leads" : "follows");
     if (a->events) members_on_events(p, a->events);
     if (a->events & (RAFT_RECOVERED | RAFT_ABANDONED)) memory_on_events(p, a->events);

@@ -154,6 +154,8 @@ bool part_on_support(struct part *p, node_id node)
     return count > 0;
 }
 
+nanos part_leader_changed_at(const struct part *p) { return p->log.leader_changed_at; }
+
 node_id part_leader(const struct part *p)
 {
     replica_id leader = raft_leader(p->raft);

@@ -105,6 +105,8 @@ struct node_group {
     u64 id;
     u32 role; /* enum raft_role */
     node_id leader;
+    nanos leaderless_for; /* since it lost its leader; 0: it has one, or has never had one */
+    u32 damaged_files;    /* segment files that wait for a repair */
     u64 term, commit, applied, last, bytes;
     u64 proposed, reads, entries_applied; /* since the start */
     bool impaired;

@@ -7,6 +7,7 @@
 #include "server/node/engines.h"
 #include "server/node/node_state.h"
 #include "server/node/resync.h"
+#include "storage/segments/segments.h"
 
 static struct door_counts counts_of_doors(const struct node *n)
 {
@@ -271,6 +272,9 @@ bool node_group(const struct node *n, u32 i, struct node_group *out)
                                .recovery_heard = recovery.heard,
                                .recovery_of = recovery.of,
                                .obstacle = n->cluster ? cluster_obstacle(n->cluster, h->id) : NULL};
+    nanos lost_at = out->leader ? 0 : part_leader_changed_at(h->part);
+    if (lost_at) out->leaderless_for = u64_max(env_mono(n->self.env) - lost_at, 1);
+    if (part_segments(h->part)) out->damaged_files = segments_damaged_count(part_segments(h->part));
     out->outside = h->gateway && gateway_is_excluded(h->gateway);
     out->recovering |= out->outside;
     out->executed = engines_status(part_machine(h->part)).executed;

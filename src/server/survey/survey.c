@@ -5,6 +5,8 @@
 
 #include <stdlib.h>
 
+enum { LEADER_CHANGE_MS_MAX = 1000 }; /* a transfer takes a few round trips */
+
 void survey_done(struct survey *s)
 {
     json_done(&s->cluster);
@@ -168,6 +170,36 @@ struct survey_voters survey_voters_of(struct survey *s, u32 group)
         v.crashed += row && json_get_true(local, row, "crashed");
     }
     return v;
+}
+
+static bool has_recent_leader(const struct survey *s, const struct json *local, u32 row)
+{
+    u64 leader = json_get_u64(local, row, "leader");
+
+    if (leader) return survey_local(s, leader) != NULL;
+    return json_get(local, row, "leaderless-ms") &&
+           json_get_u64(local, row, "leaderless-ms") < LEADER_CHANGE_MS_MAX;
+}
+
+bool survey_changes_leader(struct survey *s, u32 group)
+{
+    const struct json *j = &s->groups;
+    u32 members = json_get(j, group, "members"), voters = 0, recent = 0;
+    u64 mapped = json_get_u64(j, group, "leader-node");
+
+    if (mapped && !survey_local(s, mapped)) return false;
+    for (u32 m = json_each(j, members, 0); m; m = json_each(j, members, m)) {
+        if (str_equal(json_get_str(j, m, "role"), STR("learner"))) continue;
+        u64 node = json_get_u64(j, m, "node");
+        const struct json *local = survey_local(s, node);
+        u32 row = local ? survey_replica(s, survey_place_of(s, node), json_get_u64(j, group, "id"))
+                        : 0;
+        voters++;
+        if (!row || json_get_true(local, row, "recovering")) continue;
+        if (!has_recent_leader(s, local, row)) return false;
+        recent++;
+    }
+    return recent > voters / 2;
 }
 
 bool survey_needs_loss(const struct survey_voters *v)

@@ -44,6 +44,10 @@ const char *survey_refusal(const struct survey *s, u64 node);
 u32 survey_replica(struct survey *s, u32 place, u64 group);
 /* The group as its leader sees it: item in *local; 0: no leader answers. */
 u32 survey_led(struct survey *s, u64 group, const struct json **local);
+/* Of an item of `groups` that no node claims to lead, or that has no leader in the map: are its
+ * voters in the middle of a change of leader? Nodes are asked one after another, so the old and the
+ * new leader may both have answered as followers. */
+bool survey_changes_leader(struct survey *s, u32 group);
 /* The voters of an item of `groups`, by what their nodes say. */
 struct survey_voters {
     u32 all;

@@ -114,6 +114,23 @@ static void warn_of_resync(const struct json *l, u64 id, struct warnings *w)
         warn(w, WARNING_NOTE, "node %lu is not ready: %.*s", id, STR_ARG(starting));
 }
 
+/* One warning for each node, because a bad disk damages many partitions. */
+static void warn_of_segments(const struct json *l, u64 id, struct warnings *w)
+{
+    u32 groups = json_get(l, 0, "groups");
+    u64 files = 0, first = 0;
+
+    for (u32 g = groups ? json_each(l, groups, 0) : 0; g; g = json_each(l, groups, g)) {
+        files += json_get_u64(l, g, "damaged-files");
+        if (files && !first) first = json_get_u64(l, g, "id");
+    }
+    if (files)
+        warn(w, WARNING_TROUBLE,
+             "node %lu has %lu damaged segment file%s, beginning in group %lu: stop no other node "
+             "until the repair ends, and check the disk; the node's log says what delays a repair",
+             id, files, files == 1 ? "" : "s", first);
+}
+
 static void warn_of_clocks(const struct json *l, u64 id, struct warnings *w)
 {
     u64 ahead = json_get_u64(l, 0, "clock-ahead-ms"),
@@ -267,6 +284,7 @@ static void warn_of_nodes(const struct survey *s, struct warnings *w)
         warn_of_disk(j, n, l, w);
         if (!l) continue;
         warn_of_resync(l, id, w);
+        warn_of_segments(l, id, w);
         warn_of_clocks(l, id, w);
         warn_of_certificates(l, id, w);
         if (level > now)
@@ -479,7 +497,7 @@ static bool warn_of_group(struct survey *s, u32 g, struct warnings *w)
     if (!has_leader && warn_of_slow_repair(s, g, w)) return true;
     u64 leader = json_get_u64(j, g, "leader-node");
     bool was_asked = s->count < SURVEY_NODES_MAX && !survey_refusal(s, leader);
-    if (has_leader && (!leader || (!led && was_asked))) {
+    if (has_leader && (!leader || (!led && was_asked)) && !survey_changes_leader(s, g)) {
         warn_of_no_leader(s, g, w);
         return true;
     }
@@ -489,9 +507,19 @@ static bool warn_of_group(struct survey *s, u32 g, struct warnings *w)
     return (led && warn_of_led(l, led, id, keyspace, w)) || is_moving || has_alarms;
 }
 
+static bool has_damaged_files(struct survey *s, u32 g)
+{
+    for (u32 place = 0; place < s->count; place++) {
+        u32 row = survey_replica(s, place, json_get_u64(&s->groups, g, "id"));
+        if (row && json_get_u64(&s->each[place].local, row, "damaged-files")) return true;
+    }
+    return false;
+}
+
 bool warnings_concern(struct survey *s, u32 group)
 {
-    return warn_of_group(s, group, NULL) || has_removed_voter(s, group);
+    return warn_of_group(s, group, NULL) || has_removed_voter(s, group) ||
+           has_damaged_files(s, group);
 }
 
 void warnings_take(struct survey *s, struct warnings *w)

@@ -93,6 +93,58 @@ TEST(warnings, groups_of_a_keyspace_that_fail_alike_are_one)
     mem_free(w);
 }
 
+/* Is there a warning that group 4 has no leader? The map names node `mapped`. A row is what a node
+ * says of its replica; NULL: the node does not answer. */
+static bool lacks_leader(u32 mapped, const char *first, const char *second, const char *third)
+{
+    const char *rows[] = {first, second, third};
+    struct look *l = mem_zalloc(sizeof *l);
+    struct warnings *w = mem_zalloc(sizeof *w);
+    struct buf texts[4] = {0};
+    bool found = false;
+
+    open_look(l);
+    json_done(&l->survey.groups);
+    buf_printf(&texts[3], "{\"groups\":[{\"id\":4,\"leader-node\":%u,\"leader-term\":3,%s}]}",
+               mapped, MEMBERS);
+    CHECK_OK(json_parse(&l->survey.groups, buf_str(&texts[3])));
+    for (u32 i = 0; i < 3; i++) {
+        struct survey_node *n = &l->survey.each[i];
+        json_done(&n->local);
+        n->answers = rows[i] != NULL;
+        buf_printf(&texts[i], "{\"groups\":[{\"id\":4,%s}]}", rows[i] ? rows[i] : "\"leader\":0");
+        CHECK_OK(json_parse(&n->local, buf_str(&texts[i])));
+    }
+    warnings_take(&l->survey, w);
+    for (u32 i = 0; i < w->count; i++) found |= strstr(w->rows[i].text, "has no leader") != NULL;
+    look_done(l);
+    for (u32 i = 0; i < 4; i++) buf_done(&texts[i]);
+    mem_free(l);
+    mem_free(w);
+    return found;
+}
+
+#define FOLLOWS(node) "\"leader\":" #node
+#define LOST(ms)      "\"leader\":0,\"leaderless-ms\":" #ms
+
+TEST(warnings, a_change_of_leader_is_no_outage)
+{
+    CHECK(!lacks_leader(2, FOLLOWS(2), FOLLOWS(1), FOLLOWS(1)));
+    CHECK(!lacks_leader(2, LOST(0), LOST(3), LOST(3)));
+    CHECK(!lacks_leader(2, FOLLOWS(2), LOST(3), NULL));
+    CHECK(!lacks_leader(0, FOLLOWS(1) ",\"leads\":true", FOLLOWS(1), FOLLOWS(1)));
+}
+
+TEST(warnings, an_election_that_lasts_or_lacks_a_majority_is_an_outage)
+{
+    CHECK(lacks_leader(2, FOLLOWS(2), LOST(1000), FOLLOWS(2)));
+    CHECK(lacks_leader(2, FOLLOWS(0), FOLLOWS(0), FOLLOWS(0))); /* since their start */
+    CHECK(lacks_leader(3, LOST(3), LOST(3), NULL));
+    CHECK(lacks_leader(2, FOLLOWS(3), FOLLOWS(3), NULL));
+    CHECK(lacks_leader(1, LOST(3), NULL, NULL));
+    CHECK(lacks_leader(1, LOST(3), LOST(3) ",\"recovering\":true", NULL));
+}
+
 /* Each of its replicas leads itself, and says so. */
 TEST(warnings, tell_that_too_few_are_there_where_nobody_leads)
 {
@@ -290,6 +342,8 @@ TEST_MAIN(RUN(warnings, tell_of_a_replica_that_resyncs_or_stays_behind),
           RUN(warnings, name_the_command_that_splits_a_hot_group),
           RUN(warnings, advise_no_split_where_groups_can_share_processors),
           RUN(warnings, groups_of_a_keyspace_that_fail_alike_are_one),
+          RUN(warnings, a_change_of_leader_is_no_outage),
+          RUN(warnings, an_election_that_lasts_or_lacks_a_majority_is_an_outage),
           RUN(warnings, tell_that_too_few_are_there_where_nobody_leads),
           RUN(warnings, tell_that_too_few_have_kept_what_they_had),
           RUN(why, nodes_to_start_are_told_together))

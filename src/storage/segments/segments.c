@@ -222,6 +222,8 @@ const struct segment_file *segments_first_damaged(const struct segments *s)
     return NULL;
 }
 
+u32 segments_damaged_count(const struct segments *s) { return s->damaged; }
+
 void segments_mark_damaged(struct segments *s, u64 number, err why)
 {
     struct segment_file *f = segments_file_numbered(s, number);

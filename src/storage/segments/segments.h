@@ -103,6 +103,7 @@ void segments_free_space(struct segments *s);
 /* ---- for repair ---- */
 
 const struct segment_file *segments_first_damaged(const struct segments *s); /* NULL: none */
+u32 segments_damaged_count(const struct segments *s);
 /* For a reader outside this module that has met damage. An unknown number is ignored. */
 void segments_mark_damaged(struct segments *s, u64 number, err why);
 /* Replaces the files that lie within [first, end) with `files`, which it takes over and zeroes. These
