@@ -419,9 +419,14 @@ def backup(directory):
             expect(SECRET not in file.read_bytes(), f"{file} is plain")
         refused(source, "already exists", "restore", path, "topic:table", *keys)
 
+        commit(source, "later", "table", 30)
         source.quorate("topic", "delete", "table", "--yes")
         source.quorate("restore", path, "topic:table", *keys)
         equal(describe(source, "table"), wanted["table"], "a topic that was deleted")
+        equal(committed(source, "later"), {}, "offsets that were committed after the backup")
+        wait_until(
+            lambda: "later" not in source.quorate("topic", "describe", "table"), "no such group", 0.5
+        )
         equal(
             committed(source, "readers"),
             {"default": (100, 1000, "note"), "table": (28, -1, "note")},

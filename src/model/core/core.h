@@ -275,6 +275,7 @@ struct core_keyspace {
 
     /* With model=topic: topics.h. */
     struct core_uuid topic_id;
+    u64 topic_since; /* an offset with an earlier map epoch is of a deleted topic with this id */
     struct core_topic_config topic_config;
     struct hash_link by_topic_id;
 };

@@ -198,6 +198,7 @@ void core_keyspace_encode(const struct core_keyspace *o, struct buf *out)
     if (has_texts) put_texts(out, o);
     if (o->settings[CORE_MODEL] == CORE_MODEL_TOPIC) {
         put_uuid(out, &o->topic_id);
+        buf_append_u64(out, o->topic_since);
         core_topic_config_encode(&o->topic_config, out);
     }
     if (o->key.len) put_text(out, &o->key);
@@ -221,6 +222,7 @@ err core_keyspace_decode(str row, struct core_keyspace *out)
     if (fmt == ROW_FMT_EXTENDED && !get_texts(&r, out)) return ERR_UNSUPPORTED;
     if (out->settings[CORE_MODEL] == CORE_MODEL_TOPIC) {
         get_uuid(&r, &out->topic_id);
+        out->topic_since = reader_u64(&r);
         if (!core_topic_config_decode(&r, &out->topic_config)) return ERR_UNSUPPORTED;
     }
     bool has_key = reader_left(&r) > 0;

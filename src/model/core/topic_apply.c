@@ -181,6 +181,7 @@ static void create(struct core_call *call, const struct core_topic_change *chang
     init_topic(k, change->name, d);
     k->id = c->cluster.next_keyspace++;
     k->topic_id = mem_equal(&change->id, &nil, sizeof nil) ? make_id(c, k->id) : change->id;
+    k->topic_since = c->cluster.epoch;
     core_add_keyspace(c, k);
     save(call, k, change->assignment, d);
 }

@@ -3,7 +3,8 @@
  * A topic is a keyspace with model=topic. Topic names are a namespace of their own, so
  * core_keyspace_named never finds a topic, and keyspace commands refuse one. Its partitions are
  * numbered from 0: partition n is k->parts[n], and has n as its only slot. Partitions can be added,
- * and never split or merge. The id, k->topic_id, is never given to another topic.
+ * and never split or merge. The id, k->topic_id, is never given to another topic, but a restore
+ * brings a deleted topic back under its id.
  *
  *     const struct core_keyspace *k = core_topic_named(map, name);
  *     const struct core_part *p = k ? core_topic_partition(k, index) : NULL;

@@ -129,6 +129,9 @@ static void on_fetched(struct kafka_call *call, void *context, const struct kafk
     u32 cap = 0;
 
     while (coordinator_offset_next(&a.reply.body, &o)) {
+        const struct core_keyspace *k = core_topic_with_id(kafka_map(call->frontend),
+                                                           o.partition.topic);
+        if (k && o.map_epoch < k->topic_since) continue; /* scan.c has yet to remove it */
         found.at = mem_grow(found.at, found.count, &cap, sizeof o);
         found.at[found.count++] = o;
     }

@@ -203,9 +203,10 @@ static void forget_if_deleted(struct kafka_call *call, struct partition_pass *p,
     struct coordinator_request request = {.kind = COORDINATOR_FORGET_TOPIC,
                                           .forget.map_epoch = kafka_group_map_epoch(call)};
     const u8 *topic = o->partition.topic;
+    const struct core_keyspace *k = core_topic_with_id(kafka_map(call->frontend), topic);
 
-    if (p->forgotten_count == ARRAY_LEN(p->forgotten) || o->map_epoch >= request.forget.map_epoch ||
-        core_topic_with_id(kafka_map(call->frontend), topic))
+    if (k) request.forget.map_epoch = k->topic_since; /* a restore has brought the id back */
+    if (p->forgotten_count == ARRAY_LEN(p->forgotten) || o->map_epoch >= request.forget.map_epoch)
         return;
     for (u32 i = 0; i < p->forgotten_count; i++)
         if (mem_equal(p->forgotten[i].bytes, topic, sizeof request.forget.topic)) return;
