@@ -12,6 +12,7 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from lib import kafka_wire
+from lib.cluster import run_limited
 from lib.kafka import EARLIEST, KafkaCluster, now_ms
 from lib.kafka_wire import Error
 from lib.report import Failed, expect, run_cases, wait_until
@@ -451,6 +452,36 @@ def backup(directory):
         expect(batch_epoch <= target.topic_metadata("table").partitions[0].leader_epoch, "epochs")
 
 
+def old_backup(directory):
+    path = os.path.join(directory, "old-backup")
+    with new_cluster(directory, "old") as cluster:
+        cluster.create_topic("short", configs={"retention.ms": -1})
+        cluster.create_topic("plain")
+        # The first record is too young to expire, and so protects the second.
+        for timestamp in now_ms() + 3_000_000, 1000:
+            cluster.produce("short", 0, kafka_wire.batch(["x"], timestamp))
+        cluster.quorate("topic", "alter", "short", "retention.ms=1")
+        cluster.quorate("backup", path)
+        taken = now_ms()
+        cluster.quorate("topic", "defaults", "log.cleanup.policy=compact", "log.retention.bytes=1")
+
+        def restore(topic, *flags):
+            cluster.quorate("topic", "delete", topic, "--yes")
+            node = cluster.node(1)
+            done = run_limited([cluster.binary, "restore", path, f"topic:{topic}", *flags,
+                                "--node", f"{node.host}:{node.admin_port}"])
+            equal(done.returncode, 0, done.stderr)
+            settings = settings_of(cluster, topic)
+            names = "cleanup.policy", "retention.bytes", "retention.ms"
+            return [settings[name] for name in names], "--keep-records" in done.stderr
+
+        equal(restore("plain"), (["delete", "-1", "604800000"], False))
+        wait_until(lambda: now_ms() > taken + 2000, "the backup has aged", 0.1)
+        equal(restore("short"), (["delete", "-1", "1"], True))
+        equal(restore("short", "--keep-records"), (["delete", "-1", "-1"], False))
+        equal(len(cluster.consume("short")), 2)
+
+
 def backup_under_load(directory):
     """A client copies from one topic to another, and commits what it has copied."""
     path = os.path.join(directory, "moving")
@@ -530,6 +561,7 @@ if __name__ == "__main__":
             ("damaged, short and missing files are repaired, and never served", repair),
             ("an extent without a second copy is an error in reads, backups and status", lost_extent),
             ("a restore brings back topics, producers and committed offsets", backup),
+            ("a restored topic keeps its retention, or none with --keep-records", old_backup),
             ("topics and offsets in a backup under load are of one moment", backup_under_load),
             ("1,000 busy partitions stay within --memory", busy_partitions),
         ],

@@ -356,6 +356,7 @@ static bool restore_topics(struct restore *r)
         if (!backup_is_topic(j, k) || !is_wanted(r, k)) continue;
         if (!restore_topic_create(r->call, j, k, &r->topic_ids)) return false;
         if (!load_files(r, k, "groups")) return false;
+        restore_topic_warn_if_expired(r->call, j, r->root, k);
     }
     if (!coordinator || !r->topic_ids.len) return true;
     if (has_key(r, coordinator))
@@ -480,7 +481,8 @@ static int restore_run(struct verb_call *call)
 }
 
 static const struct verb verbs[] = {{NULL, "DIR [KEYSPACE...]", "", 1, VERB_WORDS_MAX,
-                                     VERB_RISK | VERB_TELLS | VERB_KEYS | VERB_ONLY, restore_run}};
+                                     VERB_RISK | VERB_TELLS | VERB_KEYS | VERB_ONLY | VERB_KEEP,
+                                     restore_run}};
 
 const struct noun restore_noun = {
     "restore",

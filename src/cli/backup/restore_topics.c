@@ -2,8 +2,10 @@
 
 #include "cli/backup/backup_cut.h"
 #include "model/core/topics.h"
+#include "replica/machine/entry.h"
 
 #include <stdio.h>
+#include <time.h>
 
 static str topic_name(const struct json *manifest, u32 k)
 {
@@ -52,6 +54,33 @@ static bool append_replicas(struct verb_call *call, u64 replicas, struct buf *bo
     return true;
 }
 
+static bool is_suspended(const struct verb_call *call, str setting)
+{
+    return call->keep_records && str_equal(setting, STR("retention.ms"));
+}
+
+/* The manifest omits a setting that had its built-in default. Where this cluster has another default,
+ * the topic must not inherit it: retention or compaction would delete records of the backup. */
+static bool append_built_in_defaults(struct verb_call *call, const struct json *manifest,
+                                     u32 settings, struct buf *body)
+{
+    static const enum core_topic_setting deleting[] = {
+        CORE_TOPIC_CLEANUP_POLICY, CORE_TOPIC_RETENTION_MS, CORE_TOPIC_RETENTION_BYTES};
+
+    if (!call_get(call, "/v1/kafka/settings")) return false;
+    u32 defaults = json_get(&call->answer, 0, "settings");
+    for (size_t i = 0; i < ARRAY_LEN(deleting); i++) {
+        const struct core_topic_setting_info *info = core_topic_setting_info(deleting[i]);
+        if (json_get(manifest, settings, info->names[CORE_OF_TOPIC]) ||
+            !json_get(&call->answer, defaults, info->names[CORE_OF_CLUSTER]) ||
+            is_suspended(call, str_of(info->names[CORE_OF_TOPIC])))
+            continue;
+        buf_printf(body, "&%s=", info->names[CORE_OF_TOPIC]);
+        core_topic_setting_print(deleting[i], info->normal, body);
+    }
+    return true;
+}
+
 bool restore_topic_create(struct verb_call *call, const struct json *manifest, u32 k,
                           struct buf *ids)
 {
@@ -66,13 +95,43 @@ bool restore_topic_create(struct verb_call *call, const struct json *manifest, u
                     append_parameter(&body, STR("partitions"), json_get_str(j, k, "groups"));
     for (u32 s = is_valid ? json_each(j, settings, 0) : 0; s && is_valid;
          s = json_each(j, settings, s))
-        is_valid = append_parameter(&body, json_name(j, s), json_str(j, s));
+        is_valid = is_suspended(call, json_name(j, s)) ||
+                   append_parameter(&body, json_name(j, s), json_str(j, s));
+    if (call->keep_records) buf_append_text(&body, "&retention.ms=-1");
     if (!is_valid) call_fail(call, "CORRUPT", "the manifest describes an invalid topic");
     bool ok = is_valid && append_replicas(call, json_get_u64(j, k, "replicas"), &body) &&
+              append_built_in_defaults(call, j, settings, &body) &&
               call_post_plain(call, "/v1/topics", buf_str(&body));
     if (ok) buf_append(ids, id, sizeof id);
     buf_done(&body);
     return ok;
+}
+
+static i64 setting_in_backup(const struct json *manifest, u32 k, enum core_topic_setting s)
+{
+    const struct core_topic_setting_info *info = core_topic_setting_info(s);
+    str text = json_get_str(manifest, json_get(manifest, k, "settings"), info->names[CORE_OF_TOPIC]);
+    struct buf reason = {0};
+    i64 value;
+
+    bool is_set = text.len && core_topic_setting_parse(CORE_OF_TOPIC, s, text, &value, &reason);
+    buf_done(&reason);
+    return is_set ? value : info->normal;
+}
+
+void restore_topic_warn_if_expired(const struct verb_call *call, const struct json *manifest,
+                                   u32 root, u32 k)
+{
+    i64 retention_ms = setting_in_backup(manifest, k, CORE_TOPIC_RETENTION_MS);
+    bool deletes = setting_in_backup(manifest, k, CORE_TOPIC_CLEANUP_POLICY) & CORE_CLEANUP_DELETE;
+    i64 age_ms = (i64)time(NULL) * 1000 - (i64)(hlc_us(json_get_u64(manifest, root, "stamp")) / 1000);
+
+    if (call->keep_records || !deletes || retention_ms < 0 || age_ms <= retention_ms) return;
+    (void)fprintf(stderr,
+                  "topic %.*s: the backup is older than retention.ms, so retention deletes the "
+                  "restored records; to keep them, delete the topic and restore it with "
+                  "--keep-records\n",
+                  STR_ARG(topic_name(manifest, k)));
 }
 
 bool restore_coordinator_create(struct verb_call *call)

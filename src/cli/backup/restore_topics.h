@@ -12,6 +12,8 @@ bool restore_topic_is_absent(struct verb_call *call, const struct json *present,
 /* Appends the topic's id of 16 bytes to `ids`. */
 bool restore_topic_create(struct verb_call *call, const struct json *manifest, u32 k,
                           struct buf *ids);
+void restore_topic_warn_if_expired(const struct verb_call *call, const struct json *manifest,
+                                   u32 root, u32 k);
 bool restore_coordinator_create(struct verb_call *call); /* unless it exists */
 /* Like restore_settings, for the cluster-wide Kafka settings. Adds to *changed. */
 bool restore_kafka_settings(struct verb_call *call, const struct json *manifest, u32 root,

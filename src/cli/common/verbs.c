@@ -31,6 +31,8 @@ static const struct {
     {"--probe", VERB_PROBE, offsetof(struct verb_call, probe), "measure 200 reads of a missing key at each consistency level"},
     {"--accept-loss", VERB_LOSS, offsetof(struct verb_call, accept_loss),
      "accept the loss of acknowledged writes that were only in memory"},
+    {"--keep-records", VERB_KEEP, offsetof(struct verb_call, keep_records),
+     "restore topics with retention.ms=-1, so that old records stay"},
     {"--yes", VERB_ASKS, offsetof(struct verb_call, yes), "do not ask for confirmation"},
 };
 

@@ -22,6 +22,7 @@ enum verb_flags {
     VERB_PROOF = BIT(10), /* of ledgers: --ledger and --extends */
     VERB_ONLY = BIT(11), /* --only */
     VERB_DOTS = BIT(12), /* the names of its rows may have dots, as Kafka's settings do */
+    VERB_KEEP = BIT(13), /* --keep-records */
 };
 
 struct verb_call {
@@ -30,7 +31,7 @@ struct verb_call {
     struct http_place place;
     bool named; /* by --node */
     bool probe;
-    bool json, yes, dry_run, force, accept_risk, accept_loss;
+    bool json, yes, dry_run, force, accept_risk, accept_loss, keep_records;
     const char *master_key_file, *master_key_command, *keys_file; /* NULL: not given */
     const char *ledger, *extends_file, *only;
     const char *words[VERB_WORDS_MAX];

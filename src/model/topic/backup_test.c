@@ -189,6 +189,29 @@ TEST(backup, an_unfinished_restore_refuses_clients)
     buf_done(&records);
 }
 
+TEST(backup, retention_and_compaction_wait_for_the_last_load)
+{
+    struct buf records = sample_backup();
+    struct target t = target_new();
+
+    t.f->settings.compacts = true;
+    t.f->settings.retention_ms = t.f->settings.segment_ms = 1000;
+    fixture_configure(t.f);
+    CHECK(restore(&t, buf_str(&records), false));
+    fixture_run(t.f, 5, 60000);
+    fixture_restart(t.f); /* from a checkpoint */
+    fixture_run(t.f, 5, 60000);
+    struct topic_reply reply = fixture_describe(t.f);
+    CHECK(reply.offsets.start == 0 && reply.stats.cleaned_to == 0);
+
+    CHECK(restore(&t, buf_str(&records), true));
+    CHECK_EQ(fixture_describe(t.f).offsets.start, 3);
+    fixture_run(t.f, 1, 1000);
+    CHECK_EQ(fixture_describe(t.f).offsets.start, 20);
+    target_done(&t);
+    buf_done(&records);
+}
+
 TEST(backup, a_partition_that_clients_have_written_refuses_a_restore)
 {
     struct buf records = sample_backup();
@@ -220,5 +243,6 @@ TEST(backup, a_restricted_user_and_a_damaged_batch_are_refused)
 TEST_MAIN(RUN(backup, a_restore_keeps_offsets_and_producers_and_resets_epochs),
           RUN(backup, a_partition_without_records_keeps_its_offsets),
           RUN(backup, an_unfinished_restore_refuses_clients),
+          RUN(backup, retention_and_compaction_wait_for_the_last_load),
           RUN(backup, a_partition_that_clients_have_written_refuses_a_restore),
           RUN(backup, a_restricted_user_and_a_damaged_batch_are_refused))
