@@ -230,7 +230,14 @@ static u64 expired_tombstones_end(const struct topic *t)
     return end;
 }
 
-/* Returns when to look again. While files are pinned a round would only take more space. */
+/* While files are pinned a round would only take more space. A round that meets a damaged file
+ * cannot finish, and the next one would rewrite the files before it again. */
+static bool may_begin_round(const struct topic *t)
+{
+    return !segments_is_pinned(t->segments) && !segments_damaged_count(t->segments);
+}
+
+/* Returns when to look again. */
 static u64 look(struct topic *t)
 {
     if (t->now_ms >= topic_roll_due_ms(t)) segments_roll(t->segments);
@@ -240,7 +247,7 @@ static u64 look(struct topic *t)
     u64 due_ms = is_dirty_enough(t, &d) ? 0 : u64_min(d.overdue_at_ms, mark_due_ms(t, 0));
 
     due_ms = u64_max(due_ms, t->compaction.retry_at_ms);
-    if (due_ms <= t->now_ms && !segments_is_pinned(t->segments))
+    if (due_ms <= t->now_ms && may_begin_round(t))
         begin_round(t, d.first, d.end, expired_tombstones_end(t));
     return u64_min(due_ms, d.grows_at_ms);
 }

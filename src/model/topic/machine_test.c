@@ -425,6 +425,29 @@ TEST(compaction, begins_anew_after_a_refill_and_rests_during_a_transfer)
     fixture_free(f);
 }
 
+TEST(compaction, rests_while_a_file_is_damaged)
+{
+    struct fixture *f = new_compacted();
+    const struct segment_pool_stats *pool = segment_pool_stats(f->rig->pool);
+
+    f->settings.segment_bytes = 1; /* so no files are merged */
+    f->settings.min_cleanable_dirty_ppm = 0;
+    fixture_configure(f);
+    put(f, "a", "value");
+    put(f, "b", "value");
+    fixture_run(f, 3, 1000);
+    segments_mark_damaged(f->rig->segments, segments_list(f->rig->segments)->files[1].number,
+                          ERR_CHECKSUM);
+    u64 rewritten = pool->rewritten_bytes;
+    put(f, "c", "value");
+    fixture_run(f, 10, 1000);
+    CHECK_EQ(pool->rewritten_bytes, rewritten);
+    fixture_delete_records(f, 2);
+    fixture_run(f, 3, 1000);
+    CHECK_EQ(fixture_describe(f).stats.cleaned_to, 3);
+    fixture_free(f);
+}
+
 /* ---- Formats ---- */
 
 TEST(format, has_the_documented_vectors)
@@ -483,5 +506,6 @@ TEST_MAIN(RUN(producers, expire_by_the_time_of_the_log_and_may_then_continue),
           RUN(compaction, waits_for_the_dirty_ratio_or_the_greatest_lag),
           RUN(compaction, keeps_a_tombstone_for_its_time_across_a_restart_and_then_an_empty_batch),
           RUN(compaction, begins_anew_after_a_refill_and_rests_during_a_transfer),
+          RUN(compaction, rests_while_a_file_is_damaged),
           RUN(format, has_the_documented_vectors),
           RUN(format, an_unknown_request_stops_a_replica_and_a_malformed_one_is_refused))
