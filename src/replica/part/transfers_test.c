@@ -214,6 +214,24 @@ TEST(catch_up, files_that_were_staged_before_a_recovery_are_not_resumed)
     group_free(g);
 }
 
+TEST(catch_up, a_snapshot_fails_if_the_kept_files_have_changed_their_end)
+{
+    struct file_group *g = group_new(1);
+    struct file_replica *follower = &g->at[1];
+    struct store_install *in;
+
+    fill(&g->at[0], 0, 200);
+    fill(follower, 0, 70);
+    snapshot_start(&g->at[0], follower);
+    CHECK_OK(snapshot_run(follower, UINT64_MAX));
+    segments_drop_before(follower->rig->segments, UINT64_MAX);
+    replica_checkpoint(follower);
+    CHECK_OK(store_install_new(follower->p.store, &in));
+    CHECK_EQ(refill_stage(&follower->p, in), ERR_STALE);
+    store_install_abort(in);
+    group_free(g);
+}
+
 TEST(catch_up, the_receiver_may_crash_at_any_step)
 {
     u64 resumed = 0;
@@ -387,6 +405,32 @@ TEST(repair, a_peer_that_has_missed_a_recovery_is_no_source)
     group_free(g);
 }
 
+TEST(repair, a_tombstone_that_is_dropped_during_a_repair_replaces_all_files)
+{
+    struct file_group *g = equal_replicas();
+    struct file_replica *r = &g->at[0];
+
+    find_damage(r, 1);
+    while (!r->p.stats.record_bytes_received) group_step(g);
+    segments_raise_removed_to(r->rig->segments, first_of(190));
+    CHECK(is_repaired_within(r, 120 * NANOS_SEC));
+    CHECK_EQ(r->refilled_from, 0);
+    group_free(g);
+}
+
+TEST(repair, a_kept_file_is_still_damaged_after_a_snapshot)
+{
+    struct file_group *g = equal_replicas();
+    struct file_replica *r = &g->at[0];
+
+    fill(&g->at[1], 200, 250);
+    find_damage(r, 1);
+    snapshot_send(&g->at[1], r);
+    CHECK_EQ(segments_damaged_count(r->rig->segments), 1);
+    CHECK(is_repaired_within(r, 10 * NANOS_SEC));
+    group_free(g);
+}
+
 TEST(repair, retention_ends_a_repair)
 {
     struct file_group *g = equal_replicas();
@@ -411,6 +455,7 @@ TEST_MAIN(RUN(catch_up, a_follower_receives_exactly_what_it_lacks),
           RUN(catch_up, a_compacted_source_is_resumed_only_while_it_is_unchanged),
           RUN(catch_up, a_follower_that_has_missed_a_recovery_keeps_nothing),
           RUN(catch_up, files_that_were_staged_before_a_recovery_are_not_resumed),
+          RUN(catch_up, a_snapshot_fails_if_the_kept_files_have_changed_their_end),
           RUN(catch_up, the_receiver_may_crash_at_any_step),
           RUN(catch_up, a_full_disk_fails_the_snapshot_and_the_next_one_resumes),
           RUN(catch_up, staged_files_that_nobody_resumes_are_deleted),
@@ -419,4 +464,6 @@ TEST_MAIN(RUN(catch_up, a_follower_receives_exactly_what_it_lacks),
           RUN(repair, an_extent_that_no_replica_has_stays_an_error),
           RUN(repair, dropped_tombstones_on_either_side_replace_all_files),
           RUN(repair, a_peer_that_has_missed_a_recovery_is_no_source),
+          RUN(repair, a_tombstone_that_is_dropped_during_a_repair_replaces_all_files),
+          RUN(repair, a_kept_file_is_still_damaged_after_a_snapshot),
           RUN(repair, retention_ends_a_repair))

@@ -278,6 +278,38 @@ TEST(segments, on_a_full_disk_batches_stay_readable_and_a_drop_frees_space_witho
     segments_rig_free(r);
 }
 
+TEST(segments, a_full_disk_keeps_rewritten_files_until_a_checkpoint)
+{
+    struct segments_rig *r = rig();
+    struct thinning t;
+
+    fill_files(r, 2, 20);
+    CHECK(begin_thinning(r, &t, 0, 40, 2));
+    CHECK_OK(segments_rig_settle(r));
+    segments_free_space(r->segments);
+    CHECK_OK(segments_rig_settle(r));
+    segments_rig_restart(r, FAKE_KEEP);
+    expect_batches(r, 0, 40, 1);
+    segments_rig_free(r);
+}
+
+TEST(segments, the_checkpoint_after_a_failed_one_has_its_local_state)
+{
+    struct segments_rig *r = rig();
+
+    segments_raise_removed_to(r->segments, 9);
+    r->disk->space = 0;
+    append_batches(r->segments, 0, 10);
+    CHECK_EQ(segments_rig_checkpoint(r), ERR_NO_SPACE);
+    r->disk->space = UINT64_MAX;
+    r->disk->clock += NANOS_SEC;
+    CHECK_OK(segments_rig_settle(r));
+    CHECK_OK(segments_rig_checkpoint(r));
+    segments_rig_restart(r, FAKE_LOSE);
+    CHECK_EQ(segments_list(r->segments)->removed_to, 9);
+    segments_rig_free(r);
+}
+
 TEST(segments, a_full_disk_does_not_hold_back_the_entry_that_frees_space)
 {
     struct segments_rig *r = rig();
@@ -327,5 +359,7 @@ TEST_MAIN(RUN(segments, a_batch_is_readable_before_it_is_written),
           RUN(segments, a_rewrite_needs_settled_files_and_ends_when_they_are_dropped),
           RUN(segments,
               on_a_full_disk_batches_stay_readable_and_a_drop_frees_space_without_a_checkpoint),
+          RUN(segments, a_full_disk_keeps_rewritten_files_until_a_checkpoint),
+          RUN(segments, the_checkpoint_after_a_failed_one_has_its_local_state),
           RUN(segments, a_full_disk_does_not_hold_back_the_entry_that_frees_space),
           RUN(segments, a_failed_sync_is_final_even_for_lack_of_space))
