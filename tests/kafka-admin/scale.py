@@ -4,7 +4,10 @@ import time
 
 from checks import TIMEOUT_MS, same, values
 
+from lib import kafka_wire
+from lib.kafka import now_ms
 from lib.report import aim, wait_until
+from lib.topics import segment_files
 
 PARTITIONS = 10000
 WRITTEN = 20  # of the partitions
@@ -31,6 +34,14 @@ def wait_led(cluster, nodes):
     wait_until(are_led, "every partition has a leader", 0.25)
 
 
+def delete(cluster, names):
+    reply = cluster.call("DeleteTopics", 3, topic_names=names, timeout_ms=TIMEOUT_MS)
+    same({t.error_code for t in reply.responses}, {0})
+    for node in cluster.nodes:
+        wait_until(lambda n=node: (local := n.ask("/v1/local")) and len(local["groups"]) == 2,
+                   f"node {node.id} has only the core and the default keyspace", 0.5)
+
+
 def story(cluster, topics):
     names, each = [f"large-{i}" for i in range(topics)], PARTITIONS // topics
     written = [(names[i // each], i % each) for i in range(0, PARTITIONS, PARTITIONS // WRITTEN)]
@@ -54,14 +65,33 @@ def story(cluster, topics):
     with measured(cluster, f"a node restarts with {size}", 10):
         cluster.start()
     with measured(cluster, f"{size} are deleted from every node", 10):
-        reply = cluster.call("DeleteTopics", 3, topic_names=names, timeout_ms=TIMEOUT_MS)
-        same({t.error_code for t in reply.responses}, {0})
+        delete(cluster, names)
+
+
+def delete_with_data(cluster, partitions=2000):
+    cluster.create_topic("stored", partitions, replicas=3)
+    batch, empty = kafka_wire.batch(["x"], now_ms()), set(range(partitions))
+
+    def are_written():
         for node in cluster.nodes:
-            wait_until(lambda n=node: (local := n.ask("/v1/local")) and len(local["groups"]) == 2,
-                       f"node {node.id} has only the core and the default keyspace", 0.5)
+            data = [{"index": index, "records": batch} for index in empty]
+            reply = cluster.call("Produce", 9, at=node, acks=-1, timeout_ms=TIMEOUT_MS,
+                                 topic_data=[{"name": "stored", "partition_data": data}])
+            empty.difference_update(p.index for t in reply.responses
+                                    for p in t.partition_responses if not p.error_code)
+        return not empty
+
+    wait_until(are_written, "every partition has a record", 0.5)
+    cluster.stop_all()  # with a checkpoint of each partition
+    cluster.start()
+    with measured(cluster, f"{partitions} partitions with data are deleted from every node", 3):
+        delete(cluster, ["stored"])
+        wait_until(lambda: not any(segment_files(node) for node in cluster.nodes),
+                   "no segment file is left", 0.1)
 
 
 CASES = [
     ("scale: one topic with 10,000 partitions", lambda cluster: story(cluster, 1)),
     ("scale: 2,000 topics with 5 partitions", lambda cluster: story(cluster, 2000)),
+    ("scale: 2,000 partitions with data are deleted", delete_with_data),
 ]

@@ -278,6 +278,11 @@ void extents_whole_block(const struct store_options *o, struct store_extents *ou
     out->at[out->count - 1].is_rest = false;
 }
 
+void extents_list_as_cut(struct store *s)
+{
+    if (list_is_empty(&s->cut_link)) list_push(&s->kvs->cut_stores, &s->cut_link);
+}
+
 /* What the kvs says this store has: the row, or, where there is a marker without one, its whole block. */
 err extents_load(struct store *s)
 {
@@ -292,6 +297,7 @@ err extents_load(struct store *s)
         e = extents_decode(buf_str(&row), &s->durable);
         if (e) e = ERR_CORRUPT;
         s->is_cut = true;
+        extents_list_as_cut(s);
         if (!e) extents_copy(&s->extents, &s->durable);
     } else if (!e) {
         e = store_local_get(s, LOCAL_MARKER, (str){0}, &row, &found);
@@ -308,6 +314,7 @@ void store_set_extents(struct store *s, struct store_extents *x, bool rows_come)
     s->extents = *x;
     *x = (struct store_extents){0};
     s->is_cut = true;
+    extents_list_as_cut(s);
     fetches_invalidate(&s->fetches);
     for (u32 i = 0; i < s->keyspace_count && rows_come; i++) s->keyspaces[i]->complete = false;
 }
@@ -411,6 +418,7 @@ void store_give_up(struct store *s)
     extents_done(&s->extents);
     extents_done(&s->durable);
     s->is_cut = true;
+    extents_list_as_cut(s);
 }
 
 bool store_was_cut(const struct store *s) { return s->is_cut; }
@@ -439,21 +447,32 @@ err extents_claim(struct store *s, const struct store_extents *wanted, struct st
     return OK;
 }
 
+static void without_other(const struct store *s, const struct store *other,
+                          const struct store_victims *v, struct store_extents *x)
+{
+    bool is_victim = other == s;
+
+    for (u32 i = 0; i < v->count; i++) is_victim |= v->part[i] == other->options.part;
+    if (is_victim) return;
+    for (u32 i = 0; i < other->durable.count; i++)
+        if (!other->durable.at[i].is_rest || other->is_cut)
+            extents_subtract(x, other->durable.at[i].range);
+    for (u32 i = 0; other->coming && i < other->coming->count; i++)
+        extents_subtract(x, other->coming->at[i].range);
+}
+
 static void without_others(const struct store *s, const struct store_victims *v,
                            struct store_extents *x)
 {
-    if (!x->count) return; /* spares a deletion of thousands of empty stores the quadratic search */
-    LIST_EACH (l, &s->kvs->stores) {
-        const struct store *other = CONTAINER_OF(l, struct store, neighbours);
-        bool is_victim = other == s;
-        for (u32 i = 0; i < v->count; i++) is_victim |= v->part[i] == other->options.part;
-        if (is_victim) continue;
-        for (u32 i = 0; i < other->durable.count; i++)
-            if (!other->durable.at[i].is_rest || other->is_cut)
-                extents_subtract(x, other->durable.at[i].range);
-        for (u32 i = 0; other->coming && i < other->coming->count; i++)
-            extents_subtract(x, other->coming->at[i].range);
-    }
+    LIST_EACH (l, &s->kvs->stores) without_other(s, CONTAINER_OF(l, struct store, neighbours), v, x);
+}
+
+/* Enough if `x` lies in the block of `s`, because a store that was never cut has only its own block.
+ * So the deletion of a topic does not search all stores for each partition. */
+static void without_cut_others(const struct store *s, const struct store_victims *v,
+                               struct store_extents *x)
+{
+    LIST_EACH (l, &s->kvs->cut_stores) without_other(s, CONTAINER_OF(l, struct store, cut_link), v, x);
 }
 
 bool store_block_is_shared(const struct store *s)
@@ -498,7 +517,10 @@ void extents_to_replace(const struct store *s, const struct store_extents *wante
     /* A store without a checkpoint has nothing, whatever its block: others may get rows of it while the snapshot comes in. */
     for (u32 i = 0; i < s->durable.count; i++)
         extents_add(&all, s->durable.at[i].range.lower, s->durable.at[i].range.upper, false);
-    without_others(s, v, &all);
+    if (s->is_cut)
+        without_others(s, v, &all);
+    else
+        without_cut_others(s, v, &all);
     for (u32 i = 0; i < wanted->count; i++)
         extents_add(&all, wanted->at[i].range.lower, wanted->at[i].range.upper, false);
     store_extents_sort(&all);

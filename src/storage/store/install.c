@@ -160,6 +160,7 @@ void store_install_prepare(struct store_install *in)
     if (!in->stage) in->begun = begin(in, (str){0}, (str){0}); /* the snapshot of an empty store */
     in->store->installing = true;
     in->store->coming = in->extents;
+    if (in->extents) extents_list_as_cut(in->store);
     in->job.run = run_install;
 }
 

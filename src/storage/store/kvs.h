@@ -104,6 +104,7 @@ struct kvs_ops {
 struct kvs {
     const struct kvs_ops *ops;
     struct list stores; /* open on it, from the first on: extents.c */
+    struct list cut_stores; /* those of them that may have less or more than their own block */
 };
 
 struct kvs_rocks_options {

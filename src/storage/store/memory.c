@@ -320,8 +320,10 @@ static void memory_close(struct kvs *k)
     assert(list_is_empty(&m->snapshots));
     assert(list_is_empty(&m->iters));
     assert(list_is_empty(&m->stages));
-    if (m->base.stores.next)
-        LIST_EACH_SAFE (l, &m->base.stores) list_remove(l); /* a crash takes the engine first */
+    if (m->base.stores.next) { /* a crash takes the engine first */
+        LIST_EACH_SAFE (l, &m->base.stores) list_remove(l);
+        LIST_EACH_SAFE (l, &m->base.cut_stores) list_remove(l);
+    }
     m->image->open = NULL;
     mem_free(m);
 }

@@ -15,7 +15,11 @@ struct store *store_new(struct kvs *kvs, const struct store_options *options)
     list_init(&s->dying);
     list_init(&s->shed);
     list_init(&s->fetches.batches);
-    if (!kvs->stores.next) list_init(&kvs->stores);
+    list_init(&s->cut_link);
+    if (!kvs->stores.next) {
+        list_init(&kvs->stores);
+        list_init(&kvs->cut_stores);
+    }
     struct list *other = list_first(&kvs->stores);
     s->slabs = other ? slabs_ref(CONTAINER_OF(other, struct store, neighbours)->slabs) : slabs_new();
     list_push(&kvs->stores, &s->neighbours);
@@ -60,6 +64,7 @@ void store_free(struct store *s)
     LIST_EACH_SAFE (l, &s->dying) keyspace_free_all(CONTAINER_OF(l, struct keyspace, link));
     LIST_EACH_SAFE (l, &s->shed) keyspace_free_all(CONTAINER_OF(l, struct keyspace, link));
     list_remove(&s->neighbours);
+    list_remove(&s->cut_link);
     extents_done(&s->extents);
     extents_done(&s->durable);
     extents_done(&s->dropped_ranges);

@@ -390,6 +390,7 @@ struct store {
 
     /* extents.c */
     struct list neighbours;              /* in kvs.stores */
+    struct list cut_link;                /* in kvs.cut_stores, or in no list */
     bool is_cut;                         /* extents say what it has; else its block does */
     struct store_extents extents;        /* now */
     struct store_extents durable;        /* as last written; nothing: no checkpoint yet */
@@ -511,6 +512,7 @@ void extents_subtract(struct store_extents *x, struct kvs_range gone);
 err extents_decode(str row, struct store_extents *out);
 void extents_whole_block(const struct store_options *o, struct store_extents *out);
 err extents_load(struct store *s);
+void extents_list_as_cut(struct store *s); /* for the rest of its life */
 void extents_are_durable(struct store *s, const struct store_extents *x, bool is_cut);
 void extents_of_keyspace(const struct store *s, u32 keyspace, struct store_extents *out); /* what it has of that id; adds */
 bool store_has_key(const struct store *s, str encoded);
