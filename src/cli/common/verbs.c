@@ -353,6 +353,12 @@ static void ask_named(const struct verb_call *call, struct http_request *q, cons
     http_ask(q, a);
 }
 
+/* As a node of an older release does. A route's own 404 is JSON. */
+static bool lacks_route(const struct http_answer *a)
+{
+    return a->status == 404 && a->body.len && buf_str(&a->body).at[0] != '{';
+}
+
 /* The leader of the metadata service sees all facts. Where it is out of reach, or refuses a client that the named node
  * accepts (a local one without a password), the named node relays the request or answers it. */
 static bool ask(struct verb_call *call, struct http_request *q)
@@ -364,7 +370,7 @@ static bool ask(struct verb_call *call, struct http_request *q)
     snprintf(path, sizeof path, "%s%sleader=1", plain, strchr(plain, '?') ? "&" : "?");
     ask_named(call, q, path, &a);
     bool elsewhere = q->place.port != call->place.port || strcmp(q->place.host, call->place.host) != 0;
-    bool falls_back = (elsewhere && (!a.reached || a.refused)) || a.status == 307;
+    bool falls_back = (elsewhere && (!a.reached || a.refused || lacks_route(&a))) || a.status == 307;
     if (elsewhere && a.refused && strcmp(q->method, "GET") == 0 && http_relay_path(0, plain, path, sizeof path)) {
         ask_named(call, q, path, &a);
         falls_back = a.status != 200;
