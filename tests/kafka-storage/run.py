@@ -11,6 +11,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+import combinations
+
 from lib import kafka_wire
 from lib.cluster import run_limited
 from lib.kafka import EARLIEST, KafkaCluster, now_ms
@@ -28,18 +30,9 @@ from lib.topics import (
     new_cluster,
     replica_data,
     replica_summary,
+    restart_the_living,
     segment_files,
 )
-
-
-def restart_the_living(cluster):
-    """A clean stop checkpoints everything, and no log is retained across it. So the replica that
-    is away needs a snapshot, however little it has missed."""
-    for node in [node for node in cluster.nodes if node.serving()]:
-        node.terminate()
-        node.start()
-    cluster.wait_ready()
-    cluster.wait_serving()
 
 
 def expect_no_secret(cluster):
@@ -563,6 +556,7 @@ if __name__ == "__main__":
             ("a restore brings back topics, producers and committed offsets", backup),
             ("a restored topic keeps its retention, or none with --keep-records", old_backup),
             ("topics and offsets in a backup under load are of one moment", backup_under_load),
+            *combinations.CASES,
             ("1,000 busy partitions stay within --memory", busy_partitions),
         ],
     )

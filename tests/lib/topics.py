@@ -101,3 +101,13 @@ def delete_records(cluster, topic, offset):
     _, reply = cluster.ask_leader(topic, 0, lambda node: cluster.call(
         "DeleteRecords", 2, at=node, topics=request, timeout_ms=20000).topics[0].partitions[0])
     equal(reply.low_watermark, offset)
+
+
+def restart_the_living(cluster):
+    """A clean stop checkpoints everything, and no log is retained across it. So the replica that
+    is away needs a snapshot, however little it has missed."""
+    for node in [node for node in cluster.nodes if node.serving()]:
+        node.terminate()
+        node.start()
+    cluster.wait_ready()
+    cluster.wait_serving()
