@@ -43,7 +43,7 @@ def recreation(directory):
         for node in cluster.nodes:
             wait_until(lambda n=node: len(segment_files(n)) <= 2 and not segment_files(n, "in"),
                        f"node {node.id} has no file of the deleted topic", 0.1)
-        wait_until(lambda: behind.metric("segment_files") == 2, "the added partition is copied", 0.1)
+        wait_until(lambda: behind.metric("segment_files") == 2, "both partitions are here", 0.1)
 
 
 def backup_beside_upkeep(directory):

@@ -419,7 +419,7 @@ def backup(directory):
         equal(describe(source, "table"), wanted["table"], "a topic that was deleted")
         equal(committed(source, "later"), {}, "offsets that were committed after the backup")
         wait_until(
-            lambda: "later" not in source.quorate("topic", "describe", "table"), "no such group", 0.5
+            lambda: "later" not in source.quorate("topic", "describe", "table"), "cleanup", 0.5
         )
         equal(
             committed(source, "readers"),
@@ -552,7 +552,7 @@ if __name__ == "__main__":
             ("scrubbing repairs a damaged file that nobody reads", scrub),
             ("a node that has lost all segment files gets them back", lost_directory),
             ("damaged, short and missing files are repaired, and never served", repair),
-            ("an extent without a second copy is an error in reads, backups and status", lost_extent),
+            ("an extent without a second copy shows in reads, backups and status", lost_extent),
             ("a restore brings back topics, producers and committed offsets", backup),
             ("a restored topic keeps its retention, or none with --keep-records", old_backup),
             ("topics and offsets in a backup under load are of one moment", backup_under_load),

@@ -110,7 +110,8 @@ bool restore_topic_create(struct verb_call *call, const struct json *manifest, u
 static i64 setting_in_backup(const struct json *manifest, u32 k, enum core_topic_setting s)
 {
     const struct core_topic_setting_info *info = core_topic_setting_info(s);
-    str text = json_get_str(manifest, json_get(manifest, k, "settings"), info->names[CORE_OF_TOPIC]);
+    str text = json_get_str(manifest, json_get(manifest, k, "settings"),
+                            info->names[CORE_OF_TOPIC]);
     struct buf reason = {0};
     i64 value;
 
@@ -124,7 +125,8 @@ void restore_topic_warn_if_expired(const struct verb_call *call, const struct js
 {
     i64 retention_ms = setting_in_backup(manifest, k, CORE_TOPIC_RETENTION_MS);
     bool deletes = setting_in_backup(manifest, k, CORE_TOPIC_CLEANUP_POLICY) & CORE_CLEANUP_DELETE;
-    i64 age_ms = (i64)time(NULL) * 1000 - (i64)(hlc_us(json_get_u64(manifest, root, "stamp")) / 1000);
+    i64 age_ms = (i64)time(NULL) * 1000 -
+                 (i64)(hlc_us(json_get_u64(manifest, root, "stamp")) / 1000);
 
     if (call->keep_records || !deletes || retention_ms < 0 || age_ms <= retention_ms) return;
     (void)fprintf(stderr,
