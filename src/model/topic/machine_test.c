@@ -506,6 +506,5 @@ TEST_MAIN(RUN(producers, expire_by_the_time_of_the_log_and_may_then_continue),
           RUN(compaction, waits_for_the_dirty_ratio_or_the_greatest_lag),
           RUN(compaction, keeps_a_tombstone_for_its_time_across_a_restart_and_then_an_empty_batch),
           RUN(compaction, begins_anew_after_a_refill_and_rests_during_a_transfer),
-          RUN(compaction, rests_while_a_file_is_damaged),
-          RUN(format, has_the_documented_vectors),
+          RUN(compaction, rests_while_a_file_is_damaged), RUN(format, has_the_documented_vectors),
           RUN(format, an_unknown_request_stops_a_replica_and_a_malformed_one_is_refused))

@@ -155,7 +155,7 @@ struct part {
         struct fifo staged, held;
         u64 durable_seen;
         nanos leader_changed_at; /* 0: it has known no leader since the start */
-        bool has_appended; /* since the latest iteration's apply */
+        bool has_appended;       /* since the latest iteration's apply */
     } log;
 
     struct { /* ahead.c */

@@ -6,7 +6,7 @@
 
 /* ---- this replica ---- */
 
-node_id part_leader(const struct part *p); /* the node it lives on; 0: unknown */
+node_id part_leader(const struct part *p);          /* the node it lives on; 0: unknown */
 nanos part_leader_changed_at(const struct part *p); /* 0: it has known none since the start */
 u64 part_applied(const struct part *p);
 u64 part_durable(const struct part *p); /* so much of it is on disk */
