@@ -16,6 +16,7 @@ from checks import (
 )
 
 from lib.cluster import ROOT
+from lib.kafka import EARLIEST, LATEST
 from lib.kafka_wire import APIS, Error
 from lib.report import expect, wait_until
 
@@ -110,7 +111,7 @@ def first_use(cluster):
                             allow_auto_topic_creation=may_create).topics[0]
 
     has_error(ask("unwanted", may_create=False), Error.UNKNOWN_TOPIC_OR_PARTITION)
-    has_error(ask("__consumer_offsets"), Error.UNKNOWN_TOPIC_OR_PARTITION)
+    has_error(ask("__transaction_state"), Error.UNKNOWN_TOPIC_OR_PARTITION)
     has_error(ask("not valid"), Error.INVALID_TOPIC_EXCEPTION)
     has_error(edit(cluster, BROKER, "", ("auto.create.topics.enable", SET, "false")), Error.NONE)
     has_error(ask("forbidden"), Error.UNKNOWN_TOPIC_OR_PARTITION)
@@ -120,7 +121,7 @@ def first_use(cluster):
     cluster.produce("used", 1, ["first"])
     has_error(edit(cluster, BROKER, "", ("num.partitions", DELETE, None)), Error.NONE)
     names = {t.name for t in cluster.call("Metadata", 12, topics=None).topics}
-    same(names & {"used", "unwanted", "forbidden", "__consumer_offsets"}, {"used"})
+    same(names & {"used", "unwanted", "forbidden", "__transaction_state"}, {"used"})
 
 
 def delete_and_recreate(cluster):
@@ -248,6 +249,48 @@ def descriptions(cluster):
          {t.name for t in cluster.call("Metadata", 12, topics=None).topics})
 
 
+def offsets_topic(cluster):
+    name, refused = "__consumer_offsets", Error.INVALID_TOPIC_EXCEPTION
+
+    def leads_group():
+        coordinator = cluster.coordinator("listed")
+        found = cluster.topic_metadata(name, coordinator)
+        return coordinator.id in {p.leader_id for p in found.partitions} and found
+
+    has_error(create(cluster, name), refused, "reserved")
+    listed = wait_until(leads_group, f"a group's coordinator leads a partition of {name}", 0.1)
+    wait_until(lambda: not any(cluster.topic_metadata(name, n).error_code for n in cluster.nodes),
+               f"every node lists {name}", 0.1)
+    same([(t.name, t.topic_id) for t in cluster.call("Metadata", 12, topics=None).topics
+          if t.is_internal], [(name, listed.topic_id)])
+    same(cluster.call("Metadata", 12, topics=[{"topic_id": listed.topic_id}]).topics[0].name, name)
+    described, = cluster.call("DescribeTopicPartitions", 0, topics=[{"name": name}]).topics
+    for topic in listed, described:
+        same([(topic.is_internal, p.partition_index, len(p.replica_nodes))
+              for p in topic.partitions], [(True, index, 3) for index in range(8)])
+    settings = describe_configs(cluster, TOPIC, name)
+    same((settings.error_code, settings.configs), (Error.NONE, []))
+    same([cluster.offset_at(name, 7, time) for time in (EARLIEST, LATEST, 0)], [0, 0, -1])
+    has_error(cluster.list_offset(None, name, 8, LATEST), Error.UNKNOWN_TOPIC_OR_PARTITION)
+
+    has_error(cluster.try_fetch(name, 0, 0), refused)
+    has_error(cluster.call("OffsetCommit", 8, at=cluster.coordinator("listed"), group_id="listed",
+                           topics=[{"name": name, "partitions": [{"partition_index": 0}]}]
+                           ).topics[0].partitions[0], refused)
+    has_error(cluster.call("ElectLeaders", 2, topic_partitions=[{"topic": name, "partitions": [0]}]
+                           ).replica_election_results[0].partition_result[0], refused)
+    for result in (
+        cluster.try_produce(name, 0, ["forged"]),
+        delete(cluster, name=name),
+        delete(cluster, topic_id=listed.topic_id),
+        edit(cluster, TOPIC, name, ("retention.ms", SET, "1")),
+        cluster.call("CreatePartitions", 3, topics=[{"name": name, "count": 50}]).results[0],
+        cluster.call("AlterPartitionReassignments", 0, topics=[
+            {"name": name, "partitions": [{"replicas": [1]}]}]).responses[0].partitions[0],
+    ):
+        has_error(result, refused, "group coordinator")
+
+
 def empty_requests(cluster):
     with cluster.connect() as c:
         served = {api.api_key: api for api in c.call("ApiVersions", 3, client_software_name="test",
@@ -268,5 +311,6 @@ CASES = [
     ("settings of the default broker are inherited", broker_settings),
     ("settings equal those of the manual, and can be copied to a new topic", documented_settings),
     ("descriptions of partitions come in pages, and those of the cluster agree", descriptions),
+    ("__consumer_offsets shows the coordinator, and cannot be read or changed", offsets_topic),
     ("an empty request of every admin API is answered in every version", empty_requests),
 ]

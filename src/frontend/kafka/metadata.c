@@ -2,8 +2,8 @@
 #include "frontend/kafka/admin/admin.h"
 #include "frontend/kafka/authorize.h"
 #include "frontend/kafka/brokers.h"
+#include "frontend/kafka/listed.h"
 #include "frontend/kafka/listener.h"
-#include "model/core/topics.h"
 #include "wire/kafka/messages/data.h"
 
 #include <stdlib.h>
@@ -15,8 +15,9 @@ static void describe(struct kafka_call *call, const struct core_keyspace *topic,
 {
     const struct kafka_metadata_request *request = call->request;
 
-    result->name = core_str(&topic->name);
-    mem_copy(result->topic_id.bytes, topic->topic_id.bytes, sizeof result->topic_id.bytes);
+    result->name = kafka_listed_name(topic);
+    result->topic_id = kafka_listed_id(topic);
+    result->is_internal = kafka_listed_is_internal(topic);
     if (request->include_topic_authorized_operations)
         result->topic_authorized_operations = kafka_authorized_operations(call, KAFKA_ON_TOPIC,
                                                                           result->name);
@@ -44,8 +45,8 @@ static void describe_all(struct kafka_call *call)
     core_keyspaces(map, &most);
     response->topics = KAFKA_NEW_ARRAY(&call->arena, metadata_response_topic, most);
     response->topics.count = 0;
-    for (const struct core_keyspace *topic; (topic = core_topic_next(map, &at));)
-        if (kafka_is_allowed(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, core_str(&topic->name)))
+    for (const struct core_keyspace *topic; (topic = kafka_listed_next(map, &at));)
+        if (kafka_is_allowed(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, kafka_listed_name(topic)))
             describe(call, topic, &response->topics.at[response->topics.count++]);
 }
 
@@ -68,7 +69,7 @@ static enum kafka_error describe_by_name(struct kafka_call *call, str name,
     if (!kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, result->name))
         return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     if (!core_topic_name_is_valid(name)) return KAFKA_INVALID_TOPIC_EXCEPTION;
-    const struct core_keyspace *topic = core_topic_named(map, name);
+    const struct core_keyspace *topic = kafka_listed_named(map, name);
     if (topic) {
         describe(call, topic, result);
         return KAFKA_NONE;
@@ -83,11 +84,11 @@ static enum kafka_error describe_by_name(struct kafka_call *call, str name,
 static enum kafka_error describe_by_id(struct kafka_call *call, struct kafka_uuid id,
                                        struct kafka_metadata_response_topic *result)
 {
-    const struct core_keyspace *topic = core_topic_with_id(kafka_map(call->frontend), id.bytes);
+    const struct core_keyspace *topic = kafka_listed_with_id(kafka_map(call->frontend), id);
 
     result->topic_id = id;
     if (!topic) return missing(call, KAFKA_UNKNOWN_TOPIC_ID);
-    if (!kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, core_str(&topic->name)))
+    if (!kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, kafka_listed_name(topic)))
         return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     describe(call, topic, result);
     return KAFKA_NONE;

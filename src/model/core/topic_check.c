@@ -44,6 +44,9 @@ static bool check_new_name(struct check *k)
                       "a topic's name is 1 to %d letters, digits, '.', '_' and '-', and neither "
                       "\".\" nor \"..\"",
                       CORE_NAME_BYTES_MAX);
+    if (str_equal(name, STR(CORE_OFFSETS_TOPIC)))
+        return refuse(k, CORE_TOPIC_BAD_NAME, "the name %s is reserved for the group coordinator",
+                      CORE_OFFSETS_TOPIC);
     if (core_topic_named(k->core, name))
         return refuse(k, CORE_TOPIC_EXISTS, "topic %.*s already exists", STR_ARG(name));
     const struct core_keyspace *other = core_topic_colliding(k->core, name);

@@ -22,6 +22,8 @@
 #define CORE_TOPIC_PARTITIONS_MAX   SLOTS
 #define CORE_COORDINATOR_PARTITIONS 8
 #define CORE_TOPIC_ID_TEXT_BYTES    23 /* 22 characters of URL-safe Base64, and NUL */
+/* The name under which Kafka clients see the coordinator. No topic can have it. */
+#define CORE_OFFSETS_TOPIC "__consumer_offsets"
 
 /* ---- lookups ---- */
 

@@ -30,7 +30,8 @@ struct kafka_admin_item {
 bool kafka_admin_fail(struct kafka_admin_item item, enum kafka_error error, const char *format, ...)
     PRINTF_LIKE(3, 4);
 
-/* The topic, if the client may do `op` with it and it exists. Otherwise the item has failed. */
+/* The topic, if the client may do `op` with it and it exists. Otherwise the item has failed.
+ * Only an `op` that describes can get the internal topic of listed.h. */
 const struct core_keyspace *kafka_admin_topic(struct kafka_admin_item item, enum kafka_operation op,
                                               str name);
 

@@ -1,5 +1,6 @@
 /* A change of topics on its way to the metadata service, and its outcome in Kafka's terms. */
 #include "frontend/kafka/admin/admin_internal.h"
+#include "frontend/kafka/listed.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -25,9 +26,14 @@ const struct core_keyspace *kafka_admin_topic(struct kafka_admin_item item, enum
         kafka_admin_fail(item, KAFKA_TOPIC_AUTHORIZATION_FAILED, "not authorized for this topic");
         return NULL;
     }
-    const struct core_keyspace *topic = core_topic_named(kafka_map(item.call->frontend), name);
+    const struct core_keyspace *topic = kafka_listed_named(kafka_map(item.call->frontend), name);
     if (!topic)
         kafka_admin_fail(item, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, "the topic does not exist");
+    if (kafka_listed_is_internal(topic) && op != KAFKA_OP_DESCRIBE &&
+        op != KAFKA_OP_DESCRIBE_CONFIGS) {
+        kafka_admin_fail(item, KAFKA_INVALID_TOPIC_EXCEPTION, KAFKA_INTERNAL_TOPIC_REFUSAL);
+        return NULL;
+    }
     return topic;
 }
 

@@ -1,6 +1,7 @@
 /* DescribeConfigs and ListConfigResources, from this node's cluster map. */
 #include "frontend/kafka/admin/admin_internal.h"
 #include "frontend/kafka/brokers.h"
+#include "frontend/kafka/listed.h"
 
 /* Each takes kilobytes in the response, and a few bytes in the request. */
 #define RESOURCES_MAX (CORE_KEYSPACES_MAX + CORE_NODES_MAX)
@@ -133,7 +134,8 @@ static void describe_resource(struct kafka_call *call,
     switch (resource->resource_type) {
     case KAFKA_CONFIG_TOPIC:
         topic = kafka_admin_topic(item, KAFKA_OP_DESCRIBE_CONFIGS, name);
-        if (topic) result->configs = describe_settings(call, resource, topic);
+        if (topic && !kafka_listed_is_internal(topic))
+            result->configs = describe_settings(call, resource, topic);
         break;
     case KAFKA_CONFIG_BROKER:
         if (may_describe_broker(item, name))
@@ -200,8 +202,8 @@ static struct kafka_config_resource_array list_resources(struct kafka_call *call
     for (u32 i = 0; types & KAFKA_CONFIG_BROKER && i < broker_count; i++)
         all.at[all.count++] = (struct kafka_config_resource){
             kafka_printf(&call->arena, "%d", brokers[i].id), KAFKA_CONFIG_BROKER};
-    while (types & KAFKA_CONFIG_TOPIC && (topic = core_topic_next(map, &at)))
-        all.at[all.count++] = (struct kafka_config_resource){core_str(&topic->name),
+    while (types & KAFKA_CONFIG_TOPIC && (topic = kafka_listed_next(map, &at)))
+        all.at[all.count++] = (struct kafka_config_resource){kafka_listed_name(topic),
                                                              KAFKA_CONFIG_TOPIC};
     return all;
 }

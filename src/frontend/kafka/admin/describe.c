@@ -2,6 +2,7 @@
 #include "frontend/kafka/admin/admin_internal.h"
 #include "frontend/kafka/admin/selection.h"
 #include "frontend/kafka/brokers.h"
+#include "frontend/kafka/listed.h"
 #include "replica/part/status.h"
 
 #include <stdlib.h>
@@ -75,8 +76,8 @@ static struct kafka_str_array sorted_names(struct kafka_call *call)
     for (u32 i = 0; i < request->topics.count; i++)
         if (str_compare(request->topics.at[i].name, from) >= 0)
             names.at[names.count++] = request->topics.at[i].name;
-    while (!request->topics.count && (topic = core_topic_next(map, &at))) {
-        str name = core_str(&topic->name);
+    while (!request->topics.count && (topic = kafka_listed_next(map, &at))) {
+        str name = kafka_listed_name(topic);
         if (str_compare(name, from) >= 0 &&
             kafka_is_allowed(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, name))
             names.at[names.count++] = name;
@@ -86,13 +87,13 @@ static struct kafka_str_array sorted_names(struct kafka_call *call)
 }
 
 static struct kafka_describe_topic_partitions_response_partition
-describe_partition(struct kafka_call *call, const struct core_part *p)
+describe_partition(struct kafka_call *call, const struct core_keyspace *topic, u32 index)
 {
-    struct kafka_placement placement = kafka_placement_of(call, p);
+    struct kafka_placement placement = kafka_placement_of(call, topic->parts[index]);
     struct kafka_i32_array none = kafka_new_i32_array(&call->arena, 0);
 
     return (struct kafka_describe_topic_partitions_response_partition){
-        .partition_index = core_topic_partition_index(p),
+        .partition_index = (i32)index,
         .leader_id = placement.leader_id,
         .leader_epoch = placement.leader_epoch,
         .replica_nodes = {placement.replicas, placement.replica_count},
@@ -122,13 +123,14 @@ static void describe_topic(struct kafka_call *call, u32 first, u32 room,
         result->error_code = KAFKA_INVALID_TOPIC_EXCEPTION;
     if (!topic) return;
     u32 count = first < topic->part_count ? (u32)u64_min(topic->part_count - first, room) : 0;
-    mem_copy(result->topic_id.bytes, topic->topic_id.bytes, sizeof result->topic_id.bytes);
+    result->topic_id = kafka_listed_id(topic);
+    result->is_internal = kafka_listed_is_internal(topic);
     result->topic_authorized_operations = kafka_authorized_operations(call, KAFKA_ON_TOPIC,
                                                                       result->name);
     result->partitions = KAFKA_NEW_ARRAY(&call->arena, describe_topic_partitions_response_partition,
                                          count);
     for (u32 i = 0; i < count; i++)
-        result->partitions.at[i] = describe_partition(call, topic->parts[first + i]);
+        result->partitions.at[i] = describe_partition(call, topic, first + i);
     if (first + count < topic->part_count) continue_at(call, result->name, first + count);
 }
 

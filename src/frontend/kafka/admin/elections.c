@@ -3,6 +3,7 @@
 #include "frontend/kafka/admin/admin_internal.h"
 #include "frontend/kafka/admin/selection.h"
 #include "frontend/kafka/brokers.h"
+#include "frontend/kafka/listed.h"
 
 #define ELECTION_PREFERRED 0
 #define ELECTION_UNCLEAN   1
@@ -83,12 +84,15 @@ static void list_partitions(struct kafka_call *call, const struct kafka_selected
 {
     const struct kafka_elect_leaders_request *request = call->request;
     const struct kafka_elect_leaders_response *response = call->response;
+    bool is_internal = kafka_listed_is_internal(
+        kafka_listed_named(kafka_map(call->frontend), t->name));
 
     out->topic = t->name;
     out->partition_result = KAFKA_NEW_ARRAY(&call->arena, partition_result, t->indexes.count);
     out->partition_result.count = 0;
     for (u32 i = 0; i < t->indexes.count; i++) {
         i16 error = response->error_code;
+        if (!error && is_internal) error = KAFKA_INVALID_TOPIC_EXCEPTION;
         if (!error) error = (i16)first_verdict(call, kafka_selected_partition(t, i));
         if (error == KAFKA_ELECTION_NOT_NEEDED && !request->topic_partitions.at) continue;
         out->partition_result.at[out->partition_result.count++] = (struct kafka_partition_result){

@@ -100,8 +100,8 @@ static enum kafka_error create(struct kafka_frontend *f, const struct core_topic
 
 enum kafka_error kafka_create_on_use(struct kafka_frontend *f, str name)
 {
-    /* Monitoring tools read Kafka's internal topics. An empty one would tell them of no groups. */
-    if (str_equal(name, STR("__consumer_offsets")) || str_equal(name, STR("__transaction_state")))
+    /* Monitoring tools ask for Kafka's internal topics, which must not become ordinary ones. */
+    if (str_equal(name, STR(CORE_OFFSETS_TOPIC)) || str_equal(name, STR("__transaction_state")))
         return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     return create(f, &(struct core_topic_change){.action = CORE_TOPIC_CREATE_ON_USE, .name = name},
                   KAFKA_LEADER_NOT_AVAILABLE);

@@ -3,6 +3,7 @@
  * too. */
 #include "frontend/kafka/admin/admin_internal.h"
 #include "frontend/kafka/admin/selection.h"
+#include "frontend/kafka/listed.h"
 
 struct node_set {
     u32 count;
@@ -97,11 +98,13 @@ static bool take_nodes(struct kafka_admin_item item, const struct core_part *p,
 static void reassign(struct kafka_admin_item item, str name,
                      const struct kafka_reassignable_partition *wanted)
 {
-    const struct core_keyspace *topic = core_topic_named(kafka_map(item.call->frontend), name);
+    const struct core_keyspace *topic = kafka_listed_named(kafka_map(item.call->frontend), name);
     const struct core_part *p = topic ? core_topic_partition(topic, wanted->partition_index) : NULL;
     struct buf assignment = {0};
 
-    if (!p) {
+    if (kafka_listed_is_internal(topic)) {
+        kafka_admin_fail(item, KAFKA_INVALID_TOPIC_EXCEPTION, KAFKA_INTERNAL_TOPIC_REFUSAL);
+    } else if (!p) {
         kafka_admin_fail(item, KAFKA_UNKNOWN_TOPIC_OR_PARTITION, "the partition does not exist");
     } else if (take_nodes(item, p, wanted->replicas, &assignment)) {
         struct core_topic_change change = {.action = CORE_TOPIC_ASSIGN,

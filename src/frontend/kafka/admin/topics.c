@@ -1,5 +1,6 @@
 /* CreateTopics, DeleteTopics and CreatePartitions. Each topic of a request is a change of its own. */
 #include "frontend/kafka/admin/admin_internal.h"
+#include "frontend/kafka/listed.h"
 
 #define KAFKA_DEFAULT (-1) /* as a number of partitions or replicas */
 
@@ -125,14 +126,14 @@ void kafka_handle_create_topics(struct kafka_call *call)
 /* A client that may not describe the topic does not learn its name. */
 static bool name_by_id(struct kafka_admin_item item, struct kafka_deletable_topic_result *result)
 {
-    const struct core_keyspace *topic = core_topic_with_id(kafka_map(item.call->frontend),
-                                                           result->topic_id.bytes);
+    const struct core_keyspace *topic = kafka_listed_with_id(kafka_map(item.call->frontend),
+                                                             result->topic_id);
 
     if (!topic) return kafka_admin_fail(item, KAFKA_UNKNOWN_TOPIC_ID, "no topic has this id");
-    if (!kafka_authorize(item.call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, core_str(&topic->name)))
+    if (!kafka_authorize(item.call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, kafka_listed_name(topic)))
         return kafka_admin_fail(item, KAFKA_TOPIC_AUTHORIZATION_FAILED,
                                 "not authorized for this topic");
-    result->name = kafka_copy_str(&item.call->arena, core_str(&topic->name));
+    result->name = kafka_copy_str(&item.call->arena, kafka_listed_name(topic));
     return true;
 }
 

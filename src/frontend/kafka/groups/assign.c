@@ -2,6 +2,7 @@
  * result. The heartbeat that finds the target out of date does this, so a regular expression selects
  * among the topics that this heartbeat's user may describe. */
 #include "frontend/kafka/groups/groups_internal.h"
+#include "frontend/kafka/listed.h"
 #include "model/coordinator/assignor.h"
 
 struct kafka_group_assignment {
@@ -67,11 +68,11 @@ static void on_computed(struct kafka_call *call, void *context)
 static void add_topic(struct kafka_call *call, const struct core_keyspace *k, bool may_match,
                       struct buf *topics)
 {
-    struct assignor_topic topic = {.name = kafka_copy_str(&call->arena, core_str(&k->name)),
+    struct assignor_topic topic = {.name = kafka_copy_str(&call->arena, kafka_listed_name(k)),
                                    .partitions = k->part_count,
                                    .may_match = may_match};
 
-    mem_copy(topic.id, k->topic_id.bytes, sizeof topic.id);
+    mem_copy(topic.id, kafka_listed_id(k).bytes, sizeof topic.id);
     buf_append(topics, &topic, sizeof topic);
 }
 
@@ -83,15 +84,15 @@ static void list_topics(struct kafka_call *call, struct assignor_input *in)
     bool has_regex = false;
 
     for (u32 i = 0; i < in->member_count; i++) has_regex |= in->members[i].regex.len > 0;
-    for (u32 at = 0; has_regex && (k = core_topic_next(map, &at));)
+    for (u32 at = 0; has_regex && (k = kafka_listed_next(map, &at));)
         add_topic(call, k,
-                  kafka_is_allowed(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, core_str(&k->name)),
+                  kafka_is_allowed(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, kafka_listed_name(k)),
                   &topics);
     for (u32 i = 0; !has_regex && i < in->member_count; i++) {
         struct reader names = reader_of(in->members[i].topics);
         if (i && str_equal(in->members[i - 1].topics, in->members[i].topics)) continue;
         for (str name; coordinator_list_next(&names, &name);)
-            if ((k = core_topic_named(map, name))) add_topic(call, k, false, &topics);
+            if ((k = kafka_listed_named(map, name))) add_topic(call, k, false, &topics);
     }
     in->topic_count = (u32)(topics.len / sizeof *in->topics);
     in->topics = kafka_alloc(call, in->topic_count, sizeof *in->topics);

@@ -1,6 +1,7 @@
 /* ConsumerGroupHeartbeat (KIP-848). A heartbeat that changes nothing is one lease read. The reply to
  * that read may ask for a write, or for a new target assignment and then the heartbeat again. */
 #include "frontend/kafka/groups/groups_internal.h"
+#include "frontend/kafka/listed.h"
 #include "model/coordinator/assignor.h"
 #include "model/coordinator/regex.h"
 
@@ -50,9 +51,9 @@ static bool put_assignment(struct kafka_call *call, str set)
 
     for (u32 i = 0; i < count; i++) {
         topics.at[i].partitions = kafka_set_take_topic(call, &set, &topics.at[i].topic_id);
-        const struct core_keyspace *k = core_topic_with_id(kafka_map(call->frontend),
-                                                           topics.at[i].topic_id.bytes);
-        if (k && !kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, core_str(&k->name)))
+        const struct core_keyspace *k = kafka_listed_with_id(kafka_map(call->frontend),
+                                                             topics.at[i].topic_id);
+        if (k && !kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, kafka_listed_name(k)))
             return false;
     }
     response->assignment = KAFKA_NEW(&call->arena, consumer_group_heartbeat_assignment);

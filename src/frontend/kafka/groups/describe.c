@@ -1,6 +1,7 @@
 /* DescribeGroups for classic groups, and ConsumerGroupDescribe for those of KIP-848. Each reports a
  * group of the other type as not found, which makes a client try the other API. */
 #include "frontend/kafka/groups/groups_internal.h"
+#include "frontend/kafka/listed.h"
 
 #define NOT_FOUND_SINCE      6 /* of DescribeGroups; before, a missing group has the state "Dead" */
 #define MEMBER_TYPE_CONSUMER 1
@@ -121,10 +122,10 @@ static bool put_set(struct kafka_call *call, str set,
     while (coordinator_set_count(set)) {
         struct kafka_consumer_group_describe_topic_partitions topic;
         topic.partitions = kafka_set_take_topic(call, &set, &topic.topic_id);
-        const struct core_keyspace *k = core_topic_with_id(kafka_map(call->frontend),
-                                                           topic.topic_id.bytes);
+        const struct core_keyspace *k = kafka_listed_with_id(kafka_map(call->frontend),
+                                                             topic.topic_id);
         if (!k) continue;
-        topic.topic_name = kafka_copy_str(&call->arena, core_str(&k->name));
+        topic.topic_name = kafka_copy_str(&call->arena, kafka_listed_name(k));
         if (!kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, topic.topic_name))
             return false;
         out->topic_partitions.at[out->topic_partitions.count++] = topic;

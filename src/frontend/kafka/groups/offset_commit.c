@@ -1,5 +1,6 @@
 /* OffsetCommit. All acceptable partitions of a request are one entry, which the state machine fences. */
 #include "frontend/kafka/groups/groups_internal.h"
+#include "frontend/kafka/listed.h"
 
 #define MEMBER_EPOCHS_SINCE 9
 #define TOPIC_IDS_SINCE     10
@@ -11,13 +12,15 @@ const struct core_keyspace *kafka_offset_topic(struct kafka_call *call, enum kaf
 {
     const struct core *map = kafka_map(call->frontend);
     bool has_id = call->version >= TOPIC_IDS_SINCE;
-    const struct core_keyspace *k = has_id ? core_topic_with_id(map, id.bytes)
-                                           : core_topic_named(map, name);
+    const struct core_keyspace *k = has_id ? kafka_listed_with_id(map, id)
+                                           : kafka_listed_named(map, name);
 
     if (has_id && !k)
         *error = KAFKA_UNKNOWN_TOPIC_ID;
-    else if (!kafka_authorize(call, op, KAFKA_ON_TOPIC, k ? core_str(&k->name) : name))
+    else if (!kafka_authorize(call, op, KAFKA_ON_TOPIC, k ? kafka_listed_name(k) : name))
         *error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
+    else if (kafka_listed_is_internal(k))
+        *error = KAFKA_INVALID_TOPIC_EXCEPTION;
     else
         *error = k ? KAFKA_NONE : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     return *error ? NULL : k;

@@ -44,6 +44,7 @@ static enum kafka_error list_topic(struct kafka_call *call,
                                                        in->topic_id, &error);
     bool is_unknown = error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
 
+    if (is_unknown || error == KAFKA_INVALID_TOPIC_EXCEPTION) error = KAFKA_NONE; /* no offsets */
     *result = (topic_result){in->name, in->topic_id,
                              KAFKA_NEW_ARRAY(&call->arena, offset_fetch_response_partitions,
                                              in->partition_indexes.count)};
@@ -52,7 +53,7 @@ static enum kafka_error list_topic(struct kafka_call *call,
         i32 index = in->partition_indexes.at[i];
         struct coordinator_partition p = coordinator_partition_of(result->topic_id.bytes,
                                                                   (u32)index);
-        result->partitions.at[i] = no_offset(index, is_unknown ? KAFKA_NONE : error);
+        result->partitions.at[i] = no_offset(index, error);
         if (k) buf_append(wanted, &p, sizeof p);
     }
     return is_unknown && routes_map_is_awaited(call->frontend->routes)

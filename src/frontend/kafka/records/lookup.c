@@ -1,27 +1,34 @@
 /* From the names in a request to a partition, and from the partition's reply to Kafka's error. */
 #include "base/mutant.h"
+#include "frontend/kafka/listed.h"
 #include "frontend/kafka/records/records_internal.h"
 
 #define ENDPOINTS_MAX 16 /* in one response. Without an address, a client asks for metadata */
+
+static struct kafka_topic with_records(const struct core_keyspace *k)
+{
+    if (kafka_listed_is_internal(k))
+        return (struct kafka_topic){.error = KAFKA_INVALID_TOPIC_EXCEPTION};
+    return (struct kafka_topic){k, k ? KAFKA_NONE : KAFKA_UNKNOWN_TOPIC_OR_PARTITION};
+}
 
 struct kafka_topic kafka_topic_named(struct kafka_call *call, enum kafka_operation op, str name)
 {
     if (!kafka_authorize(call, op, KAFKA_ON_TOPIC, name))
         return (struct kafka_topic){.error = KAFKA_TOPIC_AUTHORIZATION_FAILED};
-    const struct core_keyspace *k = core_topic_named(kafka_map(call->frontend), name);
-    return (struct kafka_topic){k, k ? KAFKA_NONE : KAFKA_UNKNOWN_TOPIC_OR_PARTITION};
+    return with_records(kafka_listed_named(kafka_map(call->frontend), name));
 }
 
 struct kafka_topic kafka_topic_with_id(struct kafka_call *call, enum kafka_operation op,
                                        struct kafka_uuid id)
 {
-    const struct core_keyspace *k = core_topic_with_id(kafka_map(call->frontend), id.bytes);
+    const struct core_keyspace *k = kafka_listed_with_id(kafka_map(call->frontend), id);
 
     if (!k) return (struct kafka_topic){.error = KAFKA_UNKNOWN_TOPIC_ID};
     if (MUTANT(access_kafka_topic_id_needs_only_describe)) op = KAFKA_OP_DESCRIBE;
-    if (!kafka_authorize(call, op, KAFKA_ON_TOPIC, core_str(&k->name)))
+    if (!kafka_authorize(call, op, KAFKA_ON_TOPIC, kafka_listed_name(k)))
         return (struct kafka_topic){.error = KAFKA_TOPIC_AUTHORIZATION_FAILED};
-    return (struct kafka_topic){k, KAFKA_NONE};
+    return with_records(k);
 }
 
 enum kafka_error kafka_find_partition(struct kafka_call *call, struct kafka_topic topic, i32 index,

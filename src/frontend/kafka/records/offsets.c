@@ -2,6 +2,7 @@
  * OffsetForLeaderEpoch, DeleteRecords and DescribeProducers. The reads are linearizable, so an end
  * offset is never below one that was acknowledged before. */
 #include "frontend/kafka/audit.h"
+#include "frontend/kafka/listed.h"
 #include "frontend/kafka/records/records_internal.h"
 #include "wire/kafka/messages/admin.h"
 
@@ -26,6 +27,18 @@ static void on_offset(struct kafka_call *call, void *context, const struct kafka
     result->leader_epoch = found.position.leader_epoch;
 }
 
+/* Tools ask for the offsets of every listed topic, and some give up at the first error. */
+static void list_internal_offset(struct kafka_call *call, i64 timestamp,
+                                 struct kafka_list_offsets_partition_response *result)
+{
+    bool exists = core_topic_partition(core_coordinator(kafka_map(call->frontend)),
+                                       result->partition_index);
+
+    result->error_code = exists ? KAFKA_NONE : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    result->offset = exists && (timestamp == TOPIC_EARLIEST || timestamp == TOPIC_LATEST) ? 0 : -1;
+    result->timestamp = result->leader_epoch = -1;
+}
+
 static void list_offsets(struct kafka_call *call, const struct kafka_list_offsets_topic *asked,
                          struct kafka_list_offsets_topic_response *out)
 {
@@ -44,6 +57,10 @@ static void list_offsets(struct kafka_call *call, const struct kafka_list_offset
         const struct core_part *p;
 
         result->partition_index = one->partition_index;
+        if (topic.error == KAFKA_INVALID_TOPIC_EXCEPTION) {
+            list_internal_offset(call, one->timestamp, result);
+            continue;
+        }
         result->error_code = (i16)kafka_find_led_partition(call, topic, one->partition_index,
                                                            one->current_leader_epoch, &p);
         if (!result->error_code) read_at_leader(call, p, &read, on_offset, result);

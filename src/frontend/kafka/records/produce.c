@@ -1,6 +1,7 @@
 /* Produce. Each batch is copied once, into the entry that goes to its partition's log, and is
  * validated there. The batches of a request are submitted together and in order, and only then may
  * the connection's next request start. Every value of `acks` takes the same durable path. */
+#include "frontend/kafka/listed.h"
 #include "frontend/kafka/records/records_internal.h"
 #include "replica/machine/entry.h"
 #include "wire/kafka/batch.h"
@@ -274,7 +275,9 @@ static void take_topic(struct kafka_call *call, const struct kafka_topic_produce
         result->base_offset = -1;
         call->record_bytes += sent->records.len;
         if (error) {
-            refuse(call, result, p, error, (str){0});
+            bool is_internal = error == KAFKA_INVALID_TOPIC_EXCEPTION;
+            refuse(call, result, p, error,
+                   is_internal ? STR(KAFKA_INTERNAL_TOPIC_REFUSAL) : (str){0});
             continue;
         }
         struct produce_batch *b = &produce->batches[produce->count++];

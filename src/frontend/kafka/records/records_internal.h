@@ -15,7 +15,7 @@ struct kafka_topic {
     enum kafka_error error;
 };
 
-/* Both check the client's right to `op`. */
+/* Both check the client's right to `op`. KAFKA_INVALID_TOPIC_EXCEPTION: the internal topic. */
 struct kafka_topic kafka_topic_named(struct kafka_call *call, enum kafka_operation op, str name);
 struct kafka_topic kafka_topic_with_id(struct kafka_call *call, enum kafka_operation op,
                                        struct kafka_uuid id);

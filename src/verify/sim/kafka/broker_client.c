@@ -170,7 +170,8 @@ static void on_metadata(struct client *c, const struct kafka_metadata_response *
     struct broker_client *b = broker_of(c);
 
     b->known = b->led_here = 0;
-    for (u32 i = 0; i < m->topics.count; i++) note_topic(c, m, &m->topics.at[i]);
+    for (u32 i = 0; i < m->topics.count; i++)
+        if (!m->topics.at[i].is_internal) note_topic(c, m, &m->topics.at[i]);
     b->stage = BROKER_READY;
     b->metadata_at = client_now(c);
 }

@@ -1,0 +1,42 @@
+/* See listed.h. */
+#include "frontend/kafka/listed.h"
+
+/* The first bit of every id that the cluster generates is 0, so no topic has this one. */
+static const struct kafka_uuid offsets_topic_id = {{0x80, [15] = 1}};
+
+const struct core_keyspace *kafka_listed_named(const struct core *map, str name)
+{
+    return str_equal(name, STR(CORE_OFFSETS_TOPIC)) ? core_coordinator(map)
+                                                    : core_topic_named(map, name);
+}
+
+const struct core_keyspace *kafka_listed_with_id(const struct core *map, struct kafka_uuid id)
+{
+    return mem_equal(&id, &offsets_topic_id, sizeof id) ? core_coordinator(map)
+                                                        : core_topic_with_id(map, id.bytes);
+}
+
+const struct core_keyspace *kafka_listed_next(const struct core *map, u32 *at)
+{
+    u32 count;
+    const struct core_keyspace *const *all = core_keyspaces(map, &count);
+
+    while (*at < count) {
+        const struct core_keyspace *k = all[(*at)++];
+        if (core_keyspace_model(k)->is_kafka) return k;
+    }
+    return NULL;
+}
+
+str kafka_listed_name(const struct core_keyspace *k)
+{
+    return core_is_topic(k) ? core_str(&k->name) : STR(CORE_OFFSETS_TOPIC);
+}
+
+struct kafka_uuid kafka_listed_id(const struct core_keyspace *k)
+{
+    struct kafka_uuid id = offsets_topic_id;
+
+    if (core_is_topic(k)) mem_copy(id.bytes, k->topic_id.bytes, sizeof id.bytes);
+    return id;
+}

@@ -1,0 +1,28 @@
+/* The topics that Metadata lists: those of the cluster map, and __consumer_offsets.
+ *
+ * Clients and tools expect that internal topic once a group exists. It stands for the coordinator's
+ * keyspace, and has its partitions, leaders and replicas. It has no records and no settings. A
+ * request that would read, write or change it gets KAFKA_INVALID_TOPIC_EXCEPTION.
+ *
+ * Results are borrowed from the map, and NULL if there is no such topic. */
+#pragma once
+
+#include "model/core/topics.h"
+#include "wire/kafka/types.h"
+
+#define KAFKA_INTERNAL_TOPIC_REFUSAL                                                               \
+    CORE_OFFSETS_TOPIC " only shows the partitions of the group coordinator: it has no records, "  \
+                       "and cannot be changed"
+
+const struct core_keyspace *kafka_listed_named(const struct core *map, str name);
+const struct core_keyspace *kafka_listed_with_id(const struct core *map, struct kafka_uuid id);
+/* *at is 0 at first. */
+const struct core_keyspace *kafka_listed_next(const struct core *map, u32 *at);
+
+static inline bool kafka_listed_is_internal(const struct core_keyspace *k)
+{
+    return k && !core_is_topic(k);
+}
+
+str kafka_listed_name(const struct core_keyspace *k);
+struct kafka_uuid kafka_listed_id(const struct core_keyspace *k);
