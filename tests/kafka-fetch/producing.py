@@ -75,6 +75,13 @@ def bad_batches(cluster, c):
     equal(outcome(produce(c, "strict", good, acks=2)), (Error.INVALID_REQUIRED_ACKS, -1))
     equal(outcome(produce(c, "strict", good)), (Error.NONE, 0), "nothing was appended before")
 
+    cluster.create_topic("small-records", configs={"max.decompressed.message.bytes": 50})
+    values = ["v" * 44, "v" * 45]  # with 6 bytes of framing each
+    reply = produce(c, "small-records", compressed(values, GZIP))
+    equal((outcome(reply), [e.batch_index for e in reply.record_errors]),
+          ((Error.INVALID_RECORD, -1), [1]), "a record that is too large after decompression")
+    equal(outcome(produce(c, "small-records", batch(values))), (Error.NONE, 0), "not compressed")
+
 
 def one_bad_partition(cluster, c):
     cluster.create_topic("mixed", partitions=3)

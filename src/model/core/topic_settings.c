@@ -31,7 +31,6 @@ static const char *const no_words[] = {NULL};
 #define AS_SENT "batches are stored as the producer compressed them"
 #define NO_THROTTLE                                                                                \
     "the cluster settings moves-per-node and moves-at-once pace the copying of replicas"
-#define NO_TIERS "there is no tiered storage"
 
 static const struct core_topic_setting_info settings[CORE_TOPIC_SETTINGS] = {
     [CORE_TOPIC_CLEANUP_POLICY] = {{"cleanup.policy", "log.cleanup.policy"},
@@ -73,6 +72,9 @@ static const struct core_topic_setting_info settings[CORE_TOPIC_SETTINGS] = {
                                         .limit =
                                             "a majority of the replicas acknowledges a record"},
     [CORE_TOPIC_DURABILITY] = {{"quorate.durability"}, WORD(durability_words)},
+    [CORE_TOPIC_MAX_DECOMPRESSED_BYTES] = {{"max.decompressed.message.bytes",
+                                            "max.decompressed.message.bytes"},
+                                           INT(INT32_MAX - 8, 1, INT32_MAX - 8)},
 
     [CORE_TOPIC_FLUSH_MESSAGES] = {{"flush.messages"}, LONG(INT64_MAX, 1)},
     [CORE_TOPIC_FLUSH_MS] = {{"flush.ms"}, LONG(INT64_MAX, 0)},
@@ -96,15 +98,15 @@ static const struct core_topic_setting_info settings[CORE_TOPIC_SETTINGS] = {
     [CORE_TOPIC_FOLLOWER_THROTTLED_REPLICAS] = {{"follower.replication.throttled.replicas"},
                                                 FIXED(CORE_TYPE_LIST, 0, NO_THROTTLE),
                                                 .words = no_words},
-    [CORE_TOPIC_REMOTE_STORAGE] = {{"remote.storage.enable"}, ALWAYS_FALSE(NO_TIERS)},
-    [CORE_TOPIC_REMOTE_COPY_DISABLE] = {{"remote.log.copy.disable"}, ALWAYS_FALSE(NO_TIERS)},
-    [CORE_TOPIC_REMOTE_DELETE_ON_DISABLE] = {{"remote.log.delete.on.disable"},
-                                             ALWAYS_FALSE(NO_TIERS)},
-    [CORE_TOPIC_LOCAL_RETENTION_MS] = {{"local.retention.ms"}, FIXED(CORE_TYPE_LONG, -2, NO_TIERS)},
-    [CORE_TOPIC_LOCAL_RETENTION_BYTES] = {{"local.retention.bytes"},
-                                          FIXED(CORE_TYPE_LONG, -2, NO_TIERS)},
-    [CORE_TOPIC_DEAD_LETTER_ENABLE] = {{"errors.deadletterqueue.group.enable"},
-                                       ALWAYS_FALSE("there are no share groups")},
+    [CORE_TOPIC_REMOTE_STORAGE] = {{"remote.storage.enable"},
+                                   ALWAYS_FALSE("there is no tiered storage")},
+    [CORE_TOPIC_REMOTE_COPY_DISABLE] = {{"remote.log.copy.disable"}, BOOLEAN(0)},
+    [CORE_TOPIC_REMOTE_DELETE_ON_DISABLE] = {{"remote.log.delete.on.disable"}, BOOLEAN(0)},
+    [CORE_TOPIC_LOCAL_RETENTION_MS] = {{"local.retention.ms"}, LONG(-2, -2)},
+    [CORE_TOPIC_LOCAL_RETENTION_BYTES] = {{"local.retention.bytes"}, LONG(-2, -2)},
+    [CORE_TOPIC_REMOTE_COPY_LAG_MS] = {{"remote.copy.lag.ms"}, LONG(0, -1)},
+    [CORE_TOPIC_REMOTE_COPY_LAG_BYTES] = {{"remote.copy.lag.bytes"}, LONG(-1, -1)},
+    [CORE_TOPIC_DEAD_LETTER_ENABLE] = {{"errors.deadletterqueue.group.enable"}, BOOLEAN(0)},
 
     [CORE_TOPIC_AUTO_CREATE] = {{NULL, "auto.create.topics.enable"}, BOOLEAN(1)},
     [CORE_TOPIC_DELETE_ENABLE] = {{NULL, "delete.topic.enable"}, BOOLEAN(1)},

@@ -24,7 +24,8 @@ enum core_topic_setting {
     CORE_TOPIC_MAX_COMPACTION_LAG_MS,
     CORE_TOPIC_MIN_CLEANABLE_DIRTY_PPM, /* min.cleanable.dirty.ratio, in millionths */
     CORE_TOPIC_MIN_INSYNC_REPLICAS,
-    CORE_TOPIC_DURABILITY, /* quorate.durability: 0 disk, 1 memory */
+    CORE_TOPIC_DURABILITY,             /* quorate.durability: 0 disk, 1 memory */
+    CORE_TOPIC_MAX_DECOMPRESSED_BYTES, /* of a record in a compressed batch */
     /* Every accepted value of these holds without any action. */
     CORE_TOPIC_FLUSH_MESSAGES,
     CORE_TOPIC_FLUSH_MS,
@@ -45,6 +46,8 @@ enum core_topic_setting {
     CORE_TOPIC_REMOTE_DELETE_ON_DISABLE,
     CORE_TOPIC_LOCAL_RETENTION_MS,
     CORE_TOPIC_LOCAL_RETENTION_BYTES,
+    CORE_TOPIC_REMOTE_COPY_LAG_MS,
+    CORE_TOPIC_REMOTE_COPY_LAG_BYTES,
     CORE_TOPIC_DEAD_LETTER_ENABLE,
     /* Of the cluster alone. */
     CORE_TOPIC_AUTO_CREATE,

@@ -76,6 +76,7 @@ struct kafka_batch_rules {
     bool needs_keys;          /* the topic is compacted */
     bool bounds_timestamps;   /* a timestamp other than -1 must lie in the range below */
     i64 timestamp_min, timestamp_max;
+    size_t record_bytes_max; /* of one record of a compressed batch, after its length; 0: any */
 };
 
 struct kafka_batch_verdict {

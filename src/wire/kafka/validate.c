@@ -1,5 +1,6 @@
 /* Decides whether a producer's batch may be stored. Whatever passes, every consumer can read. */
 #include "wire/kafka/batch.h"
+#include "wire/kafka/numbers.h"
 
 static struct kafka_batch_verdict refuse_record(enum kafka_error error, const char *problem,
                                                 i32 index)
@@ -35,13 +36,27 @@ static bool timestamp_is_allowed(const struct kafka_batch_rules *rules, i64 time
            (timestamp >= rules->timestamp_min && timestamp <= rules->timestamp_max);
 }
 
+static bool next_is_too_large(const struct kafka_records *records,
+                              const struct kafka_batch_rules *rules)
+{
+    struct reader in = records->in;
+
+    return rules->record_bytes_max && kafka_batch_compression(&records->batch) &&
+           kafka_read_varint(&in, 32) > (i64)rules->record_bytes_max;
+}
+
 static struct kafka_batch_verdict check_records(struct kafka_records *records,
                                                 const struct kafka_batch_rules *rules)
 {
     struct kafka_batch_verdict valid = {.record_index = -1, .batch = records->batch};
     struct kafka_record record;
 
-    for (i32 i = 0; kafka_records_next(records, &record); i++) {
+    for (i32 i = 0;; i++) {
+        bool is_too_large = next_is_too_large(records, rules);
+        if (!kafka_records_next(records, &record)) break;
+        if (is_too_large)
+            return refuse_record(KAFKA_INVALID_RECORD,
+                                 "The record is larger than max.decompressed.message.bytes.", i);
         if ((u64)record.offset - (u64)valid.batch.base_offset != (u64)i)
             return refuse_record(KAFKA_INVALID_RECORD, "The offsets are not consecutive.", i);
         if (rules->needs_keys && !record.key.at)

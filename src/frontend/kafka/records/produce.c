@@ -220,6 +220,7 @@ static struct produce_batch batch_for(struct kafka_call *call, const struct core
     bool log_append_time = core_topic_setting(map, k, CORE_TOPIC_LOG_APPEND_TIME);
     struct kafka_batch_rules rules = {
         .bytes_max = (size_t)core_topic_setting(map, k, CORE_TOPIC_MAX_MESSAGE_BYTES),
+        .record_bytes_max = (size_t)core_topic_setting(map, k, CORE_TOPIC_MAX_DECOMPRESSED_BYTES),
         .needs_keys = core_topic_setting(map, k, CORE_TOPIC_CLEANUP_POLICY) & CORE_CLEANUP_COMPACT,
         .bounds_timestamps = !log_append_time,
         .timestamp_min = now_ms - before_ms,
