@@ -8,12 +8,22 @@ from pathlib import Path
 from lib.cluster import run_limited
 from lib.etcd import go
 from lib.kafka import installed
-from lib.report import Skip, expect
+from lib.report import WATCHDOG, Skip, expect
 
 SOURCES = Path(__file__).resolve().parent / "go"
 MODULE = "github.com/twmb/franz-go"
 USES_A_BROKER = re.compile(r"\b(newTestClient|tmpTopic\w*|testClientOpts|adm)\(")
-TRANSACTIONS = {"TestTxnEtl"}
+BROKER_TESTS = 36
+TRANSACTIONS = {"TestTxnEtl"}  # not run: it does not ask whether the broker has transactions
+# These skip themselves. Any other skip is a failure.
+SKIPS = dict.fromkeys(("TestShareGroup", "TestConsumeRegexShareSkipsInternal", "TestShareGroupETL",
+                       "TestShareGroupAckOnClose", "TestShareGroupOffsetsAdmin"),
+                      "share groups are not supported") | {
+    "TestIssueProduceBrokerTooOldFailsRecords": "Produce version 2 is advertised, as by Kafka"}
+# The tests learn the broker's features when one of them first creates a topic. TestGroupSimple
+# looks for KIP-848 before that, so on its own it skips that half even on Kafka.
+RUNS_AFTER = {"TestGroupSimple": "TestClient_ProduceLargeMessages"}
+TIME_LIMIT = 10 * WATCHDOG
 VERDICT = re.compile(r"^ *--- (PASS|FAIL|SKIP): (\S+)", re.MULTILINE)
 
 
@@ -35,23 +45,29 @@ def built():
     return installed(f"franz-go-{digest.hexdigest()[:12]}", fill)
 
 
-def broker_tests(suite, cluster):
-    """Each test is a case of the suite. ONLY=PATTERN selects among them."""
-    place = built()
-    names = [name for name in (place / "names").read_text().split()
-             if re.search(os.environ.get("ONLY", ""), name)]
+def run_test(cluster, name):
+    if name in TRANSACTIONS:
+        raise Skip("transactions are not supported")
     env = os.environ | {"KGO_SEEDS": cluster.bootstrap(), "KGO_TEST_RF": str(len(cluster.nodes)),
                         "KGO_TEST_RECORDS": "10000"}
+    done = run_limited([str(built() / "tests"), "-test.v", f"-test.timeout={TIME_LIMIT}s",
+                        f"-test.run=^({RUNS_AFTER.get(name, name)}|{name})$"],
+                       TIME_LIMIT + WATCHDOG, env=env, errors="replace")
+    verdicts = {test: verdict for verdict, test in VERDICT.findall(done.stdout)}
+    expect(not done.returncode and name in verdicts, f"{done.stdout[-3000:]}{done.stderr[-2000:]}")
+    if name in SKIPS and verdicts[name] == "SKIP":
+        raise Skip(SKIPS[name])
+    expect(set(verdicts.values()) == {"PASS"}, f"an unexpected skip: {done.stdout[-3000:]}")
+    # TestGroupETL passes without its checks if a commit is refused as stale (KIP-1251).
+    expect("skipping validation" not in done.stdout, done.stdout[-3000:])
+
+
+def broker_tests(suite, cluster):
+    """Each test is a case of the suite. ONLY=PATTERN selects among them."""
+    names = (built() / "names").read_text().split()
+    expect(len(names) == BROKER_TESTS and TRANSACTIONS | set(SKIPS) <= set(names),
+           f"franz-go has other broker tests than expected: {names}")
     for name in names:
-        with suite.case(f"franz-go's {name}"):
-            if name in TRANSACTIONS:
-                raise Skip("transactions are not supported")
-            done = run_limited([str(place / "tests"), "-test.v", "-test.timeout=10m",
-                                f"-test.run=^{name}$"], 660, env=env, errors="replace")
-            verdicts = {test: verdict for verdict, test in VERDICT.findall(done.stdout)}
-            expect(not done.returncode and name in verdicts,
-                   f"{done.stdout[-3000:]}{done.stderr[:2000]}")
-            if verdicts[name] == "SKIP":
-                raise Skip(re.findall(r"\.go:\d+: (.*)", done.stdout)[-1])
-            if skipped := [test for test, verdict in verdicts.items() if verdict == "SKIP"]:
-                suite.say(f"it skips {' '.join(skipped)}")
+        if re.search(os.environ.get("ONLY", ""), name):
+            with suite.case(f"franz-go's {name}"):
+                run_test(cluster, name)
