@@ -16,7 +16,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import etcd_api
 import kafka_api
 from cases import CASES, DESTRUCTIVE, LIBRARY, NOT_MEASURED
-from known import KNOWN
+from known import KNOWN, is_crdt
 from lib.cluster import LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT, Cluster, Node
 from lib.commands import Command, read_table, select
 from lib.etcd import EtcdApiCluster
@@ -95,7 +95,7 @@ class Meter:
     def __init__(self, keyspace: Keyspace, table: dict[str, Command]):
         self.node = keyspace.cluster.node(1)
         self.client = keyspace.connect(self.node)
-        self.is_replicated = keyspace.configuration.kind in ("eventual", "causal")
+        self.is_replicated = is_crdt(keyspace.configuration)
         self.table = table
         self.refusals = Refusals(keyspace.configuration)
         self.size = 0
@@ -197,22 +197,20 @@ def check(suite: Suite, keyspace: Keyspace, table: dict[str, Command],
     expect(not faults, "\n    ".join(faults))
 
 
-def check_etcd(suite: Suite, options: argparse.Namespace) -> None:
-    with (suite.case("etcd: point requests, pages and recent watches stay constant"),
-          EtcdApiCluster(os.path.join(suite.dir, "etcd"), 1, FLAGS) as cluster):
-        cluster.start()
-        lines = etcd_api.check(cluster, lambda: steps_of(cluster.node(1)), (SMALL, options.size),
-                               RATIO)
-        for line in lines if options.verbose else ():
-            suite.say(line)
+# The other protocols: the claim, the cluster and the check of each.
+PROTOCOLS = {
+    "etcd": ("etcd: point requests, pages and recent watches stay constant", EtcdApiCluster,
+             etcd_api.check),
+    "kafka": ("Kafka: produce, fetch and lookups by time stay constant", KafkaCluster,
+              kafka_api.check),
+}
 
 
-def check_kafka(suite: Suite, options: argparse.Namespace) -> None:
-    with (suite.case("Kafka: produce, fetch and lookups by time stay constant"),
-          KafkaCluster(os.path.join(suite.dir, "kafka"), 1, FLAGS) as cluster):
+def check_protocol(suite: Suite, name: str, options: argparse.Namespace) -> None:
+    claim, new_cluster, check_api = PROTOCOLS[name]
+    with suite.case(claim), new_cluster(os.path.join(suite.dir, name), 1, FLAGS) as cluster:
         cluster.start()
-        lines = kafka_api.check(cluster, lambda: steps_of(cluster.node(1)), (SMALL, options.size),
-                                RATIO)
+        lines = check_api(cluster, lambda: steps_of(cluster.node(1)), (SMALL, options.size), RATIO)
         for line in lines if options.verbose else ():
             suite.say(line)
 
@@ -234,12 +232,11 @@ def body(suite: Suite) -> None:
     options = parser.parse_args()
     by_name = {configuration.name: configuration for configuration in CONFIGURATIONS}
     table = {}
-    names = options.names or ["etcd", "kafka", *(by_name if IS_LONG else SHORT_CONFIGURATIONS)]
-    if "etcd" in names:
-        check_etcd(suite, options)
-    if "kafka" in names:
-        check_kafka(suite, options)
-    configurations = [name for name in names if name not in ("etcd", "kafka")]
+    names = options.names or [*PROTOCOLS, *(by_name if IS_LONG else SHORT_CONFIGURATIONS)]
+    for name in PROTOCOLS:
+        if name in names:
+            check_protocol(suite, name, options)
+    configurations = [name for name in names if name not in PROTOCOLS]
     for name in configurations:
         nodes, *settings = CLUSTERS[by_name[name].kind]
         flags = FLAGS + LONG_ELECTION_TIMEOUT if nodes > 1 else FLAGS
