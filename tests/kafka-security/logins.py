@@ -2,6 +2,7 @@
 nodes. A node slows an address down after 30 failed logins, so these cases cause fewer."""
 import contextlib
 import functools
+import itertools
 
 from lib.kafka_wire import Closed, Error
 from lib.patience import administer
@@ -234,6 +235,25 @@ def guessing(cluster):
 
     wait_until(is_cut_off, "guesses get no answer", 0)
     wait_until(logs_in, "the right password works again", 0.2)
+
+
+def guessing_a_cached_password(cluster):
+    """Leaves node 3 slow for logins."""
+    guesses = map(str, itertools.count())
+
+    def logs_in(user, password=PASSWORD):
+        with contextlib.suppress(Refused, Closed), cluster.open_as(user, "PLAIN", password,
+                                                                   at=cluster.node(3)):
+            return True
+        return False
+
+    for user in "cached", "neighbour":
+        cluster.add_user(user)
+        wait_until(functools.partial(logs_in, user), f"{user} logs in", 0.2)
+    wait_until(lambda: not logs_in("cached", next(guesses)) and not logs_in("cached"),
+               "the right guess gets the same answer as a wrong one", 0)
+    expect(logs_in("neighbour"), "another user at the same address is locked out")
+    wait_until(lambda: logs_in("cached"), "the right password works again", 0.2)
 
 
 CASES = [

@@ -7,6 +7,8 @@
 #define LISTENERS_MAX 4
 #define PROVEN_MAX    4096 /* a power of two */
 #define GUESSERS_MAX  1024
+#define MISS_SLOTS    4096
+#define MISSES_KEPT   8
 
 struct user_here {
     struct hash_link link;
@@ -21,6 +23,12 @@ struct user_here {
 struct guesser { /* an address from which wrong passwords came */
     u8 address[16];
     nanos until; /* a second later for each of them */
+};
+
+struct cache_misses { /* of one user's logins from one address */
+    nanos until;      /* a second later for each new password */
+    u32 count;
+    u32 recent[MISSES_KEPT]; /* the first bytes of their proofs */
 };
 
 struct password_job { /* one question, whoever waits for its answer */
@@ -56,6 +64,7 @@ struct access {
         u8 key[AUTH_PROOF_BYTES];
         u8 (*proven)[AUTH_PROOF_BYTES];
         struct guesser *guessers;
+        struct cache_misses *misses;
     } passwords;
 
     struct {

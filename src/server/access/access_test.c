@@ -154,11 +154,76 @@ TEST(access, who_guesses_is_heard_less_often)
     }
     CHECK_EQ(r, AUTH_TOO_MANY);
     CHECK_EQ(log_in(&q, "alice", "password"), AUTH_OK); /* others are heard */
-    CHECK_EQ(log_in(&p, "alice", "password"), AUTH_OK); /* what was right once, too */
     w.self.now += 3 * NANOS_SEC;
     CHECK_EQ(log_in(&p, "alice", "guess"), AUTH_PASSWORD_WRONG);
     principal_done(&p);
     principal_done(&q);
+    end();
+}
+
+/* Alice and Bob have the password "password", which is in the cache. */
+static void begin_with_cached_password(struct principal *p)
+{
+    begin();
+    principal_init(w.a, p, "10.0.0.1:7", (str){0});
+    set_user("alice", "on #5e884898da28047151d0e56f8dc6292773603d0d6aabbdd62a11ef721d1542d8 +@all");
+    set_user("bob", "on #5e884898da28047151d0e56f8dc6292773603d0d6aabbdd62a11ef721d1542d8 +@all");
+    CHECK_EQ(log_in(p, "alice", "password"), AUTH_OK);
+    CHECK_EQ(log_in(p, "bob", "password"), AUTH_OK);
+}
+
+TEST(access, cached_password_does_not_bypass_the_limit_on_guesses)
+{
+    struct principal p, q;
+    char guess[16];
+
+    begin_with_cached_password(&p);
+    principal_init(w.a, &q, "10.0.0.2:7", (str){0});
+    for (u32 i = 0; i < 100; i++) {
+        snprintf(guess, sizeof guess, "guess%u", i);
+        CHECK(log_in(&p, "alice", guess) != AUTH_OK);
+    }
+    CHECK_EQ(log_in(&p, "alice", "password"), AUTH_TOO_MANY);
+    u32 hashed = w.hashed;
+    CHECK_EQ(log_in(&p, "bob", "password"), AUTH_OK);
+    CHECK_EQ(log_in(&q, "alice", "password"), AUTH_OK);
+    CHECK_EQ(w.hashed, hashed);
+    w.self.now += 2 * NANOS_SEC;
+    CHECK_EQ(log_in(&p, "alice", "password"), AUTH_OK);
+    principal_done(&p);
+    principal_done(&q);
+    end();
+}
+
+/* An immediate answer would show the right guess, even if the client waits for no hash. */
+TEST(access, abandoned_logins_count_as_guesses_against_the_cache)
+{
+    struct access_login l = {.done = on_done};
+    struct principal p;
+    char guess[16];
+
+    begin_with_cached_password(&p);
+    for (u32 i = 0; i < 100; i++) {
+        snprintf(guess, sizeof guess, "guess%u", i);
+        CHECK(!access_login(w.a, &l, &p, STR("alice"), str_of(guess)));
+        access_cancel(&l);
+    }
+    CHECK(!access_login(w.a, &l, &p, STR("alice"), STR("password")));
+    while (w.job) run_job();
+    CHECK_EQ(l.reason, AUTH_OK);
+    principal_done(&p);
+    end();
+}
+
+TEST(access, retries_of_old_passwords_lock_out_no_client_with_the_right_one)
+{
+    struct principal p;
+
+    begin_with_cached_password(&p);
+    for (u32 i = 0; i < 100; i++) CHECK(log_in(&p, "alice", i % 2 ? "old" : "older") != AUTH_OK);
+    CHECK_EQ(log_in(&p, "alice", "old"), AUTH_TOO_MANY);
+    CHECK_EQ(log_in(&p, "alice", "password"), AUTH_OK);
+    principal_done(&p);
     end();
 }
 
@@ -515,6 +580,9 @@ TEST(access, client_that_has_to_log_in_is_allowed_nothing)
 
 TEST_MAIN(RUN(access, everybody_may_do_everything_until_the_first_user_is_made),
           RUN(access, password_is_hashed_once), RUN(access, who_guesses_is_heard_less_often),
+          RUN(access, cached_password_does_not_bypass_the_limit_on_guesses),
+          RUN(access, abandoned_logins_count_as_guesses_against_the_cache),
+          RUN(access, retries_of_old_passwords_lock_out_no_client_with_the_right_one),
           RUN(access, changed_rules_hold_at_once_and_a_dropped_user_is_gone),
           RUN(access, name_that_nothing_has_is_no_rule),
           RUN(access, ranges_and_bcrypt_need_level_3),

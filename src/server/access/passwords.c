@@ -1,6 +1,7 @@
 /* Logins. A password costs some 20 ms of a processor on purpose, so it is looked at in a job, one at a time; what was right
  * once is known again at once, as long as the process lives. Many who say the same at the same time, as after a restart,
- * wait for one answer. Wrong ones are counted by where they came from: behind a burst of 30, one a second is heard. */
+ * wait for one answer. Wrong ones are counted by where they came from: behind a burst of 30, one a second is heard.
+ * A lookup in the cache also tests a guess, so lookups have the same limit for each pair of an address and a user. */
 #include "server/access/access_internal.h"
 
 #include "server/access/credentials.h"
@@ -43,6 +44,7 @@ void passwords_done(struct access *a)
         job_free(CONTAINER_OF(at, struct password_job, link));
     mem_free(a->passwords.proven);
     mem_free(a->passwords.guessers);
+    mem_free(a->passwords.misses);
 }
 
 /* ---- who guesses ---- */
@@ -100,6 +102,32 @@ static void keep_proof(struct access *a, const u8 *proof)
 {
     if (!a->passwords.proven) a->passwords.proven = mem_zalloc_array(PROVEN_MAX, AUTH_PROOF_BYTES);
     memcpy(place_of_proof(a, proof), proof, AUTH_PROOF_BYTES);
+}
+
+/* Pairs that share a slot share its limit. The hash is keyed, so a client cannot choose a slot. */
+static struct cache_misses *misses_of(struct access *a, const u8 address[16], str name)
+{
+    u8 hash[AUTH_PROOF_BYTES];
+
+    if (!a->passwords.misses)
+        a->passwords.misses = mem_zalloc_array(MISS_SLOTS, sizeof *a->passwords.misses);
+    auth_proof(a->passwords.key, str_from(address, 16), name, hash);
+    return &a->passwords.misses[get_u32(hash) % MISS_SLOTS];
+}
+
+/* A repeated miss tests no new guess and is free. So a client that retries an old password does
+ * not lock out the other clients at its address. */
+static bool cache_accepts(struct access *a, const u8 address[16], str name, const u8 *proof)
+{
+    struct cache_misses *m = misses_of(a, address, name);
+
+    if (m->until > a->self->now + GUESSES_AT_ONCE) return false;
+    if (is_proven(a, proof)) return true;
+    for (u32 i = 0; i < MISSES_KEPT; i++)
+        if (m->recent[i] == get_u32(proof)) return false;
+    m->recent[m->count++ % MISSES_KEPT] = get_u32(proof);
+    m->until = u64_max(m->until, a->self->now) + NANOS_SEC;
+    return false;
 }
 
 /* ---- one question ---- */
@@ -225,7 +253,7 @@ static bool is_plain(struct access *a, struct access_login *l, const struct user
     bool is_free = a->is_open || a->is_awaited ||
                    (u && u->is_on && auth_user_rules(u->rules)->nopass);
 
-    if (is_free || is_proven(a, proof)) {
+    if (is_free || (u && cache_accepts(a, address, name, proof))) {
         l->reason = access_enter(a, l->principal, name, !is_free);
         return true;
     }
