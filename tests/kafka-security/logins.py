@@ -1,5 +1,6 @@
 """SASL exchanges and the end of logins, by the raw client. The cluster has TLS and two or more
 nodes. A node slows an address down after 30 failed logins, so these cases cause fewer."""
+import base64
 import contextlib
 import functools
 import itertools
@@ -92,6 +93,36 @@ def wrong_credentials(cluster):
             log_in, mechanism="OAUTHBEARER", user="wanda", secret=secret), text)
     with cluster.open() as c, contextlib.suppress(Closed):
         raise Failed(f"a wrong bare frame gets {log_in(c, 'PLAIN', 'wanda', 'wrong', version=0)}")
+
+
+def challenges(cluster):
+    """Each tool gives its credentials another iteration count and another kind of salt."""
+    def challenge(user):
+        with cluster.open() as c:
+            reply = begin(c, "SCRAM-SHA-256")(f"n,,n={user},r=abc").auth_bytes.decode()
+        fields = dict(field.split("=", 1) for field in reply.split(","))
+        return int(fields["i"]), base64.b64decode(fields["s"])
+
+    def shape(user):
+        iterations, salt = challenge(user)
+        return iterations, len(salt), salt.isalnum()
+
+    cluster.add_user("by-quorate")
+    reply = cluster.call("AlterUserScramCredentials", 0, upsertions=[
+        {"name": name, "mechanism": 1, "iterations": iterations, "salt": salt,
+         "salted_password": bytes(32)}
+        for name, iterations, salt in (("by-java", 4096, b"1f3kz0q8w7e5r2t9y6u4i1o0pa"),
+                                       ("by-librdkafka", 10000, bytes(range(64))))])
+    expect(not any(r.error_code for r in reply.results), f"{reply}")
+    unmatched = {shape(user) for user in ("by-quorate", "by-java", "by-librdkafka")}
+    expect(len(unmatched) == 3, f"the real challenges are {unmatched}")
+    for number in range(1000):
+        unmatched.discard(shape(f"missing{number}"))
+        if not unmatched:
+            break
+    expect(not unmatched, f"only a user that exists gets a challenge like {unmatched}")
+    expect(challenge("missing") == challenge("missing") != challenge("absent"),
+           "the salt of a missing user changes, or does not depend on the name")
 
 
 def malformed_exchanges(cluster):
@@ -260,6 +291,7 @@ CASES = [
     ("each mechanism logs in, after either version of the handshake", each_mechanism),
     ("a client may name itself as the authorization identity", optional_parts),
     ("a wrong password or token fails alike for each user, and closes", wrong_credentials),
+    ("a SCRAM challenge does not show whether its user exists", challenges),
     ("a malformed or unfinished exchange is no login", malformed_exchanges),
     ("a request behind a login waits for its result", requests_behind_a_login),
     ("a certificate logs in as its user", certificates),

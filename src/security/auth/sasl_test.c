@@ -72,15 +72,16 @@ TEST(scram, first_message_names_one_user)
 
 TEST(scram, decoy_is_stable_and_differs_by_name_and_key)
 {
+    struct scram_shape shape = {.iterations = 4096, .salt_bytes = SCRAM_SALT_BYTES_MAX};
     struct scram_credential a;
     struct scram_credential b;
 
-    scram_decoy(SCRAM_SHA_512, STR("key"), STR("ann"), &a);
-    scram_decoy(SCRAM_SHA_512, STR("key"), STR("ann"), &b);
+    scram_decoy(SCRAM_SHA_512, shape, STR("key"), STR("ann"), &a);
+    scram_decoy(SCRAM_SHA_512, shape, STR("key"), STR("ann"), &b);
     CHECK(mem_equal(a.salt, b.salt, a.salt_bytes));
-    scram_decoy(SCRAM_SHA_512, STR("key"), STR("bob"), &b);
+    scram_decoy(SCRAM_SHA_512, shape, STR("key"), STR("bob"), &b);
     CHECK(!mem_equal(a.salt, b.salt, a.salt_bytes));
-    scram_decoy(SCRAM_SHA_512, STR("other"), STR("ann"), &b);
+    scram_decoy(SCRAM_SHA_512, shape, STR("other"), STR("ann"), &b);
     CHECK(!mem_equal(a.salt, b.salt, a.salt_bytes));
 }
 

@@ -4,6 +4,7 @@
 #include "security/auth/auth.h"
 
 #include <sodium.h>
+#include <stdio.h>
 
 const char *scram_hash_name(enum scram_mechanism m)
 {
@@ -165,13 +166,39 @@ void scram_server_signature(const struct scram_credential *c, str auth_message,
     hmac(c->mechanism, str_from(c->server_key, scram_key_bytes(c->mechanism)), auth_message, out);
 }
 
+/* ---- decoys ---- */
+
+static const char base36[] = "0123456789abcdefghijklmnopqrstuvwxyz";
+
+struct scram_shape scram_shape_of(const struct scram_credential *c)
+{
+    struct scram_shape shape = {c->iterations, (u32)c->salt_bytes, c->salt[0]};
+
+    for (size_t i = 0; i < c->salt_bytes; i++)
+        if (!memchr(base36, c->salt[i], sizeof base36 - 1)) shape.first_digit = 0;
+    return shape;
+}
+
 /* The stored key is zero, and nobody knows a preimage of that. */
-void scram_decoy(enum scram_mechanism m, str key, str name, struct scram_credential *out)
+void scram_decoy(enum scram_mechanism m, struct scram_shape shape, str key, str name,
+                 struct scram_credential *out)
 {
     u8 salt_key[SCRAM_KEY_BYTES_MAX];
+    u8 seed[SCRAM_KEY_BYTES_MAX];
+    u8 random[SCRAM_SALT_BYTES_MAX][4];
+    char label[64];
 
-    *out = (struct scram_credential){m, SCRAM_ITERATIONS, .salt_bytes = AUTH_SALT_BYTES};
-    hmac(m, key, STR("quorate scram decoy"), salt_key);
-    hmac(m, str_from(salt_key, scram_key_bytes(m)), name, out->salt);
+    /* A new shape gives a new salt, as a new credential would have. */
+    snprintf(label, sizeof label, "quorate scram decoy %u %u %u", shape.iterations,
+             shape.salt_bytes, (unsigned)shape.first_digit);
+    hmac(m, key, str_of(label), salt_key);
+    hmac(m, str_from(salt_key, scram_key_bytes(m)), name, seed);
     auth_wipe(salt_key, sizeof salt_key);
+    randombytes_buf_deterministic(random, sizeof random, seed);
+
+    *out = (struct scram_credential){m, shape.iterations, .salt_bytes = shape.salt_bytes};
+    for (u32 i = 0; i < shape.salt_bytes; i++)
+        out->salt[i] = shape.first_digit ? (u8)base36[get_u32(random[i]) % (sizeof base36 - 1)]
+                                         : random[i][0];
+    if (shape.first_digit) out->salt[0] = shape.first_digit;
 }

@@ -45,6 +45,15 @@ void scram_server_signature(const struct scram_credential *c, str auth_message,
 void scram_base64_append(struct buf *out, const u8 *data, size_t bytes);
 MUST_USE bool scram_base64_read(str text, u8 *out, size_t room, size_t *bytes);
 
-/* A credential that no password fits. The same key and name give the same salt, so that a client
+/* What a challenge shows of the tool that made a credential. */
+struct scram_shape {
+    u32 iterations, salt_bytes;
+    u8 first_digit; /* of a salt that is a number in base 36, as the Java client's are; else 0 */
+};
+
+struct scram_shape scram_shape_of(const struct scram_credential *c);
+
+/* A credential that no password fits. The same arguments give the same salt, so that a client
  * cannot tell a missing user by asking twice. */
-void scram_decoy(enum scram_mechanism m, str key, str name, struct scram_credential *out);
+void scram_decoy(enum scram_mechanism m, struct scram_shape shape, str key, str name,
+                 struct scram_credential *out);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "base/hash_table.h"
+#include "security/auth/scram.h"
 #include "server/access/access.h"
 
 #define LISTENERS_MAX 4
@@ -66,6 +67,11 @@ struct access {
         struct guesser *guessers;
         struct cache_misses *misses;
     } passwords;
+
+    struct { /* credentials.c */
+        u64 version;
+        struct buf models[SCRAM_MECHANISMS_END]; /* struct decoy_model */
+    } decoys;
 
     struct {
         access_told_fn fn;
