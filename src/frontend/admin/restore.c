@@ -2,6 +2,8 @@
 
 #include "base/mem.h"
 #include "frontend/admin/backup_topics.h"
+#include "model/core/topics.h"
+#include "security/auth/acl.h"
 #include "security/auth/range.h"
 #include "server/node/audit.h"
 #include "server/node/backup_formats.h"
@@ -62,6 +64,16 @@ static bool has_all_keys(const struct auth_user *user, str keyspace, const struc
 
     auth_keys_free(keys);
     return has_all;
+}
+
+bool admin_may_restore_topics(struct admin_client *c)
+{
+    struct access *access = node_access(c->door->node);
+
+    if (access_is_open(access)) return true;
+    const struct auth_user *user = access_user(access, &c->principal);
+    struct auth_place place = principal_place(access, &c->principal);
+    return user && auth_may_use_all_topics(user, &place);
 }
 
 /* The right to use this route is no right to write keys. */
@@ -180,7 +192,10 @@ void admin_post_restore(struct admin_request *r)
                    .value_bytes_max = d->self->config.value_bytes_max},
         .requests = buf_str(&a->body),
         .finished = on_finished};
-    take_rights(a);
+    if (core_is_topic(k) || k == core_coordinator(admin_map(r)))
+        a->batch.policy.lacks_keys = !admin_may_restore_topics(r->client);
+    else
+        take_rights(a);
     if (restore_batch_start(&a->batch)) {
         finish(a, r->reply);
         return;

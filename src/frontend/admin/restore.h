@@ -3,6 +3,8 @@
 
 #include "frontend/admin/admin_internal.h"
 
+bool admin_may_restore_topics(struct admin_client *c);
+
 void admin_get_restore(struct admin_request *r);
 /* Takes the body of the request over. */
 void admin_post_restore(struct admin_request *r);

@@ -2,6 +2,8 @@
  * retention.ms=7d, retention.bytes=10gb. The value `default` resets a setting. */
 #include "frontend/admin/topics.h"
 
+#include "frontend/admin/restore.h"
+
 #include <stdio.h>
 
 const struct core_keyspace *admin_find_topic(struct admin_request *r, const struct core *map)
@@ -145,6 +147,12 @@ bool admin_make_topic_create(struct admin_request *r, const struct core *map,
 
     if (id.len && !core_topic_id_parse(id, change.id.bytes)) {
         admin_refuse(r->reply, 400, "INVALID", "topic-id must be 22 characters of URL-safe Base64");
+        return false;
+    }
+    /* Only a restore gives an id. If its records were refused, an empty topic would remain. */
+    if (id.len && !admin_may_restore_topics(r->client)) {
+        admin_refuse(r->reply, 403, "NOPERM",
+                     "the restore of topics needs ~* +kafka.read +kafka.write, as role=writer has");
         return false;
     }
     return make_with_parameters(r, map, &change, cmd);

@@ -41,6 +41,6 @@ bool restore_sink_has_topic(const struct restore_sink *s, str id)
 bool restore_policy_allows_all(const struct restore_policy *policy, struct buf *reason)
 {
     if (!policy->lacks_keys && !policy->rights.len) return true;
-    buf_append_text(reason, "NOPERM the restore of topics needs a user without restrictions");
+    buf_append_text(reason, "NOPERM the restore of topics needs ~* +kafka.read +kafka.write");
     return false;
 }

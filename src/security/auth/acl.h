@@ -87,6 +87,9 @@ bool auth_acl_allows(const struct auth_user *u, const struct auth_rules *everyon
                      const struct auth_acl_question *q, const struct auth_place *place,
                      struct auth_verdict *out);
 
+/* Do the command rules allow reading and writing all topics and groups? Bindings do not count. */
+bool auth_may_use_all_topics(const struct auth_user *u, const struct auth_place *place);
+
 /* ---- decide.c ---- */
 
 /* The rules outside selectors: at index 0 the user's own, then those of each role. NULL: the end. */

@@ -108,6 +108,14 @@ static bool may_use_data(const struct decision *d, u8 access, struct auth_verdic
     return auth_may(d->user, &r, d->place, out);
 }
 
+bool auth_may_use_all_topics(const struct auth_user *u, const struct auth_place *place)
+{
+    struct decision d = {.user = u, .place = place};
+    struct auth_verdict v;
+
+    return may_use_data(&d, AUTH_READ, &v) && may_use_data(&d, AUTH_WRITE, &v);
+}
+
 static bool may_administer(const struct decision *d, enum auth_verb verb, struct auth_verdict *out)
 {
     struct auth_request r = auth_verb_request(verb, (str){0});
