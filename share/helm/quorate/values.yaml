@@ -16,6 +16,10 @@ storage:
 # false: clients in other pods need a user with a password or a certificate. true: every pod has full access.
 insecure: false
 
+# Serve Kafka clients on port 9092. Brokers advertise their pods' names, which resolve only inside Kubernetes.
+kafka:
+  enabled: false
+
 # To enable TLS on every port, name a Secret with tls.crt, tls.key and ca.crt, as cert-manager writes them.
 # The certificate must be a node certificate of this cluster (docs/reference/security.md), for example from:
 #   quorate cert create node any '*.NAME-nodes.NAMESPACE.svc' NAME.NAMESPACE.svc

@@ -49,6 +49,9 @@ spec:
             - --dir=/var/lib/quorate/node
             - --host=0.0.0.0
             - --cluster-secret-file=/etc/quorate/secret
+            {{- if .Values.kafka.enabled }}
+            - --kafka=0.0.0.0:9092
+            {{- end }}
             {{- if .Values.insecure }}
             - --insecure
             {{- end }}
@@ -65,6 +68,9 @@ spec:
             - {name: redis, containerPort: 6379}
             - {name: peers, containerPort: 7379}
             - {name: admin, containerPort: 8379}
+            {{- if .Values.kafka.enabled }}
+            - {name: kafka, containerPort: 9092}
+            {{- end }}
           readinessProbe:
             httpGet: {path: /readyz, port: admin{{ $scheme }}}
             periodSeconds: 5

@@ -9,6 +9,9 @@ spec:
   ports:
     - {name: redis, port: 6379}
     - {name: admin, port: 8379}
+    {{- if .Values.kafka.enabled }}
+    - {name: kafka, port: 9092}
+    {{- end }}
 ---
 # Stable DNS names for the nodes, which must find each other before they are ready.
 apiVersion: v1
@@ -24,6 +27,9 @@ spec:
     - {name: redis, port: 6379}
     - {name: peers, port: 7379}
     - {name: admin, port: 8379}
+    {{- if .Values.kafka.enabled }}
+    - {name: kafka, port: 9092}
+    {{- end }}
 ---
 # Evict one node at a time, so that the other nodes keep a majority.
 apiVersion: policy/v1
