@@ -6,6 +6,7 @@ import functools
 import json
 import os
 import re
+import shutil
 import sys
 from collections.abc import Callable, Iterator
 
@@ -34,9 +35,10 @@ IMPORT_USERS, COPY, SWITCH = "1. Create the users", "2. Copy the data", "3. Swit
 SENTINEL = "If Sentinel monitors the source"
 FILES = ["Dump files", "Append-only files"]
 EXPORT, CONTAINERS = "Export to Redis", "Containers"
+KAFKA_LISTENER, KAFKA_CLIENT = "Enable the Kafka listener", "Connect a Kafka client"
 FOLLOWED = {SETTINGS, CERTIFICATES, *START, *GROW, RENEW, *AT_REST, *USERS, *NEW_MASTER_KEY,
             *CHECKS, OPTIONAL_TLS, REQUIRED_TLS, IMPORT_USERS, COPY, SWITCH, SENTINEL, *FILES,
-            EXPORT, CONTAINERS}
+            EXPORT, CONTAINERS, KAFKA_LISTENER, KAFKA_CLIENT}
 NODE = "--node 10.0.0.2:8379"
 OBSTACLE: str | None = None
 
@@ -190,6 +192,20 @@ def secured_while_running(directory: str) -> None:
         expect("TLS" in plain, f"a plain client is told to use TLS: {plain}")
 
 
+def kafka(directory: str) -> None:
+    """With TLS the listener is on from the first start. Without, it is added later."""
+    if not shutil.which("kcat"):
+        raise Skip("there is no kcat")
+    with new_site(directory, "kafka-tls", True) as site:
+        site.follow(SETTINGS, CERTIFICATES, KAFKA_LISTENER, START[0], watched=False)
+        site.stranger.gets_nothing(site.nodes)
+        site.follow(START[1], KAFKA_CLIENT, watched=False)
+        site.stranger.gets_nothing(site.nodes)
+    with new_site(directory, "kafka-plain", False) as site:
+        site.follow(SETTINGS, *START, KAFKA_LISTENER, RESTART, KAFKA_CLIENT, watched=False)
+        site.stranger.gets_nothing(site.nodes)
+
+
 def migration(directory: str) -> None:
     with new_site(directory, "migration", True) as site:
         source = site.hosts[SOURCE]
@@ -250,6 +266,7 @@ CASES = [
     ("the manual without TLS: closed after every step, and the tools work", without_tls),
     ("a running cluster gets TLS, an audit log, encryption and a new master key",
      secured_while_running),
+    ("Kafka clients log in, write and read, and a stranger gets nothing", kafka),
     ("the migration from Redis, its files and a Sentinel's master, and the export", migration),
     ("the commands for containers form a cluster", containers),
 ]

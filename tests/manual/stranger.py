@@ -11,6 +11,7 @@ import subprocess
 
 from hosts import Host
 from lib.cluster import ADMIN_PORT, DIE_WITH_PARENT, PEER_PORT, REDIS_PORT, ROOT, binary
+from lib.kafka_wire import Connection
 from lib.namespaces import must
 from lib.report import WATCHDOG, expect, wait_until
 from lib.resp import Client, Closed, RespError
@@ -19,6 +20,7 @@ COMMANDS = ["GET greeting", "SET greeting stranger", "KEYS *", "INFO", "CONFIG G
             "ACL SETUSER stranger on >password +@all ~*", "ACL LIST", "CLUSTER NODES", "FLUSHALL"]
 GUESSES = [None, ("default", "guess"), ("admin", "")]
 REFUSAL = "^DENIED|^NOAUTH|TLS"
+KAFKA_PORT = 9092
 PUBLIC = {"/", "/healthz", "/readyz"}
 
 
@@ -76,6 +78,17 @@ class Stranger:
                     expect(isinstance(reply, RespError) and re.search(REFUSAL, reply),
                            f"{address} serves {command} after AUTH {guess}: {reply!r:.100}")
 
+    def try_kafka(self, address: str, tls: bool) -> None:
+        for guess in GUESSES:
+            reply = None
+            with contextlib.suppress(ConnectionError, ssl.SSLError), \
+                    Connection(address, KAFKA_PORT, any_server() if tls else None) as c:
+                if guess:
+                    c.call("SaslHandshake", 1, mechanism="PLAIN")
+                    c.call("SaslAuthenticate", 1, auth_bytes="\0".join(["", *guess]))
+                reply = c.call("Metadata", 9, topics=None)
+            expect(not reply, f"{address} serves Metadata after the login {guess}: {reply}")
+
     def try_admin(self, address: str) -> None:
         with contextlib.closing(admin_port(address, self.tls)) as connection:
             requests = [(m, path, {}) for path in routes() for m in ("GET", "POST")]
@@ -112,9 +125,12 @@ class Stranger:
             return
         self.move()
         for address, ports in listening.items():
-            expect(ports <= {REDIS_PORT, PEER_PORT, ADMIN_PORT}, f"{address} listens at {ports}")
+            expect(ports <= {REDIS_PORT, PEER_PORT, ADMIN_PORT, KAFKA_PORT},
+                   f"{address} listens at {ports}")
             self.try_admin(address)
             for tls in {False, self.tls}:
                 self.try_redis(address, tls)
+                if KAFKA_PORT in ports:
+                    self.try_kafka(address, tls)
         self.try_joining(list(listening)[self.visits % len(listening)])
         self.visits += 1
