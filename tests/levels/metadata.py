@@ -49,5 +49,6 @@ def check_accepted(cluster: Cluster) -> None:
         expect(shown == ("redis", "shared"), f"a node shows {shown}")
     for row in on_every_node(cluster, "/v1/nodes")[0]["nodes"]:
         listeners = {item["protocol"]: item["address"] for item in row["listeners"]}
+        listeners.pop("kafka", None)  # topics.py waits for it
         expect(listeners == {"redis": row["redis"], "admin": row["admin"]}, f"a node is {row}")
     expect(keyspace_limit(cluster.node(1)) == 10000, "the limit of keyspaces is that of level 3")

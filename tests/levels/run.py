@@ -9,6 +9,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import metadata
+import topics
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, binary
 from lib.commands import read_table
 from lib.keyspaces import CONFIGURATIONS, Keyspace
@@ -188,6 +189,7 @@ def key_commands(node):
 def upgrade(cluster, node):
     node.terminate()
     cluster.binary = binary()
+    topics.listen(node)
     node.start()
     cluster.wait_ready()
 
@@ -203,7 +205,7 @@ def check_accepted(node):
 
 def body(suite):
     old = released_binary(LEVEL_2)
-    with Cluster(suite.dir, 4, flags=LONG_REQUEST_TIMEOUT, binary_file=old) as cluster:
+    with Cluster(suite.dir, 4, LONG_REQUEST_TIMEOUT, binary_file=old, extra_ports=4) as cluster:
         leader = cluster.start()
         scripts, unchanged = script_replies(leader), direct_replies(leader, UNCHANGED)
         old_commands = key_commands(leader)
@@ -212,6 +214,7 @@ def body(suite):
         spread = Keyspace(cluster, "hash", next(c for c in CONFIGURATIONS if c.name == "hash"))
         with leader.client() as client:
             client.must("ACL", "SETUSER", "writer", "on", ">secret", "%W~*", "+@all")
+        topics.add_user(cluster)
         blind = blind_comparison(leader, "EVAL", CALL, 0)
         first, *others = (node for node in cluster.nodes if node is not leader)
         upgrade(cluster, first)
@@ -225,6 +228,8 @@ def body(suite):
             expect_same(direct_replies(first, UNCHANGED), unchanged)
         with suite.case("a mixed cluster refuses the new metadata"):
             metadata.check_refused(cluster, first, "")
+        with suite.case("a mixed cluster refuses topics"):
+            topics.check_refused(cluster, first)
         with suite.case("an old node gets the replies of its release from a new leader"):
             old_replies = direct_replies(leader, ADDED)
             for node in others:
@@ -249,6 +254,7 @@ def body(suite):
             check_spread_scripts(spread, first, is_known=False)
         with suite.case("below level 3 the new metadata is refused with the level that it needs"):
             metadata.check_refused(cluster, first, "needs level 3")
+            topics.check_refused(cluster, first)
         with suite.case("at level 3 all of them run, through every node"):
             raise_level(cluster)
             for node in cluster.nodes:
@@ -260,6 +266,8 @@ def body(suite):
             check_spread_scripts(spread, first, is_known=True)
         with suite.case("at level 3 every node has the new metadata"):
             metadata.check_accepted(cluster)
+        with suite.case("at level 3 topics are served"):
+            topics.check_accepted(cluster, first)
         with suite.case("a user who may not read a key cannot compare its value"):
             direct, scripted = blind_comparison(first), blind_comparison(first, "EVAL", CALL, 0)
             expect(str(direct).startswith("NOPERM"), f"SET IFEQ: {direct!r}")
