@@ -1,6 +1,7 @@
 /* The replicated state in the checkpoint record (docs/formats/topic.md). Producers have rows of
  * their own. */
 #include "base/hash.h"
+#include "base/mutant.h"
 #include "model/topic/topic_internal.h"
 
 #define STATE_FORMAT 1
@@ -40,6 +41,8 @@ err topic_state_decode(struct topic *t, str bytes)
     t->state.ahead_us = reader_u64(&r);
     t->state.start = reader_u64(&r);
     t->state.end = reader_u64(&r);
+    if (MUTANT(topic_end_offset_from_files) && !segments_list(t->segments)->count)
+        t->state.start = t->state.end = 0;
     t->producers.expired_end = reader_u64(&r);
     topic_epochs_decode(&r, &t->epochs);
     if (t->state.start > t->state.end || t->state.end > TOPIC_OFFSET_MAX) return ERR_MALFORMED;

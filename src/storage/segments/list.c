@@ -7,6 +7,7 @@
  *                                timestamp_max:i64 | crc32c:u32
  *
  * An extent's position is the sum of the header and the extents before it. */
+#include "base/mutant.h"
 #include "storage/segments/segments_internal.h"
 
 #include <stdlib.h>
@@ -89,6 +90,7 @@ static err read_extent(struct segment_file *f, struct reader *r)
     x.bytes = reader_u32(r);
     x.timestamp_max = (i64)reader_u64(r);
     x.crc = reader_u32(r);
+    if (MUTANT(segment_index_without_timestamps)) x.timestamp_max = -1;
     if (r->bad || x.first < f->end || !x.span || x.first > UINT64_MAX - x.span) return ERR_CORRUPT;
     if (!x.bytes || f->bytes + x.bytes > SEGMENT_FILE_BYTES_MAX) return ERR_CORRUPT;
     if (!f->count) f->first = x.first;

@@ -45,6 +45,8 @@ void disk_fail_reads(struct disk *d, u32 ppm);
 void disk_set_full(struct disk *d, bool full); /* files cannot grow; ENOSPC */
 void disk_stall(struct disk *d, nanos until);  /* no write completes before */
 bool disk_flip_bits(struct disk *d, struct prng *p); /* in acknowledged, proven bytes; false: none yet */
+/* In a synced file. Unlike the faults above, it does not count as a reason to fail. false: no such file */
+bool disk_flip_bit_in(struct disk *d, const char *path, struct prng *p);
 void disk_mend(struct disk *d); /* no more faults: room, reads, writes and speed are as they should be */
 void disk_wipe(struct disk *d); /* while the host is down; so do those that follow */
 void disk_lose(struct disk *d, const char *path); /* a file, or a directory with all that is in it */

@@ -187,6 +187,18 @@ bool disk_flip_bits(struct disk *d, struct prng *p)
     return false;
 }
 
+bool disk_flip_bit_in(struct disk *d, const char *path, struct prng *p)
+{
+    struct inode *i = names_find(&d->live, path);
+
+    if (!i || !i->live.len || i->live.len != i->durable.len) return false;
+    u64 at = prng_below(p, i->live.len);
+    u8 mask = (u8)(1u << prng_below(p, 8));
+    buf_bytes(&i->durable)[at] ^= mask;
+    buf_bytes(&i->live)[at] ^= mask;
+    return true;
+}
+
 static bool is_within(const char *name, const char *path)
 {
     size_t bytes = strlen(path);

@@ -7,6 +7,7 @@
 #include "verify/sim/engine.h"
 #include "verify/sim/groups.h"
 #include "verify/sim/host.h"
+#include "verify/sim/kafka/kafka.h"
 #include "verify/sim/lost.h"
 #include "verify/sim/net.h"
 #include "verify/sim/observe.h"
@@ -449,6 +450,9 @@ static const struct fault_row rows[] = {
     /* With --transactions, each in some seeds. They are the last, as they draw nothing. */
     {"steps", 700 * NANOS_MS, steps_strike},
     {"late", 2 * NANOS_SEC, strike_late},
+    /* With Kafka clients, each in three seeds of four. */
+    {"segment", NANOS_SEC, sim_kafka_strike_segment},
+    {"absence", 6 * NANOS_SEC, sim_kafka_strike_absence},
 };
 _Static_assert(ARRAY_LEN(rows) <= ROWS_MAX, "faults.enabled is long enough");
 
@@ -613,7 +617,9 @@ struct faults *faults_new(struct world *w)
     if (w->options->past) f->wall_error_us = parts_clocks(w) ? 300000 : 6000; /* clock-bound is 20 ms */
     u32 drawn_rows = row_named("steps");
     for (u32 row = drawn_rows; row < ARRAY_LEN(rows); row++) {
-        f->enabled[row] = list ? sim_list_has(list, rows[row].name) : w->options->transactions && (w->seed + row) % 2;
+        bool drawn = row < row_named("segment") ? w->options->transactions && (w->seed + row) % 2
+                                                : w->options->kafka && (w->seed + row) % LEFT_OUT_ONE_IN;
+        f->enabled[row] = list ? sim_list_has(list, rows[row].name) : drawn;
         f->mean[row] = rows[row].mean;
     }
     for (u32 row = 0; row < drawn_rows; row++) {

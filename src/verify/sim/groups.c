@@ -337,6 +337,7 @@ static void seat_comes(struct seat *s, struct host *h, struct part *p)
     s->host = h->id;
     s->on = true;
     s->part = p;
+    s->transfers = (struct sim_transfer_counts){0};
     note_birth(s->group, part_applied(p));
     part_observe(p, on_apply, s);
     note_name(s);
@@ -426,6 +427,7 @@ static void seat_turn(struct seat *s, struct host *h)
     if (part_marker(s->part) > applied)
         group_say(s, "its marker %llu is beyond applied %llu", (unsigned long long)part_marker(s->part),
                   (unsigned long long)applied);
+    if (h->world->kafka) sim_kafka_watch_replica(h, s->group->part, s->part, &s->transfers);
     s->now_term = term;
     s->commit = commit;
     s->applied = u64_max(s->applied, applied);

@@ -31,6 +31,7 @@ u32 groups_any_leader(struct world *w);             /* of a group drawn by chanc
 /* Could this host lose its disk, and every group still has a majority of replicas that have lost nothing? NULL: are all
  * replicas whole, and each group led, with nothing under way? */
 bool groups_can_do_without(const struct world *w, const struct host *h);
+bool groups_partition_can_do_without(const struct world *w, u64 part, const struct host *h);
 
 /* All nodes are about to lose power (groups_loss.c): what must be there afterwards? */
 void groups_before_power_cut(struct world *w);

@@ -8,6 +8,7 @@
 #include "server/node/node_state.h"
 #include "verify/sim/groups.h"
 #include "verify/sim/host.h"
+#include "verify/sim/kafka/kafka.h"
 #include "verify/sim/witness.h"
 
 #define SEATS_MAX 512 /* replica numbers of one group */
@@ -49,6 +50,7 @@ struct seat { /* one replica number of one group */
     u64 now_term, commit, applied, led_term, config_index;
     u32 turns;
     struct believed believed[16];
+    struct sim_transfer_counts transfers;
 };
 
 struct seen_digest {

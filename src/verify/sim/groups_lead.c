@@ -254,6 +254,12 @@ static bool group_can_do_without(const struct group *g, const struct host *h)
     return 2 * good > voters;
 }
 
+bool groups_partition_can_do_without(const struct world *w, u64 part, const struct host *h)
+{
+    const struct group *g = groups_known(w->groups, part);
+    return g && group_can_do_without(g, h);
+}
+
 bool groups_can_do_without(const struct world *w, const struct host *h)
 {
     for (u32 i = 0; i < w->groups->count; i++)

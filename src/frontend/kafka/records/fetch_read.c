@@ -1,6 +1,7 @@
 /* Collects the records of a Fetch request. A leader under its lease reads what is in memory inside
  * the pass. Every other read goes through the gateway, and reserves its share of the response. A
  * later pass continues behind the records that a partition already has. */
+#include "base/mutant.h"
 #include "frontend/kafka/records/fetch.h"
 #include "model/topic/machine.h"
 #include "replica/part/status.h"
@@ -220,6 +221,7 @@ static enum kafka_error take_local_offsets(struct fetch_partition *p, const stru
 
     if (at->source == FETCH_REMOTE || !fetch_local_offsets(h, &local)) return KAFKA_NONE;
     bool has_lease = raft_lease_holds(part_raft(h->part), fetch_of(p)->pass_at);
+    if (MUTANT(kafka_out_of_range_without_lease)) has_lease = true;
     if (has_lease && (at->next_offset < local.start || at->next_offset > local.end))
         return KAFKA_OFFSET_OUT_OF_RANGE;
     if (at->has_offsets ? local.end < at->offsets.end : !has_lease && at->source == FETCH_LEADER)

@@ -39,7 +39,7 @@ enum kafka_error kafka_find_partition(struct kafka_call *call, struct kafka_topi
     if (epoch < 0) return KAFKA_NONE;
 
     i32 current = kafka_leader_of(call->frontend, *out).epoch;
-    if (epoch < current) return KAFKA_FENCED_LEADER_EPOCH;
+    if (epoch < current && !MUTANT(kafka_old_leader_epoch_served)) return KAFKA_FENCED_LEADER_EPOCH;
     return epoch > current ? KAFKA_UNKNOWN_LEADER_EPOCH : KAFKA_NONE;
 }
 

@@ -1,6 +1,7 @@
 /* The APIs that send one small request to each partition's leader: ListOffsets,
  * OffsetForLeaderEpoch, DeleteRecords and DescribeProducers. The reads are linearizable, so an end
  * offset is never below one that was acknowledged before. */
+#include "base/mutant.h"
 #include "frontend/kafka/audit.h"
 #include "frontend/kafka/listed.h"
 #include "frontend/kafka/records/records_internal.h"
@@ -9,7 +10,9 @@
 static void read_at_leader(struct kafka_call *call, const struct core_part *p,
                            const struct topic_request *request, kafka_reply_fn done, void *result)
 {
-    kafka_read(call, p->id, KAFKA_LEASE_READ, kafka_topic_body(call, request), done, result);
+    kafka_read(call, p->id,
+               MUTANT(kafka_offsets_from_deposed_leader) ? KAFKA_LOCAL_READ : KAFKA_LEASE_READ,
+               kafka_topic_body(call, request), done, result);
 }
 
 /* ---- ListOffsets ---- */

@@ -2,6 +2,8 @@
  * validated there. The batches of a request are submitted together and in order, and only then may
  * the connection's next request start. Every value of `acks` takes the same durable path. */
 #include "frontend/kafka/listed.h"
+#include "base/mutant.h"
+#include "frontend/kafka/records/fetch.h"
 #include "frontend/kafka/records/records_internal.h"
 #include "replica/machine/entry.h"
 #include "wire/kafka/batch.h"
@@ -74,6 +76,14 @@ static void on_written(struct kafka_call *call, void *context, const struct kafk
     struct topic_reply written;
     enum kafka_error error = kafka_decode_topic_reply(reply, &written);
 
+    if (MUTANT(kafka_unknown_outcome_refused) && error == KAFKA_REQUEST_TIMED_OUT)
+        error = KAFKA_NOT_LEADER_OR_FOLLOWER;
+    if (MUTANT(kafka_acknowledged_without_commit) && error == KAFKA_REQUEST_TIMED_OUT &&
+        fetch_local_offsets(parts_way(node_parts(call->frontend->node), b->part),
+                            &written.offsets)) {
+        written.produced.base_offset = written.offsets.end;
+        error = KAFKA_NONE;
+    }
     if (!reply->error) b->result->log_start_offset = (i64)written.offsets.start;
     if (error) {
         const struct core *map = kafka_map(call->frontend);

@@ -20,6 +20,8 @@ const char *kafka_coverage_name(enum kafka_coverage what)
         [KAFKA_COVERED_EVICTIONS] = "evictions",
         [KAFKA_COVERED_COMMITS] = "commits",
         [KAFKA_COVERED_FENCED_COMMITS] = "fenced commits",
+        [KAFKA_COVERED_SNAPSHOTS] = "catch-ups by snapshot",
+        [KAFKA_COVERED_REPAIRS] = "repairs",
     };
     return names[what];
 }

@@ -28,6 +28,8 @@ enum kafka_coverage {
     KAFKA_COVERED_EVICTIONS,
     KAFKA_COVERED_COMMITS,
     KAFKA_COVERED_FENCED_COMMITS,
+    KAFKA_COVERED_SNAPSHOTS, /* no history shows these two, so the caller counts them */
+    KAFKA_COVERED_REPAIRS,
     KAFKA_COVERED_COUNT,
 };
 

@@ -6,14 +6,15 @@
 #define ADMIN_TIMEOUT_MS 2000
 
 enum { RESOURCE_BROKER = 4, LATEST = -1, EARLIEST = -2, CONFIGS_MAX = 8 };
-enum { GROW_ONE_IN = 20, DELETE_ONE_IN = 8, MOVE_ONE_IN = 6 };
+enum { LIST_WITH_EPOCH = 4 };
+enum { GROW_ONE_IN = 20, DELETE_ONE_IN = 8, MOVE_ONE_IN = 6, OLD_EPOCH_ONE_IN = 8 };
 
 struct administrator {
     u32 log;         /* of the requests of this turn */
     nanos timestamp; /* of the search */
 };
 
-enum list_tag { LIST_END, LIST_START, LIST_BY_TIME };
+enum list_tag { LIST_END, LIST_START, LIST_BY_TIME, LIST_IN_OLD_EPOCH };
 
 /* ---- settings and topics ---- */
 
@@ -117,12 +118,15 @@ static void on_changed(struct client *c, const struct broker_response *r, i16 er
 static void list_offset(struct client *c, enum list_tag tag, i64 timestamp)
 {
     u32 log = ((const struct administrator *)c->state)->log;
-    struct kafka_list_offsets_partition p = {sim_partition_of(log), -1, timestamp};
+    bool is_old = tag == LIST_IN_OLD_EPOCH;
+    i32 epoch = is_old ? broker_of(c)->leader_epochs[log] - 1 : -1;
+    struct kafka_list_offsets_partition p = {sim_partition_of(log), epoch, timestamp};
     struct kafka_list_offsets_topic t = {sim_topic_of(c, log)->name, {&p, 1}};
     const struct kafka_list_offsets_request request = {
         .replica_id = -1, .topics = {&t, 1}, .timeout_ms = ADMIN_TIMEOUT_MS};
 
-    broker_send(c, KAFKA_API_LIST_OFFSETS, broker_version(c, KAFKA_API_LIST_OFFSETS, 0), tag,
+    broker_send(c, KAFKA_API_LIST_OFFSETS,
+                broker_version(c, KAFKA_API_LIST_OFFSETS, is_old ? LIST_WITH_EPOCH : 0), tag,
                 &request);
 }
 
@@ -138,6 +142,9 @@ static void on_listed(struct client *c, const struct broker_response *r)
               (long long)p->offset);
     if (p->error_code) {
         if (!broker_retries(c, p->error_code)) broker_fail(c, r, p->error_code);
+    } else if (r->tag == LIST_IN_OLD_EPOCH) {
+        world_violation(c->host->world, "kafka: %s: n%u serves a leader epoch older than its own",
+                        k->history.logs[a->log].name, c->node);
     } else if (r->tag == LIST_BY_TIME) {
         KAFKA_HISTORY_ADD(k->history.searches,
                           (struct kafka_time_search){a->log, a->timestamp, p->offset, true,
@@ -199,6 +206,8 @@ static void turn(struct client *c)
         prng_between(&c->chance, client_now(c) / NANOS_MS / 2, client_now(c) / NANOS_MS) * NANOS_MS;
     list_offset(c, LIST_END, LATEST);
     list_offset(c, LIST_BY_TIME, sim_timestamp_ms(a->timestamp));
+    if (b->leader_epochs[a->log] > 0 && chance_one_in(&c->chance, OLD_EPOCH_ONE_IN))
+        list_offset(c, LIST_IN_OLD_EPOCH, LATEST);
     if (k->phase == SIM_KAFKA_RUNNING && !k->history.logs[a->log].compacts &&
         k->end[a->log] > k->start[a->log] + 1 && chance_one_in(&c->chance, DELETE_ONE_IN))
         delete_records(c, a->log);

@@ -48,6 +48,8 @@ struct sim_kafka {
     u32 first_key[SIM_LOGS];            /* producers write a few keys from this one on */
     u32 connection_count, unanswered_batches, member_count[SIM_GROUPS];
     bool is_configured, is_complete; /* the cluster has its settings; and all partitions */
+    u32 may_lack_files;              /* a bit for each host whose faults explain a damaged file */
+    u64 snapshots, repairs;          /* that replicas of topics have completed */
     enum sim_kafka_phase phase;
     struct sim_kafka_progress progress;
 };

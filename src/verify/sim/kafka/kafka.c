@@ -24,6 +24,8 @@ void sim_kafka_configure(struct host *h)
     /* A follower serves only the clients of its rack. */
     if (!c->rack[0]) (void)snprintf(c->rack, sizeof c->rack, "n%u", h->id);
     if (h->world->options->plain) return;
+    /* Else the leader's log would cover nearly every absence, and few snapshots would be sent. */
+    if (chance_one_in(p, 2)) c->log_bytes_max = 64 * KIB;
     c->topic_compaction_keys = 8u << prng_below(p, 6);
     c->topic_upkeep_gap_ms = (u32)prng_between(p, 50, 500);
 }
@@ -201,6 +203,8 @@ void sim_kafka_check(struct world *w, struct findings *findings, u64 coverage[KA
         .member_timeout = trusts_leases ? SIM_MEMBER_TIMEOUT_MS * NANOS_MS : 0};
 
     kafka_check(&w->kafka->history, &options, findings, coverage);
+    coverage[KAFKA_COVERED_SNAPSHOTS] += w->kafka->snapshots;
+    coverage[KAFKA_COVERED_REPAIRS] += w->kafka->repairs;
 }
 
 void sim_kafka_print_coverage(const u64 coverage[KAFKA_COVERED_COUNT])

@@ -10,6 +10,18 @@ void sim_kafka_configure(struct host *h);
 void sim_kafka_make_clients(struct world *w);
 void sim_kafka_free(struct world *w);
 
+/* The faults `segment` and `absence`. False: nothing was struck. */
+bool sim_kafka_strike_segment(struct world *w, struct prng *p);
+bool sim_kafka_strike_absence(struct world *w, struct prng *p);
+
+struct part;
+struct sim_transfer_counts { /* of a replica since its start */
+    u64 snapshots, repairs;
+};
+/* After each turn of any replica of the partition `id`. */
+void sim_kafka_watch_replica(struct host *h, u64 id, struct part *part,
+                             struct sim_transfer_counts *seen);
+
 /* After healing: every log must take records, every group must become stable and commit, and every
  * replica must deliver its whole log. */
 void sim_kafka_finish(struct world *w);

@@ -81,8 +81,7 @@ static bool may_refuse(const struct producer *p, u32 log, u32 place, i16 error)
 {
     const struct log_queue *queue = &p->logs[log];
 
-    if (queue->batches[place].is_zombie)
-        return error == KAFKA_INVALID_PRODUCER_EPOCH || error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER;
+    if (queue->batches[place].is_zombie) return error == KAFKA_INVALID_PRODUCER_EPOCH;
     for (u32 i = 0; i < place && p->has_id; i++)
         if (!queue->batches[i].is_acked)
             return error == KAFKA_OUT_OF_ORDER_SEQUENCE_NUMBER ||

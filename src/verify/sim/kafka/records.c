@@ -6,7 +6,7 @@
 
 #define TIMESTAMP_JITTER (500 * NANOS_MS)
 
-enum { KEY_WINDOW = 4, RETIRE_KEY_ONE_IN = 6, RECORDS_MAX = 4, LARGE_ONE_IN = 12 };
+enum { KEY_WINDOW = 4, RETIRE_KEY_ONE_IN = 6, RECORDS_MAX = 4, LARGE_ONE_IN = 4 };
 
 i64 sim_timestamp_ms(nanos time) { return (i64)(WALL_START_US / 1000 + time / NANOS_MS); }
 
