@@ -283,6 +283,7 @@ static enum coordinator_status check_generation(const struct coordinator_call *c
 
     if (status) return status;
     if (call->request->epoch != call->group->is.epoch) return COORDINATOR_WRONG_GENERATION;
+    if (!call->is_write && (*out)->is_timing_out) return COORDINATOR_REBALANCING;
     return call->group->is.phase == COORDINATOR_JOINING ? COORDINATOR_REBALANCING : COORDINATOR_OK;
 }
 

@@ -250,6 +250,7 @@ enum coordinator_status coordinator_consumer_heartbeat(struct coordinator_call *
     if (status) return status;
     buf_append_str(&call->member, r->member);
     if (r->epoch < 0) return leave(call, m);
+    if (m && m->is_timing_out && !call->is_write) return COORDINATOR_NEEDS_WRITE;
     if (r->epoch && !has_valid_epoch(r, &m->is)) return COORDINATOR_FENCED_EPOCH;
     if (!r->member.len) coordinator_make_member_id(call, STR(""));
     status = update(call, &m);

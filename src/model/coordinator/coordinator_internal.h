@@ -14,7 +14,8 @@
 struct member {
     struct coordinator_member is; /* borrows from `record` */
     str record;
-    u64 heard_us; /* soft: its latest request */
+    u64 heard_us;       /* soft: its latest request */
+    bool is_timing_out; /* soft: the leader has proposed its eviction, so no read may confirm it */
 };
 
 struct members { /* sorted by id */

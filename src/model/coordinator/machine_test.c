@@ -176,7 +176,33 @@ TEST(classic, goes_on_with_a_rebalance_after_a_failover)
     fixture_free(f);
 }
 
+TEST(classic, confirms_no_member_whose_eviction_is_proposed)
+{
+    struct fixture *f = fixture_new();
+    struct client c = {0};
+
+    CHECK(rebalance(f, &c, 1));
+    fixture_look(f, SESSION_MS + 1);
+    CHECK_EQ(heartbeat(f, &c), COORDINATOR_REBALANCING);
+    fixture_pass(f, 1); /* the log had no room for the eviction */
+    CHECK_EQ(heartbeat(f, &c), COORDINATOR_OK);
+    fixture_free(f);
+}
+
 /* ---- KIP-848 ---- */
+
+TEST(consumer, logs_the_heartbeat_of_a_member_whose_eviction_is_proposed)
+{
+    struct fixture *f = fixture_new();
+    struct client c = {0};
+
+    CHECK(reconcile_all(f, &c, 1));
+    fixture_look(f, SESSION_MS + 1);
+    u64 hlc = f->hlc;
+    CHECK_EQ(consumer_heartbeat(f, &c), COORDINATOR_OK);
+    CHECK(f->hlc > hlc);
+    fixture_free(f);
+}
 
 TEST(consumer, moves_a_partition_when_its_owner_has_released_it)
 {
@@ -379,6 +405,8 @@ TEST_MAIN(RUN(classic, gives_each_member_its_assignment),
           RUN(classic, takes_commits_while_members_join_but_not_before_the_assignment),
           RUN(classic, restarts_a_static_member_without_a_rebalance),
           RUN(classic, goes_on_with_a_rebalance_after_a_failover),
+          RUN(classic, confirms_no_member_whose_eviction_is_proposed),
+          RUN(consumer, logs_the_heartbeat_of_a_member_whose_eviction_is_proposed),
           RUN(consumer, moves_a_partition_when_its_owner_has_released_it),
           RUN(consumer, answers_the_heartbeats_of_a_stable_group_without_entries),
           RUN(consumer, evicts_a_member_that_does_not_revoke_in_time),

@@ -42,8 +42,9 @@ static u32 look_at_members(const struct look *look, const struct group *g,
     u32 rebalance_ms = 0;
 
     for (u32 i = 0; i < members->count; i++) {
-        const struct member *m = members->at[i];
-        if (is_over(look, m->heard_us, m->is.session_ms) ||
+        struct member *m = members->at[i];
+        m->is_timing_out = is_over(look, m->heard_us, m->is.session_ms);
+        if (m->is_timing_out ||
             (m->is.revoking.len && is_over(look, m->is.revoking_us, m->is.rebalance_ms)))
             add(look, TIMEOUT_MEMBER, g, m->is.id, m->is.changed_us);
         if (m->is.rebalance_ms > rebalance_ms) rebalance_ms = m->is.rebalance_ms;

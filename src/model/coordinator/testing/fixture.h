@@ -126,8 +126,8 @@ static inline u8 fixture_write(struct fixture *f, struct coordinator_request r)
     return fixture_decode_reply(f);
 }
 
-/* Time passes, and the leader logs the timeouts that it finds. */
-static inline void fixture_pass(struct fixture *f, u64 ms)
+/* Time passes, and the leader finds timeouts. f->body is their entry. */
+static inline void fixture_look(struct fixture *f, u64 ms)
 {
     f->now_us += ms * MICROS_MS;
     buf_clear(&f->body);
@@ -135,6 +135,12 @@ static inline void fixture_pass(struct fixture *f, u64 ms)
         f->m,
         &(struct machine_look){f->now_us, .serving_for = (f->now_us - f->serving_since_us) * 1000},
         &f->body);
+}
+
+/* Time passes, and the leader logs the timeouts that it finds. */
+static inline void fixture_pass(struct fixture *f, u64 ms)
+{
+    fixture_look(f, ms);
     err e = f->body.len ? fixture_apply(f, ENTRY_TICK, buf_str(&f->body)) : OK;
     assert(!e);
 }
