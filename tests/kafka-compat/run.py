@@ -11,6 +11,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import clients
 import franz
 import group_tool
+import mirror
 import schemas
 import streams
 import verifiable
@@ -55,7 +56,9 @@ def body(suite):
               ("ConsumerGroupCommand describes, resets and deletes a group", group_tool.check, ()),
               ("Streams counts words, and restores its state", streams.word_count, ()),
               (f"VerifiableProducer and VerifiableConsumer go through {verifiable.KILLS} kills",
-               verifiable.through_kills, ())]
+               verifiable.through_kills, ()),
+              ("MirrorMaker copies records, offsets and settings from Kafka, through a kill",
+               mirror.migrate, ())]
 
     if is_wanted(claim := "the declared messages equal Kafka's schemas"):
         with suite.case(claim):

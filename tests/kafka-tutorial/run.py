@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""Run the shell examples of docs/kafka.md, in the notation of tests/guides/run.py.
-Ports 9092 to 9094 are replaced by free ones."""
+"""Run the shell examples of docs/kafka.md and of its pattern page, in the notation of
+tests/guides/run.py. Ports 9092 to 9094 are replaced by free ones."""
 import os
 import re
 import shutil
@@ -14,7 +14,7 @@ from lib.cluster import EXTRA_PORT
 from lib.report import WATCHDOG, Skip, run_cases
 
 KAFKA_PORT = 9092
-PAGES = ("docs/kafka.md",)
+PAGES = ("docs/kafka.md", "docs/reference/patterns/kafka.md")
 
 
 class KafkaShell(Shell):
@@ -32,6 +32,7 @@ def examples(page, directory):
     if not shutil.which("kcat"):
         raise Skip("there is no kcat")
     os.environ["QUORATE_KAFKA_PORT"] = str(EXTRA_PORT)
+    os.environ["QUORATE_CHECKPOINT_EVERY"] = "2s"  # compaction waits for a checkpoint
     run_page(page, Path(directory, page.parent.name), KafkaShell)
 
 
