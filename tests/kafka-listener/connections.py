@@ -216,6 +216,7 @@ def wrong_transport(directory):
         expect(error, "a plain port completes a TLS handshake")
         for cluster, reason in (secure, "does not use TLS"), (plain, "uses TLS, which is off"):
             wait_until(lambda c=cluster, r=reason: r in c.node(1).log(), f"the log says: {reason}")
+            expect("door=kafka" in cluster.node(1).log(), "the log does not name the port")
 
 
 def one_deaf_client(directory):

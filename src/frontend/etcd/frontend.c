@@ -80,8 +80,11 @@ static void *make(struct node *n, u32 kind)
         struct etcd_endpoint *e = &f->endpoints[i];
         e->frontend = f;
         e->name = str_of(f->self->config.etcd[i].keyspace);
-        e->listener = (struct listener){
-            .kind = kind, .owner = e, .refusal = grpc_server_busy, .wants_tls = wants_tls};
+        e->listener = (struct listener){.kind = kind,
+                                        .owner = e,
+                                        .protocol = "etcd",
+                                        .refusal = grpc_server_busy,
+                                        .wants_tls = wants_tls};
         list_init(&e->calls);
         list_init(&e->held);
         list_init(&e->waiting);

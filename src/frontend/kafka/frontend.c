@@ -38,7 +38,7 @@ static void *make(struct node *n, u32 kind)
     f->self = node_self(n);
     if (!f->self->config.kafka_port) return f;
     f->routes = routes_new(node_map(n), node_parts(n));
-    f->listener = (struct listener){.kind = kind, .owner = f};
+    f->listener = (struct listener){.kind = kind, .owner = f, .protocol = "kafka"};
     f->stop_at = f->next_resume = NANOS_NEVER;
     admission_frontend_init(&f->admission, node_admission(n), &kafka_admission_ops);
     wishes_init(&f->wishes, f->self);

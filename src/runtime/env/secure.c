@@ -79,7 +79,7 @@ static void say_failure(const struct conn *c, const char *why)
     all->said_at[c->side] = now;
     conn_peer_name(&c->env->env, c->stream, peer, sizeof peer);
     env_log(&c->env->env, LOG_WARN, "TLS failed with %s door=%s reason=\"%s\"", peer,
-            doors[c->side], why);
+            c->protocol ? c->protocol : doors[c->side], why);
 }
 
 static void fail(struct conn *c, const char *why, str last_words)
@@ -276,6 +276,7 @@ void secure_on_accepted(struct conn *c, const struct listener *l)
     c->is_unheard = true;
     c->needs_tls = mode_of(c->env, c->side) == ENV_TLS_ON;
     c->wants_tls = l->wants_tls;
+    c->protocol = l->protocol;
 }
 
 /* Of one that begins as it must not here. */
