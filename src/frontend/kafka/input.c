@@ -87,15 +87,17 @@ static bool has_room(struct kafka_conn *c, const struct kafka_handler *handler)
     return false;
 }
 
-/* True: the input has so many bytes. */
+/* True: the input has so many bytes.
+ *
+ * librdkafka writes a request over TLS in several pieces. With Nagle's algorithm, the second waits
+ * for the ACK of the first, which the kernel would delay by 40 ms in the hope of a response. */
 static bool has_input(struct kafka_conn *c, size_t bytes)
 {
     if (c->stream.in.len >= bytes) return true;
-    c->is_receiving = true;
-    if (c->has_input_ended ||
-        (bytes > c->stream.in.limit &&
-         admission_request_input(&c->admission, bytes) == ADMISSION_INPUT_GRANTED))
-        kafka_conn_touch(c);
+    c->is_receiving = c->stream.wants_ack = true;
+    if (!c->has_input_ended && bytes > c->stream.in.limit)
+        admission_request_input(&c->admission, bytes);
+    kafka_conn_touch(c);
     return false;
 }
 

@@ -9,6 +9,7 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
@@ -257,6 +258,16 @@ void conn_open(struct conn *c)
     if (c->state == CONN_OPEN && c->stream->out.len) send_out(c); /* flushed while connecting */
 }
 
+/* Sends the ACK that the kernel is delaying. If that fails, the ACK is only late. */
+static void acknowledge(struct conn *c)
+{
+    int fd, on = 1;
+
+    c->stream->wants_ack = false;
+    if (uv_fileno((uv_handle_t *)&c->tcp, &fd) == 0)
+        (void)setsockopt(fd, IPPROTO_TCP, TCP_QUICKACK, &on, sizeof on);
+}
+
 /* Of one that is closed when all is sent it tells how much that is still. */
 void conn_flush(struct env *env, struct stream *s)
 {
@@ -264,6 +275,7 @@ void conn_flush(struct env *env, struct stream *s)
 
     (void)env;
     if (!c || (c->state != CONN_OPEN && c->state != CONN_FLUSHING)) return;
+    if (UNLIKELY(s->wants_ack)) acknowledge(c);
     if (!c->writing && s->out.len) send_out(c);
     s->unsent = c->writing ? uv_stream_get_write_queue_size((const uv_stream_t *)&c->tcp) : 0;
     if (c->secure) s->unsent += secure_held(c);
