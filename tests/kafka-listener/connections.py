@@ -40,6 +40,10 @@ def wait_for_metric(node, name, value):
     wait_until(lambda: node.metric(name) == value, lambda: f"{name} is {node.metric(name)}")
 
 
+def expect_within_memory(node):
+    expect(node.memory_kb("VmHWM") < 128 * 1024, f"the node took {node.memory_kb('VmHWM')} KB")
+
+
 def bad_frames(directory):
     metadata = APIS["Metadata"].key
     bad = {
@@ -231,7 +235,7 @@ def one_deaf_client(directory):
         expect(node.metric("kafka_fetched_bytes_total") < 100 * MIB, "the node has read on")
         for _ in range(300):
             expect(len(c.receive().responses[0].partitions[0].records) > 900_000, "no records")
-        expect(node.memory_kb("VmHWM") < 128 * 1024, f"the node took {node.memory_kb('VmHWM')} KB")
+        expect_within_memory(node)
 
 
 def send_and_ignore_errors(c, data):
@@ -258,13 +262,12 @@ def expect_service_within_memory(cluster, start_hog):
                    "a Fetch has no records")
         wait_until(lambda: "while other clients wait for memory" in node.log(), "an eviction")
     print(f"     peak memory {node.memory_kb('VmHWM') // 1024} MiB")
-    # Responses may overdraw the budget before admission control evicts their clients.
-    expect(node.memory_kb("VmHWM") < 256 * 1024, f"the node took {node.memory_kb('VmHWM')} KB")
+    expect_within_memory(node)
     wait_for_metric(node, "kafka_connections", 0)
 
 
-def many_deaf_clients(directory):
-    fetches = request("Fetch", 12, **fetch_fields("t")) * 20
+def many_deaf_clients(directory, max_bytes=8 * MIB):
+    fetches = request("Fetch", 12, **fetch_fields("t") | {"max_bytes": max_bytes}) * 20
 
     def start_hog(c):
         c.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
@@ -295,7 +298,7 @@ def back_pressure(directory):
             with contextlib.suppress(TimeoutError):
                 for _ in range(800):
                     c.socket.sendall(one)
-            expect(leader.memory_kb("VmHWM") < 128 * 1024, f"{leader.memory_kb('VmHWM')} KB")
+            expect_within_memory(leader)
             equal(leader.metric("kafka_produced_batches_total"), 0, "acknowledged batches")
             equal(len(cluster.call("Metadata", 12, at=leader).topics), 1, "another client's topics")
             for node in others:
@@ -316,6 +319,8 @@ CASES = [
     ("TLS at a plain port, and the reverse, end at once", wrong_transport),
     ("a client that does not read is paused, and loses nothing", one_deaf_client),
     ("300 clients that never read leave memory for others", many_deaf_clients),
+    ("300 clients that never read, and ask for one byte, leave memory for others",
+     lambda directory: many_deaf_clients(directory, 1)),
     ("300 stalled uploads leave memory for others", many_stalled_uploads),
     ("a producer without a quorum is held back", back_pressure),
 ]

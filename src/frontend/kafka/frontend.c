@@ -43,6 +43,7 @@ static void *make(struct node *n, u32 kind)
     admission_frontend_init(&f->admission, node_admission(n), &kafka_admission_ops);
     wishes_init(&f->wishes, f->self);
     schedule_init(&f->timers);
+    list_init(&f->awaiting_memory);
     list_init(&f->background);
     list_init(&f->ended);
     list_init(&f->unrouted);

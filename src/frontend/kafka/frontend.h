@@ -52,6 +52,7 @@ struct kafka_frontend {
     struct kafka_admin *admin;
     struct kafka_producer_ids *producer_ids;
     struct kafka_fetches *fetches;
+    struct list awaiting_memory; /* Fetch requests whose first batch does not fit, oldest first */
 
     /* The rest is private to the listener. */
     const struct kafka_handler *handlers[KAFKA_API_KEYS];

@@ -155,8 +155,10 @@ static u32 serve(struct admission_conn *admission, u32 max)
 
 static bool before_requests(struct admission_frontend *admission)
 {
-    kafka_conns_turn(CONTAINER_OF(admission, struct kafka_frontend, admission));
-    return false;
+    struct kafka_frontend *f = CONTAINER_OF(admission, struct kafka_frontend, admission);
+
+    kafka_conns_turn(f);
+    return !list_is_empty(&f->awaiting_memory);
 }
 
 static void input_granted(struct admission_conn *admission)

@@ -66,6 +66,7 @@ static void start_waiting(struct kafka_fetch *fetch)
     struct kafka_call *call = fetch->call;
     struct parts *parts = node_parts(call->frontend->node);
 
+    fetch_return_grant(fetch);
     fetch->is_waiting = true;
     call->frontend->fetches->waiting++;
     LIST_EACH(at, &fetch->session->order)
@@ -99,7 +100,7 @@ static bool is_due(const struct kafka_fetch *fetch)
     if (fetch->must_answer || f->self->now >= fetch->wait_until) return true;
     if ((i64)fetch->bytes >= request->min_bytes || !fetch->session->partitions.count) return true;
     return fetch->bytes && (fetch->bytes >= fetch->bytes_max ||
-                            f->fetches->record_bytes > f->fetches->record_bytes_max);
+                            f->fetches->record_bytes > f->fetches->waiting_bytes_max);
 }
 
 static void advance(struct kafka_call *call);
@@ -108,7 +109,7 @@ static void after_reads(struct kafka_call *call)
 {
     struct kafka_fetch *fetch = call->state;
 
-    if (!fetch->needs_pass && is_due(fetch))
+    if (!fetch->needs_pass && !fetch->memory.needed_bytes && is_due(fetch))
         fetch_respond(fetch);
     else
         advance(call);
@@ -120,8 +121,10 @@ static void advance(struct kafka_call *call)
 
     if (!kafka_map(call->frontend))
         kafka_disconnect(call, "the node is loading the cluster map again");
-    else if (fetch_read_partitions(fetch))
+    else if (!fetch->memory.needed_bytes && fetch_read_partitions(fetch))
         kafka_then(call, after_reads);
+    else if (fetch->memory.needed_bytes)
+        fetch_await_memory(fetch);
     else if (is_due(fetch))
         fetch_respond(fetch);
     else
@@ -130,20 +133,13 @@ static void advance(struct kafka_call *call)
 
 void kafka_resume_fetches(struct kafka_frontend *f)
 {
+    for (struct kafka_fetch *fetch; (fetch = fetch_grant_memory(f));) advance(fetch->call);
     for (struct list *first; (first = list_first(&f->fetches->woken));) {
         struct kafka_fetch *fetch = CONTAINER_OF(first, struct kafka_fetch, woken);
         stop_waiting(fetch);
         kafka_cancel_steps(fetch->call);
         advance(fetch->call);
     }
-}
-
-/* While other requests hold the node's share of memory, a response has a single batch. */
-static size_t response_limit(const struct kafka_fetches *all, i32 asked)
-{
-    size_t left = all->record_bytes_max - size_min(all->record_bytes, all->record_bytes_max);
-
-    return size_min(asked > 0 ? (size_t)asked : 0, size_min(all->response_bytes_max, left));
 }
 
 void kafka_handle_fetch(struct kafka_call *call)
@@ -161,8 +157,9 @@ void kafka_handle_fetch(struct kafka_call *call)
     }
     fetch->call = call;
     fetch->wait_until = call->frontend->self->now + wait;
-    fetch->bytes_max = size_min(response_limit(call->frontend->fetches, request->max_bytes),
-                                allowance);
+    fetch->bytes_max = size_min(request->max_bytes > 0 ? (size_t)request->max_bytes : 0,
+                                size_min(call->frontend->fetches->response_bytes_max, allowance));
+    list_init(&fetch->memory.link);
     list_init(&fetch->woken);
     response->error_code = (i16)fetch_session_begin(fetch);
     if (response->error_code == KAFKA_INVALID_REQUEST)
@@ -180,12 +177,8 @@ void kafka_release_fetch(struct kafka_call *call)
 
     if (!fetch->session) return;
     stop_waiting(fetch);
+    fetch_free_records(fetch);
     LIST_EACH(at, &fetch->session->order)
-    {
-        struct fetch_progress *progress = &fetch_partition_at(at)->progress;
-        buf_done(&progress->records);
-        *progress = (struct fetch_progress){0};
-    }
-    all->record_bytes -= fetch->bytes + fetch->reserved_bytes;
+    fetch_partition_at(at)->progress = (struct fetch_progress){0};
     fetch_session_end(all, fetch->session);
 }

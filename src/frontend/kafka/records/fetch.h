@@ -73,7 +73,8 @@ struct kafka_fetches {
 
     struct list woken; /* of struct kafka_fetch */
     u64 passes, waiting;
-    size_t record_bytes, record_bytes_max; /* that unanswered requests hold or have reserved */
+    size_t record_bytes;      /* that unanswered requests hold or have reserved */
+    size_t waiting_bytes_max; /* above so many record_bytes, no request waits with records */
     size_t response_bytes_max;
 };
 
@@ -88,6 +89,13 @@ struct kafka_fetch { /* call->state */
     bool needs_pass;  /* some partition can be read only after the reads under way */
     bool is_waiting;
     struct list woken;
+    struct {                  /* fetch_memory.c */
+        size_t counted_bytes; /* in the node's budget */
+        size_t needed_bytes;  /* of a first batch that did not fit; 0: none */
+        size_t granted_bytes; /* reserved for that batch, until it is read again */
+        struct list link;     /* in frontend->awaiting_memory */
+        nanos since;
+    } memory;
 };
 
 /* ---- fetch_session.c ---- */
@@ -106,6 +114,22 @@ struct topic_request fetch_request_for(const struct fetch_partition *p, size_t b
 /* False: `h` is NULL, has no replica here, or is being restored. */
 bool fetch_local_offsets(const struct partition *h, struct topic_offsets *out);
 void fetch_fail(struct fetch_partition *p, enum kafka_error error);
+
+/* ---- fetch_memory.c ---- */
+
+/* Counts `bytes` and `reserved_bytes` in the node's budget. Call it whenever they have changed. */
+void fetch_count_memory(struct kafka_fetch *fetch);
+/* How many of `wanted` more bytes the request may read. */
+size_t fetch_memory_left(const struct kafka_fetch *fetch, size_t wanted);
+/* A read that had memory for `allowed` bytes has returned `bytes`. False: the caller drops them,
+ * and the request reads nothing more before fetch_await_memory. */
+bool fetch_may_keep(struct kafka_fetch *fetch, size_t bytes, size_t allowed);
+void fetch_await_memory(struct kafka_fetch *fetch);
+bool fetch_can_grant_memory(const struct kafka_frontend *f);
+/* Ends the wait of the oldest request, which the caller resumes. NULL: none can go on. */
+struct kafka_fetch *fetch_grant_memory(struct kafka_frontend *f);
+void fetch_return_grant(struct kafka_fetch *fetch);
+void fetch_free_records(struct kafka_fetch *fetch); /* also ends a wait for memory */
 
 /* ---- fetch_response.c ---- */
 

@@ -117,7 +117,7 @@ static void note_reply(struct fetch_partition *p, const struct topic_reply *repl
     at->has_offsets = true;
     at->next_offset = reply->fetched.next_offset;
     fetch->bytes += bytes;
-    fetch->call->frontend->fetches->record_bytes += bytes;
+    fetch_count_memory(fetch);
 }
 
 static void on_read(struct kafka_call *call, void *context, const struct kafka_reply *reply)
@@ -126,10 +126,11 @@ static void on_read(struct kafka_call *call, void *context, const struct kafka_r
     struct kafka_fetch *fetch = call->state;
     struct topic_reply read;
     enum kafka_error error = kafka_decode_topic_reply(reply, &read);
+    size_t reserved_bytes = p->progress.reserved_bytes;
 
-    fetch->reserved_bytes -= p->progress.reserved_bytes;
-    call->frontend->fetches->record_bytes -= p->progress.reserved_bytes;
+    fetch->reserved_bytes -= reserved_bytes;
     p->progress.reserved_bytes = 0;
+    fetch_count_memory(fetch);
     if (read.status == TOPIC_BEYOND_END && p->progress.source == FETCH_FOLLOWER)
         error = KAFKA_OFFSET_NOT_AVAILABLE;
     if (error == KAFKA_NOT_ENOUGH_REPLICAS || error == KAFKA_REQUEST_TIMED_OUT ||
@@ -139,11 +140,12 @@ static void on_read(struct kafka_call *call, void *context, const struct kafka_r
         fetch_fail(p, error);
         return;
     }
+    if (!fetch_may_keep(fetch, read.fetched.batches.len, reserved_bytes)) return;
     buf_append_str(&p->progress.records, read.fetched.batches);
     note_reply(p, &read);
 }
 
-static bool read_direct(struct fetch_partition *p, struct partition *h, str body)
+static bool read_direct(struct fetch_partition *p, struct partition *h, str body, size_t room)
 {
     struct entry e = {.apply_ver = ENTRY_APPLY_VER, .op = ENTRY_COMMAND, .body = body};
     struct buf *records = &p->progress.records;
@@ -157,6 +159,10 @@ static bool read_direct(struct fetch_partition *p, struct partition *h, str body
     if (topic_reply_decode(reply, &read) || read.status) {
         buf_truncate(records, had);
         return false;
+    }
+    if (!fetch_may_keep(fetch_of(p), read.fetched.batches.len, room)) {
+        buf_done(records);
+        return true;
     }
     size_t header_bytes = reply.len - read.fetched.batches.len;
     if (had)
@@ -185,7 +191,7 @@ static bool read_records(struct kafka_fetch *fetch, struct fetch_partition *p, s
     const struct kafka_fetch_request *asked = call->request;
     struct fetch_progress *at = &p->progress;
 
-    while (!at->is_full && at->next_offset < at->offsets.end) {
+    while (!at->is_full && at->next_offset < at->offsets.end && !fetch->memory.needed_bytes) {
         size_t wanted = minus(p->bytes_max > 0 ? (size_t)p->bytes_max : 0, at->records.len);
         size_t room = size_min(minus(fetch->bytes_max, fetch->bytes), wanted);
         room = size_min(room, TOPIC_FETCH_BYTES_MAX);
@@ -194,18 +200,21 @@ static bool read_records(struct kafka_fetch *fetch, struct fetch_partition *p, s
             fetch->needs_pass = true;
             return false;
         }
+        size_t left = fetch_memory_left(fetch, room);
+        fetch->must_answer |= left < room; /* it does not hold scarce memory for min_bytes */
+        room = left;
         at->is_full = fetch->bytes && room < KAFKA_BATCH_HEADER_BYTES;
         if (at->is_full) return false;
 
         struct topic_request request = fetch_request_for(p, room,
                                                          fetch->bytes ? 0 : TOPIC_AT_LEAST_ONE);
         str body = kafka_topic_body(call, &request);
-        if (at->source == FETCH_LEADER && read_direct(p, h, body)) continue;
+        if (at->source == FETCH_LEADER && read_direct(p, h, body, room)) continue;
         /* The disk reads on while the client takes what there is. */
         if (at->records.len && (i64)fetch->bytes >= asked->min_bytes) return false;
         at->reserved_bytes = (u32)size_max(room, 1);
         fetch->reserved_bytes += at->reserved_bytes;
-        call->frontend->fetches->record_bytes += at->reserved_bytes;
+        fetch_count_memory(fetch);
         read_later(call, p, body);
         return true;
     }

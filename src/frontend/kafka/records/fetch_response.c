@@ -114,4 +114,5 @@ void fetch_respond(struct kafka_fetch *fetch)
     response->session_id = s->id;
     rotate(s);
     kafka_respond(call);
+    fetch_free_records(fetch); /* the connection has a copy */
 }

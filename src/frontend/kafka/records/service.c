@@ -26,7 +26,7 @@ static void init(struct kafka_frontend *f)
     f->producer_ids = mem_zalloc(sizeof *f->producer_ids);
     f->fetches = mem_zalloc(sizeof *f->fetches);
     f->fetches->session_bytes_max = memory_bytes / 64;
-    f->fetches->record_bytes_max = memory_bytes / 16;
+    f->fetches->waiting_bytes_max = memory_bytes / 16;
     f->fetches->response_bytes_max = size_min(RESPONSE_BYTES_MAX, memory_bytes / 64);
     list_init(&f->fetches->by_use);
     list_init(&f->fetches->woken);
@@ -50,7 +50,9 @@ static void turn(struct kafka_frontend *f)
 
 static nanos deadline(const struct kafka_frontend *f)
 {
-    return list_is_empty(&f->fetches->woken) ? NANOS_NEVER : f->self->now;
+    bool has_work = !list_is_empty(&f->fetches->woken) || fetch_can_grant_memory(f);
+
+    return has_work ? f->self->now : NANOS_NEVER;
 }
 
 static void metrics(const struct kafka_frontend *f, struct buf *out)
