@@ -1,10 +1,11 @@
 """Quotas. The cases use rates at which a debt outlasts the watchdog, so none depends on speed."""
+import contextlib
 import time
 
 from lib import kafka_wire
 from lib.kafka import now_ms
 from lib.patience import administer
-from lib.report import WATCHDOG, expect
+from lib.report import WATCHDOG, expect, wait_until
 
 TOPIC = "metered"
 SLOW = 10  # bytes per second
@@ -17,10 +18,15 @@ def prepare(cluster):
     administer(cluster, "role", "set", "metered", f"allow=read,write:topic:{TOPIC}")
 
 
-def produce(c, size):
+def send_produce(c, size):
     records = kafka_wire.batch(["x" * size], now_ms())
-    reply = c.call("Produce", 9, acks=-1, timeout_ms=60000,
-                   topic_data=[{"name": TOPIC, "partition_data": [{"records": records}]}])
+    c.send("Produce", 9, acks=-1, timeout_ms=60000,
+           topic_data=[{"name": TOPIC, "partition_data": [{"records": records}]}])
+
+
+def produce(c, size):
+    send_produce(c, size)
+    reply = c.receive()
     expect(not reply.responses[0].partition_responses[0].error_code, f"Produce: {reply}")
     return reply.throttle_time_ms
 
@@ -52,11 +58,13 @@ def who_shares(cluster):
         for user in "ann", "bob":
             cluster.set_user(f"{user}{number}", "on", "role=metered")
         noun = ("role", "set", "*") if owner == "*" else ("user", "set", f"ann{number}")
-        administer(cluster, *noun, *rule.format(slow=SLOW, app=f"app{number}").split())
-        waits = []
-        for user, client in [clients[0], *clients]:
-            with connect(cluster, f"{user}{number}", f"{client}{number}") as c:
-                waits.append(produce(c, 1 if waits else LARGE))
+        with contextlib.ExitStack() as stack:
+            opened = [stack.enter_context(connect(cluster, f"{user}{number}", f"{client}{number}"))
+                      for user, client in [clients[0], *clients]]
+            for c in opened:
+                produce(c, 1)  # a connection's first request would wait for the debt
+            administer(cluster, *noun, *rule.format(slow=SLOW, app=f"app{number}").split())
+            waits = [produce(c, 1 if i else LARGE) for i, c in enumerate(opened)]
         administer(cluster, *noun, "resetquotas")
         found = [i for i, wait in enumerate(waits[1:]) if wait > LONG_MS]
         expect(found == wanted, f"with `{rule}` of {owner}, the throttle times are {waits}")
@@ -94,6 +102,21 @@ def new_connections_do_not_help(cluster):
            f"the throttle times and records are {results}")
 
 
+def new_producer_waits(cluster):
+    cluster.set_user("restless", "on", "role=metered", f"quota=produce:{SLOW}:test")
+    node = cluster.partition_leader(TOPIC)
+    with connect(cluster, "restless") as c:
+        produce(c, LARGE)
+    end, throttled = cluster.offset_at(TOPIC), node.metric("kafka_throttled_requests_total")
+    with connect(cluster, "restless") as c:
+        send_produce(c, 1)
+        wait_until(lambda: node.metric("kafka_throttled_requests_total") > throttled, "the request waits")
+        expect(cluster.offset_at(TOPIC) == end, "the batch is appended beyond the quota")
+        cluster.set_user("restless", "resetquotas")
+        reply = c.receive().responses[0].partition_responses[0]
+        expect(reply.base_offset == end, f"after the wait: {reply}")
+
+
 def removal_ends_the_wait(cluster):
     cluster.set_user("stuck", "on", "role=metered", f"quota=produce:{SLOW}")
     with connect(cluster, "stuck") as c:
@@ -127,6 +150,7 @@ CASES = [
     ("the most specific quota applies, to the clients that the manual names", who_shares),
     ("the node holds a client to its rate", rate_holds),
     ("a consumer over its quota gets no records on a new connection", new_connections_do_not_help),
+    ("a producer over its quota waits on a new connection too", new_producer_waits),
     ("removing a quota ends the wait of a throttled connection", removal_ends_the_wait),
     ("ConfigCommand sets, describes and deletes quotas", config_command),
 ]

@@ -29,6 +29,7 @@
 #include "security/auth/acl.h"
 
 struct kafka_call;
+struct kafka_conn;
 
 /* A refusal is counted and written to the audit log. The cluster's name is KAFKA_CLUSTER_NAME. */
 bool kafka_authorize(struct kafka_call *call, enum kafka_operation op, enum kafka_resource type,
@@ -50,7 +51,7 @@ bool kafka_authorize_idempotence(struct kafka_call *call);
 bool kafka_authorize_users(struct kafka_call *call, enum kafka_operation op);
 
 /* A hash of the name of the connection's user; 0 while the cluster has no users. */
-u64 kafka_user_key(struct kafka_call *call);
+u64 kafka_user_key(struct kafka_conn *c);
 
 /* The value of an authorized_operations field that the client did not ask for. */
 #define KAFKA_OPERATIONS_OMITTED INT32_MIN

@@ -24,6 +24,8 @@ struct kafka_guard {
     /* Charges a call that is about to end to its quotas. Returns throttle_time_ms. The connection
      * parses nothing for that long. */
     u32 (*throttle)(struct kafka_call *call);
+    /* How long the client is still over its produce quota, by the requests of any connection. */
+    nanos (*produce_debt)(struct kafka_conn *c, str client_id);
 };
 
 struct kafka_api_stats {
@@ -109,6 +111,7 @@ struct kafka_conn {
     u64 written_bytes;
     nanos active_at, resume_at;
     struct list dirty, paused;
+    bool has_produced; /* its first Produce request has begun to arrive */
     bool has_input_ended;
     bool is_receiving; /* the input ends inside a request */
     bool is_draining;  /* it parses no more, and closes after its responses */

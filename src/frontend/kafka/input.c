@@ -101,6 +101,28 @@ static bool has_input(struct kafka_conn *c, size_t bytes)
     return false;
 }
 
+/* A response pauses only its own connection. So the first Produce request of a connection waits
+ * for the client's debt, or a new connection would escape the quota. It waits once: otherwise the
+ * client's other connections could keep it waiting. */
+static bool is_within_quota(struct kafka_conn *c, const struct kafka_handler *handler, u32 bytes)
+{
+    struct kafka_frontend *f = c->frontend;
+    size_t id_at = KAFKA_FRAME_PREFIX_BYTES + FRAME_BYTES_MIN;
+
+    if (c->has_produced || handler->key != KAFKA_API_PRODUCE) return true;
+    if (!has_input(c, id_at)) return false;
+    i16 declared = (i16)get_u16be(buf_bytes(&c->stream.in) + id_at - sizeof(i16));
+    size_t id_bytes = size_min(declared > 0 ? (size_t)declared : 0, bytes - FRAME_BYTES_MIN);
+    if (!has_input(c, id_at + id_bytes)) return false;
+
+    nanos debt = f->guard->produce_debt(c, str_from(buf_bytes(&c->stream.in) + id_at, id_bytes));
+    c->has_produced = true;
+    if (!debt) return true;
+    f->stats.throttled++;
+    kafka_conn_pause(c, f->self->now + debt);
+    return false;
+}
+
 /* ---- requests ---- */
 
 static u32 start(struct kafka_conn *c, const struct kafka_handler *handler, size_t bytes)
@@ -136,7 +158,8 @@ static u32 start_next(struct kafka_conn *c)
 
     const struct kafka_handler *handler = c->bare_sasl ? c->bare_sasl : find_handler(c, head);
     if (!handler || (c->running && handler != c->pipelined)) return 0;
-    if (!passes_guard(c, handler, bytes) || !has_room(c, handler)) return 0;
+    if (!passes_guard(c, handler, bytes) || !is_within_quota(c, handler, bytes)) return 0;
+    if (!has_room(c, handler)) return 0;
     if (!has_input(c, KAFKA_FRAME_PREFIX_BYTES + (size_t)bytes)) return 0;
     return start(c, handler, KAFKA_FRAME_PREFIX_BYTES + (size_t)bytes);
 }

@@ -200,7 +200,7 @@ static enum kafka_error begin_full(struct kafka_fetch *fetch)
     const struct kafka_fetch_request *request = call->request;
     struct fetch_session *s = mem_alloc(sizeof *s);
 
-    *s = (struct fetch_session){.owner = kafka_user_key(call),
+    *s = (struct fetch_session){.owner = kafka_user_key(call->conn),
                                 .uses_topic_ids = call->version >= FETCH_TOPIC_IDS_SINCE,
                                 .bytes = sizeof *s,
                                 .call = call};
@@ -237,7 +237,7 @@ enum kafka_error fetch_session_begin(struct kafka_fetch *fetch)
     struct kafka_fetches *all = fetch->call->frontend->fetches;
     struct fetch_session *named = find_session(all, request->session_id);
 
-    if (named && named->owner != kafka_user_key(fetch->call) &&
+    if (named && named->owner != kafka_user_key(fetch->call->conn) &&
         !MUTANT(access_kafka_session_without_owner))
         named = NULL;
     if (request->session_epoch != EPOCH_NEW && request->session_epoch != EPOCH_NONE)

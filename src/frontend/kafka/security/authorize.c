@@ -73,9 +73,9 @@ bool kafka_authorize_users(struct kafka_call *call, enum kafka_operation op)
                                                          .is_about_users = true});
 }
 
-u64 kafka_user_key(struct kafka_call *call)
+u64 kafka_user_key(struct kafka_conn *c)
 {
-    const struct auth_user *u = kafka_user_of(call->conn);
+    const struct auth_user *u = kafka_user_of(c);
 
     return u ? hash64(auth_user_name(u).at, auth_user_name(u).len) : 0;
 }

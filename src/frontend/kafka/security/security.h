@@ -75,6 +75,7 @@ bool kafka_login_may_stay(struct kafka_conn *c);
 /* ---- throttle.c ---- */
 
 u32 kafka_throttle(struct kafka_call *call);
+nanos kafka_produce_debt(struct kafka_conn *c, str client_id);
 
 /* ---- the handlers ---- */
 

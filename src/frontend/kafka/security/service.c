@@ -34,7 +34,8 @@ static const struct kafka_guard guard = {.on_connect = kafka_login_on_connect,
                                          .on_free = kafka_login_on_free,
                                          .admit = kafka_login_admit,
                                          .may_stay = kafka_login_may_stay,
-                                         .throttle = kafka_throttle};
+                                         .throttle = kafka_throttle,
+                                         .produce_debt = kafka_produce_debt};
 
 const struct auth_rules *kafka_everyone(struct kafka_frontend *f)
 {

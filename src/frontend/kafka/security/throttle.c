@@ -10,24 +10,24 @@ struct bucket {
 };
 
 /* Clients share a bucket if they agree in everything that the rule names. */
-static struct bucket bucket_of(struct kafka_call *call, enum auth_quota_direction direction)
+static struct bucket bucket_of(struct kafka_conn *c, str client_id,
+                               enum auth_quota_direction direction)
 {
-    const struct auth_user *u = kafka_user_of(call->conn);
+    const struct auth_user *u = kafka_user_of(c);
     const struct auth_word *rule = auth_quota_find(
-        u ? auth_user_rules(u) : NULL, kafka_everyone(call->frontend), direction, call->client_id);
+        u ? auth_user_rules(u) : NULL, kafka_everyone(c->frontend), direction, client_id);
 
     if (LIKELY(!rule)) return (struct bucket){0};
-    u64 key = hash_mix(call->frontend->security->rate_seed, direction);
-    key = hash_mix(key, rule->quota.ignores_user ? 0 : kafka_user_key(call));
-    key = hash_mix(key, rule->quota.client == AUTH_CLIENT_ALL
-                            ? 0
-                            : hash64(call->client_id.at, call->client_id.len));
+    u64 key = hash_mix(c->frontend->security->rate_seed, direction);
+    key = hash_mix(key, rule->quota.ignores_user ? 0 : kafka_user_key(c));
+    key = hash_mix(key,
+                   rule->quota.client == AUTH_CLIENT_ALL ? 0 : hash64(client_id.at, client_id.len));
     return (struct bucket){key, rule->quota.rate};
 }
 
-static nanos charge(struct kafka_call *call, struct bucket b, size_t bytes)
+static nanos charge(struct kafka_conn *c, struct bucket b, size_t bytes)
 {
-    struct kafka_frontend *f = call->frontend;
+    struct kafka_frontend *f = c->frontend;
 
     return b.rate ? rates_charge(&f->security->rates, b.key, b.rate, bytes, f->self->now) : 0;
 }
@@ -36,21 +36,27 @@ static nanos charge(struct kafka_call *call, struct bucket b, size_t bytes)
  * Otherwise the nearest of several consumers would get the whole rate. */
 size_t kafka_fetch_allowance(struct kafka_call *call)
 {
-    struct bucket b = bucket_of(call, AUTH_QUOTA_FETCH);
+    struct bucket b = bucket_of(call->conn, call->client_id, AUTH_QUOTA_FETCH);
     bool is_first = !call->conn->login->has_fetched;
 
     call->conn->login->has_fetched = true;
     if (LIKELY(!b.rate)) return SIZE_MAX;
-    return is_first && charge(call, b, 0) ? 0 : (size_t)u64_min(b.rate, SIZE_MAX);
+    return is_first && charge(call->conn, b, 0) ? 0 : (size_t)u64_min(b.rate, SIZE_MAX);
+}
+
+nanos kafka_produce_debt(struct kafka_conn *c, str client_id)
+{
+    return charge(c, bucket_of(c, client_id, AUTH_QUOTA_PRODUCE), 0);
 }
 
 u32 kafka_throttle(struct kafka_call *call)
 {
+    struct kafka_conn *c = call->conn;
     nanos wait = 0;
 
     if (call->handler->key == KAFKA_API_PRODUCE)
-        wait = charge(call, bucket_of(call, AUTH_QUOTA_PRODUCE), call->request_bytes);
+        wait = charge(c, bucket_of(c, call->client_id, AUTH_QUOTA_PRODUCE), call->request_bytes);
     else if (call->handler->key == KAFKA_API_FETCH)
-        wait = charge(call, bucket_of(call, AUTH_QUOTA_FETCH), call->record_bytes);
+        wait = charge(c, bucket_of(c, call->client_id, AUTH_QUOTA_FETCH), call->record_bytes);
     return (u32)((wait + NANOS_MS - 1) / NANOS_MS);
 }
