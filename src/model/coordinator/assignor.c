@@ -38,6 +38,7 @@ struct plan {
     struct subject **by_id;
     struct slot *slots;
     u32 seat_count, topic_count, slot_count;
+    u64 regex_work;
 };
 
 /* ---- Subscriptions ---- */
@@ -66,7 +67,7 @@ static void list_topics(struct plan *p, const struct assignor_input *in)
     qsort(p->by_id, p->topic_count, sizeof(void *), compare_ids);
 }
 
-static bool *resolve(const struct plan *p, const struct coordinator_member *m)
+static bool *resolve(struct plan *p, const struct coordinator_member *m)
 {
     bool *subscribes = mem_zalloc(p->topic_count + 1);
     struct reader names = reader_of(m->topics);
@@ -74,9 +75,12 @@ static bool *resolve(const struct plan *p, const struct coordinator_member *m)
     struct topic_regex *re = m->regex.len ? topic_regex_new(m->regex, &problem) : NULL;
     u32 t;
 
-    for (t = 0; re && t < p->topic_count; t++)
+    for (t = 0; re && t < p->topic_count; t++) {
+        if (p->regex_work + topic_regex_work(re) > TOPIC_REGEX_WORK_MAX) break;
         subscribes[t] = p->topics[t].is->may_match &&
                         topic_regex_matches(re, p->topics[t].is->name);
+    }
+    p->regex_work += topic_regex_work(re);
     topic_regex_free(re);
     for (str name; coordinator_list_next(&names, &name);) {
         LOWER_BOUND(t, p->topic_count, str_compare(p->topics[t].is->name, name) < 0);
@@ -89,7 +93,7 @@ static void list_seats(struct plan *p, const struct assignor_input *in)
 {
     p->seat_count = in->member_count;
     p->seats = mem_zalloc_array(p->seat_count + 1, sizeof *p->seats);
-    for (u32 i = 0; i < p->seat_count; i++) {
+    for (u32 i = 0; i < p->seat_count && p->regex_work <= TOPIC_REGEX_WORK_MAX; i++) {
         const struct coordinator_member *m = &in->members[i];
         u32 like = 0;
         while (!str_equal(in->members[like].topics, m->topics) ||
@@ -291,9 +295,13 @@ void assignor_run(const struct assignor_input *in, struct assignor_output *out)
 
     list_topics(&p, in);
     list_seats(&p, in);
-    *out = (struct assignor_output){str_of(assignor->name), .topics_hash = list_slots(&p)};
-    assignor->assign(&p);
-    append_targets(&p, &out->targets);
+    *out = (struct assignor_output){str_of(assignor->name),
+                                    .is_too_costly = p.regex_work > TOPIC_REGEX_WORK_MAX};
+    if (!out->is_too_costly) {
+        out->topics_hash = list_slots(&p);
+        assignor->assign(&p);
+        append_targets(&p, &out->targets);
+    }
     for (u32 i = 0; i < p.seat_count; i++)
         if (!p.seats[i].shares) mem_free(p.seats[i].subscribes);
     mem_free(p.seats);

@@ -22,6 +22,7 @@ struct assignor_output {
     str assignor;       /* static: the one that most members ask for */
     u64 topics_hash;    /* changes when a subscribed topic comes, goes or grows */
     struct buf targets; /* for COORDINATOR_ASSIGN; the caller frees it */
+    bool is_too_costly; /* the members' patterns exceed TOPIC_REGEX_WORK_MAX: there is no result */
 };
 
 bool assignor_exists(str name);

@@ -2,6 +2,8 @@
 #include "base/testing/test.h"
 #include "model/coordinator/assignor.h"
 
+#include <stdio.h>
+
 #define MEMBERS 6
 #define TOPICS  3
 #define NOBODY  MEMBERS
@@ -135,3 +137,26 @@ TEST_MAIN(RUN(uniform, moves_only_what_a_new_member_gets_or_an_old_one_had),
           RUN(uniform, is_balanced_and_stable_for_any_subscriptions),
           RUN(range, gives_equal_partition_numbers_to_one_member),
           RUN(subscriptions, reach_a_hidden_topic_only_by_name))
+
+TEST(assignor, gives_up_on_patterns_that_cost_too_much)
+{
+    enum { COUNT = 10000 };
+    static struct assignor_topic topics[COUNT];
+    static char names[COUNT][250];
+    struct coordinator_member members[2] = {{.id = STR("a"), .regex = STR("0000.*")},
+                                            {.id = STR("b"), .regex = STR(".*1x.*")}};
+    struct assignor_input in = {members, 2, topics, COUNT};
+    struct assignor_output out;
+
+    for (u32 t = 0; t < COUNT; t++) {
+        snprintf(names[t], sizeof names[t], "%0249u", t);
+        topics[t] = (struct assignor_topic){str_of(names[t]), .may_match = true};
+    }
+    assignor_run(&in, &out);
+    CHECK(!out.is_too_costly && out.targets.len);
+    buf_done(&out.targets);
+
+    members[0].regex = STR("(.?){1000}(.?){1000}x"); /* 10^10 visits without the limit */
+    assignor_run(&in, &out);
+    CHECK(out.is_too_costly && !out.targets.len);
+}

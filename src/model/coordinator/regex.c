@@ -33,6 +33,7 @@ struct topic_regex {
     struct step *steps;
     u32 count, cap;
     u32 *seen, *stack, *threads; /* the matcher's, each of count + 1 */
+    u64 visits;
 };
 
 struct level {
@@ -409,6 +410,7 @@ static u32 advance(struct topic_regex *re, struct position *at, u32 threads)
     for (u32 i = 0; i < threads; i++) reach(re, at, re->threads[i]);
     while (at->depth) {
         u32 index = re->stack[--at->depth];
+        re->visits++;
         if (index == re->count) continue;
         const struct step *s = &re->steps[index];
         if (s->op == OP_CHARS && has(s->chars, at->after)) re->threads[survivors++] = index + 1;
@@ -423,6 +425,7 @@ bool topic_regex_matches(struct topic_regex *re, str name)
     u32 threads = 1;
 
     memset(re->seen, 0, (re->count + 1) * sizeof *re->seen);
+    re->visits += re->count / 16; /* the cost of the memset */
     re->threads[0] = 0;
     for (u32 i = 0; i <= name.len && threads; i++) {
         struct position at = {i ? name.at[i - 1] : -1, i < name.len ? name.at[i] : -1, i + 1, 0};
@@ -430,3 +433,5 @@ bool topic_regex_matches(struct topic_regex *re, str name)
     }
     return re->seen[re->count] == name.len + 1;
 }
+
+u64 topic_regex_work(const struct topic_regex *re) { return re ? re->count + re->visits : 0; }

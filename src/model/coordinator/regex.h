@@ -7,6 +7,8 @@
 #include "base/str.h"
 
 #define TOPIC_REGEX_BYTES_MAX 4096
+/* For all the matches of one request, in the unit of topic_regex_work: about half a second. */
+#define TOPIC_REGEX_WORK_MAX ((u64)1 << 27)
 
 struct topic_regex;
 
@@ -14,3 +16,5 @@ struct topic_regex;
 struct topic_regex *topic_regex_new(str pattern, const char **problem);
 void topic_regex_free(struct topic_regex *re);
 bool topic_regex_matches(struct topic_regex *re, str name);
+/* The states that were built or visited since topic_regex_new. 0 for NULL. */
+u64 topic_regex_work(const struct topic_regex *re);

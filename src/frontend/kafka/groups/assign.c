@@ -48,6 +48,14 @@ static void on_computed(struct kafka_call *call, void *context)
     struct kafka_group_assignment *a = context;
     const struct coordinator_group *g = &a->group;
 
+    if (a->out.is_too_costly) {
+        struct kafka_group_answer refusal = {
+            .error = KAFKA_INVALID_REGULAR_EXPRESSION,
+            .message = STR("the regular expressions of this group take too long to match against "
+                           "the cluster's topics; use fewer or simpler ones")};
+        a->done(call, &refusal, 0);
+        return;
+    }
     if (g->epoch == g->assignment_epoch && g->topics_hash == a->out.topics_hash) {
         end(call, a, KAFKA_NONE, a->map_epoch);
         return;

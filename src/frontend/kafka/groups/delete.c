@@ -60,6 +60,7 @@ struct deletion {
     struct reader members; /* in the call's arena */
     const struct kafka_offset_delete_request *request;
     bool *is_subscribed; /* by topic of the request */
+    u64 regex_work;
 };
 
 static void mark_name(struct deletion *d, str name)
@@ -86,6 +87,7 @@ static void mark_classic(struct deletion *d, const struct coordinator_member *m)
     mem_arena_done(&arena);
 }
 
+/* Beyond the limit on work, a pattern counts as matching every topic. */
 static void mark_consumer(struct deletion *d, const struct coordinator_member *m)
 {
     struct reader names = reader_of(m->topics);
@@ -95,8 +97,10 @@ static void mark_consumer(struct deletion *d, const struct coordinator_member *m
     for (str name; coordinator_list_next(&names, &name);) mark_name(d, name);
     for (u32 t = 0; re && t < d->request->topics.count; t++) {
         str name = d->request->topics.at[t].name;
-        d->is_subscribed[t] |= core_topic_name_is_valid(name) && topic_regex_matches(re, name);
+        d->is_subscribed[t] |= d->regex_work + topic_regex_work(re) > TOPIC_REGEX_WORK_MAX ||
+                               (core_topic_name_is_valid(name) && topic_regex_matches(re, name));
     }
+    d->regex_work += topic_regex_work(re);
     topic_regex_free(re);
 }
 
