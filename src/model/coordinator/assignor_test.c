@@ -133,11 +133,6 @@ TEST(subscriptions, reach_a_hidden_topic_only_by_name)
     buf_done(&w.out.targets);
 }
 
-TEST_MAIN(RUN(uniform, moves_only_what_a_new_member_gets_or_an_old_one_had),
-          RUN(uniform, is_balanced_and_stable_for_any_subscriptions),
-          RUN(range, gives_equal_partition_numbers_to_one_member),
-          RUN(subscriptions, reach_a_hidden_topic_only_by_name))
-
 TEST(assignor, gives_up_on_patterns_that_cost_too_much)
 {
     enum { COUNT = 10000 };
@@ -160,3 +155,9 @@ TEST(assignor, gives_up_on_patterns_that_cost_too_much)
     assignor_run(&in, &out);
     CHECK(out.is_too_costly && !out.targets.len);
 }
+
+TEST_MAIN(RUN(uniform, moves_only_what_a_new_member_gets_or_an_old_one_had),
+          RUN(uniform, is_balanced_and_stable_for_any_subscriptions),
+          RUN(range, gives_equal_partition_numbers_to_one_member),
+          RUN(subscriptions, reach_a_hidden_topic_only_by_name),
+          RUN(assignor, gives_up_on_patterns_that_cost_too_much))
