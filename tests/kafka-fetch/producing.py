@@ -48,7 +48,7 @@ def bad_batches(cluster, c):
     good = batch([("k", "v"), ("l", "w")])
     cases = {
         "a flipped bit": (good[:-2] + b"x" + good[-1:], Error.CORRUPT_MESSAGE),
-        "a truncated batch": (good[:-1], Error.CORRUPT_MESSAGE),
+        "a truncated batch": (good[:-1], Error.INVALID_RECORD),
         "no batch": (None, Error.INVALID_RECORD),
         "two batches": (good + good, Error.INVALID_RECORD),
         "an old format": (good[:16] + b"\1" + good[17:], Error.INVALID_RECORD),
@@ -90,7 +90,7 @@ def one_bad_partition(cluster, c):
     reply = c.call("Produce", 9, acks=1, timeout_ms=30000,
                    topic_data=[{"name": "mixed", "partition_data": data}])
     equal([outcome(p) for p in reply.responses[0].partition_responses],
-          [(Error.NONE, 0), (Error.CORRUPT_MESSAGE, -1), (Error.NONE, 0),
+          [(Error.NONE, 0), (Error.INVALID_RECORD, -1), (Error.NONE, 0),
            (Error.UNKNOWN_TOPIC_OR_PARTITION, -1)])
 
 

@@ -156,7 +156,7 @@ TEST(batch, the_rules_of_the_topic_name_the_record_at_fault)
     buf_append_u8(&b, 0);
     CHECK_EQ(judge(&b, any).error, KAFKA_INVALID_RECORD);
     buf_truncate(&b, b.len - 2);
-    CHECK_EQ(judge(&b, any).error, KAFKA_CORRUPT_MESSAGE);
+    CHECK_EQ(judge(&b, any).error, KAFKA_INVALID_RECORD);
     buf_done(&b);
 }
 

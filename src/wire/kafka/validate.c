@@ -86,7 +86,7 @@ struct kafka_batch_verdict kafka_batch_validate(str bytes, const struct kafka_ba
     err e = kafka_batch_next(&bytes, &batch);
     if (e == ERR_UNSUPPORTED)
         return refuse(KAFKA_INVALID_RECORD, "Only batches of format version 2 are accepted.");
-    if (e) return refuse(KAFKA_CORRUPT_MESSAGE, "The batch is incomplete.");
+    if (e) return refuse(KAFKA_INVALID_RECORD, "The batch is incomplete.");
     if (bytes.len) return refuse(KAFKA_INVALID_RECORD, "A partition must have exactly one batch.");
     if (batch.bytes.len > rules->bytes_max)
         return refuse(KAFKA_MESSAGE_TOO_LARGE, "The batch is larger than max.message.bytes.");

@@ -135,13 +135,12 @@ static bool edit_list(struct target *t, const struct kafka_incremental_alterable
     return true;
 }
 
+/* As in Kafka, an unknown name is no error: tools delete the settings of other versions. */
 static bool reset(struct target *t, str name)
 {
-    enum core_topic_setting s;
+    enum core_topic_setting s = core_topic_setting_named(t->scope, name);
 
-    if (t->has_none) return true;
-    if (!find_setting(t->item, t->scope, name, &s)) return false;
-    t->change.unset |= CORE_TOPIC_BIT(s);
+    if (!t->has_none && s < CORE_TOPIC_SETTINGS) t->change.unset |= CORE_TOPIC_BIT(s);
     return true;
 }
 

@@ -17,6 +17,17 @@ static void read_at_leader(struct kafka_call *call, const struct core_part *p,
 
 /* ---- ListOffsets ---- */
 
+/* Each special timestamp came with a version. */
+static bool is_known_timestamp(i64 timestamp, i32 version)
+{
+    static const i32 since[] = {[-TOPIC_MAX_TIMESTAMP] = 7,
+                                [-TOPIC_EARLIEST_LOCAL] = 8,
+                                [5] = 9,   /* the latest offset in tiered storage */
+                                [6] = 11}; /* the earliest one that is not there yet */
+
+    return timestamp >= 0 || (timestamp > -(i64)ARRAY_LEN(since) && version >= since[-timestamp]);
+}
+
 static void on_offset(struct kafka_call *call, void *context, const struct kafka_reply *reply)
 {
     struct kafka_list_offsets_partition_response *result = context;
@@ -66,6 +77,9 @@ static void list_offsets(struct kafka_call *call, const struct kafka_list_offset
         }
         result->error_code = (i16)kafka_find_led_partition(call, topic, one->partition_index,
                                                            one->current_leader_epoch, &p);
+        if (topic.error != KAFKA_TOPIC_AUTHORIZATION_FAILED &&
+            !is_known_timestamp(one->timestamp, call->version))
+            result->error_code = KAFKA_UNSUPPORTED_VERSION;
         if (!result->error_code) read_at_leader(call, p, &read, on_offset, result);
     }
 }
