@@ -58,11 +58,11 @@ static struct machine *coordinator_machine(void *context, struct store *store,
 }
 
 static const struct node_model models[REPLICA_MACHINES] = {
-    [REPLICA_REDIS] = {redis_machine, &kv_txn_model, &kv_backup_format},
-    [REPLICA_MVCC] = {mvcc_machine, NULL, &mvcc_backup_format},
+    [REPLICA_REDIS] = {redis_machine, &kv_txn_model, .backup = &kv_backup_format},
+    [REPLICA_MVCC] = {mvcc_machine, .backup = &mvcc_backup_format},
     [REPLICA_TOPIC] = {topic_machine, NULL, &topic_backup_format,
                        .configure = node_configure_topic},
-    [REPLICA_COORDINATOR] = {coordinator_machine, NULL, &coordinator_backup_format},
+    [REPLICA_COORDINATOR] = {coordinator_machine, .backup = &coordinator_backup_format},
 };
 
 const struct node_model *node_model_of(const struct core_keyspace *k)

@@ -57,7 +57,8 @@ str kafka_printf(struct mem_arena *arena, const char *format, ...) PRINTF_LIKE(2
 
 /* ---- APIs ---- */
 
-enum kafka_api_key {
+/* Packed, so that a key converts to a signed number without a cast. */
+enum __attribute__((packed)) kafka_api_key {
 #define API(key, upper, ...) KAFKA_API_##upper = (key),
 #include "wire/kafka/messages/apis.def"
 #undef API
