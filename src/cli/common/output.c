@@ -1,7 +1,6 @@
 #include "cli/common/output.h"
 
 #include "base/escape.h"
-#include "base/mem.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -62,21 +61,20 @@ static ssize_t on_write(void *cookie, const char *data, size_t bytes)
     return o->has_failed ? 0 : (ssize_t)bytes;
 }
 
-static FILE *open_escaping(FILE *plain, int buffering)
+static FILE *open_escaping(struct output *o, FILE *plain, int buffering)
 {
-    struct output *o = mem_zalloc(sizeof *o);
     FILE *f = fopencookie(o, "w", (cookie_io_functions_t){.write = on_write});
 
     o->fd = fileno(plain);
-    if (f && setvbuf(f, NULL, buffering, 0) == 0) return f;
-    mem_free(o);
-    return plain;
+    return f && setvbuf(f, NULL, buffering, 0) == 0 ? f : plain;
 }
 
 void output_escape_controls(void)
 {
-    stdout = open_escaping(stdout, isatty(STDOUT_FILENO) ? _IOLBF : _IOFBF);
-    stderr = open_escaping(stderr, _IONBF);
+    static struct output out, errors;
+
+    stdout = open_escaping(&out, stdout, isatty(STDOUT_FILENO) ? _IOLBF : _IOFBF);
+    stderr = open_escaping(&errors, stderr, _IONBF);
 }
 
 void output_erase_line(void)
