@@ -9,6 +9,7 @@ import tempfile
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import clients
+import differential
 import franz
 import group_tool
 import mirror
@@ -63,6 +64,9 @@ def body(suite):
     if is_wanted(claim := "the declared messages equal Kafka's schemas"):
         with suite.case(claim):
             schemas.check()
+    if is_wanted(claim := "a stream of raw requests gets the same responses as from Kafka"):
+        with suite.case(claim):
+            differential.check(suite.dir)
     for claim, case, arguments in cases:
         if is_wanted(claim):
             with suite.case(claim), started(suite) as cluster:
