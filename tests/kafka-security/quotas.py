@@ -110,7 +110,8 @@ def new_producer_waits(cluster):
     end, throttled = cluster.offset_at(TOPIC), node.metric("kafka_throttled_requests_total")
     with connect(cluster, "restless") as c:
         send_produce(c, 1)
-        wait_until(lambda: node.metric("kafka_throttled_requests_total") > throttled, "the request waits")
+        wait_until(lambda: node.metric("kafka_throttled_requests_total") > throttled,
+                   "the request waits")
         expect(cluster.offset_at(TOPIC) == end, "the batch is appended beyond the quota")
         cluster.set_user("restless", "resetquotas")
         reply = c.receive().responses[0].partition_responses[0]

@@ -12,10 +12,9 @@ from lib.report import expect, run, wait_until
 
 CODECS = ("gzip", "snappy", "lz4", "zstd")
 IDEMPOTENT = ("-X", "enable.idempotence=true")
-# librdkafka's defaults wait up to a second between attempts, and with TLS 40 ms for a TCP ACK.
+# librdkafka's defaults wait up to a second between attempts.
 PROMPT = ("-X", "reconnect.backoff.max.ms=100", "-X", "fetch.wait.max.ms=20",
-          "-X", "fetch.error.backoff.ms=20", "-X", "topic.metadata.refresh.interval.ms=200",
-          "-X", "socket.nagle.disable=true")
+          "-X", "fetch.error.backoff.ms=20", "-X", "topic.metadata.refresh.interval.ms=200")
 
 
 def lines(prefix, count):
