@@ -4,6 +4,7 @@
 #include "security/auth/basic.h"
 #include "security/jwt/jwt.h"
 #include "server/access/credentials.h"
+#include "server/cluster/cluster.h"
 #include "server/node/http_login.h"
 
 static const char *const mechanism_names[KAFKA_MECHANISMS_END] = {
@@ -101,13 +102,21 @@ static bool lacks_proof(struct access *access, const struct kafka_identity *id)
              access_has_credentials(access, id->principal.name, buf_str(&id->credentials)));
 }
 
+/* After a restart, the node's saved map may lack the newest users and passwords. */
+static bool is_map_unconfirmed(struct kafka_call *call)
+{
+    const struct cluster *cluster = node_cluster(call->frontend->node);
+
+    return cluster && cluster_unready_reason(cluster);
+}
+
 /* `why` explains AUTH_PASSWORD_WRONG. */
 static void conclude(struct kafka_call *call, enum auth_reason reason, const char *why)
 {
     const struct principal *before = &call->conn->login->identity.principal;
     const struct kafka_identity *fresh = &call->conn->login->exchange->identity;
 
-    if (reason == AUTH_TOO_MANY || reason == AUTH_NO_MAP) {
+    if (reason == AUTH_TOO_MANY || reason == AUTH_NO_MAP || (reason && is_map_unconfirmed(call))) {
         /* Clients give up after a failed login, but connect again after a close. */
         kafka_exchange_end(call->conn);
         kafka_disconnect(call, "the login cannot be checked now");
