@@ -129,27 +129,28 @@ def without_quorum(cluster, leader):
             node.resume()
 
 
-def unknown_outcome(cluster):
-    cluster.create_topic("unknown")
+def unknown_outcome(cluster, acks=-1):
+    topic = f"unknown{acks}"
+    cluster.create_topic(topic)
     producer, sequence = new_producer(cluster), 0
 
     def times_out():
         """A leader that has already stepped down refuses the batch instead."""
         nonlocal sequence
         data = batch([str(sequence)], producer_id=producer, epoch=0, sequence=sequence)
-        leader = cluster.partition_leader("unknown")
+        leader = cluster.partition_leader(topic)
         with cluster.connect(leader) as c, without_quorum(cluster, leader):
-            error, offset = outcome(produce(c, "unknown", data, timeout_ms=1000))
+            error, offset = outcome(produce(c, topic, data, acks=acks, timeout_ms=1000))
         expect(error in (Error.REQUEST_TIMED_OUT, Error.NOT_LEADER_OR_FOLLOWER) and offset == -1,
                f"without a quorum: {error!r} at offset {offset}")
         if error == Error.NOT_LEADER_OR_FOLLOWER:
-            equal(cluster.offset_at("unknown"), sequence, "a refused batch is not appended")
-        equal(cluster.produce("unknown", 0, data), sequence, "the batch, sent again")
+            equal(cluster.offset_at(topic), sequence, "a refused batch is not appended")
+        equal(cluster.produce(topic, 0, data), sequence, "the batch, sent again")
         sequence += 1
         return error == Error.REQUEST_TIMED_OUT
 
     wait_until(times_out, "a batch has an unknown outcome")
-    equal([r.value.decode() for r in cluster.consume("unknown")], [str(i) for i in range(sequence)])
+    equal([r.value.decode() for r in cluster.consume(topic)], [str(i) for i in range(sequence)])
 
 
 def deposed(cluster):
@@ -188,6 +189,7 @@ CASES = [
     ("a follower in the client's rack serves its fetches", racks),
     ("idempotence and leader epochs survive changes of the leader", across_leaders),
     ("an unknown outcome is REQUEST_TIMED_OUT, and a retry appends once", unknown_outcome),
+    ("acks=1 also waits for a majority", lambda cluster: unknown_outcome(cluster, acks=1)),
     ("a former leader ends its long polls, and resets no consumer", deposed),
     ("producer ids are unique across nodes, blocks and restarts", producer_ids),
 ]

@@ -1,4 +1,6 @@
 """The classic protocol, by raw requests. Each case has a topic with the name of its group."""
+from types import SimpleNamespace
+
 from lib.kafka_wire import Error
 from lib.report import wait_until
 from members import (
@@ -67,6 +69,34 @@ def static(cluster, name):
     same([m.heartbeat() for m in successors], [Error.NONE] * 2)
     same(Classic(cluster, name, "b").leave(), Error.NONE, "a removal by instance id")
     same(successors[0].heartbeat(), Error.REBALANCE_IN_PROGRESS)
+
+
+def fenced_requests(cluster, name):
+    """Each request of a member carries its whole identity, and each partition gets the error."""
+    topics = [name, f"{name}-other"]
+    cluster.create_topic(topics[1], 2)
+    old, = form_group(Classic(cluster, name, "a"))
+    new = Classic(cluster, name, "a")
+    new.begin_join()
+    new.end_join()
+    for identity, generation, error in (
+            (old.identity(), new.generation, Error.FENCED_INSTANCE_ID),
+            (new.identity(), new.generation - 1, Error.ILLEGAL_GENERATION),
+            (Classic(cluster, name).identity() | {"member_id": "nobody"}, new.generation,
+             Error.UNKNOWN_MEMBER_ID)):
+        for api, version in ("SyncGroup", 4), ("Heartbeat", 4):
+            has_error(new.ask(api, version, generation_id=generation, **identity), error)
+        partitions = [{"partition_index": p, "committed_offset": 1} for p in (0, 1)]
+        errors = new.ask("OffsetCommit", 8, pick=errors_of_commit, **identity,
+                         generation_id_or_member_epoch=generation,
+                         topics=[{"name": topic, "partitions": partitions} for topic in topics])
+        same(errors.all, [error] * 4, "the errors of a commit")
+    same([cluster.committed_offsets(name, topic) for topic in topics], [{}, {}])
+
+
+def errors_of_commit(reply):
+    errors = [p.error_code for topic in reply.topics for p in topic.partitions]
+    return SimpleNamespace(error_code=errors[0], all=errors)
 
 
 def expiry(cluster, name):
@@ -157,6 +187,8 @@ CASES = [
     ("classic: each version joins, syncs, describes and leaves", versions),
     ("classic: an old generation and a former member are fenced", fencing),
     ("classic: a static member restarts without a rebalance and fences its predecessor", static),
+    ("classic: a stale identity gets its error in each API and for each partition",
+     fenced_requests),
     ("classic: a silent member expires", expiry),
     ("classic: a rebalance ends without a member that does not join", slow_member),
     ("classic: the first rebalance waits for further members", initial_delay),

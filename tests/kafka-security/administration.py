@@ -7,6 +7,7 @@ from lib.cluster import run_limited
 from lib.kafka_wire import Error
 from lib.patience import administer
 from lib.report import Failed, expect, wait_until
+from rights import errors_in
 from sasl import PASSWORD, Refused, is_served, token
 
 OPERATIONS = dict(enumerate(("all", "read", "write", "create", "delete", "alter", "describe",
@@ -162,8 +163,24 @@ def other_ports_are_unaffected(cluster):
     expect(done.returncode and "admin.read" in done.stderr, f"the admin port: {done}")
 
 
+def rights_to_users(cluster):
+    """Otherwise +admin.write could give itself the records, or take over another user."""
+    requests = [("DescribeAcls", 3, ANY_BINDING), ("DescribeUserScramCredentials", 0, {}),
+                ("CreateAcls", 3, {"creations": [binding("User:granted", "t")]}),
+                ("DeleteAcls", 3, {"filters": [ANY_BINDING | {"principal_filter": "User:granted"}]}),
+                ("AlterUserScramCredentials", 0, {"upsertions": [upsertion("granted", "x")]})]
+    for number, rules in enumerate((["+admin.read", "+admin.write"], ["+admin.users"])):
+        cluster.set_user(f"steward{number}", "on", *rules)
+        with cluster.open_as(f"steward{number}") as c:
+            for api, version, fields in requests:
+                errors = errors_in(c.call(api, version, **fields)) - {Error.NONE}
+                wanted = set() if "+admin.users" in rules else {Error.CLUSTER_AUTHORIZATION_FAILED}
+                expect(errors == wanted, f"{api} with {rules} has the errors {errors}")
+
+
 def change_at_any_node(cluster):
     """A node without a replica of the metadata service may not change users."""
+    administer(cluster, "settings", "paused=yes")  # or the rebalancer gives the node a replica
     joined = cluster.add_node()
     cluster.start()
     try:
@@ -248,9 +265,10 @@ def restart(cluster):
             return rights_on(c, "kept")
         return None
 
-    found = wait_until(rights, "the user logs in again", 0.01)
+    wait_until(lambda: rights() is not None, "the user logs in again", 0.01)
+    cluster.wait_ready()  # until then a saved map, which may lack the last binding, can decide
+    found = rights()
     expect(found == "describe", f"the user has the rights `{found}`")
-    cluster.wait_ready()
 
 
 CASES = [
@@ -259,5 +277,6 @@ CASES = [
     ("a binding is described as it was created, or refused", bindings_round_trip),
     ("ConfigCommand sets, describes and deletes a SCRAM credential", config_command_for_scram),
     ("Kafka's rights and credentials count on no other port", other_ports_are_unaffected),
+    ("of the command rules, only +admin.users reaches ACLs and credentials", rights_to_users),
     ("the audit log has each refusal and change, and no secret", audit_log),
 ]

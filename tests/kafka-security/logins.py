@@ -232,6 +232,23 @@ def revocation(cluster):
             expect(not lost, f"`user {' '.join(words)}` also ends the logins by {lost}")
 
 
+def revocation_during_an_exchange(cluster):
+    def attempt(c, user, rules):
+        step = begin(c, "SCRAM-SHA-256")
+
+        def revoking_step(message):
+            if message.startswith("c="):
+                cluster.set_user(user, *rules)
+            return step(message)
+
+        scram(revoking_step, "sha256", user, PASSWORD)
+
+    for number, rules in enumerate((["resetpass", ">new-password"], ["noscram=sha-256"], ["off"])):
+        cluster.add_user(f"late{number}")
+        expect_refusal(cluster, f"a proof after {rules}",
+                       functools.partial(attempt, user=f"late{number}", rules=rules))
+
+
 def auth_required(cluster):
     """The Kafka port is no way around an etcd keyspace's auth=required. Leaves `quorate`
     commands without their rights."""
@@ -297,4 +314,5 @@ CASES = [
     ("a certificate logs in as its user", certificates),
     ("re-authentication renews a token's login, and cannot change the user", reauthentication),
     ("a revoked user or credential loses its connections on other nodes", revocation),
+    ("a credential that is revoked after its challenge is no login", revocation_during_an_exchange),
 ]
