@@ -167,7 +167,8 @@ def rights_to_users(cluster):
     """Otherwise +admin.write could give itself the records, or take over another user."""
     requests = [("DescribeAcls", 3, ANY_BINDING), ("DescribeUserScramCredentials", 0, {}),
                 ("CreateAcls", 3, {"creations": [binding("User:granted", "t")]}),
-                ("DeleteAcls", 3, {"filters": [ANY_BINDING | {"principal_filter": "User:granted"}]}),
+                ("DeleteAcls", 3,
+                 {"filters": [ANY_BINDING | {"principal_filter": "User:granted"}]}),
                 ("AlterUserScramCredentials", 0, {"upsertions": [upsertion("granted", "x")]})]
     for number, rules in enumerate((["+admin.read", "+admin.write"], ["+admin.users"])):
         cluster.set_user(f"steward{number}", "on", *rules)
