@@ -273,10 +273,16 @@ def offsets_topic(cluster):
     same([cluster.offset_at(name, 7, time) for time in (EARLIEST, LATEST, 0)], [0, 0, -1])
     has_error(cluster.list_offset(None, name, 8, LATEST), Error.UNKNOWN_TOPIC_OR_PARTITION)
 
-    has_error(cluster.try_fetch(name, 0, 0), refused)
-    has_error(cluster.call("OffsetCommit", 8, at=cluster.coordinator("listed"), group_id="listed",
-                           topics=[{"name": name, "partitions": [{"partition_index": 0}]}]
-                           ).topics[0].partitions[0], refused)
+    empty = cluster.try_fetch(name, 0, 0)
+    same((empty.error_code, empty.high_watermark, empty.records or b""), (Error.NONE, 0, b""))
+    has_error(cluster.try_fetch(name, 0, 1), Error.OFFSET_OUT_OF_RANGE)
+    cluster.commit("listed", name, {7: 0})
+    wait_until(lambda: cluster.committed_offsets("listed", name) == {7: 0}, "the offset", 0.1)
+    cluster.create_topic("matched")
+    cluster.produce("matched", 0, ["seen"])
+    same(cluster.kcat("-G", "pattern", "-Xauto.offset.reset=earliest", "-e", "-q",
+                      "^(matched|__.*)$"), "seen\n")
+
     has_error(cluster.call("ElectLeaders", 2, topic_partitions=[{"topic": name, "partitions": [0]}]
                            ).replica_election_results[0].partition_result[0], refused)
     for result in (
@@ -311,6 +317,6 @@ CASES = [
     ("settings of the default broker are inherited", broker_settings),
     ("settings equal those of the manual, and can be copied to a new topic", documented_settings),
     ("descriptions of partitions come in pages, and those of the cluster agree", descriptions),
-    ("__consumer_offsets shows the coordinator, and cannot be read or changed", offsets_topic),
+    ("__consumer_offsets shows the coordinator, is empty, and cannot be changed", offsets_topic),
     ("an empty request of every admin API is answered in every version", empty_requests),
 ]

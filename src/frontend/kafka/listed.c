@@ -10,10 +10,10 @@ const struct core_keyspace *kafka_listed_named(const struct core *map, str name)
                                                     : core_topic_named(map, name);
 }
 
-const struct core_keyspace *kafka_listed_with_id(const struct core *map, struct kafka_uuid id)
+const struct core_keyspace *kafka_listed_with_id(const struct core *map, const u8 id[16])
 {
-    return mem_equal(&id, &offsets_topic_id, sizeof id) ? core_coordinator(map)
-                                                        : core_topic_with_id(map, id.bytes);
+    return mem_equal(id, &offsets_topic_id, sizeof offsets_topic_id) ? core_coordinator(map)
+                                                                     : core_topic_with_id(map, id);
 }
 
 const struct core_keyspace *kafka_listed_next(const struct core *map, u32 *at)

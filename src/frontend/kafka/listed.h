@@ -1,8 +1,8 @@
 /* The topics that Metadata lists: those of the cluster map, and __consumer_offsets.
  *
  * Clients and tools expect that internal topic once a group exists. It stands for the coordinator's
- * keyspace, and has its partitions, leaders and replicas. It has no records and no settings. A
- * request that would read, write or change it gets KAFKA_INVALID_TOPIC_EXCEPTION.
+ * keyspace, and has its partitions, leaders and replicas. It has no settings, and consumers find it
+ * empty. A request that would write or change it gets KAFKA_INVALID_TOPIC_EXCEPTION.
  *
  * Results are borrowed from the map, and NULL if there is no such topic. */
 #pragma once
@@ -15,7 +15,7 @@
                        "and cannot be changed"
 
 const struct core_keyspace *kafka_listed_named(const struct core *map, str name);
-const struct core_keyspace *kafka_listed_with_id(const struct core *map, struct kafka_uuid id);
+const struct core_keyspace *kafka_listed_with_id(const struct core *map, const u8 id[16]);
 /* *at is 0 at first. */
 const struct core_keyspace *kafka_listed_next(const struct core *map, u32 *at);
 

@@ -84,7 +84,7 @@ static enum kafka_error describe_by_name(struct kafka_call *call, str name,
 static enum kafka_error describe_by_id(struct kafka_call *call, struct kafka_uuid id,
                                        struct kafka_metadata_response_topic *result)
 {
-    const struct core_keyspace *topic = kafka_listed_with_id(kafka_map(call->frontend), id);
+    const struct core_keyspace *topic = kafka_listed_with_id(kafka_map(call->frontend), id.bytes);
 
     result->topic_id = id;
     if (!topic) return missing(call, KAFKA_UNKNOWN_TOPIC_ID);

@@ -127,7 +127,7 @@ void kafka_handle_create_topics(struct kafka_call *call)
 static bool name_by_id(struct kafka_admin_item item, struct kafka_deletable_topic_result *result)
 {
     const struct core_keyspace *topic = kafka_listed_with_id(kafka_map(item.call->frontend),
-                                                             result->topic_id);
+                                                             result->topic_id.bytes);
 
     if (!topic) return kafka_admin_fail(item, KAFKA_UNKNOWN_TOPIC_ID, "no topic has this id");
     if (!kafka_authorize(item.call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, kafka_listed_name(topic)))

@@ -52,7 +52,7 @@ static bool put_assignment(struct kafka_call *call, str set)
     for (u32 i = 0; i < count; i++) {
         topics.at[i].partitions = kafka_set_take_topic(call, &set, &topics.at[i].topic_id);
         const struct core_keyspace *k = kafka_listed_with_id(kafka_map(call->frontend),
-                                                             topics.at[i].topic_id);
+                                                             topics.at[i].topic_id.bytes);
         if (k && !kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, kafka_listed_name(k)))
             return false;
     }

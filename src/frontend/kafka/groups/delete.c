@@ -1,6 +1,7 @@
 /* DeleteGroups and OffsetDelete. Both are written to the audit log. */
 #include "base/escape.h"
 #include "frontend/kafka/groups/groups_internal.h"
+#include "frontend/kafka/listed.h"
 #include "model/coordinator/regex.h"
 
 /* For the audit log. A group's id is any text, so it could imitate the words after it. */
@@ -164,7 +165,7 @@ static void add_topic(struct kafka_call *call, const struct kafka_offset_delete_
         } else if (is_subscribed) {
             out->error_code = KAFKA_GROUP_SUBSCRIBED_TO_TOPIC;
         } else {
-            struct coordinator_partition p = coordinator_partition_of(k->topic_id.bytes,
+            struct coordinator_partition p = coordinator_partition_of(kafka_listed_id(k).bytes,
                                                                       (u32)out->partition_index);
             buf_append(set, &p, sizeof p);
         }

@@ -123,7 +123,7 @@ static bool put_set(struct kafka_call *call, str set,
         struct kafka_consumer_group_describe_topic_partitions topic;
         topic.partitions = kafka_set_take_topic(call, &set, &topic.topic_id);
         const struct core_keyspace *k = kafka_listed_with_id(kafka_map(call->frontend),
-                                                             topic.topic_id);
+                                                             topic.topic_id.bytes);
         if (!k) continue;
         topic.topic_name = kafka_copy_str(&call->arena, kafka_listed_name(k));
         if (!kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, topic.topic_name))

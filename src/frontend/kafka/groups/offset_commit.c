@@ -12,15 +12,13 @@ const struct core_keyspace *kafka_offset_topic(struct kafka_call *call, enum kaf
 {
     const struct core *map = kafka_map(call->frontend);
     bool has_id = call->version >= TOPIC_IDS_SINCE;
-    const struct core_keyspace *k = has_id ? kafka_listed_with_id(map, id)
+    const struct core_keyspace *k = has_id ? kafka_listed_with_id(map, id.bytes)
                                            : kafka_listed_named(map, name);
 
     if (has_id && !k)
         *error = KAFKA_UNKNOWN_TOPIC_ID;
     else if (!kafka_authorize(call, op, KAFKA_ON_TOPIC, k ? kafka_listed_name(k) : name))
         *error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
-    else if (kafka_listed_is_internal(k))
-        *error = KAFKA_INVALID_TOPIC_EXCEPTION;
     else
         *error = k ? KAFKA_NONE : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     return *error ? NULL : k;
@@ -75,7 +73,7 @@ static void add_topic(struct kafka_call *call, const struct kafka_offset_commit_
         else
             coordinator_offset_append(
                 &(struct coordinator_offset){.partition = coordinator_partition_of(
-                                                 k->topic_id.bytes, (u32)p->partition_index),
+                                                 kafka_listed_id(k).bytes, (u32)p->partition_index),
                                              .offset = p->committed_offset,
                                              .leader_epoch = p->committed_leader_epoch,
                                              .metadata = p->committed_metadata},

@@ -2,6 +2,7 @@
  * request of an earlier version is converted to that form, and its response back. */
 #include "base/search.h"
 #include "frontend/kafka/groups/groups_internal.h"
+#include "frontend/kafka/listed.h"
 
 #define GROUP_ERROR_SINCE 2
 #define BATCHED_SINCE     8
@@ -44,11 +45,11 @@ static enum kafka_error list_topic(struct kafka_call *call,
                                                        in->topic_id, &error);
     bool is_unknown = error == KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
 
-    if (is_unknown || error == KAFKA_INVALID_TOPIC_EXCEPTION) error = KAFKA_NONE; /* no offsets */
+    if (is_unknown) error = KAFKA_NONE; /* no offsets */
     *result = (topic_result){in->name, in->topic_id,
                              KAFKA_NEW_ARRAY(&call->arena, offset_fetch_response_partitions,
                                              in->partition_indexes.count)};
-    if (k) mem_copy(result->topic_id.bytes, k->topic_id.bytes, sizeof result->topic_id);
+    if (k) result->topic_id = kafka_listed_id(k);
     for (u32 i = 0; i < in->partition_indexes.count; i++) {
         i32 index = in->partition_indexes.at[i];
         struct coordinator_partition p = coordinator_partition_of(result->topic_id.bytes,
@@ -99,16 +100,16 @@ static enum kafka_error list_all(struct kafka_call *call, struct found found, gr
     result->topics.count = 0;
     for (u32 first = 0, count; first < found.count; first += count) {
         const struct coordinator_offset *offsets = &found.at[first];
-        const struct core_keyspace *k = core_topic_with_id(kafka_map(call->frontend),
-                                                           offsets->partition.topic);
+        const struct core_keyspace *k = kafka_listed_with_id(kafka_map(call->frontend),
+                                                             offsets->partition.topic);
         count = count_same_topic(found, first);
         if (!k && offsets->map_epoch > kafka_group_map_epoch(call))
             return KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
-        if (!k || !kafka_is_allowed(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, core_str(&k->name)))
+        if (!k || !kafka_is_allowed(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, kafka_listed_name(k)))
             continue;
         topic_result *topic = &result->topics.at[result->topics.count++];
-        topic->name = kafka_copy_str(&call->arena, core_str(&k->name));
-        mem_copy(topic->topic_id.bytes, k->topic_id.bytes, sizeof topic->topic_id);
+        topic->name = kafka_copy_str(&call->arena, kafka_listed_name(k));
+        topic->topic_id = kafka_listed_id(k);
         topic->partitions = KAFKA_NEW_ARRAY(&call->arena, offset_fetch_response_partitions, count);
         for (u32 i = 0; i < count; i++) {
             topic->partitions.at[i] = no_offset((i32)get_u32be(offsets[i].partition.index),
@@ -130,8 +131,8 @@ static void on_fetched(struct kafka_call *call, void *context, const struct kafk
     u32 cap = 0;
 
     while (coordinator_offset_next(&a.reply.body, &o)) {
-        const struct core_keyspace *k = core_topic_with_id(kafka_map(call->frontend),
-                                                           o.partition.topic);
+        const struct core_keyspace *k = kafka_listed_with_id(kafka_map(call->frontend),
+                                                             o.partition.topic);
         if (k && o.map_epoch < k->topic_since) continue; /* scan.c has yet to remove it */
         found.at = mem_grow(found.at, found.count, &cap, sizeof o);
         found.at[found.count++] = o;

@@ -3,6 +3,7 @@
 #include "base/search.h"
 #include "frontend/kafka/brokers.h"
 #include "frontend/kafka/groups/groups_internal.h"
+#include "frontend/kafka/listed.h"
 #include "model/topic/reply.h"
 #include "server/self/metric.h"
 
@@ -203,7 +204,7 @@ static void forget_if_deleted(struct kafka_call *call, struct partition_pass *p,
     struct coordinator_request request = {.kind = COORDINATOR_FORGET_TOPIC,
                                           .forget.map_epoch = kafka_group_map_epoch(call)};
     const u8 *topic = o->partition.topic;
-    const struct core_keyspace *k = core_topic_with_id(kafka_map(call->frontend), topic);
+    const struct core_keyspace *k = kafka_listed_with_id(kafka_map(call->frontend), topic);
 
     if (k) request.forget.map_epoch = k->topic_since; /* a restore has brought the id back */
     if (p->forgotten_count == ARRAY_LEN(p->forgotten) || o->map_epoch >= request.forget.map_epoch)

@@ -240,13 +240,30 @@ static enum kafka_error take_local_offsets(struct fetch_partition *p, const stru
     return KAFKA_NONE;
 }
 
+/* The topic of listed.h is empty. An error would stop every consumer whose pattern matches it. */
+static void visit_internal(struct fetch_partition *p)
+{
+    const struct core *map = kafka_map(fetch_of(p)->call->frontend);
+
+    p->progress.is_full = true;
+    if (!core_topic_partition(core_coordinator(map), p->index))
+        fetch_fail(p, KAFKA_UNKNOWN_TOPIC_OR_PARTITION);
+    else if (p->offset)
+        fetch_fail(p, KAFKA_OFFSET_OUT_OF_RANGE);
+}
+
 static bool visit(struct kafka_fetch *fetch, struct fetch_partition *p)
 {
     struct kafka_call *call = fetch->call;
     struct fetch_progress *at = &p->progress;
+    struct kafka_topic topic = find_topic(call, p);
+
+    if (topic.error == KAFKA_INVALID_TOPIC_EXCEPTION) {
+        visit_internal(p);
+        return false;
+    }
     const struct core_part *part;
-    enum kafka_error error = kafka_find_partition(call, find_topic(call, p), p->index,
-                                                  p->leader_epoch, &part);
+    enum kafka_error error = kafka_find_partition(call, topic, p->index, p->leader_epoch, &part);
     struct partition *h = part ? parts_way(node_parts(call->frontend->node), part->id) : NULL;
 
     if (part && at->part && at->part != part->id)

@@ -22,7 +22,7 @@ struct kafka_topic kafka_topic_named(struct kafka_call *call, enum kafka_operati
 struct kafka_topic kafka_topic_with_id(struct kafka_call *call, enum kafka_operation op,
                                        struct kafka_uuid id)
 {
-    const struct core_keyspace *k = kafka_listed_with_id(kafka_map(call->frontend), id);
+    const struct core_keyspace *k = kafka_listed_with_id(kafka_map(call->frontend), id.bytes);
 
     if (!k) return (struct kafka_topic){.error = KAFKA_UNKNOWN_TOPIC_ID};
     if (MUTANT(access_kafka_topic_id_needs_only_describe)) op = KAFKA_OP_DESCRIBE;
