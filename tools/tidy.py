@@ -73,8 +73,8 @@ CORES = {"security/auth", "algorithms/raft", "algorithms/quorum", "wire", "stora
 BANNED_IN_CORES = [
     (r"\b(printf|puts|putchar|perror|getenv|socket|fopen|fork)\s*\(", set(), "results, env_log or env"),
 ]
-# The few that exist on purpose: the active mutant; who a command is, and its terminal.
-MUTABLE_ALLOWED = {"mutant_active", "who_here", "terminal"}
+# The few that exist on purpose: the active mutant; who a command is, its terminal, and the filters of stdout and stderr.
+MUTABLE_ALLOWED = {"mutant_active", "who_here", "terminal", "stdio_filters"}
 
 # Nothing in the repository may depend on the machine it was written on.
 PLACES = re.compile("/wo" + r"rk/|/home/\w|\.\./sha" + "red")

@@ -3,9 +3,9 @@
 #include "cli/backup/backup_cut.h"
 #include "model/core/topics.h"
 #include "replica/machine/entry.h"
+#include "runtime/env/env_real.h"
 
 #include <stdio.h>
-#include <time.h>
 
 static str topic_name(const struct json *manifest, u32 k)
 {
@@ -125,8 +125,8 @@ void restore_topic_warn_if_expired(const struct verb_call *call, const struct js
 {
     i64 retention_ms = setting_in_backup(manifest, k, CORE_TOPIC_RETENTION_MS);
     bool deletes = setting_in_backup(manifest, k, CORE_TOPIC_CLEANUP_POLICY) & CORE_CLEANUP_DELETE;
-    i64 age_ms = (i64)time(NULL) * 1000 -
-                 (i64)(hlc_us(json_get_u64(manifest, root, "stamp")) / 1000);
+    i64 age_ms = ((i64)env_real_wall_us() - (i64)hlc_us(json_get_u64(manifest, root, "stamp"))) /
+                 1000;
 
     if (call->keep_records || !deletes || retention_ms < 0 || age_ms <= retention_ms) return;
     (void)fprintf(stderr,

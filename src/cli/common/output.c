@@ -71,10 +71,10 @@ static FILE *open_escaping(struct output *o, FILE *plain, int buffering)
 
 void output_escape_controls(void)
 {
-    static struct output out, errors;
+    static struct output stdio_filters[2];
 
-    stdout = open_escaping(&out, stdout, isatty(STDOUT_FILENO) ? _IOLBF : _IOFBF);
-    stderr = open_escaping(&errors, stderr, _IONBF);
+    stdout = open_escaping(&stdio_filters[0], stdout, isatty(STDOUT_FILENO) ? _IOLBF : _IOFBF);
+    stderr = open_escaping(&stdio_filters[1], stderr, _IONBF);
 }
 
 void output_erase_line(void)
