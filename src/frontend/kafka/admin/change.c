@@ -61,7 +61,11 @@ bool kafka_admin_check(struct kafka_admin_item item, const struct core_topic_cha
     struct buf *reason = kafka_body(item.call);
     enum core_topic_refusal refusal = core_topic_check(kafka_map(item.call->frontend), change,
                                                        reason);
+    bool newer_map_may_allow = refusal == CORE_TOPIC_NEEDS_LEVEL || refusal == CORE_TOPIC_UNKNOWN;
 
+    if (newer_map_may_allow && routes_map_is_awaited(item.call->frontend->routes))
+        return kafka_admin_fail(item, kafka_admin_error_of(CORE_TOPIC_STALE),
+                                "this broker's cluster map may be out of date: try again");
     return !refusal ||
            kafka_admin_fail(item, kafka_admin_error_of(refusal), "%.*s", STR_ARG(buf_str(reason)));
 }
