@@ -371,7 +371,11 @@ void store_reclaim(struct store *s, u32 keyspace, str to)
 
 bool store_wants_reclaim(const struct store *s) { return s->reclaims.count != 0; }
 
-void store_set_companion(struct store *s, u64 part) { s->companion = part; }
+void store_set_companion(struct store *s, u64 part)
+{
+    s->companion = part;
+    s->holds_companion_rows = true;
+}
 
 bool store_can_take_rows(const struct store *s)
 {

@@ -303,6 +303,31 @@ static err install(struct store *from, struct store *to)
     return store_install_done(in);
 }
 
+TEST(extents, a_flush_before_the_split_is_durable_takes_no_row_of_the_child)
+{
+    for (u32 fails_once = 0; fails_once < 2; fails_once++) {
+        struct pair p = pair();
+        struct store_extents lower = {0};
+        u32 upper = slots_in(0, 200, SLOT, SLOTS - 1);
+
+        fill(p.left, 0, 200, 1, "v");
+        lower_extents(&lower);
+        store_set_extents(p.left, &lower, false);
+        store_set_companion(p.left, RIGHT);
+        if (fails_once) {
+            kvs_image_fail(p.image, ERR_NO_SPACE);
+            CHECK_EQ(split(&p), ERR_NO_SPACE);
+            kvs_image_fail(p.image, OK);
+        }
+        store_drop_keyspace(p.left, 1);
+        while (store_tidy(p.left, 1000)) {}
+        CHECK_OK(split(&p));
+        CHECK_EQ(kvs_rows_of(p.kvs, 1), upper);
+        CHECK_EQ(count_in(p.right, 1, 0, SLOTS - 1), upper);
+        pair_done(&p);
+    }
+}
+
 TEST(extents, a_snapshot_of_a_half_is_that_half)
 {
     struct pair a = pair(), b = pair();
@@ -496,6 +521,7 @@ TEST_MAIN(RUN(extents, a_split_hands_over_rows_in_memory_and_below),
           RUN(extents, both_halves_are_found_after_a_restart),
           RUN(extents, a_split_that_finds_no_space_leaves_all_rows_where_they_are),
           RUN(extents, an_emptied_keyspace_takes_no_row_of_the_neighbours),
+          RUN(extents, a_flush_before_the_split_is_durable_takes_no_row_of_the_child),
           RUN(extents, a_snapshot_of_a_half_is_that_half),
           RUN(extents, the_upper_half_waits_until_the_whole_has_given_it_up),
           RUN(extents, a_snapshot_that_began_before_a_split_here_is_not_committed),

@@ -157,17 +157,36 @@ static void drop_table(struct store *s, struct keyspace *ks)
     retire(s, ks);
 }
 
-void store_drop_keyspace(struct store *s, u32 keyspace)
+static void drop_tables(struct store *s, u32 keyspace)
 {
-    assert(!store_is_dropped(s, keyspace));
-    id_set_add(&s->dropped, keyspace);
-    if (s->is_cut) extents_of_keyspace(s, keyspace, &s->dropped_ranges);
     drop_table(s, store_keyspace(s, keyspace));
     drop_table(s, store_pages(s, keyspace));
 }
 
+/* Until a split is durable, the tables may have the only copy of the child's rows. So they stay, and
+ * the dropped ranges alone keep this store's rows out of the checkpoint. */
+void store_drop_keyspace(struct store *s, u32 keyspace)
+{
+    assert(!store_is_dropped(s, keyspace));
+    if (s->is_cut) extents_of_keyspace(s, keyspace, &s->dropped_ranges);
+    if (s->holds_companion_rows) {
+        id_set_add(&s->dropped_later, keyspace);
+        return;
+    }
+    id_set_add(&s->dropped, keyspace);
+    drop_tables(s, keyspace);
+}
+
+static void end_split(struct store *s)
+{
+    for (u32 i = 0; i < s->dropped_later.count; i++) drop_tables(s, s->dropped_later.ids[i]);
+    id_set_done(&s->dropped_later);
+    s->holds_companion_rows = false;
+}
+
 void store_retire_all(struct store *s)
 {
+    end_split(s);
     for (u32 i = 0; i < s->keyspace_count; i++) retire(s, s->keyspaces[i]);
     s->keyspace_count = 0;
     id_set_done(&s->dropped);
@@ -259,6 +278,7 @@ void store_hand_over(struct store *from, struct store *to)
     from->last = from->last_pages = NULL;
     fetches_invalidate(&from->fetches);
     lives_sweep(from, UINT32_MAX);
+    end_split(from);
     for (u32 i = 0; i < from->keyspace_count && from->is_cut; i++) shed_keyspace(from, from->keyspaces[i]);
     LIST_EACH_SAFE (l, &from->shed) {
         struct keyspace *ks = CONTAINER_OF(l, struct keyspace, link);

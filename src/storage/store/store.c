@@ -74,6 +74,7 @@ void store_free(struct store *s)
     mem_free(s->keyspaces);
     generation_done(&s->current);
     id_set_done(&s->dropped);
+    id_set_done(&s->dropped_later);
     life_set_done(&s->lives);
     life_set_done(&s->unswept);
     buf_done(&s->key);

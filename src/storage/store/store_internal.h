@@ -396,6 +396,8 @@ struct store {
     struct store_extents durable;        /* as last written; nothing: no checkpoint yet */
     struct store_extents dropped_ranges; /* like dropped, of a store that was cut */
     u64 companion;
+    bool holds_companion_rows;   /* from a split until store_hand_over */
+    struct id_set dropped_later; /* dropped meanwhile: their tables go with store_hand_over */
     err broken; /* the row could not be read */
 
     /* front.c */
