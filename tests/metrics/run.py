@@ -120,13 +120,16 @@ def documented(series: Series) -> list[str]:
     """What the manual names and no node has."""
     pages = [os.path.join(where, name) for where, _, names in os.walk(os.path.join(ROOT, "docs")) for name in names if name.endswith(".md")]
     names = set()
-    pages.remove(os.path.join(ROOT, "docs", "reference", "metrics.md"))  # tests/reference checks it, also for optional features
+    reference = os.path.join(ROOT, "docs", "reference", "metrics.md")
+    pages.remove(reference)  # tests/reference checks it, also for optional features
+    with open(reference, encoding="utf-8") as file:
+        known = {*series, *re.findall(r"quorate_kafka_[a-z_]+", file.read())}  # this node has no Kafka listener
     for page in pages:
         with open(page, encoding="utf-8") as file:
             found = re.findall(r"(\^?)\b(quorate_[a-z_]+\*?)", file.read())
         names |= {name + "*" if in_grep else name for in_grep, name in found}
     expect(len(names) > 20, f"only {names} were found")
-    return [name for name in sorted(names) if not any(fnmatch(have, name) for have in series)]
+    return [name for name in sorted(names) if not any(fnmatch(have, name) for have in known)]
 
 
 def queries_are_well_formed() -> None:
