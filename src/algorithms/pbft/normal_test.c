@@ -141,7 +141,13 @@ TEST(normal, a_primary_cannot_set_time_back_against_the_clocks_of_backups)
     CHECK(!accepts(LEDGER_ERA + WALL - 60 * SECOND, LEDGER_ERA + WALL - 60 * SECOND + 1, true));
 }
 
-/* A member measures round trips only while it waits for a request. */
+static void receive_from(struct member *m, u8 from, struct pbft_message message)
+{
+    message.from = from;
+    (void)step(m, (struct pbft_event){.kind = PBFT_RECEIVED, .message = &message}, 0);
+}
+
+/* A member measures round trips while it waits for a request, or for the answer to an echo. */
 static u32 echoes_within_a_second(struct member *m)
 {
     u32 count = 0;
@@ -162,14 +168,11 @@ TEST(normal, a_backup_stops_waiting_for_a_withdrawn_request)
     (void)step(&m, (struct pbft_event){.kind = PBFT_REQUEST, .hash = hash, .bytes = 100}, 0);
     CHECK(echoes_within_a_second(&m) > 0);
     (void)step(&m, (struct pbft_event){.kind = PBFT_WITHDRAWN, .hash = hash}, 0);
+    CHECK(echoes_within_a_second(&m) > 0);
+    const struct pbft_message answer = {.kind = PBFT_ECHO, .flags = PBFT_ANSWER, .index = m.now};
+    for (u8 from = 0; from < 4; from++) receive_from(&m, from, answer);
     CHECK_EQ(echoes_within_a_second(&m), 0);
     stop(&m);
-}
-
-static void receive_from(struct member *m, u8 from, struct pbft_message message)
-{
-    message.from = from;
-    (void)step(m, (struct pbft_event){.kind = PBFT_RECEIVED, .message = &message}, 0);
 }
 
 /* The host ran the batch in a state transfer, so the checkpoint is complete before the core executes it. */

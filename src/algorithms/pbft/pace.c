@@ -24,15 +24,16 @@ void on_echo(struct pbft *p, const struct pbft_message *m)
     }
 }
 
-/* Only while something waits. */
+/* Every member while requests wait. An idle member repeats only unanswered echoes: a lost one would count as an ever longer round
+ * trip, and that member would never be sent what it lacks. */
 void pace_ask(struct pbft *p)
 {
     struct pbft_pace *pace = &p->pace;
 
-    if (!p->pool.count || p->now < pace->told_at + p->options.tell_every) return;
-    pace->told_at = p->now;
+    if (p->now < pace->told_at + p->options.tell_every) return;
     for (u8 i = 0; i < p->members; i++) {
-        if (i == p->options.self) continue;
+        if (i == p->options.self || (!p->pool.count && !pace->asked_at[i])) continue;
+        pace->told_at = p->now;
         if (!pace->asked_at[i]) pace->asked_at[i] = p->now;
         send_now(p, PBFT_ECHO, i)->index = p->now;
     }
