@@ -2,7 +2,7 @@
 from checks import TIMEOUT_MS, assignments, create, has_error, same, values, wait_replicas
 
 from lib.kafka_wire import Error
-from lib.report import wait_until
+from lib.report import expect, wait_until
 
 
 def reassign(cluster, topic, replicas, partition=0, **fields):
@@ -67,6 +67,23 @@ def drain(cluster):
         same(values(cluster, topic, partition), ["before", "during"])
 
 
+def nodes_down(cluster):
+    cluster.quorate("rebalance", "pause")  # the new nodes stay empty, and so the first choice
+    added = [cluster.add_node(), cluster.add_node()]
+    cluster.start()
+    wait_until(lambda: [n["state"] for n in cluster.ask("/v1/nodes")["nodes"]] == ["up"] * 5,
+               "five nodes are up")
+    for node in cluster.nodes:
+        node.kill9()
+    cluster.nodes = [node for node in cluster.nodes if node not in added]
+    cluster.start()  # these nodes have never heard the other two
+    cluster.create_topic("around", 6)
+    for partition in cluster.topic_metadata("around").partitions:
+        expect(not {4, 5} <= set(partition.replica_nodes), f"no majority is up: {partition}")
+        cluster.produce("around", partition.partition_index, ["written"])
+
+
+NODES_DOWN = ("placement: a new topic avoids the nodes that are down", nodes_down)
 CASES = [
     ("placement: partitions are spread, and follow the replication factor", replication_factor),
     ("placement: a reassignment is listed until it is cancelled", cancelled_reassignment),

@@ -22,7 +22,7 @@ from lib.report import run
 FLAGS = [*LONG_REQUEST_TIMEOUT, *LONG_ELECTION_TIMEOUT]
 # The cases of one list share a cluster.
 SHARING = [command_line.CASES + admin_apis.CASES + kafka_tools.CASES, placement.CASES,
-           *([case] for case in scale.CASES)]
+           [placement.NODES_DOWN], *([case] for case in scale.CASES)]
 
 
 @contextlib.contextmanager

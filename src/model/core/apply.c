@@ -103,7 +103,7 @@ err core_apply(struct core *c, str payload, struct buf *reply)
     struct core_cluster before = c->cluster;
     buf_init(&call.reason, 0);
     buf_init(&call.result, 0);
-    if (e)
+    if (e || (cmd.unreachable.len && c->cluster.version < 3))
         core_refuse(&call, CORE_INVALID, "malformed command");
     else
         run(&call);

@@ -108,6 +108,7 @@ void core_command_encode(const struct core_command *c, struct buf *out)
         default: put_list(c, *f, out);
         }
     }
+    buf_append_str(out, c->unreachable);
     if (!has_listener_lists(c)) return;
     for (u32 i = 0; i < count_specs(c); i++) listeners_encode(&c->nodes[i].listeners, out);
 }
@@ -188,6 +189,8 @@ err core_command_decode(str bytes, struct core_command *out)
         default: get_list(&r, *f, out);
         }
     }
+    if (op == CORE_KS_CREATE || op == CORE_TOPIC)
+        out->unreachable = reader_str(&r, reader_left(&r) / sizeof(u32) * sizeof(u32));
     if (!reader_left(&r)) return reader_end(&r);
     for (u32 i = 0; i < count_specs(out); i++)
         listeners_decode_extension(&r, &out->nodes[i].listeners);

@@ -353,6 +353,7 @@ struct core_command { /* each operation uses the members its row in command.c na
     u64 part, epoch, other, term;
     u16 slot;
     str key, name;
+    str unreachable; /* KS_CREATE, TOPIC (level 3): nodes that the proposer cannot reach, as u32le */
     u32 node_count, row_count;
     struct core_node_spec nodes[CORE_VOTERS_MAX];
     struct core_setting_row rows[CORE_ROWS_MAX];
@@ -362,6 +363,8 @@ void core_command_encode(const struct core_command *c, struct buf *out);
 /* Borrows from bytes. ERR_UNSUPPORTED: another format or operation; ERR_MALFORMED: not such a
  * command. */
 MUST_USE err core_command_decode(str bytes, struct core_command *out);
+/* Whether applying the command may choose nodes for new partitions. */
+bool core_command_places_replicas(const struct core_command *c);
 
 enum core_status {
     CORE_OK,

@@ -173,12 +173,12 @@ void core_user_free(struct core_user *u);
 u32 core_rack_numbers(const struct core *c,
                       u32 *out); /* of each node; nodes without a label share none */
 struct core_placer;
-struct core_placer *core_placer_new(const struct core *c);
+struct core_placer *core_placer_new(const struct core_call *call);
 /* Among equals, the node with this place (modulo their number) gets the first leader. */
 void core_placer_rotate(struct core_placer *p, u32 by);
 void core_placer_free(struct core_placer *p);
 /* Up to `want` nodes, no two alike, spread over racks, fewest replicas first; how many. The first
- * one has the fewest first places: it is the natural leader. */
+ * one is reachable and has the fewest first places: it is the natural leader. */
 u32 core_placer_next(struct core_placer *p, u32 want, struct core_node **out);
 
 /* ---- partitions: members.c ---- */

@@ -57,7 +57,7 @@ struct core_keyspace *core_make_keyspace(struct core_call *call, str name,
 {
     struct core *c = call->core;
     struct core_keyspace *k = mem_zalloc(sizeof *k);
-    struct core_placer *placer = core_placer_new(c);
+    struct core_placer *placer = core_placer_new(call);
     u32 count = (u32)settings[CORE_PARTITIONS];
 
     k->id = c->cluster.next_keyspace++;

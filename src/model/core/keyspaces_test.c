@@ -45,6 +45,56 @@ TEST(keyspaces, racks_are_told_apart)
     fixture_done(&f);
 }
 
+/* Nodes 1, 2, ... in the racks that the letters of `racks` name. */
+static void found_in_racks(struct core_fixture *f, const char *racks, u32 level)
+{
+    struct core_command cmd = {.op = CORE_FOUND, .uuid = {{7}}, .version = level};
+
+    fixture_init(f);
+    for (u32 i = 0; racks[i]; i++, cmd.node_count++) {
+        cmd.nodes[i] = spec((u8)(i + 1), "");
+        cmd.nodes[i].rack = str_from((const u8 *)racks + i, 1);
+        cmd.nodes[i].version_max = 3;
+    }
+    CHECK_EQ(fixture_do(f, &cmd), CORE_OK);
+}
+
+static u8 create_without_4_and_5(struct core_fixture *f)
+{
+    return DO(f, .op = CORE_KS_CREATE, .name = STR("orders"),
+              .unreachable = STR("\4\0\0\0\5\0\0\0"), .row_count = 1,
+              .rows = {{STR("partitions"), STR("hash:8")}});
+}
+
+static void check_unreachable_replicas(const char *racks, u32 expected)
+{
+    struct core_fixture f;
+
+    found_in_racks(&f, racks, 3);
+    CHECK_EQ(create_without_4_and_5(&f), CORE_OK);
+    const struct core_keyspace *k = core_keyspace(f.core, result_u32(&f));
+    for (u32 i = 0; i < k->part_count; i++) {
+        const struct core_member *members = k->parts[i]->members;
+        CHECK(members[0].node < 4);
+        CHECK_EQ((members[1].node >= 4) + (members[2].node >= 4), expected);
+    }
+    core_check(f.core);
+    fixture_done(&f);
+}
+
+TEST(keyspaces, unreachable_nodes_get_only_a_minority_that_adds_a_rack)
+{
+    struct core_fixture f;
+
+    check_unreachable_replicas("abcde", 0);
+    check_unreachable_replicas("abbcc", 1);
+    check_unreachable_replicas("aaabc", 1);
+    found_in_racks(&f, "abcde", 2);
+    CHECK_EQ(create_without_4_and_5(&f), CORE_INVALID);
+    CHECK(says(&f, "malformed command"));
+    fixture_done(&f);
+}
+
 TEST(keyspaces, what_cannot_be_kept_is_refused_with_what_is_needed)
 {
     struct core_fixture f;
@@ -320,6 +370,7 @@ TEST_MAIN(RUN(keyspaces, refusals_keep_the_released_text_below_level_3),
           RUN(keyspaces, have_one_key_until_it_is_dropped),
           RUN(keyspaces, hash_partitions_tile_the_slots_and_spread),
           RUN(keyspaces, racks_are_told_apart),
+          RUN(keyspaces, unreachable_nodes_get_only_a_minority_that_adds_a_rack),
           RUN(keyspaces, what_cannot_be_kept_is_refused_with_what_is_needed),
           RUN(keyspaces, without_leaders_have_no_order_of_keys),
           RUN(keyspaces, have_a_past_only_where_one_log_has_all_writes),

@@ -1,6 +1,11 @@
 /* Where the replicas of new partitions go: on nodes that are up, no two on one node, in different
- * racks as far as there are racks, on the emptiest first. Balance later is the planner's. */
+ * racks as far as there are racks, on the emptiest first. Balance later is the planner's.
+ *
+ * The map does not know which nodes are running, so the command names the unreachable ones. Such a
+ * node gets a replica if no other node is left, or if it adds a rack and the majority is reachable. */
 #include "model/core/core_internal.h"
+
+#include "model/core/topics.h"
 
 struct seat {
     struct core_node *node;
@@ -8,10 +13,11 @@ struct seat {
     u32 replicas, firsts;
     u32 rank;   /* the lowest wins among those with equally few firsts */
     bool taken; /* for the partition being placed */
+    bool is_unreachable;
 };
 
 struct core_placer {
-    struct seat **seats; /* fewest replicas first */
+    struct seat **seats; /* reachable nodes first, then by fewest replicas */
     struct seat *all;
     u32 *rack_used; /* by the partition being placed */
     u32 count, racks;
@@ -35,16 +41,39 @@ u32 core_rack_numbers(const struct core *c, u32 *out)
     return racks;
 }
 
+bool core_command_places_replicas(const struct core_command *c)
+{
+    struct core_topic_change change;
+
+    if (c->op != CORE_TOPIC) return c->op == CORE_KS_CREATE;
+    if (core_topic_change_decode(c->key, &change) || change.assignment.len) return false;
+    return change.action == CORE_TOPIC_CREATE || change.action == CORE_TOPIC_CREATE_ON_USE ||
+           change.action == CORE_TOPIC_CREATE_COORDINATOR ||
+           (change.action == CORE_TOPIC_ALTER && change.partitions);
+}
+
+static bool is_listed(str nodes, u32 node)
+{
+    for (struct reader r = reader_of(nodes); reader_left(&r);)
+        if (reader_u32(&r) == node) return true;
+    return false;
+}
+
+static bool sorts_after(const struct seat *a, const struct seat *b)
+{
+    return a->is_unreachable != b->is_unreachable ? a->is_unreachable : a->replicas > b->replicas;
+}
+
 /* Where it belongs by its replicas, behind its equals. */
 static void take_place(struct core_placer *p, struct seat *s, u32 at, u32 end)
 {
-    for (; at + 1 < end && p->seats[at + 1]->replicas <= s->replicas; at++)
-        p->seats[at] = p->seats[at + 1];
+    for (; at + 1 < end && !sorts_after(p->seats[at + 1], s); at++) p->seats[at] = p->seats[at + 1];
     p->seats[at] = s;
 }
 
-struct core_placer *core_placer_new(const struct core *c)
+struct core_placer *core_placer_new(const struct core_call *call)
 {
+    const struct core *c = call->core;
     struct core_placer *p = mem_zalloc(sizeof *p);
     u32 *racks = mem_zalloc_array(c->node_count + 1, sizeof *racks);
     u32 rack_count = core_rack_numbers(c, racks);
@@ -57,11 +86,11 @@ struct core_placer *core_placer_new(const struct core *c)
         if (n->state != CORE_UP) continue;
         struct seat *s = &p->all[p->count];
         *s = (struct seat){.node = n, .rack = racks[i], .replicas = n->replicas};
+        s->is_unreachable = is_listed(call->cmd->unreachable, n->id);
         p->racks += !p->rack_used[s->rack];
         p->rack_used[s->rack] = 1;
         u32 at = p->count++;
-        for (; at > 0 && p->seats[at - 1]->replicas > s->replicas; at--)
-            p->seats[at] = p->seats[at - 1];
+        for (; at > 0 && sorts_after(p->seats[at - 1], s); at--) p->seats[at] = p->seats[at - 1];
         p->seats[at] = s;
     }
     memset(p->rack_used, 0, rack_count * sizeof *p->rack_used);
@@ -76,6 +105,7 @@ void core_placer_rotate(struct core_placer *p, u32 by)
 
 static bool leads_before(const struct seat *a, const struct seat *b)
 {
+    if (a->is_unreachable != b->is_unreachable) return b->is_unreachable;
     return a->firsts != b->firsts ? a->firsts < b->firsts : a->rank < b->rank;
 }
 
@@ -88,13 +118,14 @@ void core_placer_free(struct core_placer *p)
 }
 
 /* The place in the order of the best one: in the least used rack, and there the emptiest. */
-static u32 best_seat(const struct core_placer *p, u32 chosen)
+static u32 best_seat(const struct core_placer *p, u32 chosen, bool needs_reachable)
 {
     u32 best = p->count, best_used = UINT32_MAX;
 
     for (u32 i = 0; i < p->count; i++) {
         const struct seat *s = p->seats[i];
         u32 used = p->rack_used[s->rack];
+        if (s->is_unreachable && needs_reachable && best < p->count) break;
         if (s->taken || used >= best_used) continue;
         best = i;
         best_used = used;
@@ -110,7 +141,7 @@ u32 core_placer_next(struct core_placer *p, u32 want, struct core_node **out)
 
     assert(want <= CORE_VOTERS_MAX);
     while (count < want) {
-        u32 at = best_seat(p, count);
+        u32 at = best_seat(p, count, count <= want / 2);
         if (at == p->count) break;
         struct seat *s = p->seats[at];
         s->taken = true;
