@@ -258,7 +258,7 @@ static bool visit(struct kafka_fetch *fetch, struct fetch_partition *p)
     struct fetch_progress *at = &p->progress;
     struct kafka_topic topic = find_topic(call, p);
 
-    if (topic.error == KAFKA_INVALID_TOPIC_EXCEPTION) {
+    if (topic.is_internal) {
         visit_internal(p);
         return false;
     }

@@ -8,8 +8,9 @@
 static struct kafka_topic with_records(const struct core_keyspace *k)
 {
     if (kafka_listed_is_internal(k))
-        return (struct kafka_topic){.error = KAFKA_INVALID_TOPIC_EXCEPTION};
-    return (struct kafka_topic){k, k ? KAFKA_NONE : KAFKA_UNKNOWN_TOPIC_OR_PARTITION};
+        return (struct kafka_topic){.error = KAFKA_INVALID_TOPIC_EXCEPTION, .is_internal = true};
+    return (struct kafka_topic){.keyspace = k,
+                                .error = k ? KAFKA_NONE : KAFKA_UNKNOWN_TOPIC_OR_PARTITION};
 }
 
 struct kafka_topic kafka_topic_named(struct kafka_call *call, enum kafka_operation op, str name)

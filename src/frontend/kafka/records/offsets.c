@@ -71,7 +71,7 @@ static void list_offsets(struct kafka_call *call, const struct kafka_list_offset
         const struct core_part *p;
 
         result->partition_index = one->partition_index;
-        if (topic.error == KAFKA_INVALID_TOPIC_EXCEPTION) {
+        if (topic.is_internal) {
             list_internal_offset(call, one->timestamp, result);
             continue;
         }

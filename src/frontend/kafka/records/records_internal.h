@@ -13,9 +13,10 @@
 struct kafka_topic {
     const struct core_keyspace *keyspace; /* borrowed from the map; NULL with an error */
     enum kafka_error error;
+    bool is_internal; /* the empty topic of listed.h; `error` is the answer to a write */
 };
 
-/* Both check the client's right to `op`. KAFKA_INVALID_TOPIC_EXCEPTION: the internal topic. */
+/* Both check the client's right to `op`. */
 struct kafka_topic kafka_topic_named(struct kafka_call *call, enum kafka_operation op, str name);
 struct kafka_topic kafka_topic_with_id(struct kafka_call *call, enum kafka_operation op,
                                        struct kafka_uuid id);
