@@ -240,6 +240,7 @@ static u32 throttle(struct kafka_call *call)
 static void encode(struct kafka_call *call, struct buf *out)
 {
     if (!call->internal.is_bare) {
+        buf_reserve(out, call->expected_bytes);
         kafka_encode_response(&call->internal.header, call->response, out);
         return;
     }

@@ -88,7 +88,8 @@ struct kafka_call {
 
     /* For quotas. */
     size_t request_bytes;
-    size_t record_bytes; /* produced or fetched */
+    size_t record_bytes;   /* produced or fetched */
+    size_t expected_bytes; /* of a large response, so that encoding it does not grow the buffer */
     nanos began_at;
 
     struct kafka_call_internal internal;

@@ -2,7 +2,8 @@
 #include "frontend/kafka/records/fetch.h"
 #include "wire/kafka/batch.h"
 
-#define ZSTD_SINCE 10 /* a version of Fetch */
+#define ZSTD_SINCE      10  /* a version of Fetch */
+#define PARTITION_BYTES 128 /* an estimate of what a partition adds to its records in a response */
 
 static bool has_zstd(str batches)
 {
@@ -112,6 +113,7 @@ void fetch_respond(struct kafka_fetch *fetch)
         describe(call, listed[i], &data[i]);
     }
     response->session_id = s->id;
+    call->expected_bytes = call->record_bytes + (size_t)count * PARTITION_BYTES;
     rotate(s);
     kafka_respond(call);
     fetch_free_records(fetch); /* the connection has a copy */
