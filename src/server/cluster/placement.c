@@ -344,6 +344,7 @@ static void carry_out_part(struct cluster *c, const struct core_part *p)
         if (stands_in) placement_look_again(c, c->now + LOOK_AGAIN);
         gone |= row && m && !stands_in && row->replica < m->replica;
         if (MUTANT(old_map_carried_out)) gone = row && !has_replica(p, row->replica);
+        if (!gone) h->gone_at = 0; /* of an earlier replica on this node */
         bool is_needed = gone && (!core_part_traits(map_newest(c->map), p)->has_leader
                                       ? h->gateway && !gateway_may_leave(h->gateway)
                                       : !h->retiring && binds_followers(c, h));

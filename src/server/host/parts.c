@@ -182,12 +182,12 @@ void parts_forget(struct parts *ps, struct partition *h)
     partition_free(ps, h);
 }
 
-/* A replica that its group has not taken yet has heard of nobody: the map may have. */
+/* A replica that its group has not added yet, or has removed, hears no leader: the map may know one. */
 node_id partition_leader(const struct partition *h)
 {
     if (UNLIKELY(h->lodging.at != NULL)) return h->lodging.state.leader;
     node_id leader = h->part ? part_leader(h->part) : 0;
-    bool is_stranger = !h->part || raft_config(part_raft(h->part))->count == 0;
+    bool is_stranger = !h->part || h->gone_at || raft_config(part_raft(h->part))->count == 0;
 
     return leader || !is_stranger ? leader : h->leader_hint;
 }
