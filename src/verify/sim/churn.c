@@ -368,8 +368,12 @@ static bool all_serve(const struct world *w, const struct core *map, u32 level)
     u32 count;
     const struct core_node *const *nodes = core_nodes(map, &count);
 
-    for (u32 i = 0; i < w->nodes; i++)
-        if (w->hosts[i]->config.level_max) return false;
+    for (u32 i = 0; i < w->nodes; i++) {
+        const struct host *h = w->hosts[i];
+        if (h->config.level_max) return false;
+        /* The older program is still stopping, and the map may show an earlier start of the newer. */
+        if (h->up && h->node && node_self(h->node)->config.level_max) return false;
+    }
     for (u32 i = 0; i < count; i++)
         if (nodes[i]->state != CORE_REMOVED && nodes[i]->version_max < level) return false;
     return true;
