@@ -571,6 +571,14 @@ bool faults_lose_disks(const struct world *w)
 bool faults_skew_clocks(const struct world *w) { return w->faults->enabled[row_named("skew")]; }
 
 u64 faults_wall_error_us(const struct world *w) { return w->faults->wall_error_us; }
+
+/* A log that is ahead runs a twentieth slower than the monotonic clock (algorithms/clock/pace.h). */
+u64 faults_log_gain_ppm(const struct world *w)
+{
+    if (!faults_skew_clocks(w) && !w->faults->enabled[row_named("drift")]) return 0;
+    return DRIFT_PPM_MAX + (faults_skew_clocks(w) ? SKEW_PPM_MAX : SLEW_PPM_MAX) - 1000000 / 20;
+}
+
 static bool parts_clocks(const struct world *w) { return w->options->past && w->seed % 4 == 0; }
 bool faults_clocks_are_bound(const struct world *w) { return w->options->past ? w->seed % 8 != 0 : !w->swarm; }
 

@@ -44,5 +44,7 @@ bool faults_skew_clocks(const struct world *w);
 
 /* Upper bound of every wall clock's distance from the world's time, in microseconds, with all steps. */
 u64 faults_wall_error_us(const struct world *w);
+/* How much faster than real time a log's time may run, under a leader with a fast monotonic clock. */
+u64 faults_log_gain_ppm(const struct world *w);
 /* False: with --past the operator lets writes go however far clocks differ, and they differ by much. */
 bool faults_clocks_are_bound(const struct world *w);

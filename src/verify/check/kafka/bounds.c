@@ -42,7 +42,7 @@ static bool has_expired(const struct kafka_checker *k, const struct kafka_bounds
 
     return retention &&
            (record == KAFKA_NO_INDEX || k->history->records.at[record].timestamp + retention <=
-                                            seen->returned + k->options->clock_slack);
+                                            latest_log_time(k, seen->returned));
 }
 
 /* The start offset has risen from `old_start`. If the size explains one offset, it explains all

@@ -7,6 +7,7 @@
 
 struct kafka_check_options {
     nanos clock_slack; /* by how much wrong clocks may shorten a retention or a session */
+    u64 log_gain_ppm;  /* how much faster than real time a log's time may run */
     /* The shorter of the session and the rebalance timeout. 0: a deposed coordinator may have
      * answered heartbeats, so ownership in time is not checked. */
     nanos member_timeout;

@@ -88,7 +88,7 @@ static void on_missed(struct gaps *g, const struct kafka_read *r, i64 offset, u3
     if (!is_superseded && !sent->is_tombstone)
         kafka_checker_fail(k, g->log, "offset %lld, the last value of key %u, is gone at %.3f s",
                            (long long)offset, sent->key, seconds_of(r->returned));
-    else if (!is_superseded && expires_at > r->returned + k->options->clock_slack)
+    else if (!is_superseded && expires_at > latest_log_time(k, r->returned))
         kafka_checker_fail(k, g->log,
                            "the tombstone at offset %lld is gone at %.3f s, before %.3f s",
                            (long long)offset, seconds_of(r->returned), seconds_of(expires_at));

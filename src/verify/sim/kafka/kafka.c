@@ -200,6 +200,7 @@ void sim_kafka_check(struct world *w, struct findings *findings, u64 coverage[KA
     bool trusts_leases = !may_be_stale(w, NANOS_NEVER, 0, w->now);
     const struct kafka_check_options options = {
         .clock_slack = 2 * faults_wall_error_us(w) * 1000 + DRIFT_SLACK,
+        .log_gain_ppm = faults_log_gain_ppm(w),
         .member_timeout = trusts_leases ? SIM_MEMBER_TIMEOUT_MS * NANOS_MS : 0};
 
     kafka_check(&w->kafka->history, &options, findings, coverage);
