@@ -66,6 +66,11 @@ def static(cluster, name):
         new.begin_sync()
         same(new.end().assignment, old.id.encode(), "the successor's assignment")
         same((old.heartbeat(), old.commit(1)), (Error.FENCED_INSTANCE_ID,) * 2)
+    successors[0] = unaware = Classic(cluster, name, "a")
+    unaware.begin_join(version=8)
+    unaware.end_join()
+    same((unaware.joined.leader == unaware.id, unaware.joined.members), (False, []),
+         "a leader that does not know skip_assignment")
     same([m.heartbeat() for m in successors], [Error.NONE] * 2)
     same(Classic(cluster, name, "b").leave(), Error.NONE, "a removal by instance id")
     same(successors[0].heartbeat(), Error.REBALANCE_IN_PROGRESS)

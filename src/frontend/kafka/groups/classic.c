@@ -2,8 +2,9 @@
  * SyncGroup read their result until it is there. Nothing is lost if such a call ends early. */
 #include "frontend/kafka/groups/groups_internal.h"
 
-#define ID_REQUIRED_SINCE   4
-#define LEAVE_BATCHED_SINCE 3
+#define ID_REQUIRED_SINCE     4
+#define LEAVE_BATCHED_SINCE   3
+#define SKIP_ASSIGNMENT_SINCE 9
 
 void kafka_release_classic(struct kafka_call *call)
 {
@@ -65,7 +66,10 @@ static void on_join_result(struct kafka_call *call, void *context, const struct 
         response->leader = g.leader;
         /* KIP-814: a static leader has restarted, and the group keeps its assignment. */
         response->skip_assignment = g.phase == COORDINATOR_STABLE && str_equal(g.leader, s->member);
-        list_members(call, a.reply.body, g.protocol);
+        if (response->skip_assignment && call->version < SKIP_ASSIGNMENT_SINCE)
+            response->leader = STR("former-leader"); /* only a follower does not assign */
+        else
+            list_members(call, a.reply.body, g.protocol);
     }
     end_join(call, a.error);
 }
