@@ -43,7 +43,7 @@ enum coordinator_phase coordinator_consumer_phase(const struct group *g)
 
 struct step { /* a member's next record, and the sets that it borrows */
     struct coordinator_member next;
-    struct buf assigned, revoking, wanted, free;
+    struct buf assigned, revoking, wanted, free, gained;
 };
 
 static bool is_held(const struct group *g, const struct coordinator_partition *p)
@@ -77,7 +77,10 @@ static void reconcile(const struct coordinator_call *call, struct step *step)
     m->revoking_us = m->revoking.len ? call->time_us : 0;
     if (m->revoking.len) return;
 
-    if (m->epoch != g->is.assignment_epoch) m->previous_epoch = m->epoch;
+    if (m->epoch != g->is.assignment_epoch) {
+        m->previous_epoch = m->epoch;
+        m->gained = STR("");
+    }
     m->epoch = g->is.assignment_epoch;
     str wanted = coordinator_set_subtract(m->target, m->assigned, &step->wanted);
     for (u32 i = 0; i < coordinator_set_count(wanted); i++) {
@@ -86,6 +89,7 @@ static void reconcile(const struct coordinator_call *call, struct step *step)
             buf_append(&step->free, p, sizeof *p);
     }
     m->assigned = coordinator_set_union(m->assigned, buf_str(&step->free), &step->wanted);
+    m->gained = coordinator_set_union(m->gained, buf_str(&step->free), &step->gained);
 }
 
 /* ---- Heartbeats ---- */
@@ -228,6 +232,7 @@ static enum coordinator_status advance(struct coordinator_call *call, struct mem
     buf_done(&step.revoking);
     buf_done(&step.wanted);
     buf_done(&step.free);
+    buf_done(&step.gained);
     if (changes && !call->is_write) return COORDINATOR_NEEDS_WRITE;
 
     if (g->epoch != g->assignment_epoch || !is_settled(g, &m->is))

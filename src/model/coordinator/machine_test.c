@@ -220,10 +220,20 @@ TEST(consumer, moves_a_partition_when_its_owner_has_released_it)
     CHECK(reconcile_all(f, c, 2));
     CHECK_EQ(__builtin_popcount(c[0].owned), 2);
     CHECK_EQ(c[0].owned ^ c[1].owned, 0xf);
-    CHECK_EQ(commit(f, &old, 2), COORDINATOR_STALE_EPOCH);
+    for (u32 p = 0; p < 4; p++)
+        CHECK_EQ(commit_with(f, &old, p, 2, STR("")),
+                 c[0].owned & BIT(p) ? COORDINATOR_OK : COORDINATOR_STALE_EPOCH);
     CHECK_EQ(consumer_heartbeat(f, &old), COORDINATOR_FENCED_EPOCH);
     old.owned = c[0].owned; /* it has only missed a response */
     CHECK_EQ(consumer_heartbeat(f, &old), COORDINATOR_OK);
+
+    old = c[0];
+    CHECK_EQ(leave(f, &c[1]), COORDINATOR_OK);
+    CHECK(reconcile_all(f, c, 1));
+    CHECK_EQ(c[0].owned, 0xf);
+    for (u32 p = 0; p < 4; p++) /* in the old epoch, two of them had another owner */
+        CHECK_EQ(commit_with(f, &old, p, 3, STR("")),
+                 old.owned & BIT(p) ? COORDINATOR_OK : COORDINATOR_STALE_EPOCH);
     fixture_free(f);
 }
 

@@ -15,15 +15,33 @@ static enum coordinator_status check_classic(const struct coordinator_call *call
     return g->phase == COORDINATOR_SYNCING ? COORDINATOR_REBALANCING : COORDINATOR_OK;
 }
 
+/* KIP-1251: a commit may cross the heartbeat that raises the member's epoch. */
+static bool commits_kept_partitions(const struct coordinator_request *r,
+                                    const struct coordinator_member *m)
+{
+    struct coordinator_offset o;
+
+    if (r->kind != COORDINATOR_COMMIT || r->epoch <= 0 || r->epoch != m->previous_epoch)
+        return false;
+    for (struct reader offsets = reader_of(r->commit.offsets);
+         coordinator_offset_next(&offsets, &o);) {
+        bool holds = coordinator_set_has(m->assigned, &o.partition) ||
+                     coordinator_set_has(m->revoking, &o.partition);
+        if (!holds || coordinator_set_has(m->gained, &o.partition)) return false;
+    }
+    return true;
+}
+
 static enum coordinator_status check_consumer(const struct coordinator_call *call)
 {
     struct member *m;
     enum coordinator_status status = coordinator_identify(call, COORDINATOR_CONSUMER, &m);
 
     if (status) return status;
-    if (m->is.epoch == COORDINATOR_EPOCH_AWAY || call->request->epoch != m->is.epoch)
-        return COORDINATOR_STALE_EPOCH;
-    return COORDINATOR_OK;
+    if (m->is.epoch == COORDINATOR_EPOCH_AWAY) return COORDINATOR_STALE_EPOCH;
+    bool is_current = call->request->epoch == m->is.epoch ||
+                      commits_kept_partitions(call->request, &m->is);
+    return is_current ? COORDINATOR_OK : COORDINATOR_STALE_EPOCH;
 }
 
 /* A client that is no member may commit only while the group has none. */

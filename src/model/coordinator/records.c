@@ -40,6 +40,7 @@ static void member_fields(struct codec c, struct coordinator_member *m)
     codec_set(c, &m->target);
     codec_set(c, &m->assigned);
     codec_set(c, &m->revoking);
+    codec_set(c, &m->gained);
 }
 
 static void offset_fields(struct codec c, struct coordinator_offset *o)

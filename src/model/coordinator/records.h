@@ -54,12 +54,13 @@ struct coordinator_member {
     str protocols;   /* pairs of name and metadata, in the member's order of preference */
     str assignment;
 
-    /* KIP-848. The last three are sets of partitions. */
+    /* KIP-848. The last four are sets of partitions. */
     i32 previous_epoch;
     u64 revoking_us; /* when it was told to revoke */
     str rack, assignor;
     str topics, regex; /* the subscription; `topics` is a list of names */
     str target, assigned, revoking;
+    str gained; /* assigned to it in its present epoch */
 };
 
 struct coordinator_offset {
