@@ -3,6 +3,7 @@
 import re
 import struct
 import tempfile
+from contextlib import closing
 from pathlib import Path
 
 from helpers import equal, produce_fields, produced, started
@@ -10,6 +11,7 @@ from helpers import equal, produce_fields, produced, started
 from lib.cluster import ROOT
 from lib.kafka import KafkaCluster
 from lib.kafka_wire import APIS, Codec, Error, Reader
+from lib.proxy import Proxies, isolate
 from lib.report import expect, wait_until
 
 
@@ -94,6 +96,56 @@ def failover(directory):
                    == Error.LEADER_NOT_AVAILABLE, "a cut-off node calls no topic unknown")
 
 
+class ProxiedCluster(KafkaCluster):
+    def kafka_port(self, node):
+        return super().kafka_port(node) + 50  # the proxies have the usual ports
+
+
+def cut_links(directory):
+    cluster = ProxiedCluster(tempfile.mkdtemp(dir=directory))
+    with cluster, closing(Proxies(cluster)) as net:
+        cluster.start()
+        cluster.create_topic("t", 3)
+        first, second, third = cluster.nodes
+
+        def hears(node):
+            return [n["id"] for n in node.ask("/v1/nodes")["nodes"] if n["alive"]]
+
+        isolate(net, third, [first])
+        for node in first, third:
+            wait_until(lambda node=node: len(hears(node)) == 2, "one link is cut")
+            wait_until(lambda node=node: all(
+                p.leader_id > 0 for p in cluster.topic_metadata("t", node).partitions),
+                f"node {node.id} names all leaders")
+
+        def sends_client_away():
+            with cluster.connect(third) as c:
+                brokers = c.call("Metadata", 12, topics=[{"name": "t"}]).brokers
+                try:
+                    c.call("ApiVersions", 0)
+                except OSError:
+                    return [b.node_id for b in brokers]
+            return None
+
+        isolate(net, third, [second])
+        equal(wait_until(sends_client_away, "the connection is closed", 0.1), [1, 2, 3], "brokers")
+
+
+def lost_disk(directory):
+    with started(directory, nodes=3) as cluster:
+        cluster.create_topic("t", replicas=1)
+        lost = cluster.partition_leader("t")
+        lost.kill9()
+        lost.wipe()
+        cluster.start()
+        for node in cluster.nodes:
+            def is_offline(node=node):
+                p = cluster.topic_metadata("t", node).partitions[0]
+                return (p.leader_id, p.isr_nodes) == (-1, [])
+
+            wait_until(is_offline, f"node {node.id} names no leader", 0.1)
+
+
 def forwarding(directory):
     with KafkaCluster(tempfile.mkdtemp(dir=directory)) as cluster:
         broker, other = cluster.node(1), cluster.node(3)
@@ -116,5 +168,7 @@ CASES = [
     ("ApiVersions gives the reference's table, also for an unknown version", versions),
     ("Metadata finds topics by name and id in each version, and creates one on use", topics),
     ("Metadata follows the death of a leader and of a quorum", failover),
+    ("Metadata names leaders beyond a cut link; a cut-off broker sends clients away", cut_links),
+    ("Metadata names no leader for a partition that has lost its only disk", lost_disk),
     ("a broker forwards to a leader that has no listener", forwarding),
 ]

@@ -2,25 +2,64 @@
 #include "frontend/kafka/brokers.h"
 
 #include "model/core/topics.h"
+#include "server/peers/gossip.h"
 #include "server/peers/peers.h"
 #include "server/self/address.h"
 
+#define SILENT_AFTER (2 * NANOS_SEC)
+
 static node_id self_id(const struct kafka_frontend *f) { return f->self->config.self; }
+
+static bool is_alive_by_gossip(struct kafka_frontend *f, node_id node)
+{
+    struct gossip_view view = {0};
+
+    if (node_gossip(f->node)) gossip_view(node_gossip(f->node), node, &view);
+    return view.state == SWIM_ALIVE;
+}
+
+static struct kafka_peer peer_of(struct kafka_frontend *f, node_id node)
+{
+    if (node == self_id(f)) return (struct kafka_peer){node, .is_heard = true, .is_alive = true};
+    if (f->living.seen_at != f->self->now) {
+        struct peer_view peers[NODE_MEMBERS_MAX];
+        f->living.seen_at = f->self->now;
+        f->living.count = peers_view(node_peers(f->node), peers, NODE_MEMBERS_MAX);
+        for (u32 i = 0; i < f->living.count; i++)
+            f->living.peers[i] = (struct kafka_peer){
+                .id = peers[i].id,
+                .is_heard = peers[i].alive,
+                .is_alive = peers[i].alive || is_alive_by_gossip(f, peers[i].id),
+                .is_silent = !peers[i].alive && peers[i].silent >= SILENT_AFTER};
+    }
+    for (u32 i = 0; i < f->living.count; i++)
+        if (f->living.peers[i].id == node) return f->living.peers[i];
+    return (struct kafka_peer){.id = node};
+}
 
 bool kafka_node_is_alive(struct kafka_frontend *f, node_id node)
 {
-    if (node == self_id(f)) return true;
-    if (f->living.seen_at != f->self->now) {
-        struct peer_view peers[NODE_MEMBERS_MAX];
-        u32 count = peers_view(node_peers(f->node), peers, NODE_MEMBERS_MAX);
-        f->living.seen_at = f->self->now;
-        f->living.count = 0;
-        for (u32 i = 0; i < count; i++)
-            if (peers[i].alive) f->living.peers[f->living.count++] = peers[i].id;
+    return peer_of(f, node).is_alive;
+}
+
+bool kafka_node_is_down(struct kafka_frontend *f, node_id node)
+{
+    struct kafka_peer peer = peer_of(f, node);
+
+    return peer.is_silent && !peer.is_alive;
+}
+
+bool kafka_is_cut_off(struct kafka_frontend *f)
+{
+    const struct core_part *metadata = core_part(kafka_map(f), CORE_GROUP);
+    u32 voters = 0, silent = 0;
+
+    for (u32 i = 0; metadata && i < metadata->member_count; i++) {
+        if (metadata->members[i].role != CORE_VOTER) continue;
+        voters++;
+        silent += peer_of(f, metadata->members[i].node).is_silent;
     }
-    for (u32 i = 0; i < f->living.count; i++)
-        if (f->living.peers[i] == node) return true;
-    return false;
+    return silent && voters - silent <= voters / 2;
 }
 
 /* ---- brokers ---- */
@@ -65,11 +104,12 @@ bool kafka_find_broker(struct kafka_call *call, node_id node, struct kafka_broke
 u32 kafka_living_brokers(struct kafka_call *call, struct kafka_broker **out)
 {
     u32 count, living = 0;
+    bool is_cut_off = kafka_is_cut_off(call->frontend);
     const struct core_node *const *nodes = core_nodes(kafka_map(call->frontend), &count);
 
     *out = kafka_alloc(call, count, sizeof **out);
     for (u32 i = 0; i < count; i++)
-        if (kafka_node_is_alive(call->frontend, nodes[i]->id))
+        if (is_cut_off || kafka_node_is_alive(call->frontend, nodes[i]->id))
             living += kafka_find_broker(call, nodes[i]->id, &(*out)[living]);
     return living;
 }
@@ -97,14 +137,35 @@ str kafka_cluster_id(struct kafka_call *call)
 
 /* ---- partitions ---- */
 
+/* NULL: the node has no replica, or has had its disk replaced. */
+static const struct core_member *intact_member(struct kafka_frontend *f, const struct core_part *p,
+                                               node_id node)
+{
+    for (u32 i = 0; i < p->member_count; i++)
+        if (p->members[i].node == node && !core_member_is_lost(kafka_map(f), &p->members[i]))
+            return &p->members[i];
+    return NULL;
+}
+
+/* A replica that knows no leader contradicts the map only if this node hears the map's leader. */
+static node_id leader_node(struct kafka_frontend *f, const struct core_part *p,
+                           const struct partition *local, u64 term)
+{
+    node_id mapped = core_part_leader_node(p);
+
+    if (term && term >= p->leader_term) {
+        node_id leader = partition_leader(local);
+        if (leader || term > p->leader_term || peer_of(f, mapped).is_heard) return leader;
+    }
+    return intact_member(f, p, mapped) ? mapped : 0;
+}
+
 struct kafka_leader kafka_leader_of(struct kafka_frontend *f, const struct core_part *p)
 {
     const struct partition *local = parts_way(node_parts(f->node), p->id);
     u64 term = local ? partition_term(local) : 0;
-    bool is_local_newer = term && term >= p->leader_term;
 
-    return (struct kafka_leader){.node = is_local_newer ? partition_leader(local)
-                                                        : core_part_leader_node(p),
+    return (struct kafka_leader){.node = leader_node(f, p, local, term),
                                  .epoch = (i32)u64_min(u64_max(term, p->leader_term), INT32_MAX)};
 }
 
@@ -122,13 +183,6 @@ node_id kafka_broker_of(struct kafka_frontend *f, const struct core_part *p)
     return 0;
 }
 
-static bool is_voter(const struct core_part *p, node_id node)
-{
-    for (u32 i = 0; i < p->member_count; i++)
-        if (p->members[i].node == node && p->members[i].role == CORE_VOTER) return true;
-    return false;
-}
-
 struct kafka_placement kafka_placement_of(struct kafka_call *call, const struct core_part *p)
 {
     struct kafka_frontend *f = call->frontend;
@@ -144,10 +198,11 @@ struct kafka_placement kafka_placement_of(struct kafka_call *call, const struct 
                                   .offline = lists + 2 * count};
 
     for (size_t i = 0; i < count; i++) {
+        const struct core_member *m = intact_member(f, p, nodes[i]);
         out.replicas[out.replica_count++] = (i32)nodes[i];
         if (!kafka_node_is_alive(f, nodes[i]))
             out.offline[out.offline_count++] = (i32)nodes[i];
-        else if (is_voter(p, nodes[i]))
+        else if (m && m->role == CORE_VOTER)
             out.in_sync[out.in_sync_count++] = (i32)nodes[i];
     }
     return out;

@@ -11,9 +11,15 @@ struct kafka_broker {
 
 /* False: the node has no Kafka listener, or is removed. */
 bool kafka_find_broker(struct kafka_call *call, node_id node, struct kafka_broker *out);
-/* This node, or another that has been heard from lately. */
+/* This node, or another that this node or its peers have heard from lately. */
 bool kafka_node_is_alive(struct kafka_frontend *f, node_id node);
-/* The living brokers by id, in the call's arena. */
+/* Just after this node's start, another may be neither alive nor down. */
+bool kafka_node_is_down(struct kafka_frontend *f, node_id node);
+/* This node hears no majority of the metadata service, so other brokers may know more. Clients keep
+ * asking a broker to which they are connected, so it closes a connection that it cannot serve. */
+bool kafka_is_cut_off(struct kafka_frontend *f);
+/* The living brokers by id, in the call's arena. A node that is cut off lists all brokers, because
+ * clients forget the others. */
 u32 kafka_living_brokers(struct kafka_call *call, struct kafka_broker **out);
 /* This node if it may change topics, or else one that may. */
 i32 kafka_controller_id(struct kafka_frontend *f);
@@ -35,6 +41,7 @@ struct kafka_placement {
     enum kafka_error error; /* KAFKA_NONE or KAFKA_LEADER_NOT_AVAILABLE */
     i32 leader_id, leader_epoch;
     u32 replica_count, in_sync_count, offline_count;
-    i32 *replicas, *in_sync, *offline; /* in the call's arena. In sync: the living voters */
+    i32 *replicas, *in_sync,
+        *offline; /* in the call's arena. In sync: living voters with their disks */
 };
 struct kafka_placement kafka_placement_of(struct kafka_call *call, const struct core_part *p);

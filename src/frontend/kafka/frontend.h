@@ -82,7 +82,12 @@ struct kafka_frontend {
     struct { /* brokers.c: computed once in an iteration */
         nanos seen_at;
         u32 count;
-        node_id peers[NODE_MEMBERS_MAX];
+        struct kafka_peer {
+            node_id id;
+            bool is_heard;  /* by this node, lately */
+            bool is_alive;  /* heard by this node, or by others according to gossip */
+            bool is_silent; /* not heard, although this node has been running for long enough */
+        } peers[NODE_MEMBERS_MAX];
     } living;
     char address[NODE_HOST_MAX + 8]; /* brokers.c: this node's, until the map has it */
 };

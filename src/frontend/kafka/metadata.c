@@ -158,6 +158,19 @@ static void describe_named(struct kafka_call *call)
     }
 }
 
+static bool has_only_foreign_partitions(const struct kafka_metadata_response *response, i32 self)
+{
+    bool has_any = false;
+
+    for (u32 i = 0; i < response->topics.count; i++) {
+        const struct kafka_metadata_response_topic *topic = &response->topics.at[i];
+        has_any |= topic->partitions.count || topic->error_code == KAFKA_LEADER_NOT_AVAILABLE;
+        for (u32 p = 0; p < topic->partitions.count; p++)
+            if (topic->partitions.at[p].leader_id == self) return false;
+    }
+    return has_any;
+}
+
 void kafka_handle_metadata(struct kafka_call *call)
 {
     const struct kafka_metadata_request *request = call->request;
@@ -183,5 +196,8 @@ void kafka_handle_metadata(struct kafka_call *call)
         describe_all(call);
     else
         describe_named(call);
+    if (kafka_is_cut_off(call->frontend) &&
+        has_only_foreign_partitions(response, (i32)call->frontend->self->config.self))
+        kafka_close_after(call);
     kafka_respond(call);
 }

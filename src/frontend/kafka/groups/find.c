@@ -60,6 +60,9 @@ static void attempt(struct kafka_call *call, void *context)
         kafka_sleep_until(call, now + PAUSE, attempt, s);
         return;
     }
+    if (kafka_is_cut_off(call->frontend) &&
+        (node_id)s->broker.id != call->frontend->self->config.self)
+        kafka_close_after(call);
     response->coordinators = s->results;
     if (call->version < BATCHED_SINCE) {
         response->error_code = s->results.at->error_code;
