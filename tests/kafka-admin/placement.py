@@ -81,6 +81,10 @@ def nodes_down(cluster):
     for partition in cluster.topic_metadata("around").partitions:
         expect(not {4, 5} <= set(partition.replica_nodes), f"no majority is up: {partition}")
         cluster.produce("around", partition.partition_index, ["written"])
+    wait_until(lambda: all(n["silent-ms"] >= 2000 for n in cluster.ask("/v1/nodes")["nodes"][3:]),
+               "node 1 takes two nodes for down", 0.1)
+    has_error(create(cluster, "stuck", assignments=assignments([1, 4, 5])),
+              Error.INVALID_REPLICA_ASSIGNMENT)
 
 
 NODES_DOWN = ("placement: a new topic avoids the nodes that are down", nodes_down)

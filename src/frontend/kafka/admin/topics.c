@@ -1,8 +1,24 @@
 /* CreateTopics, DeleteTopics and CreatePartitions. Each topic of a request is a change of its own. */
 #include "frontend/kafka/admin/admin_internal.h"
+#include "frontend/kafka/brokers.h"
 #include "frontend/kafka/listed.h"
 
 #define KAFKA_DEFAULT (-1) /* as a number of partitions or replicas */
+
+/* A partition whose majority is down would have no leader, and could not be moved either. */
+static bool add_new_partition(struct kafka_admin_item item, struct kafka_i32_array nodes, u32 each,
+                              struct buf *assignment)
+{
+    u32 down = 0;
+
+    if (!kafka_admin_add_nodes(item, nodes, each, assignment)) return false;
+    for (u32 i = 0; i < nodes.count; i++)
+        down += kafka_node_is_down(item.call->frontend, (u32)nodes.at[i]);
+    return nodes.count - down > nodes.count / 2 ||
+           kafka_admin_fail(item, KAFKA_INVALID_REPLICA_ASSIGNMENT,
+                            "a new partition needs a majority of its nodes, and %u of %u are down",
+                            down, nodes.count);
+}
 
 static void fail_repeated(struct kafka_admin_item item)
 {
@@ -30,7 +46,7 @@ static bool take_assignments(struct kafka_admin_item item, const struct kafka_cr
         by_index[index] = t->assignments.at[i].broker_ids;
     }
     for (u32 i = 0; i < count; i++)
-        if (!kafka_admin_add_nodes(item, by_index[i], by_index[0].count, assignment)) return false;
+        if (!add_new_partition(item, by_index[i], by_index[0].count, assignment)) return false;
     return true;
 }
 
@@ -197,8 +213,8 @@ static bool take_growth(struct kafka_admin_item item, const struct kafka_create_
                                 "the request adds %u partitions and has assignments for %u",
                                 change->partitions - topic->part_count, t->assignments.count);
     for (u32 i = 0; i < t->assignments.count; i++)
-        if (!kafka_admin_add_nodes(item, t->assignments.at[i].broker_ids,
-                                   t->assignments.at[0].broker_ids.count, assignment))
+        if (!add_new_partition(item, t->assignments.at[i].broker_ids,
+                               t->assignments.at[0].broker_ids.count, assignment))
             return false;
     change->assignment = buf_str(assignment);
     change->if_changed = topic->changed; /* the assignments are for these partition numbers */
