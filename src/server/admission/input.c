@@ -51,8 +51,8 @@ static void grant_step(struct admission_conn *c)
     in->limit += next_step(c);
     /* Assume that the parser's memory keeps growing in proportion to the input. */
     count_granted(c, progress_of(c).parser_bytes * in->limit / in->len);
-    /* Allocate once: pages cost nothing until they are written. */
-    buf_reserve(in, c->input.wanted - in->len);
+    /* No more than was granted: in huge pages, or in a reused chunk, unwritten bytes are resident. */
+    buf_reserve(in, in->limit - size_min(in->len, in->limit));
 }
 
 /* Incomplete requests are cheap to send, so an unknown client may not start one in the reserve. */
