@@ -23,8 +23,13 @@ def listen(node: Node) -> None:
 
 
 def add_user(cluster: Cluster) -> None:
-    with cluster.node(1).client() as client:
-        client.must("ACL", "SETUSER", USER, "on", f">{PASSWORD}", "~*", "&*", "+@all")
+    """Only nodes of the metadata service change users, and one of four founders leaves it."""
+    def is_added_at(node: Node) -> bool:
+        with node.client() as client:
+            return client.call("ACL", "SETUSER", USER, "on", f">{PASSWORD}", "~*", "&*",
+                               "+@all") == "OK"
+
+    wait_until(lambda: any(map(is_added_at, cluster.nodes)), "a node adds the user")
 
 
 def connect(node: Node) -> Connection:
