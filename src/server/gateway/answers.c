@@ -109,7 +109,7 @@ static bool is_outdated(const struct gateway_request *r, const struct gateway_re
 /* "Not done" ends a request only if no earlier send of it may be in a log; else the leader is asked again, until it is known or
  * the time is up. */
 static enum move move_of(struct gateway *g, struct gateway_request *r, const struct part_answer *a,
-                         const struct gateway_reply *reply)
+                         node_id from, const struct gateway_reply *reply)
 {
     bool certain = !gateway_is_write(r) || !r->in_log_maybe;
 
@@ -117,7 +117,7 @@ static enum move move_of(struct gateway *g, struct gateway_request *r, const str
     case PART_DONE:
     case PART_TOLD:
         if (is_outdated(r, reply)) return ASK_AGAIN;
-        if (gateway_order_is_ahead(r, a->hlc)) return REFUSE_TOKEN;
+        if (gateway_order_is_ahead(r, a->hlc, from == g->target)) return REFUSE_TOKEN;
         return wait_is_over(g, r, reply->outcome.number) ? ANSWER : ASK_AGAIN;
     case PART_WOKEN: return ANSWER;
     case PART_OVERLOADED: return r->kind == GATEWAY_BLOCK ? REFUSE_LIMIT : ASK_AGAIN;
@@ -191,7 +191,7 @@ static void settle(struct gateway *g, const struct part_answer *a, node_id from)
     bool limited = status == PART_OVERLOADED ||
                    status == PART_EXPIRED; /* the reply may name a limit */
     r->limit = limited ? limit_find(a->reply) : LIMIT_NONE;
-    switch (move_of(g, r, a, &reply)) {
+    switch (move_of(g, r, a, from, &reply)) {
     case ANSWER:
         gateway_order_note_seen(r, a->hlc);
         gateway_complete(g, r, &reply);

@@ -96,6 +96,7 @@ struct gateway_request { /* embedded in the door's own request object, which mus
     nanos asked_at; /* here */
     nanos sent_at;  /* to it */
     u64 floor;      /* the hlc its state must have reached */
+    u64 seen_hlc;   /* of its order, when it was last sent */
     u64 session;    /* with `keeps`: the one under which it was sent; 0: there was none */
     enum limit_id limit; /* that its latest refusal named */
     struct call *call;   /* where each replica has a log of its own: copies.c */

@@ -100,8 +100,9 @@ void gateway_order_name_call(struct gateway *g, struct gateway_request *r);
 /* It is sent, and it is not any more. */
 void gateway_order_leave(struct gateway_request *r);
 void gateway_order_return(struct gateway_request *r);
-/* Has the connection seen more than the leader's answer, of this hybrid time, knows? */
-bool gateway_order_is_ahead(const struct gateway_request *r, u64 hlc);
+/* Has the connection seen a later state than this answer? For the leader's answer only the time of
+ * sending counts, because replies to later requests may have overtaken it. */
+bool gateway_order_is_ahead(const struct gateway_request *r, u64 hlc, bool is_leader);
 void gateway_order_note_seen(struct gateway_request *r, u64 hlc);
 
 /* --- blocked.c: clients that wait for something to take --- */

@@ -216,6 +216,24 @@ TEST(gateway, a_state_that_the_leader_does_not_have_is_no_older_answer)
     world_close();
 }
 
+TEST(gateway, a_later_reply_that_overtakes_a_session_read_does_not_fail_it)
+{
+    struct gateway_order order = {0};
+    struct op first, read, last;
+
+    world_open();
+    submit(&first, GATEWAY_WRITE, "session", &order);
+    submit(&read, GATEWAY_READ, "session", &order);
+    submit(&last, GATEWAY_WRITE, "session", &order);
+    turn(0);
+    CHECK_EQ(w.count, 3);
+    answer(&w.asked[2], PART_DONE, 20, "+3");
+    answer(&w.asked[0], PART_DONE, 10, "+1");
+    answer(&w.asked[1], PART_DONE, 10, "+2");
+    CHECK(read.done == 1 && !read.failed && strcmp(read.reply, "+2") == 0);
+    world_close();
+}
+
 TEST(gateway, a_replica_elsewhere_that_is_silent_is_left_for_the_leader)
 {
     struct op a;
@@ -412,6 +430,7 @@ TEST_MAIN(RUN(gateway, asks_the_leader_or_a_replica_by_the_level),
           RUN(gateway, what_a_replica_cannot_answer_the_leader_is_asked_as_the_leader),
           RUN(gateway, a_leader_that_refuses_it_then_is_given_time),
           RUN(gateway, a_state_that_the_leader_does_not_have_is_no_older_answer),
+          RUN(gateway, a_later_reply_that_overtakes_a_session_read_does_not_fail_it),
           RUN(gateway, a_replica_elsewhere_that_is_silent_is_left_for_the_leader),
           RUN(gateway, a_replica_that_was_given_up_does_not_speak_for_the_leader),
           RUN(gateway, a_stale_replica_is_the_error_only_if_the_leader_is_silent),

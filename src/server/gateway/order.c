@@ -6,6 +6,7 @@ void gateway_order_leave(struct gateway_request *r)
 {
     if (!r->order) return;
     r->order->flying++;
+    r->seen_hlc = r->order->seen_hlc;
     if (r->at && !level_is_orderless(r->level)) {
         r->counted = true;
         r->order->near++;
@@ -110,10 +111,11 @@ bool gateway_order_is_broken(const struct gateway_request *r)
            r->order->last_write != r->after;
 }
 
-bool gateway_order_is_ahead(const struct gateway_request *r, u64 hlc)
+bool gateway_order_is_ahead(const struct gateway_request *r, u64 hlc, bool is_leader)
 {
     bool reads = !gateway_is_write(r); /* what was done is not told to have failed */
-    return reads && r->order && level_has_memory(r->level) && !r->at && hlc < r->order->seen_hlc;
+    if (!reads || !r->order || !level_has_memory(r->level) || r->at) return false;
+    return hlc < (is_leader ? r->seen_hlc : r->order->seen_hlc);
 }
 
 void gateway_order_note_seen(struct gateway_request *r, u64 hlc)
