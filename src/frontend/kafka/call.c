@@ -297,8 +297,6 @@ void kafka_disconnect(struct kafka_call *call, const char *why)
     kafka_call_cancel(call);
 }
 
-void kafka_close_after(struct kafka_call *call) { kafka_conn_drain(call->conn); }
-
 void kafka_calls_free_ended(struct kafka_frontend *f)
 {
     for (struct list *at; (at = list_first(&f->ended));) {

@@ -113,8 +113,6 @@ void kafka_finish(struct kafka_call *call); /* without a response: acks=0, or a 
 /* The protocol has no error for this request: close the connection after the earlier responses.
  * `why` is logged. */
 void kafka_disconnect(struct kafka_call *call, const char *why);
-/* Starts no further request of the connection, and closes it after the responses under way. */
-void kafka_close_after(struct kafka_call *call);
 
 /* Later requests of this API on this connection may start now. Call it once the writes are
  * submitted: the writes of a connection to one partition are applied in the order of submission. */

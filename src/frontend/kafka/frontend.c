@@ -14,6 +14,11 @@
 
 const struct core *kafka_map(struct kafka_frontend *f) { return routes_map(f->routes); }
 
+bool kafka_map_may_be_old(struct kafka_frontend *f)
+{
+    return routes_map_is_awaited(f->routes) || cluster_unready_reason(node_cluster(f->node));
+}
+
 static struct kafka_conn *conn_at(struct list *link)
 {
     return CONTAINER_OF(link, struct kafka_conn, admission.link);

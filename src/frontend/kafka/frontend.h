@@ -140,6 +140,8 @@ struct kafka_call_internal {
 /* The cluster map, borrowed until the handler or callback returns. NULL: this node has none yet.
  * A handler never starts without one. */
 const struct core *kafka_map(struct kafka_frontend *f);
+/* This node knows no metadata leader, or has not caught up with it since its start. */
+bool kafka_map_may_be_old(struct kafka_frontend *f);
 
 /* Closes the connection once the responses to the requests so far are sent. */
 void kafka_conn_drain(struct kafka_conn *c);

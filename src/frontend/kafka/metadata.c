@@ -52,11 +52,11 @@ static void describe_all(struct kafka_call *call)
 
 /* ---- the topics that a request names ---- */
 
-/* A node that hears of no metadata leader may have an old map. It must not call a topic unknown,
- * because consumers would give up its partitions. */
+/* A node whose map may be old must not call a topic unknown, because consumers would give up its
+ * partitions. */
 static enum kafka_error missing(struct kafka_call *call, enum kafka_error unknown)
 {
-    return routes_map_is_awaited(call->frontend->routes) ? KAFKA_LEADER_NOT_AVAILABLE : unknown;
+    return kafka_map_may_be_old(call->frontend) ? KAFKA_LEADER_NOT_AVAILABLE : unknown;
 }
 
 static enum kafka_error describe_by_name(struct kafka_call *call, str name,
@@ -198,6 +198,6 @@ void kafka_handle_metadata(struct kafka_call *call)
         describe_named(call);
     if (kafka_is_cut_off(call->frontend) &&
         has_only_foreign_partitions(response, (i32)call->frontend->self->config.self))
-        kafka_close_after(call);
+        kafka_conn_drain(call->conn);
     kafka_respond(call);
 }

@@ -63,7 +63,7 @@ bool kafka_admin_check(struct kafka_admin_item item, const struct core_topic_cha
                                                        reason);
     bool newer_map_may_allow = refusal == CORE_TOPIC_NEEDS_LEVEL || refusal == CORE_TOPIC_UNKNOWN;
 
-    if (newer_map_may_allow && routes_map_is_awaited(item.call->frontend->routes))
+    if (newer_map_may_allow && kafka_map_may_be_old(item.call->frontend))
         return kafka_admin_fail(item, kafka_admin_error_of(CORE_TOPIC_STALE),
                                 "this broker's cluster map may be out of date: try again");
     return !refusal ||

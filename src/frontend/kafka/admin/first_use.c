@@ -87,6 +87,7 @@ static enum kafka_error create(struct kafka_frontend *f, const struct core_topic
     struct buf reason = {0};
     enum core_topic_refusal refusal = core_topic_check(kafka_map(f), change, &reason);
 
+    if (refusal == CORE_TOPIC_NEEDS_LEVEL && kafka_map_may_be_old(f)) refusal = CORE_TOPIC_STALE;
     if (refusal == CORE_TOPIC_NEEDS_LEVEL || refusal == CORE_TOPIC_AT_LIMIT)
         warn(f, buf_str(&reason));
     buf_done(&reason);

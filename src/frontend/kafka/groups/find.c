@@ -62,7 +62,7 @@ static void attempt(struct kafka_call *call, void *context)
     }
     if (kafka_is_cut_off(call->frontend) &&
         (node_id)s->broker.id != call->frontend->self->config.self)
-        kafka_close_after(call);
+        kafka_conn_drain(call->conn);
     response->coordinators = s->results;
     if (call->version < BATCHED_SINCE) {
         response->error_code = s->results.at->error_code;

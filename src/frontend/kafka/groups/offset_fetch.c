@@ -57,9 +57,8 @@ static enum kafka_error list_topic(struct kafka_call *call,
         result->partitions.at[i] = no_offset(index, error);
         if (k) buf_append(wanted, &p, sizeof p);
     }
-    return is_unknown && routes_map_is_awaited(call->frontend->routes)
-               ? KAFKA_COORDINATOR_LOAD_IN_PROGRESS
-               : KAFKA_NONE;
+    return is_unknown && kafka_map_may_be_old(call->frontend) ? KAFKA_COORDINATOR_LOAD_IN_PROGRESS
+                                                              : KAFKA_NONE;
 }
 
 static void fill_topic(struct kafka_call *call, struct found found, topic_result *topic)
