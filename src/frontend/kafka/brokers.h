@@ -41,7 +41,7 @@ struct kafka_placement {
     enum kafka_error error; /* KAFKA_NONE or KAFKA_LEADER_NOT_AVAILABLE */
     i32 leader_id, leader_epoch;
     u32 replica_count, in_sync_count, offline_count;
-    i32 *replicas, *in_sync,
-        *offline; /* in the call's arena. In sync: living voters with their disks */
+    /* In the call's arena. In sync: the living voters whose disks were not replaced. */
+    i32 *replicas, *in_sync, *offline;
 };
 struct kafka_placement kafka_placement_of(struct kafka_call *call, const struct core_part *p);
