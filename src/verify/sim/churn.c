@@ -251,6 +251,7 @@ static void empty(struct world *w, struct host *h)
 {
     disk_wipe(h->disk);
     engine_wipe(h->engine);
+    engine_drop_copy(h->engine, COPY_OF_ROWS); /* the machine becomes another node, which refuses these */
     observe_wiped(w, h);
 }
 

@@ -127,9 +127,15 @@ void engine_free(struct engine *e)
     mem_free(e);
 }
 
-void engine_copy(struct engine *e, enum engine_copy which)
+void engine_drop_copy(struct engine *e, enum engine_copy which)
 {
     if (e->copies[which]) kvs_image_free(e->copies[which]);
+    e->copies[which] = NULL;
+}
+
+void engine_copy(struct engine *e, enum engine_copy which)
+{
+    engine_drop_copy(e, which);
     e->copies[which] = kvs_image_copy(e->image);
 }
 

@@ -16,6 +16,7 @@ void engine_wipe(struct engine *e);
 /* Keep the rows as they are now; and, while the host is down, be as they were then. */
 enum engine_copy { COPY_OF_ROWS, COPY_OF_ALL, ENGINE_COPIES };
 void engine_copy(struct engine *e, enum engine_copy which);
+void engine_drop_copy(struct engine *e, enum engine_copy which);
 bool engine_has_copy(const struct engine *e, enum engine_copy which);
 void engine_go_back(struct engine *e, enum engine_copy which);
 bool engine_damage(struct engine *e, u64 chance); /* kvs_image_damage */
