@@ -79,13 +79,15 @@ static void check_past(struct signed_ledger *l, const char *key, u64 at, u64 fro
     struct ledger_text text;
     struct buf file = {0};
     struct proof p;
+    char expected[24];
 
     CHECK_OK(
         ledger_prove(l->f.machine, &(struct ledger_question){.key = str_of(key), .at = at}, &file));
     CHECK_EQ(proof_read(buf_str(&file), &p), PROOF_HOLDS);
     CHECK(ledger_text_read(p.past.is_named ? p.past.row : p.row, &text));
     CHECK_EQ(text.batch, from);
-    CHECK(text.is_there && atoll((const char *)text.text.at) == (long long)from);
+    snprintf(expected, sizeof expected, "%llu", (unsigned long long)from);
+    CHECK(text.is_there && str_equal(text.text, str_of(expected)));
     buf_done(&file);
 }
 
