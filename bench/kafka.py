@@ -117,15 +117,23 @@ def backlog(size: int, options: Options) -> tuple[str, int]:
     return f"backlog-{size}", int(options.backlog * 2**20 / size)
 
 
-def consume(size: int, side: Side, options: Options) -> Figures:
-    """The rate leaves out the time that the consumer needs to join its group."""
-    topic, count = backlog(size, options)
+def read_whole(side: Side, topic: str, count: int) -> float:
+    """Returns the seconds, without the time that the consumer needs to join its group."""
     output = side.tool("ConsumerPerformance", "--topic", topic, "--num-records", count,
                        "--group", f"bench-{time.monotonic_ns()}", "--timeout", 60_000)
     names, values = (line.split(", ") for line in output.splitlines()[-2:])
     row = dict(zip(names, values, strict=True))
     expect(int(row["data.consumed.in.nMsg"]) == count, f"{side.name}: not {count} in {output}")
-    return {"rate": float(row["fetch.nMsg.sec"])}
+    return count / float(row["fetch.nMsg.sec"])
+
+
+def consume(size: int, side: Side, options: Options) -> Figures:
+    """One pass takes under a second, which is too short to compare two sides."""
+    topic, count = backlog(size, options)
+    passes: list[float] = []
+    while sum(passes) < options.seconds:
+        passes.append(read_whole(side, topic, count))
+    return {"rate": count * len(passes) / sum(passes)}
 
 
 def latency(side: Side, options: Options) -> Figures:
@@ -207,7 +215,7 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("rows", nargs="*", default=every, help=f"some of: {' '.join(every)}")
     parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--warm-up", type=int, default=2, help="rounds that are not counted")
+    parser.add_argument("--warm-up", type=int, default=4, help="rounds that are not counted")
     parser.add_argument("--seconds", type=float, default=3, help="of one measurement")
     parser.add_argument("--backlog", type=float, default=200, help="MiB that a consumer reads")
     parser.add_argument("--memory", type=int, default=256, help="Quorate's --memory, in MiB")
