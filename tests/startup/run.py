@@ -6,6 +6,7 @@ import os
 import re
 import sys
 import threading
+from functools import partial
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, http_get
@@ -86,7 +87,18 @@ def admin_routes(node):
     return listed
 
 
-def write_checkpoint(node):
+def applied(node):
+    return {group["id"]: group["applied"] for group in node.ask("/v1/local")["groups"]}
+
+
+def has_applied(node, target):
+    return all(index >= target.get(group, 0) for group, index in applied(node).items())
+
+
+def write_checkpoint(cluster, node):
+    """A ready node may have its map from another node, while its own replica is still empty."""
+    for target in [applied(other) for other in cluster.nodes]:
+        wait_until(partial(has_applied, node, target), "the node has applied as much as the others")
     with node.client() as client:
         wait_until(lambda: "started" in str(client.call("BGREWRITEAOF")), "a checkpoint begins")
         wait_until(lambda: b"aof_rewrite_in_progress:0" in client.must("INFO", "persistence"),
@@ -97,7 +109,7 @@ def routes_answer_without_a_map(directory):
     with Cluster(os.path.join(directory, "routes")) as cluster:
         cluster.start()
         node = cluster.node(1)
-        write_checkpoint(node)  # without any map, a node knows no users and refuses most routes
+        write_checkpoint(cluster, node)  # without any map, a node refuses most routes
         cluster.make_keyspace("shop", "partitions=hash:2")
         cluster.make_keyspace("carts", "consistency=eventual")
         wait_until(lambda: node.ask("/v1/keyspaces/carts"), "node 1 knows both keyspaces")
