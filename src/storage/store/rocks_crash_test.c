@@ -70,7 +70,9 @@ static u64 read_generation(struct kvs *k)
     for (k->ops->iter_seek(i, STR("row")); k->ops->iter_valid(i); k->ops->iter_next(i)) {
         str key = k->ops->iter_key(i);
         CHECK_EQ(get_u64(k->ops->iter_value(i).at), generation);
-        CHECK(is_in(generation, strtoull((const char *)key.at + 3, NULL, 10)));
+        u64 row = 0;
+        for (size_t at = 3; at < key.len; at++) row = row * 10 + (u64)(key.at[at] - '0');
+        CHECK(is_in(generation, row));
         count++;
     }
     CHECK_OK(k->ops->iter_error(i));
