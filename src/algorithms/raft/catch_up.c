@@ -36,10 +36,24 @@ u64 catch_up_load_from(const struct raft *r, u32 slot)
     const struct tail *t = p->loaded;
 
     if (!catch_up_is_needed(r, slot)) return 0;
-    if (!knows_term(t, p->next - 1)) return p->next - 1; /* an APPEND names the term of this one */
+    if (!knows_term(t, p->next - 1)) /* an APPEND names the term of this one */
+        return p->compacted_match.index == p->next - 1 ? p->next : p->next - 1;
     u64 unsent = tail_bytes_between(t, p->next - 1, t->last.index);
     bool has_enough = t->last.index >= r->tail.base.index || unsent >= r->options.append_bytes_max;
     return has_enough ? 0 : t->last.index + 1;
+}
+
+/* The host retains nothing for a peer that is up to date, so the peer's last entry may be gone from
+ * the disk when the peer falls behind. */
+void catch_up_before_compaction(struct raft *r, u64 upto)
+{
+    if (r->election.role != RAFT_LEADER) return;
+    for (u32 slot = 0; slot < r->membership.count; slot++) {
+        struct progress *p = &r->leading.peers[slot];
+        if (p->match < upto && knows_term(&r->tail, p->match))
+            p->compacted_match = (struct log_pos){.index = p->match,
+                                                  .term = tail_term_at(&r->tail, p->match)};
+    }
 }
 
 void catch_up_on_loaded(struct raft *r, const struct raft_event *ev)
@@ -53,7 +67,9 @@ void catch_up_on_loaded(struct raft *r, const struct raft_event *ev)
     if (!p->loaded || p->loaded->last.index + 1 != ev->entries[0].pos.index) {
         progress_unload(p);
         p->loaded = mem_alloc(sizeof *p->loaded);
-        tail_init(p->loaded, ev->entries[i++].pos);
+        bool follows_match = p->compacted_match.index &&
+                             p->compacted_match.index + 1 == ev->entries[0].pos.index;
+        tail_init(p->loaded, follows_match ? p->compacted_match : ev->entries[i++].pos);
     }
     for (; i < ev->count; i++) tail_append(p->loaded, &ev->entries[i]);
 

@@ -66,6 +66,20 @@ TEST(catch_up, sends_loaded_entries_and_then_the_tail)
     fixture_done(&f);
 }
 
+TEST(catch_up, does_not_read_the_last_entry_that_the_peer_has_acknowledged)
+{
+    struct fixture f = with_log("1/1 1/2 1/3 1/4 1/5");
+
+    become_settled_leader(&f);
+    accepted(&f, "1/2", 3);
+    CHECK_OK(step(&f, (struct raft_event){.kind = RAFT_COMPACT, .index = 6, .stored_from = 1}));
+    receive(&f, refusal(3, &f, "1/5", "1/3"));
+    CHECK_EQ(load_from(&f), 4);
+    loaded(&f, "1/4 1/5 2/6", 1);
+    check_sent(&f, "1/3", 3);
+    fixture_done(&f);
+}
+
 TEST(catch_up, a_lost_message_is_found_by_a_heartbeat_and_sent_again_without_a_read)
 {
     struct fixture f = leader_with_log_on_disk(1);
@@ -136,6 +150,7 @@ TEST(catch_up, nothing_is_read_for_a_silent_peer)
 }
 
 TEST_MAIN(RUN(catch_up, sends_loaded_entries_and_then_the_tail),
+          RUN(catch_up, does_not_read_the_last_entry_that_the_peer_has_acknowledged),
           RUN(catch_up, a_lost_message_is_found_by_a_heartbeat_and_sent_again_without_a_read),
           RUN(catch_up, a_restarted_peer_is_probed_at_the_end_of_its_log_and_not_at_its_checkpoint),
           RUN(catch_up, a_conflict_is_resolved_from_the_commit_index_of_the_peer),

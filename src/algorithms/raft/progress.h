@@ -4,7 +4,7 @@
  * snapshot. Arithmetic only: when to change state is replicate.c's and snapshot.c's decision. */
 #pragma once
 
-#include "base/types.h"
+#include "algorithms/raft/raft.h"
 
 struct tail;
 
@@ -53,6 +53,7 @@ struct progress {
     } catching_up;
 
     struct tail *loaded; /* owned, or NULL: entries that the host has read back for it (catch_up.c) */
+    struct log_pos compacted_match; /* `match` when it left the tail: that entry need not be read back */
 
     struct inflight *ring; /* owned. REPLICATE: sent and not acknowledged, oldest first */
     u32 ring_max, ring_cap, ring_head, ring_count; /* cap grows up to max */

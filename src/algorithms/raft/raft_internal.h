@@ -311,6 +311,7 @@ bool catch_up_is_needed(const struct raft *r, u32 slot);
 /* The tail, or what was loaded for this peer: the one that has the term of `prev`. NULL: neither has. */
 const struct tail *catch_up_log_at(const struct raft *r, const struct progress *p, u64 prev);
 u64 catch_up_load_from(const struct raft *r, u32 slot);
+void catch_up_before_compaction(struct raft *r, u64 upto);
 void catch_up_on_loaded(struct raft *r, const struct raft_event *ev);
 void catch_up_trim(struct raft *r, u32 slot); /* before sending: the messages of a step borrow entries */
 

@@ -122,6 +122,7 @@ void snapshot_on_compact(struct raft *r, const struct raft_event *ev)
     u64 upto = u64_min(ev->index, r->marks.applied); /* the rest is not in any snapshot */
     r->stored_from = ev->stored_from;
     if (!tail_has(&r->tail, upto)) return;
+    catch_up_before_compaction(r, upto);
     membership_compact(r, upto);
     tail_compact(&r->tail, upto);
 }

@@ -114,12 +114,23 @@ static void report(struct part *p, const struct loader *l, const struct batch *b
     log_step_or_fail(p, &ev);
 }
 
+static void note_unreadable(struct part *p, u64 index, err why)
+{
+    char line[160];
+
+    p->catch_up.unreadable = u64_max(p->catch_up.unreadable, index);
+    snprintf(line, sizeof line,
+             "an entry cannot be read back for a catch-up part=%" PRIu64 " index=%" PRIu64 ": %s",
+             p->options.id, index, why ? err_text(why) : "its log file is not retained");
+    p->host.log(p->host.context, LOG_INFO, line);
+}
+
 static void start_read(struct part *p, struct loader *l, u64 from)
 {
     l->from = from;
     l->job = wal_reader_begin(p->wal, l->reader, from);
     if (!l->job) {
-        p->catch_up.unreadable = u64_max(p->catch_up.unreadable, from);
+        note_unreadable(p, from, OK);
         report(p, l, &(struct batch){0});
         return;
     }
@@ -141,8 +152,8 @@ static void finish_read(struct part *p, struct loader *l)
     struct batch b = {0};
 
     l->job = NULL;
-    if (wal_reader_end(p->wal, l->reader, add_entry, &b))
-        p->catch_up.unreadable = u64_max(p->catch_up.unreadable, l->from + b.count);
+    err failed = wal_reader_end(p->wal, l->reader, add_entry, &b);
+    if (failed) note_unreadable(p, l->from + b.count, failed);
     p->stats.entries_read_back += b.count;
     report(p, l, &b);
     for (u32 i = 0; i < b.count; i++) rcbuf_unref(b.entries[i].data);
