@@ -29,6 +29,8 @@ COMPUTING = ["unit", "tidy", "sim", "instructions", "fuzz", "mutants", "portable
 # These start early in `make test-all`, or they would be left to run alone at the end.
 LONGEST = ["redis-tcl", "kubernetes", "etcd-compat", "package", "ops", "programs", "clients",
            "libraries", "ring"]
+# Outside programs with a short time limit of their own. They run last, on an idle machine.
+ALONE = ["kafka-self-test"]
 
 COUNTS = re.compile(r"(\d+) passed, (\d+) failed, (\d+) skipped")
 FAILURE = re.compile(r"^ *(FAILED|violation|replay)|\[  FAILED  \]|Assertion|ERROR: ")
@@ -91,7 +93,7 @@ def run_suite(suite: Suite, env: dict[str, str]) -> Result:
 def run_all(suites: list[Suite], lanes: int, scratch: str) -> list[Result]:
     """Each lane has its own ports (lib/cluster.py): those of a killed node look free to others."""
     computing = deque(suite for suite in suites if suite.name in COMPUTING)
-    waiting = deque(suite for suite in suites if suite.name not in COMPUTING)
+    waiting = deque(suite for suite in suites if suite.name not in COMPUTING + ALONE)
     results: list[Result] = []
     lock = threading.Lock()
 
@@ -111,6 +113,7 @@ def run_all(suites: list[Suite], lanes: int, scratch: str) -> list[Result]:
         queues = [computing] + [waiting] * lanes
         for worker in [pool.submit(work, lane, queue) for lane, queue in enumerate(queues)]:
             worker.result()
+    work(0, deque(suite for suite in suites if suite.name in ALONE))
     return results
 
 

@@ -17,9 +17,8 @@ import schemas
 import streams
 import verifiable
 
-from lib.cluster import run_limited
-from lib.kafka import cluster_under_test, java, output_of
-from lib.report import WATCHDOG, expect, run
+from lib.kafka import cluster_under_test
+from lib.report import run
 
 
 def is_wanted(claim):
@@ -37,24 +36,11 @@ def started(suite):
         shutil.rmtree(cluster.dir)
 
 
-def client_compatibility(cluster):
-    features = ("offsets-for-times", "cluster-id", "create-topics", "describe-acls",
-                "describe-configs", "idempotent-producer")
-    supported = [word for name in features for word in (f"--{name}-supported", "true")]
-    cluster.create_topic("compatibility")
-    output = output_of(run_limited(java(
-        "ClientCompatibilityTest", "--bootstrap-server", cluster.bootstrap(),
-        "--topic", "compatibility", "--num-cluster-nodes", len(cluster.nodes),
-        "--expect-record-too-large-exception", "false", *supported), 5 * WATCHDOG))
-    expect("SUCCESS" in output, output)
-
-
 def body(suite):
     cases = [(f"{name} produces, consumes, rebalances and commits: {protocol} protocol",
               clients.story, (name, protocol, install))
              for name, protocol, install in clients.CLIENTS]
-    cases += [("ClientCompatibilityTest passes", client_compatibility, ()),
-              ("ConsumerGroupCommand describes, resets and deletes a group", group_tool.check, ()),
+    cases += [("ConsumerGroupCommand describes, resets and deletes a group", group_tool.check, ()),
               ("Streams counts words, and restores its state", streams.word_count, ()),
               (f"VerifiableProducer and VerifiableConsumer go through {verifiable.KILLS} kills",
                verifiable.through_kills, ()),
