@@ -227,6 +227,8 @@ def lost_memory(directory):
         wait_until(recovered, "the group is recovered", every=0.2)
         after = put(cluster, "new", "v")
         expect(JUMP < after <= told + JUMP + 3, f"revision {after} after {told}")
+        wait_until(lambda: all(f"replica healed part={group} " in node.log_since_start()
+                               for node in cluster.nodes), "every replica may vote again")
         cluster.etcd_leader().kill9()
         expect(put(cluster, "new", "w") < 2 * JUMP, "the next leader raised the revision again")
 
