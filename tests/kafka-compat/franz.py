@@ -14,7 +14,6 @@ SOURCES = Path(__file__).resolve().parent / "go"
 MODULE = "github.com/twmb/franz-go"
 USES_A_BROKER = re.compile(r"\b(newTestClient|tmpTopic\w*|testClientOpts|adm)\(")
 BROKER_TESTS = 36
-TRANSACTIONS = {"TestTxnEtl"}  # not run: it does not ask whether the broker has transactions
 # These skip themselves. Any other skip is a failure.
 SKIPS = dict.fromkeys(("TestShareGroup", "TestConsumeRegexShareSkipsInternal", "TestShareGroupETL",
                        "TestShareGroupAckOnClose", "TestShareGroupOffsetsAdmin"),
@@ -46,8 +45,6 @@ def built():
 
 
 def run_test(cluster, name):
-    if name in TRANSACTIONS:
-        raise Skip("transactions are not supported")
     env = os.environ | {"KGO_SEEDS": cluster.bootstrap(), "KGO_TEST_RF": str(len(cluster.nodes)),
                         "KGO_TEST_RECORDS": "10000"}
     done = run_limited([str(built() / "tests"), "-test.v", f"-test.timeout={TIME_LIMIT}s",
@@ -65,7 +62,7 @@ def run_test(cluster, name):
 def broker_tests(suite, cluster):
     """Each test is a case of the suite. ONLY=PATTERN selects among them."""
     names = (built() / "names").read_text().split()
-    expect(len(names) == BROKER_TESTS and TRANSACTIONS | set(SKIPS) <= set(names),
+    expect(len(names) == BROKER_TESTS and set(SKIPS) <= set(names),
            f"franz-go has other broker tests than expected: {names}")
     for name in names:
         if re.search(os.environ.get("ONLY", ""), name):

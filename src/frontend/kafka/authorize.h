@@ -23,7 +23,10 @@
  *   joins, heartbeats, leaves           READ group; DESCRIBE for each topic of an assignment
  *   OffsetCommit                        READ group and READ topic
  *   OffsetFetch                         DESCRIBE group and DESCRIBE topic
- *   DeleteGroups, OffsetDelete          DELETE group; OffsetDelete also READ topic */
+ *   DeleteGroups, OffsetDelete          DELETE group; OffsetDelete also READ topic
+ *   requests of a transaction           WRITE transactional id, beside the right to each topic or group
+ *   DescribeTransactions and the list   DESCRIBE transactional id
+ *   WriteTxnMarkers                     ALTER cluster and DESCRIBE topic */
 #pragma once
 
 #include "security/auth/acl.h"

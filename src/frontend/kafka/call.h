@@ -170,6 +170,15 @@ typedef void (*kafka_step_fn)(struct kafka_call *call, void *context);
 /* `done` runs at `at` or soon after. It may be NULL, for a delay before kafka_then. */
 void kafka_sleep_until(struct kafka_call *call, nanos at, kafka_step_fn done, void *context);
 
+/* A sleep that ends early when `signal` is raised, which its owner does before it frees it.
+ * `signal` may be NULL. */
+struct kafka_signal {
+    struct list waiting;
+};
+void kafka_await(struct kafka_call *call, struct kafka_signal *signal, nanos until,
+                 kafka_step_fn done, void *context);
+void kafka_raise(struct kafka_frontend *f, struct kafka_signal *signal);
+
 /* `run` is called on a worker thread and may use only `context`. If the call ends meanwhile, its
  * arena and the handler's `release` wait for the job. */
 void kafka_run_job(struct kafka_call *call, void (*run)(void *context), kafka_step_fn done,

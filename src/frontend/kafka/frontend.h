@@ -51,6 +51,7 @@ struct kafka_frontend {
     const struct kafka_guard *guard;
     struct kafka_security *security;
     struct kafka_groups *groups;
+    struct kafka_transactions *transactions;
     struct kafka_admin *admin;
     struct kafka_producer_ids *producer_ids;
     struct kafka_fetches *fetches;

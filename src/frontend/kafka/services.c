@@ -4,7 +4,31 @@
 #include "frontend/kafka/listener.h"
 #include "frontend/kafka/records/records.h"
 #include "frontend/kafka/security/service.h"
+#include "frontend/kafka/transactions/transactions.h"
 #include "wire/kafka/messages/data.h"
+
+/* Clients choose among protocols by these levels. They are fixed, so their epoch never changes. */
+static const struct {
+    const char *name;
+    i16 level;
+} features[] = {{"transaction.version", 2}};
+
+static void list_features(struct kafka_call *call, struct kafka_api_versions_response *response)
+{
+    response->supported_features = KAFKA_NEW_ARRAY(&call->arena, supported_feature_key,
+                                                   ARRAY_LEN(features));
+    response->finalized_features = KAFKA_NEW_ARRAY(&call->arena, finalized_feature_key,
+                                                   ARRAY_LEN(features));
+    response->finalized_features_epoch = 1;
+    for (size_t i = 0; i < ARRAY_LEN(features); i++) {
+        str name = str_of(features[i].name);
+        i16 level = features[i].level;
+        response->supported_features.at[i] = (struct kafka_supported_feature_key){name, level,
+                                                                                  level};
+        response->finalized_features.at[i] = (struct kafka_finalized_feature_key){name, level,
+                                                                                  level};
+    }
+}
 
 static void respond_with_versions(struct kafka_call *call)
 {
@@ -18,6 +42,7 @@ static void respond_with_versions(struct kafka_call *call)
         response->api_keys.at[response->api_keys.count++] = (struct kafka_api_version){
             (i16)key, (i16)h->version_min, (i16)h->version_max};
     }
+    list_features(call, response);
     kafka_respond(call);
 }
 
@@ -49,5 +74,6 @@ const struct kafka_service *const kafka_services[] = {
     &kafka_admin_service,
     &kafka_records_service,
     &kafka_groups_service,
+    &kafka_transactions_service,
     NULL,
 };

@@ -17,6 +17,7 @@ void kafka_step_begin(struct kafka_call *call, struct kafka_step *s,
 struct sleep {
     struct kafka_step step;
     struct scheduled timer;
+    struct list in_signal;
     kafka_step_fn done;
     void *context;
 };
@@ -26,17 +27,35 @@ static void free_sleep(struct kafka_step *step)
     struct sleep *s = CONTAINER_OF(step, struct sleep, step);
 
     schedule_remove(&step->call->frontend->timers, &s->timer);
+    list_remove(&s->in_signal);
     mem_free(s);
 }
 
-void kafka_sleep_until(struct kafka_call *call, nanos at, kafka_step_fn done, void *context)
+void kafka_await(struct kafka_call *call, struct kafka_signal *signal, nanos until,
+                 kafka_step_fn done, void *context)
 {
     if (call->internal.has_ended) return;
     struct sleep *s = mem_alloc(sizeof *s);
     *s = (struct sleep){.done = done, .context = context};
     kafka_step_begin(call, &s->step, free_sleep);
     schedule_add(&call->frontend->timers, &s->timer);
-    schedule_wake_at(&call->frontend->timers, &s->timer, at);
+    schedule_wake_at(&call->frontend->timers, &s->timer, until);
+    list_init(&s->in_signal);
+    if (signal) list_push(&signal->waiting, &s->in_signal);
+}
+
+void kafka_sleep_until(struct kafka_call *call, nanos at, kafka_step_fn done, void *context)
+{
+    kafka_await(call, NULL, at, done, context);
+}
+
+void kafka_raise(struct kafka_frontend *f, struct kafka_signal *signal)
+{
+    for (struct list *at; (at = list_first(&signal->waiting));) {
+        list_remove(at);
+        schedule_wake_at(&f->timers, &CONTAINER_OF(at, struct sleep, in_signal)->timer,
+                         f->self->now);
+    }
 }
 
 void kafka_timers_turn(struct kafka_frontend *f)

@@ -52,6 +52,7 @@ enum coordinator_status coordinator_delete(struct coordinator_call *call)
 {
     if (!call->group) return COORDINATOR_NO_GROUP;
     if (call->group->members.count) return COORDINATOR_NOT_EMPTY;
+    coordinator_discard_staged(call->c, call->request->group);
     coordinator_group_delete(call->c, call->group);
     call->group = NULL;
     return COORDINATOR_OK;

@@ -1,5 +1,5 @@
-/* Writes the records of backup.h, and restores each as a commit from outside its group. A restore
- * request is the value of a record. */
+/* Writes the records of backup.h, and restores them. An offset becomes a commit from outside its
+ * group. A restore request is the type of a record and its value. */
 #include "model/coordinator/backup.h"
 
 #include "model/coordinator/coordinator_internal.h"
@@ -14,21 +14,45 @@ static str topic_of(const struct coordinator_offset *offset)
     return str_from(offset->partition.topic, sizeof offset->partition.topic);
 }
 
+static bool read_transaction(str value, struct transaction *out)
+{
+    struct reader r = reader_of(value);
+
+    return transaction_next(&r, out) && !reader_end(&r);
+}
+
+static bool read_staged(str value, struct staged_offsets *out)
+{
+    struct reader r = reader_of(value);
+
+    return staged_offsets_next(&r, out) && !reader_end(&r);
+}
+
 err coordinator_backup_row(const struct machine_backup *b, u32 keyspace, str key, str value,
                            u64 *from, struct buf *out, bool *told)
 {
+    struct backup_row row = {.value = value};
     struct coordinator_offset offset;
+    struct staged_offsets staged;
     str group;
 
     (void)b, (void)keyspace;
+    switch (key.len ? key.at[0] : 0) {
+    case COORDINATOR_ROW_OFFSET:
+        if (!read_value(value, &group, &offset)) return ERR_CORRUPT;
+        row.type = COORDINATOR_RECORD_OFFSET;
+        row.key = topic_of(&offset);
+        break;
+    case COORDINATOR_ROW_STAGED:
+        if (!read_staged(value, &staged)) return ERR_CORRUPT;
+        if (staged.state == TRANSACTION_ONGOING) row.type = COORDINATOR_RECORD_STAGED;
+        break;
+    case COORDINATOR_ROW_TRANSACTION: row.type = COORDINATOR_RECORD_TRANSACTION; break;
+    default: break;
+    }
     *from = 0;
-    *told = key.len && key.at[0] == COORDINATOR_ROW_OFFSET;
-    if (!*told) return OK;
-    if (!read_value(value, &group, &offset)) return ERR_CORRUPT;
-    backup_row_encode(&(struct backup_row){.type = COORDINATOR_RECORD_OFFSET,
-                                           .key = topic_of(&offset),
-                                           .value = value},
-                      out);
+    *told = row.type;
+    if (*told) backup_row_encode(&row, out);
     return OK;
 }
 
@@ -36,11 +60,17 @@ static err inspect(const struct backup_row *row, str previous_key, enum backup_i
 {
     struct coordinator_offset offset;
     str group;
+    bool is_valid;
 
     (void)previous_key;
-    *out = BACKUP_ITEM_OFFSET;
-    bool is_valid = read_value(row->value, &group, &offset) &&
-                    str_equal(row->key, topic_of(&offset));
+    *out = row->type == COORDINATOR_RECORD_OFFSET ? BACKUP_ITEM_OFFSET : BACKUP_ITEM_NONE;
+    if (row->type == COORDINATOR_RECORD_TRANSACTION)
+        is_valid = read_transaction(row->value, &(struct transaction){0});
+    else if (row->type == COORDINATOR_RECORD_STAGED)
+        is_valid = read_staged(row->value, &(struct staged_offsets){0});
+    else
+        is_valid = read_value(row->value, &group, &offset) &&
+                   str_equal(row->key, topic_of(&offset));
     return is_valid ? OK : ERR_MALFORMED;
 }
 
@@ -48,11 +78,37 @@ static err inspect(const struct backup_row *row, str previous_key, enum backup_i
 
 static void *restorer_new(struct restore_sink *sink) { return sink; }
 
+static void keep_restored_topics(const struct restore_sink *sink, str value, struct buf *out)
+{
+    struct staged_offsets staged = {0};
+    struct coordinator_offset offset;
+    struct buf kept = {0};
+
+    (void)read_staged(value, &staged);
+    for (struct reader r = reader_of(staged.offsets); coordinator_offset_next(&r, &offset);)
+        if (restore_sink_has_topic(sink, topic_of(&offset)))
+            coordinator_offset_append(&offset, &kept);
+    staged.offsets = buf_str(&kept);
+    if (kept.len) staged_offsets_append(&staged, out);
+    buf_done(&kept);
+}
+
+/* Staged offsets must be newer than the committed ones that they will replace. */
 static bool restore(void *restorer, const struct backup_row *row)
 {
     struct restore_sink *sink = restorer;
+    bool is_staged = row->type == COORDINATOR_RECORD_STAGED;
+    struct buf request = {0};
 
-    return !restore_sink_has_topic(sink, row->key) || sink->send(sink, 0, row->value);
+    buf_append_u8(&request, row->type);
+    if (is_staged)
+        keep_restored_topics(sink, row->value, &request);
+    else if (row->type != COORDINATOR_RECORD_OFFSET || restore_sink_has_topic(sink, row->key))
+        buf_append_str(&request, row->value);
+    bool ok = request.len == 1 ||
+              ((!is_staged || sink->flush(sink, NULL)) && sink->send(sink, 0, buf_str(&request)));
+    buf_done(&request);
+    return ok;
 }
 
 static bool restore_end(void *restorer)
@@ -66,42 +122,84 @@ static void restorer_free(void *restorer) { (void)restorer; }
 
 /* ---- In the node ---- */
 
+static void add_offset(struct coordinator_offset offset, struct coordinator_request *commit,
+                       struct buf *records)
+{
+    offset.leader_epoch = -1; /* the restored partition has epochs of its own */
+    coordinator_offset_append(&offset, records);
+    commit->commit.offsets = buf_str(records);
+    commit->commit.retention_ms = offset.retention_ms;
+}
+
+/* *out borrows from the request and from `records`. */
+static bool read_request(str request, u64 map_epoch, struct coordinator_request *out,
+                         struct buf *records)
+{
+    struct reader r = reader_of(request);
+    u8 type = reader_u8(&r);
+    str value = reader_str(&r, reader_left(&r));
+    struct coordinator_offset offset;
+    struct staged_offsets staged;
+    struct transaction t;
+
+    *out = (struct coordinator_request){COORDINATOR_COMMIT, .epoch = -1,
+                                        .commit.map_epoch = map_epoch};
+    if (type == COORDINATOR_RECORD_OFFSET && read_value(value, &out->group, &offset)) {
+        add_offset(offset, out, records);
+    } else if (type == COORDINATOR_RECORD_STAGED && read_staged(value, &staged)) {
+        out->kind = COORDINATOR_RESTORE_STAGED;
+        out->group = staged.group;
+        out->commit.producer_id = staged.producer_id;
+        out->commit.serial = staged.serial;
+        for (r = reader_of(staged.offsets); coordinator_offset_next(&r, &offset);)
+            add_offset(offset, out, records);
+    } else if (type == COORDINATOR_RECORD_TRANSACTION && read_transaction(value, &t)) {
+        out->kind = COORDINATOR_RESTORE_TRANSACTION;
+        out->group = t.id;
+        t.map_epoch = map_epoch;
+        transaction_append(&t, records);
+        out->restored = buf_str(records);
+    } else {
+        return false;
+    }
+    return true;
+}
+
 static bool decode(u8 db, str request, const struct restore_policy *policy,
                    struct restore_entry *out, struct buf *reason)
 {
-    struct coordinator_request commit = {.kind = COORDINATOR_COMMIT, .epoch = -1};
-    struct coordinator_offset offset;
-    struct buf record = {0};
+    struct coordinator_request write;
+    struct buf records = {0};
 
-    if (db || !read_value(request, &commit.group, &offset)) {
-        buf_append_text(reason, "the request is not a committed offset");
+    if (!restore_policy_allows_all(policy, reason)) return false;
+    if (db || !read_request(request, policy->map_epoch, &write, &records)) {
+        buf_append_text(reason, "the request is neither a committed offset nor a transaction");
         return false;
     }
-    if (!restore_policy_allows_all(policy, reason)) return false;
-    offset.leader_epoch = -1; /* the restored partition has epochs of its own */
-    coordinator_offset_append(&offset, &record);
-    commit.commit = (struct coordinator_commit){.offsets = buf_str(&record),
-                                                .retention_ms = offset.retention_ms,
-                                                .map_epoch = policy->map_epoch};
     out->place = RESTORE_AT_KEY;
-    out->key = commit.group;
+    out->key = write.group;
     out->is_write = true;
     out->op = ENTRY_COMMAND;
-    coordinator_request_encode(&commit, &out->body);
-    buf_done(&record);
+    coordinator_request_encode(&write, &out->body);
+    buf_done(&records);
     return true;
 }
 
 static enum restore_verdict judge(str request, str bytes, struct buf *reason)
 {
     struct coordinator_reply reply;
-    struct coordinator_offset offset;
-    str group = STR("");
+    struct coordinator_request write;
+    struct buf records = {0};
 
     u8 status = coordinator_reply_decode(bytes, &reply) ? COORDINATOR_MALFORMED : reply.status;
     if (!status) return RESTORE_DONE;
-    (void)read_value(request, &group, &offset);
-    buf_printf(reason, "the offsets of group %.*s are refused: %s", STR_ARG(group),
+    (void)read_request(request, 0, &write, &records);
+    buf_done(&records);
+    buf_printf(reason,
+               write.kind == COORDINATOR_RESTORE_TRANSACTION
+                   ? "transaction %.*s is refused: %s"
+                   : "the offsets of group %.*s are refused: %s",
+               STR_ARG(write.group),
                status == COORDINATOR_FULL || status == COORDINATOR_GROUP_FULL
                    ? "the coordinator is full"
                    : "stop the consumers of that group");
@@ -111,7 +209,8 @@ static enum restore_verdict judge(str request, str bytes, struct buf *reason)
 static const struct restore_model model = {.name = "coordinator", .decode = decode, .judge = judge};
 
 const struct backup_format coordinator_backup_format = {
-    .types = BIT(COORDINATOR_RECORD_OFFSET),
+    .types = BIT(COORDINATOR_RECORD_OFFSET) | BIT(COORDINATOR_RECORD_TRANSACTION) |
+             BIT(COORDINATOR_RECORD_STAGED),
     .inspect = inspect,
     .model = &model,
     .restorer_new = restorer_new,

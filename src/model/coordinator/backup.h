@@ -1,6 +1,8 @@
-/* Committed offsets in a backup. Members are left out: consumers join again after a restore.
+/* Committed offsets and transactions in a backup. Members are left out: consumers join again after a restore.
  *
  *     record 19   key: the topic's id; value: the group's id as a list item, and the offset record
+ *     record 20   no key; a transaction
+ *     record 21   no key; staged offsets that wait for their marker
  *
  * The offsets and the topics are cut at one stamp, so no offset lies beyond the end of its restored
  * partition unless a client committed it that way. */
@@ -8,7 +10,11 @@
 
 #include "replica/machine/backup.h"
 
-#define COORDINATOR_RECORD_OFFSET 19
+enum coordinator_record_type {
+    COORDINATOR_RECORD_OFFSET = 19,
+    COORDINATOR_RECORD_TRANSACTION = 20,
+    COORDINATOR_RECORD_STAGED = 21,
+};
 
 struct machine_backup;
 

@@ -1,7 +1,7 @@
 /* One function lists the fields of a struct, and serves as its encoder and its decoder. */
 #pragma once
 
-#include "model/coordinator/records.h"
+#include "model/coordinator/transaction.h"
 
 struct codec { /* exactly one is set */
     struct buf *out;
@@ -62,4 +62,23 @@ static inline void codec_list(struct codec c, str *field, u32 strings)
     struct reader list = reader_of(*field);
     for (str item; coordinator_list_next(&list, &item);) count++;
     codec_require(c, !list.bad && count % strings == 0);
+}
+
+/* A run of offset records. */
+static inline void codec_offsets(struct codec c, str *field)
+{
+    struct coordinator_offset offset;
+
+    codec_str(c, field);
+    if (!c.in) return;
+    struct reader records = reader_of(*field);
+    while (coordinator_offset_next(&records, &offset))
+        codec_require(c, offset.metadata.len <= COORDINATOR_METADATA_BYTES_MAX);
+    codec_require(c, !records.bad);
+}
+
+static inline void codec_producer(struct codec c, struct transaction_producer *field)
+{
+    CODEC_FIXED(c, field->id);
+    CODEC_FIXED(c, field->epoch);
 }

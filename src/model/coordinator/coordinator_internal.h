@@ -9,7 +9,8 @@
 #include "model/coordinator/request.h"
 #include "replica/machine/machine.h"
 
-#define MICROS_MS 1000ULL
+#define MICROS_MS             1000ULL
+#define COORDINATOR_ROW_BYTES 192 /* what a row counts beside its strings */
 
 struct member {
     struct coordinator_member is; /* borrows from `record` */
@@ -34,6 +35,11 @@ struct group {
     struct list occupied;
 };
 
+struct transaction_row { /* a transaction, or staged offsets */
+    str key, value;
+    struct list unfinished;
+};
+
 struct coordinator {
     struct machine base;
     struct store *store;
@@ -42,11 +48,15 @@ struct coordinator {
 
     struct group **groups; /* sorted by id */
     u32 group_count, group_cap;
-    struct list occupied; /* groups with members or pending members, in no defined order */
+    struct list occupied;          /* groups with members or pending members, in no defined order */
+    struct transaction_row **rows; /* sorted by key, so the transactions are last */
+    u32 row_count, row_cap;
+    struct list unfinished; /* transactions, in no defined order */
     u64 bytes, offset_count;
 
-    u64 restarted_us; /* soft: the log's time jumped, and all timeouts began again */
-    u32 next_to_age;  /* soft: the group whose offsets are looked at next */
+    u64 restarted_us;    /* soft: the log's time jumped, and all timeouts began again */
+    u32 next_to_age;     /* soft: the group whose offsets are looked at next */
+    u32 next_row_to_age; /* soft */
     struct buf key, value;
 };
 
@@ -72,7 +82,9 @@ static inline i32 next_epoch(i32 epoch) { return epoch == INT32_MAX ? 1 : epoch 
 enum coordinator_row {
     COORDINATOR_ROW_GROUP = 'g',
     COORDINATOR_ROW_MEMBER = 'm',
-    COORDINATOR_ROW_OFFSET = 'o'
+    COORDINATOR_ROW_OFFSET = 'o',
+    COORDINATOR_ROW_STAGED = 's',
+    COORDINATOR_ROW_TRANSACTION = 't',
 };
 
 /* The value of a row whose key begins with COORDINATOR_ROW_OFFSET. */
@@ -103,6 +115,10 @@ void coordinator_offsets_delete(struct coordinator *c, struct group *g,
 /* What a record counts towards the limits. */
 u64 coordinator_member_bytes(struct coordinator *c, str group, const struct coordinator_member *is);
 u64 coordinator_offset_bytes(str group, const struct coordinator_offset *is);
+static inline bool coordinator_lacks_room(const struct coordinator *c, u64 bytes)
+{
+    return c->bytes + bytes > COORDINATOR_BYTES_MAX;
+}
 /* May the call's group, which need not exist, grow by so much? */
 enum coordinator_status coordinator_room(const struct coordinator_call *call, u64 bytes);
 /* The same for a member's new record. `old` NULL: it is a further member. */
@@ -145,12 +161,51 @@ enum coordinator_phase coordinator_consumer_phase(const struct group *g);
 
 /* ---- offsets.c ---- */
 
+enum coordinator_status coordinator_check_commit(const struct coordinator_call *call);
+struct group *coordinator_group_for_offsets(struct coordinator_call *call); /* creates it */
 enum coordinator_status coordinator_commit(struct coordinator_call *call);
 enum coordinator_status coordinator_fetch(struct coordinator_call *call);
 enum coordinator_status coordinator_delete_offsets(struct coordinator_call *call);
 enum coordinator_status coordinator_forget_topic(struct coordinator_call *call);
 bool coordinator_group_has_aged(const struct group *g, u64 time_us);
 void coordinator_age_group(struct coordinator *c, struct group *g); /* may delete it */
+
+/* ---- transaction_rows.c: the only file that changes transactions and staged offsets ---- */
+
+bool coordinator_transaction_row_load(struct coordinator *c, str key,
+                                      str value); /* false: corrupt */
+void coordinator_transaction_rows_clear(struct coordinator *c);
+bool coordinator_transaction_row_has_aged(const struct transaction_row *row, u64 time_us);
+void coordinator_transaction_row_age(struct coordinator *c, str key); /* deletes it if it has */
+
+/* What these return borrows from the row. A put may borrow from the row that it replaces. */
+struct transaction coordinator_transaction_of(const struct transaction_row *row);
+u32 coordinator_transaction_place(struct coordinator *c, str id); /* of the first not below id */
+bool coordinator_transaction_find(struct coordinator *c, str id, struct transaction *out);
+void coordinator_transaction_put(struct coordinator *c, const struct transaction *t);
+bool coordinator_staged_find(struct coordinator *c, str group, i64 producer_id,
+                             struct staged_offsets *out);
+/* *at is 0 at first. */
+bool coordinator_staged_next(struct coordinator *c, str group, u32 *at, struct staged_offsets *out);
+void coordinator_staged_put(struct coordinator *c, const struct staged_offsets *s);
+
+/* ---- transactions.c ---- */
+
+enum coordinator_status coordinator_init_producer(struct coordinator_call *call);
+enum coordinator_status coordinator_enlist(struct coordinator_call *call);
+enum coordinator_status coordinator_end_transaction(struct coordinator_call *call);
+enum coordinator_status coordinator_complete_transaction(struct coordinator_call *call);
+enum coordinator_status coordinator_describe_transaction(struct coordinator_call *call);
+enum coordinator_status coordinator_list_transactions(struct coordinator_call *call);
+enum coordinator_status coordinator_restore_transaction(struct coordinator_call *call);
+void coordinator_time_out_transaction(struct coordinator *c, str id, u64 serial);
+
+/* ---- staged.c ---- */
+
+enum coordinator_status coordinator_stage_offsets(struct coordinator_call *call);
+enum coordinator_status coordinator_end_staged(struct coordinator_call *call);
+void coordinator_staged_partitions(struct coordinator *c, str group, struct buf *set);
+void coordinator_discard_staged(struct coordinator *c, str group);
 
 /* ---- admin.c ---- */
 

@@ -28,6 +28,16 @@ static const struct handler {
     [COORDINATOR_DESCRIBE] = {coordinator_describe, READS},
     [COORDINATOR_LIST] = {coordinator_list, READS},
     [COORDINATOR_DELETE] = {coordinator_delete, WRITES},
+    [COORDINATOR_INIT_PRODUCER] = {coordinator_init_producer, WRITES},
+    [COORDINATOR_ENLIST] = {coordinator_enlist, READS | WRITES},
+    [COORDINATOR_END_TRANSACTION] = {coordinator_end_transaction, WRITES},
+    [COORDINATOR_COMPLETE_TRANSACTION] = {coordinator_complete_transaction, WRITES},
+    [COORDINATOR_DESCRIBE_TRANSACTION] = {coordinator_describe_transaction, READS},
+    [COORDINATOR_LIST_TRANSACTIONS] = {coordinator_list_transactions, READS},
+    [COORDINATOR_RESTORE_TRANSACTION] = {coordinator_restore_transaction, WRITES},
+    [COORDINATOR_STAGE_OFFSETS] = {coordinator_stage_offsets, WRITES},
+    [COORDINATOR_END_STAGED] = {coordinator_end_staged, WRITES},
+    [COORDINATOR_RESTORE_STAGED] = {coordinator_stage_offsets, WRITES},
 };
 
 static struct coordinator *mine(const struct machine *base)
@@ -131,7 +141,10 @@ static err read(struct machine *base, const struct entry *e, u64 now_us, u64 see
     return OK;
 }
 
-static bool may_expire(const struct machine *base) { return mine(base)->group_count; }
+static bool may_expire(const struct machine *base)
+{
+    return mine(base)->group_count || mine(base)->row_count;
+}
 
 static void find_maintenance(const struct machine *base, const struct machine_look *look,
                              struct buf *body)
@@ -191,7 +204,7 @@ static u64 bytes(const struct machine *base) { return mine(base)->bytes; }
 static void backup_begin(const struct machine *base, struct buf *state, u64 *rows)
 {
     (void)state;
-    *rows = CONTAINER_OF(base, struct coordinator, base)->offset_count;
+    *rows = mine(base)->offset_count + mine(base)->row_count;
 }
 
 static const struct machine_ops coordinator_ops = {
@@ -220,5 +233,11 @@ struct machine *coordinator_machine_new(struct store *store, u32 keyspace)
     c->store = store;
     c->keyspace = keyspace;
     list_init(&c->occupied);
+    list_init(&c->unfinished);
     return &c->base;
+}
+
+bool coordinator_machine_is_settled(const struct machine *base)
+{
+    return base->ops == &coordinator_ops && list_is_empty(&mine(base)->unfinished);
 }

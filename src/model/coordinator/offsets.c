@@ -12,7 +12,8 @@ static enum coordinator_status check_classic(const struct coordinator_call *call
 
     if (status) return status;
     if (call->request->epoch != g->epoch) return COORDINATOR_WRONG_GENERATION;
-    return g->phase == COORDINATOR_SYNCING ? COORDINATOR_REBALANCING : COORDINATOR_OK;
+    bool waits = g->phase == COORDINATOR_SYNCING && call->request->kind == COORDINATOR_COMMIT;
+    return waits ? COORDINATOR_REBALANCING : COORDINATOR_OK;
 }
 
 /* KIP-1251: a commit may cross the heartbeat that raises the member's epoch. */
@@ -21,7 +22,7 @@ static bool commits_kept_partitions(const struct coordinator_request *r,
 {
     struct coordinator_offset o;
 
-    if (r->kind != COORDINATOR_COMMIT || r->epoch <= 0 || r->epoch != m->previous_epoch)
+    if (r->kind == COORDINATOR_FETCH || r->epoch <= 0 || r->epoch != m->previous_epoch)
         return false;
     for (struct reader offsets = reader_of(r->commit.offsets);
          coordinator_offset_next(&offsets, &o);) {
@@ -44,13 +45,16 @@ static enum coordinator_status check_consumer(const struct coordinator_call *cal
     return is_current ? COORDINATOR_OK : COORDINATOR_STALE_EPOCH;
 }
 
-/* A client that is no member may commit only while the group has none. */
+/* A client that is no member may commit only while the group has none, or in a transaction: older
+ * producers do not name the member, and rely on their transactional id for fencing. */
 static enum coordinator_status check_committer(const struct coordinator_call *call)
 {
     const struct coordinator_request *r = call->request;
     const struct group *g = call->group;
 
     if (r->epoch < 0 && (!g || !g->members.count)) return COORDINATOR_OK;
+    if (r->epoch < 0 && r->kind != COORDINATOR_COMMIT && !r->member.len && !r->instance.len)
+        return COORDINATOR_OK;
     if (!g) return COORDINATOR_NO_GROUP;
     if (MUTANT(group_commit_not_fenced)) return COORDINATOR_OK;
     if (g->is.type == COORDINATOR_CLASSIC) return check_classic(call);
@@ -74,24 +78,35 @@ static u64 growth_by(const struct coordinator_call *call, str offsets)
     return bytes;
 }
 
+enum coordinator_status coordinator_check_commit(const struct coordinator_call *call)
+{
+    enum coordinator_status status = check_committer(call);
+
+    return status ? status : coordinator_room(call, growth_by(call, call->request->commit.offsets));
+}
+
+struct group *coordinator_group_for_offsets(struct coordinator_call *call)
+{
+    if (!call->group)
+        call->group = coordinator_group_put(
+            call->c,
+            &(struct coordinator_group){.id = call->request->group, .phase_us = call->time_us});
+    return call->group;
+}
+
 enum coordinator_status coordinator_commit(struct coordinator_call *call)
 {
     const struct coordinator_commit *commit = &call->request->commit;
     struct reader offsets = reader_of(commit->offsets);
     struct coordinator_offset o;
-    enum coordinator_status status = check_committer(call);
+    enum coordinator_status status = coordinator_check_commit(call);
 
-    if (!status) status = coordinator_room(call, growth_by(call, commit->offsets));
-    if (status || !commit->offsets.len) return status;
-    if (!call->group)
-        call->group = coordinator_group_put(
-            call->c,
-            &(struct coordinator_group){.id = call->request->group, .phase_us = call->time_us});
+    if (status) return status;
     while (coordinator_offset_next(&offsets, &o)) {
         o.committed_us = call->time_us;
         o.retention_ms = commit->retention_ms;
         o.map_epoch = commit->map_epoch;
-        coordinator_offset_put(call->c, call->group, &o);
+        coordinator_offset_put(call->c, coordinator_group_for_offsets(call), &o);
     }
     return COORDINATOR_OK;
 }
@@ -101,6 +116,8 @@ enum coordinator_status coordinator_fetch(struct coordinator_call *call)
     const struct coordinator_request *r = call->request;
     const struct group *g = call->group;
 
+    if (!MUTANT(transaction_staged_offsets_are_stable))
+        coordinator_staged_partitions(call->c, r->group, &call->member);
     if (!g) return COORDINATOR_OK;
     if (g->is.type == COORDINATOR_CONSUMER && r->epoch >= 0) {
         enum coordinator_status status = check_consumer(call);

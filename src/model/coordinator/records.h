@@ -63,6 +63,8 @@ struct coordinator_member {
     str gained; /* assigned to it in its present epoch */
 };
 
+#define COORDINATOR_METADATA_BYTES_MAX 4096
+
 struct coordinator_offset {
     struct coordinator_partition partition;
     i64 offset;

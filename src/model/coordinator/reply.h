@@ -1,5 +1,5 @@
 /* The replies of the coordinator. All have one header; request.h says what follows it. A request
- * that is refused has changed nothing. */
+ * that is refused has changed nothing, except that INIT_PRODUCER aborts an open transaction. */
 #pragma once
 
 #include "model/coordinator/records.h"
@@ -35,6 +35,11 @@ enum coordinator_status {
     COORDINATOR_STALE_EPOCH,
     COORDINATOR_UNRELEASED_INSTANCE,
     COORDINATOR_NEEDS_MEMBER_EPOCH,
+
+    COORDINATOR_UNKNOWN_PRODUCER, /* the transactional id does not exist, or has another producer */
+    COORDINATOR_PRODUCER_FENCED,
+    COORDINATOR_WRONG_STATE,
+    COORDINATOR_COMPLETING, /* the markers of the previous transaction are not all applied */
     COORDINATOR_STATUSES
 };
 

@@ -11,20 +11,9 @@ static void profile_fields(struct codec c, struct coordinator_profile *p)
     CODEC_FIXED(c, p->rebalance_ms);
 }
 
-static bool are_offsets(str records)
-{
-    struct reader r = reader_of(records);
-    struct coordinator_offset offset;
-
-    while (coordinator_offset_next(&r, &offset))
-        if (offset.metadata.len > COORDINATOR_METADATA_BYTES_MAX) return false;
-    return !r.bad;
-}
-
 static void commit_fields(struct codec c, struct coordinator_commit *commit)
 {
-    codec_str(c, &commit->offsets);
-    if (c.in) codec_require(c, are_offsets(commit->offsets));
+    codec_offsets(c, &commit->offsets);
     CODEC_FIXED(c, commit->retention_ms);
     CODEC_FIXED(c, commit->map_epoch);
     codec_bool(c, &commit->has_member_epochs);
@@ -78,6 +67,19 @@ static void assign_fields(struct codec c, struct coordinator_assign *assign)
     if (c.in) codec_require(c, are_targets(assign->targets));
 }
 
+static void transaction_fields(struct codec c, struct coordinator_transaction *t)
+{
+    codec_producer(c, &t->producer);
+    codec_below(c, &t->flags, TRANSACTION_FLAGS_END);
+    CODEC_FIXED(c, t->spare_id);
+    CODEC_FIXED(c, t->timeout_ms);
+    CODEC_FIXED(c, t->retention_ms);
+    CODEC_FIXED(c, t->serial);
+    CODEC_FIXED(c, t->map_epoch);
+    codec_set(c, &t->partitions);
+    codec_str(c, &t->group);
+}
+
 static void request_fields(struct codec c, struct coordinator_request *r)
 {
     codec_str(c, &r->group);
@@ -102,6 +104,19 @@ static void request_fields(struct codec c, struct coordinator_request *r)
     case COORDINATOR_CONSUMER_HEARTBEAT: heartbeat_fields(c, &r->heartbeat); break;
     case COORDINATOR_ASSIGN: assign_fields(c, &r->assign); break;
     case COORDINATOR_LIST: codec_bool(c, &r->with_offsets); break;
+    case COORDINATOR_INIT_PRODUCER:
+    case COORDINATOR_ENLIST:
+    case COORDINATOR_END_TRANSACTION:
+    case COORDINATOR_COMPLETE_TRANSACTION:
+    case COORDINATOR_LIST_TRANSACTIONS:
+    case COORDINATOR_END_STAGED: transaction_fields(c, &r->transaction); break;
+    case COORDINATOR_RESTORE_TRANSACTION: codec_str(c, &r->restored); break;
+    case COORDINATOR_STAGE_OFFSETS:
+    case COORDINATOR_RESTORE_STAGED:
+        commit_fields(c, &r->commit);
+        CODEC_FIXED(c, r->commit.producer_id);
+        CODEC_FIXED(c, r->commit.serial);
+        break;
     default: break;
     }
 }

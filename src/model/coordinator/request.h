@@ -5,23 +5,23 @@
  * No request waits. A frontend that is told COORDINATOR_WAIT repeats the read. */
 #pragma once
 
-#include "model/coordinator/records.h"
+#include "model/coordinator/transaction.h"
 
 #define COORDINATOR_FORMAT 1
 
 /* The limits are rules of applying an entry, so a change needs a format level. */
-#define COORDINATOR_NAME_BYTES_MAX     512 /* ids, and names of protocols */
-#define COORDINATOR_METADATA_BYTES_MAX 4096
-#define COORDINATOR_PROTOCOLS_MAX      16   /* of a member */
-#define COORDINATOR_MEMBERS_MAX        4096 /* of a group */
-#define COORDINATOR_GROUP_BYTES_MAX    (16 * MIB)
-#define COORDINATOR_BYTES_MAX          (64 * MIB) /* of a partition */
+#define COORDINATOR_NAME_BYTES_MAX  512  /* ids, and names of protocols */
+#define COORDINATOR_PROTOCOLS_MAX   16   /* of a member */
+#define COORDINATOR_MEMBERS_MAX     4096 /* of a group */
+#define COORDINATOR_GROUP_BYTES_MAX (16 * MIB)
+#define COORDINATOR_BYTES_MAX       (64 * MIB) /* of a partition */
 
 /* Stored numbers. After the semicolon: what follows the header of a successful reply. */
 enum coordinator_kind {
     /* Offsets. */
     COORDINATOR_COMMIT = 1,         /* write */
-    COORDINATOR_FETCH = 2,          /* read; the offsets that exist, in their order */
+    COORDINATOR_FETCH = 2,          /* read; the offsets that exist, in their order. The reply's
+                                       `member` is the set of partitions with staged offsets */
     COORDINATOR_DELETE_OFFSETS = 3, /* write; refused unless `epoch` is still the group's */
     COORDINATOR_FORGET_TOPIC = 4,   /* write, about all groups */
 
@@ -41,6 +41,21 @@ enum coordinator_kind {
     COORDINATOR_DESCRIBE = 13, /* read; the group and all members */
     COORDINATOR_LIST = 14,     /* read; for each group from `group` on, a coordinator_listed */
     COORDINATOR_DELETE = 15,   /* write */
+
+    /* Transactions. `group` is the transactional id. COORDINATOR_COMPLETING comes with the
+     * transaction too. */
+    COORDINATOR_INIT_PRODUCER = 16,        /* write; the transaction */
+    COORDINATOR_ENLIST = 17,               /* a read first, or a write; serial:u64 */
+    COORDINATOR_END_TRANSACTION = 18,      /* write; the transaction */
+    COORDINATOR_COMPLETE_TRANSACTION = 19, /* write: all markers of this serial are applied */
+    COORDINATOR_DESCRIBE_TRANSACTION = 20, /* read; the transaction */
+    COORDINATOR_LIST_TRANSACTIONS = 21,    /* read; each transaction from `group` on */
+    COORDINATOR_RESTORE_TRANSACTION = 22,  /* write */
+
+    /* The offsets of a transaction, in the partition of their group. */
+    COORDINATOR_STAGE_OFFSETS = 23,  /* write */
+    COORDINATOR_END_STAGED = 24,     /* write: the marker */
+    COORDINATOR_RESTORE_STAGED = 25, /* write */
     COORDINATOR_KINDS
 };
 
@@ -54,6 +69,26 @@ struct coordinator_commit {
     u64 retention_ms;
     u64 map_epoch;          /* of a cluster map that has all the topics */
     bool has_member_epochs; /* the client knows KIP-848 */
+    i64 producer_id;        /* of staged offsets */
+    u64 serial;
+};
+
+enum coordinator_transaction_flags {
+    TRANSACTION_COMMITS = BIT(0),
+    TRANSACTION_RAISES_EPOCH = BIT(1),  /* the client knows KIP-890 */
+    TRANSACTION_ONLY_VERIFIES = BIT(2), /* the client must have enlisted these itself */
+    TRANSACTION_HAS_GROUP = BIT(3),
+    TRANSACTION_ONLY_UNFINISHED = BIT(4),
+    TRANSACTION_FLAGS_END = BIT(5)
+};
+
+struct coordinator_transaction { /* each kind uses some of these */
+    struct transaction_producer producer;
+    u8 flags;
+    i64 spare_id; /* an unused producer id, for a new producer or when the epochs run out; or -1 */
+    u32 timeout_ms, retention_ms;
+    u64 serial, map_epoch;
+    str partitions, group; /* to enlist; `partitions` is a set */
 };
 
 struct coordinator_join {
@@ -119,6 +154,8 @@ struct coordinator_request {
         struct coordinator_heartbeat heartbeat;
         struct coordinator_assign assign;
         bool with_offsets; /* LIST */
+        struct coordinator_transaction transaction;
+        str restored; /* RESTORE_TRANSACTION: a record */
     };
 };
 

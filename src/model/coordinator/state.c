@@ -10,7 +10,6 @@
 #include "model/coordinator/coordinator_internal.h"
 #include "storage/store/store.h"
 
-#define ROW_BYTES 192 /* what a row counts beside its strings */
 #define LOAD_ROWS 4096
 
 /* ---- Lookups ---- */
@@ -73,7 +72,7 @@ struct coordinator_offset *coordinator_offset_find(const struct group *g,
 
 /* ---- Limits ---- */
 
-static u64 record_bytes(str group, size_t len) { return ROW_BYTES + group.len + len; }
+static u64 record_bytes(str group, size_t len) { return COORDINATOR_ROW_BYTES + group.len + len; }
 
 u64 coordinator_member_bytes(struct coordinator *c, str group, const struct coordinator_member *is)
 {
@@ -99,7 +98,7 @@ enum coordinator_status coordinator_room(const struct coordinator_call *call, u6
 
     if (!bytes) return COORDINATOR_OK;
     if ((g ? g->bytes : 0) + bytes > COORDINATOR_GROUP_BYTES_MAX) return COORDINATOR_GROUP_FULL;
-    return call->c->bytes + bytes > COORDINATOR_BYTES_MAX ? COORDINATOR_FULL : COORDINATOR_OK;
+    return coordinator_lacks_room(call->c, bytes) ? COORDINATOR_FULL : COORDINATOR_OK;
 }
 
 enum coordinator_status coordinator_member_room(const struct coordinator_call *call,
@@ -214,6 +213,7 @@ static void free_group(struct group *g)
 void coordinator_clear(struct coordinator *c)
 {
     for (u32 i = 0; i < c->group_count; i++) free_group(c->groups[i]);
+    coordinator_transaction_rows_clear(c);
     mem_free(c->groups);
     c->groups = NULL;
     c->group_count = c->group_cap = 0;
@@ -341,14 +341,17 @@ static struct group *group_for_row(struct coordinator *c, str id)
     return g ? g : set_group(c, &(struct coordinator_group){.id = id});
 }
 
-static bool load_row(struct coordinator *c, u8 kind, str value)
+static bool load_row(struct coordinator *c, str key, str value)
 {
+    u8 kind = key.at[0];
     struct reader r = reader_of(value);
     struct coordinator_group group;
     struct coordinator_member member;
     struct coordinator_offset offset;
     str id;
 
+    if (kind == COORDINATOR_ROW_STAGED || kind == COORDINATOR_ROW_TRANSACTION)
+        return coordinator_transaction_row_load(c, key, value);
     if (kind == COORDINATOR_ROW_GROUP && coordinator_group_next(&r, &group))
         set_group(c, &group);
     else if (kind == COORDINATOR_ROW_MEMBER && coordinator_list_next(&r, &id) &&
@@ -370,7 +373,7 @@ static bool visit_row(void *context, str key, str value)
 {
     struct loader *loader = context;
 
-    loader->is_corrupt |= !key.len || !load_row(loader->c, key.at[0], value);
+    loader->is_corrupt |= !key.len || !load_row(loader->c, key, value);
     return true;
 }
 

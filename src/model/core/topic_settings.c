@@ -127,6 +127,10 @@ static const struct core_topic_setting_info settings[CORE_TOPIC_SETTINGS] = {
                                         INT(45000, 1000, INT32_MAX)},
     [CORE_TOPIC_CONSUMER_HEARTBEAT_MS] = {{NULL, "group.consumer.heartbeat.interval.ms"},
                                           INT(2000, 50, INT32_MAX)},
+    [CORE_TOPIC_TRANSACTION_MAX_TIMEOUT_MS] = {{NULL, "transaction.max.timeout.ms"},
+                                               INT(60 * 60 * 1000, 1, INT32_MAX)},
+    [CORE_TOPIC_TRANSACTIONAL_ID_EXPIRATION_MS] = {{NULL, "transactional.id.expiration.ms"},
+                                                   INT(7 * DAY_MS, 1, INT32_MAX)},
 };
 _Static_assert(CORE_TOPIC_SETTINGS < 64, "struct core_topic_config has a bit for each");
 

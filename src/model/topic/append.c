@@ -65,11 +65,16 @@ static void append_with_timestamp(struct topic *t, struct kafka_batch batch, i64
     mem_free(copy);
 }
 
-static enum topic_status read_header(const struct topic *t, str bytes, struct kafka_batch *out)
+static enum topic_status read_header(const struct topic *t, const struct topic_produce *request,
+                                     struct kafka_batch *out)
 {
+    str bytes = request->batch;
+
     if (kafka_batch_next(&bytes, out) || bytes.len) return TOPIC_INVALID_BATCH;
-    if (out->attributes & (KAFKA_BATCH_TRANSACTIONAL | KAFKA_BATCH_CONTROL))
-        return TOPIC_NO_TRANSACTIONS;
+    if (out->attributes & KAFKA_BATCH_CONTROL) return TOPIC_INVALID_BATCH;
+    if (!(out->attributes & KAFKA_BATCH_TRANSACTIONAL) != !request->serial)
+        return TOPIC_OUTSIDE_TRANSACTION;
+    if (request->serial && out->producer_id < 0) return TOPIC_INVALID_BATCH;
     if (out->record_count < 1 || out->last_offset_delta != out->record_count - 1 ||
         t->state.end + (u64)out->record_count > TOPIC_OFFSET_MAX)
         return TOPIC_INVALID_BATCH;
@@ -79,15 +84,19 @@ static enum topic_status read_header(const struct topic *t, str bytes, struct ka
 }
 
 static enum topic_status admit(struct topic *t, const struct kafka_batch *batch, i64 timestamp,
-                               const struct producer_batch **duplicate)
+                               u64 serial, const struct producer_batch **duplicate)
 {
     u32 first = (u32)batch->base_sequence;
     u32 last = (first + (u32)batch->last_offset_delta) & PRODUCER_SEQUENCE_MASK;
     struct producer_write write = {.id = (u64)batch->producer_id,
                                    .now_us = hlc_us(t->state.clock),
+                                   .serial = serial,
                                    .epoch = (u16)batch->producer_epoch,
                                    .batch = {first, last, t->state.end, timestamp}};
 
+    if (serial && topic_aborted_count(&t->aborted) >= t->options.aborted_max &&
+        topic_machine_open_serial(&t->base, write.id, write.epoch) != serial)
+        return TOPIC_TOO_MANY_ABORTS;
     if (MUTANT(topic_offset_of_duplicate_is_zero)) write.batch.base_offset = 0;
     return topic_producers_admit(&t->producers, &write, t->options.producers_max, duplicate);
 }
@@ -98,9 +107,10 @@ enum topic_status topic_produce(struct topic *t, const struct topic_produce *req
     i64 timestamp = request->log_append_time ? (i64)topic_time_ms(t) : request->max_timestamp;
     const struct producer_batch *duplicate = NULL;
     struct kafka_batch batch;
-    enum topic_status status = read_header(t, request->batch, &batch);
+    enum topic_status status = read_header(t, request, &batch);
 
-    if (!status && batch.producer_id >= 0) status = admit(t, &batch, timestamp, &duplicate);
+    if (!status && batch.producer_id >= 0)
+        status = admit(t, &batch, timestamp, request->serial, &duplicate);
     if (status) return status;
     if (duplicate) timestamp = duplicate->timestamp;
     *out = (struct topic_produced){.base_offset = duplicate ? duplicate->base_offset : t->state.end,

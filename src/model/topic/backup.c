@@ -13,7 +13,7 @@ void topic_backup_begin(const struct topic *t, struct buf *state, u64 *rows)
     buf_append_u64(state, t->state.start);
     buf_append_u64(state, t->state.end);
     buf_append_u64(state, t->producers.expired_end);
-    *rows = t->producers.live;
+    *rows = (u64)t->producers.live + topic_aborted_count(&t->aborted);
 }
 
 void topic_backup_head(str state, struct buf *out, u64 *start)
@@ -46,7 +46,6 @@ u64 topic_batches_end(str batches, u64 from, bool checks_crc)
             return 0;
         end = (u64)b.base_offset + (u64)b.last_offset_delta + 1;
         if ((u64)b.base_offset < from || end > TOPIC_OFFSET_MAX) return 0;
-        if (b.attributes & (KAFKA_BATCH_TRANSACTIONAL | KAFKA_BATCH_CONTROL)) return 0;
         if (checks_crc && !kafka_batch_crc_is_valid(&b)) return 0;
     }
     return end;
@@ -73,8 +72,13 @@ static enum topic_status load_producer(struct topic *t, struct reader *r)
 {
     str key = reader_str(r, reader_u32(r));
     str value = reader_str(r, reader_left(r));
+    struct aborted_range range;
 
     if (r->bad) return TOPIC_MALFORMED;
+    if (topic_aborted_decode(key, value, &range) == OK) {
+        topic_aborted_add(&t->aborted, &range);
+        return TOPIC_OK;
+    }
     return topic_producers_load(&t->producers, key, value, hlc_us(t->state.clock),
                                 t->options.producers_max);
 }

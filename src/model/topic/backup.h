@@ -2,11 +2,11 @@
  *
  *     record 16   no key; start:u64 | end:u64 | expired_end:u64          first, and once
  *     record 17   no key; whole batches                                  in the order of offsets
- *     record 18   a producer's row
+ *     record 18   a row of the state: a producer, or an aborted transaction
  *
  *     load := 1                                                          refuse clients
  *           | 2 | previous_end:u64 | batches
- *           | 3 | key_len:u32 | key | value                              a producer's row
+ *           | 3 | key_len:u32 | key | value                              a row
  *           | 4 | the value of record 16                                 admit clients */
 #pragma once
 

@@ -2,10 +2,45 @@
 #include "model/topic/cleaner.h"
 
 #include "base/mutant.h"
+#include "base/search.h"
 #include "wire/kafka/batch.h"
 
-void cleaner_init(struct cleaner *c, u32 keys_max)
+#include <stdlib.h>
+
+static int compare_ranges(const void *left, const void *right)
 {
+    const struct aborted_range *a = left, *b = right;
+
+    if (a->producer_id != b->producer_id) return a->producer_id < b->producer_id ? -1 : 1;
+    return (a->marker > b->marker) - (a->marker < b->marker);
+}
+
+static void copy_aborted(struct cleaner *c, const struct topic_aborted *aborted)
+{
+    const struct aborted_range *range;
+
+    for (u32 at = 0, cap = 0; (range = topic_aborted_next(aborted, 0, c->end, &at));) {
+        c->aborted = mem_grow(c->aborted, c->aborted_count, &cap, sizeof *range);
+        c->aborted[c->aborted_count++] = *range;
+    }
+    if (c->aborted) qsort(c->aborted, c->aborted_count, sizeof *range, compare_ranges);
+}
+
+/* True also of the marker. */
+static bool is_aborted(const struct cleaner *c, const struct kafka_batch *batch)
+{
+    struct aborted_range wanted = {(u64)batch->producer_id, .marker = (u64)batch->base_offset};
+    u32 at;
+
+    if (!(batch->attributes & KAFKA_BATCH_TRANSACTIONAL)) return false;
+    LOWER_BOUND(at, c->aborted_count, compare_ranges(&c->aborted[at], &wanted) < 0);
+    return at < c->aborted_count && c->aborted[at].producer_id == wanted.producer_id &&
+           c->aborted[at].first <= wanted.marker;
+}
+
+void cleaner_init(struct cleaner *c, u32 keys_max, const struct topic_aborted *aborted)
+{
+    copy_aborted(c, aborted);
     assert(c->tombstones_before <= c->first);
     assert(c->first <= c->end);
     c->keys_left = (u32)u64_min(c->end - c->first, keys_max);
@@ -16,6 +51,7 @@ void cleaner_init(struct cleaner *c, u32 keys_max)
 void cleaner_done(struct cleaner *c)
 {
     mem_return_array(c->slots, c->slot_count, sizeof *c->slots);
+    mem_free(c->aborted);
     buf_done(&c->records);
     buf_done(&c->batch);
 }
@@ -58,7 +94,9 @@ err cleaner_note(struct cleaner *c, str batches)
 
     while (batches.len && !e) {
         e = kafka_batch_next(&batches, &batch);
-        if (!e && (u64)kafka_batch_last_offset(&batch) >= c->first) e = note_batch(c, &batch);
+        if (e || batch.attributes & KAFKA_BATCH_CONTROL) continue;
+        if (is_aborted(c, &batch) && !MUTANT(topic_aborted_record_supersedes)) continue;
+        if ((u64)kafka_batch_last_offset(&batch) >= c->first) e = note_batch(c, &batch);
     }
     return e;
 }
@@ -101,15 +139,26 @@ static err copy_batch(struct cleaner *c, const struct kafka_batch *batch,
                       struct segment_writer *out)
 {
     bool is_last = (u64)kafka_batch_last_offset(batch) + 1 == c->log_end;
+    bool is_decided = (u64)batch->base_offset < c->end;
+    str bytes = batch->bytes;
     struct segment_batch copy;
     u32 kept;
 
+    if (batch->attributes & KAFKA_BATCH_CONTROL) {
+        bool is_needed = is_aborted(c, batch) && !MUTANT(topic_abort_marker_compacted);
+        if (is_decided && !is_needed && !is_last) return OK;
+        return topic_next_batch(&bytes, &copy) ? segment_writer_add(out, &copy) : ERR_MALFORMED;
+    }
+    if (is_aborted(c, batch)) {
+        c->removed_records += (u64)batch->record_count;
+        return OK;
+    }
     buf_clear(&c->batch);
     err e = kafka_batch_filter(batch, &c->records, &c->batch, &kept, keeps, c);
     if (e) return e;
     c->removed_records += (u64)batch->record_count - kept;
     if (!kept && (!is_last || MUTANT(topic_compaction_drops_last_batch))) return OK;
-    str bytes = buf_str(&c->batch);
+    bytes = buf_str(&c->batch);
     return topic_next_batch(&bytes, &copy) ? segment_writer_add(out, &copy) : ERR_MALFORMED;
 }
 

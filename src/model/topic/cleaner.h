@@ -1,9 +1,13 @@
 /* The part of compaction that runs on a worker. It first notes the last offset of each key in a
  * range of offsets, in a table of bounded size. It then copies batches without the records that
- * these supersede. Keys are compared by a hash of 128 bits. */
+ * these supersede. Keys are compared by a hash of 128 bits.
+ *
+ * Aborted batches supersede nothing and are dropped. Of the markers, only those of aborted ranges
+ * stay: a consumer that is told of a range skips the producer's batches until it meets the marker. */
 #pragma once
 
 #include "base/hash128.h"
+#include "model/topic/aborted.h"
 #include "storage/segments/file.h"
 
 struct cleaner_slot {
@@ -25,10 +29,13 @@ struct cleaner {
 
     struct cleaner_slot *slots;
     u32 slot_count, keys_left;
+    struct aborted_range *aborted; /* a copy, by producer and offset */
+    u32 aborted_count;
     struct buf records, batch;
 };
 
-void cleaner_init(struct cleaner *c, u32 keys_max);
+/* No transaction with records below `end` is open. */
+void cleaner_init(struct cleaner *c, u32 keys_max, const struct topic_aborted *aborted);
 void cleaner_done(struct cleaner *c);
 
 /* Both take whole batches, in the order of their offsets. ERR_FULL: the table is full, and nothing

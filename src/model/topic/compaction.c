@@ -166,7 +166,7 @@ static void begin_round(struct topic *t, u64 first, u64 end, u64 tombstones_befo
                                   .end = end,
                                   .tombstones_before = tombstones_before,
                                   .log_end = t->state.end};
-    cleaner_init(&r->cleaner, t->options.compaction_keys);
+    cleaner_init(&r->cleaner, t->options.compaction_keys, &t->aborted);
     t->compaction.round = r;
     if (first < end) r->pass.first = list->files[segment_list_find(list, first)].first;
     if (!(first < end ? segments_begin_pass(t->segments, &r->pass) : continue_round(r)))

@@ -62,6 +62,16 @@ static err take_batches(struct topic *t, struct fetching *f, struct buf *out)
     return OK;
 }
 
+static void list_aborted(const struct topic *t, u64 first, u64 end, struct buf *out)
+{
+    const struct aborted_range *range;
+
+    for (u32 at = 0; (range = topic_aborted_next(&t->aborted, first, end, &at));) {
+        buf_append_u64(out, range->producer_id);
+        buf_append_u64(out, range->first);
+    }
+}
+
 err topic_fetch(struct topic *t, const struct topic_fetch *request, struct buf *out)
 {
     struct topic_reply reply = {.kind = TOPIC_FETCH, .offsets = topic_offsets_of(t)};
@@ -78,7 +88,12 @@ err topic_fetch(struct topic *t, const struct topic_fetch *request, struct buf *
 
     size_t batches_at = out->len;
     err e = take_batches(t, &f, out);
-    put_u64(buf_bytes(out) + batches_at - sizeof(u64), f.next); /* topic_fetched.next_offset */
-    t->counters.fetched_bytes += out->len - batches_at;
+    u8 *fetched = buf_bytes(out) + batches_at - TOPIC_FETCHED_BYTES;
+    size_t bytes = out->len - batches_at;
+    put_u64(fetched, f.next);
+    put_u32(fetched + sizeof(u64), (u32)bytes);
+    t->counters.fetched_bytes += bytes;
+    if (bytes && request->flags & TOPIC_READ_COMMITTED)
+        list_aborted(t, request->offset, f.next, out);
     return e;
 }

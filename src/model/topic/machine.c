@@ -49,6 +49,8 @@ static enum topic_status run_write(struct topic *t, const struct topic_request *
     if (request->kind == TOPIC_LOAD) return topic_load(t, request->load, term);
     if (t->state.is_restoring) return TOPIC_RESTORING;
     switch (request->kind) {
+    case TOPIC_MARKER: return topic_end_transaction(t, &request->marker, term);
+    case TOPIC_PRODUCE_IN_TRANSACTION: reply->kind = TOPIC_PRODUCE; /* fall through */
     case TOPIC_PRODUCE: return topic_produce(t, &request->produce, term, &reply->produced);
     case TOPIC_DELETE_RECORDS: return delete_records(t, request->delete_before);
     default: return TOPIC_MALFORMED;
@@ -91,6 +93,8 @@ static struct topic_stats describe(const struct topic *t, u64 now_ms)
     stats.bytes = segments_bytes(t->segments);
     stats.files = list->count;
     stats.producers = t->producers.live;
+    stats.open_transactions = t->producers.open_count;
+    stats.aborted_transactions = topic_aborted_count(&t->aborted);
     stats.cleaned_to = t->compaction.cleaned_to;
     stats.removed_to = list->removed_to;
     topic_retention_describe(t, now_ms, &stats);
@@ -163,8 +167,7 @@ static void machine_free(struct machine *base)
     struct topic *t = mine(base);
 
     assert(!t->compaction.round); /* it ended with the segments */
-    topic_epochs_done(&t->epochs);
-    topic_producers_done(&t->producers);
+    topic_state_clear(t);
     mem_free(t);
 }
 
@@ -182,12 +185,12 @@ static err state_decode(struct machine *base, str bytes)
 
 static void rows(struct machine *base, enum machine_rows which, machine_row_fn fn, void *context)
 {
-    topic_producers_rows(&mine(base)->producers, which, fn, context);
+    topic_state_rows(mine(base), which, fn, context);
 }
 
 static err row_restore(struct machine *base, str key, str value)
 {
-    return topic_producers_restore(&mine(base)->producers, key, value);
+    return topic_state_restore_row(mine(base), key, value);
 }
 
 /* Any producer may have lost its row, so none is required to begin at sequence 0. */
@@ -320,6 +323,7 @@ struct machine *topic_machine_new(const struct topic_options *options)
     t->base.ops = &topic_ops;
     t->options = *options;
     if (!t->options.producers_max) t->options.producers_max = TOPIC_PRODUCERS_MAX;
+    if (!t->options.aborted_max) t->options.aborted_max = TOPIC_ABORTED_MAX;
     if (!t->options.compaction_keys) t->options.compaction_keys = COMPACTION_KEYS;
     if (!t->options.upkeep_gap_ms) t->options.upkeep_gap_ms = UPKEEP_GAP_MS;
     t->settings = TOPIC_SETTINGS_DEFAULT;
@@ -352,4 +356,11 @@ bool topic_machine_offsets(const struct machine *base, struct topic_offsets *out
     if (base->ops != &topic_ops || mine(base)->state.is_restoring) return false;
     *out = topic_offsets_of(mine(base));
     return true;
+}
+
+u64 topic_machine_open_serial(const struct machine *base, u64 producer_id, u16 epoch)
+{
+    if (base->ops != &topic_ops) return 0;
+    const struct topic_producer *p = topic_producers_find(&mine(base)->producers, producer_id);
+    return p && p->epoch == epoch && p->open_from != PRODUCER_NOT_OPEN ? p->serial : 0;
 }

@@ -7,11 +7,13 @@
 
 struct machine;
 
-#define TOPIC_PRODUCERS_MAX 16384 /* of a partition */
+#define TOPIC_PRODUCERS_MAX 16384   /* of a partition */
+#define TOPIC_ABORTED_MAX   1000000 /* with so many aborted transactions, no further one begins */
 
 /* Zero means the default. Tests and the simulator choose small values. */
 struct topic_options {
     u32 producers_max;   /* the same on all replicas of a partition */
+    u32 aborted_max;     /* likewise */
     u32 compaction_keys; /* that one pass of compaction keeps in memory */
     u32 upkeep_gap_ms; /* between advances of the start offset, and between looks for compaction */
 };
@@ -27,3 +29,5 @@ bool topic_machine_stats(const struct machine *m, struct topic_offsets *offsets,
                          struct topic_stats *stats);
 /* Takes constant time. Also false while a restore loads the partition. */
 bool topic_machine_offsets(const struct machine *m, struct topic_offsets *out);
+/* The serial of the producer's open transaction; 0: it has none with this epoch. */
+u64 topic_machine_open_serial(const struct machine *m, u64 producer_id, u16 epoch);

@@ -8,6 +8,7 @@
 
 static u64 trim_due_ms(const struct topic *t)
 {
+    if (topic_stable_offset(t) == t->state.start) return TOPIC_UNLIMITED;
     return u64_max(topic_retention_due_ms(t), t->trimmed_at_ms + t->options.upkeep_gap_ms);
 }
 
@@ -68,6 +69,6 @@ err topic_maintenance_apply(struct topic *t, str body)
     if (reader_end(&r)) return ERR_MALFORMED;
     if (start > t->state.start) t->trimmed_at_ms = topic_time_ms(t);
     topic_trim(t, start);
-    topic_producers_expire(&t->producers, idle_before_us);
+    topic_producers_expire(&t->producers, idle_before_us, hlc_us(t->state.clock));
     return OK;
 }

@@ -1,21 +1,25 @@
 /* See producers.h. The rules are those of KIP-98. The row of a producer:
  *
  *     key    'p' | id:u64, big-endian
- *     value  active_us:u64 | epoch:u16 | 1 to 5 times: first:u32 last:u32 offset:u64 timestamp:i64 */
+ *     value  active_us:u64 | epoch:u16 | up to 5 times: first:u32 last:u32 offset:u64 timestamp:i64
+ *            | after a transaction: serial:u64 open_from:u64 */
 #include "model/topic/producers.h"
 
 #include "base/mutant.h"
 #include "base/search.h"
 
-#define KEY_BYTES 9
+#define KEY_BYTES   9
+#define BATCH_BYTES 24
 
 /* A full table forgets producers that have been idle for this long. Clients give up a batch after
- * two to five minutes by default. */
+ * two to five minutes by default. A transactional producer is never forgotten sooner, because its
+ * serial keeps late batches out. */
 #define CROWDED_IDLE_US ((u64)15 * 60 * 1000000)
 
 void topic_producers_done(struct topic_producers *t)
 {
     mem_free(t->items);
+    mem_free(t->open);
     *t = (struct topic_producers){0};
 }
 
@@ -31,23 +35,54 @@ static struct topic_producer *find_live(const struct topic_producers *t, u64 id)
 {
     u32 at = place_of(t, id);
 
-    return at < t->count && t->items[at].id == id && t->items[at].count ? &t->items[at] : NULL;
+    return at < t->count && t->items[at].id == id && !t->items[at].is_expired ? &t->items[at]
+                                                                              : NULL;
 }
 
-/* The caller gives it a batch. */
+const struct topic_producer *topic_producers_find(const struct topic_producers *t, u64 id)
+{
+    return find_live(t, id);
+}
+
+static u32 open_place_of(const struct topic_producers *t, u64 offset)
+{
+    u32 at;
+
+    LOWER_BOUND(at, t->open_count, t->open[at] < offset);
+    return at;
+}
+
+static void set_open_from(struct topic_producers *t, struct topic_producer *p, u64 offset)
+{
+    if (p->open_from != PRODUCER_NOT_OPEN)
+        mem_remove(t->open, open_place_of(t, p->open_from), &t->open_count, sizeof *t->open);
+    p->open_from = offset;
+    if (offset == PRODUCER_NOT_OPEN) return;
+    u32 at = open_place_of(t, offset);
+    t->open = mem_insert(t->open, at, &t->open_count, &t->open_cap, sizeof *t->open);
+    t->open[at] = offset;
+}
+
+/* The caller gives it a batch or a serial. */
 static struct topic_producer *add(struct topic_producers *t, u64 id, u64 active_us)
 {
     u32 at = place_of(t, id);
 
     if (at == t->count || t->items[at].id != id)
         t->items = mem_insert(t->items, at, &t->count, &t->cap, sizeof *t->items);
-    t->items[at] = (struct topic_producer){.id = id, .active_us = active_us};
+    t->items[at] = (struct topic_producer){
+        .id = id, .active_us = active_us, .open_from = PRODUCER_NOT_OPEN};
     t->oldest_us = t->live++ ? u64_min(t->oldest_us, active_us) : active_us;
     return &t->items[at];
 }
 
-static void remember(struct topic_producer *p, const struct producer_write *w)
+static void remember(struct topic_producers *t, struct topic_producer *p,
+                     const struct producer_write *w)
 {
+    if (w->serial && p->open_from == PRODUCER_NOT_OPEN) {
+        p->serial = w->serial;
+        set_open_from(t, p, w->batch.base_offset);
+    }
     if (p->epoch != w->epoch) p->count = 0;
     if (p->count == PRODUCER_WINDOW)
         memmove(p->batches, p->batches + 1, --p->count * sizeof *p->batches);
@@ -69,28 +104,40 @@ static const struct producer_batch *find_duplicate(const struct topic_producer *
 
 /* A producer that cannot have expired must begin at 0. Otherwise its second batch could be appended
  * while the first was refused, and the first would be lost. */
-static enum topic_status admit_unknown(struct topic_producers *t, const struct producer_write *w,
-                                       u32 live_max)
+static enum topic_status admit_first(struct topic_producers *t, struct topic_producer *p,
+                                     const struct producer_write *w, u32 live_max)
 {
     bool may_have_expired = w->id < t->expired_end ||
                             MUTANT(topic_unknown_producer_starts_anywhere);
 
     if (w->batch.first_sequence && !may_have_expired) return TOPIC_OUT_OF_SEQUENCE;
-    if (t->live >= live_max && w->now_us > CROWDED_IDLE_US)
-        topic_producers_expire(t, w->now_us - CROWDED_IDLE_US);
-    if (t->live >= live_max) return TOPIC_TOO_MANY_PRODUCERS;
-    remember(add(t, w->id, w->now_us), w);
+    if (!p && t->live >= live_max && w->now_us > CROWDED_IDLE_US)
+        topic_producers_expire(t, w->now_us - CROWDED_IDLE_US, w->now_us);
+    if (!p && t->live >= live_max) return TOPIC_TOO_MANY_PRODUCERS;
+    remember(t, p ? p : add(t, w->id, w->now_us), w);
     return TOPIC_OK;
+}
+
+static enum topic_status check_transaction(const struct topic_producer *p, u64 serial)
+{
+    bool is_open = p->open_from != PRODUCER_NOT_OPEN;
+
+    if (!serial) return is_open ? TOPIC_OUTSIDE_TRANSACTION : TOPIC_OK;
+    if (MUTANT(topic_batch_ignores_serial)) return TOPIC_OK;
+    if (topic_producer_has_ended(p, serial)) return TOPIC_TRANSACTION_ENDED;
+    return is_open && serial != p->serial ? TOPIC_TRANSACTION_OPEN : TOPIC_OK;
 }
 
 enum topic_status topic_producers_admit(struct topic_producers *t, const struct producer_write *w,
                                         u32 live_max, const struct producer_batch **duplicate)
 {
     struct topic_producer *p = find_live(t, w->id);
+    enum topic_status status = p ? check_transaction(p, w->serial) : TOPIC_OK;
     u32 expected = 0;
 
     *duplicate = NULL;
-    if (!p) return admit_unknown(t, w, live_max);
+    if (status) return status;
+    if (!p || !p->count) return admit_first(t, p, w, live_max);
     if (w->epoch < p->epoch && !MUTANT(topic_old_producer_epoch_accepted))
         return TOPIC_OLD_PRODUCER_EPOCH;
     if (w->epoch == p->epoch) {
@@ -101,23 +148,40 @@ enum topic_status topic_producers_admit(struct topic_producers *t, const struct 
     }
     if (w->batch.first_sequence != expected && !MUTANT(topic_sequence_gap_accepted))
         return TOPIC_OUT_OF_SEQUENCE;
-    remember(p, w);
+    remember(t, p, w);
     return TOPIC_OK;
 }
 
-void topic_producers_expire(struct topic_producers *t, u64 before_us)
+void topic_producers_end(struct topic_producers *t, const struct topic_marker *m, u64 now_us)
 {
-    if (t->oldest_us >= before_us) return;
+    struct topic_producer *p = find_live(t, m->producer_id);
+
+    if (!p) p = add(t, m->producer_id, now_us);
+    if (!p->count) p->epoch = m->epoch;
+    set_open_from(t, p, PRODUCER_NOT_OPEN);
+    p->serial = m->serial;
+    p->active_us = now_us;
+    p->is_changed = true;
+}
+
+static bool may_expire(const struct topic_producer *p, u64 now_us)
+{
+    return !p->serial ||
+           (p->open_from == PRODUCER_NOT_OPEN && p->active_us + CROWDED_IDLE_US <= now_us);
+}
+
+void topic_producers_expire(struct topic_producers *t, u64 before_us, u64 now_us)
+{
+    if (!before_us) return;
     t->oldest_us = UINT64_MAX;
     for (u32 i = 0; i < t->count; i++) {
         struct topic_producer *p = &t->items[i];
-        if (!p->count) continue;
-        if (p->active_us >= before_us) {
-            t->oldest_us = u64_min(t->oldest_us, p->active_us);
+        if (p->is_expired) continue;
+        if (p->active_us >= before_us || !may_expire(p, now_us)) {
+            t->oldest_us = u64_min(t->oldest_us, u64_max(p->active_us, before_us));
             continue;
         }
-        p->count = 0;
-        p->is_changed = true;
+        p->is_expired = p->is_changed = true;
         t->live--;
         t->expired_end = u64_max(t->expired_end, p->id + 1);
     }
@@ -127,12 +191,13 @@ void topic_producers_describe(const struct topic_producers *t, struct buf *out)
 {
     for (u32 i = 0; i < t->count; i++) {
         const struct topic_producer *p = &t->items[i];
-        if (!p->count) continue;
-        const struct producer_batch *last = &p->batches[p->count - 1];
+        if (p->is_expired) continue;
+        const struct producer_batch *last = p->count ? &p->batches[p->count - 1] : NULL;
         struct topic_producer_info info = {.id = (i64)p->id,
-                                           .last_timestamp = last->timestamp,
-                                           .last_sequence = (i32)last->last_sequence,
-                                           .epoch = p->epoch};
+                                           .last_timestamp = last ? last->timestamp : -1,
+                                           .last_sequence = last ? (i32)last->last_sequence : -1,
+                                           .epoch = p->epoch,
+                                           .open_from = (i64)p->open_from};
         topic_producer_info_encode(&info, out);
     }
 }
@@ -154,7 +219,11 @@ static void give_row(const struct topic_producer *p, struct buf *value, machine_
         buf_append_u64(value, p->batches[i].base_offset);
         buf_append_u64(value, (u64)p->batches[i].timestamp);
     }
-    fn(context, str_from(key, sizeof key), p->count ? buf_str(value) : (str){0});
+    if (p->serial) {
+        buf_append_u64(value, p->serial);
+        buf_append_u64(value, p->open_from);
+    }
+    fn(context, str_from(key, sizeof key), p->is_expired ? (str){0} : buf_str(value));
 }
 
 /* An expired producer that is not marked as changed has lost its row in an earlier checkpoint. */
@@ -164,7 +233,7 @@ static void forget_deleted(struct topic_producers *t)
 
     if (t->live == t->count) return;
     for (u32 i = 0; i < t->count; i++)
-        if (t->items[i].count || t->items[i].is_changed) t->items[kept++] = t->items[i];
+        if (!t->items[i].is_expired || t->items[i].is_changed) t->items[kept++] = t->items[i];
     t->count = kept;
 }
 
@@ -179,7 +248,7 @@ void topic_producers_rows(struct topic_producers *t, enum machine_rows which, ma
         if (which == MACHINE_ROWS_FAILED) {
             p->is_changed = true;
         } else if (which == MACHINE_ROWS_ALL) {
-            if (p->count) give_row(p, &value, fn, context);
+            if (!p->is_expired) give_row(p, &value, fn, context);
         } else if (p->is_changed) {
             if (!MUTANT(topic_checkpoint_without_producers)) give_row(p, &value, fn, context);
             p->is_changed = false;
@@ -191,21 +260,34 @@ void topic_producers_rows(struct topic_producers *t, enum machine_rows which, ma
 static err decode_row(str key, str value, struct topic_producer *out)
 {
     struct reader r = reader_of(value);
-    struct topic_producer p = {.active_us = reader_u64(&r)};
+    struct topic_producer p = {.active_us = reader_u64(&r), .open_from = PRODUCER_NOT_OPEN};
 
     if (key.len != KEY_BYTES || key.at[0] != 'p') return ERR_MALFORMED;
     p.id = get_u64be(key.at + 1);
     p.epoch = reader_u16(&r);
-    for (; !r.bad && reader_left(&r) && p.count < PRODUCER_WINDOW; p.count++) {
+    for (; reader_left(&r) >= BATCH_BYTES && p.count < PRODUCER_WINDOW; p.count++) {
         struct producer_batch *batch = &p.batches[p.count];
         batch->first_sequence = reader_u32(&r);
         batch->last_sequence = reader_u32(&r);
         batch->base_offset = reader_u64(&r);
         batch->timestamp = (i64)reader_u64(&r);
     }
-    if (reader_end(&r) || !p.count || p.id > INT64_MAX) return ERR_MALFORMED;
+    if (reader_left(&r)) {
+        p.serial = reader_u64(&r);
+        p.open_from = reader_u64(&r);
+        r.bad |= !p.serial;
+    }
+    if (reader_end(&r) || (!p.count && !p.serial) || p.id > INT64_MAX) return ERR_MALFORMED;
     *out = p;
     return OK;
+}
+
+static void add_decoded(struct topic_producers *t, const struct topic_producer *decoded)
+{
+    struct topic_producer *p = add(t, decoded->id, decoded->active_us);
+
+    set_open_from(t, p, decoded->open_from);
+    *p = *decoded;
 }
 
 err topic_producers_restore(struct topic_producers *t, str key, str value)
@@ -213,7 +295,7 @@ err topic_producers_restore(struct topic_producers *t, str key, str value)
     struct topic_producer p;
 
     if (decode_row(key, value, &p) || find_live(t, p.id)) return ERR_MALFORMED;
-    *add(t, p.id, p.active_us) = p;
+    add_decoded(t, &p);
     return OK;
 }
 
@@ -224,9 +306,9 @@ enum topic_status topic_producers_load(struct topic_producers *t, str key, str v
 
     if (decode_row(key, value, &p)) return TOPIC_MALFORMED;
     if (find_live(t, p.id)) return TOPIC_OK;
-    if (t->live >= live_max) return TOPIC_TOO_MANY_PRODUCERS;
+    if (t->live >= live_max && !p.serial) return TOPIC_TOO_MANY_PRODUCERS;
     p.active_us = now_us;
     p.is_changed = true;
-    *add(t, p.id, now_us) = p;
+    add_decoded(t, &p);
     return TOPIC_OK;
 }

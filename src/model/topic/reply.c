@@ -12,10 +12,14 @@ const char *topic_status_text(u8 status)
         [TOPIC_OUT_OF_SEQUENCE] = "the sequence number does not follow the producer's last one",
         [TOPIC_OLD_PRODUCER_EPOCH] = "the producer has written with a newer epoch",
         [TOPIC_TOO_MANY_PRODUCERS] = "the partition has too many active idempotent producers",
-        [TOPIC_NO_TRANSACTIONS] = "transactions are not supported",
+        [TOPIC_OUTSIDE_TRANSACTION] = "the batch is not part of the producer's transaction",
         [TOPIC_UNREADABLE] = "this replica's copy of the records is damaged",
         [TOPIC_IN_USE] = "the partition already has records",
         [TOPIC_RESTORING] = "the partition is being restored",
+        [TOPIC_TRANSACTION_ENDED] = "the transaction has ended",
+        [TOPIC_TRANSACTION_OPEN] = "an earlier transaction of the producer is still open",
+        [TOPIC_TOO_MANY_ABORTS] = "the partition holds too many aborted transactions: delete its "
+                                  "oldest records",
     };
 
     return status < TOPIC_STATUSES ? texts[status] : "an unknown status";
@@ -31,6 +35,7 @@ const char *topic_holder_name(u8 holder)
         [TOPIC_HELD_BY_COMPACT_POLICY] = "cleanup.policy",
         [TOPIC_HELD_BY_FUTURE_TIMESTAMP] = "future-timestamp",
         [TOPIC_HELD_BY_TRANSFER] = "transfer",
+        [TOPIC_HELD_BY_TRANSACTION] = "transaction",
     };
 
     return holder < TOPIC_HOLDERS ? names[holder] : "unknown";
@@ -42,6 +47,7 @@ void topic_producer_info_encode(const struct topic_producer_info *info, struct b
     buf_append_u64(out, (u64)info->last_timestamp);
     buf_append_u32(out, (u32)info->last_sequence);
     buf_append_u32(out, (u32)info->epoch);
+    buf_append_u64(out, (u64)info->open_from);
 }
 
 bool topic_producer_info_next(struct reader *producers, struct topic_producer_info *out)
@@ -50,6 +56,7 @@ bool topic_producer_info_next(struct reader *producers, struct topic_producer_in
     out->last_timestamp = (i64)reader_u64(producers);
     out->last_sequence = (i32)reader_u32(producers);
     out->epoch = (i32)reader_u32(producers);
+    out->open_from = (i64)reader_u64(producers);
     return !producers->bad;
 }
 
@@ -68,6 +75,8 @@ static const size_t stats_fields[] = {
     offsetof(struct topic_stats, fetched_bytes),
     offsetof(struct topic_stats, compactions),
     offsetof(struct topic_stats, compacted_records),
+    offsetof(struct topic_stats, open_transactions),
+    offsetof(struct topic_stats, aborted_transactions),
 };
 
 static void encode_stats(const struct topic_stats *stats, struct buf *out)
@@ -101,7 +110,9 @@ void topic_reply_encode(const struct topic_reply *reply, struct buf *out)
         break;
     case TOPIC_FETCH:
         buf_append_u64(out, reply->fetched.next_offset);
+        buf_append_u32(out, (u32)reply->fetched.batches.len);
         buf_append_str(out, reply->fetched.batches);
+        buf_append_str(out, reply->fetched.aborted);
         break;
     case TOPIC_LIST_OFFSET:
     case TOPIC_EPOCH_END:
@@ -132,7 +143,9 @@ err topic_reply_decode(str bytes, struct topic_reply *out)
         break;
     case TOPIC_FETCH:
         out->fetched.next_offset = reader_u64(&r);
-        out->fetched.batches = reader_str(&r, reader_left(&r));
+        out->fetched.batches = reader_str(&r, reader_u32(&r));
+        out->fetched.aborted = reader_str(&r, reader_left(&r));
+        r.bad |= out->fetched.aborted.len % TOPIC_ABORTED_BYTES != 0;
         break;
     case TOPIC_LIST_OFFSET:
     case TOPIC_EPOCH_END:

@@ -8,7 +8,15 @@ void topic_request_encode(const struct topic_request *request, struct buf *out)
     buf_append_u8(out, TOPIC_FORMAT);
     buf_append_u8(out, request->kind);
     switch (request->kind) {
+    case TOPIC_MARKER:
+        buf_append_u64(out, request->marker.producer_id);
+        buf_append_u64(out, request->marker.serial);
+        buf_append_u16(out, request->marker.epoch);
+        buf_append_u8(out, request->marker.commits);
+        break;
+    case TOPIC_PRODUCE_IN_TRANSACTION:
     case TOPIC_PRODUCE:
+        if (request->kind != TOPIC_PRODUCE) buf_append_u64(out, request->produce.serial);
         buf_append_u8(out, request->produce.log_append_time);
         buf_append_u64(out, (u64)request->produce.max_timestamp);
         buf_append_str(out, request->produce.batch);
@@ -45,7 +53,15 @@ err topic_request_decode(str body, struct topic_request *out)
     *out = (struct topic_request){.kind = reader_u8(&r)};
     if (r.bad || format != TOPIC_FORMAT) return ERR_MALFORMED;
     switch (out->kind) {
+    case TOPIC_MARKER:
+        out->marker.producer_id = reader_u64(&r);
+        out->marker.serial = reader_u64(&r);
+        out->marker.epoch = reader_u16(&r);
+        out->marker.commits = read_flags(&r, 1);
+        break;
+    case TOPIC_PRODUCE_IN_TRANSACTION:
     case TOPIC_PRODUCE:
+        if (out->kind != TOPIC_PRODUCE) out->produce.serial = reader_u64(&r);
         out->produce.log_append_time = read_flags(&r, 1);
         out->produce.max_timestamp = (i64)reader_u64(&r);
         out->produce.batch = reader_str(&r, reader_left(&r));

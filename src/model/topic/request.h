@@ -18,7 +18,9 @@ enum topic_kind {
     /* Writes. */
     TOPIC_PRODUCE = 1,
     TOPIC_DELETE_RECORDS = 2,
-    TOPIC_LOAD = 3, /* of a restore */
+    TOPIC_LOAD = 3,                   /* of a restore */
+    TOPIC_PRODUCE_IN_TRANSACTION = 4, /* answered as TOPIC_PRODUCE */
+    TOPIC_MARKER = 5,
     /* Reads. Any replica can answer them, and has only committed records. */
     TOPIC_FETCH = 32,
     TOPIC_LIST_OFFSET = 33,
@@ -33,6 +35,15 @@ struct topic_produce {
     str batch;         /* exactly one record batch. It is the end of the body, without a length */
     i64 max_timestamp; /* of its records; a batch header that has another is corrected */
     bool log_append_time; /* the records get the time of the entry */
+    u64 serial;           /* of its transaction, from the coordinator; 0 in TOPIC_PRODUCE */
+};
+
+/* Ends a transaction. A marker that comes again changes nothing. */
+struct topic_marker {
+    u64 producer_id;
+    u64 serial; /* 0: an operator aborts the open transaction, which must have this epoch */
+    u16 epoch;
+    bool commits;
 };
 
 /* Stored numbers. */
@@ -69,6 +80,7 @@ struct topic_request {
     u8 kind;
     union {
         struct topic_produce produce;
+        struct topic_marker marker;
         u64 delete_before; /* the new start offset, or TOPIC_END_OFFSET */
         str load;
         struct topic_fetch fetch;

@@ -10,15 +10,15 @@ static bool is_head(str value)
 
 static err inspect(const struct backup_row *row, str previous_key, enum backup_item *out)
 {
-    struct topic_producers scratch = {0};
+    struct topic scratch = {0};
 
     (void)previous_key;
     *out = BACKUP_ITEM_NONE;
     if (row->type == TOPIC_RECORD_HEAD) return is_head(row->value) ? OK : ERR_MALFORMED;
     if (row->type == TOPIC_RECORD_BATCHES)
         return topic_batches_end(row->value, 0, true) ? OK : ERR_MALFORMED;
-    err e = topic_producers_restore(&scratch, row->key, row->value);
-    topic_producers_done(&scratch);
+    err e = topic_state_restore_row(&scratch, row->key, row->value);
+    topic_state_clear(&scratch);
     return e;
 }
 

@@ -51,6 +51,7 @@ void topic_trim(struct topic *t, u64 offset)
     assert(offset <= t->state.end);
     t->state.start = offset;
     topic_epochs_drop_before(&t->epochs, offset);
+    topic_aborted_drop_before(&t->aborted, offset);
     segments_drop_before(t->segments, offset);
 }
 
@@ -112,7 +113,10 @@ static enum topic_holder holder(const struct topic *t, const struct cursor *olde
     const struct topic_settings *set = &t->settings;
 
     if (segments_is_pinned(t->segments)) return TOPIC_HELD_BY_TRANSFER;
-    if (!oldest->extent || topic_retention_due_ms(t) <= now_ms) return TOPIC_HELD_BY_NOTHING;
+    if (!oldest->extent) return TOPIC_HELD_BY_NOTHING;
+    if (topic_retention_due_ms(t) <= now_ms)
+        return topic_stable_offset(t) == t->state.start ? TOPIC_HELD_BY_TRANSACTION
+                                                        : TOPIC_HELD_BY_NOTHING;
     if (!set->deletes) return TOPIC_HELD_BY_COMPACT_POLICY;
     if (set->retention_ms == TOPIC_UNLIMITED)
         return set->retention_bytes == TOPIC_UNLIMITED ? TOPIC_HELD_BY_NO_LIMIT

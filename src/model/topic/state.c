@@ -1,5 +1,5 @@
-/* The replicated state in the checkpoint record (docs/formats/topic.md). Producers have rows of
- * their own. */
+/* The replicated state in the checkpoint record (docs/formats/topic.md). Producers and aborted
+ * transactions have rows of their own. */
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "model/topic/topic_internal.h"
@@ -25,13 +25,19 @@ void topic_state_encode(const struct topic *t, struct buf *out)
     topic_epochs_encode(&t->epochs, out);
 }
 
+void topic_state_clear(struct topic *t)
+{
+    t->state = (struct topic_state){0};
+    topic_epochs_done(&t->epochs);
+    topic_producers_done(&t->producers);
+    topic_aborted_done(&t->aborted);
+}
+
 err topic_state_decode(struct topic *t, str bytes)
 {
     struct reader r = reader_of(bytes);
 
-    t->state = (struct topic_state){0};
-    topic_epochs_done(&t->epochs);
-    topic_producers_done(&t->producers);
+    topic_state_clear(t);
     if (!bytes.len) return OK;
     if (reader_u8(&r) != STATE_FORMAT) return ERR_UNSUPPORTED;
     u8 flags = reader_u8(&r);
@@ -49,6 +55,19 @@ err topic_state_decode(struct topic *t, str bytes)
     return reader_end(&r);
 }
 
+void topic_state_rows(struct topic *t, enum machine_rows which, machine_row_fn fn, void *context)
+{
+    topic_aborted_rows(&t->aborted, which, fn, context);
+    topic_producers_rows(&t->producers, which, fn, context);
+}
+
+err topic_state_restore_row(struct topic *t, str key, str value)
+{
+    if (key.len && key.at[0] == TOPIC_ABORTED_ROW)
+        return topic_aborted_restore(&t->aborted, key, value);
+    return topic_producers_restore(&t->producers, key, value);
+}
+
 static void digest_row(void *context, str key, str value)
 {
     u64 *digest = context;
@@ -64,6 +83,6 @@ u64 topic_state_digest(struct topic *t)
     topic_state_encode(t, &state);
     u64 digest = hash64(buf_bytes(&state), state.len);
     buf_done(&state);
-    topic_producers_rows(&t->producers, MACHINE_ROWS_ALL, digest_row, &digest);
+    topic_state_rows(t, MACHINE_ROWS_ALL, digest_row, &digest);
     return digest;
 }

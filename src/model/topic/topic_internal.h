@@ -1,6 +1,7 @@
 /* What the files of this folder share. */
 #pragma once
 
+#include "model/topic/aborted.h"
 #include "model/topic/epochs.h"
 #include "model/topic/machine.h"
 #include "model/topic/producers.h"
@@ -10,7 +11,7 @@
 #define TOPIC_OFFSET_MAX ((u64)1 << 62)
 #define TOPIC_MARKS_MAX  8
 
-/* Replicated, together with `epochs` and `producers`. */
+/* Replicated, together with `epochs`, `producers` and `aborted`. */
 struct topic_state {
     u64 clock, ahead_us; /* machine_ops.clock_hlc and ahead_us */
     u64 start, end;
@@ -41,6 +42,7 @@ struct topic {
     struct topic_state state;
     struct topic_epochs epochs;
     struct topic_producers producers;
+    struct topic_aborted aborted;
 
     struct topic_compaction compaction;
     u64 now_ms;                  /* of the latest turn */
@@ -57,8 +59,10 @@ static inline u64 topic_readable_start(const struct topic *t)
     return u64_max(t->state.start, t->dropped_to);
 }
 
-/* Transactions will hold this back at the first offset of the oldest open one. */
-static inline u64 topic_stable_offset(const struct topic *t) { return t->state.end; }
+static inline u64 topic_stable_offset(const struct topic *t)
+{
+    return u64_max(t->state.start, topic_producers_oldest_open(&t->producers, t->state.end));
+}
 
 static inline u64 topic_after(u64 time, u64 span) /* saturates at TOPIC_UNLIMITED */
 {
@@ -75,7 +79,10 @@ static inline u64 topic_age_from_ms(const struct segment_file *f, i64 timestamp_
 
 struct topic_offsets topic_offsets_of(const struct topic *t);
 void topic_state_encode(const struct topic *t, struct buf *out);
-MUST_USE err topic_state_decode(struct topic *t, str bytes); /* forgets the producers */
+MUST_USE err topic_state_decode(struct topic *t, str bytes); /* forgets the rows */
+void topic_state_rows(struct topic *t, enum machine_rows which, machine_row_fn fn, void *context);
+MUST_USE err topic_state_restore_row(struct topic *t, str key, str value);
+void topic_state_clear(struct topic *t);
 u64 topic_state_digest(struct topic *t);
 
 /* ---- append.c ---- */
@@ -86,6 +93,10 @@ enum topic_status topic_produce(struct topic *t, const struct topic_produce *req
 void topic_append(struct topic *t, const struct kafka_batch *batch, u64 offset, u64 term);
 /* When the active file has to be closed; TOPIC_UNLIMITED: never, or there is none. */
 u64 topic_roll_due_ms(const struct topic *t);
+
+/* ---- markers.c ---- */
+
+enum topic_status topic_end_transaction(struct topic *t, const struct topic_marker *m, u64 term);
 
 /* ---- backup.c ---- */
 

@@ -3,6 +3,7 @@
 #include "wire/kafka/messages/data.h"
 #include "wire/kafka/messages/groups.h"
 #include "wire/kafka/messages/security.h"
+#include "wire/kafka/messages/transactions.h"
 #include "wire/kafka/table.h"
 
 /* clang-format off */
@@ -34,6 +35,7 @@
 #define RECORDS(...)            FIELD(RECORDS, __VA_ARGS__)
 #define INT8_ARRAY(name, ...)   FIELD(INT8, name, .array = true, __VA_ARGS__)
 #define INT32_ARRAY(name, ...)  FIELD(INT32, name, .array = true, __VA_ARGS__)
+#define INT64_ARRAY(name, ...)  FIELD(INT64, name, .array = true, __VA_ARGS__)
 #define STRING_ARRAY(name, ...) FIELD(STRING, name, .array = true, __VA_ARGS__)
 #define NESTED(of, name, ...)   FIELD(STRUCT, name, .type = kafka_##of##_type, __VA_ARGS__)
 #define ARRAY(of, name, ...)    NESTED(of, name, .array = true, __VA_ARGS__)
@@ -50,6 +52,7 @@
 #include "wire/kafka/messages/data.def"
 #include "wire/kafka/messages/groups.def"
 #include "wire/kafka/messages/security.def"
+#include "wire/kafka/messages/transactions.def"
 
 static const struct kafka_schema schemas[KAFKA_API_KEYS] = {
 #define API(key, upper, lower, name, min, max, flexible)                                           \

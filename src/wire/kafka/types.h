@@ -31,6 +31,11 @@ struct kafka_i32_array {
     u32 count;
 };
 
+struct kafka_i64_array {
+    i64 *at;
+    u32 count;
+};
+
 struct kafka_str_array {
     str *at;
     u32 count;

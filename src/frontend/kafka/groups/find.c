@@ -89,12 +89,14 @@ void kafka_handle_find_coordinator(struct kafka_call *call)
     for (u32 i = 0; i < count; i++) {
         struct kafka_coordinator *result = &s->results.at[i];
         result->key = is_batched ? r->coordinator_keys.at[i] : r->key;
-        if (r->key_type == KEY_TRANSACTION) /* clients retry after any other error */
+        if (r->key_type != KEY_GROUP && r->key_type != KEY_TRANSACTION)
+            fail(result, KAFKA_INVALID_REQUEST, "only groups and transactions have a coordinator");
+        else if (r->key_type == KEY_TRANSACTION &&
+                 !kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TRANSACTIONAL_ID, result->key))
             fail(result, KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-                 "transactions are not supported");
-        else if (r->key_type != KEY_GROUP)
-            fail(result, KAFKA_INVALID_REQUEST, "only consumer groups have a coordinator");
-        else if (!kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_GROUP, result->key))
+                 "not authorized for this transactional id");
+        else if (r->key_type == KEY_GROUP &&
+                 !kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_GROUP, result->key))
             fail(result, KAFKA_GROUP_AUTHORIZATION_FAILED, "not authorized for this group");
         else
             fail(result, KAFKA_COORDINATOR_NOT_AVAILABLE, "the coordinator has no leader yet");

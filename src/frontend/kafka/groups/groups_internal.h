@@ -3,10 +3,8 @@
 
 #include "frontend/kafka/audit.h"
 #include "frontend/kafka/authorize.h"
+#include "frontend/kafka/groups/coordinator.h"
 #include "frontend/kafka/groups/groups.h"
-#include "model/coordinator/reply.h"
-#include "model/coordinator/request.h"
-#include "model/core/topics.h"
 #include "wire/kafka/messages/groups.h"
 
 struct kafka_groups {
@@ -14,38 +12,9 @@ struct kafka_groups {
     struct kafka_group_scan *scan;
 };
 
-static inline i64 kafka_group_setting(struct kafka_call *call, enum core_topic_setting s)
-{
-    return core_topic_setting(kafka_map(call->frontend), NULL, s);
-}
-
-static inline u64 kafka_group_map_epoch(struct kafka_call *call)
-{
-    return core_cluster(kafka_map(call->frontend))->epoch;
-}
-
 static inline str kafka_null_if_empty(str s) { return s.len ? s : (str){0}; }
 
-/* ---- requests.c: requests to the coordinator's state machine ---- */
-
-enum kafka_group_access { KAFKA_GROUP_READ, KAFKA_GROUP_WRITE };
-
-/* Starts a step to the partition of request->group. After an error no step has started. */
-MUST_USE enum kafka_error kafka_group_submit(struct kafka_call *call,
-                                             enum kafka_group_access access,
-                                             const struct coordinator_request *request,
-                                             kafka_reply_fn done, void *context);
-
-struct kafka_group_answer {
-    /* KAFKA_NONE also if the reply's status says what to do next. */
-    enum kafka_error error;
-    str message;                    /* null without an error */
-    struct coordinator_reply reply; /* zeroed if none has come; borrowed for the callback */
-};
-/* Also wakes the calls that wait for a change of `group`, if the reply reports one. */
-struct kafka_group_answer kafka_group_answer_of(struct kafka_call *call, str group,
-                                                const struct kafka_reply *reply);
-enum kafka_error kafka_group_error_of(enum coordinator_status status);
+/* ---- requests.c ---- */
 
 /* The checks of every request of a member. */
 enum kafka_error kafka_group_admit_member(struct kafka_call *call, str group);
@@ -66,26 +35,6 @@ struct kafka_group_waiter {
 void kafka_group_wait(struct kafka_call *call, struct kafka_group_waiter *waiter, str group,
                       kafka_call_fn retry);
 void kafka_group_waiter_done(struct kafka_group_waiter *waiter);
-
-/* A request that names many groups works on a few at a time. This is the call's state, or the first
- * member of it. */
-struct kafka_group_batch {
-    u32 next, count;
-    size_t response_bytes;
-    bool (*start)(struct kafka_call *call, u32 index); /* false: it has started no step */
-    kafka_call_fn finish;
-};
-void kafka_group_each(struct kafka_call *call, u32 count, bool (*start)(struct kafka_call *, u32),
-                      kafka_call_fn finish);
-/* Counts bytes that the response of such a request will hold. KAFKA_MESSAGE_TOO_LARGE: too many. */
-enum kafka_error kafka_group_reserve(struct kafka_call *call, size_t bytes);
-
-/* ---- sets.c ---- */
-
-/* Removes the partitions of the first topic from a set that is not empty. */
-struct kafka_i32_array kafka_set_take_topic(struct kafka_call *call, str *set,
-                                            struct kafka_uuid *topic);
-u32 kafka_set_count_topics(str set);
 
 /* ---- assign.c ---- */
 
@@ -137,7 +86,7 @@ void kafka_handle_list_groups(struct kafka_call *call); /* list.c */
 
 /* ---- offset_commit.c ---- */
 
-/* The topic of a request about offsets: by name, or from version 10 on by id. NULL: see *error. */
+/* kafka_find_offset_topic for OffsetCommit and OffsetFetch, which have ids from version 10 on. */
 const struct core_keyspace *kafka_offset_topic(struct kafka_call *call, enum kafka_operation op,
                                                str name, struct kafka_uuid id,
                                                enum kafka_error *error);

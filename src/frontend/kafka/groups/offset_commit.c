@@ -6,22 +6,46 @@
 #define TOPIC_IDS_SINCE     10
 #define MINUTE_MS           60000
 
-const struct core_keyspace *kafka_offset_topic(struct kafka_call *call, enum kafka_operation op,
-                                               str name, struct kafka_uuid id,
-                                               enum kafka_error *error)
+const struct core_keyspace *kafka_find_offset_topic(struct kafka_call *call,
+                                                    enum kafka_operation op, str name,
+                                                    const struct kafka_uuid *id,
+                                                    enum kafka_error *error)
 {
     const struct core *map = kafka_map(call->frontend);
-    bool has_id = call->version >= TOPIC_IDS_SINCE;
-    const struct core_keyspace *k = has_id ? kafka_listed_with_id(map, id.bytes)
-                                           : kafka_listed_named(map, name);
+    const struct core_keyspace *k = id ? kafka_listed_with_id(map, id->bytes)
+                                       : kafka_listed_named(map, name);
 
-    if (has_id && !k)
+    if (id && !k)
         *error = KAFKA_UNKNOWN_TOPIC_ID;
     else if (!kafka_authorize(call, op, KAFKA_ON_TOPIC, k ? kafka_listed_name(k) : name))
         *error = KAFKA_TOPIC_AUTHORIZATION_FAILED;
     else
         *error = k ? KAFKA_NONE : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
     return *error ? NULL : k;
+}
+
+const struct core_keyspace *kafka_offset_topic(struct kafka_call *call, enum kafka_operation op,
+                                               str name, struct kafka_uuid id,
+                                               enum kafka_error *error)
+{
+    return kafka_find_offset_topic(call, op, name, call->version >= TOPIC_IDS_SINCE ? &id : NULL,
+                                   error);
+}
+
+enum kafka_error kafka_add_offset(const struct core_keyspace *topic, i32 index,
+                                  struct coordinator_offset offset, struct buf *records)
+{
+    if (!core_topic_partition(topic, index)) return KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+    if (offset.metadata.len > COORDINATOR_METADATA_BYTES_MAX)
+        return KAFKA_OFFSET_METADATA_TOO_LARGE;
+    offset.partition = kafka_partition_key(topic, index);
+    coordinator_offset_append(&offset, records);
+    return KAFKA_NONE;
+}
+
+u64 kafka_offset_retention_ms(struct kafka_call *call)
+{
+    return (u64)kafka_group_setting(call, CORE_TOPIC_OFFSETS_RETENTION_MINUTES) * MINUTE_MS;
 }
 
 /* Gives the result to each partition that has no error of its own. */
@@ -64,29 +88,11 @@ static void add_topic(struct kafka_call *call, const struct kafka_offset_commit_
         const struct kafka_offset_commit_request_partition *p = &in->partitions.at[i];
         struct kafka_offset_commit_response_partition *out = &result->partitions.at[i];
         out->partition_index = p->partition_index;
-        if (!k)
-            out->error_code = error;
-        else if (!core_topic_partition(k, p->partition_index))
-            out->error_code = KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-        else if (p->committed_metadata.len > COORDINATOR_METADATA_BYTES_MAX)
-            out->error_code = KAFKA_OFFSET_METADATA_TOO_LARGE;
-        else
-            coordinator_offset_append(
-                &(struct coordinator_offset){.partition = coordinator_partition_of(
-                                                 kafka_listed_id(k).bytes, (u32)p->partition_index),
-                                             .offset = p->committed_offset,
-                                             .leader_epoch = p->committed_leader_epoch,
-                                             .metadata = p->committed_metadata},
-                records);
+        struct coordinator_offset offset = {.offset = p->committed_offset,
+                                            .leader_epoch = p->committed_leader_epoch,
+                                            .metadata = p->committed_metadata};
+        out->error_code = k ? kafka_add_offset(k, p->partition_index, offset, records) : error;
     }
-}
-
-static u64 retention_ms(struct kafka_call *call)
-{
-    const struct kafka_offset_commit_request *r = call->request;
-
-    if (r->retention_time_ms > 0) return (u64)r->retention_time_ms;
-    return (u64)kafka_group_setting(call, CORE_TOPIC_OFFSETS_RETENTION_MINUTES) * MINUTE_MS;
 }
 
 void kafka_handle_offset_commit(struct kafka_call *call)
@@ -108,7 +114,8 @@ void kafka_handle_offset_commit(struct kafka_call *call)
         .instance = r->group_instance_id,
         .epoch = r->generation_id_or_member_epoch,
         .commit = {.offsets = buf_str(&records),
-                   .retention_ms = retention_ms(call),
+                   .retention_ms = r->retention_time_ms > 0 ? (u64)r->retention_time_ms
+                                                            : kafka_offset_retention_ms(call),
                    .map_epoch = kafka_group_map_epoch(call),
                    .has_member_epochs = call->version >= MEMBER_EPOCHS_SINCE}};
     if (records.len)

@@ -14,11 +14,13 @@ typedef struct kafka_offset_fetch_response_group group_result;
 struct found { /* sorted by partition */
     struct coordinator_offset *at;
     u32 count;
+    str unstable; /* the set of partitions whose offsets a transaction may still replace */
 };
 
 static void put_offset(struct kafka_call *call, const struct coordinator_offset *o,
                        partition_result *out)
 {
+    if (out->error_code) return;
     out->error_code = kafka_group_reserve(call, sizeof *out + o->metadata.len);
     if (out->error_code) return;
     out->committed_offset = o->offset;
@@ -69,8 +71,9 @@ static void fill_topic(struct kafka_call *call, struct found found, topic_result
                                                                   (u32)out->partition_index);
         LOWER_BOUND(at, found.count,
                     coordinator_partition_compare(&found.at[at].partition, &p) < 0);
-        if (!out->error_code && at < found.count &&
-            !coordinator_partition_compare(&found.at[at].partition, &p))
+        if (!out->error_code && coordinator_set_has(found.unstable, &p))
+            out->error_code = KAFKA_UNSTABLE_OFFSET_COMMIT;
+        if (at < found.count && !coordinator_partition_compare(&found.at[at].partition, &p))
             put_offset(call, &found.at[at], out);
     }
 }
@@ -111,8 +114,10 @@ static enum kafka_error list_all(struct kafka_call *call, struct found found, gr
         topic->topic_id = kafka_listed_id(k);
         topic->partitions = KAFKA_NEW_ARRAY(&call->arena, offset_fetch_response_partitions, count);
         for (u32 i = 0; i < count; i++) {
+            bool is_stable = !coordinator_set_has(found.unstable, &offsets[i].partition);
             topic->partitions.at[i] = no_offset((i32)get_u32be(offsets[i].partition.index),
-                                                KAFKA_NONE);
+                                                is_stable ? KAFKA_NONE
+                                                          : KAFKA_UNSTABLE_OFFSET_COMMIT);
             put_offset(call, &offsets[i], &topic->partitions.at[i]);
         }
     }
@@ -123,10 +128,11 @@ static enum kafka_error list_all(struct kafka_call *call, struct found found, gr
 
 static void on_fetched(struct kafka_call *call, void *context, const struct kafka_reply *reply)
 {
+    const struct kafka_offset_fetch_request *r = call->request;
     group_result *result = context;
     struct kafka_group_answer a = kafka_group_answer_of(call, result->group_id, reply);
     struct coordinator_offset o;
-    struct found found = {0};
+    struct found found = {.unstable = r->require_stable ? a.reply.member : STR("")};
     u32 cap = 0;
 
     while (coordinator_offset_next(&a.reply.body, &o)) {

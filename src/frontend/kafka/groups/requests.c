@@ -43,6 +43,15 @@ static const struct refusal {
                                          "another member still uses the instance id"},
     [COORDINATOR_NEEDS_MEMBER_EPOCH] = {KAFKA_UNSUPPORTED_VERSION,
                                         "a member of this group needs OffsetCommit version 9"},
+    [COORDINATOR_UNKNOWN_PRODUCER] = {KAFKA_INVALID_PRODUCER_ID_MAPPING,
+                                      "the producer id does not belong to the transactional id"},
+    [COORDINATOR_PRODUCER_FENCED] = {KAFKA_PRODUCER_FENCED,
+                                     "the transaction has timed out, or another producer has taken "
+                                     "the transactional id"},
+    [COORDINATOR_WRONG_STATE] = {KAFKA_INVALID_TXN_STATE,
+                                 "no open transaction includes this partition or group"},
+    [COORDINATOR_COMPLETING] = {KAFKA_CONCURRENT_TRANSACTIONS,
+                                "the previous transaction is being completed"},
 };
 
 enum kafka_error kafka_group_error_of(enum coordinator_status status)
@@ -54,10 +63,11 @@ enum kafka_error kafka_group_submit(struct kafka_call *call, enum kafka_group_ac
                                     const struct coordinator_request *request, kafka_reply_fn done,
                                     void *context)
 {
-    const struct core_part *p = core_coordinator_partition(kafka_map(call->frontend),
-                                                           request->group);
+    const struct core *map = kafka_map(call->frontend);
 
     if (request->group.len > COORDINATOR_NAME_BYTES_MAX) return KAFKA_INVALID_GROUP_ID;
+    if (!map) return KAFKA_COORDINATOR_NOT_AVAILABLE;
+    const struct core_part *p = core_coordinator_partition(map, request->group);
     if (!p) return kafka_create_coordinator(call->frontend);
     struct buf *body = kafka_body(call);
     coordinator_request_encode(request, body);

@@ -1,5 +1,6 @@
 /* The coordinator's sets of partitions, topic by topic as Kafka's messages have them. */
 #include "frontend/kafka/groups/groups_internal.h"
+#include "frontend/kafka/listed.h"
 
 static bool begins_topic(str set, u32 index)
 {
@@ -28,4 +29,9 @@ struct kafka_i32_array kafka_set_take_topic(struct kafka_call *call, str *set,
     size_t bytes = count * sizeof(struct coordinator_partition);
     *set = str_from(set->at + bytes, set->len - bytes);
     return partitions;
+}
+
+struct coordinator_partition kafka_partition_key(const struct core_keyspace *topic, i32 index)
+{
+    return coordinator_partition_of(kafka_listed_id(topic).bytes, (u32)index);
 }

@@ -27,7 +27,7 @@ static void on_partition_turn(struct partition_watch *watch, struct partition *h
     struct topic_offsets local;
 
     if (fetch_local_offsets(h, &local) && raft_is_leader(part_raft(h->part)) &&
-        local.end <= p->progress.offsets.end)
+        fetch_visible_end(p, &local) <= fetch_visible_end(p, &p->progress.offsets))
         return;
     list_remove(&watch->link);
     wake(fetch_of(p));
@@ -43,7 +43,7 @@ static void on_polled(struct kafka_call *call, void *context, const struct kafka
     if (kafka_decode_topic_reply(reply, &polled) && polled.status != TOPIC_BEYOND_END &&
         polled.status != TOPIC_BEFORE_START) {
         fetch_fail(p, KAFKA_NOT_LEADER_OR_FOLLOWER);
-    } else if (polled.offsets.end > p->progress.next_offset) {
+    } else if (fetch_visible_end(p, &polled.offsets) > p->progress.next_offset) {
         p->progress.offsets = polled.offsets;
     } else {
         poll_partition(call, p);

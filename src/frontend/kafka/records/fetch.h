@@ -30,6 +30,7 @@ struct fetch_progress {
     struct topic_offsets offsets;
     u64 next_offset; /* after `records` */
     struct buf records;
+    struct buf aborted; /* the transactions that overlap `records`, as topic_fetched has them */
     u32 reserved_bytes; /* of the response, for a read under way */
     node_id preferred_replica;
     bool has_offsets;
@@ -113,6 +114,8 @@ bool fetch_read_partitions(struct kafka_fetch *fetch);
 struct topic_request fetch_request_for(const struct fetch_partition *p, size_t bytes_max, u8 flags);
 /* False: `h` is NULL, has no replica here, or is being restored. */
 bool fetch_local_offsets(const struct partition *h, struct topic_offsets *out);
+/* Of these offsets, the one up to which the request may read. */
+u64 fetch_visible_end(const struct fetch_partition *p, const struct topic_offsets *offsets);
 void fetch_fail(struct fetch_partition *p, enum kafka_error error);
 
 /* ---- fetch_memory.c ---- */

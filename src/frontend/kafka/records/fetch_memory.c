@@ -58,7 +58,11 @@ void fetch_return_grant(struct kafka_fetch *fetch)
 
 void fetch_free_records(struct kafka_fetch *fetch)
 {
-    LIST_EACH(at, &fetch->session->order) buf_done(&fetch_partition_at(at)->progress.records);
+    LIST_EACH(at, &fetch->session->order)
+    {
+        buf_done(&fetch_partition_at(at)->progress.records);
+        buf_done(&fetch_partition_at(at)->progress.aborted);
+    }
     list_remove(&fetch->memory.link);
     fetch->bytes = fetch->reserved_bytes = 0;
     fetch_return_grant(fetch);

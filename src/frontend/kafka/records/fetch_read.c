@@ -17,6 +17,13 @@ bool fetch_local_offsets(const struct partition *h, struct topic_offsets *out)
     return h && h->part && topic_machine_offsets(part_machine(h->part), out);
 }
 
+u64 fetch_visible_end(const struct fetch_partition *p, const struct topic_offsets *offsets)
+{
+    const struct kafka_fetch_request *request = p->session->call->request;
+
+    return request->isolation_level == KAFKA_READ_COMMITTED ? offsets->stable : offsets->end;
+}
+
 /* Records that were read before the error are still valid. The next request meets the error. */
 void fetch_fail(struct fetch_partition *p, enum kafka_error error)
 {
@@ -104,6 +111,14 @@ struct topic_request fetch_request_for(const struct fetch_partition *p, size_t b
                                   .fetch = {p->progress.next_offset, (u32)bytes_max, flags}};
 }
 
+/* An earlier read of this request has listed the transactions that began before this one. */
+static void note_aborted(struct fetch_progress *at, str aborted, bool is_first_read)
+{
+    for (size_t i = 0; i < aborted.len; i += TOPIC_ABORTED_BYTES)
+        if (is_first_read || get_u64(aborted.at + i + sizeof(u64)) >= at->next_offset)
+            buf_append(&at->aborted, aborted.at + i, TOPIC_ABORTED_BYTES);
+}
+
 /* The caller has appended the reply's batches to the partition's records. */
 static void note_reply(struct fetch_partition *p, const struct topic_reply *reply)
 {
@@ -112,7 +127,7 @@ static void note_reply(struct fetch_partition *p, const struct topic_reply *repl
     size_t bytes = reply->fetched.batches.len;
 
     at->is_full = at->has_offsets && reply->fetched.next_offset == at->next_offset &&
-                  at->next_offset < reply->offsets.end;
+                  at->next_offset < fetch_visible_end(p, &reply->offsets);
     at->offsets = reply->offsets;
     at->has_offsets = true;
     at->next_offset = reply->fetched.next_offset;
@@ -141,6 +156,7 @@ static void on_read(struct kafka_call *call, void *context, const struct kafka_r
         return;
     }
     if (!fetch_may_keep(fetch, read.fetched.batches.len, reserved_bytes)) return;
+    note_aborted(&p->progress, read.fetched.aborted, !p->progress.records.len);
     buf_append_str(&p->progress.records, read.fetched.batches);
     note_reply(p, &read);
 }
@@ -162,9 +178,12 @@ static bool read_direct(struct fetch_partition *p, struct partition *h, str body
     }
     if (!fetch_may_keep(fetch_of(p), read.fetched.batches.len, room)) {
         buf_done(records);
+        buf_done(&p->progress.aborted);
         return true;
     }
-    size_t header_bytes = reply.len - read.fetched.batches.len;
+    size_t header_bytes = (size_t)(read.fetched.batches.at - reply.at);
+    note_aborted(&p->progress, read.fetched.aborted, !had);
+    buf_truncate(records, records->len - read.fetched.aborted.len);
     if (had)
         buf_splice(records, (struct splice){.at = had, .drop = header_bytes});
     else
@@ -191,7 +210,8 @@ static bool read_records(struct kafka_fetch *fetch, struct fetch_partition *p, s
     const struct kafka_fetch_request *asked = call->request;
     struct fetch_progress *at = &p->progress;
 
-    while (!at->is_full && at->next_offset < at->offsets.end && !fetch->memory.needed_bytes) {
+    while (!at->is_full && at->next_offset < fetch_visible_end(p, &at->offsets) &&
+           !fetch->memory.needed_bytes) {
         size_t wanted = minus(p->bytes_max > 0 ? (size_t)p->bytes_max : 0, at->records.len);
         size_t room = size_min(minus(fetch->bytes_max, fetch->bytes), wanted);
         room = size_min(room, TOPIC_FETCH_BYTES_MAX);

@@ -33,6 +33,19 @@ static bool has_news(const struct fetch_partition *p)
            !mem_equal(&p->sent, &at->offsets, sizeof p->sent);
 }
 
+static struct kafka_aborted_transaction_array aborted_of(struct kafka_call *call, str bytes)
+{
+    struct kafka_aborted_transaction_array all = KAFKA_NEW_ARRAY(
+        &call->arena, aborted_transaction, (u32)(bytes.len / TOPIC_ABORTED_BYTES));
+    struct reader r = reader_of(bytes);
+
+    for (u32 i = 0; i < all.count; i++) {
+        all.at[i].producer_id = (i64)reader_u64(&r);
+        all.at[i].first_offset = (i64)reader_u64(&r);
+    }
+    return all;
+}
+
 static void describe(struct kafka_call *call, struct fetch_partition *p,
                      struct kafka_partition_data *out)
 {
@@ -53,7 +66,7 @@ static void describe(struct kafka_call *call, struct fetch_partition *p,
     out->high_watermark = (i64)at->offsets.end;
     out->last_stable_offset = (i64)at->offsets.stable;
     out->log_start_offset = (i64)at->offsets.start;
-    out->aborted_transactions = KAFKA_NEW_ARRAY(&call->arena, aborted_transaction, 0);
+    out->aborted_transactions = aborted_of(call, buf_str(&at->aborted));
     if (at->preferred_replica) out->preferred_read_replica = (i32)at->preferred_replica;
     out->records = buf_str(&at->records);
     call->record_bytes += at->records.len;

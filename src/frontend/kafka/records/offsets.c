@@ -251,7 +251,7 @@ static void on_producers(struct kafka_call *call, void *context, const struct ka
             .last_sequence = info.last_sequence,
             .last_timestamp = info.last_timestamp,
             .coordinator_epoch = -1,
-            .current_txn_start_offset = -1};
+            .current_txn_start_offset = info.open_from};
 }
 
 /* A tool may ask any replica. Every node answers, with the leader's table. */

@@ -5,7 +5,10 @@
 #include "base/mutant.h"
 #include "frontend/kafka/records/fetch.h"
 #include "frontend/kafka/records/records_internal.h"
+#include "frontend/kafka/transactions/transactions.h"
+#include "model/topic/machine.h"
 #include "replica/machine/entry.h"
+#include "replica/part/status.h"
 #include "wire/kafka/batch.h"
 
 #include <stdio.h>
@@ -13,6 +16,7 @@
 /* The event loop decompresses at most this much for one request. The rest goes to a worker. */
 #define INLINE_RECORDS_BYTES (256 * KIB)
 #define ZSTD_SINCE           7 /* versions of Produce */
+#define ENLISTS_SINCE        12
 #define TOPIC_IDS_SINCE      13
 
 struct produce_batch {
@@ -24,6 +28,11 @@ struct produce_batch {
     bool log_append_time, is_validated;
     struct kafka_partition_produce_response *result;
     bool knows_time; /* the timestamp limits in `rules` come from the cluster's time */
+
+    bool is_transactional;
+    bool is_enlisting; /* its serial comes from the coordinator, and not from this node's replica */
+    struct coordinator_partition key;
+    u64 serial;
 };
 
 /* ---- results ---- */
@@ -84,6 +93,8 @@ static void on_written(struct kafka_call *call, void *context, const struct kafk
         written.produced.base_offset = written.offsets.end;
         error = KAFKA_NONE;
     }
+    if (written.status == TOPIC_TRANSACTION_ENDED && !b->is_enlisting)
+        error = KAFKA_NOT_LEADER_OR_FOLLOWER; /* the replica may have been behind */
     if (!reply->error) b->result->log_start_offset = (i64)written.offsets.start;
     if (error) {
         const struct core *map = kafka_map(call->frontend);
@@ -122,9 +133,11 @@ static void finish(struct kafka_call *call)
 static str body_head(struct kafka_call *call, const struct produce_batch *b)
 {
     struct topic_produce produce = {.max_timestamp = b->verdict.max_timestamp,
-                                    .log_append_time = b->log_append_time};
+                                    .log_append_time = b->log_append_time,
+                                    .serial = b->serial};
+    u8 kind = b->is_transactional ? TOPIC_PRODUCE_IN_TRANSACTION : TOPIC_PRODUCE;
 
-    return kafka_topic_body(call, &(struct topic_request){TOPIC_PRODUCE, .produce = produce});
+    return kafka_topic_body(call, &(struct topic_request){kind, .produce = produce});
 }
 
 static void copy_into_entry(struct kafka_call *call, struct produce_batch *b, str batch)
@@ -149,9 +162,68 @@ static struct rcbuf *take_entry(struct kafka_call *call, struct produce_batch *b
     return entry;
 }
 
-static void submit(struct kafka_call *call, void *context)
+static void submit(struct kafka_call *call)
+{
+    struct kafka_produce *produce = call->state;
+
+    for (u32 i = 0; i < produce->count; i++) {
+        struct produce_batch *b = &produce->batches[i];
+        if (!b->result->error_code)
+            kafka_write_entry(call, b->part, take_entry(call, b), on_written, b);
+    }
+    kafka_pipeline(call);
+}
+
+/* ---- transactions ---- */
+
+static void on_enlisted(struct kafka_call *call, const struct kafka_group_answer *answer)
+{
+    struct kafka_produce *produce = call->state;
+    struct reader body = answer->reply.body;
+    u64 serial = reader_u64(&body);
+
+    for (u32 i = 0; i < produce->count; i++) {
+        struct produce_batch *b = &produce->batches[i];
+        if (!b->is_enlisting) continue;
+        b->serial = serial;
+        if (answer->error) refuse(call, b->result, NULL, answer->error, answer->message);
+    }
+    submit(call);
+}
+
+/* A replica that is behind does no harm: the partition refuses a serial that has ended. */
+static u64 open_serial(struct kafka_call *call, const struct produce_batch *b)
+{
+    const struct partition *h = parts_way(node_parts(call->frontend->node), b->part);
+
+    if (!h || !h->part) return 0;
+    return topic_machine_open_serial(part_machine(h->part), (u64)b->verdict.batch.producer_id,
+                                     (u16)b->verdict.batch.producer_epoch);
+}
+
+/* Only a transaction's first batch in a partition needs the coordinator. */
+static void find_serial(struct kafka_call *call, struct produce_batch *b,
+                        struct transaction_producer *producer, struct buf *to_enlist)
+{
+    const struct kafka_batch *header = &b->verdict.batch;
+
+    if (producer->id < 0)
+        *producer = (struct transaction_producer){header->producer_id, header->producer_epoch};
+    if (header->producer_id != producer->id || header->producer_epoch != producer->epoch) {
+        refuse(call, b->result, NULL, KAFKA_INVALID_RECORD,
+               STR("the transactional batches of a request must have one producer"));
+        return;
+    }
+    b->serial = open_serial(call, b);
+    b->is_enlisting = !b->serial;
+    if (b->is_enlisting) buf_append(to_enlist, &b->key, sizeof b->key);
+}
+
+static void after_validation(struct kafka_call *call, void *context)
 {
     struct kafka_produce *produce = context;
+    struct coordinator_transaction asked = {.producer.id = -1};
+    struct buf to_enlist = {0};
 
     for (u32 i = 0; i < produce->count; i++) {
         struct produce_batch *b = &produce->batches[i];
@@ -160,10 +232,18 @@ static void submit(struct kafka_call *call, void *context)
         else if (call->version < ZSTD_SINCE &&
                  kafka_batch_compression(&b->verdict.batch) == KAFKA_COMPRESSION_ZSTD)
             refuse(call, b->result, NULL, KAFKA_UNSUPPORTED_COMPRESSION_TYPE, (str){0});
-        else
-            kafka_write_entry(call, b->part, take_entry(call, b), on_written, b);
+        else if (b->is_transactional)
+            find_serial(call, b, &asked.producer, &to_enlist);
     }
-    kafka_pipeline(call);
+    if (!to_enlist.len) {
+        submit(call);
+        return;
+    }
+    coordinator_set_sort(&to_enlist);
+    asked.partitions = kafka_copy_str(&call->arena, buf_str(&to_enlist));
+    asked.flags = call->version < ENLISTS_SINCE ? TRANSACTION_ONLY_VERIFIES : 0;
+    buf_done(&to_enlist);
+    kafka_txn_enlist(call, produce->transactional_id, asked, on_enlisted);
 }
 
 void kafka_release_produce(struct kafka_call *call)
@@ -175,11 +255,11 @@ void kafka_release_produce(struct kafka_call *call)
 
 /* ---- validation ---- */
 
-static bool is_compressed(str bytes)
+static bool has_attribute(str bytes, enum kafka_batch_attribute mask)
 {
     struct kafka_batch header;
 
-    return !kafka_batch_next(&bytes, &header) && kafka_batch_compression(&header);
+    return !kafka_batch_next(&bytes, &header) && header.attributes & (i16)mask;
 }
 
 /* Returns whether all batches have their verdict. */
@@ -192,7 +272,7 @@ static bool validate_inline(struct kafka_produce *produce)
     for (u32 i = 0; i < produce->count; i++) {
         struct produce_batch *b = &produce->batches[i];
         struct kafka_batch_rules rules = b->rules;
-        bool decompresses = is_compressed(b->bytes);
+        bool decompresses = has_attribute(b->bytes, KAFKA_BATCH_COMPRESSION);
         if (!decompresses || b->bytes.len < budget / 2) {
             rules.records_bytes_max = decompresses ? budget : 0;
             b->verdict = kafka_batch_validate(b->bytes, &rules, &scratch);
@@ -281,7 +361,10 @@ static void take_topic(struct kafka_call *call, const struct kafka_topic_produce
         struct kafka_partition_produce_response *result = &response->partition_responses.at[i];
         const struct core_part *p;
         enum kafka_error error = find_partition(call, topic, sent->index, &p);
+        bool is_transactional = has_attribute(sent->records, KAFKA_BATCH_TRANSACTIONAL);
 
+        if (is_transactional && !produce->transactional_id.at)
+            error = KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
         result->index = sent->index;
         result->base_offset = -1;
         call->record_bytes += sent->records.len;
@@ -295,6 +378,8 @@ static void take_topic(struct kafka_call *call, const struct kafka_topic_produce
         *b = blank;
         b->part = p->id;
         b->result = result;
+        b->is_transactional = is_transactional;
+        if (is_transactional) b->key = kafka_partition_key(topic.keyspace, sent->index);
         copy_into_entry(call, b, sent->records);
     }
 }
@@ -314,14 +399,16 @@ void kafka_handle_produce(struct kafka_call *call)
     }
     kafka_set_timeout(call, request->timeout_ms);
     produce->wants_response = request->acks != 0;
+    if (!kafka_txn_admit(call, request->transactional_id))
+        produce->transactional_id = kafka_copy_str(&call->arena, request->transactional_id);
     produce->batches = kafka_alloc(call, count, sizeof *produce->batches);
     response->responses = KAFKA_NEW_ARRAY(&call->arena, topic_produce_response,
                                           request->topic_data.count);
     for (u32 i = 0; i < request->topic_data.count; i++)
         take_topic(call, &request->topic_data.at[i], &response->responses.at[i]);
     if (validate_inline(produce))
-        submit(call, produce);
+        after_validation(call, produce);
     else
-        kafka_run_job(call, validate_on_worker, submit, produce);
+        kafka_run_job(call, validate_on_worker, after_validation, produce);
     kafka_then(call, finish);
 }

@@ -50,6 +50,7 @@ struct kafka_produce {
     u32 count;
     enum kafka_error first_error;
     bool wants_response;
+    str transactional_id; /* in the call's arena; null: none that the client may use */
 };
 void kafka_handle_produce(struct kafka_call *call);
 void kafka_release_produce(struct kafka_call *call);
@@ -58,8 +59,12 @@ void kafka_release_produce(struct kafka_call *call);
 
 struct kafka_producer_ids {
     u64 next, end; /* this node's block of the cluster's counter */
-    nanos expires_at, warn_at;
+    nanos expires_at;
 };
+/* `done` gets an id that nobody has had, or -1 if the metadata service does not answer. It may run
+ * inside this function. */
+typedef void (*kafka_producer_id_fn)(struct kafka_call *call, i64 id);
+void kafka_take_producer_id(struct kafka_call *call, kafka_producer_id_fn done);
 void kafka_handle_init_producer_id(struct kafka_call *call);
 
 /* ---- offsets.c ---- */

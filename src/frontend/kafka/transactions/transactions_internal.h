@@ -1,0 +1,53 @@
+/* What the files of this folder share. */
+#pragma once
+
+#include "frontend/kafka/authorize.h"
+#include "frontend/kafka/transactions/transactions.h"
+#include "wire/kafka/messages/transactions.h"
+
+struct kafka_transactions {
+    struct list completions;
+    u64 committed, aborted; /* completed by this node */
+
+    nanos sweep_at;      /* NANOS_NEVER: a sweep is under way */
+    u64 open, oldest_us; /* that the latest sweep has found: their number, and the greatest age */
+};
+
+/* ---- completion.c ---- */
+
+/* Writes the markers of a decided transaction in the background, unless this node is at it already.
+ * `part` is the coordinator's partition that has it. The signal is raised when all markers are
+ * applied, and again when the work ends. It is valid until the caller returns. NULL: too many
+ * transactions are being completed. */
+struct kafka_signal *kafka_txn_complete(struct kafka_frontend *f, u64 part,
+                                        const struct transaction *t);
+
+/* ---- requests.c ---- */
+
+/* `next` runs when the markers of the transaction in this answer are applied, or at `until`. */
+void kafka_txn_await_markers(struct kafka_call *call, const struct kafka_group_answer *answer,
+                             nanos until, kafka_step_fn next, void *context);
+u64 kafka_txn_age_us(struct kafka_frontend *f, const struct transaction *t);
+
+/* ---- sweep.c ---- */
+
+void kafka_txn_sweep_turn(struct kafka_frontend *f);
+
+/* ---- the handlers ---- */
+
+void kafka_handle_add_partitions(struct kafka_call *call); /* producer.c */
+void kafka_handle_add_offsets(struct kafka_call *call);
+void kafka_handle_end_txn(struct kafka_call *call);
+void kafka_handle_txn_offset_commit(struct kafka_call *call); /* offsets.c */
+
+void kafka_handle_describe_transactions(struct kafka_call *call); /* admin.c */
+void kafka_handle_list_transactions(struct kafka_call *call);
+void kafka_release_list_transactions(struct kafka_call *call);
+void kafka_handle_write_markers(struct kafka_call *call); /* abort.c */
+
+struct kafka_txn_listing { /* call->state */
+    struct kafka_group_batch batch;
+    struct topic_regex *pattern;
+    u32 states; /* a bit for each that is wanted */
+    struct buf found;
+};
