@@ -1,4 +1,4 @@
-/** Topics: their size and state from the survey; of the chosen one, its consumer groups and partitions from /v1/topics/NAME. */
+/** Topics: their size and state from the survey; of the chosen one, its consumer groups, open transactions and partitions from /v1/topics/NAME. */
 import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { get, Refused } from "./api";
@@ -26,7 +26,15 @@ interface Consumer {
   lag?: number;
   offsets: { partition: number; lag?: number }[];
 }
+interface Transaction {
+  id: string;
+  state: string;
+  "age-ms": number;
+  "timeout-ms": number;
+  partitions: number[];
+}
 interface Report {
+  transactions: Transaction[];
   partitions: Partition[];
   consumers: Consumer[];
   "consumers-complete": boolean;
@@ -87,6 +95,28 @@ function Consumers({ report }: { report: Report }): JSX.Element {
   );
 }
 
+function Transactions({ transactions }: { transactions: Transaction[] }): JSX.Element | null {
+  if (!transactions.length) return null;
+  const sorted = [...transactions].sort((a, b) => b["age-ms"] - a["age-ms"]);
+  const seconds = (ms: number): string => `${exact(Math.floor(ms / 1000))} s`;
+  return (
+    <div>
+      <div class="scroll"><table aria-label="Open transactions">
+        <thead><tr><th>open transaction</th><th>state</th><th class="n">age</th><th class="n">timeout</th><th class="n wide">partitions</th></tr></thead>
+        <tbody>
+          {sorted.slice(0, SHOWN).map((t) => (
+            <tr key={t.id}>
+              <td class="last">{t.id}</td><td>{t.state}</td><td class="n">{seconds(t["age-ms"])}</td><td class="n">{seconds(t["timeout-ms"])}</td>
+              <td class="n wide">{t.partitions.length}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table></div>
+      {sorted.length > SHOWN && <p class="quiet">and {exact(sorted.length - SHOWN)} younger ones: quorate topic describe lists them</p>}
+    </div>
+  );
+}
+
 function Partitions({ partitions }: { partitions: Partition[] }): JSX.Element {
   const sorted = [...partitions].sort((a, b) => Number(b.end === undefined) - Number(a.end === undefined));
   return (
@@ -114,7 +144,7 @@ function Chosen({ name }: { name: string }): JSX.Element {
     <section class="chosen topic" aria-label={`Topic ${name}`}>
       <h2>{name}</h2>
       {problem && <p class="problem">{problem}</p>}
-      {report && <><Consumers report={report} /><Partitions partitions={report.partitions} /></>}
+      {report && <><Consumers report={report} /><Transactions transactions={report.transactions} /><Partitions partitions={report.partitions} /></>}
     </section>
   );
 }

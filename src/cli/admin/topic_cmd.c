@@ -172,8 +172,8 @@ static void print_partitions(const struct json *j, u32 all)
     table_print(&t, "", stdout);
 }
 
-/* A group id is any text that a client chose, so one with odd bytes is quoted. */
-static void group_cell(struct table *t, str id)
+/* The id of a group or a transaction is any text that a client chose, so one with odd bytes is quoted. */
+static void id_cell(struct table *t, str id)
 {
     struct buf quoted = {0};
     bool is_plain = id.len > 0;
@@ -200,7 +200,7 @@ static void print_consumers(const struct json *j, u32 all)
             most = json_get_u64(j, o, "lag");
             partition = json_get_u64(j, o, "partition");
         }
-        group_cell(&t, json_get_str(j, g, "group"));
+        id_cell(&t, json_get_str(j, g, "group"));
         table_str(&t, json_get_str(j, g, "state"));
         number_cell(&t, j, g, "members");
         number_cell(&t, j, g, "lag");
@@ -208,6 +208,28 @@ static void print_consumers(const struct json *j, u32 all)
             table_cell(&t, "partition %lu, by %lu", partition, most);
         else
             table_cell(&t, "-");
+    }
+    printf("\n");
+    table_print(&t, "", stdout);
+}
+
+static void print_transactions(const struct json *j, u32 all)
+{
+    static const char *const headers[] = {"OPEN TRANSACTION", "STATE", ">AGE", ">TIMEOUT",
+                                          ">PARTITIONS"};
+    struct table t;
+
+    if (!json_count(j, all)) return;
+    table_init(&t, headers, ARRAY_LEN(headers));
+    for (u32 open = json_each(j, all, 0); open; open = json_each(j, all, open)) {
+        struct buf timeout = {0};
+        put_duration((i64)json_get_u64(j, open, "timeout-ms"), &timeout);
+        id_cell(&t, json_get_str(j, open, "id"));
+        table_str(&t, json_get_str(j, open, "state"));
+        table_cell(&t, "%lus", json_get_u64(j, open, "age-ms") / 1000);
+        table_str(&t, buf_str(&timeout));
+        table_cell(&t, "%u", json_count(j, json_get(j, open, "partitions")));
+        buf_done(&timeout);
     }
     printf("\n");
     table_print(&t, "", stdout);
@@ -223,6 +245,7 @@ static int topic_describe(struct verb_call *call)
     print_summary(j, json_get(j, 0, "topic"));
     print_partitions(j, json_get(j, 0, "partitions"));
     print_consumers(j, json_get(j, 0, "consumers"));
+    if (json_get(j, 0, "transactions")) print_transactions(j, json_get(j, 0, "transactions"));
     if (!json_get_true(j, 0, "consumers-complete"))
         printf(
             "\nconsumer groups may be missing: a partition of the coordinator does not answer\n");
@@ -261,8 +284,8 @@ static const struct verb verbs[] = {
      1, 1, VERB_ROWS | VERB_DOTS | VERB_POSTS, topic_create},
     {"list", "", "list all topics", 0, 0, 0, topic_list},
     {"describe", "NAME",
-     "show a topic's settings, the offsets and sizes of its partitions, and the lag of its "
-     "consumer groups",
+     "show a topic's settings, the offsets and sizes of its partitions, the lag of its "
+     "consumer groups, and its open transactions",
      1, 1, 0, topic_describe},
     {"alter", "NAME name=value...",
      "change settings or replicas, or add partitions with partitions=TOTAL; the value default "

@@ -4,6 +4,7 @@
 #include "base/bytes.h"
 #include "base/search.h"
 #include "model/coordinator/reply.h"
+#include "model/coordinator/transaction.h"
 
 static struct buf *begin(struct admin_reply *reply, const struct core *map, bool *first)
 {
@@ -147,10 +148,13 @@ static void put_partition(struct buf *out, const struct core_part *p,
     json_put_bool(out, &first, "assigned", p->assigned_count > 0);
     if (report) {
         json_put_number(out, &first, "start", report->offsets.start);
+        json_put_number(out, &first, "stable", report->offsets.stable);
         json_put_number(out, &first, "end", report->offsets.end);
         json_put_number(out, &first, "bytes", report->stats.bytes);
         json_put_number(out, &first, "files", report->stats.files);
         json_put_number(out, &first, "producers", report->stats.producers);
+        json_put_number(out, &first, "open-transactions", report->stats.open_transactions);
+        json_put_number(out, &first, "aborted-transactions", report->stats.aborted_transactions);
         if (report->stats.oldest_timestamp >= 0)
             json_put_number(out, &first, "oldest-ms", (u64)report->stats.oldest_timestamp);
         json_put_text(out, &first, "held-by", str_of(topic_holder_name(report->stats.holder)));
@@ -193,11 +197,29 @@ static void put_consumer(struct buf *out, const struct coordinator_listed *group
     buf_append_u8(out, '}');
 }
 
+static void put_transaction(struct buf *out, const struct transaction *t, u64 now_us)
+{
+    bool first;
+
+    begin_object(out, &first);
+    json_put_text(out, &first, "id", t->id);
+    json_put_text(out, &first, "state", str_of(transaction_state_name(t->state)));
+    json_put_number(out, &first, "age-ms", (now_us - u64_min(now_us, t->began_us)) / 1000);
+    json_put_number(out, &first, "timeout-ms", t->timeout_ms);
+    begin_array(out, &first, "partitions");
+    for (u32 i = 0; i < coordinator_set_count(t->partitions); i++)
+        buf_printf(out, "%s%u", i ? "," : "",
+                   get_u32be(coordinator_set_at(t->partitions, i)->index));
+    buf_append_text(out, "]}");
+}
+
 void admin_put_topic_report(struct admin_reply *reply, const struct core *map,
                             const struct core_keyspace *topic, const struct topic_report *report)
 {
     struct reader consumers = reader_of(buf_str(&report->consumers));
+    struct reader transactions = reader_of(buf_str(&report->transactions));
     struct coordinator_listed group;
+    struct transaction open;
     bool first, inner = true;
     struct buf *out = begin(reply, map, &first);
 
@@ -212,6 +234,9 @@ void admin_put_topic_report(struct admin_reply *reply, const struct core *map,
     buf_append_u8(out, ']');
     begin_array(out, &first, "consumers");
     while (coordinator_listed_next(&consumers, &group)) put_consumer(out, &group, report);
+    buf_append_u8(out, ']');
+    begin_array(out, &first, "transactions");
+    while (transaction_next(&transactions, &open)) put_transaction(out, &open, report->now_us);
     buf_append_u8(out, ']');
     json_put_bool(out, &first, "consumers-complete", !report->lacks_consumers);
     buf_append_text(out, "}\n");

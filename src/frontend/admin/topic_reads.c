@@ -1,5 +1,5 @@
 /* GET /v1/topics/NAME asks the leader of each partition for its offsets, and the coordinator for the
- * groups that have committed offsets of the topic. Whatever has not answered in time is reported as
+ * groups and open transactions that use the topic. Whatever has not answered in time is reported as
  * unknown. */
 #include "frontend/admin/topics.h"
 
@@ -15,6 +15,7 @@ struct read {
     struct gateway *gateway; /* NULL: it is not under way */
     struct topic_reads *all;
     u64 part;
+    u8 kind;        /* of a request to the coordinator */
     bool has_more;  /* the coordinator has another page, */
     str next_group; /* which begins at this group; owned */
 };
@@ -24,7 +25,7 @@ struct topic_reads {
     struct admin_client *client;
     struct core_uuid topic;
     struct topic_report report;
-    struct read *reads; /* of the topic's partitions, then of the coordinator's */
+    struct read *reads; /* of the topic's partitions, then two for each of the coordinator's */
     u32 read_count, pending;
     nanos deadline;
 };
@@ -36,6 +37,7 @@ static void reads_free(struct topic_reads *t)
         str_free(&t->reads[i].next_group);
     }
     buf_done(&t->report.consumers);
+    buf_done(&t->report.transactions);
     mem_free(t->report.partitions);
     mem_free(t->reads);
     mem_free(t);
@@ -91,7 +93,7 @@ static void ask_partition(struct read *read)
     buf_done(&body);
 }
 
-/* ---- consumer groups ---- */
+/* ---- consumer groups and transactions ---- */
 
 static void keep_if_consumer(struct topic_reads *t, struct coordinator_listed group)
 {
@@ -107,17 +109,34 @@ static void keep_if_consumer(struct topic_reads *t, struct coordinator_listed gr
     buf_done(&kept);
 }
 
-static void on_groups(struct gateway_request *request, const struct gateway_reply *reply)
+static void keep_if_writer(struct topic_reads *t, struct transaction open)
+{
+    struct buf kept = {0};
+
+    for (u32 i = 0; i < coordinator_set_count(open.partitions); i++) {
+        const struct coordinator_partition *p = coordinator_set_at(open.partitions, i);
+        if (mem_equal(p->topic, t->topic.bytes, sizeof p->topic)) buf_append(&kept, p, sizeof *p);
+    }
+    open.partitions = buf_str(&kept);
+    if (kept.len) transaction_append(&open, &t->report.transactions);
+    buf_done(&kept);
+}
+
+static void on_page(struct gateway_request *request, const struct gateway_reply *reply)
 {
     struct read *read = end_read(request);
     struct coordinator_reply said;
     struct coordinator_listed group;
+    struct transaction open;
 
     if (reply->failed || coordinator_reply_decode(reply->bytes, &said) || said.status) {
         read->all->report.lacks_consumers = true;
         return;
     }
-    while (coordinator_listed_next(&said.body, &group)) keep_if_consumer(read->all, group);
+    if (read->kind == COORDINATOR_LIST)
+        while (coordinator_listed_next(&said.body, &group)) keep_if_consumer(read->all, group);
+    else
+        while (transaction_next(&said.body, &open)) keep_if_writer(read->all, open);
     read->has_more = said.flags & COORDINATOR_HAS_MORE;
     str_free(&read->next_group);
     if (read->has_more) read->next_group = str_copy(said.member);
@@ -125,14 +144,16 @@ static void on_groups(struct gateway_request *request, const struct gateway_repl
 
 static void ask_coordinator(struct read *read)
 {
+    struct coordinator_request list = {.kind = read->kind, .group = read->next_group};
     struct buf body = {0};
 
-    coordinator_request_encode(&(struct coordinator_request){.kind = COORDINATOR_LIST,
-                                                             .group = read->next_group,
-                                                             .with_offsets = true},
-                               &body);
+    if (read->kind == COORDINATOR_LIST)
+        list.with_offsets = true;
+    else
+        list.transaction = (struct coordinator_transaction){.flags = TRANSACTION_ONLY_UNFINISHED};
+    coordinator_request_encode(&list, &body);
     read->has_more = false;
-    if (!submit(read, buf_str(&body), on_groups)) read->all->report.lacks_consumers = true;
+    if (!submit(read, buf_str(&body), on_page)) read->all->report.lacks_consumers = true;
     buf_done(&body);
 }
 
@@ -148,6 +169,7 @@ static void look(struct admin_client *c)
     if (t->pending) return;
     const struct core *map = map_newest(node_map(c->door->node));
     const struct core_keyspace *topic = core_topic_with_id(map, t->topic.bytes);
+    t->report.now_us = node_time_us(c->door->node);
     if (topic)
         admin_put_topic_report(&reply, map, topic, &t->report);
     else
@@ -176,7 +198,7 @@ void admin_get_topic(struct admin_request *r)
                               .client = r->client,
                               .topic = topic->topic_id,
                               .report.partition_count = count,
-                              .read_count = count + (coordinator ? coordinator->part_count : 0),
+                              .read_count = count + (coordinator ? 2 * coordinator->part_count : 0),
                               .deadline = r->door->self->now + READ_TIME};
     t->report.partitions = mem_zalloc_array(count, sizeof *t->report.partitions);
     t->reads = mem_zalloc_array(t->read_count, sizeof *t->reads);
@@ -184,8 +206,11 @@ void admin_get_topic(struct admin_request *r)
         t->reads[i] = (struct read){.all = t, .part = topic->parts[i]->id};
         ask_partition(&t->reads[i]);
     }
-    for (u32 i = 0; coordinator && i < coordinator->part_count; i++) {
-        t->reads[count + i] = (struct read){.all = t, .part = coordinator->parts[i]->id};
+    for (u32 i = 0; coordinator && i < 2 * coordinator->part_count; i++) {
+        t->reads[count + i] = (struct read){.all = t,
+                                            .part = coordinator->parts[i / 2]->id,
+                                            .kind = i % 2 ? COORDINATOR_LIST_TRANSACTIONS
+                                                          : COORDINATOR_LIST};
         ask_coordinator(&t->reads[count + i]);
     }
     admin_wait_begin(r->client, &t->wait);

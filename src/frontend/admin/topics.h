@@ -34,6 +34,8 @@ struct topic_report {
     struct partition_report *partitions;
     u32 partition_count;
     struct buf consumers; /* of struct coordinator_listed, each with this topic's offsets alone */
+    struct buf transactions; /* of struct transaction: the unfinished ones in this topic */
+    u64 now_us;
     bool lacks_consumers; /* a partition of the coordinator has not answered */
 };
 

@@ -33,13 +33,21 @@ static struct partition_item *sorted_partitions(const struct json *j, u32 *count
     return all;
 }
 
-enum holder_rank { RANK_NONE, RANK_NOTHING, RANK_SETTING, RANK_TRANSFER, RANK_FUTURE };
+enum holder_rank {
+    RANK_NONE,
+    RANK_NOTHING,
+    RANK_SETTING,
+    RANK_TRANSFER,
+    RANK_TRANSACTION,
+    RANK_FUTURE
+};
 
 static enum holder_rank rank_of(str holder)
 {
     if (!holder.len) return RANK_NONE;
     if (str_equal(holder, STR("nothing"))) return RANK_NOTHING;
     if (str_equal(holder, STR("transfer"))) return RANK_TRANSFER;
+    if (str_equal(holder, STR("transaction"))) return RANK_TRANSACTION;
     return str_equal(holder, STR("future-timestamp")) ? RANK_FUTURE : RANK_SETTING;
 }
 
