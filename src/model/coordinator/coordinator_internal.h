@@ -175,6 +175,7 @@ void coordinator_age_group(struct coordinator *c, struct group *g); /* may delet
 bool coordinator_transaction_row_load(struct coordinator *c, str key,
                                       str value); /* false: corrupt */
 void coordinator_transaction_rows_clear(struct coordinator *c);
+u32 coordinator_transaction_rows_in_backup(const struct coordinator *c);
 bool coordinator_transaction_row_has_aged(const struct transaction_row *row, u64 time_us);
 void coordinator_transaction_row_age(struct coordinator *c, str key); /* deletes it if it has */
 

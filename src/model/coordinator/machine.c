@@ -204,7 +204,7 @@ static u64 bytes(const struct machine *base) { return mine(base)->bytes; }
 static void backup_begin(const struct machine *base, struct buf *state, u64 *rows)
 {
     (void)state;
-    *rows = mine(base)->offset_count + mine(base)->row_count;
+    *rows = mine(base)->offset_count + coordinator_transaction_rows_in_backup(mine(base));
 }
 
 static const struct machine_ops coordinator_ops = {

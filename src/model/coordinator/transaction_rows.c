@@ -175,6 +175,17 @@ void coordinator_staged_put(struct coordinator *c, const struct staged_offsets *
     put(c, false);
 }
 
+/* A backup leaves out staged offsets that have had their marker. */
+u32 coordinator_transaction_rows_in_backup(const struct coordinator *c)
+{
+    struct staged_offsets s;
+    u32 count = 0;
+
+    for (u32 i = 0; i < c->row_count; i++)
+        count += !read_staged(c->rows[i], &s) || s.state == TRANSACTION_ONGOING;
+    return count;
+}
+
 /* ---- Expiry ---- */
 
 bool coordinator_transaction_row_has_aged(const struct transaction_row *row, u64 time_us)
