@@ -41,15 +41,21 @@ static void on_offset(struct kafka_call *call, void *context, const struct kafka
     result->leader_epoch = found.position.leader_epoch;
 }
 
-/* Tools ask for the offsets of every listed topic, and some give up at the first error. */
+/* Tools ask about every listed topic, and some give up at the first error. */
+static enum kafka_error find_internal_partition(struct kafka_call *call, i32 index)
+{
+    return core_topic_partition(core_coordinator(kafka_map(call->frontend)), index)
+               ? KAFKA_NONE
+               : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
+}
+
 static void list_internal_offset(struct kafka_call *call, i64 timestamp,
                                  struct kafka_list_offsets_partition_response *result)
 {
-    bool exists = core_topic_partition(core_coordinator(kafka_map(call->frontend)),
-                                       result->partition_index);
+    bool is_edge = timestamp == TOPIC_EARLIEST || timestamp == TOPIC_LATEST;
 
-    result->error_code = exists ? KAFKA_NONE : KAFKA_UNKNOWN_TOPIC_OR_PARTITION;
-    result->offset = exists && (timestamp == TOPIC_EARLIEST || timestamp == TOPIC_LATEST) ? 0 : -1;
+    result->error_code = (i16)find_internal_partition(call, result->partition_index);
+    result->offset = !result->error_code && is_edge ? 0 : -1;
     result->timestamp = result->leader_epoch = -1;
 }
 
@@ -270,6 +276,10 @@ static void describe_producers(struct kafka_call *call,
         const struct core_part *p;
 
         result->partition_index = asked->partition_indexes.at[i];
+        if (topic.is_internal) {
+            result->error_code = (i16)find_internal_partition(call, result->partition_index);
+            continue;
+        }
         result->error_code = (i16)kafka_find_partition(call, topic, result->partition_index,
                                                        KAFKA_ANY_EPOCH, &p);
         if (!result->error_code) read_at_leader(call, p, &read, on_producers, result);
