@@ -363,11 +363,14 @@ static void take_topic(struct kafka_call *call, const struct kafka_topic_produce
         enum kafka_error error = find_partition(call, topic, sent->index, &p);
         bool is_transactional = has_attribute(sent->records, KAFKA_BATCH_TRANSACTIONAL);
 
-        if (is_transactional && !produce->transactional_id.at)
-            error = KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED;
         result->index = sent->index;
         result->base_offset = -1;
         call->record_bytes += sent->records.len;
+        if (is_transactional && !produce->transactional_id.at) {
+            refuse(call, result, NULL, KAFKA_TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
+                   STR("a transactional batch needs a transactional id that the user may write"));
+            continue;
+        }
         if (error) {
             bool is_internal = error == KAFKA_INVALID_TOPIC_EXCEPTION;
             refuse(call, result, p, error,
