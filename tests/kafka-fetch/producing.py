@@ -57,8 +57,9 @@ def bad_batches(cluster, c):
                           Error.INVALID_RECORD),
         "a control batch": (batch([("k", "v")], attributes=kafka_wire.CONTROL),
                             Error.INVALID_RECORD),
-        "a transaction": (batch([("k", "v")], producer_id=1, epoch=0, sequence=0,
-                                attributes=kafka_wire.TRANSACTIONAL), Error.INVALID_TXN_STATE),
+        "a transaction without an id": (batch([("k", "v")], producer_id=1, epoch=0, sequence=0,
+                                              attributes=kafka_wire.TRANSACTIONAL),
+                                        Error.TRANSACTIONAL_ID_AUTHORIZATION_FAILED),
         "a large batch": (batch([("k", "v" * 5000)]), Error.MESSAGE_TOO_LARGE),
         "65 MiB of zeros": (zstd_of_zeros(65), Error.MESSAGE_TOO_LARGE),
         "an unknown codec": (with_payload(good, 5, b"x"), Error.UNSUPPORTED_COMPRESSION_TYPE),
@@ -136,12 +137,6 @@ def sequences(cluster, c):
     equal(found[1].error_code, Error.UNKNOWN_TOPIC_OR_PARTITION)
 
 
-def transactional_id(cluster, c):
-    reply = c.call("InitProducerId", 4, transactional_id="orders", transaction_timeout_ms=1000)
-    equal((reply.error_code, reply.producer_id), (Error.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, -1))
-    wait_until(lambda: "transactions are not supported" in cluster.node(1).log(), "a log line")
-
-
 def times(cluster, c):
     cluster.create_topic("times")
     start = now_ms() - 10000
@@ -187,7 +182,6 @@ CASES = [
     ("pipelined batches keep their order, also when a worker validates some", pipelined),
     ("acks=0 appends after the client has left, and closes at an error", without_acks),
     ("sequences and epochs of an idempotent producer are checked", sequences),
-    ("a transactional id is refused", transactional_id),
     ("offsets are found by time", times),
     ("DeleteRecords moves the start offset", deletion),
 ]

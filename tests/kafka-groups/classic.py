@@ -184,8 +184,7 @@ def limits(cluster, name):
     with setting(cluster, "group.min.session.timeout.ms", 100):
         has_error(m.ask("JoinGroup", 9, **Classic(cluster, name, session_ms=100).join_fields()),
                   Error.MEMBER_ID_REQUIRED)
-    has_error(ask(cluster, name, "FindCoordinator", 3, key=name, key_type=1),
-              Error.TRANSACTIONAL_ID_AUTHORIZATION_FAILED)
+    has_error(ask(cluster, name, "FindCoordinator", 3, key=name, key_type=9), Error.INVALID_REQUEST)
 
 
 CASES = [

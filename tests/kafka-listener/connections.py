@@ -53,7 +53,7 @@ def bad_frames(directory):
         f"of {3 * MIB + 1} bytes exceeds": struct.pack(">i", 3 * MIB + 1),
         "of 1195725856 bytes exceeds": b"GET / HTTP/1.1\r\n\r\n",
         "API key -1 ": framed(header(-1, 0)),
-        "API key 26 ": framed(header(26, 0)),
+        "API key 38 ": framed(header(38, 0)),
         "API key 32767 ": framed(header(32767, 0)),
         "version 14 of Metadata": framed(header(metadata, 14)),
         "version -1 of Metadata": framed(header(metadata, -1)),

@@ -1,6 +1,6 @@
 """Random requests to every advertised API and version, made from the codec's declarations. Their
-values come from a small set, so that they meet each other's topics, groups and members. Some frames
-are damaged. SEED and REQUESTS in the environment choose another run."""
+values come from a small set, so that they meet each other's topics, groups and producers. Some
+frames are damaged. SEED and REQUESTS in the environment choose another run."""
 
 import collections
 import contextlib
@@ -21,6 +21,7 @@ WORDS = {  # by a part of the field's name
     "protocol_type": ["consumer"], "member": ["", "m"], "assignor": ["uniform", "range"],
     "regex": ["t.*", "("], "mechanism": ["PLAIN", "SCRAM-SHA-256", "OAUTHBEARER"],
     "principal": ["User:a", "User:*"], "host": ["*"], "entity_type": ["user", "client-id"],
+    "transactional_id": ["x", "y"], "state": ["Ongoing", "Empty"],
     "value": ["1", "1024", "compact", "true"],
     "name": ["t", "u", "1", "retention.ms", "segment.bytes", "cleanup.policy"],
 }
@@ -31,6 +32,7 @@ class Maker:
     def __init__(self, rng, topic_id):
         self.rng, self.topic_id = rng, topic_id
         self.members = collections.deque([""], 4)
+        self.producer = {"transactional_id": "x", "producer_id": 0, "producer_epoch": 0}
 
     def number(self, f):
         if f.kind == "BOOL":
@@ -53,6 +55,9 @@ class Maker:
 
     def value(self, f):
         rng = self.rng
+        known = self.producer.get(f.name.removeprefix("v3_and_below_"))
+        if known is not None and rng.random() < 0.9:
+            return known
         if f.struct:
             return self.fields(f.struct)
         if f.kind in NUMBERS:
@@ -62,7 +67,10 @@ class Maker:
         if f.kind == "UUID":
             return rng.choice([self.topic_id, self.topic_id, bytes(16), rng.randbytes(16)])
         if f.kind == "RECORDS" and rng.random() < 0.8:
-            return kafka_wire.batch([("k", "v")], now_ms(), *rng.choice([(), (0, 0, 0), (0, 1, 1)]))
+            transactional = (self.producer["producer_id"], self.producer["producer_epoch"], 0,
+                             kafka_wire.TRANSACTIONAL)
+            return kafka_wire.batch([("k", "v")], now_ms(),
+                                    *rng.choice([(), (0, 0, 0), (0, 1, 1), transactional]))
         subscription = kafka_wire.encode_embedded("consumer_protocol_subscription", topics=["t"])
         return rng.choice([b"", b"\0a\0b", subscription, rng.randbytes(32)])
 
@@ -104,6 +112,8 @@ def exchange(cluster, maker, api, version):
         response = c.receive()
         if getattr(response, "member_id", None):
             maker.members.append(response.member_id)
+        if fields.get("transactional_id") and getattr(response, "producer_id", -1) >= 0:
+            maker.producer = {name: (fields | vars(response))[name] for name in maker.producer}
         return True
     return False
 

@@ -1,23 +1,26 @@
 """Every advertised Kafka API, in every version, by users who lack its rights. tests/access runs
 this.
 
-Requests name the topic and the group `theirs`, so only the contents of those are canaries. No
-request has the name of the other canaries: a topic, a group and a user."""
+Requests name the topic, the group and the transactional id `theirs`, so only the contents of those
+are canaries. No request has the name of the other canaries: one of each kind, and a user."""
 import uuid
 from types import SimpleNamespace
 
 from lib import kafka_wire
 from lib.kafka import now_ms
+from lib.kafka_txn import PATIENT_MS, Producer, succeeds
 from lib.kafka_wire import APIS, Error
 from lib.report import WATCHDOG, expect, wait_until
 from sasl import SecuredKafka
 
 CANARY = "CANARY"
 HIDDEN = f"{CANARY}-name"
-OWN_RULES = ("allow=all:topic:mine*", "allow=all:group:mine*")
-ALL_RULES = ("allow=all:topic:*", "allow=all:group:*", "allow=all:cluster")
+OWN_RULES = ("allow=all:topic:mine*", "allow=all:group:mine*", "allow=all:transactional-id:mine*")
+ALL_RULES = ("allow=all:topic:*", "allow=all:group:*", "allow=all:transactional-id:*",
+             "allow=all:cluster")
 DENIALS = {"topic": Error.TOPIC_AUTHORIZATION_FAILED, "group": Error.GROUP_AUTHORIZATION_FAILED,
-           "cluster": Error.CLUSTER_AUTHORIZATION_FAILED}
+           "cluster": Error.CLUSTER_AUTHORIZATION_FAILED,
+           "transactional-id": Error.TRANSACTIONAL_ID_AUTHORIZATION_FAILED}
 BEFORE_LOGIN = {"ApiVersions", "SaslHandshake", "SaslAuthenticate"}
 TOPIC, GROUP, BROKER = 2, 32, 4  # types of resources with settings
 ANY_BINDING = {"resource_type_filter": 1, "pattern_type_filter": 1, "operation": 1,
@@ -96,6 +99,32 @@ def group_rows(topic, topic_id, group):
     ]
 
 
+def transaction_rows(topic, topic_id, group, producer):
+    """`producer` has the fields that identify it."""
+    name, number = producer["transactional_id"], producer["producer_id"]
+    records = kafka_wire.batch(["intruder"], now_ms(), number, 0, 0, kafka_wire.TRANSACTIONAL)
+    added = producer | {"topics": [{"name": topic, "partitions": [0]}]}
+    return [
+        row("FindCoordinator", "describe:transactional-id", range(1, 100), key_type=1, key=name,
+            coordinator_keys=[name]),
+        row("AddPartitionsToTxn", "write:transactional-id write:topic",
+            **{f"v3_and_below_{field}": value for field, value in added.items()}),
+        row("Produce", "write:transactional-id write:topic", transactional_id=name, acks=-1, **WAIT,
+            topic_data=[{"name": topic, "topic_id": topic_id,
+                         "partition_data": [{"records": records}]}]),
+        row("AddOffsetsToTxn", "write:transactional-id read:group", **producer, group_id=group),
+        row("TxnOffsetCommit", "write:transactional-id read:group read:topic", **producer,
+            group_id=group, topics=commit(topic, topic_id)),
+        row("DescribeTransactions", "describe:transactional-id", transactional_ids=[name]),
+        row("ListTransactions", ""),
+        row("WriteTxnMarkers", "alter:cluster describe:topic", markers=[
+            {"producer_id": number, "topics": [{"name": topic, "partition_indexes": [0]}]}]),
+        row("EndTxn", "write:transactional-id", **producer),
+        row("InitProducerId", "write:transactional-id", transactional_id=name,
+            transaction_timeout_ms=PATIENT_MS),
+    ]
+
+
 def setting_rows(topic, group):
     rows = []
     for kind, number, name, setting in (("topic", TOPIC, topic, "retention.ms"),
@@ -136,9 +165,10 @@ def cluster_rows(topic):
     ]
 
 
-def all_rows(topic, topic_id, group):
+def all_rows(topic, topic_id, group, producer):
     """In an order in which they can also be carried out."""
     return [*topic_rows(topic, topic_id), *group_rows(topic, topic_id, group),
+            *transaction_rows(topic, topic_id, group, producer),
             *setting_rows(topic, group), *cluster_rows(topic),
             row("DeleteTopics", "delete:topic", range(6, 100), topics=[{"topic_id": topic_id}],
                 **WAIT),
@@ -150,13 +180,15 @@ def listing_rows():
     """Requests for everything, which a restricted user may send."""
     return [row("Metadata", "", range(1), topics=[]), row("Metadata", "", range(1, 100)),
             row("DescribeTopicPartitions", ""), row("ListGroups", ""), row("DescribeLogDirs", ""),
-            row("ElectLeaders", ""),
+            row("ElectLeaders", ""), row("ListTransactions", ""),
+            row("DescribeTransactions", "", transactional_ids=["mine"]),
             row("OffsetFetch", "", range(2, 100), group_id="mine", groups=[{"group_id": "mine"}])]
 
 
 def errors_in(value):
     if isinstance(value, SimpleNamespace):
-        return {getattr(value, "error_code", 0)} | errors_in(list(vars(value).values()))
+        code = getattr(value, "error_code", getattr(value, "partition_error_code", 0))
+        return {code} | errors_in(list(vars(value).values()))
     return set().union(*map(errors_in, value)) if isinstance(value, list) else set()
 
 
@@ -168,7 +200,8 @@ class Check:
     def __init__(self, cluster):
         self.cluster, self.faults, self.sent = cluster, [], 0
         self.ids = {name: cluster.create_topic(name) for name in ("mine", "theirs", HIDDEN)}
-        self.rows = all_rows("theirs", self.ids["theirs"], "theirs")
+        self.producer = Producer(cluster, "theirs").identity()
+        self.rows = all_rows("theirs", self.ids["theirs"], "theirs", self.producer)
         keys = {api.key: name for name, api in APIS.items()}
         self.advertised = {keys.get(each.api_key, each.api_key): each
                            for each in cluster.call("ApiVersions", 0).api_keys}
@@ -186,6 +219,8 @@ class Check:
             wait_until(lambda group=group, topic=topic: errors_in(cluster.call(
                 "OffsetCommit", 8, at=cluster.coordinator(group), group_id=group,
                 topics=commit(topic, metadata=CANARY))) == {0}, f"{group} has an offset", 0.05)
+        for name in "mine", HIDDEN:
+            succeeds(Producer(cluster, name).try_add(HIDDEN), f"{name} has a transaction")
         wait_until(lambda: not cluster.call("ListGroups", 4).error_code,
                    "each partition of the coordinator has a leader", 0.05)
         cluster.add_user(HIDDEN, "allow=read:transactional-id:x", "quota=fetch:1mb")
@@ -223,6 +258,7 @@ class Check:
                     sorted(g.group_id for g in c.call("ListGroups", 4).groups),
                     c.call("OffsetFetch", 7, group_id="theirs"),
                     c.call("DescribeGroups", 5, groups=["theirs"]),
+                    c.call("DescribeTransactions", 0, transactional_ids=["theirs", "absent"]),
                     c.call("DescribeConfigs", 4, resources=[
                         {"resource_type": TOPIC, "resource_name": "theirs"},
                         {"resource_type": BROKER}]),
@@ -243,8 +279,9 @@ class Check:
         """A name that does not exist gets the same refusal, and a topic's id does not show its
         name."""
         self.grant(*OWN_RULES)
-        for r in (*self.rows, *all_rows("absent", self.ids[HIDDEN], "absent")):
-            if r.needs and r.api != "InitProducerId":  # which needs any topic
+        absent = self.producer | {"transactional_id": "absent"}
+        for r in (*self.rows, *all_rows("absent", self.ids[HIDDEN], "absent", absent)):
+            if r.needs and "idempotent-write:cluster" not in r.needs[0]:  # any topic suffices
                 self.expect_refused(r, r.needs[0], "for a restricted user")
         for r in listing_rows():
             for what, reply in self.replies(r):

@@ -30,7 +30,7 @@ from lib.tls import Authority
 
 KAFKA_VERSION = "4.4.0"
 KAFKA_ARTIFACTS = ("kafka_2.13", "kafka-tools")
-SLF4J = ("org.slf4j", "slf4j-simple", "1.7.36")
+SLF4J = "org.slf4j:slf4j-simple:1.7.36"
 TOOLS = {"ConsumerGroupCommand": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
          "ConsoleConsumer": "org.apache.kafka.tools.consumer.ConsoleConsumer",
          "ReassignPartitionsCommand": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand"}
@@ -64,13 +64,17 @@ def java_program(name):
     return name if shutil.which("mvn") else str(conda("java-17", "openjdk=17", "maven") / name)
 
 
-def jars(version=KAFKA_VERSION, artifacts=KAFKA_ARTIFACTS):
-    """The directory of these artifacts of org.apache.kafka and of all that they need."""
+def maven(name, wanted):
+    """The directory of these artifacts and of all that they need. Each is written as
+    "group:artifact:version", and may end with ":classifier"."""
+    def dependency(artifact):
+        parts = zip(("groupId", "artifactId", "version", "classifier"), artifact.split(":"),
+                    strict=False)
+        fields = "".join(f"<{tag}>{text}</{tag}>" for tag, text in parts)
+        return f"<dependency>{fields}</dependency>"
+
     def fill(place):
-        wanted = [("org.apache.kafka", name, version) for name in artifacts] + [SLF4J]
-        dependencies = "".join(
-            f"<dependency><groupId>{group}</groupId><artifactId>{name}</artifactId>"
-            f"<version>{number}</version></dependency>" for group, name, number in wanted)
+        dependencies = "".join(map(dependency, [*wanted, SLF4J]))
         (place / "pom.xml").write_text(
             "<project><modelVersion>4.0.0</modelVersion><groupId>tests</groupId><artifactId>jars"
             f"</artifactId><version>1</version><dependencies>{dependencies}</dependencies></project>")
@@ -78,15 +82,23 @@ def jars(version=KAFKA_VERSION, artifacts=KAFKA_ARTIFACTS):
                  "dependency:copy-dependencies", "-DincludeScope=runtime",
                  f"-DoutputDirectory={place}"])
 
-    return installed(f"{artifacts[0]}-{version}", fill)
+    return installed(name, fill)
 
 
-def java(main, *words, directory=None, options=SHORT_LIVED, log_level="error"):
-    """The command of a class or a .java file. A name without a dot is one of Kafka's tools."""
-    if "." not in main:
+def jars(version=KAFKA_VERSION, artifacts=KAFKA_ARTIFACTS):
+    """The directory of these artifacts of org.apache.kafka and of all that they need."""
+    return maven(f"{artifacts[0]}-{version}",
+                 [f"org.apache.kafka:{name}:{version}" for name in artifacts])
+
+
+def java(main, *words, directory=None, classes=None, options=SHORT_LIVED, log_level="error"):
+    """The command of a class or a .java file. A name without a dot is one of Kafka's tools, unless
+    there is a directory of `classes`."""
+    if "." not in main and not classes:
         main = TOOLS.get(main, f"org.apache.kafka.tools.{main}")
+    path = f"{directory or jars()}/*" + (f":{classes}" if classes else "")
     return [java_program("java"), *options, f"-Dorg.slf4j.simpleLogger.defaultLogLevel={log_level}",
-            "-cp", f"{directory or jars()}/*", main, *map(str, words)]
+            "-cp", path, main, *map(str, words)]
 
 
 def confluent_kafka():
@@ -378,6 +390,8 @@ class KafkaNode(Node):
             "listeners": f"{client},CONTROLLER://127.0.0.1:{self.peer_port}",
             "advertised.listeners": client, "controller.listener.names": "CONTROLLER",
             "default.replication.factor": copies, "offsets.topic.replication.factor": copies,
+            "transaction.state.log.replication.factor": copies,
+            "transaction.state.log.min.isr": copies // 2 + 1,
             "min.insync.replicas": copies // 2 + 1, "group.initial.rebalance.delay.ms": 0}
 
     def command(self):
