@@ -7,6 +7,7 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.etcd import finish
 from lib.kafka import KafkaCluster, running
+from lib.kafka_txn import Producer
 from lib.patience import administer
 from lib.report import expect, run, wait_until
 
@@ -57,6 +58,14 @@ def in_group(cluster):
                           "orders"), text)
 
 
+def in_transaction(cluster):
+    cluster.create_topic("invoices")
+    Producer(cluster, "billing").write("invoices", ["fenced"])
+    cluster.kcat("-P", "-t", "invoices", "-X", "transactional.id=billing", *PROMPT,
+                 text=lines("committed", 10))
+    same(cluster.kcat("-C", "-t", "invoices", "-c", 10, *PROMPT), lines("committed", 10))
+
+
 def without_rights(cluster):
     administer(cluster, "user", "set", "reader", "on", ">password", "allow=read:topic:orders")
     cluster.login = ("reader", "password")
@@ -76,6 +85,8 @@ def body(suite):
             through_kill(cluster)
         with suite.case("a consumer group resumes at its committed offset"):
             in_group(cluster)
+        with suite.case("a transactional producer aborts its predecessor's records, and commits"):
+            in_transaction(cluster)
         with suite.case("a user who may only read cannot produce"):
             without_rights(cluster)
 

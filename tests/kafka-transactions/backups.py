@@ -1,0 +1,79 @@
+"""Backups that are taken while transactions are open."""
+import os
+
+from failures import finish_three_kinds, leave_three_kinds
+from steps import group_offset, new_topic, stable_offset
+
+from lib.kafka import KafkaCluster
+from lib.kafka_txn import Producer, committed_values
+from lib.report import wait_until
+from lib.topics import equal
+
+
+def back_up(cluster, name):
+    path = os.path.join(cluster.dir, f"backup-{name}")
+    cluster.quorate("backup", path)
+    cluster.quorate("backup", "verify", path)
+    return path
+
+
+def replace(cluster, path, topic):
+    cluster.quorate("topic", "delete", topic, "--yes")
+    cluster.quorate("restore", path, f"topic:{topic}")
+
+
+def wait_settled(cluster, topic):
+    wait_until(lambda: stable_offset(cluster, topic) == cluster.offset_at(topic),
+               f"{topic} has no open transaction", 0.1)
+
+
+def into_new_cluster(source):
+    continued, fenced = (leave_three_kinds(source, new_topic(source, replicas=1))
+                         for _ in range(2))
+    abandoned = new_topic(source, replicas=1)
+    Producer(source, abandoned, timeout_ms=3000).write(abandoned, ["abandoned"])
+    path = back_up(source, "all")
+    with KafkaCluster(f"{source.dir}-target", 1) as target:
+        target.start()
+        target.quorate("restore", path)
+        target.kill_all()
+        target.start()
+        continued.cluster = target
+        finish_three_kinds(target, continued)
+        t = Producer(target, fenced.name).name
+        equal((committed_values(target, t), stable_offset(target, t), group_offset(target, t, t)),
+              (["committed"], 6, 0), "after a new instance has started")
+        wait_settled(target, abandoned)
+        equal(committed_values(target, abandoned), [])
+
+
+def still_open(cluster):
+    p = leave_three_kinds(cluster, new_topic(cluster, replicas=1))
+    replace(cluster, back_up(cluster, p.name), p.name)
+    finish_three_kinds(cluster, p)
+
+
+def ended_since(cluster):
+    """The backup may lack records of the transaction, so the restored topic must not commit it.
+    Its offsets must not be committed either, or the group would skip input."""
+    t, untouched = new_topic(cluster, replicas=1), new_topic(cluster, replicas=1)
+    p = leave_three_kinds(cluster, t)
+    p.write(untouched, ["kept"])
+    path = back_up(cluster, t)
+    p.commit()
+    p.write_offset(t, t, 3)
+    p.commit()
+    replace(cluster, path, t)
+    wait_settled(cluster, t)
+    p.write(t, ["next"])
+    p.commit()
+    equal(committed_values(cluster, t), ["committed", "next"])
+    equal((committed_values(cluster, untouched), cluster.offset_at(untouched)), (["kept"], 2))
+    equal(group_offset(cluster, t, t), 0, "the group's offset")
+
+
+CASES = [
+    ("restore: a new cluster continues, fences or times out open transactions", into_new_cluster),
+    ("restore: a topic returns into a transaction that is still open", still_open),
+    ("restore: a topic aborts a transaction whose producer has gone on", ended_since),
+]
