@@ -33,6 +33,7 @@ Results = dict[str, dict[str, list[Figures]]]  # by measurement and side, one en
 
 OURS, SHIPPED, FLUSHING = "Quorate", "Kafka as shipped", "Kafka flushing"
 PARTITIONS = 6
+BUSY = 8  # transactional producers
 SIZES = {"100 B": 100, "1 KB": 1024}
 BROKER_JVM = ("-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
               "-XX:InitiatingHeapOccupancyPercent=35")  # as Kafka's start script sets them
@@ -48,6 +49,10 @@ ROWS = [
     *((f"consume {size}", "rate", f"records/s consumed, {size}", SHIPPED, "≥ 1") for size in SIZES),
     *(("latency", figure, f"end-to-end latency, {name}, ms", peer, "")
       for peer in (FLUSHING, SHIPPED) for figure, name in (("mean", "mean"), ("p99", "p99"))),
+    *((f"transactions {BUSY}", "rate", f"transactions/s, {BUSY} producers", peer, "≥ 1")
+      for peer in (FLUSHING, SHIPPED)),
+    *(("transactions 1", figure, f"transaction with its commit, {figure}, ms", peer, "≤ 1")
+      for peer in (FLUSHING, SHIPPED) for figure in ("mean", "p99")),
     ("memory", "mib", "peak resident memory of a node, MiB", SHIPPED, "≤ 0.25"),
 ]
 
@@ -144,10 +149,20 @@ def latency(side: Side, options: Options) -> Figures:
     return {"mean": mean, "p99": p99}
 
 
+def transactions(producers: int, side: Side, options: Options) -> Figures:
+    """Kafka's flushing side flushes the topic, and not the coordinator's log."""
+    with side.new_topic() as topic:
+        output = side.tool("Transactions", topic, PARTITIONS, producers, options.seconds)
+    count, seconds, mean, p99 = numbers(
+        r"(\d+) transactions in ([\d.]+) s, mean ([\d.]+) ms, p99 ([\d.]+) ms", output)
+    return {"rate": count / seconds, "mean": mean, "p99": p99}
+
+
 MEASUREMENTS: dict[str, Callable[[Side, Options], Figures]] = {
     **{f"produce {name}": partial(produce, size) for name, size in SIZES.items()},
     **{f"consume {name}": partial(consume, size) for name, size in SIZES.items()},
     "latency": latency,
+    **{f"transactions {count}": partial(transactions, count) for count in (1, BUSY)},
 }
 
 
@@ -211,7 +226,7 @@ def section(results: Results, options: Options, machine: str) -> str:
 
 
 def main() -> int:
-    every = ["produce", "consume", "latency"]
+    every = ["produce", "consume", "latency", "transactions"]
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("rows", nargs="*", default=every, help=f"some of: {' '.join(every)}")
     parser.add_argument("--rounds", type=int, default=3)
