@@ -53,7 +53,7 @@ def still_open(cluster):
     finish_three_kinds(cluster, p)
 
 
-def ended_since(cluster):
+def ended_since(cluster, has_gone_on):
     """The backup may lack records of the transaction, so the restored topic must not commit it.
     Its offsets must not be committed either, or the group would skip input."""
     t, untouched = new_topic(cluster, replicas=1), new_topic(cluster, replicas=1)
@@ -61,8 +61,9 @@ def ended_since(cluster):
     p.write(untouched, ["kept"])
     path = back_up(cluster, t)
     p.commit()
-    p.write_offset(t, t, 3)
-    p.commit()
+    if has_gone_on:
+        p.write_offset(t, t, 3)
+        p.commit()
     replace(cluster, path, t)
     wait_settled(cluster, t)
     p.write(t, ["next"])
@@ -75,5 +76,8 @@ def ended_since(cluster):
 CASES = [
     ("restore: a new cluster continues, fences or times out open transactions", into_new_cluster),
     ("restore: a topic returns into a transaction that is still open", still_open),
-    ("restore: a topic aborts a transaction whose producer has gone on", ended_since),
+    ("restore: a topic aborts a transaction that was committed after the backup",
+     lambda cluster: ended_since(cluster, False)),
+    ("restore: a topic aborts a transaction whose producer has gone on",
+     lambda cluster: ended_since(cluster, True)),
 ]

@@ -177,8 +177,23 @@ bool restore_client_open(struct restore_client *c, const struct http_place *node
     return fail(c, "this program does not know the model of keyspace %s", c->keyspace);
 }
 
+static void free_restorer(struct restore_client *c)
+{
+    if (c->format) c->format->restorer_free(c->restorer);
+    c->format = NULL;
+}
+
+bool restore_client_finish(struct restore_client *c)
+{
+    bool ok = !c->format || c->format->restore_end(c->restorer);
+
+    free_restorer(c);
+    return ok;
+}
+
 void restore_client_close(struct restore_client *c)
 {
+    free_restorer(c);
     buf_done(&c->batch);
     buf_done(&c->replies);
 }
@@ -188,8 +203,6 @@ void restore_client_close(struct restore_client *c)
 struct load { /* of one file, whose records all have one format */
     struct restore_client *client;
     struct backup_reader reader;
-    const struct backup_format *format;
-    void *restorer;
     struct restore_counts *counts;
 };
 
@@ -198,12 +211,12 @@ static bool has_format(struct load *l, const struct backup_row *row)
     struct restore_client *c = l->client;
     const struct backup_format *f = l->reader.format;
 
-    if (!l->format && f && f->model == c->model) {
-        l->format = f;
+    if (!c->format && f && f->model == c->model) {
+        c->format = f;
         c->sink.seed = env_real_random();
-        l->restorer = f->restorer_new(&c->sink);
+        c->restorer = f->restorer_new(&c->sink);
     }
-    return (f && f == l->format) ||
+    return (f && f == c->format) ||
            fail(c,
                 "group %lu has a value of type %u, which a keyspace of model %s does not support",
                 l->reader.group, row->type, c->model->name);
@@ -218,7 +231,7 @@ static bool load_row(struct load *l, const struct backup_row *row)
     if (!has_format(l, row)) return false;
     /* The refusal of an earlier request must not pass for that of this record. */
     if (is_optional && !sink_flush(&c->sink, NULL)) return false;
-    if (l->format->restore(l->restorer, row)) {
+    if (c->format->restore(c->restorer, row)) {
         l->counts->keys += item == BACKUP_ITEM_KEY;
         l->counts->libraries += item == BACKUP_ITEM_LIBRARY;
         l->counts->scripts += item == BACKUP_ITEM_SCRIPT;
@@ -250,10 +263,7 @@ bool restore_client_load(struct restore_client *c, const char *dir, str file,
         reported = l.reader.bytes;
     }
     if (l.reader.problem[0]) ok = fail(c, "%s", l.reader.problem);
-    if (l.format) {
-        ok = ok && l.format->restore_end(l.restorer);
-        l.format->restorer_free(l.restorer);
-    }
+    if (c->format && !c->format->spans_files) ok = ok && restore_client_finish(c);
     if (!ok && !c->sink.problem[0]) fail(c, "a value of the backup is damaged");
     backup_reader_close(&l.reader);
     return ok;

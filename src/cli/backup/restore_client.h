@@ -21,6 +21,8 @@ struct restore_client {
     struct http_place place;
     char keyspace[256], path[832];
     struct buf batch, replies;
+    const struct backup_format *format; /* of the restorer; NULL: there is none */
+    void *restorer;
 };
 
 /* False: the node runs a program without the restore route. The client needs no close. */
@@ -28,7 +30,9 @@ bool restore_client_probe(struct restore_client *c, const struct http_place *nod
 /* Asks the node for the keyspace's model and limits. The client must be closed in any case. */
 bool restore_client_open(struct restore_client *c, const struct http_place *node, str keyspace);
 /* True: all records of the file are acknowledged, except for libraries and scripts that were
- * refused, which are named on standard error. */
+ * refused, which are named on standard error, and for a format that spans files. */
 bool restore_client_load(struct restore_client *c, const char *dir, str file,
                          const struct backup_keys *keys, struct restore_counts *counts);
+/* After the last file. True: the records of a format that spans files are acknowledged too. */
+bool restore_client_finish(struct restore_client *c);
 void restore_client_close(struct restore_client *c);

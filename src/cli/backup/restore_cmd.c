@@ -218,6 +218,7 @@ static bool load_files(struct restore *r, u32 k, const char *list)
         ok = restore_client_load(&client, r->dir, json_get_str(j, f, "file"), &r->secrets,
                                  &r->counts);
     }
+    ok = ok && restore_client_finish(&client);
     if (!ok && backup_is_of_kafka(j, k))
         refuse(r, "%s; %.*s is incomplete: delete the restored topics before another restore",
                client.sink.problem, STR_ARG(name));

@@ -74,51 +74,106 @@ static err inspect(const struct backup_row *row, str previous_key, enum backup_i
     return is_valid ? OK : ERR_MALFORMED;
 }
 
-/* ---- In the command line: the sink is all the state that a restorer needs ---- */
+/* ---- In the command line ---- */
 
-static void *restorer_new(struct restore_sink *sink) { return sink; }
+/* Staged offsets and unfinished transactions wait for the last file. The transaction decides whether
+ * the offsets are committed, and its markers must not overtake them. */
+struct restorer {
+    struct restore_sink *sink;
+    struct buf staged, unfinished; /* records */
+};
 
-static void keep_restored_topics(const struct restore_sink *sink, str value, struct buf *out)
+static void *restorer_new(struct restore_sink *sink)
 {
-    struct staged_offsets staged = {0};
-    struct coordinator_offset offset;
-    struct buf kept = {0};
+    struct restorer *r = mem_zalloc(sizeof *r);
 
-    (void)read_staged(value, &staged);
-    for (struct reader r = reader_of(staged.offsets); coordinator_offset_next(&r, &offset);)
-        if (restore_sink_has_topic(sink, topic_of(&offset)))
-            coordinator_offset_append(&offset, &kept);
-    staged.offsets = buf_str(&kept);
-    if (kept.len) staged_offsets_append(&staged, out);
-    buf_done(&kept);
+    r->sink = sink;
+    return r;
 }
 
-/* Staged offsets must be newer than the committed ones that they will replace. */
-static bool restore(void *restorer, const struct backup_row *row)
+static bool send_record(struct restore_sink *sink, u8 type, str value)
 {
-    struct restore_sink *sink = restorer;
-    bool is_staged = row->type == COORDINATOR_RECORD_STAGED;
     struct buf request = {0};
 
-    buf_append_u8(&request, row->type);
-    if (is_staged)
-        keep_restored_topics(sink, row->value, &request);
-    else if (row->type != COORDINATOR_RECORD_OFFSET || restore_sink_has_topic(sink, row->key))
-        buf_append_str(&request, row->value);
-    bool ok = request.len == 1 ||
-              ((!is_staged || sink->flush(sink, NULL)) && sink->send(sink, 0, buf_str(&request)));
+    buf_append_u8(&request, type);
+    buf_append_str(&request, value);
+    bool ok = sink->send(sink, 0, buf_str(&request));
     buf_done(&request);
     return ok;
 }
 
-static bool restore_end(void *restorer)
+static bool restore(void *restorer, const struct backup_row *row)
 {
-    struct restore_sink *sink = restorer;
+    struct restorer *r = restorer;
+    struct transaction t;
 
-    return sink->flush(sink, NULL);
+    if (row->type == COORDINATOR_RECORD_STAGED)
+        buf_append_str(&r->staged, row->value);
+    else if (row->type == COORDINATOR_RECORD_TRANSACTION && read_transaction(row->value, &t) &&
+             transaction_is_unfinished(&t))
+        buf_append_str(&r->unfinished, row->value);
+    else if (row->type != COORDINATOR_RECORD_OFFSET || restore_sink_has_topic(r->sink, row->key))
+        return send_record(r->sink, row->type, row->value);
+    return true;
 }
 
-static void restorer_free(void *restorer) { (void)restorer; }
+static bool is_committing(str transactions, const struct staged_offsets *staged)
+{
+    struct transaction t;
+
+    for (struct reader r = reader_of(transactions); transaction_next(&r, &t);)
+        if (t.writer.id == staged->producer_id && t.serial == staged->serial)
+            return t.state == TRANSACTION_COMMITTING;
+    return false;
+}
+
+static bool send_staged(const struct restorer *restorer, struct staged_offsets staged)
+{
+    struct coordinator_offset offset;
+    struct buf kept = {0}, value = {0};
+
+    for (struct reader r = reader_of(staged.offsets); coordinator_offset_next(&r, &offset);)
+        if (restore_sink_has_topic(restorer->sink, topic_of(&offset)))
+            coordinator_offset_append(&offset, &kept);
+    staged.offsets = buf_str(&kept);
+    if (is_committing(buf_str(&restorer->unfinished), &staged))
+        staged.state = TRANSACTION_COMMITTED;
+    staged_offsets_append(&staged, &value);
+    bool ok = !kept.len || send_record(restorer->sink, COORDINATOR_RECORD_STAGED, buf_str(&value));
+    buf_done(&kept);
+    buf_done(&value);
+    return ok;
+}
+
+/* Staged offsets must be newer than the committed ones that they will replace. */
+static bool restore_end(void *context)
+{
+    struct restorer *restorer = context;
+    struct restore_sink *sink = restorer->sink;
+    struct reader r = reader_of(buf_str(&restorer->staged));
+    struct buf value = {0};
+    bool ok = sink->flush(sink, NULL);
+
+    for (struct staged_offsets staged; ok && staged_offsets_next(&r, &staged);)
+        ok = send_staged(restorer, staged);
+    ok = ok && sink->flush(sink, NULL);
+    r = reader_of(buf_str(&restorer->unfinished));
+    for (struct transaction t; ok && transaction_next(&r, &t); value.len = 0) {
+        transaction_append(&t, &value);
+        ok = send_record(sink, COORDINATOR_RECORD_TRANSACTION, buf_str(&value));
+    }
+    buf_done(&value);
+    return ok && sink->flush(sink, NULL);
+}
+
+static void restorer_free(void *context)
+{
+    struct restorer *restorer = context;
+
+    buf_done(&restorer->staged);
+    buf_done(&restorer->unfinished);
+    mem_free(restorer);
+}
 
 /* ---- In the node ---- */
 
@@ -147,7 +202,7 @@ static bool read_request(str request, u64 map_epoch, struct coordinator_request 
     if (type == COORDINATOR_RECORD_OFFSET && read_value(value, &out->group, &offset)) {
         add_offset(offset, out, records);
     } else if (type == COORDINATOR_RECORD_STAGED && read_staged(value, &staged)) {
-        out->kind = COORDINATOR_RESTORE_STAGED;
+        if (staged.state == TRANSACTION_ONGOING) out->kind = COORDINATOR_RESTORE_STAGED;
         out->group = staged.group;
         out->commit.producer_id = staged.producer_id;
         out->commit.serial = staged.serial;
@@ -217,4 +272,5 @@ const struct backup_format coordinator_backup_format = {
     .restore = restore,
     .restore_end = restore_end,
     .restorer_free = restorer_free,
+    .spans_files = true,
 };

@@ -76,8 +76,6 @@ enum coordinator_status coordinator_stage_offsets(struct coordinator_call *call)
                                &(struct staged_offsets){s.group, s.producer_id, commit->serial,
                                                         .state = TRANSACTION_ONGOING,
                                                         .offsets = buf_str(&offsets)});
-    } else if (s.serial == commit->serial && s.state == TRANSACTION_COMMITTED) {
-        publish(call, buf_str(&offsets)); /* the restore has brought the marker first */
     }
     buf_done(&offsets);
     return status;

@@ -81,6 +81,7 @@ struct backup_format {
     bool (*restore)(void *restorer, const struct backup_row *row);
     bool (*restore_end)(void *restorer); /* true: all is acknowledged */
     void (*restorer_free)(void *restorer);
+    bool spans_files; /* one restorer takes all files of a keyspace */
 
     /* Optional, both: for machines whose backup is read from a majority of replicas. Of the records
      * with one key the newest counts. `resolve` gives the record that the backup keeps in its place,
