@@ -94,12 +94,20 @@ struct slot *redis_slot_of(struct gateway_request *req)
     return req && req->done == on_answer ? CONTAINER_OF(req, struct slot, req) : NULL;
 }
 
+static bool is_gone(const struct slot *s)
+{
+    const struct core *map = routes_map(s->client->door->routes);
+
+    return map && !core_part(map, s->ask.order->part);
+}
+
 /* The partition refuses it: is that so by our map, too? */
 static bool is_moved(const struct gateway_request *req)
 {
     const struct slot *s = CONTAINER_OF(req, struct slot, req);
     struct entry e;
 
+    if (s->ask.is_of_topic) return is_gone(s);
     err bad = entry_decode(rcbuf_str(req->entry), &e);
     assert(!bad); /* we wrote it */
     return redis_entry_moved(s->client->door, s->ask.order->part, req->kind, &e);

@@ -14,8 +14,9 @@ struct slot_ask {
     struct client_order *order; /* then: of its connection in that partition */
     struct share *share;        /* then: whose room it takes */
     nanos began;                /* the turn in which it was first asked; 0: not, or it is counted */
-    u32 keyspace; /* of its connection when it came: that one may have left it since */
-    bool is_late; /* its time was up when it was sent */
+    u32 keyspace;     /* of its connection when it came: that one may have left it since */
+    bool is_of_topic; /* its entry holds no Redis command */
+    bool is_late;     /* its time was up when it was sent */
 };
 
 /* Give the entry to the partition's gateway; its answer fills the slot. Takes over the entry's

@@ -7,10 +7,11 @@
 #include "frontend/redis/gather.h"
 
 enum cut_join {
-    CUT_ONE,   /* it was not cut */
-    CUT_OK,    /* all said OK */
-    CUT_SUM,   /* of their numbers */
-    CUT_ARRAY, /* of one element each */
+    CUT_ONE,    /* it was not cut */
+    CUT_OK,     /* all said OK */
+    CUT_SUM,    /* of their numbers */
+    CUT_ARRAY,  /* of one element each */
+    CUT_RECORD, /* a topic has answered with its partition; only together.c knows this one */
 };
 
 struct cut {

@@ -82,5 +82,5 @@ void redis_monitor_tell_queued(struct client *from)
                   numbers = reader_of(buf_str(&t->numbers));
     for (size_t i = 0; i < t->steps.len; i++)
         tell_next(from, redis_call_at(reader_u16(&numbers)),
-                  buf_bytes(&t->steps)[i] == STEP_LOCAL ? &locals : &commands);
+                  buf_bytes(&t->steps)[i] == STEP_DATA ? &commands : &locals);
 }

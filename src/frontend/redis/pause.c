@@ -84,7 +84,7 @@ static bool may_write(const struct client *c, const struct redis_command *cmd, c
 static bool transaction_may_write(const struct client *c)
 {
     struct reader r = reader_of(buf_str(&c->tx->commands));
-    bool writes = false;
+    bool writes = c->tx->record_count > 0;
 
     for (u32 i = 0; i < c->tx->command_count && !writes; i++) {
         struct entry_command args;

@@ -287,7 +287,7 @@ bool redis_rights_allow_queued(const struct call *exec, const struct transaction
                   numbers = reader_of(buf_str(&t->numbers));
     for (size_t i = 0; i < t->steps.len && may; i++)
         may = allow_next(exec, reader_u16(&numbers),
-                         buf_bytes(&t->steps)[i] == STEP_LOCAL ? &locals : &commands, &scratch);
+                         buf_bytes(&t->steps)[i] == STEP_DATA ? &commands : &locals, &scratch);
     if (!may)
         resp_error(w, "EXECABORT Transaction discarded because of: NOPERM the rules of this user "
                       "have changed since its commands were queued");

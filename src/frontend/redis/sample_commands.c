@@ -109,7 +109,8 @@ void redis_sample_begin(struct slot *s, str entry)
     sample_is_on(s->client->door->sample); /* or not any more */
     bool is_leaderless = s->ask.gateway &&
                          !gateway_has_leader(s->ask.gateway); /* a gather has no gateway */
-    if (s->client->keyspace->is_mvcc) return; /* its entries hold no Redis command */
+    if (s->client->keyspace->is_mvcc || (s->ask.is_under_way && s->ask.is_of_topic))
+        return; /* its entries hold no Redis command */
     if (s->sample.id || s->req.kind > GATEWAY_READ || is_leaderless || entry_decode(entry, &e))
         return;
     struct reader r = reader_of(e.body);

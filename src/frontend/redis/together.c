@@ -5,6 +5,7 @@
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/outcome.h"
 #include "replica/machine/parcel.h"
+#include "frontend/redis/commands/topic.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/cut.h"
 #include "frontend/redis/dispatch.h"
@@ -20,6 +21,7 @@ struct together {
     struct share *share; /* whose room it takes */
     bool is_exec;        /* replies become an array */
     bool is_new;         /* MSETNX */
+    bool has_records;
     bool has_begun;
     u32 commands;
     struct buf joins; /* of each: join:u8 | parts:u32 */
@@ -64,7 +66,11 @@ static void put_replies(const struct together *g, str replies, struct resp_write
     if (g->is_exec) resp_array(w, g->commands);
     while (reader_left(&joins)) {
         enum cut_join join = (enum cut_join)reader_u8(&joins);
-        cut_join(&r, join, reader_u32(&joins), w);
+        u32 parts = reader_u32(&joins);
+        if (join == CUT_RECORD)
+            resp_integer(w, reader_u32(&r));
+        else
+            cut_join(&r, join, parts, w);
     }
 }
 
@@ -133,7 +139,12 @@ static void put_reply(const struct together *g, const struct txn_result *r, u8 p
         else
             put_replies(g, r->replies, &w);
         break;
-    case TXN_DENIED: buf_append_str(out, r->replies); break;
+    case TXN_DENIED:
+        if (r->replies.len == 1) /* a topic's status; an error of Redis is longer */
+            redis_topic_put_refusal(r->replies.at[0], &w);
+        else
+            buf_append_str(out, r->replies);
+        break;
     case TXN_CHANGED: resp_null_array(&w); break;
     case TXN_NOT_NEW: resp_integer(&w, 0); break;
     case TXN_BLOCKED:
@@ -141,6 +152,12 @@ static void put_reply(const struct together *g, const struct txn_result *r, u8 p
                        "nothing was done, try again");
         break;
     case TXN_SPREAD:
+        if (g->has_records) {
+            resp_error(&w,
+                       "CROSSSLOT in a transaction with records, the keys of each command must lie "
+                       "in one partition; nothing was done");
+            break;
+        }
         resp_error(&w, "CROSSSLOT Q.LOCK and Q.SCAN cannot run in a transaction that also has keys "
                        "in other partitions; nothing was done");
         break;
@@ -223,6 +240,7 @@ static struct together *together_new(struct slot *s, struct txn_spec spec, bool 
     g->slot = s;
     g->txn = redis_txn_new(d->txns, d->workplace, &spec, is_apart);
     g->is_new = spec.all_new;
+    g->has_records = spec.awaits_commit;
     g->share = admission_charge(&c->admission, GATEWAY_WRITE, s->request_bytes);
     s->is_write = !spec.only_reads;
     redis_slot_hold(s);
@@ -334,6 +352,14 @@ static void add_queued(struct together *g, u32 keyspace, struct reader *commands
     entry_command_done(&c);
 }
 
+static void add_record(struct together *g, struct reader *records)
+{
+    u32 topic = reader_u32(records);
+
+    txn_add_command(g->txn, topic, reader_str(records, reader_u32(records)));
+    note_join(g, CUT_RECORD, 1);
+}
+
 void redis_together_retry(struct slot *s, const struct entry *e, bool is_apart)
 {
     struct together *g = together_new(
@@ -349,18 +375,25 @@ void redis_together_retry(struct slot *s, const struct entry *e, bool is_apart)
     begin_if_first(s);
 }
 
-void redis_together_exec(struct slot *s, const struct transaction *t)
+void redis_together_exec(struct slot *s, const struct transaction *t, str records)
 {
-    struct together *g = together_new(
-        s, (struct txn_spec){.only_reads = !t->writes && !t->watch_count}, false);
+    struct together *g = together_new(s,
+                                      (struct txn_spec){.only_reads = !t->writes && !t->watch_count,
+                                                        .awaits_commit = records.len > 0},
+                                      false);
     struct reader watches = reader_of(buf_str(&t->watches)),
                   commands = reader_of(buf_str(&t->commands));
     struct reader keyspaces = reader_of(buf_str(&t->keyspaces)); /* none: the connection's */
+    struct reader made = reader_of(records);
     u32 keyspace = s->client->keyspace->id;
 
     g->is_exec = true;
     add_watches(g, keyspace, &watches, t->watch_count);
-    for (u32 i = 0; i < t->command_count; i++)
-        add_queued(g, t->home ? reader_u32(&keyspaces) : keyspace, &commands);
+    for (size_t i = 0; i < t->steps.len; i++) {
+        u8 step = buf_bytes(&t->steps)[i];
+        if (step == STEP_DATA)
+            add_queued(g, t->home ? reader_u32(&keyspaces) : keyspace, &commands);
+        if (step == STEP_RECORD) add_record(g, &made);
+    }
     begin_if_first(s);
 }

@@ -24,8 +24,9 @@ bool redis_together_flush(const struct call *call, const struct entry *header);
 /* A BLMOVE or the like in a slot that is there: its reply, perhaps null, goes to `finish`. */
 void redis_together_move(struct slot *s, const struct redis_command *cmd,
                          const struct entry_command *args);
-/* An EXEC; the slot is new, and knows how its array becomes the reply. */
-void redis_together_exec(struct slot *s, const struct transaction *t);
+/* An EXEC; the slot is new, and knows how its array becomes the reply. `records` are those of its
+ * Q.TOPIC ADD commands (commands/topic.h). */
+void redis_together_exec(struct slot *s, const struct transaction *t, str records);
 /* The COMMAND or EXEC that the slot has sent to one partition, which did nothing of it. */
 void redis_together_retry(struct slot *s, const struct entry *e, bool is_apart);
 

@@ -65,8 +65,8 @@ static void append_with_timestamp(struct topic *t, struct kafka_batch batch, i64
     mem_free(copy);
 }
 
-static enum topic_status read_header(const struct topic *t, const struct topic_produce *request,
-                                     struct kafka_batch *out)
+enum topic_status topic_read_header(const struct topic *t, const struct topic_produce *request,
+                                    struct kafka_batch *out)
 {
     str bytes = request->batch;
 
@@ -107,7 +107,7 @@ enum topic_status topic_produce(struct topic *t, const struct topic_produce *req
     i64 timestamp = request->log_append_time ? (i64)topic_time_ms(t) : request->max_timestamp;
     const struct producer_batch *duplicate = NULL;
     struct kafka_batch batch;
-    enum topic_status status = read_header(t, request, &batch);
+    enum topic_status status = topic_read_header(t, request, &batch);
 
     if (!status && batch.producer_id >= 0)
         status = admit(t, &batch, timestamp, request->serial, &duplicate);

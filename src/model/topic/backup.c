@@ -105,7 +105,7 @@ enum topic_status topic_load(struct topic *t, str load, u64 term)
 
     if (kind == TOPIC_LOAD_FINISH) return finish(t, &r);
     if (kind == TOPIC_LOAD_BEGIN && !reader_end(&r)) {
-        t->state.is_restoring |= t->state.end == 0;
+        t->state.is_restoring |= t->state.end == 0 && !kv_txns_hold(t->prepared);
         return t->state.is_restoring ? TOPIC_OK : TOPIC_IN_USE;
     }
     if (kind != TOPIC_LOAD_BATCHES && kind != TOPIC_LOAD_PRODUCER) return TOPIC_MALFORMED;

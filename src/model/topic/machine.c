@@ -2,6 +2,7 @@
 #include "model/topic/backup.h"
 #include "model/topic/cleaner.h"
 #include "model/topic/topic_internal.h"
+#include "model/txn/participant.h"
 #include "replica/machine/files.h"
 
 #define COMPACTION_KEYS   750000 /* a table of 24 MB */
@@ -62,9 +63,10 @@ static err apply(struct machine *base, const struct entry *e, u64 ver, struct bu
     struct topic *t = mine(base);
     struct topic_request request;
 
-    (void)ver;
     t->state.clock = u64_max(t->state.clock, e->hlc);
     if (e->op == ENTRY_TICK) return topic_maintenance_apply(t, e->body);
+    if (e->op == ENTRY_EXEC || entry_is_of_txn(e->op))
+        return topic_participant_apply(t, e, ver, out);
     err bad = decode(e, &request);
     if (bad == ERR_UNSUPPORTED) return bad;
     struct topic_reply reply = {.kind = request.kind};
@@ -82,6 +84,31 @@ static bool newer(const struct machine *base, const struct entry *e, struct buf 
     buf_printf(name, "request %u of model=topic", request.kind);
     return true;
 }
+
+/* ---- Two-phase commit ---- */
+
+static bool waits(const struct machine *base, const struct entry *e, enum machine_asks asks,
+                  u64 *since)
+{
+    (void)asks, (void)since;
+    return topic_participant_waits(mine(base), e);
+}
+
+static void keys(const struct machine *base, const struct entry *e, bool read, machine_key_fn fn,
+                 void *context)
+{
+    (void)base;
+    if (!read) topic_participant_keys(e, fn, context);
+}
+
+static bool drain(struct machine *base, bool whole)
+{
+    return kv_txns_drain(mine(base)->prepared, mine(base)->state.clock, whole);
+}
+
+static const struct kv_txns *txns(const struct machine *base) { return mine(base)->prepared; }
+
+static u64 oldest_txn(const struct machine *base) { return kv_txns_oldest(txns(base)); }
 
 /* ---- Reads ---- */
 
@@ -304,6 +331,12 @@ static const struct machine_ops topic_ops = {
     .ahead_us = ahead_us,
     .apply = apply,
     .newer = newer,
+    .waits = waits,
+    .keys = keys,
+    .drain = drain,
+    .txn_of = txn_priority_of,
+    .txns = txns,
+    .oldest_txn = oldest_txn,
     .read = read,
     .read_direct = read_direct,
     .read_waits = read_waits,

@@ -23,6 +23,8 @@ void topic_state_encode(const struct topic *t, struct buf *out)
     buf_append_u64(out, t->state.end);
     buf_append_u64(out, t->producers.expired_end);
     topic_epochs_encode(&t->epochs, out);
+    if (kv_txns_have_state(t->prepared, t->state.clock))
+        kv_txns_encode(t->prepared, t->state.clock, out);
 }
 
 void topic_state_clear(struct topic *t)
@@ -31,6 +33,8 @@ void topic_state_clear(struct topic *t)
     topic_epochs_done(&t->epochs);
     topic_producers_done(&t->producers);
     topic_aborted_done(&t->aborted);
+    kv_txns_free(t->prepared);
+    t->prepared = NULL;
 }
 
 err topic_state_decode(struct topic *t, str bytes)
@@ -51,6 +55,7 @@ err topic_state_decode(struct topic *t, str bytes)
         t->state.start = t->state.end = 0;
     t->producers.expired_end = reader_u64(&r);
     topic_epochs_decode(&r, &t->epochs);
+    if (!r.bad && reader_left(&r) && kv_txns_decode(&t->prepared, &r)) return ERR_MALFORMED;
     if (t->state.start > t->state.end || t->state.end > TOPIC_OFFSET_MAX) return ERR_MALFORMED;
     return reader_end(&r);
 }

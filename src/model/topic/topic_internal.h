@@ -5,13 +5,14 @@
 #include "model/topic/epochs.h"
 #include "model/topic/machine.h"
 #include "model/topic/producers.h"
+#include "model/txn/prepared.h"
 #include "storage/segments/segments.h"
 #include "wire/kafka/batch.h"
 
 #define TOPIC_OFFSET_MAX ((u64)1 << 62)
 #define TOPIC_MARKS_MAX  8
 
-/* Replicated, together with `epochs`, `producers` and `aborted`. */
+/* Replicated, together with the tables that follow it in struct topic. */
 struct topic_state {
     u64 clock, ahead_us; /* machine_ops.clock_hlc and ahead_us */
     u64 start, end;
@@ -43,6 +44,7 @@ struct topic {
     struct topic_epochs epochs;
     struct topic_producers producers;
     struct topic_aborted aborted;
+    struct kv_txns *prepared; /* of two-phase commit; NULL until the first */
 
     struct topic_compaction compaction;
     u64 now_ms;                  /* of the latest turn */
@@ -87,6 +89,8 @@ u64 topic_state_digest(struct topic *t);
 
 /* ---- append.c ---- */
 
+enum topic_status topic_read_header(const struct topic *t, const struct topic_produce *request,
+                                    struct kafka_batch *out);
 enum topic_status topic_produce(struct topic *t, const struct topic_produce *request, u64 term,
                                 struct topic_produced *out);
 /* Stores the batch at `offset`, which is the end or beyond it, with the epoch of this term. */
@@ -97,6 +101,13 @@ u64 topic_roll_due_ms(const struct topic *t);
 /* ---- markers.c ---- */
 
 enum topic_status topic_end_transaction(struct topic *t, const struct topic_marker *m, u64 term);
+
+/* ---- participant.c: EXEC and the entries of two-phase commit ---- */
+
+MUST_USE err topic_participant_apply(struct topic *t, const struct entry *e, u64 ver,
+                                     struct buf *out);
+void topic_participant_keys(const struct entry *e, machine_key_fn fn, void *context);
+bool topic_participant_waits(const struct topic *t, const struct entry *e);
 
 /* ---- backup.c ---- */
 

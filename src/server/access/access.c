@@ -326,6 +326,7 @@ void access_free(struct access *a)
     if (!a) return;
     forget_users(a);
     passwords_done(a);
+    auth_rules_free(a->everyone.rules);
     for (size_t i = 0; i < ARRAY_LEN(a->decoys.models); i++) buf_done(&a->decoys.models[i]);
     mem_free(a);
 }

@@ -53,6 +53,12 @@ struct access {
     u64 epoch, version;
     struct hash_table users;
 
+    struct { /* bindings.c: the role `*` */
+        u64 version;
+        struct auth_rules *rules;
+        bool is_unreadable;
+    } everyone;
+
     struct { /* required.c */
         u64 map_epoch;
         u64 keyspaces; /* a digest of those with auth=required; 0: there is none */

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "model/core/topics.h"
 #include "replica/machine/entry.h"
 
 struct routes *routes_new(const struct map *map, struct parts *parts)
@@ -96,6 +97,7 @@ static void make_of_map(struct keyspace_routes *k, const struct core_keyspace *f
     set_count(k, from ? from->part_count : 0);
     if (!from) return; /* dropped: the name stays, to be told */
     k->is_range = from->settings[CORE_PARTITIONS] == 0;
+    k->is_numbered = core_is_topic(from);
     k->name = from->name;
     k->fence = from->settings[CORE_FENCE];
     k->is_mvcc = from->settings[CORE_MODEL] == CORE_MODEL_ETCD;
@@ -213,11 +215,14 @@ static struct partition *find_in_range(struct routes *r, struct keyspace_routes 
     return p ? find(r, p->id) : NULL;
 }
 
+static u32 number_in(str key) { return key.len >= sizeof(u32) ? get_u32be(key.at) : 0; }
+
 struct partition *routes_find(struct routes *r, struct keyspace_routes *k, str key, u64 *part)
 {
     routes_refresh(r, k);
-    if (k->count == 1) return routes_at(r, k, 0, part);
+    if (k->count == 1 && LIKELY(!k->is_numbered)) return routes_at(r, k, 0, part);
     *part = 0;
+    if (k->is_numbered) return number_in(key) < k->count ? routes_at(r, k, number_in(key), part) : NULL;
     if (k->count == 0) return NULL;
     if (k->is_range) return find_in_range(r, k, key, part);
     return routes_at(r, k, place_of_slot(k, store_slot(key)), part);
@@ -230,6 +235,7 @@ bool routes_covers(const struct routes *r, u64 part, str key)
 
     if (!map) return part == PART_DEFAULT;
     if (!p) return false;
+    if (core_is_topic(core_keyspace(map, p->keyspace))) return number_in(key) == p->slot_first;
     struct span span = routes_span(p);
     return span_has(&span, key);
 }

@@ -33,6 +33,7 @@ struct keyspace_routes {
     struct partition *only; /* the partition, where there is one only and it is known here */
     u32 count;
     bool is_range;
+    bool is_numbered; /* a topic: a key begins with the number of its partition, as u32be */
     struct level level; /* of its reads, unless they ask for another */
     u64 fence;          /* the lock whose holder alone may write; 0: everybody */
     u64 value_bytes_max; /* of an argument of a write; 0: only --value-max holds */

@@ -10,6 +10,7 @@
 #include "model/mvcc/machine.h"
 #include "model/topic/backup.h"
 #include "model/topic/machine.h"
+#include "model/topic/participant.h"
 #include "server/node/node_state.h"
 #include "server/node/topic_settings.h"
 
@@ -60,7 +61,7 @@ static struct machine *coordinator_machine(void *context, struct store *store,
 static const struct node_model models[REPLICA_MACHINES] = {
     [REPLICA_REDIS] = {redis_machine, &kv_txn_model, .backup = &kv_backup_format},
     [REPLICA_MVCC] = {mvcc_machine, .backup = &mvcc_backup_format},
-    [REPLICA_TOPIC] = {topic_machine, NULL, &topic_backup_format,
+    [REPLICA_TOPIC] = {topic_machine, &topic_txn_model, &topic_backup_format,
                        .configure = node_configure_topic},
     [REPLICA_COORDINATOR] = {coordinator_machine, .backup = &coordinator_backup_format},
 };

@@ -13,7 +13,8 @@ struct farewell { /* one decision, told to all who took part */
     u64 anchor;
     u32 left;
     bool failed;
-    bool by_driver; /* it knows the outcome, and asks for it no more */
+    bool by_driver;      /* it knows the outcome, and asks for it no more */
+    struct txn *waiting; /* ends when all have been told, or cannot be; NULL: none */
     struct list link;
 };
 
@@ -99,6 +100,7 @@ static void part_with(struct farewell *f)
     if (!f->failed)
         errand_resolve(f->txns, f->anchor, &f->id, f->by_driver ? TXN_FORGET : TXN_NOTE, 0);
     list_remove(&f->link);
+    if (f->waiting) txn_end_done(f->waiting);
     mem_free(f);
 }
 
@@ -179,8 +181,12 @@ void farewell(struct txns *ts, u64 anchor, const struct decided *d, bool by_driv
     struct txn_resolve x = {.id = d->id, .outcome = TXN_COMMITTED, .hlc = d->hlc};
     u64 part;
 
-    *f = (struct farewell){
-        .txns = ts, .id = d->id, .anchor = anchor, .left = 1, .by_driver = by_driver};
+    *f = (struct farewell){.txns = ts,
+                           .id = d->id,
+                           .anchor = anchor,
+                           .left = 1,
+                           .by_driver = by_driver,
+                           .waiting = d->waiting};
     list_push(&ts->farewells, &f->link);
     while (reader_left(&r) && !r.bad) {
         u32 keyspace = reader_u32(&r);
@@ -259,7 +265,7 @@ static u64 hlc_of(const struct gateway_reply *reply, struct reader *r)
 
 static struct decided decided_of(const struct question *q)
 {
-    return (struct decided){q->id, q->hlc, buf_str(&q->others)};
+    return (struct decided){q->id, q->hlc, .others = buf_str(&q->others)};
 }
 
 static void on_decided(struct gateway_request *req, const struct gateway_reply *reply)

@@ -176,6 +176,8 @@ static bool can_decide_on_disk(const struct txn *t)
  * and the votes alone do not commit it. */
 static bool needs_safe_anchor(const struct txn *t)
 {
+    if (t->spec.awaits_commit && t->command_count > 1)
+        return true; /* txn.c then sends the DECIDE */
     if (!t->spans_keyspaces || t->spec.only_reads || t->locks || !t->command_count) return false;
     const struct core *map = routes_map(t->txns->routes);
     /* A decision that a power cut can lose would be worse. */

@@ -66,7 +66,7 @@ static void finish_decided(struct txns *ts, struct watched *w, const struct kv_t
         const struct kv_decision *d = CONTAINER_OF(l, struct kv_decision, link);
         *newest = u64_max(*newest, d->ver);
         if (is_old(ts, w, &d->id, d->ver, hlc_us(d->hlc)) && !errand_is_known(ts, &d->id))
-            farewell(ts, w->part, &(struct decided){d->id, d->hlc, d->others}, false);
+            farewell(ts, w->part, &(struct decided){d->id, d->hlc, .others = d->others}, false);
     }
 }
 

@@ -261,9 +261,10 @@ static void on_decided(struct gateway_request *req, const struct gateway_reply *
     } else {
         struct buf others = {0};
         struct decided d = decision_of(t, &others);
+        if (others.len && t->spec.awaits_commit) d.waiting = t;
         if (others.len) farewell(t->txns, m->part, &d, true);
         buf_done(&others);
-        txn_end_done(t);
+        if (!d.waiting) txn_end_done(t);
     }
 }
 

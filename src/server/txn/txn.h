@@ -49,12 +49,15 @@ struct txn_result {
 
 struct txn_spec {
     u8 entry_flags;
-    bool all_new;       /* refused if any of its keys exists */
-    bool is_whole;      /* its one command runs in every partition of its keyspace; level 3 */
-    bool only_reads;    /* and nothing is watched */
-    u64 past;           /* the same, of the state at this hybrid time; 0: of now */
-    bool by_quorum;     /* its reads trust no lease */
-    bool all_right;     /* refused if any of its commands fails */
+    bool all_new;    /* refused if any of its keys exists */
+    bool is_whole;   /* its one command runs in every partition of its keyspace; level 3 */
+    bool only_reads; /* and nothing is watched */
+    u64 past;        /* the same, of the state at this hybrid time; 0: of now */
+    bool by_quorum;  /* its reads trust no lease */
+    bool all_right;  /* refused if any of its commands fails */
+    /* `done` waits until the participants have applied the commit. For those whose readers take no
+     * locks, such as topics. */
+    bool awaits_commit;
     bool tells_watches; /* only_reads: what would watch the keys from when they were read */
     nanos deadline;
     /* NULL: each command runs where its keys lie, or the transaction ends with TXN_SPREAD. */

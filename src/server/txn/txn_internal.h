@@ -28,7 +28,8 @@ void txn_check_watches(struct txn *t); /* it has no commands */
 struct decided { /* it is committed, and holds from this moment on */
     struct kv_txid id;
     u64 hlc;
-    str others; /* as DECIDE has them */
+    str others;          /* as DECIDE has them */
+    struct txn *waiting; /* for farewell: spec.awaits_commit */
 };
 void errand_resolve(struct txns *ts, u64 part, const struct kv_txid *id, u8 outcome, u64 hlc);
 /* Tell all others to commit, then the anchor that nobody will ask for it any more. */

@@ -2,39 +2,26 @@
 #include "base/hash.h"
 #include "frontend/kafka/security/security.h"
 
-#define RECORDED_NAME_BYTES 256
-
 static bool decide(struct kafka_call *call, const struct auth_acl_question *q,
                    struct auth_verdict *out)
 {
-    struct kafka_security *s = call->frontend->security;
+    struct access *a = call->frontend->security->access;
 
     *out = (struct auth_verdict){.reason = AUTH_NO_USER};
     if (!call->conn) return false;
-    if (access_is_open(s->access)) return true;
-    const struct auth_user *u = kafka_user_of(call->conn);
-    const struct auth_rules *everyone = kafka_everyone(call->frontend);
-    if (!u || s->everyone.is_unreadable) return false;
-    struct auth_place place = principal_place(s->access, &call->conn->login->identity.principal);
-    return auth_acl_allows(u, everyone, q, &place, out);
+    if (access_is_open(a)) return true;
+    return kafka_user_of(call->conn) &&
+           access_binding_allows(a, &call->conn->login->identity.principal, q, out);
 }
 
-/* The record names the operation as a rule would: "write:topic:orders". */
 static bool decide_and_record(struct kafka_call *call, const struct auth_acl_question *q)
 {
     struct auth_verdict v;
-    struct buf what = {0};
 
     if (decide(call, q, &v)) return true;
-    if (!call->conn) return false;
-    auth_acl_print(&(struct auth_acl){.operations = BIT(q->operation),
-                                      .resource = q->resource,
-                                      .name = str_from(q->name.at,
-                                                       size_min(q->name.len, RECORDED_NAME_BYTES))},
-                   &what);
-    access_refused(call->frontend->security->access, &call->conn->login->identity.principal,
-                   &(struct auth_request){.command = buf_str(&what)}, &v);
-    buf_done(&what);
+    if (call->conn)
+        access_binding_refused(call->frontend->security->access,
+                               &call->conn->login->identity.principal, q, &v);
     return false;
 }
 

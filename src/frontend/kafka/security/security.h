@@ -4,7 +4,7 @@
 #include "frontend/kafka/authorize.h"
 #include "frontend/kafka/call.h"
 #include "security/auth/sasl.h"
-#include "server/access/access.h"
+#include "server/access/bindings.h"
 #include "server/admission/rates.h"
 #include "wire/kafka/messages/security.h"
 
@@ -22,11 +22,6 @@ enum kafka_mechanism { /* SCRAM has the numbers of enum scram_mechanism */
 
 struct kafka_security { /* of the frontend */
     struct access *access;
-    struct { /* service.c: the role `*` */
-        u64 version;
-        struct auth_rules *rules; /* NULL: there is no such role, or it is unreadable */
-        bool is_unreadable;
-    } everyone;
     struct rates rates;
     u64 rate_seed;
     u64 logins[KAFKA_MECHANISMS_END];
@@ -56,8 +51,6 @@ struct kafka_login { /* of a connection */
 /* ---- service.c ---- */
 
 extern const struct kafka_handler *const kafka_sasl_authenticate_handler;
-/* The rules of the role `*`, until the users change. NULL: there are none. */
-const struct auth_rules *kafka_everyone(struct kafka_frontend *f);
 
 /* ---- login.c ---- */
 

@@ -37,21 +37,6 @@ static const struct kafka_guard guard = {.on_connect = kafka_login_on_connect,
                                          .throttle = kafka_throttle,
                                          .produce_debt = kafka_produce_debt};
 
-const struct auth_rules *kafka_everyone(struct kafka_frontend *f)
-{
-    struct kafka_security *s = f->security;
-    u64 version = access_version(s->access);
-
-    if (LIKELY(version == s->everyone.version)) return s->everyone.rules;
-    const struct core *map = kafka_map(f);
-    str text = map ? access_rules(map, true, STR(AUTH_EVERYONE)) : (str){0};
-    auth_rules_free(s->everyone.rules);
-    s->everyone.version = map ? version : 0;
-    s->everyone.rules = text.len ? auth_rules_parse(text) : NULL;
-    s->everyone.is_unreadable = !map || (text.len && !s->everyone.rules);
-    return s->everyone.rules;
-}
-
 static void init(struct kafka_frontend *f)
 {
     f->guard = &guard;
@@ -62,7 +47,6 @@ static void init(struct kafka_frontend *f)
 
 static void done(struct kafka_frontend *f)
 {
-    auth_rules_free(f->security->everyone.rules);
     rates_done(&f->security->rates);
     mem_free(f->security);
     f->security = NULL;

@@ -14,8 +14,9 @@ static struct bucket bucket_of(struct kafka_conn *c, str client_id,
                                enum auth_quota_direction direction)
 {
     const struct auth_user *u = kafka_user_of(c);
-    const struct auth_word *rule = auth_quota_find(
-        u ? auth_user_rules(u) : NULL, kafka_everyone(c->frontend), direction, client_id);
+    const struct auth_word *rule = auth_quota_find(u ? auth_user_rules(u) : NULL,
+                                                   access_everyone(c->frontend->security->access),
+                                                   direction, client_id);
 
     if (LIKELY(!rule)) return (struct bucket){0};
     u64 key = hash_mix(c->frontend->security->rate_seed, direction);

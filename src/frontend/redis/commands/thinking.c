@@ -355,9 +355,14 @@ bool redis_thinking_takes(struct call *call)
 {
     struct client *c = call->client;
     struct place p = {.verdict = PLACE_HERE};
+    bool is_record = call->command->serve == door_q_topic_add;
 
-    if (!call->command->run && !ends_it(call->command)) return false;
+    if (!call->command->run && !is_record && !ends_it(call->command)) return false;
     bool over = is_over(c);
+    if (is_record && !over) {
+        redis_transaction_queue_record(call);
+        return true;
+    }
     const char *problem = call->command->run
                               ? problem_of(call)
                               : "ERR a transaction is open: send Q.TXN COMMIT or Q.TXN ABORT first";

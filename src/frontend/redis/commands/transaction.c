@@ -13,6 +13,7 @@
 #include "frontend/redis/commands/connection.h"
 #include "frontend/redis/commands/fence.h"
 #include "frontend/redis/commands/thinking.h"
+#include "frontend/redis/commands/topic.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/pubsub/publish.h"
@@ -217,6 +218,30 @@ void redis_transaction_add_first(struct client *c, const struct redis_command *c
     redis_transaction_add(c, cmd, argv, argc);
     move_to_front(&t->commands, commands);
     move_to_front(&t->numbers, numbers);
+    move_to_front(&t->steps, t->steps.len - 1);
+}
+
+/* The record is made here only to check it. EXEC makes it again, by the topic as it is then. */
+void redis_transaction_queue_record(struct call *call)
+{
+    struct client *c = call->client;
+    struct transaction *t = c->tx;
+    struct resp_writer w = redis_reply_begin(c);
+    struct buf record = {0};
+
+    if (!redis_topic_make_record(c, call->argv, call->argc, &record, &w) ||
+        !redis_transaction_has_room(c, call->request_bytes, &w)) {
+        t->dirty = true;
+    } else {
+        if (t->open) redis_audit_queue(call);
+        entry_encode_command(0, call->argv, call->argc, &t->locals);
+        t->record_count++;
+        t->writes = true;
+        add_step(c, call->command, STEP_RECORD);
+        resp_simple(&w, "QUEUED");
+    }
+    buf_done(&record);
+    redis_reply_end(c, &w, call->request_bytes);
 }
 
 void redis_transaction_queue(struct call *call)
@@ -224,8 +249,12 @@ void redis_transaction_queue(struct call *call)
     struct client *c = call->client;
     struct transaction *t = c->tx;
     const struct redis_command *cmd = call->command;
-    struct resp_writer w = redis_reply_begin(c);
 
+    if (cmd->serve == door_q_topic_add) {
+        redis_transaction_queue_record(call);
+        return;
+    }
+    struct resp_writer w = redis_reply_begin(c);
     struct place p = {.verdict = PLACE_HERE};
     struct outcome busy;
     if (cmd->run && !redis_together_never(c)) p = redis_place(c, cmd, call->argv, call->argc);
@@ -297,6 +326,15 @@ static void keep_plan(struct slot *s, const struct transaction *t)
     buf_append_str(&s->bytes, buf_str(&t->locals));
 }
 
+static void skip_command(struct reader *locals)
+{
+    struct entry_command args;
+
+    err e = entry_decode_command(locals, &args);
+    assert(e == OK); /* we wrote it */
+    entry_command_done(&args);
+}
+
 /* Where the elements of this array begin; NULL if it is not one of `count`. */
 static const u8 *array_of(str reply, size_t count)
 {
@@ -320,7 +358,7 @@ static bool merge_replies(struct slot *s, str reply, struct counted *counted, st
     str steps = reader_str(&r, reader_u32(&r));
     size_t asked = 0;
 
-    for (size_t i = 0; i < steps.len; i++) asked += steps.at[i] == STEP_DATA;
+    for (size_t i = 0; i < steps.len; i++) asked += steps.at[i] != STEP_LOCAL;
     const u8 *at = array_of(reply, asked), *end = reply.at + reply.len;
     if (!at) return false;
     resp_array(w, steps.len);
@@ -329,6 +367,7 @@ static bool merge_replies(struct slot *s, str reply, struct counted *counted, st
             run_local(c, &r, counted, w);
             continue;
         }
+        if (steps.at[i] == STEP_RECORD) skip_command(&r);
         if (UNLIKELY(s->messages.len)) redis_slot_send_messages(s, c->keyspace->id, data);
         data++;
         size_t bytes = resp_value_length(str_from(at, (size_t)(end - at)));
@@ -515,16 +554,41 @@ static bool leaves_keyspaces_whole(const struct transaction *t, struct resp_writ
     return !whole;
 }
 
-static void exec_submit(struct call *call, struct transaction *t)
+/* Appends the transaction's records as redis_topic_make_record does. False: the error is written. */
+static bool make_records(struct call *call, const struct transaction *t, struct buf *records)
+{
+    struct reader r = reader_of(buf_str(&t->locals));
+    bool ok = true;
+
+    if ((t->command_count || t->watch_count) && !redis_together_may(call->client)) {
+        resp_error(&call->w, "CROSSSLOT a transaction with keys and records needs a linearizable "
+                             "keyspace with leader=yes, and CLIENT TRACKING OFF; nothing was done");
+        return false;
+    }
+    for (size_t i = 0; i < t->steps.len && ok; i++) {
+        struct entry_command args;
+        u8 step = buf_bytes(&t->steps)[i];
+        if (step == STEP_DATA) continue;
+        err e = entry_decode_command(&r, &args);
+        assert(e == OK); /* we wrote it */
+        if (step == STEP_RECORD)
+            ok = redis_topic_make_record(call->client, args.argv, args.argc, records, &call->w);
+        entry_command_done(&args);
+    }
+    return ok;
+}
+
+static void exec_submit(struct call *call, struct transaction *t, str records)
 {
     struct client *c = call->client;
     bool is_read = !t->writes && t->watch_count == 0;
-    struct place p = t->home ? (struct place){.verdict = PLACE_APART} : place_of(c, t);
+    struct place p = t->home || records.len ? (struct place){.verdict = PLACE_APART}
+                                            : place_of(c, t);
 
     bool may_spread = t->has_scripts && redis_scripts_may_spread(c);
     /* NOSCRIPT would be one command's error, so a transaction fetches the texts before it runs. */
     bool together = p.verdict == PLACE_APART
-                        ? redis_together_may(c)
+                        ? records.len || redis_together_may(c)
                         : p.verdict == PLACE_HERE && may_spread && t->has_evalsha;
     if (!leaves_keyspaces_whole(t, &call->w)) return;
     if (p.verdict != PLACE_HERE && !together) {
@@ -536,7 +600,7 @@ static void exec_submit(struct call *call, struct transaction *t)
         t->watch_count = 0;
         buf_clear(&t->watches);
     }
-    struct slot *s = redis_slot_push(c, t->commands.len + t->watches.len);
+    struct slot *s = redis_slot_push(c, t->commands.len + t->watches.len + records.len);
     buf_append_str(&redis_calls_more(s)->inner, buf_str(&t->numbers));
     if (!together) redis_calls_entry_tells(s);
     /* What it watched was the leader's word, so is this. */
@@ -549,7 +613,7 @@ static void exec_submit(struct call *call, struct transaction *t)
     s->must_end |= t->publishes;
     call->later = true;
     if (together) {
-        redis_together_exec(s, t);
+        redis_together_exec(s, t, records);
         return;
     }
     if (may_spread) redis_slot_hold(s);
@@ -578,6 +642,7 @@ void door_exec(struct call *call)
         return;
     }
     struct transaction *t = c->tx;
+    struct buf records = {0};
     c->tx = NULL; /* what was queued may begin a new one */
     go_home(c, t);
     if (t->dirty)
@@ -587,10 +652,11 @@ void door_exec(struct call *call)
     else if (t->users_version != access_version(call->door->access) &&
              !redis_rights_allow_queued(call, t, &call->w))
         redis_transaction_flag(c); /* nothing is done: the error is written */
-    else if (t->command_count == 0 && t->watch_count == 0)
+    else if (t->command_count == 0 && t->watch_count == 0 && t->record_count == 0)
         exec_here(call, t);
-    else
-        exec_submit(call, t);
+    else if (!t->record_count || make_records(call, t, &records))
+        exec_submit(call, t, buf_str(&records));
+    buf_done(&records);
     transaction_done(call->door, t);
 }
 

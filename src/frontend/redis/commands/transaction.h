@@ -11,7 +11,7 @@ struct redis_command;
 struct redis_door;
 struct thinker;
 
-enum { STEP_DATA = 'd', STEP_LOCAL = 'l' };
+enum { STEP_DATA = 'd', STEP_LOCAL = 'l', STEP_RECORD = 'r' /* Q.TOPIC ADD */ };
 
 struct transaction {
     bool open;  /* between MULTI and EXEC; otherwise only keys are watched */
@@ -22,14 +22,14 @@ struct transaction {
     u8 db;             /* of the next queued command: SELECT may be queued */
     u32 home; /* the connection's keyspace, while it queues commands for another one; 0: it never did */
     struct buf keyspaces; /* then: that of each command for one, u32 */
-    u32 watch_count, command_count, local_count;
-    struct buf watches;      /* watch.c: as in docs/formats/entry.md */
-    struct buf commands;     /* likewise */
-    struct buf steps;        /* per queued command a STEP_ byte */
-    struct buf locals;       /* the door's own among them, in the form of commands */
-    struct buf numbers;      /* per queued command its redis_call_number, u16 */
-    struct buf audited;      /* audit_commands.c: lines for the audit log, written at EXEC */
-    size_t bytes;            /* of those seven; part of the door's room */
+    u32 watch_count, command_count, local_count, record_count;
+    struct buf watches;  /* watch.c: as in docs/formats/entry.md */
+    struct buf commands; /* likewise */
+    struct buf steps;    /* per queued command a STEP_ byte */
+    struct buf locals;   /* the door's own among them and the records, in the form of commands */
+    struct buf numbers;  /* per queued command its redis_call_number, u16 */
+    struct buf audited;  /* audit_commands.c: lines for the audit log, written at EXEC */
+    size_t bytes;        /* of those seven; part of the door's room */
     struct thinker *thinker; /* owned: thinking.h; NULL: no Q.TXN */
 };
 
@@ -48,7 +48,9 @@ void redis_transaction_queue(struct call *call);
 /* A command on keys, which may be queued, is the next of the transaction's. */
 void redis_transaction_add(struct client *c, const struct redis_command *cmd, const str *argv,
                            u32 argc);
-/* Likewise, but in front of all others. Only for a transaction without commands of the connection. */
+/* Queues a Q.TOPIC ADD and replies. */
+void redis_transaction_queue_record(struct call *call);
+/* Like redis_transaction_add, but in front of all others. Only for a transaction without commands of the connection. */
 void redis_transaction_add_first(struct client *c, const struct redis_command *cmd, const str *argv,
                                  u32 argc);
 void redis_transaction_drop(struct client *c);

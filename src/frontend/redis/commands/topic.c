@@ -1,0 +1,210 @@
+/* Q.TOPIC ADD. Alone it is one entry of the topic's partition. In a transaction, transaction.c queues
+ * it, and the partition takes part in two-phase commit. */
+#include "frontend/redis/commands/topic.h"
+
+#include "frontend/redis/place.h"
+#include "frontend/redis/rights.h"
+#include "model/topic/participant.h"
+#include "model/topic/reply.h"
+#include "server/access/bindings.h"
+#include "wire/kafka/batch.h"
+#include "wire/kafka/partitioner.h"
+
+enum { TOPIC_AT = 2, KEY_AT, VALUE_AT, OPTIONS_AT };
+
+const struct core_keyspace *redis_topic_find(struct client *c, enum kafka_operation op, str name,
+                                             struct resp_writer *w)
+{
+    struct access *a = c->door->access;
+    const struct core *map = routes_map(c->door->routes);
+    struct auth_acl_question q = {op, KAFKA_ON_TOPIC, .name = name};
+    struct auth_verdict v;
+
+    if (!core_topic_name_is_valid(name)) {
+        resp_error(w, "ERR the name of the topic is invalid");
+        return NULL;
+    }
+    if (map && !access_is_open(a) && !access_binding_allows(a, redis_principal(c), &q, &v)) {
+        access_binding_refused(a, &c->principal, &q, &v);
+        resp_errorf(w, "NOPERM this user has no permissions to %s topic '%.*s'",
+                    auth_operation_name(op), STR_ARG(name));
+        return NULL;
+    }
+    const struct core_keyspace *topic = map ? core_topic_named(map, name) : NULL;
+    if (!topic && routes_map_is_awaited(c->door->routes))
+        resp_error(w, redis_absent_text);
+    else if (!topic)
+        resp_errorf(w, "ERR there is no topic '%.*s'; create it with `quorate topic create`",
+                    STR_ARG(name));
+    return topic;
+}
+
+const struct core_part *redis_topic_partition(const struct core_keyspace *topic, str number,
+                                              struct resp_writer *w)
+{
+    i64 index;
+
+    if (str_to_i64(number, &index) && index >= 0 && index < topic->part_count)
+        return core_topic_partition(topic, (i32)index);
+    resp_errorf(w, "ERR the partitions of topic '%.*s' are 0 to %u",
+                STR_ARG(core_str(&topic->name)), topic->part_count - 1);
+    return NULL;
+}
+
+struct slot *redis_topic_ask(struct call *call, const struct core_part *p, const struct entry *e,
+                             void (*finish)(struct slot *s, const struct gateway_reply *reply))
+{
+    struct partition *h = parts_way(node_parts(call->door->node), p->id);
+
+    if (!h || !h->gateway) {
+        resp_error(&call->w, redis_absent_text);
+        return NULL;
+    }
+    struct slot *s = redis_slot_push(call->client, call->request_bytes);
+    call->later = true;
+    s->call.command = call->command;
+    s->finish = finish;
+    s->ask.is_of_topic = true;
+    s->tracking.keeps = false;
+    s->req.level = (struct level){.kind = LEVEL_LEASE};
+    if (e->op == ENTRY_EXEC) redis_slot_expect_short(s);
+    redis_slot_ask(s, h, e->op == ENTRY_EXEC ? GATEWAY_WRITE : GATEWAY_READ, entry_make(e));
+    return s;
+}
+
+void redis_topic_put_refusal(u8 status, struct resp_writer *w)
+{
+    bool passes = status == TOPIC_RESTORING || status == TOPIC_UNREADABLE;
+
+    resp_errorf(w, "%s %s; nothing was done", passes ? "TRYAGAIN" : "ERR",
+                topic_status_text(status));
+}
+
+/* ---- Q.TOPIC ADD topic key value [PARTITION number] [TOMBSTONE] [HEADER name value]... ---- */
+
+struct addition {
+    const struct core_keyspace *topic;
+    const struct core_part *part; /* NULL: the key decides */
+    struct kafka_record record;
+    struct buf headers;
+};
+
+/* An empty argument is not null. */
+static str bytes_of(str argument) { return argument.at ? argument : STR(""); }
+
+/* Some consumers fail on a header whose name is not. */
+static bool is_utf8(str text)
+{
+    for (u32 len; text.len; text = str_from(text.at + len, text.len - len))
+        if (!(len = text.at[0] < 0x80 ? 1 : str_utf8(text))) return false;
+    return true;
+}
+
+/* False: the error is written. */
+static bool read_options(const str *argv, u32 argc, struct addition *a, struct resp_writer *w)
+{
+    for (u32 at = OPTIONS_AT; at < argc; at++) {
+        if (str_is_word(argv[at], "partition") && at + 1 < argc && !a->part) {
+            a->part = redis_topic_partition(a->topic, argv[++at], w);
+            if (!a->part) return false;
+        } else if (str_is_word(argv[at], "header") && at + 2 < argc) {
+            if (!is_utf8(argv[at + 1])) {
+                resp_error(w, "ERR the name of a header must be UTF-8");
+                return false;
+            }
+            kafka_header_append(&a->headers, bytes_of(argv[at + 1]), bytes_of(argv[at + 2]));
+            a->record.header_count++;
+            at += 2;
+        } else if (str_is_word(argv[at], "tombstone") && !argv[VALUE_AT].len) {
+            a->record.value = (str){0};
+        } else {
+            resp_error(w, "ERR syntax error");
+            return false;
+        }
+    }
+    a->record.headers = buf_str(&a->headers);
+    return true;
+}
+
+/* False: the error is written. */
+static bool put_command(const struct core *map, const struct addition *a, struct buf *out,
+                        struct resp_writer *w)
+{
+    struct kafka_batch_builder builder = {.header = KAFKA_BATCH_NO_PRODUCER};
+    size_t bytes_max = (size_t)core_topic_setting(map, a->topic, CORE_TOPIC_MAX_MESSAGE_BYTES);
+    struct buf batch = {0};
+
+    kafka_batch_add(&builder, &a->record);
+    kafka_batch_finish(&builder, &batch);
+    bool fits = batch.len <= bytes_max;
+    if (fits) {
+        size_t at = out->len;
+        buf_append_u32(out, a->topic->id);
+        buf_append_u32(out, 0);
+        topic_command_encode(
+            &(struct topic_command){(u32)core_topic_partition_index(a->part), a->record.key,
+                                    core_topic_setting(map, a->topic, CORE_TOPIC_LOG_APPEND_TIME),
+                                    buf_str(&batch)},
+            out);
+        put_u32(buf_bytes(out) + at + sizeof(u32), (u32)(out->len - at - 2 * sizeof(u32)));
+    } else {
+        resp_errorf(w,
+                    "TOOBIG the record is over the topic's limit of %zu bytes "
+                    "(max.message.bytes); nothing was done",
+                    bytes_max);
+    }
+    buf_done(&batch);
+    return fits;
+}
+
+const struct core_part *redis_topic_make_record(struct client *c, const str *argv, u32 argc,
+                                                struct buf *out, struct resp_writer *w)
+{
+    struct addition a = {.topic = redis_topic_find(c, KAFKA_OP_WRITE, argv[TOPIC_AT], w),
+                         .record = {.timestamp = (i64)(node_time_us(c->door->node) / 1000),
+                                    .key = bytes_of(argv[KEY_AT]),
+                                    .value = bytes_of(argv[VALUE_AT])}};
+    bool is_valid = a.topic && read_options(argv, argc, &a, w);
+
+    if (is_valid && !a.part)
+        a.part = core_topic_partition(
+            a.topic, (i32)kafka_partition_for_key(a.record.key, a.topic->part_count));
+    is_valid = is_valid && put_command(routes_map(c->door->routes), &a, out, w);
+    buf_done(&a.headers);
+    return is_valid ? a.part : NULL;
+}
+
+static void finish_add(struct slot *s, const struct gateway_reply *reply)
+{
+    struct buf out = {0};
+    struct resp_writer w = {&out, s->client->settings.proto};
+    struct reader r = reader_of(reply->bytes);
+    u8 status = reader_u8(&r);
+
+    if (reply->failed || reply->outcome.kind)
+        buf_append_str(&out, reply->bytes);
+    else if (status)
+        redis_topic_put_refusal(status, &w);
+    else
+        resp_integer(&w, reader_u32(&r));
+    redis_slot_answer(s, buf_str(&out));
+    buf_done(&out);
+}
+
+/* The record's keyspace and length make way for the two counts of an EXEC. */
+void door_q_topic_add(struct call *call)
+{
+    struct buf exec = {0};
+    const struct core_part *p = redis_topic_make_record(call->client, call->argv, call->argc, &exec,
+                                                        &call->w);
+
+    if (p) {
+        put_u32(buf_bytes(&exec), 0);
+        put_u32(buf_bytes(&exec) + sizeof(u32), 1);
+        redis_topic_ask(
+            call, p,
+            &(struct entry){.apply_ver = ENTRY_APPLY_VER, .op = ENTRY_EXEC, .body = buf_str(&exec)},
+            finish_add);
+    }
+    buf_done(&exec);
+}
