@@ -15,9 +15,7 @@ MODULE = "github.com/twmb/franz-go"
 USES_A_BROKER = re.compile(r"\b(newTestClient|tmpTopic\w*|testClientOpts|adm)\(")
 BROKER_TESTS = 36
 # These skip themselves. Any other skip is a failure.
-SKIPS = dict.fromkeys(("TestShareGroup", "TestConsumeRegexShareSkipsInternal", "TestShareGroupETL",
-                       "TestShareGroupAckOnClose", "TestShareGroupOffsetsAdmin"),
-                      "share groups are not supported") | {
+SKIPS = {
     "TestIssueProduceBrokerTooOldFailsRecords": "Produce version 2 is advertised, as by Kafka"}
 # The tests learn the broker's features when one of them first creates a topic. TestGroupSimple
 # looks for KIP-848 before that, so on its own it skips that half even on Kafka.

@@ -62,7 +62,8 @@ struct kafka_service {
     /* Only on a node with a Kafka listener. `done` follows the release of all calls. */
     void (*init)(struct kafka_frontend *f);
     void (*done)(struct kafka_frontend *f);
-    void (*turn)(struct kafka_frontend *f); /* in each event-loop iteration: keep it cheap */
+    void (*on_disconnect)(struct kafka_conn *c); /* after the connection's last call */
+    void (*turn)(struct kafka_frontend *f);      /* in each event-loop iteration: keep it cheap */
     nanos (*deadline)(const struct kafka_frontend *f);
     void (*metrics)(const struct kafka_frontend *f, struct buf *out);
     void (*status)(const struct kafka_frontend *f,

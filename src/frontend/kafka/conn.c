@@ -43,6 +43,8 @@ void kafka_conn_free(struct kafka_conn *c)
 {
     assert(c->refs == 0);
     assert(c->orders.count == 0);
+    for (const struct kafka_service *const *s = kafka_services; *s; s++)
+        if ((*s)->on_disconnect) (*s)->on_disconnect(c);
     c->frontend->guard->on_free(c);
     admission_conn_done(&c->admission);
     list_remove(&c->dirty);

@@ -103,6 +103,8 @@ static void free_listener(struct kafka_frontend *f)
     kafka_jobs_done(f);
     kafka_calls_free_ended(f);
     LIST_EACH_SAFE(at, &f->admission.connections) kafka_conn_free(conn_at(at));
+    cancel_all(&f->background); /* what the services began for the closed connections */
+    kafka_calls_free_ended(f);
     EACH_SERVICE(s) if ((*s)->done)(*s)->done(f);
     admission_frontend_done(&f->admission);
     schedule_done(&f->timers);

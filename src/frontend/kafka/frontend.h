@@ -52,6 +52,7 @@ struct kafka_frontend {
     struct kafka_security *security;
     struct kafka_groups *groups;
     struct kafka_transactions *transactions;
+    struct kafka_shares *shares;
     struct kafka_admin *admin;
     struct kafka_producer_ids *producer_ids;
     struct kafka_fetches *fetches;

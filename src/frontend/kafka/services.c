@@ -4,6 +4,7 @@
 #include "frontend/kafka/listener.h"
 #include "frontend/kafka/records/records.h"
 #include "frontend/kafka/security/service.h"
+#include "frontend/kafka/share/share.h"
 #include "frontend/kafka/transactions/transactions.h"
 #include "wire/kafka/messages/data.h"
 
@@ -11,7 +12,7 @@
 static const struct {
     const char *name;
     i16 level;
-} features[] = {{"transaction.version", 2}};
+} features[] = {{"share.version", 1}, {"transaction.version", 2}};
 
 static void list_features(struct kafka_call *call, struct kafka_api_versions_response *response)
 {
@@ -75,5 +76,6 @@ const struct kafka_service *const kafka_services[] = {
     &kafka_records_service,
     &kafka_groups_service,
     &kafka_transactions_service,
+    &kafka_share_service,
     NULL,
 };

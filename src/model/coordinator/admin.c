@@ -52,6 +52,11 @@ enum coordinator_status coordinator_delete(struct coordinator_call *call)
 {
     if (!call->group) return COORDINATOR_NO_GROUP;
     if (call->group->members.count) return COORDINATOR_NOT_EMPTY;
+    struct coordinator_share share = coordinator_share_find(call->c, call->request->group);
+    if (share.topics.len) {
+        coordinator_share_append(&share, &call->body);
+        return COORDINATOR_HAS_QUEUES;
+    }
     coordinator_discard_staged(call->c, call->request->group);
     coordinator_group_delete(call->c, call->group);
     call->group = NULL;

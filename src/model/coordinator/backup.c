@@ -28,6 +28,13 @@ static bool read_staged(str value, struct staged_offsets *out)
     return staged_offsets_next(&r, out) && !reader_end(&r);
 }
 
+static bool read_share(str value, struct coordinator_share *out)
+{
+    struct reader r = reader_of(value);
+
+    return coordinator_share_next(&r, out) && !reader_end(&r);
+}
+
 err coordinator_backup_row(const struct machine_backup *b, u32 keyspace, str key, str value,
                            u64 *from, struct buf *out, bool *told)
 {
@@ -48,6 +55,7 @@ err coordinator_backup_row(const struct machine_backup *b, u32 keyspace, str key
         if (staged.state == TRANSACTION_ONGOING) row.type = COORDINATOR_RECORD_STAGED;
         break;
     case COORDINATOR_ROW_TRANSACTION: row.type = COORDINATOR_RECORD_TRANSACTION; break;
+    case COORDINATOR_ROW_SHARE: row.type = COORDINATOR_RECORD_SHARE; break;
     default: break;
     }
     *from = 0;
@@ -68,6 +76,8 @@ static err inspect(const struct backup_row *row, str previous_key, enum backup_i
         is_valid = read_transaction(row->value, &(struct transaction){0});
     else if (row->type == COORDINATOR_RECORD_STAGED)
         is_valid = read_staged(row->value, &(struct staged_offsets){0});
+    else if (row->type == COORDINATOR_RECORD_SHARE)
+        is_valid = read_share(row->value, &(struct coordinator_share){0});
     else
         is_valid = read_value(row->value, &group, &offset) &&
                    str_equal(row->key, topic_of(&offset));
@@ -102,11 +112,33 @@ static bool send_record(struct restore_sink *sink, u8 type, str value)
     return ok;
 }
 
+/* A group that uses only other topics stays as it is. */
+static bool send_share(struct restore_sink *sink, str row)
+{
+    struct coordinator_share share;
+    struct buf kept = {0}, value = {0};
+
+    (void)read_share(row, &share);
+    for (u32 i = 0; i < coordinator_set_count(share.topics); i++) {
+        const struct coordinator_partition *p = coordinator_set_at(share.topics, i);
+        if (restore_sink_has_topic(sink, str_from(p->topic, sizeof p->topic)))
+            buf_append(&kept, p, sizeof *p);
+    }
+    bool is_wanted = kept.len || !share.topics.len;
+    share.topics = buf_str(&kept);
+    coordinator_share_append(&share, &value);
+    bool ok = !is_wanted || send_record(sink, COORDINATOR_RECORD_SHARE, buf_str(&value));
+    buf_done(&kept);
+    buf_done(&value);
+    return ok;
+}
+
 static bool restore(void *restorer, const struct backup_row *row)
 {
     struct restorer *r = restorer;
     struct transaction t;
 
+    if (row->type == COORDINATOR_RECORD_SHARE) return send_share(r->sink, row->value);
     if (row->type == COORDINATOR_RECORD_STAGED)
         buf_append_str(&r->staged, row->value);
     else if (row->type == COORDINATOR_RECORD_TRANSACTION && read_transaction(row->value, &t) &&
@@ -195,6 +227,7 @@ static bool read_request(str request, u64 map_epoch, struct coordinator_request 
     str value = reader_str(&r, reader_left(&r));
     struct coordinator_offset offset;
     struct staged_offsets staged;
+    struct coordinator_share share;
     struct transaction t;
 
     *out = (struct coordinator_request){COORDINATOR_COMMIT, .epoch = -1,
@@ -214,6 +247,10 @@ static bool read_request(str request, u64 map_epoch, struct coordinator_request 
         t.map_epoch = map_epoch;
         transaction_append(&t, records);
         out->restored = buf_str(records);
+    } else if (type == COORDINATOR_RECORD_SHARE && read_share(value, &share)) {
+        out->kind = COORDINATOR_SHARE_CHANGE;
+        out->group = share.group;
+        out->share = (struct coordinator_share_change){0, share.settings, share.topics};
     } else {
         return false;
     }
@@ -228,7 +265,7 @@ static bool decode(u8 db, str request, const struct restore_policy *policy,
 
     if (!restore_policy_allows_all(policy, reason)) return false;
     if (db || !read_request(request, policy->map_epoch, &write, &records)) {
-        buf_append_text(reason, "the request is neither a committed offset nor a transaction");
+        buf_append_text(reason, "the request is not a record of the coordinator");
         return false;
     }
     out->place = RESTORE_AT_KEY;
@@ -265,7 +302,7 @@ static const struct restore_model model = {.name = "coordinator", .decode = deco
 
 const struct backup_format coordinator_backup_format = {
     .types = BIT(COORDINATOR_RECORD_OFFSET) | BIT(COORDINATOR_RECORD_TRANSACTION) |
-             BIT(COORDINATOR_RECORD_STAGED),
+             BIT(COORDINATOR_RECORD_STAGED) | BIT(COORDINATOR_RECORD_SHARE),
     .inspect = inspect,
     .model = &model,
     .restorer_new = restorer_new,

@@ -3,6 +3,7 @@
  *     record 19   key: the topic's id; value: the group's id as a list item, and the offset record
  *     record 20   no key; a transaction
  *     record 21   no key; staged offsets that wait for their marker
+ *     record 22   no key; the settings and topics of a share group
  *
  * The offsets and the topics are cut at one stamp, so no offset lies beyond the end of its restored
  * partition unless a client committed it that way. */
@@ -14,6 +15,7 @@ enum coordinator_record_type {
     COORDINATOR_RECORD_OFFSET = 19,
     COORDINATOR_RECORD_TRANSACTION = 20,
     COORDINATOR_RECORD_STAGED = 21,
+    COORDINATOR_RECORD_SHARE = 22,
 };
 
 struct machine_backup;

@@ -83,6 +83,7 @@ enum coordinator_row {
     COORDINATOR_ROW_GROUP = 'g',
     COORDINATOR_ROW_MEMBER = 'm',
     COORDINATOR_ROW_OFFSET = 'o',
+    COORDINATOR_ROW_SHARE = 'q',
     COORDINATOR_ROW_STAGED = 's',
     COORDINATOR_ROW_TRANSACTION = 't',
 };
@@ -167,7 +168,7 @@ enum coordinator_status coordinator_commit(struct coordinator_call *call);
 enum coordinator_status coordinator_fetch(struct coordinator_call *call);
 enum coordinator_status coordinator_delete_offsets(struct coordinator_call *call);
 enum coordinator_status coordinator_forget_topic(struct coordinator_call *call);
-bool coordinator_group_has_aged(const struct group *g, u64 time_us);
+bool coordinator_group_has_aged(struct coordinator *c, const struct group *g, u64 time_us);
 void coordinator_age_group(struct coordinator *c, struct group *g); /* may delete it */
 
 /* ---- transaction_rows.c: the only file that changes transactions and staged offsets ---- */
@@ -189,6 +190,16 @@ bool coordinator_staged_find(struct coordinator *c, str group, i64 producer_id,
 /* *at is 0 at first. */
 bool coordinator_staged_next(struct coordinator *c, str group, u32 *at, struct staged_offsets *out);
 void coordinator_staged_put(struct coordinator *c, const struct staged_offsets *s);
+
+/* An empty record if there is none. A put of an empty one deletes the row. */
+struct coordinator_share coordinator_share_find(struct coordinator *c, str group);
+void coordinator_share_put(struct coordinator *c, const struct coordinator_share *s);
+
+/* ---- share.c ---- */
+
+enum coordinator_status coordinator_share_heartbeat(struct coordinator_call *call);
+enum coordinator_status coordinator_share_config(struct coordinator_call *call);
+enum coordinator_status coordinator_share_change(struct coordinator_call *call);
 
 /* ---- transactions.c ---- */
 

@@ -7,23 +7,24 @@
 #define STATE_FORMAT     1
 #define SCRATCH_KEEP_MAX (64 * KIB)
 
-enum { READS = BIT(0), WRITES = BIT(1) };
+enum { READS = BIT(0), WRITES = BIT(1), NOT_SHARED = BIT(2) /* a share group refuses it */ };
 
 static const struct handler {
     enum coordinator_status (*run)(struct coordinator_call *call);
     u8 uses;
 } handlers[COORDINATOR_KINDS] = {
-    [COORDINATOR_COMMIT] = {coordinator_commit, WRITES},
+    [COORDINATOR_COMMIT] = {coordinator_commit, WRITES | NOT_SHARED},
     [COORDINATOR_FETCH] = {coordinator_fetch, READS},
     [COORDINATOR_DELETE_OFFSETS] = {coordinator_delete_offsets, WRITES},
     [COORDINATOR_FORGET_TOPIC] = {coordinator_forget_topic, WRITES},
-    [COORDINATOR_JOIN] = {coordinator_join, WRITES},
+    [COORDINATOR_JOIN] = {coordinator_join, WRITES | NOT_SHARED},
     [COORDINATOR_JOIN_RESULT] = {coordinator_join_result, READS},
     [COORDINATOR_SYNC] = {coordinator_sync, WRITES},
     [COORDINATOR_SYNC_RESULT] = {coordinator_sync_result, READS},
     [COORDINATOR_HEARTBEAT] = {coordinator_heartbeat, READS},
     [COORDINATOR_LEAVE] = {coordinator_leave, WRITES},
-    [COORDINATOR_CONSUMER_HEARTBEAT] = {coordinator_consumer_heartbeat, READS | WRITES},
+    [COORDINATOR_CONSUMER_HEARTBEAT] = {coordinator_consumer_heartbeat,
+                                        READS | WRITES | NOT_SHARED},
     [COORDINATOR_ASSIGN] = {coordinator_assign, WRITES},
     [COORDINATOR_DESCRIBE] = {coordinator_describe, READS},
     [COORDINATOR_LIST] = {coordinator_list, READS},
@@ -35,7 +36,10 @@ static const struct handler {
     [COORDINATOR_DESCRIBE_TRANSACTION] = {coordinator_describe_transaction, READS},
     [COORDINATOR_LIST_TRANSACTIONS] = {coordinator_list_transactions, READS},
     [COORDINATOR_RESTORE_TRANSACTION] = {coordinator_restore_transaction, WRITES},
-    [COORDINATOR_STAGE_OFFSETS] = {coordinator_stage_offsets, WRITES},
+    [COORDINATOR_STAGE_OFFSETS] = {coordinator_stage_offsets, WRITES | NOT_SHARED},
+    [COORDINATOR_SHARE_HEARTBEAT] = {coordinator_share_heartbeat, READS | WRITES},
+    [COORDINATOR_SHARE_CONFIG] = {coordinator_share_config, READS},
+    [COORDINATOR_SHARE_CHANGE] = {coordinator_share_change, WRITES},
     [COORDINATOR_END_STAGED] = {coordinator_end_staged, WRITES},
     [COORDINATOR_RESTORE_STAGED] = {coordinator_stage_offsets, WRITES},
 };
@@ -58,6 +62,8 @@ static enum coordinator_status run(struct coordinator_call *call)
         return COORDINATOR_NAME_TOO_LONG;
     call->group = coordinator_group_find(call->c, r->group);
     struct coordinator_group before = call->group ? call->group->is : (struct coordinator_group){0};
+    if (before.type == COORDINATOR_SHARE && handlers[r->kind].uses & NOT_SHARED)
+        return COORDINATOR_WRONG_TYPE;
     enum coordinator_status status = handlers[r->kind].run(call);
     const struct coordinator_group *after = call->group ? &call->group->is : &before;
     if (after->phase != before.phase || after->epoch != before.epoch ||

@@ -176,19 +176,20 @@ static bool has_expired(const struct coordinator_offset *o, const void *context)
     return age->time_us > since_us && (age->time_us - since_us) / MICROS_MS >= o->retention_ms;
 }
 
-static bool is_unused(const struct group *g, u64 time_us)
+static bool is_unused(struct coordinator *c, const struct group *g, u64 time_us)
 {
-    return !g->offset_count && !g->pending.count && time_us >= g->is.phase_us + EMPTY_GROUP_US;
+    return !g->offset_count && !g->pending.count && time_us >= g->is.phase_us + EMPTY_GROUP_US &&
+           !coordinator_share_find(c, g->is.id).topics.len;
 }
 
-bool coordinator_group_has_aged(const struct group *g, u64 time_us)
+bool coordinator_group_has_aged(struct coordinator *c, const struct group *g, u64 time_us)
 {
     struct age age = {g->is.phase_us, time_us};
 
     if (g->members.count) return false;
     for (u32 i = 0; i < g->offset_count; i++)
         if (has_expired(&g->offsets[i], &age)) return true;
-    return is_unused(g, time_us);
+    return is_unused(c, g, time_us);
 }
 
 void coordinator_age_group(struct coordinator *c, struct group *g)
@@ -197,5 +198,5 @@ void coordinator_age_group(struct coordinator *c, struct group *g)
 
     if (g->members.count) return;
     coordinator_offsets_delete(c, g, has_expired, &age);
-    if (is_unused(g, age.time_us)) coordinator_group_delete(c, g);
+    if (is_unused(c, g, age.time_us)) coordinator_group_delete(c, g);
 }

@@ -98,6 +98,27 @@ bool coordinator_offset_next(struct reader *r, struct coordinator_offset *out)
     return !r->bad;
 }
 
+static void share_fields(struct codec c, struct coordinator_share *s)
+{
+    codec_str(c, &s->group);
+    codec_list(c, &s->settings, 2);
+    codec_set(c, &s->topics);
+}
+
+void coordinator_share_append(const struct coordinator_share *s, struct buf *out)
+{
+    struct coordinator_share copy = *s;
+    share_fields((struct codec){.out = out}, &copy);
+}
+
+bool coordinator_share_next(struct reader *r, struct coordinator_share *out)
+{
+    *out = (struct coordinator_share){0};
+    if (!has_more(r)) return false;
+    share_fields((struct codec){.in = r}, out);
+    return !r->bad;
+}
+
 void coordinator_list_append(str item, struct buf *list)
 {
     buf_append_u32(list, (u32)item.len);

@@ -7,6 +7,7 @@
 enum coordinator_group_type {
     COORDINATOR_CLASSIC,
     COORDINATOR_CONSUMER, /* KIP-848 */
+    COORDINATOR_SHARE,    /* KIP-932 */
     COORDINATOR_GROUP_TYPES
 };
 
@@ -74,6 +75,16 @@ struct coordinator_offset {
     u64 committed_us, retention_ms;
     u64 map_epoch; /* a cluster map that had the topic */
 };
+
+/* What is kept of a share group beside its members. Settings may precede the group, and outlive it. */
+struct coordinator_share {
+    str group;
+    str settings; /* pairs of name and value; opaque here */
+    str topics;   /* whose partitions may have a queue of the group: a set, with index 0 for each */
+};
+
+void coordinator_share_append(const struct coordinator_share *s, struct buf *out);
+bool coordinator_share_next(struct reader *r, struct coordinator_share *out);
 
 void coordinator_group_append(const struct coordinator_group *g, struct buf *out);
 void coordinator_member_append(const struct coordinator_member *m, struct buf *out);

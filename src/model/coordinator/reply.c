@@ -56,5 +56,7 @@ const char *coordinator_phase_name(enum coordinator_phase phase)
 
 const char *coordinator_type_name(enum coordinator_group_type type)
 {
-    return type == COORDINATOR_CONSUMER ? "consumer" : "classic";
+    static const char *const names[COORDINATOR_GROUP_TYPES] = {"classic", "consumer", "share"};
+
+    return names[type];
 }

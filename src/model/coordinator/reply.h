@@ -40,6 +40,7 @@ enum coordinator_status {
     COORDINATOR_PRODUCER_FENCED,
     COORDINATOR_WRONG_STATE,
     COORDINATOR_COMPLETING, /* the markers of the previous transaction are not all applied */
+    COORDINATOR_HAS_QUEUES, /* DELETE: the frontend must delete these first; with the record */
     COORDINATOR_STATUSES
 };
 

@@ -101,6 +101,12 @@ static void request_fields(struct codec c, struct coordinator_request *r)
     case COORDINATOR_SYNC:
     case COORDINATOR_SYNC_RESULT: sync_fields(c, &r->sync); break;
     case COORDINATOR_LEAVE: codec_list(c, &r->leaving, 2); break;
+    case COORDINATOR_SHARE_CHANGE:
+        codec_below(c, &r->share.flags, COORDINATOR_SHARE_FLAGS_END);
+        codec_list(c, &r->share.settings, 2);
+        codec_set(c, &r->share.topics);
+        break;
+    case COORDINATOR_SHARE_HEARTBEAT:
     case COORDINATOR_CONSUMER_HEARTBEAT: heartbeat_fields(c, &r->heartbeat); break;
     case COORDINATOR_ASSIGN: assign_fields(c, &r->assign); break;
     case COORDINATOR_LIST: codec_bool(c, &r->with_offsets); break;

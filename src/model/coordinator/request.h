@@ -56,6 +56,11 @@ enum coordinator_kind {
     COORDINATOR_STAGE_OFFSETS = 23,  /* write */
     COORDINATOR_END_STAGED = 24,     /* write: the marker */
     COORDINATOR_RESTORE_STAGED = 25, /* write */
+
+    /* Share groups. */
+    COORDINATOR_SHARE_HEARTBEAT = 26, /* a read first, or a write; the member's topics */
+    COORDINATOR_SHARE_CONFIG = 27,    /* read; a coordinator_share */
+    COORDINATOR_SHARE_CHANGE = 28,    /* write; the same */
     COORDINATOR_KINDS
 };
 
@@ -132,6 +137,18 @@ struct coordinator_assign { /* `epoch` and `roster` are the group's, as the assi
     str targets; /* pairs of member id and set, sorted by id; other members get nothing */
 };
 
+enum coordinator_share_flags {
+    COORDINATOR_REMOVES_TOPICS = BIT(0), /* else they are added, which creates the group */
+    COORDINATOR_IF_EMPTY = BIT(1),
+    COORDINATOR_SHARE_FLAGS_END = BIT(2)
+};
+
+struct coordinator_share_change {
+    u8 flags;
+    str settings; /* pairs; an empty value removes the setting */
+    str topics;
+};
+
 struct coordinator_request {
     u8 kind;
     str group;
@@ -155,6 +172,7 @@ struct coordinator_request {
         struct coordinator_assign assign;
         bool with_offsets; /* LIST */
         struct coordinator_transaction transaction;
+        struct coordinator_share_change share;
         str restored; /* RESTORE_TRANSACTION: a record */
     };
 };

@@ -350,7 +350,8 @@ static bool load_row(struct coordinator *c, str key, str value)
     struct coordinator_offset offset;
     str id;
 
-    if (kind == COORDINATOR_ROW_STAGED || kind == COORDINATOR_ROW_TRANSACTION)
+    if (kind == COORDINATOR_ROW_SHARE || kind == COORDINATOR_ROW_STAGED ||
+        kind == COORDINATOR_ROW_TRANSACTION)
         return coordinator_transaction_row_load(c, key, value);
     if (kind == COORDINATOR_ROW_GROUP && coordinator_group_next(&r, &group))
         set_group(c, &group);

@@ -75,7 +75,7 @@ static void look_at_ages(struct coordinator *c, const struct look *look)
     for (u32 groups = 0, rows = 0; groups < c->group_count && rows < AGE_ROWS; groups++) {
         if (c->next_to_age >= c->group_count) c->next_to_age = 0;
         const struct group *g = c->groups[c->next_to_age++];
-        if (coordinator_group_has_aged(g, look->time_us))
+        if (coordinator_group_has_aged(c, g, look->time_us))
             add(look, TIMEOUT_AGE, g->is.id, STR(""), 0);
         rows += 1 + (g->members.count ? 0 : g->offset_count);
     }

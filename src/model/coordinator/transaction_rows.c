@@ -1,6 +1,7 @@
-/* Transactions and staged offsets in memory, and their rows. Both are kept encoded, in one table that
+/* Transactions, staged offsets and the records of share groups in memory, and their rows. All are kept encoded, in one table that
  * is sorted by the keys of the rows:
  *
+ *     'q' group id                             share record
  *     's' group id:string  producer id:i64     staged offsets
  *     't' transactional id                     transaction */
 #include "base/search.h"
@@ -63,12 +64,21 @@ static void put(struct coordinator *c, bool is_unfinished)
     set(c, buf_str(&c->key), buf_str(&c->value), is_unfinished);
 }
 
+static void delete_row(struct coordinator *c, struct transaction_row *row)
+{
+    store_delete(c->store, c->keyspace, row->key);
+    mem_remove(c->rows, place_of(c, row->key), &c->row_count, sizeof(void *));
+    c->bytes -= bytes_of(row);
+    free_row(row);
+}
+
 bool coordinator_transaction_row_load(struct coordinator *c, str key, str value)
 {
     struct reader r = reader_of(value);
     struct transaction t = {0};
-    bool is_valid = key.at[0] == COORDINATOR_ROW_TRANSACTION
-                        ? transaction_next(&r, &t)
+    bool is_valid = key.at[0] == COORDINATOR_ROW_TRANSACTION ? transaction_next(&r, &t)
+                    : key.at[0] == COORDINATOR_ROW_SHARE
+                        ? coordinator_share_next(&r, &(struct coordinator_share){0})
                         : staged_offsets_next(&r, &(struct staged_offsets){0});
 
     if (is_valid) set(c, key, value, transaction_is_unfinished(&t));
@@ -186,12 +196,46 @@ u32 coordinator_transaction_rows_in_backup(const struct coordinator *c)
     return count;
 }
 
+/* ---- Share groups ---- */
+
+static str share_key(struct coordinator *c, str group)
+{
+    buf_clear(&c->key);
+    buf_append_u8(&c->key, COORDINATOR_ROW_SHARE);
+    buf_append_str(&c->key, group);
+    return buf_str(&c->key);
+}
+
+struct coordinator_share coordinator_share_find(struct coordinator *c, str group)
+{
+    const struct transaction_row *row = find(c, share_key(c, group));
+    struct reader r = reader_of(row ? row->value : STR(""));
+    struct coordinator_share share;
+
+    coordinator_share_next(&r, &share);
+    share.group = group;
+    return share;
+}
+
+void coordinator_share_put(struct coordinator *c, const struct coordinator_share *s)
+{
+    struct transaction_row *row = find(c, share_key(c, s->group));
+
+    buf_clear(&c->value);
+    coordinator_share_append(s, &c->value);
+    if (s->settings.len || s->topics.len)
+        put(c, false);
+    else if (row)
+        delete_row(c, row);
+}
+
 /* ---- Expiry ---- */
 
 bool coordinator_transaction_row_has_aged(const struct transaction_row *row, u64 time_us)
 {
     struct staged_offsets s;
 
+    if (row->key.at[0] == COORDINATOR_ROW_SHARE) return false;
     if (read_staged(row, &s))
         return s.state != TRANSACTION_ONGOING && time_us >= s.changed_us + STAGED_KEPT_US;
     struct transaction t = coordinator_transaction_of(row);
@@ -202,9 +246,6 @@ void coordinator_transaction_row_age(struct coordinator *c, str key)
 {
     struct transaction_row *row = find(c, key);
 
-    if (!row || !coordinator_transaction_row_has_aged(row, coordinator_time_us(c))) return;
-    store_delete(c->store, c->keyspace, key);
-    mem_remove(c->rows, place_of(c, key), &c->row_count, sizeof(void *));
-    c->bytes -= bytes_of(row);
-    free_row(row);
+    if (row && coordinator_transaction_row_has_aged(row, coordinator_time_us(c)))
+        delete_row(c, row);
 }

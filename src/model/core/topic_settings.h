@@ -74,6 +74,15 @@ enum core_cleanup { CORE_CLEANUP_DELETE = BIT(0), CORE_CLEANUP_COMPACT = BIT(1) 
 i64 core_topic_setting(const struct core *c, const struct core_keyspace *k,
                        enum core_topic_setting s);
 
+/* The age at which retention deletes a record, at least 1; 0: it deletes none by age. */
+static inline u64 core_topic_lifetime_ms(const struct core *c, const struct core_keyspace *k)
+{
+    i64 ms = core_topic_setting(c, k, CORE_TOPIC_RETENTION_MS);
+    bool deletes = core_topic_setting(c, k, CORE_TOPIC_CLEANUP_POLICY) & CORE_CLEANUP_DELETE;
+
+    return deletes && ms >= 0 ? u64_max((u64)ms, 1) : 0;
+}
+
 static inline bool core_topic_config_has(const struct core_topic_config *config,
                                          enum core_topic_setting s)
 {

@@ -13,7 +13,7 @@ void topic_backup_begin(const struct topic *t, struct buf *state, u64 *rows)
     buf_append_u64(state, t->state.start);
     buf_append_u64(state, t->state.end);
     buf_append_u64(state, t->producers.expired_end);
-    *rows = (u64)t->producers.live + topic_aborted_count(&t->aborted);
+    *rows = (u64)t->producers.live + topic_aborted_count(&t->aborted) + t->queues.live;
 }
 
 void topic_backup_head(str state, struct buf *out, u64 *start)
@@ -79,6 +79,8 @@ static enum topic_status load_producer(struct topic *t, struct reader *r)
         topic_aborted_add(&t->aborted, &range);
         return TOPIC_OK;
     }
+    if (key.len && key.at[0] == TOPIC_QUEUE_ROW)
+        return topic_queues_restore(&t->queues, key, value, true) ? TOPIC_MALFORMED : TOPIC_OK;
     return topic_producers_load(&t->producers, key, value, hlc_us(t->state.clock),
                                 t->options.producers_max);
 }
@@ -104,6 +106,8 @@ enum topic_status topic_load(struct topic *t, str load, u64 term)
     u8 kind = reader_u8(&r);
 
     if (kind == TOPIC_LOAD_FINISH) return finish(t, &r);
+    if (kind == TOPIC_LOAD_EMPTY_QUEUE)
+        return topic_queues_begin(&t->queues, reader_str(&r, reader_left(&r)));
     if (kind == TOPIC_LOAD_BEGIN && !reader_end(&r)) {
         t->state.is_restoring |= t->state.end == 0 && !kv_txns_hold(t->prepared);
         return t->state.is_restoring ? TOPIC_OK : TOPIC_IN_USE;

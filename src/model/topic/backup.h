@@ -2,12 +2,13 @@
  *
  *     record 16   no key; start:u64 | end:u64 | expired_end:u64          first, and once
  *     record 17   no key; whole batches                                  in the order of offsets
- *     record 18   a row of the state: a producer, or an aborted transaction
+ *     record 18   a row of the state: a producer, an aborted transaction or a queue
  *
  *     load := 1                                                          refuse clients
  *           | 2 | previous_end:u64 | batches
  *           | 3 | key_len:u32 | key | value                              a row
- *           | 4 | the value of record 16                                 admit clients */
+ *           | 4 | the value of record 16                                 admit clients
+ *           | 5 | group                                                  a queue of an empty partition */
 #pragma once
 
 #include "replica/machine/backup.h"
@@ -24,6 +25,7 @@ enum topic_load_kind {
     TOPIC_LOAD_BATCHES = 2,
     TOPIC_LOAD_PRODUCER = 3,
     TOPIC_LOAD_FINISH = 4,
+    TOPIC_LOAD_EMPTY_QUEUE = 5,
 };
 
 extern const struct backup_format topic_backup_format;

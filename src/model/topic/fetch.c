@@ -5,6 +5,7 @@
 
 struct fetching {
     u64 next, end; /* offsets */
+    u64 enough;    /* an offset too */
     u64 room;      /* bytes */
     bool takes_any_size, is_full;
 };
@@ -24,14 +25,16 @@ static err take_run(struct fetching *f, const struct segment_run *run, struct bu
     struct kafka_batch batch;
 
     /* Growing batch by batch would copy the reply several times. */
-    if (run->end < f->end && run->batches.len >= f->room / 16) buf_reserve(out, f->room);
+    if (run->end < u64_min(f->end, f->enough) && run->batches.len >= f->room / 16)
+        buf_reserve(out, f->room);
     for (str rest = run->batches; rest.len;) {
         if (kafka_batch_next(&rest, &batch)) return ERR_CORRUPT;
         u64 end = (u64)kafka_batch_last_offset(&batch) + 1;
         bool is_earlier = MUTANT(topic_fetch_skips_partial_batch) ? (u64)batch.base_offset < f->next
                                                                   : end <= f->next;
         if (is_earlier) continue;
-        f->is_full = end > f->end || (batch.bytes.len > f->room && !f->takes_any_size);
+        f->is_full = end > f->end || f->next >= f->enough ||
+                     (batch.bytes.len > f->room && !f->takes_any_size);
         if (f->is_full) return OK;
         buf_append_str(out, batch.bytes);
         f->room -= u64_min(f->room, batch.bytes.len);
@@ -44,7 +47,7 @@ static err take_run(struct fetching *f, const struct segment_run *run, struct bu
 
 static bool wants_more(const struct fetching *f)
 {
-    return f->next < f->end && !f->is_full &&
+    return f->next < u64_min(f->end, f->enough) && !f->is_full &&
            (f->takes_any_size || f->room >= KAFKA_BATCH_HEADER_BYTES);
 }
 
@@ -77,6 +80,7 @@ err topic_fetch(struct topic *t, const struct topic_fetch *request, struct buf *
     struct topic_reply reply = {.kind = TOPIC_FETCH, .offsets = topic_offsets_of(t)};
     struct fetching f = {.next = request->offset,
                          .end = visible_end(t, request),
+                         .enough = request->end ? request->end : UINT64_MAX,
                          .room = u64_min(request->bytes_max, TOPIC_FETCH_BYTES_MAX),
                          .takes_any_size = request->flags & TOPIC_AT_LEAST_ONE};
 

@@ -58,6 +58,24 @@ static enum topic_status run_write(struct topic *t, const struct topic_request *
     }
 }
 
+static struct queue_context queue_context_at(const struct topic *t, u64 now_us)
+{
+    return (struct queue_context){topic_offsets_of(t), now_us};
+}
+
+static void write_queue(struct topic *t, const struct topic_request *request, struct buf *out)
+{
+    struct queue_context at = queue_context_at(t, machine_time_us(&t->base));
+    struct buf body = {0};
+    enum topic_status status = t->state.is_restoring
+                                   ? TOPIC_RESTORING
+                                   : topic_queues_apply(&t->queues, request, &at, &body);
+
+    reply_with(t, &(struct topic_reply){.status = (u8)status, .kind = request->kind}, out);
+    if (!status) buf_append_str(out, buf_str(&body));
+    buf_done(&body);
+}
+
 static err apply(struct machine *base, const struct entry *e, u64 ver, struct buf *out)
 {
     struct topic *t = mine(base);
@@ -69,6 +87,10 @@ static err apply(struct machine *base, const struct entry *e, u64 ver, struct bu
         return topic_participant_apply(t, e, ver, out);
     err bad = decode(e, &request);
     if (bad == ERR_UNSUPPORTED) return bad;
+    if (!bad && request.kind >= TOPIC_SHARE && request.kind <= TOPIC_DEAD_LETTERS) {
+        write_queue(t, &request, out);
+        return OK;
+    }
     struct topic_reply reply = {.kind = request.kind};
     reply.status = (u8)(bad ? TOPIC_MALFORMED : run_write(t, &request, e->term, &reply));
     reply_with(t, &reply, out);
@@ -140,12 +162,15 @@ static err run_read(struct topic *t, const struct topic_request *request, u64 no
     case TOPIC_EPOCH_END:
         reply.position = topic_epochs_end_of(&t->epochs, request->leader_epoch, t->state.end);
         break;
-    case TOPIC_PRODUCERS: break;
+    case TOPIC_PRODUCERS:
+    case TOPIC_QUEUES: break;
     case TOPIC_DESCRIBE: reply.stats = describe(t, now_us / 1000); break;
     default: reply.status = TOPIC_MALFORMED; break;
     }
     reply_with(t, &reply, out);
     if (request->kind == TOPIC_PRODUCERS) topic_producers_describe(&t->producers, out);
+    if (request->kind == TOPIC_QUEUES)
+        topic_machine_queues(&t->base, request->share.group, now_us, out);
     return e;
 }
 
@@ -396,4 +421,23 @@ u64 topic_machine_open_serial(const struct machine *base, u64 producer_id, u16 e
     if (base->ops != &topic_ops) return 0;
     const struct topic_producer *p = topic_producers_find(&mine(base)->producers, producer_id);
     return p && p->epoch == epoch && p->open_from != PRODUCER_NOT_OPEN ? p->serial : 0;
+}
+
+void topic_machine_queues(const struct machine *base, str group, u64 now_us, struct buf *out)
+{
+    if (base->ops != &topic_ops) return;
+    struct queue_context at = queue_context_at(mine(base), now_us);
+    topic_queues_describe(&mine(base)->queues, group, &at, out);
+}
+
+struct share_outlook topic_machine_outlook(const struct machine *base, str group,
+                                           const struct share_policy *policy, u64 now_us)
+{
+    const struct topic_queue *q = base->ops == &topic_ops
+                                      ? topic_queues_find(&mine(base)->queues, group)
+                                      : NULL;
+
+    if (!q) return (struct share_outlook){.ready = UINT64_MAX, .due_us = UINT64_MAX};
+    struct queue_context at = queue_context_at(mine(base), now_us);
+    return queue_outlook(q, policy, &at);
 }

@@ -31,3 +31,8 @@ bool topic_machine_stats(const struct machine *m, struct topic_offsets *offsets,
 bool topic_machine_offsets(const struct machine *m, struct topic_offsets *out);
 /* The serial of the producer's open transaction; 0: it has none with this epoch. */
 u64 topic_machine_open_serial(const struct machine *m, u64 producer_id, u16 epoch);
+/* Appends a summary of the group's queue, or of all queues if `group` is empty. */
+void topic_machine_queues(const struct machine *m, str group, u64 now_us, struct buf *out);
+/* Takes constant time. */
+struct share_outlook topic_machine_outlook(const struct machine *m, str group,
+                                           const struct share_policy *policy, u64 now_us);

@@ -20,6 +20,7 @@ const char *topic_status_text(u8 status)
         [TOPIC_TRANSACTION_OPEN] = "an earlier transaction of the producer is still open",
         [TOPIC_TOO_MANY_ABORTS] = "the partition holds too many aborted transactions: delete its "
                                   "oldest records",
+        [TOPIC_TOO_MANY_QUEUES] = "128 share groups use the partition: delete one",
     };
 
     return status < TOPIC_STATUSES ? texts[status] : "an unknown status";
@@ -154,6 +155,9 @@ err topic_reply_decode(str bytes, struct topic_reply *out)
         out->position.leader_epoch = (i32)reader_u32(&r);
         break;
     case TOPIC_PRODUCERS: out->producers = reader_of(reader_str(&r, reader_left(&r))); break;
+    case TOPIC_SHARE:
+    case TOPIC_DEAD_LETTERS:
+    case TOPIC_QUEUES: out->share = reader_of(reader_str(&r, reader_left(&r))); break;
     case TOPIC_DESCRIBE: decode_stats(&r, &out->stats); break;
     default: break;
     }

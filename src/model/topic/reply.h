@@ -28,6 +28,7 @@ enum topic_status {
     TOPIC_TRANSACTION_ENDED = 12,  /* INVALID_TXN_STATE: the batch has come after its marker */
     TOPIC_TRANSACTION_OPEN = 13,   /* NOT_ENOUGH_REPLICAS: an earlier one must end first */
     TOPIC_TOO_MANY_ABORTS = 14,    /* POLICY_VIOLATION */
+    TOPIC_TOO_MANY_QUEUES = 15,    /* POLICY_VIOLATION */
     TOPIC_STATUSES
 };
 const char *topic_status_text(u8 status); /* a sentence for people */
@@ -108,6 +109,9 @@ struct topic_reply {
         struct topic_position position;
         struct reader producers; /* for topic_producer_info_next */
         struct topic_stats stats;
+        /* TOPIC_SHARE: whether the acknowledgements count, as u8, and the acquired ranges.
+         * TOPIC_DEAD_LETTERS: the batch to write. TOPIC_QUEUES: summaries. */
+        struct reader share;
     };
 };
 

@@ -27,7 +27,12 @@ void topic_request_encode(const struct topic_request *request, struct buf *out)
         buf_append_u8(out, request->fetch.flags);
         buf_append_u64(out, request->fetch.offset);
         buf_append_u32(out, request->fetch.bytes_max);
+        if (request->fetch.end) buf_append_u64(out, request->fetch.end);
         break;
+    case TOPIC_SHARE:
+    case TOPIC_RESET_QUEUE:
+    case TOPIC_DEAD_LETTERS:
+    case TOPIC_QUEUES: share_request_encode(request->kind, &request->share, out); break;
     case TOPIC_LIST_OFFSET:
         buf_append_u8(out, request->list_offset.read_committed);
         buf_append_u64(out, (u64)request->list_offset.timestamp);
@@ -72,7 +77,12 @@ err topic_request_decode(str body, struct topic_request *out)
         out->fetch.flags = read_flags(&r, FETCH_FLAGS);
         out->fetch.offset = reader_u64(&r);
         out->fetch.bytes_max = reader_u32(&r);
+        out->fetch.end = reader_left(&r) ? reader_u64(&r) : 0;
         break;
+    case TOPIC_SHARE:
+    case TOPIC_RESET_QUEUE:
+    case TOPIC_DEAD_LETTERS:
+    case TOPIC_QUEUES: share_request_decode(out->kind, &r, &out->share); break;
     case TOPIC_LIST_OFFSET:
         out->list_offset.read_committed = read_flags(&r, 1);
         out->list_offset.timestamp = (i64)reader_u64(&r);

@@ -7,7 +7,7 @@
  * machine checks only the batch's header, and never decompresses when it applies an entry. */
 #pragma once
 
-#include "base/buf.h"
+#include "model/topic/share.h"
 
 #define TOPIC_FORMAT          0x74       /* the first byte of every request */
 #define TOPIC_FETCH_BYTES_MAX (8 * MIB)  /* a greater `bytes_max` means this */
@@ -21,12 +21,16 @@ enum topic_kind {
     TOPIC_LOAD = 3,                   /* of a restore */
     TOPIC_PRODUCE_IN_TRANSACTION = 4, /* answered as TOPIC_PRODUCE */
     TOPIC_MARKER = 5,
+    TOPIC_SHARE = 6, /* these three and TOPIC_QUEUES: share.h */
+    TOPIC_RESET_QUEUE = 7,
+    TOPIC_DEAD_LETTERS = 8,
     /* Reads. Any replica can answer them, and has only committed records. */
     TOPIC_FETCH = 32,
     TOPIC_LIST_OFFSET = 33,
     TOPIC_EPOCH_END = 34, /* OffsetForLeaderEpoch */
     TOPIC_PRODUCERS = 35, /* DescribeProducers */
     TOPIC_DESCRIBE = 36,
+    TOPIC_QUEUES = 37,
 };
 
 static inline bool topic_kind_is_write(u8 kind) { return kind < TOPIC_FETCH; }
@@ -61,6 +65,7 @@ struct topic_fetch {
     u64 offset;
     u32 bytes_max;
     u8 flags;
+    u64 end; /* no further batch is taken once this offset is reached; 0: no such limit */
 };
 
 /* Kafka's special timestamps. */
@@ -81,6 +86,7 @@ struct topic_request {
     union {
         struct topic_produce produce;
         struct topic_marker marker;
+        struct share_request share;
         u64 delete_before; /* the new start offset, or TOPIC_END_OFFSET */
         str load;
         struct topic_fetch fetch;

@@ -60,6 +60,13 @@ static bool was_never_written(const struct restorer *r)
     return get_u64(buf_bytes(&r->head) + 8) == 0;
 }
 
+/* The queue of such a partition is at offset 0. */
+static bool restore_empty_queue(struct restorer *r, str key)
+{
+    begin_load(r, TOPIC_LOAD_EMPTY_QUEUE);
+    return key.at[0] == TOPIC_QUEUE_ROW && send_load(r, str_from(key.at + 1, key.len - 1));
+}
+
 static bool restore(void *restorer, const struct backup_row *row)
 {
     struct restorer *r = restorer;
@@ -71,6 +78,7 @@ static bool restore(void *restorer, const struct backup_row *row)
         return was_never_written(r) || (send_load(r, STR("")) && flush(r));
     }
     if (row->type == TOPIC_RECORD_PRODUCER) {
+        if (was_never_written(r)) return restore_empty_queue(r, row->key);
         buf_append_u32(begin_load(r, TOPIC_LOAD_PRODUCER), (u32)row->key.len);
         buf_append_str(&r->request, row->key);
         return send_load(r, row->value);

@@ -1,5 +1,5 @@
-/* The replicated state in the checkpoint record (docs/formats/topic.md). Producers and aborted
- * transactions have rows of their own. */
+/* The replicated state in the checkpoint record (docs/formats/topic.md). Producers, aborted
+ * transactions and queues have rows of their own. */
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "model/topic/topic_internal.h"
@@ -33,6 +33,7 @@ void topic_state_clear(struct topic *t)
     topic_epochs_done(&t->epochs);
     topic_producers_done(&t->producers);
     topic_aborted_done(&t->aborted);
+    topic_queues_done(&t->queues);
     kv_txns_free(t->prepared);
     t->prepared = NULL;
 }
@@ -64,12 +65,15 @@ void topic_state_rows(struct topic *t, enum machine_rows which, machine_row_fn f
 {
     topic_aborted_rows(&t->aborted, which, fn, context);
     topic_producers_rows(&t->producers, which, fn, context);
+    topic_queues_rows(&t->queues, which, fn, context);
 }
 
 err topic_state_restore_row(struct topic *t, str key, str value)
 {
     if (key.len && key.at[0] == TOPIC_ABORTED_ROW)
         return topic_aborted_restore(&t->aborted, key, value);
+    if (key.len && key.at[0] == TOPIC_QUEUE_ROW)
+        return topic_queues_restore(&t->queues, key, value, false);
     return topic_producers_restore(&t->producers, key, value);
 }
 

@@ -5,6 +5,7 @@
 #include "model/topic/epochs.h"
 #include "model/topic/machine.h"
 #include "model/topic/producers.h"
+#include "model/topic/queues.h"
 #include "model/txn/prepared.h"
 #include "storage/segments/segments.h"
 #include "wire/kafka/batch.h"
@@ -44,6 +45,7 @@ struct topic {
     struct topic_epochs epochs;
     struct topic_producers producers;
     struct topic_aborted aborted;
+    struct topic_queues queues;
     struct kv_txns *prepared; /* of two-phase commit; NULL until the first */
 
     struct topic_compaction compaction;

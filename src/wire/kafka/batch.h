@@ -77,6 +77,7 @@ struct kafka_batch_rules {
     bool bounds_timestamps;   /* a timestamp other than -1 must lie in the range below */
     i64 timestamp_min, timestamp_max;
     size_t record_bytes_max; /* of one record of a compressed batch, after its length; 0: any */
+    u64 delay_ms_max;        /* of KAFKA_DELAY_HEADER; 0: any */
 };
 
 struct kafka_batch_verdict {
@@ -139,6 +140,12 @@ MUST_USE err kafka_records_end(const struct kafka_records *r);
 /* Takes the first header off a record's `headers`; false at their end. */
 bool kafka_header_next(str *headers, str *name, str *value);
 void kafka_header_append(struct buf *headers, str name, str value);
+
+/* Our extension: share groups get the record only so many milliseconds after its timestamp. */
+#define KAFKA_DELAY_HEADER "quorate-delay-ms"
+/* 0 without that header. False: its value is not a decimal number from 0 to KAFKA_DELAY_MS_MAX. */
+#define KAFKA_DELAY_MS_MAX ((u64)1 << 40)
+bool kafka_record_delay(const struct kafka_record *record, u64 *ms);
 
 /* ---- writing batches ---- */
 

@@ -3,6 +3,7 @@
 #include "wire/kafka/messages/data.h"
 #include "wire/kafka/messages/groups.h"
 #include "wire/kafka/messages/security.h"
+#include "wire/kafka/messages/share.h"
 #include "wire/kafka/messages/transactions.h"
 #include "wire/kafka/table.h"
 
@@ -52,6 +53,7 @@
 #include "wire/kafka/messages/data.def"
 #include "wire/kafka/messages/groups.def"
 #include "wire/kafka/messages/security.def"
+#include "wire/kafka/messages/share.def"
 #include "wire/kafka/messages/transactions.def"
 
 static const struct kafka_schema schemas[KAFKA_API_KEYS] = {

@@ -45,6 +45,33 @@ static bool next_is_too_large(const struct kafka_records *records,
            kafka_read_varint(&in, 32) > (i64)rules->record_bytes_max;
 }
 
+bool kafka_record_delay(const struct kafka_record *record, u64 *ms)
+{
+    str headers = record->headers, name, value;
+    i64 number = 0;
+
+    *ms = 0;
+    while (kafka_header_next(&headers, &name, &value))
+        if (str_equal(name, STR(KAFKA_DELAY_HEADER)) &&
+            (!str_to_i64(value, &number) || (u64)number > KAFKA_DELAY_MS_MAX))
+            return false;
+    *ms = (u64)number;
+    return true;
+}
+
+/* NULL if there is none. */
+static const char *problem_of_delay(const struct kafka_record *record,
+                                    const struct kafka_batch_rules *rules)
+{
+    u64 ms;
+
+    if (!kafka_record_delay(record, &ms))
+        return "The header " KAFKA_DELAY_HEADER " is not a number of milliseconds.";
+    if (rules->delay_ms_max && ms > rules->delay_ms_max)
+        return "The header " KAFKA_DELAY_HEADER " exceeds the topic's retention.ms.";
+    return NULL;
+}
+
 static struct kafka_batch_verdict check_records(struct kafka_records *records,
                                                 const struct kafka_batch_rules *rules)
 {
@@ -65,6 +92,8 @@ static struct kafka_batch_verdict check_records(struct kafka_records *records,
         if (!timestamp_is_allowed(rules, record.timestamp))
             return refuse_record(KAFKA_INVALID_TIMESTAMP,
                                  "The timestamp is outside the range that the topic allows.", i);
+        const char *problem = record.header_count ? problem_of_delay(&record, rules) : NULL;
+        if (problem) return refuse_record(KAFKA_INVALID_RECORD, problem, i);
         if (i == 0 || record.timestamp > valid.max_timestamp) {
             valid.max_timestamp = record.timestamp;
             valid.max_timestamp_offset_delta = i;

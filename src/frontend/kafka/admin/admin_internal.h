@@ -53,6 +53,8 @@ bool kafka_admin_add_nodes(struct kafka_admin_item item, struct kafka_i32_array 
 
 /* ---- configs_alter.c, configs_describe.c ---- */
 
+bool kafka_admin_wants_setting(const struct kafka_describe_configs_resource *resource,
+                               const char *name);
 /* Puts name=value into `config`. False: the item has failed. */
 bool kafka_admin_take_setting(struct kafka_admin_item item, enum core_topic_scope scope, str name,
                               str value, struct core_topic_config *config);

@@ -1,7 +1,8 @@
-/* AlterConfigs and IncrementalAlterConfigs. Topics have settings, and so has the cluster, which is
+/* AlterConfigs and IncrementalAlterConfigs. Topics and share groups have settings, and so has the cluster, which is
  * the broker resource with an empty name. Any other resource has none: deleting one of its settings
  * succeeds, and setting one is refused. */
 #include "frontend/kafka/admin/admin_internal.h"
+#include "frontend/kafka/share/share.h"
 
 enum operation { OPERATION_SET, OPERATION_DELETE, OPERATION_APPEND, OPERATION_SUBTRACT };
 
@@ -61,7 +62,6 @@ static bool find_target(struct kafka_call *call, struct kafka_alter_configs_reso
                kafka_admin_fail(t->item, KAFKA_CLUSTER_AUTHORIZATION_FAILED,
                                 "not authorized to change the cluster's settings");
     case KAFKA_CONFIG_GROUP:
-        t->has_none = "a group has no settings of its own";
         return kafka_authorize(call, KAFKA_OP_ALTER_CONFIGS, KAFKA_ON_GROUP, r->resource_name) ||
                kafka_admin_fail(t->item, KAFKA_GROUP_AUTHORIZATION_FAILED,
                                 "not authorized for this group");
@@ -84,6 +84,12 @@ static void finish(struct target *t, str name, bool validate_only)
     kafka_admin_submit(t->item, &t->change, t->topic ? name : STR("(cluster)"));
 }
 
+static void finish_group(struct target *t, str name, bool is_valid, struct buf *changes)
+{
+    if (is_valid) kafka_share_save_settings(t->item, name, buf_str(changes));
+    buf_done(changes);
+}
+
 /* ---- AlterConfigs: the request has all settings that are not to be the default ---- */
 
 static bool replace_all(struct target *t, struct kafka_alterable_config_array configs)
@@ -100,6 +106,19 @@ static bool replace_all(struct target *t, struct kafka_alterable_config_array co
     return true;
 }
 
+static void replace_in_group(struct target *t, const struct kafka_alter_configs_resource *r,
+                             bool validate_only)
+{
+    struct buf changes = {0};
+    bool is_valid = true;
+
+    for (u32 i = 0; i < r->configs.count && is_valid; i++)
+        is_valid = kafka_share_change_setting(t->item, r->configs.at[i].name,
+                                              r->configs.at[i].value, &changes);
+    kafka_share_reset_other_settings(&changes);
+    finish_group(t, r->resource_name, is_valid && !validate_only, &changes);
+}
+
 void kafka_handle_alter_configs(struct kafka_call *call)
 {
     const struct kafka_alter_configs_request *request = call->request;
@@ -113,7 +132,10 @@ void kafka_handle_alter_configs(struct kafka_call *call)
         struct target t;
         result->resource_type = resource->resource_type;
         result->resource_name = resource->resource_name;
-        if (find_target(call, result, &t) && replace_all(&t, resource->configs))
+        if (!find_target(call, result, &t)) continue;
+        if (resource->resource_type == KAFKA_CONFIG_GROUP)
+            replace_in_group(&t, resource, request->validate_only);
+        else if (replace_all(&t, resource->configs))
             finish(&t, resource->resource_name, request->validate_only);
     }
     kafka_then(call, kafka_respond);
@@ -165,6 +187,24 @@ static bool edit_all(struct target *t, struct kafka_incremental_alterable_config
            kafka_admin_fail(t->item, KAFKA_INVALID_REQUEST, "a setting is both set and deleted");
 }
 
+static void edit_group(struct target *t, const struct kafka_incremental_alter_configs_resource *r,
+                       bool validate_only)
+{
+    struct buf changes = {0};
+    bool is_valid = true;
+
+    for (u32 i = 0; i < r->configs.count && is_valid; i++) {
+        const struct kafka_incremental_alterable_config *c = &r->configs.at[i];
+        bool sets = c->config_operation == OPERATION_SET && c->value.at;
+        is_valid = sets || c->config_operation == OPERATION_DELETE
+                       ? kafka_share_change_setting(t->item, c->name, sets ? c->value : (str){0},
+                                                    &changes)
+                       : kafka_admin_fail(t->item, KAFKA_INVALID_CONFIG,
+                                          "a group's setting can only get a value, or be deleted");
+    }
+    finish_group(t, r->resource_name, is_valid && !validate_only, &changes);
+}
+
 void kafka_handle_incremental_alter_configs(struct kafka_call *call)
 {
     const struct kafka_incremental_alter_configs_request *request = call->request;
@@ -178,7 +218,10 @@ void kafka_handle_incremental_alter_configs(struct kafka_call *call)
         struct target t;
         result->resource_type = resource->resource_type;
         result->resource_name = resource->resource_name;
-        if (find_target(call, result, &t) && edit_all(&t, resource->configs))
+        if (!find_target(call, result, &t)) continue;
+        if (resource->resource_type == KAFKA_CONFIG_GROUP)
+            edit_group(&t, resource, request->validate_only);
+        else if (edit_all(&t, resource->configs))
             finish(&t, resource->resource_name, request->validate_only);
     }
     kafka_then(call, kafka_respond);

@@ -2,6 +2,7 @@
 #include "frontend/kafka/admin/admin_internal.h"
 #include "frontend/kafka/brokers.h"
 #include "frontend/kafka/listed.h"
+#include "frontend/kafka/share/share.h"
 
 /* Each takes kilobytes in the response, and a few bytes in the request. */
 #define RESOURCES_MAX (CORE_KEYSPACES_MAX + CORE_NODES_MAX)
@@ -70,7 +71,8 @@ synonyms_of(struct kafka_call *call, const struct core_keyspace *topic, enum cor
     return all;
 }
 
-static bool is_wanted(const struct kafka_describe_configs_resource *resource, const char *name)
+bool kafka_admin_wants_setting(const struct kafka_describe_configs_resource *resource,
+                               const char *name)
 {
     for (u32 i = 0; i < resource->configuration_keys.count; i++)
         if (str_equal(resource->configuration_keys.at[i], str_of(name))) return true;
@@ -95,7 +97,7 @@ describe_settings(struct kafka_call *call, const struct kafka_describe_configs_r
         const struct core_topic_setting_info *info = core_topic_setting_info(s);
         const char *name = info->names[topic ? CORE_OF_TOPIC : CORE_OF_CLUSTER];
         enum config_source source = source_of(map, topic, s);
-        if (!name || !is_wanted(resource, name)) continue;
+        if (!name || !kafka_admin_wants_setting(resource, name)) continue;
         if (!resource->resource_name.len && source == FROM_DEFAULT) continue;
         struct kafka_describe_configs_resource_result *config = &configs.at[configs.count++];
         config->name = str_of(name);
@@ -145,6 +147,8 @@ static void describe_resource(struct kafka_call *call,
         if (!kafka_authorize(call, KAFKA_OP_DESCRIBE_CONFIGS, KAFKA_ON_GROUP, name))
             kafka_admin_fail(item, KAFKA_GROUP_AUTHORIZATION_FAILED,
                              "not authorized for this group");
+        else
+            kafka_share_describe_settings(call, resource, result);
         break;
     default:
         kafka_admin_fail(item, KAFKA_INVALID_REQUEST,
@@ -166,7 +170,7 @@ void kafka_handle_describe_configs(struct kafka_call *call)
     response->results = KAFKA_NEW_ARRAY(&call->arena, describe_configs_result, count);
     for (u32 i = 0; i < count; i++)
         describe_resource(call, &request->resources.at[i], &response->results.at[i]);
-    kafka_respond(call);
+    kafka_then(call, kafka_respond);
 }
 
 /* ---- ListConfigResources ---- */

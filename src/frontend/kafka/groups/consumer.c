@@ -41,10 +41,9 @@ static bool needs_assignment(const struct coordinator_request *r,
            (has_owned && (h->profile.rebalance_ms || !str_equal(h->owned, assigned)));
 }
 
-/* False: the client may not describe one of the topics. */
-static bool put_assignment(struct kafka_call *call, str set)
+struct kafka_consumer_group_heartbeat_assignment *
+kafka_group_put_assignment(struct kafka_call *call, str set)
 {
-    struct kafka_consumer_group_heartbeat_response *response = call->response;
     u32 count = kafka_set_count_topics(set);
     struct kafka_consumer_group_heartbeat_topic_partitions_array topics = KAFKA_NEW_ARRAY(
         &call->arena, consumer_group_heartbeat_topic_partitions, count);
@@ -54,11 +53,18 @@ static bool put_assignment(struct kafka_call *call, str set)
         const struct core_keyspace *k = kafka_listed_with_id(kafka_map(call->frontend),
                                                              topics.at[i].topic_id.bytes);
         if (k && !kafka_authorize(call, KAFKA_OP_DESCRIBE, KAFKA_ON_TOPIC, kafka_listed_name(k)))
-            return false;
+            return NULL;
     }
-    response->assignment = KAFKA_NEW(&call->arena, consumer_group_heartbeat_assignment);
-    response->assignment->topic_partitions = topics;
-    return true;
+    struct kafka_consumer_group_heartbeat_assignment *assignment = KAFKA_NEW(
+        &call->arena, consumer_group_heartbeat_assignment);
+    assignment->topic_partitions = topics;
+    return assignment;
+}
+
+i32 kafka_group_heartbeat_ms(struct kafka_call *call)
+{
+    return (i32)u64_min((u64)kafka_group_setting(call, CORE_TOPIC_CONSUMER_HEARTBEAT_MS),
+                        (u64)kafka_group_setting(call, CORE_TOPIC_CONSUMER_SESSION_MS) / 3);
 }
 
 static void succeed(struct kafka_call *call, const struct coordinator_reply *reply)
@@ -66,10 +72,10 @@ static void succeed(struct kafka_call *call, const struct coordinator_reply *rep
     struct kafka_consumer_group_heartbeat_response *response = call->response;
     const struct kafka_consumer_state *s = call->state;
     str assigned = str_from(reply->body.at, reader_left(&reply->body));
-    u64 interval_ms = u64_min((u64)kafka_group_setting(call, CORE_TOPIC_CONSUMER_HEARTBEAT_MS),
-                              s->request.heartbeat.profile.session_ms / 3);
+    u64 interval_ms = (u64)kafka_group_heartbeat_ms(call);
 
-    if (needs_assignment(&s->request, reply, assigned) && !put_assignment(call, assigned)) {
+    if (needs_assignment(&s->request, reply, assigned) &&
+        !(response->assignment = kafka_group_put_assignment(call, assigned))) {
         fail(call, KAFKA_TOPIC_AUTHORIZATION_FAILED, STR("not authorized for an assigned topic"));
         return;
     }
@@ -132,7 +138,7 @@ static int compare_names(const void *a, const void *b)
     return str_compare(*(const str *)a, *(const str *)b);
 }
 
-static str sorted_names(struct kafka_call *call, struct kafka_str_array names)
+str kafka_group_sorted_names(struct kafka_call *call, struct kafka_str_array names)
 {
     str *sorted = kafka_alloc(call, names.count, sizeof *sorted);
     struct buf *list = kafka_body(call);
@@ -144,8 +150,8 @@ static str sorted_names(struct kafka_call *call, struct kafka_str_array names)
     return kafka_copy_str(&call->arena, buf_str(list));
 }
 
-static str owned_set(struct kafka_call *call,
-                     struct kafka_consumer_group_heartbeat_topic_partitions_array topics)
+str kafka_group_set_of(struct kafka_call *call,
+                       struct kafka_consumer_group_heartbeat_topic_partitions_array topics)
 {
     struct buf *set = kafka_body(call);
 
@@ -234,9 +240,9 @@ void kafka_handle_consumer_heartbeat(struct kafka_call *call)
     if (r->subscribed_topic_regex.at) h->flags |= COORDINATOR_HAS_REGEX;
     if (r->subscribed_topic_names.at) {
         h->flags |= COORDINATOR_HAS_TOPICS;
-        h->topics = sorted_names(call, r->subscribed_topic_names);
+        h->topics = kafka_group_sorted_names(call, r->subscribed_topic_names);
     }
     if (r->topic_partitions.at || !r->member_epoch) h->flags |= COORDINATOR_HAS_OWNED;
-    if (r->topic_partitions.at) h->owned = owned_set(call, r->topic_partitions);
+    if (r->topic_partitions.at) h->owned = kafka_group_set_of(call, r->topic_partitions);
     submit(call, r->member_epoch < 0 ? KAFKA_GROUP_WRITE : KAFKA_GROUP_READ);
 }

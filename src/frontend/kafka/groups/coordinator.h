@@ -38,6 +38,8 @@ struct kafka_group_answer {
 /* Also wakes the calls that wait for a change of `group`, if the reply reports one. */
 struct kafka_group_answer kafka_group_answer_of(struct kafka_call *call, str group,
                                                 const struct kafka_reply *reply);
+/* For logs. A group's id is any text, so it could imitate the words after it. */
+str kafka_group_quoted(struct kafka_call *call, str id);
 enum kafka_error kafka_group_error_of(enum coordinator_status status);
 
 /* A request that names many groups works on a few at a time. This is the call's state, or the first

@@ -1,31 +1,38 @@
 /* DeleteGroups and OffsetDelete. Both are written to the audit log. */
-#include "base/escape.h"
 #include "frontend/kafka/groups/groups_internal.h"
 #include "frontend/kafka/listed.h"
+#include "frontend/kafka/share/share.h"
 #include "model/coordinator/regex.h"
 
-/* For the audit log. A group's id is any text, so it could imitate the words after it. */
-static str quoted(struct kafka_call *call, str id)
-{
-    struct buf text = {0};
-
-    escape_word(&text, id);
-    str copy = kafka_copy_str(&call->arena, buf_str(&text));
-    buf_done(&text);
-    return copy;
-}
-
 /* ---- DeleteGroups ---- */
+
+static void on_group_deleted(struct kafka_call *call, void *context,
+                             const struct kafka_reply *reply);
+
+static void on_queues_deleted(struct kafka_call *call, void *context, enum kafka_error error)
+{
+    struct kafka_deletable_group_result *result = context;
+    struct coordinator_request request = {.kind = COORDINATOR_DELETE, .group = result->group_id};
+
+    result->error_code = error ? error
+                               : kafka_group_submit(call, KAFKA_GROUP_WRITE, &request,
+                                                    on_group_deleted, result);
+}
 
 static void on_group_deleted(struct kafka_call *call, void *context,
                              const struct kafka_reply *reply)
 {
     struct kafka_deletable_group_result *result = context;
     struct kafka_group_answer a = kafka_group_answer_of(call, result->group_id, reply);
+    struct coordinator_share share;
 
+    if (a.reply.status == COORDINATOR_HAS_QUEUES && coordinator_share_next(&a.reply.body, &share)) {
+        kafka_share_delete_queues(call, result->group_id, share.topics, on_queues_deleted, result);
+        return;
+    }
     result->error_code = a.error;
     result->error_message = a.message;
-    kafka_audit(call, quoted(call, result->group_id), a.error);
+    kafka_audit(call, kafka_group_quoted(call, result->group_id), a.error);
 }
 
 static bool delete_group(struct kafka_call *call, u32 index)
@@ -128,7 +135,7 @@ static void on_offsets_deleted(struct kafka_call *call, void *context,
     const struct deletion *d = context;
     const struct kafka_offset_delete_response *response = call->response;
     enum kafka_error error = kafka_group_answer_of(call, d->group.id, reply).error;
-    str id = quoted(call, d->group.id);
+    str id = kafka_group_quoted(call, d->group.id);
 
     for (u32 t = 0; t < response->topics.count; t++) {
         const struct kafka_offset_delete_response_topic *topic = &response->topics.at[t];

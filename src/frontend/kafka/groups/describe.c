@@ -6,20 +6,12 @@
 #define NOT_FOUND_SINCE      6 /* of DescribeGroups; before, a missing group has the state "Dead" */
 #define MEMBER_TYPE_CONSUMER 1
 
-struct description {
-    enum kafka_error error;
-    str message;
-    struct coordinator_group group; /* in the call's arena, like the members */
-    struct reader members;
-    u32 member_count;
-};
-
-static struct description description_of(struct kafka_call *call, str id,
-                                         enum coordinator_group_type type,
-                                         const struct kafka_reply *reply)
+struct kafka_group_description kafka_group_description_of(struct kafka_call *call, str id,
+                                                          enum coordinator_group_type type,
+                                                          const struct kafka_reply *reply)
 {
     struct kafka_group_answer a = kafka_group_answer_of(call, id, reply);
-    struct description d = {.error = a.error, .message = a.message};
+    struct kafka_group_description d = {.error = a.error, .message = a.message};
     str records = str_from(a.reply.body.at, reader_left(&a.reply.body));
     struct coordinator_member m;
 
@@ -27,13 +19,15 @@ static struct description description_of(struct kafka_call *call, str id,
     if (d.error) return d;
     d.members = reader_of(kafka_copy_str(&call->arena, records));
     if (!coordinator_group_next(&d.members, &d.group) || d.group.type != type)
-        return (struct description){.error = KAFKA_GROUP_ID_NOT_FOUND,
-                                    .message = STR("the group uses the other group protocol")};
+        return (struct kafka_group_description){
+            .error = KAFKA_GROUP_ID_NOT_FOUND,
+            .message = STR("the group uses another group protocol")};
     for (struct reader r = d.members; coordinator_member_next(&r, &m);) d.member_count++;
     return d;
 }
 
-static enum kafka_error start(struct kafka_call *call, str id, kafka_reply_fn done, void *result)
+enum kafka_error kafka_group_describe(struct kafka_call *call, str id, kafka_reply_fn done,
+                                      void *result)
 {
     struct coordinator_request request = {.kind = COORDINATOR_DESCRIBE, .group = id};
 
@@ -44,7 +38,7 @@ static enum kafka_error start(struct kafka_call *call, str id, kafka_reply_fn do
 }
 
 /* False: the call has ended. */
-static bool has_room(struct kafka_call *call, u32 groups, size_t result_bytes)
+bool kafka_group_has_room(struct kafka_call *call, u32 groups, size_t result_bytes)
 {
     if (groups <= KAFKA_DECODED_BYTES_MAX / result_bytes) return true;
     kafka_disconnect(call, "the request names too many groups");
@@ -57,7 +51,8 @@ static void on_classic(struct kafka_call *call, void *context, const struct kafk
 {
     const struct kafka_describe_groups_request *r = call->request;
     struct kafka_describe_groups_described_group *result = context;
-    struct description d = description_of(call, result->group_id, COORDINATOR_CLASSIC, reply);
+    struct kafka_group_description d = kafka_group_description_of(call, result->group_id,
+                                                                  COORDINATOR_CLASSIC, reply);
     struct coordinator_member m;
 
     if (r->include_authorized_operations)
@@ -93,7 +88,7 @@ static bool start_classic(struct kafka_call *call, u32 index)
     struct kafka_describe_groups_described_group *result = &response->groups.at[index];
 
     result->group_id = r->groups.at[index];
-    result->error_code = start(call, result->group_id, on_classic, result);
+    result->error_code = kafka_group_describe(call, result->group_id, on_classic, result);
     return !result->error_code;
 }
 
@@ -102,7 +97,7 @@ void kafka_handle_describe_groups(struct kafka_call *call)
     const struct kafka_describe_groups_request *r = call->request;
     struct kafka_describe_groups_response *response = call->response;
 
-    if (!has_room(call, r->groups.count, sizeof *response->groups.at)) return;
+    if (!kafka_group_has_room(call, r->groups.count, sizeof *response->groups.at)) return;
     response->groups = KAFKA_NEW_ARRAY(&call->arena, describe_groups_described_group,
                                        r->groups.count);
     kafka_group_each(call, r->groups.count, start_classic, kafka_respond);
@@ -111,8 +106,8 @@ void kafka_handle_describe_groups(struct kafka_call *call)
 /* ---- ConsumerGroupDescribe ---- */
 
 /* Deleted topics are left out. False: the client may not describe one of the topics. */
-static bool put_set(struct kafka_call *call, str set,
-                    struct kafka_consumer_group_describe_assignment *out)
+bool kafka_group_describe_set(struct kafka_call *call, str set,
+                              struct kafka_consumer_group_describe_assignment *out)
 {
     u32 count = kafka_set_count_topics(set);
 
@@ -134,7 +129,7 @@ static bool put_set(struct kafka_call *call, str set,
 }
 
 /* A member may subscribe to a topic of which it has no partition. */
-static struct kafka_str_array visible_names(struct kafka_call *call, str list)
+struct kafka_str_array kafka_group_visible_names(struct kafka_call *call, str list)
 {
     struct reader r = reader_of(list);
     u32 count = 0;
@@ -153,7 +148,8 @@ static void on_consumer(struct kafka_call *call, void *context, const struct kaf
 {
     const struct kafka_consumer_group_describe_request *r = call->request;
     struct kafka_consumer_group_describe_described_group *result = context;
-    struct description d = description_of(call, result->group_id, COORDINATOR_CONSUMER, reply);
+    struct kafka_group_description d = kafka_group_description_of(call, result->group_id,
+                                                                  COORDINATOR_CONSUMER, reply);
     struct kafka_member_array members = KAFKA_NEW_ARRAY(&call->arena, member, d.member_count);
     struct coordinator_member m;
 
@@ -165,13 +161,14 @@ static void on_consumer(struct kafka_call *call, void *context, const struct kaf
             .member_epoch = m.epoch,
             .client_id = m.client_id,
             .client_host = m.host,
-            .subscribed_topic_names = visible_names(call, m.topics),
+            .subscribed_topic_names = kafka_group_visible_names(call, m.topics),
             .subscribed_topic_regex = kafka_null_if_empty(m.regex),
             .member_type = MEMBER_TYPE_CONSUMER};
-        if (!put_set(call, m.assigned, &members.at[i].assignment) ||
-            !put_set(call, m.target, &members.at[i].target_assignment))
-            d = (struct description){.error = KAFKA_TOPIC_AUTHORIZATION_FAILED,
-                                     .message = STR("not authorized for a topic of this group")};
+        if (!kafka_group_describe_set(call, m.assigned, &members.at[i].assignment) ||
+            !kafka_group_describe_set(call, m.target, &members.at[i].target_assignment))
+            d = (struct kafka_group_description){
+                .error = KAFKA_TOPIC_AUTHORIZATION_FAILED,
+                .message = STR("not authorized for a topic of this group")};
     }
     result->error_code = d.error;
     result->error_message = d.message;
@@ -193,7 +190,7 @@ static bool start_consumer(struct kafka_call *call, u32 index)
     struct kafka_consumer_group_describe_described_group *result = &response->groups.at[index];
 
     result->group_id = r->group_ids.at[index];
-    result->error_code = start(call, result->group_id, on_consumer, result);
+    result->error_code = kafka_group_describe(call, result->group_id, on_consumer, result);
     return !result->error_code;
 }
 
@@ -202,7 +199,7 @@ void kafka_handle_consumer_describe(struct kafka_call *call)
     const struct kafka_consumer_group_describe_request *r = call->request;
     struct kafka_consumer_group_describe_response *response = call->response;
 
-    if (!has_room(call, r->group_ids.count, sizeof *response->groups.at)) return;
+    if (!kafka_group_has_room(call, r->group_ids.count, sizeof *response->groups.at)) return;
     response->groups = KAFKA_NEW_ARRAY(&call->arena, consumer_group_describe_described_group,
                                        r->group_ids.count);
     kafka_group_each(call, r->group_ids.count, start_consumer, kafka_respond);

@@ -36,6 +36,35 @@ void kafka_group_wait(struct kafka_call *call, struct kafka_group_waiter *waiter
                       kafka_call_fn retry);
 void kafka_group_waiter_done(struct kafka_group_waiter *waiter);
 
+/* ---- consumer.c, describe.c: what share groups use too ---- */
+
+/* NULL: the client may not describe one of the topics. */
+struct kafka_consumer_group_heartbeat_assignment *
+kafka_group_put_assignment(struct kafka_call *call, str set);
+i32 kafka_group_heartbeat_ms(struct kafka_call *call);
+str kafka_group_sorted_names(struct kafka_call *call, struct kafka_str_array names); /* a list */
+str kafka_group_set_of(struct kafka_call *call,
+                       struct kafka_consumer_group_heartbeat_topic_partitions_array topics);
+
+struct kafka_group_description {
+    enum kafka_error error;
+    str message;
+    struct coordinator_group group; /* in the call's arena, like the members */
+    struct reader members;
+    u32 member_count;
+};
+
+/* Checks the client's right, and starts the read whose reply kafka_group_description_of takes. */
+enum kafka_error kafka_group_describe(struct kafka_call *call, str id, kafka_reply_fn done,
+                                      void *result);
+struct kafka_group_description kafka_group_description_of(struct kafka_call *call, str id,
+                                                          enum coordinator_group_type type,
+                                                          const struct kafka_reply *reply);
+bool kafka_group_has_room(struct kafka_call *call, u32 groups, size_t result_bytes);
+bool kafka_group_describe_set(struct kafka_call *call, str set,
+                              struct kafka_consumer_group_describe_assignment *out);
+struct kafka_str_array kafka_group_visible_names(struct kafka_call *call, str list);
+
 /* ---- assign.c ---- */
 
 /* Computes the target assignment of a KIP-848 group, and logs it if it is due. `checked_map_epoch`
@@ -50,6 +79,7 @@ void kafka_group_assignment_free(struct kafka_group_assignment *a); /* in the ha
 
 struct kafka_group_scan *kafka_group_scan_new(void);
 void kafka_group_scan_free(struct kafka_group_scan *scan);
+void kafka_group_put_label(str id, struct buf *out); /* of a metric */
 void kafka_group_scan_turn(struct kafka_frontend *f);
 nanos kafka_group_scan_deadline(const struct kafka_frontend *f);
 void kafka_group_scan_metrics(const struct kafka_frontend *f, struct buf *out);

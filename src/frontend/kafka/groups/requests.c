@@ -1,4 +1,5 @@
 /* Requests to the coordinator's state machine, and its replies in Kafka's terms. */
+#include "base/escape.h"
 #include "frontend/kafka/admin/admin.h"
 #include "frontend/kafka/brokers.h"
 #include "frontend/kafka/groups/groups_internal.h"
@@ -22,9 +23,10 @@ static const struct refusal {
     [COORDINATOR_FULL] = {KAFKA_GROUP_MAX_SIZE_REACHED,
                           "the coordinator's partition would exceed 64 MiB: delete unused groups"},
     [COORDINATOR_NO_GROUP] = {KAFKA_GROUP_ID_NOT_FOUND, "the group does not exist"},
-    [COORDINATOR_WRONG_TYPE] = {KAFKA_GROUP_ID_NOT_FOUND,
-                                "the group's members use the other group protocol: stop all of "
-                                "them before you change group.protocol"},
+    [COORDINATOR_WRONG_TYPE] =
+        {KAFKA_GROUP_ID_NOT_FOUND,
+         "the group is a share group, or its members use another protocol: stop all of "
+         "them before you change group.protocol"},
     [COORDINATOR_NOT_EMPTY] = {KAFKA_NON_EMPTY_GROUP, "the group has members"},
     [COORDINATOR_CHANGED] = {KAFKA_COORDINATOR_LOAD_IN_PROGRESS, "the group has just changed"},
     [COORDINATOR_UNKNOWN_MEMBER] = {KAFKA_UNKNOWN_MEMBER_ID, "the group has no such member"},
@@ -50,6 +52,7 @@ static const struct refusal {
                                      "the transactional id"},
     [COORDINATOR_WRONG_STATE] = {KAFKA_INVALID_TXN_STATE,
                                  "no open transaction includes this partition or group"},
+    [COORDINATOR_HAS_QUEUES] = {KAFKA_COORDINATOR_LOAD_IN_PROGRESS, "the group has just changed"},
     [COORDINATOR_COMPLETING] = {KAFKA_CONCURRENT_TRANSACTIONS,
                                 "the previous transaction is being completed"},
 };
@@ -156,6 +159,16 @@ struct kafka_group_answer kafka_group_answer_of(struct kafka_call *call, str gro
     if (a.error) a.message = str_of(refusals[a.reply.status].message);
     if (a.reply.flags & COORDINATOR_WAKES) wake(call->frontend, group);
     return a;
+}
+
+str kafka_group_quoted(struct kafka_call *call, str id)
+{
+    struct buf text = {0};
+
+    escape_word(&text, id);
+    str copy = kafka_copy_str(&call->arena, buf_str(&text));
+    buf_done(&text);
+    return copy;
 }
 
 /* ---- members ---- */

@@ -45,7 +45,7 @@ void kafka_group_scan_free(struct kafka_group_scan *scan)
 /* ---- metrics ---- */
 
 /* A group id is any bytes, and a label is UTF-8. Two ids never give the same label. */
-static void put_label(str id, struct buf *out)
+void kafka_group_put_label(str id, struct buf *out)
 {
     while (id.len) {
         u8 first = id.at[0];
@@ -62,7 +62,7 @@ static void put_label(str id, struct buf *out)
 static void begin_sample(const char *name, str group, struct buf *out)
 {
     buf_printf(out, "quorate_kafka_consumer_group_%s{group=\"", name);
-    put_label(group, out);
+    kafka_group_put_label(group, out);
     buf_append_u8(out, '"');
 }
 

@@ -312,6 +312,7 @@ static struct produce_batch batch_for(struct kafka_call *call, const struct core
         .bytes_max = (size_t)core_topic_setting(map, k, CORE_TOPIC_MAX_MESSAGE_BYTES),
         .record_bytes_max = (size_t)core_topic_setting(map, k, CORE_TOPIC_MAX_DECOMPRESSED_BYTES),
         .needs_keys = core_topic_setting(map, k, CORE_TOPIC_CLEANUP_POLICY) & CORE_CLEANUP_COMPACT,
+        .delay_ms_max = core_topic_lifetime_ms(map, k),
         .bounds_timestamps = !log_append_time,
         .timestamp_min = now_ms - before_ms,
         .timestamp_max = after_ms > INT64_MAX - now_ms ? INT64_MAX : now_ms + after_ms};

@@ -57,7 +57,7 @@ u32 kafka_throttle(struct kafka_call *call)
 
     if (call->handler->key == KAFKA_API_PRODUCE)
         wait = charge(c, bucket_of(c, call->client_id, AUTH_QUOTA_PRODUCE), call->request_bytes);
-    else if (call->handler->key == KAFKA_API_FETCH)
+    else if (call->handler->key == KAFKA_API_FETCH || call->handler->key == KAFKA_API_SHARE_FETCH)
         wait = charge(c, bucket_of(c, call->client_id, AUTH_QUOTA_FETCH), call->record_bytes);
     return (u32)((wait + NANOS_MS - 1) / NANOS_MS);
 }

@@ -132,12 +132,14 @@ static bool put_command(const struct core *map, const struct addition *a, struct
 {
     struct kafka_batch_builder builder = {.header = KAFKA_BATCH_NO_PRODUCER};
     size_t bytes_max = (size_t)core_topic_setting(map, a->topic, CORE_TOPIC_MAX_MESSAGE_BYTES);
-    struct buf batch = {0};
+    struct buf batch = {0}, scratch = {0};
 
     kafka_batch_add(&builder, &a->record);
     kafka_batch_finish(&builder, &batch);
-    bool fits = batch.len <= bytes_max;
-    if (fits) {
+    struct kafka_batch_rules rules = {bytes_max,
+                                      .delay_ms_max = core_topic_lifetime_ms(map, a->topic)};
+    struct kafka_batch_verdict verdict = kafka_batch_validate(buf_str(&batch), &rules, &scratch);
+    if (!verdict.error) {
         size_t at = out->len;
         buf_append_u32(out, a->topic->id);
         buf_append_u32(out, 0);
@@ -147,6 +149,8 @@ static bool put_command(const struct core *map, const struct addition *a, struct
                                     buf_str(&batch)},
             out);
         put_u32(buf_bytes(out) + at + sizeof(u32), (u32)(out->len - at - 2 * sizeof(u32)));
+    } else if (verdict.error != KAFKA_MESSAGE_TOO_LARGE) {
+        resp_errorf(w, "ERR %s", verdict.problem);
     } else {
         resp_errorf(w,
                     "TOOBIG the record is over the topic's limit of %zu bytes "
@@ -154,7 +158,8 @@ static bool put_command(const struct core *map, const struct addition *a, struct
                     bytes_max);
     }
     buf_done(&batch);
-    return fits;
+    buf_done(&scratch);
+    return !verdict.error;
 }
 
 const struct core_part *redis_topic_make_record(struct client *c, const str *argv, u32 argc,

@@ -1,0 +1,253 @@
+/* Writes a queue's dead records to the group's dead-letter topic, exactly once. The queue logs each
+ * batch before it is written, with a producer id and a sequence. So any broker can write it again, and
+ * the dead-letter topic stores it once. Without such a topic, the records are dropped. */
+#include "frontend/kafka/share/share_internal.h"
+
+#include "model/topic/committed.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define WRITERS_MAX 64
+#define BATCHES_MAX 10000 /* of one writer; the next reads the settings again */
+#define WARN_EVERY  (60 * NANOS_SEC)
+
+struct writer { /* call->state */
+    struct list link;
+    u64 part;
+    str group;
+    struct share_settings settings;
+    struct share_dead_step step;
+    struct share_dead_letters letters; /* that the queue has logged */
+    struct buf batch;
+    u32 batches;
+};
+
+/* The sweep begins again. */
+static void give_up(struct kafka_call *call, const char *why)
+{
+    struct kafka_frontend *f = call->frontend;
+    const struct writer *w = call->state;
+
+    if (why && f->self->now >= f->shares->warn_at) {
+        f->shares->warn_at = f->self->now + WARN_EVERY;
+        env_log(
+            f->self->env, LOG_WARN,
+            "the dead letters of share group %.*s wait, and will stop its deliveries: topic %s %s",
+            STR_ARG(kafka_group_quoted(call, w->group)), w->settings.dead_topic, why);
+    }
+    kafka_finish(call);
+}
+
+/* ---- A batch ---- */
+
+static void add_header(struct kafka_record *record, struct buf *headers, const char *name,
+                       str value)
+{
+    kafka_header_append(headers, str_of(name), value);
+    record->header_count++;
+}
+
+static void add_number(struct kafka_record *record, struct buf *headers, const char *name,
+                       u64 value)
+{
+    char text[24];
+
+    (void)snprintf(text, sizeof text, "%" PRIu64, value);
+    add_header(record, headers, name, str_of(text));
+}
+
+/* `original` has no key and no value if they are not copied. */
+static void make_batch(struct kafka_call *call, const struct core_part *source,
+                       struct kafka_record original)
+{
+    struct writer *w = call->state;
+    const struct share_dead_letters *d = &w->letters;
+    const struct core_keyspace *topic = core_keyspace(kafka_map(call->frontend), source->keyspace);
+    struct kafka_batch_builder builder = {
+        .header = {.producer_id = (i64)d->producer_id, .base_sequence = (i32)d->sequence}};
+    struct buf headers = {0};
+
+    for (u32 i = 0; i < d->count; i++) {
+        struct kafka_record letter = {i, (i64)(node_time_us(call->frontend->node) / 1000),
+                                      original.key, .value = original.value};
+        buf_clear(&headers);
+        add_header(&letter, &headers, "__dlq.errors.topic", core_str(&topic->name));
+        add_number(&letter, &headers, "__dlq.errors.partition",
+                   (u64)core_topic_partition_index(source));
+        add_number(&letter, &headers, "__dlq.errors.offset", d->first + i);
+        add_header(&letter, &headers, "__dlq.errors.group", w->group);
+        add_number(&letter, &headers, "__dlq.errors.delivery.count", d->deliveries);
+        add_header(&letter, &headers, "__dlq.errors.message",
+                   d->was_rejected ? STR("the consumer has rejected the record")
+                                   : STR("the record has reached the limit of deliveries"));
+        letter.headers = buf_str(&headers);
+        kafka_batch_add(&builder, &letter);
+    }
+    buf_clear(&w->batch);
+    kafka_batch_finish(&builder, &w->batch);
+    buf_done(&headers);
+}
+
+static void take_step(struct kafka_call *call, enum share_dead_outcome outcome);
+
+static void on_produced(struct kafka_call *call, void *context, const struct kafka_reply *reply)
+{
+    const struct writer *w = context;
+    struct topic_reply said;
+    enum kafka_error error = kafka_decode_topic_reply(reply, &said);
+
+    if (!error && !said.produced.is_duplicate)
+        call->frontend->shares->dead_letters += w->letters.count;
+    if (!error || said.status == TOPIC_OUT_OF_SEQUENCE)
+        take_step(call, error ? SHARE_DEAD_REFUSED : SHARE_DEAD_WRITTEN);
+    else
+        give_up(call, NULL);
+}
+
+static void produce(struct kafka_call *call, struct kafka_record original)
+{
+    struct writer *w = call->state;
+    const struct core *map = kafka_map(call->frontend);
+    const struct core_part *source = map ? core_part(map, w->part) : NULL;
+    struct coordinator_partition key = coordinator_partition_of(w->letters.topic,
+                                                                w->letters.partition);
+    const struct core_part *target = share_find_part(map, &key);
+
+    if (!source || (!target && kafka_map_may_be_old(call->frontend))) {
+        give_up(call, NULL);
+    } else if (!target) {
+        take_step(call, SHARE_DEAD_REFUSED);
+    } else {
+        make_batch(call, source, original);
+        struct topic_produce write = {
+            buf_str(&w->batch), (i64)(node_time_us(call->frontend->node) / 1000),
+            .log_append_time = core_topic_setting(map, core_keyspace(map, target->keyspace),
+                                                  CORE_TOPIC_LOG_APPEND_TIME)};
+        kafka_write(
+            call, target->id,
+            kafka_topic_body(call, &(struct topic_request){TOPIC_PRODUCE, .produce = write}),
+            on_produced, w);
+    }
+}
+
+/* A record that has been deleted meanwhile still gets its letter. */
+static void on_original(struct kafka_call *call, void *context, const struct kafka_reply *reply)
+{
+    const struct writer *w = context;
+    struct kafka_record record, found = {0};
+    struct kafka_records records;
+    struct kafka_batch batch;
+    struct topic_reply said;
+    struct buf scratch = {0};
+
+    if (kafka_decode_topic_reply(reply, &said) && said.status != TOPIC_BEFORE_START) {
+        give_up(call, NULL);
+        return;
+    }
+    if (!said.status && !kafka_batch_next(&said.fetched.batches, &batch) &&
+        !kafka_records_open(&batch, KAFKA_RECORDS_BYTES_MAX, &scratch, &records))
+        while (kafka_records_next(&records, &record))
+            if ((u64)record.offset == w->letters.first) found = record;
+    produce(call, found);
+    buf_done(&scratch);
+}
+
+/* ---- The queue's side ---- */
+
+static void on_logged(struct kafka_call *call, void *context, const struct kafka_reply *reply)
+{
+    struct writer *w = context;
+    struct topic_reply said;
+    enum kafka_error error = kafka_decode_topic_reply(reply, &said);
+
+    share_dead_letters_read(&said.share, &w->letters);
+    struct topic_request fetch = {TOPIC_FETCH,
+                                  .fetch = {w->letters.first, .flags = TOPIC_AT_LEAST_ONE}};
+    if (error || !w->letters.count || ++w->batches > BATCHES_MAX)
+        give_up(call, NULL);
+    else if (w->settings.copies_dead && w->letters.count == 1)
+        kafka_read(call, w->part, KAFKA_LEASE_READ, kafka_topic_body(call, &fetch), on_original, w);
+    else
+        produce(call, (struct kafka_record){0});
+}
+
+/* Each step offers a new producer id, so no id is ever used with two sequences that begin at 0. */
+static void log_step(struct kafka_call *call, i64 spare_id)
+{
+    struct writer *w = call->state;
+    const struct core *map = kafka_map(call->frontend);
+    const struct core_part *source = map ? core_part(map, w->part) : NULL;
+    str name = str_of(w->settings.dead_topic);
+    const struct core_keyspace *topic = source && name.len ? core_topic_named(map, name) : NULL;
+
+    if (spare_id < 0 || !source) {
+        give_up(call, NULL);
+    } else if (name.len && !topic) {
+        give_up(call, "does not exist");
+    } else if (topic && !core_topic_setting(map, topic, CORE_TOPIC_DEAD_LETTER_ENABLE)) {
+        give_up(call, "lacks errors.deadletterqueue.group.enable=true");
+    } else {
+        w->step.next = (struct share_dead_letters){.producer_id = (u64)spare_id};
+        if (topic) {
+            mem_copy(w->step.next.topic, topic->topic_id.bytes, sizeof w->step.next.topic);
+            w->step.next.partition = (u32)core_topic_partition_index(source) % topic->part_count;
+            w->step.next.count = w->settings.copies_dead ? 1 : SHARE_DEAD_LETTERS_MAX;
+        }
+        struct topic_request write = {TOPIC_DEAD_LETTERS, .share = {w->group, .dead = w->step}};
+        kafka_write(call, w->part, kafka_topic_body(call, &write), on_logged, w);
+    }
+}
+
+static void take_step(struct kafka_call *call, enum share_dead_outcome outcome)
+{
+    struct writer *w = call->state;
+
+    call->deadline = call->frontend->self->now + KAFKA_REQUEST_TIME;
+    w->step = (struct share_dead_step){(u8)outcome, w->letters.producer_id,
+                                       .sequence = w->letters.sequence};
+    kafka_take_producer_id(call, log_step);
+}
+
+static void on_config(struct kafka_call *call, void *context, const struct kafka_reply *reply)
+{
+    struct writer *w = context;
+    struct coordinator_reply said;
+    struct coordinator_share share;
+
+    if (reply->error || coordinator_reply_decode(reply->bytes, &said) ||
+        !coordinator_share_next(&said.body, &share)) {
+        give_up(call, NULL);
+        return;
+    }
+    w->settings = share_settings_of(share.settings);
+    take_step(call, SHARE_DEAD_UNKNOWN);
+}
+
+static void release(struct kafka_call *call)
+{
+    struct writer *w = call->state;
+
+    list_remove(&w->link);
+    buf_done(&w->batch);
+}
+
+void share_write_dead_letters(struct kafka_frontend *f, u64 part, str group)
+{
+    static const struct kafka_handler handler = {.state_bytes = sizeof(struct writer),
+                                                 .release = release};
+    u32 running = 0;
+
+    LIST_EACH(link, &f->shares->writers)
+    {
+        const struct writer *w = CONTAINER_OF(link, struct writer, link);
+        if (++running == WRITERS_MAX || (w->part == part && str_equal(w->group, group))) return;
+    }
+    struct kafka_call *call = kafka_background_call(f, &handler);
+    struct writer *w = call->state;
+    struct coordinator_request read = {COORDINATOR_SHARE_CONFIG, .group = group};
+
+    *w = (struct writer){.part = part, .group = kafka_copy_str(&call->arena, group)};
+    list_push(&f->shares->writers, &w->link);
+    if (kafka_group_submit(call, KAFKA_GROUP_READ, &read, on_config, w)) kafka_finish(call);
+}

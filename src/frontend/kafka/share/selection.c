@@ -1,0 +1,106 @@
+/* Decides what each acquired offset is: a record to deliver, a delayed one, nothing (a marker, an
+ * aborted or a compacted record), or beyond what has been read. */
+#include "frontend/kafka/share/share_internal.h"
+
+#include "model/topic/committed.h"
+
+struct selection {
+    struct share_part *part;
+    u64 now_us;
+    struct reader ranges;
+    struct share_acquired range; /* what is left of the current one; empty after the last */
+    struct share_acquired run;   /* of delivered records, not yet listed */
+    u64 end;                     /* of the last range */
+    u64 next_record;             /* the first one from `end` on that has been seen */
+};
+
+static void end_run(struct selection *s)
+{
+    if (s->run.first < s->run.end) share_acquired_append(&s->run, &s->part->delivered);
+}
+
+/* Takes the offsets below `end` off the current range. */
+static void advance(struct selection *s, u64 end)
+{
+    s->range.first = end;
+    if (s->range.first == s->range.end && !share_acquired_next(&s->ranges, &s->range))
+        s->range.first = s->range.end = UINT64_MAX;
+}
+
+static void judge_below(struct selection *s, u64 offset, enum share_verdict verdict, u64 due_us)
+{
+    while (s->range.first < offset) {
+        u64 end = u64_min(offset, s->range.end);
+        share_ack_append(&(struct share_ack){s->range.first, end, (u8)verdict, due_us},
+                         &s->part->verdicts);
+        advance(s, end);
+    }
+}
+
+static u64 due_us_of(const struct kafka_record *record)
+{
+    u64 delay_ms;
+
+    if (!kafka_record_delay(record, &delay_ms) || !delay_ms || record->timestamp < 0) return 0;
+    return (u64_min((u64)record->timestamp, KAFKA_DELAY_MS_MAX << 4) + delay_ms) * 1000;
+}
+
+/* Returns whether the offset is delivered. */
+static bool take(struct selection *s, u64 offset, u64 due_us)
+{
+    if (offset >= s->end) s->next_record = u64_min(s->next_record, offset);
+    judge_below(s, offset, SHARE_SKIP, 0);
+    if (offset != s->range.first) return false;
+    if (due_us > s->now_us) {
+        judge_below(s, offset + 1, SHARE_DEFER, due_us);
+        return false;
+    }
+    if (s->run.end != offset || s->run.deliveries != s->range.deliveries) {
+        end_run(s);
+        s->run = (struct share_acquired){offset, .deliveries = s->range.deliveries};
+    }
+    s->run.end = offset + 1;
+    advance(s, offset + 1);
+    return true;
+}
+
+/* A batch that cannot be read here is the client's to judge. */
+static void take_batch(struct selection *s, const struct kafka_batch *batch, struct buf *scratch)
+{
+    struct kafka_records records;
+    struct kafka_record record;
+    bool is_wanted = false;
+
+    if (kafka_records_open(batch, KAFKA_RECORDS_BYTES_MAX, scratch, &records) == OK) {
+        while (kafka_records_next(&records, &record))
+            is_wanted |= take(s, (u64)record.offset, due_us_of(&record));
+    } else {
+        for (i64 at = batch->base_offset; at <= kafka_batch_last_offset(batch); at++)
+            is_wanted |= take(s, (u64)at, 0);
+    }
+    if (is_wanted) buf_append_str(&s->part->records, batch->bytes);
+}
+
+void share_select(struct share_part *p, u64 now_us)
+{
+    struct selection s = {p, now_us, reader_of(buf_str(&p->acquired)), .next_record = p->read_end};
+    struct reader fetches = reader_of(buf_str(&p->fetches));
+    struct buf scratch = {0};
+    struct topic_reply said;
+    struct kafka_batch batch;
+
+    for (struct reader r = s.ranges; share_acquired_next(&r, &s.range);) s.end = s.range.end;
+    share_acquired_next(&s.ranges, &s.range);
+    for (str bytes; coordinator_list_next(&fetches, &bytes) && !topic_reply_decode(bytes, &said);) {
+        struct topic_committed visible = topic_committed_of(&said.fetched);
+        while (topic_committed_next(&visible, &batch)) take_batch(&s, &batch, &scratch);
+        topic_committed_done(&visible);
+    }
+    end_run(&s);
+    judge_below(&s, p->read_end, SHARE_SKIP, 0);
+    judge_below(&s, UINT64_MAX, SHARE_RETURN, 0);
+    if (s.next_record > s.end && p->verdicts.len) /* so a long gap takes one round */
+        share_ack_append(&(struct share_ack){s.end, s.next_record, .verdict = SHARE_SKIP},
+                         &p->verdicts);
+    buf_done(&scratch);
+}

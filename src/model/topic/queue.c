@@ -1,0 +1,281 @@
+/* See queue.h. Each step builds a new list of ranges from the old one, so it takes linear time. */
+#include "model/topic/queue.h"
+
+#include "base/mem.h"
+#include "model/topic/producers.h"
+
+static bool is_dead(const struct queue_range *r) { return r->state >= QUEUE_REJECTED; }
+
+/* Appends the part of `r` from `first` to `end`, if there is one. */
+static void push(struct queue_ranges *to, struct queue_range r, u64 first, u64 end)
+{
+    struct queue_range *last = to->count ? &to->at[to->count - 1] : NULL;
+
+    r.first = u64_max(r.first, first);
+    r.end = u64_min(r.end, end);
+    if (r.first >= r.end) return;
+    if (last && last->end == r.first && last->state == r.state && last->member == r.member &&
+        last->until_us == r.until_us && last->deliveries == r.deliveries) {
+        last->end = r.end;
+        return;
+    }
+    to->at = mem_grow(to->at, to->count, &to->cap, sizeof r);
+    to->at[to->count++] = r;
+}
+
+static void replace(struct topic_queue *q, struct queue_ranges ranges)
+{
+    mem_free(q->ranges.at);
+    q->ranges = ranges;
+}
+
+void queue_reset(struct topic_queue *q, u64 start)
+{
+    replace(q, (struct queue_ranges){0});
+    q->next = start;
+    q->dead = (struct share_dead_letters){0};
+    queue_recount(q, 0);
+}
+
+static struct queue_counts count(const struct queue_ranges *ranges, u64 now_us)
+{
+    struct queue_counts c = {.due_us = UINT64_MAX};
+
+    for (u32 i = 0; i < ranges->count; i++) {
+        const struct queue_range *r = &ranges->at[i];
+        bool waits = r->state == QUEUE_LOCKED || r->until_us > now_us;
+        u64 *kind = is_dead(r)                 ? &c.dead
+                    : r->state == QUEUE_LOCKED ? &c.locked
+                    : waits                    ? &c.delayed
+                                               : &c.ready;
+        *kind += r->end - r->first;
+        if (waits) c.due_us = u64_min(c.due_us, r->until_us);
+    }
+    return c;
+}
+
+void queue_recount(struct topic_queue *q, u64 now_us) { q->counts = count(&q->ranges, now_us); }
+
+/* ---- The end of a delivery ---- */
+
+/* False: the records are finished. */
+static bool judge(struct queue_range *r, const struct share_ack *ack,
+                  const struct share_policy *policy, u64 now_us)
+{
+    if (ack->verdict == SHARE_RENEW) {
+        r->until_us = now_us + policy->lock_ms * (u64)1000;
+        return true;
+    }
+    *r = (struct queue_range){r->first, r->end, ack->due_us, .deliveries = r->deliveries};
+    switch (ack->verdict) {
+    case SHARE_RELEASE:
+        if (r->deliveries >= policy->deliveries_max) r->state = QUEUE_EXHAUSTED;
+        return true;
+    case SHARE_REJECT: r->state = QUEUE_REJECTED; return true;
+    case SHARE_RETURN:
+    case SHARE_DEFER: r->deliveries--; return true;
+    default: return false;
+    }
+}
+
+/* Releases the locks that have expired and those of `member`, and forgets what retention has deleted.
+ * Dead records stay, because their letters need no more than their offsets. */
+static void release(struct topic_queue *q, u64 member, const struct share_policy *policy,
+                    const struct queue_context *at)
+{
+    struct queue_ranges kept = {0};
+
+    for (u32 i = 0; i < q->ranges.count; i++) {
+        struct queue_range r = q->ranges.at[i];
+        bool is_over = r.state == QUEUE_LOCKED && (r.until_us <= at->now_us || r.member == member);
+        if (is_over) judge(&r, &(struct share_ack){.verdict = SHARE_RELEASE}, policy, 0);
+        push(&kept, r, r.state == QUEUE_AVAILABLE ? at->offsets.start : 0, UINT64_MAX);
+    }
+    q->next = u64_max(q->next, at->offsets.start);
+    replace(q, kept);
+}
+
+static u64 visible_end(const struct share_policy *policy, const struct queue_context *at)
+{
+    return policy->flags & SHARE_READ_COMMITTED ? at->offsets.stable : at->offsets.end;
+}
+
+/* Walks the ranges and the acknowledgements together. False: a client has acknowledged an offset that
+ * it does not hold. */
+static bool acknowledge(struct topic_queue *q, const struct share_delivery *d,
+                        const struct queue_context *at)
+{
+    struct reader acks = reader_of(d->acks);
+    struct queue_ranges next = {0};
+    struct share_ack ack;
+    u64 done = 0, skipped_to = q->next; /* the offsets below `done` are in `next` */
+    u32 i = 0;
+
+    while (share_ack_next(&acks, &ack)) {
+        u64 held = 0;
+        for (; i < q->ranges.count && q->ranges.at[i].first < ack.end; i++) {
+            struct queue_range r = q->ranges.at[i];
+            bool is_held = r.state == QUEUE_LOCKED && r.member == d->member && r.end > ack.first;
+            push(&next, r, done, ack.first);
+            if (is_held) held += u64_min(r.end, ack.end) - u64_max(r.first, ack.first);
+            if (!is_held || judge(&r, &ack, &d->policy, at->now_us))
+                push(&next, r, ack.first, ack.end);
+            if (r.end > ack.end) break;
+        }
+        done = ack.end;
+        if (ack.verdict <= SHARE_RENEW && held != ack.end - ack.first) {
+            mem_free(next.at);
+            return false;
+        }
+        if (ack.verdict == SHARE_SKIP && ack.first <= skipped_to)
+            skipped_to = u64_max(skipped_to, u64_min(ack.end, visible_end(&d->policy, at)));
+    }
+    for (; i < q->ranges.count; i++) push(&next, q->ranges.at[i], done, UINT64_MAX);
+    q->next = skipped_to;
+    replace(q, next);
+    return true;
+}
+
+/* ---- Acquisition ---- */
+
+static u64 minus(u64 a, u64 b) { return a - u64_min(a, b); }
+
+/* How many offsets from `next` on the window admits. */
+static u64 room_for_new(const struct topic_queue *q, const struct queue_counts *c,
+                        const struct share_policy *policy)
+{
+    return q->ranges.count < SHARE_RANGES_MAX
+               ? minus(policy->window, c->ready + c->locked + c->dead)
+               : 0;
+}
+
+/* Locks the first `count` offsets of `r`. Returns how many those are. */
+static u64 lock(struct queue_ranges *to, struct queue_range r, u64 count,
+                const struct share_delivery *d, const struct queue_context *at,
+                struct buf *acquired)
+{
+    u64 end = r.first + u64_min(count, r.end - r.first);
+
+    if (end == r.first) return 0;
+    r = (struct queue_range){r.first,
+                             end,
+                             at->now_us + d->policy.lock_ms * (u64)1000,
+                             d->member,
+                             (u16)u64_min(r.deliveries + 1U, INT16_MAX),
+                             QUEUE_LOCKED};
+    push(to, r, 0, end);
+    share_acquired_append(&(struct share_acquired){r.first, end, r.deliveries}, acquired);
+    return end - r.first;
+}
+
+static void acquire(struct topic_queue *q, const struct share_delivery *d,
+                    const struct queue_context *at, struct buf *acquired)
+{
+    struct queue_counts c = count(&q->ranges, at->now_us);
+    u64 left = u64_min(d->acquire_max, minus(d->policy.window, c.locked));
+    u64 room = room_for_new(q, &c, &d->policy);
+    struct queue_ranges next = {0};
+
+    for (u32 i = 0; i < q->ranges.count; i++) {
+        struct queue_range r = q->ranges.at[i];
+        bool is_ready = r.state == QUEUE_AVAILABLE && r.until_us <= at->now_us;
+        u64 taken = is_ready ? lock(&next, r, left, d, at, acquired) : 0;
+        push(&next, r, r.first + taken, r.end);
+        left -= taken;
+    }
+    struct queue_range fresh = {q->next, .end = u64_max(q->next, visible_end(&d->policy, at))};
+    q->next += lock(&next, fresh, u64_min(left, room), d, at, acquired);
+    replace(q, next);
+}
+
+bool queue_deliver(struct topic_queue *q, const struct share_delivery *d,
+                   const struct queue_context *at, struct buf *acquired)
+{
+    release(q, 0, &d->policy, at);
+    bool is_accepted = !d->acks.len || acknowledge(q, d, at);
+    if (d->policy.flags & SHARE_CLOSES)
+        release(q, d->member, &d->policy, at);
+    else if (d->acquire_max)
+        acquire(q, d, at, acquired);
+    queue_recount(q, at->now_us);
+    return is_accepted;
+}
+
+/* ---- Dead letters ---- */
+
+static void finish_dead_letters(struct topic_queue *q)
+{
+    struct queue_ranges kept = {0};
+
+    for (u32 i = 0; i < q->ranges.count; i++) {
+        push(&kept, q->ranges.at[i], 0, q->dead.first);
+        push(&kept, q->ranges.at[i], q->dead.first + q->dead.count, UINT64_MAX);
+    }
+    replace(q, kept);
+    q->dead.sequence = (q->dead.sequence + q->dead.count) & PRODUCER_SEQUENCE_MASK;
+    q->dead.count = 0;
+}
+
+static void drop_dead(struct topic_queue *q)
+{
+    struct queue_ranges kept = {0};
+
+    for (u32 i = 0; i < q->ranges.count; i++)
+        if (!is_dead(&q->ranges.at[i])) push(&kept, q->ranges.at[i], 0, UINT64_MAX);
+    replace(q, kept);
+}
+
+/* A producer's sequence belongs to one partition, so another place needs another producer. */
+static void begin_dead_letters(struct topic_queue *q, const struct share_dead_letters *next)
+{
+    const struct queue_range *r = q->ranges.at, *end = r + q->ranges.count;
+    struct share_dead_letters *d = &q->dead;
+
+    while (r < end && !is_dead(r)) r++;
+    if (r == end) return;
+    if (!mem_equal(d->topic, next->topic, sizeof d->topic) || d->partition != next->partition) {
+        *d = *next;
+        d->sequence = 0;
+    }
+    d->first = r->first;
+    d->count = (u32)u64_min(next->count, r->end - r->first);
+    d->deliveries = r->deliveries;
+    d->was_rejected = r->state == QUEUE_REJECTED;
+}
+
+void queue_step_dead_letters(struct topic_queue *q, const struct share_dead_step *step, u64 now_us)
+{
+    bool is_current = q->dead.count && step->producer_id == q->dead.producer_id &&
+                      step->sequence == q->dead.sequence;
+
+    if (is_current && step->outcome == SHARE_DEAD_WRITTEN) finish_dead_letters(q);
+    if (is_current && step->outcome == SHARE_DEAD_REFUSED) q->dead = (struct share_dead_letters){0};
+    if (!q->dead.count && !step->next.count) drop_dead(q);
+    if (!q->dead.count) begin_dead_letters(q, &step->next);
+    queue_recount(q, now_us);
+}
+
+/* ---- Reads ---- */
+
+struct share_summary queue_summary(const struct topic_queue *q, const struct queue_context *at)
+{
+    struct queue_counts c = count(&q->ranges, at->now_us);
+    u64 next = u64_max(q->next, at->offsets.start);
+    u64 start = q->ranges.count ? u64_max(q->ranges.at->first, at->offsets.start) : next;
+    u64 depth = c.ready + c.locked + c.delayed + c.dead + minus(at->offsets.end, next);
+
+    return (struct share_summary){q->group, start, depth, c.locked, c.delayed, c.dead};
+}
+
+struct share_outlook queue_outlook(const struct topic_queue *q, const struct share_policy *policy,
+                                   const struct queue_context *at)
+{
+    const struct queue_counts *c = &q->counts;
+    u64 fresh = minus(visible_end(policy, at), u64_max(q->next, at->offsets.start));
+    u64 ready = u64_min(c->ready + u64_min(fresh, room_for_new(q, c, policy)),
+                        minus(policy->window, c->locked));
+    bool is_stale = c->due_us <= at->now_us;
+
+    return (struct share_outlook){is_stale ? UINT64_MAX : ready, c->ready + fresh - ready,
+                                  c->due_us, c->dead > 0};
+}

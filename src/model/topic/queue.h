@@ -1,0 +1,54 @@
+/* The delivery state of one share group in one partition. Every offset below `next` is finished unless
+ * one of the ranges holds it. */
+#pragma once
+
+#include "model/topic/reply.h"
+
+/* Stored numbers. */
+enum queue_state { QUEUE_AVAILABLE, QUEUE_LOCKED, QUEUE_REJECTED, QUEUE_EXHAUSTED, QUEUE_STATES };
+
+struct queue_range {
+    u64 first, end;
+    u64 until_us; /* locked: when the lock ends. Available: not before this */
+    u64 member;   /* that holds the lock */
+    u16 deliveries;
+    u8 state;
+};
+
+struct queue_ranges { /* ascending */
+    struct queue_range *at;
+    u32 count, cap;
+};
+
+struct queue_counts { /* follow from the ranges, and from a time */
+    u64 ready, locked, delayed, dead;
+    u64 due_us; /* the next end of a lock or a delay */
+};
+
+struct topic_queue {
+    str group; /* owned */
+    u64 next;
+    struct queue_ranges ranges;
+    struct share_dead_letters dead; /* its offsets stay in the ranges until it is written */
+
+    struct queue_counts counts;  /* as of the latest entry; not replicated */
+    bool is_changed, is_deleted; /* as in producers.h */
+};
+
+/* The partition at an entry's time. */
+struct queue_context {
+    struct topic_offsets offsets;
+    u64 now_us;
+};
+
+void queue_reset(struct topic_queue *q, u64 start);
+void queue_recount(struct topic_queue *q, u64 now_us);
+
+/* Appends the acquired ranges. False: the acknowledgements were refused; the rest is done. */
+bool queue_deliver(struct topic_queue *q, const struct share_delivery *d,
+                   const struct queue_context *at, struct buf *acquired);
+void queue_step_dead_letters(struct topic_queue *q, const struct share_dead_step *step, u64 now_us);
+
+struct share_summary queue_summary(const struct topic_queue *q, const struct queue_context *at);
+struct share_outlook queue_outlook(const struct topic_queue *q, const struct share_policy *policy,
+                                   const struct queue_context *at);
