@@ -2,10 +2,24 @@
  * or a read, or as changes to a well-formed request. Its replies must decode, a read must change
  * nothing, and a failover must give the same state. The whole input also goes to every decoder, and is
  * a regular expression followed by a name. */
+#include "model/coordinator/backup.h"
 #include "model/coordinator/regex.h"
-#include "model/coordinator/testing/fixture.h"
+#include "model/coordinator/testing/transactions.h"
 
 int LLVMFuzzerTestOneInput(const u8 *data, size_t size);
+
+static void decode_restore(str input)
+{
+    struct restore_entry entry = {0};
+    struct coordinator_request request;
+    struct buf reason = {0};
+
+    if (coordinator_backup_format.model->decode(0, input, &(struct restore_policy){0}, &entry,
+                                                &reason))
+        assert(coordinator_request_decode(buf_str(&entry.body), &request) == OK);
+    buf_done(&entry.body);
+    buf_done(&reason);
+}
 
 static void decode_all(struct fixture *f, str input)
 {
@@ -14,8 +28,12 @@ static void decode_all(struct fixture *f, str input)
     struct coordinator_listed listed;
     struct coordinator_member member;
     struct reader members = reader_of(input);
+    struct reader transactions = members, staged = members;
     const char *problem;
 
+    decode_restore(input);
+    while (transaction_next(&transactions, &(struct transaction){0})) continue;
+    while (staged_offsets_next(&staged, &(struct staged_offsets){0})) continue;
     if (!coordinator_request_decode(input, &request))
         assert(str_equal(fixture_encode(f, request), input));
     if (!coordinator_reply_decode(input, &reply))
@@ -76,16 +94,42 @@ static bool run_step(struct fixture *f, struct client *c, u8 action, str bytes)
     return true;
 }
 
+static void run_producer(struct fixture *f, struct producer *p, u8 action, size_t choice)
+{
+    struct transaction t = described(f);
+
+    switch (action) {
+    case 0: *p = NEW_PRODUCER(choice % 2); break;
+    case 1: init_producer(f, p); break;
+    case 2: enlist_group(f, p); break;
+    case 3: stage(f, p, (i64)choice); break;
+    case 4: end_transaction(f, p, choice % 2); break;
+    case 5: end_staged(f, p, choice % 2); break;
+    case 6: complete(f, p->serial); break;
+    case 7: list_transactions(f, choice % 2 ? TRANSACTION_ONLY_UNFINISHED : 0); break;
+    case 8:
+        if (choice % 2) t.producer.epoch = TRANSACTION_EPOCH_END - 1;
+        if (t.id.len) restore_transaction(f, t);
+        break;
+    default: enlist(f, p, (u32)choice % 4); break;
+    }
+}
+
 int LLVMFuzzerTestOneInput(const u8 *data, size_t size)
 {
     struct client clients[4] = {{.instance = "x"}, {.instance = "x"}, {.regex = ".*"}};
+    struct producer producers[2] = {NEW_PRODUCER(false), NEW_PRODUCER(true)};
     struct fixture *f = fixture_new();
     struct reader r = reader_of(str_from(data, size));
 
     for (u32 steps = 0; steps < 60; steps++) {
         u8 action = reader_u8(&r);
         str bytes = reader_str(&r, reader_u8(&r));
-        if (r.bad || !run_step(f, &clients[action / 16 % 4], action % 16, bytes)) break;
+        if (r.bad) break;
+        if (action >= 128)
+            run_producer(f, &producers[action / 16 % 2], action % 16, bytes.len);
+        else if (!run_step(f, &clients[action / 16 % 4], action % 16, bytes))
+            break;
     }
     decode_all(f, str_from(data, size));
     fixture_free(f);

@@ -401,7 +401,7 @@ TEST(formats, are_those_of_the_page)
     CHECK_STR(buf_str(&f->bytes), "\15\0\0\0\0\0\0\0\0\0");
     CHECK_EQ(fixture_write(f, request_of(&c, COORDINATOR_HEARTBEAT)), COORDINATOR_MALFORMED);
     CHECK_EQ(fixture_read(f, request_of(&c, COORDINATOR_DELETE)), COORDINATOR_MALFORMED);
-    CHECK_EQ(fixture_apply(f, ENTRY_COMMAND, STR("\1\20")), ERR_UNSUPPORTED);
+    CHECK_EQ(fixture_apply(f, ENTRY_COMMAND, STR("\1\177")), ERR_UNSUPPORTED);
     fixture_free(f);
 }
 

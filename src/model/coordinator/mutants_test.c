@@ -1,6 +1,6 @@
 #include "base/mutant.h"
 #include "base/testing/test.h"
-#include "model/coordinator/testing/fixture.h"
+#include "model/coordinator/testing/transactions.h"
 
 static bool old_generation_cannot_commit(struct fixture *f)
 {
@@ -58,6 +58,55 @@ static bool failover_restarts_sessions(struct fixture *f)
     return heartbeat(f, &c) == COORDINATOR_OK;
 }
 
+static bool successor_fences_producer(struct fixture *f)
+{
+    struct producer old = started(f, false);
+
+    started(f, false);
+    return enlist(f, &old, 0) == COORDINATOR_PRODUCER_FENCED;
+}
+
+static bool fenced_producer_cannot_commit(struct fixture *f)
+{
+    struct producer old = started(f, false), successor = started(f, false);
+
+    enlist(f, &successor, 0);
+    return end_transaction(f, &old, true) == COORDINATOR_PRODUCER_FENCED;
+}
+
+static bool timeout_fences_producer(struct fixture *f)
+{
+    struct producer p = started(f, true);
+
+    enlist(f, &p, 0);
+    fixture_pass(f, TRANSACTION_MS + 1);
+    complete(f, p.serial);
+    return enlist(f, &p, 1) == COORDINATOR_PRODUCER_FENCED;
+}
+
+static bool late_offsets_are_refused(struct fixture *f)
+{
+    struct producer p = {.serial = 1};
+
+    end_staged(f, &p, false);
+    return stage(f, &p, 5) == COORDINATOR_WRONG_STATE;
+}
+
+static bool abort_discards_offsets(struct fixture *f)
+{
+    struct producer p = {.serial = 1};
+
+    stage(f, &p, 5);
+    end_staged(f, &p, false);
+    return committed(f) == -1;
+}
+
+static bool staged_offsets_are_unstable(struct fixture *f)
+{
+    stage(f, &(struct producer){.serial = 1}, 5);
+    return unstable(f) == BIT(0);
+}
+
 static const struct claim {
     const char *mutant;
     bool (*holds)(struct fixture *f);
@@ -68,6 +117,12 @@ static const struct claim {
     {"group_join_skips_members", join_waits_for_all_members},
     {"group_partition_given_before_release", partition_waits_for_release},
     {"group_failover_keeps_timeouts", failover_restarts_sessions},
+    {"transaction_init_keeps_epoch", successor_fences_producer},
+    {"transaction_old_epoch_accepted", fenced_producer_cannot_commit},
+    {"transaction_timeout_keeps_epoch", timeout_fences_producer},
+    {"transaction_late_offsets_staged", late_offsets_are_refused},
+    {"transaction_aborted_offsets_published", abort_discards_offsets},
+    {"transaction_staged_offsets_are_stable", staged_offsets_are_unstable},
 };
 
 static bool holds(const struct claim *c)

@@ -155,14 +155,15 @@ TEST(produce, corrects_the_greatest_timestamp_of_a_header)
     fixture_free(f);
 }
 
-TEST(produce, refuses_transactions_and_bad_headers)
+TEST(produce, refuses_bad_headers)
 {
     struct fixture *f = new_fixture();
     struct kafka_record record = {0};
     struct kafka_batch transactional = {.attributes = KAFKA_BATCH_TRANSACTIONAL};
     struct topic_request cut = {TOPIC_PRODUCE, .produce = {.batch = STR("too short")}};
 
-    CHECK_EQ(fixture_produce(f, transactional, &record, 1, false).status, TOPIC_NO_TRANSACTIONS);
+    CHECK_EQ(fixture_produce(f, transactional, &record, 1, false).status,
+             TOPIC_OUTSIDE_TRANSACTION);
     CHECK_EQ(send(f, 7, -1, 1).status, TOPIC_INVALID_BATCH);
     CHECK_EQ(send(f, -1, -1, 0).status, TOPIC_INVALID_BATCH);
     CHECK_EQ(fixture_ask(f, cut).status, TOPIC_INVALID_BATCH);
@@ -494,9 +495,8 @@ TEST_MAIN(RUN(producers, expire_by_the_time_of_the_log_and_may_then_continue),
           RUN(producers, a_full_table_forgets_only_idle_ones),
           RUN(producers, sequence_numbers_wrap_and_are_described),
           RUN(produce, corrects_the_greatest_timestamp_of_a_header),
-          RUN(produce, refuses_transactions_and_bad_headers),
-          RUN(fetch, keeps_to_its_range_and_its_size), RUN(fetch, waits_until_there_is_a_record),
-          RUN(fetch, reports_a_damaged_file),
+          RUN(produce, refuses_bad_headers), RUN(fetch, keeps_to_its_range_and_its_size),
+          RUN(fetch, waits_until_there_is_a_record), RUN(fetch, reports_a_damaged_file),
           RUN(epochs, end_where_the_next_begins_and_are_bounded),
           RUN(retention, by_size_keeps_the_limit_and_at_most_twice_as_much_on_disk),
           RUN(retention, by_time_reaches_a_slow_topic_and_records_without_a_timestamp),

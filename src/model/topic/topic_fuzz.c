@@ -1,6 +1,6 @@
 /* The input is a run of steps, each action:u8 | len:u8 | bytes. A machine takes the bytes as an
- * entry, a read or a batch, while it compacts, expires and restarts. Its replies must decode, and a
- * restart must give the same state. The whole input also goes to every other decoder. */
+ * entry, a read, a batch or a marker, while it compacts, expires and restarts. Its replies must
+ * decode, and a restart must give the same state. The whole input also goes to every other decoder. */
 #include "model/topic/testing/fixture.h"
 
 int LLVMFuzzerTestOneInput(const u8 *data, size_t size);
@@ -21,6 +21,7 @@ static void decode_as_stored(str input)
     if (!topic_reply_decode(input, &reply) && !reply.status && reply.kind == TOPIC_PRODUCERS)
         while (topic_producer_info_next(&reply.producers, &info)) continue;
     if (!f->m->ops->row_restore(f->m, STR("p\0\0\0\0\0\0\0\1"), input)) fixture_digest(f);
+    if (!f->m->ops->row_restore(f->m, STR("a\0\0\0\0\0\0\1\0"), input)) fixture_digest(f);
     segments_set_note(f->rig->segments, str_from(input.at, input.len % SEGMENT_NOTE_BYTES_MAX));
     err e = f->m->ops->state_decode(f->m, STR(""));
     assert(!e);
@@ -28,12 +29,13 @@ static void decode_as_stored(str input)
 }
 
 /* A well-formed batch: four bytes choose the header, and every further two a record. */
-static void produce(struct fixture *f, struct reader r)
+static void produce(struct fixture *f, u64 serial, struct reader r)
 {
     struct kafka_record records[128];
     struct kafka_batch header = {.attributes = (i16)(reader_u8(&r) % KAFKA_COMPRESSIONS)};
     u32 count = 0;
 
+    if (serial) header.attributes |= KAFKA_BATCH_TRANSACTIONAL;
     header.producer_id = reader_u8(&r) % 6 - 1;
     header.producer_epoch = (i16)(reader_u8(&r) % 3);
     header.base_sequence = reader_u8(&r);
@@ -41,7 +43,17 @@ static void produce(struct fixture *f, struct reader r)
         records[count] = (struct kafka_record){.timestamp = at[1] ? (i64)f->now_ms - at[1] : -1,
                                                .key = at[0] ? str_from(at, 1) : (str){0},
                                                .value = at[1] % 2 ? str_from(at, 2) : (str){0}};
-    fixture_produce(f, header, records, count, count % 5 == 0);
+    fixture_send(f, (struct topic_produce){.log_append_time = count % 5 == 0, .serial = serial},
+                 header, records, count);
+}
+
+static void mark(struct fixture *f, u64 serial, struct reader r)
+{
+    struct topic_marker marker = {reader_u8(&r) % 5u, .serial = serial};
+
+    marker.epoch = reader_u8(&r) % 3;
+    marker.commits = reader_u8(&r) % 2;
+    fixture_mark(f, marker);
 }
 
 /* False: the entry is one that stops a replica. */
@@ -54,22 +66,30 @@ static bool run_step(struct fixture *f, u8 action, str bytes)
     case 1:
         if (fixture_apply(f, ENTRY_COMMAND, bytes)) return false;
         break;
-    case 2: fixture_read(f, bytes); break;
+    case 2:
+        if (action < 128)
+            fixture_read(f, bytes);
+        else
+            fixture_fetch(f, bytes.len, 200, TOPIC_READ_COMMITTED | TOPIC_AT_LEAST_ONE);
+        break;
     case 3:
         fixture_restart(f);
         f->term++;
         return true;
     case 4: fixture_run(f, 3, bytes.len); return true;
-    default: produce(f, reader_of(bytes)); break;
+    case 5: mark(f, action / 32, reader_of(bytes)); break;
+    default: produce(f, action / 32, reader_of(bytes)); break;
     }
     err e = topic_reply_decode(buf_str(&f->reply), &reply);
-    assert(!e && reply.offsets.start <= reply.offsets.end);
+    assert(!e && reply.offsets.start <= reply.offsets.stable);
+    assert(reply.offsets.stable <= reply.offsets.end);
     return true;
 }
 
 int LLVMFuzzerTestOneInput(const u8 *data, size_t size)
 {
-    struct topic_options options = {.producers_max = 3, .compaction_keys = 4, .upkeep_gap_ms = 1};
+    struct topic_options options = {
+        .producers_max = 3, .aborted_max = 3, .compaction_keys = 4, .upkeep_gap_ms = 1};
     struct fixture *f = fixture_new(1, options);
     struct reader r = reader_of(str_from(data, size));
 

@@ -179,7 +179,8 @@ static inline u8 commit_with(struct fixture *f, const struct client *c, u32 part
         &(struct coordinator_offset){coordinator_partition_of(f->topics[0].id, partition), offset,
                                      .metadata = metadata},
         &record);
-    r.commit = (struct coordinator_commit){buf_str(&record), RETENTION_MS, f->map_epoch, true};
+    r.commit = (struct coordinator_commit){buf_str(&record), RETENTION_MS, f->map_epoch,
+                                           .has_member_epochs = true};
     u8 status = fixture_write(f, r);
     buf_done(&record);
     return status;

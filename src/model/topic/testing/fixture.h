@@ -135,19 +135,22 @@ FAKE struct topic_reply fixture_ask(struct fixture *f, struct topic_request requ
     else
         fixture_read(f, buf_str(&f->body));
     if (!e) e = topic_reply_decode(buf_str(&f->reply), &reply);
-    assert(!e && reply.kind == request.kind);
+    assert(!e);
+    assert(reply.kind == request.kind ||
+           (reply.kind == TOPIC_PRODUCE && request.kind == TOPIC_PRODUCE_IN_TRANSACTION));
     return reply;
 }
 
-/* The records get their offsets here. */
-FAKE struct topic_reply fixture_produce(struct fixture *f, struct kafka_batch header,
-                                        const struct kafka_record *records, u32 count,
-                                        bool log_append_time)
+/* The records get their offsets here, and `produce` gets its batch and its timestamp. */
+FAKE struct topic_reply fixture_send(struct fixture *f, struct topic_produce produce,
+                                     struct kafka_batch header, const struct kafka_record *records,
+                                     u32 count)
 {
     struct kafka_batch_builder builder = {.header = header};
-    struct topic_produce produce = {.max_timestamp = -1, .log_append_time = log_append_time};
+    u8 kind = produce.serial ? TOPIC_PRODUCE_IN_TRANSACTION : TOPIC_PRODUCE;
     struct buf batch = {0};
 
+    produce.max_timestamp = -1;
     for (u32 i = 0; i < count; i++) {
         struct kafka_record record = records[i];
         record.offset = i;
@@ -156,10 +159,22 @@ FAKE struct topic_reply fixture_produce(struct fixture *f, struct kafka_batch he
     }
     kafka_batch_finish(&builder, &batch);
     produce.batch = buf_str(&batch);
-    struct topic_reply reply = fixture_ask(
-        f, (struct topic_request){.kind = TOPIC_PRODUCE, .produce = produce});
+    struct topic_reply reply = fixture_ask(f, (struct topic_request){kind, .produce = produce});
     buf_done(&batch);
     return reply;
+}
+
+FAKE struct topic_reply fixture_produce(struct fixture *f, struct kafka_batch header,
+                                        const struct kafka_record *records, u32 count,
+                                        bool log_append_time)
+{
+    return fixture_send(f, (struct topic_produce){.log_append_time = log_append_time}, header,
+                        records, count);
+}
+
+FAKE struct topic_reply fixture_mark(struct fixture *f, struct topic_marker marker)
+{
+    return fixture_ask(f, (struct topic_request){TOPIC_MARKER, .marker = marker});
 }
 
 FAKE struct topic_reply fixture_fetch(struct fixture *f, u64 offset, u32 bytes_max, u8 flags)
