@@ -40,11 +40,13 @@ enum topic_status topic_end_transaction(struct topic *t, const struct topic_mark
     if (p && topic_producer_has_ended(p, m.serial)) return TOPIC_OK;
     if (is_open && m.serial != p->serial) return TOPIC_TRANSACTION_OPEN;
 
+    /* A damaged backup may name a first offset beyond the end. That range would not decode. */
+    bool has_records = is_open && p->open_from < t->state.end;
     struct aborted_range range = {m.producer_id, is_open ? p->open_from : 0, t->state.end, 0};
     topic_producers_end(&t->producers, &m, hlc_us(t->state.clock));
     append_marker(t, &m, term);
     range.stable = topic_producers_oldest_open(&t->producers, t->state.end);
-    if (is_open && !m.commits && !MUTANT(topic_abort_not_recorded))
+    if (has_records && !m.commits && !MUTANT(topic_abort_not_recorded))
         topic_aborted_add(&t->aborted, &range);
     return TOPIC_OK;
 }
