@@ -134,22 +134,29 @@ bool topic_next_batch(str *rest, struct segment_batch *out)
     return true;
 }
 
-/* Without the last batch a consumer would never reach the end offset. */
+static err write_batch(str bytes, struct segment_writer *out)
+{
+    struct segment_batch copy;
+
+    return topic_next_batch(&bytes, &copy) ? segment_writer_add(out, &copy) : ERR_MALFORMED;
+}
+
+/* Without the last batch below it, a consumer would not reach the last stable offset. That is the
+ * end offset unless a transaction is open. */
 static err copy_batch(struct cleaner *c, const struct kafka_batch *batch,
                       struct segment_writer *out)
 {
-    bool is_last = (u64)kafka_batch_last_offset(batch) + 1 == c->log_end;
+    bool is_last = (u64)kafka_batch_last_offset(batch) + 1 == c->stable;
     bool is_decided = (u64)batch->base_offset < c->end;
-    str bytes = batch->bytes;
-    struct segment_batch copy;
     u32 kept;
 
     if (batch->attributes & KAFKA_BATCH_CONTROL) {
         bool is_needed = is_aborted(c, batch) && !MUTANT(topic_abort_marker_compacted);
         if (is_decided && !is_needed && !is_last) return OK;
-        return topic_next_batch(&bytes, &copy) ? segment_writer_add(out, &copy) : ERR_MALFORMED;
+        return write_batch(batch->bytes, out);
     }
     if (is_aborted(c, batch)) {
+        if (is_last) return write_batch(batch->bytes, out);
         c->removed_records += (u64)batch->record_count;
         return OK;
     }
@@ -158,8 +165,7 @@ static err copy_batch(struct cleaner *c, const struct kafka_batch *batch,
     if (e) return e;
     c->removed_records += (u64)batch->record_count - kept;
     if (!kept && (!is_last || MUTANT(topic_compaction_drops_last_batch))) return OK;
-    bytes = buf_str(&c->batch);
-    return topic_next_batch(&bytes, &copy) ? segment_writer_add(out, &copy) : ERR_MALFORMED;
+    return write_batch(buf_str(&c->batch), out);
 }
 
 err cleaner_copy(struct cleaner *c, str batches, struct segment_writer *out)

@@ -20,7 +20,7 @@ struct cleaner {
     u64 start;             /* records below it are deleted already */
     u64 first, end;        /* the offsets to note. cleaner_note lowers `end` if the table is full */
     u64 tombstones_before; /* tombstones below it are dropped; at most `first` */
-    u64 log_end;           /* the batch that ends here stays, also without records */
+    u64 stable;            /* the batch that ends here stays, also without records */
 
     /* Results of cleaner_copy. */
     u64 removed_to; /* the greatest offset of a dropped tombstone + 1 */

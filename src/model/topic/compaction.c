@@ -165,7 +165,7 @@ static void begin_round(struct topic *t, u64 first, u64 end, u64 tombstones_befo
                                   .first = first,
                                   .end = end,
                                   .tombstones_before = tombstones_before,
-                                  .log_end = t->state.end};
+                                  .stable = topic_stable_offset(t)};
     cleaner_init(&r->cleaner, t->options.compaction_keys, &t->aborted);
     t->compaction.round = r;
     if (first < end) r->pass.first = list->files[segment_list_find(list, first)].first;
