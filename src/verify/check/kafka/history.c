@@ -13,5 +13,11 @@ void kafka_history_done(struct kafka_history *h)
     mem_free(h->ownerships.at);
     mem_free(h->commits.at);
     mem_free(h->commit_reads.at);
+    mem_free(h->producer_starts.at);
+    mem_free(h->transactions.at);
+    mem_free(h->transaction_records.at);
+    mem_free(h->reads_committed.at);
+    mem_free(h->deliveries_committed.at);
+    mem_free(h->stable_offsets.at);
     *h = (struct kafka_history){0};
 }

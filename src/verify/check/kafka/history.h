@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "base/types.h"
 
-#define KAFKA_LOGS_MAX 16
+#define KAFKA_LOGS_MAX 20
 #define KAFKA_NO_INDEX UINT32_MAX
 
 typedef u32 kafka_log_set; /* a bit for each log */
@@ -117,6 +117,28 @@ struct kafka_commit_read {
     nanos invoked, returned;
 };
 
+/* ---- transactions, in logs that only they write and that only compaction shortens ---- */
+
+struct kafka_producer_start { /* InitProducerId of a new instance */
+    u32 id;                   /* the transactional id, as a small number */
+    nanos invoked, returned;
+};
+
+struct kafka_sent_transaction {
+    u32 id;
+    nanos producer_since; /* its instance has started */
+    u32 offset_log;       /* for which it may commit an offset; no other id uses this log */
+    bool is_offset_acked;
+    u32 commit_sends, commit_refusals; /* if they are equal, it must not commit */
+    nanos commit_invoked;              /* the first send */
+    nanos commit_returned;             /* the first acknowledgement; NANOS_NEVER: none */
+};
+
+struct kafka_transaction_record { /* a batch of its own, and never a tombstone */
+    u32 transaction, log, key;
+    i64 offset; /* -1: not acknowledged */
+};
+
 /* ---- the history ---- */
 
 #define KAFKA_HISTORY_LIST(type)                                                                   \
@@ -139,6 +161,14 @@ struct kafka_history {
     KAFKA_HISTORY_LIST(kafka_ownership) ownerships;
     KAFKA_HISTORY_LIST(kafka_sent_commit) commits;
     KAFKA_HISTORY_LIST(kafka_commit_read) commit_reads;
+
+    KAFKA_HISTORY_LIST(kafka_producer_start) producer_starts;
+    KAFKA_HISTORY_LIST(kafka_sent_transaction) transactions;
+    KAFKA_HISTORY_LIST(kafka_transaction_record) transaction_records;
+    /* Fetches with read_committed, and the transaction records that their consumer did not skip. */
+    KAFKA_HISTORY_LIST(kafka_read) reads_committed;
+    KAFKA_HISTORY_LIST(kafka_delivery) deliveries_committed;
+    KAFKA_HISTORY_LIST(kafka_commit_read) stable_offsets; /* `commit` is a transaction */
 };
 
 /* Appends an entry, and gives its index. Pointers into the list become invalid. */
