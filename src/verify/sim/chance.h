@@ -23,6 +23,7 @@ enum chance {
     CHANCE_ETCD,
     CHANCE_CATCH_UP,
     CHANCE_KAFKA,
+    CHANCE_KAFKA_TRANSACTIONS,
     CHANCE_COUNT,
 };
 

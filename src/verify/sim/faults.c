@@ -453,6 +453,7 @@ static const struct fault_row rows[] = {
     /* With Kafka clients, each in three seeds of four. */
     {"segment", NANOS_SEC, sim_kafka_strike_segment},
     {"absence", 6 * NANOS_SEC, sim_kafka_strike_absence},
+    {"outage", 10 * NANOS_SEC, sim_kafka_strike_outage}, /* and only with their transactions */
 };
 _Static_assert(ARRAY_LEN(rows) <= ROWS_MAX, "faults.enabled is long enough");
 
@@ -608,7 +609,7 @@ static void draw_network(struct faults *f, struct prng *p)
 }
 
 /* By these a node may die whatever the others do: not where a minority is all that may. */
-static const char kills[] = "steps,io-crash,answer-crash,transfer,rotate-crash,wipe,hub,eio,read-eio,full,corrupt,lost-log,lost-rows,copied-back";
+static const char kills[] = "steps,io-crash,answer-crash,transfer,rotate-crash,wipe,hub,eio,read-eio,full,corrupt,lost-log,lost-rows,copied-back,outage";
 
 /* What makes clocks differ by more than they are said to. */
 static const char untimely[] = "drift,skew,standstill,clock";
@@ -627,6 +628,7 @@ struct faults *faults_new(struct world *w)
     for (u32 row = drawn_rows; row < ARRAY_LEN(rows); row++) {
         bool drawn = row < row_named("segment") ? w->options->transactions && (w->seed + row) % 2
                                                 : w->options->kafka && (w->seed + row) % LEFT_OUT_ONE_IN;
+        if (rows[row].strike == sim_kafka_strike_outage) drawn &= sim_kafka_has_transactions(w);
         f->enabled[row] = list ? sim_list_has(list, rows[row].name) : drawn;
         f->mean[row] = rows[row].mean;
     }

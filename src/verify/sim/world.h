@@ -7,7 +7,7 @@
 #include "verify/sim/heap.h"
 #include "verify/sim/options.h"
 
-#define WORLD_HOSTS_MAX 64
+#define WORLD_HOSTS_MAX 72
 #define WORLD_NODES_MAX 15
 #define WORLD_VOTERS_MAX 7 /* of a group: more nodes need a cluster */
 #define WORLD_VIOLATIONS_MAX 8

@@ -45,12 +45,12 @@ static str limit_text(struct client *c, u64 limit)
     return limit ? kafka_printf(broker_arena(c), "%llu", (unsigned long long)limit) : STR("-1");
 }
 
-static void create_topic(struct client *c, u32 log)
+void sim_create_topic(struct client *c, u32 log, u32 partitions)
 {
     const struct sim_kafka *k = sim_kafka_of(c);
     const struct kafka_log_rules *rules = &k->history.logs[log];
     struct kafka_creatable_topic t = {.name = sim_topic_of(c, log)->name,
-                                      .num_partitions = 1,
+                                      .num_partitions = (i32)partitions,
                                       .replication_factor = (i16)k->replicas};
     const struct kafka_create_topics_request request = {{&t, 1}, .timeout_ms = ADMIN_TIMEOUT_MS};
 
@@ -93,7 +93,7 @@ static bool change_cluster(struct client *c)
         return true;
     }
     SIM_EACH_LOG(log, missing)
-    if (sim_partition_of(log) == 0) create_topic(c, log);
+    if (sim_partition_of(log) == 0) sim_create_topic(c, log, 1);
     if (!c->pending_count && missing &&
         (k->phase != SIM_KAFKA_RUNNING || chance_one_in(&c->chance, GROW_ONE_IN)))
         add_partition(c, broker_any_log(c, missing));
@@ -101,7 +101,7 @@ static bool change_cluster(struct client *c)
 }
 
 /* The metadata may be old, and an earlier attempt may have succeeded. */
-static void on_changed(struct client *c, const struct broker_response *r, i16 error)
+void sim_on_cluster_changed(struct client *c, const struct broker_response *r, i16 error)
 {
     world_say(c->host->world, c->host, "kafka: %s at n%u: %s", kafka_schema_of(r->key)->name,
               c->node, kafka_error_name(error));
@@ -222,10 +222,14 @@ static void on_response(struct client *c, const struct broker_response *r)
     switch (r->key) {
     case KAFKA_API_INCREMENTAL_ALTER_CONFIGS:
         sim_kafka_of(c)->is_configured = !configured->responses.at->error_code;
-        on_changed(c, r, configured->responses.at->error_code);
+        sim_on_cluster_changed(c, r, configured->responses.at->error_code);
         break;
-    case KAFKA_API_CREATE_TOPICS: on_changed(c, r, created->topics.at->error_code); break;
-    case KAFKA_API_CREATE_PARTITIONS: on_changed(c, r, grown->results.at->error_code); break;
+    case KAFKA_API_CREATE_TOPICS:
+        sim_on_cluster_changed(c, r, created->topics.at->error_code);
+        break;
+    case KAFKA_API_CREATE_PARTITIONS:
+        sim_on_cluster_changed(c, r, grown->results.at->error_code);
+        break;
     case KAFKA_API_DELETE_RECORDS: on_deleted(c, r); break;
     default: on_listed(c, r); break;
     }

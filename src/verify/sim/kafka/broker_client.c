@@ -66,7 +66,7 @@ u32 broker_any_log(struct client *c, kafka_log_set logs)
 
 u32 broker_log_named(struct client *c, str topic, struct kafka_uuid id, i32 partition)
 {
-    for (u32 i = 0; i < SIM_TOPICS; i++) {
+    for (u32 i = 0; i < SIM_ALL_TOPICS; i++) {
         const struct sim_topic_info *t = &sim_kafka_of(c)->topics[i];
         bool is_named = kafka_uuid_is_zero(id) ? str_equal(topic, t->name)
                                                : kafka_uuid_equal(id, t->id);
@@ -158,6 +158,7 @@ static void note_topic(struct client *c, const struct kafka_metadata_response *m
         if (!kafka_uuid_is_zero(info->id) && !kafka_uuid_equal(info->id, t->topic_id))
             world_violation(c->host->world, "kafka: the id of %.*s has changed", STR_ARG(t->name));
         info->id = t->topic_id;
+        if ((log / SIM_TOPIC_PARTITIONS >= SIM_TOPICS) != workload_of(c)->uses_transactions) return;
         b->known |= BIT(log);
         b->leaders[log] = host_of_broker(m, p->leader_id);
         b->leader_epochs[log] = p->leader_epoch;

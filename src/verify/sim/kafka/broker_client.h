@@ -9,11 +9,19 @@
 
 /* ---- what the clients of a world share ---- */
 
-enum sim_topic { SIM_TOPIC_EVENTS, SIM_TOPIC_RECENT, SIM_TOPIC_TABLE, SIM_TOPICS };
+enum sim_topic {
+    SIM_TOPIC_EVENTS,
+    SIM_TOPIC_RECENT,
+    SIM_TOPIC_TABLE,
+    SIM_TOPICS,
+    SIM_TOPIC_ORDERS = SIM_TOPICS, /* these two are for transactions */
+    SIM_TOPIC_BALANCES,
+    SIM_ALL_TOPICS
+};
 enum sim_group { SIM_GROUP_CLASSIC, SIM_GROUP_INCREMENTAL, SIM_GROUPS };
 
 #define SIM_TOPIC_PARTITIONS 4 /* at most. A log's number is topic * this + partition */
-#define SIM_LOGS             (SIM_TOPICS * SIM_TOPIC_PARTITIONS)
+#define SIM_LOGS             (SIM_ALL_TOPICS * SIM_TOPIC_PARTITIONS)
 #define SIM_MEMBERS          2 /* of a group */
 #define SIM_KAFKA_PORT       9092
 /* Of sessions and rebalances. A JoinGroup must be answered before client.c hangs up. */
@@ -38,15 +46,19 @@ struct sim_kafka_progress { /* since the faults ended */
     u32 scanned[SIM_LOGS];          /* a bit for each host whose replica has delivered the log */
     u32 hosts_visited;
     bool has_read_commits[SIM_GROUPS];
+    u32 transacted, has_stable_offset; /* a bit for each transactional id */
+    kafka_log_set read_committed;      /* to the end offset */
 };
 
 struct sim_kafka {
     struct kafka_history history;
-    struct sim_topic_info topics[SIM_TOPICS];
+    struct sim_topic_info topics[SIM_ALL_TOPICS];
     u32 replicas;                       /* of each partition */
     i64 start[SIM_LOGS], end[SIM_LOGS]; /* the greatest that any client was told */
     u32 first_key[SIM_LOGS];            /* producers write a few keys from this one on */
     u32 connection_count, unanswered_batches, member_count[SIM_GROUPS];
+    bool has_transactions;
+    u32 transactional_producers;
     bool is_configured, is_complete; /* the cluster has its settings; and all partitions */
     u32 may_lack_files;              /* a bit for each host whose faults explain a damaged file */
     u64 snapshots, repairs;          /* that replicas of topics have completed */
@@ -69,7 +81,7 @@ static inline u32 sim_first_log(kafka_log_set logs) { return (u32)__builtin_ctz(
     for (u32 log##_rest = (set), log; log##_rest && ((log) = sim_first_log(log##_rest), true);     \
          log##_rest &= log##_rest - 1)
 
-kafka_log_set sim_kafka_all_logs(const struct sim_kafka *k);
+kafka_log_set sim_kafka_all_logs(const struct sim_kafka *k); /* without those of transactions */
 
 /* ---- a connection ---- */
 
@@ -96,13 +108,15 @@ struct broker_workload {
     struct workload base;
     void (*turn)(struct client *c); /* no request is pending */
     void (*on_response)(struct client *c, const struct broker_response *r);
+    bool uses_transactions; /* it knows only their topics; else only the others */
 };
 
 #define BROKER_WORKLOAD(title, state, on_lost)                                                     \
-    {                                                                                              \
-        .name = (title), .protocol = &broker_protocol, .state_bytes = sizeof(state),               \
-        .turn = broker_turn, .lost = (on_lost)                                                     \
-    }
+    .base = {.name = (title),                                                                      \
+             .protocol = &broker_protocol,                                                         \
+             .state_bytes = sizeof(state),                                                         \
+             .turn = broker_turn,                                                                  \
+             .lost = (on_lost)}
 
 extern const struct client_protocol broker_protocol;
 void broker_turn(struct client *c);
@@ -131,6 +145,10 @@ bool broker_retries(struct client *c, i16 error);
 void broker_fail(struct client *c, const struct broker_response *r, i16 error); /* a violation */
 
 void broker_note_bounds(struct client *c, struct kafka_bounds bounds); /* sets `returned` */
+
+/* administrator.c */
+void sim_create_topic(struct client *c, u32 log, u32 partitions);
+void sim_on_cluster_changed(struct client *c, const struct broker_response *r, i16 error);
 
 /* records.c */
 i64 sim_timestamp_ms(nanos time);

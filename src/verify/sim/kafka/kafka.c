@@ -1,7 +1,7 @@
 #include "verify/sim/kafka/kafka.h"
 
 #include "verify/sim/faults.h"
-#include "verify/sim/kafka/broker_client.h"
+#include "verify/sim/kafka/transactions.h"
 #include "verify/sim/standstill.h"
 
 #include <stdio.h>
@@ -54,6 +54,9 @@ static void draw_topics(struct sim_kafka *k, struct prng *p)
     add_topic(k, SIM_TOPIC_EVENTS, "events", 2, (struct kafka_log_rules){0});
     add_topic(k, SIM_TOPIC_RECENT, "recent", 1, recent);
     add_topic(k, SIM_TOPIC_TABLE, "table", 2, table);
+    if (!k->has_transactions) return;
+    add_topic(k, SIM_TOPIC_ORDERS, "orders", SIM_TRANSACTIONAL_IDS, (struct kafka_log_rules){0});
+    add_topic(k, SIM_TOPIC_BALANCES, "balances", 1, table);
 }
 
 kafka_log_set sim_kafka_all_logs(const struct sim_kafka *k)
@@ -63,6 +66,14 @@ kafka_log_set sim_kafka_all_logs(const struct sim_kafka *k)
     for (u32 i = 0; i < SIM_TOPICS; i++)
         logs |= (BIT(k->topics[i].partitions) - 1) << i * SIM_TOPIC_PARTITIONS;
     return logs;
+}
+
+bool sim_kafka_has_transactions(const struct world *w)
+{
+    struct prng p;
+
+    prng_init(&p, w->seed, CHANCE_KAFKA_TRANSACTIONS);
+    return chance_one_in(&p, 2);
 }
 
 void sim_kafka_make_clients(struct world *w)
@@ -76,13 +87,17 @@ void sim_kafka_make_clients(struct world *w)
                 {&broker_consumer, 1, 50},
                 {&broker_scanner, 1, 100},
                 {&broker_classic_member, SIM_MEMBERS, 150},
-                {&broker_incremental_member, SIM_MEMBERS, 150}};
+                {&broker_incremental_member, SIM_MEMBERS, 150},
+                {&broker_transactional_producer, 2 * SIM_TRANSACTIONAL_IDS, 20},
+                {&broker_committed_reader, 1, 50}};
     struct sim_kafka *k = w->kafka = mem_zalloc(sizeof *k);
 
     k->replicas = w->founders < 3 ? 1 : 3;
+    k->has_transactions = sim_kafka_has_transactions(w);
     draw_topics(k, world_chance(w, CHANCE_KAFKA));
     for (u32 row = 0; row < ARRAY_LEN(rows); row++)
         for (u32 i = 0; i < rows[row].count; i++) {
+            if (rows[row].workload->uses_transactions && !k->has_transactions) continue;
             struct client *c = client_new(w, w->client_count + 1, &rows[row].workload->base,
                                           rows[row].think_ms * NANOS_MS);
             c->needs.level = KAFKA_LEVEL;
@@ -115,6 +130,8 @@ static const char *missing_writes(const struct world *w)
         if (owned != all) return "a partition has no owner in a group";
         if (k->progress.committed[group] != all) return "a group cannot commit an offset";
     }
+    if (k->has_transactions && k->progress.transacted != BIT(SIM_TRANSACTIONAL_IDS) - 1)
+        return "a producer cannot commit a transaction";
     return NULL;
 }
 
@@ -133,6 +150,11 @@ static const char *missing_reads(const struct world *w)
     SIM_EACH_LOG(log, all)
     if ((u32)__builtin_popcount(k->progress.scanned[log]) <= k->replicas / 2)
         return "only a minority of a partition's replicas serves fetches";
+    if (!k->has_transactions) return NULL;
+    if (k->progress.read_committed != SIM_TRANSACTION_LOGS)
+        return "a transaction hangs: a read_committed consumer does not reach the end offset";
+    if (k->progress.has_stable_offset != BIT(SIM_TRANSACTIONAL_IDS) - 1)
+        return "a transaction hangs: the offsets of a group stay unstable";
     return NULL;
 }
 
@@ -190,6 +212,10 @@ void sim_kafka_forget_reads(struct world *w, nanos until)
     }
     for (u32 i = 0; i < h->commit_reads.count; i++) {
         struct kafka_commit_read *r = &h->commit_reads.at[i];
+        r->is_current &= !may_be_stale(w, until, r->invoked, r->returned);
+    }
+    for (u32 i = 0; i < h->stable_offsets.count; i++) {
+        struct kafka_commit_read *r = &h->stable_offsets.at[i];
         r->is_current &= !may_be_stale(w, until, r->invoked, r->returned);
     }
 }

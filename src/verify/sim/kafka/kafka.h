@@ -6,13 +6,16 @@
 
 /* Opens the node's listener, with limits that the small data of a run reaches. */
 void sim_kafka_configure(struct host *h);
+/* True for half of the seeds. */
+bool sim_kafka_has_transactions(const struct world *w);
 /* Sets w->kafka. */
 void sim_kafka_make_clients(struct world *w);
 void sim_kafka_free(struct world *w);
 
-/* The faults `segment` and `absence`. False: nothing was struck. */
+/* The faults `segment`, `absence` and `outage`. False: nothing was struck. */
 bool sim_kafka_strike_segment(struct world *w, struct prng *p);
 bool sim_kafka_strike_absence(struct world *w, struct prng *p);
+bool sim_kafka_strike_outage(struct world *w, struct prng *p);
 
 struct part;
 struct sim_transfer_counts { /* of a replica since its start */

@@ -1,5 +1,6 @@
-/* The replicas of topics, seen from inside: faults that strike their segment files, and the rule that
- * nothing else damages those. Clients cannot check that rule, because repair hides a damaged file. */
+/* The replicas of topics, seen from inside: faults that strike them, and the rule that nothing else
+ * damages their segment files. Clients cannot check that rule, because repair hides a damaged file. */
+#include "model/topic/machine.h"
 #include "replica/part/status.h"
 #include "server/host/parts.h"
 #include "storage/segments/segments.h"
@@ -66,6 +67,44 @@ bool sim_kafka_strike_segment(struct world *w, struct prng *p)
 bool sim_kafka_strike_absence(struct world *w, struct prng *p)
 {
     return w->kafka && keep_away(w, w->hosts[prng_below(p, w->nodes)], p, 8 * NANOS_SEC);
+}
+
+/* A partition of which this host has a replica with an open transaction; 0: none. */
+static u64 partition_in_transaction(const struct host *h)
+{
+    struct topic_offsets offsets;
+
+    for (u32 i = 0; i < parts_count(node_parts(h->node)); i++) {
+        const struct partition *replica = parts_at(node_parts(h->node), i);
+        if (replica->part && topic_machine_offsets(part_machine(replica->part), &offsets) &&
+            offsets.stable < offsets.end)
+            return replica->id;
+    }
+    return 0;
+}
+
+/* Two replicas of a partition with an open transaction stay down for longer than a broker waits for
+ * a write. If the coordinator keeps its majority, the first attempt at the marker fails. */
+bool sim_kafka_strike_outage(struct world *w, struct prng *p)
+{
+    u32 first = (u32)prng_below(p, w->nodes), killed = 0;
+    nanos until = w->now + chance_between(p, 9 * NANOS_SEC, 13 * NANOS_SEC);
+    u64 id = 0;
+
+    if (!w->kafka || w->nodes < 5) return false;
+    for (u32 i = 0; i < w->nodes; i++)
+        if (!w->hosts[i]->up && !w->hosts[i]->parked) return false;
+    for (u32 i = 0; i < w->nodes && killed < 2; i++) {
+        struct host *h = w->hosts[(first + i) % w->nodes];
+        if (!h->up || !h->node || node_is_joining(h->node)) continue;
+        if (!id) id = partition_in_transaction(h);
+        const struct partition *replica = id ? parts_way(node_parts(h->node), id) : NULL;
+        if (!replica || !replica->part) continue;
+        host_crash(h, chance_one_in(p, 2), "killed with an open transaction, and stays away");
+        host_start_at(h, until);
+        killed++;
+    }
+    return killed;
 }
 
 /* ---- what is watched ---- */
