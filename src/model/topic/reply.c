@@ -18,8 +18,8 @@ const char *topic_status_text(u8 status)
         [TOPIC_RESTORING] = "the partition is being restored",
         [TOPIC_TRANSACTION_ENDED] = "the transaction has ended",
         [TOPIC_TRANSACTION_OPEN] = "an earlier transaction of the producer is still open",
-        [TOPIC_TOO_MANY_ABORTS] = "the partition holds too many aborted transactions: delete its "
-                                  "oldest records",
+        [TOPIC_TOO_MANY_ABORTS] = ("the partition holds too many aborted transactions: delete its "
+                                   "oldest records"),
         [TOPIC_TOO_MANY_QUEUES] = "128 share groups use the partition: delete one",
     };
 
