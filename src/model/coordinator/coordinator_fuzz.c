@@ -111,6 +111,7 @@ static void run_producer(struct fixture *f, struct producer *p, u8 action, size_
         if (choice % 2) t.producer.epoch = TRANSACTION_EPOCH_END - 1;
         if (t.id.len) restore_transaction(f, t);
         break;
+    case 9: unstable(f); break;
     default: enlist(f, p, (u32)choice % 4); break;
     }
 }
