@@ -146,7 +146,8 @@ TEST(produce, corrects_the_greatest_timestamp_of_a_header)
     kafka_batch_add(&builder, &(struct kafka_record){.timestamp = 900});
     kafka_batch_finish(&builder, &bytes);
     kafka_batch_set_timestamp(buf_bytes(&bytes), -1, true);
-    fixture_ask(f, (struct topic_request){TOPIC_PRODUCE, .produce = {buf_str(&bytes), 900, false}});
+    fixture_ask(f, (struct topic_request){
+                       TOPIC_PRODUCE, .produce = {buf_str(&bytes), 900, .log_append_time = false}});
     str stored = fixture_fetch(f, 0, MIB, 0).fetched.batches;
     CHECK_OK(kafka_batch_next(&stored, &batch));
     CHECK(kafka_batch_crc_is_valid(&batch));

@@ -176,7 +176,7 @@ static void on_offset(struct client *c, const struct broker_response *r)
     const struct kafka_offset_fetch_response_group *g =
         ((const struct kafka_offset_fetch_response *)r->body)->groups.at;
     struct sim_kafka *k = sim_kafka_of(c);
-    i16 error = g->error_code ? g->error_code : g->topics.at->partitions.at->error_code;
+    i16 error = (i16)(g->error_code ? g->error_code : g->topics.at->partitions.at->error_code);
 
     if (error) {
         if (error != KAFKA_UNSTABLE_OFFSET_COMMIT && !sim_transaction_retries(c, error))

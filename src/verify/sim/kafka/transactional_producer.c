@@ -78,8 +78,8 @@ static i16 version_below(struct client *c, enum kafka_api_key key, i16 end)
 
 static i16 version_of_protocol(struct client *c, enum kafka_api_key key, i16 new_since)
 {
-    return instance_of(c)->is_new_protocol ? broker_version(c, key, new_since)
-                                           : version_below(c, key, new_since);
+    if (instance_of(c)->is_new_protocol) return broker_version(c, key, new_since);
+    return version_below(c, key, new_since);
 }
 
 static void initialise(struct client *c)
