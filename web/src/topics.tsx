@@ -1,4 +1,4 @@
-/** Topics: their size and state from the survey; of the chosen one, its consumer groups, open transactions and partitions from /v1/topics/NAME. */
+/** Topics: their size and state from the survey; of the chosen one, its consumer groups, queues, open transactions and partitions from /v1/topics/NAME. */
 import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import { get, Refused } from "./api";
@@ -33,7 +33,15 @@ interface Transaction {
   "timeout-ms": number;
   partitions: number[];
 }
+interface Queue {
+  group: string;
+  depth: number;
+  locked: number;
+  delayed: number;
+  dead: number;
+}
 interface Report {
+  queues: Queue[];
   transactions: Transaction[];
   partitions: Partition[];
   consumers: Consumer[];
@@ -95,6 +103,27 @@ function Consumers({ report }: { report: Report }): JSX.Element {
   );
 }
 
+function Queues({ queues }: { queues: Queue[] }): JSX.Element | null {
+  if (!queues.length) return null;
+  const sorted = [...queues].sort((a, b) => b.depth - a.depth);
+  return (
+    <div>
+      <div class="scroll"><table aria-label="Share groups">
+        <thead><tr><th>share group</th><th class="n">depth</th><th class="n">locked</th><th class="n wide">delayed</th><th class="n">dead</th></tr></thead>
+        <tbody>
+          {sorted.slice(0, SHOWN).map((q) => (
+            <tr key={q.group}>
+              <td class="last">{q.group}</td><td class="n">{exact(q.depth)}</td><td class="n">{exact(q.locked)}</td>
+              <td class="n wide">{exact(q.delayed)}</td><td class="n">{exact(q.dead)}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table></div>
+      {sorted.length > SHOWN && <p class="quiet">and {exact(sorted.length - SHOWN)} with shorter queues: quorate topic describe lists them</p>}
+    </div>
+  );
+}
+
 function Transactions({ transactions }: { transactions: Transaction[] }): JSX.Element | null {
   if (!transactions.length) return null;
   const sorted = [...transactions].sort((a, b) => b["age-ms"] - a["age-ms"]);
@@ -144,7 +173,7 @@ function Chosen({ name }: { name: string }): JSX.Element {
     <section class="chosen topic" aria-label={`Topic ${name}`}>
       <h2>{name}</h2>
       {problem && <p class="problem">{problem}</p>}
-      {report && <><Consumers report={report} /><Transactions transactions={report.transactions} /><Partitions partitions={report.partitions} /></>}
+      {report && <><Consumers report={report} /><Queues queues={report.queues} /><Transactions transactions={report.transactions} /><Partitions partitions={report.partitions} /></>}
     </section>
   );
 }

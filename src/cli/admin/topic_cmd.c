@@ -235,6 +235,24 @@ static void print_transactions(const struct json *j, u32 all)
     table_print(&t, "", stdout);
 }
 
+static void print_queues(const struct json *j, u32 all)
+{
+    static const char *const headers[] = {"SHARE GROUP", ">DEPTH", ">LOCKED", ">DELAYED", ">DEAD"};
+    struct table t;
+
+    if (!json_count(j, all)) return;
+    table_init(&t, headers, ARRAY_LEN(headers));
+    for (u32 queue = json_each(j, all, 0); queue; queue = json_each(j, all, queue)) {
+        id_cell(&t, json_get_str(j, queue, "group"));
+        number_cell(&t, j, queue, "depth");
+        number_cell(&t, j, queue, "locked");
+        number_cell(&t, j, queue, "delayed");
+        number_cell(&t, j, queue, "dead");
+    }
+    printf("\n");
+    table_print(&t, "", stdout);
+}
+
 static int topic_describe(struct verb_call *call)
 {
     const struct json *j = &call->answer;
@@ -245,6 +263,7 @@ static int topic_describe(struct verb_call *call)
     print_summary(j, json_get(j, 0, "topic"));
     print_partitions(j, json_get(j, 0, "partitions"));
     print_consumers(j, json_get(j, 0, "consumers"));
+    if (json_get(j, 0, "queues")) print_queues(j, json_get(j, 0, "queues"));
     if (json_get(j, 0, "transactions")) print_transactions(j, json_get(j, 0, "transactions"));
     if (!json_get_true(j, 0, "consumers-complete"))
         printf(
@@ -285,7 +304,7 @@ static const struct verb verbs[] = {
     {"list", "", "list all topics", 0, 0, 0, topic_list},
     {"describe", "NAME",
      "show a topic's settings, the offsets and sizes of its partitions, the lag of its "
-     "consumer groups, and its open transactions",
+     "consumer groups, the queues of its share groups, and its open transactions",
      1, 1, 0, topic_describe},
     {"alter", "NAME name=value...",
      "change settings or replicas, or add partitions with partitions=TOTAL; the value default "

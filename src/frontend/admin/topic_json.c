@@ -213,6 +213,19 @@ static void put_transaction(struct buf *out, const struct transaction *t, u64 no
     buf_append_text(out, "]}");
 }
 
+static void put_queue(struct buf *out, const struct share_summary *queue)
+{
+    bool first;
+
+    begin_object(out, &first);
+    json_put_text(out, &first, "group", queue->group);
+    json_put_number(out, &first, "depth", queue->depth);
+    json_put_number(out, &first, "locked", queue->locked);
+    json_put_number(out, &first, "delayed", queue->delayed);
+    json_put_number(out, &first, "dead", queue->dead);
+    buf_append_u8(out, '}');
+}
+
 void admin_put_topic_report(struct admin_reply *reply, const struct core *map,
                             const struct core_keyspace *topic, const struct topic_report *report)
 {
@@ -237,6 +250,9 @@ void admin_put_topic_report(struct admin_reply *reply, const struct core *map,
     buf_append_u8(out, ']');
     begin_array(out, &first, "transactions");
     while (transaction_next(&transactions, &open)) put_transaction(out, &open, report->now_us);
+    buf_append_u8(out, ']');
+    begin_array(out, &first, "queues");
+    for (u32 i = 0; i < report->queue_count; i++) put_queue(out, &report->queues[i]);
     buf_append_u8(out, ']');
     json_put_bool(out, &first, "consumers-complete", !report->lacks_consumers);
     buf_append_text(out, "}\n");

@@ -1,8 +1,9 @@
-/* GET /v1/topics/NAME asks the leader of each partition for its offsets, and the coordinator for the
- * groups and open transactions that use the topic. Whatever has not answered in time is reported as
- * unknown. */
+/* GET /v1/topics/NAME asks the leader of each partition for its offsets and queues, and the
+ * coordinator for the groups and open transactions that use the topic. Whatever has not answered in
+ * time is reported as unknown. */
 #include "frontend/admin/topics.h"
 
+#include "base/search.h"
 #include "base/mem.h"
 #include "model/coordinator/reply.h"
 #include "model/coordinator/request.h"
@@ -25,7 +26,7 @@ struct topic_reads {
     struct admin_client *client;
     struct core_uuid topic;
     struct topic_report report;
-    struct read *reads; /* of the topic's partitions, then two for each of the coordinator's */
+    struct read *reads; /* of the topic's partitions; two for each of the coordinator's; queues */
     u32 read_count, pending;
     nanos deadline;
 };
@@ -38,6 +39,8 @@ static void reads_free(struct topic_reads *t)
     }
     buf_done(&t->report.consumers);
     buf_done(&t->report.transactions);
+    for (u32 i = 0; i < t->report.queue_count; i++) str_free(&t->report.queues[i].group);
+    mem_free(t->report.queues);
     mem_free(t->report.partitions);
     mem_free(t->reads);
     mem_free(t);
@@ -84,12 +87,37 @@ static void on_partition(struct gateway_request *request, const struct gateway_r
         true, said.offsets, said.stats};
 }
 
-static void ask_partition(struct read *read)
+static void add_queue(struct topic_report *r, const struct share_summary *queue)
+{
+    u32 at;
+
+    LOWER_BOUND(at, r->queue_count, str_compare(r->queues[at].group, queue->group) < 0);
+    if (at == r->queue_count || !str_equal(r->queues[at].group, queue->group)) {
+        r->queues = mem_insert(r->queues, at, &r->queue_count, &r->queue_cap, sizeof *queue);
+        r->queues[at] = (struct share_summary){.group = str_copy(queue->group)};
+    }
+    r->queues[at].depth += queue->depth;
+    r->queues[at].locked += queue->locked;
+    r->queues[at].delayed += queue->delayed;
+    r->queues[at].dead += queue->dead;
+}
+
+static void on_queues(struct gateway_request *request, const struct gateway_reply *reply)
+{
+    struct read *read = end_read(request);
+    struct topic_reply said;
+    struct share_summary queue;
+
+    if (reply->failed || topic_reply_decode(reply->bytes, &said) || said.status) return;
+    while (share_summary_next(&said.share, &queue)) add_queue(&read->all->report, &queue);
+}
+
+static void ask_partition(struct read *read, u8 kind)
 {
     struct buf body = {0};
 
-    topic_request_encode(&(struct topic_request){.kind = TOPIC_DESCRIBE}, &body);
-    submit(read, buf_str(&body), on_partition);
+    topic_request_encode(&(struct topic_request){.kind = kind, .share.group = STR("")}, &body);
+    submit(read, buf_str(&body), kind == TOPIC_QUEUES ? on_queues : on_partition);
     buf_done(&body);
 }
 
@@ -193,25 +221,29 @@ void admin_get_topic(struct admin_request *r)
     if (!topic) return;
     const struct core_keyspace *coordinator = core_coordinator(map);
     struct topic_reads *t = mem_zalloc(sizeof *t);
-    u32 count = topic->part_count;
+    u32 count = topic->part_count, lists = coordinator ? 2 * coordinator->part_count : 0;
     *t = (struct topic_reads){.wait = {look, drop},
                               .client = r->client,
                               .topic = topic->topic_id,
                               .report.partition_count = count,
-                              .read_count = count + (coordinator ? 2 * coordinator->part_count : 0),
+                              .read_count = coordinator ? 2 * count + lists : count,
                               .deadline = r->door->self->now + READ_TIME};
     t->report.partitions = mem_zalloc_array(count, sizeof *t->report.partitions);
     t->reads = mem_zalloc_array(t->read_count, sizeof *t->reads);
     for (u32 i = 0; i < count; i++) {
         t->reads[i] = (struct read){.all = t, .part = topic->parts[i]->id};
-        ask_partition(&t->reads[i]);
+        ask_partition(&t->reads[i], TOPIC_DESCRIBE);
     }
-    for (u32 i = 0; coordinator && i < 2 * coordinator->part_count; i++) {
+    for (u32 i = 0; i < lists; i++) {
         t->reads[count + i] = (struct read){.all = t,
                                             .part = coordinator->parts[i / 2]->id,
                                             .kind = i % 2 ? COORDINATOR_LIST_TRANSACTIONS
                                                           : COORDINATOR_LIST};
         ask_coordinator(&t->reads[count + i]);
+    }
+    for (u32 i = count + lists; i < t->read_count; i++) {
+        t->reads[i] = (struct read){.all = t, .part = topic->parts[i - count - lists]->id};
+        ask_partition(&t->reads[i], TOPIC_QUEUES);
     }
     admin_wait_begin(r->client, &t->wait);
 }
