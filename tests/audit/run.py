@@ -25,7 +25,7 @@ NOT_ADMINISTRATIVE = {
              "latency|doctor latency|graph latency|histogram latency|history latency|latest "
              "lastsave module|list pfselftest slowlog|get slowlog|len sort_ro",
     "changes only the client's own state": "client|no-evict q.session|open q.session|close",
-    "writes keys": "sort restore q.restore q.txn|commit",
+    "writes keys or records": "sort restore q.restore q.txn|commit q.topic|add",
     "caches a script, as EVAL does": "q.txn|script",
 }
 # The arguments with which these change something. Any other command gets "1" for each argument.

@@ -63,6 +63,6 @@ NOT_ABOUT_KEYS = (
     "acl asking auth bgrewriteaof client cluster command config debug echo hello info latency "
     "memory|doctor memory|malloc-stats memory|purge memory|stats module monitor ping q.members "
     "quit readonly readwrite reset role select slowlog time wait pfselftest script|debug "
-    "lastsave sentinel waitaof "
+    "lastsave sentinel waitaof q.topic "
     "function|help memory|help object|help pubsub|help q.session|help q.txn|help script|help "
     "xgroup|help xinfo|help")
