@@ -35,7 +35,8 @@ struct topic_report {
     u32 partition_count;
     struct buf consumers; /* of struct coordinator_listed, each with this topic's offsets alone */
     struct buf transactions; /* of struct transaction: the unfinished ones in this topic */
-    struct share_summary *queues; /* of each share group, summed over the partitions; own their ids */
+    struct share_summary
+        *queues; /* of each share group, summed over the partitions; own their ids */
     u32 queue_count, queue_cap;
     u64 now_us;
     bool lacks_consumers; /* a partition of the coordinator has not answered */

@@ -78,6 +78,7 @@ void peers_end(struct peers *p) { (void)p; }
 bool peers_has_secret(const struct peers *p, node_id of) { return (void)p, (void)of, false; }
 err peers_roll_secret(struct peers *p) { return (void)p, OK; }
 bool node_is_forming(const struct node *n) { return fixture_of(n)->missing != NULL; }
+u64 node_time_us(const struct node *n) { return (void)n, 0; }
 void node_encryption(const struct node *n, struct encryption_view *out) { (void)n, *out = (struct encryption_view){0}; }
 bool node_renew_key(struct node *n) { return (void)n, false; }
 void node_view(const struct node *n, struct node_view *out) { *out = fixture_of(n)->view; }
