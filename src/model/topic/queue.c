@@ -2,6 +2,7 @@
 #include "model/topic/queue.h"
 
 #include "base/mem.h"
+#include "base/mutant.h"
 #include "model/topic/producers.h"
 
 static bool is_dead(const struct queue_range *r) { return r->state >= QUEUE_REJECTED; }
@@ -88,6 +89,7 @@ static void release(struct topic_queue *q, u64 member, const struct share_policy
     for (u32 i = 0; i < q->ranges.count; i++) {
         struct queue_range r = q->ranges.at[i];
         bool is_over = r.state == QUEUE_LOCKED && (r.until_us <= at->now_us || r.member == member);
+        if (is_over && MUTANT(queue_expired_lock_finishes)) continue;
         if (is_over) judge(&r, &(struct share_ack){.verdict = SHARE_RELEASE}, policy, 0);
         push(&kept, r, r.state == QUEUE_AVAILABLE ? at->offsets.start : 0, UINT64_MAX);
     }
@@ -115,7 +117,8 @@ static bool acknowledge(struct topic_queue *q, const struct share_delivery *d,
         u64 held = 0;
         for (; i < q->ranges.count && q->ranges.at[i].first < ack.end; i++) {
             struct queue_range r = q->ranges.at[i];
-            bool is_held = r.state == QUEUE_LOCKED && r.member == d->member && r.end > ack.first;
+            bool is_held = r.state == QUEUE_LOCKED && r.end > ack.first &&
+                           (r.member == d->member || MUTANT(queue_any_member_acknowledges));
             push(&next, r, done, ack.first);
             if (is_held) held += u64_min(r.end, ack.end) - u64_max(r.first, ack.first);
             if (!is_held || judge(&r, &ack, &d->policy, at->now_us))
@@ -178,7 +181,8 @@ static void acquire(struct topic_queue *q, const struct share_delivery *d,
 
     for (u32 i = 0; i < q->ranges.count; i++) {
         struct queue_range r = q->ranges.at[i];
-        bool is_ready = r.state == QUEUE_AVAILABLE && r.until_us <= at->now_us;
+        bool is_ready = r.state == QUEUE_AVAILABLE &&
+                        (r.until_us <= at->now_us || MUTANT(queue_delay_ignored));
         u64 taken = is_ready ? lock(&next, r, left, d, at, acquired) : 0;
         push(&next, r, r.first + taken, r.end);
         left -= taken;
@@ -249,7 +253,9 @@ void queue_step_dead_letters(struct topic_queue *q, const struct share_dead_step
                       step->sequence == q->dead.sequence;
 
     if (is_current && step->outcome == SHARE_DEAD_WRITTEN) finish_dead_letters(q);
-    if (is_current && step->outcome == SHARE_DEAD_REFUSED) q->dead = (struct share_dead_letters){0};
+    if ((is_current && step->outcome == SHARE_DEAD_REFUSED) ||
+        MUTANT(queue_dead_letters_get_new_producer))
+        q->dead = (struct share_dead_letters){0};
     if (!q->dead.count && !step->next.count) drop_dead(q);
     if (!q->dead.count) begin_dead_letters(q, &step->next);
     queue_recount(q, now_us);
