@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""Run the shell examples of docs/kafka.md and of its pattern page, in the notation of
+"""Run the shell examples of the pages that need a Kafka listener, in the notation of
 tests/guides/run.py. Ports 9092 to 9094 are replaced by free ones."""
 import os
 import re
@@ -14,7 +14,8 @@ from lib.cluster import EXTRA_PORT
 from lib.report import WATCHDOG, Skip, run_cases
 
 KAFKA_PORT = 9092
-PAGES = ("docs/kafka.md", "docs/reference/patterns/kafka.md")
+PAGES = ("docs/kafka.md", "docs/reference/patterns/kafka.md", "docs/how-to/outbox.md",
+         "examples/outbox/README.md")
 
 
 class KafkaShell(Shell):

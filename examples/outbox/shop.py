@@ -1,0 +1,29 @@
+#!/usr/bin/python3
+"""usage: shop.py PORT ITEM ORDER     Sell one item, and publish the order in the same commit."""
+import sys
+
+import redis
+
+
+def sell(client: redis.Redis, item: str, order: str) -> str:
+    """A repeated order changes nothing, so the caller may try again after any error."""
+    while True:
+        with client.pipeline() as transaction:
+            transaction.watch(f"stock:{item}", f"order:{order}")
+            if client.exists(f"order:{order}"):
+                return "already sold"
+            if client.get(f"stock:{item}") in (None, b"0"):
+                return "out of stock"
+            transaction.multi()
+            transaction.decr(f"stock:{item}")
+            transaction.set(f"order:{order}", item)
+            transaction.execute_command("Q.TOPIC", "ADD", "sales", item, order)
+            try:
+                transaction.execute()
+            except redis.WatchError:
+                continue
+            return "sold"
+
+
+if __name__ == "__main__":
+    print(sell(redis.Redis(port=int(sys.argv[1])), sys.argv[2], sys.argv[3]))
