@@ -38,7 +38,7 @@ void sim_print_help(void)
           "                    clock-bound, except in every fourth seed, where writes are refused or clock-bound is 0\n"
           "  --etcd            like --cluster, with clients of the etcd API: transactions, watches, leases and locks.\n"
           "                    Seeds last 30s by default\n"
-          "  --kafka           like --cluster, with Kafka clients: producers, consumers, groups and transactions,\n"
+          "  --kafka           like --cluster, with Kafka clients: producers, groups, transactions and queues,\n"
           "                    on topics with retention and compaction. Seeds last 30s by default\n"
           "  --swarm           like --cluster, with a random subset of all engines, workloads and operations per seed;\n"
           "                    the summary lists feature pairs that no seed reached. Seeds last 30s by default\n"

@@ -24,6 +24,9 @@ const char *kafka_coverage_name(enum kafka_coverage what)
         [KAFKA_COVERED_REFUSED_TRANSACTIONS] = "fenced transactions",
         [KAFKA_COVERED_ABORTED] = "aborted records",
         [KAFKA_COVERED_STABLE_OFFSETS] = "reads of stable offsets",
+        [KAFKA_COVERED_JOBS] = "records committed with a key",
+        [KAFKA_COVERED_REDELIVERIES] = "repeated deliveries to a share group",
+        [KAFKA_COVERED_DEAD_LETTERS] = "dead letters",
         [KAFKA_COVERED_SNAPSHOTS] = "catch-ups by snapshot",
         [KAFKA_COVERED_REPAIRS] = "repairs",
     };
@@ -58,6 +61,7 @@ void kafka_check(const struct kafka_history *h, const struct kafka_check_options
     }
     kafka_check_groups(&k);
     kafka_check_transactions(&k);
+    kafka_check_queue(&k);
     for (u32 log = 0; log < KAFKA_LOGS_MAX; log++) mem_free(k.logs[log].slots);
     mem_free(k.batch_offsets);
     mem_free(k.is_acked);

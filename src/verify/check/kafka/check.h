@@ -33,6 +33,9 @@ enum kafka_coverage {
     KAFKA_COVERED_REFUSED_TRANSACTIONS, /* whose commit was refused */
     KAFKA_COVERED_ABORTED,              /* stored records that a consumer has skipped */
     KAFKA_COVERED_STABLE_OFFSETS,
+    KAFKA_COVERED_JOBS,
+    KAFKA_COVERED_REDELIVERIES,
+    KAFKA_COVERED_DEAD_LETTERS,
     KAFKA_COVERED_SNAPSHOTS, /* no history shows these two, so the caller counts them */
     KAFKA_COVERED_REPAIRS,
     KAFKA_COVERED_COUNT,

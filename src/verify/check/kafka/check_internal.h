@@ -53,6 +53,7 @@ void kafka_check_gaps(struct kafka_checker *k, u32 log);
 void kafka_check_bounds(struct kafka_checker *k, u32 log);
 void kafka_check_groups(struct kafka_checker *k);
 void kafka_check_transactions(struct kafka_checker *k);
+void kafka_check_queue(struct kafka_checker *k);
 
 /* The latest time that a log can show at the real time `now`. */
 static inline nanos latest_log_time(const struct kafka_checker *k, nanos now)

@@ -19,5 +19,11 @@ void kafka_history_done(struct kafka_history *h)
     mem_free(h->reads_committed.at);
     mem_free(h->deliveries_committed.at);
     mem_free(h->stable_offsets.at);
+    mem_free(h->queue.jobs.at);
+    mem_free(h->queue.deliveries.at);
+    mem_free(h->queue.acks.at);
+    mem_free(h->queue.listed.at);
+    mem_free(h->queue.stored.at);
+    mem_free(h->queue.letters.at);
     *h = (struct kafka_history){0};
 }

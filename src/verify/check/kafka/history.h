@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "base/types.h"
 
-#define KAFKA_LOGS_MAX 20
+#define KAFKA_LOGS_MAX 28
 #define KAFKA_NO_INDEX UINT32_MAX
 
 typedef u32 kafka_log_set; /* a bit for each log */
@@ -147,6 +147,49 @@ struct kafka_transaction_record { /* a batch of its own, and never a tombstone *
         u32 count, cap;                                                                            \
     }
 
+/* A job is a record that a transaction has committed together with one of a few keys. */
+#define KAFKA_JOB_KEYS 2
+
+enum kafka_job_outcome { KAFKA_JOB_UNKNOWN, KAFKA_JOB_DONE, KAFKA_JOB_REFUSED };
+
+struct kafka_job {
+    u32 key;
+    enum kafka_job_outcome outcome;
+    bool is_early; /* its commit was acknowledged before the keys were read */
+    nanos due;     /* the end of its delay, or earlier */
+};
+
+struct kafka_job_place {
+    u32 job;
+};
+
+struct kafka_job_delivery {
+    u32 offset, job, count;
+    nanos invoked, returned;
+};
+
+struct kafka_job_ack { /* that accepts or rejects */
+    u32 offset;
+    bool rejects;
+    enum kafka_job_outcome outcome;
+    nanos returned;
+};
+
+struct kafka_dead_letter {
+    u32 offset, job; /* of the original; KAFKA_NO_INDEX: its value was not copied */
+};
+
+struct kafka_queue_history {
+    u32 log, deliveries_max;
+    KAFKA_HISTORY_LIST(kafka_job) jobs;
+    KAFKA_HISTORY_LIST(kafka_job_delivery) deliveries;
+    KAFKA_HISTORY_LIST(kafka_job_ack) acks;
+    /* Read in the end, in this order: what the keys hold, the log by offset, and the dead letters. */
+    KAFKA_HISTORY_LIST(kafka_job_place) listed, stored;
+    KAFKA_HISTORY_LIST(kafka_dead_letter) letters;
+    bool is_complete; /* all three, and the queue was empty before the last */
+};
+
 /* Zeroed, it is empty. Lists are in the order in which their entries became known. */
 struct kafka_history {
     struct kafka_log_rules logs[KAFKA_LOGS_MAX];
@@ -169,6 +212,8 @@ struct kafka_history {
     KAFKA_HISTORY_LIST(kafka_read) reads_committed;
     KAFKA_HISTORY_LIST(kafka_delivery) deliveries_committed;
     KAFKA_HISTORY_LIST(kafka_commit_read) stable_offsets; /* `commit` is a transaction */
+
+    struct kafka_queue_history queue;
 };
 
 /* Appends an entry, and gives its index. Pointers into the list become invalid. */

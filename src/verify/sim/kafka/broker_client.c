@@ -146,6 +146,13 @@ static u32 host_of_broker(const struct kafka_metadata_response *m, i32 id)
     return 0;
 }
 
+static enum sim_area area_of(u32 topic)
+{
+    return topic < SIM_TOPICS       ? SIM_RECORDS
+           : topic < SIM_TOPIC_JOBS ? SIM_TRANSACTIONS
+                                    : SIM_QUEUES;
+}
+
 static void note_topic(struct client *c, const struct kafka_metadata_response *m,
                        const struct kafka_metadata_response_topic *t)
 {
@@ -158,7 +165,7 @@ static void note_topic(struct client *c, const struct kafka_metadata_response *m
         if (!kafka_uuid_is_zero(info->id) && !kafka_uuid_equal(info->id, t->topic_id))
             world_violation(c->host->world, "kafka: the id of %.*s has changed", STR_ARG(t->name));
         info->id = t->topic_id;
-        if ((log / SIM_TOPIC_PARTITIONS >= SIM_TOPICS) != workload_of(c)->uses_transactions) return;
+        if (area_of(log / SIM_TOPIC_PARTITIONS) != workload_of(c)->area) return;
         b->known |= BIT(log);
         b->leaders[log] = host_of_broker(m, p->leader_id);
         b->leader_epochs[log] = p->leader_epoch;

@@ -16,8 +16,11 @@ enum sim_topic {
     SIM_TOPICS,
     SIM_TOPIC_ORDERS = SIM_TOPICS, /* these two are for transactions */
     SIM_TOPIC_BALANCES,
+    SIM_TOPIC_JOBS, /* these two are for the work queue */
+    SIM_TOPIC_FAILED,
     SIM_ALL_TOPICS
 };
+enum sim_area { SIM_RECORDS, SIM_TRANSACTIONS, SIM_QUEUES }; /* each has topics of its own */
 enum sim_group { SIM_GROUP_CLASSIC, SIM_GROUP_INCREMENTAL, SIM_GROUPS };
 
 #define SIM_TOPIC_PARTITIONS 4 /* at most. A log's number is topic * this + partition */
@@ -46,8 +49,10 @@ struct sim_kafka_progress { /* since the faults ended */
     u32 scanned[SIM_LOGS];          /* a bit for each host whose replica has delivered the log */
     u32 hosts_visited;
     bool has_read_commits[SIM_GROUPS];
-    u32 transacted, has_stable_offset; /* a bit for each transactional id */
-    kafka_log_set read_committed;      /* to the end offset */
+    u32 transacted, has_stable_offset;   /* a bit for each transactional id */
+    kafka_log_set read_committed;        /* to the end offset */
+    u32 job_keys_written, job_keys_read; /* a bit for each */
+    bool has_read_jobs, is_queue_empty;
 };
 
 struct sim_kafka {
@@ -57,7 +62,8 @@ struct sim_kafka {
     i64 start[SIM_LOGS], end[SIM_LOGS]; /* the greatest that any client was told */
     u32 first_key[SIM_LOGS];            /* producers write a few keys from this one on */
     u32 connection_count, unanswered_batches, member_count[SIM_GROUPS];
-    bool has_transactions;
+    bool has_transactions, has_queue;
+    bool has_share_group; /* the queue's topics and settings exist */
     u32 transactional_producers;
     bool is_configured, is_complete; /* the cluster has its settings; and all partitions */
     u32 may_lack_files;              /* a bit for each host whose faults explain a damaged file */
@@ -81,7 +87,7 @@ static inline u32 sim_first_log(kafka_log_set logs) { return (u32)__builtin_ctz(
     for (u32 log##_rest = (set), log; log##_rest && ((log) = sim_first_log(log##_rest), true);     \
          log##_rest &= log##_rest - 1)
 
-kafka_log_set sim_kafka_all_logs(const struct sim_kafka *k); /* without those of transactions */
+kafka_log_set sim_kafka_all_logs(const struct sim_kafka *k); /* of SIM_RECORDS */
 
 /* ---- a connection ---- */
 
@@ -108,7 +114,7 @@ struct broker_workload {
     struct workload base;
     void (*turn)(struct client *c); /* no request is pending */
     void (*on_response)(struct client *c, const struct broker_response *r);
-    bool uses_transactions; /* it knows only their topics; else only the others */
+    enum sim_area area; /* it knows only these topics */
 };
 
 #define BROKER_WORKLOAD(title, state, on_lost)                                                     \

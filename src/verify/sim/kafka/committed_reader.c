@@ -225,4 +225,4 @@ static void on_response(struct client *c, const struct broker_response *r)
 
 const struct broker_workload broker_committed_reader = {
     BROKER_WORKLOAD("kafka-committed-reader", struct committed_reader, NULL), turn, on_response,
-    .uses_transactions = true};
+    SIM_TRANSACTIONS};

@@ -1,7 +1,7 @@
 #include "verify/sim/kafka/kafka.h"
 
 #include "verify/sim/faults.h"
-#include "verify/sim/kafka/transactions.h"
+#include "verify/sim/kafka/queues.h"
 #include "verify/sim/standstill.h"
 
 #include <stdio.h>
@@ -11,7 +11,7 @@
 #define READING_THINK (10 * NANOS_MS)
 #define DRIFT_SLACK   (200 * NANOS_MS) /* of wall clocks during a run */
 
-enum { KAFKA_LEVEL = 3 };
+enum { KAFKA_LEVEL = 3, OUTBOX_CLIENTS = 2, OUTBOX_THINK_MS = 100 };
 
 void sim_kafka_configure(struct host *h)
 {
@@ -54,6 +54,10 @@ static void draw_topics(struct sim_kafka *k, struct prng *p)
     add_topic(k, SIM_TOPIC_EVENTS, "events", 2, (struct kafka_log_rules){0});
     add_topic(k, SIM_TOPIC_RECENT, "recent", 1, recent);
     add_topic(k, SIM_TOPIC_TABLE, "table", 2, table);
+    if (k->has_queue) {
+        add_topic(k, SIM_TOPIC_JOBS, "jobs", 1, (struct kafka_log_rules){0});
+        add_topic(k, SIM_TOPIC_FAILED, "failed", 1, (struct kafka_log_rules){0});
+    }
     if (!k->has_transactions) return;
     add_topic(k, SIM_TOPIC_ORDERS, "orders", SIM_TRANSACTIONAL_IDS, (struct kafka_log_rules){0});
     add_topic(k, SIM_TOPIC_BALANCES, "balances", 1, table);
@@ -76,6 +80,24 @@ bool sim_kafka_has_transactions(const struct world *w)
     return chance_one_in(&p, 2);
 }
 
+static void draw_queue(const struct world *w, struct sim_kafka *k)
+{
+    struct prng p;
+
+    prng_init(&p, w->seed, CHANCE_KAFKA_QUEUES);
+    k->has_queue = chance_one_in(&p, 2);
+    k->history.queue.log = SIM_JOBS_LOG;
+    k->history.queue.deliveries_max = (u32)prng_between(&p, 1, 4);
+}
+
+static void add_client(struct world *w, const struct workload *workload, u32 think_ms)
+{
+    struct client *c = client_new(w, w->client_count + 1, workload, think_ms * NANOS_MS);
+
+    c->needs.level = KAFKA_LEVEL;
+    w->clients[w->client_count++] = c;
+}
+
 void sim_kafka_make_clients(struct world *w)
 {
     static const struct {
@@ -89,20 +111,22 @@ void sim_kafka_make_clients(struct world *w)
                 {&broker_classic_member, SIM_MEMBERS, 150},
                 {&broker_incremental_member, SIM_MEMBERS, 150},
                 {&broker_transactional_producer, 2 * SIM_TRANSACTIONAL_IDS, 20},
-                {&broker_committed_reader, 1, 50}};
+                {&broker_committed_reader, 1, 50},
+                {&broker_queue_owner, 1, 100},
+                {&broker_share_member, 2, 50}};
     struct sim_kafka *k = w->kafka = mem_zalloc(sizeof *k);
 
     k->replicas = w->founders < 3 ? 1 : 3;
     k->has_transactions = sim_kafka_has_transactions(w);
+    draw_queue(w, k);
     draw_topics(k, world_chance(w, CHANCE_KAFKA));
+    const bool has_area[] = {true, k->has_transactions, k->has_queue};
     for (u32 row = 0; row < ARRAY_LEN(rows); row++)
-        for (u32 i = 0; i < rows[row].count; i++) {
-            if (rows[row].workload->uses_transactions && !k->has_transactions) continue;
-            struct client *c = client_new(w, w->client_count + 1, &rows[row].workload->base,
-                                          rows[row].think_ms * NANOS_MS);
-            c->needs.level = KAFKA_LEVEL;
-            w->clients[w->client_count++] = c;
-        }
+        for (u32 i = 0; i < rows[row].count; i++)
+            if (has_area[rows[row].workload->area])
+                add_client(w, &rows[row].workload->base, rows[row].think_ms);
+    for (u32 i = 0; k->has_queue && i < OUTBOX_CLIENTS; i++)
+        add_client(w, &workload_outbox, OUTBOX_THINK_MS);
 }
 
 void sim_kafka_free(struct world *w)
@@ -132,6 +156,8 @@ static const char *missing_writes(const struct world *w)
     }
     if (k->has_transactions && k->progress.transacted != BIT(SIM_TRANSACTIONAL_IDS) - 1)
         return "a producer cannot commit a transaction";
+    if (k->has_queue && k->progress.job_keys_written != SIM_ALL_JOB_KEYS)
+        return "a Redis client cannot commit a key and a record";
     return NULL;
 }
 
@@ -150,6 +176,10 @@ static const char *missing_reads(const struct world *w)
     SIM_EACH_LOG(log, all)
     if ((u32)__builtin_popcount(k->progress.scanned[log]) <= k->replicas / 2)
         return "only a minority of a partition's replicas serves fetches";
+    if (k->has_queue && !k->progress.has_read_jobs) return "a committed key lacks its record";
+    if (k->has_queue && !k->progress.is_queue_empty)
+        return "a share group does not finish its jobs";
+    if (k->has_queue && !k->history.queue.is_complete) return "the dead letters cannot be read";
     if (!k->has_transactions) return NULL;
     if (k->progress.read_committed != SIM_TRANSACTION_LOGS)
         return "a transaction hangs: a read_committed consumer does not reach the end offset";
@@ -174,10 +204,10 @@ static void set_stopping(struct world *w, bool stopping)
 {
     for (u32 i = 0; i < w->client_count; i++) {
         struct client *c = w->clients[i];
-        if (c->protocol != &broker_protocol) continue;
+        if (c->protocol != &broker_protocol && c->workload != &workload_outbox) continue;
         c->stopping = stopping;
         if (c->workload == &broker_scanner.base) c->think_mean = READING_THINK;
-        broker_of(c)->paused_until = 0;
+        if (c->protocol == &broker_protocol) broker_of(c)->paused_until = 0;
         host_turn_by(c->host, w->now);
     }
 }

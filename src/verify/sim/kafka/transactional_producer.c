@@ -443,4 +443,4 @@ static void on_lost(struct client *c)
 
 const struct broker_workload broker_transactional_producer = {
     BROKER_WORKLOAD("kafka-transactional-producer", struct transactional_producer, on_lost), turn,
-    on_response, .uses_transactions = true};
+    on_response, SIM_TRANSACTIONS};
