@@ -138,6 +138,15 @@ def other_engines(cluster, c):
     equal((c.must("GET", "k"), values(cluster, "weak")), (None, [b"alone"]))
 
 
+def whole_database(cluster, c):
+    cluster.create_topic("whole")
+    c.must("SET", "stays", 1)
+    for command in [("FLUSHDB",), ("FLUSHALL",), ("SWAPDB", 0, 1), ("DBSIZE",), ("KEYS", "*")]:
+        reply = c.pipeline([("MULTI",), command, ("Q.TOPIC", "ADD", "whole", "k", "v"), ("EXEC",)])
+        refused(reply[-1], "CROSSSLOT", "whole database")
+    equal((c.must("GET", "stays"), values(cluster, "whole")), (b"1", []))
+
+
 def rights(cluster, _):
     cluster.create_topic("orders")
     cluster.create_topic("secrets")
@@ -231,6 +240,7 @@ CASES = [("records of Q.TOPIC ADD reach kcat, and Q.TOPIC READ reads kcat's", ad
          ("MULTI commits keys and records of several topics, or nothing", in_multi),
          ("Q.TXN commits records", in_interactive_transaction),
          ("an eventual keyspace takes no part in such a transaction", other_engines),
+         ("a command on a whole database is refused beside a record", whole_database),
          ("a topic's rules hold on the Redis port", rights),
          ("through kills, a record exists exactly when its key does, in commit order",
           outbox_through_kills)]

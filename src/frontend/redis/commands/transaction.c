@@ -532,13 +532,14 @@ static struct place place_of(struct client *c, const struct transaction *t)
     return p.place;
 }
 
-/* Over several keyspaces nothing is done to a whole one. False: the error is written. */
+/* A PREPARE locks only named keys, so a transaction over several keyspaces, or with records, does
+ * nothing to a whole one. False: the error is written. */
 static bool leaves_keyspaces_whole(const struct transaction *t, struct resp_writer *w)
 {
     struct reader r = reader_of(buf_str(&t->commands));
     const struct redis_command *whole = NULL;
 
-    for (u32 i = 0; t->home && !whole && i < t->command_count; i++) {
+    for (u32 i = 0; (t->home || t->record_count) && !whole && i < t->command_count; i++) {
         struct entry_command c;
         err bad = entry_decode_command(&r, &c);
         assert(!bad); /* we wrote it */
@@ -548,9 +549,9 @@ static bool leaves_keyspaces_whole(const struct transaction *t, struct resp_writ
     }
     if (whole)
         resp_errorf(w,
-                    "CROSSSLOT '%s' works on a whole database, which a transaction over several "
-                    "keyspaces does not allow; nothing was done",
-                    whole->name);
+                    "CROSSSLOT '%s' works on a whole database, which a transaction %s does "
+                    "not allow; nothing was done",
+                    whole->name, t->home ? "over several keyspaces" : "with records");
     return !whole;
 }
 
