@@ -147,6 +147,23 @@ def whole_database(cluster, c):
     equal((c.must("GET", "stays"), values(cluster, "whole")), (b"1", []))
 
 
+def contended_script(cluster, c):
+    cluster.create_topic("counted")
+    script, rounds = "return redis.call('INCR', 'undeclared')", 50
+
+    def write(writer):
+        with cluster.nodes[writer % len(cluster.nodes)].client() as own:
+            return [own.pipeline([("MULTI",), ("EVAL", script, 1, f"own:{writer}"),
+                                  ("Q.TOPIC", "ADD", "counted", writer, "v"), ("EXEC",)])[-1]
+                    for _ in range(rounds)]
+
+    with ThreadPoolExecutor(WRITERS) as pool:
+        replies = list(itertools.chain(*pool.map(write, range(WRITERS))))
+    equal({r for r in replies if isinstance(r, RespError) and r.name == "CROSSSLOT"}, set())
+    wait_until(lambda: len(values(cluster, "counted")) == int(c.must("GET", "undeclared")),
+               "there is a record for each increment")
+
+
 def rights(cluster, _):
     cluster.create_topic("orders")
     cluster.create_topic("secrets")
@@ -241,6 +258,7 @@ CASES = [("records of Q.TOPIC ADD reach kcat, and Q.TOPIC READ reads kcat's", ad
          ("Q.TXN commits records", in_interactive_transaction),
          ("an eventual keyspace takes no part in such a transaction", other_engines),
          ("a command on a whole database is refused beside a record", whole_database),
+         ("a script beside a record tries again when an undeclared key is locked", contended_script),
          ("a topic's rules hold on the Redis port", rights),
          ("through kills, a record exists exactly when its key does, in commit order",
           outbox_through_kills)]

@@ -61,13 +61,14 @@ static void attempt(struct txn *t)
 }
 
 /* A script that met a lock tries again in its partition. If that keeps happening, or if the script
- * needs keys of other partitions, it runs on this node. */
+ * needs keys of other partitions, it runs on this node. Beside commands of another model it cannot
+ * run here, so it tries until its deadline. */
 static bool retry_refused(struct txn *t, str error)
 {
     enum kv_script_need need = kv_script_need_of(error);
 
     if (need != KV_NEEDS_LOCKED_KEY && need != KV_NEEDS_OTHER_KEYS) return false;
-    if (need == KV_NEEDS_LOCKED_KEY && t->tries <= LOCK_TRIES) {
+    if (need == KV_NEEDS_LOCKED_KEY && (t->tries <= LOCK_TRIES || !is_all_redis(t))) {
         txn_sleep_and_try_again(t);
     } else {
         redis_txn_of(t)->is_apart = true;
