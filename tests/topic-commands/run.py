@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """Q.TOPIC: Redis clients write records, alone and in one commit with keys, and read them."""
 import contextlib
+import hashlib
 import itertools
 import os
 import ssl
@@ -164,6 +165,16 @@ def contended_script(cluster, c):
                "there is a record for each increment")
 
 
+def missing_script(cluster, c):
+    cluster.create_topic("scripted")
+    commands = [("MULTI",), ("EVALSHA", hashlib.sha1(b"return 37").hexdigest(), 1, "k"),
+                ("Q.TOPIC", "ADD", "scripted", "k", "v"), ("EXEC",)]
+    refused(c.pipeline(commands)[-1], "NOSCRIPT", "No matching script")
+    c.must("SCRIPT", "LOAD", "return 37")
+    equal(c.pipeline(commands)[-1], [37, 0])
+    equal(values(cluster, "scripted"), [b"v"])
+
+
 def rights(cluster, _):
     cluster.create_topic("orders")
     cluster.create_topic("secrets")
@@ -259,6 +270,7 @@ CASES = [("records of Q.TOPIC ADD reach kcat, and Q.TOPIC READ reads kcat's", ad
          ("an eventual keyspace takes no part in such a transaction", other_engines),
          ("a command on a whole database is refused beside a record", whole_database),
          ("a script beside a record tries again when an undeclared key is locked", contended_script),
+         ("an unknown script beside a record gets NOSCRIPT, and nothing is done", missing_script),
          ("a topic's rules hold on the Redis port", rights),
          ("through kills, a record exists exactly when its key does, in commit order",
           outbox_through_kills)]

@@ -55,6 +55,9 @@ static void attempt(struct txn *t)
     } else if (how == APART && is_all_redis(t)) {
         txn_forget_members(t);
         txn_run(t);
+    } else if (how == APART && x->scripts.missing) {
+        txn_end(t,
+                &(struct txn_result){.end = TXN_DENIED, .replies = STR("-" KV_NO_SCRIPT "\r\n")});
     } else {
         txn_dispatch(t, how);
     }
