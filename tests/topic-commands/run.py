@@ -175,6 +175,27 @@ def missing_script(cluster, c):
     equal(values(cluster, "scripted"), [b"v"])
 
 
+def long_pipeline(cluster, c):
+    cluster.create_topic("flooded")
+    node, others = cluster.node(1), cluster.nodes[1:]
+    pauses = node.metric("redis_gateway_pauses_total")
+    sent = [str(n).encode().ljust(100_000) for n in range(100)]
+    with ThreadPoolExecutor(1) as pool:
+        try:
+            for other in others:
+                other.pause()
+            replies = pool.submit(c.pipeline, [("Q.TOPIC", "ADD", "flooded", "k", v) for v in sent])
+            wait_until(lambda: node.metric("redis_gateway_pauses_total") > pauses,
+                       "the node stops reading from the connection")
+        finally:
+            for other in others:
+                other.resume()
+        acknowledged = [v for v, reply in zip(sent, replies.result(), strict=True) if reply == 0]
+    stored = values(cluster, "flooded")
+    expect(stored == sorted(set(stored), key=int), "the records are repeated or out of order")
+    expect(set(acknowledged) <= set(stored), "a record is lost")
+
+
 def rights(cluster, _):
     cluster.create_topic("orders")
     cluster.create_topic("secrets")
@@ -271,6 +292,7 @@ CASES = [("records of Q.TOPIC ADD reach kcat, and Q.TOPIC READ reads kcat's", ad
          ("a command on a whole database is refused beside a record", whole_database),
          ("a script beside a record tries again when an undeclared key is locked", contended_script),
          ("an unknown script beside a record gets NOSCRIPT, and nothing is done", missing_script),
+         ("a pipeline of records waits in its socket while the partition is behind", long_pipeline),
          ("a topic's rules hold on the Redis port", rights),
          ("through kills, a record exists exactly when its key does, in commit order",
           outbox_through_kills)]

@@ -453,8 +453,7 @@ void redis_submit_inner(struct call *call, const struct redis_command *cmd, u32 
     if (h) submit_to(h, call, header);
 }
 
-/* A request that its partition cannot do in time stays in the input, then in the socket. */
-static bool must_wait(const struct call *call, const struct partition *h)
+bool redis_must_wait(const struct call *call, const struct partition *h)
 {
     struct client *c = call->client;
     enum gateway_kind kind = call->command->flags & CMD_WRITE ? GATEWAY_WRITE : GATEWAY_READ;
@@ -487,7 +486,7 @@ static bool submit_blocking(struct call *call, bool moves)
         return true;
     }
     struct place p = redis_place(c, call->command, call->argv, call->argc);
-    if (p.verdict == PLACE_HERE && must_wait(call, p.partition)) return wait_for_room(call);
+    if (p.verdict == PLACE_HERE && redis_must_wait(call, p.partition)) return wait_for_room(call);
     bool may = p.verdict == PLACE_APART && (!moves || redis_together_may(c));
     if (p.verdict == PLACE_HERE || may)
         redis_block_submit(call);
@@ -533,7 +532,7 @@ static bool submit_to_etcd(struct call *call)
         redis_refuse_shed(c, call->request_bytes);
         return true;
     }
-    if (h && must_wait(call, h)) return wait_for_room(call);
+    if (h && redis_must_wait(call, h)) return wait_for_room(call);
     redis_etcd_submit(call, h);
     return true;
 }
@@ -555,7 +554,7 @@ static bool submit_call(struct call *call)
     if (h && UNLIKELY(redis_client_keeps(c)) && !gateway_has_leader(h->gateway))
         return refuse_keeper(call);
     if (h && (call->command->flags & CMD_WRITE || !redis_read_direct(call, h, &header))) {
-        if (must_wait(call, h)) return wait_for_room(call);
+        if (redis_must_wait(call, h)) return wait_for_room(call);
         submit_to(h, call, &header);
     }
     c->settings.asking = false;
@@ -596,6 +595,7 @@ static bool run_call(struct call *call)
         taken = submit_call(call);
     else
         redis_command_run(call);
+    if (UNLIKELY(call->waits)) taken = wait_for_room(call);
     redis_calls_dispatched(d);
     if (UNLIKELY(d->audit.current)) redis_audit_dispatched(d, taken);
     if (UNLIKELY(!list_is_empty(&d->monitors)) && taken && !queues) redis_monitor_tell(&asked, db);

@@ -20,6 +20,7 @@ struct call { /* one run of a handler */
     bool in_exec;            /* answer at once */
     struct counted *counted; /* then: the reply, if there is one of CMD_PUBSUB among the commands */
     bool later;              /* the handler has pushed a slot of its own, and written nothing */
+    bool waits;              /* with `later`, but no slot: redis_must_wait has said so */
 };
 
 /* Returns false if the command must wait: until the connection's queue is empty, or for room
@@ -33,6 +34,8 @@ const struct redis_command *redis_command_find(str name);
 const struct redis_command *redis_next_sub(const struct redis_command *row);
 const struct redis_command *redis_sub(const struct redis_command *container, str word);
 void redis_command_run(struct call *call);
+/* A request that its partition cannot do in time stays in the input, then in the socket. */
+bool redis_must_wait(const struct call *call, const struct partition *h);
 struct rcbuf *redis_command_entry(struct redis_door *d, bool is_write, const struct entry *header,
                                   u8 db, const str *argv, u32 argc);
 /* For a handler whose command is about another one, such as AT: that one, if it could be sent alone. NULL:

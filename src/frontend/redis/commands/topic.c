@@ -60,8 +60,10 @@ struct slot *redis_topic_ask(struct call *call, const struct core_part *p, const
         resp_error(&call->w, redis_absent_text);
         return NULL;
     }
-    struct slot *s = redis_slot_push(call->client, call->request_bytes);
     call->later = true;
+    call->waits = redis_must_wait(call, h);
+    if (call->waits) return NULL;
+    struct slot *s = redis_slot_push(call->client, call->request_bytes);
     s->call.command = call->command;
     s->finish = finish;
     s->ask.is_of_topic = true;

@@ -11,7 +11,8 @@ const struct core_keyspace *redis_topic_find(struct client *c, enum kafka_operat
 /* NULL: the error is written. */
 const struct core_part *redis_topic_partition(const struct core_keyspace *topic, str number,
                                               struct resp_writer *w);
-/* Pushes a slot for the call, and sends the entry to the partition. NULL: the error is written. */
+/* Pushes a slot for the call, and sends the entry to the partition. NULL: the error is written,
+ * or the call waits for room. */
 struct slot *redis_topic_ask(struct call *call, const struct core_part *p, const struct entry *e,
                              void (*finish)(struct slot *s, const struct gateway_reply *reply));
 void redis_topic_put_refusal(u8 status, struct resp_writer *w);
