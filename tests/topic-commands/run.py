@@ -196,6 +196,17 @@ def long_pipeline(cluster, c):
     expect(set(acknowledged) <= set(stored), "a record is lost")
 
 
+def refused_commit(cluster, c):
+    cluster.create_topic("doomed")
+    begin = ("Q.TXN", "BEGIN", "MS", 60000)
+    c.pipeline([begin, ("INCR", "claimed"), ("Q.TOPIC", "ADD", "doomed", "k", "v")])
+    cluster.quorate("topic", "delete", "doomed", "--yes")
+    wait_until(lambda: cluster.topic_metadata("doomed", cluster.node(1)).error_code,
+               "the node knows that the topic is deleted")
+    refused(c.call("Q.TXN", "COMMIT"), "ERR", "no topic")
+    equal(c.pipeline([begin, ("INCR", "claimed"), ("Q.TXN", "COMMIT")])[-1], [1])
+
+
 def rights(cluster, _):
     cluster.create_topic("orders")
     cluster.create_topic("secrets")
@@ -293,6 +304,7 @@ CASES = [("records of Q.TOPIC ADD reach kcat, and Q.TOPIC READ reads kcat's", ad
          ("a script beside a record tries again when an undeclared key is locked", contended_script),
          ("an unknown script beside a record gets NOSCRIPT, and nothing is done", missing_script),
          ("a pipeline of records waits in its socket while the partition is behind", long_pipeline),
+         ("a Q.TXN COMMIT that is refused releases its keys", refused_commit),
          ("a topic's rules hold on the Redis port", rights),
          ("through kills, a record exists exactly when its key does, in commit order",
           outbox_through_kills)]

@@ -472,6 +472,10 @@ void door_q_txn_commit(struct call *call)
         buf_append_text(&s->bytes, t->name);
         buf_append_str(&s->bytes, buf_str(&t->parts));
         s->finish = finish_commit;
+    } else if (!call->later && t->parts.len) { /* refused: the releases go behind the error */
+        redis_reply_end(c, &call->w, call->request_bytes);
+        call->later = true;
+        release(c, str_of(t->name), buf_str(&t->parts));
     }
     thinker_free(t);
 }
