@@ -99,7 +99,7 @@ def exchange(cluster, maker, api, version):
             c.pending.clear()
         else:
             c.send(api, version, **fields)
-        if api in ("Fetch", "JoinGroup", "SyncGroup"):
+        if api in ("Fetch", "ShareFetch", "JoinGroup", "SyncGroup"):
             with contextlib.suppress(TimeoutError):
                 c.socket.settimeout(0.02)
                 c.socket.recv(1, socket.MSG_PEEK)
