@@ -99,6 +99,33 @@ def group_rows(topic, topic_id, group):
     ]
 
 
+def share_member(group, topic_id, **partition):
+    return {"group_id": group, "member_id": "sharer",
+            "topics": [{"topic_id": topic_id, "partitions": [partition]}]}
+
+
+def share_fetch(group, topic_id, **fields):
+    return share_member(group, topic_id) | {"max_records": 10, **fields}
+
+
+def share_rows(topic, topic_id, group):
+    """ShareAcknowledge needs a session before it looks at a topic: see share_sessions."""
+    named = {"topic_name": topic}
+    return [
+        row("ShareGroupDescribe", "describe:group", group_ids=[group]),
+        row("DescribeShareGroupOffsets", "describe:group describe:topic",
+            groups=[{"group_id": group, "topics": [named | {"partitions": [0]}]}]),
+        row("AlterShareGroupOffsets", "read:group read:topic", group_id=group,
+            topics=[named | {"partitions": [{}]}]),
+        row("DeleteShareGroupOffsets", "delete:group", group_id=group, topics=[named]),
+        row("ShareGroupHeartbeat", "read:group describe:topic", group_id=group, member_id="sharer",
+            subscribed_topic_names=[topic]),
+        row("ShareFetch", "read:group read:topic", **share_fetch(group, topic_id)),
+        row("ShareAcknowledge", "read:group", group_id=group, member_id="sharer",
+            share_session_epoch=1),
+    ]
+
+
 def transaction_rows(topic, topic_id, group, producer):
     """`producer` has the fields that identify it."""
     name, number = producer["transactional_id"], producer["producer_id"]
@@ -128,10 +155,10 @@ def transaction_rows(topic, topic_id, group, producer):
 def setting_rows(topic, group):
     rows = []
     for kind, number, name, setting in (("topic", TOPIC, topic, "retention.ms"),
-                                        ("group", GROUP, group, "consumer.session.timeout.ms"),
+                                        ("group", GROUP, group, "share.record.lock.duration.ms"),
                                         ("cluster", BROKER, "", "log.retention.ms")):
         resource = {"resource_type": number, "resource_name": name}
-        change = resource | {"configs": [{"name": setting, "value": "86400001"}]}
+        change = resource | {"configs": [{"name": setting, "value": "8640001"}]}
         rows += [row("DescribeConfigs", f"describe-configs:{kind}", resources=[resource]),
                  row("AlterConfigs", f"alter-configs:{kind}", resources=[change]),
                  row("IncrementalAlterConfigs", f"alter-configs:{kind}", resources=[change])]
@@ -168,6 +195,7 @@ def cluster_rows(topic):
 def all_rows(topic, topic_id, group, producer):
     """In an order in which they can also be carried out."""
     return [*topic_rows(topic, topic_id), *group_rows(topic, topic_id, group),
+            *share_rows(topic, topic_id, group),
             *transaction_rows(topic, topic_id, group, producer),
             *setting_rows(topic, group), *cluster_rows(topic),
             row("DeleteTopics", "delete:topic", range(6, 100), topics=[{"topic_id": topic_id}],
@@ -261,6 +289,7 @@ class Check:
                     c.call("DescribeTransactions", 0, transactional_ids=["theirs", "absent"]),
                     c.call("DescribeConfigs", 4, resources=[
                         {"resource_type": TOPIC, "resource_name": "theirs"},
+                        {"resource_type": GROUP, "resource_name": "theirs"},
                         {"resource_type": BROKER}]),
                     c.call("DescribeAcls", 3, **ANY_BINDING),
                     c.call("DescribeClientQuotas", 1), c.call("DescribeUserScramCredentials", 0)]
@@ -344,6 +373,36 @@ class Check:
         self.expect_hidden("ConsumerGroupDescribe", self.ann.call(
             "ConsumerGroupDescribe", 1, group_ids=["mine-pattern", "mine-shared", "mine-partly"]))
 
+    def share_sessions(self):
+        """The restricted user's own share group does not lead to other topics."""
+        group, hidden = "mine-queue", self.ids[HIDDEN]
+        accepted = [{"first_offset": 0, "last_offset": 0, "acknowledge_types": [1]}]
+
+        def expect_denied(api, version, /, **fields):
+            if DENIALS["topic"] not in errors_in(reply := self.ann.call(api, version, **fields)):
+                self.faults.append(f"{api} is not refused without the topic's right: {reply}")
+
+        self.cluster.call("AlterShareGroupOffsets", 0, group_id=group,
+                          topics=[{"topic_name": HIDDEN, "partitions": [{}]}])
+        self.grant(*OWN_RULES, f"allow=read:topic:{HIDDEN}")
+        reply = self.ann.call("ShareFetch", 2, **share_fetch(group, hidden, max_records=1))
+        expect(CANARY in repr(reply), f"no share session with data: {reply}")
+        self.grant(*OWN_RULES)
+        expect_denied("ShareFetch", 2,
+                      **share_fetch(group, hidden, share_session_epoch=1, topics=[]))
+        expect_denied("ShareAcknowledge", 2, share_session_epoch=2,
+                      **share_member(group, hidden, acknowledgement_batches=accepted))
+        expect_denied("DeleteShareGroupOffsets", 0, group_id=group, topics=[{"topic_name": HIDDEN}])
+        expect_denied("IncrementalAlterConfigs", 1, resources=[
+            {"resource_type": GROUP, "resource_name": group,
+             "configs": [{"name": "errors.deadletterqueue.topic.name", "value": "theirs"}]}])
+        self.cluster.call("ShareGroupHeartbeat", 1, group_id=group, member_id="admin",
+                          subscribed_topic_names=["mine", HIDDEN])
+        self.expect_hidden("ShareGroupDescribe",
+                           self.ann.call("ShareGroupDescribe", 1, group_ids=[group]))
+        self.expect_hidden("DescribeShareGroupOffsets", self.ann.call(
+            "DescribeShareGroupOffsets", 1, groups=[{"group_id": group}]))
+
     def with_the_rights(self):
         """Otherwise a handler that refuses everybody would pass. Destroys the canaries."""
         for r in self.rows:
@@ -374,6 +433,7 @@ def check_apis(directory, say):
             if not check.faults:
                 check.waiting_fetch()
                 check.shared_groups()
+                check.share_sessions()
                 check.with_the_rights()
         say(f"{check.sent} requests of {len(check.advertised)} APIs")
         return check.faults
