@@ -38,7 +38,14 @@ void queue_reset(struct topic_queue *q, u64 start)
     queue_recount(q, 0);
 }
 
-static struct queue_counts count(const struct queue_ranges *ranges, u64 now_us)
+/* Where a range begins in a partition that starts at `start`. Locked and dead records outlast their
+ * deletion: they need no more than their offsets to be acknowledged, or to get their letters. */
+static u64 first_kept(const struct queue_range *r, u64 start)
+{
+    return r->state == QUEUE_AVAILABLE ? u64_min(u64_max(r->first, start), r->end) : r->first;
+}
+
+static struct queue_counts count(const struct queue_ranges *ranges, u64 start, u64 now_us)
 {
     struct queue_counts c = {.due_us = UINT64_MAX};
 
@@ -49,13 +56,13 @@ static struct queue_counts count(const struct queue_ranges *ranges, u64 now_us)
                     : r->state == QUEUE_LOCKED ? &c.locked
                     : waits                    ? &c.delayed
                                                : &c.ready;
-        *kind += r->end - r->first;
+        *kind += r->end - first_kept(r, start);
         if (waits) c.due_us = u64_min(c.due_us, r->until_us);
     }
     return c;
 }
 
-void queue_recount(struct topic_queue *q, u64 now_us) { q->counts = count(&q->ranges, now_us); }
+void queue_recount(struct topic_queue *q, u64 now_us) { q->counts = count(&q->ranges, 0, now_us); }
 
 /* ---- The end of a delivery ---- */
 
@@ -79,8 +86,7 @@ static bool judge(struct queue_range *r, const struct share_ack *ack,
     }
 }
 
-/* Releases the locks that have expired and those of `member`, and forgets what retention has deleted.
- * Dead records stay, because their letters need no more than their offsets. */
+/* Releases the locks that have expired and those of `member`, and forgets what retention has deleted. */
 static void release(struct topic_queue *q, u64 member, const struct share_policy *policy,
                     const struct queue_context *at)
 {
@@ -91,7 +97,7 @@ static void release(struct topic_queue *q, u64 member, const struct share_policy
         bool is_over = r.state == QUEUE_LOCKED && (r.until_us <= at->now_us || r.member == member);
         if (is_over && MUTANT(queue_expired_lock_finishes)) continue;
         if (is_over) judge(&r, &(struct share_ack){.verdict = SHARE_RELEASE}, policy, 0);
-        push(&kept, r, r.state == QUEUE_AVAILABLE ? at->offsets.start : 0, UINT64_MAX);
+        push(&kept, r, first_kept(&r, at->offsets.start), UINT64_MAX);
     }
     q->next = u64_max(q->next, at->offsets.start);
     replace(q, kept);
@@ -174,7 +180,7 @@ static u64 lock(struct queue_ranges *to, struct queue_range r, u64 count,
 static void acquire(struct topic_queue *q, const struct share_delivery *d,
                     const struct queue_context *at, struct buf *acquired)
 {
-    struct queue_counts c = count(&q->ranges, at->now_us);
+    struct queue_counts c = count(&q->ranges, at->offsets.start, at->now_us);
     u64 left = u64_min(d->acquire_max, minus(d->policy.window, c.locked));
     u64 room = room_for_new(q, &c, &d->policy);
     struct queue_ranges next = {0};
@@ -265,11 +271,13 @@ void queue_step_dead_letters(struct topic_queue *q, const struct share_dead_step
 
 struct share_summary queue_summary(const struct topic_queue *q, const struct queue_context *at)
 {
-    struct queue_counts c = count(&q->ranges, at->now_us);
+    struct queue_counts c = count(&q->ranges, at->offsets.start, at->now_us);
     u64 next = u64_max(q->next, at->offsets.start);
-    u64 start = q->ranges.count ? u64_max(q->ranges.at->first, at->offsets.start) : next;
     u64 depth = c.ready + c.locked + c.delayed + c.dead + minus(at->offsets.end, next);
+    u32 i = 0;
 
+    while (i < q->ranges.count && q->ranges.at[i].end <= at->offsets.start) i++;
+    u64 start = i < q->ranges.count ? u64_max(q->ranges.at[i].first, at->offsets.start) : next;
     return (struct share_summary){q->group, start, depth, c.locked, c.delayed, c.dead};
 }
 
