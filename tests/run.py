@@ -28,7 +28,7 @@ QUICK = [
 COMPUTING = ["unit", "tidy", "sim", "instructions", "fuzz", "mutants", "portable"]
 # These start early in `make test-all`, or they would be left to run alone at the end.
 LONGEST = ["redis-tcl", "kubernetes", "etcd-compat", "package", "ops", "programs", "clients",
-           "libraries", "ring", "kafka-exactly-once"]
+           "libraries", "ring", "kafka-exactly-once", "kafka-queues"]
 # Outside programs with a short time limit of their own. They run last, on an idle machine.
 ALONE = ["kafka-self-test"]
 

@@ -33,6 +33,8 @@ KAFKA_ARTIFACTS = ("kafka_2.13", "kafka-tools")
 SLF4J = "org.slf4j:slf4j-simple:1.7.36"
 TOOLS = {"ConsumerGroupCommand": "org.apache.kafka.tools.consumer.group.ConsumerGroupCommand",
          "ConsoleConsumer": "org.apache.kafka.tools.consumer.ConsoleConsumer",
+         "ConsoleShareConsumer": "org.apache.kafka.tools.consumer.ConsoleShareConsumer",
+         "ShareGroupCommand": "org.apache.kafka.tools.consumer.group.ShareGroupCommand",
          "ReassignPartitionsCommand": "org.apache.kafka.tools.reassign.ReassignPartitionsCommand"}
 # A short-lived JVM spends most of its time in the optimising compiler.
 SHORT_LIVED = ("-Xmx512M", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")

@@ -295,16 +295,21 @@ def crc32c(data):
 
 
 def batch(records, timestamp, producer_id=-1, epoch=-1, sequence=-1, attributes=0):
-    """Each record is a value, (key, value) or (key, value, timestamp). None is null."""
+    """Each record is a value, (key, value), (key, value, timestamp), or that and a dict of headers.
+    None is null."""
     def nullable(data):
         return varint(-1) if data is None else varint(len(as_bytes(data))) + as_bytes(data)
 
-    rows = [(*r, timestamp)[:3] if isinstance(r, tuple) else (None, r, timestamp) for r in records]
-    bodies = [b"\0" + varint(at - timestamp) + varint(i) + nullable(key) + nullable(value) + b"\0"
-              for i, (key, value, at) in enumerate(rows)]
+    def filled(key, value, at=timestamp, headers=None):
+        pairs = [nullable(name) + nullable(text) for name, text in (headers or {}).items()]
+        return at, nullable(key) + nullable(value) + varint(len(pairs)) + b"".join(pairs)
+
+    rows = [filled(*r) if isinstance(r, tuple) else filled(None, r) for r in records]
+    bodies = [b"\0" + varint(at - timestamp) + varint(i) + rest
+              for i, (at, rest) in enumerate(rows)]
     payload = b"".join(varint(len(body)) + body for body in bodies)
     checked = struct.pack(">hiqqqhii", attributes, len(rows) - 1, timestamp,
-                          max((at for _, _, at in rows), default=timestamp), producer_id, epoch,
+                          max((at for at, _ in rows), default=timestamp), producer_id, epoch,
                           sequence, len(rows))
     checked += gzip.compress(payload) if attributes & 7 == GZIP else payload
     return struct.pack(">qiibI", 0, len(checked) + 9, -1, 2, crc32c(checked)) + checked

@@ -1,0 +1,51 @@
+"""Queues in backups."""
+import os
+
+from failures import expect_each_state, leave_each_state
+from steps import add_dead_topic, dead_offsets
+
+from lib.kafka import KafkaCluster
+from lib.kafka_share import REJECT, Member, settings_of
+from lib.report import wait_until
+from lib.topics import equal
+
+
+def back_up(q):
+    path = os.path.join(q.cluster.dir, f"backup-{q.topic}")
+    q.cluster.quorate("backup", path)
+    q.cluster.quorate("backup", "verify", path)
+    return path
+
+
+def into_new_cluster(source):
+    with leave_each_state(source, replicas=1) as m, KafkaCluster(f"{source.dir}-new", 1) as target:
+        q = m.queue
+        dead = add_dead_topic(q, replicas=1)
+        path = back_up(q)
+        target.start()
+        target.quorate("restore", path)
+        target.kill_all()
+        target.start()
+        q.cluster, m.topic_id = target, target.topic_metadata(q.topic).topic_id
+        equal(settings_of(target, q.group), settings_of(source, q.group))
+        expect_each_state(m)
+        with Member(q) as other:
+            other.take(3)
+            other.acknowledge({1: REJECT})
+        equal(wait_until(lambda: dead_offsets(target, dead), "a dead letter"), [1])
+
+
+def one_topic(cluster):
+    with leave_each_state(cluster, replicas=1) as m:
+        q = m.queue
+        path = back_up(q)
+        cluster.quorate("topic", "delete", q.topic, "--yes")
+        cluster.quorate("restore", path, f"topic:{q.topic}")
+        m.topic_id = cluster.topic_metadata(q.topic).topic_id
+        expect_each_state(m)
+
+
+CASES = [
+    ("restore: a new cluster has the queues and the settings", into_new_cluster),
+    ("restore: a topic returns with its queues", one_topic),
+]
