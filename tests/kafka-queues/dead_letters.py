@@ -1,6 +1,8 @@
 """The dead-letter topic, without failures of nodes."""
 from steps import add_dead_topic, counted, dead_offsets, headers_of, new_queue
 
+from lib import kafka_wire
+from lib.kafka import now_ms
 from lib.kafka_share import (
     ACCEPT,
     COPIES,
@@ -51,7 +53,22 @@ def missing_topic(cluster):
     equal(dead_offsets(cluster, dead), [0, 1])
 
 
+def large_record(cluster):
+    """Compression has let the record into its topic, and its copy is not compressed."""
+    q = new_queue(cluster, settings={COPIES: "true"})
+    dead = add_dead_topic(q)
+    records = [("large", b"x" * 12_000_000), ("small", "value")]
+    cluster.produce(q.topic, 0, kafka_wire.batch(records, now_ms(), attributes=kafka_wire.GZIP))
+    with Member(q) as m:
+        m.take(2)
+        m.acknowledge({range(2): REJECT})
+    q.wait_for(2, 0)
+    equal([(r.key, r.value) for r in cluster.consume(dead)], [(None, None), (b"small", b"value")])
+    equal(dead_offsets(cluster, dead), [0, 1])
+
+
 CASES = [
     ("a dead letter names its record and the reason, and may copy it", contents),
     ("dead letters wait for a topic that is missing", missing_topic),
+    ("a dead letter lacks a copy that is too large for its topic", large_record),
 ]

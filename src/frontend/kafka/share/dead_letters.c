@@ -105,6 +105,7 @@ static void on_produced(struct kafka_call *call, void *context, const struct kaf
         give_up(call, NULL);
 }
 
+/* A copy that is too large for the topic is left out, or it would stop the queue. */
 static void produce(struct kafka_call *call, struct kafka_record original)
 {
     struct writer *w = call->state;
@@ -119,11 +120,13 @@ static void produce(struct kafka_call *call, struct kafka_record original)
     } else if (!target) {
         take_step(call, SHARE_DEAD_REFUSED);
     } else {
+        const struct core_keyspace *topic = core_keyspace(map, target->keyspace);
         make_batch(call, source, original);
+        if (w->batch.len > (size_t)core_topic_setting(map, topic, CORE_TOPIC_MAX_MESSAGE_BYTES))
+            make_batch(call, source, (struct kafka_record){0});
         struct topic_produce write = {
             buf_str(&w->batch), (i64)(node_time_us(call->frontend->node) / 1000),
-            .log_append_time = core_topic_setting(map, core_keyspace(map, target->keyspace),
-                                                  CORE_TOPIC_LOG_APPEND_TIME)};
+            .log_append_time = core_topic_setting(map, topic, CORE_TOPIC_LOG_APPEND_TIME)};
         kafka_write(
             call, target->id,
             kafka_topic_body(call, &(struct topic_request){TOPIC_PRODUCE, .produce = write}),
