@@ -2,10 +2,10 @@
 import os
 
 from failures import expect_each_state, leave_each_state
-from steps import add_dead_topic, dead_offsets
+from steps import add_dead_topic, dead_offsets, new_queue
 
 from lib.kafka import KafkaCluster
-from lib.kafka_share import REJECT, Member, settings_of
+from lib.kafka_share import ACCEPT, REJECT, Member, settings_of
 from lib.report import wait_until
 from lib.topics import equal
 
@@ -45,7 +45,29 @@ def one_topic(cluster):
         expect_each_state(m)
 
 
+def later_letters(cluster):
+    """The dead-letter topic has letters from after the backup, and must take no new one for a
+    repetition of those."""
+    q = new_queue(cluster, 3, replicas=1)
+    dead = add_dead_topic(q, replicas=1)
+
+    def judge(verdicts):
+        with Member(q) as m:
+            m.take(len(verdicts))
+            m.acknowledge(verdicts)
+        q.wait_for(max(verdicts) + 1, 2 - max(verdicts))
+
+    judge({0: REJECT})
+    path = back_up(q)
+    judge({1: REJECT})
+    cluster.quorate("topic", "delete", q.topic, "--yes")
+    cluster.quorate("restore", path, f"topic:{q.topic}")
+    judge({1: ACCEPT, 2: REJECT})
+    equal(dead_offsets(cluster, dead), [0, 1, 2])
+
+
 CASES = [
     ("restore: a new cluster has the queues and the settings", into_new_cluster),
     ("restore: a topic returns with its queues", one_topic),
+    ("restore: a topic loses no dead letter beside those of its past", later_letters),
 ]

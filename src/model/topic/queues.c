@@ -202,7 +202,9 @@ err topic_queues_restore(struct topic_queues *t, str key, str value, bool is_fro
         return ERR_MALFORMED;
     }
     q->ranges = ranges;
-    q->dead = dead;
+    /* The dead-letter topic may have later batches of the backup's producer, and would take new letters
+     * for repetitions of those. */
+    if (!is_from_backup) q->dead = dead;
     q->is_changed = is_from_backup;
     queue_recount(q, 0);
     return OK;
