@@ -21,6 +21,7 @@ from lib.kafka_wire import Error
 from lib.report import expect, wait_until
 from lib.topics import equal
 
+QUEUES_MAX = 128
 DEFAULTS = {RESET: "latest", ISOLATION: "read_uncommitted", LOCK: "30000", LIMIT: "5",
             WINDOW: "2000", DEAD_TOPIC: "", COPIES: "false"}
 BAD = {RESET: ["", "none", "by_duration:", "by_duration:P", "by_duration:PT", "by_duration:P1H",
@@ -124,9 +125,24 @@ def deleted_group(cluster):
         m.acknowledge({range(2): ACCEPT})
     equal([try_delete(q), try_delete(q), describe(q).error_code],
           [Error.NONE, Error.GROUP_ID_NOT_FOUND, Error.GROUP_ID_NOT_FOUND])
-    q.configure({RESET: "earliest"})
+    equal(settings_of(cluster, q.group)[RESET], "earliest", "the settings stay")
     with Member(q) as m:
         equal(m.fetch(), counted(range(2)), "a new group of that name")
+
+
+def many_groups(cluster):
+    q = new_queue(cluster, 1)
+    for number in range(QUEUES_MAX):
+        q.group = f"{q.topic}-{number}"
+        equal(try_move(q, 0), Error.NONE)
+    last, q.group = q.group, q.topic
+    with Member(q) as m:
+        m.send_fetch()
+        equal(m.receive_partition().error_code, Error.POLICY_VIOLATION)
+        q.group = last
+        equal(try_delete(q), Error.NONE)
+        q.group = q.topic
+        equal(m.fetch(), [(0, 1)])
 
 
 def recreated_topic(cluster):
@@ -185,6 +201,7 @@ CASES = [
     ("members join, get all partitions, are described and leave", members),
     ("start offsets are described, changed and deleted", offsets),
     ("a deleted group loses its queues", deleted_group),
+    (f"a partition serves at most {QUEUES_MAX} share groups", many_groups),
     ("a recreated topic has a new queue", recreated_topic),
     ("a name belongs to a share group or to a consumer group", one_name),
 ]
