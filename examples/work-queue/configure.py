@@ -3,8 +3,9 @@
 
     configure.py 127.0.0.1:9092 [SETTING=VALUE...]      the settings are librdkafka's"""
 import sys
+from concurrent.futures import Future
 
-from confluent_kafka.admin import (
+from confluent_kafka.admin import (  # type: ignore
     AdminClient,
     AlterConfigOpType,
     ConfigEntry,
@@ -22,12 +23,12 @@ GROUP = {
 }
 
 
-def wait(futures):
+def wait(futures: dict[object, Future[None]]) -> None:
     for future in futures.values():
         future.result()
 
 
-def main(servers, *settings):
+def main(servers: str, *settings: str) -> None:
     admin = AdminClient({"bootstrap.servers": servers} | dict(s.split("=", 1) for s in settings))
     wait(admin.create_topics([NewTopic(name, 1, config=config) for name, config in TOPICS.items()]))
     entries = [ConfigEntry(name, value, incremental_operation=AlterConfigOpType.SET)

@@ -4,10 +4,10 @@
     worker.py 127.0.0.1:9092 [SETTING=VALUE...]     the settings are librdkafka's"""
 import sys
 
-from confluent_kafka import AcknowledgeType, ShareConsumer
+from confluent_kafka import AcknowledgeType, Message, ShareConsumer  # type: ignore
 
 
-def factorise(number):
+def factorise(number: int) -> list[int]:
     if not 2 <= number < 10**12:
         raise ValueError("out of range")
     factors, divisor = [], 2
@@ -20,7 +20,7 @@ def factorise(number):
     return [*factors, number]
 
 
-def handle(job):
+def handle(job: Message) -> AcknowledgeType:
     """RELEASE would be the answer to a temporary failure: the job is then delivered again."""
     text = (job.value() or b"").decode(errors="replace")
     try:
@@ -31,7 +31,7 @@ def handle(job):
     return AcknowledgeType.ACCEPT
 
 
-def main(servers, *settings):
+def main(servers: str, *settings: str) -> None:
     config = {"bootstrap.servers": servers, "group.id": "workers",
               "share.acknowledgement.mode": "explicit", "max.poll.records": 10}
     with ShareConsumer(config | dict(each.split("=", 1) for each in settings)) as consumer:

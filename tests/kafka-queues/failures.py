@@ -10,7 +10,7 @@ KILLS, LETTERS = 6, 100  # the letters of each kill
 
 
 def leave_each_state(cluster, **options):
-    """Returns a member that holds 1. 0 and 3 are finished, 2 is released, 4 is delayed, 5 is new."""
+    """The member holds 1. 0 and 3 are finished, 2 is released, 4 is delayed, 5 is new."""
     q = new_queue(cluster, 4, **options)
     q.produce(delayed("late", NEVER_MS))
     m = Member(q)

@@ -62,8 +62,8 @@ def find_all(pattern, *files):
 
 
 STRUCTS = {name: [read_field(*line) for line in re.findall(r"(\w+)\((.*)\)", body)]
-           for name, body in find_all(r"^STRUCT\((\w+)\)(.*?)^END",
-                                      "data", "groups", "transactions", "share", "admin", "security")}
+           for name, body in find_all(r"^STRUCT\((\w+)\)(.*?)^END", "data", "groups",
+                                      "transactions", "share", "admin", "security")}
 Api = collections.namedtuple("Api", "prefix key min max flexible_since")
 APIS = {name: Api(prefix, *map(number, (key, *versions))) for key, prefix, name, *versions in
         find_all(r'^API\((\d+), \w+, (\w+),\s+"(\w+)",\s+(\w+), (\w+), (\w+)\)', "apis")}
