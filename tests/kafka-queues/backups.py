@@ -18,8 +18,8 @@ def back_up(q):
 
 
 def into_new_cluster(source):
-    with leave_each_state(source, replicas=1) as m, KafkaCluster(f"{source.dir}-new", 1) as target:
-        q = m.queue
+    q = new_queue(source, replicas=1)
+    with leave_each_state(q) as m, KafkaCluster(f"{source.dir}-new", 1) as target:
         dead = add_dead_topic(q, replicas=1)
         path = back_up(q)
         target.start()
@@ -36,8 +36,8 @@ def into_new_cluster(source):
 
 
 def one_topic(cluster):
-    with leave_each_state(cluster, replicas=1) as m:
-        q = m.queue
+    q = new_queue(cluster, replicas=1)
+    with leave_each_state(q) as m:
         path = back_up(q)
         cluster.quorate("topic", "delete", q.topic, "--yes")
         cluster.quorate("restore", path, f"topic:{q.topic}")

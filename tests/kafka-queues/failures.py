@@ -1,20 +1,20 @@
 """Queues through kills and restarts of nodes."""
 from steps import add_dead_topic, counted, dead_offsets, delayed, new_queue, start_waiting
 
-from lib.kafka_share import ACCEPT, COPIES, NEVER_MS, REJECT, RELEASE, Member, settings_of
+from lib.kafka_share import ACCEPT, COPIES, NEVER_MS, REJECT, RELEASE, RENEW, Member, settings_of
 from lib.kafka_wire import Error
 from lib.report import expect, wait_until
-from lib.topics import equal, follower_of, restart_the_living
+from lib.topics import equal, expect_equal_replicas, follower_of, restart_the_living
 
 KILLS, LETTERS = 6, 100  # the letters of each kill
 
 
-def leave_each_state(cluster, **options):
+def leave_each_state(q):
     """The member holds 1. 0 and 3 are finished, 2 is released, 4 is delayed, 5 is new."""
-    q = new_queue(cluster, 4, **options)
+    q.produce(*"0123")
     q.produce(delayed("late", NEVER_MS))
     m = Member(q)
-    equal(m.fetch(), counted(range(4)))
+    equal((m.take(4), m.fetch()), (counted(range(4)), []))
     m.acknowledge({0: ACCEPT, 2: RELEASE, 3: ACCEPT})
     q.produce("new")
     return m
@@ -31,19 +31,38 @@ def expect_each_state(holder):
 
 
 def dead_leader(cluster):
-    with leave_each_state(cluster) as m:
+    with leave_each_state(new_queue(cluster)) as m:
         cluster.partition_leader(m.queue.topic).kill9()
         expect_each_state(m)
 
 
 def restart(cluster):
-    with leave_each_state(cluster) as m:
+    with leave_each_state(new_queue(cluster)) as m:
         before = settings_of(cluster, m.queue.group)
         cluster.kill_all()
         cluster.start()
         restart_the_living(cluster)  # the first start reads the log, and this one a checkpoint
         expect_each_state(m)
         equal(settings_of(cluster, m.queue.group), before)
+
+
+def snapshot(cluster):
+    """In the end the node that got a snapshot has newer entries than its peer, so it leads."""
+    behind, stale, last = cluster.nodes
+    q = new_queue(cluster)
+    behind.kill9()
+    with leave_each_state(q) as m:
+        restart_the_living(cluster)
+        cluster.make_whole()
+        cluster.wait_serving()
+        expect_equal_replicas(cluster, q.topic, behind, last)
+        stale.kill9()
+        m.connect()
+        m.acknowledge({1: RENEW})
+        last.kill9()
+        stale.start()
+        wait_until(stale.is_ready, "the node is back")
+        expect_each_state(m)
 
 
 def clean_stop(cluster):
@@ -109,6 +128,7 @@ def dead_letters(cluster):
 CASES = [
     ("locks, counts and delays outlast a kill of the leader", dead_leader),
     ("locks, counts, delays and settings outlast a restart of all nodes", restart),
+    ("a snapshot carries locks, counts and delays", snapshot),
     ("SIGTERM ends a node that has sessions and waiting fetches", clean_stop),
     ("a follower names the leader", wrong_broker),
     ("a leader that loses its quorum ends a waiting fetch", no_quorum),
