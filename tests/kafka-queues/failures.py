@@ -1,4 +1,6 @@
 """Queues through kills and restarts of nodes."""
+import json
+
 from steps import add_dead_topic, counted, dead_offsets, delayed, new_queue, start_waiting
 
 from lib.kafka_share import ACCEPT, COPIES, NEVER_MS, REJECT, RELEASE, RENEW, Member, settings_of
@@ -91,6 +93,28 @@ def wrong_broker(cluster):
               (Error.NOT_LEADER_OR_FOLLOWER, cluster.partition_leader(q.topic).id, []))
 
 
+def moved_leader(cluster):
+    """A member leaves the former leader, and goes on at the new one."""
+    for closes in True, False:
+        q = new_queue(cluster, 2)
+        old, new = cluster.partition_leader(q.topic), follower_of(cluster, q.topic)
+        described = json.loads(cluster.quorate("topic", "describe", q.topic, "--json"))
+        with Member(q) as before:
+            before.take(1)
+            cluster.quorate("group", "transfer", str(described["partitions"][0]["group"]),
+                            f"to={new.id}")
+            wait_until(lambda q=q, new=new: all(
+                cluster.topic_metadata(q.topic, node).partitions[0].leader_id == new.id
+                for node in cluster.nodes), "the leader has moved")
+            with Member(q, name=before.name) as after:
+                equal(after.take(1), [(1, 1)])
+                if closes:
+                    before.close_session()
+                before.c.close()
+                wait_until(lambda old=old: not old.metric("kafka_share_sessions"), "it has left")
+                after.acknowledge({range(2): ACCEPT})
+
+
 def no_quorum(cluster):
     q = new_queue(cluster)
     with Member(q) as m:
@@ -131,6 +155,7 @@ CASES = [
     ("a snapshot carries locks, counts and delays", snapshot),
     ("SIGTERM ends a node that has sessions and waiting fetches", clean_stop),
     ("a follower names the leader", wrong_broker),
+    ("the end of a session at a former leader releases nothing", moved_leader),
     ("a leader that loses its quorum ends a waiting fetch", no_quorum),
     (f"each dead letter is written once through {KILLS} kills of both leaders", dead_letters),
 ]

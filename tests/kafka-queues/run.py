@@ -16,6 +16,7 @@ import selection
 
 from lib.cluster import LONG_REQUEST_TIMEOUT
 from lib.kafka import KafkaCluster
+from lib.patience import administer
 from lib.report import run
 from lib.topics import FLAGS
 
@@ -28,6 +29,7 @@ def run_on(suite, name, cases, nodes=3, **options):
     flags = [*FLAGS, *LONG_REQUEST_TIMEOUT, "--checkpoint-every", "1s"]
     with KafkaCluster(os.path.join(suite.dir, name), nodes, flags, **options) as cluster:
         cluster.start()
+        administer(cluster, "rebalance", "pause")  # only the cases move leaders
         for claim, case in cases:
             with suite.case(claim):
                 cluster.make_whole()

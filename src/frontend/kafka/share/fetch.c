@@ -200,7 +200,7 @@ static void deliver(struct share_part *p, u64 initial)
     struct share_delivery delivery = {s->member, s->settings.policy, p->quota, p->acks};
 
     delivery.policy.initial = initial;
-    if (s->closes) delivery.policy.flags |= SHARE_CLOSES;
+    if (p->releases) delivery.policy.flags |= SHARE_CLOSES;
     write_entry(p, delivery, on_written);
 }
 
@@ -353,7 +353,7 @@ void share_begin_round(struct kafka_call *call)
         struct share_part *p = &s->parts[(s->turn + n) % s->count];
         p->quota = 0;
         bool may_be_new = p->is_fetched && plan_part(p, &plan);
-        bool writes = p->id && (p->quota || p->acks.len || s->closes);
+        bool writes = p->id && (p->quota || p->acks.len || p->releases);
         if (writes) begin_entry(p, may_be_new);
         has_work |= writes || p->error;
     }

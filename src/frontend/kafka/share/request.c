@@ -250,6 +250,7 @@ static void locate(struct kafka_call *call, struct share_part *p, struct kafka_t
                                                       KAFKA_ANY_EPOCH, &part);
 
     p->id = part ? part->id : 0;
+    p->releases = s->closes && !error;
     if (!part) p->ack_error = error;
     if (is_in_session && s->records_max) {
         p->error = error;

@@ -1,6 +1,7 @@
 /* Share sessions. They are soft state: the locks of a member are in the partitions, and expire by
  * themselves. Ending a session only releases them sooner. */
 #include "base/hash.h"
+#include "frontend/kafka/brokers.h"
 #include "frontend/kafka/share/share_internal.h"
 
 #define EPOCH_CLOSES (-1)
@@ -97,7 +98,8 @@ static void abandon(struct kafka_frontend *f, struct share_session *s)
     close.share.delivery.policy.flags |= SHARE_CLOSES;
     for (u32 i = 0; s->settings.policy.lock_ms && i < coordinator_set_count(set); i++) {
         const struct core_part *p = share_find_part(kafka_map(f), coordinator_set_at(set, i));
-        if (p) kafka_write(call, p->id, kafka_topic_body(call, &close), NULL, NULL);
+        if (p && kafka_broker_of(f, p) == f->self->config.self)
+            kafka_write(call, p->id, kafka_topic_body(call, &close), NULL, NULL);
     }
     kafka_then(call, kafka_finish);
     share_session_free(f, s);

@@ -54,7 +54,8 @@ enum kafka_error share_session_enter(struct kafka_call *call, str group, u64 mem
 enum kafka_error share_session_update(struct kafka_frontend *f, struct share_session *s, str added,
                                       str forgotten);
 void share_session_free(struct kafka_frontend *f, struct share_session *s);
-/* Ends the sessions of a connection, or idle ones, and releases what their members hold. */
+/* Ends the sessions of a connection, or idle ones, and releases what their members hold. Like a close,
+ * this spares the partitions of other brokers: a member may have followed them there. */
 void share_sessions_disconnect(struct kafka_conn *c);
 void share_sessions_expire(struct kafka_frontend *f);
 
@@ -66,6 +67,7 @@ struct share_part { /* of a request */
     u64 id;          /* 0: it cannot be used */
     bool is_named;   /* by the request, so the response has it */
     bool is_fetched; /* records may be acquired from it */
+    bool releases;   /* all that the member holds there */
     bool has_acks;   /* the request has some */
     str acks;        /* that are yet to be sent */
     enum kafka_error error, ack_error;
