@@ -245,6 +245,12 @@ static void ask_long(struct one *o, u32 more)
     last[o->wanted % ARRAY_LEN(last)].at_work = 0;
 }
 
+/* PART_AT_WORK depends on how long the entry takes on this machine. */
+static void take_final_answer(void *context, const struct part_answer *a)
+{
+    if (a->status != PART_AT_WORK) take_answer(context, a);
+}
+
 static bool has_log_space(struct fixture *f)
 {
     turn(one_of(f));
@@ -259,7 +265,7 @@ TEST(work, goes_on_though_the_log_in_memory_is_full)
     struct raft *r = part_raft(o->part);
     u64 max = o->part->options.raft.tail_bytes_max, before = raft_tail_bytes(r);
 
-    o->part->host.answer = take_answer;
+    o->part->host.answer = take_final_answer;
     o->part->options.log_bytes_keep = 4 * max;          /* no checkpoint makes room */
     o->part->options.raft.inflight_bytes_max = 2 * max; /* and shared entries stay */
     ask_long(o, 1);
