@@ -134,7 +134,7 @@ static void produce(struct kafka_call *call, struct kafka_record original)
     }
 }
 
-/* A record that has been deleted meanwhile still gets its letter. */
+/* A record that has been deleted meanwhile still gets its letter, without a copy. */
 static void on_original(struct kafka_call *call, void *context, const struct kafka_reply *reply)
 {
     const struct writer *w = context;
@@ -148,11 +148,14 @@ static void on_original(struct kafka_call *call, void *context, const struct kaf
         give_up(call, NULL);
         return;
     }
-    if (!said.status && !kafka_batch_next(&said.fetched.batches, &batch) &&
+    struct topic_committed visible = topic_committed_of(said.status ? &(struct topic_fetched){0}
+                                                                    : &said.fetched);
+    if (topic_committed_next(&visible, &batch) &&
         !kafka_records_open(&batch, KAFKA_RECORDS_BYTES_MAX, &scratch, &records))
         while (kafka_records_next(&records, &record))
             if ((u64)record.offset == w->letters.first) found = record;
     produce(call, found);
+    topic_committed_done(&visible);
     buf_done(&scratch);
 }
 
@@ -167,6 +170,7 @@ static void on_logged(struct kafka_call *call, void *context, const struct kafka
     share_dead_letters_read(&said.share, &w->letters);
     struct topic_request fetch = {TOPIC_FETCH,
                                   .fetch = {w->letters.first, .flags = TOPIC_AT_LEAST_ONE}};
+    if (w->settings.policy.flags & SHARE_READ_COMMITTED) fetch.fetch.flags |= TOPIC_READ_COMMITTED;
     if (error || !w->letters.count || ++w->batches > BATCHES_MAX)
         give_up(call, NULL);
     else if (w->settings.copies_dead && w->letters.count == 1)
