@@ -1,6 +1,7 @@
 /* See participant.h. */
 #include "model/topic/participant.h"
 
+#include "base/mutant.h"
 #include "model/topic/topic_internal.h"
 #include "model/txn/participant.h"
 
@@ -112,13 +113,14 @@ static err try_run(void *context, const struct txn_prepare *p, struct txn_keys *
 
     (void)keys;
     *vote = check_exec(a->topic, p->exec, out) ? TXN_REFUSED : TXN_YES;
+    if (MUTANT(topic_prepare_appends)) append_all(a, p->exec);
     return OK;
 }
 
 static err commit(void *context, const struct kv_prepared *p, u64 hlc)
 {
     (void)hlc;
-    append_all(context, p->body);
+    if (!MUTANT(topic_prepare_appends)) append_all(context, p->body);
     return OK;
 }
 

@@ -30,7 +30,8 @@ static u64 count_of(const struct world *w, u8 state, u64 due_by_us)
     u64 count = 0;
 
     for (u64 o = 0; o < w->next; o++)
-        count += w->slots[o].state == state && w->slots[o].until_us <= due_by_us;
+        count += w->slots[o].state == state && w->slots[o].until_us <= due_by_us &&
+                 (state != QUEUE_AVAILABLE || o >= w->at.offsets.start);
     return count;
 }
 
