@@ -59,10 +59,14 @@ def shapes(tag):
             return execute(encode(b"SET", key(n, n), b"v" * 64), encode(b"SET", key(n + other, n + 1), b"v" * 64))
         return request
 
+    def with_record(n):
+        return execute(encode(b"SET", key(n, n), b"v" * 64), encode(b"Q.TOPIC", b"ADD", b"eight", key(n, n), b"v" * 64))
+
     def mset(keys, spread):
         return lambda n: encode(b"MSET", *(w for i in range(keys) for w in (key(n + i * spread, n + i), b"v" * 64)))
 
     return {"EXEC of 2 keys in 1 partition": (two(0), b"*2\r\n+OK\r\n+OK\r\n"), "EXEC of 2 keys in 2 partitions": (two(1), b"*2\r\n+OK\r\n+OK\r\n"),
+            "EXEC of a key and a record": (with_record, tuple(b"*2\r\n+OK\r\n:%d\r\n" % p for p in range(PARTITIONS))),
             "MSET of 2 keys in 1 partition": (mset(2, 0), b"+OK\r\n"), "MSET of 2 keys in 2 partitions": (mset(2, 1), b"+OK\r\n"),
             "MSET of 10 keys in 1 partition": (mset(10, 0), b"+OK\r\n"), "MSET of 10 keys in 8 partitions": (mset(10, 1), b"+OK\r\n")}
 
@@ -109,6 +113,7 @@ def main():
             make = [os.environ["QUORATE_BIN"], "ks", "create", "eight", f"partitions=hash:{PARTITIONS}", "--node", f"127.0.0.1:{nodes[0].admin_port}"]
             while subprocess.run(make, capture_output=True, check=False).returncode:
                 time.sleep(0.2)
+            subprocess.run([make[0], "topic", "create", "eight", f"partitions={PARTITIONS}", *make[-2:]], capture_output=True, check=True)
             tag = tags(nodes[0].redis_port)
             everywhere = (b"MSET", *(w for t in tag for w in (t, b"v")))
             while any(ask(n.redis_port, (b"SELECT", b"eight"), everywhere) != [b"+OK\r\n"] * 2 for n in nodes):
