@@ -392,14 +392,15 @@ class Check:
                       **share_fetch(group, hidden, share_session_epoch=1, topics=[]))
         expect_denied("ShareAcknowledge", 2, share_session_epoch=2,
                       **share_member(group, hidden, acknowledgement_batches=accepted))
-        self.grant(*OWN_RULES, f"allow=read:topic:{HIDDEN}")
-        self.ann.call("ShareFetch", 2, **share_fetch(group, hidden))
-        self.ann.send("ShareFetch", 2, **share_fetch(group, hidden, share_session_epoch=1,
-                                                     max_wait_ms=WATCHDOG * 500))
-        self.grant(*OWN_RULES)
-        self.cluster.produce(HIDDEN, 0, [CANARY])
-        if CANARY in repr(reply := self.ann.receive()):
-            self.faults.append(f"a waiting ShareFetch outlives its right: {reply}")
+        for left in (OWN_RULES, (f"allow=read:topic:{HIDDEN}",)):
+            self.grant(*OWN_RULES, f"allow=read:topic:{HIDDEN}")
+            self.ann.call("ShareFetch", 2, **share_fetch(group, hidden))
+            self.ann.send("ShareFetch", 2, **share_fetch(group, hidden, share_session_epoch=1,
+                                                         max_wait_ms=WATCHDOG * 500))
+            self.grant(*left)
+            self.cluster.produce(HIDDEN, 0, [CANARY])
+            if CANARY in repr(reply := self.ann.receive()):
+                self.faults.append(f"a waiting ShareFetch outlives its right: {reply}")
         expect_denied("DeleteShareGroupOffsets", 0, group_id=group, topics=[{"topic_name": HIDDEN}])
         expect_denied("IncrementalAlterConfigs", 1, resources=[
             {"resource_type": GROUP, "resource_name": group,

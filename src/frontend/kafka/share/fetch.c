@@ -10,8 +10,8 @@
 #include "frontend/kafka/share/share_internal.h"
 
 #include "model/topic/machine.h"
-#include "server/access/access.h"
 #include "replica/part/status.h"
+#include "server/access/access.h"
 #include "wire/kafka/batch.h"
 
 #define ACQUIRING_MAX 8 /* partitions in one round; each may add a batch beyond the byte limit */
@@ -326,6 +326,8 @@ static void check_rights(struct share_call *s)
 {
     struct kafka_uuid id;
 
+    if (!kafka_is_allowed(s->call, KAFKA_OP_READ, KAFKA_ON_GROUP, s->group))
+        s->records_max = 0; /* the next request gets the error */
     for (u32 i = 0; i < s->count; i++) {
         mem_copy(id.bytes, s->parts[i].key.topic, sizeof id.bytes);
         enum kafka_error error = s->parts[i].is_fetched
@@ -339,11 +341,11 @@ void share_begin_round(struct kafka_call *call)
 {
     struct share_call *s = call->state;
     struct kafka_frontend *f = call->frontend;
-    struct plan plan = {.records_left = s->records_max, .wake_at = s->wait_until};
-    bool has_work = !s->records_max;
 
     if (s->access_version != access_version(node_access(f->node)) && kafka_map(f)) check_rights(s);
     s->access_version = access_version(node_access(f->node));
+    struct plan plan = {.records_left = s->records_max, .wake_at = s->wait_until};
+    bool has_work = !s->records_max;
     count_memory(s, 0);
     if (!room_has(room_of(f), ROOM_REPLIES, s->bytes_max)) plan.records_left = 0;
     call->deadline = f->self->now + KAFKA_REQUEST_TIME;
