@@ -2,10 +2,11 @@
 """usage: shop.py PORT ITEM ORDER     Sell one item, and publish the order in the same commit."""
 import sys
 
-import redis
+from redis.client import Redis  # type: ignore[import]
+from redis.exceptions import WatchError  # type: ignore[import]
 
 
-def sell(client: redis.Redis, item: str, order: str) -> str:
+def sell(client: Redis, item: str, order: str) -> str:
     """A repeated order changes nothing, so the caller may try again after any error."""
     while True:
         with client.pipeline() as transaction:
@@ -20,10 +21,10 @@ def sell(client: redis.Redis, item: str, order: str) -> str:
             transaction.execute_command("Q.TOPIC", "ADD", "sales", item, order)
             try:
                 transaction.execute()
-            except redis.WatchError:
+            except WatchError:
                 continue
             return "sold"
 
 
 if __name__ == "__main__":
-    print(sell(redis.Redis(port=int(sys.argv[1])), sys.argv[2], sys.argv[3]))
+    print(sell(Redis(port=int(sys.argv[1])), sys.argv[2], sys.argv[3]))

@@ -105,24 +105,28 @@ def in_multi(cluster, c):
     cluster.create_topic("b")
     replies = c.pipeline([
         ("MULTI",), ("Q.TOPIC", "ADD", "a", "k", "first", "PARTITION", 1), ("INCR", "n"), ("PING",),
-        ("Q.TOPIC", "ADD", "b", "k", "other"), ("Q.TOPIC", "ADD", "a", "k", "second", "PARTITION", 1),
+        ("Q.TOPIC", "ADD", "b", "k", "other"),
+        ("Q.TOPIC", "ADD", "a", "k", "second", "PARTITION", 1),
         ("MSET", "x", 1, "y", 2), ("EXEC",)])
     equal(replies[-1], [1, 1, "PONG", 0, 1, "OK"])
     equal((values(cluster, "a", 1), values(cluster, "b")), ([b"first", b"second"], [b"other"]))
 
-    equal(c.pipeline([("MULTI",), *[("Q.TOPIC", "ADD", "a", "k", p, "PARTITION", p) for p in (0, 1)],
+    equal(c.pipeline([("MULTI",),
+                      *[("Q.TOPIC", "ADD", "a", "k", p, "PARTITION", p) for p in (0, 1)],
                       ("EXEC",)])[-1], [0, 1])
     equal(c.pipeline([("MULTI",), ("Q.TOPIC", "ADD", "b", "k", "alone"), ("EXEC",)])[-1], [0])
     equal(c.pipeline([("WATCH", "n"), ("INCR", "n"), ("MULTI",),
                       ("Q.TOPIC", "ADD", "b", "k", "changed"), ("EXEC",)])[-1], None)
-    equal(c.pipeline([("MULTI",), ("Q.TOPIC", "ADD", "b", "k", "discarded"), ("DISCARD",)])[-1], "OK")
+    equal(c.pipeline([("MULTI",), ("Q.TOPIC", "ADD", "b", "k", "discarded"),
+                      ("DISCARD",)])[-1], "OK")
     equal((values(cluster, "a"), values(cluster, "b")), ([b"0"], [b"other", b"alone"]))
 
 
 def in_interactive_transaction(cluster, c):
     cluster.create_topic("thought")
     for end in ("ABORT", "COMMIT"):
-        replies = c.pipeline([("Q.TXN", "BEGIN", "MS", 60000), ("Q.TOPIC", "ADD", "thought", "k", end),
+        replies = c.pipeline([("Q.TXN", "BEGIN", "MS", 60000),
+                              ("Q.TOPIC", "ADD", "thought", "k", end),
                               ("EVAL_RO", "return redis.call('GET', KEYS[1])", 1, "balance"),
                               ("INCR", "balance"), ("Q.TXN", end)])
     equal(replies[1:], ["QUEUED", None, "QUEUED", [0, 1]])
@@ -134,7 +138,8 @@ def other_engines(cluster, c):
     cluster.make_keyspace("loose", "consistency=eventual")
     c.must("SELECT", "loose")
     equal(c.must("Q.TOPIC", "ADD", "weak", "k", "alone"), 0)
-    reply = c.pipeline([("MULTI",), ("SET", "k", 1), ("Q.TOPIC", "ADD", "weak", "k", "v"), ("EXEC",)])
+    reply = c.pipeline([("MULTI",), ("SET", "k", 1), ("Q.TOPIC", "ADD", "weak", "k", "v"),
+                        ("EXEC",)])
     refused(reply[-1], "CROSSSLOT", "linearizable")
     equal((c.must("GET", "k"), values(cluster, "weak")), (None, [b"alone"]))
 
@@ -229,15 +234,15 @@ def rights(cluster, _):
         administer(cluster, "user", "set", "shop", "deny=write:topic:orders")
         with cluster.node(1).client() as other:
             other.must("AUTH", "shop", "password")
-            wait_until(lambda: isinstance(other.call("Q.TOPIC", "ADD", "orders", "k", "v"), RespError),
-                       "the rule has arrived")
+            wait_until(lambda: isinstance(other.call("Q.TOPIC", "ADD", "orders", "k", "v"),
+                                          RespError), "the rule has arrived")
         expect("NOPERM" in c.call("EXEC"), "a queued record ignores the new rule")
     expect(b"late" not in values(cluster, "orders"), "the refused record is stored")
 
 
 def redis_py(cluster, node):
-    return redis.Redis("127.0.0.1", node.redis_port, username="admin", password="password", ssl=True,
-                       ssl_ca_certs=cluster.authority.ca, socket_timeout=WATCHDOG)
+    return redis.Redis("127.0.0.1", node.redis_port, username="admin", password="password",
+                       ssl=True, ssl_ca_certs=cluster.authority.ca, socket_timeout=WATCHDOG)
 
 
 def outbox_through_kills(cluster, _):
@@ -301,7 +306,7 @@ CASES = [("records of Q.TOPIC ADD reach kcat, and Q.TOPIC READ reads kcat's", ad
          ("Q.TXN commits records", in_interactive_transaction),
          ("an eventual keyspace takes no part in such a transaction", other_engines),
          ("a command on a whole database is refused beside a record", whole_database),
-         ("a script beside a record tries again when an undeclared key is locked", contended_script),
+         ("a script beside a record tries again if an undeclared key is locked", contended_script),
          ("an unknown script beside a record gets NOSCRIPT, and nothing is done", missing_script),
          ("a pipeline of records waits in its socket while the partition is behind", long_pipeline),
          ("a Q.TXN COMMIT that is refused releases its keys", refused_commit),
