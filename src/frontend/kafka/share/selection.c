@@ -2,6 +2,7 @@
  * aborted or a compacted record), or beyond what has been read. */
 #include "frontend/kafka/share/share_internal.h"
 
+#include "base/mutant.h"
 #include "model/topic/committed.h"
 
 struct selection {
@@ -51,7 +52,7 @@ static bool take(struct selection *s, u64 offset, u64 due_us)
     if (offset >= s->end) s->next_record = u64_min(s->next_record, offset);
     judge_below(s, offset, SHARE_SKIP, 0);
     if (offset != s->range.first) return false;
-    if (due_us > s->now_us) {
+    if (due_us > s->now_us && !MUTANT(queue_delay_ignored)) {
         judge_below(s, offset + 1, SHARE_DEFER, due_us);
         return false;
     }
