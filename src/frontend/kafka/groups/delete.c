@@ -14,9 +14,9 @@ static void on_queues_deleted(struct kafka_call *call, void *context, enum kafka
     struct kafka_deletable_group_result *result = context;
     struct coordinator_request request = {.kind = COORDINATOR_DELETE, .group = result->group_id};
 
-    result->error_code = error ? error
-                               : kafka_group_submit(call, KAFKA_GROUP_WRITE, &request,
-                                                    on_group_deleted, result);
+    result->error_code = (i16)(error ? error
+                                     : kafka_group_submit(call, KAFKA_GROUP_WRITE, &request,
+                                                          on_group_deleted, result));
 }
 
 static void on_group_deleted(struct kafka_call *call, void *context,

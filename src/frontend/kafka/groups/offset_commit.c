@@ -91,7 +91,8 @@ static void add_topic(struct kafka_call *call, const struct kafka_offset_commit_
         struct coordinator_offset offset = {.offset = p->committed_offset,
                                             .leader_epoch = p->committed_leader_epoch,
                                             .metadata = p->committed_metadata};
-        out->error_code = k ? kafka_add_offset(k, p->partition_index, offset, records) : error;
+        out->error_code = (i16)(k ? kafka_add_offset(k, p->partition_index, offset, records)
+                                  : error);
     }
 }
 

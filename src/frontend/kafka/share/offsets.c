@@ -77,7 +77,7 @@ static void on_topics(struct kafka_call *call, void *context, const struct kafka
     const struct core *map = kafka_map(call->frontend);
     struct coordinator_share share;
 
-    group->error_code = map ? a.error : KAFKA_COORDINATOR_LOAD_IN_PROGRESS;
+    group->error_code = (i16)(map ? a.error : KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
     coordinator_share_next(&a.reply.body, &share);
     group->topics.at = kafka_alloc(call, coordinator_set_count(share.topics),
                                    sizeof *group->topics.at);
@@ -109,7 +109,7 @@ static bool describe_group(struct kafka_call *call, u32 index)
     else if (!(out->error_code = kafka_group_reserve(call,
                                                      in->topics.count * sizeof *out->topics.at)))
         out->topics.at = kafka_alloc(call, in->topics.count, sizeof *out->topics.at);
-    for (u32 t = 0; t < in->topics.count && !out->error_code; t++)
+    for (u32 t = 0; in->topics.at && t < in->topics.count && !out->error_code; t++)
         describe_topic(call, out, in->topics.at[t].topic_name, &in->topics.at[t].partitions);
     return true;
 }
@@ -178,10 +178,10 @@ static void list_starts(struct kafka_call *call, const struct kafka_share_topic_
     out->partitions = KAFKA_NEW_ARRAY(&call->arena, altered_share_partition, in->partitions.count);
     for (u32 i = 0; i < in->partitions.count; i++) {
         out->partitions.at[i].partition_index = in->partitions.at[i].partition_index;
-        out->partitions.at[i].error_code = topic.error ? topic.error
-                                           : in->partitions.at[i].start_offset < 0
-                                               ? KAFKA_INVALID_REQUEST
-                                               : KAFKA_NONE;
+        out->partitions.at[i].error_code = (i16)(topic.error ? topic.error
+                                                 : in->partitions.at[i].start_offset < 0
+                                                     ? KAFKA_INVALID_REQUEST
+                                                     : KAFKA_NONE);
     }
     if (topic.error) return;
     struct coordinator_partition key = kafka_partition_key(topic.keyspace, 0);

@@ -46,7 +46,7 @@ static struct kafka_share_fetched_partition fetched(struct kafka_call *call,
     struct kafka_share_fetched_partition out = {
         .partition_index = (i32)get_u32be(p->key.index),
         .error_code = p->error,
-        .acknowledge_error_code = p->has_acks ? p->ack_error : KAFKA_NONE,
+        .acknowledge_error_code = (i16)(p->has_acks ? p->ack_error : KAFKA_NONE),
         .current_leader = leader_hint(call, p, p->error, &response->node_endpoints),
         .records = p->records.len ? buf_str(&p->records) : STR("")};
     struct share_acquired range;

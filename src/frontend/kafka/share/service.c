@@ -76,7 +76,7 @@ static struct queue_walk all_queues(const struct kafka_frontend *f)
 
 static void turn(struct kafka_frontend *f)
 {
-    struct share_summary queue;
+    struct share_summary queue = {0};
 
     if (f->self->now < f->shares->sweep_at) return;
     f->shares->sweep_at = f->self->now + SWEEP_EVERY;
@@ -89,7 +89,7 @@ static nanos deadline(const struct kafka_frontend *f) { return f->shares->sweep_
 
 static void metrics(const struct kafka_frontend *f, struct buf *out)
 {
-    struct share_summary queue;
+    struct share_summary queue = {0};
     u32 series = 0;
 
     metric_head(

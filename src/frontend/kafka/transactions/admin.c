@@ -29,9 +29,9 @@ static void on_described(struct kafka_call *call, void *context, const struct ka
     struct kafka_group_answer a = kafka_group_answer_of(call, out->transactional_id, reply);
     struct transaction t;
 
-    out->error_code = a.reply.status == COORDINATOR_UNKNOWN_PRODUCER
-                          ? KAFKA_TRANSACTIONAL_ID_NOT_FOUND
-                          : a.error;
+    out->error_code = (i16)(a.reply.status == COORDINATOR_UNKNOWN_PRODUCER
+                                ? KAFKA_TRANSACTIONAL_ID_NOT_FOUND
+                                : a.error);
     if (!out->error_code) out->error_code = kafka_group_reserve(call, reply->bytes.len);
     if (out->error_code || !transaction_next(&a.reply.body, &t)) return;
     out->transaction_state = str_of(transaction_state_name(t.state));

@@ -72,7 +72,7 @@ static void add_topic(struct kafka_call *call,
                                             .metadata = p->committed_metadata};
         out->partitions.at[i].partition_index = p->partition_index;
         out->partitions.at[i].error_code =
-            k ? kafka_add_offset(k, p->partition_index, offset, records) : error;
+            (i16)(k ? kafka_add_offset(k, p->partition_index, offset, records) : error);
     }
 }
 
