@@ -392,7 +392,7 @@ class Check:
                       **share_fetch(group, hidden, share_session_epoch=1, topics=[]))
         expect_denied("ShareAcknowledge", 2, share_session_epoch=2,
                       **share_member(group, hidden, acknowledgement_batches=accepted))
-        for left in (OWN_RULES, (f"allow=read:topic:{HIDDEN}",)):
+        for left in ((f"allow=read:topic:{HIDDEN}",), OWN_RULES):
             self.grant(*OWN_RULES, f"allow=read:topic:{HIDDEN}")
             self.ann.call("ShareFetch", 2, **share_fetch(group, hidden))
             self.ann.send("ShareFetch", 2, **share_fetch(group, hidden, share_session_epoch=1,
