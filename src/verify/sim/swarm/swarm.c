@@ -175,9 +175,10 @@ void swarm_on_success(struct client *c)
     bool is_named = c->db >= CORE_KEYSPACE_FIRST;
     const struct core_keyspace *k =
         map ? core_keyspace(map, is_named ? c->db : CORE_KEYSPACE_DEFAULT) : NULL;
+    u32 row = workload_row(c->workload);
 
     if (!k) return;
-    swarm_reach(w, FEATURE_WORKLOADS + workload_row(c->workload));
+    if (workload_at(row)) swarm_reach(w, FEATURE_WORKLOADS + row); /* Kafka's outbox has no row */
     if (is_named) swarm_reach(w, feature_of_keyspace(k));
     if (c->has_user) swarm_reach(w, FEATURE_USERS);
     if (at->node && !has_replica_on(k, node_self(at->node)->config.self))

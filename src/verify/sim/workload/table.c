@@ -50,6 +50,6 @@ bool workload_is_on_request(u32 row) { return rows[row].is_on_request; }
 u32 workload_row(const struct workload *k)
 {
     u32 row = 0;
-    while (rows[row].workload != k) row++;
+    while (row < ARRAY_LEN(rows) && rows[row].workload != k) row++;
     return row;
 }
