@@ -26,7 +26,7 @@ DEFAULTS = {RESET: "latest", ISOLATION: "read_uncommitted", LOCK: "30000", LIMIT
             WINDOW: "2000", DEAD_TOPIC: "", COPIES: "false"}
 BAD = {RESET: ["", "none", "by_duration:", "by_duration:P", "by_duration:PT", "by_duration:P1H",
                "by_duration:1D", "by_duration:PT1S1M", "by_duration:PT-1S"],
-       ISOLATION: ["serializable"], LOCK: [99, 43200001, "soon"], LIMIT: [0, 1001],
+       ISOLATION: ["serializable"], LOCK: [99, 43200001, "soon"], LIMIT: [1, 1001],
        WINDOW: [0, 10001], DEAD_TOPIC: ["a b"], COPIES: ["yes"], "share.unknown": [1]}
 
 

@@ -1,6 +1,9 @@
 /* The settings of a share group. The coordinator stores them as text, and each broker reads them. */
 #include "frontend/kafka/share/share_internal.h"
 
+/* A crash can use up a delivery that no member has seen. Kafka has the same bound. */
+#define DELIVERIES_MIN 2
+
 enum setting {
     OFFSET_RESET,
     ISOLATION,
@@ -24,7 +27,7 @@ static const struct {
     [ISOLATION] = {"share.isolation.level", "read_uncommitted",
                    "read_uncommitted or read_committed", TYPE_STRING},
     [LOCK_MS] = {"share.record.lock.duration.ms", "30000", "100 to 43200000", TYPE_INT},
-    [DELIVERIES] = {"share.delivery.count.limit", "5", "1 to 1000", TYPE_INT},
+    [DELIVERIES] = {"share.delivery.count.limit", "5", "2 to 1000", TYPE_INT},
     [WINDOW] = {"share.partition.max.record.locks", "2000", "1 to 10000", TYPE_INT},
     [DEAD_TOPIC] = {"errors.deadletterqueue.topic.name", "", "the name of a topic", TYPE_STRING},
     [COPIES_DEAD] = {"errors.deadletterqueue.copy.record.enable", "false", "true or false",
@@ -87,7 +90,7 @@ static bool parse(enum setting s, str text, struct share_settings *out)
         return out->policy.flags || str_is_word(text, "read_uncommitted");
     case LOCK_MS: return parse_number(text, 100, 43200000, &out->policy.lock_ms);
     case DELIVERIES:
-        if (!parse_number(text, 1, 1000, &deliveries)) return false;
+        if (!parse_number(text, DELIVERIES_MIN, 1000, &deliveries)) return false;
         out->policy.deliveries_max = (u16)deliveries;
         return true;
     case WINDOW: return parse_number(text, 1, SHARE_WINDOW_MAX, &out->policy.window);

@@ -87,7 +87,7 @@ static void draw_queue(const struct world *w, struct sim_kafka *k)
     prng_init(&p, w->seed, CHANCE_KAFKA_QUEUES);
     k->has_queue = chance_one_in(&p, 2);
     k->history.queue.log = SIM_JOBS_LOG;
-    k->history.queue.deliveries_max = (u32)prng_between(&p, 1, 4);
+    k->history.queue.deliveries_max = (u32)prng_between(&p, 2, 4);
 }
 
 static void add_client(struct world *w, const struct workload *workload, u32 think_ms)
