@@ -217,6 +217,10 @@ void coordinator_time_out_transaction(struct coordinator *c, str id, u64 serial)
 enum coordinator_status coordinator_stage_offsets(struct coordinator_call *call);
 enum coordinator_status coordinator_end_staged(struct coordinator_call *call);
 void coordinator_staged_partitions(struct coordinator *c, str group, struct buf *set);
+/* The transactions stay open, and their markers commit the remaining offsets. */
+void coordinator_staged_delete(struct coordinator *c, str group,
+                               bool (*is_dropped)(const struct coordinator_offset *, const void *),
+                               const void *context);
 void coordinator_discard_staged(struct coordinator *c, str group);
 
 /* ---- admin.c ---- */

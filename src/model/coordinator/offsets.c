@@ -143,6 +143,7 @@ enum coordinator_status coordinator_delete_offsets(struct coordinator_call *call
     if (!call->group) return COORDINATOR_NO_GROUP;
     if (call->group->is.epoch != call->request->epoch) return COORDINATOR_CHANGED;
     coordinator_offsets_delete(call->c, call->group, is_in_set, &call->request->deleted);
+    coordinator_staged_delete(call->c, call->request->group, is_in_set, &call->request->deleted);
     return COORDINATOR_OK;
 }
 
@@ -157,8 +158,11 @@ static bool is_forgotten(const struct coordinator_offset *o, const void *request
 
 enum coordinator_status coordinator_forget_topic(struct coordinator_call *call)
 {
-    for (u32 i = 0; i < call->c->group_count; i++)
-        coordinator_offsets_delete(call->c, call->c->groups[i], is_forgotten, call->request);
+    for (u32 i = 0; i < call->c->group_count; i++) {
+        struct group *g = call->c->groups[i];
+        coordinator_offsets_delete(call->c, g, is_forgotten, call->request);
+        coordinator_staged_delete(call->c, g->is.id, is_forgotten, call->request);
+    }
     return COORDINATOR_OK;
 }
 

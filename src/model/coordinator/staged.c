@@ -108,6 +108,25 @@ void coordinator_staged_partitions(struct coordinator *c, str group, struct buf 
     coordinator_set_sort(set);
 }
 
+void coordinator_staged_delete(struct coordinator *c, str group,
+                               bool (*is_dropped)(const struct coordinator_offset *, const void *),
+                               const void *context)
+{
+    struct staged_offsets s;
+    struct coordinator_offset o;
+    struct buf kept = {0};
+
+    for (u32 at = 0; coordinator_staged_next(c, group, &at, &s);) {
+        buf_clear(&kept);
+        for (struct reader r = reader_of(s.offsets); coordinator_offset_next(&r, &o);)
+            if (!is_dropped(&o, context)) coordinator_offset_append(&o, &kept);
+        if (kept.len == s.offsets.len) continue;
+        s.offsets = buf_str(&kept);
+        coordinator_staged_put(c, &s);
+    }
+    buf_done(&kept);
+}
+
 void coordinator_discard_staged(struct coordinator *c, str group)
 {
     struct staged_offsets s;

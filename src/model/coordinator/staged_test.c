@@ -95,6 +95,31 @@ TEST(staged, offsets_go_with_their_group)
     fixture_free(f);
 }
 
+TEST(staged, offsets_go_with_their_partition_or_topic)
+{
+    struct fixture *f = fixture_new();
+    struct coordinator_partition second = coordinator_partition_of((u8[16]){1}, 2);
+    struct coordinator_request deletion = request_of(OUTSIDER, COORDINATOR_DELETE_OFFSETS);
+
+    stage(f, IN_SERIAL(1), 5);
+    stage_as(f, OUTSIDER, IN_SERIAL(1), 2, 9);
+    deletion.epoch = fixture_group(f)->is.epoch;
+    deletion.deleted = str_from(&second, sizeof second);
+    CHECK_EQ(fixture_write(f, deletion), COORDINATOR_OK);
+    fixture_fail_over(f);
+    CHECK_EQ(unstable(f), BIT(0));
+    end_staged(f, IN_SERIAL(1), true);
+    CHECK(committed(f) == 5 && fixture_group(f)->offset_count == 1);
+
+    stage(f, IN_SERIAL(2), 6);
+    fixture_write(
+        f, (struct coordinator_request){COORDINATOR_FORGET_TOPIC, .forget = {{1}, UINT64_MAX}});
+    CHECK_EQ(unstable(f), 0);
+    end_staged(f, IN_SERIAL(2), true);
+    CHECK_EQ(committed(f), -1);
+    fixture_free(f);
+}
+
 TEST(staged, rows_expire_only_after_their_marker)
 {
     struct fixture *f = fixture_new();
@@ -118,4 +143,5 @@ TEST_MAIN(RUN(staged, offsets_are_unstable_until_their_marker),
           RUN(staged, offsets_do_not_replace_a_later_commit),
           RUN(staged, offsets_are_fenced_only_if_they_name_a_member),
           RUN(staged, offsets_go_with_their_group),
+          RUN(staged, offsets_go_with_their_partition_or_topic),
           RUN(staged, rows_expire_only_after_their_marker))
