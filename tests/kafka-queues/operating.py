@@ -17,6 +17,7 @@ from lib.kafka_share import (
     settings_of,
     try_configure,
 )
+from lib.kafka_txn import answered
 from lib.kafka_wire import Error
 from lib.report import expect, wait_until
 from lib.topics import equal
@@ -50,6 +51,12 @@ def settings(cluster):
     cluster.call("AlterConfigs", 2, resources=[{"resource_type": GROUP, "resource_name": "set",
                                                 "configs": [{"name": LOCK, "value": "100"}]}])
     equal(settings_of(cluster, "set"), DEFAULTS | {LOCK: "100"}, "AlterConfigs replaces all")
+
+    def listed():
+        reply = answered(lambda: cluster.call("ListConfigResources", 1, resource_types=[GROUP]))
+        return [resource.resource_name for resource in reply.config_resources].count("set")
+
+    equal((listed(), error_of({LOCK: None}), listed()), (1, Error.NONE, 0))
 
 
 def open_session_follows(cluster):

@@ -31,11 +31,11 @@ def tools(cluster):
     entity = ("--entity-type", "groups", "--entity-name", q.group)
     cluster.tool("ConfigCommand", *entity, "--alter", "--add-config", f"{LIMIT}=7")
     equal(settings_of(cluster, q.group)[LIMIT], "7")
+    shows(f"{LIMIT}=7", "ConfigCommand", *entity, "--describe")
     group = ("--group", q.group)
     equal(cluster.tool("ConsoleShareConsumer", *group, "--topic", q.topic,
                        "--max-messages", 5).split(), list("01234"))
     q.wait_for(5, 0)
-    shows(f"{LIMIT}=7", "ConfigCommand", *entity, "--describe")
     shows(rf"^{q.group}\s+Empty", "ShareGroupCommand", "--list", "--state")
     cluster.tool("ShareGroupCommand", *group, "--reset-offsets", "--topic", q.topic,
                  "--to-earliest", "--execute")

@@ -1,8 +1,6 @@
 /* Describing, listing and deleting groups. */
 #include "model/coordinator/coordinator_internal.h"
 
-#define PAGE_BYTES (256 * KIB) /* a list takes no further group beyond this */
-
 static struct coordinator_group described(const struct group *g)
 {
     struct coordinator_group is = g->is;
@@ -29,7 +27,7 @@ enum coordinator_status coordinator_list(struct coordinator_call *call)
     u32 at = coordinator_group_place(c, call->request->group);
     struct buf offsets = {0};
 
-    for (; at < c->group_count && call->body.len < PAGE_BYTES; at++) {
+    for (; at < c->group_count && call->body.len < COORDINATOR_PAGE_BYTES; at++) {
         const struct group *g = c->groups[at];
         buf_clear(&offsets);
         for (u32 i = 0; call->request->with_offsets && i < g->offset_count; i++) {

@@ -35,6 +35,8 @@ struct group {
     struct list occupied;
 };
 
+#define COORDINATOR_PAGE_BYTES (256 * KIB) /* a list takes no further item beyond this */
+
 struct transaction_row { /* a transaction, or staged offsets */
     str key, value;
     struct list unfinished;
@@ -193,12 +195,16 @@ void coordinator_staged_put(struct coordinator *c, const struct staged_offsets *
 
 /* An empty record if there is none. A put of an empty one deletes the row. */
 struct coordinator_share coordinator_share_find(struct coordinator *c, str group);
+/* The records from this group on. *at is 0 at first. */
+bool coordinator_share_from(struct coordinator *c, str group, u32 *at,
+                            struct coordinator_share *out);
 void coordinator_share_put(struct coordinator *c, const struct coordinator_share *s);
 
 /* ---- share.c ---- */
 
 enum coordinator_status coordinator_share_heartbeat(struct coordinator_call *call);
 enum coordinator_status coordinator_share_config(struct coordinator_call *call);
+enum coordinator_status coordinator_share_list(struct coordinator_call *call);
 enum coordinator_status coordinator_share_change(struct coordinator_call *call);
 
 /* ---- transactions.c ---- */

@@ -40,6 +40,7 @@ static const struct handler {
     [COORDINATOR_SHARE_HEARTBEAT] = {coordinator_share_heartbeat, READS | WRITES},
     [COORDINATOR_SHARE_CONFIG] = {coordinator_share_config, READS},
     [COORDINATOR_SHARE_CHANGE] = {coordinator_share_change, WRITES},
+    [COORDINATOR_SHARE_LIST] = {coordinator_share_list, READS},
     [COORDINATOR_END_STAGED] = {coordinator_end_staged, WRITES},
     [COORDINATOR_RESTORE_STAGED] = {coordinator_stage_offsets, WRITES},
 };

@@ -61,6 +61,7 @@ enum coordinator_kind {
     COORDINATOR_SHARE_HEARTBEAT = 26, /* a read first, or a write; the member's topics */
     COORDINATOR_SHARE_CONFIG = 27,    /* read; a coordinator_share */
     COORDINATOR_SHARE_CHANGE = 28,    /* write; the same */
+    COORDINATOR_SHARE_LIST = 29, /* read; the groups with settings from `group` on, as a list */
     COORDINATOR_KINDS
 };
 

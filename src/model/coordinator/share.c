@@ -84,6 +84,21 @@ enum coordinator_status coordinator_share_config(struct coordinator_call *call)
     return COORDINATOR_OK;
 }
 
+enum coordinator_status coordinator_share_list(struct coordinator_call *call)
+{
+    struct coordinator_share share;
+
+    for (u32 at = 0; coordinator_share_from(call->c, call->request->group, &at, &share);) {
+        if (call->body.len >= COORDINATOR_PAGE_BYTES) {
+            call->flags |= COORDINATOR_HAS_MORE;
+            buf_append_str(&call->member, share.group);
+            break;
+        }
+        if (share.settings.len) coordinator_list_append(share.group, &call->body);
+    }
+    return COORDINATOR_OK;
+}
+
 /* An empty value removes a setting. */
 static void merge_settings(str old, str changes, struct buf *out)
 {

@@ -217,6 +217,15 @@ struct coordinator_share coordinator_share_find(struct coordinator *c, str group
     return share;
 }
 
+bool coordinator_share_from(struct coordinator *c, str group, u32 *at,
+                            struct coordinator_share *out)
+{
+    if (!*at) *at = place_of(c, share_key(c, group));
+    if (*at == c->row_count || c->rows[*at]->key.at[0] != COORDINATOR_ROW_SHARE) return false;
+    struct reader r = reader_of(c->rows[(*at)++]->value);
+    return coordinator_share_next(&r, out);
+}
+
 void coordinator_share_put(struct coordinator *c, const struct coordinator_share *s)
 {
     struct transaction_row *row = find(c, share_key(c, s->group));

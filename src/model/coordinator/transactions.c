@@ -7,7 +7,6 @@
 #include <inttypes.h>
 
 #define NO_PRODUCER ((struct transaction_producer){-1, -1})
-#define PAGE_BYTES  (256 * KIB) /* a list takes no further transaction beyond this */
 
 static bool is_same(struct transaction_producer a, struct transaction_producer b)
 {
@@ -223,7 +222,7 @@ enum coordinator_status coordinator_list_transactions(struct coordinator_call *c
     u32 at = coordinator_transaction_place(c, call->request->group);
 
     if (!wants_all && list_is_empty(&c->unfinished)) return COORDINATOR_OK;
-    for (; at < c->row_count && call->body.len < PAGE_BYTES; at++)
+    for (; at < c->row_count && call->body.len < COORDINATOR_PAGE_BYTES; at++)
         if (wants_all || !list_is_empty(&c->rows[at]->unfinished))
             buf_append_str(&call->body, c->rows[at]->value);
     if (at == c->row_count) return COORDINATOR_OK;

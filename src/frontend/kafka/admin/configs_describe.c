@@ -1,4 +1,5 @@
-/* DescribeConfigs and ListConfigResources, from this node's cluster map. */
+/* DescribeConfigs and ListConfigResources. All but the settings of groups come from this node's
+ * cluster map. */
 #include "frontend/kafka/admin/admin_internal.h"
 #include "frontend/kafka/brokers.h"
 #include "frontend/kafka/listed.h"
@@ -192,24 +193,59 @@ static bool take_types(const struct kafka_call *call, u32 *types)
     return true;
 }
 
-static struct kafka_config_resource_array list_resources(struct kafka_call *call, u32 types)
+/* The array doubles whenever its count is a power of two. */
+static void add_resource(struct kafka_call *call, str name, i8 type)
+{
+    struct kafka_list_config_resources_response *response = call->response;
+    struct kafka_config_resource_array *all = &response->config_resources;
+
+    if (!(all->count & (all->count - 1))) {
+        void *larger = kafka_alloc(call, 2 * all->count + 1, sizeof *all->at);
+        mem_copy(larger, all->at, all->count * sizeof *all->at);
+        all->at = larger;
+    }
+    all->at[all->count++] = (struct kafka_config_resource){kafka_copy_str(&call->arena, name),
+                                                           type};
+}
+
+static void read_groups(struct kafka_call *call, u64 *part, str from);
+
+static void on_groups(struct kafka_call *call, void *context, const struct kafka_reply *reply)
+{
+    struct kafka_list_config_resources_response *response = call->response;
+    struct kafka_group_answer a = kafka_group_answer_of(call, STR(""), reply);
+
+    if (a.error) response->error_code = KAFKA_COORDINATOR_NOT_AVAILABLE;
+    for (str group; coordinator_list_next(&a.reply.body, &group);)
+        add_resource(call, group, KAFKA_CONFIG_GROUP);
+    if (a.reply.flags & COORDINATOR_HAS_MORE) read_groups(call, context, a.reply.member);
+}
+
+static void read_groups(struct kafka_call *call, u64 *part, str from)
+{
+    struct buf *body = kafka_body(call);
+
+    coordinator_request_encode(&(struct coordinator_request){COORDINATOR_SHARE_LIST, .group = from},
+                               body);
+    kafka_read(call, *part, KAFKA_LEASE_READ, buf_str(body), on_groups, part);
+}
+
+static void list_resources(struct kafka_call *call, u32 types)
 {
     const struct core *map = kafka_map(call->frontend);
-    const struct core_keyspace *topic;
+    const struct core_keyspace *topic, *coordinator = core_coordinator(map);
     struct kafka_broker *brokers;
-    u32 broker_count = kafka_living_brokers(call, &brokers), keyspace_count, at = 0;
+    u32 broker_count = kafka_living_brokers(call, &brokers), at = 0;
 
-    core_keyspaces(map, &keyspace_count);
-    struct kafka_config_resource_array all = KAFKA_NEW_ARRAY(&call->arena, config_resource,
-                                                             broker_count + keyspace_count);
-    all.count = 0;
     for (u32 i = 0; types & KAFKA_CONFIG_BROKER && i < broker_count; i++)
-        all.at[all.count++] = (struct kafka_config_resource){
-            kafka_printf(&call->arena, "%d", brokers[i].id), KAFKA_CONFIG_BROKER};
+        add_resource(call, kafka_printf(&call->arena, "%d", brokers[i].id), KAFKA_CONFIG_BROKER);
     while (types & KAFKA_CONFIG_TOPIC && (topic = kafka_listed_next(map, &at)))
-        all.at[all.count++] = (struct kafka_config_resource){kafka_listed_name(topic),
-                                                             KAFKA_CONFIG_TOPIC};
-    return all;
+        add_resource(call, kafka_listed_name(topic), KAFKA_CONFIG_TOPIC);
+    for (u32 i = 0; types & KAFKA_CONFIG_GROUP && coordinator && i < coordinator->part_count; i++) {
+        u64 *part = kafka_alloc(call, 1, sizeof *part);
+        *part = coordinator->parts[i]->id;
+        read_groups(call, part, STR(""));
+    }
 }
 
 void kafka_handle_list_config_resources(struct kafka_call *call)
@@ -222,6 +258,6 @@ void kafka_handle_list_config_resources(struct kafka_call *call)
     else if (!take_types(call, &types))
         response->error_code = KAFKA_UNSUPPORTED_VERSION;
     else
-        response->config_resources = list_resources(call, types);
-    kafka_respond(call);
+        list_resources(call, types);
+    kafka_then(call, kafka_respond);
 }
