@@ -21,6 +21,10 @@ struct writer { /* call->state */
     struct share_dead_letters letters; /* that the queue has logged */
     struct buf batch;
     u32 batches;
+
+    /* The record that a letter copies, and the memory that it borrows from. */
+    struct kafka_record original;
+    struct buf fetched, scratch;
 };
 
 /* The sweep begins again. */
@@ -106,9 +110,9 @@ static void on_produced(struct kafka_call *call, void *context, const struct kaf
 }
 
 /* A copy that is too large for the topic is left out, or it would stop the queue. */
-static void produce(struct kafka_call *call, struct kafka_record original)
+static void produce(struct kafka_call *call, void *context)
 {
-    struct writer *w = call->state;
+    struct writer *w = context;
     const struct core *map = kafka_map(call->frontend);
     const struct core_part *source = map ? core_part(map, w->part) : NULL;
     struct coordinator_partition key = coordinator_partition_of(w->letters.topic,
@@ -121,7 +125,7 @@ static void produce(struct kafka_call *call, struct kafka_record original)
         take_step(call, SHARE_DEAD_REFUSED);
     } else {
         const struct core_keyspace *topic = core_keyspace(map, target->keyspace);
-        make_batch(call, source, original);
+        make_batch(call, source, w->original);
         if (w->batch.len > (size_t)core_topic_setting(map, topic, CORE_TOPIC_MAX_MESSAGE_BYTES))
             make_batch(call, source, (struct kafka_record){0});
         struct topic_produce write = {
@@ -134,29 +138,37 @@ static void produce(struct kafka_call *call, struct kafka_record original)
     }
 }
 
-/* A record that has been deleted meanwhile still gets its letter, without a copy. */
-static void on_original(struct kafka_call *call, void *context, const struct kafka_reply *reply)
+/* Runs on a worker, because the batch may be compressed. A record that has been deleted meanwhile is
+ * not found, and gets its letter without a copy. */
+static void find_original(void *context)
 {
-    const struct writer *w = context;
-    struct kafka_record record, found = {0};
+    struct writer *w = context;
+    struct kafka_record record;
     struct kafka_records records;
     struct kafka_batch batch;
     struct topic_reply said;
-    struct buf scratch = {0};
+
+    if (topic_reply_decode(buf_str(&w->fetched), &said) || said.status) return;
+    struct topic_committed visible = topic_committed_of(&said.fetched);
+    if (topic_committed_next(&visible, &batch) &&
+        !kafka_records_open(&batch, KAFKA_RECORDS_BYTES_MAX, &w->scratch, &records))
+        while (kafka_records_next(&records, &record))
+            if ((u64)record.offset == w->letters.first) w->original = record;
+    topic_committed_done(&visible);
+}
+
+static void on_fetched(struct kafka_call *call, void *context, const struct kafka_reply *reply)
+{
+    struct writer *w = context;
+    struct topic_reply said;
 
     if (kafka_decode_topic_reply(reply, &said) && said.status != TOPIC_BEFORE_START) {
         give_up(call, NULL);
         return;
     }
-    struct topic_committed visible = topic_committed_of(said.status ? &(struct topic_fetched){0}
-                                                                    : &said.fetched);
-    if (topic_committed_next(&visible, &batch) &&
-        !kafka_records_open(&batch, KAFKA_RECORDS_BYTES_MAX, &scratch, &records))
-        while (kafka_records_next(&records, &record))
-            if ((u64)record.offset == w->letters.first) found = record;
-    produce(call, found);
-    topic_committed_done(&visible);
-    buf_done(&scratch);
+    buf_clear(&w->fetched);
+    buf_append_str(&w->fetched, reply->bytes);
+    kafka_run_job(call, find_original, produce, w);
 }
 
 /* ---- The queue's side ---- */
@@ -168,15 +180,16 @@ static void on_logged(struct kafka_call *call, void *context, const struct kafka
     enum kafka_error error = kafka_decode_topic_reply(reply, &said);
 
     share_dead_letters_read(&said.share, &w->letters);
+    w->original = (struct kafka_record){0};
     struct topic_request fetch = {TOPIC_FETCH,
                                   .fetch = {w->letters.first, .flags = TOPIC_AT_LEAST_ONE}};
     if (w->settings.policy.flags & SHARE_READ_COMMITTED) fetch.fetch.flags |= TOPIC_READ_COMMITTED;
     if (error || !w->letters.count || ++w->batches > BATCHES_MAX)
         give_up(call, NULL);
     else if (w->settings.copies_dead && w->letters.count == 1)
-        kafka_read(call, w->part, KAFKA_LEASE_READ, kafka_topic_body(call, &fetch), on_original, w);
+        kafka_read(call, w->part, KAFKA_LEASE_READ, kafka_topic_body(call, &fetch), on_fetched, w);
     else
-        produce(call, (struct kafka_record){0});
+        produce(call, w);
 }
 
 /* Each step offers a new producer id, so no id is ever used with two sequences that begin at 0. */
@@ -237,6 +250,8 @@ static void release(struct kafka_call *call)
 
     list_remove(&w->link);
     buf_done(&w->batch);
+    buf_done(&w->fetched);
+    buf_done(&w->scratch);
 }
 
 void share_write_dead_letters(struct kafka_frontend *f, u64 part, str group)
