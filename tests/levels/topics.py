@@ -64,6 +64,10 @@ def check_refused(cluster: Cluster, node: Node) -> None:
                        ("/v1/kafka/settings", {"num.partitions": 2})):
         status, body = post(node, path, form)
         expect(status == 409 and "quorate version raise" in body, f"{path}: {status} {body}")
+    with node.client() as client:
+        for words in ("ADD", "events", "k", "v"), ("READ", "events", 0, 0):
+            reply = client.call("Q.TOPIC", *words)
+            expect("needs level 3" in reply, f"{words}: {reply}")
     with connect(node) as c:
         made = c.call("CreateTopics", 7, topics=[TOPIC]).topics[0]
         expect(made.error_code == Error.UNSUPPORTED_VERSION and "level 3" in made.error_message,
