@@ -15,15 +15,21 @@ void redis_memory_recount(struct client *c)
     admission_count_replies(&c->admission, held_bytes(c));
 }
 
-void redis_refuse_shed(struct client *c, size_t request_bytes)
+void redis_put_shed(struct client *c, struct resp_writer *w)
 {
     struct admission_refusal why = admission_shed_refusal(&c->admission);
-    struct resp_writer w = redis_reply_begin(c);
 
-    resp_errorf(&w,
+    resp_errorf(w,
                 "OVERLOADED retry=%u limit=%s this keyspace receives more requests than it can "
                 "serve; nothing was done",
                 why.retry_ms, limit_rows[why.limit].name);
+}
+
+void redis_refuse_shed(struct client *c, size_t request_bytes)
+{
+    struct resp_writer w = redis_reply_begin(c);
+
+    redis_put_shed(c, &w);
     redis_reply_end(c, &w, request_bytes);
 }
 

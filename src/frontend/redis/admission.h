@@ -4,6 +4,7 @@
 #include "server/admission/admission.h"
 
 struct client;
+struct resp_writer;
 
 extern const struct admission_ops redis_admission_ops;
 
@@ -11,3 +12,4 @@ extern const struct admission_ops redis_admission_ops;
 void redis_memory_recount(struct client *c);
 /* Answers the current request, which is shed, with -OVERLOADED. */
 void redis_refuse_shed(struct client *c, size_t request_bytes);
+void redis_put_shed(struct client *c, struct resp_writer *w); /* only writes that error */

@@ -2,6 +2,7 @@
  * it, and the partition takes part in two-phase commit. */
 #include "frontend/redis/commands/topic.h"
 
+#include "frontend/redis/admission.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/rights.h"
 #include "model/topic/participant.h"
@@ -56,6 +57,10 @@ struct slot *redis_topic_ask(struct call *call, const struct core_part *p, const
 {
     struct partition *h = parts_way(node_parts(call->door->node), p->id);
 
+    if (admission_is_shed(&call->client->admission)) {
+        redis_put_shed(call->client, &call->w);
+        return NULL;
+    }
     if (!h || !h->gateway) {
         resp_error(&call->w, redis_absent_text);
         return NULL;
