@@ -225,6 +225,9 @@ def rights(cluster, _):
         wait_until(lambda: c.call("AUTH", "wide", "password") == "OK", "the user is known")
         equal(c.must("Q.TOPIC", "READ", "orders", 0, 0), [0, []])
         refused(c.call("Q.TOPIC", "READ", "secrets", 0, 0), "NOPERM", "secrets")
+        c.must("AUTH", "admin", "password")
+        equal(c.must("ACL", "LOG", 1)[0][2:10], [b"reason", b"topic", b"context", b"toplevel",
+                                                 b"object", b"secrets", b"username", b"wide"])
         c.must("AUTH", "shop", "password")
         equal(c.must("Q.TOPIC", "ADD", "orders", "k", "v"), 0)
         refused(c.call("Q.TOPIC", "READ", "orders", 0, 0), "NOPERM", "orders")

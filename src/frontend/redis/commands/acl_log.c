@@ -83,6 +83,12 @@ void acl_log_add(const struct call *call, const struct auth_request *r,
         principal_name(&c->principal));
 }
 
+void acl_log_add_topic(struct client *c, str topic)
+{
+    add(c, "topic", redis_transaction_is_open(c) ? "multi" : "toplevel", topic,
+        principal_name(&c->principal));
+}
+
 void acl_log_add_login(struct client *c, const char *command, str name)
 {
     add(c, "auth", redis_transaction_is_open(c) ? "multi" : "toplevel", str_of(command), name);

@@ -18,5 +18,6 @@ void acl_log_reset(struct acl_log *l);
 void acl_log_limit(struct acl_log *l, u32 max);
 void acl_log_add(const struct call *call, const struct auth_request *r,
                  const struct auth_verdict *v);
+void acl_log_add_topic(struct client *c, str topic);
 /* A login that failed: AUTH or HELLO, with this name. */
 void acl_log_add_login(struct client *c, const char *command, str name);

@@ -3,6 +3,7 @@
 #include "frontend/redis/commands/topic.h"
 
 #include "frontend/redis/admission.h"
+#include "frontend/redis/commands/acl_log.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/rights.h"
 #include "model/topic/participant.h"
@@ -27,6 +28,7 @@ const struct core_keyspace *redis_topic_find(struct client *c, enum kafka_operat
     }
     if (map && !access_is_open(a) && !access_binding_allows(a, redis_principal(c), &q, &v)) {
         access_binding_refused(a, &c->principal, &q, &v);
+        acl_log_add_topic(c, name);
         resp_errorf(w, "NOPERM this user has no permissions to %s topic '%.*s'",
                     auth_operation_name(op), STR_ARG(name));
         return NULL;
