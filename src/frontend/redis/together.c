@@ -153,9 +153,8 @@ static void put_reply(const struct together *g, const struct txn_result *r, u8 p
         break;
     case TXN_SPREAD:
         if (g->has_records) {
-            resp_error(&w,
-                       "CROSSSLOT in a transaction with records, the keys of each command must lie "
-                       "in one partition; nothing was done");
+            resp_error(&w, "CROSSSLOT in a transaction with records, each command must name all "
+                           "its keys, and these must lie in one partition; nothing was done");
             break;
         }
         resp_error(&w, "CROSSSLOT Q.LOCK and Q.SCAN cannot run in a transaction that also has keys "
