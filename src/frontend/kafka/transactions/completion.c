@@ -1,6 +1,7 @@
 /* The second phase of a transaction: a marker for each partition and group, and then the entry that
  * completes it. Each of these may be repeated, so any node may do the work, and several at once. */
 #include "base/mutant.h"
+#include "frontend/kafka/records/records_internal.h"
 #include "frontend/kafka/transactions/transactions_internal.h"
 #include "model/topic/reply.h"
 
@@ -48,9 +49,9 @@ static void mark_partition(struct completion *c, const struct core *map, u32 ind
         c->is_marked[index] = core_cluster(map)->epoch >= c->t.map_epoch;
         return;
     }
-    struct buf *body = kafka_body(c->call);
-    topic_request_encode(&(struct topic_request){TOPIC_MARKER, .marker = marker}, body);
-    kafka_write(c->call, p->id, buf_str(body), on_topic_marked, &c->is_marked[index]);
+    kafka_write(c->call, p->id,
+                kafka_topic_body(c->call, &(struct topic_request){TOPIC_MARKER, .marker = marker}),
+                on_topic_marked, &c->is_marked[index]);
 }
 
 static void mark_group(struct completion *c, str group, u32 index)
@@ -73,12 +74,17 @@ static void on_completed(struct kafka_call *call, void *context, const struct ka
     if (!reply->error) ++*(c->t.state == TRANSACTION_COMMITTING ? &all->committed : &all->aborted);
 }
 
-static void end(struct kafka_call *call)
+static void release(struct kafka_call *call)
 {
     struct completion *c = call->state;
 
     list_remove(&c->link);
     kafka_raise(call->frontend, &c->signal);
+}
+
+static void end(struct kafka_call *call)
+{
+    release(call);
     kafka_finish(call);
 }
 
@@ -117,14 +123,6 @@ static void write_markers(struct kafka_call *call)
     for (str group; map && coordinator_list_next(&groups, &group); index++)
         if (!c->is_marked[index]) mark_group(c, group, index);
     kafka_then(call, after_markers);
-}
-
-static void release(struct kafka_call *call)
-{
-    struct completion *c = call->state;
-
-    list_remove(&c->link);
-    kafka_raise(call->frontend, &c->signal);
 }
 
 struct kafka_signal *kafka_txn_complete(struct kafka_frontend *f, u64 part,
