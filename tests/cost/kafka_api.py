@@ -1,10 +1,13 @@
-"""A produce, a fetch and a lookup by time take as many steps in a long partition as in a short one.
+"""Requests about topics take as many steps in a long partition as in a short one: those of
+producers, consumers, share groups and transactions, and Q.TOPIC.
 
 Here a step is also a read of a segment file, a run of batches from its cache, or 64 KiB read."""
 from collections.abc import Callable
 
 from lib import kafka_wire
 from lib.kafka import KafkaCluster, now_ms
+from lib.kafka_share import ACCEPT, Member, Queue
+from lib.kafka_txn import Producer
 from lib.report import expect
 
 TOPIC, VALUE = "measured", "x" * 1000
@@ -25,7 +28,10 @@ def grow(cluster: KafkaCluster, first: int, end: int, began_ms: int) -> None:
             expect(not any(reply.error_code for reply in replies), replies[-1])
 
 
-def requests(cluster: KafkaCluster, size: int, began_ms: int) -> dict[str, Callable[[], object]]:
+def requests(queue: Queue, size: int, began_ms: int) -> dict[str, Callable[[], object]]:
+    cluster = queue.cluster
+    producer = Producer(cluster, "measured")
+
     def fetch(offset: int) -> None:
         wanted = {"partition": 0, "fetch_offset": offset, "partition_max_bytes": 2000}
         reply = cluster.call("Fetch", 12, topics=[{"topic": TOPIC, "partitions": [wanted]}])
@@ -35,12 +41,32 @@ def requests(cluster: KafkaCluster, size: int, began_ms: int) -> dict[str, Calla
     def find(at: int) -> None:
         expect(cluster.offset_at(TOPIC, 0, began_ms + at) >= at, f"the offset of time {at}")
 
+    def work() -> None:
+        with Member(queue) as member:
+            member.acknowledge({member.take(1)[0][0]: ACCEPT})
+
+    def transact(end: Callable[[], object]) -> None:
+        producer.write(TOPIC, [VALUE])
+        end()
+
+    def redis(*commands: tuple[object, ...]) -> None:
+        with cluster.node(1).client() as c:
+            reply = c.pipeline(commands)[-1]
+        expect(isinstance(reply, int | list), reply)
+
+    add = ("Q.TOPIC", "ADD", TOPIC, "key", VALUE)
     return {
         "a Produce": lambda: cluster.produce(TOPIC, 0, kafka_wire.batch([VALUE], began_ms)),
         "a Fetch at the start": lambda: fetch(0),
         "a Fetch in the middle": lambda: fetch(size // 2),
         "a Fetch at the end": lambda: fetch(size - 1),
         "a lookup by time": lambda: find(size - 100),
+        "a ShareFetch and its acknowledgement": work,
+        "a committed transaction": lambda: transact(producer.commit),
+        "an aborted transaction": lambda: transact(producer.abort),
+        "Q.TOPIC ADD": lambda: redis(add),
+        "Q.TOPIC ADD with a key": lambda: redis(("MULTI",), ("SET", "key", 1), add, ("EXEC",)),
+        "Q.TOPIC READ": lambda: redis(("Q.TOPIC", "READ", TOPIC, 0, size // 2, "COUNT", 1)),
     }
 
 
@@ -56,12 +82,12 @@ def check(cluster: KafkaCluster, store_steps: Callable[[], float], sizes: tuple[
         request()
         return steps() - before + REQUEST_STEPS
 
-    cluster.create_topic(TOPIC)
-    began_ms, found = now_ms() - 10**6, []
+    queue = Queue(cluster, TOPIC)
+    began_ms, found = now_ms() + 3 * 10**6, []  # after the records that take the present time
     for first, size in zip((0, sizes[0]), sizes, strict=True):
         grow(cluster, first, size, began_ms)
         found.append({name: min(measure(request) for _ in range(ATTEMPTS))
-                      for name, request in requests(cluster, size, began_ms).items()})
+                      for name, request in requests(queue, size, began_ms).items()})
     small, large = found
     lines = {name: f"{name}: {small[name]:.0f} steps at {sizes[0]}, {large[name]:.0f} at {sizes[1]}"
              for name in small}

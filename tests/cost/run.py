@@ -201,7 +201,7 @@ def check(suite: Suite, keyspace: Keyspace, table: dict[str, Command],
 PROTOCOLS = {
     "etcd": ("etcd: point requests, pages and recent watches stay constant", EtcdApiCluster,
              etcd_api.check),
-    "kafka": ("Kafka: produce, fetch and lookups by time stay constant", KafkaCluster,
+    "kafka": ("Kafka: records, queues, transactions and lookups stay constant", KafkaCluster,
               kafka_api.check),
 }
 
