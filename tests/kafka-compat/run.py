@@ -10,6 +10,7 @@ import tempfile
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import clients
 import differential
+import differential_share
 import differential_txn
 import franz
 import group_tool
@@ -57,6 +58,9 @@ def body(suite):
     if is_wanted(claim := "random steps of transactions have the same outcomes as on Kafka"):
         with suite.case(claim):
             differential_txn.check(suite.dir)
+    if is_wanted(claim := "random steps of a share group have the same outcomes as on Kafka"):
+        with suite.case(claim):
+            differential_share.check(suite.dir)
     for claim, case, arguments in cases:
         if is_wanted(claim):
             with suite.case(claim), started(suite) as cluster:
