@@ -223,6 +223,20 @@ TEST(timeout, aborts_and_lets_the_producer_recover)
     }
 }
 
+TEST(timeout, is_not_reported_as_a_commit_after_the_next_transaction)
+{
+    struct fixture *f = fixture_new();
+    struct producer p = begun(f, false), late = p;
+
+    fixture_pass(f, TRANSACTION_MS + 1);
+    complete(f, p.serial);
+    CHECK_EQ(init_producer(f, &p), COORDINATOR_OK);
+    CHECK_EQ(enlist(f, &p, 0), COORDINATOR_OK);
+    finish(f, &p, true);
+    CHECK_REFUSED(f, end_transaction(f, &late, true), COORDINATOR_PRODUCER_FENCED);
+    fixture_free(f);
+}
+
 TEST(timeout, that_is_logged_late_ends_no_other_transaction)
 {
     struct fixture *f = fixture_new();
@@ -352,6 +366,7 @@ TEST_MAIN(RUN(init, aborts_the_transaction_of_the_old_instance_and_fences_it),
           RUN(end, with_new_epochs_aborts_a_transaction_that_has_not_begun),
           RUN(end, ignores_the_completion_of_another_serial),
           RUN(timeout, aborts_and_lets_the_producer_recover),
+          RUN(timeout, is_not_reported_as_a_commit_after_the_next_transaction),
           RUN(timeout, that_is_logged_late_ends_no_other_transaction),
           RUN(last_epoch, ends_with_a_new_id_and_markers_for_the_old_one),
           RUN(last_epoch, is_fenced_by_a_timeout_or_a_successor),

@@ -21,6 +21,7 @@ struct world {
     u64 next;
     struct share_dead_letters pending;
     u64 producers;
+    struct buf row; /* as the checkpoints have left it */
 };
 
 static u64 below(struct world *w, u64 end) { return prng_below(&w->rng, end); }
@@ -202,6 +203,25 @@ static void restore_row(void *queues, str key, str value)
     CHECK_OK(topic_queues_restore(queues, key, value, false));
 }
 
+static void store_row(void *row, str key, str value)
+{
+    (void)key;
+    buf_clear(row);
+    buf_append_str(row, value);
+}
+
+/* A checkpoint takes only the rows that are marked as changed. */
+static bool checkpoint_agrees(struct world *w)
+{
+    struct buf wanted = {0};
+
+    topic_queues_rows(&w->queues, MACHINE_ROWS_CHANGED, store_row, &w->row);
+    topic_queues_rows(&w->queues, MACHINE_ROWS_ALL, store_row, &wanted);
+    bool is_same = str_equal(buf_str(&w->row), buf_str(&wanted));
+    buf_done(&wanted);
+    return is_same;
+}
+
 static void restart(struct world *w)
 {
     struct topic_queues restored = {0};
@@ -245,8 +265,10 @@ static bool agrees(u64 seed)
         u64 choice = below(&w, 10);
         if (choice < 3) pass_time(&w);
         if (choice == 3) restart(&w);
-        is_same = (choice < 8 ? deliver(&w) : step_dead_letters(&w)) && summary_agrees(&w);
+        is_same = (choice < 8 ? deliver(&w) : step_dead_letters(&w)) && summary_agrees(&w) &&
+                  checkpoint_agrees(&w);
     }
+    buf_done(&w.row);
     topic_queues_done(&w.queues);
     return is_same;
 }
@@ -270,4 +292,26 @@ TEST(queue, of_one_group_too_many_is_refused)
     topic_queues_done(&queues);
 }
 
-TEST_MAIN(RUN(queue, agrees_with_the_model), RUN(queue, of_one_group_too_many_is_refused))
+/* Another partition would refuse the producer's sequence, or take it for a repetition. */
+TEST(dead_letters, get_a_new_producer_in_another_topic_or_partition)
+{
+    for (u8 i = 0; i < 4; i++) {
+        u8 topic = i & 1, partition = i >> 1;
+        struct topic_queue q = {.next = 2, .ranges = {.count = 1, .cap = 1}};
+        struct share_dead_step step = {.next = {{1}, .producer_id = 7, .count = 1}};
+
+        q.ranges.at = mem_zalloc(sizeof *q.ranges.at);
+        *q.ranges.at = (struct queue_range){0, 2, .deliveries = 1, .state = QUEUE_REJECTED};
+        queue_step_dead_letters(&q, &step, 1);
+        step = (struct share_dead_step){SHARE_DEAD_WRITTEN, 7, 0, {{1}, partition, 8, .count = 1}};
+        step.next.topic[15] = topic;
+        queue_step_dead_letters(&q, &step, 1);
+        CHECK(q.dead.first == 1 && q.dead.count == 1);
+        CHECK(q.dead.topic[15] == topic && q.dead.partition == partition);
+        CHECK(q.dead.producer_id == (i ? 8 : 7) && q.dead.sequence == (i ? 0 : 1));
+        mem_free(q.ranges.at);
+    }
+}
+
+TEST_MAIN(RUN(queue, agrees_with_the_model), RUN(queue, of_one_group_too_many_is_refused),
+          RUN(dead_letters, get_a_new_producer_in_another_topic_or_partition))

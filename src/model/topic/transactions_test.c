@@ -1,5 +1,7 @@
 /* What transactions_model_test.c leaves out: the bytes of a marker, limits, expiry and operators. */
+#include "model/topic/participant.h"
 #include "model/topic/testing/restore.h"
+#include "model/txn/codec.h"
 
 #define MINUTE_MS ((u64)60000)
 
@@ -178,6 +180,53 @@ TEST(restore, of_a_transaction_that_begins_beyond_the_end_leaves_readable_rows)
     buf_done(&records);
 }
 
+/* The body of an EXEC that appends one record. */
+static struct buf exec_of(str key)
+{
+    struct kafka_batch_builder builder = {.header = {.producer_id = -1}};
+    struct buf batch = {0}, exec = {0};
+
+    kafka_batch_add(&builder, &(struct kafka_record){.key = key, .value = STR("v")});
+    kafka_batch_finish(&builder, &batch);
+    buf_append_u32(&exec, 0); /* watches */
+    buf_append_u32(&exec, 1); /* commands */
+    topic_command_encode(&(struct topic_command){0, key, .batch = buf_str(&batch)}, &exec);
+    buf_done(&batch);
+    return exec;
+}
+
+static bool exec_waits(const struct fixture *f, str key)
+{
+    struct buf exec = exec_of(key);
+    struct entry entry = {.op = ENTRY_EXEC, .body = buf_str(&exec)};
+    bool waits = machine_waits(f->m, &entry, MACHINE_ADMITS, &(u64){0});
+
+    buf_done(&exec);
+    return waits;
+}
+
+TEST(prepared, record_holds_back_an_exec_of_its_key_until_it_is_appended)
+{
+    struct fixture *f = new_fixture();
+    struct buf exec = exec_of(STR("k")), body = {0};
+    struct txn_prepare prepare = {.started = 1, .anchor = 2, .exec = buf_str(&exec)};
+
+    txn_prepare_encode(&prepare, &body);
+    CHECK_OK(fixture_apply(f, ENTRY_PREPARE, buf_str(&body)));
+    fixture_checkpoint(f);
+    fixture_restart(f);
+    CHECK(exec_waits(f, STR("k")) && !exec_waits(f, STR("other")));
+    CHECK_EQ(fixture_describe(f).offsets.end, 0);
+
+    buf_clear(&body);
+    txn_put_resolve(&(struct txn_resolve){prepare.id, TXN_COMMITTED, .hlc = f->hlc}, &body);
+    CHECK_OK(fixture_apply(f, ENTRY_RESOLVE, buf_str(&body)));
+    CHECK(!exec_waits(f, STR("k")));
+    CHECK_EQ(fixture_describe(f).offsets.end, 1);
+    buf_done(&exec), buf_done(&body);
+    fixture_free(f);
+}
+
 TEST_MAIN(RUN(marker, is_a_control_batch_of_kafka), RUN(marker, from_a_client_is_refused),
           RUN(marker, of_an_operator_only_aborts_an_open_transaction_of_its_epoch),
           RUN(open, transaction_is_described_and_takes_a_repeated_batch_once),
@@ -185,4 +234,5 @@ TEST_MAIN(RUN(marker, is_a_control_batch_of_kafka), RUN(marker, from_a_client_is
           RUN(expiry, keeps_a_serial_for_fifteen_minutes),
           RUN(limits, of_producers_refuse_no_marker),
           RUN(limits, of_aborts_refuse_only_new_transactions_until_the_start_advances),
-          RUN(restore, of_a_transaction_that_begins_beyond_the_end_leaves_readable_rows))
+          RUN(restore, of_a_transaction_that_begins_beyond_the_end_leaves_readable_rows),
+          RUN(prepared, record_holds_back_an_exec_of_its_key_until_it_is_appended))
