@@ -1,5 +1,5 @@
 """The dead-letter topic, without failures of nodes."""
-from steps import add_dead_topic, counted, dead_offsets, headers_of, new_queue
+import uuid
 
 from lib import kafka_wire
 from lib.kafka import now_ms
@@ -12,9 +12,11 @@ from lib.kafka_share import (
     TAKES_DEAD_LETTERS,
     WINDOW,
     Member,
+    batches_of,
 )
 from lib.report import wait_until
 from lib.topics import equal
+from steps import add_dead_topic, counted, dead_offsets, headers_of, new_queue
 
 
 def contents(cluster):
@@ -67,8 +69,36 @@ def large_record(cluster):
     equal(dead_offsets(cluster, dead), [0, 1])
 
 
+def poison(cluster):
+    """The member disconnects whenever a response has offset 3 of the first partition."""
+    q = new_queue(cluster, 8, {LIMIT: 2}, partitions=2)
+    dead, done = add_dead_topic(q), set()
+    q.produce("a", "b", partition=1)
+
+    def work():
+        with cluster.connect() as c:
+            fields = {"group_id": q.group, "member_id": uuid.uuid4().hex}
+            topic = {"topic_id": cluster.topic_metadata(q.topic).topic_id}
+            reply = c.call("ShareFetch", 2, **fields, max_records=100, topics=[
+                topic | {"partitions": [{"partition_index": p} for p in range(2)]}])
+            got = {(p.partition_index, offset) for t in reply.responses for p in t.partitions
+                   for r in p.acquired_records
+                   for offset in range(r.first_offset, r.last_offset + 1)}
+            if got and (0, 3) not in got:
+                c.call("ShareAcknowledge", 2, **fields, share_session_epoch=1, topics=[topic | {
+                    "partitions": [{"partition_index": p, "acknowledgement_batches": batches_of(
+                        {offset: ACCEPT for at, offset in sorted(got) if at == p})}
+                        for p in range(2)]}])
+                done.update(got)
+        return q.offsets() == {0: (8, 0), 1: (2, 0)}
+
+    wait_until(work, "all records are finished", 0.01)
+    equal((len(done), dead_offsets(cluster, dead)), (9, [3]))
+
+
 CASES = [
     ("a dead letter names its record and the reason, and may copy it", contents),
     ("dead letters wait for a topic that is missing", missing_topic),
     ("a dead letter lacks a copy that is too large for its topic", large_record),
+    ("a record that crashes its consumers takes no other with it", poison),
 ]

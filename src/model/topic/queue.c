@@ -181,7 +181,7 @@ static void acquire(struct topic_queue *q, const struct share_delivery *d,
                     const struct queue_context *at, struct buf *acquired)
 {
     struct queue_counts c = count(&q->ranges, at->offsets.start, at->now_us);
-    u64 left = u64_min(d->acquire_max, minus(d->policy.window, c.locked));
+    u64 most = u64_min(d->acquire_max, minus(d->policy.window, c.locked)), left = most;
     u64 room = room_for_new(q, &c, &d->policy);
     struct queue_ranges next = {0};
 
@@ -189,9 +189,11 @@ static void acquire(struct topic_queue *q, const struct share_delivery *d,
         struct queue_range r = q->ranges.at[i];
         bool is_ready = r.state == QUEUE_AVAILABLE &&
                         (r.until_us <= at->now_us || MUTANT(queue_delay_ignored));
-        u64 taken = is_ready ? lock(&next, r, left, d, at, acquired) : 0;
+        bool is_last = share_is_last_delivery(&d->policy, r.deliveries + 1U);
+        u64 wanted = !is_last ? left : left && left == most;
+        u64 taken = is_ready ? lock(&next, r, wanted, d, at, acquired) : 0;
         push(&next, r, r.first + taken, r.end);
-        left -= taken;
+        left = is_last && taken ? 0 : left - taken;
     }
     struct queue_range fresh = {q->next, .end = u64_max(q->next, visible_end(&d->policy, at))};
     q->next += lock(&next, fresh, u64_min(left, room), d, at, acquired);

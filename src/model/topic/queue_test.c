@@ -112,6 +112,9 @@ static void acquire(struct world *w, const struct share_delivery *d, struct buf 
         if (o == w->next && in_window++ >= d->policy.window) return;
         w->next = u64_max(w->next, o + 1);
         if (s->state != QUEUE_AVAILABLE || s->until_us > now_us) continue;
+        bool is_last = s->deliveries && s->deliveries + 1 >= d->policy.deliveries_max;
+        if (is_last && left < d->acquire_max) continue;
+        if (is_last) left = 1;
         *s = (struct slot){QUEUE_LOCKED, (u16)(s->deliveries + 1), d->member,
                            now_us + d->policy.lock_ms * (u64)1000};
         buf_append_u64(out, o);

@@ -55,6 +55,13 @@ struct share_policy {
     u64 initial; /* where a new queue begins: an offset, or SHARE_FROM_END */
 };
 
+/* A record is acquired alone for its last delivery. Otherwise a record that crashes its consumers
+ * would take all those with it that were fetched beside it. */
+static inline bool share_is_last_delivery(const struct share_policy *policy, u32 deliveries)
+{
+    return deliveries > 1 && deliveries >= policy->deliveries_max;
+}
+
 /* TOPIC_SHARE. The acknowledgements count all or not at all. */
 struct share_delivery {
     u64 member; /* a hash; not 0 */

@@ -101,10 +101,31 @@ static void select_all(void *context)
         if (s->parts[i].acquired.len) share_select(&s->parts[i], s->now_us);
 }
 
+static bool has_last_delivery(const struct share_part *p)
+{
+    struct reader ranges = reader_of(buf_str(&p->acquired));
+    struct share_acquired range;
+
+    return share_acquired_next(&ranges, &range) &&
+           share_is_last_delivery(&p->owner->settings.policy, range.deliveries);
+}
+
+/* The selection returns to the queue whatever has not been read. */
+static void forget_reads(struct share_part *p)
+{
+    buf_clear(&p->fetches);
+    p->read_end = 0;
+}
+
 static void after_reads(struct kafka_call *call)
 {
     struct share_call *s = call->state;
+    const struct share_part *alone = NULL;
 
+    for (u32 i = 0; i < s->count && !alone; i++)
+        if (has_last_delivery(&s->parts[i])) alone = &s->parts[i];
+    for (u32 i = 0; i < s->count; i++)
+        if (alone && alone != &s->parts[i]) forget_reads(&s->parts[i]);
     s->now_us = node_time_us(call->frontend->node);
     if (s->has_compressed) {
         kafka_run_job(call, select_all, write_verdicts, s);
