@@ -33,6 +33,6 @@ bool topic_machine_offsets(const struct machine *m, struct topic_offsets *out);
 u64 topic_machine_open_serial(const struct machine *m, u64 producer_id, u16 epoch);
 /* Appends a summary of the group's queue, or of all queues if `group` is empty. */
 void topic_machine_queues(const struct machine *m, str group, u64 now_us, struct buf *out);
-/* Takes constant time. */
+/* Takes constant time, unless the group has just changed its isolation level. */
 struct share_outlook topic_machine_outlook(const struct machine *m, str group,
                                            const struct share_policy *policy, u64 now_us);

@@ -182,7 +182,7 @@ static void acquire(struct topic_queue *q, const struct share_delivery *d,
 {
     struct queue_counts c = count(&q->ranges, at->offsets.start, at->now_us);
     u64 most = u64_min(d->acquire_max, minus(d->policy.window, c.locked)), left = most;
-    u64 room = room_for_new(q, &c, &d->policy);
+    u64 room = room_for_new(q, &c, &d->policy), end = visible_end(&d->policy, at);
     struct queue_ranges next = {0};
 
     for (u32 i = 0; i < q->ranges.count; i++) {
@@ -191,11 +191,12 @@ static void acquire(struct topic_queue *q, const struct share_delivery *d,
                         (r.until_us <= at->now_us || MUTANT(queue_delay_ignored));
         bool is_last = share_is_last_delivery(&d->policy, r.deliveries + 1U);
         u64 wanted = !is_last ? left : left && left == most;
-        u64 taken = is_ready ? lock(&next, r, wanted, d, at, acquired) : 0;
+        u64 taken = is_ready ? lock(&next, r, u64_min(wanted, minus(end, r.first)), d, at, acquired)
+                             : 0;
         push(&next, r, r.first + taken, r.end);
         left = is_last && taken ? 0 : left - taken;
     }
-    struct queue_range fresh = {q->next, .end = u64_max(q->next, visible_end(&d->policy, at))};
+    struct queue_range fresh = {q->next, .end = u64_max(q->next, end)};
     q->next += lock(&next, fresh, u64_min(left, room), d, at, acquired);
     replace(q, next);
 }
@@ -283,15 +284,28 @@ struct share_summary queue_summary(const struct topic_queue *q, const struct que
     return (struct share_summary){q->group, start, depth, c.locked, c.delayed, c.dead};
 }
 
+/* Offsets lie beyond the visible end if the group has changed to read_committed since it got them. */
+static u64 ready_from(const struct topic_queue *q, u64 end, u64 now_us)
+{
+    u32 i = q->ranges.count;
+
+    while (i && q->ranges.at[i - 1].end > end) i--;
+    if (i == q->ranges.count) return 0;
+    return count(&(struct queue_ranges){q->ranges.at + i, .count = q->ranges.count - i}, end,
+                 now_us)
+        .ready;
+}
+
 struct share_outlook queue_outlook(const struct topic_queue *q, const struct share_policy *policy,
                                    const struct queue_context *at)
 {
     const struct queue_counts *c = &q->counts;
-    u64 fresh = minus(visible_end(policy, at), u64_max(q->next, at->offsets.start));
-    u64 ready = u64_min(c->ready + u64_min(fresh, room_for_new(q, c, policy)),
+    u64 end = visible_end(policy, at), fresh = minus(end, u64_max(q->next, at->offsets.start));
+    u64 old = minus(c->ready, ready_from(q, end, at->now_us));
+    u64 ready = u64_min(old + u64_min(fresh, room_for_new(q, c, policy)),
                         minus(policy->window, c->locked));
     bool is_stale = c->due_us <= at->now_us;
 
-    return (struct share_outlook){is_stale ? UINT64_MAX : ready, c->ready + fresh - ready,
-                                  c->due_us, c->dead > 0};
+    return (struct share_outlook){is_stale ? UINT64_MAX : ready, old + fresh - ready, c->due_us,
+                                  c->dead > 0};
 }

@@ -106,8 +106,7 @@ static void acquire(struct world *w, const struct share_delivery *d, struct buf 
     u64 in_window = locked + count_dead(w) + count_of(w, QUEUE_AVAILABLE, now_us);
     u32 left = d->acquire_max;
 
-    for (u64 o = 0; o < u64_max(w->next, visible_end(w)) && left && locked < d->policy.window;
-         o++) {
+    for (u64 o = 0; o < visible_end(w) && left && locked < d->policy.window; o++) {
         struct slot *s = &w->slots[o];
         if (o == w->next && in_window++ >= d->policy.window) return;
         w->next = u64_max(w->next, o + 1);
@@ -153,6 +152,12 @@ static bool deliver(struct world *w)
         release(w, d.member);
     else
         acquire(w, &d, &wanted);
+
+    /* A broker would log entries in a loop if the outlook promised what no entry acquires. */
+    u64 ready = queue_outlook(topic_queues_find(&w->queues, STR("g")), &w->policy, &w->at).ready;
+    bool only_acquires = d.acquire_max && !acks.len && !(d.policy.flags & SHARE_CLOSES);
+    if (only_acquires && ready != UINT64_MAX && !w->at.offsets.start)
+        CHECK_EQ(ready > 0, wanted.len > 1);
 
     struct topic_request request = {TOPIC_SHARE, .share = {STR("g"), .delivery = d}};
     CHECK_EQ(topic_queues_apply(&w->queues, &request, &w->at, &reply), TOPIC_OK);
@@ -268,6 +273,7 @@ static bool agrees(u64 seed)
         u64 choice = below(&w, 10);
         if (choice < 3) pass_time(&w);
         if (choice == 3) restart(&w);
+        if (!below(&w, 100)) w.policy.flags ^= SHARE_READ_COMMITTED;
         is_same = (choice < 8 ? deliver(&w) : step_dead_letters(&w)) && summary_agrees(&w) &&
                   checkpoint_agrees(&w);
     }
