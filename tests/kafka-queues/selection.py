@@ -144,6 +144,16 @@ def bad_delays(cluster):
     equal([r.value for r in cluster.consume(q.topic)], [b"value"], "Fetch knows no delay")
 
 
+def part_of_a_batch(cluster):
+    for attributes in 0, GZIP:
+        q = new_queue(cluster)
+        cluster.produce(q.topic, 0, kafka_wire.batch(["v"] * 100, now_ms(), attributes=attributes))
+        with Member(q) as m:
+            m.take(3)
+            m.send_fetch(2)
+            equal([r.offset for r in kafka_wire.records(m.receive_partition().records)], [3, 4])
+
+
 CASES = [
     ("read_committed skips aborted records, and waits for an open transaction", read_committed),
     ("read_uncommitted delivers all records, and no marker", read_uncommitted),
@@ -155,4 +165,5 @@ CASES = [
     ("a new queue begins at the end, at the start, or at an age", first_offsets),
     ("a delayed record holds no others back, and its time wakes a fetch", delays),
     ("a bad delay is refused", bad_delays),
+    ("a response holds only the acquired records of a batch", part_of_a_batch),
 ]

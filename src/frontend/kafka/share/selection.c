@@ -65,21 +65,26 @@ static bool take(struct selection *s, u64 offset, u64 due_us)
     return true;
 }
 
-/* A batch that cannot be read here is the client's to judge. */
+static bool keeps(void *selection, const struct kafka_record *record)
+{
+    return take(selection, (u64)record->offset, due_us_of(record));
+}
+
+/* The response gets only the delivered records. A batch that cannot be read here is sent whole, and
+ * the client reports it. */
 static void take_batch(struct selection *s, const struct kafka_batch *batch, struct buf *scratch)
 {
-    struct kafka_records records;
-    struct kafka_record record;
-    bool is_wanted = false;
+    struct buf *out = &s->part->records;
+    size_t before = out->len;
+    u32 kept;
 
-    if (kafka_records_open(batch, KAFKA_RECORDS_BYTES_MAX, scratch, &records) == OK) {
-        while (kafka_records_next(&records, &record))
-            is_wanted |= take(s, (u64)record.offset, due_us_of(&record));
-    } else {
-        for (i64 at = batch->base_offset; at <= kafka_batch_last_offset(batch); at++)
-            is_wanted |= take(s, (u64)at, 0);
+    if (kafka_batch_filter(batch, scratch, out, &kept, keeps, s) == OK) {
+        if (!kept) buf_truncate(out, before);
+        return;
     }
-    if (is_wanted) buf_append_str(&s->part->records, batch->bytes);
+    for (i64 at = batch->base_offset; at <= kafka_batch_last_offset(batch); at++)
+        take(s, (u64)at, 0);
+    if (s->run.end > (u64)batch->base_offset) buf_append_str(out, batch->bytes);
 }
 
 void share_select(struct share_part *p, u64 now_us)
