@@ -154,6 +154,21 @@ def part_of_a_batch(cluster):
             equal([r.offset for r in kafka_wire.records(m.receive_partition().records)], [3, 4])
 
 
+def many_delays(cluster):
+    """A round for each record would log 12,000 entries."""
+    q, records = new_queue(cluster), [delayed("late", NEVER_MS - n) for n in range(6000)]
+    for at in range(0, len(records), 10):
+        q.produce(*records[at:at + 10])
+    offset = q.produce("plain")
+    leader = cluster.partition_leader(q.topic)
+    with Member(q) as m:
+        before = leader.metric("segment_cache_hits_total") + leader.metric("segment_reads_total")
+        equal(m.fetch(1, NEVER_MS), [(offset, 1)])
+        after = leader.metric("segment_cache_hits_total") + leader.metric("segment_reads_total")
+    expect(after - before < 2000, f"{after - before} reads")
+    equal(q.offsets(), {0: (0, 6001)})
+
+
 CASES = [
     ("read_committed skips aborted records, and waits for an open transaction", read_committed),
     ("read_uncommitted delivers all records, and no marker", read_uncommitted),
@@ -166,4 +181,5 @@ CASES = [
     ("a delayed record holds no others back, and its time wakes a fetch", delays),
     ("a bad delay is refused", bad_delays),
     ("a response holds only the acquired records of a batch", part_of_a_batch),
+    ("a small fetch passes many delayed records in few rounds", many_delays),
 ]

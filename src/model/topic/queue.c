@@ -108,6 +108,17 @@ static u64 visible_end(const struct share_policy *policy, const struct queue_con
     return policy->flags & SHARE_READ_COMMITTED ? at->offsets.stable : at->offsets.end;
 }
 
+/* Skips or defers offsets that were never acquired, from `first` on. Returns the first one left. */
+static u64 pass_new(struct queue_ranges *to, const struct share_ack *ack, u64 first, u64 limit)
+{
+    u64 end = u64_max(first, u64_min(ack->end, limit));
+
+    if (ack->verdict == SHARE_SKIP) return end;
+    if (ack->verdict != SHARE_DEFER || to->count >= SHARE_RANGES_MAX) return first;
+    push(to, (struct queue_range){first, end, .until_us = ack->due_us}, 0, end);
+    return end;
+}
+
 /* Walks the ranges and the acknowledgements together. False: a client has acknowledged an offset that
  * it does not hold. */
 static bool acknowledge(struct topic_queue *q, const struct share_delivery *d,
@@ -116,7 +127,7 @@ static bool acknowledge(struct topic_queue *q, const struct share_delivery *d,
     struct reader acks = reader_of(d->acks);
     struct queue_ranges next = {0};
     struct share_ack ack;
-    u64 done = 0, skipped_to = q->next; /* the offsets below `done` are in `next` */
+    u64 done = 0, new_from = q->next; /* the offsets below `done` are in `next` */
     u32 i = 0;
 
     while (share_ack_next(&acks, &ack)) {
@@ -136,11 +147,11 @@ static bool acknowledge(struct topic_queue *q, const struct share_delivery *d,
             mem_free(next.at);
             return false;
         }
-        if (ack.verdict == SHARE_SKIP && ack.first <= skipped_to)
-            skipped_to = u64_max(skipped_to, u64_min(ack.end, visible_end(&d->policy, at)));
+        if (ack.first <= new_from)
+            new_from = pass_new(&next, &ack, new_from, visible_end(&d->policy, at));
     }
     for (; i < q->ranges.count; i++) push(&next, q->ranges.at[i], done, UINT64_MAX);
-    q->next = skipped_to;
+    q->next = new_from;
     replace(q, next);
     return true;
 }

@@ -94,6 +94,8 @@ static bool acknowledge(struct world *w, const struct share_delivery *d)
             if (holds(w, d->member, o)) end_delivery(w, &w->slots[o], &ack);
             if (ack.verdict == SHARE_SKIP && o == w->next && o < visible_end(w))
                 w->slots[w->next++].state = FINISHED;
+            if (ack.verdict == SHARE_DEFER && o == w->next && o < visible_end(w))
+                w->slots[w->next++] = (struct slot){QUEUE_AVAILABLE, .until_us = ack.due_us};
         }
     }
     return true;

@@ -22,10 +22,11 @@ enum share_verdict {
     SHARE_RELEASE,
     SHARE_REJECT,
     SHARE_RENEW,
-    /* From the broker. They apply to those of the offsets that the member still holds. */
+    /* From the broker. They apply to those of the offsets that the member still holds. The last two
+     * also apply to the next offsets that were never acquired. */
     SHARE_RETURN, /* it was not delivered after all, so the delivery does not count */
     SHARE_DEFER,  /* the same, and it is not available before `due_us` */
-    SHARE_SKIP,   /* no record is there, also among offsets that were never acquired */
+    SHARE_SKIP,   /* no record is there */
     SHARE_VERDICTS
 };
 

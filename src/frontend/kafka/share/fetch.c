@@ -174,6 +174,7 @@ static void read_on(struct share_part *p)
         p->read_end = u64_max(p->read_end, range.first);
         struct topic_request fetch = {TOPIC_FETCH,
                                       .fetch = {p->read_end, (u32)p->room, .end = range.end}};
+        if (p->has_deferred && !reader_left(&ranges)) fetch.fetch.end += SHARE_LOOK_AHEAD;
         if (s->settings.policy.flags & SHARE_READ_COMMITTED)
             fetch.fetch.flags |= TOPIC_READ_COMMITTED;
         if (!p->fetches.len) fetch.fetch.flags |= TOPIC_AT_LEAST_ONE;

@@ -11,8 +11,9 @@ struct selection {
     struct reader ranges;
     struct share_acquired range; /* what is left of the current one; empty after the last */
     struct share_acquired run;   /* of delivered records, not yet listed */
-    u64 end;                     /* of the last range */
-    u64 next_record;             /* the first one from `end` on that has been seen */
+    /* Beyond the last range: the first offset without a verdict, and how many more may be deferred. */
+    u64 ahead;
+    u32 ahead_left;
 };
 
 static void end_run(struct selection *s)
@@ -46,13 +47,31 @@ static u64 due_us_of(const struct kafka_record *record)
     return (u64_min((u64)record->timestamp, KAFKA_DELAY_MS_MAX << 4) + delay_ms) * 1000;
 }
 
+/* If an entry with verdicts is due anyway, it also passes the gaps and the delayed records that follow
+ * the acquired offsets. So a long run of them takes few rounds, however few records a fetch wants. */
+static void look_ahead(struct selection *s, u64 offset, u64 due_us)
+{
+    struct buf *verdicts = &s->part->verdicts;
+
+    if (!verdicts->len) s->ahead_left = 0;
+    if (!s->ahead_left) return;
+    if (offset > s->ahead)
+        share_ack_append(&(struct share_ack){s->ahead, offset, .verdict = SHARE_SKIP}, verdicts);
+    if (due_us)
+        share_ack_append(&(struct share_ack){offset, offset + 1, SHARE_DEFER, due_us}, verdicts);
+    s->ahead = offset + 1;
+    s->ahead_left = due_us ? s->ahead_left - 1 : 0;
+}
+
 /* Returns whether the offset is delivered. */
 static bool take(struct selection *s, u64 offset, u64 due_us)
 {
-    if (offset >= s->end) s->next_record = u64_min(s->next_record, offset);
+    if (due_us <= s->now_us || MUTANT(queue_delay_ignored)) due_us = 0;
     judge_below(s, offset, SHARE_SKIP, 0);
+    if (offset >= s->ahead) look_ahead(s, offset, due_us);
     if (offset != s->range.first) return false;
-    if (due_us > s->now_us && !MUTANT(queue_delay_ignored)) {
+    if (due_us) {
+        s->part->has_deferred = true;
         judge_below(s, offset + 1, SHARE_DEFER, due_us);
         return false;
     }
@@ -89,13 +108,15 @@ static void take_batch(struct selection *s, const struct kafka_batch *batch, str
 
 void share_select(struct share_part *p, u64 now_us)
 {
-    struct selection s = {p, now_us, reader_of(buf_str(&p->acquired)), .next_record = p->read_end};
+    struct selection s = {p, now_us, reader_of(buf_str(&p->acquired)),
+                          .ahead_left = SHARE_LOOK_AHEAD};
     struct reader fetches = reader_of(buf_str(&p->fetches));
     struct buf scratch = {0};
     struct topic_reply said;
     struct kafka_batch batch;
 
-    for (struct reader r = s.ranges; share_acquired_next(&r, &s.range);) s.end = s.range.end;
+    for (struct reader r = s.ranges; share_acquired_next(&r, &s.range);) s.ahead = s.range.end;
+    p->has_deferred = false;
     share_acquired_next(&s.ranges, &s.range);
     for (str bytes; coordinator_list_next(&fetches, &bytes) && !topic_reply_decode(bytes, &said);) {
         struct topic_committed visible = topic_committed_of(&said.fetched);
@@ -105,8 +126,6 @@ void share_select(struct share_part *p, u64 now_us)
     end_run(&s);
     judge_below(&s, p->read_end, SHARE_SKIP, 0);
     judge_below(&s, UINT64_MAX, SHARE_RETURN, 0);
-    if (s.next_record > s.end && p->verdicts.len) /* so a long gap takes one round */
-        share_ack_append(&(struct share_ack){s.end, s.next_record, .verdict = SHARE_SKIP},
-                         &p->verdicts);
+    if (p->read_end > s.ahead) look_ahead(&s, p->read_end, 0);
     buf_done(&scratch);
 }

@@ -81,6 +81,7 @@ struct share_part { /* of a request */
     size_t room;         /* for further batches */
     struct buf verdicts; /* on what was acquired and is not delivered */
 
+    bool has_deferred; /* in the previous round, so the next one reads ahead */
     struct buf records, delivered;
     struct partition_watch watch;
     u64 due_us; /* of the queue, when the wait began */
@@ -112,6 +113,8 @@ void kafka_release_share_call(struct kafka_call *call);
 const struct machine *share_local_leader(const struct kafka_frontend *f, u64 part);
 
 /* ---- selection.c ---- */
+
+#define SHARE_LOOK_AHEAD 4096 /* delayed records that a round may defer without acquiring them */
 
 /* From `acquired` and `fetches` to `records`, `delivered` and `verdicts`. May run on a worker. */
 void share_select(struct share_part *p, u64 now_us);
