@@ -1,13 +1,12 @@
 """Offsets that are not delivered, or not yet: transactions, deleted records and delays."""
-from steps import counted, delayed, new_queue, start_waiting
-
 from lib import kafka_wire
 from lib.kafka import EARLIEST, now_ms
-from lib.kafka_share import ACCEPT, ISOLATION, NEVER_MS, RELEASE, RESET, WINDOW, Member
+from lib.kafka_share import ACCEPT, ISOLATION, LIMIT, NEVER_MS, RELEASE, RESET, WINDOW, Member
 from lib.kafka_txn import Producer
 from lib.kafka_wire import GZIP, Error
 from lib.report import expect, wait_until
 from lib.topics import delete_records, equal
+from steps import counted, delayed, new_queue, start_waiting
 
 COMPACTED = {"cleanup.policy": "compact", "segment.ms": 100, "min.cleanable.dirty.ratio": 0}
 
@@ -169,6 +168,18 @@ def many_delays(cluster):
     equal(q.offsets(), {0: (0, 6001)})
 
 
+def disconnects(cluster):
+    """Each member leaves while its fetch is passing delayed records."""
+    q = new_queue(cluster, settings={LIMIT: 2})
+    for _ in range(20):
+        q.produce(delayed("late", NEVER_MS))
+        for _ in range(2):
+            with Member(q) as m:
+                m.send_fetch(1, NEVER_MS)
+    with Member(q) as m:
+        equal((m.fetch(), q.offsets()), ([], {0: (0, 20)}))
+
+
 CASES = [
     ("read_committed skips aborted records, and waits for an open transaction", read_committed),
     ("read_uncommitted delivers all records, and no marker", read_uncommitted),
@@ -182,4 +193,5 @@ CASES = [
     ("a bad delay is refused", bad_delays),
     ("a response holds only the acquired records of a batch", part_of_a_batch),
     ("a small fetch passes many delayed records in few rounds", many_delays),
+    ("disconnects use up no delivery of a delayed record", disconnects),
 ]

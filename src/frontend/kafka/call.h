@@ -86,6 +86,8 @@ struct kafka_call {
 
     /* Of the steps started from now on. It starts at now + KAFKA_REQUEST_TIME. */
     nanos deadline;
+    /* With KAFKA_API_WAITS: the call is not cancelled now. It asks kafka_is_abandoned instead. */
+    bool must_finish;
 
     /* For quotas. */
     size_t request_bytes;
@@ -114,6 +116,12 @@ void kafka_finish(struct kafka_call *call); /* without a response: acks=0, or a 
 /* The protocol has no error for this request: close the connection after the earlier responses.
  * `why` is logged. */
 void kafka_disconnect(struct kafka_call *call, const char *why);
+
+/* The client has closed its connection, or the node has. */
+static inline bool kafka_is_abandoned(const struct kafka_call *call)
+{
+    return call->conn->has_input_ended || call->conn->is_closing;
+}
 
 /* Later requests of this API on this connection may start now. Call it once the writes are
  * submitted: the writes of a connection to one partition are applied in the order of submission. */

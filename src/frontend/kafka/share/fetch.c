@@ -61,7 +61,8 @@ static void fail_fetch(struct share_part *p, enum kafka_error error)
 static void end_round(struct kafka_call *call)
 {
     struct share_call *s = call->state;
-    bool has_news = !s->records_max || call->frontend->self->now >= s->wait_until;
+    bool has_news = !s->records_max || call->frontend->self->now >= s->wait_until ||
+                    kafka_is_abandoned(call);
 
     for (u32 i = 0; i < s->count; i++) {
         struct share_part *p = &s->parts[i];
@@ -125,7 +126,8 @@ static void after_reads(struct kafka_call *call)
     for (u32 i = 0; i < s->count && !alone; i++)
         if (has_last_delivery(&s->parts[i])) alone = &s->parts[i];
     for (u32 i = 0; i < s->count; i++)
-        if (alone && alone != &s->parts[i]) forget_reads(&s->parts[i]);
+        if (kafka_is_abandoned(call) || (alone && alone != &s->parts[i]))
+            forget_reads(&s->parts[i]);
     s->now_us = node_time_us(call->frontend->node);
     if (s->has_compressed) {
         kafka_run_job(call, select_all, write_verdicts, s);
@@ -385,6 +387,7 @@ void share_begin_round(struct kafka_call *call)
     for (u32 i = 0; i < s->count && plan.acquiring; i++)
         s->parts[i].room = s->bytes_max / plan.acquiring;
     count_memory(s, plan.acquiring ? s->bytes_max : 0);
+    call->must_finish = has_work; /* or acquired offsets would get no verdict */
     if (has_work)
         kafka_then(call, after_reads);
     else
