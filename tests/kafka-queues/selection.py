@@ -180,6 +180,16 @@ def disconnects(cluster):
         equal((m.fetch(), q.offsets()), ([], {0: (0, 20)}))
 
 
+def added_partition(cluster):
+    q = new_queue(cluster, 3, {RESET: "latest"})
+    with Member(q) as m:
+        equal(m.fetch(), [])
+    cluster.quorate("topic", "alter", q.topic, "partitions=2")
+    q.produce("first", partition=1)
+    with Member(q, 1) as m:
+        equal(m.take(1), [(0, 1)])
+
+
 CASES = [
     ("read_committed skips aborted records, and waits for an open transaction", read_committed),
     ("read_uncommitted delivers all records, and no marker", read_uncommitted),
@@ -194,4 +204,5 @@ CASES = [
     ("a response holds only the acquired records of a batch", part_of_a_batch),
     ("a small fetch passes many delayed records in few rounds", many_delays),
     ("disconnects use up no delivery of a delayed record", disconnects),
+    ("a group gets the first records of a partition that is added", added_partition),
 ]

@@ -51,6 +51,15 @@ bool coordinator_set_has(str set, const struct coordinator_partition *p)
     return at < count && !compare(coordinator_set_at(set, at), p);
 }
 
+const struct coordinator_partition *coordinator_set_topic(str set, const u8 topic[16])
+{
+    u32 at, count = coordinator_set_count(set);
+
+    LOWER_BOUND(at, count, memcmp(coordinator_set_at(set, at)->topic, topic, 16) < 0);
+    bool is_found = at < count && mem_equal(coordinator_set_at(set, at)->topic, topic, 16);
+    return is_found ? coordinator_set_at(set, at) : NULL;
+}
+
 bool coordinator_sets_meet(str a, str b)
 {
     for (u32 i = 0; b.len && i < coordinator_set_count(a); i++)

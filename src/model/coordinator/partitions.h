@@ -25,6 +25,8 @@ static inline const struct coordinator_partition *coordinator_set_at(str set, u3
 void coordinator_set_sort(struct buf *partitions); /* makes a set of any run of partitions */
 bool coordinator_set_is_valid(str set);
 bool coordinator_set_has(str set, const struct coordinator_partition *p);
+/* The set's first partition of this topic, or NULL. */
+const struct coordinator_partition *coordinator_set_topic(str set, const u8 topic[16]);
 bool coordinator_sets_meet(str a, str b);
 bool coordinator_set_includes(str set, str subset);
 

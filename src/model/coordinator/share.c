@@ -116,6 +116,14 @@ static void merge_settings(str old, str changes, struct buf *out)
     }
 }
 
+static void append_other_topics(str topics, str except, struct buf *out)
+{
+    for (u32 i = 0; i < coordinator_set_count(topics); i++) {
+        const struct coordinator_partition *p = coordinator_set_at(topics, i);
+        if (!coordinator_set_topic(except, p->topic)) buf_append(out, p, sizeof *p);
+    }
+}
+
 enum coordinator_status coordinator_share_change(struct coordinator_call *call)
 {
     const struct coordinator_share_change *change = &call->request->share;
@@ -134,8 +142,14 @@ enum coordinator_status coordinator_share_change(struct coordinator_call *call)
     if (change->topics.len) open_group(call, COORDINATOR_EMPTY);
     merge_settings(share.settings, change->settings, &settings);
     share.settings = buf_str(&settings);
-    share.topics = (removes ? coordinator_set_subtract
-                            : coordinator_set_union)(share.topics, change->topics, &topics);
+    if (removes) {
+        append_other_topics(share.topics, change->topics, &topics);
+    } else {
+        buf_append_str(&topics, share.topics);
+        append_other_topics(change->topics, share.topics, &topics);
+        coordinator_set_sort(&topics);
+    }
+    share.topics = buf_str(&topics);
     coordinator_share_append(&share, &call->body);
     coordinator_share_put(call->c, &share);
     buf_done(&settings);

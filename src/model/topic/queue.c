@@ -318,5 +318,5 @@ struct share_outlook queue_outlook(const struct topic_queue *q, const struct sha
     bool is_stale = c->due_us <= at->now_us;
 
     return (struct share_outlook){is_stale ? UINT64_MAX : ready, old + fresh - ready, c->due_us,
-                                  c->dead > 0};
+                                  c->dead > 0, .exists = true};
 }

@@ -137,4 +137,5 @@ struct share_outlook {
     u64 held_back; /* further ones, which the window keeps back */
     u64 due_us;    /* when a lock or a delay ends; UINT64_MAX: never */
     bool has_dead;
+    bool exists; /* the group has a queue here */
 };

@@ -195,6 +195,13 @@ static struct share_outlook outlook_of(const struct share_part *p, const struct 
                                  node_time_us(s->call->frontend->node));
 }
 
+bool share_has_queue(const struct share_part *p)
+{
+    const struct machine *leader = share_local_leader(p->owner->call->frontend, p->id);
+
+    return leader && outlook_of(p, leader).exists;
+}
+
 static void on_written(struct kafka_call *call, void *context, const struct kafka_reply *reply)
 {
     struct share_part *p = context;
@@ -257,7 +264,7 @@ static void begin_entry(struct share_part *p, bool may_be_new)
         kafka_read(s->call, p->id, KAFKA_LEASE_READ, kafka_topic_body(s->call, &search),
                    on_initial_offset, p);
     else
-        deliver(p, s->settings.policy.initial);
+        deliver(p, p->is_added ? 0 : s->settings.policy.initial);
 }
 
 /* What other requests are about to acquire there. Without this, each waiting member would log an entry
@@ -290,6 +297,10 @@ static bool plan_part(struct share_part *p, struct plan *plan)
     struct share_outlook o = leader ? outlook_of(p, leader)
                                     : (struct share_outlook){s->has_asked_blindly ? 0 : UINT64_MAX,
                                                              .due_us = UINT64_MAX};
+    if (leader && !o.exists && !s->may_create) { /* it was deleted, perhaps with its group */
+        s->wait_until = plan->wake_at = f->self->now;
+        return false;
+    }
     bool is_unknown = o.ready == UINT64_MAX;
     u64 ready = is_unknown || !p->acks.len ? o.ready : o.ready + o.held_back;
     u64 reserved = ready ? reserved_in(p) : 0;
@@ -341,6 +352,7 @@ static void start_waiting(struct share_call *s, nanos until)
         p->due_us = o.due_us;
         if (!o.ready) partition_watch(h, &p->watch, on_partition_turn);
     }
+    s->may_create = false;
     kafka_await(s->call, &s->signal, until, stop_watching, s);
     kafka_then(s->call, end_round);
 }

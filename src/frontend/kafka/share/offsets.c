@@ -184,7 +184,7 @@ static void list_starts(struct kafka_call *call, const struct kafka_share_topic_
                                                      : KAFKA_NONE);
     }
     if (topic.error) return;
-    struct coordinator_partition key = kafka_partition_key(topic.keyspace, 0);
+    struct coordinator_partition key = share_topic_entry(topic.keyspace);
     mem_copy(out->topic_id.bytes, key.topic, sizeof key.topic);
     buf_append(topics, &key, sizeof key);
 }

@@ -142,14 +142,21 @@ static void fail_partitions(struct kafka_call *call, enum kafka_error error)
     s->respond(call);
 }
 
-static str topics_of(struct kafka_call *call)
+/* Marks the added partitions. Returns the fetched topics that the group's record lacks. */
+static str compare_topics(struct kafka_call *call, str known)
 {
     const struct share_call *s = call->state;
+    const struct core *map = kafka_map(call->frontend);
     struct buf *set = kafka_body(call);
 
     for (u32 i = 0; i < s->count; i++) {
-        struct coordinator_partition topic = coordinator_partition_of(s->parts[i].key.topic, 0);
-        if (s->parts[i].is_fetched) buf_append(set, &topic, sizeof topic);
+        struct share_part *p = &s->parts[i];
+        const struct coordinator_partition *found = coordinator_set_topic(known, p->key.topic);
+        const struct core_keyspace *topic = map ? core_topic_with_id(map, p->key.topic) : NULL;
+        p->is_added = found && get_u32be(p->key.index) >= get_u32be(found->index);
+        if (found || !topic || !p->is_fetched) continue;
+        struct coordinator_partition entry = share_topic_entry(topic);
+        buf_append(set, &entry, sizeof entry);
     }
     coordinator_set_sort(set);
     return kafka_copy_str(&call->arena, buf_str(set));
@@ -161,12 +168,12 @@ static void on_config(struct kafka_call *call, void *context, const struct kafka
     struct share_call *s = context;
     struct kafka_group_answer a = kafka_group_answer_of(call, s->group, reply);
     struct share_session *session = share_session_find(call->frontend, s->group, s->member);
-    struct coordinator_request add = {COORDINATOR_SHARE_CHANGE, s->group,
-                                      .share.topics = topics_of(call)};
-    struct coordinator_share share;
+    struct coordinator_share share = {0};
 
     coordinator_share_next(&a.reply.body, &share);
-    if (!a.error && !coordinator_set_includes(share.topics, add.share.topics)) {
+    struct coordinator_request add = {COORDINATOR_SHARE_CHANGE, s->group,
+                                      .share.topics = compare_topics(call, share.topics)};
+    if (!a.error && add.share.topics.len) {
         a.error = kafka_group_submit(call, KAFKA_GROUP_WRITE, &add, on_config, s);
         if (!a.error) return;
     }
@@ -175,6 +182,7 @@ static void on_config(struct kafka_call *call, void *context, const struct kafka
         return;
     }
     s->settings = share_settings_of(share.settings);
+    s->may_create = true;
     if (session) session->settings = s->settings;
     if (session && s->records_max)
         session->settings_until = call->frontend->self->now + SETTINGS_TIME;
@@ -189,6 +197,8 @@ static void start(struct kafka_call *call, struct share_session *session)
     bool needs_settings = s->records_max ? call->frontend->self->now >= session->settings_until
                                          : !session->settings.policy.lock_ms;
 
+    for (u32 i = 0; i < s->count; i++)
+        needs_settings |= s->parts[i].is_fetched && !share_has_queue(&s->parts[i]);
     s->settings = session->settings;
     s->turn = session->turn++;
     if (s->closes) share_session_free(call->frontend, session);

@@ -79,7 +79,6 @@ enum kafka_error share_session_update(struct kafka_frontend *f, struct share_ses
 {
     struct buf all = {0};
 
-    if (!coordinator_set_includes(buf_str(&s->partitions), added)) s->settings_until = 0;
     coordinator_set_subtract(coordinator_set_union(buf_str(&s->partitions), added, &all), forgotten,
                              &s->partitions);
     buf_done(&all);

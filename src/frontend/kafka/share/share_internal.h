@@ -42,7 +42,7 @@ struct share_session {
     size_t bytes;
 
     struct share_settings settings;
-    nanos settings_until; /* 0 after a partition was added, whose topic may be new to the group */
+    nanos settings_until;
 };
 
 u64 share_member_key(struct kafka_call *call, str group, str member);
@@ -67,6 +67,7 @@ struct share_part { /* of a request */
     u64 id;          /* 0: it cannot be used */
     bool is_named;   /* by the request, so the response has it */
     bool is_fetched; /* records may be acquired from it */
+    bool is_added;   /* to its topic since the group began to use that; known if `may_create` */
     bool releases;   /* all that the member holds there */
     bool has_acks;   /* the request has some */
     str acks;        /* that are yet to be sent */
@@ -102,6 +103,7 @@ struct share_call { /* call->state */
     nanos wait_until;
     u64 now_us, access_version;
     bool has_compressed, has_asked_blindly;
+    bool may_create; /* queues: the coordinator has just listed their topics */
     struct kafka_signal signal;
 };
 
@@ -111,6 +113,9 @@ void share_begin_round(struct kafka_call *call);
 void kafka_release_share_call(struct kafka_call *call);
 /* This node's replica of the partition if it leads, else NULL. */
 const struct machine *share_local_leader(const struct kafka_frontend *f, u64 part);
+
+/* False also if this node does not lead the partition. */
+bool share_has_queue(const struct share_part *p);
 
 /* ---- selection.c ---- */
 
@@ -131,6 +136,12 @@ void kafka_handle_share_describe(struct kafka_call *call);
 void kafka_handle_describe_share_offsets(struct kafka_call *call); /* offsets.c */
 void kafka_handle_alter_share_offsets(struct kafka_call *call);
 void kafka_handle_delete_share_offsets(struct kafka_call *call);
+
+/* A topic in the group's record. The index is the number of partitions when the group began to use it. */
+static inline struct coordinator_partition share_topic_entry(const struct core_keyspace *topic)
+{
+    return coordinator_partition_of(topic->topic_id.bytes, topic->part_count);
+}
 
 /* NULL: the map has no such partition. */
 static inline const struct core_part *share_find_part(const struct core *map,
