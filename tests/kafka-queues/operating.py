@@ -1,6 +1,4 @@
 """Settings, members, offsets, deletion and metrics of share groups."""
-from steps import add_dead_topic, counted, new_queue
-
 from lib.kafka_share import (
     ACCEPT,
     COPIES,
@@ -9,6 +7,7 @@ from lib.kafka_share import (
     ISOLATION,
     LIMIT,
     LOCK,
+    NEVER_MS,
     REJECT,
     RELEASE,
     RESET,
@@ -21,6 +20,7 @@ from lib.kafka_txn import answered
 from lib.kafka_wire import Error
 from lib.report import expect, wait_until
 from lib.topics import equal
+from steps import add_dead_topic, counted, new_queue
 
 QUEUES_MAX = 128
 DEFAULTS = {RESET: "latest", ISOLATION: "read_uncommitted", LOCK: "30000", LIMIT: "5",
@@ -202,6 +202,16 @@ def metrics(cluster):
 
 
 ON_A_NEW_NODE = [("metrics count depth, sessions, deliveries and dead letters", metrics)]
+def unknown_partitions(cluster):
+    """Each takes memory while the request lasts."""
+    with Member(new_queue(cluster)) as m:
+        fields, unknown = m.fields([]), list(range(1, 1000))
+        fields["topics"][0]["partitions"] += [{"partition_index": p} for p in unknown]
+        reply = m.c.call("ShareFetch", 2, **fields, max_records=1, max_wait_ms=NEVER_MS,
+                         forgotten_topics_data=[{"topic_id": m.topic_id, "partitions": unknown}])
+        equal(reply.error_code, Error.NONE)
+
+
 CASES = [
     ("settings are checked, stored and described", settings),
     ("an open session follows a change of the settings", open_session_follows),
@@ -211,4 +221,5 @@ CASES = [
     (f"a partition serves at most {QUEUES_MAX} share groups", many_groups),
     ("a recreated topic has a new queue", recreated_topic),
     ("a name belongs to a share group or to a consumer group", one_name),
+    ("a fetch that names and forgets unknown partitions does not wait", unknown_partitions),
 ]

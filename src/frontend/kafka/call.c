@@ -119,6 +119,7 @@ err kafka_call_start(struct kafka_conn *c, const struct kafka_handler *handler, 
     f->stats.requests++;
     f->stats.apis[handler->key].requests++;
     handler->handle(call);
+    if (!call->internal.has_ended) count_memory(call, mem_arena_used(&call->arena));
     return OK;
 }
 

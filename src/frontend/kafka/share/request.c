@@ -254,14 +254,17 @@ static void take_acks(struct kafka_call *call, struct kafka_acknowledgement_batc
 static void locate(struct kafka_call *call, struct share_part *p, struct kafka_topic topic,
                    bool is_in_session)
 {
-    const struct share_call *s = call->state;
+    struct share_call *s = call->state;
     const struct core_part *part;
     enum kafka_error error = kafka_find_led_partition(call, topic, (i32)get_u32be(p->key.index),
                                                       KAFKA_ANY_EPOCH, &part);
 
     p->id = part ? part->id : 0;
     p->releases = s->closes && !error;
-    if (!part) p->ack_error = error;
+    if (!part) {
+        p->ack_error = error;
+        s->wait_until = 0; /* no limit of the session bounds the number of such partitions */
+    }
     if (is_in_session && s->records_max) {
         p->error = error;
         p->is_fetched = !error;
