@@ -234,9 +234,15 @@ static void on_config(struct kafka_call *call, void *context, const struct kafka
     struct writer *w = context;
     struct coordinator_reply said;
     struct coordinator_share share;
+    const struct core *map = kafka_map(call->frontend);
+    const struct core_part *source = map ? core_part(map, w->part) : NULL;
 
-    if (reply->error || coordinator_reply_decode(reply->bytes, &said) ||
-        !coordinator_share_next(&said.body, &share)) {
+    /* A restore brings the group's record after its queues. Without the settings in it, dead records
+     * would be dropped. */
+    if (!source || reply->error || coordinator_reply_decode(reply->bytes, &said) ||
+        !coordinator_share_next(&said.body, &share) ||
+        !coordinator_set_topic(share.topics,
+                               core_keyspace(map, source->keyspace)->topic_id.bytes)) {
         give_up(call, NULL);
         return;
     }
