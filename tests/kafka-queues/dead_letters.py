@@ -6,6 +6,7 @@ from lib.kafka import now_ms
 from lib.kafka_share import (
     ACCEPT,
     COPIES,
+    DEAD_TOPIC,
     LIMIT,
     REJECT,
     RELEASE,
@@ -96,9 +97,22 @@ def poison(cluster):
     equal((len(done), dead_offsets(cluster, dead)), (9, [3]))
 
 
+def own_topic(cluster):
+    q = new_queue(cluster, 1, configs=TAKES_DEAD_LETTERS)
+    q.configure({DEAD_TOPIC: q.topic})
+    with Member(q) as m:
+        m.take(1)
+        m.acknowledge({0: REJECT})
+        wait_until(lambda: cluster.node(1).metric("kafka_share_dead_records"), "the record is dead")
+        equal((m.fetch(), cluster.offset_at(q.topic)), ([], 1))
+        dead = add_dead_topic(q)
+        equal(wait_until(lambda: dead_offsets(cluster, dead), "its letter"), [0])
+
+
 CASES = [
     ("a dead letter names its record and the reason, and may copy it", contents),
     ("dead letters wait for a topic that is missing", missing_topic),
     ("a dead letter lacks a copy that is too large for its topic", large_record),
     ("a record that crashes its consumers takes no other with it", poison),
+    ("no dead letter goes to the topic of its record", own_topic),
 ]

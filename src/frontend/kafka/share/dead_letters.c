@@ -205,6 +205,8 @@ static void log_step(struct kafka_call *call, i64 spare_id)
         give_up(call, NULL);
     } else if (name.len && !topic) {
         give_up(call, "does not exist");
+    } else if (topic && topic->id == source->keyspace) {
+        give_up(call, "is their source, so each letter would be delivered and die again");
     } else if (topic && !core_topic_setting(map, topic, CORE_TOPIC_DEAD_LETTER_ENABLE)) {
         give_up(call, "lacks errors.deadletterqueue.group.enable=true");
     } else {

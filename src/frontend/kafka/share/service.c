@@ -91,18 +91,24 @@ static void metrics(const struct kafka_frontend *f, struct buf *out)
 {
     struct share_summary queue = {0};
     u32 series = 0;
+    u64 dead = 0;
 
     metric_head(
         out, "kafka_share_queue_depth", "gauge",
         "Offsets that a share group has not finished, in each partition that this node leads. "
         "At most 10,000 series.");
     for (struct queue_walk w = all_queues(f); next_queue(f, &w, &queue);) {
+        dead += queue.dead;
         if (series++ >= SERIES_MAX) continue;
         buf_append_text(out, "quorate_kafka_share_queue_depth{group=\"");
         kafka_group_put_label(queue.group, out);
         buf_printf(out, "\",topic=\"%.*s\",partition=\"%u\"} %" PRIu64 "\n",
                    STR_ARG(core_str(&w.topic->name)), w.index - 1, queue.depth);
     }
+    metric_gauge(
+        out, "kafka_share_dead_records",
+        "Dead records that wait for their dead letters, in the partitions that this node leads.",
+        dead);
     metric_gauge(out, "kafka_share_sessions", "Share sessions.", f->shares->sessions.count);
     metric_counter(out, "kafka_share_deliveries_total",
                    "Records that were sent to members of share groups, repeats included.",
