@@ -19,6 +19,8 @@ from lib.report import wait_until
 from lib.topics import equal
 from steps import add_dead_topic, counted, dead_offsets, headers_of, new_queue
 
+WRITERS_MAX = 64
+
 
 def contents(cluster):
     for copies in True, False:
@@ -109,10 +111,26 @@ def own_topic(cluster):
         equal(wait_until(lambda: dead_offsets(cluster, dead), "its letter"), [0])
 
 
+def many_blocked_queues(cluster):
+    """The first group takes all writers of the node."""
+    blocked, q = new_queue(cluster, partitions=WRITERS_MAX), new_queue(cluster, 1)
+    for dead in add_dead_topic(blocked), add_dead_topic(q):
+        cluster.quorate("topic", "delete", dead, "--yes")
+    for queue, partition in *((blocked, p) for p in range(WRITERS_MAX)), (q, 0):
+        queue.produce("v", partition=partition)
+        with Member(queue, partition) as m:
+            m.take(1)
+            m.acknowledge({0: REJECT})
+    cluster.create_topic(dead, configs=TAKES_DEAD_LETTERS)
+    equal(wait_until(lambda: dead_offsets(cluster, dead), "the letter of the second group"), [0])
+    cluster.quorate("topic", "delete", blocked.topic, "--yes")
+
+
 CASES = [
     ("a dead letter names its record and the reason, and may copy it", contents),
     ("dead letters wait for a topic that is missing", missing_topic),
     ("a dead letter lacks a copy that is too large for its topic", large_record),
     ("a record that crashes its consumers takes no other with it", poison),
     ("no dead letter goes to the topic of its record", own_topic),
+    ("queues that wait for a dead-letter topic hold no others back", many_blocked_queues),
 ]

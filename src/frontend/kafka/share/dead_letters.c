@@ -262,7 +262,7 @@ static void release(struct kafka_call *call)
     buf_done(&w->scratch);
 }
 
-void share_write_dead_letters(struct kafka_frontend *f, u64 part, str group)
+bool share_write_dead_letters(struct kafka_frontend *f, u64 part, str group)
 {
     static const struct kafka_handler handler = {.state_bytes = sizeof(struct writer),
                                                  .release = release};
@@ -271,8 +271,10 @@ void share_write_dead_letters(struct kafka_frontend *f, u64 part, str group)
     LIST_EACH(link, &f->shares->writers)
     {
         const struct writer *w = CONTAINER_OF(link, struct writer, link);
-        if (++running == WRITERS_MAX || (w->part == part && str_equal(w->group, group))) return;
+        if (w->part == part && str_equal(w->group, group)) return true;
+        running++;
     }
+    if (running == WRITERS_MAX) return false;
     struct kafka_call *call = kafka_background_call(f, &handler);
     struct writer *w = call->state;
     struct coordinator_request read = {COORDINATOR_SHARE_CONFIG, .group = group};
@@ -280,4 +282,5 @@ void share_write_dead_letters(struct kafka_frontend *f, u64 part, str group)
     *w = (struct writer){.part = part, .group = kafka_copy_str(&call->arena, group)};
     list_push(&f->shares->writers, &w->link);
     if (kafka_group_submit(call, KAFKA_GROUP_READ, &read, on_config, w)) kafka_finish(call);
+    return true;
 }

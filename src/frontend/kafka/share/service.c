@@ -77,12 +77,16 @@ static struct queue_walk all_queues(const struct kafka_frontend *f)
 static void turn(struct kafka_frontend *f)
 {
     struct share_summary queue = {0};
+    u32 refused = 0, number = 0;
 
     if (f->self->now < f->shares->sweep_at) return;
     f->shares->sweep_at = f->self->now + SWEEP_EVERY;
     share_sessions_expire(f);
-    for (struct queue_walk w = all_queues(f); next_queue(f, &w, &queue);)
-        if (queue.dead) share_write_dead_letters(f, w.topic->parts[w.index - 1]->id, queue.group);
+    for (struct queue_walk w = all_queues(f); next_queue(f, &w, &queue); number++)
+        if (queue.dead && !refused && number >= f->shares->sweep_from &&
+            !share_write_dead_letters(f, w.topic->parts[w.index - 1]->id, queue.group))
+            refused = number;
+    f->shares->sweep_from = refused;
 }
 
 static nanos deadline(const struct kafka_frontend *f) { return f->shares->sweep_at; }

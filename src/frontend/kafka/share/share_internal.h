@@ -13,6 +13,7 @@ struct kafka_shares {
     struct list acquiring; /* of struct share_part whose entry is under way */
     struct list writers;   /* of dead letters */
     nanos sweep_at, warn_at;
+    u32 sweep_from; /* the number of the first queue for which the last sweep had no writer */
     u64 delivered, dead_letters;
 };
 
@@ -126,8 +127,9 @@ void share_select(struct share_part *p, u64 now_us);
 
 /* ---- dead_letters.c ---- */
 
-/* Starts to write or drop the queue's dead records, unless this node is at it already. */
-void share_write_dead_letters(struct kafka_frontend *f, u64 part, str group);
+/* Starts to write or drop the queue's dead records, unless this node is at it already.
+ * False: too many queues are being served. */
+bool share_write_dead_letters(struct kafka_frontend *f, u64 part, str group);
 
 /* ---- the other handlers ---- */
 
