@@ -303,6 +303,28 @@ TEST(queue, of_one_group_too_many_is_refused)
     topic_queues_done(&queues);
 }
 
+TEST(queue, is_restored_from_the_pieces_of_its_row_even_if_they_repeat)
+{
+    struct topic_queues source = {0}, target = {0};
+    struct buf acks = {0}, row = {0}, piece = {0}, copy = {0};
+    struct queue_context at = {.offsets.end = 40000};
+    u32 pieces = 0;
+
+    for (u64 o = 0; o < at.offsets.end; o++)
+        share_ack_append(&(struct share_ack){o, o + 1, SHARE_DEFER, o + 1}, &acks);
+    CHECK_EQ(topic_queues_begin(&source, STR("g")), TOPIC_OK);
+    queue_deliver(source.items, &(struct share_delivery){1, .acks = buf_str(&acks)}, &at, NULL);
+    topic_queues_rows(&source, MACHINE_ROWS_ALL, store_row, &row);
+    for (; topic_queue_row_piece(buf_str(&row), pieces, &piece); pieces++, buf_clear(&piece))
+        for (u32 i = 0; i < 2; i++)
+            CHECK_OK(topic_queues_restore(&target, STR("qg"), buf_str(&piece), true));
+    topic_queues_rows(&target, MACHINE_ROWS_ALL, store_row, &copy);
+    CHECK(pieces == 3 && str_equal(buf_str(&copy), buf_str(&row)));
+    buf_done(&acks), buf_done(&row), buf_done(&piece), buf_done(&copy);
+    topic_queues_done(&source);
+    topic_queues_done(&target);
+}
+
 /* Another partition would refuse the producer's sequence, or take it for a repetition. */
 TEST(dead_letters, get_a_new_producer_in_another_topic_or_partition)
 {
@@ -325,4 +347,5 @@ TEST(dead_letters, get_a_new_producer_in_another_topic_or_partition)
 }
 
 TEST_MAIN(RUN(queue, agrees_with_the_model), RUN(queue, of_one_group_too_many_is_refused),
+          RUN(queue, is_restored_from_the_pieces_of_its_row_even_if_they_repeat),
           RUN(dead_letters, get_a_new_producer_in_another_topic_or_partition))

@@ -7,6 +7,10 @@
 
 #include "base/search.h"
 
+#define ROW_HEAD_BYTES 55
+#define RANGE_BYTES    ((size_t)35)
+#define PIECE_RANGES   16384 /* below the 1 MiB that any cluster takes */
+
 static void queue_done(struct topic_queue *q)
 {
     str_free(&q->group);
@@ -184,6 +188,23 @@ static void read_ranges(struct reader *r, u64 next, struct queue_ranges *out)
     }
 }
 
+static void append_if_later(struct queue_ranges *to, const struct queue_range *range)
+{
+    if (to->count && range->first < to->at[to->count - 1].end) return;
+    to->at = mem_grow(to->at, to->count, &to->cap, sizeof *range);
+    to->at[to->count++] = *range;
+}
+
+bool topic_queue_row_piece(str value, u32 number, struct buf *out)
+{
+    size_t piece_bytes = PIECE_RANGES * RANGE_BYTES, at = ROW_HEAD_BYTES + number * piece_bytes;
+
+    if (value.len < ROW_HEAD_BYTES || (number && at >= value.len)) return false;
+    buf_append(out, value.at, ROW_HEAD_BYTES);
+    buf_append(out, value.at + at, size_min(piece_bytes, value.len - at));
+    return true;
+}
+
 err topic_queues_restore(struct topic_queues *t, str key, str value, bool is_from_backup)
 {
     struct reader r = reader_of(value);
@@ -192,16 +213,16 @@ err topic_queues_restore(struct topic_queues *t, str key, str value, bool is_fro
     struct queue_ranges ranges = {0};
 
     if (!group.len || group.len > SHARE_GROUP_BYTES_MAX) return ERR_MALFORMED;
-    if (topic_queues_find(t, group)) return is_from_backup ? OK : ERR_MALFORMED;
+    struct topic_queue *q = topic_queues_find(t, group);
+    if (q && !is_from_backup) return ERR_MALFORMED;
     u64 next = reader_u64(&r);
     share_dead_letters_read(&r, &dead);
     read_ranges(&r, next, &ranges);
-    struct topic_queue *q = r.bad ? NULL : add(t, group, next);
-    if (!q) {
-        mem_free(ranges.at);
-        return ERR_MALFORMED;
-    }
-    q->ranges = ranges;
+    if (!q && !r.bad) q = add(t, group, next);
+    bool is_valid = !r.bad && q && q->next == next;
+    for (u32 i = 0; is_valid && i < ranges.count; i++) append_if_later(&q->ranges, &ranges.at[i]);
+    mem_free(ranges.at);
+    if (!is_valid) return ERR_MALFORMED;
     /* The dead-letter topic may have later batches of the backup's producer, and would take new letters
      * for repetitions of those. */
     if (!is_from_backup) q->dead = dead;

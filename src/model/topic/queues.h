@@ -28,3 +28,6 @@ enum topic_status topic_queues_begin(struct topic_queues *t, str group);
 void topic_queues_rows(struct topic_queues *t, enum machine_rows which, machine_row_fn fn,
                        void *context);
 MUST_USE err topic_queues_restore(struct topic_queues *t, str key, str value, bool is_from_backup);
+/* A restore loads a row in pieces, in their order. Each is a row with further ranges. Appends the piece
+ * with this number; false: there is none. */
+bool topic_queue_row_piece(str value, u32 number, struct buf *out);

@@ -67,6 +67,22 @@ static bool restore_empty_queue(struct restorer *r, str key)
     return key.at[0] == TOPIC_QUEUE_ROW && send_load(r, str_from(key.at + 1, key.len - 1));
 }
 
+static struct buf *begin_row(struct restorer *r, str key)
+{
+    buf_append_u32(begin_load(r, TOPIC_LOAD_PRODUCER), (u32)key.len);
+    buf_append_str(&r->request, key);
+    return &r->request;
+}
+
+static bool restore_queue(struct restorer *r, const struct backup_row *row)
+{
+    bool ok = true;
+
+    for (u32 i = 0; ok && topic_queue_row_piece(row->value, i, begin_row(r, row->key)); i++)
+        ok = send_load(r, STR("")) && flush(r);
+    return ok;
+}
+
 static bool restore(void *restorer, const struct backup_row *row)
 {
     struct restorer *r = restorer;
@@ -79,8 +95,8 @@ static bool restore(void *restorer, const struct backup_row *row)
     }
     if (row->type == TOPIC_RECORD_PRODUCER) {
         if (was_never_written(r)) return restore_empty_queue(r, row->key);
-        buf_append_u32(begin_load(r, TOPIC_LOAD_PRODUCER), (u32)row->key.len);
-        buf_append_str(&r->request, row->key);
+        if (row->key.at[0] == TOPIC_QUEUE_ROW) return restore_queue(r, row);
+        begin_row(r, row->key);
         return send_load(r, row->value);
     }
     buf_append_u64(begin_load(r, TOPIC_LOAD_BATCHES), r->end);
