@@ -2,12 +2,11 @@
 import os
 
 from failures import expect_each_state, leave_each_state
-from steps import add_dead_topic, dead_offsets, new_queue
-
 from lib.kafka import KafkaCluster
-from lib.kafka_share import ACCEPT, REJECT, Member, settings_of
+from lib.kafka_share import ACCEPT, REJECT, RESET, Member, settings_of
 from lib.report import wait_until
 from lib.topics import equal
+from steps import add_dead_topic, dead_offsets, new_queue
 
 
 def back_up(q):
@@ -39,8 +38,10 @@ def one_topic(cluster):
     q = new_queue(cluster, replicas=1)
     with leave_each_state(q) as m:
         path = back_up(q)
+        q.configure({RESET: "latest"})
         cluster.quorate("topic", "delete", q.topic, "--yes")
         cluster.quorate("restore", path, f"topic:{q.topic}")
+        equal(settings_of(cluster, q.group)[RESET], "latest", "a later setting")
         m.topic_id = cluster.topic_metadata(q.topic).topic_id
         expect_each_state(m)
 

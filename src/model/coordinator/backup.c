@@ -250,7 +250,8 @@ static bool read_request(str request, u64 map_epoch, struct coordinator_request 
     } else if (type == COORDINATOR_RECORD_SHARE && read_share(value, &share)) {
         out->kind = COORDINATOR_SHARE_CHANGE;
         out->group = share.group;
-        out->share = (struct coordinator_share_change){0, share.settings, share.topics};
+        out->share = (struct coordinator_share_change){COORDINATOR_IS_RESTORED, share.settings,
+                                                       share.topics};
     } else {
         return false;
     }

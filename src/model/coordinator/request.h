@@ -141,7 +141,9 @@ struct coordinator_assign { /* `epoch` and `roster` are the group's, as the assi
 enum coordinator_share_flags {
     COORDINATOR_REMOVES_TOPICS = BIT(0), /* else they are added, which creates the group */
     COORDINATOR_IF_EMPTY = BIT(1),
-    COORDINATOR_SHARE_FLAGS_END = BIT(2)
+    /* The settings are left out if the group has its own, or if it uses only other topics. */
+    COORDINATOR_IS_RESTORED = BIT(2),
+    COORDINATOR_SHARE_FLAGS_END = BIT(3)
 };
 
 struct coordinator_share_change {

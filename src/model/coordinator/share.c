@@ -140,7 +140,9 @@ enum coordinator_status coordinator_share_change(struct coordinator_call *call)
     if (growth && coordinator_lacks_room(call->c, growth)) return COORDINATOR_FULL;
 
     if (change->topics.len) open_group(call, COORDINATOR_EMPTY);
-    merge_settings(share.settings, change->settings, &settings);
+    bool keeps_settings = change->flags & COORDINATOR_IS_RESTORED &&
+                          (share.settings.len || (share.topics.len && !change->topics.len));
+    merge_settings(share.settings, keeps_settings ? STR("") : change->settings, &settings);
     share.settings = buf_str(&settings);
     if (removes) {
         append_other_topics(share.topics, change->topics, &topics);
