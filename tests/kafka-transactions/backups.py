@@ -73,6 +73,26 @@ def ended_since(cluster, has_gone_on):
     equal(group_offset(cluster, t, t), 0, "the group's offset")
 
 
+def newer_backup(source):
+    t = new_topic(source, replicas=1)
+
+    def run_once(cluster, value):
+        p = Producer(cluster, t)
+        p.write(t, [value])
+        p.commit()
+
+    paths = []
+    for day in "monday", "tuesday":
+        run_once(source, day)
+        paths.append(back_up(source, f"{t}-{day}"))
+    with KafkaCluster(f"{source.dir}-standby", 1) as standby:
+        standby.start()
+        standby.quorate("restore", paths[0], f"topic:{t}")
+        replace(standby, paths[1], t)
+        run_once(standby, "wednesday")
+        equal(committed_values(standby, t), ["monday", "tuesday", "wednesday"])
+
+
 CASES = [
     ("restore: a new cluster continues, fences or times out open transactions", into_new_cluster),
     ("restore: a topic returns into a transaction that is still open", still_open),
@@ -80,4 +100,5 @@ CASES = [
      lambda cluster: ended_since(cluster, False)),
     ("restore: a topic aborts a transaction whose producer has gone on",
      lambda cluster: ended_since(cluster, True)),
+    ("restore: a standby that gets a newer backup hands out no used epoch", newer_backup),
 ]

@@ -151,7 +151,43 @@ TEST(restore, ends_a_transaction_under_another_id_if_its_id_has_gone_on)
     }
 }
 
-TEST_MAIN(RUN(restore, lets_the_producer_commit_its_open_transaction),
+TEST(restore, of_a_newer_backup_raises_the_epoch)
+{
+    struct fixture *source = fixture_new(), *f = fixture_new();
+    struct producer p = begun(source), old = p;
+    struct buf older = back_up(source);
+
+    end_transaction(source, &p, true);
+    end_staged(source, &p, true);
+    complete(source, p.serial);
+    struct buf newer = back_up(source);
+    restore(f, &older, 0);
+    restore(f, &newer, 0);
+    CHECK(p.is.epoch > old.is.epoch && described(f).producer.epoch == p.is.epoch);
+    CHECK_EQ(described(f).state, TRANSACTION_COMMITTED);
+    fixture_free(source);
+    fixture_free(f);
+}
+
+TEST(restore, repeats_the_markers_of_a_transaction_that_was_decided_since)
+{
+    struct fixture *f = fixture_new();
+    struct producer p = begun(f);
+    struct buf records = back_up(f);
+    struct transaction t;
+
+    end_transaction(f, &p, true);
+    restore(f, &records, 0);
+    complete(f, p.serial);
+    CHECK_EQ(list_transactions(f, TRANSACTION_ONLY_UNFINISHED), 1);
+    CHECK(transaction_next(&f->reply.body, &t));
+    CHECK(t.serial == p.serial && t.state == TRANSACTION_COMMITTING);
+    fixture_free(f);
+}
+
+TEST_MAIN(RUN(restore, of_a_newer_backup_raises_the_epoch),
+          RUN(restore, repeats_the_markers_of_a_transaction_that_was_decided_since),
+          RUN(restore, lets_the_producer_commit_its_open_transaction),
           RUN(restore, leaves_out_the_staged_offsets_of_other_topics),
           RUN(restore, applies_a_marker_that_has_come_before_the_offsets),
           RUN(restore, ends_a_transaction_under_another_id_if_its_id_has_gone_on))

@@ -231,27 +231,57 @@ enum coordinator_status coordinator_list_transactions(struct coordinator_call *c
     return COORDINATOR_OK;
 }
 
-/* If the id has gone on since the backup, the restored topics still need their markers. Those come
- * from a record under another id. It aborts an undecided transaction, which lacks its later records. */
+/* ---- Restore ---- */
+
+/* The restored partitions then know epochs that the present record would hand out again. They would
+ * refuse its producers, or take their first batches for repetitions. */
+static bool is_newer(const struct transaction *restored, const struct transaction *present)
+{
+    return restored->producer.id == present->producer.id
+               ? restored->producer.epoch > present->producer.epoch
+               : restored->serial > present->serial;
+}
+
+/* A transaction that has lost its id to another still needs its markers. It is aborted unless it is
+ * decided, because it has no producer. */
+static void finish_under_other_id(struct coordinator_call *call, struct transaction t)
+{
+    struct buf id = {0};
+
+    if (!transaction_is_unfinished(&t)) return;
+    buf_printf(&id, "restored-%" PRIi64 "-%" PRIu64, t.writer.id, t.serial);
+    t.id = buf_str(&id);
+    if (t.state == TRANSACTION_ONGOING) t.state = TRANSACTION_ABORTING;
+    coordinator_transaction_put(call->c, &t);
+    buf_done(&id);
+}
+
 enum coordinator_status coordinator_restore_transaction(struct coordinator_call *call)
 {
     struct reader r = reader_of(call->request->restored);
     struct transaction t, present;
-    struct buf id = {0};
 
     if (!transaction_next(&r, &t) || reader_end(&r) || !str_equal(t.id, call->request->group))
         return COORDINATOR_MALFORMED;
     if (coordinator_lacks_room(call->c, call->request->restored.len)) return COORDINATOR_FULL;
-    if (find(call, &present)) {
-        bool is_running = transaction_is_unfinished(&present) && present.serial == t.serial &&
-                          present.writer.id == t.writer.id;
-        if (is_running || !transaction_is_unfinished(&t)) return COORDINATOR_OK;
-        buf_printf(&id, "restored-%" PRIi64 "-%" PRIu64, t.writer.id, t.serial);
-        t.id = buf_str(&id);
-        if (t.state == TRANSACTION_ONGOING) t.state = TRANSACTION_ABORTING;
-    }
     t.began_us = call->time_us;
-    coordinator_transaction_put(call->c, &t);
-    buf_done(&id);
+    if (!find(call, &present)) {
+        coordinator_transaction_put(call->c, &t);
+        return COORDINATOR_OK;
+    }
+    bool is_present = transaction_is_unfinished(&present) && present.serial == t.serial &&
+                      present.writer.id == t.writer.id;
+    if (is_newer(&t, &present)) {
+        if (!is_present) finish_under_other_id(call, present);
+        coordinator_transaction_put(call->c, &t);
+    } else if (!is_present) {
+        finish_under_other_id(call, t);
+    } else if (transaction_is_decided(&present)) {
+        /* Its completion may have passed the restored partitions already. */
+        present.map_epoch = t.map_epoch;
+        finish_under_other_id(call, present);
+    } else if (transaction_is_decided(&t)) {
+        coordinator_transaction_put(call->c, &t);
+    }
     return COORDINATOR_OK;
 }
