@@ -93,6 +93,16 @@ def newer_backup(source):
         equal(committed_values(standby, t), ["monday", "tuesday", "wednesday"])
 
 
+def marker_of_a_deleted_topic(cluster):
+    """A marker in an empty partition would make the load of that partition fail."""
+    t = new_topic(cluster, replicas=1)
+    path, p = back_up(cluster, t), Producer(cluster, t)
+    p.write(t, ["open"])
+    replace(cluster, path, t)
+    p.abort()
+    equal(cluster.offset_at(t), 0)
+
+
 CASES = [
     ("restore: a new cluster continues, fences or times out open transactions", into_new_cluster),
     ("restore: a topic returns into a transaction that is still open", still_open),
@@ -101,4 +111,6 @@ CASES = [
     ("restore: a topic aborts a transaction whose producer has gone on",
      lambda cluster: ended_since(cluster, True)),
     ("restore: a standby that gets a newer backup hands out no used epoch", newer_backup),
+    ("restore: an earlier transaction writes no marker into an empty partition",
+     marker_of_a_deleted_topic),
 ]

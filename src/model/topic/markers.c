@@ -36,6 +36,7 @@ enum topic_status topic_end_transaction(struct topic *t, const struct topic_mark
         if (m.epoch != p->epoch) return TOPIC_OLD_PRODUCER_EPOCH;
         m.serial = p->serial;
     }
+    if (m.spares_empty && !t->state.end) return TOPIC_OK;
     if (is_open && MUTANT(topic_marker_ignores_serial)) m.serial = p->serial;
     if (p && topic_producer_has_ended(p, m.serial)) return TOPIC_OK;
     if (is_open && m.serial != p->serial) return TOPIC_TRANSACTION_OPEN;

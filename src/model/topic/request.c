@@ -13,6 +13,7 @@ void topic_request_encode(const struct topic_request *request, struct buf *out)
         buf_append_u64(out, request->marker.serial);
         buf_append_u16(out, request->marker.epoch);
         buf_append_u8(out, request->marker.commits);
+        buf_append_u8(out, request->marker.spares_empty);
         break;
     case TOPIC_PRODUCE_IN_TRANSACTION:
     case TOPIC_PRODUCE:
@@ -63,6 +64,7 @@ err topic_request_decode(str body, struct topic_request *out)
         out->marker.serial = reader_u64(&r);
         out->marker.epoch = reader_u16(&r);
         out->marker.commits = read_flags(&r, 1);
+        out->marker.spares_empty = read_flags(&r, 1);
         break;
     case TOPIC_PRODUCE_IN_TRANSACTION:
     case TOPIC_PRODUCE:

@@ -48,6 +48,9 @@ struct topic_marker {
     u64 serial; /* 0: an operator aborts the open transaction, which must have this epoch */
     u16 epoch;
     bool commits;
+    /* The transaction enlisted a deleted topic with this id. A partition that waits for its restore must
+     * stay empty. */
+    bool spares_empty;
 };
 
 /* Stored numbers. */

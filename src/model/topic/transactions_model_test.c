@@ -95,8 +95,8 @@ static void produce(struct world *w, u32 id)
 
 static struct topic_reply mark(struct world *w, u32 id, u64 serial, bool commits)
 {
-    return fixture_mark(w->f,
-                        (struct topic_marker){id, serial, (u16)w->producers[id].epoch, commits});
+    return fixture_mark(
+        w->f, (struct topic_marker){id, serial, (u16)w->producers[id].epoch, .commits = commits});
 }
 
 /* The transaction may have no record here. */

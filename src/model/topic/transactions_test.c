@@ -23,7 +23,7 @@ static struct topic_reply send(struct fixture *f, i64 id, u64 serial, i32 sequen
 
 static u8 mark(struct fixture *f, u64 id, u64 serial, bool commits)
 {
-    return fixture_mark(f, (struct topic_marker){id, serial, 4, commits}).status;
+    return fixture_mark(f, (struct topic_marker){id, serial, 4, .commits = commits}).status;
 }
 
 TEST(marker, is_a_control_batch_of_kafka)

@@ -43,7 +43,8 @@ static void mark_partition(struct completion *c, const struct core *map, u32 ind
     const struct core_keyspace *k = core_topic_with_id(map, wanted->topic);
     const struct core_part *p = k ? core_topic_partition(k, (i32)get_u32be(wanted->index)) : NULL;
     struct topic_marker marker = {(u64)c->t.writer.id, c->t.serial, (u16)c->t.writer.epoch,
-                                  c->t.state == TRANSACTION_COMMITTING};
+                                  c->t.state == TRANSACTION_COMMITTING,
+                                  .spares_empty = k && c->t.map_epoch < k->topic_since};
 
     if (!p) {
         c->is_marked[index] = core_cluster(map)->epoch >= c->t.map_epoch;
