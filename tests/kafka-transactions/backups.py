@@ -103,6 +103,19 @@ def marker_of_a_deleted_topic(cluster):
     equal(cluster.offset_at(t), 0)
 
 
+def commit_after_staging(cluster):
+    t = new_topic(cluster, replicas=1)
+    p = Producer(cluster, t)
+    p.write_offset(t, t, 8)
+    cluster.commit(t, t, {0: 20})
+    path = back_up(cluster, t)
+    with KafkaCluster(f"{cluster.dir}-staged", 1) as p.cluster:
+        p.cluster.start()
+        p.cluster.quorate("restore", path, f"topic:{t}")
+        p.commit()
+        equal(group_offset(p.cluster, t, t), 20)
+
+
 CASES = [
     ("restore: a new cluster continues, fences or times out open transactions", into_new_cluster),
     ("restore: a topic returns into a transaction that is still open", still_open),
@@ -113,4 +126,5 @@ CASES = [
     ("restore: a standby that gets a newer backup hands out no used epoch", newer_backup),
     ("restore: an earlier transaction writes no marker into an empty partition",
      marker_of_a_deleted_topic),
+    ("restore: a staged offset does not replace a later commit", commit_after_staging),
 ]

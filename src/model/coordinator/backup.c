@@ -2,6 +2,7 @@
  * group. A restore request is the type of a record and its value. */
 #include "model/coordinator/backup.h"
 
+#include "base/hash128.h"
 #include "model/coordinator/coordinator_internal.h"
 
 static bool read_value(str value, str *group, struct coordinator_offset *offset)
@@ -86,12 +87,48 @@ static err inspect(const struct backup_row *row, str previous_key, enum backup_i
 
 /* ---- In the command line ---- */
 
+struct commit_time {
+    struct hash128 group;
+    struct coordinator_partition partition;
+    u64 at_us;
+};
+
 /* Staged offsets and unfinished transactions wait for the last file. The transaction decides whether
  * the offsets are committed, and its markers must not overtake them. */
 struct restorer {
     struct restore_sink *sink;
     struct buf staged, unfinished; /* records */
+    struct commit_time *commits;
+    u32 commit_count, commit_cap;
 };
+
+static struct commit_time commit_time_of(str group, const struct coordinator_offset *offset)
+{
+    return (struct commit_time){hash128(group.at, group.len), offset->partition,
+                                offset->committed_us};
+}
+
+static void note_commit(struct restorer *r, str value)
+{
+    struct coordinator_offset offset;
+    str group;
+
+    if (!read_value(value, &group, &offset)) return;
+    r->commits = mem_grow(r->commits, r->commit_count, &r->commit_cap, sizeof *r->commits);
+    r->commits[r->commit_count++] = commit_time_of(group, &offset);
+}
+
+/* The restore stamps all offsets anew, so the marker could not tell. */
+static bool has_later_commit(const struct restorer *r, struct commit_time staged)
+{
+    for (u32 i = 0; i < r->commit_count; i++) {
+        const struct commit_time *c = &r->commits[i];
+        if (c->at_us > staged.at_us && mem_equal(&c->group, &staged.group, sizeof c->group) &&
+            !coordinator_partition_compare(&c->partition, &staged.partition))
+            return true;
+    }
+    return false;
+}
 
 static void *restorer_new(struct restore_sink *sink)
 {
@@ -139,6 +176,7 @@ static bool restore(void *restorer, const struct backup_row *row)
     struct transaction t;
 
     if (row->type == COORDINATOR_RECORD_SHARE) return send_share(r->sink, row->value);
+    if (row->type == COORDINATOR_RECORD_OFFSET) note_commit(r, row->value);
     if (row->type == COORDINATOR_RECORD_STAGED)
         buf_append_str(&r->staged, row->value);
     else if (row->type == COORDINATOR_RECORD_TRANSACTION && read_transaction(row->value, &t) &&
@@ -165,7 +203,8 @@ static bool send_staged(const struct restorer *restorer, struct staged_offsets s
     struct buf kept = {0}, value = {0};
 
     for (struct reader r = reader_of(staged.offsets); coordinator_offset_next(&r, &offset);)
-        if (restore_sink_has_topic(restorer->sink, topic_of(&offset)))
+        if (restore_sink_has_topic(restorer->sink, topic_of(&offset)) &&
+            !has_later_commit(restorer, commit_time_of(staged.group, &offset)))
             coordinator_offset_append(&offset, &kept);
     staged.offsets = buf_str(&kept);
     if (is_committing(buf_str(&restorer->unfinished), &staged))
@@ -204,6 +243,7 @@ static void restorer_free(void *context)
 
     buf_done(&restorer->staged);
     buf_done(&restorer->unfinished);
+    mem_free(restorer->commits);
     mem_free(restorer);
 }
 
