@@ -79,6 +79,7 @@ static void release(struct kafka_call *call)
 {
     struct completion *c = call->state;
 
+    if (!list_is_empty(&c->link)) call->frontend->transactions->completion_count--;
     list_remove(&c->link);
     kafka_raise(call->frontend, &c->signal);
 }
@@ -87,6 +88,11 @@ static void end(struct kafka_call *call)
 {
     release(call);
     kafka_finish(call);
+}
+
+bool kafka_txn_is_crowded(const struct kafka_frontend *f)
+{
+    return f->transactions->completion_count >= COMPLETIONS_MAX / 2;
 }
 
 static void write_markers(struct kafka_call *call);
@@ -99,7 +105,9 @@ static void after_markers(struct kafka_call *call)
     call->deadline = now + KAFKA_REQUEST_TIME;
     if (memchr(c->is_marked, false, c->targets) && !MUTANT(kafka_completed_without_markers)) {
         kafka_sleep_until(call, now + RETRY_PAUSE, NULL, NULL);
-        kafka_then(call, now < call->began_at + GIVE_UP_AFTER ? write_markers : end);
+        bool goes_on = now < call->began_at + GIVE_UP_AFTER &&
+                       !kafka_txn_is_crowded(call->frontend);
+        kafka_then(call, goes_on ? write_markers : end);
         return;
     }
     struct buf *body = kafka_body(call);
@@ -131,15 +139,13 @@ struct kafka_signal *kafka_txn_complete(struct kafka_frontend *f, u64 part,
 {
     static const struct kafka_handler handler = {.state_bytes = sizeof(struct completion),
                                                  .release = release};
-    u32 running = 0;
 
     LIST_EACH(link, &f->transactions->completions)
     {
         struct completion *c = CONTAINER_OF(link, struct completion, link);
         if (c->t.serial == t->serial && str_equal(c->t.id, t->id)) return &c->signal;
-        running++;
     }
-    if (running >= COMPLETIONS_MAX) return NULL;
+    if (f->transactions->completion_count >= COMPLETIONS_MAX) return NULL;
     struct kafka_call *call = kafka_background_call(f, &handler);
     struct completion *c = call->state;
     struct reader groups = reader_of(t->groups);
@@ -153,6 +159,7 @@ struct kafka_signal *kafka_txn_complete(struct kafka_frontend *f, u64 part,
     c->is_marked = kafka_alloc(call, c->targets, sizeof *c->is_marked);
     list_init(&c->signal.waiting);
     list_push(&f->transactions->completions, &c->link);
+    f->transactions->completion_count++;
     write_markers(call);
     return &c->signal;
 }

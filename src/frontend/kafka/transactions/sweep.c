@@ -11,6 +11,7 @@
 
 struct sweep { /* call->state */
     u64 open, oldest_us;
+    u64 put_off; /* the next sweep_from */
 };
 
 static void read_page(struct kafka_call *call, u64 *part, str from);
@@ -26,7 +27,13 @@ static void on_page(struct kafka_call *call, void *context, const struct kafka_r
     while (transaction_next(&page.body, &t)) {
         sweep->open++;
         sweep->oldest_us = u64_max(sweep->oldest_us, kafka_txn_age_us(call->frontend, &t));
-        if (transaction_is_decided(&t)) kafka_txn_complete(call->frontend, *part, &t);
+        if (!transaction_is_decided(&t) || sweep->put_off ||
+            sweep->open < call->frontend->transactions->sweep_from)
+            continue;
+        if (kafka_txn_is_crowded(call->frontend))
+            sweep->put_off = sweep->open;
+        else
+            kafka_txn_complete(call->frontend, *part, &t);
     }
     if (page.flags & COORDINATOR_HAS_MORE) read_page(call, part, page.member);
 }
@@ -48,6 +55,7 @@ static void release(struct kafka_call *call)
     const struct sweep *sweep = call->state;
 
     all->open = sweep->open;
+    all->sweep_from = sweep->put_off;
     all->oldest_us = sweep->oldest_us;
     all->sweep_at = call->frontend->self->now + SWEEP_EVERY;
 }

@@ -7,20 +7,26 @@
 
 struct kafka_transactions {
     struct list completions;
+    u32 completion_count;
     u64 committed, aborted; /* completed by this node */
 
     nanos sweep_at;      /* NANOS_NEVER: a sweep is under way */
+    u64 sweep_from;      /* the number of the first transaction that the latest sweep has put off */
     u64 open, oldest_us; /* that the latest sweep has found: their number, and the greatest age */
 };
 
 /* ---- completion.c ---- */
 
-/* Writes the markers of a decided transaction in the background, unless this node is at it already.
- * `part` is the coordinator's partition that has it. The signal is raised when all markers are
- * applied, and again when the work ends. It is valid until the caller returns. NULL: too many
+/* Writes the markers of a decided transaction in the background, unless this node already does so.
+ * `part` is the coordinator's partition that holds the transaction. The signal is raised when all markers are
+ * applied, and again when the work ends. The signal is valid until the caller returns. NULL: too many
  * transactions are being completed. */
 struct kafka_signal *kafka_txn_complete(struct kafka_frontend *f, u64 part,
                                         const struct transaction *t);
+
+/* Half of the room for completions is taken, as when a partition is down. The rest is left to those
+ * that clients wait for, and a completion ends after one failed round. */
+bool kafka_txn_is_crowded(const struct kafka_frontend *f);
 
 /* ---- requests.c ---- */
 
