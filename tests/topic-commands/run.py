@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import redis
 
+from lib.cluster import run_limited
 from lib.kafka import KafkaCluster, confluent_kafka
 from lib.patience import administer
 from lib.report import WATCHDOG, expect, run, wait_until
@@ -221,6 +222,11 @@ def rights(cluster, _):
                "allow=write:topic:orders")
     administer(cluster, "user", "set", "wide", "on", ">password", "role=writer",
                "deny=read:topic:secrets")
+    for topic, answer in ("orders", "yes"), ("secrets", "no"):
+        said = run_limited([cluster.binary, "user", "explain", "wide", "Q.TOPIC", "READ", topic,
+                            "0", "0", "--node", f"127.0.0.1:{cluster.node(1).admin_port}",
+                            *cluster.command_flags]).stdout
+        expect(said.startswith(answer), f"user explain for {topic}: {said}")
     with cluster.node(1).client() as c:
         wait_until(lambda: c.call("AUTH", "wide", "password") == "OK", "the user is known")
         equal(c.must("Q.TOPIC", "READ", "orders", 0, 0), [0, []])

@@ -317,11 +317,41 @@ static int tell(struct verb_call *call, const struct auth_user *u, const struct 
     return print_verdict(call, u, r, s, v);
 }
 
+static int tell_kafka(struct verb_call *call, const struct auth_user *u,
+                      const struct auth_acl_question *q, const struct scene *s)
+{
+    struct auth_rules *everyone = auth_rules_parse(role_rules(&call->answer, STR(AUTH_EVERYONE)));
+    struct auth_verdict v;
+
+    auth_acl_allows(u, everyone, q, &s->place, &v);
+    int status = print_verdict(call, u, &(struct auth_request){0}, s, v);
+    auth_rules_free(everyone);
+    return status;
+}
+
+/* Q.TOPIC needs a right on its topic, too. */
+static int explain_redis(struct verb_call *call, const struct auth_user *u,
+                         const struct redis_command *cmd, const struct scene *s)
+{
+    struct rights_question q = redis_rights_question(s->keyspace, u, cmd, s->argv, s->argc);
+    bool has_topic = str_is_word(s->argv[0], "q.topic") && s->argc > 2;
+    enum kafka_operation op = cmd->flags & CMD_WRITE ? KAFKA_OP_WRITE : KAFKA_OP_READ;
+    struct auth_verdict v;
+
+    auth_may(u, &q.request, &s->place, &v);
+    int status = has_topic && v.reason == AUTH_OK
+                     ? tell_kafka(
+                           call, u,
+                           &(struct auth_acl_question){op, KAFKA_ON_TOPIC, .name = s->argv[2]}, s)
+                     : print_verdict(call, u, &q.request, s, v);
+    rights_question_done(&q);
+    return status;
+}
+
 /* kafka OPERATION RESOURCE [NAME] */
 static int explain_kafka(struct verb_call *call, const struct auth_user *u, const struct scene *s)
 {
     struct auth_acl_question q = {.name = s->argc > 3 ? s->argv[3] : KAFKA_CLUSTER_NAME};
-    struct auth_verdict v;
 
     if (s->argc >= 3) {
         q.operation = auth_operation_named(s->argv[1]);
@@ -332,11 +362,7 @@ static int explain_kafka(struct verb_call *call, const struct auth_user *u, cons
         return call_fail(call, "INVALID",
                          "expected an operation and a resource, such as `kafka read topic orders` "
                          "or `kafka describe cluster`");
-    struct auth_rules *everyone = auth_rules_parse(role_rules(&call->answer, STR(AUTH_EVERYONE)));
-    auth_acl_allows(u, everyone, &q, &s->place, &v);
-    int status = print_verdict(call, u, &(struct auth_request){0}, s, v);
-    auth_rules_free(everyone);
-    return status;
+    return tell_kafka(call, u, &q, s);
 }
 
 static int explain(struct verb_call *call)
@@ -367,9 +393,7 @@ static int explain(struct verb_call *call)
                            cmd ? "invalid arguments for %.*s" : "there is no command %.*s",
                            STR_ARG(s.argv[0]));
     } else {
-        struct rights_question q = redis_rights_question(s.keyspace, u, cmd, s.argv, s.argc);
-        status = tell(call, u, &q.request, &s);
-        rights_question_done(&q);
+        status = explain_redis(call, u, cmd, &s);
     }
     auth_user_free(u);
     return status;
