@@ -216,7 +216,7 @@ static void print_consumers(const struct json *j, u32 all)
 static void print_transactions(const struct json *j, u32 all)
 {
     static const char *const headers[] = {"OPEN TRANSACTION", "STATE", ">AGE", ">TIMEOUT",
-                                          ">PARTITIONS"};
+                                          ">PARTITION COUNT"};
     struct table t;
 
     if (!json_count(j, all)) return;

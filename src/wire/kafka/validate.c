@@ -66,7 +66,7 @@ static const char *problem_of_delay(const struct kafka_record *record,
     u64 ms;
 
     if (!kafka_record_delay(record, &ms))
-        return "The header " KAFKA_DELAY_HEADER " is not a number of milliseconds.";
+        return "The header " KAFKA_DELAY_HEADER " is not a number of milliseconds from 0 to 2^40.";
     if (rules->delay_ms_max && ms > rules->delay_ms_max)
         return "The header " KAFKA_DELAY_HEADER " exceeds the topic's retention.ms.";
     return NULL;

@@ -37,7 +37,8 @@ static void metrics(const struct kafka_frontend *f, struct buf *out)
     metric_gauge(out, "kafka_transactions_open",
                  "Unfinished Kafka transactions that this node coordinates. Updated every second.",
                  all->open);
-    metric_gauge(out, "kafka_oldest_transaction_seconds", "The age of the oldest of them.",
+    metric_gauge(out, "kafka_oldest_transaction_seconds",
+                 "The age of the oldest unfinished Kafka transaction that this node coordinates.",
                  all->oldest_us / 1000000);
     metric_counter(out, "kafka_transactions_committed_total",
                    "Committed Kafka transactions whose markers this node has written.",
