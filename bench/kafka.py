@@ -39,6 +39,7 @@ BROKER_JVM = ("-Xms1G", "-Xmx1G", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
               "-XX:InitiatingHeapOccupancyPercent=35")  # as Kafka's start script sets them
 CLIENT_JVM = ("-Xms512M", "-Xmx512M", "-XX:+UseSerialGC")
 FIRST_RATE = {100: 20_000.0, 1024: 2_000.0}  # records a second, until a run has measured one
+SECTIONS = {"kafka": ["produce", "consume", "latency"], "kafka-transactions": ["transactions"]}
 
 # (measurement, figure, label, the side to compare with, target of the ratio)
 ROWS = [
@@ -220,13 +221,14 @@ def section(results: Results, options: Options, machine: str) -> str:
             ratio = f"{ours / theirs:.2f}" if theirs else "-"
             rows.append([label, peer, number_text(ours), number_text(theirs), ratio, target])
     table = docs.table(["measurement", "compared with", OURS, "Kafka", "ratio", "target"], rows)
+    reads = f"Consumers read {options.backlog:g} MiB. " if "consume 1 KB" in results else ""
     return (f"{machine}. Medians of {options.rounds} rounds of about {options.seconds:g} s, after "
-            f"{options.warm_up} rounds of warm-up. Consumers read {options.backlog:g} MiB. "
+            f"{options.warm_up} rounds of warm-up. {reads}"
             f"Quorate has `--memory {options.memory}MB`.\n\n{table}")
 
 
 def main() -> int:
-    every = ["produce", "consume", "latency", "transactions"]
+    every = [row for rows in SECTIONS.values() for row in rows]
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("rows", nargs="*", default=every, help=f"some of: {' '.join(every)}")
     parser.add_argument("--rounds", type=int, default=3)
@@ -252,8 +254,11 @@ def main() -> int:
         path = docs.save("kafka", {"machine": machine, "options": vars(options), "rows": results})
         body = section(results, options, machine)
         print("", body, f"written to {os.path.relpath(path)}", sep="\n\n")
-    if options.docs:
-        docs.write_section("kafka", body, {})
+    for name, rows in SECTIONS.items():
+        if options.docs and set(rows) <= set(options.rows):
+            own = {what: sides for what, sides in results.items() if what.split()[0] in rows
+                   or (what == "memory" and name == "kafka")}
+            docs.write_section(name, section(own, options, machine), {})
     return 0
 
 

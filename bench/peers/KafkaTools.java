@@ -45,7 +45,8 @@ public class KafkaTools {
             var loops = new ArrayList<Callable<List<Long>>>();
             for (int i = 0; i < count; i++) {
                 var producer = new KafkaProducer<>(
-                    Map.<String, Object>of("bootstrap.servers", args[1], "transactional.id", topic + i),
+                    Map.<String, Object>of("bootstrap.servers", args[1], "transactional.id", topic + i,
+                                           "retry.backoff.ms", 1, "retry.backoff.max.ms", 2),
                     new ByteArraySerializer(), new ByteArraySerializer());
                 int[] targets = {2 * i % partitions, (2 * i + 1) % partitions};
                 producer.initTransactions();

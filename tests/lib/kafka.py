@@ -394,6 +394,7 @@ class KafkaNode(Node):
             "default.replication.factor": copies, "offsets.topic.replication.factor": copies,
             "transaction.state.log.replication.factor": copies,
             "transaction.state.log.min.isr": copies // 2 + 1,
+            "add.partitions.to.txn.retry.backoff.ms": 1,
             "share.coordinator.state.topic.replication.factor": copies,
             "share.coordinator.state.topic.min.isr": copies // 2 + 1,
             "group.share.max.record.lock.duration.ms": 3600_000,
