@@ -175,7 +175,7 @@ TEST(produce, refuses_bad_headers)
 static bool waits(struct fixture *f, u64 offset, u8 flags)
 {
     buf_clear(&f->body);
-    topic_request_encode(&(struct topic_request){TOPIC_FETCH, .fetch = {offset, 0, flags}},
+    topic_request_encode(&(struct topic_request){TOPIC_FETCH, .fetch = {offset, .flags = flags}},
                          &f->body);
     return f->m->ops->read_waits(f->m,
                                  &(struct entry){.op = ENTRY_COMMAND, .body = buf_str(&f->body)});

@@ -107,8 +107,8 @@ struct topic_request fetch_request_for(const struct fetch_partition *p, size_t b
     const struct kafka_fetch_request *request = p->session->call->request;
 
     if (request->isolation_level == KAFKA_READ_COMMITTED) flags |= TOPIC_READ_COMMITTED;
-    return (struct topic_request){TOPIC_FETCH,
-                                  .fetch = {p->progress.next_offset, (u32)bytes_max, flags}};
+    return (struct topic_request){
+        TOPIC_FETCH, .fetch = {p->progress.next_offset, (u32)bytes_max, .flags = flags}};
 }
 
 /* An earlier read of this request has listed the transactions that began before this one. */

@@ -90,8 +90,8 @@ enum kafka_error share_session_update(struct kafka_frontend *f, struct share_ses
 static void abandon(struct kafka_frontend *f, struct share_session *s)
 {
     struct kafka_call *call = kafka_background_call(f, NULL);
-    struct topic_request close = {TOPIC_SHARE,
-                                  .share = {s->group, .delivery = {s->member, s->settings.policy}}};
+    struct topic_request close = {
+        TOPIC_SHARE, .share = {s->group, .delivery = {s->member, .policy = s->settings.policy}}};
     str set = buf_str(&s->partitions);
 
     close.share.delivery.policy.flags |= SHARE_CLOSES;

@@ -140,8 +140,9 @@ void door_q_topic_read(struct call *call)
 
     if (!p || !read_arguments(call, &reading)) return;
     topic_request_encode(
-        &(struct topic_request){TOPIC_FETCH, .fetch = {reading.offset, FETCH_BYTES,
-                                                       TOPIC_READ_COMMITTED | TOPIC_AT_LEAST_ONE}},
+        &(struct topic_request){TOPIC_FETCH,
+                                .fetch = {reading.offset, FETCH_BYTES,
+                                          .flags = TOPIC_READ_COMMITTED | TOPIC_AT_LEAST_ONE}},
         &body);
     struct slot *s = redis_topic_ask(
         call, p,

@@ -179,8 +179,8 @@ FAKE struct topic_reply fixture_mark(struct fixture *f, struct topic_marker mark
 
 FAKE struct topic_reply fixture_fetch(struct fixture *f, u64 offset, u32 bytes_max, u8 flags)
 {
-    return fixture_ask(
-        f, (struct topic_request){.kind = TOPIC_FETCH, .fetch = {offset, bytes_max, flags}});
+    return fixture_ask(f, (struct topic_request){.kind = TOPIC_FETCH,
+                                                 .fetch = {offset, bytes_max, .flags = flags}});
 }
 
 FAKE struct topic_position fixture_list_offset(struct fixture *f, i64 timestamp)
