@@ -31,7 +31,8 @@ LANGUAGES = {".c": "c", ".h": "c", ".cc": "c", ".py": "python", ".sh": "shell", 
 NOT_SOURCE = re.compile(r"(build|build-[^/]*|data|quorate-data|\.git|(.*/)?node_modules)")
 PYTHON_TEST = re.compile(r"^tests/|(^|/)test_[^/]*$|_test\.py$")
 
-C_FLAGS = ["-D_GNU_SOURCE", "-Isrc", "-isystem", "/usr/share/include/llhttp"]
+C_FLAGS = ["-D_GNU_SOURCE", "-Isrc", "-isystem", "/usr/share/include/llhttp",
+           "-Wmissing-field-initializers"]  # clang reports more of these than gcc
 # The analyzer's default of 225,000 steps for each function does not fit the time of `make test`.
 ANALYZER_FLAGS = ["-Xclang", "-analyzer-config", "-Xclang", "max-nodes=30000"]
 DIAGNOSTIC = re.compile(r"^(\S+?):(\d+:\d+): (warning|error): (.*)$", re.MULTILINE)
