@@ -8,6 +8,8 @@
 struct pace {
     u64 us;
     nanos at; /* when it was that late, by this node's monotonic clock */
+    /* The sum of its noticeable jumps, less a twentieth of the time that has passed. The owner may reset it. */
+    u64 recent_jumps_us;
 };
 
 /* It is `now`. time_us: the common time, or, if not exact, the least that it can be; 0: not known. Returns by how much it jumped:

@@ -41,6 +41,20 @@ TEST(pace, without_a_time_to_follow_it_goes_on_at_its_own)
     CHECK_EQ(p.us, T0 + 10 * SECOND);
 }
 
-TEST_MAIN(RUN(pace, follows_the_common_time),
+TEST(pace, adds_up_jumps_but_not_drift)
+{
+    struct pace p = {0};
+
+    pace_go(&p, 0, T0, true);
+    for (u64 s = 1; s <= 100; s++) pace_go(&p, s * NANOS_SEC, T0 + s * (SECOND + 40000), true);
+    CHECK_EQ(p.recent_jumps_us, 0);
+    pace_go(&p, 100 * NANOS_SEC, p.us + 600000, true);
+    pace_go(&p, 101 * NANOS_SEC, p.us + SECOND + 700000, true);
+    CHECK_EQ(p.recent_jumps_us, 1250000);
+    pace_go(&p, 126 * NANOS_SEC, p.us + 25 * SECOND, true);
+    CHECK_EQ(p.recent_jumps_us, 0);
+}
+
+TEST_MAIN(RUN(pace, follows_the_common_time), RUN(pace, adds_up_jumps_but_not_drift),
           RUN(pace, ahead_of_the_common_time_it_goes_on_a_little_slower_until_that_has_caught_up),
           RUN(pace, without_a_time_to_follow_it_goes_on_at_its_own))

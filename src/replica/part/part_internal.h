@@ -110,7 +110,7 @@ bool ticks_operation_ok(struct part *p, u8 op, str body, const struct part_waite
 void sweep_look(struct part *p); /* entries were applied: is there a reason to look now and then? */
 void sweep_rest(struct part *p); /* nothing can be removed now */
 void sweep_turn(struct part *p);
-void sweep_on_time_jump(struct part *p, u64 jump_us);
+void sweep_on_time_jump(struct part *p);
 void sweep_on_became_leader(struct part *p);
 
 /* part.c */

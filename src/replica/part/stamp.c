@@ -69,7 +69,7 @@ u64 stamp_time_us(struct part *p)
     if (!us) return machine_time_us(p->machine);
     u64 jump = pace_go(pace, now, us, exact);
     if (!begins) note_jump(p, now, jump);
-    if (UNLIKELY(jump) && !begins) sweep_on_time_jump(p, jump);
+    if (UNLIKELY(jump) && !begins) sweep_on_time_jump(p);
     pace->us = u64_max(pace->us, told_us(p, stamp_last_hlc(p)));
     return pace->us;
 }

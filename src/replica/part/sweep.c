@@ -35,9 +35,12 @@ static void note_outage(struct part *p)
     if (is_late || p->disk_full) p->sweep.serving_since = p->now;
 }
 
-void sweep_on_time_jump(struct part *p, u64 jump_us)
+/* The cluster's time may move in several steps, as nodes with different clocks reconnect. */
+void sweep_on_time_jump(struct part *p)
 {
-    if (jump_us >= JUMP_US) p->sweep.time_jumped = true;
+    if (p->stamp.pace.recent_jumps_us < JUMP_US) return;
+    p->stamp.pace.recent_jumps_us = 0;
+    p->sweep.time_jumped = true;
 }
 
 void sweep_rest(struct part *p)
