@@ -130,7 +130,8 @@ static void produce(struct kafka_call *call, void *context)
             make_batch(call, source, (struct kafka_record){0});
         struct topic_produce write = {
             buf_str(&w->batch), (i64)(node_time_us(call->frontend->node) / 1000),
-            .log_append_time = core_topic_setting(map, topic, CORE_TOPIC_LOG_APPEND_TIME)};
+            .log_append_time = !node_knows_time(call->frontend->node) ||
+                               core_topic_setting(map, topic, CORE_TOPIC_LOG_APPEND_TIME)};
         kafka_write(
             call, target->id,
             kafka_topic_body(call, &(struct topic_request){TOPIC_PRODUCE, .produce = write}),

@@ -96,6 +96,7 @@ struct addition {
     const struct core_part *part; /* NULL: the key decides */
     struct kafka_record record;
     struct buf headers;
+    bool knows_time; /* else the record takes the time of the partition's log */
 };
 
 /* An empty argument is not null. */
@@ -153,9 +154,10 @@ static bool put_command(const struct core *map, const struct addition *a, struct
         buf_append_u32(out, a->topic->id);
         buf_append_u32(out, 0);
         topic_command_encode(
-            &(struct topic_command){(u32)core_topic_partition_index(a->part), a->record.key,
-                                    core_topic_setting(map, a->topic, CORE_TOPIC_LOG_APPEND_TIME),
-                                    buf_str(&batch)},
+            &(struct topic_command){
+                (u32)core_topic_partition_index(a->part), a->record.key,
+                !a->knows_time || core_topic_setting(map, a->topic, CORE_TOPIC_LOG_APPEND_TIME),
+                buf_str(&batch)},
             out);
         put_u32(buf_bytes(out) + at + sizeof(u32), (u32)(out->len - at - 2 * sizeof(u32)));
     } else if (verdict.error != KAFKA_MESSAGE_TOO_LARGE) {
@@ -177,7 +179,8 @@ const struct core_part *redis_topic_make_record(struct client *c, const str *arg
     struct addition a = {.topic = redis_topic_find(c, KAFKA_OP_WRITE, argv[TOPIC_AT], w),
                          .record = {.timestamp = (i64)(node_time_us(c->door->node) / 1000),
                                     .key = bytes_of(argv[KEY_AT]),
-                                    .value = bytes_of(argv[VALUE_AT])}};
+                                    .value = bytes_of(argv[VALUE_AT])},
+                         .knows_time = node_knows_time(c->door->node)};
     bool is_valid = a.topic && read_options(argv, argc, &a, w);
 
     if (is_valid && !a.part)
