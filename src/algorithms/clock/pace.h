@@ -8,7 +8,7 @@
 struct pace {
     u64 us;
     nanos at; /* when it was that late, by this node's monotonic clock */
-    /* The sum of its noticeable jumps, less a twentieth of the time that has passed. The owner may reset it. */
+    /* The sum of its jumps less the time that has passed, so the drift of a clock adds nothing. The owner may reset it. */
     u64 recent_jumps_us;
 };
 

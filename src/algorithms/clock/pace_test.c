@@ -46,12 +46,12 @@ TEST(pace, adds_up_jumps_but_not_drift)
     struct pace p = {0};
 
     pace_go(&p, 0, T0, true);
-    for (u64 s = 1; s <= 100; s++) pace_go(&p, s * NANOS_SEC, T0 + s * (SECOND + 40000), true);
-    CHECK_EQ(p.recent_jumps_us, 0);
-    pace_go(&p, 100 * NANOS_SEC, p.us + 600000, true);
-    pace_go(&p, 101 * NANOS_SEC, p.us + SECOND + 700000, true);
-    CHECK_EQ(p.recent_jumps_us, 1250000);
-    pace_go(&p, 126 * NANOS_SEC, p.us + 25 * SECOND, true);
+    for (u64 s = 1; s <= 100; s++) pace_go(&p, s * NANOS_SEC, T0 + s * (SECOND + 400000), true);
+    CHECK_EQ(p.recent_jumps_us, 400000);
+    pace_go(&p, 101 * NANOS_SEC, p.us + SECOND + 600000, true);
+    pace_go(&p, 101 * NANOS_SEC + 2 * NANOS_MS, p.us + 2000 + 700000, true);
+    CHECK_EQ(p.recent_jumps_us, 1298000);
+    pace_go(&p, 103 * NANOS_SEC, p.us, true);
     CHECK_EQ(p.recent_jumps_us, 0);
 }
 
