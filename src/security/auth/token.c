@@ -68,6 +68,8 @@ bool auth_token_parse(str text, struct auth_token *out)
     size_t len;
     struct auth_token t = {0};
 
+    for (size_t i = 0; i < text.len; i++)
+        if (text.at[i] >= 0x80) return false; /* libsodium 1.0.18 takes these for digits */
     if (!text.len || sodium_base642bin(bytes, sizeof bytes, (const char *)text.at, text.len, NULL,
                                        &len, NULL, BASE64))
         return false;
