@@ -234,7 +234,7 @@ TEST(kafka_check, a_tombstone_stays_for_its_retention_and_outlives_its_values)
     expect(&s, NULL); /* the consumer may have been slow */
     FETCH(&s, 0, 0, MISSING);
     expect(&s, "key 5 is revived");
-    s.h.reads.at[1].connection++; /* another replica */
+    s.h.reads.at[1].source++; /* another replica */
     end_with(&s, NULL);
 }
 

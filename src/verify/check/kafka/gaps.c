@@ -8,7 +8,7 @@ struct key_state {
     nanos later_sent_at; /* of its records above the offset that find_superseded has reached */
     nanos doubt_sent_at; /* of its records that may fill holes */
     enum revival revival;
-    u32 connection; /* that `revival` is about */
+    u32 source; /* that `revival` is about */
 };
 
 struct offset_state {
@@ -67,8 +67,8 @@ static struct key_state *key_as_seen_by(struct gaps *g, u32 record, const struct
 {
     struct key_state *key = &g->keys[g->checker->history->records.at[record].key];
 
-    if (key->connection != r->connection) key->revival = REVIVAL_NONE;
-    key->connection = r->connection;
+    if (key->source != r->source) key->revival = REVIVAL_NONE;
+    key->source = r->source;
     return key;
 }
 

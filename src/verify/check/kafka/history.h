@@ -54,9 +54,9 @@ struct kafka_delivery {
 };
 
 /* A fetch that took its consumer from the offset `from` to the offset `next`. The reads of one
- * connection are in order, and come from one replica. */
+ * source are in order, and come from one replica while its node stays up. */
 struct kafka_read {
-    u32 log, connection;
+    u32 log, source;
     i64 from, next;
     u32 first_delivery, delivery_count;
     nanos returned;

@@ -213,6 +213,7 @@ static void on_connected(struct client *c)
 {
     broker_of(c)->stage = BROKER_CONNECTED;
     broker_of(c)->connection = ++sim_kafka_of(c)->connection_count;
+    sim_begin_sources(c);
 }
 
 static struct client_message decode(struct client *c, str input)

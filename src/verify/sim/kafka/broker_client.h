@@ -61,7 +61,7 @@ struct sim_kafka {
     u32 replicas;                       /* of each partition */
     i64 start[SIM_LOGS], end[SIM_LOGS]; /* the greatest that any client was told */
     u32 first_key[SIM_LOGS];            /* producers write a few keys from this one on */
-    u32 connection_count, unanswered_batches, member_count[SIM_GROUPS];
+    u32 connection_count, source_count, unanswered_batches, member_count[SIM_GROUPS];
     bool has_transactions, has_queue;
     bool has_share_group; /* the queue's topics and settings exist */
     u32 transactional_producers;
@@ -100,6 +100,10 @@ struct broker_client {
     kafka_log_set known, led_here;
     u32 leaders[SIM_LOGS]; /* hosts; 0: none */
     i32 leader_epochs[SIM_LOGS];
+    struct {
+        u32 id;        /* kafka_read.source */
+        u64 forwarded; /* the node's count of forwarded requests when `id` was given */
+    } sources[SIM_LOGS];
 };
 
 struct broker_response {
@@ -155,6 +159,10 @@ void broker_note_bounds(struct client *c, struct kafka_bounds bounds); /* sets `
 /* administrator.c */
 void sim_create_topic(struct client *c, u32 log, u32 partitions);
 void sim_on_cluster_changed(struct client *c, const struct broker_response *r, i16 error);
+
+/* sources.c */
+void sim_begin_sources(struct client *c);     /* of a new connection */
+u32 sim_source_of(struct client *c, u32 log); /* of the fetch that has just returned */
 
 /* records.c */
 i64 sim_timestamp_ms(nanos time);

@@ -127,7 +127,7 @@ static i64 read_batches(struct client *c, u32 log, i64 from,
 {
     struct kafka_history *h = &sim_kafka_of(c)->history;
     struct kafka_read read = {.log = log,
-                              .connection = broker_of(c)->connection,
+                              .source = sim_source_of(c, log),
                               .from = from,
                               .first_delivery = h->deliveries.count,
                               .returned = client_now(c)};
