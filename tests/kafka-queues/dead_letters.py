@@ -44,6 +44,10 @@ def contents(cluster):
                       "message": "the record has reached the limit of deliveries"}])
 
 
+def status(cluster):
+    return " ".join(cluster.quorate("status").split())
+
+
 def missing_topic(cluster):
     q = new_queue(cluster, 3, {WINDOW: 2})
     dead = add_dead_topic(q)
@@ -51,11 +55,14 @@ def missing_topic(cluster):
     with Member(q) as m:
         m.take(2)
         m.acknowledge({range(2): REJECT})
-        wait_until(lambda: f"topic {dead} does not exist" in cluster.node(1).log(), "a warning")
+        warning = f"{q.group} wait, and will stop its deliveries: topic {dead} does not exist"
+        wait_until(lambda: warning in cluster.node(1).log(), "a warning in the log")
+        wait_until(lambda: warning in status(cluster), "a warning in the status")
         equal((m.fetch(), q.offsets()), ([], {0: (0, 3)}), "dead records fill the window")
         cluster.create_topic(dead, configs=TAKES_DEAD_LETTERS)
         equal(m.take(1), counted([2]))
     equal(dead_offsets(cluster, dead), [0, 1])
+    wait_until(lambda: warning not in status(cluster), "the warning ends", 0.5)
 
 
 def large_record(cluster):

@@ -253,6 +253,14 @@ static void warn_of_certificates(const struct json *l, u64 id, struct warnings *
              id, STR_ARG(problem));
 }
 
+static void warn_of_dead_letters(const struct json *l, u64 id, struct warnings *w)
+{
+    u32 kafka = json_get(l, 0, "kafka");
+    str text = kafka ? json_get_str(l, kafka, "dead-letter-warning") : STR("");
+
+    if (text.len) warn(w, WARNING_TROUBLE, "node %lu: %.*s", id, STR_ARG(text));
+}
+
 /* Once: where one node's packets are lost, so are others'. */
 static bool warn_of_packets(const struct json *l, u64 id, struct warnings *w)
 {
@@ -287,6 +295,7 @@ static void warn_of_nodes(const struct survey *s, struct warnings *w)
         warn_of_segments(l, id, w);
         warn_of_clocks(l, id, w);
         warn_of_certificates(l, id, w);
+        warn_of_dead_letters(l, id, w);
         if (level > now)
             warn(w, WARNING_NOTE,
                  "node %lu supports format level %lu, and the cluster uses level %lu: after "

@@ -8,9 +8,10 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define WRITERS_MAX 64
-#define BATCHES_MAX 10000 /* of one writer; the next reads the settings again */
-#define WARN_EVERY  (60 * NANOS_SEC)
+#define WRITERS_MAX   64
+#define BATCHES_MAX   10000 /* of one writer; the next reads the settings again */
+#define WARN_EVERY    (60 * NANOS_SEC)
+#define WARNING_LASTS (3 * SHARE_SWEEP_EVERY) /* in the status; each sweep renews it */
 
 struct writer { /* call->state */
     struct list link;
@@ -27,19 +28,27 @@ struct writer { /* call->state */
     struct buf fetched, scratch;
 };
 
+static void warn(struct kafka_call *call, const char *why)
+{
+    const struct self *self = call->frontend->self;
+    struct kafka_shares *all = call->frontend->shares;
+    const struct writer *w = call->state;
+
+    buf_clear(&all->warning);
+    buf_printf(
+        &all->warning,
+        "the dead letters of share group %.*s wait, and will stop its deliveries: topic %s %s",
+        STR_ARG(kafka_group_quoted(call, w->group)), w->settings.dead_topic, why);
+    all->warning_ends_at = self->now + WARNING_LASTS;
+    if (self->now < all->warn_at) return;
+    all->warn_at = self->now + WARN_EVERY;
+    env_log(self->env, LOG_WARN, "%.*s", STR_ARG(buf_str(&all->warning)));
+}
+
 /* The sweep begins again. */
 static void give_up(struct kafka_call *call, const char *why)
 {
-    struct kafka_frontend *f = call->frontend;
-    const struct writer *w = call->state;
-
-    if (why && f->self->now >= f->shares->warn_at) {
-        f->shares->warn_at = f->self->now + WARN_EVERY;
-        env_log(
-            f->self->env, LOG_WARN,
-            "the dead letters of share group %.*s wait, and will stop its deliveries: topic %s %s",
-            STR_ARG(kafka_group_quoted(call, w->group)), w->settings.dead_topic, why);
-    }
+    if (why) warn(call, why);
     kafka_finish(call);
 }
 

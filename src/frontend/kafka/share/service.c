@@ -1,13 +1,13 @@
-/* The table of the APIs for share groups, the search for dead records, and the metrics. */
+/* The table of the APIs for share groups, the search for dead records, metrics and status. */
 #include "frontend/kafka/groups/groups_internal.h"
 #include "frontend/kafka/share/share_internal.h"
 #include "model/topic/machine.h"
 #include "server/self/metric.h"
+#include "wire/json/json.h"
 
 #include <inttypes.h>
 
-#define SWEEP_EVERY (2 * NANOS_SEC)
-#define SERIES_MAX  10000
+#define SERIES_MAX 10000
 
 #define SHARE_CALL .state_bytes = sizeof(struct share_call), .release = kafka_release_share_call
 #define BATCH      .state_bytes = sizeof(struct kafka_group_batch)
@@ -36,6 +36,7 @@ static void done(struct kafka_frontend *f)
     for (struct list *at; (at = list_first(&f->shares->by_use));)
         share_session_free(f, CONTAINER_OF(at, struct share_session, by_use));
     hash_table_done(&f->shares->sessions);
+    buf_done(&f->shares->warning);
     mem_free(f->shares);
 }
 
@@ -80,7 +81,7 @@ static void turn(struct kafka_frontend *f)
     u32 refused = 0, number = 0;
 
     if (f->self->now < f->shares->sweep_at) return;
-    f->shares->sweep_at = f->self->now + SWEEP_EVERY;
+    f->shares->sweep_at = f->self->now + SHARE_SWEEP_EVERY;
     share_sessions_expire(f);
     for (struct queue_walk w = all_queues(f); next_queue(f, &w, &queue); number++)
         if (queue.dead && !refused && number >= f->shares->sweep_from &&
@@ -122,6 +123,14 @@ static void metrics(const struct kafka_frontend *f, struct buf *out)
                    f->shares->dead_letters);
 }
 
+static void status(const struct kafka_frontend *f, struct buf *out)
+{
+    bool first = false;
+
+    if (f->self->now < f->shares->warning_ends_at)
+        json_put_text(out, &first, "dead-letter-warning", buf_str(&f->shares->warning));
+}
+
 const struct kafka_service kafka_share_service = {
     .handlers = handlers,
     .handler_count = ARRAY_LEN(handlers),
@@ -131,4 +140,5 @@ const struct kafka_service kafka_share_service = {
     .turn = turn,
     .deadline = deadline,
     .metrics = metrics,
+    .status = status,
 };

@@ -6,6 +6,8 @@
 #include "server/host/parts.h"
 #include "wire/kafka/messages/share.h"
 
+#define SHARE_SWEEP_EVERY (2 * NANOS_SEC)
+
 struct kafka_shares {
     struct hash_table sessions;
     struct list by_use; /* of the sessions, least recently used first */
@@ -15,6 +17,8 @@ struct kafka_shares {
     nanos sweep_at, warn_at;
     u32 sweep_from; /* the number of the first queue for which the last sweep had no writer */
     u64 delivered, dead_letters;
+    struct buf warning; /* about the latest dead letters that could not be written */
+    nanos warning_ends_at;
 };
 
 /* ---- settings.c ---- */
