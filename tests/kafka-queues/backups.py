@@ -3,7 +3,7 @@ import os
 
 from failures import expect_each_state, leave_each_state
 from lib.kafka import KafkaCluster
-from lib.kafka_share import ACCEPT, REJECT, RESET, Member, settings_of
+from lib.kafka_share import ACCEPT, REJECT, RESET, TAKES_DEAD_LETTERS, Member, settings_of
 from lib.report import wait_until
 from lib.topics import equal
 from steps import add_dead_topic, dead_offsets, new_queue
@@ -67,8 +67,26 @@ def later_letters(cluster):
     equal(dead_offsets(cluster, dead), [0, 1, 2])
 
 
+def waiting_letter(source):
+    """A restore loads the queue before the group's settings, which name the dead-letter topic."""
+    q = new_queue(source, 1, replicas=1)
+    dead = add_dead_topic(q, replicas=1)
+    source.quorate("topic", "delete", dead, "--yes")
+    with Member(q) as m:
+        m.take(1)
+        m.acknowledge({0: REJECT})
+    path = back_up(q)
+    with KafkaCluster(f"{source.dir}-waiting", 1) as target:
+        target.start()
+        target.quorate("restore", path)
+        target.create_topic(dead, configs=TAKES_DEAD_LETTERS)
+        equal(wait_until(lambda: dead_offsets(target, dead), "the dead letter"), [0])
+    source.quorate("topic", "delete", q.topic, "--yes")
+
+
 CASES = [
     ("restore: a new cluster has the queues and the settings", into_new_cluster),
     ("restore: a topic returns with its queues", one_topic),
     ("restore: a topic loses no dead letter beside those of its past", later_letters),
+    ("restore: a dead record still waits for its letter", waiting_letter),
 ]
