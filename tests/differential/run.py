@@ -94,6 +94,8 @@ def check(configuration: Configuration, cluster: Cluster, single: Cluster,
     tested = Keyspace(cluster, configuration.name, configuration)
     reference = Keyspace(single, configuration.name, CONFIGURATIONS[0], "replicas=1",
                          "durability=memory", "--accept-risk")
+    if configuration.kind == "linearizable":
+        administer(cluster, "topic", "create", configuration.name, "partitions=1")
     findings = Findings()
     for seed, (role, node) in enumerate(entry_nodes(tested).items(), options.seed):
         with open_pair(tested, node, reference, 2 + seed % 2) as pair:

@@ -1,9 +1,9 @@
 """Parts of the stream in which a command needs the reply of another one, or a second client.
 Their keys and their other commands are drawn from the same seed."""
-from lib.refusals import Call
+from lib.refusals import Call, may_span_partitions
 from lib.report import wait_until
 from lib.resp import RespError, encode
-from pair import REFUSED, Difference, Pair, Side
+from pair import REFUSED, Both, Difference, Pair, Side
 from stream import (DEADLINE_GAP, KEYS, KEYS_OF, LIBRARY, SCRIPTS, SHAS, Stream, plain, script,
                     transaction)
 
@@ -89,6 +89,35 @@ def interactive_transaction(pair: Pair, stream: Stream) -> None:
             return
         pair.run(*map(stream.call, ("get", "lrange", "incr", "rpush")),
                  Call(f"q.txn|{end.lower()}", ("Q.TXN", end)))
+
+
+def record_beside_keys(pair: Pair, stream: Stream) -> None:
+    """A record takes a MULTI through two-phase commit. In its place the reference gets an EXISTS,
+    whose reply 0 equals the record's partition."""
+    if pair.configuration.kind != "linearizable":
+        return
+    topic = pair.tested.keyspace.name
+
+    def read_values() -> list:
+        def records() -> list | None:
+            reply = pair.tested.client.call("Q.TOPIC", "READ", topic, 0, 0, "COUNT", 10_000)
+            return None if isinstance(reply, RespError) else reply
+        return [record[3] for record in wait_until(records, "the topic can be read")[1]]
+
+    read_values()  # waits until the node knows the topic
+    values = [str(stream.random.getrandbits(64)).encode() for _ in range(10)]
+    committed = []
+    for value in values:
+        calls = [call for call in stream.some(4, 8, lambda c: "no_multi" not in c.flags)
+                 if call.keys and not call.inner and not may_span_partitions(call)]
+        add = Call("q.topic|add", (Both("Q.TOPIC", "EXISTS"), "ADD", topic, "key", value))
+        calls.insert(stream.random.randint(0, len(calls)), add)
+        replies, = pair.run(transaction(*calls))
+        if replies is not REFUSED and isinstance(replies.tested, list):
+            committed.append(value)
+    found = [value for value in read_values() if value in values]
+    if found != committed:
+        raise Difference("q.topic|add", f"the records are {found}, expected {committed}")
 
 
 def limit(pair: Pair, stream: Stream) -> None:
@@ -266,6 +295,7 @@ SCENARIOS = {
     lock: "q.lock q.renew q.unlock fence",
     session: "q.session|open q.session|call q.session|close",
     interactive_transaction: "q.txn|begin q.txn|commit q.txn|abort",
+    record_beside_keys: "",
     limit: "",
     blocked_clients: "",
     read_the_past: "",
