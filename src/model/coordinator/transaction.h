@@ -4,7 +4,7 @@
 
 #include "model/coordinator/records.h"
 
-/* Producers get epochs below this one. It is left for fencing the last of them. */
+/* Producers get epochs below this value, which is reserved for fencing the last epoch. */
 #define TRANSACTION_EPOCH_END  INT16_MAX
 #define TRANSACTION_GROUPS_MAX 64
 
@@ -39,7 +39,7 @@ struct transaction {
     struct transaction_producer writer; /* `producer` when the transaction began */
     u64 map_epoch;                      /* of a cluster map that has all the partitions */
     str partitions;                     /* a set */
-    str groups;                         /* a list of those for which it may commit offsets */
+    str groups;                         /* a list of the groups whose offsets it may commit */
 };
 
 static inline bool transaction_is_decided(const struct transaction *t)

@@ -97,7 +97,7 @@ static bool has_group(const struct transaction *t, str group, u32 *count)
     return false;
 }
 
-/* The serial is a timestamp, so that it also exceeds those which a restored topic has seen. */
+/* The serial is a timestamp, so that it also exceeds the serials in a restored topic. */
 static void begin(const struct coordinator_call *call, struct transaction *t)
 {
     t->state = TRANSACTION_ONGOING;
@@ -176,7 +176,7 @@ enum coordinator_status coordinator_end_transaction(struct coordinator_call *cal
     else if (commits)
         return COORDINATOR_WRONG_STATE;
     else
-        t.state = TRANSACTION_ABORTED; /* a batch under way must not begin it afterwards */
+        t.state = TRANSACTION_ABORTED; /* a late batch must not begin the transaction */
     t.previous = NO_PRODUCER;
     if (raises_epoch) fence(&t);
     renew_if_exhausted(&t, asked->spare_id);
@@ -233,8 +233,8 @@ enum coordinator_status coordinator_list_transactions(struct coordinator_call *c
 
 /* ---- Restore ---- */
 
-/* The restored partitions then know epochs that the present record would hand out again. They would
- * refuse its producers, or take their first batches for repetitions. */
+/* A newer record must replace the present one. Otherwise the coordinator would reuse epochs that the
+ * restored partitions know, and those would refuse a new producer or drop its batches as duplicates. */
 static bool is_newer(const struct transaction *restored, const struct transaction *present)
 {
     return restored->producer.id == present->producer.id
@@ -242,8 +242,8 @@ static bool is_newer(const struct transaction *restored, const struct transactio
                : restored->serial > present->serial;
 }
 
-/* A transaction that has lost its id to another still needs its markers. It is aborted unless it is
- * decided, because it has no producer. */
+/* A transaction that loses its transactional id in a restore still needs its markers. It has no
+ * producer any more, so it is aborted unless it is decided. */
 static void finish_under_other_id(struct coordinator_call *call, struct transaction t)
 {
     struct buf id = {0};
@@ -277,7 +277,7 @@ enum coordinator_status coordinator_restore_transaction(struct coordinator_call 
     } else if (!is_present) {
         finish_under_other_id(call, t);
     } else if (transaction_is_decided(&present)) {
-        /* Its completion may have passed the restored partitions already. */
+        /* The markers may have been sent before the partitions were restored. Send them again. */
         present.map_epoch = t.map_epoch;
         finish_under_other_id(call, present);
     } else if (transaction_is_decided(&t)) {

@@ -1,5 +1,5 @@
-/* The aborted transactions of one partition, in the order of their markers. A read_committed consumer
- * is told those that overlap its fetch, and skips their batches. The table is replicated state. An
+/* The aborted transactions of one partition, in the order of their markers. A fetch with read_committed
+ * lists the ranges that it overlaps, and the consumer skips their batches. The table is replicated state. An
  * entry stays until the start offset passes its marker, whatever compaction has removed. */
 #pragma once
 
@@ -17,7 +17,7 @@ struct aborted_range {
 struct topic_aborted { /* zero: empty */
     struct aborted_range *items;
     u32 count, cap;
-    u32 dropped; /* so many of the first items are gone, and wait for the deletion of their rows */
+    u32 dropped; /* the number of leading items that are removed, but still have rows */
     /* Both count from the first item. The rows of the items from `stored` on are yet to be written.
      * The latest checkpoint has deleted the rows of the first `deleting`. */
     u32 stored, deleting;

@@ -169,7 +169,7 @@ static u64 room_for_new(const struct topic_queue *q, const struct queue_counts *
                : 0;
 }
 
-/* Locks the first `count` offsets of `r`. Returns how many those are. */
+/* Locks at most `count` offsets from the start of `r`. Returns the number of locked offsets. */
 static u64 lock(struct queue_ranges *to, struct queue_range r, u64 count,
                 const struct share_delivery *d, const struct queue_context *at,
                 struct buf *acquired)
@@ -249,7 +249,7 @@ static void drop_dead(struct topic_queue *q)
     replace(q, kept);
 }
 
-/* A producer's sequence belongs to one partition, so another place needs another producer. */
+/* A producer's sequence belongs to one partition, so another partition needs a new producer id. */
 static void begin_dead_letters(struct topic_queue *q, const struct share_dead_letters *next)
 {
     const struct queue_range *r = q->ranges.at, *end = r + q->ranges.count;
@@ -295,7 +295,7 @@ struct share_summary queue_summary(const struct topic_queue *q, const struct que
     return (struct share_summary){q->group, start, depth, c.locked, c.delayed, c.dead};
 }
 
-/* Offsets lie beyond the visible end if the group has changed to read_committed since it got them. */
+/* A range can lie beyond the visible end after the group has changed to read_committed. */
 static u64 ready_from(const struct topic_queue *q, u64 end, u64 now_us)
 {
     u32 i = q->ranges.count;

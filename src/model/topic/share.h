@@ -2,8 +2,8 @@
  * its delivery state here. docs/formats/topic.md has the bytes.
  *
  * Acknowledgements and acquisitions are both entries, so locks and delivery counts survive a change of
- * leader. The machine deals in offsets alone. The broker reads what it has acquired, and then says
- * which of those offsets hold nothing to deliver. */
+ * leader. The state machine tracks only offsets. The broker reads the acquired records, and then
+ * reports the offsets that hold nothing to deliver. */
 #pragma once
 
 #include "base/buf.h"
@@ -11,7 +11,7 @@
 /* The limits are rules of applying an entry. */
 #define SHARE_GROUP_BYTES_MAX  512
 #define SHARE_QUEUES_MAX       128   /* of a partition */
-#define SHARE_RANGES_MAX       65536 /* with so many, a queue acquires no new record */
+#define SHARE_RANGES_MAX       65536 /* at this limit, a queue acquires no new record */
 #define SHARE_WINDOW_MAX       10000
 #define SHARE_DEAD_LETTERS_MAX 100 /* in one batch */
 
@@ -22,10 +22,10 @@ enum share_verdict {
     SHARE_RELEASE,
     SHARE_REJECT,
     SHARE_RENEW,
-    /* From the broker. They apply to those of the offsets that the member still holds. The last two
-     * also apply to the next offsets that were never acquired. */
-    SHARE_RETURN, /* it was not delivered after all, so the delivery does not count */
-    SHARE_DEFER,  /* the same, and it is not available before `due_us` */
+    /* The broker sends these verdicts. They apply to the offsets that the member still holds.
+     * DEFER and SKIP also apply to the next offsets that were never acquired. */
+    SHARE_RETURN, /* the record was not sent, so the delivery does not count */
+    SHARE_DEFER,  /* like RETURN, and the record is not available before `due_us` */
     SHARE_SKIP,   /* no record is there */
     SHARE_VERDICTS
 };
@@ -47,7 +47,7 @@ enum share_flags {
 
 #define SHARE_FROM_END UINT64_MAX
 
-/* The group's settings. Each entry brings them. */
+/* The group's settings. Each entry carries a copy. */
 struct share_policy {
     u8 flags;
     u16 deliveries_max;
@@ -57,7 +57,7 @@ struct share_policy {
 };
 
 /* A record is acquired alone for its last delivery. Otherwise a record that crashes its consumers
- * would take all those with it that were fetched beside it. */
+ * would bring every record of the same fetch to the limit. */
 static inline bool share_is_last_delivery(const struct share_policy *policy, u32 deliveries)
 {
     return deliveries > 1 && deliveries >= policy->deliveries_max;
@@ -73,7 +73,7 @@ struct share_delivery {
 
 struct share_acquired {
     u64 first, end;
-    u16 deliveries; /* with this one */
+    u16 deliveries; /* including this delivery */
 };
 void share_acquired_append(const struct share_acquired *range, struct buf *out);
 bool share_acquired_next(struct reader *r, struct share_acquired *out);
@@ -105,7 +105,7 @@ struct share_dead_step {
     u8 outcome; /* of the batch with this producer and sequence; refused: certainly not written */
     u64 producer_id;
     u32 sequence;
-    /* For the next batch: its place, its greatest count, and an unused producer id. With a count of 0
+    /* For the next batch: its partition, its greatest count, and an unused producer id. With a count of 0
      * the group has no dead-letter topic, and its dead records are dropped. */
     struct share_dead_letters next;
 };
@@ -124,8 +124,8 @@ void share_request_decode(u8 kind, struct reader *r, struct share_request *out);
 /* What a queue holds, in offsets. */
 struct share_summary {
     str group;
-    u64 start; /* of the oldest that is not finished */
-    u64 depth; /* all that are not finished, the three kinds below included */
+    u64 start; /* the oldest unfinished offset */
+    u64 depth; /* all unfinished offsets, including the three kinds below */
     u64 locked, delayed, dead;
 };
 void share_summary_append(const struct share_summary *s, struct buf *out);
@@ -134,7 +134,7 @@ bool share_summary_next(struct reader *r, struct share_summary *out);
 /* What an entry would find, for a broker that decides whether to log one. */
 struct share_outlook {
     u64 ready;     /* offsets that can be acquired; UINT64_MAX: only an entry can tell */
-    u64 held_back; /* further ones, which the window keeps back */
+    u64 held_back; /* further offsets, which do not fit into the window */
     u64 due_us;    /* when a lock or a delay ends; UINT64_MAX: never */
     bool has_dead;
     bool exists; /* the group has a queue here */
