@@ -4,7 +4,6 @@
 
 #include "model/topic/committed.h"
 
-#define COUNT_DEFAULT   100
 #define FETCH_BYTES     (256 * KIB)
 #define REPLY_BYTES_MAX MIB /* a reply takes no further record beyond this */
 
@@ -112,7 +111,7 @@ static void finish(struct slot *s, const struct gateway_reply *reply)
 /* False: the error is written. */
 static bool read_arguments(struct call *call, struct reading *out)
 {
-    i64 offset, count = COUNT_DEFAULT;
+    i64 offset, count = INT64_MAX;
 
     if (call->argc != OPTIONS_AT &&
         (call->argc != OPTIONS_AT + 2 || !str_is_word(call->argv[OPTIONS_AT], "count"))) {
