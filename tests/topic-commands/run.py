@@ -55,6 +55,7 @@ def bad_requests(cluster, c):
             (("ADD", "a\r\nb", "k", "v"), "ERR", "invalid"),
             (("ADD", "small", "k", "v", "PARTITION", 2), "ERR", "0 to 1"),
             (("ADD", "small", "k", "v", "TOMBSTONE"), "ERR", "syntax"),
+            (("ADD", "small", "k", "v", "NOKEY"), "ERR", "syntax"),
             (("ADD", "small", "k", "v", "HEADER", "a"), "ERR", "syntax"),
             (("ADD", "small", "k", "v", "HEADER", b"\xff", "v"), "ERR", "UTF-8"),
             (("ADD", "small", "k", "v" * 200), "TOOBIG", "max.message.bytes"),
@@ -79,6 +80,18 @@ def partitioner(cluster, c):
                  text="".join(f"{key}:v\n" for key in keys))
     chosen = {r.key.decode(): p for p in range(7) for r in cluster.consume("spread", p)}
     equal({key: c.must("Q.TOPIC", "ADD", "spread", key, "v") for key in keys}, chosen)
+
+
+def without_key(cluster, c):
+    cluster.create_topic("keyless", partitions=2)
+    cluster.create_topic("keyed", configs={"cleanup.policy": "compact"})
+    adds = [("Q.TOPIC", "ADD", "keyless", "", n, "NOKEY") for n in range(100)]
+    chosen = c.pipeline([("MULTI",), *adds[:50], ("EXEC",)])[-1] + c.pipeline(adds[50:])
+    equal(set(chosen), {0, 1})
+    for partition in 0, 1:
+        equal([(r.key, int(r.value)) for r in cluster.consume("keyless", partition)],
+              [(None, n) for n in range(100) if chosen[n] == partition])
+    refused(c.call("Q.TOPIC", "ADD", "keyed", "", "v", "NOKEY"), "ERR", "key")
 
 
 def only_committed(cluster, c):
@@ -309,6 +322,7 @@ def outbox_through_kills(cluster, _):
 CASES = [("records of Q.TOPIC ADD reach kcat, and Q.TOPIC READ reads kcat's", add_and_read),
          ("a bad request gets a clear error, and spoils its transaction", bad_requests),
          ("a key goes to the partition that a murmur2 producer chooses", partitioner),
+         ("records without a key spread over the partitions", without_key),
          ("Q.TOPIC READ skips aborted records and markers, and stops at an open transaction",
           only_committed),
          ("MULTI commits keys and records of several topics, or nothing", in_multi),

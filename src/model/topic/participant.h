@@ -14,7 +14,7 @@
 
 struct topic_command {
     u32 partition;
-    str record_key;
+    str record_key; /* random bytes for a record without a key */
     bool log_append_time;
     str batch; /* without a producer id */
 };

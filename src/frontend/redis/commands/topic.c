@@ -89,12 +89,13 @@ void redis_topic_put_refusal(u8 status, struct resp_writer *w)
                 topic_status_text(status));
 }
 
-/* ---- Q.TOPIC ADD topic key value [PARTITION number] [TOMBSTONE] [HEADER name value]... ---- */
+/* ---- Q.TOPIC ADD topic key value [PARTITION n] [NOKEY] [TOMBSTONE] [HEADER name value]... ---- */
 
 struct addition {
     const struct core_keyspace *topic;
     const struct core_part *part; /* NULL: the key decides */
     struct kafka_record record;
+    str routing_key; /* chooses the partition and names the lock: the record's key, or random bytes */
     struct buf headers;
     bool knows_time; /* else the record takes the time of the partition's log */
 };
@@ -125,6 +126,8 @@ static bool read_options(const str *argv, u32 argc, struct addition *a, struct r
             kafka_header_append(&a->headers, bytes_of(argv[at + 1]), bytes_of(argv[at + 2]));
             a->record.header_count++;
             at += 2;
+        } else if (str_is_word(argv[at], "nokey") && !argv[KEY_AT].len) {
+            a->record.key = (str){0};
         } else if (str_is_word(argv[at], "tombstone") && !argv[VALUE_AT].len) {
             a->record.value = (str){0};
         } else {
@@ -146,8 +149,11 @@ static bool put_command(const struct core *map, const struct addition *a, struct
 
     kafka_batch_add(&builder, &a->record);
     kafka_batch_finish(&builder, &batch);
-    struct kafka_batch_rules rules = {bytes_max,
-                                      .delay_ms_max = core_topic_lifetime_ms(map, a->topic)};
+    struct kafka_batch_rules rules = {
+        bytes_max,
+        .needs_keys = core_topic_setting(map, a->topic, CORE_TOPIC_CLEANUP_POLICY) &
+                      CORE_CLEANUP_COMPACT,
+        .delay_ms_max = core_topic_lifetime_ms(map, a->topic)};
     struct kafka_batch_verdict verdict = kafka_batch_validate(buf_str(&batch), &rules, &scratch);
     if (!verdict.error) {
         size_t at = out->len;
@@ -155,7 +161,7 @@ static bool put_command(const struct core *map, const struct addition *a, struct
         buf_append_u32(out, 0);
         topic_command_encode(
             &(struct topic_command){
-                (u32)core_topic_partition_index(a->part), a->record.key,
+                (u32)core_topic_partition_index(a->part), a->routing_key,
                 !a->knows_time || core_topic_setting(map, a->topic, CORE_TOPIC_LOG_APPEND_TIME),
                 buf_str(&batch)},
             out);
@@ -183,9 +189,12 @@ const struct core_part *redis_topic_make_record(struct client *c, const str *arg
                          .knows_time = node_knows_time(c->door->node)};
     bool is_valid = a.topic && read_options(argv, argc, &a, w);
 
+    u8 random[sizeof(u64)];
+    if (!a.record.key.at) put_u64(random, env_random(c->door->self->env));
+    a.routing_key = a.record.key.at ? a.record.key : str_from(random, sizeof random);
     if (is_valid && !a.part)
         a.part = core_topic_partition(
-            a.topic, (i32)kafka_partition_for_key(a.record.key, a.topic->part_count));
+            a.topic, (i32)kafka_partition_for_key(a.routing_key, a.topic->part_count));
     is_valid = is_valid && put_command(routes_map(c->door->routes), &a, out, w);
     buf_done(&a.headers);
     return is_valid ? a.part : NULL;
