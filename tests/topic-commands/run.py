@@ -226,6 +226,32 @@ def refused_commit(cluster, c):
     equal(c.pipeline([begin, ("INCR", "claimed"), ("Q.TXN", "COMMIT")])[-1], [1])
 
 
+def locked_record_key(cluster, _):
+    """The first transaction locks the record key, and waits for a partition that is down."""
+    cluster.create_topic("down", replicas=1)
+    cluster.create_topic("hot")
+    holder = cluster.partition_leader("down")
+    node = next(n for n in cluster.nodes if n is not holder)
+    add = ("Q.TOPIC", "ADD", "hot", "k", "v")
+
+    def is_blocked():
+        with node.client() as first, node.client() as second:
+            for words in ("MULTI",), add, ("Q.TOPIC", "ADD", "down", "k", "v"):
+                first.must(*words)
+            first.send("EXEC")
+            reply = second.pipeline([("CLIENT", "DEADLINE", 200), ("MULTI",), ("INCR", "hot"), add,
+                                     ("EXEC",)])[-1]
+            first.receive()
+        return isinstance(reply, RespError) and reply.name == "TRYAGAIN"
+
+    holder.kill9()
+    try:
+        wait_until(is_blocked, "the second transaction gets TRYAGAIN")
+    finally:
+        holder.start()
+        cluster.wait_serving()
+
+
 def rights(cluster, _):
     cluster.create_topic("orders")
     cluster.create_topic("secrets")
@@ -333,6 +359,7 @@ CASES = [("records of Q.TOPIC ADD reach kcat, and Q.TOPIC READ reads kcat's", ad
          ("an unknown script beside a record gets NOSCRIPT, and nothing is done", missing_script),
          ("a pipeline of records waits in its socket while the partition is behind", long_pipeline),
          ("a Q.TXN COMMIT that is refused releases its keys", refused_commit),
+         ("a transaction that times out behind a lock gets TRYAGAIN", locked_record_key),
          ("a topic's rules hold on the Redis port", rights),
          ("through kills, a record exists exactly when its key does, in commit order",
           outbox_through_kills)]

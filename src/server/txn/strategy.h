@@ -84,6 +84,7 @@ struct txn {
     u32 *places; /* by command: its member */
     u32 tries;
     u64 contested; /* the partition that refused the latest try: it is asked first, and may let wait; 0: none */
+    u64 queued_at; /* the contested partition whose locks this attempt waits for; 0: none */
     bool has_begun, asked_all;
     u8 traits;  /* enum txn_traits of all commands that were placed so far */
     bool by_db; /* its members are of one database each, so one partition may be two of them */

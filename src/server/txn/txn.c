@@ -334,7 +334,11 @@ static void end_aborted(struct txn *t)
     for (u32 i = 0; i < t->member_count; i++) {
         struct outcome o = t->members[i].failure;
         if (t->members[i].vote || !o.kind || o.kind == OUTCOME_MOVED) continue;
-        end_failed(t, is_unknown(o.kind) ? (struct outcome){.kind = OUTCOME_NO_QUORUM} : o);
+        if (is_unknown(o.kind)) o = (struct outcome){.kind = OUTCOME_NO_QUORUM};
+        if (o.kind == OUTCOME_NO_QUORUM && t->members[i].part == t->queued_at)
+            end_plainly(t, TXN_BLOCKED);
+        else
+            end_failed(t, o);
         return;
     }
     begin_anew(t);
@@ -461,6 +465,7 @@ static void prepare(struct txn *t)
 {
     u64 first = t->spec.is_whole ? t->members[0].part : t->contested;
 
+    t->queued_at = t->contested;
     t->contested = 0;
     for (u32 i = 0; i < t->member_count; i++) {
         if (t->members[i].part != first) continue;
