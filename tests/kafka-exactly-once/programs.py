@@ -5,7 +5,7 @@ from pathlib import Path
 
 from lib.cluster import run_limited
 from lib.kafka import java, java_program, output_of, running
-from lib.kafka_txn import committed_values
+from lib.kafka_txn import committed_records
 from lib.report import WATCHDOG, expect, wait_until
 
 PATIENCE = 5 * WATCHDOG  # a wait includes the start of a JVM and the timeouts of its clients
@@ -41,7 +41,7 @@ def compiled(cluster, source, libraries):
 
 
 def count_committed(cluster, topic):
-    return sum(len(committed_values(cluster, topic, p.partition_index))
+    return sum(len(committed_records(cluster, topic, p.partition_index))
                for p in cluster.topic_metadata(topic).partitions)
 
 
