@@ -73,6 +73,8 @@ class Suite:
         self.keep = False
         signal.signal(signal.SIGALRM, self._out_of_time)
         signal.signal(signal.SIGTERM, self._stopped)
+        # A shell starts background jobs with SIGINT ignored, and children would inherit that.
+        signal.signal(signal.SIGINT, signal.default_int_handler)
         signal.setitimer(signal.ITIMER_REAL, watchdog)
         self.watchdog = watchdog
 
