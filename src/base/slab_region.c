@@ -14,7 +14,16 @@ struct slab_region {
     struct list link;
     u8 *bytes;
     u64 unused; /* a bit for each slab */
+    bool wants_huge_page;
 };
+
+/* Only advice: small pages work, too. */
+static void want_huge_page(struct slab_region *region, bool wants)
+{
+    if (wants != region->wants_huge_page)
+        (void)madvise(region->bytes, REGION_BYTES, wants ? MADV_HUGEPAGE : MADV_NOHUGEPAGE);
+    region->wants_huge_page = wants;
+}
 
 static struct slab_region *region_new(void)
 {
@@ -23,7 +32,7 @@ static struct slab_region *region_new(void)
     list_init(&region->link);
     region->bytes = mem_alloc_aligned(REGION_BYTES, REGION_END);
     region->unused = UINT64_MAX;
-    (void)madvise(region->bytes, REGION_BYTES, MADV_HUGEPAGE); /* small pages work, too */
+    want_huge_page(region, true);
     return region;
 }
 
@@ -34,7 +43,10 @@ void *slab_region_take(struct list *regions, struct slab_region **region)
     size_t index = (size_t)__builtin_ctzll(first->unused);
 
     first->unused &= first->unused - 1;
-    if (!first->unused) list_remove(&first->link);
+    if (!first->unused) {
+        list_remove(&first->link);
+        want_huge_page(first, true);
+    }
     *region = first;
     return first->bytes + index * SLAB_BYTES;
 }
@@ -58,9 +70,11 @@ void slab_region_give(struct list *regions, struct slab_region *region, void *sl
     if (!region->unused) list_push(regions, &region->link);
     region->unused |= bit;
     if (region->unused != UINT64_MAX) {
+        want_huge_page(region, false); /* or khugepaged would fill the gap again */
         discard_pages(region, offset);
         return;
     }
+    want_huge_page(region, true); /* like the rest of the heap */
     list_remove(&region->link);
     mem_free(region->bytes);
     mem_free(region);

@@ -6,6 +6,7 @@
 #include "base/testing/test.h"
 
 #include <pthread.h>
+#include <sys/mman.h>
 
 struct object {
     u8 *at;
@@ -145,6 +146,14 @@ TEST(slab, threads_share_them)
     slabs_unref(s);
 }
 
+/* Does at once what khugepaged does now and then. Linux has MADV_COLLAPSE since 6.1. */
+static void collapse_huge_page(u8 *at)
+{
+    enum { HUGE_PAGE = 2 * 1024 * 1024, COLLAPSE = 25 };
+
+    (void)madvise(at - (uintptr_t)at % HUGE_PAGE, HUGE_PAGE, COLLAPSE);
+}
+
 /* Single slabs are emptied all over the regions. Their neighbours keep their bytes. */
 TEST(slab, that_is_empty_returns_its_pages)
 {
@@ -161,8 +170,9 @@ TEST(slab, that_is_empty_returns_its_pages)
         u64 before = heap_resident();
         for (u32 i = 0; i < OBJECTS; i++)
             if (i % KEPT_EVERY) drop(s, &objects[i]);
-        bool has_slabs = slabs_used(s) > 0; /* not with a sanitizer */
-        if (has_slabs) CHECK(heap_resident() + OBJECTS * BYTES / 2 < before);
+        if (!slabs_used(s)) continue; /* with a sanitizer, there are no slabs */
+        for (u32 i = 0; i < OBJECTS; i += KEPT_EVERY) collapse_huge_page(objects[i].at);
+        CHECK(heap_resident() + OBJECTS * BYTES / 2 < before);
     }
     for (u32 i = 0; i < OBJECTS; i += KEPT_EVERY) drop(s, &objects[i]);
     mem_free(objects);
