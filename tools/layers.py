@@ -21,7 +21,7 @@ PROTOCOL_NEUTRAL = {"server/gateway", "server/cluster", "server/txn", "server/ad
 NEUTRAL_MODELS = {"model/core", "model/txn"}
 MUTANT_NAMES = "verify/sim/mutants.def"  # a table without code, which base/mutant.h reads
 
-ROW = re.compile(r"^([a-z_/]+):(.*)$", re.MULTILINE)
+ROW = re.compile(r"^([a-z0-9_/]+):(.*)$", re.MULTILINE)
 INCLUDE = re.compile(r'^\s*#\s*include\s+"([^"]+)"', re.MULTILINE)
 
 Edges = dict[str, set[str]]

@@ -1,0 +1,15 @@
+/* Which operation a request asks for. An unknown parameter or x-amz header is refused and never
+ * ignored: otherwise `PUT /bucket/key?acl` would overwrite the object with an ACL. */
+#pragma once
+
+#include "wire/s3/request.h"
+
+enum s3_operation {
+#define OPERATION(id, ...) S3_##id,
+#include "wire/s3/operations.def"
+#undef OPERATION
+    S3_OPERATIONS
+};
+
+MUST_USE enum s3_error s3_operation_of(const struct s3_request *request, enum s3_operation *out);
+const char *s3_operation_name(enum s3_operation operation); /* as in AWS's reference */

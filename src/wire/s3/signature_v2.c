@@ -1,0 +1,65 @@
+/* Signature version 2 in URLs, which boto3 and aws-cli 1 presign by default. */
+#include "wire/s3/signature.h"
+#include "wire/s3/text.h"
+
+#include <openssl/crypto.h>
+#include <openssl/hmac.h>
+
+#define MAC_BYTES 20
+
+/* The signed parameters, of those that operations.def has. The others do not change what is accessed. */
+static bool is_subresource(str name)
+{
+    static const char *const names[] = {"cors",       "delete",  "lifecycle", "location",
+                                        "partNumber", "tagging", "uploadId",  "uploads",
+                                        "versionId",  "versions"};
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (str_equal(name, str_of(names[i]))) return true;
+    return str_begins(name, STR("response-"));
+}
+
+static void put_line(str text, struct buf *out)
+{
+    buf_append_str(out, text);
+    buf_append_u8(out, '\n');
+}
+
+static void put_resource(const struct s3_request *r, struct buf *out)
+{
+    u8 separator = '?';
+
+    if (r->is_virtual_hosted || !r->key.len) buf_printf(out, "/%.*s", STR_ARG(r->bucket));
+    if (r->bucket.len) buf_append_str(out, r->key.len ? r->sent_path : STR("/"));
+    for (u32 i = 0; i < r->query.count; i++) {
+        struct http_field parameter = r->query.at[i];
+        if (!is_subresource(parameter.name)) continue;
+        buf_append_u8(out, separator);
+        buf_append_str(out, parameter.name);
+        if (parameter.value.len) buf_append_u8(out, '=');
+        buf_append_str(out, parameter.value);
+        separator = '&';
+    }
+}
+
+bool s3_signature_v2_matches(const struct s3_request *r, const struct s3_credential *c, str secret)
+{
+    u8 given[MAC_BYTES], wanted[MAC_BYTES];
+    struct buf text = {0};
+
+    put_line(r->method, &text);
+    put_line(s3_field(r->headers, "content-md5"), &text);
+    put_line(s3_field(r->headers, "content-type"), &text);
+    put_line(c->time, &text);
+    for (u32 i = 0; i < r->amz.count; i++) {
+        buf_append_str(&text, r->amz.at[i].name);
+        buf_append_u8(&text, ':');
+        put_line(r->amz.at[i].value, &text);
+    }
+    put_resource(r, &text);
+    if (!HMAC(EVP_sha1(), secret.at, (int)secret.len, buf_bytes(&text), text.len, wanted, NULL))
+        panic("OpenSSL cannot compute an HMAC");
+    buf_done(&text);
+    return s3_base64_read(c->signature, given, sizeof given) &&
+           !CRYPTO_memcmp(given, wanted, sizeof given);
+}

@@ -1,0 +1,103 @@
+#include "wire/s3/text.h"
+
+#include <sodium.h>
+#include <time.h>
+
+#define BASE64 sodium_base64_VARIANT_ORIGINAL
+
+str s3_take_until(str *text, u8 separator)
+{
+    const u8 *found = text->len ? memchr(text->at, separator, text->len) : NULL;
+    str taken = str_from(text->at, found ? (size_t)(found - text->at) : text->len);
+
+    *text = found ? str_from(found + 1, text->len - taken.len - 1) : STR("");
+    return taken;
+}
+
+bool s3_take_prefix(str *text, const char *prefix)
+{
+    size_t len = strlen(prefix);
+
+    if (!str_begins(*text, str_from(prefix, len))) return false;
+    *text = str_from(text->at + len, text->len - len);
+    return true;
+}
+
+static bool is_blank(u8 c) { return c == ' ' || c == '\t'; }
+
+str s3_trim(str text)
+{
+    while (text.len && is_blank(text.at[0])) text = str_from(text.at + 1, text.len - 1);
+    while (text.len && is_blank(text.at[text.len - 1])) text.len--;
+    return text;
+}
+
+bool s3_read_decimal(str text, u64 *out)
+{
+    u64 value = 0;
+
+    for (size_t i = 0; i < text.len; i++) {
+        u64 digit = (u64)text.at[i] - '0';
+        if (digit > 9 || value > (INT64_MAX - digit) / 10) return false;
+        value = value * 10 + digit;
+    }
+    if (text.len) *out = value;
+    return text.len;
+}
+
+static bool is_unreserved(u8 c)
+{
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
+           c == '.' || c == '_' || c == '~';
+}
+
+void s3_uri_encode(str text, enum s3_slashes slashes, struct buf *out)
+{
+    static const char digits[] = "0123456789ABCDEF";
+
+    for (size_t i = 0; i < text.len; i++) {
+        u8 c = text.at[i];
+        if (is_unreserved(c) || (c == '/' && slashes == S3_KEEP_SLASHES))
+            buf_append_u8(out, c);
+        else
+            buf_append(out, (char[]){'%', digits[c >> 4], digits[c & 15]}, 3);
+    }
+}
+
+void s3_base64_append(str bytes, struct buf *out)
+{
+    size_t room = sodium_base64_encoded_len(bytes.len, BASE64);
+
+    sodium_bin2base64((char *)buf_reserve(out, room), room, bytes.at, bytes.len, BASE64);
+    buf_extend(out, room - 1);
+}
+
+/* libsodium takes bytes beyond ASCII for digits. */
+bool s3_base64_read(str text, u8 *out, size_t bytes)
+{
+    size_t found;
+
+    for (size_t i = 0; i < text.len; i++)
+        if (text.at[i] >= 0x80) return false;
+    return text.len &&
+           !sodium_base642bin(out, bytes, (const char *)text.at, text.len, NULL, &found, NULL,
+                              BASE64) &&
+           found == bytes;
+}
+
+/* strptime accepts other spellings and impossible days, so the time must print as the same text. */
+bool s3_read_amz_date(str text, i64 *out)
+{
+    static const char format[] = "%Y%m%dT%H%M%SZ";
+    char given[32] = "", printed[sizeof given];
+    struct tm parts = {0};
+
+    if (text.len >= sizeof given) return false;
+    mem_copy(given, text.at, text.len);
+    if (!strptime(given, format, &parts)) return false;
+    time_t seconds = timegm(&parts);
+    if (!str_equal(text, str_from(printed, strftime(printed, sizeof printed, format, &parts))))
+        return false;
+    *out = seconds;
+    return true;
+}

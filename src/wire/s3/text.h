@@ -1,0 +1,20 @@
+/* The small text forms of the S3 API: lists, percent-encoding, base64 and times. */
+#pragma once
+
+#include "base/buf.h"
+
+/* Returns the text before the separator, or all of it, and leaves the text after it. */
+str s3_take_until(str *text, u8 separator);
+bool s3_take_prefix(str *text, const char *prefix); /* false: `text` lacks it, and is unchanged */
+str s3_trim(str text);                              /* without blanks and tabs at its ends */
+bool s3_read_decimal(str text, u64 *out);           /* only digits, at most INT64_MAX */
+
+enum s3_slashes { S3_ENCODE_SLASHES, S3_KEEP_SLASHES };
+/* Percent-encodes all but RFC 3986's unreserved characters, in upper case. */
+void s3_uri_encode(str text, enum s3_slashes slashes, struct buf *out);
+
+void s3_base64_append(str bytes, struct buf *out);
+/* False: the text is not the padded base64 of exactly `bytes` bytes. */
+bool s3_base64_read(str text, u8 *out, size_t bytes);
+
+bool s3_read_amz_date(str text, i64 *out); /* 20130524T000000Z, as seconds since 1970 */

@@ -1,0 +1,1 @@
+<Delete><Object><Key>a&amp;b</Key></Object></Delete>
