@@ -3,7 +3,9 @@
 import re
 import struct
 import tempfile
-from contextlib import closing
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing, suppress
+from functools import partial
 from pathlib import Path
 
 from helpers import equal, produce_fields, produced, started
@@ -96,6 +98,23 @@ def failover(directory):
                    == Error.LEADER_NOT_AVAILABLE, "a cut-off node calls no topic unknown")
 
 
+def restarts(directory):
+    with KafkaCluster(tempfile.mkdtemp(dir=directory)) as cluster, ThreadPoolExecutor(3) as pool:
+        cluster.start()
+        cluster.create_topic("t", 2)
+
+        def first_answer(node):
+            with suppress(OSError):
+                return cluster.topic_metadata("t", node)
+
+        for _ in range(3):
+            cluster.kill_all()
+            answers = [pool.submit(wait_until, partial(first_answer, node), "an answer", 0.001)
+                       for node in cluster.nodes]
+            cluster.start()
+            equal([len(answer.result().partitions) for answer in answers], [2] * 3, "partitions")
+
+
 class ProxiedCluster(KafkaCluster):
     def kafka_port(self, node):
         return super().kafka_port(node) + 50  # the proxies have the usual ports
@@ -168,6 +187,7 @@ CASES = [
     ("ApiVersions gives the reference's table, also for an unknown version", versions),
     ("Metadata finds topics by name and id in each version, and creates one on use", topics),
     ("Metadata follows the death of a leader and of a quorum", failover),
+    ("Metadata names the partitions of a topic from the first answer after a restart", restarts),
     ("Metadata names leaders beyond a cut link; a cut-off broker sends clients away", cut_links),
     ("Metadata names no leader for a partition that has lost its only disk", lost_disk),
     ("a broker forwards to a leader that has no listener", forwarding),

@@ -4,6 +4,8 @@
 #include "frontend/kafka/brokers.h"
 #include "frontend/kafka/listed.h"
 #include "frontend/kafka/listener.h"
+#include "server/cluster/cluster.h"
+#include "server/node/node.h"
 #include "wire/kafka/messages/data.h"
 
 #include <stdlib.h>
@@ -171,6 +173,14 @@ static bool has_only_foreign_partitions(const struct kafka_metadata_response *re
     return has_any;
 }
 
+/* Whatever the error, a consumer takes that for a change of the partitions, and rebalances. */
+static bool lacks_a_topic(const struct kafka_metadata_response *response)
+{
+    for (u32 i = 0; i < response->topics.count; i++)
+        if (response->topics.at[i].error_code == KAFKA_LEADER_NOT_AVAILABLE) return true;
+    return false;
+}
+
 void kafka_handle_metadata(struct kafka_call *call)
 {
     const struct kafka_metadata_request *request = call->request;
@@ -196,6 +206,10 @@ void kafka_handle_metadata(struct kafka_call *call)
         describe_all(call);
     else
         describe_named(call);
+    if (cluster_unready_reason(node_cluster(call->frontend->node)) && lacks_a_topic(response)) {
+        kafka_disconnect(call, "the node is starting, and does not know a requested topic yet");
+        return;
+    }
     if (kafka_is_cut_off(call->frontend) &&
         has_only_foreign_partitions(response, (i32)call->frontend->self->config.self))
         kafka_conn_drain(call->conn);
