@@ -61,7 +61,7 @@ def catch_up(directory):
         fill(cluster, "t", size - missed)
         behind, end = follower_of(cluster, "t"), cluster.offset_at("t")
         expect(list(replica_data(cluster, behind, "t", end - 1)), "the follower has all")
-        behind.kill9()
+        behind.terminate()  # after a kill it would not know that its latest records are committed
         fill(cluster, "t", missed)
         restart_the_living(cluster)
         behind.start()
