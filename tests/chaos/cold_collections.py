@@ -140,6 +140,10 @@ class Owner:
                 replies = client.pipeline([words for words, _ in steps])
                 if depths == ALONE and str(replies[-1]).startswith("NOQUORUM"):
                     continue
+                if depths == ALONE and str(replies[-1]).startswith("UNKNOWN"):
+                    # A merge has removed the partition that knew. The model starts again.
+                    requests, at = self.flush() + self.fill(), 0
+                    continue
                 for (words, wanted), reply in zip(steps, replies, strict=True):
                     # A read cannot be repeated at a new leader if writes were sent behind it.
                     if len(batch) > 1 and words[0] in READS and str(reply).startswith("NOQUORUM"):
