@@ -1,50 +1,8 @@
-/* One function lists the fields of a struct, and serves as its encoder and its decoder. */
+/* The coordinator's own kinds of fields, for base/codec.h. */
 #pragma once
 
+#include "base/codec.h"
 #include "model/coordinator/transaction.h"
-
-struct codec { /* exactly one is set */
-    struct buf *out;
-    struct reader *in;
-};
-
-static inline void codec_fixed(struct codec c, void *field, size_t bytes)
-{
-    const u8 *from = c.in ? reader_take(c.in, bytes) : NULL;
-
-    if (from) mem_copy(field, from, bytes);
-    if (c.out) buf_append(c.out, field, bytes);
-}
-
-/* An integer or an array of bytes. The machine is little-endian, as the format is. */
-#define CODEC_FIXED(c, field) codec_fixed(c, &(field), sizeof(field))
-
-static inline void codec_require(struct codec c, bool claim)
-{
-    if (c.in && !claim) c.in->bad = true;
-}
-
-static inline void codec_below(struct codec c, u8 *field, u32 end)
-{
-    CODEC_FIXED(c, *field);
-    codec_require(c, *field < end);
-}
-
-static inline void codec_bool(struct codec c, bool *field)
-{
-    u8 byte = *field;
-
-    codec_below(c, &byte, 2);
-    *field = byte;
-}
-
-static inline void codec_str(struct codec c, str *field)
-{
-    if (c.in)
-        *field = reader_str(c.in, reader_u32(c.in));
-    else
-        coordinator_list_append(*field, c.out);
-}
 
 static inline void codec_set(struct codec c, str *field)
 {
