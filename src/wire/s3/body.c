@@ -16,6 +16,7 @@ static enum s3_error read_payload_form(struct s3_body *b, const struct s3_reques
     str form = s3_field(r->amz, "x-amz-content-sha256");
     str length = s3_field(r->amz, "x-amz-decoded-content-length");
 
+    if (length.at && !s3_read_decimal(length, &b->announced_bytes)) return S3_NO_DECODED_LENGTH;
     if (!form.at || str_equal(form, STR("UNSIGNED-PAYLOAD"))) return S3_OK;
     if (!s3_take_prefix(&form, "STREAMING-")) {
         b->given_sha256.algorithm = S3_SHA256;
@@ -31,8 +32,7 @@ static enum s3_error read_payload_form(struct s3_body *b, const struct s3_reques
     if (form.len) return S3_BAD_PAYLOAD_HASH;
     b->state = CHUNK_HEAD;
     if (b->has_signatures && b->has_signer) s3_checksum_init(&b->sha256, S3_SHA256);
-    return !length.at || s3_read_decimal(length, &b->announced_bytes) ? S3_OK
-                                                                      : S3_NO_DECODED_LENGTH;
+    return S3_OK;
 }
 
 static enum s3_algorithm algorithm_of_field(str name)
@@ -51,6 +51,13 @@ static bool is_checksum_option(str name)
            str_equal(name, STR(CHECKSUM_PREFIX "type"));
 }
 
+/* AWS's SDK for JavaScript presigns a URL with the CRC32 of an empty body, whatever is sent later. */
+static bool is_placeholder(const struct s3_request *r, struct http_field f)
+{
+    return str_equal(f.name, STR(CHECKSUM_PREFIX "crc32")) && str_equal(f.value, STR("AAAAAA==")) &&
+           !s3_field(r->headers, CHECKSUM_PREFIX "crc32").at;
+}
+
 /* A checksum that cannot be verified is refused. */
 static bool read_checksum_headers(struct s3_body *b, const struct s3_request *r)
 {
@@ -64,6 +71,10 @@ static bool read_checksum_headers(struct s3_body *b, const struct s3_request *r)
     for (u32 i = 0; i < r->amz.count; i++) {
         struct http_field f = r->amz.at[i];
         if (!str_begins(f.name, STR(CHECKSUM_PREFIX)) || is_checksum_option(f.name)) continue;
+        if (is_placeholder(r, f)) {
+            named = (str){0};
+            continue;
+        }
         enum s3_algorithm algorithm = algorithm_of_field(f.name);
         if (!algorithm || given->algorithm || !s3_digest_read(algorithm, f.value, given))
             return false;
@@ -76,6 +87,8 @@ enum s3_error s3_body_init(struct s3_body *b, const struct s3_request *r,
 {
     str md5 = s3_field(r->headers, "content-md5");
 
+    if (!md5.at) md5 = s3_field(r->query, "content-md5");
+    if (!md5.at) md5 = s3_field(r->query, "Content-MD5");
     *b = (struct s3_body){HTTP_LENGTH_UNKNOWN, .has_signer = options->signer};
     if (options->signer) b->signer = *options->signer;
     enum s3_error error = read_payload_form(b, r);

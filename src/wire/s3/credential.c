@@ -1,4 +1,5 @@
 /* Finds a request's signature, and checks what needs no secret. See signature.h. */
+#include "wire/http/date.h"
 #include "wire/s3/signature.h"
 #include "wire/s3/text.h"
 
@@ -38,12 +39,34 @@ static enum s3_error check_signed_headers(const struct s3_request *r, const stru
     return is_listed(c->signed_headers, STR("host")) ? S3_OK : S3_UNSIGNED_HEADER;
 }
 
+static bool is_recent(i64 signed_at, i64 now_s)
+{
+    return signed_at >= now_s - SKEW_MAX_S && signed_at <= now_s + SKEW_MAX_S;
+}
+
+/* x-amz-date is signed among the x-amz headers, and then Date is not. */
+static enum s3_error parse_v2_header(const struct s3_request *r, str text, i64 now_s,
+                                     struct s3_credential *c)
+{
+    str date = s3_field(r->headers, "x-amz-date");
+    i64 signed_at;
+
+    c->signing = S3_V2_HEADER;
+    c->key_id = s3_take_until(&text, ':');
+    c->signature = text;
+    if (!date.at) c->time = date = s3_field(r->headers, "date");
+    if (!c->key_id.len || !c->signature.len || !http_parse_date(date, &signed_at))
+        return S3_BAD_AUTHORIZATION;
+    return is_recent(signed_at, now_s) ? S3_OK : S3_CLOCK_SKEW;
+}
+
 static enum s3_error parse_header(const struct s3_request *r, str text, i64 now_s,
                                   struct s3_credential *c)
 {
     str scope = {0};
     i64 signed_at;
 
+    if (s3_take_prefix(&text, "AWS ")) return parse_v2_header(r, text, now_s, c);
     if (!s3_take_prefix(&text, ALGORITHM " ")) return S3_UNKNOWN_SIGNATURE;
     while (text.len) {
         str value = s3_trim(s3_take_until(&text, ','));
@@ -58,8 +81,7 @@ static enum s3_error parse_header(const struct s3_request *r, str text, i64 now_
     if (!c->signature.len || !s3_read_amz_date(c->time, &signed_at) || !read_scope(scope, c))
         return S3_BAD_AUTHORIZATION;
     if (!s3_field(r->headers, "x-amz-content-sha256").len) return S3_BAD_PAYLOAD_HASH;
-    if (signed_at < now_s - SKEW_MAX_S || signed_at > now_s + SKEW_MAX_S) return S3_CLOCK_SKEW;
-    return check_signed_headers(r, c);
+    return is_recent(signed_at, now_s) ? check_signed_headers(r, c) : S3_CLOCK_SKEW;
 }
 
 static enum s3_error parse_v4_url(const struct s3_request *r, i64 now_s, struct s3_credential *c)
@@ -111,4 +133,24 @@ enum s3_error s3_credential_parse(const struct s3_request *r, i64 now_s, struct 
     case S3_V2_URL: return parse_v2_url(r, now_s, out);
     default: return S3_OK;
     }
+}
+
+enum s3_error s3_credential_of_form(struct http_field_list fields, struct s3_credential *out)
+{
+    str algorithm = s3_field(fields, "x-amz-algorithm");
+
+    *out = (struct s3_credential){.policy = s3_field(fields, "policy")};
+    if (algorithm.at) {
+        out->signing = S3_V4_FORM;
+        out->time = s3_field(fields, "x-amz-date");
+        out->signature = s3_field(fields, "x-amz-signature");
+        if (!str_equal(algorithm, STR(ALGORITHM))) return S3_UNKNOWN_SIGNATURE;
+        if (!read_scope(s3_field(fields, "x-amz-credential"), out)) return S3_BAD_PRESIGNATURE;
+    } else {
+        out->key_id = s3_field(fields, "awsaccesskeyid");
+        out->signature = s3_field(fields, "signature");
+        if (!out->key_id.at) return S3_OK;
+        out->signing = S3_V2_FORM;
+    }
+    return out->signature.len && out->policy.len ? S3_OK : S3_BAD_PRESIGNATURE;
 }

@@ -10,7 +10,7 @@
     X(S3_BAD_QUERY, 400, "InvalidArgument", "The query repeats a parameter, or has too many.")     \
     X(S3_BAD_BUCKET_NAME, 400, "InvalidBucketName",                                                \
       "A bucket name has 3 to 63 lower-case letters, digits, dots and hyphens.")                   \
-    X(S3_BAD_KEY, 400, "InvalidURI", "An object name must be UTF-8.")                              \
+    X(S3_BAD_KEY, 400, "InvalidURI", "An object name must be UTF-8 without the byte 0.")           \
     X(S3_KEY_TOO_LONG, 400, "KeyTooLongError", "An object name has at most 1024 bytes.")           \
     X(S3_REPEATED_HEADER, 400, "InvalidArgument", "The request has two values for one header.")    \
     X(S3_UNKNOWN_OPERATION, 501, "NotImplemented",                                                 \
@@ -48,7 +48,92 @@
     X(S3_BAD_RANGE, 416, "InvalidRange", "The range begins behind the end of the object.")         \
     X(S3_NOT_MODIFIED, 304, "NotModified", "Not Modified")                                         \
     X(S3_PRECONDITION_FAILED, 412, "PreconditionFailed",                                           \
-      "A condition of the request does not hold.")
+      "At least one of the pre-conditions you specified did not hold")                             \
+    X(S3_ACCESS_DENIED, 403, "AccessDenied", "The user's rules do not allow this request.")        \
+    X(S3_UNSIGNED_REQUEST, 403, "AccessDenied",                                                    \
+      "An unsigned request can only read objects of a bucket with public=yes.")                    \
+    X(S3_NOT_LOCAL, 403, "AccessDenied",                                                           \
+      "A cluster without users serves only clients on the node's host, which name it by its "      \
+      "address or as localhost.")                                                                  \
+    X(S3_UNKNOWN_KEY, 403, "InvalidAccessKeyId",                                                   \
+      "No user has this access key, or it has expired.")                                           \
+    X(S3_NOT_READY, 503, "ServiceUnavailable",                                                     \
+      "This node has no current cluster map, or is stopping.")                                     \
+    X(S3_NEEDS_LEVEL, 501, "NotImplemented",                                                       \
+      "Buckets need format level 3: upgrade all nodes, then run quorate version raise.")           \
+    X(S3_NEEDS_MASTER_KEY, 501, "NotImplemented",                                                  \
+      "Server-side encryption needs nodes that run with a master key.")                            \
+    X(S3_UNAVAILABLE, 503, "ServiceUnavailable",                                                   \
+      "The bucket's metadata has no leader in reach. Nothing was changed.")                        \
+    X(S3_TOO_FEW_NODES, 503, "ServiceUnavailable",                                                 \
+      "Too few of the nodes that hold fragments are in reach. Nothing was changed.")               \
+    X(S3_SLOW_DOWN, 503, "SlowDown",                                                               \
+      "The node is at a limit of memory or of requests. Nothing was changed.")                     \
+    X(S3_LEASE_EXPIRED, 503, "ServiceUnavailable",                                                 \
+      "The transfer paused for longer than garbage-delay. Nothing was changed.")                   \
+    X(S3_DISK_FULL, 507, "InsufficientStorage", "Too few nodes have space. Nothing was changed.")  \
+    X(S3_UNKNOWN_OUTCOME, 500, "InternalError",                                                    \
+      "The request may or may not have been carried out.")                                         \
+    X(S3_UNREADABLE, 500, "InternalError",                                                         \
+      "Too few fragments of the object are intact. See quorate bucket check.")                     \
+    X(S3_CLIENT_GONE, 400, "RequestTimeout", "The connection ended before the request did.")       \
+    X(S3_NO_BUCKET, 404, "NoSuchBucket", "The specified bucket does not exist")                    \
+    X(S3_NO_KEY, 404, "NoSuchKey", "The specified key does not exist.")                            \
+    X(S3_NO_VERSION, 404, "NoSuchVersion",                                                         \
+      "Buckets have no versions: the only version id is null.")                                    \
+    X(S3_NO_UPLOAD, 404, "NoSuchUpload",                                                           \
+      "The upload does not exist. It may have been completed or aborted.")                         \
+    X(S3_NO_CORS, 404, "NoSuchCORSConfiguration", "The bucket has no CORS rules.")                 \
+    X(S3_NO_LIFECYCLE, 404, "NoSuchLifecycleConfiguration", "The bucket has no lifecycle rules.")  \
+    X(S3_BUCKET_EXISTS, 409, "BucketAlreadyOwnedByYou", "The bucket exists already.")              \
+    X(S3_NAME_TAKEN, 409, "BucketAlreadyExists", "A keyspace of another model has this name.")     \
+    X(S3_TOO_MANY_BUCKETS, 400, "TooManyBuckets",                                                  \
+      "The cluster has reached its limit of keyspaces or partitions.")                             \
+    X(S3_BUCKET_NOT_EMPTY, 409, "BucketNotEmpty", "The bucket has objects.")                       \
+    X(S3_BAD_ARGUMENT, 400, "InvalidArgument", "A parameter or a header has an invalid value.")    \
+    X(S3_BAD_WRITE_CONDITION, 501, "NotImplemented",                                               \
+      "A write takes either If-Match with one ETag, or If-None-Match: *.")                         \
+    X(S3_BAD_HEADER, 400, "InvalidArgument",                                                       \
+      "A header to be stored has an invalid name or value.")                                       \
+    X(S3_METADATA_TOO_LARGE, 400, "MetadataTooLarge",                                              \
+      "An object has at most 2 KiB of x-amz-meta headers, and 8 KiB of headers.")                  \
+    X(S3_BAD_TAG, 400, "InvalidTag",                                                               \
+      "An object has at most 10 tags, with distinct keys of 1 to 128 characters and values of at " \
+      "most 256.")                                                                                 \
+    X(S3_TOO_LARGE, 400, "EntityTooLarge",                                                         \
+      "The body is larger than allowed. One PUT or part has at most 5 GiB.")                       \
+    X(S3_TOO_SMALL, 400, "EntityTooSmall",                                                         \
+      "The body is smaller than allowed. Each part but the last has at least 5 MiB.")              \
+    X(S3_BAD_PART, 400, "InvalidPart", "A part is missing, or has another ETag or checksum.")      \
+    X(S3_BAD_PART_ORDER, 400, "InvalidPartOrder", "The parts must be listed in ascending order.")  \
+    X(S3_BAD_PART_NUMBER, 416, "InvalidPartNumber", "The object has fewer parts.")                 \
+    X(S3_RANGE_AND_PART, 400, "InvalidRequest", "A request has either Range or partNumber.")       \
+    X(S3_OTHER_ALGORITHM, 400, "InvalidRequest",                                                   \
+      "The checksum's algorithm or type is unknown, or differs from the upload's.")                \
+    X(S3_WRONG_OBJECT_SIZE, 400, "InvalidRequest",                                                 \
+      "The parts do not add up to x-amz-mp-object-size.")                                          \
+    X(S3_WRONG_OFFSET, 400, "InvalidWriteOffset",                                                  \
+      "The write offset is not the size of the object.")                                           \
+    X(S3_TOO_MANY_PARTS, 400, "TooManyParts",                                                      \
+      "An object has at most 10,000 parts. Copy it to join them.")                                 \
+    X(S3_CONFLICT, 409, "OperationAborted",                                                        \
+      "Another request has changed the object meanwhile. Try again.")                              \
+    X(S3_BAD_COPY_SOURCE, 400, "InvalidArgument",                                                  \
+      "x-amz-copy-source must be BUCKET/KEY, and a range of it bytes=FIRST-LAST.")                 \
+    X(S3_COPY_ONTO_ITSELF, 400, "InvalidRequest",                                                  \
+      "A copy of an object onto itself must replace its metadata or its tags.")                    \
+    X(S3_BAD_RULE, 400, "InvalidRequest",                                                          \
+      "A rule has an invalid value, or lacks an element that it needs.")                           \
+    X(S3_UNKNOWN_RULE, 501, "NotImplemented",                                                      \
+      "A rule asks for transitions, versions or another feature that is not implemented.")         \
+    X(S3_CORS_REFUSED, 403, "AccessForbidden",                                                     \
+      "No CORS rule of the bucket allows this origin, method and headers.")                        \
+    X(S3_BAD_FORM, 400, "MalformedPOSTRequest",                                                    \
+      "The body is not multipart/form-data with distinct fields, a key, and then a file.")         \
+    X(S3_BAD_POLICY, 400, "InvalidPolicyDocument",                                                 \
+      "The policy is not base64 of JSON with an expiration and valid conditions.")                 \
+    X(S3_POLICY_REFUSES, 403, "AccessDenied",                                                      \
+      "Invalid according to Policy: a condition fails, or a field has no condition.")
 
 enum s3_error {
 #define S3_ERROR_ENUM(name, status, code, message) name,

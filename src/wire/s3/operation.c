@@ -4,10 +4,15 @@
 
 /* Any operation may have these. The x-amz parameters are checked as headers. */
 #define COMMON_PARAMETERS                                                                          \
-    "x-id x-amz-* X-Amz-* AWSAccessKeyId Expires Signature content-md5 content-type"
+    "x-id x-amz-* X-Amz-* AWSAccessKeyId Expires Signature content-md5 content-type Content-MD5 "  \
+    "Content-Type Cache-Control"
 #define COMMON_HEADERS                                                                             \
-    "algorithm credential date expires signature signedheaders user-agent content-sha256 "         \
+    "algorithm api-version credential date expires signature signedheaders user-agent "            \
+    "content-sha256 "                                                                              \
     "decoded-content-length trailer sdk-checksum-algorithm checksum-*"
+#define OBJECT_SUBRESOURCES                                                                        \
+    "acl annotation attributes legal-hold restore retention select tagging torrent uploadId "      \
+    "uploads"
 
 enum resource { SERVICE, BUCKET, OBJECT };
 
@@ -59,6 +64,13 @@ static bool selects(const struct row *row, const struct s3_request *r)
     return true;
 }
 
+/* Browsers and caches add parameters of their own to the URL of an object. */
+static bool ignores(const struct row *row, struct http_field parameter)
+{
+    return (row == &rows[S3_GET_OBJECT] || row == &rows[S3_HEAD_OBJECT]) &&
+           !allows(OBJECT_SUBRESOURCES, parameter);
+}
+
 enum s3_error s3_operation_of(const struct s3_request *r, enum s3_operation *out)
 {
     const struct row *row = rows;
@@ -68,7 +80,7 @@ enum s3_error s3_operation_of(const struct s3_request *r, enum s3_operation *out
     for (u32 i = 0; i < r->query.count; i++) {
         struct http_field f = r->query.at[i];
         if (!allows(row->selectors, f) && !allows(row->parameters, f) &&
-            !allows(COMMON_PARAMETERS, f))
+            !allows(COMMON_PARAMETERS, f) && !ignores(row, f))
             return S3_UNKNOWN_OPERATION;
     }
     for (u32 i = 0; i < r->amz.count; i++) {

@@ -192,8 +192,13 @@ enum s3_error s3_request_parse(const struct s3_head *head, str domain, struct me
     if (!r.is_virtual_hosted) r.bucket = s3_take_until(&r.key, '/');
     if ((r.is_virtual_hosted || r.path.len > 1) && !s3_is_bucket_name(r.bucket))
         return S3_BAD_BUCKET_NAME;
-    if (r.key.len > S3_KEY_BYTES_MAX) return S3_KEY_TOO_LONG;
-    if (!is_utf8(r.key)) return S3_BAD_KEY;
-    *out = r;
-    return S3_OK;
+    error = s3_check_key(r.key);
+    if (!error) *out = r;
+    return error;
+}
+
+enum s3_error s3_check_key(str key)
+{
+    if (key.len > S3_KEY_BYTES_MAX) return S3_KEY_TOO_LONG;
+    return is_utf8(key) && !(key.len && memchr(key.at, 0, key.len)) ? S3_OK : S3_BAD_KEY;
 }

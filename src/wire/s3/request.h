@@ -36,3 +36,4 @@ str s3_field(struct http_field_list fields, const char *name);
 void s3_sort_fields(struct http_field *fields, u32 count); /* by name; stable */
 
 bool s3_is_bucket_name(str name);
+MUST_USE enum s3_error s3_check_key(str key);

@@ -117,13 +117,12 @@ static void derive_key(str secret, str scope, u8 out[S3_SIGNATURE_BYTES])
 
 enum signed_part { REQUEST, CHUNK, TRAILER };
 
-static bool verify(struct s3_signer *s, enum signed_part part, const struct s3_digest *digest,
-                   str signature)
+/* The signature becomes s->previous. */
+static void sign(struct s3_signer *s, enum signed_part part, const struct s3_digest *digest)
 {
     static const char *const suffixes[] = {"", "-PAYLOAD", "-TRAILER"};
     static const char hash_of_nothing[] =
         "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
-    u8 given[S3_SIGNATURE_BYTES];
     struct buf text = {0};
 
     buf_printf(&text, "AWS4-HMAC-SHA256%s\n%s\n", suffixes[part], s->time_and_scope);
@@ -135,8 +134,50 @@ static bool verify(struct s3_signer *s, enum signed_part part, const struct s3_d
     hex_append(&text, digest->bytes, s3_digest_str(digest).len);
     hmac(str_from(s->key, sizeof s->key), buf_str(&text), s->previous);
     buf_done(&text);
+}
+
+static bool is_latest(const struct s3_signer *s, str signature)
+{
+    u8 given[S3_SIGNATURE_BYTES];
+
     return hex_read(signature, given, sizeof given) &&
            !CRYPTO_memcmp(given, s->previous, sizeof given);
+}
+
+static bool verify(struct s3_signer *s, enum signed_part part, const struct s3_digest *digest,
+                   str signature)
+{
+    sign(s, part, digest);
+    return is_latest(s, signature);
+}
+
+static void signer_init(struct s3_signer *s, const struct s3_credential *c, str secret)
+{
+    (void)snprintf(s->time_and_scope, sizeof s->time_and_scope, "%.*s\n%.*s", STR_ARG(c->time),
+                   STR_ARG(c->scope));
+    derive_key(secret, c->scope, s->key);
+}
+
+void s3_authorization_append(const struct s3_request *r, const struct s3_key *key, struct buf *out)
+{
+    struct s3_credential c = {S3_V4_HEADER, .time = s3_field(r->headers, "x-amz-date")};
+    struct buf scope = {0}, names = {0};
+    struct s3_digest digest;
+    struct s3_signer signer;
+
+    buf_printf(&scope, "%.8s/%.*s/s3/aws4_request", (const char *)c.time.at, STR_ARG(key->region));
+    for (u32 i = 0; i < r->headers.count; i++)
+        buf_printf(&names, "%s%.*s", i ? ";" : "", STR_ARG(r->headers.at[i].name));
+    c.scope = buf_str(&scope);
+    c.signed_headers = buf_str(&names);
+    signer_init(&signer, &c, key->secret);
+    hash_request(r, &c, &digest);
+    sign(&signer, REQUEST, &digest);
+    buf_printf(out, "AWS4-HMAC-SHA256 Credential=%.*s/%.*s, SignedHeaders=%.*s, Signature=",
+               STR_ARG(key->id), STR_ARG(c.scope), STR_ARG(c.signed_headers));
+    hex_append(out, signer.previous, sizeof signer.previous);
+    buf_done(&scope);
+    buf_done(&names);
 }
 
 enum s3_error s3_signature_verify(const struct s3_request *r, const struct s3_credential *c,
@@ -146,11 +187,13 @@ enum s3_error s3_signature_verify(const struct s3_request *r, const struct s3_cr
 
     assert(c->signing != S3_UNSIGNED);
     *out = (struct s3_signer){0};
-    if (c->signing == S3_V2_URL)
+    if (c->signing == S3_V2_HEADER || c->signing == S3_V2_URL || c->signing == S3_V2_FORM)
         return s3_signature_v2_matches(r, c, secret) ? S3_OK : S3_WRONG_SIGNATURE;
-    (void)snprintf(out->time_and_scope, sizeof out->time_and_scope, "%.*s\n%.*s", STR_ARG(c->time),
-                   STR_ARG(c->scope));
-    derive_key(secret, c->scope, out->key);
+    signer_init(out, c, secret);
+    if (c->signing == S3_V4_FORM) {
+        hmac(str_from(out->key, sizeof out->key), c->policy, out->previous);
+        return is_latest(out, c->signature) ? S3_OK : S3_WRONG_SIGNATURE;
+    }
     return hash_request(r, c, &request) && verify(out, REQUEST, &request, c->signature)
                ? S3_OK
                : S3_WRONG_SIGNATURE;

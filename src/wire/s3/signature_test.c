@@ -42,7 +42,8 @@ static enum s3_error error_of(const struct buf *request, const char *from, const
 /* A file's name begins with its operation. */
 TEST(signature, each_recorded_request_is_verified_and_recognized)
 {
-    bool is_seen[S3_OPERATIONS] = {[S3_POST_OBJECT] = true};
+    bool is_seen[S3_OPERATIONS] = {
+        [S3_POST_OBJECT] = true, [S3_PREFLIGHT_OBJECT] = true, [S3_PREFLIGHT_BUCKET] = true};
     glob_t files;
 
     CHECK(!glob(RECORDED "[A-Z]*.http", 0, NULL, &files));
@@ -90,7 +91,7 @@ TEST(signature, a_malformed_credential_is_named)
     struct buf header = read_file(RECORDED "UploadPart.header.http"),
                url = read_file(RECORDED "UploadPart.v4-url.http");
 
-    CHECK_EQ(error_of(&header, "AWS4-HMAC-SHA256 ", "AWS ", 0), S3_UNKNOWN_SIGNATURE);
+    CHECK_EQ(error_of(&header, "AWS4-HMAC-SHA256 ", "AWS3 ", 0), S3_UNKNOWN_SIGNATURE);
     CHECK_EQ(error_of(&header, "/20130524/", "/20130523/", 0), S3_BAD_AUTHORIZATION);
     CHECK_EQ(error_of(&header, "/s3/", "/sts/", 0), S3_BAD_AUTHORIZATION);
     CHECK_EQ(error_of(&header, "T000000Z", "T240000Z", 0), S3_BAD_AUTHORIZATION);

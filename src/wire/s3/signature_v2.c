@@ -1,4 +1,4 @@
-/* Signature version 2 in URLs, which boto3 and aws-cli 1 presign by default. */
+/* Signature version 2, which boto3 and aws-cli 1 use by default in presigned URLs. */
 #include "wire/s3/signature.h"
 #include "wire/s3/text.h"
 
@@ -42,21 +42,29 @@ static void put_resource(const struct s3_request *r, struct buf *out)
     }
 }
 
+static void put_request(const struct s3_request *r, str expires, struct buf *out)
+{
+    put_line(r->method, out);
+    put_line(s3_field(r->headers, "content-md5"), out);
+    put_line(s3_field(r->headers, "content-type"), out);
+    put_line(expires, out);
+    for (u32 i = 0; i < r->amz.count; i++) {
+        buf_append_str(out, r->amz.at[i].name);
+        buf_append_u8(out, ':');
+        put_line(r->amz.at[i].value, out);
+    }
+    put_resource(r, out);
+}
+
 bool s3_signature_v2_matches(const struct s3_request *r, const struct s3_credential *c, str secret)
 {
     u8 given[MAC_BYTES], wanted[MAC_BYTES];
     struct buf text = {0};
 
-    put_line(r->method, &text);
-    put_line(s3_field(r->headers, "content-md5"), &text);
-    put_line(s3_field(r->headers, "content-type"), &text);
-    put_line(c->time, &text);
-    for (u32 i = 0; i < r->amz.count; i++) {
-        buf_append_str(&text, r->amz.at[i].name);
-        buf_append_u8(&text, ':');
-        put_line(r->amz.at[i].value, &text);
-    }
-    put_resource(r, &text);
+    if (c->signing == S3_V2_FORM)
+        buf_append_str(&text, c->policy);
+    else
+        put_request(r, c->time, &text);
     if (!HMAC(EVP_sha1(), secret.at, (int)secret.len, buf_bytes(&text), text.len, wanted, NULL))
         panic("OpenSSL cannot compute an HMAC");
     buf_done(&text);

@@ -1,5 +1,7 @@
 #include "wire/s3/text.h"
 
+#include "base/hex.h"
+
 #include <sodium.h>
 #include <time.h>
 
@@ -72,17 +74,74 @@ void s3_base64_append(str bytes, struct buf *out)
     buf_extend(out, room - 1);
 }
 
+bool s3_uri_decode(str text, struct buf *out)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        u8 c = text.at[i];
+        if (c == '%' && (text.len - i < 3 || !hex_read(str_from(text.at + i + 1, 2), &c, 1)))
+            return false;
+        if (text.at[i] == '%') i += 2;
+        buf_append_u8(out, c);
+    }
+    return true;
+}
+
 /* libsodium takes bytes beyond ASCII for digits. */
+static bool decode_base64(str text, u8 *out, size_t room, size_t *found)
+{
+    for (size_t i = 0; i < text.len; i++)
+        if (text.at[i] >= 0x80) return false;
+    return text.len && !sodium_base642bin(out, room, (const char *)text.at, text.len, NULL, found,
+                                          NULL, BASE64);
+}
+
 bool s3_base64_read(str text, u8 *out, size_t bytes)
 {
     size_t found;
 
-    for (size_t i = 0; i < text.len; i++)
-        if (text.at[i] >= 0x80) return false;
-    return text.len &&
-           !sodium_base642bin(out, bytes, (const char *)text.at, text.len, NULL, &found, NULL,
-                              BASE64) &&
-           found == bytes;
+    return decode_base64(text, out, bytes, &found) && found == bytes;
+}
+
+bool s3_base64_decode(str text, struct buf *out)
+{
+    size_t found;
+
+    if (!decode_base64(text, buf_reserve(out, text.len), text.len, &found)) return false;
+    buf_extend(out, found);
+    return true;
+}
+
+static void append_time(i64 seconds, bool is_iso, struct buf *out)
+{
+    char text[64];
+    struct tm parts = {0};
+
+    gmtime_r(&(time_t){seconds}, &parts);
+    buf_append(out, text,
+               is_iso ? strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S.000Z", &parts)
+                      : strftime(text, sizeof text, "%a, %d %b %Y %H:%M:%S GMT", &parts));
+}
+
+void s3_iso_time_append(i64 seconds, struct buf *out) { append_time(seconds, true, out); }
+
+void s3_http_time_append(i64 seconds, struct buf *out) { append_time(seconds, false, out); }
+
+bool s3_read_iso_time(str text, i64 *out)
+{
+    static const char form[] = "dddd-dd-ddTdd:dd:dd";
+    u8 compact[sizeof form];
+    size_t len = 0;
+    u64 fraction;
+
+    if (text.len < sizeof form || text.at[text.len - 1] != 'Z') return false;
+    str rest = str_from(text.at + sizeof form - 1, text.len - sizeof form);
+    if (rest.len && !(s3_take_prefix(&rest, ".") && s3_read_decimal(rest, &fraction))) return false;
+    for (size_t i = 0; form[i]; i++) {
+        if (form[i] != 'd' && (u8)form[i] != text.at[i]) return false;
+        if (form[i] == 'd' || form[i] == 'T') compact[len++] = text.at[i];
+    }
+    compact[len++] = 'Z';
+    return s3_read_amz_date(str_from(compact, len), out);
 }
 
 /* strptime accepts other spellings and impossible days, so the time must print as the same text. */

@@ -12,9 +12,17 @@ bool s3_read_decimal(str text, u64 *out);           /* only digits, at most INT6
 enum s3_slashes { S3_ENCODE_SLASHES, S3_KEEP_SLASHES };
 /* Percent-encodes all but RFC 3986's unreserved characters, in upper case. */
 void s3_uri_encode(str text, enum s3_slashes slashes, struct buf *out);
+/* Appends the text with its escapes decoded. False: one is broken. */
+bool s3_uri_decode(str text, struct buf *out);
 
 void s3_base64_append(str bytes, struct buf *out);
 /* False: the text is not the padded base64 of exactly `bytes` bytes. */
 bool s3_base64_read(str text, u8 *out, size_t bytes);
 
+bool s3_base64_decode(str text, struct buf *out); /* appends any number of bytes */
+
+/* Times are seconds since 1970. */
+void s3_iso_time_append(i64 seconds, struct buf *out);  /* 2013-05-24T00:00:00.000Z */
+void s3_http_time_append(i64 seconds, struct buf *out); /* Fri, 24 May 2013 00:00:00 GMT */
+bool s3_read_iso_time(str text, i64 *out);              /* the fraction is optional */
 bool s3_read_amz_date(str text, i64 *out); /* 20130524T000000Z, as seconds since 1970 */

@@ -1,6 +1,10 @@
 #include "wire/s3/xml.h"
 
+#include "wire/s3/text.h"
+
 #include <expat.h>
+
+#define DECLARATION "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n"
 
 /* ---- Reading ---- */
 
@@ -93,6 +97,18 @@ const struct s3_element *s3_xml_child(const struct s3_element *parent, const cha
     return e;
 }
 
+str s3_xml_text(const struct s3_element *parent, const char *name)
+{
+    const struct s3_element *child = s3_xml_child(parent, name);
+
+    return !child ? (str){0} : child->text.at ? child->text : STR("");
+}
+
+bool s3_xml_is(const struct s3_element *element, const char *name)
+{
+    return str_equal(element->name, str_of(name));
+}
+
 /* ---- Writing ---- */
 
 /* A parser would turn a plain \r into \n. A byte that is not UTF-8 becomes U+FFFD. */
@@ -113,11 +129,33 @@ void s3_xml_put(struct buf *out, const char *name, str text)
     buf_printf(out, "</%s>", name);
 }
 
-void s3_xml_put_error(struct buf *out, enum s3_error error, str resource)
+void s3_xml_put_number(struct buf *out, const char *name, u64 number)
 {
-    buf_append_text(out, "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<Error>");
+    buf_printf(out, "<%s>%llu</%s>", name, (unsigned long long)number, name);
+}
+
+void s3_xml_put_bool(struct buf *out, const char *name, bool value)
+{
+    s3_xml_put(out, name, value ? STR("true") : STR("false"));
+}
+
+void s3_xml_put_time(struct buf *out, const char *name, i64 seconds)
+{
+    buf_printf(out, "<%s>", name);
+    s3_iso_time_append(seconds, out);
+    buf_printf(out, "</%s>", name);
+}
+
+void s3_xml_begin(struct buf *out, const char *root)
+{
+    buf_printf(out, DECLARATION "<%s xmlns=\"http://s3.amazonaws.com/doc/2006-03-01/\">", root);
+}
+
+void s3_xml_put_error(struct buf *out, enum s3_error error, str detail, str resource)
+{
+    buf_append_text(out, DECLARATION "<Error>");
     s3_xml_put(out, "Code", str_of(s3_errors[error].code));
-    s3_xml_put(out, "Message", str_of(s3_errors[error].message));
+    s3_xml_put(out, "Message", detail.len ? detail : str_of(s3_errors[error].message));
     s3_xml_put(out, "Resource", resource);
     buf_append_text(out, "</Error>");
 }

@@ -21,9 +21,18 @@ struct s3_element {
 MUST_USE enum s3_error s3_xml_parse(str document, struct mem_arena *arena,
                                     const struct s3_element **root);
 const struct s3_element *s3_xml_child(const struct s3_element *parent,
-                                      const char *name); /* the first; NULL: none */
+                                      const char *name);            /* the first; NULL: none */
+str s3_xml_text(const struct s3_element *parent, const char *name); /* `at` is NULL: none */
+bool s3_xml_is(const struct s3_element *element, const char *name);
+
+#define S3_EACH_CHILD(child, parent)                                                               \
+    for (const struct s3_element *(child) = (parent)->children; (child); (child) = (child)->next)
 
 /* Appends <name>text</name>. XML 1.0 cannot hold control characters. They become character
  * references, as at AWS, and clients that need such names ask for encoding-type=url. */
 void s3_xml_put(struct buf *out, const char *name, str text);
-void s3_xml_put_error(struct buf *out, enum s3_error error, str resource);
+void s3_xml_put_number(struct buf *out, const char *name, u64 number);
+void s3_xml_put_bool(struct buf *out, const char *name, bool value);
+void s3_xml_put_time(struct buf *out, const char *name, i64 seconds);
+void s3_xml_begin(struct buf *out, const char *root); /* the declaration, and the opening tag */
+void s3_xml_put_error(struct buf *out, enum s3_error error, str detail, str resource);

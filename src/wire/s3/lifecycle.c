@@ -1,0 +1,119 @@
+#include "wire/s3/lifecycle.h"
+
+#include "wire/s3/text.h"
+
+#define RULES_MAX 1000
+#define DAY_S     86400
+#define DAYS_MAX  1000000
+
+static enum s3_error read_days(str text, u64 *out)
+{
+    return s3_read_decimal(text, out) && *out && *out <= DAYS_MAX ? S3_OK : S3_BAD_RULE;
+}
+
+/* A misread filter would delete too much, so a repeated or unknown element is refused. */
+static enum s3_error read_condition(const struct s3_element *e, struct s3_lifecycle_rule *out)
+{
+    u64 bytes;
+
+    if (s3_xml_is(e, "Tag")) return s3_tags_add_element(&out->tags, e);
+    if (e->children) return S3_BAD_XML;
+    if (s3_xml_is(e, "Prefix") && !out->prefix.len) {
+        out->prefix = e->text;
+        return S3_OK;
+    }
+    if (!s3_read_decimal(e->text, &bytes)) return S3_BAD_XML;
+    if (s3_xml_is(e, "ObjectSizeGreaterThan") && !out->size_min)
+        out->size_min = bytes + 1;
+    else if (s3_xml_is(e, "ObjectSizeLessThan") && bytes && out->size_max == UINT64_MAX)
+        out->size_max = bytes - 1;
+    else
+        return S3_BAD_XML;
+    return S3_OK;
+}
+
+static enum s3_error read_filter(const struct s3_element *filter, struct s3_lifecycle_rule *out)
+{
+    enum s3_error error = S3_OK;
+
+    if (filter->children && !filter->children->next && s3_xml_is(filter->children, "And"))
+        filter = filter->children;
+    S3_EACH_CHILD(e, filter)
+    {
+        if (!error) error = read_condition(e, out);
+    }
+    for (size_t i = 0; i < filter->text.len; i++)
+        if (filter->text.at[i] > ' ') return S3_BAD_XML;
+    return error;
+}
+
+static enum s3_error read_expiration(const struct s3_element *expiration,
+                                     struct s3_lifecycle_rule *out)
+{
+    const struct s3_element *e = expiration->children;
+
+    if (s3_xml_child(expiration, "ExpiredObjectDeleteMarker")) return S3_UNKNOWN_RULE;
+    if (!e || e->next || out->days || out->date) return S3_BAD_XML;
+    if (s3_xml_is(e, "Days")) return read_days(e->text, &out->days);
+    if (!s3_xml_is(e, "Date")) return S3_UNKNOWN_RULE;
+    return s3_read_iso_time(e->text, &out->date) && out->date > 0 && out->date % DAY_S == 0
+               ? S3_OK
+               : S3_BAD_RULE;
+}
+
+static enum s3_error read_element(const struct s3_element *e, struct s3_lifecycle_rule *out)
+{
+    if (s3_xml_is(e, "ID") || s3_xml_is(e, "Status")) return S3_OK;
+    if (s3_xml_is(e, "Prefix")) return read_condition(e, out);
+    if (s3_xml_is(e, "Filter")) return read_filter(e, out);
+    if (s3_xml_is(e, "Expiration")) return read_expiration(e, out);
+    if (!s3_xml_is(e, "AbortIncompleteMultipartUpload")) return S3_UNKNOWN_RULE;
+    return read_days(s3_xml_text(e, "DaysAfterInitiation"), &out->abort_days);
+}
+
+enum s3_error s3_lifecycle_rule_of(const struct s3_element *rule, struct s3_lifecycle_rule *out)
+{
+    str status = s3_xml_text(rule, "Status");
+
+    *out = (struct s3_lifecycle_rule){str_equal(status, STR("Enabled")), .size_max = UINT64_MAX};
+    if (!s3_xml_is(rule, "Rule") || (!out->is_enabled && !str_equal(status, STR("Disabled"))))
+        return S3_BAD_XML;
+    S3_EACH_CHILD(e, rule)
+    {
+        enum s3_error error = read_element(e, out);
+        if (error) return error;
+    }
+    bool selects_objects = out->tags.count || out->size_min || out->size_max != UINT64_MAX;
+    if (out->abort_days ? selects_objects : !out->days && !out->date) return S3_BAD_RULE;
+    return out->size_min <= out->size_max ? S3_OK : S3_BAD_RULE;
+}
+
+enum s3_error s3_lifecycle_check(const struct s3_element *configuration)
+{
+    struct s3_lifecycle_rule parsed;
+    u32 count = 0;
+
+    S3_EACH_CHILD(rule, configuration)
+    {
+        enum s3_error error = ++count > RULES_MAX ? S3_BAD_XML
+                                                  : s3_lifecycle_rule_of(rule, &parsed);
+        if (error) return error;
+    }
+    return count && s3_xml_is(configuration, "LifecycleConfiguration") ? S3_OK : S3_BAD_XML;
+}
+
+static bool have_passed(u64 days, i64 since, i64 now)
+{
+    return days && now >= (since / DAY_S + (i64)days + 1) * DAY_S;
+}
+
+bool s3_lifecycle_expires(const struct s3_lifecycle_rule *rule, u64 size, i64 modified, i64 now)
+{
+    if (!rule->is_enabled || size < rule->size_min || size > rule->size_max) return false;
+    return rule->date ? now >= rule->date : have_passed(rule->days, modified, now);
+}
+
+bool s3_lifecycle_aborts(const struct s3_lifecycle_rule *rule, i64 started, i64 now)
+{
+    return rule->is_enabled && have_passed(rule->abort_days, started, now);
+}

@@ -1,0 +1,1 @@
+<CORSConfiguration><CORSRule><ID>x-amz-date, range</ID><AllowedOrigin>http://*.test</AllowedOrigin><AllowedMethod>PUT</AllowedMethod><AllowedHeader>x-amz-*</AllowedHeader><ExposeHeader>ETag</ExposeHeader><MaxAgeSeconds>5</MaxAgeSeconds></CORSRule></CORSConfiguration>
