@@ -1,6 +1,7 @@
 /* See rules.h. A row of `prefixes` says how a kind of word begins; what is special about a kind has a function. */
 #include "security/auth/rules.h"
 
+#include "security/auth/access_key.h"
 #include "security/auth/acl.h"
 #include "security/auth/quota.h"
 #include "security/auth/range.h"
@@ -39,6 +40,7 @@ static const char bad_quota[] =
     "quota=produce:10mb or clientquota=fetch:1mb:reports";
 static const char bad_scram[] = "this is no SCRAM credential; `quorate user password` makes one";
 static const char no_scram[] = "the user has no credential for this SCRAM mechanism";
+static const char no_access_key[] = "the user has no access key with this id";
 static const char only_outside[] =
     "passwords, roles and home= apply to the whole user and are not allowed in a selector";
 
@@ -546,6 +548,30 @@ static const char *drop_hash(struct auth_rules *r, str hash)
     return no_password;
 }
 
+static const char *drop_access_key(struct auth_set *s, str id)
+{
+    struct access_key key;
+
+    for (u32 i = 0; i < s->count; i++) {
+        if (s->words[i].kind != AUTH_ACCESS_KEY || !access_key_parse(s->words[i].text, &key) ||
+            !str_equal(key.id, id))
+            continue;
+        remove_word(s, i);
+        return NULL;
+    }
+    return no_access_key;
+}
+
+static const char *take_access_key(struct auth_set *s, str word)
+{
+    struct access_key key;
+
+    if (!access_key_parse(word, &key)) return ACCESS_KEY_FORM;
+    drop_access_key(s, key.id);
+    add_word(s, &(struct auth_word){.kind = AUTH_ACCESS_KEY, .text = word});
+    return NULL;
+}
+
 static bool has_blank(str s)
 {
     for (size_t i = 0; i < s.len; i++)
@@ -608,6 +634,10 @@ const char *auth_rules_take(struct auth_rules *r, str word)
         drop_sets(r, 1);
     } else if (str_is_word(word, "reset")) {
         reset(r);
+    } else if (has_prefix(word, ACCESS_KEY_PREFIX)) {
+        return take_access_key(r->sets[0], word);
+    } else if (take_prefix(&word, "nokey=")) {
+        return drop_access_key(r->sets[0], word);
     } else if (word.at[0] == '#' || word.at[0] == '$') {
         return take_hash(r, word);
     } else if (word.at[0] == '!') {
@@ -745,6 +775,7 @@ static void print_rules(const struct auth_rules *r, bool with_hashes, struct buf
     if (r->nopass) buf_append_text(out, " nopass");
     if (with_hashes) print_kind(r->sets[0], AUTH_PASSWORD, out, begun);
     if (with_hashes) print_kind(r->sets[0], AUTH_SCRAM, out, begun);
+    if (with_hashes) print_kind(r->sets[0], AUTH_ACCESS_KEY, out, begun);
     if (r->home.len) {
         buf_append_text(out, " home=");
         buf_append_str(out, r->home);

@@ -7,6 +7,7 @@
  *     allow=read:topic:orders  deny=...  resetacls             Kafka's ACL bindings: acl.h
  *     quota=produce:10mb  clientquota=...  resetquotas         Kafka's quotas: quota.h
  *     $scram-sha-256$...  noscram=sha-256                      SCRAM credentials: scram.h
+ *     $s3$ID$EXPIRY$SECRET  nokey=ID                           access keys of the S3 API: access_key.h
  *     &news.* allchannels resetchannels                        channels
  *     keyspace=PATTERN                                         only there, and in the home
  *     from=10.0.0.0/8  hours=mon-fri/08:00-18:00  cert=NAME    only from there, then (UTC), with that certificate
@@ -40,8 +41,9 @@ enum auth_kind {
     AUTH_RANGE, /* range.h */
     AUTH_ALLOW, /* acl.h */
     AUTH_DENY,
-    AUTH_QUOTA, /* quota.h */
-    AUTH_SCRAM, /* scram.h */
+    AUTH_QUOTA,      /* quota.h */
+    AUTH_SCRAM,      /* scram.h */
+    AUTH_ACCESS_KEY, /* access_key.h */
     AUTH_KINDS
 };
 
