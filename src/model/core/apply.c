@@ -55,6 +55,7 @@ static const core_handler handlers[CORE_OPS_END] = {
     [CORE_USER_DROP] = core_do_user_drop,
     [CORE_KS_KEY] = core_do_ks_key,
     [CORE_TOPIC] = core_do_topic,
+    [CORE_BUCKET] = core_do_bucket,
 };
 
 static void run(struct core_call *call)
@@ -90,6 +91,8 @@ static bool gave_numbers(const struct core_cluster *before, const struct core_cl
     return now->next_node != before->next_node || now->next_keyspace != before->next_keyspace ||
            now->next_part != before->next_part;
 }
+
+void core_set_time(struct core *c, u64 us) { c->time_us = us; }
 
 err core_apply(struct core *c, str payload, struct buf *reply)
 {

@@ -19,7 +19,7 @@ static const char *const fields_of[CORE_OPS_END] = {
     [CORE_PART_DONE] = "pe",    [CORE_PART_LEADER] = "ptr",     [CORE_SETTINGS] = "R",
     [CORE_VERSION_RAISE] = "v", [CORE_ID_BLOCK_TAKE] = "K",
     [CORE_USER_SET] = "feab",   [CORE_USER_DROP] = "fa",      [CORE_KS_KEY] = "ka",
-    [CORE_TOPIC] = "B",
+    [CORE_TOPIC] = "B",         [CORE_BUCKET] = "KkeUa",
 };
 
 static void put_short(struct buf *out, str s)
@@ -189,7 +189,7 @@ err core_command_decode(str bytes, struct core_command *out)
         default: get_list(&r, *f, out);
         }
     }
-    if (op == CORE_KS_CREATE || op == CORE_TOPIC)
+    if (op == CORE_KS_CREATE || op == CORE_TOPIC || op == CORE_BUCKET)
         out->unreachable = reader_str(&r, reader_left(&r) / sizeof(u32) * sizeof(u32));
     if (!reader_left(&r)) return reader_end(&r);
     for (u32 i = 0; i < count_specs(out); i++)

@@ -116,7 +116,8 @@ TEST(rows, have_the_bytes_of_the_format_page)
                                    .next_keyspace = 4,
                                    .next_part = 5,
                                    .next_id = {1, 1001},
-                                   .settings = {300, 2, 64, 0, 1 << 30, 1 << 27, 0, 20}};
+                                   .settings = {300, 2, 64, 0, 1 << 30, 1 << 27, 0,
+                                                20, [CORE_GARBAGE_DELAY_S] = 900, 2592000, 256}};
     struct core_node node = {.id = 1,
                              .incarnation = {{0xCD}},
                              .peer = {3, "h:1"},
@@ -130,7 +131,8 @@ TEST(rows, have_the_bytes_of_the_format_page)
         .id = 2,
         .name = {7, "default"},
         .settings = {3, 1, 0, 0, 16 << 20, [CORE_SAMPLES] = 5, [CORE_HISTORY_BYTES] = 64 * MIB,
-                     [CORE_STREAM_NODE_ENTRIES] = 100, [CORE_STREAM_NODE_BYTES] = 4096},
+                     [CORE_STREAM_NODE_ENTRIES] = 100, [CORE_STREAM_NODE_BYTES] = 4096,
+                     [CORE_CODE] = CORE_CODE_SETTING(1, 2)},
         .changed = 1};
     struct core_part part = {
         .id = 2,

@@ -31,6 +31,7 @@
 #define CORE_HASH_PARTS_MAX 4096 /* of one keyspace, at its creation */
 #define CORE_VOTERS_MAX     7
 #define CORE_MEMBERS_MAX    8 /* and the replica that is being added */
+#define CORE_CHUNK_MEMBERS_MAX 15 /* of a chunk group, likewise */
 #define CORE_NAME_BYTES_MAX 249 /* of a keyspace, from level 3 on */
 #define CORE_RACK_BYTES_MAX 63
 #define CORE_TEXT_BYTES_MAX 255
@@ -67,6 +68,9 @@ enum core_cluster_setting {
     CORE_SPLIT_LOAD,      /* requests per second; 0: load splits nothing */
     CORE_CLOCK_BOUND,     /* milliseconds that the nodes' times may be apart, where that matters: part/past.c; 0: nobody looks */
     CORE_ANONYMOUS_LOCAL, /* 1: only --insecure lets other hosts in without credentials: server/self/guard.h */
+    CORE_GARBAGE_DELAY_S,  /* the fragments of a deleted object or a stalled upload stay so long */
+    CORE_SCRUB_INTERVAL_S, /* every fragment is read and verified once in this time */
+    CORE_CHUNK_GROUPS,     /* of a new pool */
     CORE_CLUSTER_SETTINGS
 };
 
@@ -95,8 +99,11 @@ enum core_keyspace_setting {
     CORE_MODEL, /* an index for core_model_at */
     CORE_HISTORY_REVISIONS, /* automatic compaction keeps so many revisions; 0: off */
     CORE_AUTH,              /* enum core_auth */
+    CORE_CODE,              /* of a bucket's large objects: CORE_CODE_SETTING */
+    CORE_PUBLIC,            /* 1: unsigned requests may read a bucket's objects */
     CORE_KEYSPACE_SETTINGS
 };
+#define CORE_CODE_SETTING(data, parity) ((data) << 8 | (parity))
 
 /* Keyspace settings whose value is text: UTF-8 without NUL, of at most CORE_TEXT_BYTES_MAX bytes.
  * The default is the empty text. They need level 3. */
@@ -110,6 +117,8 @@ enum core_model_index { /* values of CORE_MODEL */
     CORE_MODEL_ETCD,
     CORE_MODEL_TOPIC,
     CORE_MODEL_COORDINATOR,
+    CORE_MODEL_BUCKET,
+    CORE_MODEL_POOL,
 };
 
 enum core_auth {
@@ -144,7 +153,9 @@ struct core_model {
     u32 texts;      /* the same for text settings */
     bool can_split; /* its partitions may split and merge */
     bool is_ordered; /* its rows are stored in key order, also with partitions=hash:N */
-    bool is_kafka;   /* topics.h manages it: no keyspace name, number or command reaches it */
+    bool is_internal; /* no keyspace name, number or command reaches it */
+    bool is_kafka;   /* topics.h manages it */
+    bool serves_redis; /* Redis clients may select it */
 };
 const struct core_model *core_model_at(u64 index); /* NULL: past the last one */
 bool core_model_has_setting(const struct core_model *m, enum core_keyspace_setting s);
@@ -230,6 +241,7 @@ struct core_member {
     u32 node;
     struct core_uuid incarnation; /* whose promises it keeps; nil: a founding member, whichever disk the node has */
     u8 role;
+    u8 position; /* in a chunk group: which fragment of each chunk it has */
 };
 
 struct core_op {
@@ -252,7 +264,8 @@ struct core_part {
     u64 changed;               /* the same, or its leader */
     u32 next_replica;
     u32 member_count;
-    struct core_member members[CORE_MEMBERS_MAX]; /* by replica number */
+    struct core_member members[CORE_CHUNK_MEMBERS_MAX]; /* by replica number */
+    bool is_chunk_group; /* of a pool: it has no log (buckets.h) */
     u64 leader_term;
     u32 leader;      /* replica number; 0: not known */
     u32 prefer_node; /* pinned there; 0: anywhere */
@@ -278,6 +291,9 @@ struct core_keyspace {
     u64 topic_since; /* an offset with an earlier map epoch is of a deleted topic with this id */
     struct core_topic_config topic_config;
     struct hash_link by_topic_id;
+
+    u64 created_us;            /* of a bucket */
+    struct core_uuid name_key; /* of a pool: encrypts the object names in fragments */
 };
 
 struct core_user { /* or a role: users.c */
@@ -312,6 +328,7 @@ enum core_op_code {
     CORE_USER_DROP,
     CORE_KS_KEY, /* likewise */
     CORE_TOPIC,  /* level 3: core_topic_command */
+    CORE_BUCKET, /* level 3: buckets.h */
     CORE_OPS_END
 };
 
@@ -353,7 +370,7 @@ struct core_command { /* each operation uses the members its row in command.c na
     u64 part, epoch, other, term;
     u16 slot;
     str key, name;
-    str unreachable; /* KS_CREATE, TOPIC (level 3): nodes that the proposer cannot reach, as u32le */
+    str unreachable; /* KS_CREATE, TOPIC, BUCKET (level 3): nodes that the proposer cannot reach, as u32le */
     u32 node_count, row_count;
     struct core_node_spec nodes[CORE_VOTERS_MAX];
     struct core_setting_row rows[CORE_ROWS_MAX];
@@ -406,6 +423,8 @@ MUST_USE err core_digest(struct core *c, u64 *out); /* of all rows; equal on rep
  * stop. */
 MUST_USE err core_apply(struct core *c, str payload, struct buf *reply);
 
+void core_set_time(struct core *c, u64 us); /* of the entry that is applied next */
+
 /* ---- reads ---- */
 
 const struct core_cluster *core_cluster(const struct core *c);   /* NULL: not founded */
@@ -438,7 +457,7 @@ bool core_member_has_incarnation(const struct core_member *m); /* false: a found
 bool core_member_is_lost(const struct core *c, const struct core_member *m);
 
 /* How a keyspace replicates its partitions (engines.c). Ask for a property, never for the engine. */
-enum core_engine { CORE_ENGINE_RAFT, CORE_ENGINE_RING, CORE_ENGINE_REGISTERS, CORE_ENGINE_LEDGER, CORE_ENGINES };
+enum core_engine { CORE_ENGINE_RAFT, CORE_ENGINE_RING, CORE_ENGINE_REGISTERS, CORE_ENGINE_LEDGER, CORE_ENGINE_CHUNKS, CORE_ENGINES };
 struct engine_traits {
     enum core_engine engine; /* an index for tables of engines */
     bool has_leader;         /* the replicas share one Raft log; else each has a log of its own */
@@ -452,7 +471,7 @@ const struct engine_traits *core_engine_traits(const struct core_keyspace *k); /
 const struct engine_traits *core_part_traits(const struct core *c, const struct core_part *p);
 
 const struct core_model *core_keyspace_model(const struct core_keyspace *k);
-/* For displays that list all kinds together: NAME, topic:NAME or kafka:coordinator. */
+/* For displays that list all kinds together: NAME, topic:NAME, kafka:coordinator or pool:CODE. */
 struct core_text core_keyspace_label(const struct core_keyspace *k);
 bool core_keyspace_can_split(const struct core_keyspace *k); /* both engine and model allow it */
 

@@ -30,6 +30,7 @@ struct core {
     struct core_user **users; /* by id; users.c */
     u32 user_count, user_cap;
     u64 users_epoch;
+    u64 time_us;       /* of the entry that is being applied */
     bool is_linked;    /* the derived fields of nodes and keyspaces agree with the partitions */
     u64 parts_checked; /* while linking; tests measure work by it */
 
@@ -125,6 +126,7 @@ void core_do_id_block(struct core_call *call);
 void core_do_user_set(struct core_call *call);
 void core_do_user_drop(struct core_call *call);
 void core_do_topic(struct core_call *call);
+void core_do_bucket(struct core_call *call);
 
 /* ---- settings.c ---- */
 
@@ -153,6 +155,23 @@ struct core_part *core_make_part(struct core *c, const struct core_keyspace *k,
                                  struct core_node *const *nodes, u32 count);
 void core_delete_keyspace(struct core_call *call, struct core_keyspace *k);
 bool core_check_pin(struct core_call *call, u32 node); /* 0: to none. False: it is refused */
+
+bool core_has_room_for(struct core_call *call,
+                       u64 parts); /* of a new keyspace. False: it is refused */
+
+/* ---- buckets.c ---- */
+
+bool core_code_parse(str text, u64 *out);
+bool core_code_is_valid(u64 value);
+void core_code_print(u64 value, struct buf *out);
+/* Both: false, and the call is refused. The first sets what follows from the model and the code. */
+bool core_bucket_complete_settings(struct core_call *call, u64 s[CORE_KEYSPACE_SETTINGS]);
+bool core_bucket_settings_fit(struct core_call *call, const u64 s[CORE_KEYSPACE_SETTINGS]);
+const struct core_keyspace *core_pool_named(const struct core *c, str name);
+/* A pool outlives its last bucket, because a new one would use up partition ids. It is dropped when a node has to leave. */
+bool core_pool_is_unused(const struct core *c, const struct core_keyspace *k);
+void core_drop_unused_pools(struct core_call *call);
+u8 core_chunk_free_position(const struct core_part *p);
 
 /* ---- topics.c, topic_settings.c ---- */
 
@@ -193,6 +212,7 @@ void core_seat_founders(struct core_call *call, struct core_part *p);
 void core_bind_founder_to_disk(struct core_call *call, const struct core_node *n); /* its old one */
 u32 core_part_wanted(const struct core *c, const struct core_part *p);             /* replicas */
 bool core_part_is_assigned_to(const struct core_part *p, u32 node);
+u32 core_part_members_max(const struct core_part *p);
 u32 core_part_voters(const struct core_part *p);
 struct core_member *core_part_add(struct core *c, struct core_part *p, const struct core_node *n,
                                   enum core_role role);

@@ -7,10 +7,12 @@ static const struct engine_traits engines[CORE_ENGINES] = {
     [CORE_ENGINE_RING] = {CORE_ENGINE_RING, .multi_key = true, .merges_writes = true},
     [CORE_ENGINE_REGISTERS] = {CORE_ENGINE_REGISTERS, .agrees_per_key = true},
     [CORE_ENGINE_LEDGER] = {CORE_ENGINE_LEDGER, .self_governed = true},
+    [CORE_ENGINE_CHUNKS] = {CORE_ENGINE_CHUNKS, .has_leader = false},
 };
 
 static enum core_engine engine_of(const struct core_keyspace *k)
 {
+    if (k->settings[CORE_MODEL] == CORE_MODEL_POOL) return CORE_ENGINE_CHUNKS;
     if (k->settings[CORE_LEADER] == CORE_LEADERLESS) return CORE_ENGINE_REGISTERS;
     switch (k->settings[CORE_CONSISTENCY]) {
     case CORE_EVENTUAL:

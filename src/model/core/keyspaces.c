@@ -1,4 +1,5 @@
 /* Keyspaces: created with their partitions placed at once, changed by settings, dropped whole. */
+#include "model/core/buckets.h"
 #include "model/core/core_internal.h"
 
 #define NAME_BYTES_MAX_LEVEL_2 63
@@ -28,11 +29,13 @@ struct core_part *core_make_part(struct core *c, const struct core_keyspace *k,
     p->id = c->cluster.next_part++;
     p->keyspace = k->id;
     p->next_replica = 1;
+    p->is_chunk_group = k->settings[CORE_MODEL] == CORE_MODEL_POOL;
     for (u32 i = 0; i < count; i++)
         p->members[i] = (struct core_member){.replica = p->next_replica++,
                                              .node = nodes[i]->id,
                                              .incarnation = nodes[i]->incarnation,
-                                             .role = CORE_VOTER};
+                                             .role = CORE_VOTER,
+                                             .position = p->is_chunk_group ? (u8)i : 0};
     p->member_count = count;
     return p;
 }
@@ -66,10 +69,12 @@ struct core_keyspace *core_make_keyspace(struct core_call *call, str name,
     memcpy(k->settings, settings, sizeof k->settings);
     set_texts(k, texts);
     k->accepted_risk = call->cmd->op != CORE_FOUND && (call->cmd->flags & CORE_ACCEPT_RISK);
+    if (core_is_bucket(k)) k->created_us = c->time_us;
+    if (settings[CORE_MODEL] == CORE_MODEL_POOL) k->name_key = call->cmd->uuid;
     core_add_keyspace(c, k);
     core_save_keyspace(call, k);
     for (u32 i = 0; i < (count ? count : 1); i++) {
-        struct core_node *nodes[CORE_VOTERS_MAX];
+        struct core_node *nodes[CORE_CHUNK_MEMBERS_MAX];
         u32 placed = core_placer_next(placer, (u32)k->settings[CORE_REPLICAS], nodes);
         struct core_part *p = core_make_part(c, k, nodes, placed);
         p->is_range = count == 0;
@@ -149,6 +154,7 @@ static bool ledger_fits(struct core_call *call, const u64 s[CORE_KEYSPACE_SETTIN
 /* What an eventual keyspace cannot have, and what it alone has. */
 static bool consistency_fits(struct core_call *call, const u64 s[CORE_KEYSPACE_SETTINGS])
 {
+    if (s[CORE_MODEL] == CORE_MODEL_BUCKET) return core_bucket_settings_fit(call, s);
     if (s[CORE_LEADER] == CORE_LEADERLESS && !registers_fit(call, s)) return false;
     if (core_stream_nodes(s) && (s[CORE_LEADER] == CORE_LEADERLESS || s[CORE_CONSISTENCY] != CORE_LINEARIZABLE)) {
         core_refuse(call, CORE_INVALID, "stream-node-max-entries and stream-node-max-bytes need a linearizable keyspace with a leader");
@@ -262,6 +268,21 @@ bool core_check_part_ids(struct core_call *call, u64 count)
     return false;
 }
 
+bool core_has_room_for(struct core_call *call, u64 parts)
+{
+    const struct core *c = call->core;
+
+    if (c->keyspace_count >= core_keyspaces_max(c) || c->part_count + parts > CORE_PARTS_MAX) {
+        core_refuse(
+            call, CORE_LIMIT,
+            "a cluster has at most %u keyspaces and %d partitions, and there are %u and %u: "
+            "drop some, or cut this one into fewer",
+            core_keyspaces_max(c), CORE_PARTS_MAX, c->keyspace_count, c->part_count);
+        return false;
+    }
+    return core_check_part_ids(call, parts);
+}
+
 void core_do_ks_create(struct core_call *call)
 {
     struct core *c = call->core;
@@ -296,16 +317,8 @@ void core_do_ks_create(struct core_call *call)
         if (!settings[CORE_F]) settings[CORE_F] = 1;
         settings[CORE_REPLICAS] = 3 * settings[CORE_F] + 1;
     }
-    u64 parts = settings[CORE_PARTITIONS] ? settings[CORE_PARTITIONS] : 1;
-    if (c->keyspace_count >= core_keyspaces_max(c) || c->part_count + parts > CORE_PARTS_MAX) {
-        core_refuse(
-            call, CORE_LIMIT,
-            "a cluster has at most %u keyspaces and %d partitions, and there are %u and %u: "
-            "drop some, or cut this one into fewer",
-            core_keyspaces_max(c), CORE_PARTS_MAX, c->keyspace_count, c->part_count);
-        return;
-    }
-    if (!core_check_part_ids(call, parts)) return;
+    if (settings[CORE_MODEL] == CORE_MODEL_BUCKET && !core_bucket_complete_settings(call, settings)) return;
+    if (!core_has_room_for(call, settings[CORE_PARTITIONS] ? settings[CORE_PARTITIONS] : 1)) return;
     if (!consistency_fits(call, settings) || !replicas_are_good(call, settings)) return;
     struct core_keyspace *k = core_make_keyspace(call, name, settings, texts);
     buf_append_u32(&call->result, k->id);
@@ -316,7 +329,7 @@ static struct core_keyspace *the_keyspace(struct core_call *call)
 {
     struct core_keyspace *k = core_find_keyspace(call->core, call->cmd->keyspace);
 
-    if (k && core_keyspace_model(k)->is_kafka) k = NULL;
+    if (k && core_keyspace_model(k)->is_internal) k = NULL;
     if (!k)
         core_refuse(call, CORE_NO_SUCH, "there is no keyspace %u; quorate ks list shows them",
                     call->cmd->keyspace);

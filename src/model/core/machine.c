@@ -44,6 +44,7 @@ static err apply(struct machine *m, const struct entry *e, u64 ver, struct buf *
     mine(m)->clock = u64_max(mine(m)->clock, e->hlc);
     if (e->op == ENTRY_TICK) return OK;
     if (e->op != ENTRY_COMMAND) return ERR_UNSUPPORTED;
+    core_set_time(mine(m)->core, hlc_us(e->hlc));
     return core_apply(mine(m)->core, e->body, out);
 }
 

@@ -43,7 +43,7 @@ bool core_member_is_lost(const struct core *c, const struct core_member *m)
 
 bool core_replica_is_lost(const struct core *c, const struct core_part *p, const struct core_member *m)
 {
-    return core_part_traits(c, p)->has_leader && core_member_is_lost(c, m);
+    return (core_part_traits(c, p)->has_leader || p->is_chunk_group) && core_member_is_lost(c, m);
 }
 
 /* Is there a replica on this node that is not lost? */
@@ -52,6 +52,11 @@ bool core_part_lives_on(const struct core *c, const struct core_part *p, u32 nod
     for (u32 i = 0; i < p->member_count; i++)
         if (p->members[i].node == node && !core_replica_is_lost(c, p, &p->members[i])) return true;
     return false;
+}
+
+u32 core_part_members_max(const struct core_part *p)
+{
+    return p->is_chunk_group ? CORE_CHUNK_MEMBERS_MAX : CORE_MEMBERS_MAX;
 }
 
 u32 core_part_voters(const struct core_part *p)
@@ -85,7 +90,7 @@ static u32 next_replica(struct core_part *p)
 struct core_member *core_part_add(struct core *c, struct core_part *p, const struct core_node *n,
                                   enum core_role role)
 {
-    assert(p->member_count < CORE_MEMBERS_MAX);
+    assert(p->member_count < core_part_members_max(p));
     u32 replica = next_replica(p);
     struct core_member *m = &p->members[p->member_count++];
 

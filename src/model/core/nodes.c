@@ -1,5 +1,6 @@
 /* Nodes: founding, joining, draining, removing. A node is one incarnation: one life of one disk. An
  * empty disk is a new node, and no number is used twice. */
+#include "model/core/buckets.h"
 #include "model/core/core_internal.h"
 
 static bool uuid_is(const struct core_uuid *a, const struct core_uuid *b)
@@ -302,7 +303,7 @@ static bool others_can_hold(struct core_call *call, const struct core_node *leav
     const struct core *c = call->core;
     u32 others = core_nodes_up(c) - (leaving->state == CORE_UP);
 
-    if (others >= CORE_MEMBERS_MAX || MUTANT(core_drain_below_quorum)) return true;
+    if (others >= CORE_CHUNK_MEMBERS_MAX || MUTANT(core_drain_below_quorum)) return true;
     for (u32 i = 0; i < c->part_count; i++) {
         const struct core_part *p = c->parts[i];
         const struct core_keyspace *k = core_find_keyspace(c, p->keyspace);
@@ -311,6 +312,15 @@ static bool others_can_hold(struct core_call *call, const struct core_node *leav
             2) /* programs of level 1 refuse it, and have this entry in their log, too */
             voters = (u32)u64_min(voters, core_part_wanted(c, p));
         if (voters <= others || !has_to_leave(c, p, leaving->id)) continue;
+        if (core_pool_is_unused(c, k)) continue;
+        if (p->is_chunk_group) {
+            core_refuse(
+                call, CORE_UNSAFE,
+                "node %u cannot be emptied: buckets with code=%.*s need %u nodes, and there "
+                "are %u others; join a node first",
+                leaving->id, STR_ARG(core_str(&k->name)), voters, others);
+            return false;
+        }
         struct core_text label = core_keyspace_label(k);
         core_refuse(call, CORE_UNSAFE,
                     "node %u cannot be emptied: keyspace %.*s has %u replicas and %u other node%s "
@@ -340,6 +350,7 @@ void core_do_node_drain(struct core_call *call)
     if (!others_can_hold(call, n)) return;
     n->state = CORE_DRAINING;
     core_save_node(call, n);
+    core_drop_unused_pools(call);
     core_note_drained(call, n->id);
 }
 
@@ -379,7 +390,9 @@ static bool others_have_quorums(struct core_call *call, const struct core_node *
         }
         /* One replica of an eventual keyspace can fill others. Older programs refuse this. */
         bool needs_one = c->cluster.version >= 3 && core_part_traits(c, p)->merges_writes;
-        if (left >= (needs_one ? 1 : voters / 2 + 1)) continue;
+        const struct core_keyspace *k = core_find_keyspace(c, p->keyspace);
+        u32 needed = p->is_chunk_group ? core_code_of(k).data : needs_one ? 1 : voters / 2 + 1;
+        if (left >= needed || core_pool_is_unused(c, k)) continue;
         core_refuse(
             call, CORE_UNSAFE,
             "partition %llu would keep %u of its %u voters and lose its quorum: bring node %u "
@@ -434,5 +447,6 @@ void core_do_node_remove(struct core_call *call)
     if (!others_have_quorums(call, n)) return;
     n->state = CORE_REMOVED;
     core_save_node(call, n);
+    core_drop_unused_pools(call);
     forget_oldest(call);
 }

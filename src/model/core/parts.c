@@ -75,11 +75,13 @@ static void begin_move(struct core_call *call, struct core_part *p)
                                  "partition %llu already has its %u replicas: name the replica to "
                                  "replace, or set replicas higher"),
                     (unsigned long long)p->id, core_part_voters(p));
-    else if (p->member_count >= CORE_MEMBERS_MAX)
+    else if (p->member_count >= core_part_members_max(p))
         core_refuse(call, CORE_LIMIT, "partition %llu has %u members: remove one first",
                     (unsigned long long)p->id, p->member_count);
     if (call->status) return;
-    const struct core_member *in = core_part_add(c, p, n, CORE_LEARNER);
+    u8 position = leaving ? leaving->position : p->is_chunk_group ? core_chunk_free_position(p) : 0;
+    struct core_member *in = core_part_add(c, p, n, CORE_LEARNER);
+    in->position = position;
     begin(call, p, (struct core_op){.kind = CORE_OP_MOVE, .in = in->replica, .out = out});
     buf_append_u32(&call->result, in->replica);
 }

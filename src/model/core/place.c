@@ -5,6 +5,7 @@
  * node gets a replica if no other node is left, or if it adds a rack and the majority is reachable. */
 #include "model/core/core_internal.h"
 
+#include "model/core/buckets.h"
 #include "model/core/topics.h"
 
 struct seat {
@@ -45,6 +46,7 @@ bool core_command_places_replicas(const struct core_command *c)
 {
     struct core_topic_change change;
 
+    if (c->op == CORE_BUCKET) return c->kind <= CORE_BUCKET_CREATE_POOL;
     if (c->op != CORE_TOPIC) return c->op == CORE_KS_CREATE;
     if (core_topic_change_decode(c->key, &change) || change.assignment.len) return false;
     return change.action == CORE_TOPIC_CREATE || change.action == CORE_TOPIC_CREATE_ON_USE ||
@@ -136,10 +138,10 @@ static u32 best_seat(const struct core_placer *p, u32 chosen, bool needs_reachab
 
 u32 core_placer_next(struct core_placer *p, u32 want, struct core_node **out)
 {
-    struct seat *chosen[CORE_VOTERS_MAX];
+    struct seat *chosen[CORE_CHUNK_MEMBERS_MAX];
     u32 count = 0, first = 0;
 
-    assert(want <= CORE_VOTERS_MAX);
+    assert(want < CORE_CHUNK_MEMBERS_MAX);
     while (count < want) {
         u32 at = best_seat(p, count, count <= want / 2);
         if (at == p->count) break;

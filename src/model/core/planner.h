@@ -27,6 +27,7 @@ struct core_node_fact {
     bool full;                 /* its disk found no space: nor does it lead, while others can */
     bool wrong_clock;          /* it gives leaders away, and takes none */
     bool slow_disk;            /* it takes leaders only from nodes that are slow, too */
+    bool refuses_chunks;       /* its disk for fragments is full or fails */
     u64 silent_ms;             /* since it was last heard, if not alive */
     u64 disk_used, disk_bytes; /* 0: not known */
 };

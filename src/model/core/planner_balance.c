@@ -77,7 +77,7 @@ static struct seen_node *find_taker(struct planner *p, const struct seen_part *s
     for (u32 i = 0; i < count; i++) {
         struct seen_node *to = list[i];
         if (!gains(p, from, to, s->weight)) return NULL; /* the later ones gain less */
-        if (core_part_member_on(s->part, to->node->id) || to->room < s->weight) continue;
+        if (core_part_member_on(s->part, to->node->id) || !planner_has_room(to, s)) continue;
         if (planner_racks_of(p, s, m->replica, to) >= racks) return to;
     }
     return NULL;

@@ -14,12 +14,13 @@ struct seen_node {
     bool placeable; /* new replicas may come */
     bool full;      /* its disk is: it leads only if nobody else can */
     bool wrong_clock; /* no leader goes there */
-    bool slow_disk;
+    bool slow_disk, refuses_chunks;
     u64 silent_ms;
     u64 room;    /* bytes that may still come; UINT64_MAX: not known */
     u64 load;    /* bytes of its replicas, as they will be when all moves have ended */
     u32 leaders; /* likewise */
     u32 moving;  /* moves it takes part in */
+    u32 moving_chunks; /* those of chunk groups among them */
 };
 
 struct seen_part {
@@ -47,6 +48,8 @@ struct planner {
     u32 *rack_mark;   /* by rack; equal to `mark`: counted in the question under way */
     u32 mark;
     u32 moves; /* under way and begun */
+    u32 chunk_moves; /* those of chunk groups among them */
+    bool ignores_chunk_moves; /* they are long, so the repair of a replicated log does not wait for them */
     bool may_begin;
     u64 mean_load;
 };
@@ -57,6 +60,7 @@ void planner_done(struct planner *p);
 struct seen_node *planner_node(const struct planner *p, u32 id);
 bool planner_is_lost(const struct planner *p, const struct seen_part *s, const struct core_member *m);
 bool planner_lives(const struct planner *p, const struct seen_part *s, const struct core_member *m);
+bool planner_has_room(const struct seen_node *n, const struct seen_part *s);
 bool part_caught_up(const struct seen_part *s, u32 replica);
 bool planner_quorum_holds(const struct planner *p, const struct seen_part *s, u32 in, u32 out);
 bool planner_may_repair(const struct planner *p, const struct seen_part *s);

@@ -27,6 +27,12 @@ static void go_on(struct planner *p, struct seen_part *s)
         undo(p, s, in);
         return;
     }
+    if (in->refuses_chunks && s->part->is_chunk_group) {
+        plan_add(p, s, CORE_PLAN_UNDO, CORE_WHY_PROGRESS,
+                 "node %u cannot store fragments: the move of chunk group %llu is rolled back",
+                 in->node->id, id_of(s));
+        return;
+    }
     if (in->full) {
         plan_block(p,
                    "partition %llu waits for space on the disk of its destination, node %u: free "
@@ -77,7 +83,7 @@ static struct seen_node *find_place(struct planner *p, const struct seen_part *s
 
     for (u32 i = 0; i < p->node_count; i++) {
         struct seen_node *n = &p->nodes[i];
-        if (!n->placeable || !planner_has_slot(p, n) || n->room < s->weight) continue;
+        if (!n->placeable || !planner_has_slot(p, n) || !planner_has_room(n, s)) continue;
         if (core_part_lives_on(p->core, s->part, n->node->id)) continue;
         if (s->is_assigned && !core_part_is_assigned_to(s->part, n->node->id)) continue;
         if (best && n->load >= best->load && best_racks >= s->wanted) continue;
@@ -96,7 +102,7 @@ static bool has_no_spare(const struct planner *p, const struct seen_part *s)
 {
     for (u32 i = 0; i < p->node_count; i++) {
         const struct seen_node *n = &p->nodes[i];
-        if (n->placeable && n->room >= s->weight &&
+        if (n->placeable && planner_has_room(n, s) &&
             !core_part_lives_on(p->core, s->part, n->node->id))
             return false;
     }
@@ -160,7 +166,12 @@ static void repair(struct planner *p, struct seen_part *s)
     struct seen_node *to = leader_has_slot(p, s) ? find_place(p, s, lost ? lost->replica : 0)
                                                  : NULL;
     if (!to) {
-        if (has_no_spare(p, s))
+        if (s->part->is_chunk_group && has_no_spare(p, s))
+            plan_block(p,
+                       "chunk group %llu has %u of its %u members and no spare node with room: "
+                       "join a node",
+                       id_of(s), lost ? s->voters - 1 : s->voters, s->wanted);
+        else if (has_no_spare(p, s))
             plan_block(p,
                        "partition %llu has %u of the %u replicas it should have and no spare node "
                        "with room: join a node, or set replicas lower",
@@ -191,7 +202,9 @@ void plan_repairs(struct planner *p)
             u32 needed = s->voters / 2 + 1, spare = s->live > needed ? s->live - needed : 0;
             if (s->taken || spare != margin) continue;
             if (planner_is_full(p)) return;
+            p->ignores_chunk_moves = !s->part->is_chunk_group;
             repair(p, s);
+            p->ignores_chunk_moves = false;
         }
     }
 }

@@ -3,10 +3,12 @@
 #include "model/core/planner_internal.h"
 
 #include "base/search.h"
+#include "model/core/buckets.h"
 #include "model/core/reads.h"
 
-#define WEIGHT_LEAST  (4 * MIB) /* of an empty partition: it costs something too */
-#define DISK_FULL_PCT 85        /* no replica goes where the disk would be fuller */
+#define WEIGHT_LEAST             (4 * MIB) /* of an empty partition: it costs something too */
+#define CHUNK_GROUP_WEIGHT_LEAST (64 * KIB)
+#define DISK_FULL_PCT            85 /* no replica goes where the disk would be fuller */
 
 static const struct core_node_fact *node_fact(const struct core_facts *f, u32 node)
 {
@@ -48,6 +50,7 @@ static void see_node(struct planner *p, struct seen_node *n, const struct core_n
     n->full = n->alive && f->full && !MUTANT(core_plan_ignores_full_disks);
     n->wrong_clock = f && f->wrong_clock;
     n->slow_disk = f && f->slow_disk;
+    n->refuses_chunks = n->alive && f->refuses_chunks;
     n->placeable = n->alive && node->state == CORE_UP && !f->busy && !n->full;
     n->room = UINT64_MAX;
     if (f && f->disk_bytes) {
@@ -73,11 +76,12 @@ static void see_part(struct planner *p, struct seen_part *s, const struct core_p
     while (*at < f->part_count && f->parts[*at].part < part->id) ++*at;
     s->part = part;
     s->fact = *at < f->part_count && f->parts[*at].part == part->id ? &f->parts[*at] : NULL;
-    s->weight = WEIGHT_LEAST + (s->fact ? s->fact->bytes : 0);
+    s->weight = (part->is_chunk_group ? CHUNK_GROUP_WEIGHT_LEAST : WEIGHT_LEAST) +
+                (s->fact ? s->fact->bytes : 0);
     s->wanted = core_part_wanted(p->core, part);
     s->is_assigned = assignment_holds(p, part);
     /* Founders begin with the members as they were made: until their group has had a leader, these stay. */
-    bool has_begun = part->leader_term != 0 || MUTANT(founders_are_moved);
+    bool has_begun = part->leader_term != 0 || part->is_chunk_group || MUTANT(founders_are_moved);
     s->taken = part->op.kind != CORE_OP_NONE || !has_begun;
     const struct engine_traits *traits = core_part_traits(p->core, part);
     s->can_split = core_keyspace_can_split(core_find_keyspace(p->core, part->keyspace));
@@ -112,6 +116,11 @@ static void see_move(struct planner *p, const struct seen_part *s)
     if (op->out) planner_node(p, core_part_member(s->part, op->out)->node)->moving++;
     if (leader && leader->replica != op->out) planner_node(p, leader->node)->moving++;
     p->moves++;
+    if (s->part->is_chunk_group) {
+        p->chunk_moves++;
+        in->moving_chunks++;
+        if (op->out) planner_node(p, core_part_member(s->part, op->out)->node)->moving_chunks++;
+    }
     if (op->step == CORE_STEP_UNDO) return;
     if (in->room != UINT64_MAX) in->room -= u64_min(in->room, s->weight);
     if (op->step != CORE_STEP_SWAP && !part_caught_up(s, op->in))
@@ -190,6 +199,19 @@ bool part_caught_up(const struct seen_part *s, u32 replica)
     return false;
 }
 
+/* A new member of a chunk group needs enough fragments to decode, and lists that name every chunk. */
+static bool can_rebuild_chunks(const struct planner *p, const struct seen_part *s)
+{
+    struct erasure_code code = core_code_of(core_find_keyspace(p->core, s->part->keyspace));
+    u32 remaining = 0;
+
+    for (u32 i = 0; i < s->part->member_count; i++)
+        remaining += s->part->members[i].role == CORE_VOTER &&
+                     !core_member_is_given_up(p->core, &s->part->members[i]);
+    return s->live >= code.data &&
+           s->live >= u64_min(core_chunk_list_quorum(code, s->voters), remaining);
+}
+
 /* Does a majority of the voters live, before and after `in` (0: nobody) came and `out` went? A
  * change is decided by both, so it needs both. */
 bool planner_quorum_holds(const struct planner *p, const struct seen_part *s, u32 in, u32 out)
@@ -197,6 +219,7 @@ bool planner_quorum_holds(const struct planner *p, const struct seen_part *s, u3
     u32 voters = s->voters, live = s->live;
 
     if (MUTANT(core_plan_without_quorum)) return true;
+    if (s->part->is_chunk_group) return can_rebuild_chunks(p, s);
     if (s->live < s->voters / 2 + 1) return false;
     if (in) {
         voters++;
@@ -252,5 +275,12 @@ bool planner_has_slot(const struct planner *p, const struct seen_node *n)
     const u64 *settings = p->core->cluster.settings;
 
     if (MUTANT(core_plan_ignores_throttle)) return true;
-    return n->moving < settings[CORE_MOVES_PER_NODE] && p->moves < settings[CORE_MOVES_AT_ONCE];
+    u32 here = n->moving - (p->ignores_chunk_moves ? n->moving_chunks : 0);
+    u32 all = p->moves - (p->ignores_chunk_moves ? p->chunk_moves : 0);
+    return here < settings[CORE_MOVES_PER_NODE] && all < settings[CORE_MOVES_AT_ONCE];
+}
+
+bool planner_has_room(const struct seen_node *n, const struct seen_part *s)
+{
+    return n->room >= s->weight && !(n->refuses_chunks && s->part->is_chunk_group);
 }

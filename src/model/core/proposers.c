@@ -40,6 +40,8 @@ bool core_may_propose(const struct core *c, u32 node, const struct core_command 
     case CORE_PART_DONE: return is_of(core_part(c, cmd->part), node);
     case CORE_KS_SET: return sets_notices_alone(cmd);
     case CORE_TOPIC: return creates_on_use(cmd);
+    /* S3 clients cannot be sent to another node. Every node knows the access keys anyway, and can delete objects. */
+    case CORE_BUCKET: return true;
     default: return false;
     }
 }

@@ -6,6 +6,7 @@
 
 #define ROW_FMT 1
 #define ROW_FMT_EXTENDED 2 /* level 3; only for a row that format 1 cannot hold */
+#define ROW_FMT_CHUNK_GROUP 3 /* level 3: format 1, and the position of each member */
 
 /* As of the first release, whose rows always have so many. */
 #define CLUSTER_SETTINGS_FIRST  (CORE_SPLIT_LOAD + 1)
@@ -201,6 +202,8 @@ void core_keyspace_encode(const struct core_keyspace *o, struct buf *out)
         buf_append_u64(out, o->topic_since);
         core_topic_config_encode(&o->topic_config, out);
     }
+    if (o->settings[CORE_MODEL] == CORE_MODEL_BUCKET) buf_append_u64(out, o->created_us);
+    if (o->settings[CORE_MODEL] == CORE_MODEL_POOL) put_uuid(out, &o->name_key);
     if (o->key.len) put_text(out, &o->key);
 }
 
@@ -225,6 +228,9 @@ err core_keyspace_decode(str row, struct core_keyspace *out)
         out->topic_since = reader_u64(&r);
         if (!core_topic_config_decode(&r, &out->topic_config)) return ERR_UNSUPPORTED;
     }
+    if (out->settings[CORE_MODEL] == CORE_MODEL_BUCKET) out->created_us = reader_u64(&r);
+    if (out->settings[CORE_MODEL] == CORE_MODEL_POOL) get_uuid(&r, &out->name_key);
+    if (!core_code_is_valid(out->settings[CORE_CODE])) return ERR_CORRUPT;
     bool has_key = reader_left(&r) > 0;
     if (has_key) get_text(&r, &out->key);
     if (out->id == 0 || risk > 1 || (has_key && out->key.len <= CORE_KEY_NAME_BYTES)) return ERR_CORRUPT;
@@ -307,7 +313,7 @@ static void get_op(struct reader *r, struct core_op *op)
 
 void core_part_encode(const struct core_part *o, struct buf *out)
 {
-    buf_append_u8(out, o->assigned_count ? ROW_FMT_EXTENDED : ROW_FMT);
+    buf_append_u8(out, o->is_chunk_group ? ROW_FMT_CHUNK_GROUP : o->assigned_count ? ROW_FMT_EXTENDED : ROW_FMT);
     buf_append_u64(out, o->id);
     buf_append_u32(out, o->keyspace);
     buf_append_u64(out, o->epoch);
@@ -328,6 +334,7 @@ void core_part_encode(const struct core_part *o, struct buf *out)
         buf_append_u32(out, m->node);
         put_uuid(out, &m->incarnation);
         buf_append_u8(out, m->role);
+        if (o->is_chunk_group) buf_append_u8(out, m->position);
     }
     buf_append_u64(out, o->leader_term);
     buf_append_u32(out, o->leader);
@@ -351,7 +358,7 @@ static void get_members(struct reader *r, struct core_part *out)
 
     out->next_replica = reader_u32(r);
     out->member_count = reader_u8(r);
-    if (out->member_count == 0 || out->member_count > CORE_MEMBERS_MAX) {
+    if (out->member_count == 0 || out->member_count > core_part_members_max(out)) {
         r->bad = true;
         return;
     }
@@ -361,6 +368,8 @@ static void get_members(struct reader *r, struct core_part *out)
         m->node = reader_u32(r);
         get_uuid(r, &m->incarnation);
         m->role = reader_u8(r);
+        if (out->is_chunk_group) m->position = reader_u8(r);
+        if (m->position >= CORE_CHUNK_MEMBERS_MAX - 1) r->bad = true;
         if (m->replica <= last || m->replica >= out->next_replica) r->bad = true;
         if (m->role != CORE_LEARNER && m->role != CORE_VOTER) r->bad = true;
         last = m->replica;
@@ -373,7 +382,8 @@ err core_part_decode(str row, struct core_part *out)
 
     *out = (struct core_part){0};
     u8 fmt = reader_u8(&r);
-    if (fmt != ROW_FMT && fmt != ROW_FMT_EXTENDED) return ERR_UNSUPPORTED;
+    if (fmt < ROW_FMT || fmt > ROW_FMT_CHUNK_GROUP) return ERR_UNSUPPORTED;
+    out->is_chunk_group = fmt == ROW_FMT_CHUNK_GROUP;
     out->id = reader_u64(&r);
     out->keyspace = reader_u32(&r);
     out->epoch = reader_u64(&r);

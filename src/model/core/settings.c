@@ -33,6 +33,7 @@ static const char *const anonymous_words[] = {"inherited", "local", NULL};
 /* Letters of this word, not the word. */
 static const char *const notice_letters[] = {NOTICE_LETTERS, NULL};
 
+static const char *const code_names[] = {NULL}; /* DATA+PARITY */
 static const char *const model_names[] = {NULL}; /* core_model_at has them */
 static const char *const lock_names[] = {"none", NULL};
 static const char *const spans_of_time[] = {"none", NULL}; /* or a number of seconds, which may have a unit */
@@ -47,6 +48,9 @@ static const struct setting cluster_settings[CORE_CLUSTER_SETTINGS] = {
     [CORE_SPLIT_LOAD] = {"split-load", 0, 1000 * 1000 * 1000, 0, NULL, false, false, false, 0, false},
     [CORE_CLOCK_BOUND] = {"clock-bound", 0, 1000, 20, NULL, false, false, false, 2, false},
     [CORE_ANONYMOUS_LOCAL] = {"anonymous", 0, 1, 0, anonymous_words, false, false, false, 3, false},
+    [CORE_GARBAGE_DELAY_S] = {"garbage-delay", 1, 30 * 86400, 900, NULL, false, false, false, 3, false},
+    [CORE_SCRUB_INTERVAL_S] = {"scrub-interval", 1, 366 * 86400, 30 * 86400, NULL, false, false, false, 3, false},
+    [CORE_CHUNK_GROUPS] = {"chunk-groups", 4, CORE_HASH_PARTS_MAX, 256, NULL, false, false, false, 3, false},
 };
 
 static const struct setting keyspace_settings[CORE_KEYSPACE_SETTINGS] = {
@@ -74,6 +78,8 @@ static const struct setting keyspace_settings[CORE_KEYSPACE_SETTINGS] = {
     [CORE_MODEL] = {"model", 0, UINT64_MAX, 0, model_names, true, false, false, 3, false},
     [CORE_HISTORY_REVISIONS] = {"history-revisions", 0, 1ULL << 40, 0, NULL, false, false, false, 3, false},
     [CORE_AUTH] = {"auth", 0, 1, CORE_AUTH_OPTIONAL, auth_words, false, false, false, 3, false},
+    [CORE_CODE] = {"code", 0, UINT64_MAX, CORE_CODE_SETTING(1, 2), code_names, true, false, false, 3, false},
+    [CORE_PUBLIC] = {"public", 0, 1, 0, paused_words, false, false, false, 3, false},
 };
 _Static_assert(CORE_KEYSPACE_SETTINGS <= 64, "a model has a bit for each setting");
 
@@ -179,9 +185,11 @@ static void describe(const struct setting *s, char *out, size_t size)
         snprintf(out, size, "a time of up to %llu days, like 90s, 30m, 1h or 7d, or none", (unsigned long long)s->most / 86400);
     } else if (s->words == lock_names) {
         snprintf(out, size, "the name of a lock, up to %d of a-z, 0-9, - and _, or none", LOCK_NAME_MAX);
+    } else if (s->words == code_names) {
+        snprintf(out, size, "DATA+PARITY fragments, like 4+2: at most 14, with 1 to 3 of parity; 1+2 is three copies");
     } else if (s->words == model_names) {
         for (u64 i = 0; core_model_at(i); i++)
-            if (!core_model_at(i)->is_kafka) add_word(out, size, " or ", core_model_at(i)->name);
+            if (!core_model_at(i)->is_internal) add_word(out, size, " or ", core_model_at(i)->name);
     } else if (s->words) {
         for (u32 i = 0; s->words[i]; i++) add_word(out, size, " or ", s->words[i]);
         if (s->words == conflict_words) add_word(out, size, " or ", "function:NAME, of up to 10 letters, digits and '_'");
@@ -214,7 +222,7 @@ static bool parse_level(str text, u64 *out)
 static bool parse_model(str text, u64 *out)
 {
     for (u64 i = 0; core_model_at(i); i++) {
-        if (core_model_at(i)->is_kafka || !str_equal(text, str_of(core_model_at(i)->name))) continue;
+        if (core_model_at(i)->is_internal || !str_equal(text, str_of(core_model_at(i)->name))) continue;
         *out = i;
         return true;
     }
@@ -225,6 +233,7 @@ static bool parse(const struct setting *s, str text, u64 *out)
 {
     if (s->is_level) return parse_level(text, out);
     if (s->words == model_names) return parse_model(text, out);
+    if (s->words == code_names) return core_code_parse(text, out);
     if (s->words == notice_letters) return notice_flags_parse(text, out);
     if (s->is_partitions) {
         if (str_equal(text, STR("range"))) {
@@ -417,6 +426,8 @@ static void print_value(const struct setting *s, u64 value, struct buf *out)
         buf_printf(out, "hash:%llu", (unsigned long long)value);
     else if (s->words == notice_letters)
         notice_flags_print(value, out);
+    else if (s->words == code_names)
+        core_code_print(value, out);
     else if (s->words == model_names)
         buf_append_text(out, core_model_at(value)->name);
     else if (s->words == lock_names && value)

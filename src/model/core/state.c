@@ -103,7 +103,7 @@ const struct core_keyspace *core_keyspace_named(const struct core *c, str name)
 
     for (; l; l = hash_table_next(l)) {
         const struct core_keyspace *k = CONTAINER_OF(l, struct core_keyspace, by_name);
-        if (str_equal(core_str(&k->name), name) && !core_keyspace_model(k)->is_kafka) return k;
+        if (str_equal(core_str(&k->name), name) && !core_keyspace_model(k)->is_internal) return k;
     }
     return NULL;
 }

@@ -7,6 +7,7 @@
 /* Of labels. Both have the length that a struct core_text has beyond the longest name. */
 #define TOPIC_PREFIX    STR("topic:")
 #define INTERNAL_PREFIX STR("kafka:")
+#define POOL_PREFIX     STR("pool:")
 
 /* ---- names ---- */
 
@@ -67,6 +68,9 @@ const struct core_keyspace *core_coordinator(const struct core *c)
 
 const struct core_keyspace *core_keyspace_labelled(const struct core *c, str label)
 {
+    if (str_begins(label, POOL_PREFIX))
+        return core_pool_named(c,
+                               str_from(label.at + POOL_PREFIX.len, label.len - POOL_PREFIX.len));
     if (!str_begins(label, TOPIC_PREFIX) && !str_begins(label, INTERNAL_PREFIX))
         return core_keyspace_named(c, label);
     str name = str_from(label.at + TOPIC_PREFIX.len, label.len - TOPIC_PREFIX.len);
@@ -79,7 +83,8 @@ struct core_text core_keyspace_label(const struct core_keyspace *k)
     str prefix = core_is_topic(k) ? TOPIC_PREFIX : INTERNAL_PREFIX;
     struct core_text label = {0};
 
-    if (!core_keyspace_model(k)->is_kafka) return k->name;
+    if (!core_keyspace_model(k)->is_internal) return k->name;
+    if (!core_keyspace_model(k)->is_kafka) prefix = POOL_PREFIX;
     label.len = (u8)size_min(prefix.len + k->name.len, sizeof label.bytes);
     mem_copy(label.bytes, prefix.at, prefix.len);
     mem_copy(label.bytes + prefix.len, k->name.bytes, label.len - prefix.len);

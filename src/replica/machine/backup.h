@@ -95,6 +95,7 @@ struct backup_format {
 struct restore_policy { /* what a request must obey */
     u32 level;          /* the cluster's format level */
     u64 map_epoch;      /* of a cluster map that has the keyspace */
+    u64 keyspace_epoch; /* at which the keyspace last changed */
     u64 value_bytes_max;
     u64 keyspace_value_bytes_max; /* 0: the keyspace has no limit of its own */
     /* The rules of the user, for entries that carry them (entry.h). Empty: no restriction. */

@@ -11,5 +11,6 @@ enum replica_machine {
     REPLICA_MVCC = 6,
     REPLICA_TOPIC = 7,
     REPLICA_COORDINATOR = 8,
+    REPLICA_BUCKET = 9,
     REPLICA_MACHINES
 };

@@ -58,6 +58,10 @@ MUST_USE err cluster_forget_replica(struct cluster *c, u64 part);
  * already; NULL: nothing keeps it, or it is led elsewhere. */
 const char *cluster_obstacle(const struct cluster *c, u64 part);
 
+/* Tells the planner how many bytes a member of a chunk group has. The reports may be lost. */
+struct group_report;
+void cluster_report_chunk_groups(struct cluster *c, const struct group_report *reports, u32 count);
+
 /* What is observed, as the planner is given it. Complete only on the core's leader; elsewhere what
  * this node sees. Borrowed until the next turn. */
 const struct core_facts *cluster_facts(struct cluster *c);

@@ -146,6 +146,7 @@ static void see_nodes(struct cluster *c, const struct core *map)
         *f = (struct core_node_fact){.node = nodes[i]->id,
                                      .alive = self,
                                      .full = self && self_is_full(c->self),
+                                     .refuses_chunks = self && self_refuses_chunks(c->self),
                                      .slow_disk = self && c->host->disk.is_slow,
                                      .wrong_clock = self && host_clock_is_wrong(c->host)};
         for (u32 j = 0; j < met; j++) {
@@ -153,6 +154,7 @@ static void see_nodes(struct cluster *c, const struct core *map)
             f->alive = peers[j].alive;
             f->silent_ms = f->alive ? 0 : peers[j].silent / NANOS_MS;
             f->full = peers[j].status.marks & STATUS_DISK_FULL;
+            f->refuses_chunks = peers[j].status.marks & STATUS_REFUSES_CHUNKS;
             f->slow_disk = peers[j].status.marks & STATUS_DISK_SLOW;
             f->wrong_clock = peers[j].status.marks & STATUS_CLOCK_WRONG;
         }

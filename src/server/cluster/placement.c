@@ -292,7 +292,8 @@ static void keep_ways(struct cluster *c, const struct core *map)
     u32 count;
     const struct core_part *const *parts = core_parts(map, &count);
 
-    for (u32 i = 0; i < count; i++) keep_way(c, parts[i]);
+    for (u32 i = 0; i < count; i++)
+        if (!parts[i]->is_chunk_group) keep_way(c, parts[i]);
     c->placement.next_at = c->now + PASS_EVERY;
 }
 
@@ -333,6 +334,7 @@ static bool binds_followers(struct cluster *c, struct partition *h)
 
 static void carry_out_part(struct cluster *c, const struct core_part *p)
 {
+    if (p->is_chunk_group) return; /* a chunk group has no replicas: server/objects */
     const struct core_member *m = member_here(c, p);
     struct partition *h = keep_way(c, p);
 
@@ -447,7 +449,8 @@ static void carry_out_changes(struct cluster *c, const struct core *map,
     placement_retire_noted(c);
     start_noted_from(c, changed->items[0]->id);
     for (u32 i = 0; i < changed->count; i++)
-        carry_out_settings(c, map, parts_find(c->parts, changed->items[i]->id));
+        if (!changed->items[i]->is_chunk_group)
+            carry_out_settings(c, map, parts_find(c->parts, changed->items[i]->id));
 }
 
 static void carry_out_map(struct cluster *c, const struct core *map)
@@ -485,7 +488,7 @@ bool cluster_has_all_replicas(const struct cluster *c)
         return false;
     const struct core_part *const *parts = core_parts(map, &count);
     for (u32 i = 0; i < count; i++) {
-        const struct core_member *m = member_here(c, parts[i]);
+        const struct core_member *m = parts[i]->is_chunk_group ? NULL : member_here(c, parts[i]);
         const struct replica_row *row = m ? replicas_find(c->replicas, parts[i]->id) : NULL;
         const struct partition *h = m ? parts_find(c->parts, parts[i]->id) : NULL;
         if (m && (!row || row->replica != m->replica || !h || !h->part)) return false;

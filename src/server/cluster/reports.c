@@ -204,6 +204,19 @@ static bool send_reports(struct cluster *c, node_id to)
     return true;
 }
 
+void cluster_report_chunk_groups(struct cluster *c, const struct group_report *reports, u32 count)
+{
+    node_id to = core_leader(c), self = c->self->config.self;
+
+    buf_clear(&c->reports.body);
+    for (u32 i = 0; i < count; i++)
+        if (to == self)
+            controller_see(c, self, &reports[i]);
+        else
+            group_report_encode(&reports[i], &c->reports.body);
+    if (to && c->reports.body.len) send_reports(c, to);
+}
+
 void reports_turn(struct cluster *c)
 {
     struct list batch;

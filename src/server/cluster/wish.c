@@ -88,7 +88,8 @@ void wish_begin(struct wishes *s, struct wish *w, struct cluster *c, const struc
     w->of = s;
     w->cluster = c;
     w->request.done = on_done;
-    w->makes_keyspace = cmd->op == CORE_KS_CREATE || cmd->op == CORE_TOPIC;
+    w->makes_keyspace = cmd->op == CORE_KS_CREATE || cmd->op == CORE_TOPIC ||
+                        cmd->op == CORE_BUCKET;
     w->reply = (struct core_reply){0};
     list_push(&s->all, &w->link);
     cluster_ask(c, &w->request, cmd, 0);

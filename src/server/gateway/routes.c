@@ -56,7 +56,7 @@ u32 routes_numbered(const struct routes *r, u32 id)
     if (id == CORE_KEYSPACE) return 0; /* the cluster's own */
     if (!map) return id == CORE_KEYSPACE_DEFAULT ? id : 0;
     const struct core_keyspace *k = core_keyspace(map, id);
-    return k && !core_keyspace_model(k)->is_kafka ? id : 0;
+    return k && core_keyspace_model(k)->serves_redis ? id : 0;
 }
 
 u32 routes_named(const struct routes *r, str name)
@@ -65,7 +65,7 @@ u32 routes_named(const struct routes *r, str name)
 
     if (!map) return str_equal(name, STR("default")) ? CORE_KEYSPACE_DEFAULT : 0;
     const struct core_keyspace *k = core_keyspace_named(map, name);
-    return k && k->id != CORE_KEYSPACE ? k->id : 0;
+    return k ? routes_numbered(r, k->id) : 0;
 }
 
 /* ---- the table of a keyspace ---- */

@@ -94,6 +94,9 @@ void doors_of(const struct node_config *c, const struct node_member *me, struct 
     if (c->kafka_port)
         address_print(out->kafka, DOOR_TEXT_MAX, advertised_host(c, c->kafka_host, host),
                       c->announce_kafka_port ? c->announce_kafka_port : c->kafka_port);
+    out->s3[0] = 0;
+    if (c->s3_port)
+        address_print(out->s3, DOOR_TEXT_MAX, advertised_host(c, c->s3_host, host), c->s3_port);
 }
 
 struct listeners doors_listeners(const struct doors *d, u32 level)
@@ -106,5 +109,6 @@ struct listeners doors_listeners(const struct doors *d, u32 level)
         listeners_add(&all, (struct listener_address){LISTENER_ETCD, d->etcd[i].keyspace,
                                                       str_of(d->etcd[i].address)});
     listeners_add(&all, (struct listener_address){LISTENER_KAFKA, 0, str_of(d->kafka)});
+    listeners_add(&all, (struct listener_address){LISTENER_S3, 0, str_of(d->s3)});
     return listeners_at_level(&all, level);
 }

@@ -18,6 +18,7 @@ struct doors { /* HOST:PORT each */
     char peer[DOOR_TEXT_MAX];
     char listener[LISTENER_ETCD][DOOR_TEXT_MAX]; /* of all keyspaces, by protocol; empty: none */
     char kafka[DOOR_TEXT_MAX];                   /* empty: none */
+    char s3[DOOR_TEXT_MAX];                      /* likewise */
     u32 etcd_count;
     struct {
         u32 keyspace; /* listener_keyspace_hash; ascending */

@@ -10,6 +10,7 @@ void node_config_defaults(struct node_config *c)
         .redis_port = 6379,
         .peer_port = 7379,
         .admin_port = 8379,
+        .objects = {64 * KIB, 64 * KIB, 64 * MIB, 5 * MIB},
         .etcd_progress_interval = 600 * NANOS_SEC,
         .etcd_request_bytes_max = 1536 * KIB,
         .etcd_stream_bytes_max = MIB,

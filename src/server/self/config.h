@@ -98,6 +98,17 @@ struct node_config { /* node_config_defaults fills everything; the command line 
     char kafka_host[NODE_HOST_MAX];
     u16 kafka_port;           /* 0: no listener */
     nanos kafka_idle_timeout; /* 10 min */
+    char s3_host[NODE_HOST_MAX];
+    u16 s3_port; /* 0: no listener */
+    char s3_domain
+        [256]; /* requests for the host BUCKET.DOMAIN name their bucket there; empty: none do */
+    char chunk_dir[256];  /* an absolute path; empty: `chunks` in the node's directory */
+    struct {              /* no settings; the simulator lowers them */
+        u32 inline_bytes; /* a blob up to this size is stored in its row: 64 KiB */
+        u32 cell_bytes;   /* 64 KiB */
+        u32 chunk_bytes;  /* 64 MiB */
+        u32 part_bytes;   /* the least size of a part that is not the last: 5 MiB */
+    } objects;
     /* Where others find them, if that is elsewhere (containers, NAT); empty and 0: there. A guess is used where nothing else is
      * known. */
     char announce[NODE_HOST_MAX];

@@ -32,6 +32,8 @@ void self_event(struct self *s, enum log_level level, const char *format, ...)
 
 bool self_is_full(const struct self *s) { return s->full_until > s->now; }
 
+bool self_refuses_chunks(const struct self *s) { return s->refuses_chunks_until > s->now; }
+
 void self_note_full(struct self *s) { s->full_until = s->now + SETTLE; }
 
 bool self_saved(struct self *s, err e, const char *why)

@@ -30,9 +30,10 @@ struct self {
     bool users_may_be_old;  /* since the start: no client is judged by the map yet */
     nanos
         busy_after; /* requests behind an entry that takes longer are refused at once: CONFIG SET busy-reply-threshold */
-    bool pauses_sweep;    /* part.h */
-    struct events events; /* of the cluster: self_event */
-    nanos full_until;     /* the disk found no space lately: others should lead */
+    bool pauses_sweep;          /* part.h */
+    struct events events;       /* of the cluster: self_event */
+    nanos full_until;           /* the disk found no space lately: others should lead */
+    nanos refuses_chunks_until; /* the disk for fragments was full or failed lately */
     bool
         begins_again; /* the process frees the node and makes it anew: it has learned what only a start can heed */
     struct {
@@ -62,6 +63,7 @@ void self_fail(struct self *s, const char *why, err e);
 void self_event(struct self *s, enum log_level level, const char *format, ...) PRINTF_LIKE(3, 4);
 
 bool self_is_full(const struct self *s);
+bool self_refuses_chunks(const struct self *s);
 void self_note_full(struct self *s); /* a write found no space just now */
 
 /* The outcome of writing one of the node's own files. False: it is not written. The disk is full, and the caller

@@ -51,6 +51,8 @@ enum frame_type {
     FRAME_ENGINE = 39, /* part; body: a frame of src/model/ledger/frames.h, or of engine/ledger/ledgers_internal.h. Level 2 */
     FRAME_RECORDS_REQUEST = 40, /* wire/peer/records.h. Level 3 */
     FRAME_RECORDS = 41,
+    FRAME_CHUNK_REQUEST = 42, /* server/objects/message.h; req: the number of the call. Level 3 */
+    FRAME_CHUNK_REPLY = 43,
 };
 
 /* Before the two sides believe each other. */
@@ -109,6 +111,7 @@ enum status_mark {
     STATUS_DISK_SLOW = BIT(2),   /* its log's writes were late: it should be given no leadership */
     STATUS_CLOSED = BIT(3),      /* it inherits no anonymous access: server/self/guard.h */
     STATUS_INHERITS = BIT(4),    /* it does; a node that does not know yet sends neither */
+    STATUS_REFUSES_CHUNKS = BIT(5), /* its disk for fragments is full or fails */
 };
 
 struct status { /* what a node tells the others of itself, several times a second */

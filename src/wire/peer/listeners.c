@@ -7,10 +7,8 @@
 const char *listener_protocol_name(u8 protocol)
 {
     static const char *const names[LISTENER_PROTOCOLS_END] = {
-        [LISTENER_REDIS] = "redis",
-        [LISTENER_ADMIN] = "admin",
-        [LISTENER_ETCD] = "etcd",
-        [LISTENER_KAFKA] = "kafka",
+        [LISTENER_REDIS] = "redis", [LISTENER_ADMIN] = "admin", [LISTENER_ETCD] = "etcd",
+        [LISTENER_KAFKA] = "kafka", [LISTENER_S3] = "s3",
     };
 
     return protocol < LISTENER_PROTOCOLS_END ? names[protocol] : NULL;

@@ -18,6 +18,7 @@ enum listener_protocol {
     LISTENER_ADMIN = 2,
     LISTENER_ETCD = 3,
     LISTENER_KAFKA = 4,
+    LISTENER_S3 = 5,
     LISTENER_PROTOCOLS_END
 };
 
