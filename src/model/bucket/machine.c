@@ -1,0 +1,339 @@
+/* The operations of replica/machine/machine.h: dispatch, the checkpoint record, splits and merges. */
+#include "model/bucket/machine.h"
+
+#include "base/codec.h"
+#include "base/hash.h"
+#include "model/bucket/bucket_internal.h"
+
+#define STATE_FORMAT 1
+#define LOSS_TICK    STR("loss")
+
+enum {
+    NAMES_OBJECT = BIT(0), /* `name` must be the name of an object */
+    NEEDS_OPEN = BIT(1), /* a closed partition refuses it: a new bucket may have its name by now */
+    TAKES_BLOB = BIT(2), /* a refusal kills the pending blob */
+    FREES_SPACE = BIT(3),
+};
+
+static const struct handler {
+    bucket_handler *run;
+    u8 traits;
+} handlers[BUCKET_OPS] = {
+    [BUCKET_GET] = {bucket_get, NAMES_OBJECT | NEEDS_OPEN},
+    [BUCKET_GET_BLOB] = {bucket_get_blob, NAMES_OBJECT},
+    [BUCKET_GET_UPLOAD] = {bucket_get_upload, NAMES_OBJECT | NEEDS_OPEN},
+    [BUCKET_GET_CONFIG] = {bucket_get_config, NEEDS_OPEN},
+    [BUCKET_LIST] = {bucket_list, NEEDS_OPEN},
+    [BUCKET_LIST_GARBAGE] = {bucket_list_garbage, 0},
+    [BUCKET_BEGIN_BLOB] = {bucket_begin_blob, NAMES_OBJECT | NEEDS_OPEN},
+    [BUCKET_EXTEND_BLOB] = {bucket_extend_blob, NAMES_OBJECT},
+    [BUCKET_ABANDON_BLOB] = {bucket_abandon_blob, NAMES_OBJECT | FREES_SPACE},
+    [BUCKET_EXPIRE_BLOB] = {bucket_expire_blob, NAMES_OBJECT | FREES_SPACE},
+    [BUCKET_FORGET_BLOB] = {bucket_forget_blob, NAMES_OBJECT | FREES_SPACE},
+    [BUCKET_HOLD_BLOBS] = {bucket_hold_blobs, NAMES_OBJECT},
+    [BUCKET_HOLD_ALL] = {bucket_hold_all, 0},
+    [BUCKET_RESTORE_BLOB] = {bucket_restore_blob, NAMES_OBJECT},
+    [BUCKET_PUT] = {bucket_put, NAMES_OBJECT | NEEDS_OPEN | TAKES_BLOB},
+    [BUCKET_APPEND] = {bucket_append, NAMES_OBJECT | NEEDS_OPEN | TAKES_BLOB},
+    [BUCKET_DELETE] = {bucket_delete, NAMES_OBJECT | NEEDS_OPEN | FREES_SPACE},
+    [BUCKET_UPDATE] = {bucket_update, NAMES_OBJECT | NEEDS_OPEN},
+    [BUCKET_CREATE_UPLOAD] = {bucket_create_upload, NAMES_OBJECT | NEEDS_OPEN},
+    [BUCKET_PUT_PART] = {bucket_put_part, NAMES_OBJECT | NEEDS_OPEN | TAKES_BLOB},
+    [BUCKET_COMPLETE] = {bucket_complete, NAMES_OBJECT | NEEDS_OPEN},
+    [BUCKET_ABORT] = {bucket_abort, NAMES_OBJECT | NEEDS_OPEN | FREES_SPACE},
+    [BUCKET_SET_CONFIG] = {bucket_set_config, NEEDS_OPEN},
+    [BUCKET_CLOSE] = {bucket_close, FREES_SPACE},
+    [BUCKET_RESTORE_ROW] = {bucket_restore_row, NEEDS_OPEN},
+};
+
+static struct bucket_machine *mine(const struct machine *base)
+{
+    return CONTAINER_OF(base, struct bucket_machine, base);
+}
+
+/* ---- Requests ---- */
+
+static bool decode(const struct entry *e, struct bucket_request *out)
+{
+    return e->op == ENTRY_COMMAND && bucket_request_decode(e->body, out) && handlers[out->op].run;
+}
+
+static enum bucket_status run(struct bucket_call *call)
+{
+    const struct bucket_request *r = call->request;
+    const struct handler *h = &handlers[r->op];
+
+    if (bucket_op_is_read(r->op) == call->view.applying) return BUCKET_MALFORMED;
+    if (h->traits & NAMES_OBJECT && !bucket_is_object_name(r->name)) return BUCKET_MALFORMED;
+    if (h->traits & NEEDS_OPEN && r->epoch <= call->m->state.closed_epoch) return BUCKET_CLOSED;
+    enum bucket_status status = h->run(call);
+    if (status && h->traits & TAKES_BLOB) bucket_abandon_blob(call);
+    return status;
+}
+
+/* A session keeps only a short reply for a request that comes again. */
+static void shorten_record(struct bucket_call *call)
+{
+    struct object_record record;
+
+    buf_clear(&call->value);
+    if (!object_record_decode(call->reply.record, &record)) return;
+    record.headers = record.tags = (str){0};
+    object_record_append(&record, &call->value);
+    call->reply.record = buf_str(&call->value);
+}
+
+static err answer(struct bucket_call *call, const struct entry *e, struct buf *out)
+{
+    struct buf *buffers[] = {&call->record, &call->blob, &call->list,
+                             &call->next,   &call->key,  &call->value};
+    struct bucket_request request;
+
+    call->request = &request;
+    call->reply.status = (u8)(decode(e, &request) ? run(call) : BUCKET_MALFORMED);
+    call->request = NULL;
+    call->reply.record = buf_str(&call->record);
+    call->reply.blob = buf_str(&call->blob);
+    call->reply.list = buf_str(&call->list);
+    call->reply.next = buf_str(&call->next);
+    if (call->view.applying) shorten_record(call);
+    view_end(&call->view);
+    if (!call->view.failed) bucket_reply_append(&call->reply, out);
+    for (size_t i = 0; i < ARRAY_LEN(buffers); i++) buf_done(buffers[i]);
+    return call->view.failed;
+}
+
+static bool is_newer(const struct entry *e)
+{
+    return e->op == ENTRY_COMMAND && e->body.len >= 2 && e->body.at[0] == BUCKET_FORMAT &&
+           (e->body.at[1] >= BUCKET_OPS || !handlers[e->body.at[1]].run);
+}
+
+static bool newer(const struct machine *base, const struct entry *e, struct buf *name)
+{
+    (void)base;
+    if (is_newer(e)) buf_printf(name, "request %u of a bucket", e->body.at[1]);
+    return is_newer(e);
+}
+
+static err apply(struct machine *base, const struct entry *e, u64 ver, struct buf *out)
+{
+    struct bucket_call call = {.m = mine(base)};
+    u64 ahead_us;
+
+    if (is_newer(e)) return ERR_UNSUPPORTED;
+    view_begin_entry(&call.view, call.m->kv, e->hlc, ver, e->seed);
+    if (e->op != ENTRY_TICK) return answer(&call, e, out);
+    call.m->state.has_lost_entries |= str_equal(e->body, LOSS_TICK);
+    err failed = entry_tells_ahead(e->body, &ahead_us) ? view_tick(&call.view, e->body) : OK;
+    view_end(&call.view);
+    return failed;
+}
+
+static err read(struct machine *base, const struct entry *e, u64 now_us, u64 seed, struct buf *out,
+                bool *need_tick)
+{
+    struct bucket_call call = {.m = mine(base)};
+
+    *need_tick = false;
+    view_begin_read(&call.view, call.m->kv, now_us, seed);
+    return answer(&call, e, out);
+}
+
+static bool covers(const struct machine *base, const struct entry *e)
+{
+    struct bucket_request r;
+
+    return !decode(e, &r) || kv_has_key(mine(base)->kv, r.name);
+}
+
+static u64 fetch(struct machine *base, const struct entry *e)
+{
+    struct kv *kv = mine(base)->kv;
+    struct bucket_request r;
+
+    if (!decode(e, &r) || !kv_has_key(kv, r.name)) return 0;
+    if (r.op != BUCKET_GET && r.op != BUCKET_PUT && r.op != BUCKET_DELETE) return 0;
+    u64 ticket = kv_fetch(kv, BUCKET_OBJECTS, r.name);
+    if (r.op == BUCKET_GET && !(r.flags & BUCKET_WITH_BLOB)) return ticket;
+    return u64_max(ticket, kv_fetch(kv, BUCKET_BODIES, r.name));
+}
+
+static bool frees_space(const struct machine *base, const struct entry *e)
+{
+    struct bucket_request r;
+
+    (void)base;
+    return decode(e, &r) && handlers[r.op].traits & FREES_SPACE;
+}
+
+static void note_loss(const struct machine *base, u64 term, struct buf *tick_body)
+{
+    (void)term;
+    if (!mine(base)->state.has_lost_entries) buf_append_str(tick_body, LOSS_TICK);
+}
+
+/* ---- State ---- */
+
+static void state_fields(struct codec c, struct bucket_state *state)
+{
+    u8 format = STATE_FORMAT;
+
+    CODEC_FIXED(c, format);
+    codec_require(c, format == STATE_FORMAT);
+    CODEC_FIXED(c, state->closed_epoch);
+    codec_bool(c, &state->has_lost_entries);
+    CODEC_FIXED(c, state->holds);
+}
+
+static void state_encode(const struct machine *base, struct buf *out)
+{
+    state_fields((struct codec){.out = out}, &mine(base)->state);
+    kv_state_encode(mine(base)->kv, out);
+}
+
+static err state_decode(struct machine *base, str bytes)
+{
+    struct bucket_machine *m = mine(base);
+    struct reader r = reader_of(bytes);
+
+    m->state = (struct bucket_state){0};
+    if (bytes.len) state_fields((struct codec){.in = &r}, &m->state);
+    return r.bad ? ERR_UNSUPPORTED : kv_state_decode(m->kv, reader_str(&r, reader_left(&r)));
+}
+
+static err recount(struct machine *base) { return kv_recount(mine(base)->kv); }
+
+static err digest(struct machine *base, u64 *out)
+{
+    struct buf state = {0};
+    err e = kv_digest(mine(base)->kv, out);
+
+    state_fields((struct codec){.out = &state}, &mine(base)->state);
+    if (!e) *out = hash_mix(*out, hash64(buf_bytes(&state), state.len));
+    buf_done(&state);
+    return e;
+}
+
+static u64 clock_hlc(const struct machine *base) { return kv_clock_hlc(mine(base)->kv); }
+
+static u64 ahead_us(const struct machine *base) { return kv_ahead_us(mine(base)->kv); }
+
+static u64 bytes(const struct machine *base) { return kv_bytes(mine(base)->kv); }
+
+static void backup_begin(const struct machine *base, struct buf *state, u64 *rows)
+{
+    kv_backup_begin(mine(base)->kv, state, rows);
+}
+
+static void machine_free(struct machine *base)
+{
+    kv_free(mine(base)->kv);
+    mem_free(mine(base));
+}
+
+/* ---- Splits and merges ---- */
+
+static const struct span *span(const struct machine *base) { return kv_span(mine(base)->kv); }
+
+static bool is_unbounded(const struct machine *base) { return kv_is_unbounded(mine(base)->kv); }
+
+static void set_slots(struct machine *base, u16 first, u16 last)
+{
+    kv_set_slots(mine(base)->kv, first, last);
+}
+
+static bool can_split(const struct machine *base, u16 slot, str key)
+{
+    return bucket_is_object_name(key) && kv_can_split(mine(base)->kv, slot, key);
+}
+
+static err split(struct machine *base, u16 slot, str key, u32 block_first, u32 block_count,
+                 struct buf *child_state, struct store_extents *child_extents)
+{
+    state_fields((struct codec){.out = child_state}, &mine(base)->state);
+    return kv_split(mine(base)->kv, slot, key, block_first, block_count, child_state,
+                    child_extents);
+}
+
+static err middle(const struct machine *base, struct buf *key)
+{
+    struct object_id id;
+    err e = kv_middle(mine(base)->kv, key);
+    str name = bucket_key_name(buf_str(key), &id);
+
+    buf_truncate(key, can_split(base, 0, name) ? name.len : 0);
+    return e;
+}
+
+static bool can_merge(const struct machine *left, const struct machine *right)
+{
+    return kv_can_merge(mine(left)->kv, mine(right)->kv);
+}
+
+static void merge(struct machine *left, const struct machine *right, u64 ver)
+{
+    struct bucket_state *state = &mine(left)->state;
+    const struct bucket_state *other = &mine(right)->state;
+
+    kv_merge(mine(left)->kv, mine(right)->kv, ver);
+    state->closed_epoch = u64_max(state->closed_epoch, other->closed_epoch);
+    state->has_lost_entries |= other->has_lost_entries;
+    for (u32 i = 0; i < BUCKET_HOLDS; i++)
+        if (other->holds[i].id) bucket_holds_add(state, other->holds[i]);
+}
+
+static const struct machine_ops bucket_ops = {
+    .free = machine_free,
+    .state_encode = state_encode,
+    .state_decode = state_decode,
+    .recount = recount,
+    .note_loss = note_loss,
+    .digest = digest,
+    .clock_hlc = clock_hlc,
+    .ahead_us = ahead_us,
+    .apply = apply,
+    .newer = newer,
+    .covers = covers,
+    .fetch = fetch,
+    .read = read,
+    .frees_space = frees_space,
+    .span = span,
+    .is_unbounded = is_unbounded,
+    .set_slots = set_slots,
+    .can_split = can_split,
+    .split = split,
+    .middle = middle,
+    .can_merge = can_merge,
+    .merge = merge,
+    .bytes = bytes,
+    .backup_begin = backup_begin,
+    .backup_row = bucket_backup_row,
+};
+
+struct machine *bucket_machine_new(struct store *store, u32 keyspace_first, u32 keyspace_count)
+{
+    struct bucket_machine *m = mem_zalloc(sizeof *m);
+
+    m->base.ops = &bucket_ops;
+    m->kv = kv_new(store, &(struct kv_options){.span.by_key = true,
+                                               .keyspace_first = keyspace_first,
+                                               .keyspace_count = keyspace_count});
+    return &m->base;
+}
+
+static u64 count_rows(const struct machine *base, enum bucket_table table)
+{
+    struct kv_db_stats stats;
+
+    kv_db_stats(mine(base)->kv, (u8)table, &stats);
+    return stats.keys;
+}
+
+bool bucket_machine_counts(const struct machine *m, struct bucket_counts *out)
+{
+    if (m->ops != &bucket_ops) return false;
+    *out = (struct bucket_counts){count_rows(m, BUCKET_OBJECTS), count_rows(m, BUCKET_UPLOADS),
+                                  count_rows(m, BUCKET_GARBAGE)};
+    return true;
+}
