@@ -96,6 +96,10 @@ struct env_files { /* open ones: files, connections and what else has a descript
     u64 open, max, refused; /* refused: connections, because too few were left */
 };
 
+struct env_space {
+    u64 free_bytes, bytes, free_inodes, inodes; /* inodes 0: there is no limit */
+};
+
 struct env_proof { /* what the other side's certificate says, of an authority that is trusted; zero: it showed none */
     str user;     /* of a client: the user it is made out to, or its common name */
     bool is_node; /* of this cluster */
@@ -244,6 +248,8 @@ struct env_ops {
     err (*dir_lock)(struct env *env, const char *path, u64 *holder_pid); /* exclusive, for the life of the env; ERR_LOCKED */
     /* Of the file system under the node's directory; NULL: there is none (the simulator). */
     void (*disk_space)(struct env *env, u64 *free_bytes, u64 *all_bytes);
+    /* Of the file system that has this directory. False: it cannot be reached. NULL: likewise. */
+    bool (*dir_space)(struct env *env, const char *path, struct env_space *out);
     void (*files)(struct env *env, struct env_files *out); /* NULL: there is none (the simulator) */
 
     /* one structured line: `key=value ...` after a constant message */

@@ -216,6 +216,17 @@ void files_disk_space(struct env *env, u64 *free_bytes, u64 *all_bytes)
     *all_bytes = (u64)v.f_blocks * v.f_frsize;
 }
 
+bool files_dir_space(struct env *env, const char *path, struct env_space *out)
+{
+    struct statvfs v;
+    int fd = open_dir(env, path);
+    bool is_known = fd >= 0 && !fstatvfs(fd, &v);
+
+    if (fd >= 0) close(fd);
+    if (is_known) *out = (struct env_space){(u64)v.f_bavail * v.f_frsize, (u64)v.f_blocks * v.f_frsize, v.f_favail, v.f_files};
+    return is_known;
+}
+
 /* --- files --- */
 
 static void close_all(struct file *f)

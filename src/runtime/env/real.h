@@ -303,6 +303,7 @@ u64 process_idle_us(struct env *env);
 u64 process_started_us(struct env *env);
 u64 process_find_start_us(
     struct env *env); /* anew: another answer after each step of the wall clock */
+bool files_dir_space(struct env *env, const char *path, struct env_space *out);
 void files_disk_space(struct env *env, u64 *free_bytes, u64 *all_bytes);
 
 /* --- log.c --- */

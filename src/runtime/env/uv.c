@@ -221,6 +221,7 @@ static const struct env_ops real_ops = {
     .dir_list = files_dir_list,
     .dir_lock = files_dir_lock,
     .disk_space = files_disk_space,
+    .dir_space = files_dir_space,
     .files = descriptors_see,
     .log = log_write,
     .audit = log_audit,
