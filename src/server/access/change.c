@@ -5,6 +5,7 @@
 #include "security/auth/acl.h"
 #include "security/auth/bcrypt.h"
 #include "security/auth/range.h"
+#include "server/access/keys.h"
 #include "server/access/required.h"
 
 #define SINCE_LEVEL 2
@@ -80,7 +81,7 @@ static const char *check_kafka_rules(const struct core *map, const struct auth_r
 
     for (u32 i = 0; i < r->sets[0]->count; i++) {
         const struct auth_word *word = &r->sets[0]->words[i];
-        if (word->kind < AUTH_ALLOW) continue;
+        if (word->kind < AUTH_ALLOW || word->kind > AUTH_SCRAM) continue;
         if (core_cluster(map)->version < 3)
             return "ACL bindings, quotas and SCRAM credentials need format level 3; upgrade all "
                    "nodes, then run `quorate version raise`";
@@ -112,6 +113,19 @@ static const char *check_range_keyspace(const struct core *map, str word)
                : "range= applies only to keyspaces with model=etcd: use ~PATTERN";
 }
 
+static const char *check_access_key(const struct core *map, str user, str word)
+{
+    struct access_key key;
+
+    if (!access_key_parse(word, &key)) return NULL;
+    if (core_cluster(map)->version < 3)
+        return "access keys need format level 3; upgrade all nodes, then run `quorate version "
+               "raise`";
+    str owner = access_key_owner(map, key.id);
+    return !owner.len || str_equal(owner, user) ? NULL
+                                                : "another user has an access key with this id";
+}
+
 static const char *take_words(const struct core *map, struct auth_rules *r, struct access_wish *w)
 {
     for (w->bad = 0; w->bad < w->count; w->bad++) {
@@ -125,6 +139,7 @@ static const char *take_words(const struct core *map, struct auth_rules *r, stru
             problem = "range rules and bcrypt hashes need format level 3; upgrade all nodes, then "
                       "run `quorate version raise`";
         if (!problem) problem = check_kafka_rules(map, r, w);
+        if (!problem) problem = check_access_key(map, w->name, word);
         if (!problem && !w->is_restored) problem = find_unknown(map, word);
         if (!problem && !w->is_restored) problem = check_range_keyspace(map, word);
         if (problem) return problem;

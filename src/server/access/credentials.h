@@ -17,3 +17,7 @@ bool access_has_credentials(struct access *a, str name, str credentials);
  * password: after too many failures from an address, a right proof is refused as well. */
 enum auth_reason access_login_by_proof(struct access *a, struct principal *p, str name,
                                        bool is_right);
+/* The same without the throttle. Anyone who has a presigned URL could use one to lock out the other
+ * clients at that address, and can test guesses offline anyway. */
+enum auth_reason access_login_by_signature(struct access *a, struct principal *p, str name,
+                                           bool is_right);

@@ -311,6 +311,15 @@ enum auth_reason access_login_by_proof(struct access *a, struct principal *p, st
     return l.reason;
 }
 
+enum auth_reason access_login_by_signature(struct access *a, struct principal *p, str name,
+                                           bool is_right)
+{
+    if (is_right) return access_assume(a, p, name);
+    access_tell_login(a, &(struct access_login){.principal = p, .reason = AUTH_PASSWORD_WRONG},
+                      name);
+    return AUTH_PASSWORD_WRONG;
+}
+
 void access_cancel(struct access_login *l)
 {
     if (l->link.next) list_remove(&l->link);

@@ -378,6 +378,8 @@ err node_on_frame(void *context, node_id from, const struct frame *f, str body)
     case FRAME_FORWARD: return h && UNLIKELY(h->keeps_out) ? OK : on_forward(n, h, from, f, body);
     case FRAME_FORWARD_REPLY:
         return h && h->gateway ? gateway_on_reply(h->gateway, from, f, body) : OK;
+    case FRAME_CHUNK_REQUEST:
+    case FRAME_CHUNK_REPLY: return objects_on_frame(n->objects, from, f, body);
     case FRAME_ENGINE:
         if (h && h->gateway) gateway_on_engine_frame(h->gateway, from, body);
         return OK;
@@ -404,6 +406,7 @@ void node_on_lost(void *context, node_id peer, bool restarted)
         parts_touch(n->host.parts, h);
     }
     if (n->cluster) cluster_on_lost(n->cluster, peer);
+    objects_on_peer_lost(n->objects, peer);
     for (u32 i = 0; i < n->door_count; i++)
         if (n->doors[i].ops->on_lost) n->doors[i].ops->on_lost(n->doors[i].door, peer);
 }

@@ -4,6 +4,7 @@
 #include "server/node/engines.h"
 #include "server/node/models.h"
 #include "server/node/node_state.h"
+#include "storage/chunks/root.h"
 #include "server/peers/lives.h"
 #include "server/self/directory.h"
 #include "server/self/guard.h"
@@ -165,8 +166,13 @@ err node_boot_member(struct node *n, char *problem, size_t size)
                                             .time_us = time_of,
                                             .is_silent = is_silent,
                                             .context = n});
+    n->objects = objects_new(
+        &(struct objects_node){&n->self, n->peers, n->host.parts, node_map(n), n->cluster});
     n->audit = audit_new(&n->self);
     access_tell(n->access, audit_on_access, n->audit);
+    if (!e && !n->self.config.fixed_members)
+        e = chunk_root_check(n->self.env, n->self.config.chunk_dir, n->self.identity.incarnation,
+                             problem, size);
     if (!e) e = open_doors(n, problem, size);
     if (!e && n->host.accepts_loss) e = host_forget_accepted(&n->host);
     n->keeps_accept_loss = n->host.accepts_loss && directory_has(n->self.env, ACCEPT_LOSS);
@@ -230,6 +236,7 @@ void node_free(struct node *n)
     if (!n) return;
     joiner_free(n->joiner);
     for (u32 i = 0; i < n->door_count; i++) n->doors[i].ops->free(n->doors[i].door);
+    objects_free(n->objects);
     admission_done(&n->admission);
     latencies_done(&n->latencies);
     sample_done(&n->sample);

@@ -60,7 +60,7 @@ void cache_metrics(const struct parts *ps, const struct core *map, struct buf *o
         buf_printf(out, "# HELP quorate_%s %s\n# TYPE quorate_%s %s\n", metrics[m].name,
                    metrics[m].help, metrics[m].name, metrics[m].type);
         for (u32 i = 0; i < count; i++) {
-            if (all[i]->id == CORE_KEYSPACE || core_keyspace_model(all[i])->is_kafka) continue;
+            if (all[i]->id == CORE_KEYSPACE || !core_keyspace_model(all[i])->serves_redis) continue;
             struct sums sum = sum_of(ps, all[i]);
             buf_printf(out, "quorate_%s{keyspace=\"%.*s\"} %llu\n", metrics[m].name,
                        STR_ARG(core_str(&all[i]->name)),

@@ -352,6 +352,7 @@ void node_metrics(struct node *n, struct buf *out)
     resync_metrics(n, out);
     damage_metrics(n, out);
     space_metrics(n, out);
+    objects_put_metrics(n->objects, out);
     metric_gauge(out, "disk_slow", "1 while writes to the log stall: nodes with faster disks lead.",
                  n->host.disk.is_slow);
     encryption_metrics(n, out);

@@ -1,6 +1,8 @@
 /* See models.h. */
 #include "server/node/models.h"
 
+#include "model/bucket/backup.h"
+#include "model/bucket/machine.h"
 #include "model/coordinator/backup.h"
 #include "model/coordinator/machine.h"
 #include "model/kv/redis/backup_format.h"
@@ -58,12 +60,20 @@ static struct machine *coordinator_machine(void *context, struct store *store,
     return coordinator_machine_new(store, place->keyspace_first);
 }
 
+static struct machine *bucket_machine(void *context, struct store *store,
+                                      const struct parts_place *place)
+{
+    (void)context;
+    return bucket_machine_new(store, place->keyspace_first, place->keyspace_count);
+}
+
 static const struct node_model models[REPLICA_MACHINES] = {
     [REPLICA_REDIS] = {redis_machine, &kv_txn_model, .backup = &kv_backup_format},
     [REPLICA_MVCC] = {mvcc_machine, .backup = &mvcc_backup_format},
     [REPLICA_TOPIC] = {topic_machine, &topic_txn_model, &topic_backup_format,
                        .configure = node_configure_topic},
     [REPLICA_COORDINATOR] = {coordinator_machine, .backup = &coordinator_backup_format},
+    [REPLICA_BUCKET] = {bucket_machine, .backup = &bucket_backup_format},
 };
 
 const struct node_model *node_model_of(const struct core_keyspace *k)

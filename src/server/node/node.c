@@ -31,6 +31,7 @@ static void take_job(struct node *n, const struct env_event *ev)
         return;
     }
     if (space_takes_job(n, ev->job) || encryption_takes_job(n, ev->job)) return;
+    if (objects_takes_job(n->objects, ev->job)) return;
     if (n->cluster && ev->job->owner == n->cluster) {
         cluster_on_job_done(n->cluster);
         return;
@@ -186,6 +187,7 @@ static void tell_status(struct node *n)
                        .marks = (self_is_full(&n->self) ? STATUS_DISK_FULL : 0u) |
                                 (n->host.disk.is_slow ? STATUS_DISK_SLOW : 0u) |
                                 (host_clock_is_wrong(&n->host) ? STATUS_CLOCK_WRONG : 0u) |
+                                (self_refuses_chunks(&n->self) ? STATUS_REFUSES_CHUNKS : 0u) |
                                 guard_marks(&n->self)};
 
     u64 epoch = n->cluster ? map_epoch(&n->map) : 0;
@@ -308,6 +310,7 @@ static void set_wake(struct node *n)
             at = u64_min(at, n->doors[i].ops->deadline(n->doors[i].door));
     at = u64_min(at, n->next_status_at);
     at = u64_min(at, txns_deadline(n->txns));
+    at = u64_min(at, objects_deadline(n->objects));
     if (n->cluster) at = u64_min(at, cluster_deadline(n->cluster));
     if (n->stop_asked_at) at = u64_min(at, n->self.now + 20 * NANOS_MS);
     parts_spread(n->host.parts, n->self.now); /* the last that looks at replicas */
@@ -385,12 +388,15 @@ bool node_turn(struct node *n)
         more = true; /* requests wait for it */
     }
     txns_turn(n->txns);
+    objects_turn(n->objects);
     if (n->self.failure.is_set || n->self.begins_again) return false;
     err e = parts_turn(n->host.parts, n->self.now, &more);
     if (e) {
         self_fail(&n->self, "the partition cannot continue", e);
         return false;
     }
+    objects_follow_map(n->objects);
+    more |= objects_turn(n->objects); /* with the answers of this iteration */
     tell_status(n);
     peers_flush(n->peers); /* the followers' writes take longest */
     wal_flush(n->host.wal, n->self.now);

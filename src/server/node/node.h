@@ -163,6 +163,7 @@ struct gossip *node_gossip(const struct node *n); /* who is there; NULL: it is j
 struct part *node_part(const struct node *n);
 struct wal *node_wal(const struct node *n);
 struct latencies *node_latencies(const struct node *n); /* what requests cost lately, at all doors */
+struct objects *node_objects(const struct node *n);
 struct admission *node_admission(const struct node *n); /* limits and schedules the clients of all frontends */
 struct audit *node_audit(const struct node *n);
 struct txns *node_txns(const struct node *n);           /* over several partitions */

@@ -15,6 +15,7 @@
 #include "server/node/space.h"
 #include "server/node/traces.h"
 #include "server/cluster/duties.h"
+#include "server/objects/objects.h"
 #include "server/peers/event_spread.h"
 #include "server/peers/gossip.h"
 #include "server/peers/join.h"
@@ -32,7 +33,8 @@ struct node {
     struct duties *duties; /* NULL: its members are fixed */
     struct map map;
     struct scripts scripts;
-    struct txns *txns;       /* over several partitions */
+    struct txns *txns; /* over several partitions */
+    struct objects *objects;
     struct cluster *cluster; /* NULL: its members are fixed */
     struct joiner *joiner;   /* until the cluster has answered; nothing else exists then */
     struct {

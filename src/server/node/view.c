@@ -82,6 +82,8 @@ struct latencies *node_latencies(const struct node *n)
 {
     return (struct latencies *)&n->latencies;
 }
+struct objects *node_objects(const struct node *n) { return n->objects; }
+
 struct admission *node_admission(const struct node *n)
 {
     return (struct admission *)&n->admission;

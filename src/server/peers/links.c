@@ -268,6 +268,7 @@ static struct link *link_for(const struct peers *p, node_id to, const struct fra
     size_t waiting = protocol->stream.out.len;
 
     if (f->type == FRAME_TOLD || f->type == FRAME_RECORDS) return bulk;
+    if (f->type == FRAME_CHUNK_REQUEST || f->type == FRAME_CHUNK_REPLY) return bulk;
     if (f->type == FRAME_SNAPSHOT_CHUNK && !MUTANT(snapshots_before_heartbeats)) return bulk;
     /* Support of nodes must not wait for what their groups say, here or where it is read; nor
      * outlive the way that these take. */

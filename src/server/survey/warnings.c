@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "base/units.h"
 #include "server/survey/etcd.h"
+#include "server/survey/objects.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -261,6 +262,31 @@ static void warn_of_dead_letters(const struct json *l, u64 id, struct warnings *
     if (text.len) warn(w, WARNING_TROUBLE, "node %lu: %.*s", id, STR_ARG(text));
 }
 
+static void warn_of_chunk_disk(const struct json *l, u64 id, struct warnings *w)
+{
+    u32 objects = json_get(l, 0, "objects");
+
+    if (objects && json_get_true(l, objects, "full"))
+        warn(w, WARNING_TROUBLE,
+             "node %lu has no space for fragments of objects: delete objects, or add nodes", id);
+}
+
+static void warn_of_objects(const struct survey *s, struct warnings *w)
+{
+    struct survey_objects o;
+
+    if (!survey_objects(s, &o)) return;
+    if (survey_objects_are_unreadable(&o))
+        warn(w, WARNING_OUTAGE,
+             "some objects cannot be read, because too few of their fragments are in reach: start "
+             "the missing nodes; quorate bucket check names the objects");
+    else if (o.has_spare && !o.least_spare)
+        warn(w, WARNING_TROUBLE,
+             "some objects have no spare fragment: stop no other node until they are repaired");
+    else if (o.groups_repairing)
+        warn(w, WARNING_TROUBLE, "fragments of objects are being repaired");
+}
+
 /* Once: where one node's packets are lost, so are others'. */
 static bool warn_of_packets(const struct json *l, u64 id, struct warnings *w)
 {
@@ -296,6 +322,7 @@ static void warn_of_nodes(const struct survey *s, struct warnings *w)
         warn_of_clocks(l, id, w);
         warn_of_certificates(l, id, w);
         warn_of_dead_letters(l, id, w);
+        warn_of_chunk_disk(l, id, w);
         if (level > now)
             warn(w, WARNING_NOTE,
                  "node %lu supports format level %lu, and the cluster uses level %lu: after "
@@ -537,6 +564,7 @@ void warnings_take(struct survey *s, struct warnings *w)
     u32 short_groups = 0;
 
     warn_of_nodes(s, w);
+    warn_of_objects(s, w);
     for (u32 g = json_each(&s->groups, groups, 0); g; g = json_each(&s->groups, groups, g)) {
         warn_of_group(s, g, w);
         short_groups += has_removed_voter(s, g);

@@ -2,6 +2,7 @@
 
 #include "base/units.h"
 #include "server/survey/etcd.h"
+#include "server/survey/objects.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -465,6 +466,15 @@ static void say_eventual(const struct why *y, str keyspace)
     say_full_members(y);
 }
 
+static bool may_have_unreadable_objects(const struct look *l)
+{
+    struct survey_objects o;
+
+    if (l->keyspace && !str_equal(json_get_str(&l->answer, l->keyspace, "model"), STR("bucket")))
+        return false;
+    return survey_objects(&l->survey, &o) && survey_objects_are_unreadable(&o);
+}
+
 void why_say(struct look *l, str keyspace, why_fn fn, void *context)
 {
     struct why y = {l, fn, context};
@@ -501,6 +511,11 @@ void why_say(struct look *l, str keyspace, why_fn fn, void *context)
         say(&y, WHY_HEADLINE,
             "keyspace %.*s refuses writes while an alarm is active; run etcdctl alarm disarm",
             STR_ARG(alarmed));
+    else if (may_have_unreadable_objects(l))
+        say(&y, WHY_HEADLINE,
+            "some large objects have too few fragments in reach; %u of %u nodes answer. Start the "
+            "missing nodes; quorate bucket check names the objects",
+            answering, l->survey.count);
     else if (c.weak)
         say(&y, WHY_HEADLINE,
             "%s is available, with reduced redundancy: %u of %u groups lack a replica; %u of %u "

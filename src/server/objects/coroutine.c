@@ -1,0 +1,206 @@
+#include "server/objects/coroutine.h"
+
+#include "base/fiber.h"
+
+#define SPARE_MAX        64 /* stacks that are kept for the next coroutines */
+#define RESUMES_PER_TURN 256
+#define BULK_STREAMS     ((u64)1 << 62) /* above those of partitions */
+
+/* The stores' reads and the topics' writes share these threads. */
+static const u32 submitted_max[LANES] = {[LANE_SHORT] = 6, [LANE_BULK] = 8};
+
+struct coroutine {
+    struct coroutines *set;
+    struct list link; /* in `running` or `spare` */
+    struct scheduled timer;
+    struct fiber *fiber;
+    coroutine_fn run;
+    void *context;
+    bool is_cancelled;
+};
+
+struct job {
+    struct env_job work;
+    struct list link; /* in its lane, until it is submitted */
+    struct coroutine *co;
+    enum coroutine_lane lane;
+    err (*run)(void *context);
+    void *context;
+    bool has_ended;
+};
+
+/* ---- Jobs ---- */
+
+static void run_job(struct env_job *work)
+{
+    struct job *job = CONTAINER_OF(work, struct job, work);
+
+    work->result = job->run(job->context);
+}
+
+/* A bulk job that finds the queue full is tried again in each turn. */
+static void submit_jobs(struct coroutines *set, enum coroutine_lane lane)
+{
+    struct list *at;
+
+    while (set->lanes[lane].submitted < submitted_max[lane] &&
+           (at = list_first(&set->lanes[lane].waiting))) {
+        struct env_job *work = &CONTAINER_OF(at, struct job, link)->work;
+        if (lane == LANE_SHORT)
+            env_job_submit(set->self->env, work);
+        else if (env_job_submit_bulk(set->self->env, work))
+            return;
+        list_remove(at);
+        set->lanes[lane].submitted++;
+    }
+}
+
+err coroutine_run_job(struct coroutine *co, enum coroutine_lane lane, err (*work)(void *context),
+                      void *context)
+{
+    struct coroutines *set = co->set;
+    struct job job = {.work = {.run = run_job,
+                               .owner = set,
+                               .stream = BULK_STREAMS + set->next_stream++,
+                               .is_read = lane == LANE_SHORT},
+                      .co = co,
+                      .lane = lane,
+                      .run = work,
+                      .context = context};
+
+    if (co->is_cancelled) return ERR_CANCELLED;
+    list_init(&job.work.link);
+    list_push(&set->lanes[lane].waiting, &job.link);
+    submit_jobs(set, lane);
+    while (!job.has_ended && coroutine_wait(co, NANOS_NEVER)) continue;
+    list_remove(&job.link);
+    return co->is_cancelled ? ERR_CANCELLED : job.work.result;
+}
+
+void coroutines_on_job_done(struct coroutines *set, struct env_job *work)
+{
+    struct job *job = CONTAINER_OF(work, struct job, work);
+
+    job->has_ended = true;
+    coroutine_wake(job->co);
+    set->lanes[job->lane].submitted--;
+    submit_jobs(set, job->lane);
+}
+
+/* ---- One coroutine ---- */
+
+static void enter(void *context)
+{
+    struct coroutine *co = context;
+
+    co->run(co, co->context);
+}
+
+static void free_coroutine(struct coroutine *co)
+{
+    list_remove(&co->link);
+    fiber_free(co->fiber);
+    mem_free(co);
+}
+
+static void resume(struct coroutine *co)
+{
+    struct coroutines *set = co->set;
+
+    if (fiber_resume(co->fiber)) return;
+    schedule_remove(&set->schedule, &co->timer);
+    if (set->spare_count == SPARE_MAX) {
+        free_coroutine(co);
+        return;
+    }
+    list_remove(&co->link);
+    list_push(&set->spare, &co->link);
+    set->spare_count++;
+}
+
+struct coroutine *coroutine_start(struct coroutines *set, coroutine_fn run, void *context)
+{
+    struct coroutine *co = set->spare_count ? CONTAINER_OF(set->spare.prev, struct coroutine, link)
+                                            : mem_zalloc(sizeof *co);
+    struct fiber *fiber = co->fiber ? co->fiber : fiber_new(FIBER_STACK);
+
+    if (set->spare_count) {
+        list_remove(&co->link);
+        set->spare_count--;
+    }
+    *co = (struct coroutine){.set = set, .fiber = fiber, .run = run, .context = context};
+    list_push(&set->running, &co->link);
+    fiber_begin(fiber, enter, co);
+    schedule_add(&set->schedule, &co->timer);
+    return co;
+}
+
+void coroutine_wake(struct coroutine *co)
+{
+    if (co) schedule_touch(&co->set->schedule, &co->timer);
+}
+
+void coroutine_cancel(struct coroutine *co)
+{
+    co->is_cancelled = true;
+    resume(co);
+}
+
+struct coroutines *coroutine_set(const struct coroutine *co) { return co->set; }
+
+nanos coroutine_now(const struct coroutine *co) { return co->set->self->now; }
+
+bool coroutine_is_cancelled(const struct coroutine *co) { return co->is_cancelled; }
+
+bool coroutine_wait(struct coroutine *co, nanos until)
+{
+    if (co->is_cancelled || coroutine_now(co) >= until) return false;
+    schedule_wake_at(&co->set->schedule, &co->timer, until);
+    fiber_pause(co->fiber);
+    return !co->is_cancelled;
+}
+
+bool coroutine_sleep(struct coroutine *co, nanos duration)
+{
+    nanos until = coroutine_now(co) + duration;
+
+    while (coroutine_wait(co, until)) continue;
+    return !co->is_cancelled;
+}
+
+/* ---- All of them ---- */
+
+void coroutines_init(struct coroutines *set, const struct self *self)
+{
+    *set = (struct coroutines){.self = self};
+    schedule_init(&set->schedule);
+    list_init(&set->running);
+    list_init(&set->spare);
+    for (u32 lane = 0; lane < LANES; lane++) list_init(&set->lanes[lane].waiting);
+}
+
+void coroutines_done(struct coroutines *set)
+{
+    for (struct list *at; (at = list_first(&set->running));)
+        coroutine_cancel(CONTAINER_OF(at, struct coroutine, link));
+    LIST_EACH_SAFE(at, &set->spare) free_coroutine(CONTAINER_OF(at, struct coroutine, link));
+    schedule_done(&set->schedule);
+}
+
+bool coroutines_turn(struct coroutines *set)
+{
+    struct list *ready = &set->schedule.ready, *at;
+
+    submit_jobs(set, LANE_BULK);
+    schedule_gather(&set->schedule, set->self->now, 0);
+    for (u32 i = 0; i < RESUMES_PER_TURN && (at = list_first(ready)); i++) {
+        list_remove(at);
+        resume(CONTAINER_OF(at, struct coroutine, timer.ready));
+    }
+    return !list_is_empty(ready);
+}
+
+nanos coroutines_deadline(const struct coroutines *set)
+{
+    return list_is_empty(&set->schedule.ready) ? schedule_deadline(&set->schedule) : set->self->now;
+}

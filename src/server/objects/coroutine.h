@@ -1,0 +1,59 @@
+/* Procedures with many waits, written from top to bottom. A coroutine runs on the event loop, on a
+ * stack of its own, and gives the loop back whenever it waits:
+ *
+ *     while (!reply.has_come && coroutine_wait(co, deadline)) continue;
+ *
+ * Other code runs during a wait. So no pointer into the cluster map may be kept across one. */
+#pragma once
+
+#include "server/host/schedule.h"
+#include "server/self/self.h"
+
+struct coroutine;
+typedef void (*coroutine_fn)(struct coroutine *co, void *context);
+
+enum coroutine_lane {
+    LANE_SHORT, /* computing, and reading a piece of a file */
+    LANE_BULK,  /* writing, syncing, listing and deleting */
+    LANES
+};
+
+struct coroutines {
+    const struct self *self;
+    struct schedule schedule;
+    struct list running, spare;
+    u32 spare_count;
+    u64 next_stream;
+    struct {
+        struct list waiting;
+        u32 submitted;
+    } lanes[LANES];
+};
+
+void coroutines_init(struct coroutines *set, const struct self *self);
+void coroutines_done(struct coroutines *set); /* cancels all */
+bool coroutines_turn(struct coroutines *set); /* true: more are ready */
+nanos coroutines_deadline(const struct coroutines *set);
+void coroutines_on_job_done(struct coroutines *set, struct env_job *job); /* its owner is `set` */
+
+/* `run` begins in a later call of coroutines_turn. The result is valid until `run` returns. */
+struct coroutine *coroutine_start(struct coroutines *set, coroutine_fn run, void *context);
+void coroutine_wake(struct coroutine *co); /* NULL is accepted */
+/* Only while the node is freed, when no job runs any more: runs the coroutine to its end, with
+ * every wait failing at once. */
+void coroutine_cancel(struct coroutine *co);
+
+/* ---- Inside a coroutine ---- */
+
+struct coroutines *coroutine_set(const struct coroutine *co);
+nanos coroutine_now(const struct coroutine *co);
+bool coroutine_is_cancelled(const struct coroutine *co);
+
+/* Waits for a wake, or until that time. False, without waiting: the time has passed, or the
+ * coroutine is cancelled. */
+bool coroutine_wait(struct coroutine *co, nanos until);
+bool coroutine_sleep(struct coroutine *co, nanos duration); /* false: cancelled */
+
+/* Runs `work` on a worker thread and waits for its result. ERR_CANCELLED: it may not have run. */
+MUST_USE err coroutine_run_job(struct coroutine *co, enum coroutine_lane lane,
+                               err (*work)(void *context), void *context);

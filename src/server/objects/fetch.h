@@ -1,0 +1,23 @@
+/* Fetches verified stripes of one chunk from the members of its group, for coroutines. */
+#pragma once
+
+#include "server/objects/bucket.h"
+#include "server/objects/calls.h"
+
+struct chunk_fetch { /* zero but for `group` and the first two fields of `stripes` */
+    struct chunk_group group;
+    struct stripes stripes;
+    erasure_set intact; /* the result */
+    /* Runs in the job that finds enough intact fragments. Optional. */
+    void (*use)(struct chunk_fetch *fetch);
+
+    /* Members are passed over for the rest of the chunk. */
+    erasure_set lacking, failed, slow;
+};
+
+/* Fetches stripes.offset and stripes.length from `count` of the `candidates`. A member that is
+ * slow, fails or sends a damaged cell is replaced by another one.
+ *
+ * BUCKET_UNREADABLE: the fragments do not exist. BUCKET_TOO_FEW_MEMBERS: they may. */
+enum bucket_status chunk_fetch(struct coroutine *co, struct chunk_fetch *fetch,
+                               erasure_set candidates, u32 count);

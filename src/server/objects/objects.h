@@ -1,0 +1,65 @@
+/* The object store of a node (docs/design/objects.md): its members of chunk groups, their upkeep,
+ * and what a frontend needs to read and write blobs. Every node has one, with or without an S3
+ * listener. README.md has the reading order. */
+#pragma once
+
+#include "server/objects/coroutine.h"
+
+struct cluster;
+struct frame;
+struct map;
+struct objects;
+struct parts;
+struct peers;
+
+/* ---- For the node ---- */
+
+struct objects_node {
+    struct self *self;
+    struct peers *peers;
+    struct parts *parts;
+    const struct map *map; /* NULL, both: the members of this cluster are fixed */
+    struct cluster *cluster;
+};
+
+struct objects *objects_new(const struct objects_node *node);
+void objects_free(struct objects *o);       /* before the partitions; NULL is accepted */
+void objects_follow_map(struct objects *o); /* once in each event-loop iteration */
+bool objects_turn(struct objects *o);       /* true: there is more work */
+nanos objects_deadline(const struct objects *o);
+bool objects_takes_job(struct objects *o, struct env_job *job); /* it has ended, and is ours */
+MUST_USE err objects_on_frame(struct objects *o, node_id from, const struct frame *f, str body);
+void objects_on_peer_lost(struct objects *o, node_id peer);
+
+/* ---- For frontends ---- */
+
+bool objects_are_in_use(const struct objects *o); /* the cluster has had a bucket since the start */
+struct coroutine *objects_start(struct objects *o, coroutine_fn run, void *context);
+const struct core *objects_map(const struct coroutine *co); /* NULL: there is none yet */
+void objects_random(const struct coroutine *co, void *out, size_t bytes);
+nanos objects_garbage_delay(const struct coroutine *co);
+
+/* Transfers share one budget of memory, and wait for it in order. False: the wait was too long. */
+MUST_USE bool objects_reserve(struct coroutine *co, size_t bytes);
+void objects_release(struct coroutine *co, size_t bytes);
+size_t objects_transfer_memory(const struct coroutine *co); /* the budget */
+#define OBJECTS_MEMORY_WAIT_MAX (10 * NANOS_SEC)
+
+/* ---- Status ---- */
+
+struct objects_status {
+    u32 groups;         /* of which this node is a member */
+    u32 groups_unknown; /* not compared with their other members yet */
+    u32 groups_repairing, groups_arriving;
+    u64 fragments, bytes;
+    /* The fewest further fragments that a chunk can lose; negative: it cannot be read now. Valid
+     * if there are fragments. */
+    i32 least_spare;
+    u64 chunks_degraded; /* that lack a fragment on a reachable member */
+    u64 chunks_lost;
+    bool is_full;
+};
+void objects_status(const struct objects *o, struct objects_status *out);
+void objects_put_status(const struct objects *o,
+                        struct buf *out); /* a JSON member, after a comma */
+void objects_put_metrics(const struct objects *o, struct buf *out);

@@ -1,0 +1,167 @@
+/* For this folder: the state of the object store, and what its files ask of each other. */
+#pragma once
+
+#include "base/hash_table.h"
+#include "base/mutant.h"
+#include "model/core/buckets.h"
+#include "server/cluster/wish.h"
+#include "server/objects/bucket.h"
+#include "server/objects/calls.h"
+#include "storage/chunks/directory.h"
+
+#define MEMBER_SUSPECTS_MAX 64
+
+/* This node's member of one chunk group. It lives as long as the node. */
+struct member {
+    struct chunk_dir dir;
+    struct hash_link by_id;
+    struct list link;
+
+    /* member.c */
+    bool is_open, is_opening, is_fencing;
+    struct chunk_dir_state state; /* once it is open. `fence` may be ahead of the disk */
+    u64 durable_fence;
+    struct list writes; /* serve.c: the fragments that are arriving */
+
+    /* upkeep.c */
+    nanos due; /* of the next pass; NANOS_NEVER: none is needed */
+    nanos backoff;
+    bool is_busy, is_retired;
+    bool is_current; /* the map has it */
+    u64 seen_epoch;  /* of its group */
+    u32 suspect_count;
+    struct chunk_id suspects[MEMBER_SUSPECTS_MAX];
+
+    struct member_health { /* repair.c: what the latest pass has found */
+        bool is_known;
+        i32 least_spare; /* INT32_MAX: there is no chunk */
+        u32 degraded, lost;
+    } health;
+};
+
+struct objects {
+    struct coroutines coroutines;
+    struct objects_node node;
+    struct self *self;
+    struct routes *routes;
+    struct wishes wishes;
+    const char *root;
+
+    struct { /* calls.c */
+        struct hash_table by_number;
+        struct list all;
+        u64 next_number;
+        nanos full_until[NODE_MEMBERS_MAX]; /* by node id, modulo */
+    } calls;
+    struct { /* member.c */
+        struct hash_table by_id;
+        struct list all;
+        u64 next_serial;
+        bool is_full;
+    } members;
+    size_t serving_bytes; /* serve.c */
+    struct {              /* objects.c */
+        size_t reserved;
+        struct list waiting;
+    } memory;
+    struct { /* upkeep.c */
+        u64 map_epoch, dropped_keyspaces, connects;
+        nanos next_report;
+        u32 workers;
+        struct coroutine *scheduler;
+    } upkeep;
+    struct { /* collector.c */
+        struct tasks *tasks;
+        u32 running;
+    } collector;
+
+    struct objects_counters {
+        u64 written_bytes, read_bytes, short_writes, degraded_reads, failed_reads;
+        u64 damaged, rebuilt, rebuilt_bytes, orphans, scrubbed_bytes, collected, memory_refusals;
+    } counters;
+};
+
+static inline struct objects *objects_of(const struct coroutine *co)
+{
+    return CONTAINER_OF(coroutine_set(co), struct objects, coroutines);
+}
+
+const struct core *objects_newest_map(const struct objects *o); /* NULL: not founded */
+
+/* ---- calls.c ---- */
+
+struct chunk_caller { /* where a reply goes */
+    node_id node;
+    u32 boot;
+    u64 number; /* 0: none is wanted */
+};
+/* Takes the bytes out of `data`, which may be NULL. */
+void chunk_reply(struct objects *o, struct chunk_caller to, enum chunk_status status,
+                 struct buf *data);
+void chunk_calls_on_reply(struct objects *o, node_id from, u64 number, str body);
+void chunk_calls_on_lost(struct objects *o, node_id peer);
+
+/* ---- member.c: the files of a member, for coroutines ---- */
+
+struct member *member_get(struct objects *o, u64 group, u32 replica); /* made if there is none */
+void members_free(struct objects *o);
+enum chunk_status chunk_status_of(err e);
+/* The functions below that list, write or delete need an open member. */
+enum chunk_status member_open(struct coroutine *co, struct member *m);
+enum chunk_status member_raise_fence(struct coroutine *co, struct member *m, u64 epoch);
+enum chunk_status member_list(struct coroutine *co, struct member *m, const struct chunk_id *after,
+                              struct buf *ids);
+enum chunk_status member_read(struct coroutine *co, struct member *m, const struct chunk_request *r,
+                              struct buf *out);
+enum chunk_status member_read_footer(struct coroutine *co, struct member *m,
+                                     const struct chunk_id *id, struct buf *out);
+/* Reads all cells, and appends the footer. `bytes_per_s` 0: at full speed. */
+enum chunk_status member_verify(struct coroutine *co, struct member *m, const struct chunk_id *id,
+                                u64 bytes_per_s, struct buf *footer);
+enum chunk_status member_delete(struct coroutine *co, struct member *m, const struct chunk_id *id);
+
+struct member_write { /* zero but for the first two fields */
+    struct member *member;
+    struct chunk_id id;
+    struct fragment_writer file;
+};
+enum chunk_status member_write(struct coroutine *co, struct member_write *w, str bytes,
+                               bool is_last);
+void member_write_done(struct coroutine *co, struct member_write *w);
+
+/* ---- serve.c ---- */
+
+void serve_request(struct objects *o, struct chunk_caller from, const struct chunk_request *r);
+void serve_on_lost(struct objects *o, node_id peer);
+
+/* ---- repair.c, rebuild.c ---- */
+
+enum pass_result {
+    PASS_SETTLED,  /* all members have the same fragments */
+    PASS_COMPLETE, /* this member has all that can be had, but the group needs another look */
+    PASS_UNFINISHED
+};
+enum pass_result repair_pass(struct coroutine *co, struct member *m);
+
+enum chunk_use {
+    CHUNK_IN_USE,
+    CHUNK_BEING_WRITTEN,
+    CHUNK_DYING,
+    CHUNK_UNUSED,     /* final */
+    CHUNK_UNRECORDED, /* by a partition that has lost entries: it is kept, but no object needs it */
+    CHUNK_USE_UNKNOWN
+};
+/* Asks the object that the footer names. `name` gets that name, unless it is NULL. */
+enum chunk_use chunk_ask_use(struct coroutine *co, u64 group, str footer, struct buf *name);
+/* Copies the file of the member that leaves this position, with its damage. */
+enum bucket_status copy_fragment(struct coroutine *co, struct member *m, u32 position, str footer);
+enum bucket_status rebuild_fragment(struct coroutine *co, struct member *m, u32 position,
+                                    str footer);
+
+/* ---- upkeep.c, scrub.c, collector.c ---- */
+
+void upkeep_schedule(struct objects *o, struct member *m, nanos delay); /* a pass, no later */
+void upkeep_schedule_all(struct objects *o, nanos delay);
+void upkeep_suspect(struct objects *o, struct member *m, const struct chunk_id *id);
+void scrub_run(struct coroutine *co, void *context);
+struct tasks *collector_new(struct objects *o);

@@ -1,0 +1,143 @@
+/* One chunk in a repair: whether its object needs it, and this member's fragment of it. */
+#include "server/objects/fetch.h"
+#include "server/objects/objects_internal.h"
+
+static enum chunk_use use_by_blob(const struct bucket_reply *reply, u64 group,
+                                  const struct chunk_id *id)
+{
+    struct blob_record blob;
+
+    if (!blob_record_decode(reply->blob, &blob)) return CHUNK_USE_UNKNOWN;
+    if (reply->number == BLOB_PENDING) return CHUNK_BEING_WRITTEN;
+    if (reply->number == BLOB_DEAD) return CHUNK_DYING;
+    u32 index = id->number - blob.first_number;
+    if (index >= blob_chunk_count(&blob)) return CHUNK_UNUSED;
+    struct blob_chunk chunk = blob_chunk_at(&blob, index);
+    return chunk.length && chunk.group == group ? CHUNK_IN_USE : CHUNK_UNUSED;
+}
+
+enum chunk_use chunk_ask_use(struct coroutine *co, u64 group, str footer, struct buf *name)
+{
+    struct bucket_request request = {.op = BUCKET_GET_BLOB};
+    struct bucket_answer answer = {0};
+    struct fragment_footer f;
+    struct chunk_group g;
+    struct buf plain = {0};
+
+    if (!fragment_footer_decode(footer, &f) || !chunk_group_get(co, group, &g))
+        return CHUNK_USE_UNKNOWN;
+    buf_append_str(&plain, f.name);
+    chunk_group_crypt_name(&g, &f.id, &plain);
+    request.name = buf_str(&plain);
+    mem_copy(&request.id, f.id.blob, sizeof request.id);
+    enum bucket_status status = bucket_ask(co, f.id.bucket, &request, &answer);
+    enum chunk_use use = status == BUCKET_NO_BLOB || status == BUCKET_GONE ? CHUNK_UNUSED
+                         : status == BUCKET_BLOB_UNSURE                    ? CHUNK_UNRECORDED
+                         : status                                          ? CHUNK_USE_UNKNOWN
+                                  : use_by_blob(&answer.reply, group, &f.id);
+    if (name) buf_append_str(name, request.name);
+    bucket_answer_done(&answer);
+    buf_done(&plain);
+    return use;
+}
+
+struct rebuild {
+    struct chunk_fetch fetch;
+    u32 position, sum;
+    bool keeps_damage;
+};
+
+static void code_fragment(struct chunk_fetch *fetch)
+{
+    struct rebuild *r = CONTAINER_OF(fetch, struct rebuild, fetch);
+
+    stripes_rebuild(&fetch->stripes, fetch->intact, BIT(r->position));
+    r->sum = stripes_sum(&fetch->stripes, r->position, r->sum);
+}
+
+/* The member that has this position now is asked first: it has the very bytes. In a move that is
+ * the member that leaves. Otherwise it is this one, whose damage may be in other stripes. */
+static enum bucket_status fetch_batch(struct coroutine *co, struct rebuild *r)
+{
+    struct chunk_fetch *f = &r->fetch;
+
+    if (!chunk_fetch(co, f, BIT(r->position), 1)) return BUCKET_OK;
+    return chunk_fetch(co, f, f->group.voters, f->group.code.data);
+}
+
+static enum bucket_status write_batch(struct coroutine *co, struct rebuild *r,
+                                      struct member_write *write, struct fragment_footer *footer)
+{
+    struct stripes *s = &r->fetch.stripes;
+    struct buf *bytes = &s->fragments[r->position];
+    bool is_last = s->offset + s->length == footer->length;
+
+    if (is_last && !r->keeps_damage && r->sum != footer->sums[r->position])
+        return BUCKET_UNREADABLE;
+    if (is_last) fragment_footer_append(footer, bytes);
+    objects_of(co)->counters.rebuilt_bytes += bytes->len;
+    return member_write(co, write, buf_str(bytes), is_last) ? BUCKET_DISK_FULL : BUCKET_OK;
+}
+
+static enum bucket_status copy_batch(struct coroutine *co, struct rebuild *r)
+{
+    struct stripes *s = &r->fetch.stripes;
+    struct chunk_request request = {.op = CHUNK_READ,
+                                    .id = s->id,
+                                    .offset = fragment_bytes(s->format, s->offset),
+                                    .length = fragment_bytes(s->format, s->length)};
+    struct buf *bytes = &s->fragments[r->position];
+    struct chunk_calls calls = {0};
+
+    chunk_call_each(co, &calls, &r->fetch.group, BIT(r->position), &request);
+    enum chunk_status status = calls.at[r->position].status;
+    buf_clear(bytes);
+    buf_append_str(bytes, buf_str(&calls.at[r->position].data));
+    chunk_calls_done(&calls);
+    if (status > CHUNK_DAMAGED) return BUCKET_UNAVAILABLE;
+    while (bytes->len < request.length) buf_append_u8(bytes, 0); /* fails the cell's checksum */
+    return BUCKET_OK;
+}
+
+/* Damage is judged for each batch, so different members may be damaged in different batches. */
+static enum bucket_status make_fragment(struct coroutine *co, struct member *m, u32 position,
+                                        str footer, bool keeps_damage)
+{
+    struct rebuild r = {
+        .fetch.use = code_fragment, .position = position, .keeps_damage = keeps_damage};
+    struct stripes *s = &r.fetch.stripes;
+    struct fragment_footer f;
+
+    if (!fragment_footer_decode(footer, &f) || position >= chunk_positions(f.format))
+        return BUCKET_UNREADABLE;
+    if (!chunk_group_get(co, m->dir.group, &r.fetch.group)) return BUCKET_UNAVAILABLE;
+    struct member_write write = {.member = m, .id = f.id};
+    enum bucket_status status = BUCKET_OK;
+    f.position = (u8)position;
+    s->id = f.id;
+    s->format = f.format;
+    for (; !status && s->offset < f.length; s->offset += s->length) {
+        s->length = (u32)u64_min(chunk_batch_bytes(f.format), f.length - s->offset);
+        status = keeps_damage ? copy_batch(co, &r) : fetch_batch(co, &r);
+        if (status == BUCKET_UNREADABLE && s->offset) {
+            r.fetch.lacking = 0;
+            status = fetch_batch(co, &r);
+        }
+        if (!status) status = write_batch(co, &r, &write, &f);
+    }
+    member_write_done(co, &write);
+    stripes_done(s);
+    objects_of(co)->counters.rebuilt += !status;
+    return status;
+}
+
+enum bucket_status rebuild_fragment(struct coroutine *co, struct member *m, u32 position,
+                                    str footer)
+{
+    return make_fragment(co, m, position, footer, false);
+}
+
+enum bucket_status copy_fragment(struct coroutine *co, struct member *m, u32 position, str footer)
+{
+    return make_fragment(co, m, position, footer, true);
+}
