@@ -173,7 +173,7 @@ static void admit(struct real_env *r)
             list_remove(at);
             s->until = env_mono(&r->env) + SHAKING_TIME;
             begin(s, tls_accept(all->contexts[side]));
-            if (side == SIDE_CLIENTS) tls_offer_http2(s->tls); /* only gRPC clients use ALPN here */
+            if (s->conn->protocol && !strcmp(s->conn->protocol, "etcd")) tls_offer_http2(s->tls);
             buf_append_str(tls_in(s->tls), buf_str(&s->held));
             buf_done(&s->held);
             shake(s->conn);
