@@ -4,13 +4,10 @@
 #include "frontend/etcd/door.h"
 #include "frontend/kafka/door.h"
 #include "frontend/redis/door.h"
+#include "frontend/s3/door.h"
 #include "frontend/sagas/sagas_door.h"
 #include "frontend/traces/traces_door.h"
 
-const struct door_ops *const quorate_doors[] = {&redis_door_ops,
-                                                &admin_door_ops,
-                                                &traces_door_ops,
-                                                &sagas_door_ops,
-                                                &etcd_door_ops,
-                                                &kafka_door_ops,
-                                                NULL};
+const struct door_ops *const quorate_doors[] = {
+    &redis_door_ops, &admin_door_ops, &traces_door_ops, &sagas_door_ops,
+    &etcd_door_ops,  &kafka_door_ops, &s3_door_ops,     NULL};

@@ -71,6 +71,7 @@ struct admin_door {
     u32 waiting;     /* clients that have a `wait` */
     struct list questions; /* to other nodes, under way: page_peers.c */
     u64 questions_asked;
+    struct list bucket_jobs; /* buckets.c */
     struct page_survey *survey; /* page_survey.c; NULL: nobody has asked yet */
 };
 

@@ -2,6 +2,7 @@
 #include "frontend/admin/page.h"
 
 #include "base/mem.h"
+#include "frontend/admin/buckets.h"
 #include "server/self/limits.h"
 
 #include <stdio.h>
@@ -18,6 +19,7 @@ void *admin_door_new(struct node *n, u32 kind)
     d->env = d->self->env;
     admin_http_init(d, kind);
     list_init(&d->questions);
+    list_init(&d->bucket_jobs);
     wishes_init(&d->wishes, d->self);
     d->listener = (struct listener){.kind = kind, .owner = d, .is_for_admins = true, .refusal = http_server_busy, .wants_tls = wants_tls};
     return d;
@@ -42,6 +44,7 @@ void admin_door_free(void *door)
 
     if (!d) return;
     http_server_done(&d->http);
+    admin_buckets_done(d);
     page_survey_free(d);
     if (d->listening) d->env->ops->unlisten(d->env, &d->listener);
     mem_free(d);

@@ -1,5 +1,6 @@
 /* GET /v1/local: what this node knows of itself and of the groups it has a replica of. */
 #include "algorithms/raft/raft.h"
+#include "server/objects/objects.h"
 #include "server/access/access.h"
 #include "frontend/admin/admin_internal.h"
 #include "server/node/door.h"
@@ -173,6 +174,7 @@ void admin_get_local(struct admin_request *r)
     put_reactors(out, &first, node_self(r->door->node)->env);
     admin_put_tls(out, &first, node_self(r->door->node)->env);
     node_put_door_status(r->door->node, out);
+    objects_put_status(node_objects(r->door->node), out);
     json_put_name(out, &first, "groups");
     buf_append_u8(out, '[');
     for (u32 i = 0; i < l.group_count; i++) {

@@ -110,7 +110,7 @@ void admin_get_keyspaces(struct admin_request *r)
     buf_append_u8(out, '[');
     for (u32 i = 0; i < count; i++) {
         bool is_kafka = core_keyspace_model(all[i])->is_kafka;
-        if (is_kafka && !with_kafka) continue;
+        if (is_kafka ? !with_kafka : core_keyspace_model(all[i])->is_internal) continue;
         if (i) buf_append_u8(out, ',');
         if (is_kafka)
             admin_put_kafka_keyspace(out, map, all[i]);
@@ -209,7 +209,7 @@ static str keyspace_of_listener(const struct core *map, const struct listener_ad
 
     for (u32 i = 0; i < count; i++)
         if (listener_keyspace_hash(core_str(&all[i]->name)) == l->keyspace &&
-            !core_keyspace_model(all[i])->is_kafka)
+            !core_keyspace_model(all[i])->is_internal)
             return core_str(&all[i]->name);
     return STR("");
 }
@@ -448,6 +448,7 @@ void admin_get_groups(struct admin_request *r)
     buf_append_u8(out, '[');
     for (u32 i = 0; i < count; i++) {
         if ((k && all[i]->keyspace != k->id) || (is_one && all[i]->id != (u64)only)) continue;
+        if (all[i]->is_chunk_group && !k && !is_one) continue;
         if (put++) buf_append_u8(out, ',');
         put_group(out, map, all[i], fact_of_part(facts, all[i]->id));
     }
@@ -487,7 +488,7 @@ void admin_get_summary(struct admin_request *r)
 {
     const struct core *map = admin_map(r);
     bool first;
-    u32 nodes, total, keyspaces = 0, topics = 0, parts, led = 0, under_way = 0;
+    u32 nodes, total, keyspaces = 0, topics = 0, parts, groups = 0, led = 0, under_way = 0;
 
     if (!map) return;
     const struct core_cluster *c = core_cluster(map);
@@ -495,10 +496,11 @@ void admin_get_summary(struct admin_request *r)
     core_nodes(map, &nodes);
     const struct core_keyspace *const *of_all_models = core_keyspaces(map, &total);
     for (u32 i = 0; i < total; i++) {
-        keyspaces += !core_keyspace_model(of_all_models[i])->is_kafka;
+        keyspaces += !core_keyspace_model(of_all_models[i])->is_internal;
         topics += core_is_topic(of_all_models[i]);
     }
     for (u32 i = 0; i < parts; i++) {
+        groups += !all[i]->is_chunk_group;
         led += all[i]->leader != 0;
         under_way += all[i]->op.kind != CORE_OP_NONE;
     }
@@ -510,7 +512,7 @@ void admin_get_summary(struct admin_request *r)
     json_put_number(out, &first, "nodes", nodes);
     json_put_number(out, &first, "keyspaces", keyspaces);
     json_put_number(out, &first, "topics", topics);
-    json_put_number(out, &first, "groups", parts);
+    json_put_number(out, &first, "groups", groups);
     json_put_number(out, &first, "led", led);
     json_put_number(out, &first, "operations", under_way);
     put_settings(out, &first, c);

@@ -4,6 +4,7 @@
 #include "frontend/admin/page.h"
 #include "server/survey/etcd.h"
 #include "server/survey/moves.h"
+#include "server/survey/objects.h"
 #include "server/survey/topics.h"
 #include "server/survey/warnings.h"
 #include "server/survey/why.h"
@@ -93,6 +94,19 @@ static void put_next(struct buf *out, u32 *count)
     if ((*count)++) buf_append_u8(out, ',');
 }
 
+static void add_note(struct warnings *w, const struct survey *s,
+                     bool (*say)(const struct survey *s, struct buf *out))
+{
+    struct buf text = {0};
+
+    if (w->count < WARNINGS_MAX && say(s, &text)) {
+        struct warning *note = &w->rows[w->count++];
+        note->kind = WARNING_NOTE;
+        snprintf(note->text, sizeof note->text, "%.*s", STR_ARG(buf_str(&text)));
+    }
+    buf_done(&text);
+}
+
 static void put_warnings(struct judge *j, bool *first)
 {
     static const char *const kinds[] = {
@@ -102,13 +116,8 @@ static void put_warnings(struct judge *j, bool *first)
     u32 count = 0;
 
     warnings_take(&j->look.survey, w);
-    struct buf conflicts = {0};
-    if (w->count < WARNINGS_MAX && survey_say_conflicts(&j->look.survey, &conflicts)) {
-        struct warning *note = &w->rows[w->count++];
-        note->kind = WARNING_NOTE;
-        snprintf(note->text, sizeof note->text, "%.*s", STR_ARG(buf_str(&conflicts)));
-    }
-    buf_done(&conflicts);
+    add_note(w, &j->look.survey, survey_say_objects);
+    add_note(w, &j->look.survey, survey_say_conflicts);
     json_put_name(out, first, "warnings");
     buf_append_u8(out, '[');
     for (u32 i = 0; i < w->count; i++) {

@@ -2,6 +2,8 @@
 
 #include "base/mem.h"
 #include "frontend/admin/backup_topics.h"
+#include "frontend/admin/buckets.h"
+#include "model/core/buckets.h"
 #include "model/core/topics.h"
 #include "security/auth/acl.h"
 #include "security/auth/range.h"
@@ -189,11 +191,14 @@ void admin_post_restore(struct admin_request *r)
         .model = restore_model_of(k),
         .policy = {.level = core_cluster(admin_map(r))->version,
                    .map_epoch = core_cluster(admin_map(r))->epoch,
+                   .keyspace_epoch = k->changed,
                    .value_bytes_max = d->self->config.value_bytes_max},
         .requests = buf_str(&a->body),
         .finished = on_finished};
     if (core_is_topic(k) || k == core_coordinator(admin_map(r)))
         a->batch.policy.lacks_keys = !admin_may_restore_topics(r->client);
+    else if (core_is_bucket(k))
+        a->batch.policy.lacks_keys = !admin_may_restore_bucket(r->client, core_str(&k->name));
     else
         take_rights(a);
     if (restore_batch_start(&a->batch)) {

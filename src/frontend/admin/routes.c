@@ -4,6 +4,7 @@
 #include "frontend/admin/commands.h"
 #include "frontend/admin/page.h"
 #include "frontend/admin/backup_topics.h"
+#include "frontend/admin/buckets.h"
 #include "frontend/admin/restore.h"
 #include "frontend/admin/topics.h"
 
@@ -183,6 +184,26 @@ static const struct route {
      .right = ADMIN_RIGHT_BACKUP,
      .get = admin_get_backup_users,
      .what = "users and roles as stored, with password hashes"},
+    {.path = "/v1/buckets/*/check",
+     .is_of_keyspace = true,
+     .post = admin_post_bucket_check,
+     .what = "verify the fragments of some objects, and start repairs: key=NEXT continues"},
+    {.path = "/v1/buckets/*/hold",
+     .right = ADMIN_RIGHT_BACKUP,
+     .is_of_keyspace = true,
+     .post = admin_post_bucket_hold,
+     .what = "keep the data of objects that are deleted from now on, for a backup: id=N"},
+    {.path = "/v1/buckets/*/read",
+     .right = ADMIN_RIGHT_BACKUP,
+     .is_of_keyspace = true,
+     .post = admin_post_bucket_read,
+     .has_upload = true,
+     .what = "return a piece of a blob, encrypted, for quorate backup"},
+    {.path = "/v1/buckets/*/restore",
+     .is_of_keyspace = true,
+     .post = admin_post_bucket_restore,
+     .has_upload = true,
+     .what = "store a piece of a blob from quorate restore"},
     {.path = "/v1/certificates",
      .also = FOR_WRITE,
      .get = admin_get_certificates,

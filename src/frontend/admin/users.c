@@ -1,6 +1,7 @@
 /* Users and roles as people read and write them: rules in the words of auth/rules.h. Hashes of passwords leave for a backup
  * alone; others are told that there is one. */
 #include "base/hex.h"
+#include "security/auth/access_key.h"
 #include "security/auth/scram.h"
 #include "server/access/access.h"
 #include "frontend/admin/commands.h"
@@ -30,6 +31,23 @@ static str name_of(const struct admin_request *r) { return admin_decode_name(r->
 
 /* ---- shown ---- */
 
+static void put_access_keys(struct buf *out, const struct auth_set *own)
+{
+    struct access_key key;
+    u32 count = 0;
+
+    for (u32 i = 0; i < own->count; i++) {
+        bool first = true;
+        if (own->words[i].kind != AUTH_ACCESS_KEY || !access_key_parse(own->words[i].text, &key))
+            continue;
+        buf_append_text(out, count++ ? ",{" : ",\"access-keys\":[{");
+        json_put_text(out, &first, "id", key.id);
+        json_put_number(out, &first, "expires", key.expires_s);
+        buf_append_u8(out, '}');
+    }
+    if (count) buf_append_u8(out, ']');
+}
+
 static void put_rules(struct buf *out, str name, bool is_role, str text)
 {
     struct auth_rules *r = auth_rules_parse(text);
@@ -47,6 +65,7 @@ static void put_rules(struct buf *out, str name, bool is_role, str text)
         json_put_number(out, &first, "passwords", passwords);
         if (scram_find(own, SCRAM_SHA_256) || scram_find(own, SCRAM_SHA_512))
             json_put_bool(out, &first, "scram", true);
+        put_access_keys(out, own);
     }
     if (r) auth_rules_print_public(r, &rules);
     if (!r) json_put_bool(out, &first, "understood", false); /* of a newer program */

@@ -4,6 +4,7 @@
 #pragma once
 
 #include "frontend/admin/admin_internal.h"
+#include "frontend/admin/buckets.h"
 #include "frontend/admin/testing/cluster_fakes.h"
 
 #include "base/mem.h"
@@ -15,6 +16,7 @@
 #include "server/node/backup_restore.h"
 #include "server/node/latency.h"
 #include "server/node/sample.h"
+#include "server/objects/objects.h"
 
 #include <stdio.h>
 
@@ -52,6 +54,15 @@ static inline struct fixture *fixture_of(const struct node *n)
 struct self *node_self(const struct node *n) { return &fixture_of(n)->self; }
 void node_members(const struct node *n, struct members_view *out) { (void)n, *out = (struct members_view){0}; }
 const struct member_info *members_find_info(const struct members_view *v, node_id id) { return (void)v, (void)id, NULL; }
+struct objects *node_objects(const struct node *n) { return (void)n, NULL; }
+void objects_put_status(const struct objects *o, struct buf *out) { (void)o, (void)out; }
+static inline void refuse_bucket(struct admin_request *r) { admin_refuse(r->reply, 404, "NOTFOUND", "there is no bucket"); }
+void admin_post_bucket_hold(struct admin_request *r) { refuse_bucket(r); }
+void admin_post_bucket_read(struct admin_request *r) { refuse_bucket(r); }
+void admin_post_bucket_restore(struct admin_request *r) { refuse_bucket(r); }
+void admin_post_bucket_check(struct admin_request *r) { refuse_bucket(r); }
+void admin_buckets_done(struct admin_door *d) { (void)d; }
+bool admin_may_restore_bucket(struct admin_client *c, str bucket) { return (void)c, (void)bucket, false; }
 struct audit *node_audit(const struct node *n) { return (void)n, NULL; }
 struct access *node_access(const struct node *n) { return fixture_of(n)->access; }
 struct peers *node_peers(const struct node *n) { return (struct peers *)(void *)fixture_of(n); }

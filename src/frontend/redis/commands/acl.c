@@ -1,4 +1,5 @@
 /* ACL: what there is of users, and what they may. acl_change.c changes them, acl_log.c has who was refused. */
+#include "security/auth/access_key.h"
 #include "frontend/redis/commands/acl_words.h"
 #include "frontend/redis/commands/introspect.h"
 #include "frontend/redis/dispatch.h"
@@ -31,7 +32,9 @@ static const char *command_problem(str word)
         str_equal(name, STR("admin.users")) || str_equal(name, STR("admin.backup")) ||
         str_equal(name, STR("admin.metrics")) || str_equal(name, STR("etcd.read")) ||
         str_equal(name, STR("etcd.write")) || str_equal(name, STR("kafka.read")) ||
-        str_equal(name, STR("kafka.write")))
+        str_equal(name, STR("kafka.write")) || str_equal(name, STR("s3.get")) ||
+        str_equal(name, STR("s3.put")) || str_equal(name, STR("s3.delete")) ||
+        str_equal(name, STR("s3.list")) || str_equal(name, STR("s3.bucket")))
         return NULL;
     const u8 *bar = memchr(name.at, '|', name.len);
     size_t len = bar ? (size_t)(bar - name.at) : name.len;
@@ -183,8 +186,12 @@ static void put_line(struct resp_writer *w, str name, str rules)
 {
     struct buf line = {0};
 
-    buf_printf(&line, "user %.*s ", STR_ARG(name));
-    buf_append_str(&line, rules);
+    buf_printf(&line, "user %.*s", STR_ARG(name));
+    for (str word; (word = auth_rules_next_word(&rules)).len;) {
+        if (str_begins(word, STR(ACCESS_KEY_PREFIX))) continue;
+        buf_append_u8(&line, ' ');
+        buf_append_str(&line, word);
+    }
     resp_bulk(w, buf_str(&line));
     buf_done(&line);
 }

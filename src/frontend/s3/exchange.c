@@ -1,0 +1,284 @@
+/* Between the callbacks of server/http and the coroutine of a request. */
+#include "frontend/s3/s3_internal.h"
+
+#include "server/node/node.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#define CALLS_MAX            16384
+#define TRANSFER_INPUT_BYTES MIB
+#define UNSIGNED_POLL        (20 * NANOS_MS)
+/* A client that is still sending may miss a response after which the connection closes. */
+#define DISCARD_TIME (2 * NANOS_SEC)
+
+struct s3_conn {
+    struct http_conn http;
+    struct s3_call *call;
+    char peer[64]; /* empty: not asked for yet */
+};
+
+static struct s3_conn *conn_of(struct http_conn *http)
+{
+    return CONTAINER_OF(http, struct s3_conn, http);
+}
+
+static void detach(struct s3_call *call)
+{
+    if (!call->http) return;
+    call->http->stream.in.limit = size_max(S3_INPUT_BYTES, call->http->stream.in.len);
+    conn_of(call->http)->call = NULL;
+    call->http = NULL;
+}
+
+str s3_keep(struct s3_call *call, str text)
+{
+    u8 *copy = mem_arena_alloc(&call->arena, text.len + 1);
+
+    mem_copy(copy, text.at, text.len);
+    return str_from(copy, text.len);
+}
+
+str s3_keep_buf(struct s3_call *call, struct buf *text)
+{
+    str copy = s3_keep(call, buf_str(text));
+
+    buf_done(text);
+    return copy;
+}
+
+i64 s3_now(const struct s3_call *call) { return s3_seconds(node_time_us(call->frontend->node)); }
+
+void s3_call_free(struct s3_call *call)
+{
+    if (call->http) http_conn_abort(call->http);
+    detach(call);
+    objects_release(call->co, call->reserved_bytes);
+    call->frontend->unsigned_bytes -= call->unsigned_bytes;
+    call->frontend->call_count--;
+    list_remove(&call->link);
+    principal_done(&call->principal);
+    auth_wipe(&call->signer, sizeof call->signer);
+    bucket_answer_done(&call->answer);
+    buf_done(&call->input);
+    buf_done(&call->body);
+    mem_free(call->fields);
+    mem_arena_done(&call->arena);
+    mem_free(call);
+}
+
+/* ---- The callbacks ---- */
+
+static struct http_conn *new_conn(struct http_server *server)
+{
+    (void)server;
+    return &((struct s3_conn *)mem_zalloc(sizeof(struct s3_conn)))->http;
+}
+
+static void wake_call(struct http_conn *http)
+{
+    if (conn_of(http)->call) coroutine_wake(conn_of(http)->call->co);
+}
+
+static void on_close(struct http_conn *http)
+{
+    wake_call(http);
+    if (conn_of(http)->call) detach(conn_of(http)->call);
+}
+
+static void free_conn(struct http_conn *http) { mem_free(conn_of(http)); }
+
+static void on_head(struct http_conn *http, const struct http_head *head)
+{
+    struct s3_frontend *f = CONTAINER_OF(http->server, struct s3_frontend, http);
+    struct s3_conn *conn = conn_of(http);
+    struct env *env = f->self->env;
+
+    if (f->call_count == CALLS_MAX) {
+        http_conn_reject(http, 503);
+        return;
+    }
+    struct s3_call *call = mem_zalloc(sizeof *call);
+    f->call_count++;
+    if (!conn->peer[0]) env_peer_name(env, &http->stream, conn->peer, sizeof conn->peer);
+    conn->call = call;
+    call->frontend = f;
+    call->http = http;
+    call->head = (struct s3_head){s3_keep(call, head->method),
+                                  s3_keep(call, head->target),
+                                  {s3_keep(call, head->fields.text)}};
+    call->length = head->framing == HTTP_FRAMING_CHUNKED ? HTTP_LENGTH_UNKNOWN : head->length;
+    call->awaits_continue = head->expects_continue && call->length;
+    call->input_max = S3_INPUT_BYTES;
+    mem_copy(call->peer, conn->peer, sizeof call->peer);
+    principal_init(node_access(f->node), &call->principal, call->peer,
+                   env_peer_proof(env, &http->stream).user);
+    list_push(&f->calls, &call->link);
+    call->co = objects_start(node_objects(f->node), s3_serve, call);
+    if (call->awaits_continue) http_conn_pause(http);
+}
+
+static void on_body(struct http_conn *http, str piece)
+{
+    struct s3_call *call = conn_of(http)->call;
+
+    if (!call) return;
+    call->frontend->stats.bytes_in += piece.len;
+    buf_append_str(&call->input, piece);
+    http_conn_set_timeout(http, S3_IDLE_TIME);
+    if (call->input.len >= call->input_max) http_conn_pause(http);
+    if (call->input.len >= call->input_wanted) coroutine_wake(call->co);
+}
+
+static void on_end(struct http_conn *http)
+{
+    if (conn_of(http)->call) conn_of(http)->call->input_ended = true;
+    wake_call(http);
+}
+
+const struct http_handler s3_http_handler = {.new_conn = new_conn,
+                                             .on_close = on_close,
+                                             .free_conn = free_conn,
+                                             .on_head = on_head,
+                                             .on_body = on_body,
+                                             .on_end = on_end,
+                                             .on_writable = wake_call};
+
+/* ---- The request's body ---- */
+
+enum s3_error s3_keep_alive(struct s3_call *call)
+{
+    if (!call->http || !http_conn_is_open(call->http)) return S3_CLIENT_GONE;
+    http_conn_set_timeout(call->http, S3_IDLE_TIME);
+    return S3_OK;
+}
+
+enum s3_error s3_await_input(struct s3_call *call, size_t bytes, nanos until)
+{
+    call->input_wanted = size_min(bytes, call->input_max);
+    call->awaits_continue = false;
+    if (call->http && !call->input_ended && call->input.len < call->input_max)
+        http_conn_resume(call->http);
+    while (call->http && !call->input_ended && call->input.len < call->input_wanted &&
+           coroutine_wait(call->co, until))
+        continue;
+    return call->http && !coroutine_is_cancelled(call->co) ? S3_OK : S3_CLIENT_GONE;
+}
+
+/* Readers of a public bucket who stall must leave memory for the cluster's users. */
+static bool reserve_unsigned_share(struct s3_call *call, size_t bytes)
+{
+    struct s3_frontend *f = call->frontend;
+    nanos until = coroutine_now(call->co) + OBJECTS_MEMORY_WAIT_MAX;
+
+    while (f->unsigned_bytes && f->unsigned_bytes + bytes > objects_transfer_memory(call->co) / 2)
+        if (coroutine_now(call->co) >= until || !coroutine_sleep(call->co, UNSIGNED_POLL))
+            return false;
+    f->unsigned_bytes += bytes;
+    call->unsigned_bytes += bytes;
+    return true;
+}
+
+enum s3_error s3_reserve(struct s3_call *call, size_t bytes)
+{
+    if (call->reserved_bytes) return S3_OK;
+    if (!call->is_signed && !reserve_unsigned_share(call, bytes)) return S3_SLOW_DOWN;
+    if (!objects_reserve(call->co, bytes)) return S3_SLOW_DOWN;
+    call->reserved_bytes = bytes;
+    call->input_max = size_max(S3_INPUT_BYTES, size_min(bytes / 3, TRANSFER_INPUT_BYTES));
+    if (call->http && !call->input_ended)
+        call->http->stream.in.limit = size_max(call->http->stream.in.limit, call->input_max / 2);
+    return s3_keep_alive(call);
+}
+
+static void discard_input(struct s3_call *call)
+{
+    nanos until = coroutine_now(call->co) + DISCARD_TIME;
+
+    while (!call->input_ended && !call->awaits_continue && coroutine_now(call->co) < until) {
+        buf_clear(&call->input);
+        if (s3_await_input(call, S3_INPUT_BYTES, until)) return;
+    }
+}
+
+/* ---- The response ---- */
+
+void s3_add_field(struct s3_call *call, str name, str value)
+{
+    call->fields = mem_grow(call->fields, call->field_count, &call->field_cap,
+                            sizeof *call->fields);
+    call->fields[call->field_count++] = (struct http_field){s3_keep(call, name),
+                                                            s3_keep(call, value)};
+}
+
+void s3_add_fieldf(struct s3_call *call, const char *name, const char *format, ...)
+{
+    char value[128];
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(value, sizeof value, format, args);
+    va_end(args);
+    s3_add_field(call, str_of(name), str_of(value));
+}
+
+static enum s3_error send_head(struct s3_call *call, struct http_response response)
+{
+    if (!call->http) return S3_CLIENT_GONE;
+    response.fields = (struct http_field_list){call->fields, call->field_count};
+    if (http_conn_respond(call->http, &response)) return S3_BAD_HEADER;
+    call->frontend->stats.bytes_out += response.body.len;
+    if (!http_conn_is_streaming(call->http)) detach(call);
+    return S3_OK;
+}
+
+enum s3_error s3_respond(struct s3_call *call, u32 status)
+{
+    discard_input(call);
+    return send_head(
+        call, (struct http_response){.status = status,
+                                     .content_type = call->body.len ? "application/xml" : NULL,
+                                     .body = buf_str(&call->body)});
+}
+
+enum s3_error s3_respond_xml(struct s3_call *call, const char *root)
+{
+    buf_printf(&call->body, "</%s>", root);
+    return s3_respond(call, 200);
+}
+
+void s3_respond_error(struct s3_call *call, enum s3_error error)
+{
+    u32 status = s3_errors[error].status;
+
+    if (!call->http) return;
+    if (http_conn_is_streaming(call->http)) { /* s3_call_free closes the connection */
+        call->frontend->stats.broken_responses++;
+        return;
+    }
+    call->frontend->stats.client_errors += status / 100 == 4;
+    call->frontend->stats.server_errors += status / 100 == 5;
+    call->field_count = call->common_fields;
+    if (status == 503) s3_add_field(call, STR("Retry-After"), STR("1"));
+    buf_clear(&call->body);
+    s3_xml_put_error(&call->body, error, call->error_detail, call->request.path);
+    if (s3_respond(call, status)) return;
+}
+
+enum s3_error s3_begin_response(struct s3_call *call, u32 status, u64 length)
+{
+    return send_head(call, (struct http_response){status, .is_streamed = true, .length = length});
+}
+
+enum s3_error s3_write(struct s3_call *call, str piece, bool is_last)
+{
+    while (call->http && http_conn_is_open(call->http) && !http_conn_is_writable(call->http))
+        if (!coroutine_wait(call->co, NANOS_NEVER)) return S3_CLIENT_GONE;
+    if (!call->http || !http_conn_is_open(call->http)) return S3_CLIENT_GONE;
+    call->frontend->stats.bytes_out += piece.len;
+    http_conn_write(call->http, piece);
+    if (!is_last) return S3_OK;
+    http_conn_end(call->http);
+    detach(call);
+    return S3_OK;
+}

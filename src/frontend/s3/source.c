@@ -1,0 +1,128 @@
+/* Bodies: decoding and verifying them as they come, on a worker thread if they are large. */
+#include "frontend/s3/s3_internal.h"
+
+#define DECODE_INLINE_BYTES    (80 * KIB) /* about 0.2 ms of hashing */
+#define DOCUMENT_MEMORY_FACTOR 6          /* the text, and its elements */
+
+static enum s3_error read_request_body(struct s3_source *source, size_t wanted, nanos until,
+                                       struct buf *raw)
+{
+    struct s3_call *call = source->call;
+    enum s3_error error = s3_await_input(call, wanted, until);
+    struct buf empty = *raw;
+
+    *raw = call->input;
+    call->input = empty;
+    source->has_ended = call->input_ended;
+    if (!error && !source->has_ended) http_conn_resume(call->http); /* while this is decoded */
+    return error ? error : s3_keep_alive(call);
+}
+
+static enum s3_error init(struct s3_source *source, struct s3_call *call,
+                          const struct s3_request *request, struct s3_body_options options)
+{
+    *source = (struct s3_source){
+        .call = call, .expected_bytes = call->length, .bytes_max = S3_BODY_BYTES_MAX};
+    return s3_body_init(&source->body, request, &options);
+}
+
+enum s3_error s3_source_init(struct s3_source *source, struct s3_call *call,
+                             enum s3_algorithm algorithm)
+{
+    enum s3_error error = init(source, call, &call->request,
+                               (struct s3_body_options){call->has_signer ? &call->signer : NULL,
+                                                        call->operation == S3_COMPLETE_UPLOAD,
+                                                        algorithm});
+
+    source->read = read_request_body;
+    if (source->body.announced_bytes != HTTP_LENGTH_UNKNOWN)
+        source->expected_bytes = source->body.announced_bytes;
+    bool is_known = source->expected_bytes != HTTP_LENGTH_UNKNOWN;
+    return !error && is_known && source->expected_bytes > source->bytes_max ? S3_TOO_LARGE : error;
+}
+
+enum s3_error s3_source_init_other(struct s3_source *source, struct s3_call *call,
+                                   const struct s3_request *request, enum s3_algorithm algorithm)
+{
+    return init(source, call, request, (struct s3_body_options){.algorithm = algorithm});
+}
+
+void s3_source_done(struct s3_source *source)
+{
+    s3_body_done(&source->body);
+    buf_done(&source->raw);
+}
+
+struct decoding {
+    struct s3_source *source;
+    struct buf *out;
+    enum s3_error error;
+};
+
+static err decode(void *context)
+{
+    struct decoding *d = context;
+    struct s3_source *source = d->source;
+
+    for (str input = buf_str(&source->raw), data; input.len && !d->error;) {
+        d->error = s3_body_next(&source->body, &input, &data);
+        buf_append_str(d->out, data);
+        source->bytes += data.len;
+    }
+    if (!d->error && source->has_ended) d->error = s3_body_finish(&source->body, &source->summary);
+    return OK;
+}
+
+enum s3_error s3_source_next(struct s3_source *source, size_t wanted, nanos until, struct buf *out)
+{
+    struct decoding d = {source, out, S3_OK};
+
+    buf_clear(&source->raw);
+    enum s3_error error = source->read(source, wanted, until, &source->raw);
+    if (error) return error;
+    if (source->raw.len <= DECODE_INLINE_BYTES
+            ? decode(&d)
+            : coroutine_run_job(source->call->co, LANE_SHORT, decode, &d))
+        return S3_NOT_READY;
+    if (d.error) return d.error;
+    if (source->bytes > source->bytes_max) return S3_TOO_LARGE;
+    return source->has_ended && source->bytes < source->bytes_min ? S3_TOO_SMALL : S3_OK;
+}
+
+struct parsing {
+    str text;
+    struct mem_arena *arena;
+    const struct s3_element **root;
+    enum s3_error error;
+};
+
+static err parse(void *context)
+{
+    struct parsing *p = context;
+
+    p->error = s3_xml_parse(p->text, p->arena, p->root);
+    return OK;
+}
+
+enum s3_error s3_read_document(struct s3_call *call, size_t bytes_max, str *text,
+                               const struct s3_element **root)
+{
+    struct s3_source source;
+    struct buf document = {0};
+    enum s3_error error = s3_source_init(&source, call, S3_NO_ALGORITHM);
+    u64 expected = u64_min(source.expected_bytes, bytes_max);
+
+    source.bytes_max = bytes_max;
+    if (!error && expected > S3_INPUT_BYTES)
+        error = s3_reserve(call, DOCUMENT_MEMORY_FACTOR * expected);
+    while (!error && !source.has_ended)
+        error = s3_source_next(&source, SIZE_MAX, NANOS_NEVER, &document);
+    s3_source_done(&source);
+    *text = s3_keep_buf(call, &document);
+    if (error || !root) return error;
+    struct parsing p = {*text, &call->arena, root, S3_OK};
+    if (text->len <= DECODE_INLINE_BYTES ? parse(&p)
+                                         : coroutine_run_job(call->co, LANE_SHORT, parse, &p))
+        return S3_NOT_READY;
+    return p.error;
+}
