@@ -176,6 +176,19 @@ static void print_etcd(const struct json *j, u32 k, u64 voters)
     printf("docs/reference/etcd.md describes each RPC.\n");
 }
 
+static void print_bucket(const struct json *j, u32 k)
+{
+    printf("keyspace %.*s\n\n"
+           "model bucket\n"
+           "  Each object name is a linearizable register: a read sees the latest acknowledged write. An object appears whole or\n"
+           "  not at all. A listing is linearizable within each partition, and is no snapshot.\n\n"
+           "code %.*s\n"
+           "  A large object is stored as data and parity fragments on different nodes. Names and small objects are stored on %lu\n"
+           "  replicas. A write is acknowledged when it is on disk.\n\n"
+           "docs/reference/s3.md describes each operation, and the failures that each code survives.\n",
+           STR_ARG(json_get_str(j, k, "name")), STR_ARG(json_get_str(j, k, "code")), json_get_u64(j, k, "replicas"));
+}
+
 static int explain_run(struct verb_call *call)
 {
     char name[256], path[300];
@@ -189,6 +202,10 @@ static int explain_run(struct verb_call *call)
     u32 keyspace = json_get(&call->answer, 0, "keyspace");
     if (str_equal(json_get_str(&call->answer, keyspace, "model"), STR("etcd"))) {
         print_etcd(&call->answer, keyspace, voters);
+        return 0;
+    }
+    if (str_equal(json_get_str(&call->answer, keyspace, "model"), STR("bucket"))) {
+        print_bucket(&call->answer, keyspace);
         return 0;
     }
     if (str_equal(json_get_str(&call->answer, keyspace, "consistency"), STR("byzantine"))) {

@@ -4,6 +4,7 @@
 #include "cli/common/commands.h"
 #include "cli/common/table.h"
 #include "server/survey/etcd.h"
+#include "server/survey/objects.h"
 #include "server/survey/topics.h"
 #include "server/survey/warnings.h"
 
@@ -237,11 +238,11 @@ static void print_moves(const struct survey *s)
     if (running || wanted) printf("; see quorate rebalance status\n");
 }
 
-static void print_conflicts(const struct survey *s)
+static void print_line(const struct survey *s, bool (*say)(const struct survey *s, struct buf *out))
 {
     struct buf line = {0};
 
-    if (survey_say_conflicts(s, &line)) printf("%.*s\n", STR_ARG(buf_str(&line)));
+    if (say(s, &line)) printf("%.*s\n", STR_ARG(buf_str(&line)));
     buf_done(&line);
 }
 
@@ -285,7 +286,8 @@ static void print_all(struct survey *s)
     print_etcd(s);
     print_topics(s);
     print_moves(s);
-    print_conflicts(s);
+    print_line(s, survey_say_objects);
+    print_line(s, survey_say_conflicts);
     print_warnings(s);
 }
 

@@ -1,6 +1,7 @@
 /* `quorate user` and `quorate role`: who may do what. Passwords are hashed here, so that no other machine sees them. */
 #include "security/auth/acl.h"
 #include "security/auth/scram.h"
+#include "cli/admin/user_keys.h"
 #include "cli/common/commands.h"
 #include "cli/common/table.h"
 #include "cli/common/verbs.h"
@@ -412,6 +413,10 @@ static const struct verb verbs[] = {
      "set a user's password, from a prompt or one line of standard input; with scram, also for "
      "Kafka's SCRAM",
      1, 2, VERB_POSTS, password},
+    {"key", "ACTION [NAME] [KEY-ID] [days=N]",
+     "access keys for S3: create NAME prints a new one; import NAME KEY-ID reads its secret from "
+     "standard input; drop NAME KEY-ID; list",
+     1, 3, VERB_ROWS | VERB_TELLS, user_key_run},
     {"del", "NAME", "delete a user and close its connections", 1, 1, VERB_POSTS | VERB_ASKS, del},
     {"explain", "NAME [keyspace=NAME] [from=ADDRESS] [at=TIME] [cert=NAME] COMMAND [KEY...]",
      "show whether a user may run a command, and the deciding rule; exit status 1 if denied", 2,
@@ -429,6 +434,7 @@ const struct noun user_noun = {
     "  quorate user explain shop get cart:7\n"
     "  quorate user set billing on allow=read:topic:orders allow=read:group:billing\n"
     "  quorate user explain billing kafka read topic orders\n"
+    "  quorate user key create shop days=90\n"
     "  quorate user set default off\n"};
 
 static const struct verb role_verbs[] = {

@@ -2,18 +2,18 @@
 #include "base/hex.h"
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/backup_file.h"
+#include "cli/backup/blobs.h"
 #include "cli/backup/restore_snapshot.h"
+#include "cli/backup/s3_client.h"
+#include "cli/backup/target.h"
 #include "cli/common/commands.h"
 #include "cli/common/progress.h"
 #include "cli/common/table.h"
 #include "cli/common/verbs.h"
+#include "model/bucket/backup.h"
 #include "model/core/core.h"
 
-#include <errno.h>
-#include <poll.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 enum { CUTS_MAX = 10 }; /* that one backup reads from, each until a node fails */
 
@@ -23,6 +23,7 @@ static const char *const file_lists[] = {"groups", "scripts", "users"};
 struct backup {
     const char *dir;
     struct backup_cut cut;
+    struct backup_blobs blobs;
     u32 format;         /* of the manifest: 1 where all values are strings */
     u64 bytes;          /* of its files */
     bool wants_new_cut; /* the problem is a node's, and may pass */
@@ -85,7 +86,10 @@ static bool list_extra(struct backup *b, bool is_taken, const struct backup_grou
         return true;
     }
     if (!is_taken) return w->broke_off ? fail_for_now(b, w->problem) : fail(b, w->problem);
-    if (!w->rows) return unlink(w->path) == 0 || fail(b, strerror(errno));
+    if (!w->rows) {
+        target_remove(w->path);
+        return true;
+    }
     put_file(manifest, g, w);
     b->bytes += w->bytes;
     return true;
@@ -111,7 +115,7 @@ static bool take_scripts(struct backup *b, struct progress *progress, struct buf
     char what[300];
 
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
-        if (backup_is_of_kafka(j, k)) continue;
+        if (backup_is_of_kafka(j, k) || backup_is_bucket(j, k)) continue;
         const struct backup_group *g = b->cut.groups;
         while (g < end && g->keyspace != json_get_u64(j, k, "id")) g++;
         if (g == end || g->is_eventual || g->majority) continue;
@@ -182,7 +186,8 @@ static void put_keyspace(struct buf *out, const struct json *j, u32 k,
                          const struct backup_keys *keys)
 {
     const struct backup_key *key = backup_keys_of(keys, json_get_u64(j, k, "id"));
-    static const char *const settings[] = {"partitions", "consistency", "durability", "level"};
+    static const char *const settings[] = {"partitions", "consistency", "durability", "level",
+                                           "code"};
     static const char *const copies[] = {"read", "write", "conflict"};
     static const char *const numbers[] = {"id", "replicas", "value-bytes-max"};
     bool first = true;
@@ -232,9 +237,33 @@ static void put_head(struct buf *out, struct backup *b)
         if (str_equal(json_get_str(j, k, "name"), STR("core")) || backup_leaves_out(j, k)) continue;
         if (count++) buf_append_u8(out, ',');
         put_keyspace(out, j, k, c->keys);
-        if (backup_is_of_kafka(j, k)) b->format = 6;
+        if (backup_is_of_kafka(j, k) && b->format < 6) b->format = 6;
+        if (backup_is_bucket(j, k)) b->format = 7;
     }
     buf_append_u8(out, ']');
+}
+
+/* The nodes need their snapshots no longer. */
+static bool take_blobs(struct backup *b, struct progress *progress, struct buf *manifest)
+{
+    const struct json *j = &b->cut.keyspaces;
+    u32 all = json_get(j, 0, "keyspaces");
+    char file[64];
+
+    backup_cut_end(&b->cut);
+    b->blobs.progress = progress;
+    for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
+        for (u32 i = 0; backup_is_bucket(j, k) && i < b->cut.group_count; i++) {
+            if (b->cut.groups[i].keyspace != json_get_u64(j, k, "id")) continue;
+            snprintf(file, sizeof file, "group-%lu.rows", b->cut.groups[i].id);
+            if (backup_blobs_take(&b->blobs, json_get_str(j, k, "name"), str_of(file))) continue;
+            b->wants_new_cut = b->blobs.wants_new_cut;
+            return fail(b, b->blobs.problem);
+        }
+    }
+    b->bytes += b->blobs.bytes;
+    if (b->blobs.bytes) buf_printf(manifest, ",\"blob-bytes\":%lu", b->blobs.bytes);
+    return true;
 }
 
 static bool write_all(struct backup *b)
@@ -255,27 +284,13 @@ static bool write_all(struct backup *b)
     buf_append_text(&manifest, "],\"groups\":[");
     for (u32 i = 0; i < c->group_count && ok; i++)
         ok = take_group(b, &c->groups[i], &progress, &manifest);
-    buf_printf(&manifest, "],\"format\":%u}", b->format);
+    buf_append_u8(&manifest, ']');
+    ok = ok && take_blobs(b, &progress, &manifest);
+    buf_printf(&manifest, ",\"format\":%u}", b->format);
     progress_end(&progress);
     if (ok) ok = backup_manifest_write(b->dir, buf_str(&manifest), b->problem, sizeof b->problem);
     buf_done(&manifest);
     return ok;
-}
-
-static void remove_files(const struct backup *b)
-{
-    char path[BACKUP_PATH_MAX];
-
-    for (u32 i = 0; i < b->cut.group_count; i++) {
-        snprintf(path, sizeof path, "%s/group-%lu.rows", b->dir, b->cut.groups[i].id);
-        unlink(path);
-        snprintf(path, sizeof path, "%s/scripts-%lu.rows", b->dir, b->cut.groups[i].id);
-        unlink(path);
-    }
-    snprintf(path, sizeof path, "%s/users-%d.rows", b->dir, (int)CORE_GROUP);
-    unlink(path);
-    snprintf(path, sizeof path, "%s/manifest.json.tmp", b->dir);
-    unlink(path);
 }
 
 /* A node that was asked in place of the leader may not have heard of a new key yet. */
@@ -301,6 +316,15 @@ static bool keep_keys(struct backup *b, struct verb_call *call, struct backup_ke
     return fail_for_now(b, "the cluster did not confirm the keys of the backup");
 }
 
+static bool is_elsewhere(struct backup *b)
+{
+    if (!target_is_remote(b->dir) ||
+        !s3_client_is_cluster(b->dir, json_get_str(&b->cut.cluster, 0, "cluster")))
+        return true;
+    b->cut.is_refused = true;
+    return fail(b, "the S3 server is this very cluster, and the backup would be lost with it");
+}
+
 /* Rows of two cuts do not fit together, so a node that fails takes all files with it. */
 static bool take_all(struct backup *b, struct verb_call *call, struct backup_keys *keys)
 {
@@ -309,9 +333,13 @@ static bool take_all(struct backup *b, struct verb_call *call, struct backup_key
         b->bytes = 0;
         b->wants_new_cut = false;
         b->problem[0] = 0;
+        if (!backup_blobs_hold(&b->blobs)) return fail(b, b->blobs.problem);
         if (!backup_cut_make(&b->cut)) return fail(b, b->cut.problem);
-        if ((!keys->cipher || keep_keys(b, call, keys)) && write_all(b)) return true;
-        remove_files(b);
+        if (is_elsewhere(b) &&
+            (backup_blobs_hold_covers_cut(&b->blobs) || fail_for_now(b, b->blobs.problem)) &&
+            (!keys->cipher || keep_keys(b, call, keys)) && write_all(b))
+            return true;
+        target_empty_dir(b->dir);
         if (!b->wants_new_cut || cuts == CUTS_MAX) return false;
         if (!backup_cut_abandon(&b->cut)) return fail(b, b->cut.problem);
         fprintf(stderr, "%s; restarting with a new snapshot\n", b->problem);
@@ -353,6 +381,7 @@ static void print_json(const struct backup *b)
     json_put_number(&out, &first, "groups", b->cut.group_count);
     json_put_number(&out, &first, "topics", count_topics(j));
     json_put_number(&out, &first, "bytes", b->bytes);
+    if (b->blobs.base) json_put_number(&out, &first, "bytes-from-base", b->blobs.shared_bytes);
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k)) {
         if (!backup_leaves_out(j, k)) continue;
         if (!count++) json_put_name(&out, &first, "left-out");
@@ -365,19 +394,40 @@ static void print_json(const struct backup *b)
     buf_done(&out);
 }
 
+static bool base_is_backup(struct verb_call *call)
+{
+    char problem[BACKUP_PROBLEM_MAX];
+    struct json j;
+    u32 root;
+
+    if (!call->base) return true;
+    if (!backup_manifest_read(call->base, &j, &root, problem, sizeof problem))
+        return !call_fail(call, "USAGE", "--base: %s", problem);
+    json_done(&j);
+    return true;
+}
+
 static int backup_take(struct verb_call *call)
 {
+    if (!backup_reach_target(call) || !base_is_backup(call)) return 2;
     struct backup b = {.dir = call->words[0],
                        .cut = {.place = call->place, .takes_eventual = true, .takes_topics = true}};
     struct backup_keys keys;
 
     if (!keys_are_kept(call) || !backup_keys_open(&keys, call)) return 2;
     if (keys.cipher) b.cut.keys = &keys;
-    if (mkdir(b.dir, 0750) != 0) {
-        call_fail(call, "EXISTS",
-                  "cannot create %s: %s; name a directory that does not exist yet, because a "
-                  "backup is never overwritten",
-                  b.dir, strerror(errno));
+    b.blobs = (struct backup_blobs){
+        .dir = b.dir, .keys = b.cut.keys, .base = call->base, .cut = &b.cut};
+    b.cut.keep_more = backup_blobs_renew;
+    b.cut.context = &b.blobs;
+    if (!target_make_dir(b.dir)) {
+        if (target_problem() == s3_client_problem())
+            call_fail(call, "FAILED", "cannot use %s: %s", b.dir, target_problem());
+        else
+            call_fail(call, "EXISTS",
+                      "cannot create %s: %s; name a directory that does not exist yet, because a "
+                      "backup is never overwritten",
+                      b.dir, target_problem());
         backup_keys_done(&keys);
         return 1;
     }
@@ -389,16 +439,18 @@ static int backup_take(struct verb_call *call)
             call_fail(call, "REFUSED", "%s; nothing is left in %s", b.problem, b.dir);
         else if (b.problem[0])
             call_fail(call, "FAILED", "%s; nothing is left in %s, try again", b.problem, b.dir);
-        rmdir(b.dir);
+        target_remove_dir(b.dir);
     } else if (call->json) {
         print_json(&b);
     } else {
         printf("%s holds all keyspaces as of timestamp %lu: %u groups, %s\n", b.dir, b.cut.stamp,
                b.cut.group_count, units_bytes(b.bytes).at);
         if (count_topics(&b.cut.keyspaces)) printf("topics: %u\n", count_topics(&b.cut.keyspaces));
+        if (call->base) printf("from %s: %s\n", call->base, units_bytes(b.blobs.shared_bytes).at);
         print_left_out(&b.cut.keyspaces);
     }
     backup_cut_done(&b.cut);
+    json_done(&b.blobs.held);
     backup_keys_done(&keys);
     return ok ? 0 : 1;
 }
@@ -438,6 +490,10 @@ static bool verify_file(const char *dir, const struct backup_keys *k, const stru
         fprintf(stderr, "%s: group %lu has a different timestamp\n", dir, r.group);
         ok = false;
     }
+    struct backup_blobs blobs = {.dir = dir, .keys = k, .progress = progress};
+    if (ok && r.format == &bucket_backup_format &&
+        !(ok = backup_blobs_verify(&blobs, json_get_str(j, g, "file"))))
+        fprintf(stderr, "%s: %s\n", dir, blobs.problem);
     *keys += r.key_count;
     backup_reader_close(&r);
     return ok;
@@ -457,6 +513,7 @@ bool backup_verify(const char *dir, const struct backup_keys *k, u64 *keys, u64 
         return false;
     }
     u64 stamp = json_get_u64(&j, root, "stamp");
+    *bytes = json_get_u64(&j, root, "blob-bytes");
     for (size_t i = 0; i < ARRAY_LEN(file_lists); i++) {
         u32 files = json_get(&j, root, file_lists[i]);
         for (u32 g = files ? json_each(&j, files, 0) : 0; g; g = json_each(&j, files, g))
@@ -479,6 +536,7 @@ static int backup_check(struct verb_call *call)
     u64 keys, bytes;
     u32 locked;
 
+    if (!backup_reach_target(call)) return 2;
     if (restore_is_snapshot(call->words[0])) return restore_verify_snapshot(call);
     if (!backup_keys_open(&secrets, call)) return 2;
     bool found = backup_keys_find(&secrets, call, call->keys_file);
@@ -507,11 +565,11 @@ static int backup_keep_keys(struct verb_call *call)
 
 static const struct verb verbs[] = {
     {"verify", "DIR", "read a whole backup or etcdctl snapshot, and verify every checksum", 1, 1,
-     VERB_TELLS | VERB_KEYS, backup_check},
+     VERB_TELLS | VERB_KEYS | VERB_S3, backup_check},
     {"keys", "FILE",
      "rewrite the key file of encrypted backups, without the keys of dropped or erased keyspaces",
      1, 1, VERB_TELLS, backup_keep_keys},
-    {NULL, "DIR", "", 1, 1, VERB_TELLS | VERB_KEYS, backup_take},
+    {NULL, "DIR", "", 1, 1, VERB_TELLS | VERB_KEYS | VERB_S3 | VERB_BASE, backup_take},
 };
 
 const struct noun backup_noun = {
@@ -522,6 +580,8 @@ const struct noun backup_noun = {
     "Writes pause for a few milliseconds while the nodes agree on the timestamp.",
     verbs, ARRAY_LEN(verbs),
     "  quorate backup /var/backups/monday\n"
+    "  quorate backup s3://backups/tuesday --base s3://backups/monday --endpoint "
+    "https://s3.example.com\n"
     "  quorate backup verify /var/backups/monday\n"
     "  quorate backup /var/backups/tuesday --master-key-file "
     "/etc/quorate/master.key --keys /safe/backup.keys\n"

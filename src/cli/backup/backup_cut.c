@@ -36,6 +36,7 @@ const char *const backup_late_settings[] = {"maxmemory",
                                             "history-bytes",
                                             "history-revisions",
                                             "auth",
+                                            "public",
                                             "stream-node-max-entries",
                                             "stream-node-max-bytes",
                                             NULL};
@@ -483,6 +484,7 @@ static void release(struct backup_cut *c)
 static bool agree(struct backup_cut *c)
 {
     c->id = (env_real_random() >> 2) + 1;
+    c->has_ended = false;
     if (!gather(c, 1, ask_drain)) return false;
     if (drain(c) && gather(c, HOLD_MS, ask_hold) && cut(c) && is_same_cutting(c) &&
         wait_for_cuts(c))
@@ -497,6 +499,7 @@ void backup_cut_keep(struct backup_cut *c)
     struct json j = {0};
     char path[64];
 
+    if (c->keep_more) c->keep_more(c->context);
     if (now < c->kept_at + KEEP_MS * NANOS_MS) return;
     c->kept_at = now;
     snprintf(path, sizeof path, "/v1/backup?stamp=%lu", c->stamp);
@@ -506,9 +509,9 @@ void backup_cut_keep(struct backup_cut *c)
     json_done(&j);
 }
 
-void backup_cut_end(const struct backup_cut *c)
+void backup_cut_end(struct backup_cut *c)
 {
-    for (u32 n = 0; n < c->node_count && !c->is_overtaken; n++) {
+    for (u32 n = 0; n < c->node_count && !c->is_overtaken && !c->has_ended; n++) {
         if (c->nodes[n].is_silent) continue;
         struct http_request q = {.place = c->nodes[n].place,
                                  .method = "POST",
@@ -518,6 +521,7 @@ void backup_cut_end(const struct backup_cut *c)
         http_ask(&q, &a); /* who does not hear it gives up after two minutes */
         http_answer_done(&a);
     }
+    c->has_ended = true;
 }
 
 bool backup_cut_abandon(struct backup_cut *c)

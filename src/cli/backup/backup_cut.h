@@ -42,7 +42,10 @@ struct backup_cut {
     bool is_refused;   /* a node has refused this client */
     bool is_overtaken; /* the nodes have the cut of another backup */
     u64 id, stamp;
-    nanos kept_at;                  /* backup_cut_keep */
+    nanos kept_at;                    /* backup_cut_keep */
+    void (*keep_more)(void *context); /* optional: is called by backup_cut_keep */
+    void *context;
+    bool has_ended;
     const struct backup_keys *keys; /* of the files; NULL: they are plain */
     bool takes_eventual;            /* their keyspaces, too */
     bool takes_topics;              /* and the coordinator */
@@ -74,7 +77,7 @@ bool backup_cut_abandon(struct backup_cut *c);
 /* To be called again and again while rows are read: nodes keep those of other groups for two minutes only. */
 void backup_cut_keep(struct backup_cut *c);
 /* The nodes give up what they keep for a backup. */
-void backup_cut_end(const struct backup_cut *c);
+void backup_cut_end(struct backup_cut *c);
 void backup_cut_done(struct backup_cut *c);
 
 /* The rows of a group into a file of `dir`. False: out->problem, out->broke_off. backup_rows.c */

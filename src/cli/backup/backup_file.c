@@ -4,15 +4,13 @@
 #include "base/bytes.h"
 #include "base/crc.h"
 #include "base/mem.h"
-#include "cli/common/read_file.h"
+#include "cli/backup/s3_client.h"
+#include "cli/backup/target.h"
 #include "server/node/backup_formats.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 /* file   := magic:8 "QUORBAK1" | fmt:u32 = 1 | keyspace:u32 | group:u64 | stamp:u64 | crc:u32 of
  * these 32 bytes | blocks block  := bytes:u32 | rows:u32 | crc:u32 of bytes, rows and payload |
@@ -20,7 +18,7 @@
  * last block has rows = 0 and the payload rows:u64 | bytes of all rows:u64. */
 enum {
     FMT = 1,
-    FMT_MAX = 6,    /* of a manifest */
+    FMT_MAX = 7,    /* of a manifest */
     FIRST_TYPE = 1, /* the only type of rows under a manifest of format 1 */
     HEADER_BYTES = BACKUP_HEADER_BYTES,
     BLOCK_HEAD = BACKUP_BLOCK_HEAD_BYTES,
@@ -44,8 +42,8 @@ static void say(char out[BACKUP_PROBLEM_MAX], const char *format, ...)
 
 static bool write_all(struct backup_writer *w, const void *bytes, size_t count)
 {
-    if (fwrite(bytes, 1, count, w->file) != count) {
-        say(w->problem, "cannot write %s: %s", w->path, strerror(errno));
+    if (!target_write(w->file, str_from(bytes, count))) {
+        say(w->problem, "cannot write %s: %s", w->path, target_problem());
         return false;
     }
     w->crc = crc32c_more(w->crc, bytes, count);
@@ -61,9 +59,9 @@ bool backup_writer_open(struct backup_writer *w, const char *dir, const char *ki
 
     *w = (struct backup_writer){0};
     snprintf(w->path, sizeof w->path, "%s/%s-%lu.rows", dir, kind, group);
-    w->file = fopen(w->path, "wxe");
+    w->file = target_create(w->path);
     if (!w->file) {
-        say(w->problem, "cannot create %s: %s", w->path, strerror(errno));
+        say(w->problem, "cannot create %s: %s", w->path, target_problem());
         return false;
     }
     backup_header_encode(key ? BACKUP_FILE_SEALED : BACKUP_FILE_PLAIN, keyspace, group, stamp,
@@ -167,28 +165,17 @@ bool backup_writer_close(struct backup_writer *w)
 
     if (!good && !w->problem[0])
         say(w->problem, "the transfer of rows for %s was interrupted", w->path);
-    if (good && (fflush(w->file) || fsync(fileno(w->file)))) {
-        say(w->problem, "cannot write %s: %s", w->path, strerror(errno));
+    if (good && !target_commit(w->file)) {
+        say(w->problem, "cannot write %s: %s", w->path, target_problem());
         good = false;
     }
-    if (!good) {
-        backup_writer_abandon(w);
-        return false;
-    }
-    fclose(w->file);
-    w->file = NULL;
-    buf_done(&w->part);
-    buf_done(&w->put);
-    buf_done(&w->sealed);
-    return true;
+    backup_writer_abandon(w); /* a committed file stays */
+    return good;
 }
 
 void backup_writer_abandon(struct backup_writer *w)
 {
-    if (w->file) {
-        fclose(w->file);
-        unlink(w->path);
-    }
+    target_close(w->file);
     w->file = NULL;
     buf_done(&w->part);
     buf_done(&w->put);
@@ -197,21 +184,14 @@ void backup_writer_abandon(struct backup_writer *w)
 
 bool backup_manifest_write(const char *dir, str manifest, char *problem, size_t size)
 {
-    char path[BACKUP_PATH_MAX], temporary[BACKUP_PATH_MAX];
+    struct buf text = {0};
 
-    snprintf(path, sizeof path, "%s/manifest.json", dir);
-    snprintf(temporary, sizeof temporary, "%s/manifest.json.tmp", dir);
-    FILE *f = fopen(temporary, "we");
-    bool good = f && fprintf(f, "{\"manifest\":") > 0 &&
-                fwrite(manifest.at, 1, manifest.len, f) == manifest.len &&
-                fprintf(f, ",\"crc32c\":\"%08x\"}\n", crc32c(manifest.at, manifest.len)) > 0 &&
-                fflush(f) == 0 && fsync(fileno(f)) == 0;
-    if (f) fclose(f);
-    int fd = good ? open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
-    /* Names first, then the manifest's: who sees it sees all of them. */
-    good = good && fd >= 0 && fsync(fd) == 0 && rename(temporary, path) == 0 && fsync(fd) == 0;
-    if (fd >= 0) close(fd);
-    if (!good) snprintf(problem, size, "cannot write %s: %s", path, strerror(errno));
+    buf_append_text(&text, "{\"manifest\":");
+    buf_append_str(&text, manifest);
+    buf_printf(&text, ",\"crc32c\":\"%08x\"}\n", crc32c(manifest.at, manifest.len));
+    bool good = target_put_last(dir, "manifest.json", buf_str(&text));
+    if (!good) snprintf(problem, size, "cannot write %s/manifest.json: %s", dir, target_problem());
+    buf_done(&text);
     return good;
 }
 
@@ -219,13 +199,14 @@ bool backup_manifest_write(const char *dir, str manifest, char *problem, size_t 
 
 static bool damaged(struct backup_reader *r, const char *what)
 {
-    say(r->problem, "group %lu: %s at byte %lu", r->group, what, r->bytes);
+    say(r->problem, "group %lu: %s at byte %lu", r->group,
+        target_has_failed(r->file) ? target_problem() : what, r->bytes);
     return false;
 }
 
 static bool read_all(struct backup_reader *r, void *to, size_t count)
 {
-    if (fread(to, 1, count, r->file) != count) return false;
+    if (target_read(r->file, to, count) != count) return false;
     r->crc = crc32c_more(r->crc, to, count);
     r->bytes += count;
     return true;
@@ -243,9 +224,9 @@ bool backup_reader_open(struct backup_reader *r, const char *dir, str file,
         say(r->problem, "the manifest names a file outside the backup: %.*s", STR_ARG(file));
         return false;
     }
-    r->file = fopen(path, "re");
+    r->file = target_open(path);
     if (!r->file) {
-        say(r->problem, "cannot read %s: %s", path, strerror(errno));
+        say(r->problem, "cannot read %s: %s", path, target_problem());
         return false;
     }
     if (!read_all(r, header, sizeof header) || memcmp(header, BACKUP_MAGIC, 8) != 0 ||
@@ -299,7 +280,7 @@ static bool read_block(struct backup_reader *r)
     u64 all = reader_u64(&r->rows), all_bytes = reader_u64(&r->rows);
     if (!r->is_locked && (r->rows.bad || all != r->row_count || all_bytes != r->row_bytes))
         return damaged(r, "rows are missing");
-    if (!r->is_snapshot && fgetc(r->file) != EOF)
+    if (!r->is_snapshot && target_read(r->file, head, 1))
         return damaged(r, "unexpected data after the end");
     return false;
 }
@@ -351,7 +332,7 @@ bool backup_reader_next(struct backup_reader *r, struct backup_row *out)
 
 void backup_reader_close(struct backup_reader *r)
 {
-    if (r->file) fclose(r->file);
+    target_close(r->file);
     r->file = NULL;
     buf_done(&r->block);
     buf_done(&r->last);
@@ -366,9 +347,15 @@ bool backup_manifest_read(const char *dir, struct json *j, u32 *root, char *prob
 
     *j = (struct json){0};
     snprintf(path, sizeof path, "%s/manifest.json", dir);
-    if (!read_file(path, MANIFEST_MAX, &text)) {
+    struct target_file *f = target_open(path);
+    for (size_t got = 1; f && got && text.len < MANIFEST_MAX; buf_extend(&text, got))
+        got = target_read(f, buf_reserve(&text, BLOCK_BYTES), BLOCK_BYTES);
+    bool is_read = f && !target_has_failed(f);
+    target_close(f);
+    if (!is_read) {
+        buf_done(&text);
         snprintf(problem, size, "%s is not a complete backup: cannot read manifest.json: %s", dir,
-                 strerror(errno));
+                 target_problem());
         return false;
     }
     const char *at = (const char *)buf_bytes(&text);

@@ -9,13 +9,15 @@
 
 #include <stdio.h>
 
+struct target_file;
+
 #define BACKUP_PATH_MAX    (BACKUP_DIR_MAX + 64)
 #define BACKUP_PROBLEM_MAX 1024
 
 /* ---- writing ---- */
 
 struct backup_writer {
-    FILE *file;
+    struct target_file *file;
     char path[BACKUP_PATH_MAX];
     struct buf part; /* of a block that is not whole yet */
     struct buf put;  /* rows of backup_writer_put that are in no block yet */
@@ -51,7 +53,7 @@ bool backup_manifest_write(const char *dir, str manifest, char *problem, size_t 
 /* ---- reading ---- */
 
 struct backup_reader {
-    FILE *file;
+    struct target_file *file;
     struct buf block;
     struct reader rows;
     u64 group, stamp, row_count, row_bytes, bytes;
@@ -77,6 +79,9 @@ void backup_reader_close(struct backup_reader *r);
 
 /* The rows of the file of users: a name, and rules. All other types are state machines'. */
 enum { BACKUP_USER = 11, BACKUP_ROLE };
+
+/* For a command with --endpoint: prepares for DIR, its first word, which loses a final slash. False: said. */
+bool backup_reach_target(struct verb_call *call);
 
 /* Read all of it and check every checksum; what is wrong goes to standard error. *locked: files whose rows could not be looked at.
  * backup_cmd.c */

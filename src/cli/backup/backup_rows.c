@@ -4,13 +4,12 @@
 #include "base/mem.h"
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/backup_file.h"
+#include "cli/backup/target.h"
 #include "cli/common/progress.h"
 #include "model/core/core.h"
 
-#include <errno.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <unistd.h>
 
 enum { ROWS_MS = 30000 };
 
@@ -149,9 +148,9 @@ static bool take_members(struct merge *m, struct backup_cut *c, const struct bac
     for (u32 i = 0; i < g->majority; i++) {
         struct member *at = &m->at[i];
         snprintf(at->dir, sizeof at->dir, "%s/replica-%u", dir, i);
-        if (mkdir(at->dir, 0750) && errno != EEXIST) {
+        if (!target_make_dir(at->dir)) {
             snprintf(m->out->problem, sizeof m->out->problem, "cannot create %s: %s", at->dir,
-                     strerror(errno));
+                     target_problem());
             return false;
         }
         m->count++;
@@ -171,8 +170,8 @@ static void drop_members(struct merge *m, u64 group)
     for (u32 i = 0; i < m->count; i++) {
         backup_reader_close(&m->at[i].reader);
         snprintf(path, sizeof path, "%s/group-%lu.rows", m->at[i].dir, group);
-        unlink(path);
-        rmdir(m->at[i].dir);
+        target_remove(path);
+        target_remove_dir(m->at[i].dir);
     }
     buf_done(&m->key);
     mem_free(m);

@@ -274,6 +274,8 @@ static bool may_export(const struct export *x, const struct backup_cut *c, const
     u32 k = find_keyspace(c, str_of(name));
 
     if (!k || backup_is_of_kafka(j, k)) return refuse(x, "there is no keyspace %s", name);
+    if (str_equal(json_get_str(j, k, "model"), STR("bucket")))
+        return refuse(x, "keyspace %s is a bucket; use quorate backup or an S3 client", name);
     if (backup_is_eventual(j, k))
         return refuse(x,
                       "keyspace %s has concurrent values that a dump file cannot represent; use "

@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "cli/backup/backup_cut.h"
 #include "cli/backup/backup_file.h"
+#include "cli/backup/blobs.h"
 #include "cli/common/commands.h"
 #include "cli/common/progress.h"
 #include "cli/backup/restore_client.h"
@@ -68,8 +69,8 @@ static u64 keyspace_number(struct verb_call *call, str name, bool *found)
 
 static bool create(struct restore *r, u32 k)
 {
-    static const char *const settings[] = {"partitions", "consistency", "replicas",
-                                           "durability", "level",       "leader"};
+    static const char *const settings[] = {"partitions", "consistency", "replicas", "durability",
+                                           "level",      "leader",      "code"};
     static const char *const eventual[] = {"partitions", "consistency", "replicas",
                                            "read",       "write",       "conflict"};
     const struct json *j = &r->manifest;
@@ -208,6 +209,8 @@ static bool load_files(struct restore *r, u32 k, const char *list)
     struct restore_client client;
     bool ok = restore_client_open(&client, &r->call->place, name);
 
+    struct backup_blobs blobs = {
+        .dir = r->dir, .keys = &r->secrets, .progress = &r->progress, .place = r->call->place};
     client.progress = add_progress;
     client.context = &r->progress;
     client.sink.topic_ids = buf_str(&r->topic_ids);
@@ -215,13 +218,17 @@ static bool load_files(struct restore *r, u32 k, const char *list)
     for (u32 f = files ? json_each(j, files, 0) : 0; f && ok; f = json_each(j, files, f)) {
         if (json_get_u64(j, f, "keyspace") != id) continue;
         client.sink.partition = (u32)json_get_u64(j, f, "slot-first");
-        ok = restore_client_load(&client, r->dir, json_get_str(j, f, "file"), &r->secrets,
-                                 &r->counts);
+        str file = json_get_str(j, f, "file");
+        ok = !backup_is_bucket(j, k) || backup_blobs_restore(&blobs, name, file);
+        ok = ok && restore_client_load(&client, r->dir, file, &r->secrets, &r->counts);
     }
     ok = ok && restore_client_finish(&client);
     if (!ok && backup_is_of_kafka(j, k))
         refuse(r, "%s; %.*s is incomplete: delete the restored topics before another restore",
                client.sink.problem, STR_ARG(name));
+    else if (!ok && backup_is_bucket(j, k))
+        refuse(r, "%s; bucket %.*s is incomplete: drop it (quorate ks drop) before another restore",
+               blobs.problem[0] ? blobs.problem : client.sink.problem, STR_ARG(name));
     else if (!ok)
         refuse(r,
                "%s; keyspace %.*s is incomplete: empty the keyspaces again (FLUSHALL, quorate ks "
@@ -451,6 +458,7 @@ static void print_result(const struct restore *r, u64 stamp)
 
 static int restore_run(struct verb_call *call)
 {
+    if (!backup_reach_target(call)) return 2;
     struct restore r = {.call = call, .dir = call->words[0], .users.call = call};
     char problem[BACKUP_PROBLEM_MAX];
     u64 keys, bytes;
@@ -481,9 +489,9 @@ static int restore_run(struct verb_call *call)
     return ok ? 0 : 1;
 }
 
-static const struct verb verbs[] = {{NULL, "DIR [KEYSPACE...]", "", 1, VERB_WORDS_MAX,
-                                     VERB_RISK | VERB_TELLS | VERB_KEYS | VERB_ONLY | VERB_KEEP,
-                                     restore_run}};
+static const struct verb verbs[] = {
+    {NULL, "DIR [KEYSPACE...]", "", 1, VERB_WORDS_MAX,
+     VERB_RISK | VERB_TELLS | VERB_KEYS | VERB_ONLY | VERB_KEEP | VERB_S3, restore_run}};
 
 const struct noun restore_noun = {
     "restore",
@@ -498,6 +506,7 @@ const struct noun restore_noun = {
     "  quorate restore /var/backups/monday orders\n"
     "  quorate restore /var/backups/monday topic:events\n"
     "  quorate restore /var/backups/monday --only users\n"
+    "  quorate restore s3://backups/monday --endpoint https://s3.example.com\n"
     "  quorate restore snapshot.db\n"};
 
 int restore_main(int argc, char **argv) { return noun_main(&restore_noun, argc, argv); }

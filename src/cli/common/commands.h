@@ -14,6 +14,7 @@ int wal_main(int argc, char **argv);
 int version_main(int argc, char **argv);
 int help_main(int argc, char **argv);
 int ks_main(int argc, char **argv);
+int bucket_main(int argc, char **argv);
 int topic_main(int argc, char **argv);
 int node_main(int argc, char **argv);
 int group_main(int argc, char **argv);
@@ -55,7 +56,7 @@ struct command {
     const struct noun *noun; /* for completion; NULL: it has no verbs */
 };
 extern const struct noun audit_noun, cert_noun, secret_noun, config_noun, price_noun, why_unavailable_noun, explain_noun;
-extern const struct noun events_noun, export_noun, backup_noun, restore_noun, status_noun, top_noun, ks_noun, topic_noun, node_noun, group_noun, settings_noun, limits_noun, rebalance_noun, version_noun;
+extern const struct noun events_noun, export_noun, backup_noun, restore_noun, status_noun, top_noun, ks_noun, topic_noun, bucket_noun, node_noun, group_noun, settings_noun, limits_noun, rebalance_noun, version_noun;
 extern const struct noun encryption_noun, feed_noun, saga_noun;
 extern const struct noun why_divergent_noun;
 extern const struct noun verify_noun, ledger_noun;

@@ -40,16 +40,20 @@ static bool send_all(struct line *l, str bytes, u32 timeout_ms)
 static err write_request(const struct http_request *q, struct buf *out)
 {
     struct buf credentials = {0};
+    bool is_for_node = !q->own_fields.text.len;
+    struct http_field field;
     struct http_writer w;
 
     http_write_request_line(&w, out, str_of(q->method), str_of(q->path));
-    http_write_host(&w, q->place.host, q->place.port);
+    if (is_for_node) http_write_host(&w, q->place.host, q->place.port);
+    for (struct http_fields rest = q->own_fields; http_fields_next(&rest, &field);)
+        http_write_field(&w, field.name, field.value);
     http_write_field(&w, STR("Connection"), STR("close"));
-    who_put(&credentials);
+    if (is_for_node) who_put(&credentials);
     if (credentials.len) http_write_field(&w, STR("Authorization"), buf_str(&credentials));
     buf_done(&credentials);
     if (q->body.len || strcmp(q->method, "GET") != 0) {
-        http_write_field(&w, STR("Content-Type"), STR("application/x-www-form-urlencoded"));
+        if (is_for_node) http_write_field(&w, STR("Content-Type"), STR("application/x-www-form-urlencoded"));
         http_write_framing(&w, q->body.len);
     }
     err e = http_write_head_end(&w);
@@ -118,7 +122,8 @@ static void read_answer(struct line *l, const struct http_request *q, struct htt
 
     do more = receive(l, &in, q->timeout_ms);
     while (more >= 0 && take_input(parser, &in, more == 0, q, out));
-    str to = out->status ? http_fields_get(http_parser_head(parser)->fields, "location") : (str){0};
+    if (out->status && q->answer_fields) buf_append_str(q->answer_fields, http_parser_head(parser)->fields.text);
+    str to = out->status && !q->own_fields.text.len ? http_fields_get(http_parser_head(parser)->fields, "location") : (str){0};
     if (to.len && to.len < LOCATION_BYTES_MAX) snprintf(location, LOCATION_BYTES_MAX, "%.*s", STR_ARG(to));
     http_parser_free(parser);
     if (!out->status)

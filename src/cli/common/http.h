@@ -5,6 +5,7 @@
 #include "base/buf.h"
 #include "cli/common/dial.h"
 #include "server/node/node.h"
+#include "wire/http/message.h"
 #include "wire/json/json.h"
 
 /* Takes pieces of a body as they come; false: enough. */
@@ -18,6 +19,9 @@ struct http_request {
     u32 timeout_ms;    /* without a byte from the other end */
     http_take_fn take; /* NULL: into answer */
     void *context;
+    /* For a server that is no node: these replace Host and the login, and no redirect is followed. */
+    struct http_fields own_fields;
+    struct buf *answer_fields; /* optional: gains the text of the answer's fields */
 };
 
 struct http_answer {

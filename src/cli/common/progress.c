@@ -36,6 +36,13 @@ int progress_signals(void)
     return signalfd(-1, &set, SFD_CLOEXEC | SFD_NONBLOCK);
 }
 
+bool progress_is_stopped(void)
+{
+    sigset_t pending;
+
+    return !sigpending(&pending) && (sigismember(&pending, SIGINT) || sigismember(&pending, SIGTERM));
+}
+
 static bool is_asked_to_stop(const struct progress *p)
 {
     struct pollfd asked = {.fd = p->stop_fd, .events = POLLIN};

@@ -15,7 +15,7 @@ struct progress {
 /* From now on who stops the command is heard by progress_add, and what was begun can be taken back. */
 void progress_hold_signals(void);
 int progress_signals(void); /* a descriptor that is readable once there was one */
-
+bool progress_is_stopped(void);
 
 void progress_begin(struct progress *p, const char *what, u64 all);
 bool progress_add(struct progress *p, u64 bytes); /* false: stop */

@@ -50,6 +50,8 @@ const struct setting settings_table[SETTING_COUNT] = {
                        "node i serves the etcd API for keyspace etcd at this port plus i and --port-offset; 0 for none"},
     [SET_KAFKA_PORT] = {"kafka-port", KIND_NUMBER, FOR_DEMO, "PORT", "9092", 0, 65535, cluster,
                         "node i serves Kafka clients at this port plus i and --port-offset; 0 for none"},
+    [SET_S3_PORT] = {"s3-port", KIND_NUMBER, FOR_DEMO, "PORT", "9379", 0, 65535, cluster,
+                     "node i serves S3 clients at this port plus i and --port-offset; 0 for none"},
     [SET_RESTART] = {"restart", KIND_SWITCH, FOR_DEMO, "on|off", "off", 0, 0, cluster,
                      "restart a dead node, with increasing delays, instead of only reporting it"},
     [SET_HOST] =
@@ -76,6 +78,10 @@ const struct setting settings_table[SETTING_COUNT] = {
                   "to 8 keyspaces"},
     [SET_KAFKA] = {"kafka", KIND_TEXT, FOR_START, "HOST:PORT", NULL, 0, 0, doors,
                    "serve Kafka clients at this address, like 127.0.0.1:9092; the node's id is its broker id"},
+    [SET_S3] = {"s3", KIND_TEXT, FOR_START, "HOST:PORT", NULL, 0, 0, doors,
+                "serve S3 clients at this address, like 127.0.0.1:9379"},
+    [SET_S3_DOMAIN] = {"s3-domain", KIND_TEXT, BOTH | PASSED_ON, "DOMAIN", NULL, 0, 0, doors,
+                       "S3 requests for the host BUCKET.DOMAIN name their bucket there (default: only paths name buckets)"},
     [SET_ANNOUNCE] =
         {"announce", KIND_TEXT, FOR_START, "HOST", NULL, 0, 0, doors,
          "address advertised to clients and other nodes; set it in containers or behind NAT (default: --host; for 0.0.0.0, this "
@@ -148,6 +154,8 @@ const struct setting settings_table[SETTING_COUNT] = {
                                 "time without a request after which a Kafka connection is closed"},
     [SET_IO] = {"io", KIND_CHOICE, BOTH | PASSED_ON, "uring|thread|auto", "auto", 0, 0, disk,
                 "I/O method for durable writes; auto uses io_uring if the system allows it"},
+    [SET_CHUNK_DIR] = {"chunk-dir", KIND_TEXT, FOR_START, "DIR", NULL, 0, 0, disk,
+                       "an existing directory, by its absolute path, for the fragments of large objects (default: chunks in --dir)"},
     [SET_DIRECT] = {"direct", KIND_SWITCH, BOTH | PASSED_ON, "on|off", "on", 0, 0, disk,
                     "bypass the page cache where the file system allows it"},
     [SET_WAL_SEGMENT] = {"wal-segment", KIND_BYTES, BOTH | PASSED_ON, "BYTES", "64MB", MIB, GIB,

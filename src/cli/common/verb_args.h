@@ -7,7 +7,5 @@
 
 #include "cli/common/verbs.h"
 
-enum { BACKUP_DIR_MAX = 536 }; /* the longest path that backup, restore and export take */
-
 /* False: `problem` names the argument and what is expected in its place. */
 bool verb_args_check(const struct verb_call *call, char *problem, size_t size);

@@ -48,6 +48,10 @@ static const struct { /* with a value */
                                                                                                    "command"},
     {"--keys", "FILE", VERB_KEYS, offsetof(struct verb_call, keys_file), "file with the keyspaces' backup keys, which are not stored in "
                                                                          "the backup"},
+    {"--endpoint", "URL", VERB_S3, offsetof(struct verb_call, endpoint), "the S3 server of a DIR that is s3://BUCKET/PREFIX (default: "
+                                                                         "AWS_ENDPOINT_URL)"},
+    {"--base", "DIR", VERB_BASE, offsetof(struct verb_call, base), "an earlier backup in the same file system or S3 server; objects "
+                                                                   "that it has are not copied again"},
     {"--only", "PART", VERB_ONLY, offsetof(struct verb_call, only), "restore only keyspaces, users or settings"},
     {"--ledger", "ID", VERB_PROOF, offsetof(struct verb_call, ledger), "require a proof of this ledger; its members print the ID"},
     {"--extends", "FILE", VERB_PROOF, offsetof(struct verb_call, extends_file), "require that the history extends this older proof"},

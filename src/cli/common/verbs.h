@@ -23,7 +23,11 @@ enum verb_flags {
     VERB_ONLY = BIT(11), /* --only */
     VERB_DOTS = BIT(12), /* the names of its rows may have dots, as Kafka's settings do */
     VERB_KEEP = BIT(13), /* --keep-records */
+    VERB_S3 = BIT(14), /* --endpoint */
+    VERB_BASE = BIT(15), /* --base */
 };
+
+enum { BACKUP_DIR_MAX = 536 }; /* the longest path that backup, restore and export take */
 
 struct verb_call {
     const struct noun *noun;
@@ -33,7 +37,8 @@ struct verb_call {
     bool probe;
     bool json, yes, dry_run, force, accept_risk, accept_loss, keep_records;
     const char *master_key_file, *master_key_command, *keys_file; /* NULL: not given */
-    const char *ledger, *extends_file, *only;
+    const char *ledger, *extends_file, *only, *endpoint, *base;
+    char remote_dirs[2][BACKUP_DIR_MAX + 1]; /* DIR and --base as s3:// paths without a final slash */
     const char *words[VERB_WORDS_MAX];
     u32 word_count;
     const char *rows[VERB_ROWS_MAX]; /* name=value */

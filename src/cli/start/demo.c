@@ -41,7 +41,7 @@ struct demo {
     char program[MEMBER_PATH_MAX];
     u32 count;
     u16 offset;
-    u16 etcd_port, kafka_port; /* of the first node; 0: none */
+    u16 etcd_port, kafka_port, s3_port; /* of the first node; 0: none */
     bool restart, found_data;
     bool announced;
     u32 ticks_served;
@@ -163,6 +163,7 @@ static void member_prepare(struct demo *d, u32 i, const char *peers)
     add_number(m, SET_ADMIN_PORT, m->admin_port);
     if (d->etcd_port) add_address(m, SET_ETCD, d->etcd_port + i);
     if (d->kafka_port) add_address(m, SET_KAFKA, d->kafka_port + i);
+    if (d->s3_port) add_address(m, SET_S3, d->s3_port + i);
     /* Variables are inherited, and --config is itself a flag: only flags need handing on. */
     for (u32 s = 0; s < SETTING_COUNT; s++) {
         if (!(settings_table[s].uses & PASSED_ON) || d->settings->value[s].source != SOURCE_FLAG)
@@ -201,6 +202,7 @@ static u16 choose_port(const struct demo *d, enum setting_id setting, const char
     for (u32 i = 0; i < d->count && !why[0]; i++) {
         u32 port = base + d->offset + i;
         bool is_own = d->etcd_port && port - d->etcd_port < d->count;
+        is_own |= d->kafka_port && port - d->kafka_port < d->count;
         for (u32 o = 0; o < ARRAY_LEN(others); o++) is_own |= base + i - others[o] < d->count;
         if (port > UINT16_MAX) {
             snprintf(why, sizeof why, "there is no port %u", port);
@@ -279,6 +281,7 @@ static void announce(struct demo *d, u32 leader)
         printf("%s%s:%u%s", i ? "," : "\n  etcd endpoints: ", here, d->etcd_port + i, i + 1 < d->count ? "" : "\n");
     for (u32 i = 0; i < d->count && d->kafka_port; i++)
         printf("%s%s:%u%s", i ? "," : "\n  Kafka brokers:  ", here, d->kafka_port + i, i + 1 < d->count ? "" : "\n");
+    if (d->s3_port) printf("  S3 endpoint:    http://%s:%u\n", here, d->s3_port);
     printf("\nTry: redis-cli%s -p %u SET k v; redis-cli%s -p %u GET k\nStop with Ctrl-C.\n", tls,
            d->members[0].redis_port, tls, d->members[d->count - 1].redis_port);
     fflush(stdout);
@@ -438,6 +441,7 @@ static int demo(const struct settings *s)
     if (!demo_tls_begin(s, d->dir)) goto done;
     d->etcd_port = choose_port(d, SET_ETCD_PORT, "etcd");
     d->kafka_port = choose_port(d, SET_KAFKA_PORT, "Kafka");
+    d->s3_port = choose_port(d, SET_S3_PORT, "S3");
     members_prepare(d);
     if (!ports_are_free(d)) goto done;
     if (!signals_take(d)) {

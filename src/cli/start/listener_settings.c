@@ -90,3 +90,28 @@ bool kafka_settings_from(const struct settings *s, struct node_config *c, char *
     if (why) snprintf(problem, size, "--kafka %.128s: %s", address, why);
     return !why;
 }
+
+static bool copy_text(const char *text, char *out, size_t size)
+{
+    return (size_t)snprintf(out, size, "%s", text ? text : "") < size;
+}
+
+bool s3_settings_from(const struct settings *s, struct node_config *c, char *problem, size_t size)
+{
+    const char *address = settings_text(s, SET_S3), *why = NULL;
+
+    if (!copy_text(settings_text(s, SET_CHUNK_DIR), c->chunk_dir, sizeof c->chunk_dir) ||
+        (c->chunk_dir[0] && c->chunk_dir[0] != '/'))
+        why = "--chunk-dir must be an absolute path of at most 255 bytes";
+    else if (!copy_text(settings_text(s, SET_S3_DOMAIN), c->s3_domain, sizeof c->s3_domain) ||
+             !is_host(c->s3_domain) || strchr(c->s3_domain, ':'))
+        why = "--s3-domain must be a host name without a port, like s3.example.com";
+    else if (address &&
+             (!address_parse(str_of(address), c->s3_host, &c->s3_port) || !is_host(c->s3_host)))
+        why = "--s3: give HOST:PORT, like 127.0.0.1:9379";
+    else if (address && (is_address_taken(c, c->s3_host, c->s3_port) ||
+                         (c->s3_port == c->kafka_port && hosts_overlap(c->s3_host, c->kafka_host))))
+        why = "--s3: another listener of this node has this port";
+    if (why) snprintf(problem, size, "%s", why);
+    return !why;
+}

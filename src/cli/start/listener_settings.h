@@ -1,4 +1,4 @@
-/* The etcd and Kafka listeners and their limits: from the settings into a node's configuration. */
+/* The etcd, Kafka and S3 listeners and their limits: from the settings into a node's configuration. */
 #pragma once
 
 #include "cli/common/settings.h"
@@ -10,3 +10,5 @@ bool etcd_settings_from(const struct settings *s, struct node_config *c, char *p
 /* The same for Kafka. Call it after etcd_settings_from. */
 bool kafka_settings_from(const struct settings *s, struct node_config *c, char *problem,
                          size_t size);
+/* The same for S3, after Kafka. */
+bool s3_settings_from(const struct settings *s, struct node_config *c, char *problem, size_t size);

@@ -319,5 +319,6 @@ bool node_config_from(const struct settings *s, struct node_config *c, char *pro
         return false;
     }
     return etcd_settings_from(s, c, problem, size) && kafka_settings_from(s, c, problem, size) &&
+           s3_settings_from(s, c, problem, size) &&
            log_holds_values(c, problem, size);
 }

@@ -221,6 +221,7 @@ static void print_banner(const struct running *r, const struct node_config *c, c
     for (const struct node_etcd_listener *l = c->etcd; l < c->etcd + c->etcd_count; l++)
         printf("  etcd     %s:%u (keyspace %s)\n", l->host, l->port, l->keyspace);
     if (c->kafka_port) printf("  kafka    %s:%u\n", c->kafka_host, c->kafka_port);
+    if (c->s3_port) printf("  s3       %s:%u\n", c->s3_host, c->s3_port);
     print_announced(&node_self(r->node)->config);
     fflush(stdout);
 }

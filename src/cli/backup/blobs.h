@@ -1,0 +1,37 @@
+/* The chunked blobs of buckets in a backup (docs/formats/backup.md): a file for each, beside the rows
+ * that name it. After a false result, `problem` says why. */
+#pragma once
+
+#include "cli/backup/backup_cut.h"
+#include "cli/backup/backup_file.h"
+#include "cli/common/progress.h"
+
+struct backup_blobs {
+    const char *dir;
+    const struct backup_keys *keys;
+    struct progress *progress;
+    struct http_place place; /* of a node */
+
+    /* Only while a backup is taken: */
+    const char *base; /* an earlier backup, or NULL */
+    struct backup_cut *cut;
+    struct json held; /* the keyspaces at the time of the hold */
+    u64 hold;
+    nanos renew_at;
+    bool wants_new_cut;
+
+    u64 count, bytes, shared_bytes;
+    char problem[BACKUP_PROBLEM_MAX];
+};
+
+bool backup_is_bucket(const struct json *keyspaces, u32 k);
+
+/* Before the cut: no blob that dies from now on is deleted. */
+bool backup_blobs_hold(struct backup_blobs *b);
+bool backup_blobs_hold_covers_cut(struct backup_blobs *b);
+void backup_blobs_renew(void *blobs); /* if it is due */
+
+/* Each of these reads a file of rows, and handles the blobs that it names. */
+bool backup_blobs_take(struct backup_blobs *b, str bucket, str file);
+bool backup_blobs_verify(struct backup_blobs *b, str file);
+bool backup_blobs_restore(struct backup_blobs *b, str bucket, str file);

@@ -1,0 +1,225 @@
+#include "cli/backup/target.h"
+
+#include "base/mem.h"
+#include "cli/backup/backup_file.h"
+#include "cli/backup/s3_client.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define CLAIM      "claim" /* an object that keeps two backups from beginning under one prefix */
+#define PART_BYTES (16 * MIB)
+#define READ_BYTES (8 * MIB)
+
+struct target_file {
+    char path[BACKUP_PATH_MAX + 64];
+    bool is_uncommitted, has_failed;
+    FILE *local;
+
+    /* Otherwise: */
+    struct buf data; /* not sent yet, or not read yet */
+    struct s3_upload upload;
+    u64 fetched, size;
+};
+
+static const char *latest_target_problem = "";
+
+const char *target_problem(void) { return latest_target_problem; }
+
+static bool local_result(bool ok)
+{
+    if (!ok) latest_target_problem = strerror(errno);
+    return ok;
+}
+
+static bool remote_result(bool ok)
+{
+    if (!ok) latest_target_problem = s3_client_problem();
+    return ok;
+}
+
+bool target_is_remote(const char *path) { return str_begins(str_of(path), STR(S3_CLIENT_SCHEME)); }
+
+/* ---- Directories ---- */
+
+bool target_make_dir(const char *dir)
+{
+    char claim[BACKUP_PATH_MAX + sizeof CLAIM];
+    struct buf names = {0};
+
+    if (!target_is_remote(dir)) return local_result(mkdir(dir, 0750) == 0);
+    (void)snprintf(claim, sizeof claim, "%s/" CLAIM, dir);
+    bool ok = remote_result(s3_client_list(dir, &names)), is_taken = names.len;
+    if (ok && !is_taken) ok = remote_result(s3_client_claim(claim, &is_taken));
+    errno = EEXIST;
+    ok = ok && local_result(!is_taken);
+    buf_done(&names);
+    return ok;
+}
+
+static bool remove_file(const char *path)
+{
+    return target_is_remote(path) ? s3_client_delete(path) : unlink(path) == 0;
+}
+
+void target_remove(const char *path) { (void)remove_file(path); }
+
+static bool remove_in(const char *dir, const char *name)
+{
+    char path[BACKUP_PATH_MAX + NAME_MAX];
+
+    return (size_t)snprintf(path, sizeof path, "%s/%s", dir, name) < sizeof path &&
+           remove_file(path);
+}
+
+void target_empty_dir(const char *dir)
+{
+    DIR *local = target_is_remote(dir) ? NULL : opendir(dir);
+    struct buf names = {0};
+    bool ok = target_is_remote(dir);
+
+    for (const struct dirent *e; local && (e = readdir(local));) remove_in(dir, e->d_name);
+    if (local) closedir(local);
+    while (ok && s3_client_list(dir, &names) && names.len &&
+           !str_equal(buf_str(&names), str_from(CLAIM, sizeof CLAIM))) {
+        for (; ok && names.len; buf_consume(&names, strlen((const char *)buf_bytes(&names)) + 1)) {
+            const char *name = (const char *)buf_bytes(&names);
+            ok = !strcmp(name, CLAIM) || remove_in(dir, name);
+        }
+    }
+    buf_done(&names);
+}
+
+void target_remove_dir(const char *dir)
+{
+    if (target_is_remote(dir))
+        remove_in(dir, CLAIM);
+    else
+        rmdir(dir);
+}
+
+bool target_share(const char *from, const char *to, u64 bytes)
+{
+    struct buf first = {0};
+    struct stat about;
+    u64 size;
+
+    if (!target_is_remote(from))
+        return stat(from, &about) == 0 && (u64)about.st_size == bytes && link(from, to) == 0;
+    bool ok = s3_client_read(from, 0, 1, &first, &size) && size == bytes &&
+              s3_client_copy(from, to);
+    buf_done(&first);
+    return ok;
+}
+
+bool target_put_last(const char *dir, const char *name, str bytes)
+{
+    char path[BACKUP_PATH_MAX], temporary[BACKUP_PATH_MAX];
+
+    (void)snprintf(path, sizeof path, "%s/%s", dir, name);
+    if (target_is_remote(dir)) return remote_result(s3_client_put(path, bytes));
+    (void)snprintf(temporary, sizeof temporary, "%s/%s.tmp", dir, name);
+    struct target_file *f = target_create(temporary);
+    bool ok = f && target_write(f, bytes) && target_commit(f);
+    target_close(f);
+    int fd = ok ? open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    ok = ok && local_result(fd >= 0 && !fsync(fd) && !rename(temporary, path) && !fsync(fd));
+    if (fd >= 0) close(fd);
+    return ok;
+}
+
+/* ---- Files ---- */
+
+static struct target_file *new_file(const char *path, const char *mode)
+{
+    FILE *local = target_is_remote(path) ? NULL : fopen(path, mode);
+
+    if (!local_result(local || target_is_remote(path))) return NULL;
+    struct target_file *f = mem_zalloc(sizeof *f);
+    (void)snprintf(f->path, sizeof f->path, "%s", path);
+    f->local = local;
+    f->is_uncommitted = mode[0] == 'w';
+    return f;
+}
+
+struct target_file *target_create(const char *path) { return new_file(path, "wxe"); }
+
+static bool send_part(struct target_file *f)
+{
+    bool ok = remote_result(s3_upload_add(&f->upload, f->path, buf_str(&f->data)));
+
+    buf_clear(&f->data);
+    return ok;
+}
+
+bool target_write(struct target_file *f, str bytes)
+{
+    if (f->local) return local_result(!bytes.len || fwrite(bytes.at, bytes.len, 1, f->local) == 1);
+    if (f->data.len >= PART_BYTES && !send_part(f)) return false;
+    buf_append_str(&f->data, bytes);
+    return true;
+}
+
+bool target_commit(struct target_file *f)
+{
+    bool ok;
+
+    if (f->local)
+        ok = local_result(!fflush(f->local) && !fsync(fileno(f->local)));
+    else if (!f->upload.count)
+        ok = remote_result(s3_client_put(f->path, buf_str(&f->data)));
+    else
+        ok = send_part(f) && remote_result(s3_upload_complete(&f->upload, f->path));
+    f->is_uncommitted = !ok;
+    return ok;
+}
+
+static bool fetch(struct target_file *f)
+{
+    f->has_failed = !remote_result(
+        s3_client_read(f->path, f->fetched, READ_BYTES, &f->data, &f->size));
+    f->fetched += f->data.len;
+    return f->data.len > 0;
+}
+
+struct target_file *target_open(const char *path)
+{
+    struct target_file *f = new_file(path, "re");
+
+    if (!f || f->local || fetch(f) || !f->has_failed) return f;
+    target_close(f);
+    return NULL;
+}
+
+size_t target_read(struct target_file *f, void *to, size_t count)
+{
+    size_t done = 0;
+
+    if (f->local) {
+        done = fread(to, 1, count, f->local);
+        f->has_failed = !local_result(!ferror(f->local));
+        return done;
+    }
+    while (done < count && (f->data.len || (f->fetched < f->size && fetch(f)))) {
+        size_t piece = size_min(count - done, f->data.len);
+        mem_copy((u8 *)to + done, buf_bytes(&f->data), piece);
+        buf_consume(&f->data, piece);
+        done += piece;
+    }
+    return done;
+}
+
+bool target_has_failed(const struct target_file *f) { return f->has_failed; }
+
+void target_close(struct target_file *f)
+{
+    if (!f) return;
+    if (f->local) (void)fclose(f->local);
+    if (f->local && f->is_uncommitted) unlink(f->path);
+    s3_upload_done(&f->upload, f->path);
+    buf_done(&f->data);
+    mem_free(f);
+}

@@ -1,0 +1,31 @@
+/* Where the files of a backup are: in a directory, or below s3://BUCKET/PREFIX. After a false or
+ * NULL result, target_problem says why. */
+#pragma once
+
+#include "base/buf.h"
+
+bool target_is_remote(const char *path);
+const char *target_problem(void);
+
+bool target_make_dir(const char *dir); /* false also if it exists */
+void target_remove(const char *path);
+void target_empty_dir(const char *dir);
+void target_remove_dir(const char *dir); /* if it is empty */
+/* Gives `to` the bytes of `from` without reading them, if that file has this size. */
+bool target_share(const char *from, const char *to, u64 bytes);
+/* Atomically, and durable with everything else in the directory. */
+bool target_put_last(const char *dir, const char *name, str bytes);
+
+struct target_file;
+
+struct target_file *target_create(const char *path);
+bool target_write(struct target_file *f, str bytes);
+bool target_commit(struct target_file *f); /* makes it durable */
+
+struct target_file *target_open(const char *path);
+/* Fewer bytes: the file has ended, or target_has_failed. */
+size_t target_read(struct target_file *f, void *to, size_t count);
+bool target_has_failed(const struct target_file *f);
+
+void target_close(
+    struct target_file *f); /* removes a file that was not committed. NULL is accepted */
