@@ -10,6 +10,7 @@
 #include "verify/sim/host.h"
 #include "verify/sim/levels.h"
 #include "verify/sim/observe.h"
+#include "verify/sim/s3/s3.h"
 #include "verify/sim/swarm/keyspaces.h"
 #include "verify/sim/swarm/swarm.h"
 
@@ -593,6 +594,7 @@ static void fire_step(struct world *w, void *context, u64 arg)
         map = churn_map(w);
         join_all(c);
         if (map && !w->swarm && (tell_config(c) || churn_make_eventual(c, map) || churn_make_partitions(c, map))) map = NULL;
+        if (map && w->s3 && sim_s3_operate(c, map, !over)) map = NULL;
         if (map && over) calm(c, map);
         else if (map) (w->swarm ? swarm_step : trouble)(c, map);
     }

@@ -42,9 +42,7 @@ u32 churn_keyspaces_made(const struct core *map)
     u32 count, made = 0;
     const struct core_keyspace *const *all = core_keyspaces(map, &count);
 
-    for (u32 i = 0; i < count; i++)
-        made += all[i]->settings[CORE_MODEL] != CORE_MODEL_TOPIC &&
-                all[i]->settings[CORE_MODEL] != CORE_MODEL_COORDINATOR;
+    for (u32 i = 0; i < count; i++) made += core_keyspace_model(all[i])->serves_redis;
     return made - 2; /* the core's and the default one */
 }
 

@@ -9,6 +9,7 @@
 #include "verify/sim/faults.h"
 #include "verify/sim/host.h"
 #include "verify/sim/kafka/kafka.h"
+#include "verify/sim/s3/s3.h"
 #include "verify/sim/levels.h"
 #include "verify/sim/lock_ages.h"
 #include "verify/sim/members.h"
@@ -110,12 +111,13 @@ void cluster_make_clients(struct world *w)
 {
     if (w->swarm)
         swarm_make_clients(w);
-    else if ((w->options->etcd || w->options->kafka) && !w->options->workloads) /* the first client reads the Redis keys at the end */
+    else if ((w->options->etcd || w->options->kafka || w->options->s3) && !w->options->workloads) /* the first client reads the Redis keys at the end */
         w->clients[w->client_count++] = client_new(w, 1, &workload_registers, 100 * NANOS_MS);
     else
         choose_clients(w);
     if (w->options->etcd) sim_etcd_make_clients(w);
     if (w->options->kafka) sim_kafka_make_clients(w);
+    if (w->options->s3) sim_s3_make_clients(w);
     for (u32 i = 0; i < w->nodes; i++) w->hosts[i]->config.open_kvs_context = w->hosts[i]->engine;
 }
 

@@ -52,6 +52,7 @@ void disk_wipe(struct disk *d); /* while the host is down; so do those that foll
 void disk_lose(struct disk *d, const char *path); /* a file, or a directory with all that is in it */
 void disk_lose_from(struct disk *d, const char *path, u64 offset); /* reads as zeros from there on */
 str disk_durable(const struct disk *d, const char *path); /* what a power cut leaves of the file; empty: nothing */
+const char *disk_path_at(const struct disk *d, u32 index); /* in the order of all names; NULL: behind the last */
 /* Keep all of it, as a power cut would leave it now; and be as it was then. */
 void disk_copy(struct disk *d);
 bool disk_has_copy(const struct disk *d);

@@ -255,6 +255,11 @@ str disk_durable(const struct disk *d, const char *path)
     return i ? buf_str(&i->durable) : (str){0};
 }
 
+const char *disk_path_at(const struct disk *d, u32 index)
+{
+    return index < d->live.count ? d->live.items[index].path : NULL;
+}
+
 void disk_copy(struct disk *d)
 {
     names_clear(&d->copy);

@@ -8,6 +8,7 @@
 #include "verify/sim/groups.h"
 #include "verify/sim/host.h"
 #include "verify/sim/kafka/kafka.h"
+#include "verify/sim/s3/s3.h"
 #include "verify/sim/lost.h"
 #include "verify/sim/net.h"
 #include "verify/sim/observe.h"
@@ -454,6 +455,7 @@ static const struct fault_row rows[] = {
     {"segment", NANOS_SEC, sim_kafka_strike_segment},
     {"absence", 6 * NANOS_SEC, sim_kafka_strike_absence},
     {"outage", 10 * NANOS_SEC, sim_kafka_strike_outage}, /* and only with their transactions */
+    {"fragment", NANOS_SEC, sim_s3_strike_fragment}, /* with S3 clients, in three seeds of four */
 };
 _Static_assert(ARRAY_LEN(rows) <= ROWS_MAX, "faults.enabled is long enough");
 
@@ -629,6 +631,7 @@ struct faults *faults_new(struct world *w)
         bool drawn = row < row_named("segment") ? w->options->transactions && (w->seed + row) % 2
                                                 : w->options->kafka && (w->seed + row) % LEFT_OUT_ONE_IN;
         if (rows[row].strike == sim_kafka_strike_outage) drawn &= sim_kafka_has_transactions(w);
+        if (rows[row].strike == sim_s3_strike_fragment) drawn = w->options->s3 && w->seed % LEFT_OUT_ONE_IN;
         f->enabled[row] = list ? sim_list_has(list, rows[row].name) : drawn;
         f->mean[row] = rows[row].mean;
     }

@@ -198,6 +198,7 @@ static void on_apply(void *context, u64 index, u64 term, str entry, str reply)
         make_room(g, g->count + 1);
         buf_append_str(&g->bytes, entry);
         g->entries[g->count++] = mine;
+        if (g->world->s3) sim_s3_on_apply(g->world, g->part, entry, reply);
         if (g->part == PART_CORE) groups_on_core_command(g->world->groups, entry, reply);
     } else {
         compare_entry(s, &mine, index);

@@ -9,6 +9,7 @@
 #include "verify/sim/groups.h"
 #include "verify/sim/host.h"
 #include "verify/sim/kafka/kafka.h"
+#include "verify/sim/s3/s3.h"
 #include "verify/sim/witness.h"
 
 #define SEATS_MAX 512 /* replica numbers of one group */

@@ -10,6 +10,7 @@
 #include "verify/sim/faults.h"
 #include "verify/sim/host.h"
 #include "verify/sim/kafka/kafka.h"
+#include "verify/sim/s3/s3.h"
 #include "verify/sim/net.h"
 #include "verify/sim/levels.h"
 #include "verify/sim/observe.h"
@@ -95,6 +96,7 @@ static void fire_start(struct world *w, void *context, u64 number)
     settings_at_start(h);
     if (w->options->etcd) sim_etcd_configure(h);
     if (w->options->kafka) sim_kafka_configure(h);
+    if (w->options->s3) sim_s3_configure(h);
     h->in_turn = true;
     h->ahead = 0;
     reactors_begin(h);

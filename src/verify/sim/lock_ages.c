@@ -61,6 +61,7 @@ static bool all_can_decide(const struct world *w, const struct core *map, bool *
 
     *all_led = can;
     for (u32 i = 0; i < count && can; i++) {
+        if (parts[i]->is_chunk_group) continue;
         can = has_quorum(w, parts[i]);
         *all_led &= groups_leader(w, parts[i]->id) != 0;
     }

@@ -7,6 +7,7 @@
 #include "verify/sim/commit.h"
 #include "verify/sim/etcd/etcd.h"
 #include "verify/sim/kafka/kafka.h"
+#include "verify/sim/s3/s3.h"
 #include "verify/sim/run.h"
 #include "verify/sim/swarm/swarm.h"
 
@@ -34,7 +35,7 @@ struct totals {
     nanos simulated;
     u64 deaths[STEP_PLACES]; /* steps.h */
     struct feature_pairs pairs;
-    u64 etcd[ETCD_COVERED_COUNT], kafka[KAFKA_COVERED_COUNT];
+    u64 etcd[ETCD_COVERED_COUNT], kafka[KAFKA_COVERED_COUNT], s3[S3_COVERED_COUNT];
 };
 
 static bool choose_mutant(const char *name)
@@ -84,6 +85,7 @@ static void print_replay(const struct sim_options *o, u64 seed)
     else if (o->cluster) printf(o->memory ? " --memory" : o->eventual ? " --eventual" : o->upgrade ? " --upgrade" : o->past ? " --past" : o->transactions ? " --transactions" : " --cluster");
     if (o->etcd) printf(" --etcd");
     if (o->kafka) printf(" --kafka");
+    if (o->s3) printf(" --s3");
     if (o->plain) printf(" --plain");
     if (o->nodes) printf(" --nodes %u", o->nodes);
     if (o->reactors) printf(" --reactors %u", o->reactors);
@@ -108,6 +110,7 @@ static void report(const struct sim_options *o, const struct run_result *r, stru
     for (u32 i = 0; i < STEP_PLACES; i++) t->deaths[i] += r->deaths[i];
     for (u32 i = 0; i < ETCD_COVERED_COUNT; i++) t->etcd[i] += r->etcd[i];
     for (u32 i = 0; i < KAFKA_COVERED_COUNT; i++) t->kafka[i] += r->kafka[i];
+    for (u32 i = 0; i < S3_COVERED_COUNT; i++) t->s3[i] += r->s3[i];
     feature_pairs_add(&t->pairs, r->reached);
     fputs(r->text, stdout);
     if (r->violations) print_replay(o, r->seed);
@@ -261,6 +264,7 @@ int sim_main(int argc, char **argv)
     if (o.transactions) steps_tell(t.deaths);
     if (o.etcd || t.etcd[ETCD_COVERED_REVISIONS]) sim_etcd_print_coverage(t.etcd);
     if (o.kafka || t.kafka[KAFKA_COVERED_RECORDS]) sim_kafka_print_coverage(t.kafka);
+    if (o.s3 || t.s3[S3_COVERED_OPERATIONS]) sim_s3_print_coverage(t.s3);
     if (o.swarm) feature_pairs_print(&t.pairs);
     printf("%llu seeds, simulated %llus, %llu operations checked, %llu faults, %llu violations\n",
            (unsigned long long)t.seeds, (unsigned long long)(t.simulated / NANOS_SEC),

@@ -12,6 +12,7 @@
 #include "verify/sim/host.h"
 #include "verify/sim/members.h"
 #include "verify/sim/reactors.h"
+#include "verify/sim/s3/s3.h"
 #include "verify/sim/sides.h"
 #include "verify/sim/swarm/swarm.h"
 
@@ -339,6 +340,7 @@ void observe_wiped(struct world *w, struct host *h)
     bool promised = m->durable || m->term || m->said_term;
 
     h->went_back = h->knows = false;
+    if (w->s3) sim_s3_on_disk_lost(w);
     if (w->cluster) {
         groups_wiped(w, h);
         sides_wiped(w, h);
@@ -364,6 +366,7 @@ void observe_other_log(struct world *w, struct host *h)
 void observe_went_back(struct world *w, struct host *h)
 {
     h->went_back = true;
+    if (w->s3) sim_s3_on_disk_lost(w);
     h->knows = false;
     if (w->cluster)
         groups_went_back(w, h);
@@ -405,6 +408,7 @@ bool observe_others_are_damaged(const struct world *w, u32 but)
     const struct host *h = w->hosts[but - 1];
     if (w->cluster)
         return !groups_can_do_without(w, h) || sides_need(w, h) || !acceptors_can_do_without(w, h) ||
+               (w->s3 && !sim_s3_can_do_without(w, h)) ||
                swarm_has(w, FEATURE_LEDGER);
     for (u32 id = 1; id <= w->nodes; id++)
         if (id != but && !w->observer->promises[id].whole) return true;

@@ -40,6 +40,8 @@ void sim_print_help(void)
           "                    Seeds last 30s by default\n"
           "  --kafka           like --cluster, with Kafka clients: producers, groups, transactions and queues,\n"
           "                    on topics with retention and compaction. Seeds last 30s by default\n"
+          "  --s3              like --cluster, with S3 clients: objects as copies and erasure-coded, uploads and buckets.\n"
+          "                    Seeds last 30s by default\n"
           "  --swarm           like --cluster, with a random subset of all engines, workloads and operations per seed;\n"
           "                    the summary lists feature pairs that no seed reached. Seeds last 30s by default\n"
           "  --with LIST       with --swarm, skip seeds that lack any of these features\n"
@@ -184,6 +186,7 @@ static bool take_word(struct sim_options *o, const char *name)
     if (strcmp(name, "--swarm") == 0) return o->cluster = o->swarm = true;
     if (strcmp(name, "--etcd") == 0) return o->cluster = o->etcd = true;
     if (strcmp(name, "--kafka") == 0) return o->cluster = o->kafka = true;
+    if (strcmp(name, "--s3") == 0) return o->cluster = o->s3 = true;
     if (strcmp(name, "--memory") == 0) return o->cluster = o->memory = true;
     if (strcmp(name, "--eventual") == 0) return o->cluster = o->eventual = true;
     if (strcmp(name, "--upgrade") == 0) return o->cluster = o->upgrade = true;
@@ -207,7 +210,8 @@ enum sim_parse sim_options_parse(struct sim_options *o, int argc, char **argv)
                                              "--workloads", "--with", "--mutant", "--history", "--config", "--commit"};
 
     for (int i = 1; i < argc; i++)
-        if (strcmp(argv[i], "--swarm") == 0 || strcmp(argv[i], "--etcd") == 0 || strcmp(argv[i], "--kafka") == 0)
+        if (strcmp(argv[i], "--swarm") == 0 || strcmp(argv[i], "--etcd") == 0 || strcmp(argv[i], "--kafka") == 0 ||
+            strcmp(argv[i], "--s3") == 0)
             o->until = 30 * NANOS_SEC;
     for (int i = 1; i < argc; i++) {
         const char *name = argv[i];

@@ -12,6 +12,7 @@
 #include "verify/sim/faults.h"
 #include "verify/sim/groups.h"
 #include "verify/sim/kafka/kafka.h"
+#include "verify/sim/s3/s3.h"
 #include "verify/sim/lock_ages.h"
 #include "verify/sim/net.h"
 #include "verify/sim/observe.h"
@@ -253,6 +254,7 @@ static void run_phases(struct world *w)
     if (!w->stopped && w->etcd && o->mode != SIM_SAFETY && !o->past) sim_etcd_check_liveness(w, calm_at + RECOVERY);
     if (!w->stopped && w->etcd) sim_etcd_finish(w);
     if (!w->stopped && w->kafka) sim_kafka_finish(w);
+    if (!w->stopped && w->s3) sim_s3_finish(w);
     if (!w->stopped) audit(w);
     if (!run_until(w, w->cluster ? CONVERGE_CLUSTER_MAX : CONVERGE_MAX, observe_converged)) {
         describe_nodes(w, nodes, sizeof nodes);
@@ -269,6 +271,7 @@ static void run_phases(struct world *w)
     standstill_forget_reads(w);
     if (w->etcd) sim_etcd_forget_reads(w, healed_at + RECOVERY);
     if (w->kafka) sim_kafka_forget_reads(w, healed_at + RECOVERY);
+    if (w->s3) sim_s3_forget_reads(w, healed_at + RECOVERY);
 }
 
 static void write_history(const struct world *w)
@@ -307,6 +310,7 @@ void run_end(struct world *w)
     net_free(w->net);
     sim_etcd_free(w);
     sim_kafka_free(w);
+    sim_s3_free(w);
     for (u32 i = 0; i < w->host_count; i++) host_free(w->hosts[i]);
     for (u32 i = 0; i < w->client_count; i++) client_free(w->clients[i]);
     http_client_free(w->http_client);
@@ -333,6 +337,11 @@ static void make_cluster(struct world *w)
         w->nodes = o->nodes ? o->nodes : (u32)prng_between(p, 4, 6);
         u32 least = swarm_has(w, FEATURE_LEDGER) ? 4 : 3, most = (u32)u64_min(w->nodes, WORLD_VOTERS_MAX);
         w->founders = (u32)u64_min(most, o->founders ? o->founders : prng_between(p, least, 5));
+        return;
+    }
+    if (o->s3) { /* spare machines bring moves */
+        w->nodes = o->nodes ? o->nodes : (u32)prng_between(p, 4, 6);
+        w->founders = (u32)u64_min(w->nodes, o->founders ? o->founders : prng_between(p, 3, 5));
         return;
     }
     if (o->etcd || o->kafka) { /* some nodes have no replica of the keyspace */
@@ -385,9 +394,10 @@ void run_seed(const struct sim_options *options, u64 seed, struct run_result *ou
     if (options->history_path) write_history(w);
     findings_init(&f);
     check_history(w->history, &f);
-    u64 etcd[ETCD_COVERED_COUNT] = {0}, kafka[KAFKA_COVERED_COUNT] = {0};
+    u64 etcd[ETCD_COVERED_COUNT] = {0}, kafka[KAFKA_COVERED_COUNT] = {0}, s3[S3_COVERED_COUNT] = {0};
     if (w->etcd && !w->stopped) sim_etcd_check(w, &f, etcd);
     if (w->kafka) sim_kafka_check(w, &f, kafka); /* its rules hold for any prefix of a run */
+    if (w->s3) sim_s3_check(w, &f, s3);
     *out = (struct run_result){.seed = seed,
                                .trace_hash = w->trace_hash,
                                .events = w->events,
@@ -401,6 +411,7 @@ void run_seed(const struct sim_options *options, u64 seed, struct run_result *ou
                                .simulated = w->now};
     mem_copy(out->etcd, etcd, sizeof etcd);
     mem_copy(out->kafka, kafka, sizeof kafka);
+    mem_copy(out->s3, s3, sizeof s3);
     if (w->swarm) out->reached = w->swarm->reached;
     if (w->steps) mem_copy(out->deaths, steps_deaths(w->steps), sizeof out->deaths);
     tell(w, &f, out);

@@ -5,6 +5,7 @@
 #include "verify/sim/observe_internal.h"
 
 #include "base/hash.h"
+#include "model/bucket/machine.h"
 #include "model/coordinator/machine.h"
 #include "model/kv/redis/machine.h"
 #include "model/mvcc/machine.h"
@@ -174,6 +175,7 @@ static struct machine *new_machine(struct replay *r, const struct witness_log *l
     case REPLICA_MVCC: return mvcc_machine_new(r->store, &mo);
     case REPLICA_TOPIC: return new_topic_machine(r, log);
     case REPLICA_COORDINATOR: return coordinator_machine_new(r->store, ko->keyspace_first);
+    case REPLICA_BUCKET: return bucket_machine_new(r->store, ko->keyspace_first, ko->keyspace_count);
     default: return kv_machine_new(kv_new(r->store, ko));
     }
 }

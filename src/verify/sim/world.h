@@ -7,7 +7,7 @@
 #include "verify/sim/heap.h"
 #include "verify/sim/options.h"
 
-#define WORLD_HOSTS_MAX 72
+#define WORLD_HOSTS_MAX 80
 #define WORLD_NODES_MAX 15
 #define WORLD_VOTERS_MAX 7 /* of a group: more nodes need a cluster */
 #define WORLD_VIOLATIONS_MAX 8
@@ -28,6 +28,7 @@ struct swarm;
 struct http_client;
 struct sim_etcd;
 struct sim_kafka;
+struct sim_s3;
 
 struct world {
     const struct sim_options *options;
@@ -56,6 +57,7 @@ struct world {
     struct http_client *http_client; /* the same */
     struct sim_etcd *etcd; /* owned; NULL without etcd clients */
     struct sim_kafka *kafka; /* owned; NULL without Kafka clients */
+    struct sim_s3 *s3; /* owned; NULL without S3 clients */
     struct history *history;
     struct client *clients[WORLD_HOSTS_MAX];
     u32 client_count;

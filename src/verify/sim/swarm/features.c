@@ -39,6 +39,7 @@ static const struct {
     [FEATURE_NO_REPLICA] = {"no-replica", 100}, /* clients connect to any node */
     [FEATURE_ETCD] = {"etcd", 35},
     [FEATURE_KAFKA] = {"kafka", 30},
+    [FEATURE_S3] = {"s3", 25},
 };
 
 u32 feature_count(void)

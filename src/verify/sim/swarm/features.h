@@ -38,6 +38,8 @@ enum feature {
     FEATURE_ETCD,
     /* Topics, and the clients of kafka/. */
     FEATURE_KAFKA,
+    /* Buckets, and the clients of s3/. */
+    FEATURE_S3,
     /* The rows of workload/table.c follow. */
     FEATURE_WORKLOADS,
     FEATURES_MAX = 64,

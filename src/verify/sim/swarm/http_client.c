@@ -6,6 +6,7 @@
 #include "verify/sim/churn.h"
 #include "verify/sim/client.h"
 #include "verify/sim/faults.h"
+#include "verify/sim/s3/s3.h"
 #include "verify/sim/swarm/backup_run.h"
 #include "verify/sim/swarm/ledgers.h"
 #include "verify/sim/swarm/swarm.h"
@@ -110,6 +111,15 @@ static void set_request(struct http_client *c, enum purpose purpose, const char 
     (void)snprintf(c->target, sizeof c->target, "%s", target);
 }
 
+static bool lacks_access_key(const struct world *w, const struct core *map)
+{
+    const struct core_user *user = w->s3 && map ? core_user_named(map, false, STR(CLIENT_USER))
+                                                : NULL;
+
+    return user && core_cluster(map)->version >= 3 &&
+           !memmem(user->rules.at, user->rules.len, "$s3$", 4);
+}
+
 /* False: there is nothing to ask for now. */
 static bool choose_request(struct http_client *c)
 {
@@ -132,6 +142,9 @@ static bool choose_request(struct http_client *c)
     } else if (lacks_user && chance_one_in(&c->chance, 10)) {
         set_request(c, CREATE_USER, "POST",
                     "/v1/users/" CLIENT_USER "?word=on&word=role%3Dadmin&word=%23" CLIENT_HASH);
+    } else if (lacks_access_key(w, map)) {
+        set_request(c, CREATE_USER, "POST",
+                    "/v1/users/" CLIENT_USER "?word=$s3$" SIM_S3_KEY_ID "$0$" SIM_S3_SECRET);
     } else if (swarm_has(w, FEATURE_KEY_ROTATION) && chance_one_in(&c->chance, 60)) {
         set_request(c, ROTATE_KEY, "POST", "/v1/encryption");
     } else if (!swarm_has(w, FEATURE_ROUTES)) {

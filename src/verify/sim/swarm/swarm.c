@@ -48,9 +48,9 @@ static feature_set complete(struct prng *p, feature_set drawn)
     return drawn;
 }
 
-/* etcd and Kafka have streams of chance of their own, so a seed draws the same other features either
- * way. */
-static feature_set draw_features(struct prng *p, struct prng *etcd, struct prng *kafka)
+/* Each protocol has a random stream of its own, so a seed draws the same other features either way. */
+static feature_set draw_features(struct prng *p, struct prng *etcd, struct prng *kafka,
+                                 struct prng *s3)
 {
     feature_set drawn;
 
@@ -59,6 +59,7 @@ static feature_set draw_features(struct prng *p, struct prng *etcd, struct prng 
         for (u32 feature = 0; feature < feature_count(); feature++) {
             struct prng *stream = feature == FEATURE_ETCD    ? etcd
                                   : feature == FEATURE_KAFKA ? kafka
+                                  : feature == FEATURE_S3    ? s3
                                                              : p;
             if (prng_below(stream, 100) < feature_percent(feature)) drawn |= FEATURE_BIT(feature);
         }
@@ -69,12 +70,13 @@ static feature_set draw_features(struct prng *p, struct prng *etcd, struct prng 
 
 feature_set swarm_features_of(u64 seed)
 {
-    struct prng p, etcd, kafka;
+    struct prng p, etcd, kafka, s3;
 
     prng_init(&p, seed, CHANCE_SWARM);
     prng_init(&etcd, seed, CHANCE_ETCD);
     prng_init(&kafka, seed, CHANCE_KAFKA);
-    return draw_features(&p, &etcd, &kafka);
+    prng_init(&s3, seed, CHANCE_S3);
+    return draw_features(&p, &etcd, &kafka, &s3);
 }
 
 bool swarm_wants_seed(const struct sim_options *o, u64 seed)
@@ -93,12 +95,14 @@ void swarm_draw(struct world *w)
     struct sim_options *o = &s->options;
 
     s->drawn = draw_features(world_chance(w, CHANCE_SWARM), world_chance(w, CHANCE_ETCD),
-                             world_chance(w, CHANCE_KAFKA));
+                             world_chance(w, CHANCE_KAFKA), world_chance(w, CHANCE_S3));
     *o = *w->options;
     if (o->etcd) s->drawn |= FEATURE_BIT(FEATURE_ETCD);
     o->etcd = swarm_has(w, FEATURE_ETCD);
     if (o->kafka) s->drawn |= FEATURE_BIT(FEATURE_KAFKA);
     o->kafka = swarm_has(w, FEATURE_KAFKA);
+    if (o->s3) s->drawn |= FEATURE_BIT(FEATURE_S3);
+    o->s3 = swarm_has(w, FEATURE_S3);
     o->memory = swarm_has(w, FEATURE_MEMORY);
     o->eventual = s->drawn & KINDS_EVENTUAL;
     o->upgrade = swarm_has(w, FEATURE_UPGRADE);
