@@ -35,16 +35,17 @@ FOREIGN = {
     "snappy-c.h": {"wire/kafka"},
     "zlib.h": {"wire/kafka"},
     "zstd.h": {"wire/kafka"},
-    "xxhash.h": {"base"},
+    "xxhash.h": {"base", "wire/s3"},
     "isa-l.h": {"base"},
-    "isa-l/crc.h": {"base"},
+    "isa-l/crc.h": {"base", "wire/s3"},
     "pthread.h": {"security/crypt", "runtime/env", "base", "runtime/reactor", "storage/store", "verify/sim", "verify/bench"},
-    "sodium.h": {"security/audit", "security/auth", "security/jwt", "model/ledger", "algorithms/merkle", "server/peers", "server/self"},
+    "sodium.h": {"security/audit", "security/auth", "security/jwt", "model/ledger", "algorithms/merkle", "server/peers", "server/self",
+                 "wire/s3", "cli/admin", "cli/backup"},
     "crypt.h": {"security/auth"},
     "cmocka.h": {"base"},
     "openssl/bio.h": {"security/tls"},
     "openssl/err.h": {"security/jwt", "security/tls"},
-    "openssl/evp.h": {"security/crypt", "security/jwt", "security/tls"},
+    "openssl/evp.h": {"security/crypt", "security/jwt", "security/tls", "wire/s3"},
     "openssl/pem.h": {"security/jwt", "security/tls"},
     "openssl/rand.h": {"security/crypt", "security/tls"},
     "openssl/ssl.h": {"security/tls"},
@@ -73,8 +74,9 @@ CORES = {"security/auth", "algorithms/raft", "algorithms/quorum", "wire", "stora
 BANNED_IN_CORES = [
     (r"\b(printf|puts|putchar|perror|getenv|socket|fopen|fork)\s*\(", set(), "results, env_log or env"),
 ]
-# The few that exist on purpose: the active mutant; who a command is, its terminal, and the filters of stdout and stderr.
-MUTABLE_ALLOWED = {"mutant_active", "who_here", "terminal", "stdio_filters"}
+# The few that exist on purpose: the active mutant; who a command is, its terminal, and the filters of stdout and stderr;
+# a backup command's S3 server and its latest error; a CRC table that is filled before main.
+MUTABLE_ALLOWED = {"mutant_active", "who_here", "terminal", "stdio_filters", "s3_here", "latest_target_problem", "nvme_tables"}
 
 # Nothing in the repository may depend on the machine it was written on.
 PLACES = re.compile("/wo" + r"rk/|/home/\w|\.\./sha" + "red")
