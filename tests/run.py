@@ -22,13 +22,13 @@ from lib.cluster import DIE_WITH_PARENT, LANES, ROOT, binary_path
 QUICK = [
     "unit", "tidy", "sim", "instructions", "etcd", "redis", "differential", "cost", "upkeep",
     "registers", "released", "transactions", "bank", "chaos/jobs", "chaos/kill9", "history",
-    "types", "kafka", "startup", "members", "reference",
+    "types", "kafka", "s3", "startup", "members", "reference",
 ]
 # These keep every processor busy, so they run one after another, beside the others.
 COMPUTING = ["unit", "tidy", "sim", "instructions", "fuzz", "mutants", "portable"]
 # These start early in `make test-all`, or they would be left to run alone at the end.
 LONGEST = ["redis-tcl", "kubernetes", "etcd-compat", "package", "ops", "programs", "clients",
-           "libraries", "ring", "kafka-exactly-once", "kafka-queues"]
+           "libraries", "ring", "kafka-exactly-once", "kafka-queues", "s3-storage", "s3-compat"]
 # Outside programs with a short time limit of their own. They run last, on an idle machine.
 ALONE = ["kafka-self-test"]
 

@@ -21,7 +21,7 @@ ANY: tuple[str, list[str]] = ("a", [])
 VALUES: dict[str | tuple[str, str], tuple[str, list[str]]] = {
     **dict.fromkeys(["NAME", "DIR", "FILE", "FILE.rdb", "FILE.crt", "FILE.json", "HOST", "RULE",
                      "PREFIX", "SLOT|KEY", "STATE", "SPAN", "TIME", "WRITER", "COMMAND",
-                     ("saga", "ID")], TEXT),
+                     "ACTION", "KEY-ID", ("saga", "ID")], TEXT),
     **dict.fromkeys(["ID", "N", "NODE", "LEVEL", "LEAVES", "COMES", "PARTITION"], NUMBER),
     **dict.fromkeys(["KEY", "INPUT"], ANY),
     **dict.fromkeys(["KEYSPACE", ("ks", "NAME"), ("topic", "NAME")], ("a", ["", "x" * 250])),

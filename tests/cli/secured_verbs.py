@@ -145,6 +145,15 @@ def topics(q: Shell) -> None:
     q("changer", "topic", "delete", name, says="is deleted")
 
 
+def buckets(q: Shell) -> None:
+    name = f"{q.tag}-bucket"
+    q("changer", "ks", "create", name, "model=bucket", says="is created")
+    q.settle(name, 1)
+    q("changer", "bucket", "check", name, says="0 unreadable")
+    q("looker", "bucket", "check", says="+admin.write", status=1)
+    q("changer", "ks", "drop", name, says="is dropped")
+
+
 def nodes_and_settings(q: Shell) -> None:
     q("changer", "rebalance", "pause")
     q("changer", "node", "drain", "4", says="is draining")
@@ -166,6 +175,11 @@ def users_and_roles(q: Shell) -> None:
     q("registrar", "role", "list", says="clerk")
     q("registrar", "user", "set", "ann", "on", "role=clerk", "+admin.metrics", says="is set")
     q("registrar", "user", "password", "ann", text="a password\n", says="has only this password")
+    q("registrar", "user", "key", "create", "ann", "days=1", says="AWS_SECRET_ACCESS_KEY=")
+    q("registrar", "user", "key", "import", "ann", "OLD-KEY", text="an-old-secret\n",
+      says="imported")
+    q("registrar", "user", "key", "list", says="OLD-KEY")
+    q("registrar", "user", "key", "drop", "ann", "OLD-KEY", says="is deleted")
     q("registrar", "user", "get", "ann", says="role=clerk")
     q("registrar", "user", "list", says="ann")
     q("registrar", "user", "explain", "ann", "get", "orders:1", says="clerk")
@@ -297,7 +311,7 @@ def stopped_node(q: Shell) -> None:
     q(None, "wal", "verify", node.dir, "--master-key-file", "master.key", says="0 damaged")
 
 
-STEPS = [looking, keyspaces_and_groups, topics, users_and_roles, backup_and_restore,
+STEPS = [looking, keyspaces_and_groups, topics, buckets, users_and_roles, backup_and_restore,
          export_and_import, feed_and_sagas, checkers_and_load, ledgers, nodes_and_settings,
          without_a_node, stopped_node]
 

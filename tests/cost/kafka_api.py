@@ -4,6 +4,8 @@ producers, consumers, share groups and transactions, and Q.TOPIC.
 Here a step is also a read of a segment file, a run of batches from its cache, or 64 KiB read."""
 from collections.abc import Callable
 
+from growth import compare
+
 from lib import kafka_wire
 from lib.kafka import KafkaCluster, now_ms
 from lib.kafka_share import ACCEPT, Member, Queue
@@ -11,8 +13,6 @@ from lib.kafka_txn import Producer
 from lib.report import expect
 
 TOPIC, VALUE = "measured", "x" * 1000
-REQUEST_STEPS = 2
-ATTEMPTS = 5  # a cold cache and a checkpoint only add steps
 SEGMENT_STEPS = {"cache_hits": 1, "reads": 1, "read_bytes": 2**-16}
 
 
@@ -77,20 +77,11 @@ def check(cluster: KafkaCluster, store_steps: Callable[[], float], sizes: tuple[
         return store_steps() + sum(weight * cluster.node(1).metric(f"segment_{name}_total")
                                    for name, weight in SEGMENT_STEPS.items())
 
-    def measure(request: Callable[[], object]) -> float:
-        before = steps()
-        request()
-        return steps() - before + REQUEST_STEPS
-
     queue = Queue(cluster, TOPIC)
-    began_ms, found = now_ms() + 3 * 10**6, []  # after the records that take the present time
-    for first, size in zip((0, sizes[0]), sizes, strict=True):
+    began_ms = now_ms() + 3 * 10**6  # after the records that take the present time
+
+    def grown(first: int, size: int) -> dict[str, Callable[[], object]]:
         grow(cluster, first, size, began_ms)
-        found.append({name: min(measure(request) for _ in range(ATTEMPTS))
-                      for name, request in requests(queue, size, began_ms).items()})
-    small, large = found
-    lines = {name: f"{name}: {small[name]:.0f} steps at {sizes[0]}, {large[name]:.0f} at {sizes[1]}"
-             for name in small}
-    faults = [line for name, line in lines.items() if large[name] > ratio * small[name]]
-    expect(not faults, "\n    ".join(faults))
-    return list(lines.values())
+        return requests(queue, size, began_ms)
+
+    return compare(grown, steps, sizes, ratio)

@@ -4,7 +4,7 @@ elements as at 1,000, in every configuration. A step is a row that a node's stor
 writes, or a KiB that it writes; /metrics counts them. Without LONG=1 the large size is 10,000,
 and three configurations run.
 
-    tests/cost/run.py [--size N] [--verbose] [etcd] [kafka] [CONFIGURATION...]"""
+    tests/cost/run.py [--size N] [--verbose] [etcd] [kafka] [s3] [CONFIGURATION...]"""
 import argparse
 import itertools
 import os
@@ -15,6 +15,7 @@ from dataclasses import dataclass
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import etcd_api
 import kafka_api
+import s3_api
 from cases import CASES, DESTRUCTIVE, LIBRARY, NOT_MEASURED
 from known import KNOWN, is_crdt
 from lib.cluster import LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT, Cluster, Node
@@ -25,6 +26,7 @@ from lib.keyspaces import CONFIGURATIONS, Keyspace
 from lib.refusals import Call, Refusals
 from lib.report import Suite, expect, run, wait_until
 from lib.resp import RespError
+from lib.s3 import S3Cluster
 
 IS_LONG = bool(os.environ.get("LONG"))
 SHORT_CONFIGURATIONS = ("history-hash", "eventual", "registers")
@@ -203,6 +205,7 @@ PROTOCOLS = {
              etcd_api.check),
     "kafka": ("Kafka: records, queues, transactions and lookups stay constant", KafkaCluster,
               kafka_api.check),
+    "s3": ("S3: objects, uploads and listings stay constant", S3Cluster, s3_api.check),
 }
 
 

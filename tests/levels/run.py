@@ -8,6 +8,7 @@ import shlex
 import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
+import buckets
 import metadata
 import topics
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, binary
@@ -255,6 +256,7 @@ def body(suite):
         with suite.case("below level 3 the new metadata is refused with the level that it needs"):
             metadata.check_refused(cluster, first, "needs level 3")
             topics.check_refused(cluster, first)
+            buckets.check_refused(cluster, first)
         with suite.case("at level 3 all of them run, through every node"):
             raise_level(cluster)
             for node in cluster.nodes:
@@ -268,6 +270,8 @@ def body(suite):
             metadata.check_accepted(cluster)
         with suite.case("at level 3 topics are served"):
             topics.check_accepted(cluster, first)
+        with suite.case("at level 3 buckets are served"):
+            buckets.check_accepted(cluster)
         with suite.case("a user who may not read a key cannot compare its value"):
             direct, scripted = blind_comparison(first), blind_comparison(first, "EVAL", CALL, 0)
             expect(str(direct).startswith("NOPERM"), f"SET IFEQ: {direct!r}")

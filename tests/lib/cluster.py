@@ -59,9 +59,10 @@ def build_target(name):
     return os.path.join(build, name)
 
 
-# A demo's etcd and Kafka ports lie outside the ports that free_offset reserves.
+# A demo's etcd, Kafka and S3 ports lie outside the ports that free_offset reserves.
 os.environ.setdefault("QUORATE_ETCD_PORT", "0")
 os.environ.setdefault("QUORATE_KAFKA_PORT", "0")
+os.environ.setdefault("QUORATE_S3_PORT", "0")
 
 
 def is_free(port):

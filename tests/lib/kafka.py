@@ -103,14 +103,18 @@ def java(main, *words, directory=None, classes=None, options=SHORT_LIVED, log_le
             "-cp", path, main, *map(str, words)]
 
 
-def confluent_kafka():
-    """The module confluent_kafka, with its `admin`. It contains librdkafka of the same version."""
-    version = "2.16.0"
-    place = installed(f"confluent-kafka-{version}-{sys.implementation.cache_tag}", lambda place: (
+def python_package(name, version):
+    """Makes a package of PyPI importable."""
+    place = installed(f"{name}-{version}-{sys.implementation.cache_tag}", lambda place: (
         install([sys.executable, "-m", "venv", str(place / "venv")]),
         install([str(place / "venv/bin/pip"), "install", "-q", "--target", str(place / "modules"),
-                 f"confluent-kafka=={version}"])))
+                 f"{name}=={version}"])))
     sys.path.append(str(place / "modules"))
+
+
+def confluent_kafka():
+    """The module confluent_kafka, with its `admin`. It contains librdkafka of the same version."""
+    python_package("confluent-kafka", "2.16.0")
     importlib.import_module("confluent_kafka.admin")
     return sys.modules["confluent_kafka"]
 

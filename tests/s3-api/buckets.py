@@ -1,0 +1,129 @@
+"""Buckets, listings and lifecycle rules."""
+import contextlib
+import datetime
+import itertools
+from concurrent.futures import ThreadPoolExecutor
+
+from lib.patience import administer
+from lib.report import expect, wait_until
+from lib.resp import RespError
+from lib.s3 import KIB, fill, module, names, read, refused, same, verify
+
+KEYS = sorted("/".join(path) for depth in (1, 2, 3)
+              for path in itertools.product("abc", repeat=depth))
+
+
+def life(cluster, s3, box):
+    with refused("BucketAlreadyOwnedByYou"):
+        s3.create_bucket(Bucket=box)
+    with refused("BucketAlreadyExists"):
+        s3.create_bucket(Bucket="default")
+    with refused("InvalidBucketName"):
+        s3.create_bucket(Bucket="Upper_Case")
+    expect(box in [row["Name"] for row in s3.list_buckets()["Buckets"]], "it is not listed")
+    s3.put_object(Bucket=box, Key="k", Body=b"1")
+    same(cluster.raw("GET", "/k", headers={"Host": f"{box}.s3.test"}).body, b"1")
+    with refused("BucketNotEmpty"):
+        s3.delete_bucket(Bucket=box)
+    s3.put_object(Bucket=box, Key="l")
+    deleted = s3.delete_objects(Bucket=box, Delete={"Objects": [{"Key": k} for k in "klm"]})
+    same([row["Key"] for row in deleted["Deleted"]], list("klm"))
+    s3.delete_bucket(Bucket=box)
+    with refused("NoSuchBucket"):
+        read(s3, box, "k")
+    s3.create_bucket(Bucket=box)
+    same(names(s3, box), [])
+
+
+def delete_races_put(cluster, *_):
+    writer, deleter = (cluster.s3(node, attempts=1) for node in cluster.nodes[:2])
+
+    def succeeds(call, **arguments):
+        with contextlib.suppress(module("botocore.exceptions").ClientError):
+            return call(**arguments)
+
+    with ThreadPoolExecutor(2) as pool:
+        for attempt in range(10):
+            box = cluster.bucket(f"racing{attempt}")
+            names(cluster.s3(), box)
+            delete = pool.submit(succeeds, deleter.delete_bucket, Bucket=box)
+            put = pool.submit(succeeds, writer.put_object, Bucket=box, Key="k", Body=b"1")
+            expect(not (delete.result() and put.result()), "an acknowledged object was dropped")
+
+
+def split(cluster, box, key):
+    def groups():
+        return cluster.ask(f"/v1/groups?keyspace={box}")["groups"]
+
+    before = wait_until(lambda: all(g["leader-node"] and not g.get("operation") for g in groups())
+                        and groups(),
+                        "the bucket's groups are idle")
+    group = max((g for g in before if g.get("from", "") < key), key=lambda g: g.get("from", ""))
+    administer(cluster, "group", "split", str(group["id"]), f"at={key}")
+    wait_until(lambda: len(groups()) > len(before), "the split has ended")
+
+
+def listings(cluster, s3, box):
+    for key in KEYS:
+        s3.put_object(Bucket=box, Key=key)
+    for key in ("a/b/b", "b/b"):
+        split(cluster, box, key)
+    forms = [("list_objects", "Contents"), ("list_objects_v2", "Contents"),
+             ("list_object_versions", "Versions")]
+    for (form, rows), prefix, delimiter, size in itertools.product(
+            forms, ["", "a/", "b/b", "z"], ["", "/", "b/"], [1, 4, 1000]):
+        if size == 1 and not prefix and not delimiter:
+            continue
+        wanted = set()
+        for key in (key for key in KEYS if key.startswith(prefix)):
+            at = key.find(delimiter, len(prefix)) if delimiter else -1
+            wanted.add(key if at < 0 else key[:at + len(delimiter)])
+        got = []
+        for page in s3.get_paginator(form).paginate(Bucket=box, Prefix=prefix, Delimiter=delimiter,
+                                                    PaginationConfig={"PageSize": size}):
+            found = [row["Key"] for row in page.get(rows, [])]
+            found += [row["Prefix"] for row in page.get("CommonPrefixes", [])]
+            expect(len(found) <= size, f"{found} in a page of {size}")
+            got += sorted(found)
+        same(got, sorted(wanted), f"{form} {prefix!r} {delimiter!r} {size}")
+    same(names(s3, box, StartAfter="c/b/c"), KEYS[-4:])
+
+
+def lifecycle(cluster, s3, box):
+    past = {"Date": datetime.datetime(2020, 1, 1, tzinfo=datetime.UTC)}
+    rules = [{"Status": "Enabled", "Filter": {"Prefix": "old"}, "Expiration": past},
+             {"Status": "Enabled", "Filter": {"Tag": {"Key": "t", "Value": "1"}},
+              "Expiration": past},
+             {"Status": "Disabled", "Filter": {"Prefix": "o"}, "Expiration": past},
+             {"Status": "Enabled", "Filter": {"Prefix": "o"}, "Expiration": {"Days": 1}}]
+    kept = fill(s3, box, [1, 100 * KIB])
+    fill(s3, box, [1, 100 * KIB], "old")
+    s3.put_object(Bucket=box, Key="tagged", Tagging="t=1")
+    with refused("NoSuchLifecycleConfiguration"):
+        s3.get_bucket_lifecycle_configuration(Bucket=box)
+    with refused("NotImplemented"):
+        s3.put_bucket_lifecycle_configuration(Bucket=box, LifecycleConfiguration={"Rules": [
+            {"Status": "Enabled", "Filter": {},
+             "Transitions": [{"Days": 1, "StorageClass": "GLACIER"}]}]})
+    s3.put_bucket_lifecycle_configuration(Bucket=box, LifecycleConfiguration={"Rules": rules})
+    same(s3.get_bucket_lifecycle_configuration(Bucket=box)["Rules"], rules)
+    administer(cluster, "settings", "garbage-delay=1")
+    wait_until(lambda: names(s3, box) == sorted(kept), "the expired objects are deleted", 0.2)
+    administer(cluster, "settings", "garbage-delay=900")
+    verify(s3, box, kept)
+
+
+def not_for_redis(cluster, _, box):
+    number = cluster.ask(f"/v1/keyspaces/{box}")["keyspace"]["id"]
+    with cluster.node(1).client() as c:
+        for command in (("SELECT", number), ("AUTH", box, "-")):
+            expect(isinstance(c.call(*command), RespError), f"{command} was accepted")
+
+
+CASES = [
+    ("buckets are created, listed and deleted", life),
+    ("a bucket is not deleted with an acknowledged object", delete_races_put),
+    ("listings over three partitions equal a model", listings),
+    ("lifecycle rules delete what they select", lifecycle),
+    ("Redis clients cannot enter a bucket", not_for_redis),
+]

@@ -1,0 +1,245 @@
+"""Nodes that are down, lost or drained, and files that are damaged."""
+import contextlib
+import itertools
+import json
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from lib.cluster import run_limited
+from lib.patience import administer
+from lib.report import expect, wait_until
+from lib.s3 import KIB, MIB, S3Cluster, data, fill, read, refused, same, upload_parts, verify
+
+SIZES = [100, 65 * KIB, 256 * KIB, 256 * KIB + 1, MIB + 17, 9 * MIB]
+CHUNKS = 5
+
+
+def flip_bit(path, offset):
+    content = bytearray(path.read_bytes())
+    content[offset] ^= 4
+    path.write_bytes(content)
+
+
+def check(cluster):
+    """The states that `quorate bucket check` reports, by object."""
+    node = next(n for n in cluster.nodes if n.serving())
+    done = run_limited([cluster.binary, "bucket", "check", "--json", "--node",
+                        f"{node.host}:{node.admin_port}"])
+    states = {row["object"]: row["state"] for row in json.loads(done.stdout)["problems"]}
+    same(done.returncode, int(bool(set(states.values()) - {"degraded"})), "the exit status")
+    return states
+
+
+def wait_for_status(cluster, text):
+    wait_until(lambda: text in cluster.quorate("status"), f"status says: {text}", 0.2)
+    wait_until(lambda: text in str(cluster.ask("/v1/survey")), f"the page says: {text}", 0.2)
+
+
+def any_two_down(directory):
+    with S3Cluster(directory, 6) as cluster:
+        cluster.start()
+        box = cluster.bucket("coded", "code=4+2")
+        bodies = fill(cluster.s3(), box, SIZES)
+        cluster.wait_repaired(6 * CHUNKS)
+        stored = sum(path.stat().st_size for path in cluster.fragments())
+        expect(stored <= 1.55 * sum(SIZES), f"{stored} bytes hold {sum(SIZES)}")
+        wait_for_status(cluster, "survives the loss of 2 more")
+        for down in itertools.combinations(cluster.nodes, 2):
+            for node in down:
+                node.kill9()
+            verify(cluster.s3(), box, bodies)
+            if down == tuple(cluster.nodes[-2:]):
+                with refused("ServiceUnavailable"):
+                    cluster.s3(attempts=1).put_object(Bucket=box, Key="k", Body=data(MIB))
+            for node in down:
+                node.start()
+            cluster.wait_ready()
+
+
+def flipped_bits(directory):
+    with S3Cluster(directory) as cluster:
+        cluster.start()
+        s3, box = cluster.s3(), cluster.bucket("coded", "code=2+1")
+        bodies = fill(s3, box, [3 * MIB])
+        cluster.wait_repaired(3)
+        good = {path: path.read_bytes() for path in cluster.fragments()}
+
+        def wait_intact():
+            wait_until(lambda: all(p.read_bytes() == good[p] for p in good), "the file is repaired")
+
+        for path in good:
+            flip_bit(path, MIB)
+            verify(s3, box, bodies)
+            check(cluster)  # a read does not touch parity
+            wait_intact()
+        flip_bit(path, -3)
+        administer(cluster, "settings", "scrub-interval=1")
+        wait_intact()
+        expect(cluster.total("chunk_damaged_fragments_total") >= 4, "the damage is not counted")
+        same(check(cluster), {})
+
+
+def beyond_repair(directory):
+    with S3Cluster(directory) as cluster:
+        cluster.start()
+        s3, box = cluster.s3(attempts=1), cluster.bucket("coded", "code=2+1")
+        fill(cluster.s3(), box, [MIB], "gone")
+        for path in cluster.fragments():
+            path.unlink()
+        fill(cluster.s3(), box, [MIB], "damaged")
+        for path in cluster.fragments()[:2]:
+            flip_bit(path, 100)
+        for key in ("gone0000", "damaged0000"):
+            with refused("InternalError", "ServiceUnavailable"):
+                read(s3, box, key)
+        same(check(cluster), {"gone0000": "lost", "damaged0000": "lost"})
+        wait_for_status(cluster, "some objects cannot be read")
+        same(len(cluster.fragments()), 3)
+        expect("too few fragments" in cluster.quorate("why-unavailable", box), "no reason is given")
+        expect("model bucket" in cluster.quorate("explain", box), "the bucket is not explained")
+
+
+def drain(cluster, node):
+    cluster.drain(node.id)
+    wait_until(lambda: "drained" in cluster.quorate("node", "list"), "the drain ends", 0.5,
+               watchdog=600)
+
+
+def break_disk(node):
+    """Every file call under the chunk directory fails from now on."""
+    root = Path(node.dir, "chunks")
+    if root.exists():
+        root.rename(f"{root}.failed")
+    root.touch()
+
+
+def failed_disks(directory):
+    with S3Cluster(directory) as cluster:
+        cluster.start()
+        box = cluster.bucket("coded", "code=2+1")
+        bodies = fill(cluster.s3(), box, SIZES)
+        cluster.wait_repaired(3 * CHUNKS)
+        useless = cluster.add_node().start()
+        cluster.wait_ready()
+        for node in (cluster.node(3), useless):
+            break_disk(node)
+        spare = cluster.add_node().start()
+        drain(cluster, cluster.node(3))
+        expect(cluster.fragments(spare), "the only usable node has got nothing")
+        verify(cluster.s3(), box, bodies)
+
+
+def damaged_and_drained(directory):
+    with S3Cluster(directory) as cluster:
+        cluster.start()
+        box = cluster.bucket("coded", "code=2+1")
+        body = fill(cluster.s3(), box, [9 * MIB])["o0000"]
+        cluster.wait_repaired(3)
+        for path in cluster.fragments():
+            flip_bit(path, 100)
+        flip_bit(cluster.fragments(cluster.node(1))[0], -MIB // 4)
+        cluster.add_node().start()
+        drain(cluster, cluster.node(3))
+        wait_until(lambda: not cluster.fragments(cluster.node(3)), "the node has no fragment")
+        same(read(cluster.s3(), box, "o0000", Range=f"bytes={8 * MIB}-"), body[8 * MIB:])
+
+
+@contextlib.contextmanager
+def under_load(cluster, box, at):
+    """Yields the acknowledged objects. Each is read back at once."""
+    bodies, stop, s3 = {}, threading.Event(), cluster.s3(at)
+
+    def write():
+        for number in itertools.takewhile(lambda _: not stop.is_set(), itertools.count()):
+            written = fill(s3, box, [200 * KIB], f"load{number}-")
+            verify(s3, box, written)
+            bodies.update(written)
+
+    with ThreadPoolExecutor(1) as pool:
+        writer = pool.submit(write)
+        try:
+            wait_until(lambda: len(bodies) >= 5 or writer.done(), "the load has begun")
+            yield bodies
+        finally:
+            stop.set()
+        writer.result()
+
+
+def drained(directory):
+    with S3Cluster(directory, 6) as cluster:
+        cluster.start()
+        box, leaving = cluster.bucket("coded", "code=4+2"), cluster.node(6)
+        with under_load(cluster, box, cluster.node(1)) as bodies:
+            cluster.add_node().start()
+            drain(cluster, leaving)
+        wait_until(lambda: not cluster.fragments(leaving), "the drained node has no fragment")
+        for node in (leaving, cluster.node(1), cluster.node(2)):
+            node.kill9()
+        verify(cluster.s3(), box, bodies)
+
+
+def replaced(directory):
+    with S3Cluster(directory) as cluster:
+        cluster.start()
+        box, lost = cluster.bucket("coded", "code=2+1"), cluster.node(3)
+        bodies = fill(cluster.s3(), box, SIZES)
+        lost.kill9()
+        wait_for_status(cluster, "no spare fragment")
+        same(set(check(cluster).values()), {"degraded"})
+        lost.wipe()
+        cluster.start()
+        cluster.wait_repaired(3 * CHUNKS)
+        cluster.make_whole()
+        wait_until(lambda: not check(cluster), "the new members serve their fragments", 0.5)
+        cluster.node(1).kill9()
+        verify(cluster.s3(), box, bodies)
+
+
+def garbage(directory):
+    with S3Cluster(directory) as cluster:
+        cluster.start()
+        s3, box, dropped = cluster.s3(), cluster.bucket("kept"), cluster.bucket("dropped")
+        for bucket in (box, box, dropped):
+            keys = fill(s3, bucket, [MIB] * 3)
+        upload = upload_parts(s3, box, "aborted", [data(MIB)])
+        with contextlib.closing(cluster.connect(cluster.node(3))) as c:
+            before = len(cluster.fragments())
+            c.request("PUT", f"/{box}/interrupted", data(8 * MIB), cluster.sign(
+                "PUT", f"/{box}/interrupted", at=cluster.node(3)) | {"Content-Length": 9 * MIB})
+            wait_until(lambda: len(cluster.fragments()) > before, "the upload has begun")
+            cluster.node(3).kill9()
+        administer(cluster, "settings", "garbage-delay=1")
+        administer(cluster, "ks", "drop", dropped)
+        s3.abort_multipart_upload(Bucket=box, Key="aborted", UploadId=upload["UploadId"])
+        for key in keys:
+            s3.delete_object(Bucket=box, Key=key)
+        wait_until(lambda: not cluster.total("objects_garbage_blobs") and
+                   not cluster.fragments(cluster.node(1)), "the garbage is collected", 0.2)
+        cluster.start()
+        wait_until(lambda: not cluster.fragments(), lambda: f"{cluster.fragments()} are deleted")
+
+
+def slow_reader(directory):
+    with S3Cluster(directory) as cluster:
+        cluster.start()
+        s3, box = cluster.s3(), cluster.bucket("box")
+        old = fill(s3, box, [40 * MIB])["o0000"]
+        stream = s3.get_object(Bucket=box, Key="o0000")["Body"]
+        first = stream.read(MIB)
+        s3.put_object(Bucket=box, Key="o0000", Body=b"new")
+        cluster.node(3).kill9()
+        expect(first + stream.read() == old, "the download has other bytes")
+
+
+CASES = [
+    ("with code=4+2, any two of six nodes may be down", any_two_down),
+    ("a flipped bit is never sent, and is repaired", flipped_bits),
+    ("an object beyond repair is named, and its fragments are kept", beyond_repair),
+    ("a move keeps the intact stripes of such an object", damaged_and_drained),
+    ("a node whose chunk disk fails can be drained, and gets no fragments", failed_disks),
+    ("a drain under load loses nothing", drained),
+    ("a node with an empty disk gets its fragments back", replaced),
+    ("deletes, aborts and broken uploads leave no fragment", garbage),
+    ("a download keeps its version when the object is replaced", slow_reader),
+]
