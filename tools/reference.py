@@ -375,9 +375,11 @@ def running_node(directory: str) -> Iterator[Node]:
         address = f"127.0.0.1:{sink.getsockname()[1]}"
         flags = ["--reactors", "2", "--audit-file", f"{directory}/audit.log",
                  "--saga-http", address, "--trace-to", f"http://{address}"]
-        with Cluster(directory, 1, flags, binary_file=program, extra_ports=1) as cluster:
-            cluster.node(1).flags += ["--kafka", f"127.0.0.1:{EXTRA_PORT + cluster.offset}"]
+        with Cluster(directory, 1, flags, binary_file=program, extra_ports=2) as cluster:
+            cluster.node(1).flags += ["--kafka", f"127.0.0.1:{EXTRA_PORT + cluster.offset}",
+                                      "--s3", f"127.0.0.1:{EXTRA_PORT + cluster.offset + 1}"]
             cluster.start()
+            cluster.make_keyspace("bucket", "model=bucket", "replicas=1")
             yield cluster.node(1)
 
 
