@@ -76,7 +76,7 @@ BANNED_IN_CORES = [
 ]
 # The few that exist on purpose: the active mutant; who a command is, its terminal, and the filters of stdout and stderr;
 # a backup command's S3 server and its latest error; a CRC table that is filled before main.
-MUTABLE_ALLOWED = {"mutant_active", "who_here", "terminal", "stdio_filters", "s3_here", "latest_target_problem", "nvme_tables"}
+MUTABLE_ALLOWED = {"mutant_active", "who_here", "terminal", "stdio_filters", "s3_here", "latest_target_problem", "nvme_tables", "nvme_fold_factors"}
 
 # Nothing in the repository may depend on the machine it was written on.
 PLACES = re.compile("/wo" + r"rk/|/home/\w|\.\./sha" + "red")

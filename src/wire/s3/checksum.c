@@ -7,6 +7,9 @@
 #include <openssl/evp.h>
 #define XXH_INLINE_ALL
 #include <xxhash.h>
+#ifdef __x86_64__
+#include <immintrin.h>
+#endif
 
 static const struct {
     const char *name;
@@ -67,8 +70,24 @@ static u64 times_x(u64 p, enum s3_algorithm a) { return p >> 1 ^ (p & 1 ? rows[a
 /* ISA-L 2.30 lacks CRC-64/NVME. Table n gives the CRC of a byte that n zero bytes follow. */
 static u64 nvme_tables[8][256];
 
+/* Folding multiplies the two halves of a 16-byte lane by x^(512+64) and x^512, which moves the lane
+ * 64 bytes ahead. A reflected carry-less product has one factor x already. */
+#define FOLD_LANES 4
+#define FOLD_BYTES (FOLD_LANES * (size_t)16)
+static u64 nvme_fold_factors[2];
+
+static u64 power_of_x(size_t exponent)
+{
+    u64 power = (u64)1 << 63;
+
+    while (exponent--) power = times_x(power, S3_CRC64NVME);
+    return power;
+}
+
 __attribute__((constructor)) static void fill_nvme_tables(void)
 {
+    nvme_fold_factors[0] = power_of_x(8 * FOLD_BYTES + 63);
+    nvme_fold_factors[1] = power_of_x(8 * FOLD_BYTES - 1);
     for (u32 byte = 0; byte < 256; byte++) {
         u64 crc = byte;
         for (u32 n = 0; n < 8; n++) {
@@ -78,17 +97,50 @@ __attribute__((constructor)) static void fill_nvme_tables(void)
     }
 }
 
-static u64 crc64_nvme(u64 crc, str bytes)
+static u64 nvme_by_tables(u64 crc, str bytes)
 {
     size_t at = 0;
 
-    for (crc = ~crc; bytes.len - at >= 8; at += 8) {
+    for (; bytes.len - at >= 8; at += 8) {
         u64 word = crc ^ get_u64(bytes.at + at);
         crc = 0;
         for (u32 n = 0; n < 8; n++) crc ^= nvme_tables[7 - n][(u8)(word >> 8 * n)];
     }
     for (; at < bytes.len; at++) crc = crc >> 8 ^ nvme_tables[0][(u8)crc ^ bytes.at[at]];
-    return ~crc;
+    return crc;
+}
+
+#ifdef __x86_64__
+/* Takes all whole blocks, at least one, from the front of `bytes`. */
+__attribute__((target("pclmul"))) static u64 nvme_by_folding(u64 crc, str *bytes)
+{
+    __m128i factors, lanes[FOLD_LANES], next;
+    size_t at = FOLD_BYTES;
+
+    memcpy(&factors, nvme_fold_factors, sizeof factors);
+    memcpy(lanes, bytes->at, sizeof lanes);
+    lanes[0] ^= _mm_cvtsi64_si128((long long)crc);
+    for (; bytes->len - at >= FOLD_BYTES; at += FOLD_BYTES) {
+#pragma GCC unroll 4
+        for (size_t i = 0; i < FOLD_LANES; i++) {
+            memcpy(&next, bytes->at + at + i * sizeof next, sizeof next);
+            lanes[i] = _mm_clmulepi64_si128(lanes[i], factors, 0x00) ^
+                       _mm_clmulepi64_si128(lanes[i], factors, 0x11) ^ next;
+        }
+    }
+    *bytes = str_from(bytes->at + at, bytes->len - at);
+    return nvme_by_tables(0, str_from(lanes, sizeof lanes));
+}
+#endif
+
+static u64 crc64_nvme(u64 crc, str bytes)
+{
+    crc = ~crc;
+#ifdef __x86_64__
+    if (bytes.len >= FOLD_BYTES && __builtin_cpu_supports("pclmul"))
+        crc = nvme_by_folding(crc, &bytes);
+#endif
+    return ~nvme_by_tables(crc, bytes);
 }
 
 static u64 multiply(u64 p, u64 q, enum s3_algorithm a)
