@@ -238,6 +238,8 @@ struct env_ops {
     err (*file_size)(struct env *env, struct file *f, u64 *out);
     err (*file_pread)(struct env *env, struct file *f, u64 offset, void *to, size_t bytes, size_t *out_bytes);
     err (*file_pwrite)(struct env *env, struct file *f, u64 offset, const void *from, size_t bytes);
+    /* A hint: begins to write the file's pages, so that a later sync is short. NULL: it is ignored. */
+    void (*file_start_writeback)(struct env *env, struct file *f);
     err (*file_sync)(struct env *env, struct file *f);
     err (*file_truncate)(struct env *env, struct file *f, u64 bytes);
     err (*file_rename)(struct env *env, const char *from, const char *to);

@@ -345,6 +345,13 @@ err files_sync(struct env *env, struct file *f)
                             : OK; /* the size is data enough for it */
 }
 
+/* Without a wait flag the call leaves errors for the next sync to report. */
+void files_start_writeback(struct env *env, struct file *f)
+{
+    (void)env;
+    (void)sync_file_range(f->fd, 0, 0, SYNC_FILE_RANGE_WRITE);
+}
+
 err files_truncate(struct env *env, struct file *f, u64 bytes)
 {
     return ftruncate(f->fd, (off_t)bytes) ? failed(env, "ftruncate", "") : OK;

@@ -291,6 +291,7 @@ err files_pread(struct env *env, struct file *f, u64 offset, void *to, size_t by
                 size_t *out_bytes);
 err files_pwrite(struct env *env, struct file *f, u64 offset, const void *from, size_t bytes);
 err files_sync(struct env *env, struct file *f);
+void files_start_writeback(struct env *env, struct file *f);
 err files_truncate(struct env *env, struct file *f, u64 bytes);
 err files_rename(struct env *env, const char *from, const char *to);
 err files_unlink(struct env *env, const char *path);

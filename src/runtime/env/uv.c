@@ -212,6 +212,7 @@ static const struct env_ops real_ops = {
     .file_size = files_size,
     .file_pread = files_pread,
     .file_pwrite = files_pwrite,
+    .file_start_writeback = files_start_writeback,
     .file_sync = files_sync,
     .file_truncate = files_truncate,
     .file_rename = files_rename,

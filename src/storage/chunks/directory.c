@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #define SYNC_EVERY_BYTES (8 * MIB) /* a longer sync would hold up the node's log */
+#define WRITEBACK_BYTES  MIB       /* the disk writes while the next pieces arrive */
 #define SAMPLE_FILES     32
 #define NAME_BYTES       50
 
@@ -284,8 +285,13 @@ err fragment_append(struct fragment_writer *w, str bytes)
         w->synced_bytes = w->bytes;
     }
     if (!e) e = env->ops->file_pwrite(env, w->file, w->bytes, bytes.at, bytes.len);
-    if (!e) w->bytes += bytes.len;
-    return e;
+    if (e) return e;
+    w->bytes += bytes.len;
+    if (env->ops->file_start_writeback && w->bytes - w->started_bytes >= WRITEBACK_BYTES) {
+        env->ops->file_start_writeback(env, w->file);
+        w->started_bytes = w->bytes;
+    }
+    return OK;
 }
 
 err fragment_commit(struct fragment_writer *w, const struct chunk_id *id)

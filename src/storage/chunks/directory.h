@@ -55,6 +55,7 @@ struct fragment_writer { /* zero but for the first two fields */
     u64 serial; /* unique among the writers of this directory */
     struct file *file;
     u64 bytes, synced_bytes;
+    u64 started_bytes; /* whose writeback has begun */
 };
 MUST_USE err fragment_append(struct fragment_writer *w, str bytes);
 /* Makes the fragment durable under its name, in place of any other. */
