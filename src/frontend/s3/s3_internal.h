@@ -154,6 +154,9 @@ struct s3_source {
     struct s3_body_summary summary; /* once it has ended */
     u64 bytes;
     struct buf raw;
+    bool has_job;
+    struct coroutine_job job; /* that decodes `raw` */
+    enum s3_error error;      /* of decoding */
 };
 
 /* The request's own body. s3_source_done must follow, also after an error. */
@@ -165,8 +168,11 @@ MUST_USE enum s3_error s3_source_init_other(struct s3_source *source, struct s3_
                                             enum s3_algorithm algorithm);
 void s3_source_done(struct s3_source *source);
 /* Appends the next verified-so-far bytes. Only after the last has all been verified. */
-MUST_USE enum s3_error s3_source_next(struct s3_source *source, size_t wanted, nanos until,
-                                      struct buf *out);
+MUST_USE enum s3_error s3_source_next(struct s3_source *source, size_t wanted, struct buf *out);
+/* The same in two steps, between which a worker thread hashes the bytes. Each read that succeeds
+ * must be followed by a take. */
+MUST_USE enum s3_error s3_source_read(struct s3_source *source, size_t wanted, nanos until);
+MUST_USE enum s3_error s3_source_take(struct s3_source *source, struct buf *out);
 /* The request's whole body, which is small. `root` may be NULL if the body is to be ignored. */
 MUST_USE enum s3_error s3_read_document(struct s3_call *call, size_t bytes_max, str *text,
                                         const struct s3_element **root);

@@ -53,40 +53,52 @@ void s3_source_done(struct s3_source *source)
     buf_done(&source->raw);
 }
 
-struct decoding {
-    struct s3_source *source;
-    struct buf *out;
-    enum s3_error error;
-};
-
+/* Decodes `raw` in place. */
 static err decode(void *context)
 {
-    struct decoding *d = context;
-    struct s3_source *source = d->source;
+    struct s3_source *source = context;
+    enum s3_error error = S3_OK;
+    u8 *decoded = buf_bytes(&source->raw);
+    size_t bytes = 0;
 
-    for (str input = buf_str(&source->raw), data; input.len && !d->error;) {
-        d->error = s3_body_next(&source->body, &input, &data);
-        buf_append_str(d->out, data);
-        source->bytes += data.len;
+    for (str input = buf_str(&source->raw), data; input.len && !error; bytes += data.len) {
+        error = s3_body_next(&source->body, &input, &data);
+        if (data.at != decoded + bytes) memmove(decoded + bytes, data.at, data.len);
     }
-    if (!d->error && source->has_ended) d->error = s3_body_finish(&source->body, &source->summary);
+    buf_truncate(&source->raw, bytes);
+    if (!error && source->has_ended) error = s3_body_finish(&source->body, &source->summary);
+    source->error = error;
     return OK;
 }
 
-enum s3_error s3_source_next(struct s3_source *source, size_t wanted, nanos until, struct buf *out)
+enum s3_error s3_source_read(struct s3_source *source, size_t wanted, nanos until)
 {
-    struct decoding d = {source, out, S3_OK};
-
     buf_clear(&source->raw);
     enum s3_error error = source->read(source, wanted, until, &source->raw);
     if (error) return error;
-    if (source->raw.len <= DECODE_INLINE_BYTES
-            ? decode(&d)
-            : coroutine_run_job(source->call->co, LANE_SHORT, decode, &d))
-        return S3_NOT_READY;
-    if (d.error) return d.error;
+    source->has_job = source->raw.len > DECODE_INLINE_BYTES;
+    if (source->has_job)
+        coroutine_start_job(source->call->co, &source->job, LANE_SHORT, decode, source);
+    else
+        (void)decode(source);
+    return S3_OK;
+}
+
+enum s3_error s3_source_take(struct s3_source *source, struct buf *out)
+{
+    if (source->has_job && coroutine_await_job(&source->job)) return S3_NOT_READY;
+    if (source->error) return source->error;
+    buf_append_str(out, buf_str(&source->raw));
+    source->bytes += source->raw.len;
     if (source->bytes > source->bytes_max) return S3_TOO_LARGE;
     return source->has_ended && source->bytes < source->bytes_min ? S3_TOO_SMALL : S3_OK;
+}
+
+enum s3_error s3_source_next(struct s3_source *source, size_t wanted, struct buf *out)
+{
+    enum s3_error error = s3_source_read(source, wanted, NANOS_NEVER);
+
+    return error ? error : s3_source_take(source, out);
 }
 
 struct parsing {
@@ -115,8 +127,7 @@ enum s3_error s3_read_document(struct s3_call *call, size_t bytes_max, str *text
     source.bytes_max = bytes_max;
     if (!error && expected > S3_INPUT_BYTES)
         error = s3_reserve(call, DOCUMENT_MEMORY_FACTOR * expected);
-    while (!error && !source.has_ended)
-        error = s3_source_next(&source, SIZE_MAX, NANOS_NEVER, &document);
+    while (!error && !source.has_ended) error = s3_source_next(&source, SIZE_MAX, &document);
     s3_source_done(&source);
     *text = s3_keep_buf(call, &document);
     if (error || !root) return error;

@@ -4,7 +4,7 @@
 
 #include "server/objects/writer.h"
 
-#define READ_BYTES (512 * KIB)
+#define READ_BYTES MIB
 
 static enum bucket_status commit(struct s3_source *source, struct s3_destination *to)
 {
@@ -38,14 +38,17 @@ static enum s3_error store_inline(struct s3_source *source, struct s3_destinatio
     return s3_error_of(status);
 }
 
+/* Each piece is hashed while the pieces before it are coded and sent. */
 static enum s3_error write_chunks(struct s3_source *source, struct blob_writer *w)
 {
-    for (;;) {
-        enum s3_error error = s3_error_of(blob_writer_push(w, source->has_ended));
-        if (error || source->has_ended) return error;
-        error = s3_source_next(source, READ_BYTES, w->push_by, &w->data);
+    while (!source->has_ended) {
+        enum s3_error error = s3_source_read(source, READ_BYTES, w->push_by);
         if (error) return error;
+        enum bucket_status status = blob_writer_push(w, false);
+        error = s3_source_take(source, &w->data);
+        if (error || status) return error ? error : s3_error_of(status);
     }
+    return s3_error_of(blob_writer_push(w, true));
 }
 
 /* After a commit whose outcome is unknown, the blob must be left alone. One that the bucket has
@@ -84,7 +87,7 @@ enum s3_error s3_store(struct s3_source *source, struct s3_destination *to)
         error = s3_reserve(call, source->memory_bytes + blob_writer_memory(call->co, call->bucket,
                                                                            source->expected_bytes));
     while (!error && !source->has_ended && data.len <= inline_bytes)
-        error = s3_source_next(source, READ_BYTES, NANOS_NEVER, &data);
+        error = s3_source_next(source, READ_BYTES, &data);
     if (!error)
         error = data.len <= inline_bytes ? store_inline(source, to, buf_str(&data))
                                          : store_chunked(source, to, &data);

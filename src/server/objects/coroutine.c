@@ -19,21 +19,11 @@ struct coroutine {
     bool is_cancelled;
 };
 
-struct job {
-    struct env_job work;
-    struct list link; /* in its lane, until it is submitted */
-    struct coroutine *co;
-    enum coroutine_lane lane;
-    err (*run)(void *context);
-    void *context;
-    bool has_ended;
-};
-
 /* ---- Jobs ---- */
 
 static void run_job(struct env_job *work)
 {
-    struct job *job = CONTAINER_OF(work, struct job, work);
+    struct coroutine_job *job = CONTAINER_OF(work, struct coroutine_job, work);
 
     work->result = job->run(job->context);
 }
@@ -45,7 +35,7 @@ static void submit_jobs(struct coroutines *set, enum coroutine_lane lane)
 
     while (set->lanes[lane].submitted < submitted_max[lane] &&
            (at = list_first(&set->lanes[lane].waiting))) {
-        struct env_job *work = &CONTAINER_OF(at, struct job, link)->work;
+        struct env_job *work = &CONTAINER_OF(at, struct coroutine_job, link)->work;
         if (lane == LANE_SHORT)
             env_job_submit(set->self->env, work);
         else if (env_job_submit_bulk(set->self->env, work))
@@ -55,31 +45,43 @@ static void submit_jobs(struct coroutines *set, enum coroutine_lane lane)
     }
 }
 
+void coroutine_start_job(struct coroutine *co, struct coroutine_job *job, enum coroutine_lane lane,
+                         err (*work)(void *context), void *context)
+{
+    struct coroutines *set = co->set;
+
+    *job = (struct coroutine_job){.work = {.run = run_job,
+                                           .owner = set,
+                                           .stream = BULK_STREAMS + set->next_stream++,
+                                           .is_read = lane == LANE_SHORT},
+                                  .co = co,
+                                  .lane = lane,
+                                  .run = work,
+                                  .context = context};
+    list_init(&job->work.link);
+    list_push(&set->lanes[lane].waiting, &job->link);
+    if (!co->is_cancelled) submit_jobs(set, lane);
+}
+
+err coroutine_await_job(struct coroutine_job *job)
+{
+    while (!job->has_ended && coroutine_wait(job->co, NANOS_NEVER)) continue;
+    list_remove(&job->link);
+    return job->co->is_cancelled ? ERR_CANCELLED : job->work.result;
+}
+
 err coroutine_run_job(struct coroutine *co, enum coroutine_lane lane, err (*work)(void *context),
                       void *context)
 {
-    struct coroutines *set = co->set;
-    struct job job = {.work = {.run = run_job,
-                               .owner = set,
-                               .stream = BULK_STREAMS + set->next_stream++,
-                               .is_read = lane == LANE_SHORT},
-                      .co = co,
-                      .lane = lane,
-                      .run = work,
-                      .context = context};
+    struct coroutine_job job;
 
-    if (co->is_cancelled) return ERR_CANCELLED;
-    list_init(&job.work.link);
-    list_push(&set->lanes[lane].waiting, &job.link);
-    submit_jobs(set, lane);
-    while (!job.has_ended && coroutine_wait(co, NANOS_NEVER)) continue;
-    list_remove(&job.link);
-    return co->is_cancelled ? ERR_CANCELLED : job.work.result;
+    coroutine_start_job(co, &job, lane, work, context);
+    return coroutine_await_job(&job);
 }
 
 void coroutines_on_job_done(struct coroutines *set, struct env_job *work)
 {
-    struct job *job = CONTAINER_OF(work, struct job, work);
+    struct coroutine_job *job = CONTAINER_OF(work, struct coroutine_job, work);
 
     job->has_ended = true;
     coroutine_wake(job->co);

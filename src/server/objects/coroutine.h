@@ -57,3 +57,18 @@ bool coroutine_sleep(struct coroutine *co, nanos duration); /* false: cancelled 
 /* Runs `work` on a worker thread and waits for its result. ERR_CANCELLED: it may not have run. */
 MUST_USE err coroutine_run_job(struct coroutine *co, enum coroutine_lane lane,
                                err (*work)(void *context), void *context);
+
+struct coroutine_job { /* private */
+    struct env_job work;
+    struct list link; /* in its lane, until it is submitted */
+    struct coroutine *co;
+    enum coroutine_lane lane;
+    err (*run)(void *context);
+    void *context;
+    bool has_ended;
+};
+
+/* The same in two steps, so that the coroutine can work meanwhile. Each job must be awaited. */
+void coroutine_start_job(struct coroutine *co, struct coroutine_job *job, enum coroutine_lane lane,
+                         err (*work)(void *context), void *context);
+MUST_USE err coroutine_await_job(struct coroutine_job *job);

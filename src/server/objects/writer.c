@@ -27,7 +27,7 @@ size_t blob_writer_memory(const struct coroutine *co, u32 bucket, u64 bytes)
     struct chunk_format f = format_of(co, bucket);
     u32 batch = (u32)u64_min(bytes, chunk_batch_bytes(f));
 
-    return 3 * u64_min(bytes, MIB) + 2 * (size_t)chunk_positions(f) * fragment_bytes(f, batch);
+    return 4 * u64_min(bytes, MIB) + 2 * (size_t)chunk_positions(f) * fragment_bytes(f, batch);
 }
 
 void blob_writer_init(struct blob_writer *w, struct coroutine *co, u32 bucket, str name)
