@@ -7,7 +7,7 @@
 struct round {
     struct coroutine *co;
     struct chunk_fetch *fetch;
-    struct chunk_calls calls;
+    struct chunk_calls *calls, *ahead;
     erasure_set arrived; /* and not verified yet */
     u32 count;
 };
@@ -28,22 +28,38 @@ static u32 best_of(const struct round *r, erasure_set positions)
     return (u32)__builtin_ctz(positions);
 }
 
+static struct chunk_request read_request(const struct stripes *s, u32 offset, u32 length)
+{
+    return (struct chunk_request){.op = CHUNK_READ,
+                                  .id = s->id,
+                                  .offset = fragment_bytes(s->format, offset),
+                                  .length = fragment_bytes(s->format, length)};
+}
+
+/* The members that have answered read the next stripes while these are verified and sent. */
+static void read_ahead(struct round *r)
+{
+    const struct chunk_fetch *f = r->fetch;
+    const struct stripes *s = &f->stripes;
+    struct chunk_request request = read_request(s, s->offset + s->length, f->next_length);
+
+    if (!f->next_length || r->ahead->started) return;
+    EACH_POSITION(p, r->arrived) chunk_call(r->co, r->ahead, &f->group, p, &request);
+}
+
 /* Starts calls until enough are under way. Those in `late` do not count. False: there is no hope. */
 static bool ask_more(struct round *r, erasure_set candidates, erasure_set late)
 {
     struct chunk_fetch *f = r->fetch;
     const struct stripes *s = &f->stripes;
-    struct chunk_request request = {.op = CHUNK_READ,
-                                    .id = s->id,
-                                    .offset = fragment_bytes(s->format, s->offset),
-                                    .length = fragment_bytes(s->format, s->length)};
+    struct chunk_request request = read_request(s, s->offset, s->length);
 
     for (;;) {
         erasure_set usable = candidates & ~(f->lacking | f->failed);
-        erasure_set unasked = usable & ~r->calls.started;
-        if (!unasked || count_of(usable & r->calls.started & ~late) >= r->count)
+        erasure_set unasked = usable & ~r->calls->started;
+        if (!unasked || count_of(usable & r->calls->started & ~late) >= r->count)
             return count_of(usable) >= r->count;
-        chunk_call(r->co, &r->calls, &f->group, best_of(r, unasked), &request);
+        chunk_call(r->co, r->calls, &f->group, best_of(r, unasked), &request);
     }
 }
 
@@ -51,9 +67,9 @@ static void take_replies(struct round *r)
 {
     struct chunk_fetch *f = r->fetch;
 
-    EACH_POSITION(p, r->calls.started & ~(f->intact | r->arrived | f->lacking | f->failed))
+    EACH_POSITION(p, r->calls->started & ~(f->intact | r->arrived | f->lacking | f->failed))
     {
-        struct chunk_call *call = &r->calls.at[p];
+        struct chunk_call *call = &r->calls->at[p];
         if (call->status == CHUNK_OK) {
             buf_done(&f->stripes.fragments[p]);
             f->stripes.fragments[p] = call->data;
@@ -102,8 +118,9 @@ static bool gather(struct round *r, erasure_set candidates)
 
     while (count_of(f->intact) < r->count) {
         take_replies(r);
-        erasure_set pending = chunk_calls_with(&r->calls, CHUNK_PENDING);
+        erasure_set pending = chunk_calls_with(r->calls, CHUNK_PENDING);
         if (count_of(f->intact | r->arrived) >= r->count) {
+            read_ahead(r);
             if (!verify_arrived(r)) return false;
             continue;
         }
@@ -112,9 +129,9 @@ static bool gather(struct round *r, erasure_set candidates)
             f->slow |= pending;
             hedge_at = coroutine_now(r->co) + HEDGE_AFTER;
         }
-        erasure_set before = r->calls.started;
+        erasure_set before = r->calls->started;
         if (!ask_more(r, candidates, late & pending)) return false;
-        if (r->calls.started != before) continue;
+        if (r->calls->started != before) continue;
         if (!coroutine_wait(r->co, u64_min(hedge_at, until))) return false;
     }
     return true;
@@ -123,12 +140,20 @@ static bool gather(struct round *r, erasure_set candidates)
 enum bucket_status chunk_fetch(struct coroutine *co, struct chunk_fetch *f, erasure_set candidates,
                                u32 count)
 {
-    struct round r = {.co = co, .fetch = f, .count = count};
+    struct round r = {co, f, &f->calls[f->current], &f->calls[!f->current], .count = count};
 
     f->intact = 0;
     bool has_enough = gather(&r, candidates & chunk_group_reachable(co, &f->group));
-    chunk_calls_done(&r.calls);
+    chunk_calls_done(r.calls);
+    f->current = !f->current;
     if (has_enough) return BUCKET_OK;
+    chunk_calls_done(r.ahead);
     erasure_set may_have = candidates & f->group.voters & ~(f->lacking | f->group.given_up);
     return count_of(may_have) < count ? BUCKET_UNREADABLE : BUCKET_TOO_FEW_MEMBERS;
+}
+
+void chunk_fetch_done(struct chunk_fetch *f)
+{
+    chunk_calls_done(&f->calls[f->current]);
+    stripes_done(&f->stripes);
 }

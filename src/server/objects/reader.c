@@ -7,8 +7,9 @@
 #define READ_TRIES 6
 #define READ_AGAIN (100 * NANOS_MS)
 
-/* The fragments, the data, and the connection's output. A small range may need a whole stripe. */
-size_t object_reader_memory(u64 bytes) { return 3 * u64_min(bytes + 256 * KIB, MIB); }
+/* Two batches of fragments, the data, and the connection's output. A small range may need a whole
+ * stripe. */
+size_t object_reader_memory(u64 bytes) { return 4 * u64_min(bytes + 256 * KIB, MIB); }
 
 static void begin(struct object_reader *r, struct coroutine *co, u32 bucket, str name, u64 first,
                   u64 bytes)
@@ -46,7 +47,7 @@ void object_reader_init_raw(struct object_reader *r, struct coroutine *co, u32 b
 void object_reader_done(struct object_reader *r)
 {
     bucket_answer_done(&r->answer);
-    stripes_done(&r->fetch.stripes);
+    chunk_fetch_done(&r->fetch);
     buf_done(&r->data);
     if (r->cipher) cipher_free(r->cipher);
 }
@@ -117,8 +118,9 @@ static u64 select_stripes(struct object_reader *r)
     u32 stripe = chunk_stripe_bytes(s->format);
     s->offset = (u32)offset / stripe * stripe;
     u64 wanted = (offset - s->offset + r->left + stripe - 1) / stripe * stripe;
-    s->length = (u32)u64_min(u64_min(wanted, chunk_batch_bytes(s->format)),
-                             chunk.length - s->offset);
+    wanted = u64_min(wanted, chunk.length - s->offset);
+    s->length = (u32)u64_min(wanted, chunk_batch_bytes(s->format));
+    r->fetch.next_length = (u32)u64_min(wanted - s->length, chunk_batch_bytes(s->format));
     r->stripes_at = r->offset - (offset - s->offset);
     return chunk.group;
 }

@@ -126,7 +126,7 @@ static enum bucket_status make_fragment(struct coroutine *co, struct member *m, 
         if (!status) status = write_batch(co, &r, &write, &f);
     }
     member_write_done(co, &write);
-    stripes_done(s);
+    chunk_fetch_done(&r.fetch);
     objects_of(co)->counters.rebuilt += !status;
     return status;
 }
