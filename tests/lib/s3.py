@@ -26,7 +26,6 @@ from lib.cluster import (
     LONG_REQUEST_TIMEOUT,
     Cluster,
     Node,
-    http_get,
 )
 from lib.etcd import SPARE_NODES, conda
 from lib.kafka import python_package
@@ -110,13 +109,14 @@ class Endpoints:
 
     authority = None
     key = ("anybody", "any-secret")
+    s3_host = "127.0.0.1"
 
     def s3_port(self, node=None):
         node = node or next(n for n in self.nodes if n.serving())
         return EXTRA_PORT + self.offset + node.id - 1
 
     def url(self, at=None):
-        return f"http{'s' if self.authority else ''}://127.0.0.1:{self.s3_port(at)}"
+        return f"http{'s' if self.authority else ''}://{self.s3_host}:{self.s3_port(at)}"
 
     def s3(self, at=None, key=None, attempts=None, **config):
         """`attempts` counts the first. The default outlasts an election."""
@@ -138,9 +138,9 @@ class Endpoints:
 
     def connect(self, at=None):
         if self.authority:
-            return http.client.HTTPSConnection("127.0.0.1", self.s3_port(at), timeout=WATCHDOG,
+            return http.client.HTTPSConnection(self.s3_host, self.s3_port(at), timeout=WATCHDOG,
                                                context=self.tls)
-        return http.client.HTTPConnection("127.0.0.1", self.s3_port(at), timeout=WATCHDOG)
+        return http.client.HTTPConnection(self.s3_host, self.s3_port(at), timeout=WATCHDOG)
 
     def sign(self, method, target, headers=None, at=None):
         """The headers with a signature. It covers no body, unless they have its hash."""
@@ -206,6 +206,17 @@ class S3Cluster(Endpoints, Cluster):
         newest = max(epochs())
         wait_until(lambda: min(epochs()) >= newest, "all nodes have the newest map")
 
+    def split(self, bucket, key):
+        def groups():
+            return self.ask(f"/v1/groups?keyspace={bucket}")["groups"]
+
+        before = wait_until(lambda: all(g["leader-node"] and not g.get("operation")
+                                        for g in groups()) and groups(),
+                            "the bucket's groups are idle")
+        group = max((g for g in before if g.get("from", "") < key), key=lambda g: g.get("from", ""))
+        administer(self, "group", "split", str(group["id"]), f"at={key}")
+        wait_until(lambda: len(groups()) > len(before), "the split has ended")
+
     # ---- fragments ----
 
     def fragments(self, node=None):
@@ -234,15 +245,15 @@ class MinioNode(Node):
                     "MINIO_UPDATE": "off", "MINIO_BROWSER": "off", "MINIO_CI_CD": "on",
                     "MINIO_CALLHOME_ENABLE": "off",
                     "MINIO_STORAGE_CLASS_STANDARD": f"EC:{cluster.parity}"}
-        drives = [f"http://127.0.0.1:{cluster.s3_port(n)}{n.dir}" for n in cluster.nodes]
+        drives = [f"{cluster.url(node)}{node.dir}" for node in cluster.nodes]
         return [*DIE_WITH_PARENT, cluster.binary, "server", "--quiet", "--certs-dir", cluster.dir,
-                "--address", f"127.0.0.1:{cluster.s3_port(self)}",
+                "--address", f"{cluster.s3_host}:{cluster.s3_port(self)}",
                 *(drives if len(drives) > 1 else [self.dir])]
 
     def is_ready(self):
         try:
-            return http_get(self.host, self.cluster.s3_port(self),
-                            "/minio/health/cluster")[0] == 200
+            return self.cluster.raw("GET", "/minio/health/cluster", signed=False,
+                                    at=self).status == 200
         except OSError:
             return False
 
@@ -250,10 +261,10 @@ class MinioNode(Node):
 class Minio(Endpoints, Cluster):
     """MinIO itself, with one directory for each node."""
 
-    def __init__(self, directory, nodes=1, parity=0):
+    def __init__(self, directory, nodes=1, parity=0, host=Endpoints.s3_host):
         program = conda("minio", "minio-server") / "minio"
         super().__init__(directory, nodes, binary_file=str(program), extra_ports=nodes)
-        self.parity = parity
+        self.parity, self.s3_host = parity, host
         self.nodes = [MinioNode(self, node.id) for node in self.nodes]
 
     def leader(self):

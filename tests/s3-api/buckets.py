@@ -51,23 +51,11 @@ def delete_races_put(cluster, *_):
             expect(not (delete.result() and put.result()), "an acknowledged object was dropped")
 
 
-def split(cluster, box, key):
-    def groups():
-        return cluster.ask(f"/v1/groups?keyspace={box}")["groups"]
-
-    before = wait_until(lambda: all(g["leader-node"] and not g.get("operation") for g in groups())
-                        and groups(),
-                        "the bucket's groups are idle")
-    group = max((g for g in before if g.get("from", "") < key), key=lambda g: g.get("from", ""))
-    administer(cluster, "group", "split", str(group["id"]), f"at={key}")
-    wait_until(lambda: len(groups()) > len(before), "the split has ended")
-
-
 def listings(cluster, s3, box):
     for key in KEYS:
         s3.put_object(Bucket=box, Key=key)
     for key in ("a/b/b", "b/b"):
-        split(cluster, box, key)
+        cluster.split(box, key)
     forms = [("list_objects", "Contents"), ("list_objects_v2", "Contents"),
              ("list_object_versions", "Versions")]
     for (form, rows), prefix, delimiter, size in itertools.product(

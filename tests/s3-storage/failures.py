@@ -80,6 +80,31 @@ def flipped_bits(directory):
         same(check(cluster), {})
 
 
+def last_footers(directory):
+    with S3Cluster(directory, 1, settings=["chunk-groups=4", "garbage-delay=1"]) as cluster:
+        cluster.start()
+        s3, box = cluster.s3(), cluster.bucket("box", "replicas=1")
+        fill(s3, box, [MIB], "deleted")
+        orphan, = cluster.fragments()
+        content = orphan.read_bytes()
+        s3.delete_object(Bucket=box, Key="deleted0000")
+        wait_until(lambda: not cluster.fragments(), "the fragment is collected")
+        bodies = fill(s3, box, [MIB], "z")
+        cluster.split(box, "m")  # the search must go on to the second partition
+        cluster.node(1).kill9()
+        needed, = cluster.fragments()
+        orphan.write_bytes(content)
+        for path in (orphan, needed):
+            flip_bit(path, -3)
+        cluster.start()
+        administer(cluster, "settings", "scrub-interval=1")
+        wait_until(lambda: not orphan.exists(), "the orphan is deleted")
+        found = cluster.total("chunk_damaged_fragments_total")
+        wait_until(lambda: cluster.total("chunk_damaged_fragments_total") >= found + 2,
+                   "a whole pass has judged the other fragment")
+        verify(s3, box, bodies)
+
+
 def beyond_repair(directory):
     with S3Cluster(directory) as cluster:
         cluster.start()
@@ -235,6 +260,7 @@ def slow_reader(directory):
 CASES = [
     ("with code=4+2, any two of six nodes may be down", any_two_down),
     ("a flipped bit is never sent, and is repaired", flipped_bits),
+    ("a last fragment with a damaged footer is deleted only if its object is gone", last_footers),
     ("an object beyond repair is named, and its fragments are kept", beyond_repair),
     ("a move keeps the intact stripes of such an object", damaged_and_drained),
     ("a node whose chunk disk fails can be drained, and gets no fragments", failed_disks),

@@ -77,6 +77,7 @@ enum bucket_status bucket_list(struct bucket_call *call)
     if (r->number != BUCKET_OBJECTS && r->number != BUCKET_UPLOADS && r->number != BUCKET_BLOBS)
         return BUCKET_MALFORMED;
     if (!l.left || str_compare(r->name, r->prefix) < 0) return BUCKET_MALFORMED;
+    if (r->flags & BUCKET_IF_COMPLETE && call->m->state.has_lost_entries) return BUCKET_BLOB_UNSURE;
     call->reply.number = call->view.now_us;
     bucket_key_after_prefix(r->prefix, &end);
     buf_append_str(&call->next, r->name);

@@ -619,6 +619,10 @@ TEST(bucket, split_copies_the_state_and_merge_keeps_the_stricter)
     merge(&right);
     CHECK_EQ(ASK(BUCKET_GET, .epoch = 5), BUCKET_CLOSED);
     CHECK_EQ(ASK(BUCKET_GET_BLOB, .id = ID(2)), BUCKET_BLOB_UNSURE);
+    MUST(BUCKET_LIST, .number = BUCKET_BLOBS, .limit = 1, .epoch = 6);
+    CHECK_EQ(ASK(BUCKET_LIST, .flags = BUCKET_IF_COMPLETE, .number = BUCKET_BLOBS, .limit = 1,
+                 .epoch = 6),
+             BUCKET_BLOB_UNSURE);
     CHECK_STR(due(), "");
     f->now_us += DELAY_US;
     CHECK_STR(due(), "k:1");

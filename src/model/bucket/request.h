@@ -52,6 +52,7 @@ enum bucket_flags {
     BUCKET_WITH_TAGS = BIT(2), /* in a listing of objects, which never has their headers */
     BUCKET_SETS_HEADERS = BIT(3),
     BUCKET_SETS_TAGS = BIT(4),
+    BUCKET_IF_COMPLETE = BIT(5), /* a partition that has lost entries lists nothing: BLOB_UNSURE */
 };
 
 enum bucket_condition {

@@ -68,6 +68,7 @@ struct objects {
         u64 map_epoch, dropped_keyspaces, connects;
         nanos next_report;
         u32 workers;
+        bool had_root; /* at the start: it may hold fragments of pools that are gone */
         struct coroutine *scheduler;
     } upkeep;
     struct { /* collector.c */
@@ -153,6 +154,8 @@ enum chunk_use {
 };
 /* Asks the object that the footer names. `name` gets that name, unless it is NULL. */
 enum chunk_use chunk_ask_use(struct coroutine *co, u64 group, str footer, struct buf *name);
+/* The same without a footer: searches all blobs of the bucket. */
+enum chunk_use chunk_search_use(struct coroutine *co, u64 group, const struct chunk_id *id);
 /* Copies the file of the member that leaves this position, with its damage. */
 enum bucket_status copy_fragment(struct coroutine *co, struct member *m, u32 position, str footer);
 enum bucket_status rebuild_fragment(struct coroutine *co, struct member *m, u32 position,

@@ -2,6 +2,8 @@
 #include "server/objects/fetch.h"
 #include "server/objects/objects_internal.h"
 
+#define SEARCH_PAGE_ENTRIES 1024
+
 static enum chunk_use use_by_blob(const struct bucket_reply *reply, u64 group,
                                   const struct chunk_id *id)
 {
@@ -16,10 +18,27 @@ static enum chunk_use use_by_blob(const struct bucket_reply *reply, u64 group,
     return chunk.length && chunk.group == group ? CHUNK_IN_USE : CHUNK_UNUSED;
 }
 
+static enum chunk_use use_by_refusal(enum bucket_status status)
+{
+    if (status == BUCKET_NO_BLOB || status == BUCKET_GONE) return CHUNK_UNUSED;
+    return status == BUCKET_BLOB_UNSURE ? CHUNK_UNRECORDED : CHUNK_USE_UNKNOWN;
+}
+
+static enum chunk_use ask_object(struct coroutine *co, u64 group, const struct chunk_id *id,
+                                 str name)
+{
+    struct bucket_request request = {.op = BUCKET_GET_BLOB, .name = name};
+    struct bucket_answer answer = {0};
+
+    mem_copy(&request.id, id->blob, sizeof request.id);
+    enum bucket_status status = bucket_ask(co, id->bucket, &request, &answer);
+    enum chunk_use use = status ? use_by_refusal(status) : use_by_blob(&answer.reply, group, id);
+    bucket_answer_done(&answer);
+    return use;
+}
+
 enum chunk_use chunk_ask_use(struct coroutine *co, u64 group, str footer, struct buf *name)
 {
-    struct bucket_request request = {.op = BUCKET_GET_BLOB};
-    struct bucket_answer answer = {0};
     struct fragment_footer f;
     struct chunk_group g;
     struct buf plain = {0};
@@ -28,16 +47,34 @@ enum chunk_use chunk_ask_use(struct coroutine *co, u64 group, str footer, struct
         return CHUNK_USE_UNKNOWN;
     buf_append_str(&plain, f.name);
     chunk_group_crypt_name(&g, &f.id, &plain);
-    request.name = buf_str(&plain);
-    mem_copy(&request.id, f.id.blob, sizeof request.id);
-    enum bucket_status status = bucket_ask(co, f.id.bucket, &request, &answer);
-    enum chunk_use use = status == BUCKET_NO_BLOB || status == BUCKET_GONE ? CHUNK_UNUSED
-                         : status == BUCKET_BLOB_UNSURE                    ? CHUNK_UNRECORDED
-                         : status                                          ? CHUNK_USE_UNKNOWN
-                                  : use_by_blob(&answer.reply, group, &f.id);
-    if (name) buf_append_str(name, request.name);
-    bucket_answer_done(&answer);
+    enum chunk_use use = ask_object(co, group, &f.id, buf_str(&plain));
+    if (name) buf_append_str(name, buf_str(&plain));
     buf_done(&plain);
+    return use;
+}
+
+/* A blob's row precedes its fragments and keeps its key, so no split or write hides the row. */
+enum chunk_use chunk_search_use(struct coroutine *co, u64 group, const struct chunk_id *id)
+{
+    struct bucket_request request = {.op = BUCKET_LIST,
+                                     .flags = BUCKET_IF_COMPLETE,
+                                     .number = BUCKET_BLOBS,
+                                     .limit = SEARCH_PAGE_ENTRIES};
+    struct bucket_answer answer = {0};
+    struct bucket_entry entry;
+    enum bucket_status status;
+    bool is_found = false;
+
+    do {
+        status = bucket_ask(co, id->bucket, &request, &answer);
+        for (struct reader r = reader_of(answer.reply.list);
+             !status && !is_found && bucket_entry_next(&r, &entry);)
+            is_found = mem_equal(&entry.id, id->blob, sizeof entry.id);
+        request.name = answer.reply.next;
+    } while (!status && !is_found && answer.reply.has_more);
+    enum chunk_use use = is_found ? ask_object(co, group, id, entry.name)
+                                  : use_by_refusal(status ? status : BUCKET_NO_BLOB);
+    bucket_answer_done(&answer);
     return use;
 }
 

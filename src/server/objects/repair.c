@@ -142,7 +142,10 @@ static void mend(struct pass *p, struct chunk_holders *c)
 
     p->is_uneven = true;
     if (use != CHUNK_UNUSED) p->is_unfinished |= !get_footer(p, c, &footer);
-    if (footer.len) use = chunk_ask_use(p->co, p->group.id, buf_str(&footer), &name);
+    if (footer.len)
+        use = chunk_ask_use(p->co, p->group.id, buf_str(&footer), &name);
+    else if (c->is_damaged && use != CHUNK_UNUSED)
+        use = chunk_search_use(p->co, p->group.id, &c->id);
     bool may_be_needed = p->is_move || use == CHUNK_IN_USE || use == CHUNK_USE_UNKNOWN;
     if (use == CHUNK_UNUSED)
         delete_own(p, c);
