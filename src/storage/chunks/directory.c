@@ -3,6 +3,7 @@
 #include "base/crc.h"
 #include "base/hex.h"
 #include "base/mutant.h"
+#include "storage/chunks/root.h"
 
 #include <stdio.h>
 
@@ -113,12 +114,8 @@ err chunk_dir_set_scrubbed(const struct chunk_dir *d, u64 wall_s)
 static err make_dirs(const struct chunk_dir *d)
 {
     struct env *env = d->env;
-    err e = OK;
+    err e = chunk_root_prepare(env, d->root);
 
-    if (d->root[0] != '/') { /* another disk is never created: it may be unmounted */
-        e = env->ops->dir_make(env, d->root);
-        if (!e) e = env->ops->dir_sync(env, "");
-    }
     if (!e) e = env->ops->dir_make(env, path_in(d, "").text);
     return e ? e : env->ops->dir_sync(env, d->root);
 }

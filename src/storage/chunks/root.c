@@ -15,14 +15,41 @@ static bool has_entries(struct env *env, const char *path)
     return has;
 }
 
+struct identity_path {
+    char text[300];
+};
+
+static struct identity_path identity_path(const char *root)
+{
+    struct identity_path path;
+
+    (void)snprintf(path.text, sizeof path.text, "%s/identity", root);
+    return path;
+}
+
+err chunk_root_prepare(struct env *env, const char *root)
+{
+    struct file *identity;
+    bool is_other_disk = root[0] == '/';
+    err e = is_other_disk
+                ? env->ops->file_open(env, identity_path(root).text, FILE_READ_ONLY, &identity)
+                : env->ops->dir_make(env, root);
+
+    if (!e && is_other_disk) env->ops->file_close(env, identity);
+    return e || is_other_disk ? e : env->ops->dir_sync(env, "");
+}
+
+bool chunk_root_exists(struct env *env, const char *root)
+{
+    return env->ops->dir_space && env->ops->dir_space(env, root, &(struct env_space){0});
+}
+
 /* NULL: the disk is this node's. */
 static const char *claim(struct env *env, const char *other, str identity, bool was_used)
 {
     struct buf found = {0};
-    char path[300];
-
-    (void)snprintf(path, sizeof path, "%s/identity", other);
-    err e = env_file_read(env, path, identity.len, &found);
+    struct identity_path path = identity_path(other);
+    err e = env_file_read(env, path.text, identity.len, &found);
     bool is_ours = !e && str_equal(buf_str(&found), identity);
     buf_done(&found);
     if (e != ERR_NOT_FOUND && !is_ours)
@@ -31,7 +58,7 @@ static const char *claim(struct env *env, const char *other, str identity, bool 
         return "lacks its file `identity`: mount the disk, or, if it is lost, replace the node";
     if (!was_used && has_entries(env, CHUNK_ROOT_DEFAULT))
         return "is new, but the node has fragments: move the contents of `chunks` there first";
-    if (!is_ours && env_file_replace(env, path, identity))
+    if (!is_ours && env_file_replace(env, path.text, identity))
         return "cannot be written: create the directory, and let this user write to it";
     return was_used || !env_file_replace(env, MARKER, str_of(other)) ? NULL : "cannot be recorded";
 }
