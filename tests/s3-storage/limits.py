@@ -9,8 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from lib.patience import administer, patient
-from lib.report import aim, expect
-from lib.s3 import KIB, MIB, S3Cluster, data, fill, same, verify
+from lib.report import aim, expect, wait_until
+from lib.s3 import KIB, MIB, S3Cluster, data, fill, refused, same, verify
 
 HUGE_MIB = 4769 if os.environ.get("LONG") else 600  # 5 GB
 
@@ -106,21 +106,57 @@ def encrypted(directory):
         verify(cluster.s3(), box, bodies)
 
 
+@contextlib.contextmanager
+def unmounted(disk):
+    away = disk.rename(f"{disk}.unmounted")
+    disk.mkdir()
+    yield
+    same(list(disk.iterdir()), [], "what was written to the mount point")
+    away.rename(disk)
+
+
 def other_disk(directory):
     disk = Path(directory, "disk")
     disk.mkdir()
     with S3Cluster(directory, 1, ["--chunk-dir", str(disk)]) as cluster:
         cluster.start()
         node, box = cluster.node(1), cluster.bucket("box", "replicas=1")
+        with unmounted(disk), refused("ServiceUnavailable", "SlowDown"):
+            fill(cluster.s3(attempts=1), box, [MIB])
         bodies = fill(cluster.s3(), box, [MIB])
         same(cluster.fragments(), [])
         node.kill9()
-        disk.rename(f"{disk}.unmounted")
-        disk.mkdir()
-        expect(node.start().wait_dead() and "--chunk-dir" in node.log_since_start(), node.log())
-        Path(f"{disk}.unmounted").rename(disk)
+        with unmounted(disk):
+            expect(node.start().wait_dead() and "--chunk-dir" in node.log_since_start(), node.log())
         cluster.start()
         verify(cluster.s3(), box, bodies)
+
+
+def absent_at_last_drop(directory):
+    with S3Cluster(directory, 4) as cluster:
+        cluster.start()
+        fill(cluster.s3(), cluster.bucket("box", "code=2+1"), [100 * KIB] * 20)
+        absent = cluster.node(3)
+        expect(cluster.fragments(absent), "the node has no fragment")
+        absent.kill9()
+        administer(cluster, "ks", "drop", "box")
+        administer(cluster, "node", "drain", "4")  # which drops the unused pool
+        absent.start()
+        wait_until(lambda: not cluster.fragments(absent), "the node deletes its fragments")
+
+
+def stalled_strangers(directory):
+    with S3Cluster(directory, 1, ["--memory", "128MB"]) as cluster, contextlib.ExitStack() as stack:
+        cluster.start()
+        box = cluster.bucket("box", "replicas=1", "public=yes")
+        bodies = fill(cluster.s3(), box, [32 * MIB])
+        cluster.key = cluster.add_user("admin", ">password", "role=admin")
+        strangers = [stack.enter_context(contextlib.closing(cluster.connect())) for _ in range(8)]
+        for c in strangers:
+            c.request("GET", f"/{box}/o0000")
+        responses = [c.getresponse() for c in strangers]  # nobody reads their bodies
+        same({response.status for response in responses}, {200, 503})
+        verify(cluster.s3(attempts=1), box, bodies)
 
 
 def grown(directory):
@@ -141,6 +177,8 @@ CASES = [
     ("48 transfers at once stay within --memory", crowd),
     ("more DeleteObjects at once than there are workers all end", many_deletes),
     ("with a master key, no file has a name or a byte of an object", encrypted),
-    ("a --chunk-dir that is not mounted stops the start", other_disk),
+    ("a --chunk-dir that is not mounted stops the start, and gets no fragment", other_disk),
+    ("a node that was down while the last pool was dropped frees its disk", absent_at_last_drop),
+    ("unsigned readers that stall leave memory for users", stalled_strangers),
     ("a cluster that grows from one node to three makes three copies", grown),
 ]

@@ -14,6 +14,7 @@ struct objects *objects_new(const struct objects_node *node)
     o->node = *node;
     o->self = node->self;
     o->root = *other_disk ? other_disk : CHUNK_ROOT_DEFAULT;
+    o->upkeep.had_root = chunk_root_exists(o->self->env, o->root);
     o->routes = routes_new(node->map, node->parts);
     coroutines_init(&o->coroutines, o->self);
     wishes_init(&o->wishes, o->self);

@@ -309,7 +309,7 @@ void objects_follow_map(struct objects *o)
     if (!cluster || cluster->epoch == o->upkeep.map_epoch) return;
     o->upkeep.map_epoch = cluster->epoch;
     coroutine_wake(o->upkeep.scheduler);
-    if (o->upkeep.scheduler || !has_buckets_or_pools(map)) return;
+    if (o->upkeep.scheduler || !(o->upkeep.had_root || has_buckets_or_pools(map))) return;
     o->upkeep.scheduler = objects_start(o, schedule_passes, o);
     o->collector.tasks = collector_new(o);
     objects_start(o, scrub_run, NULL);
