@@ -119,6 +119,19 @@ def to_minio(directory):
         expect_restored(directory, wanted, upload, f"{path}/2", store=minio)
 
 
+def same_prefix(directory):
+    with S3Cluster(directory, 1) as cluster, S3Cluster(f"{directory}/store") as store:
+        cluster.start()
+        store.start()
+        words = [cluster.binary, "backup", f"s3://{store.bucket('backups')}/1", "--node",
+                 f"127.0.0.1:{cluster.node(1).admin_port}"]
+        with ThreadPoolExecutor(8) as pool:
+            runs = list(pool.map(lambda _: run_limited(words, WATCHDOG, env=store.client_env()),
+                                 range(8)))
+        same(sorted("exists" in run.stderr for run in runs), [False] + [True] * 7)
+        same(sum(not run.returncode for run in runs), 1)
+
+
 def to_quorate(directory):
     with S3Cluster(directory, 1) as cluster, S3Cluster(f"{directory}/store", tls=True) as store:
         cluster.start()
@@ -136,5 +149,6 @@ CASES = [
     ("an encrypted, incremental backup restores objects, parts and open uploads", incremental),
     ("a backup is whole while its objects are replaced", beside_deletes),
     ("a backup to MinIO restores with equal digests", to_minio),
+    ("of eight backups to one prefix at once, one is made", same_prefix),
     ("a backup to another cluster works over TLS", to_quorate),
 ]
