@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import differential
 import minio_go
 
 from lib.cluster import run_limited
@@ -110,7 +111,8 @@ def on_new_cluster(case, directory):
 CASES = [("aws-cli syncs, moves and presigns", aws_cli),
          ("rclone check --download passes", rclone),
          ("restic check --read-data passes", restic),
-         ("minio-go's functional tests pass, or need a feature that gets 501", minio_go.check)]
+         ("minio-go's functional tests pass, or need a feature that gets 501", minio_go.check),
+         ("random requests get the same replies as from MinIO", differential.check)]
 
 if __name__ == "__main__":
     run_cases("s3-compat", [(claim, partial(on_new_cluster, case)) for claim, case in CASES])
