@@ -4,8 +4,6 @@
 
 #include "server/objects/reader.h"
 
-#define ENCRYPTION_HEADER "x-amz-server-side-encryption"
-
 struct copy {
     struct s3_source source;
     str bucket_name, name;
@@ -105,12 +103,12 @@ static bool read_directive(const struct s3_call *call, const char *name, u8 flag
 
 static str copied_headers(struct s3_call *call, str of_source)
 {
-    str encryption = s3_amz(call, ENCRYPTION_HEADER);
+    str encryption = s3_amz(call, S3_ENCRYPTION_HEADER);
     struct buf text = {0};
 
     buf_append_str(&text, of_source);
-    if (encryption.at && !http_fields_get((struct http_fields){of_source}, ENCRYPTION_HEADER).at)
-        buf_printf(&text, ENCRYPTION_HEADER ":%.*s\n", STR_ARG(encryption));
+    if (encryption.at && !http_fields_get((struct http_fields){of_source}, S3_ENCRYPTION_HEADER).at)
+        buf_printf(&text, S3_ENCRYPTION_HEADER ":%.*s\n", STR_ARG(encryption));
     return s3_keep_buf(call, &text);
 }
 
@@ -149,7 +147,7 @@ static enum s3_error copy_object(struct s3_call *call, struct copy *c)
     if (error) return error;
     s3_add_encryption(call, &record);
     if (!(*flags & BUCKET_SETS_HEADERS)) record.headers = copied_headers(call, c->object.headers);
-    if (s3_amz(call, ENCRYPTION_HEADER).at) *flags |= BUCKET_SETS_HEADERS;
+    if (s3_amz(call, S3_ENCRYPTION_HEADER).at) *flags |= BUCKET_SETS_HEADERS;
     if (!(*flags & BUCKET_SETS_TAGS)) record.tags = c->object.tags;
     bool is_in_place = c->bucket == call->bucket && str_equal(c->name, call->request.key) &&
                        !algorithm;

@@ -178,9 +178,7 @@ static enum s3_error run(struct s3_call *call, const struct row *row)
         error = s3_authorize(call, row->right, r->bucket, r->key);
     if (!error && !(row->traits & FINDS_BUCKET))
         error = s3_find_bucket(call, r->bucket, &call->bucket);
-    if (!error && s3_amz(call, "x-amz-server-side-encryption").at &&
-        !call->frontend->self->config.read_master)
-        error = S3_NEEDS_MASTER_KEY;
+    if (!error && s3_lacks_master_key(call)) error = S3_NEEDS_MASTER_KEY;
     if (!error && !(row->traits & READS_BODY) && call->length)
         error = s3_read_document(call, S3_INPUT_BYTES, &ignored, NULL);
     if (error) return error;

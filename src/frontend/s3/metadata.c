@@ -50,11 +50,11 @@ static enum s3_error put_headers(const struct s3_call *call, struct buf *out)
     for (u32 i = 0; i < call->request.amz.count; i++) {
         struct http_field f = call->request.amz.at[i];
         bool is_users = str_begins(f.name, STR(META_PREFIX));
-        bool is_encrypted = str_equal(f.name, STR("x-amz-server-side-encryption"));
-        if (is_encrypted && !call->frontend->self->config.read_master) return S3_NEEDS_MASTER_KEY;
+        bool is_encrypted = str_equal(f.name, STR(S3_ENCRYPTION_HEADER));
         if (is_users) user_bytes += f.name.len - STR(META_PREFIX).len + f.value.len;
         if (is_users || is_encrypted) is_valid &= put_header(out, f.name, f.value);
     }
+    if (s3_lacks_master_key(call)) return S3_NEEDS_MASTER_KEY; /* a form's field */
     if (!is_valid) return S3_BAD_HEADER;
     return user_bytes > USER_METADATA_BYTES_MAX || out->len > HEADERS_BYTES_MAX
                ? S3_METADATA_TOO_LARGE
@@ -234,8 +234,12 @@ void s3_xml_put_algorithm(struct buf *out, struct object_checksum checksum)
 
 void s3_add_encryption(struct s3_call *call, const struct object_record *record)
 {
-    str name = STR("x-amz-server-side-encryption");
-    str value = http_fields_get((struct http_fields){record->headers}, (const char *)name.at);
+    str value = http_fields_get((struct http_fields){record->headers}, S3_ENCRYPTION_HEADER);
 
-    if (value.at) s3_add_field(call, name, value);
+    if (value.at) s3_add_field(call, STR(S3_ENCRYPTION_HEADER), value);
+}
+
+bool s3_lacks_master_key(const struct s3_call *call)
+{
+    return s3_amz(call, S3_ENCRYPTION_HEADER).at && !call->frontend->self->config.read_master;
 }

@@ -211,7 +211,9 @@ void s3_xml_put_checksum(struct buf *out, struct object_checksum checksum, u32 p
 void s3_xml_put_algorithm(struct buf *out, struct object_checksum checksum); /* and the type */
 str s3_checksum_type(struct object_checksum checksum);
 void s3_checksum_append(struct object_checksum checksum, u32 part_count, struct buf *out);
+#define S3_ENCRYPTION_HEADER "x-amz-server-side-encryption"
 void s3_add_encryption(struct s3_call *call, const struct object_record *record);
+bool s3_lacks_master_key(const struct s3_call *call); /* and the request asks for encryption */
 
 struct s3_algorithm_names {
     char header[32], element[24], upper[16]; /* x-amz-checksum-crc32, ChecksumCRC32, CRC32 */
