@@ -83,6 +83,7 @@ static void *make(struct node *n, u32 kind)
         e->listener = (struct listener){.kind = kind,
                                         .owner = e,
                                         .protocol = "etcd",
+                                        .offers_http2 = true,
                                         .refusal = grpc_server_busy,
                                         .wants_tls = wants_tls};
         list_init(&e->calls);

@@ -86,6 +86,7 @@ struct listener {
     u16 port;   /* the port bound */
     bool is_for_nodes;   /* the others of the cluster: they may have what is kept back from clients */
     bool is_for_admins;
+    bool offers_http2;    /* in the TLS handshake, by ALPN */
     const char *protocol; /* of a port for clients, in the log; NULL: Redis */
     const char *refusal; /* what is sent to who finds no file descriptor left; NULL: nothing */
     const char *wants_tls; /* ... to who speaks plainly where TLS is needed; NULL: nothing */

@@ -66,6 +66,7 @@ struct conn {
     bool is_unheard;       /* accepted, and whether it speaks TLS is not known yet */
     bool needs_tls;        /* ... and it has to */
     const char *protocol;  /* its listener's */
+    bool offers_http2;     /* likewise */
     const char *wants_tls; /* the last words for who does not; NULL: none */
     u64 guessed; /* dialled, and whether it speaks TLS is a guess until something comes: secure.c */
     struct stand_in

@@ -173,7 +173,7 @@ static void admit(struct real_env *r)
             list_remove(at);
             s->until = env_mono(&r->env) + SHAKING_TIME;
             begin(s, tls_accept(all->contexts[side]));
-            if (s->conn->protocol && !strcmp(s->conn->protocol, "etcd")) tls_offer_http2(s->tls);
+            if (s->conn->offers_http2) tls_offer_http2(s->tls);
             buf_append_str(tls_in(s->tls), buf_str(&s->held));
             buf_done(&s->held);
             shake(s->conn);
@@ -277,6 +277,7 @@ void secure_on_accepted(struct conn *c, const struct listener *l)
     c->needs_tls = mode_of(c->env, c->side) == ENV_TLS_ON;
     c->wants_tls = l->wants_tls;
     c->protocol = l->protocol;
+    c->offers_http2 = l->offers_http2;
 }
 
 /* Of one that begins as it must not here. */
