@@ -416,7 +416,7 @@ static const struct verb verbs[] = {
     {"key", "ACTION [NAME] [KEY-ID] [days=N]",
      "access keys for S3: create NAME prints a new one; import NAME KEY-ID reads its secret from "
      "standard input; drop NAME KEY-ID; list",
-     1, 3, VERB_ROWS | VERB_TELLS, user_key_run},
+     1, 3, VERB_ROWS | VERB_ONCE | VERB_TELLS, user_key_run},
     {"del", "NAME", "delete a user and close its connections", 1, 1, VERB_POSTS | VERB_ASKS, del},
     {"explain", "NAME [keyspace=NAME] [from=ADDRESS] [at=TIME] [cert=NAME] COMMAND [KEY...]",
      "show whether a user may run a command, and the deciding rule; exit status 1 if denied", 2,

@@ -25,6 +25,7 @@ enum verb_flags {
     VERB_KEEP = BIT(13), /* --keep-records */
     VERB_S3 = BIT(14), /* --endpoint */
     VERB_BASE = BIT(15), /* --base */
+    VERB_ONCE = BIT(16), /* no row may be repeated */
 };
 
 enum { BACKUP_DIR_MAX = 536 }; /* the longest path that backup, restore and export take */
