@@ -166,12 +166,13 @@ static void repair(struct planner *p, struct seen_part *s)
     struct seen_node *to = leader_has_slot(p, s) ? find_place(p, s, lost ? lost->replica : 0)
                                                  : NULL;
     if (!to) {
-        if (s->part->is_chunk_group && has_no_spare(p, s))
+        if (!has_no_spare(p, s)) return;
+        if (s->part->is_chunk_group)
             plan_block(p,
                        "chunk group %llu has %u of its %u members and no spare node with room: "
                        "join a node",
                        id_of(s), lost ? s->voters - 1 : s->voters, s->wanted);
-        else if (has_no_spare(p, s))
+        else
             plan_block(p,
                        "partition %llu has %u of the %u replicas it should have and no spare node "
                        "with room: join a node, or set replicas lower",
