@@ -20,6 +20,10 @@ insecure: false
 kafka:
   enabled: false
 
+# Serve S3 clients on port 9000. The fragments of objects share each node's volume.
+s3:
+  enabled: false
+
 # To enable TLS on every port, name a Secret with tls.crt, tls.key and ca.crt, as cert-manager writes them.
 # The certificate must be a node certificate of this cluster (docs/reference/security.md), for example from:
 #   quorate cert create node any '*.NAME-nodes.NAMESPACE.svc' NAME.NAMESPACE.svc

@@ -52,6 +52,9 @@ spec:
             {{- if .Values.kafka.enabled }}
             - --kafka=0.0.0.0:9092
             {{- end }}
+            {{- if .Values.s3.enabled }}
+            - --s3=0.0.0.0:9000
+            {{- end }}
             {{- if .Values.insecure }}
             - --insecure
             {{- end }}
@@ -70,6 +73,9 @@ spec:
             - {name: admin, containerPort: 8379}
             {{- if .Values.kafka.enabled }}
             - {name: kafka, containerPort: 9092}
+            {{- end }}
+            {{- if .Values.s3.enabled }}
+            - {name: s3, containerPort: 9000}
             {{- end }}
           readinessProbe:
             httpGet: {path: /readyz, port: admin{{ $scheme }}}

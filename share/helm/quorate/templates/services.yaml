@@ -12,6 +12,9 @@ spec:
     {{- if .Values.kafka.enabled }}
     - {name: kafka, port: 9092}
     {{- end }}
+    {{- if .Values.s3.enabled }}
+    - {name: s3, port: 9000}
+    {{- end }}
 ---
 # Stable DNS names for the nodes, which must find each other before they are ready.
 apiVersion: v1
@@ -29,6 +32,9 @@ spec:
     - {name: admin, port: 8379}
     {{- if .Values.kafka.enabled }}
     - {name: kafka, port: 9092}
+    {{- end }}
+    {{- if .Values.s3.enabled }}
+    - {name: s3, port: 9000}
     {{- end }}
 ---
 # Evict one node at a time, so that the other nodes keep a majority.
