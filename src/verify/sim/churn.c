@@ -289,14 +289,16 @@ static void give_up(struct churn *c, struct station *m)
     *m = (struct station){0};
 }
 
-/* A founder comes back under its number while those it was told of at the start are there; else as a new node. */
+/* A founder comes back under its number while those it was told of at the start are there; else as a new node.
+ * The founding waits for every founder, so until then it must come back. */
 void churn_on_wiped(struct world *w, struct host *h)
 {
     struct churn *c = w->churn;
     struct station *m = &c->stations[h->id - 1];
 
     give_secret(w, h);
-    if (h->config.self && founders_are_there(c) && ((w->options->eventual && w->founders == w->nodes) || !chance_one_in(world_chance(w, CHANCE_MEMBERS), 3))) {
+    if (h->config.self && founders_are_there(c) && ((w->options->eventual && w->founders == w->nodes) || !chance_one_in(world_chance(w, CHANCE_MEMBERS), 3) ||
+                                                    !churn_map(w))) {
         m->returning = true;
         world_say(w, h, "operator: the founder starts with an empty disk");
         return;
