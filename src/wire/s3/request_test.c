@@ -19,7 +19,7 @@ static void check(const char *line, const char *headers, const char *body, enum 
         buf_printf(&found, "%s %.*s ", s3_operation_name(x.operation), STR_ARG(buf_str(&x.name)));
         buf_append_str(&found, buf_str(&x.data));
         buf_append_u8(&found, 0);
-        if (!error) assert_string_equal(buf_bytes(&found), wanted);
+        if (!error) assert_string_equal((char *)buf_bytes(&found), wanted);
         buf_done(&found);
         exchange_done(&x);
     }
