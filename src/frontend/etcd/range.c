@@ -142,19 +142,25 @@ static void on_piece(struct etcd_call *call, struct mvcc_reply *reply)
         read_piece(r);
 }
 
-/* The client of a range at the current revision has not asked for one that can be compacted. */
+/* The client of a range at the current revision has not asked for one that can be compacted. Nor is
+ * it the client's error if a later piece reaches a replica that is behind the first. */
 static void on_error(struct etcd_call *call, enum etcd_error error)
 {
     struct etcd_range_call *r = range_of(call);
     bool is_overtaken = error == ETCD_COMPACTED && !r->first.revision && !r->has_sent;
+    bool is_replica_behind = error == ETCD_FUTURE_REVISION && r->revision;
 
-    if (!is_overtaken || r->restarts++ == RESTARTS_MAX) {
+    if (!(is_overtaken || is_replica_behind) || r->restarts++ == RESTARTS_MAX) {
         etcd_call_fail(call, error);
         return;
     }
-    drop_rows(r);
-    r->range = r->first;
-    r->revision = r->count = r->matched = 0;
+    if (is_replica_behind) {
+        r->level = etcd_read_level(false, true);
+    } else {
+        drop_rows(r);
+        r->range = r->first;
+        r->revision = r->count = r->matched = 0;
+    }
     read_piece(r);
 }
 
