@@ -58,6 +58,7 @@ struct holders {
     erasure_set anywhere;
     erasure_set members; /* of the group, or of a later version of it */
     erasure_set voters;
+    erasure_set staying; /* voters that no move is replacing */
 };
 
 static struct holders find_holders(const struct world *w, const struct core_part *group,
@@ -81,7 +82,9 @@ static struct holders find_holders(const struct world *w, const struct core_part
         for (u32 i = 0; i < group->member_count; i++) {
             if (group->members[i].replica != replica) continue;
             found.members |= here;
-            if (group->members[i].role == CORE_VOTER) found.voters |= here;
+            if (group->members[i].role != CORE_VOTER) continue;
+            found.voters |= here;
+            if (group->op.kind != CORE_OP_MOVE || group->op.out != replica) found.staying |= here;
         }
     }
     return found;
@@ -126,7 +129,7 @@ static bool can_do_without_file(const struct world *w, const struct core *map,
 
     if (!read_footer(w->s3, disk_durable(file->host->disk, file->path), &f)) return true;
     return group &&
-           count_of(find_holders(w, group, &f.id, file->host).voters) >= f.format.code.data;
+           count_of(find_holders(w, group, &f.id, file->host).staying) >= f.format.code.data;
 }
 
 bool sim_s3_can_do_without(const struct world *w, const struct host *h)
