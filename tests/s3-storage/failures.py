@@ -170,6 +170,23 @@ def damaged_and_drained(directory):
         same(read(cluster.s3(), box, "o0000", Range=f"bytes={8 * MIB}-"), body[8 * MIB:])
 
 
+def footerless_and_drained(directory):
+    with S3Cluster(directory) as cluster:
+        cluster.start()
+        box = cluster.bucket("copies")
+        bodies = fill(cluster.s3(), box, [3 * MIB])
+        cluster.wait_repaired(3)
+        for path in cluster.fragments():
+            flip_bit(path, -3)
+        for node in (cluster.node(1), cluster.node(2)):
+            flip_bit(cluster.fragments(node)[0], 100)
+        verify(cluster.s3(), box, bodies)
+        cluster.add_node().start()
+        drain(cluster, cluster.node(3))
+        wait_until(lambda: not cluster.fragments(cluster.node(3)), "the node has no fragment")
+        verify(cluster.s3(attempts=2), box, bodies)
+
+
 @contextlib.contextmanager
 def under_load(cluster, box, at):
     """Yields the acknowledged objects. Each is read back at once."""
@@ -263,6 +280,7 @@ CASES = [
     ("a last fragment with a damaged footer is deleted only if its object is gone", last_footers),
     ("an object beyond repair is named, and its fragments are kept", beyond_repair),
     ("a move keeps the intact stripes of such an object", damaged_and_drained),
+    ("a move keeps a fragment whose chunk has no intact footer", footerless_and_drained),
     ("a node whose chunk disk fails can be drained, and gets no fragments", failed_disks),
     ("a drain under load loses nothing", drained),
     ("a node with an empty disk gets its fragments back", replaced),

@@ -157,7 +157,8 @@ enum chunk_use chunk_ask_use(struct coroutine *co, u64 group, str footer, struct
 /* The same without a footer: searches all blobs of the bucket. */
 enum chunk_use chunk_search_use(struct coroutine *co, u64 group, const struct chunk_id *id);
 /* Copies the file of the member that leaves this position, with its damage. */
-enum bucket_status copy_fragment(struct coroutine *co, struct member *m, u32 position, str footer);
+enum chunk_status copy_fragment(struct coroutine *co, struct member *m, const struct chunk_group *g,
+                                u32 position, const struct chunk_id *id);
 enum bucket_status rebuild_fragment(struct coroutine *co, struct member *m, u32 position,
                                     str footer);
 

@@ -3,6 +3,7 @@
 #include "server/objects/objects_internal.h"
 
 #define SEARCH_PAGE_ENTRIES 1024
+#define COPY_BYTES          ((u32)(256 * KIB))
 
 static enum chunk_use use_by_blob(const struct bucket_reply *reply, u64 group,
                                   const struct chunk_id *id)
@@ -81,7 +82,6 @@ enum chunk_use chunk_search_use(struct coroutine *co, u64 group, const struct ch
 struct rebuild {
     struct chunk_fetch fetch;
     u32 position, sum;
-    bool keeps_damage;
 };
 
 static void code_fragment(struct chunk_fetch *fetch)
@@ -109,39 +109,17 @@ static enum bucket_status write_batch(struct coroutine *co, struct rebuild *r,
     struct buf *bytes = &s->fragments[r->position];
     bool is_last = s->offset + s->length == footer->length;
 
-    if (is_last && !r->keeps_damage && r->sum != footer->sums[r->position])
-        return BUCKET_UNREADABLE;
+    if (is_last && r->sum != footer->sums[r->position]) return BUCKET_UNREADABLE;
     if (is_last) fragment_footer_append(footer, bytes);
     objects_of(co)->counters.rebuilt_bytes += bytes->len;
     return member_write(co, write, buf_str(bytes), is_last) ? BUCKET_DISK_FULL : BUCKET_OK;
 }
 
-static enum bucket_status copy_batch(struct coroutine *co, struct rebuild *r)
-{
-    struct stripes *s = &r->fetch.stripes;
-    struct chunk_request request = {.op = CHUNK_READ,
-                                    .id = s->id,
-                                    .offset = fragment_bytes(s->format, s->offset),
-                                    .length = fragment_bytes(s->format, s->length)};
-    struct buf *bytes = &s->fragments[r->position];
-    struct chunk_calls calls = {0};
-
-    chunk_call_each(co, &calls, &r->fetch.group, BIT(r->position), &request);
-    enum chunk_status status = calls.at[r->position].status;
-    buf_clear(bytes);
-    buf_append_str(bytes, buf_str(&calls.at[r->position].data));
-    chunk_calls_done(&calls);
-    if (status > CHUNK_DAMAGED) return BUCKET_UNAVAILABLE;
-    while (bytes->len < request.length) buf_append_u8(bytes, 0); /* fails the cell's checksum */
-    return BUCKET_OK;
-}
-
 /* Damage is judged for each batch, so different members may be damaged in different batches. */
-static enum bucket_status make_fragment(struct coroutine *co, struct member *m, u32 position,
-                                        str footer, bool keeps_damage)
+enum bucket_status rebuild_fragment(struct coroutine *co, struct member *m, u32 position,
+                                    str footer)
 {
-    struct rebuild r = {
-        .fetch.use = code_fragment, .position = position, .keeps_damage = keeps_damage};
+    struct rebuild r = {.fetch.use = code_fragment, .position = position};
     struct stripes *s = &r.fetch.stripes;
     struct fragment_footer f;
 
@@ -155,7 +133,7 @@ static enum bucket_status make_fragment(struct coroutine *co, struct member *m, 
     s->format = f.format;
     for (; !status && s->offset < f.length; s->offset += s->length) {
         s->length = (u32)u64_min(chunk_batch_bytes(f.format), f.length - s->offset);
-        status = keeps_damage ? copy_batch(co, &r) : fetch_batch(co, &r);
+        status = fetch_batch(co, &r);
         if (status == BUCKET_UNREADABLE && s->offset) {
             r.fetch.lacking = 0;
             status = fetch_batch(co, &r);
@@ -168,13 +146,24 @@ static enum bucket_status make_fragment(struct coroutine *co, struct member *m, 
     return status;
 }
 
-enum bucket_status rebuild_fragment(struct coroutine *co, struct member *m, u32 position,
-                                    str footer)
+enum chunk_status copy_fragment(struct coroutine *co, struct member *m, const struct chunk_group *g,
+                                u32 position, const struct chunk_id *id)
 {
-    return make_fragment(co, m, position, footer, false);
-}
+    struct chunk_request request = {.op = CHUNK_READ, .id = *id, .length = COPY_BYTES};
+    struct member_write write = {.member = m, .id = *id};
+    struct chunk_calls calls = {0};
+    const struct chunk_call *call = &calls.at[position];
+    enum chunk_status status = CHUNK_OK;
 
-enum bucket_status copy_fragment(struct coroutine *co, struct member *m, u32 position, str footer)
-{
-    return make_fragment(co, m, position, footer, true);
+    for (bool is_last = false; !status && !is_last; request.offset += COPY_BYTES) {
+        chunk_call_each(co, &calls, g, BIT(position), &request);
+        is_last = call->data.len < COPY_BYTES;
+        status = call->status ? call->status
+                              : member_write(co, &write, buf_str(&call->data), is_last);
+        objects_of(co)->counters.rebuilt_bytes += call->data.len;
+    }
+    chunk_calls_done(&calls);
+    member_write_done(co, &write);
+    objects_of(co)->counters.rebuilt += !status;
+    return status;
 }

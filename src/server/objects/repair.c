@@ -91,20 +91,23 @@ static void report_loss(struct pass *p, const struct chunk_holders *c, str name)
     buf_done(&escaped);
 }
 
+/* The outgoing member of a move will delete its fragment, whose intact stripes may be the last. */
+static void keep_outgoing(struct pass *p, const struct chunk_holders *c)
+{
+    if (!p->is_move || c->is_here || !(c->voters & BIT(p->position))) return;
+    bool is_copied = !copy_fragment(p->co, p->member, &p->group, p->position, &c->id);
+    if (is_copied) upkeep_suspect(p->objects, p->member, &c->id);
+    p->fragments += is_copied;
+    p->is_unfinished |= !is_copied;
+}
+
 static void rebuild(struct pass *p, struct chunk_holders *c, enum chunk_use use, str footer,
                     str name)
 {
     struct member *m = p->member;
     enum bucket_status status = rebuild_fragment(p->co, m, p->position, footer);
 
-    /* The member that leaves will delete its fragment, whose intact stripes may be the last ones. */
-    if (status == BUCKET_UNREADABLE && use == CHUNK_IN_USE && p->is_move && !c->is_here &&
-        c->voters & BIT(p->position)) {
-        bool is_copied = !copy_fragment(p->co, m, p->position, footer);
-        if (is_copied) upkeep_suspect(p->objects, m, &c->id);
-        p->fragments += is_copied;
-        p->is_unfinished |= !is_copied;
-    }
+    if (status == BUCKET_UNREADABLE && use == CHUNK_IN_USE) keep_outgoing(p, c);
     if (!status) {
         if (c->is_here) { /* it was counted twice */
             m->state.bytes -= m->state.bytes / m->state.fragments;
@@ -149,7 +152,9 @@ static void mend(struct pass *p, struct chunk_holders *c)
     bool may_be_needed = p->is_move || use == CHUNK_IN_USE || use == CHUNK_USE_UNKNOWN;
     if (use == CHUNK_UNUSED)
         delete_own(p, c);
-    else if (footer.len && !has_intact(c) && may_be_needed)
+    else if (!footer.len)
+        keep_outgoing(p, c);
+    else if (!has_intact(c) && may_be_needed)
         rebuild(p, c, use, buf_str(&footer), buf_str(&name));
     if (use == CHUNK_IN_USE || (use == CHUNK_USE_UNKNOWN && footer.len)) {
         note_spare(p, c);
