@@ -127,7 +127,7 @@ def all_lies(suite: Suite) -> None:
                     victim.kill9()
                     told = name(says(honest[(honest.index(victim) + 1) % 3], "SET", "m", kind))
                     expect(told in ("OK", "NOQUORUM", "UNKNOWN"), f"one that {kind}, and one is dead: {told!r}")
-                    victim.start()
+                    wait_until(victim.start().view, f"node {victim.id} listens")
                     told, count = client.call("INCR", "n"), count + 1
                     expect(told == count, f"one that {kind}, and one is back: {told!r}, not {count}")
             for n in honest:
