@@ -43,7 +43,7 @@ EXISTING = [
     Existing("chunk-groups", "tests/s3-storage/limits.py",
              "a cluster that grows from one node to three makes three copies"),
     Existing("--chunk-dir", "tests/s3-storage/limits.py",
-             "a --chunk-dir that is not mounted stops the start"),
+             "a --chunk-dir that is not mounted stops the start, and gets no fragment"),
     Existing("anonymous", "tests/access/anonymous.py",
              "an upgraded cluster goes on serving anonymous clients, and warns until it is closed"),
     Existing("replace-after", "tests/ops/run.py",
