@@ -210,6 +210,7 @@ class S3Cluster(Endpoints, Cluster):
         def groups():
             return self.ask(f"/v1/groups?keyspace={bucket}")["groups"]
 
+        administer(self, "settings", "merge-bytes=0")  # else small partitions merge again
         before = wait_until(lambda: all(g["leader-node"] and not g.get("operation")
                                         for g in groups()) and groups(),
                             "the bucket's groups are idle")
