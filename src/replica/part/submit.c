@@ -339,7 +339,8 @@ static void admit_read(struct part *p, struct queued *q)
 {
     struct queued moved = *q;
 
-    moved.target = p->apply.applied;
+    /* Behind a walk it waits for the committed entries. Else walks that overlap would hold them back for ever. */
+    moved.target = UNLIKELY(p->read.walking) ? u64_max(p->apply.target, p->apply.applied) : p->apply.applied;
     if (q->req.after && p->submit.pending.count && !MUTANT(read_overtakes_own_write)) {
         struct pending *last = fifo_at(&p->submit.pending, p->submit.pending.count - 1);
         moved.target = u64_max(moved.target, last->index);
