@@ -5,7 +5,10 @@
 #include "model/kv/view.h"
 #include "model/kv/state.h"
 #include "model/kv/stream_groups.h"
+#include "model/txn/prepared.h"
 #include "replica/machine/feed.h"
+
+#define COMMIT_WITHIN_US 4000000
 
 void kv_listen(struct kv *kv, struct feed *feed) { kv->feed = feed; }
 
@@ -231,6 +234,12 @@ err kv_available(struct kv *kv, str subject, u64 *count, u64 *due_us)
         e = in_stream(&v, db, key, found ? &row : NULL, r, count, due_us);
     else if (found)
         *count = row.head.type == type ? row.head.count : MACHINE_NOT_THIS;
+    /* A move over partitions is answered, and ends its reservation, before its commit removes the element. */
+    if (found && row.head.type == HEAD_TYPE_LIST && type == HEAD_TYPE_LIST &&
+        kv_lock_holder(kv->txns, key, false)) {
+        --*count;
+        *due_us = kv_time_us(kv) + COMMIT_WITHIN_US;
+    }
     view_end(&v);
     return e ? e : v.failed;
 }

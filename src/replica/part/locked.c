@@ -128,6 +128,7 @@ void locked_on_applied(struct part *p, const struct raft_entry *re)
     while ((first = fifo_first(&p->locked->preparing)) && first->pos.index <= re->pos.index)
         forget_first(p);
     p->locked->look_again = true;
+    waits_on_transaction(p);
 }
 
 /* ---- older ones that wait ---- */

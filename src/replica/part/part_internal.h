@@ -274,6 +274,7 @@ void waits_remove(struct part *p, const struct part_waiter *who);
 void waits_on_pop(struct part *p, const struct part_waiter *who, u64 woken_by); /* it has come, */
 void waits_on_pop_done(struct part *p, const struct part_waiter *who, u64 woken_by); /* and is answered */
 void waits_on_applied(struct part *p); /* an entry, and what it did is in the feed */
+void waits_on_transaction(struct part *p); /* an entry of one was applied */
 void waits_look_again(struct part *p); /* nobody could while an entry was at work */
 void waits_on_peer_lost(struct part *p, node_id node);
 void waits_refuse_all(struct part *p, enum part_status status);

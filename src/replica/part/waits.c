@@ -59,6 +59,7 @@ struct waits {
     struct fifo gone;           /* struct part_waiter: to be removed in the next turn */
     size_t bytes;
     nanos look_at; /* no later than that of any subject; 0: none has one */
+    bool all_are_due;
 };
 
 /* ---- subjects ---- */
@@ -509,6 +510,11 @@ void waits_on_applied(struct part *p)
     }
 }
 
+void waits_on_transaction(struct part *p)
+{
+    if (p->waits) p->waits->all_are_due = true; /* a lock may have hidden an element */
+}
+
 void waits_look_again(struct part *p)
 {
     if (p->waits) look_at_all(p);
@@ -545,13 +551,15 @@ static void look_at_due(struct part *p)
 {
     struct waits *w = p->waits;
     struct buf subjects = {0};
+    nanos until = w->all_are_due ? UINT64_MAX : p->now;
 
-    if (!w->look_at || w->look_at > p->now) return;
+    w->all_are_due = false;
+    if (!w->look_at || w->look_at > until) return;
     w->look_at = 0;
     for (u32 i = 0; i < w->subjects.cap; i++)
         for (struct hash_link *c = w->subjects.buckets[i]; c; c = c->next) {
             struct subject *s = CONTAINER_OF(c, struct subject, in_table);
-            if (s->look_at && s->look_at <= p->now) {
+            if (s->look_at && s->look_at <= until) {
                 s->look_at = 0;
                 put_subject(&subjects, s);
             }
