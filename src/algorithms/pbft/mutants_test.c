@@ -224,19 +224,20 @@ static bool far_votes_touch_nothing(struct member *m)
     return pbft_batch_at(m->p, 1) != NULL;
 }
 
-static bool patience_grows(struct member *m)
-{
-    change_view(m, PBFT_VIEW_CHANGE, 2, (u8[]){0, 2, 3}, false);
-    wait_for(m, NANOS_SEC * 3 / 2);
-    return pbft_view(m->p) == 2;
-}
-
 static void hear_suspicion(struct member *m, u8 from, u64 view)
 {
     struct pbft_message said = {
         .kind = PBFT_ECHO, .flags = PBFT_SUSPECT, .from = from, .view = view};
 
     step(m, (struct pbft_event){.kind = PBFT_RECEIVED, .message = &said});
+}
+
+static bool patience_grows(struct member *m)
+{
+    change_view(m, PBFT_VIEW_CHANGE, 2, (u8[]){0, 2, 3}, false);
+    hear_suspicion(m, 3, 2);
+    wait_for(m, NANOS_SEC * 3 / 2);
+    return pbft_view(m->p) == 2;
 }
 
 static bool it_takes_f_plus_1_to_leave(struct member *m)
@@ -254,7 +255,11 @@ static bool it_takes_f_plus_1_to_leave(struct member *m)
     hear(m, PBFT_PROPOSE, 0, 0, 1, 0);
     if (m->prepares != 1) return false;
     hear_suspicion(m, 2, 0);
-    return pbft_view(m->p) == 1 && m->out->reason == PBFT_TOO_LATE;
+    if (pbft_view(m->p) != 1 || m->out->reason != PBFT_TOO_LATE) return false;
+    change_view(m, PBFT_VIEW_CHANGE, 2, (u8[]){0, 2, 3}, false);
+    wait_for(m, 20 * NANOS_SEC); /* the new view reaches this member late */
+    change_view(m, PBFT_NEW_VIEW, 2, (u8[]){0, 2, 3}, false);
+    return pbft_view(m->p) == 2 && pbft_is_entered(m->p);
 }
 
 static bool reads_wait_for_what_may_be_committed(struct member *m)

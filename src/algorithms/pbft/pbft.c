@@ -166,7 +166,7 @@ err pbft_step(struct pbft *p, const struct pbft_event *event, struct pbft_action
 nanos pbft_deadline(const struct pbft *p)
 {
     nanos at = u64_min(p->told_at + p->options.tell_every, pool_deadline(p));
-    if (!p->entered && p->agreed_at)
+    if (!p->entered && p->agreed_at && p->suspects[p->options.self] != p->hard.view + 1)
         at = u64_min(at, p->agreed_at + slowed(p, p->options.patience, PATIENCE_TRIPS));
     return u64_max(at, p->now);
 }

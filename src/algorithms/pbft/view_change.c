@@ -73,7 +73,7 @@ static enum pbft_reason reason_to_leave(const struct pbft *p)
 {
     u32 count = 0;
 
-    if (p->executed >= p->turn_ends) return PBFT_TURN_OVER;
+    if (p->entered && p->executed >= p->turn_ends) return PBFT_TURN_OVER;
     for (u32 i = 0; i < p->members; i++) count += is_suspecting(p, i);
     if (count <= (MUTANT(pbft_leaves_alone) ? 0 : p->options.f)) return PBFT_NO_REASON;
     return is_suspecting(p, p->options.self) ? p->suspicion : PBFT_OTHERS_LEFT;
@@ -143,7 +143,9 @@ void views_look(struct pbft *p)
     if (here >= quorum(p) && is_primary(p) && p->offered_view < p->hard.view) begin_view(p);
     if (agree >= quorum(p) && !p->agreed_at) p->agreed_at = p->now;
     if (p->agreed_at && p->now - p->agreed_at > slowed(p, p->options.patience, PATIENCE_TRIPS))
-        leave_view(p, p->hard.view + 1, PBFT_NO_NEW_VIEW);
+        suspect_primary(p, PBFT_NO_NEW_VIEW); /* the others may have entered the view just now */
+    enum pbft_reason reason = reason_to_leave(p);
+    if (reason) leave_view(p, p->hard.view + 1, reason);
 }
 
 /* ---- Entering ---- */
