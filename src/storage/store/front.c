@@ -10,6 +10,8 @@
  */
 #include "storage/store/store_internal.h"
 
+#include "base/arena.h"
+
 bool row_is_frozen(const struct store *s, const struct row *r)
 {
     if (MUTANT(checkpoint_sees_later_writes)) return false;
@@ -152,14 +154,22 @@ void store_delete(struct store *s, u32 keyspace, str key)
               key_position(s->options.by_key, key), key, (str){0}, (str){0});
 }
 
+/* The head of a stored value as it is in memory. It replaces the first *taken bytes. */
+static str head_in_memory(const struct store *s, const struct keyspace *ks, str stored,
+                          u8 head[STORE_HEAD_MAX], size_t *taken)
+{
+    *taken = 0;
+    return str_from(
+        head, s->heads && ks->zone == ZONE_HEAD ? s->heads->in_memory(stored, head, taken) : 0);
+}
+
 struct row *store_cache_row(struct store *s, struct keyspace *ks, struct place at, u64 position,
                             str key, str stored)
 {
     u8 head[STORE_HEAD_MAX];
-    size_t taken = 0, head_len = s->heads && ks->zone == ZONE_HEAD
-                                     ? s->heads->in_memory(stored, head, &taken)
-                                     : 0;
-    struct row *r = front_row_new(s, ROW_VALUE, ks, position, key, str_from(head, head_len),
+    size_t taken;
+    str first = head_in_memory(s, ks, stored, head, &taken);
+    struct row *r = front_row_new(s, ROW_VALUE, ks, position, key, first,
                                   str_from(stored.at + taken, stored.len - taken));
 
     if (s->value.cap > MIB) buf_done(&s->value);
@@ -185,6 +195,26 @@ err store_ask_kvs(struct store *s, bool only_cached, bool *found)
     return e;
 }
 
+static bool is_well_above_budget(const struct store *s)
+{
+    const struct store_budget *b = s->options.budget;
+
+    return b->bytes - s->budgeted + store_memory_bytes(s) > b->bytes_max + b->bytes_max / 16;
+}
+
+static str copy_to_overflow(struct store *s, const struct keyspace *ks, str stored)
+{
+    u8 head[STORE_HEAD_MAX];
+    size_t taken;
+    str first = head_in_memory(s, ks, stored, head, &taken);
+    size_t len = first.len + stored.len - taken;
+    u8 *copy = mem_arena_alloc(s->overflow, len + 1);
+
+    mem_copy(copy, first.at, first.len);
+    mem_copy(copy + first.len, stored.at + taken, stored.len - taken);
+    return str_from(copy, len);
+}
+
 /* Ask the kvs; what it has becomes a clean row. Absence is not cached: the filters of the kvs
  * answer it fast enough, and nobody can fill the memory by asking for keys that do not exist. */
 static err read_through(struct store *s, struct keyspace *ks, struct place at, u64 position,
@@ -205,8 +235,19 @@ static err read_through(struct store *s, struct keyspace *ks, struct place at, u
     if (fetches_take_absent(&s->fetches, buf_str(&s->key))) return OK;
     err e = store_ask_kvs(s, s->memory_only, found);
     if (e || !*found) return e;
-    *value = row_value(store_cache_row(s, ks, at, position, key, buf_str(&s->value)));
+    if (UNLIKELY(s->overflow != NULL) && is_well_above_budget(s))
+        *value = copy_to_overflow(s, ks, buf_str(&s->value));
+    else
+        *value = row_value(store_cache_row(s, ks, at, position, key, buf_str(&s->value)));
     return OK;
+}
+
+struct mem_arena *store_overflow_to(struct store *s, struct mem_arena *arena)
+{
+    struct mem_arena *previous = s->overflow;
+
+    s->overflow = arena;
+    return previous;
 }
 
 void store_memory_only(struct store *s, bool on) { s->memory_only = on; }

@@ -62,6 +62,11 @@ void store_prefetch(struct store *s, u32 keyspace, str key);
 /* While set, a point read that would wait for the disk fails with ERR_WOULD_BLOCK. */
 void store_memory_only(struct store *s, bool on);
 
+/* For a reader of more rows than fit into memory, who prevents eviction: while an arena is set and the store is well above
+ * its budget, a point read that misses copies the row there and does not cache it. Returns the previous arena, or NULL. */
+struct mem_arena;
+struct mem_arena *store_overflow_to(struct store *s, struct mem_arena *arena);
+
 /* Reads of head rows on worker threads, with no effect but on time.
  *
  *     u64 ticket = store_fetch(s, keyspace, key);
