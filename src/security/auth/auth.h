@@ -105,6 +105,9 @@ bool auth_may_enter(const struct auth_user *u, str keyspace, const struct auth_p
 
 /* May it know of a key in this keyspace, as KEYS and SCAN tell (access 0), or read it by whatever command? */
 bool auth_may_see(const struct auth_user *u, str keyspace, const struct auth_key *key);
+/* The same, by the sets of rules that allow this command. */
+bool auth_may_see_by(const struct auth_user *u, const struct auth_request *r,
+                     const struct auth_key *key);
 /* What of its rules holds in this keyspace, from there, now: a line for each set, which says nothing of where and when. A
  * script takes them along, and is judged by who has them. */
 void auth_print_here(const struct auth_user *u, str keyspace, const struct auth_place *p,

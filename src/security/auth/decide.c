@@ -418,12 +418,20 @@ bool auth_depends_on_time(const struct auth_user *u)
 
 bool auth_may_see(const struct auth_user *u, str keyspace, const struct auth_key *key)
 {
+    return auth_may_see_by(u, &(struct auth_request){.keyspace = keyspace}, key);
+}
+
+bool auth_may_see_by(const struct auth_user *u, const struct auth_request *r,
+                     const struct auth_key *key)
+{
     struct auth_verdict v;
 
     for (u32 g = 0; g < u->count; g++) {
         const struct auth_rules *rules = u->grants[g].rules;
         for (u32 i = 0; i < rules->set_count; i++)
-            if (allows_key(rules->sets[i], key) && allows_keyspace(u, rules->sets[i], keyspace, &v))
+            if (allows_key(rules->sets[i], key) &&
+                allows_keyspace(u, rules->sets[i], r->keyspace, &v) &&
+                (!r->command.len || allows_command(rules->sets[i], r, &v)))
                 return true;
     }
     return false;
