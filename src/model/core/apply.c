@@ -56,6 +56,7 @@ static const core_handler handlers[CORE_OPS_END] = {
     [CORE_KS_KEY] = core_do_ks_key,
     [CORE_TOPIC] = core_do_topic,
     [CORE_BUCKET] = core_do_bucket,
+    [CORE_DEFINE] = core_do_define,
 };
 
 static void run(struct core_call *call)

@@ -19,7 +19,7 @@ static const char *const fields_of[CORE_OPS_END] = {
     [CORE_PART_DONE] = "pe",    [CORE_PART_LEADER] = "ptr",     [CORE_SETTINGS] = "R",
     [CORE_VERSION_RAISE] = "v", [CORE_ID_BLOCK_TAKE] = "K",
     [CORE_USER_SET] = "feab",   [CORE_USER_DROP] = "fa",      [CORE_KS_KEY] = "ka",
-    [CORE_TOPIC] = "B",         [CORE_BUCKET] = "KkeUa",
+    [CORE_TOPIC] = "B",         [CORE_BUCKET] = "KkeUa",        [CORE_DEFINE] = "kKfeawB",
 };
 
 static void put_short(struct buf *out, str s)
@@ -104,6 +104,7 @@ void core_command_encode(const struct core_command *c, struct buf *out)
             buf_append_str(out, c->key);
             break;
         case 'a': put_short(out, c->name); break;
+        case 'w': put_short(out, c->owner); break;
         case 'S': put_spec(out, &c->nodes[0]); break;
         default: put_list(c, *f, out);
         }
@@ -182,6 +183,7 @@ err core_command_decode(str bytes, struct core_command *out)
         case 'b': out->key = reader_str(&r, reader_u16(&r)); break;
         case 'B': out->key = reader_str(&r, reader_u32(&r)); break;
         case 'a': out->name = get_short(&r); break;
+        case 'w': out->owner = get_short(&r); break;
         case 'S':
             out->node_count = 1;
             get_spec(&r, &out->nodes[0]);

@@ -114,6 +114,14 @@ static void take_user(struct core *c, const struct core_object *o)
     c->users_epoch = 0; /* that of the map when all is taken */
 }
 
+static void take_definition(struct core *c, const struct core_object *o)
+{
+    struct core_definition *old;
+
+    REPLACE(c->definitions, c->definition_count, o, old);
+    if (old) core_definition_free(old);
+}
+
 /* The id in the row that core_load_row has just appended. */
 static u64 id_of_last(const struct core *c, u8 kind)
 {
@@ -122,6 +130,7 @@ static u64 id_of_last(const struct core *c, u8 kind)
     case CORE_KS: return c->keyspaces[c->keyspace_count - 1]->id;
     case CORE_PART: return c->parts[c->part_count - 1]->id;
     case CORE_USER: return c->users[c->user_count - 1]->id;
+    case CORE_DEFINITION: return c->definitions[c->definition_count - 1]->id;
     default: return 0;
     }
 }
@@ -137,6 +146,7 @@ static err take_object(struct core *c, const struct core_object *o, struct touch
     case CORE_KS: take_keyspace(c, o, t); break;
     case CORE_PART: take_part(c, o, t); break;
     case CORE_USER: take_user(c, o); break;
+    case CORE_DEFINITION: take_definition(c, o); break;
     default: break;
     }
     return OK;

@@ -185,6 +185,7 @@ enum core_object_kind {
     CORE_KS = 3,
     CORE_PART = 4,
     CORE_USER = 5, /* or a role; level 2 */
+    CORE_DEFINITION = 6, /* level 3: definitions.h */
     CORE_KINDS_END
 };
 enum core_node_state { CORE_JOINING = 1, CORE_UP, CORE_DRAINING, CORE_DRAINED, CORE_REMOVED };
@@ -329,6 +330,7 @@ enum core_op_code {
     CORE_KS_KEY, /* likewise */
     CORE_TOPIC,  /* level 3: core_topic_command */
     CORE_BUCKET, /* level 3: buckets.h */
+    CORE_DEFINE, /* level 3: definitions.h */
     CORE_OPS_END
 };
 
@@ -339,6 +341,9 @@ enum core_command_flags {
     /* USER_SET, level 3: */
     CORE_KEYSPACE_USERS_OFF = BIT(3),  /* also turn off the keyspace users that are still as they were created */
     CORE_SET_ANONYMOUS_LOCAL = BIT(4), /* also set anonymous=local */
+    /* DEFINE: */
+    CORE_UNDEFINE = BIT(5),     /* remove the definition */
+    CORE_SAME_IS_FINE = BIT(6), /* an existing definition with this text is no error */
 };
 enum core_update_mask { /* NODE_UPDATE: what of the spec to take over */
                         CORE_UPDATE_ADDRESSES = BIT(0),
@@ -370,6 +375,7 @@ struct core_command { /* each operation uses the members its row in command.c na
     u64 part, epoch, other, term;
     u16 slot;
     str key, name;
+    str owner; /* DEFINE */
     str unreachable; /* KS_CREATE, TOPIC, BUCKET (level 3): nodes that the proposer cannot reach, as u32le */
     u32 node_count, row_count;
     struct core_node_spec nodes[CORE_VOTERS_MAX];

@@ -3,7 +3,7 @@
 
 #include "base/assert.h"
 #include "base/mutant.h"
-#include "model/core/core.h"
+#include "model/core/definitions.h"
 
 #include <stdarg.h>
 
@@ -30,6 +30,8 @@ struct core {
     struct core_user **users; /* by id; users.c */
     u32 user_count, user_cap;
     u64 users_epoch;
+    struct core_definition **definitions; /* by id, and so by keyspace */
+    u32 definition_count, definition_cap;
     u64 time_us;       /* of the entry that is being applied */
     bool is_linked;    /* the derived fields of nodes and keyspaces agree with the partitions */
     u64 parts_checked; /* while linking; tests measure work by it */
@@ -62,6 +64,7 @@ void core_forget_node(struct core *c, struct core_node *n);
 void core_drop_part(struct core *c, struct core_part *p);         /* row and object */
 void core_drop_keyspace(struct core *c, struct core_keyspace *k); /* with its partitions */
 void core_drop_user(struct core *c, struct core_user *u);
+void core_drop_definition(struct core *c, struct core_definition *d);
 
 /* The place of a partition among its keyspace's, or where one beginning so would go. */
 u32 core_span_index(const struct core_keyspace *k, bool is_range, u16 slot, str key);
@@ -100,6 +103,7 @@ void core_save_node(struct core_call *call, struct core_node *n);
 void core_save_keyspace(struct core_call *call, struct core_keyspace *k);
 void core_save_part(struct core_call *call, struct core_part *p);
 void core_save_user(struct core_call *call, struct core_user *u);
+void core_save_definition(struct core_call *call, struct core_definition *d);
 void core_save_leader(struct core_call *call, struct core_part *p); /* leaves p->epoch alone */
 void core_note_gone(struct core_call *call, enum core_object_kind kind, u64 id);
 void core_write_cluster(struct core *c);
@@ -127,6 +131,7 @@ void core_do_user_set(struct core_call *call);
 void core_do_user_drop(struct core_call *call);
 void core_do_topic(struct core_call *call);
 void core_do_bucket(struct core_call *call);
+void core_do_define(struct core_call *call);
 
 /* ---- settings.c ---- */
 
@@ -186,6 +191,15 @@ u64 core_user_id(bool is_role, str name);
 u32 core_user_place(const struct core *c, u64 id); /* where it is, or would go */
 struct core_user *core_find_user(const struct core *c, u64 id);
 void core_user_free(struct core_user *u);
+
+/* ---- definitions.c ---- */
+
+struct core_definition *core_find_definition(const struct core *c, u64 id);
+void core_definition_free(struct core_definition *d);
+void core_drop_definitions_of(struct core_call *call, u32 keyspace);
+void core_definition_encode(const struct core_definition *d, struct buf *out);
+MUST_USE err core_definition_decode(str row,
+                                    struct core_definition *out); /* the text is borrowed */
 
 /* ---- place.c: where the replicas of a new partition go ---- */
 

@@ -17,6 +17,7 @@ err core_load_row(struct core *c, str key, str value)
     struct core_keyspace ks;
     struct core_part part;
     struct core_user user;
+    struct core_definition definition;
     err e;
 
     switch (key.len ? key.at[0] : 0) {
@@ -50,6 +51,14 @@ err core_load_row(struct core *c, str key, str value)
         c->users = mem_grow((void *)c->users, c->user_count, &c->user_cap, sizeof *c->users);
         c->users[c->user_count++] = mem_copy_of(&user, sizeof user);
         return OK;
+    case CORE_DEFINITION:
+        e = core_definition_decode(value, &definition);
+        if (e) return e;
+        definition.text = str_copy(definition.text);
+        c->definitions = mem_grow((void *)c->definitions, c->definition_count, &c->definition_cap,
+                                  sizeof *c->definitions);
+        c->definitions[c->definition_count++] = mem_copy_of(&definition, sizeof definition);
+        return OK;
     default: return ERR_UNSUPPORTED;
     }
 }
@@ -72,6 +81,7 @@ BY_ID(core_node, nodes_by_id)
 BY_ID(core_keyspace, keyspaces_by_id)
 BY_ID(core_part, parts_by_id)
 BY_ID(core_user, users_by_id)
+BY_ID(core_definition, definitions_by_id)
 
 /* Do the partitions of a keyspace follow each other without gap or overlap? */
 static bool spans_are_whole(const struct core_keyspace *k)
@@ -161,6 +171,8 @@ static void sort_by_id(struct core *c)
         qsort((void *)c->keyspaces, c->keyspace_count, sizeof(void *), keyspaces_by_id);
     if (c->part_count) qsort((void *)c->parts, c->part_count, sizeof(void *), parts_by_id);
     if (c->user_count) qsort((void *)c->users, c->user_count, sizeof(void *), users_by_id);
+    if (c->definition_count)
+        qsort((void *)c->definitions, c->definition_count, sizeof(void *), definitions_by_id);
 }
 
 err core_load(struct core *c)
@@ -206,6 +218,10 @@ void core_check(const struct core *c)
         assert(c->users[i]->made <= c->users[i]->changed && c->users[i]->changed <= c->users_epoch);
     }
     assert(c->users_epoch <= c->cluster.epoch);
+    for (u32 i = 0; i < c->definition_count; i++) {
+        assert(i == 0 || c->definitions[i - 1]->id < c->definitions[i]->id);
+        assert(core_find_keyspace(c, core_definition_keyspace(c->definitions[i]->id)));
+    }
 }
 
 static bool digest_row(void *context, str key, str value)

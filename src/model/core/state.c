@@ -42,7 +42,8 @@ void core_empty(struct core *c)
     for (u32 i = 0; i < c->keyspace_count; i++) core_keyspace_free(c->keyspaces[i]);
     for (u32 i = 0; i < c->part_count; i++) core_part_free(c->parts[i]);
     for (u32 i = 0; i < c->user_count; i++) core_user_free(c->users[i]);
-    c->node_count = c->keyspace_count = c->part_count = c->user_count = 0;
+    for (u32 i = 0; i < c->definition_count; i++) core_definition_free(c->definitions[i]);
+    c->node_count = c->keyspace_count = c->part_count = c->user_count = c->definition_count = 0;
     hash_table_done(&c->keyspace_names);
     hash_table_done(&c->topic_ids);
     c->keyspace_names = c->topic_ids = (struct hash_table){0};
@@ -62,6 +63,7 @@ void core_free(struct core *c)
     mem_free(c->keyspaces);
     mem_free(c->parts);
     mem_free((void *)c->users);
+    mem_free((void *)c->definitions);
     mem_free(c->changes);
     buf_done(&c->row);
     mem_free(c);
@@ -178,7 +180,7 @@ static str row_key(u8 out[9], enum core_object_kind kind, u64 id)
 {
     out[0] = (u8)kind;
     if (kind == CORE_CLUSTER) return str_from(out, 1);
-    if (kind == CORE_PART || kind == CORE_USER) {
+    if (kind == CORE_PART || kind == CORE_USER || kind == CORE_DEFINITION) {
         put_u64be(out + 1, id);
         return str_from(out, 9);
     }
@@ -278,6 +280,16 @@ void core_save_user(struct core_call *call, struct core_user *u)
     core_note_change(call->core, CORE_USER, u->id);
 }
 
+void core_save_definition(struct core_call *call, struct core_definition *d)
+{
+    stamp(call);
+    d->changed = call->core->cluster.epoch;
+    buf_clear(&call->core->row);
+    core_definition_encode(d, &call->core->row);
+    write_row(call->core, CORE_DEFINITION, d->id);
+    core_note_change(call->core, CORE_DEFINITION, d->id);
+}
+
 void core_note_gone(struct core_call *call, enum core_object_kind kind, u64 id)
 {
     stamp(call);
@@ -318,6 +330,13 @@ void core_drop_user(struct core *c, struct core_user *u)
     delete_row(c, CORE_USER, u->id);
     take_out((void **)c->users, &c->user_count, u);
     core_user_free(u);
+}
+
+void core_drop_definition(struct core *c, struct core_definition *d)
+{
+    delete_row(c, CORE_DEFINITION, d->id);
+    take_out((void **)c->definitions, &c->definition_count, d);
+    core_definition_free(d);
 }
 
 void core_drop_part(struct core *c, struct core_part *p)

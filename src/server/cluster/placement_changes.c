@@ -3,6 +3,8 @@
  * change makes placement visit all of them. */
 #include "server/cluster/cluster_internal.h"
 
+#include "model/core/definitions.h"
+
 #include <stdlib.h>
 
 /* False: its span, members or operation changed, which may concern other partitions. */
@@ -37,6 +39,8 @@ static bool add_change(const struct cluster *c, const struct core *map, u8 kind,
     case CORE_KS: return add_keyspace(c, core_keyspace(map, (u32)id), out);
     case CORE_PART: return add_part(c, core_part(map, id), out);
     case CORE_USER: return true;
+    case CORE_DEFINITION:
+        return add_keyspace(c, core_keyspace(map, core_definition_keyspace(id)), out);
     default: return false;
     }
 }

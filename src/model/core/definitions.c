@@ -1,0 +1,255 @@
+/* See definitions.h. The row: docs/formats/core.md. */
+#include "model/core/core_internal.h"
+
+#include "base/search.h"
+
+#define ROW_FMT 1
+
+static const char *const kind_names[CORE_DEFINITION_KINDS] = {
+    [CORE_INDEX] = "index", [CORE_INDEX_ALIAS] = "alias"};
+
+/* ---- Rows ---- */
+
+static void put_text(struct buf *out, const struct core_text *t)
+{
+    buf_append_u8(out, t->len);
+    buf_append_str(out, core_str(t));
+}
+
+static struct core_text text_of(str s)
+{
+    struct core_text t = {.len = (u8)s.len};
+
+    assert(s.len <= CORE_TEXT_BYTES_MAX);
+    mem_copy(t.bytes, s.at, s.len);
+    return t;
+}
+
+void core_definition_encode(const struct core_definition *d, struct buf *out)
+{
+    buf_append_u8(out, ROW_FMT);
+    buf_append_u64(out, d->id);
+    buf_append_u8(out, d->kind);
+    buf_append_u64(out, d->made);
+    buf_append_u64(out, d->changed);
+    put_text(out, &d->name);
+    put_text(out, &d->owner);
+    buf_append_u32(out, (u32)d->text.len);
+    buf_append_str(out, d->text);
+}
+
+err core_definition_decode(str row, struct core_definition *out)
+{
+    struct reader r = reader_of(row);
+
+    if (reader_u8(&r) != ROW_FMT) return ERR_UNSUPPORTED;
+    out->id = reader_u64(&r);
+    out->kind = reader_u8(&r);
+    out->made = reader_u64(&r);
+    out->changed = reader_u64(&r);
+    out->name = text_of(reader_str(&r, reader_u8(&r)));
+    out->owner = text_of(reader_str(&r, reader_u8(&r)));
+    out->text = reader_str(&r, reader_u32(&r));
+    if (reader_end(&r) || !out->kind) return ERR_CORRUPT;
+    return out->kind < CORE_DEFINITION_KINDS ? OK : ERR_UNSUPPORTED;
+}
+
+void core_definition_free(struct core_definition *d)
+{
+    str_free(&d->text);
+    mem_free(d);
+}
+
+/* ---- Reads ---- */
+
+static u32 place_of(const struct core *c, u64 id)
+{
+    u32 at;
+
+    LOWER_BOUND(at, c->definition_count, c->definitions[at]->id < id);
+    return at;
+}
+
+struct core_definition *core_find_definition(const struct core *c, u64 id)
+{
+    u32 at = place_of(c, id);
+
+    return at < c->definition_count && c->definitions[at]->id == id ? c->definitions[at] : NULL;
+}
+
+const struct core_definition *const *core_definitions(const struct core *c, u32 keyspace,
+                                                      u32 *count)
+{
+    u32 first = place_of(c, (u64)keyspace << 32), end;
+
+    LOWER_BOUND(end, c->definition_count,
+                core_definition_keyspace(c->definitions[end]->id) <= keyspace);
+    *count = end - first;
+    return *count ? (const struct core_definition *const *)c->definitions + first : NULL;
+}
+
+const struct core_definition *core_definition_named(const struct core *c, u32 keyspace, u8 kind,
+                                                    str name)
+{
+    u32 count;
+    const struct core_definition *const *all = core_definitions(c, keyspace, &count);
+
+    for (u32 i = 0; i < count; i++)
+        if (all[i]->kind == kind && str_equal(core_str(&all[i]->name), name)) return all[i];
+    return NULL;
+}
+
+const struct core_definition *core_index_named(const struct core *c, u32 keyspace, str name)
+{
+    const struct core_definition *index = core_definition_named(c, keyspace, CORE_INDEX, name);
+    const struct core_definition *alias =
+        index ? NULL : core_definition_named(c, keyspace, CORE_INDEX_ALIAS, name);
+
+    return alias ? core_definition_named(c, keyspace, CORE_INDEX, alias->text) : index;
+}
+
+/* ---- The command ---- */
+
+static void drop(struct core_call *call, u64 id)
+{
+    core_note_gone(call, CORE_DEFINITION, id);
+    core_drop_definition(call->core, core_find_definition(call->core, id));
+}
+
+void core_drop_definitions_of(struct core_call *call, u32 keyspace)
+{
+    u32 count;
+
+    for (const struct core_definition *const *all;
+         (all = core_definitions(call->core, keyspace, &count));)
+        drop(call, all[count - 1]->id);
+}
+
+static void drop_with_aliases(struct core_call *call, const struct core_definition *d)
+{
+    struct core *c = call->core;
+    u32 keyspace = call->cmd->keyspace, first = place_of(c, (u64)keyspace << 32), count;
+
+    (void)core_definitions(c, keyspace, &count);
+    for (u32 at = first + count; d->kind == CORE_INDEX && at-- > first;)
+        if (c->definitions[at]->kind == CORE_INDEX_ALIAS &&
+            str_equal(c->definitions[at]->text, core_str(&d->name)))
+            drop(call, c->definitions[at]->id);
+    drop(call, d->id);
+}
+
+static void drop_all_of_kind(struct core_call *call)
+{
+    for (u32 count, at = 0;;) {
+        const struct core_definition *const *all = core_definitions(call->core, call->cmd->keyspace,
+                                                                    &count);
+        if (at >= count) return;
+        bool drops = all[at]->kind == call->cmd->kind;
+        if (drops) drop_with_aliases(call, all[at]);
+        at = drops ? 0 : at + 1;
+    }
+}
+
+static bool keyspace_fits(struct core_call *call)
+{
+    const struct core_command *cmd = call->cmd;
+    const struct core_keyspace *k = core_find_keyspace(call->core, cmd->keyspace);
+
+    if (call->core->cluster.version < 3)
+        core_refuse(
+            call, CORE_VERSION,
+            "definitions need format level 3: upgrade all nodes, then run `quorate version raise`");
+    else if (!cmd->kind || cmd->kind >= CORE_DEFINITION_KINDS ||
+             !(cmd->name.len || cmd->flags & CORE_UNDEFINE))
+        core_refuse(call, CORE_INVALID, "a definition needs a known kind and a name");
+    else if (!k)
+        core_refuse(call, CORE_NO_SUCH, "there is no keyspace %u", cmd->keyspace);
+    else if (k->id == CORE_KEYSPACE || k->settings[CORE_MODEL] != CORE_MODEL_REDIS ||
+             !core_engine_traits(k)->has_leader)
+        core_refuse(call, CORE_INVALID, "an %s needs a linearizable Redis keyspace with leader=yes",
+                    kind_names[cmd->kind]);
+    return call->status == CORE_OK;
+}
+
+static bool is_expected(struct core_call *call, const struct core_definition *d)
+{
+    const struct core_command *cmd = call->cmd;
+    const char *kind = kind_names[cmd->kind];
+
+    if (!d && (cmd->epoch || cmd->flags & CORE_UNDEFINE))
+        core_refuse(call, CORE_NO_SUCH, "there is no such %s", kind);
+    else if (d && !cmd->epoch)
+        core_refuse(call, CORE_EXISTS, "the keyspace has another %s of that name", kind);
+    else if (d && d->changed != cmd->epoch)
+        core_refuse(call, CORE_STALE, "the %s was changed meanwhile; try again", kind);
+    return call->status == CORE_OK;
+}
+
+static bool has_room(struct core_call *call, const struct core_definition *old)
+{
+    const struct core *c = call->core;
+    u64 bytes = call->cmd->key.len;
+    u32 count;
+
+    (void)core_definitions(c, call->cmd->keyspace, &count);
+    for (u32 i = 0; i < c->definition_count; i++)
+        if (c->definitions[i] != old)
+            bytes += 2 * sizeof(struct core_text) + c->definitions[i]->text.len;
+    if (call->cmd->key.len > CORE_DEFINITION_BYTES_MAX)
+        core_refuse(call, CORE_LIMIT, "a definition has at most %zu bytes",
+                    CORE_DEFINITION_BYTES_MAX);
+    else if (!old && count == CORE_DEFINITIONS_MAX)
+        core_refuse(call, CORE_LIMIT, "a keyspace has at most %d definitions",
+                    CORE_DEFINITIONS_MAX);
+    else if (bytes > CORE_CATALOGUE_BYTES_MAX)
+        core_refuse(call, CORE_LIMIT, "the definitions of all keyspaces have at most %zu bytes",
+                    CORE_CATALOGUE_BYTES_MAX);
+    return call->status == CORE_OK;
+}
+
+static struct core_definition *add(struct core_call *call)
+{
+    struct core *c = call->core;
+    struct core_definition *d = mem_zalloc(sizeof *d);
+
+    d->made = c->cluster.epoch + 1; /* that of this command */
+    for (u32 low = (u32)d->made; !d->id || core_find_definition(c, d->id); low++)
+        d->id = (u64)call->cmd->keyspace << 32 | low;
+    d->kind = call->cmd->kind;
+    d->name = text_of(call->cmd->name);
+    u32 at = place_of(c, d->id);
+    c->definitions = mem_insert((void *)c->definitions, at, &c->definition_count,
+                                &c->definition_cap, sizeof *c->definitions);
+    return c->definitions[at] = d;
+}
+
+void core_do_define(struct core_call *call)
+{
+    const struct core_command *cmd = call->cmd;
+    struct core *c = call->core;
+
+    if (!keyspace_fits(call)) return;
+    if (!cmd->name.len) {
+        drop_all_of_kind(call);
+        return;
+    }
+    const struct core_definition *old = core_definition_named(c, cmd->keyspace, cmd->kind,
+                                                              cmd->name);
+    if (old && cmd->flags & CORE_SAME_IS_FINE && str_equal(old->text, cmd->key)) return;
+    if (!is_expected(call, old)) return;
+    if (old && cmd->flags & CORE_UNDEFINE) {
+        drop_with_aliases(call, old);
+        return;
+    }
+    if (cmd->kind == CORE_INDEX_ALIAS &&
+        !core_definition_named(c, cmd->keyspace, CORE_INDEX, cmd->key)) {
+        core_refuse(call, CORE_NO_SUCH, "there is no such index");
+        return;
+    }
+    if (!has_room(call, old)) return;
+    struct core_definition *d = old ? core_find_definition(c, old->id) : add(call);
+    d->owner = text_of(cmd->owner);
+    str_free(&d->text);
+    d->text = str_copy(cmd->key);
+    core_save_definition(call, d);
+}

@@ -1,0 +1,36 @@
+/* The catalogue: named definitions of a keyspace, such as its indexes. They are objects of the map,
+ * and change by compare-and-set. The metadata service does not interpret their texts.
+ *
+ * CORE_DEFINE takes `keyspace`, `kind`, `name`, `owner`, the text in `key`, and in `epoch` the
+ * `changed` of the definition that it replaces or removes; 0 creates one. CORE_UNDEFINE without a
+ * name removes all of that kind. */
+#pragma once
+
+#include "model/core/core.h"
+
+#define CORE_DEFINITION_BYTES_MAX (32 * KIB)
+#define CORE_DEFINITIONS_MAX      1024       /* of one keyspace */
+#define CORE_CATALOGUE_BYTES_MAX  (32 * MIB) /* of all keyspaces */
+
+enum core_definition_kind {
+    CORE_INDEX = 1,
+    CORE_INDEX_ALIAS, /* its text is the name of an index, with which it is removed */
+    CORE_DEFINITION_KINDS
+};
+
+struct core_definition {
+    u64 id; /* the keyspace, then the low 32 bits of `made` */
+    u8 kind;
+    struct core_text name, owner;
+    str text;          /* owned */
+    u64 made, changed; /* map epochs */
+};
+
+static inline u32 core_definition_keyspace(u64 id) { return (u32)(id >> 32); }
+
+const struct core_definition *const *core_definitions(const struct core *c, u32 keyspace,
+                                                      u32 *count);
+const struct core_definition *core_definition_named(const struct core *c, u32 keyspace, u8 kind,
+                                                    str name); /* or NULL */
+/* By its name or by an alias. NULL: there is none. */
+const struct core_definition *core_index_named(const struct core *c, u32 keyspace, str name);

@@ -1,0 +1,86 @@
+#include "model/core/testing/core_fixture.h"
+
+#include "model/core/definitions.h"
+
+#define DEFINE(f, ...) DO(f, .op = CORE_DEFINE, .keyspace = CORE_KEYSPACE_FIRST, __VA_ARGS__)
+#define INDEX(word)    .kind = CORE_INDEX, .name = STR(word)
+#define ALIAS(word)    .kind = CORE_INDEX_ALIAS, .name = STR(word)
+
+static void begin(struct core_fixture *f)
+{
+    fixture_init(f);
+    found_at_level(f, 2);
+    CHECK_EQ(DO(f, .op = CORE_KS_CREATE, .flags = CORE_ACCEPT_RISK, .name = STR("shop")), CORE_OK);
+    CHECK_EQ(DEFINE(f, INDEX("orders")), CORE_VERSION);
+    CHECK_EQ(DO(f, .op = CORE_VERSION_RAISE, .version = 3), CORE_OK);
+}
+
+static const struct core_definition *index_named(const struct core *c, const char *name)
+{
+    return core_index_named(c, CORE_KEYSPACE_FIRST, str_of(name));
+}
+
+TEST(definitions, change_by_compare_and_set)
+{
+    struct core_fixture f;
+
+    begin(&f);
+    CHECK_EQ(DEFINE(&f, INDEX("orders"), .key = STR("one"), .owner = STR("ann")), CORE_OK);
+    u64 epoch = index_named(f.core, "orders")->changed;
+    CHECK_EQ(DEFINE(&f, INDEX("orders"), .key = STR("one")), CORE_EXISTS);
+    CHECK_EQ(DEFINE(&f, INDEX("orders"), .key = STR("one"), .flags = CORE_SAME_IS_FINE), CORE_OK);
+    CHECK_EQ(DEFINE(&f, INDEX("orders"), .key = STR("two"), .flags = CORE_SAME_IS_FINE),
+             CORE_EXISTS);
+    CHECK_EQ(DEFINE(&f, INDEX("orders"), .key = STR("two"), .epoch = epoch, .owner = STR("bob")),
+             CORE_OK);
+    CHECK_EQ(DEFINE(&f, INDEX("orders"), .flags = CORE_UNDEFINE, .epoch = epoch), CORE_STALE);
+    CHECK_EQ(DEFINE(&f, INDEX("other"), .flags = CORE_UNDEFINE, .epoch = epoch), CORE_NO_SUCH);
+    CHECK_EQ(DO(&f, .op = CORE_DEFINE, .keyspace = CORE_KEYSPACE, INDEX("orders")), CORE_INVALID);
+    fixture_restart(&f);
+    CHECK_STR(index_named(f.core, "orders")->text, "two");
+    CHECK_STR(core_str(&index_named(f.core, "orders")->owner), "bob");
+    CHECK(!core_index_named(f.core, CORE_KEYSPACE_DEFAULT, STR("orders")));
+    fixture_done(&f);
+}
+
+static void follow(struct core *copy, const struct core *original)
+{
+    struct buf delta = {0};
+
+    core_delta(original, core_cluster(copy)->epoch, MIB, &delta);
+    CHECK_OK(core_copy_take(copy, buf_str(&delta)));
+    CHECK_OK(core_copy_done(copy));
+    core_check(copy);
+    buf_done(&delta);
+}
+
+TEST(definitions, go_with_their_index_and_keyspace_also_in_a_copy)
+{
+    struct core_fixture f;
+    u32 count;
+
+    begin(&f);
+    CHECK_EQ(DEFINE(&f, ALIAS("current"), .key = STR("orders")), CORE_NO_SUCH);
+    CHECK_EQ(DEFINE(&f, INDEX("orders")), CORE_OK);
+    struct core *copy = core_copy_of(f.core);
+    CHECK_EQ(DEFINE(&f, ALIAS("current"), .key = STR("orders")), CORE_OK);
+    CHECK_EQ(DEFINE(&f, INDEX("users")), CORE_OK);
+    follow(copy, f.core);
+    CHECK(index_named(copy, "current") == index_named(copy, "orders"));
+    CHECK_EQ(DEFINE(&f, INDEX("orders"), .flags = CORE_UNDEFINE,
+                    .epoch = index_named(copy, "orders")->changed),
+             CORE_OK);
+    follow(copy, f.core);
+    CHECK(core_definitions(copy, CORE_KEYSPACE_FIRST, &count) && count == 1);
+    CHECK_EQ(DO(&f, .op = CORE_KS_DROP, .keyspace = CORE_KEYSPACE_FIRST, .name = STR("shop")),
+             CORE_OK);
+    follow(copy, f.core);
+    fixture_restart(&f);
+    CHECK(!core_definitions(copy, CORE_KEYSPACE_FIRST, &count) &&
+          !core_definitions(f.core, CORE_KEYSPACE_FIRST, &count));
+    core_free(copy);
+    fixture_done(&f);
+}
+
+TEST_MAIN(RUN(definitions, change_by_compare_and_set),
+          RUN(definitions, go_with_their_index_and_keyspace_also_in_a_copy))
