@@ -118,6 +118,8 @@ set(jwt_uses PkgConfig::CRYPTO PkgConfig::SODIUM)
 set(audit_uses PkgConfig::SODIUM)
 set(auth_uses PkgConfig::SODIUM PkgConfig::XCRYPT)
 set(kv_redis_uses m)
+set(document_uses m)
+set(search_uses stemmer utf8proc m)
 set(server_uses PkgConfig::SODIUM)
 set(cli_uses PkgConfig::YAML m)
 

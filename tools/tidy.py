@@ -42,6 +42,8 @@ FOREIGN = {
     "sodium.h": {"security/audit", "security/auth", "security/jwt", "model/ledger", "algorithms/merkle", "server/peers", "server/self",
                  "wire/s3", "cli/admin", "cli/backup"},
     "crypt.h": {"security/auth"},
+    "libstemmer.h": {"model/search"},
+    "utf8proc.h": {"model/search"},
     "cmocka.h": {"base"},
     "openssl/bio.h": {"security/tls"},
     "openssl/err.h": {"security/jwt", "security/tls"},

@@ -12,7 +12,8 @@ interface Key {
   ttl: number | null; // ms; -1: it stays; null: the node refused to tell
 }
 
-const TYPES = ["", "string", "hash", "list", "set", "zset", "stream"];
+const JSON_TYPE = "ReJSON-RL";
+const TYPES = ["", "string", "hash", "list", "set", "zset", "stream", JSON_TYPE];
 const PAGE = 100;
 
 function at(level: string, words: Argument[]): Argument[] {
@@ -77,7 +78,8 @@ async function piece(keyspace: string, level: string, key: Key, from: string): P
       return { rows: found, next: found.length === PAGE ? shown(found.at(-1)![0]!) : "" };
     }
     case "etcd":
-      return { rows: items([await ask("GET", key.name)]).map((value) => [value]), next: "" };
+    case JSON_TYPE:
+      return { rows: items([await ask(key.type === JSON_TYPE ? "JSON.GET" : "GET", key.name)]).map((value) => [value]), next: "" };
     default: {
       const value = await ask("GETRANGE", key.name, String(start), String(start + 65535));
       return { rows: value instanceof Uint8Array ? [[value]] : [], next: value instanceof Uint8Array && value.length === 65536 ? String(start + 65536) : "" };
@@ -141,7 +143,7 @@ function Value({ keyspace, level, item }: { keyspace: string; level: string; ite
     if (item.type === "etcd") return;
     calls(keyspace, [["MEMORY", "USAGE", item.name], ["OBJECT", "ENCODING", item.name], [size?.[0] ?? "STRLEN", item.name]].map((w) => at(level, w))).then(([memory, encoding, length]) => {
       const n = Number(length instanceof RedisError ? 0 : length);
-      setFacts([size ? plural(n, size[1], size[2]) : bytes(n), ...(typeof memory === "number" ? [`${bytes(memory)} of memory`] : []), ...(encoding instanceof Uint8Array ? [text(encoding)] : [])]);
+      setFacts([...(item.type === JSON_TYPE ? [] : [size ? plural(n, size[1], size[2]) : bytes(n)]), ...(typeof memory === "number" ? [`${bytes(memory)} of memory`] : []), ...(encoding instanceof Uint8Array ? [text(encoding)] : [])]);
     }).catch(() => undefined);
   }, []);
   const heads = HEADS[item.type];

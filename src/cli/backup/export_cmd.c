@@ -12,6 +12,7 @@
 #include "model/core/core.h"
 #include "model/kv/redis/backup_format.h"
 #include "model/kv/redis/rdb.h"
+#include "model/kv/redis/rdb_json.h"
 #include "model/kv/redis/rdb_stream.h"
 #include "model/kv/redis/stream_elements.h"
 #include "wire/resp/resp.h"
@@ -78,7 +79,8 @@ static void begin_key(struct export *x, const struct backup_row *row)
 {
     static const u8 types[] = {
         [BACKUP_STRING] = RDB_STRING, [BACKUP_HASH] = RDB_HASH,   [BACKUP_LIST] = RDB_LIST,
-        [BACKUP_SET] = RDB_SET,       [BACKUP_ZSET] = RDB_ZSET_2, [BACKUP_STREAM] = RDB_STREAM_2};
+        [BACKUP_SET] = RDB_SET,       [BACKUP_ZSET] = RDB_ZSET_2, [BACKUP_STREAM] = RDB_STREAM_2,
+        [BACKUP_JSON] = RDB_MODULE};
 
     if (row->db != x->db) {
         buf_append_u8(&x->out, DATABASE);
@@ -93,7 +95,7 @@ static void begin_key(struct export *x, const struct backup_row *row)
     rdb_put_string(&x->out, row->key);
     x->elements = 0;
     x->count_at = x->written + x->out.len;
-    if (row->type == BACKUP_STRING || row->type == BACKUP_STREAM) return;
+    if (backup_is_whole(row->type) || row->type == BACKUP_STREAM) return;
     buf_append_u8(&x->out, LEN_U64); /* it is known when all rows were there */
     buf_append_u64(&x->out, 0);
 }
@@ -152,13 +154,13 @@ static bool put_row(struct export *x, const struct backup_row *row, bool ends_ke
     u32 count;
     bool ok = true;
 
-    if (row->type < BACKUP_STRING || row->type > BACKUP_STREAM)
+    if (row->type < BACKUP_STRING || (row->type > BACKUP_STREAM && row->type != BACKUP_JSON))
         return refuse(x, "a value of type %u, which this program does not know", row->type);
     if (row->expire_us && row->expire_us <= x->now_us) return true;
     if (!x->is_open) begin_key(x, row);
     x->is_open = !ends_key;
-    if (row->type == BACKUP_STRING) {
-        rdb_put_string(&x->out, row->value);
+    if (backup_is_whole(row->type)) {
+        (row->type == BACKUP_JSON ? rdb_put_json : rdb_put_string)(&x->out, row->value);
         x->keys++;
         return flush(x, BUFFERED);
     }

@@ -226,7 +226,8 @@ static bool load_row(struct load *l, const struct backup_row *row)
 {
     struct restore_client *c = l->client;
     enum backup_item item = l->reader.item;
-    bool is_optional = item == BACKUP_ITEM_LIBRARY || item == BACKUP_ITEM_SCRIPT;
+    bool is_optional = item == BACKUP_ITEM_LIBRARY || item == BACKUP_ITEM_SCRIPT ||
+                       item == BACKUP_ITEM_DEFINITION;
 
     if (!has_format(l, row)) return false;
     /* The refusal of an earlier request must not pass for that of this record. */
@@ -235,14 +236,17 @@ static bool load_row(struct load *l, const struct backup_row *row)
         l->counts->keys += item == BACKUP_ITEM_KEY;
         l->counts->libraries += item == BACKUP_ITEM_LIBRARY;
         l->counts->scripts += item == BACKUP_ITEM_SCRIPT;
+        l->counts->definitions += item == BACKUP_ITEM_DEFINITION;
         l->counts->offsets += item == BACKUP_ITEM_OFFSET &&
                               restore_sink_has_topic(&c->sink, row->key);
         return true;
     }
     if (!c->sink.is_refused || !is_optional) return false;
     (void)fprintf(stderr, "%s %.*s of keyspace %s is not restored: %s\n",
-                  item == BACKUP_ITEM_LIBRARY ? "library" : "script", STR_ARG(row->key),
-                  c->keyspace, c->sink.problem);
+                  item == BACKUP_ITEM_LIBRARY  ? "library"
+                  : item == BACKUP_ITEM_SCRIPT ? "script"
+                                               : "definition",
+                  STR_ARG(row->key), c->keyspace, c->sink.problem);
     c->sink.is_refused = false;
     c->sink.problem[0] = 0;
     return true;

@@ -8,7 +8,7 @@
 
 struct restore_counts {
     u64 keys;
-    u32 libraries, scripts, offsets;
+    u32 libraries, scripts, definitions, offsets;
 };
 
 struct restore_client {

@@ -438,6 +438,7 @@ static void print_result(const struct restore *r, u64 stamp)
                  {"offsets", r->counts.offsets},
                  {"libraries", r->counts.libraries},
                  {"scripts", r->counts.scripts},
+                 {"definitions", r->counts.definitions},
                  {"users", r->users.users},
                  {"roles", r->users.roles},
                  {"settings", r->settings}};

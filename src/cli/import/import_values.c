@@ -97,7 +97,7 @@ static err add_element(void *context, const str *texts, u32 count)
     struct pieces *p = context;
 
     if (p->refusal[0]) return ERR_IO;
-    if (p->row.type == BACKUP_STRING) {
+    if (backup_is_whole(p->row.type)) {
         p->row.value = texts[0];
         return restore_row(&p->rows, &p->row) ? OK : ERR_IO;
     }
@@ -125,12 +125,13 @@ static bool send_value(struct pieces *p, const struct import_value *v)
     struct rdb_value value = {
         .r = reader_of(v->value), .bytes_max = SIZE_MAX / 4, .each = add_element, .context = p};
 
-    p->row = (struct backup_row){
-        .type = rdb_head_type(v->type), .key = v->key, .expire_us = (u64)v->expire_ms * 1000};
+    p->row = (struct backup_row){.type = backup_type_of(rdb_head_type(v->type)),
+                                 .key = v->key,
+                                 .expire_us = (u64)v->expire_ms * 1000};
     p->from = 0;
     begin_piece(p);
     bool ok = rdb_value_each(&value, v->type) == OK &&
-              (p->row.type == BACKUP_STRING || end_piece(p, false));
+              (backup_is_whole(p->row.type) || end_piece(p, false));
     rdb_value_done(&value);
     return ok;
 }

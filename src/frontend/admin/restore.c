@@ -187,6 +187,7 @@ void admin_post_restore(struct admin_request *r)
         .self = d->self,
         .map = node_map(d->node),
         .parts = node_parts(d->node),
+        .cluster = node_cluster(d->node),
         .keyspace = k->id,
         .model = restore_model_of(k),
         .policy = {.level = core_cluster(admin_map(r))->version,

@@ -44,10 +44,16 @@ static const struct rule {
     {"debug", 2, NULL},
     {"pfdebug", 2, NULL},
 
-    /* Without CMD_ADMIN, but they change a whole keyspace, its code, its sagas or its members. */
+    /* Without CMD_ADMIN, but they change a whole keyspace, its code, indexes, sagas or members. */
     {"fcall", 5, "saga_define saga_retry"},
     {"flushall", ALL, NULL},
     {"flushdb", ALL, NULL},
+    {"ft.aliasadd", ALL, NULL},
+    {"ft.aliasdel", ALL, NULL},
+    {"ft.aliasupdate", ALL, NULL},
+    {"ft.alter", ALL, NULL},
+    {"ft.create", ALL, NULL},
+    {"ft.dropindex", ALL, NULL},
     {"function|delete", ALL, NULL},
     {"function|flush", ALL, NULL},
     {"function|kill", ALL, NULL},

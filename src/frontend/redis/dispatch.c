@@ -8,7 +8,9 @@
 #include "model/kv/redis/refusals.h"
 #include "frontend/redis/blocking.h"
 #include "frontend/redis/commands/fence.h"
+#include "frontend/redis/commands/indexes.h"
 #include "frontend/redis/commands/pubsub.h"
+#include "frontend/redis/commands/search.h"
 #include "frontend/redis/commands/thinking.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/cut.h"
@@ -406,6 +408,10 @@ static struct partition *find_partition(const struct call *call, const struct en
         redis_refuse_shed(c, call->request_bytes);
         return NULL;
     }
+    if (UNLIKELY(call->command->categories & ACL_SEARCH)) {
+        redis_search_submit(call, header);
+        return NULL;
+    }
     struct partition *h = c->settings.asked_map ? NULL : routes_only(c->door->routes, c->keyspace);
     if (LIKELY(h)) return h;
     struct place p = redis_place(c, call->command, call->argv, call->argc);
@@ -557,6 +563,7 @@ static bool submit_call(struct call *call)
         if (redis_must_wait(call, h)) return wait_for_room(call);
         submit_to(h, call, &header);
     }
+    if (UNLIKELY(call->command->categories & ACL_DANGEROUS)) redis_drop_indexes_after_flush(call);
     c->settings.asking = false;
     return true;
 }

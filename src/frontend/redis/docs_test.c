@@ -50,9 +50,9 @@ static void append_rows(struct buf *out, const struct command_table *t, const ch
 static void append_supported(struct buf *out)
 {
     static const char *const groups[] = {
-        "string",    "hash",   "list",        "set",     "sorted-set", "stream",
-        "bitmap",    "geo",    "hyperloglog", "generic", "pubsub",     "transactions",
-        "scripting", "server", "connection",  "cluster", "sentinel"};
+        "string",    "hash",        "list",       "set",     "sorted-set", "stream", "bitmap",
+        "geo",       "hyperloglog", "json",       "search",  "generic",    "pubsub", "transactions",
+        "scripting", "server",      "connection", "cluster", "sentinel"};
 
     buf_append_text(out, "| group | commands |\n|---|---|\n");
     for (size_t i = 0; i < ARRAY_LEN(groups); i++) {
@@ -129,7 +129,11 @@ static bool has_code(const struct redis_command *row, const char *code)
     return found && strcmp(found, code) == 0 && !ring_needs_lww(row->name);
 }
 
-static bool is_nocas(const struct redis_command *row) { return has_code(row, "NOCAS"); }
+/* The frontend refuses a search before the ring does. */
+static bool is_nocas(const struct redis_command *row)
+{
+    return has_code(row, "NOCAS") && strcmp(row->group, "search") != 0;
+}
 static bool is_nomerge(const struct redis_command *row) { return has_code(row, "NOMERGE"); }
 static bool needs_lww(const struct redis_command *row) { return ring_needs_lww(row->name); }
 
@@ -173,6 +177,10 @@ static const struct refusal {
      "`-ERR on a ledger`"},
     {"ledger", "`Q.SESSION OPEN` ", NULL, "always", "`-ERR a ledger has no sessions`"},
     {CRDTS ", registers, ledger", "`Q.TXN BEGIN` ", NULL, "always", "`-ERR Q.TXN needs`"},
+    {CRDTS ", registers, ledger",
+     "`FT.AGGREGATE` `FT.ALIASADD` `FT.ALIASDEL` `FT.ALIASUPDATE` `FT.ALTER` `FT.CREATE` "
+     "`FT.DROPINDEX` `FT.INFO` `FT.SEARCH` `FT.TAGVALS` ",
+     NULL, "always", "`-ERR an index needs`"},
     {CRDTS ", registers, ledger", "`CONFIG SET` ", NULL, "with `notify-keyspace-events`",
      "`-ERR CONFIG SET failed`"},
 };

@@ -123,15 +123,21 @@ static void finish_gather(struct gather *g)
     struct slot *s = g->slot;
     struct buf out;
     struct resp_writer w = {&out, g->result.proto};
+    bool goes_on = !g->failed && !g->rule->finish;
 
     buf_init(&out, 0);
     if (g->failed)
         reply_failure(g, &w);
+    else if (goes_on)
+        buf_append_str(&out, buf_str(&g->result.items));
     else
         g->rule->finish(&g->result, &w);
     s->gather = NULL;
     gather_free(g);
-    redis_slot_answer(s, buf_str(&out));
+    if (goes_on)
+        s->finish(s, &(struct gateway_reply){.bytes = buf_str(&out)});
+    else
+        redis_slot_answer(s, buf_str(&out));
     buf_done(&out);
 }
 

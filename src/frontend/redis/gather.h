@@ -27,6 +27,7 @@ struct gather_rule {
     enum gateway_kind kind;
     /* One partition's reply, no error. false: no more replies are wanted. */
     bool (*take)(struct gather_result *g, u64 part, str reply);
+    /* NULL: unless a partition failed, the slot's own `finish` gets the items as a reply. */
     void (*finish)(struct gather_result *g, struct resp_writer *w);
     const char *fine; /* an error that begins so counts as a reply; NULL: none */
 };

@@ -95,6 +95,8 @@ struct slot *redis_slot_push(struct client *c, size_t request_bytes)
     s->req = (struct gateway_request){.level = redis_client_level(c), .copies = c->asked.copies};
     s->price.form = PRICE_NONE;
     s->finish = NULL;
+    s->after_ok = NULL;
+    s->is_partly_done = false;
     s->gather = NULL;
     s->together = NULL;
     s->block = NULL;
@@ -241,11 +243,21 @@ void redis_count_lookup(struct redis_door *d, str reply)
 
 void redis_slot_answer(struct slot *s, str reply)
 {
+    const str partly_done_text = STR(
+        "-UNKNOWN the command has deleted keys, but has not finished; repeat it\r\n");
     struct client *c = s->client;
     struct redis_door *d = c->door;
 
     assert(!s->ready);
     assert(!s->ask.is_under_way);
+    if (UNLIKELY(s->after_ok != NULL) && str_equal(reply, STR("+OK\r\n"))) {
+        void (*step)(struct slot *) = s->after_ok;
+        s->after_ok = NULL;
+        s->is_partly_done = true;
+        step(s);
+        return;
+    }
+    if (UNLIKELY(s->is_partly_done) && str_begins(reply, STR("-"))) reply = partly_done_text;
     redis_calls_end(s, reply);
     if (UNLIKELY(s->sample.id || s->sample.stale)) reply = redis_sample_end(s, reply);
     if (reply.len && reply.at[0] == '-') {

@@ -34,6 +34,9 @@ struct slot { /* a struct is written by the file named beside it, all else by sl
     /* The command's: */
     slot_finish_fn finish; /* makes the reply from the gateway's and calls redis_slot_answer; NULL:
                               the gateway's is the reply */
+    void (*after_ok)(
+        struct slot *s);   /* a further step that runs in place of the answer +OK, once */
+    bool is_partly_done;   /* an earlier step has had its effect, so an error becomes UNKNOWN */
     struct buf bytes;      /* what `finish` needs; when ready a reply longer than inline_bytes */
     void *state;           /* what else it needs: redis_slot_state; NULL: nothing */
     struct gather *gather; /* many partitions are asked (gather.c); NULL: one, or none */

@@ -38,6 +38,16 @@ const struct unsupported redis_unsupported[] = {
     {"server", "commandlog", "SLOWLOG has the slow commands; large ones are not logged"},
     {"server", "hotkeys", "`redis-cli --hotkeys` works with an LFU policy"},
     {"connection", "client|import-source", "`quorate import` copies another server's data"},
+    {"json", "json.debug", "MEMORY USAGE gives the size of a document"},
+    {"json", "json.resp", "JSON.GET gives a document as text"},
+    {"search", "ft.cursor", "use LIMIT, or FT.SEARCH with AFTER"},
+    {"search", "ft.config ft.explain ft.explaincli ft.profile",
+     "there is no such tuning of queries"},
+    {"search",
+     "ft.dictadd ft.dictdel ft.dictdump ft.spellcheck ft.sugadd ft.sugdel ft.sugget ft.suglen "
+     "ft.syndump ft.synupdate",
+     "there are no suggestions, synonyms or spelling corrections"},
+    {"search", "ft.hybrid", "there is no vector search"},
     {0},
 };
 

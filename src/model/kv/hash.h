@@ -48,6 +48,9 @@ MUST_USE err hash_hides(struct value *x, str field, bool *hidden);
 /* Fields whose time is over at now_us, though they lie there. */
 MUST_USE err hash_count_due(struct value *x, u64 now_us, u64 *out);
 
+/* The earliest time at which a field expires, also if it is due; 0: none does. */
+MUST_USE err hash_first_end(struct value *x, u64 *out);
+
 /* A row with HEAD_TIMED was found: remove what is due, as far as an entry may; then read the row again.
  * A reader changes nothing, and may need a TICK. False: no field is left, or the view says why not. */
 bool hash_settle(struct view *v, u8 db, str key, const struct kv_row *row);

@@ -26,6 +26,30 @@ err hash_count_due(struct value *x, u64 now_us, u64 *out)
     return e;
 }
 
+err hash_first_end(struct value *x, u64 *out)
+{
+    struct tree *t;
+    struct tree_cursor at;
+    struct hash_field f;
+    str key;
+
+    *out = 0;
+    if (!hash_is_timed(x)) return OK;
+    if (value_is_flat(x)) {
+        struct reader r = reader_of(value_flat(x));
+        while (hash_next_flat(x, &r, &f))
+            if (f.expire_us && (!*out || f.expire_us < *out)) *out = f.expire_us;
+        return r.bad ? ERR_CORRUPT : OK;
+    }
+    err e = value_tree(x, HASH_ENDS, &t);
+    if (e || !t->count) return e;
+    e = tree_at(t, 0, &at);
+    if (!e) e = tree_next_key(&at, &key);
+    if (!e && key.len < HASH_TIME_BYTES) e = ERR_CORRUPT;
+    if (!e) *out = get_u64be(key.at);
+    return e;
+}
+
 /* By the view's time; a change keeps the number right. */
 static err know_due(struct value *x)
 {

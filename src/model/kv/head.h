@@ -16,6 +16,7 @@ enum head_type {
     HEAD_TYPE_SET,
     HEAD_TYPE_ZSET,
     HEAD_TYPE_STREAM,
+    HEAD_TYPE_JSON, /* the value is canonical text: model/document */
 };
 
 enum head_flags {

@@ -63,6 +63,9 @@ MUST_USE err history_scan(const struct kv *kv, u32 keyspace, u64 from, u64 last,
 MUST_USE err history_scan_keys(const struct kv *kv, u32 keyspace, str from, str to, u64 count,
                                store_visit_fn visit, void *context, struct buf *next, bool *more);
 
+/* The keys of a database that are not now what they were at that moment. The view may rest. */
+void history_each_changed(struct view *v, u8 db, machine_key_fn fn, void *context);
+
 /* ---- state ---- */
 
 void history_each(struct kv *kv, enum machine_rows which, machine_row_fn fn, void *context);

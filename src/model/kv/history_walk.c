@@ -2,7 +2,7 @@
 #include "model/kv/history_rows.h"
 
 #include "base/assert.h"
-#include "model/kv/state.h"
+#include "model/kv/segments.h"
 
 #define LOOKS_PER_ROW                                                                              \
     16 /* at names that have changed since, but not since then; as the store does with deleted rows */
@@ -153,4 +153,31 @@ err history_scan_keys(const struct kv *kv, u32 keyspace, str from, str to, u64 c
     buf_done(&now);
     done(&w);
     return e;
+}
+
+static void each_changed_in(struct view *v, const struct kv_place *p, machine_key_fn fn,
+                            void *context)
+{
+    struct walk w = {.kv = v->kv};
+    bool by_key = v->kv->span.by_key, is_last = by_key ? !p->to.len : p->last == SLOTS - 1;
+
+    past_head(p->keyspace, by_key ? 0 : (u64)p->first << 48, p->from, &w.from);
+    past_head(p->keyspace + is_last, by_key || is_last ? 0 : (u64)(p->last + 1) << 48, p->to,
+              &w.end);
+    do {
+        w.looks = LOOKS_MIN;
+        look(&w);
+        if (w.found == PAST_ROW) fn(context, store_spot_of_head(w.old.name).key);
+        v->steps += LOOKS_MIN - w.looks;
+        view_rest(v);
+    } while (w.found != PAST_END && !v->failed);
+    done(&w);
+}
+
+void history_each_changed(struct view *v, u8 db, machine_key_fn fn, void *context)
+{
+    struct kv_place p;
+
+    for (u32 at = 0; !v->failed && kv_db_place(v->kv, db, &at, &p);)
+        each_changed_in(v, &p, fn, context);
 }

@@ -3,6 +3,7 @@
 
 #include "base/assert.h"
 #include "base/mutant.h"
+#include "model/kv/changed.h"
 #include "model/kv/cache.h"
 #include "model/kv/head.h"
 #include "model/kv/history.h"
@@ -46,6 +47,7 @@ static void reset(struct kv *kv)
     kv->sweep.db = 0;
     kv->sweep.cursor = 0;
     kv_meter_begin(kv);
+    kv_note_all_changed(kv);
 }
 
 struct kv *kv_new(struct store *store, const struct kv_options *options)

@@ -74,6 +74,11 @@ struct kv {
         u8 db;
         u64 cursor, keys; /* so many are */
     } meter;
+    struct {
+        bool is_on, is_all;
+        struct buf keys;
+        size_t latest_len;
+    } changed;              /* changed.c */
     struct kv_cache *cache; /* NULL: it is none */
     struct kv_counts counts, reset_at;
     struct buf awaited; /* keys that somebody waits to be rid of: waiting.c */

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "model/kv/cache.h"
+#include "model/kv/changed.h"
 #include "model/kv/hash.h"
 #include "model/kv/history.h"
 #include "model/kv/notes.h"
@@ -128,8 +129,9 @@ static void end_life(struct view *v, u8 db, str key, const struct kv_row *row)
     view_end_life(v, db, &life, next_page);
 }
 
-static void note_change(struct view *v, str key)
+static void note_change(struct view *v, u8 db, str key)
 {
+    if (UNLIKELY(v->kv->changed.is_on)) kv_note_changed(v->kv, db, key);
     if (UNLIKELY(v->kv->feed)) view_tell_change(v, key);
 }
 
@@ -151,7 +153,7 @@ static void forget_row(struct view *v, u8 db, str key, const struct kv_row *row,
                            -(i64)(key.len + head_value_bytes(row))};
     kv_count(v->kv, d, key, by);
     *bucket = u64_max(*bucket, bucket_ver);
-    note_change(v, key);
+    note_change(v, db, key);
     if (UNLIKELY(v->kv->feed)) view_tell_free(v, db, key);
     store_delete(v->kv->store, keyspace, key);
     settle(v, d, key);
@@ -307,7 +309,7 @@ void view_put_value(struct view *v, u8 db, str key, const struct kv_row *old,
     kv_count(v->kv, d, key, (struct kv_change){!old, expires, bytes});
     if (!old) d->created_ver = v->ver;
     if (UNLIKELY(kv_tells(v->kv))) note_value(v, db, key, old, as);
-    note_change(v, key);
+    note_change(v, db, key);
     if (UNLIKELY(v->notes_uses) && !old) kv_note_use(v, db, key, true);
     write_row(v, db, key, &row.head, head, body);
     if (!old) settle(v, d, key);
@@ -332,7 +334,7 @@ void view_put_expiry(struct view *v, u8 db, str key, struct kv_row *row, u64 exp
     if (expires) kv_count(v->kv, d, key, (struct kv_change){.expires = expires});
     head.mod_ver = v->ver;
     head.version++;
-    note_change(v, key);
+    note_change(v, db, key);
     if (UNLIKELY(kv_tells(v->kv)))
         notes_add(v, &(struct note){.kind = NOTE_TIMED, .db = db, .ends = expire_us, .key = key});
     view_keep_value(v, row);

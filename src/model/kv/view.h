@@ -44,6 +44,7 @@ struct view {
     bool notes_uses;              /* of keys that are found: kv_note_use */
     u64 last_use;                 /* the latest one's hash */
     bool scans;                   /* it walks over rows: nothing may be applied while it rests */
+    bool lets_indexes_change;     /* while it is suspended: model/search */
     bool need_tick; /* a reader met a key that expires between the kv's clock and its own */
     err failed;     /* the store's: what was seen since is worth nothing */
 };

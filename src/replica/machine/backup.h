@@ -47,7 +47,8 @@ enum backup_item {
     BACKUP_ITEM_KEY,
     BACKUP_ITEM_LIBRARY, /* a restore goes on if this or a script is refused */
     BACKUP_ITEM_SCRIPT,
-    BACKUP_ITEM_OFFSET, /* committed by a consumer group; the key is the id of the topic */
+    BACKUP_ITEM_DEFINITION, /* likewise */
+    BACKUP_ITEM_OFFSET,     /* committed by a consumer group; the key is the id of the topic */
 };
 
 /* The way from a restorer to one keyspace. Between two flushes, requests may run in any order and
@@ -69,7 +70,8 @@ struct restore_sink {
 bool restore_sink_has_topic(const struct restore_sink *s, str id);
 
 struct backup_format {
-    u64 types; /* bit N: records of type N belong to this format */
+    u64 types;          /* bit N: records of type N belong to this format */
+    u8 definition_type; /* of the records for the keyspace's definitions; 0: it has none */
     /* Checks a record. `previous_key` is the key of the record before it in the file.
      * ERR_MALFORMED: the record is damaged. */
     err (*inspect)(const struct backup_row *row, str previous_key, enum backup_item *out);
@@ -109,7 +111,13 @@ struct restore_policy { /* what a request must obey */
 /* For records that no rule on keys describes. False: a sentence is appended to `reason`. */
 bool restore_policy_allows_all(const struct restore_policy *policy, struct buf *reason);
 
-enum restore_place { RESTORE_AT_KEY, RESTORE_AT_ANY, RESTORE_AT_ALL, RESTORE_AT_NUMBER };
+enum restore_place {
+    RESTORE_AT_KEY,
+    RESTORE_AT_ANY,
+    RESTORE_AT_ALL,
+    RESTORE_AT_NUMBER,
+    RESTORE_IN_CATALOGUE, /* no entry: a definition of the kind `op`, with the name `key` and the text `body` */
+};
 
 struct restore_entry {
     enum restore_place place; /* the partition that has `key`, any one, each one, or `partition` */

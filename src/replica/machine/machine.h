@@ -185,6 +185,10 @@ struct machine_ops {
      * Optional: ERR_UNSUPPORTED. */
     err (*versions)(struct machine *m, const struct entry *e, u64 now_us, struct buf *out);
 
+    /* Works for about a millisecond on data that this replica derives from its state, such as an
+     * index. Sets *more if there is more to do. Optional: it has none. */
+    err (*derive)(struct machine *m, bool *more);
+
     /* ---- Waiting for what entries change (machine/feed.h). Optional, all: nobody waits ---- */
 
     /* From now on `apply` adds what it changed to the feed; NULL: nobody wants to know. */

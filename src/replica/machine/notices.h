@@ -14,7 +14,7 @@ enum notice_flags {
     NOTICE_EXPIRED = BIT(6),     /* x */
     NOTICE_EVICTED = BIT(7),     /* e */
     NOTICE_STREAM = BIT(8),      /* t */
-    NOTICE_MODULE = BIT(9),      /* d: there are no modules */
+    NOTICE_MODULE = BIT(9),      /* d: JSON */
     NOTICE_NEW = BIT(10),        /* n */
     NOTICE_KEYSPACE = BIT(11),   /* K: on a channel for each key */
     NOTICE_KEYEVENT = BIT(12),   /* E: on a channel for each event */

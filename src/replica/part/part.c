@@ -338,6 +338,7 @@ err part_turn(struct part *p, bool *more)
     if (!e) e = read_turn(p);
     if (p->read.walking || p->read.aside.count || read_has_read_much(p)) *more = true;
     if (held && !read_holds_apply(p)) *more = true; /* what it held back can be applied now */
+    if (!e && p->machine->ops->derive && !p->shipping.in.committing) e = p->machine->ops->derive(p->machine, more);
     if (!e && p->files.segments) e = files_turn(p, more);
     if (!e) e = checkpoint_turn(p);
     if (!e && p->files.segments) transfers_turn(p);

@@ -22,6 +22,8 @@ const struct bit_name acl_category_names[] = {
     {ACL_CONNECTION, "@connection"},
     {ACL_TRANSACTION, "@transaction"},
     {ACL_SCRIPTING, "@scripting"},
+    {ACL_JSON, "@json"},
+    {ACL_SEARCH, "@search"},
     {0},
 };
 

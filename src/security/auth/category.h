@@ -26,6 +26,8 @@ enum acl_category {
     ACL_HYPERLOGLOG = BIT(18),
     ACL_GEO = BIT(19),
     ACL_PUBSUB = BIT(20),
+    ACL_JSON = BIT(21),
+    ACL_SEARCH = BIT(22),
 };
 
 struct bit_name {

@@ -4,6 +4,9 @@
 #include "replica/part/reshape.h"
 #include "server/gateway/gateway.h"
 #include "server/gateway/routes.h"
+#include "model/core/definitions.h"
+#include "replica/machine/backup.h"
+#include "server/node/models.h"
 #include "server/node/node_state.h"
 
 static void tell(const struct partition *h, u64 hlc, backup_each_fn each, void *context)
@@ -132,9 +135,31 @@ err node_backup_rows(struct node *n, u64 group, u64 stamp, struct buf *cursor, s
     return r ? check_read(n, part_rows_next(r, stamp, cursor, bytes, out, rows, last)) : ERR_STALE;
 }
 
+/* As this node's map has them now. Indexes come before their aliases. */
+static err put_definitions(struct node *n, u64 group, struct buf *out, u32 *rows)
+{
+    const struct core *map = map_newest(&n->map);
+    const struct core_part *p = map ? core_part(map, group) : NULL;
+    u32 count;
+
+    if (!p) return map ? ERR_STALE : OK;
+    const struct core_definition *const *all = core_definitions(map, p->keyspace, &count);
+    u8 type = node_model_of(core_keyspace(map, p->keyspace))->backup->definition_type;
+    for (u8 kind = 1; kind < CORE_DEFINITION_KINDS; kind++) {
+        for (u32 i = 0; i < count; i++) {
+            if (all[i]->kind != kind) continue;
+            backup_row_encode(&(struct backup_row){type, kind, 0, core_str(&all[i]->name), all[i]->text}, out);
+            ++*rows;
+        }
+    }
+    return OK;
+}
+
 err node_backup_scripts(struct node *n, u64 group, u64 stamp, struct buf *cursor, size_t bytes,
                         struct buf *out, u32 *rows, bool *last)
 {
     struct part_rows *r = rows_of(n, group);
-    return r ? check_read(n, part_scripts_next(r, stamp, cursor, bytes, out, rows, last)) : ERR_STALE;
+    err e = r ? check_read(n, part_scripts_next(r, stamp, cursor, bytes, out, rows, last)) : ERR_STALE;
+
+    return e || !*last ? e : put_definitions(n, group, out, rows);
 }

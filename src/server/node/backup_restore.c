@@ -3,14 +3,16 @@
 #include "base/mem.h"
 #include "replica/machine/entry.h"
 #include "replica/machine/parcel.h"
+#include "server/cluster/cluster.h"
 #include "server/gateway/gateway.h"
 #include "server/gateway/routes.h"
 #include "server/self/self.h"
 
 enum { CALLS_MAX = 4096, REPLIES_BYTES_MAX = 32 * MIB };
 
-struct restore_call { /* one entry for one partition */
+struct restore_call { /* one entry for one partition, or a definition for the metadata service */
     struct gateway_request request;
+    struct cluster_request definition; /* if there is no gateway */
     struct restore_batch *batch;
     struct gateway *gateway;
     struct list link;
@@ -55,6 +57,32 @@ static void keep_reply(struct restore_batch *b, u32 index, str reply)
     buf_append_str(&b->replies, reply);
 }
 
+static void end_call(struct restore_call *c)
+{
+    struct restore_batch *b = c->batch;
+
+    list_remove(&c->link);
+    mem_free(c);
+    b->call_count--;
+    submit_more(b);
+    if (!b->call_count) b->finished(b);
+}
+
+static void on_defined(struct cluster_request *request, const struct core_reply *reply,
+                       const struct outcome *failed)
+{
+    struct restore_call *c = CONTAINER_OF(request, struct restore_call, definition);
+    struct buf reason = {0};
+
+    if (reply && reply->status != CORE_OK) fail(c->batch, c->index, RESTORE_REFUSED, reply->reason);
+    if (!reply) {
+        outcome_say(failed, &reason);
+        fail(c->batch, c->index, RESTORE_RETRY, buf_str(&reason));
+    }
+    buf_done(&reason);
+    end_call(c);
+}
+
 static void on_reply(struct gateway_request *request, const struct gateway_reply *reply)
 {
     struct restore_call *c = CONTAINER_OF(request, struct restore_call, request);
@@ -69,11 +97,7 @@ static void on_reply(struct gateway_request *request, const struct gateway_reply
     else if (request->kind == GATEWAY_READ)
         keep_reply(b, c->index, bytes);
     buf_done(&reason);
-    list_remove(&c->link);
-    mem_free(c);
-    b->call_count--;
-    submit_more(b);
-    if (!b->call_count) b->finished(b);
+    end_call(c);
 }
 
 /* A request without a key is not worth finding out: the client sends it again. */
@@ -121,6 +145,28 @@ static void submit(struct restore_batch *b, struct partition *to, u64 part, str 
     list_push(&b->calls, &c->link);
     b->call_count++;
     gateway_submit(c->gateway, &c->request);
+}
+
+static void submit_definition(struct restore_batch *b)
+{
+    struct core_command define = {.op = CORE_DEFINE,
+                                  .flags = CORE_SAME_IS_FINE,
+                                  .keyspace = b->keyspace,
+                                  .kind = b->entry.op,
+                                  .name = b->entry.key,
+                                  .key = buf_str(&b->entry.body)};
+
+    if (!b->cluster) {
+        fail(b, b->next, RESTORE_REFUSED, STR("ERR this cluster has no catalogue of definitions"));
+        return;
+    }
+    struct restore_call *c = mem_zalloc(sizeof *c);
+    c->definition.done = on_defined;
+    c->batch = b;
+    c->index = b->next;
+    list_push(&b->calls, &c->link);
+    b->call_count++;
+    cluster_ask(b->cluster, &c->definition, &define, 0);
 }
 
 static void submit_to_all(struct restore_batch *b)
@@ -199,6 +245,8 @@ static void submit_more(struct restore_batch *b)
         buf_append_str(&b->audit, buf_str(&b->entry.audit));
         if (b->entry.place == RESTORE_AT_ALL)
             submit_to_all(b);
+        else if (b->entry.place == RESTORE_IN_CATALOGUE)
+            submit_definition(b);
         else
             has_room = submit_to_one(b);
         b->next++;
@@ -232,7 +280,10 @@ void restore_batch_done(struct restore_batch *b)
 {
     for (struct list *at; (at = list_first(&b->calls));) {
         struct restore_call *c = CONTAINER_OF(at, struct restore_call, link);
-        gateway_cancel(c->gateway, &c->request);
+        if (c->gateway)
+            gateway_cancel(c->gateway, &c->request);
+        else
+            cluster_cancel(b->cluster, &c->definition);
         list_remove(at);
         mem_free(c);
     }

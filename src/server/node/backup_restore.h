@@ -11,6 +11,7 @@
 #include "base/list.h"
 #include "replica/machine/backup.h"
 
+struct cluster;
 struct map;
 struct parts;
 struct self;
@@ -30,6 +31,7 @@ struct restore_batch {
     const struct self *self;
     const struct map *map;
     struct parts *parts;
+    struct cluster *cluster; /* takes definitions; NULL: they are refused */
     u32 keyspace;
     const struct restore_model *model;
     struct restore_policy policy; /* the batch adds the keyspace's limit */

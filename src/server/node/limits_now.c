@@ -7,6 +7,7 @@
 #include "model/kv/redis/machine.h"
 #include "replica/part/session.h"
 #include "model/script/script.h"
+#include "server/node/indexes.h"
 #include "server/node/node_state.h"
 
 static void set(struct limits_now *out, enum limit_id id, u64 value, u64 use, u64 reached)
@@ -137,6 +138,7 @@ void node_limits(struct node *n, struct limits_now *out)
     set(out, LIMIT_MEMORY_TABLES, budget, used, exceeded);
     const struct tail_budget *tails = parts_tail_budget(n->host.parts);
     set(out, LIMIT_MEMORY_LOG_TAILS, tails->bytes_max, tails->bytes, tails->exceeded);
+    set(out, LIMIT_MEMORY_INDEXES, node_index_bytes_max(n), n->indexes.bytes, n->indexes.discarded);
     set(out, LIMIT_MEMORY_NODE, n->self.config.memory_bytes, node_memory_used(n), 0);
     see_wal(n, out);
     see_peers(n, out);

@@ -3,6 +3,7 @@
 #include "replica/part/status.h"
 #include "server/node/cache_metrics.h"
 #include "server/node/encryption.h"
+#include "server/node/indexes.h"
 #include "server/node/keyspace_metrics.h"
 #include "server/node/node_state.h"
 #include "server/node/process_metrics.h"
@@ -377,6 +378,7 @@ void node_metrics(struct node *n, struct buf *out)
                    lag_ms * NANOS_MS);
     walltime_metrics(n->host.walltime, out);
     cache_metrics(n->host.parts, map_newest(node_map(n)), out);
+    node_index_metrics(n, out);
     keyspace_metrics(&n->latencies, map_newest(node_map(n)), n->self.now, out);
     node_limits(n, &limits);
     limits_put_metrics(&limits, out);

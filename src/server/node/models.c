@@ -13,6 +13,7 @@
 #include "model/topic/backup.h"
 #include "model/topic/machine.h"
 #include "model/topic/participant.h"
+#include "server/node/indexes.h"
 #include "server/node/node_state.h"
 #include "server/node/topic_settings.h"
 
@@ -32,6 +33,7 @@ static struct machine *redis_machine(void *context, struct store *store,
     struct machine *m = kv_machine_new(kv_new(store, &ko));
 
     scripts_share(&n->scripts, m, 0);
+    node_share_index_budget(n, m);
     return m;
 }
 
@@ -68,7 +70,8 @@ static struct machine *bucket_machine(void *context, struct store *store,
 }
 
 static const struct node_model models[REPLICA_MACHINES] = {
-    [REPLICA_REDIS] = {redis_machine, &kv_txn_model, .backup = &kv_backup_format},
+    [REPLICA_REDIS] = {redis_machine, &kv_txn_model, .backup = &kv_backup_format,
+                       .configure = node_configure_indexes},
     [REPLICA_MVCC] = {mvcc_machine, .backup = &mvcc_backup_format},
     [REPLICA_TOPIC] = {topic_machine, &topic_txn_model, &topic_backup_format,
                        .configure = node_configure_topic},

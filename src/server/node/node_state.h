@@ -2,6 +2,7 @@
 #pragma once
 
 #include "model/kv/redis/machine.h"
+#include "model/search/budget.h"
 #include "server/access/access.h"
 #include "server/admission/admission.h"
 #include "server/node/audit.h"
@@ -33,6 +34,7 @@ struct node {
     struct duties *duties; /* NULL: its members are fixed */
     struct map map;
     struct scripts scripts;
+    struct search_budget indexes;
     struct txns *txns; /* over several partitions */
     struct objects *objects;
     struct cluster *cluster; /* NULL: its members are fixed */

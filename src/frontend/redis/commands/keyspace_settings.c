@@ -13,6 +13,7 @@ struct keyspace_change {
     struct list link; /* in the door's */
     struct redis_door *door;
     u64 client; /* whose queue waits for it */
+    redis_refusal_fn refuse;
 };
 
 /* ---- what there is ---- */
@@ -104,7 +105,7 @@ static void on_done(struct wish *w, const struct wish_answer *a)
     if (a->reply && a->reply->status == CORE_OK)
         buf_append_text(&text, "+OK\r\n");
     else if (a->reply)
-        buf_printf(&text, "-ERR CONFIG SET failed - %.*s\r\n", STR_ARG(a->reply->reason));
+        k->refuse(a->reply, &(struct resp_writer){&text, 2});
     else
         redis_put_outcome(a->failed, &text);
     redis_client_answer(k->door, k->client, buf_str(&text));
@@ -113,23 +114,35 @@ static void on_done(struct wish *w, const struct wish_answer *a)
     buf_done(&text);
 }
 
+void redis_change_map(struct slot *s, const struct core_command *cmd, redis_refusal_fn refuse)
+{
+    struct redis_door *d = s->client->door;
+    struct keyspace_change *k = mem_zalloc(sizeof *k);
+
+    k->door = d;
+    k->client = s->client->id;
+    k->refuse = refuse;
+    k->wish.done = on_done;
+    list_push(&d->keyspace_changes, &k->link);
+    redis_slot_decide(s);
+    wish_begin(&d->wishes, &k->wish, node_cluster(d->node), cmd);
+}
+
+static void refuse_settings(const struct core_reply *reply, struct resp_writer *w)
+{
+    resp_errorf(w, "ERR CONFIG SET failed - %.*s", STR_ARG(reply->reason));
+}
+
 void redis_keyspace_settings_change(struct call *call, const struct core_setting_row *rows,
                                     u32 count)
 {
-    struct redis_door *d = call->door;
-    struct keyspace_change *k = mem_zalloc(sizeof *k);
     struct core_command cmd = {
         .op = CORE_KS_SET, .keyspace = call->client->keyspace->id, .row_count = count};
 
     assert(count <= KEYSPACE_SETTINGS_MAX);
     for (u32 i = 0; i < count; i++) cmd.rows[i] = rows[i];
-    k->door = d;
-    k->client = call->client->id;
-    k->wish.done = on_done;
-    list_push(&d->keyspace_changes, &k->link);
     call->later = true;
-    redis_slot_decide(redis_slot_push(call->client, call->request_bytes));
-    wish_begin(&d->wishes, &k->wish, node_cluster(d->node), &cmd);
+    redis_change_map(redis_slot_push(call->client, call->request_bytes), &cmd, refuse_settings);
 }
 
 void redis_keyspace_changes_drop(struct redis_door *d)

@@ -10,6 +10,8 @@ struct call;
 struct client;
 struct redis_command;
 struct redis_door;
+struct resp_writer;
+struct slot;
 
 enum { KEYSPACE_SETTINGS_MAX = 6 }; /* of one CONFIG SET */
 
@@ -24,6 +26,11 @@ str redis_keyspace_setting_value(enum core_keyspace_setting s, str value);
 /* Set all of them; the answer comes later. */
 void redis_keyspace_settings_change(struct call *call, const struct core_setting_row *rows,
                                     u32 count);
+
+/* Proposes any change of the map, and answers the slot, which decides (slot.h), with +OK or with
+ * what `refuse` writes. */
+typedef void (*redis_refusal_fn)(const struct core_reply *reply, struct resp_writer *w);
+void redis_change_map(struct slot *s, const struct core_command *cmd, redis_refusal_fn refuse);
 
 /* Is this a CONFIG that is about the connection's keyspace alone? commands/config.c */
 bool redis_config_is_of_keyspace(const struct redis_command *cmd, const str *argv, u32 argc);

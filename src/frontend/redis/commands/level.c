@@ -211,6 +211,10 @@ static bool may_explain(struct call *call, const struct redis_command *cmd)
 {
     struct client *c = call->client;
 
+    if (cmd->categories & ACL_SEARCH) {
+        resp_errorf(&call->w, "ERR Q.EXPLAIN needs a command on keys, not '%s'", cmd->name);
+        return false;
+    }
     if (!redis_is_whole(cmd) || routes_count(call->door->routes, c->keyspace) <= 1) return true;
     resp_errorf(&call->w,
                 "ERR Q.EXPLAIN needs a command on one partition, but '%s' uses all %u partitions "

@@ -93,7 +93,7 @@ static err put_piece(struct saved *s, u64 *from, struct buf *out)
 
 static void put_head(struct buf *out, u8 db, const struct kv_head *head, str key)
 {
-    buf_append_u8(out, head->type);
+    buf_append_u8(out, backup_type_of(head->type));
     buf_append_u8(out, db);
     buf_append_u64(out, head->expire_us);
     buf_append_u32(out, (u32)key.len);
@@ -114,7 +114,7 @@ err kv_backup_row(const struct machine_backup *b, u32 keyspace, str key, str val
     if (!head_decode(value, &row)) return ERR_CORRUPT;
     put_head(out, db, &row.head, key);
     size_t value_at = out->len;
-    if (row.head.type == HEAD_TYPE_STRING) {
+    if (backup_is_whole(backup_type_of(row.head.type))) {
         buf_append_str(out, row.value);
     } else {
         struct saved s = {.snapshot = b->snapshot, .keyspace = keyspace};

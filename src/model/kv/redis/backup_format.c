@@ -1,6 +1,8 @@
 #include "model/kv/redis/backup_format.h"
 
 #include "base/mem.h"
+#include "model/kv/head.h"
+#include "model/kv/redis/restore_definitions.h"
 #include "model/kv/redis/restore_rows.h"
 #include "model/kv/redis/restore_scripts.h"
 
@@ -23,6 +25,8 @@ bool backup_elements_next(struct backup_elements *e, str texts[BACKUP_TEXTS_MAX]
     return !e->r.bad;
 }
 
+u8 backup_type_of(u8 head_type) { return head_type == HEAD_TYPE_JSON ? BACKUP_JSON : head_type; }
+
 static bool is_script(const struct backup_row *row)
 {
     return row->type == BACKUP_LIBRARY || row->type == BACKUP_SCRIPT;
@@ -38,7 +42,11 @@ static err inspect(const struct backup_row *row, str previous_key, enum backup_i
         *out = row->type == BACKUP_LIBRARY ? BACKUP_ITEM_LIBRARY : BACKUP_ITEM_SCRIPT;
         return OK;
     }
-    if (row->type != BACKUP_STRING && !backup_elements_open(&e, row)) return ERR_MALFORMED;
+    if (row->type == BACKUP_DEFINITION) {
+        *out = BACKUP_ITEM_DEFINITION;
+        return OK;
+    }
+    if (!backup_is_whole(row->type) && !backup_elements_open(&e, row)) return ERR_MALFORMED;
     *out = e.has_more ? BACKUP_ITEM_NONE : BACKUP_ITEM_KEY;
     return OK;
 }
@@ -55,6 +63,7 @@ static bool restore(void *restorer, const struct backup_row *row)
 {
     struct restore_rows *r = restorer;
 
+    if (row->type == BACKUP_DEFINITION) return restore_definition(r->sink, row);
     return is_script(row) ? restore_script(r->sink, row) : restore_row(r, row);
 }
 
@@ -68,7 +77,9 @@ static void restorer_free(void *restorer)
 
 const struct backup_format kv_backup_format = {
     .types = BIT(BACKUP_STRING) | BIT(BACKUP_HASH) | BIT(BACKUP_LIST) | BIT(BACKUP_SET) |
-             BIT(BACKUP_ZSET) | BIT(BACKUP_STREAM) | BIT(BACKUP_LIBRARY) | BIT(BACKUP_SCRIPT),
+             BIT(BACKUP_ZSET) | BIT(BACKUP_STREAM) | BIT(BACKUP_LIBRARY) | BIT(BACKUP_SCRIPT) |
+             BIT(BACKUP_JSON) | BIT(BACKUP_DEFINITION),
+    .definition_type = BACKUP_DEFINITION,
     .inspect = inspect,
     .model = &kv_restore_model,
     .restorer_new = restorer_new,

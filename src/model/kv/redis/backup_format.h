@@ -17,7 +17,13 @@ enum {
     BACKUP_STREAM,
     BACKUP_LIBRARY = 9, /* a name, and a text */
     BACKUP_SCRIPT,
+    BACKUP_JSON = 24,
+    BACKUP_DEFINITION, /* of the catalogue: `db` is its kind */
 };
+
+u8 backup_type_of(u8 head_type);
+/* Its record has the value itself, and no elements. */
+static inline bool backup_is_whole(u8 type) { return type == BACKUP_STRING || type == BACKUP_JSON; }
 
 /* A collection's elements, or a part of them, each as some texts (borrowed from the row). */
 #define BACKUP_TEXTS_MAX 3

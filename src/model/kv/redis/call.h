@@ -12,6 +12,8 @@
 
 struct auth_user;
 struct rehearsal;
+struct search_budget;
+struct search_indexes;
 
 /* A keyspace's rows, and what its commands keep between two turns. */
 struct kv_machine {
@@ -30,6 +32,8 @@ struct kv_machine {
     struct kept kept;       /* the bodies of scripts */
     struct changes changes; /* for who follows them */
     struct claims claims;   /* of a leader; no part of the state */
+    struct search_indexes *indexes; /* search.h; NULL: none was defined yet */
+    struct search_budget *index_budget;
     struct script_engine **engine; /* of scripts: a shared one, or own_engine */
     struct script_engine *own_engine;
     const char *value_limit; /* of a scratch keyspace: what errors say in place of --value-max */
@@ -58,6 +62,7 @@ struct kv_call {
     size_t last_reply;  /* where in w.out that of an EXEC's command before begins */
     bool locks_held;    /* of an EXEC, by all its FENCE commands */
     const struct auth_user *asker; /* NULL: who may do everything */
+    str rights;                    /* the same in words, outside an EXEC; empty: everything */
     bool no_memory;                /* a script is told so where it would write more */
     struct resp_writer w;
 };
@@ -184,6 +189,7 @@ bool kv_may_be_long(struct kv_machine *m, const struct entry *e); /* the size of
 MUST_USE err kv_long_read(struct kv_machine *m, const struct entry *e, u64 now_us, u64 seed,
                           struct buf *out, bool *need_tick);
 bool kv_read_goes_on(const struct machine *m);
+bool kv_read_blocks_indexes(const struct kv_machine *m); /* from changing while it is suspended */
 void kv_read_forget(struct machine *m);
 u64 kv_read_set_aside(struct machine *m);
 MUST_USE err kv_read_on(struct machine *m, u64 aside, struct buf *out, bool *need_tick,

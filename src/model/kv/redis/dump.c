@@ -2,6 +2,7 @@
  * keep it (types.h). Strings are not compressed, which every Redis reads. */
 #include "model/kv/redis/packed.h"
 #include "model/kv/redis/rdb.h"
+#include "model/kv/redis/rdb_json.h"
 #include "model/kv/redis/rdb_stream.h"
 #include "model/kv/redis/stream_elements.h"
 #include "model/kv/redis/types.h"
@@ -248,6 +249,9 @@ void cmd_dump(struct kv_call *c)
     if (row.head.type == HEAD_TYPE_STRING) {
         buf_append_u8(out, RDB_STRING);
         rdb_put_string(out, row.value);
+    } else if (row.head.type == HEAD_TYPE_JSON) {
+        buf_append_u8(out, RDB_MODULE);
+        rdb_put_json(out, row.value);
     } else if (row.head.type == HEAD_TYPE_STREAM) {
         if (!dump_stream(c, &row, out)) return;
     } else if (!dump_collection(c, &row, out)) {

@@ -68,8 +68,10 @@ static void rest(struct view *v)
 {
     struct long_read *l = CONTAINER_OF(v, struct long_read, view);
 
+    struct mem_arena *overflow = store_overflow_to(v->kv->store, NULL);
     l->rests = true;
     fiber_pause(l->fiber);
+    (void)store_overflow_to(v->kv->store, overflow);
     l->rests = false;
     v->rest_at = v->steps + kv_options(l->machine->kv)->walk_rows_max;
 }
@@ -142,6 +144,11 @@ bool kv_read_goes_on(const struct machine *m)
     const struct long_read *l = kv_machine_of(m)->long_read;
 
     return l && l->rests;
+}
+
+bool kv_read_blocks_indexes(const struct kv_machine *m)
+{
+    return kv_read_goes_on(&m->base) && !m->long_read->view.lets_indexes_change;
 }
 
 /* Its frames own memory, so it comes to its end: everything fails from now on. */

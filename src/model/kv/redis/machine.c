@@ -11,6 +11,7 @@
 #include "model/kv/redis/probe.h"
 #include "model/kv/redis/prepare.h"
 #include "model/kv/redis/scripts.h"
+#include "model/kv/redis/search.h"
 #include "model/kv/cache.h"
 #include "model/kv/history.h"
 #include "model/kv/waiting.h"
@@ -27,6 +28,7 @@ static void machine_free(struct machine *base)
     struct kv_machine *m = kv_machine_of(base);
 
     kv_reads_free(m);
+    kv_free_indexes(m);
     kv_free(m->kv);
     buf_done(&m->scratch);
     buf_done(&m->messages);
@@ -128,7 +130,9 @@ static err apply(struct machine *m, const struct entry *e, u64 ver, struct buf *
      * another history. */
     bool stops = newer(m, e, &name) && !MUTANT(newer_command_answered);
     buf_done(&name);
-    return stops ? ERR_UNSUPPORTED : kv_apply(m, e, ver, out);
+    err failed = stops ? ERR_UNSUPPORTED : kv_apply(m, e, ver, out);
+    return LIKELY(!kv_machine_of(m)->indexes) || failed ? failed
+                                                        : kv_follow_indexes(kv_machine_of(m));
 }
 
 /* The common case of kv_covers without a search for the command: it is the one that ran last, and
@@ -531,6 +535,7 @@ static const struct machine_ops kv_ops = {
     .read_on = kv_read_on,
     .read_drop = kv_read_drop,
     .versions = versions,
+    .derive = kv_build_indexes,
     .may_expire = may_expire,
     .find_expired = find_expired,
     .set_cache = set_cache,

@@ -21,6 +21,7 @@ enum form {
     COPIED,
     ADDED_TO_STREAM,
     IF_SHORTER, /* the event only if elements were removed */
+    BY_NAME,    /* TAKEN_FROM, and the event is the command's name */
 };
 
 struct rule {
@@ -92,6 +93,11 @@ static const struct rule rules[] = {
     {"xgroup|setid", NOTICE_STREAM, "xgroup-setid", TAKEN_FROM},
     {"xgroup|destroy", NOTICE_STREAM, "xgroup-destroy", TAKEN_FROM},
     {"xgroup|delconsumer", NOTICE_STREAM, "xgroup-delconsumer", TAKEN_FROM},
+    {"json.set json.mset", NOTICE_MODULE, "json.set", TAKEN_FROM},
+    {"json.del json.forget", NOTICE_MODULE, "json.del", TAKEN_FROM},
+    {"json.arrappend json.arrinsert json.arrpop json.arrtrim json.clear json.merge json.numincrby "
+     "json.nummultby json.strappend json.toggle",
+     NOTICE_MODULE, "", BY_NAME},
 };
 
 /* Keys that are only removed, or told when to end; and those with notes of their own. */
@@ -188,7 +194,8 @@ static str event_given(const struct kv_call *c, const char *words)
 
 static void tell_taken(struct kv_call *c, const struct rule *r, const struct note *n)
 {
-    str event = r->form == GIVEN_BY ? event_given(c, r->event) : str_of(r->event);
+    str event = r->form == GIVEN_BY ? event_given(c, r->event)
+                                    : str_of(r->form == BY_NAME ? c->command->name : r->event);
 
     if (r->form == IF_SHORTER && n->more >= 0) {
         changes_note(c, str_of(c->command->name), n->db, n->key);

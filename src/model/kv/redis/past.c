@@ -52,7 +52,8 @@ bool kv_past_has(const struct redis_command *cmd)
 {
     static const char *const walks[] = {"keys", "scan", "q.scan"};
 
-    if (command_has_keys(cmd) || cmd->flags & CMD_AS_SCRIPT) return true;
+    if (command_has_keys(cmd) || cmd->flags & CMD_AS_SCRIPT || cmd->categories & ACL_SEARCH)
+        return true;
     for (u32 i = 0; i < ARRAY_LEN(walks); i++)
         if (!strcmp(cmd->name, walks[i])) return true;
     return false;

@@ -86,7 +86,7 @@ static bool is_about_all(const struct redis_command *cmd)
 
     for (u32 i = 0; i < ARRAY_LEN(names); i++)
         if (!strcmp(cmd->name, names[i])) return true;
-    return false;
+    return cmd->categories & ACL_SEARCH && !MUTANT(query_passes_prepared);
 }
 
 /* A write is logged once, so that nothing new is prepared for a while, and waits then. */

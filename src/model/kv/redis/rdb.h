@@ -61,7 +61,7 @@ static inline bool rdb_version_is_known(u32 version)
 static inline bool rdb_type_needs_level_3(u8 type)
 {
     return type == RDB_HASH_TIMED_RC || type == RDB_HASH_LISTPACK_TIMED_RC ||
-           type == RDB_STREAM_4 || type == RDB_STREAM_5;
+           type == RDB_STREAM_4 || type == RDB_STREAM_5 || type == RDB_MODULE;
 }
 
 /* The enum rdb_type of a type's byte, which the version of its file or footer tells; and back. */

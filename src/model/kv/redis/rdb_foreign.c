@@ -1,6 +1,8 @@
 /* See rdb_foreign.h. */
 #include "model/kv/redis/rdb_foreign.h"
 
+#include "model/kv/redis/rdb_json.h"
+
 #include <stdio.h>
 
 enum { MODULE_LETTERS = 9, CLASS_LETTERS = 4 };
@@ -73,7 +75,7 @@ bool rdb_foreign_name(u8 byte, u32 version, str value, char name[RDB_FOREIGN_NAM
 
     if (byte == RDB_KEY_METADATA && version < RDB_VERSION_VALKEY) {
         rdb_skip_key_metadata(&r, name);
-    } else if (type == RDB_MODULE) {
+    } else if (type == RDB_MODULE && !rdb_is_json(value)) {
         read_letters(rdb_read_len(&r), MODULE_LETTERS, module);
         (void)snprintf(name, RDB_FOREIGN_NAME_MAX, "module type %s", module);
     } else if (type == RDB_ARRAY) {

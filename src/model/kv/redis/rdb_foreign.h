@@ -1,4 +1,4 @@
-/* What Redis can store and Quorate cannot: arrays, values of modules (vector sets among them), and
+/* What Redis can store and Quorate cannot: arrays, values of modules but JSON (vector sets among them), and
  * the metadata that modules attach to keys. These are named and skipped, never decoded.
  *
  * array     count | 0, or 1 and the insert position | count * (index | tag | value)

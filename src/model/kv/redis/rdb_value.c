@@ -2,6 +2,7 @@
 #include "model/kv/redis/rdb_value.h"
 
 #include "model/kv/redis/packed.h"
+#include "model/kv/redis/rdb_json.h"
 #include "model/kv/zset.h"
 
 #include <math.h>
@@ -192,6 +193,7 @@ u8 rdb_head_type(u8 type)
         [RDB_ZSET] = HEAD_TYPE_ZSET,
         [RDB_HASH] = HEAD_TYPE_HASH,
         [RDB_ZSET_2] = HEAD_TYPE_ZSET,
+        [RDB_MODULE] = HEAD_TYPE_JSON, /* the only module type that is read */
         [RDB_HASH_ZIPMAP] = HEAD_TYPE_HASH,
         [RDB_LIST_ZIPLIST] = HEAD_TYPE_LIST,
         [RDB_SET_INTSET] = HEAD_TYPE_SET,
@@ -224,6 +226,7 @@ static err read_elements(struct rdb_value *v, u8 type)
         str value;
         err e = rdb_value_string(v, 0, &value);
         return e ? e : v->each(v->context, &value, 1);
+    case RDB_MODULE: return rdb_json_each(v);
     case RDB_LIST:
     case RDB_SET: return read_texts(v, 1);
     case RDB_HASH: return read_texts(v, 2);

@@ -52,6 +52,11 @@ static const struct merge_refusal refusals[] = {
      "xgroup|destroy xgroup|setid xreadgroup xsetid xtrim xackdel xcfgset xdelex "
      "xidmprecord xnack",
      false, "a stream has one order: use " LINEARIZABLE},
+    {"json.arrappend json.arrinsert json.arrpop json.arrtrim json.clear json.del json.forget "
+     "json.merge json.mset json.numincrby json.nummultby json.set json.strappend json.toggle",
+     false, "HSET merges by field; or use " LINEARIZABLE},
+    {"ft.aggregate ft.info ft.search ft.tagvals", true,
+     "an index follows one order of all writes: use " LINEARIZABLE},
 };
 
 const struct merge_refusal *merge_refusal_of(const char *name)

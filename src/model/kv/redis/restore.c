@@ -52,6 +52,24 @@ static err restore_string(struct restore *r, u64 expire_us)
     return e;
 }
 
+static err put_document(void *context, const str *texts, u32 count)
+{
+    struct restore *r = context;
+    struct kv_call *c = r->c;
+
+    (void)count;
+    if (reader_end(&r->v.r) || texts[0].len > r->v.bytes_max) return ERR_MALFORMED;
+    view_put_value(c->view, c->db, c->argv[1], NULL, &r->x.head, texts[0], (str){0});
+    return OK;
+}
+
+static err restore_document(struct restore *r, u64 expire_us)
+{
+    r->x.head = (struct kv_head){.type = HEAD_TYPE_JSON, .expire_us = expire_us};
+    r->v.each = put_document;
+    return rdb_value_each(&r->v, RDB_MODULE);
+}
+
 /* The key has nothing yet. */
 static err restore_value(struct restore *r, u8 type, u64 expire_us)
 {
@@ -60,6 +78,7 @@ static err restore_value(struct restore *r, u8 type, u64 expire_us)
 
     if (!head_type) return ERR_MALFORMED;
     if (head_type == HEAD_TYPE_STRING) return restore_string(r, expire_us);
+    if (head_type == HEAD_TYPE_JSON) return restore_document(r, expire_us);
     err e = value_open(&r->x, c->view, c->db, c->argv[1], NULL, head_type);
     if (e) return e;
     e = rdb_value_each(&r->v, type);

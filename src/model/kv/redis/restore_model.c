@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "model/kv/redis/covers.h"
 #include "model/kv/redis/levels.h"
+#include "model/kv/redis/restore_definitions.h"
 #include "model/kv/redis/restore_rows.h"
 #include "model/kv/redis/rights_question.h"
 #include "replica/machine/entry.h"
@@ -15,8 +16,9 @@ enum { REQUEST_ROOM_BYTES = MIB, AUDIT_LINE_BYTES_MAX = 256 };
 
 /* The commands that restorers send. */
 static const char *const commands[] = {
-    "set",       "hset",       "sadd",   "zadd",          "eval",          "q.restore",   "xadd",
-    "pexpireat", "hpexpireat", "dbsize", "function|list", "function|load", "script|load",
+    "set",           "hset",          "sadd",        "zadd",       "eval",
+    "q.restore",     "xadd",          "pexpireat",   "hpexpireat", "dbsize",
+    "function|list", "function|load", "script|load", "json.set",
 };
 
 static bool has_keys(struct restore_sink *sink, bool *out)
@@ -137,7 +139,9 @@ static bool decode(u8 db, str request, const struct restore_policy *policy,
     /* The arguments of an inline command would not be borrowed from the request. */
     bool ok = str_begins(request, STR("*")) && resp_parse(&p, request, &consumed) == RESP_REQUEST &&
               consumed == request.len;
-    if (ok)
+    if (ok && restore_is_definition(p.args, p.argc))
+        ok = restore_decode_definition(db, p.args, policy, out, reason);
+    else if (ok)
         ok = decode_command(db, p.args, p.argc, policy, out, reason);
     else if (request.len > policy->value_bytes_max)
         buf_printf(reason,

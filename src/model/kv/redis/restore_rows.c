@@ -111,6 +111,14 @@ static bool restore_string(struct restore_rows *r, const struct backup_row *row)
     return restore_send(r);
 }
 
+static bool restore_document(struct restore_rows *r, const struct backup_row *row)
+{
+    const str words[] = {STR("JSON.SET"), row->key, STR("$"), row->value};
+
+    if (row->expire_us) restore_end_key_at(r, row->key, row->expire_us);
+    return restore_send_words(r->sink, r->db, words, ARRAY_LEN(words));
+}
+
 /* ---- Collections ---- */
 
 /* To append twice, or in another order, would be another list: the length tells whether it is time, and
@@ -201,7 +209,9 @@ bool restore_row(struct restore_rows *r, const struct backup_row *row)
 {
     r->db = row->db;
     if (row->type == BACKUP_STRING) return restore_string(r, row);
-    bool ok = row->type == BACKUP_STREAM ? restore_stream(r, row) : restore_collection(r, row);
+    bool ok = row->type == BACKUP_JSON     ? restore_document(r, row)
+              : row->type == BACKUP_STREAM ? restore_stream(r, row)
+                                           : restore_collection(r, row);
     return ok && (r->later.len < LATER_BYTES || flush_later(r));
 }
 

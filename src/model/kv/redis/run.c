@@ -6,6 +6,7 @@
 #include "model/kv/redis/locks.h"
 #include "model/kv/redis/notices.h"
 #include "model/kv/redis/past.h"
+#include "model/kv/redis/rights_question.h"
 #include "model/kv/redis/stopped.h"
 #include "model/kv/state.h"
 
@@ -68,7 +69,15 @@ static struct auth_user *asker_of(const struct entry_command *cmd)
 bool kv_may_see(const struct kv_call *c, str key, u8 access)
 {
     struct auth_key k = {key, access};
-    return LIKELY(!c->asker) || auth_may_see(c->asker, (str){0}, &k);
+
+    if (LIKELY(!c->asker)) return true;
+    if (!access || c->view->old_rules) return auth_may_see(c->asker, (str){0}, &k);
+    /* A value needs the command and the key in the same set of rules. */
+    struct auth_request r = {.command = str_of(c->command->name),
+                             .categories = command_categories(c->command),
+                             .argv = c->argv,
+                             .argc = c->argc};
+    return auth_may_see_by(c->asker, &r, &k);
 }
 
 /* Find the row, check arity, run the handler. */
@@ -113,6 +122,7 @@ err kv_run_command(struct kv_call *c, str body)
     c->db = cmd.db;
     struct auth_user *asker = asker_of(&cmd);
     c->asker = asker;
+    c->rights = cmd.rights;
     (void)kv_for_take(&c->argv, &c->argc, &span); /* kv_covers has looked at it */
     if (view_charge(c->view, cmd.argc))
         kv_run(c);

@@ -3,6 +3,12 @@
 #include "base/assert.h"
 #include "model/kv/redis/object.h"
 
+static const char *json_encoding(const struct kv_row *row)
+{
+    (void)row;
+    return "raw";
+}
+
 static const struct value_type types[] = {
     [HEAD_TYPE_STRING] = {.name = "string", .encoding = string_encoding},
     [HEAD_TYPE_HASH] = {.name = "hash",
@@ -25,6 +31,7 @@ static const struct value_type types[] = {
                           .encoding = stream_encoding,
                           .each = stream_each,
                           .add = stream_add_texts},
+    [HEAD_TYPE_JSON] = {.name = "ReJSON-RL", .encoding = json_encoding},
 };
 
 const struct value_type *type_of(u8 type)

@@ -13,6 +13,7 @@ static const char *const readers[][WORDS_MAX] = {
     [HEAD_TYPE_SET] = {"smembers", ""},
     [HEAD_TYPE_ZSET] = {"zrange", "", "0", "-1", "withscores"},
     [HEAD_TYPE_STREAM] = {"xrange", "", "-", "+"},
+    [HEAD_TYPE_JSON] = {"json.get", ""},
 };
 
 /* False: an error is replied, or one will be. */

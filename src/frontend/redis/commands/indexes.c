@@ -1,0 +1,238 @@
+/* The FT commands that change the catalogue. Each is answered when every living node has the change.
+ * Clients match some of the errors by their whole text, so these have RediSearch's words and no code. */
+#include "frontend/redis/commands/indexes.h"
+
+#include "frontend/redis/commands/keyspace_settings.h"
+#include "frontend/redis/commands/search.h"
+#include "frontend/redis/dispatch.h"
+#include "frontend/redis/rights.h"
+#include "model/kv/redis/call.h"
+
+static const char index_exists[] = "Index already exists", alias_exists[] = "Alias already exists";
+static const char no_index[] = "Unknown Index name", no_alias[] = "Alias does not exist";
+
+static void refuse(const struct core_reply *reply, const char *exists, const char *absent,
+                   struct resp_writer *w)
+{
+    if (reply->status == CORE_EXISTS || reply->status == CORE_NO_SUCH)
+        resp_error(w, reply->status == CORE_EXISTS ? exists : absent);
+    else
+        resp_errorf(w, "ERR %.*s", STR_ARG(reply->reason));
+}
+
+static void refuse_index(const struct core_reply *reply, struct resp_writer *w)
+{
+    refuse(reply, index_exists, no_index, w);
+}
+
+static void refuse_alias(const struct core_reply *reply, struct resp_writer *w)
+{
+    refuse(reply, alias_exists, no_alias, w);
+}
+
+static void propose(struct slot *s, struct core_command cmd)
+{
+    str owner = principal_name(redis_principal(s->client));
+
+    cmd.op = CORE_DEFINE;
+    cmd.keyspace = s->client->keyspace->id;
+    cmd.owner = str_from(owner.at, size_min(owner.len, CORE_TEXT_BYTES_MAX));
+    redis_change_map(s, &cmd, cmd.kind == CORE_INDEX ? refuse_index : refuse_alias);
+}
+
+/* Replies with the error if there is one. */
+static void change(struct call *call, const struct search_error *error, struct core_command cmd)
+{
+    if (error->text[0]) {
+        resp_error(&call->w, error->text);
+        return;
+    }
+    call->later = true;
+    propose(redis_slot_push(call->client, call->request_bytes), cmd);
+}
+
+static bool is_new_name(const struct call *call, struct search_error *error)
+{
+    return redis_may_have_indexes(call->client, error) &&
+           ((call->argv[1].len && call->argv[1].len <= CORE_TEXT_BYTES_MAX) ||
+            search_fail(error, "ERR a name has 1 to %d bytes", CORE_TEXT_BYTES_MAX));
+}
+
+static const struct core_definition *named(const struct call *call, u8 kind, str name)
+{
+    return core_definition_named(routes_map(call->door->routes), call->client->keyspace->id, kind,
+                                 name);
+}
+
+/* Only a user who may read every key that an index can have changes the index or its aliases. */
+static void check_definition(const struct call *call, str text, struct search_error *error)
+{
+    if (text.len > CORE_DEFINITION_BYTES_MAX) {
+        (void)search_fail(error, "ERR a definition has at most %zu bytes",
+                          CORE_DEFINITION_BYTES_MAX);
+        return;
+    }
+    struct search_schema *s = search_schema_new(text, error);
+    for (u32 i = 0; s && (!i || i < s->prefix_count); i++)
+        if (!redis_rights_read_prefix(call, s->prefix_count ? s->prefixes[i] : STR("")))
+            (void)search_fail(
+                error, "NOPERM this user may not read all keys with the prefixes of the index");
+    search_schema_unref(s);
+}
+
+static void check_index_of(const struct call *call, const struct core_definition *d,
+                           struct search_error *error)
+{
+    if (d && d->kind == CORE_INDEX_ALIAS) d = named(call, CORE_INDEX, d->text);
+    if (d) check_definition(call, d->text, error);
+}
+
+/* ---- Indexes ---- */
+
+void door_ft_create(struct call *call)
+{
+    struct search_error error = {0};
+    struct buf text = {0};
+
+    words_encode(call->argv + 2, call->argc - 2, &text);
+    if (call->client->settings.db) (void)search_fail(&error, "ERR Cannot create index on db != 0");
+    if (is_new_name(call, &error) && named(call, CORE_INDEX_ALIAS, call->argv[1]))
+        (void)search_fail(&error, "ERR an alias has this name");
+    check_definition(call, buf_str(&text), &error);
+    change(call, &error,
+           (struct core_command){.kind = CORE_INDEX, .name = call->argv[1], .key = buf_str(&text)});
+    buf_done(&text);
+}
+
+void door_ft_alter(struct call *call)
+{
+    struct search_error error = {0};
+    struct search_words w = {call->argv + 2, call->argv + call->argc, &error};
+    const struct core_definition *index = redis_find_index(call->client, call->argv[1],
+                                                           "Unknown index name", &error);
+    struct core_command cmd = {.kind = CORE_INDEX};
+    struct buf text = {0};
+
+    (void)words_take(&w, "skipinitialscan");
+    if (!words_take(&w, "schema") || !words_take(&w, "add"))
+        (void)search_fail(&error, "ERR syntax error: FT.ALTER index SCHEMA ADD field type ...");
+    if (index) {
+        buf_append_str(&text, index->text);
+        words_encode(w.at, (size_t)(w.end - w.at), &text);
+        cmd.name = core_str(&index->name);
+        cmd.key = buf_str(&text);
+        cmd.epoch = index->changed;
+        check_definition(call, cmd.key, &error);
+    }
+    change(call, &error, cmd);
+    buf_done(&text);
+}
+
+void redis_drop_index(struct slot *s, str name, u64 epoch)
+{
+    propose(s, (struct core_command){
+                   .kind = CORE_INDEX, .flags = CORE_UNDEFINE, .name = name, .epoch = epoch});
+}
+
+void door_ft_dropindex(struct call *call)
+{
+    struct search_error error = {0};
+    const struct core_definition *index = redis_find_index(call->client, call->argv[1], no_index,
+                                                           &error);
+    bool drops_documents = call->argc == 3 && str_is_word(call->argv[2], "dd");
+
+    /* redis-py sends an empty word in place of DD. */
+    if (call->argc > 3 || (call->argc == 3 && !drops_documents && call->argv[2].len))
+        (void)search_fail(&error, "ERR syntax error: FT.DROPINDEX index [DD]");
+    check_index_of(call, index, &error);
+    if (!index || error.text[0]) {
+        resp_error(&call->w, error.text);
+        return;
+    }
+    call->later = true;
+    struct slot *s = redis_slot_push(call->client, call->request_bytes);
+    if (drops_documents)
+        redis_drop_documents(s, index);
+    else
+        redis_drop_index(s, core_str(&index->name), index->changed);
+}
+
+static void drop_all(struct slot *s)
+{
+    struct core_command cmd = {.op = CORE_DEFINE,
+                               .flags = CORE_UNDEFINE,
+                               .keyspace = s->client->keyspace->id,
+                               .kind = CORE_INDEX};
+
+    redis_change_map(s, &cmd, refuse_index);
+}
+
+void redis_drop_indexes_after_flush(const struct call *call)
+{
+    struct client *c = call->client;
+    const struct core *map = routes_map(call->door->routes);
+    bool flushes = call->command->run == cmd_flushall ||
+                   (call->command->run == cmd_flushdb && !c->settings.db);
+    u32 count;
+
+    if (!flushes || !map || !c->queue.count || !core_definitions(map, c->keyspace->id, &count))
+        return;
+    struct slot *s = CONTAINER_OF(c->queue.slots.prev, struct slot, link);
+    if (s->ready || s->call.command != call->command) return; /* it was refused */
+    s->after_ok = drop_all;
+    redis_slot_hold(s);
+}
+
+void door_ft_list(struct call *call)
+{
+    const struct core *map = routes_map(call->door->routes);
+    u32 count = 0, indexes = 0;
+    const struct core_definition *const *all =
+        map ? core_definitions(map, call->client->keyspace->id, &count) : NULL;
+
+    for (u32 i = 0; i < count; i++) indexes += all[i]->kind == CORE_INDEX;
+    resp_set(&call->w, indexes);
+    for (u32 i = 0; i < count; i++)
+        if (all[i]->kind == CORE_INDEX) resp_bulk(&call->w, core_str(&all[i]->name));
+}
+
+/* ---- Aliases ---- */
+
+static void set_alias(struct call *call, bool replaces)
+{
+    struct search_error error = {0};
+    struct core_command cmd = {
+        .kind = CORE_INDEX_ALIAS, .name = call->argv[1], .key = call->argv[2]};
+
+    if (is_new_name(call, &error)) {
+        const struct core_definition *old = named(call, CORE_INDEX_ALIAS, cmd.name);
+        if (!named(call, CORE_INDEX, cmd.key))
+            (void)search_fail(&error, "Unknown index name (or name is an alias itself)");
+        if (named(call, CORE_INDEX, cmd.name))
+            (void)search_fail(&error, "ERR an index has this name");
+        check_index_of(call, old, &error);
+        check_index_of(call, named(call, CORE_INDEX, cmd.key), &error);
+        cmd.epoch = old && replaces ? old->changed : 0;
+    }
+    change(call, &error, cmd);
+}
+
+void door_ft_aliasadd(struct call *call) { set_alias(call, false); }
+
+void door_ft_aliasupdate(struct call *call) { set_alias(call, true); }
+
+void door_ft_aliasdel(struct call *call)
+{
+    struct search_error error = {0};
+    const struct core_definition *alias = redis_may_have_indexes(call->client, &error)
+                                              ? named(call, CORE_INDEX_ALIAS, call->argv[1])
+                                              : NULL;
+
+    if (!alias) (void)search_fail(&error, "%s", no_alias);
+    check_index_of(call, alias, &error);
+    change(call, &error,
+           (struct core_command){.kind = CORE_INDEX_ALIAS,
+                                 .flags = CORE_UNDEFINE,
+                                 .name = call->argv[1],
+                                 .epoch = alias ? alias->changed : 0});
+}

@@ -1,0 +1,32 @@
+/* The FT commands that read. Each partition gets the index's definition in place of its name, so it
+ * can answer before its own node's map has the index. */
+#pragma once
+
+#include "model/core/definitions.h"
+#include "model/search/results.h"
+
+struct call;
+struct client;
+struct entry;
+struct slot;
+
+/* Answers at once or pushes a slot. */
+void redis_search_submit(const struct call *call, const struct entry *header);
+
+/* ---- Shared with indexes.c ---- */
+
+/* By its name or an alias. NULL sets the error, which is `absent` if only the name is unknown. */
+const struct core_definition *redis_find_index(const struct client *c, str name, const char *absent,
+                                               struct search_error *error);
+bool redis_may_have_indexes(const struct client *c, struct search_error *error);
+
+/* A request and the shares of its partitions. */
+struct search_merge {
+    str *words; /* the index's name, its definition, and the arguments */
+    struct search_request request;
+    struct search_results results;
+};
+/* `words`: as words_encode writes them; borrowed. False sets the error, and nothing is to be done. */
+bool search_merge_begin(struct search_merge *m, enum search_command command, str words,
+                        size_t bytes_max, struct search_error *error);
+void search_merge_done(struct search_merge *m);

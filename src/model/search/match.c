@@ -1,0 +1,83 @@
+/* The one evaluator of queries. An index only proposes candidates to it. */
+#include "model/search/query.h"
+
+#include "base/glob.h"
+
+/* `terms` begins after a word that may be the phrase's first. */
+static bool continues_phrase(struct reader words, u8 field, str terms, struct doc_meter *meter)
+{
+    struct search_term t;
+
+    while (reader_left(&words)) {
+        if (!doc_spend(meter, 8) || !search_next_term(&terms, &t) || t.field != field) return false;
+        if (t.kind == TERM_STEM) continue;
+        if (t.kind != TERM_VALUE || !str_equal(t.bytes, reader_str(&words, reader_u32(&words))))
+            return false;
+    }
+    return true;
+}
+
+static bool term_matches(const struct search_schema *s, const struct query_node *n,
+                         const struct search_term *t, str rest, struct doc_meter *meter)
+{
+    struct reader words;
+
+    if (t->kind == TERM_STEM)
+        return n->kind == QUERY_WORD && n->stem.at && str_equal(t->bytes, n->stem);
+    if (t->kind != TERM_VALUE) return t->kind == TERM_MISSING && n->kind == QUERY_MISSING;
+    switch (n->kind) {
+    case QUERY_RANGE: return get_u64be(t->bytes.at) >= n->low && get_u64be(t->bytes.at) <= n->high;
+    case QUERY_CIRCLE:
+        return doc_spend(meter, 256) &&
+               geo_distance(n->center, geo_decode(get_u64be(t->bytes.at))) <= n->radius;
+    case QUERY_WORD:
+        return str_equal(t->bytes, n->text) ||
+               (n->stem.at && !field_is(&s->fields[t->field], FIELD_NOSTEM) &&
+                str_equal(t->bytes, n->stem));
+    case QUERY_PREFIX: return str_begins(t->bytes, n->text);
+    case QUERY_PATTERN:
+        return doc_spend(meter, n->text.len * t->bytes.len) && glob_match(n->text, t->bytes);
+    case QUERY_PHRASE:
+        words = reader_of(n->text);
+        return str_equal(t->bytes, reader_str(&words, reader_u32(&words))) &&
+               continues_phrase(words, t->field, rest, meter);
+    default: return false;
+    }
+}
+
+static bool condition_holds(const struct search_schema *s, const struct query_node *n, str terms,
+                            struct doc_meter *meter)
+{
+    struct search_term t;
+
+    if (n->kind == QUERY_ALL || n->kind == QUERY_NONE) return n->kind == QUERY_ALL;
+    if (!doc_spend(meter, 8 + terms.len / 2)) return false;
+    while (search_next_term(&terms, &t))
+        if (query_looks_in(s, n, t.field) && term_matches(s, n, &t, terms, meter)) return true;
+    return false;
+}
+
+bool search_query_matches(const struct search_query *q, const struct search_schema *s, str terms,
+                          struct doc_meter *meter)
+{
+    bool stack[QUERY_DEPTH_MAX + 4];
+    u32 count = 0;
+
+    for (const struct query_node *n = q->nodes; n < q->nodes + q->count; n++) {
+        if (n->kind > QUERY_NOT) {
+            assert(count < ARRAY_LEN(stack));
+            stack[count++] = condition_holds(s, n, terms, meter);
+            continue;
+        }
+        assert(count >= (n->kind == QUERY_NOT ? 1 : 2));
+        bool last = stack[--count];
+        if (n->kind == QUERY_NOT)
+            stack[count++] = !last;
+        else if (n->kind == QUERY_AND)
+            stack[count - 1] &= last;
+        else
+            stack[count - 1] |= last;
+    }
+    assert(count == 1);
+    return stack[0] && !meter->is_stopped;
+}

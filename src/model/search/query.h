@@ -1,0 +1,80 @@
+/* A query, such as `@state:{paid} @total:[100 +inf] -refund*`, as conditions in postfix order.
+ * query.c parses it, and match.c decides whether a document's terms meet it. */
+#pragma once
+
+#include "model/kv/geo.h"
+#include "model/search/terms.h"
+
+#define QUERY_NODES_MAX 20000
+#define QUERY_DEPTH_MAX 128
+
+enum query_kind {
+    QUERY_AND,
+    QUERY_OR,
+    QUERY_NOT,
+    QUERY_ALL,
+    QUERY_NONE,
+    QUERY_MISSING,
+    QUERY_RANGE,
+    QUERY_CIRCLE,
+    QUERY_PHRASE, /* `text` is words, each len:u32 and its bytes */
+    QUERY_WORD,   /* a word of a text, or a tag. So are the rest */
+    QUERY_PREFIX,
+    QUERY_PATTERN, /* of base/glob.h */
+};
+
+struct query_node {
+    enum query_kind kind;
+    u32 begin;     /* the first node of its subtree */
+    u8 field;      /* unless text_bits is set */
+    u64 text_bits; /* the TEXT fields to look in */
+    union {
+        struct {
+            str text, stem; /* stem.at NULL: only the word itself matches */
+        };
+        struct {
+            u64 low, high; /* inclusive: search_order_of */
+        };
+        struct {
+            struct geo_point center;
+            double radius; /* metres */
+        };
+    };
+};
+
+struct search_query { /* zero is empty */
+    struct query_node *nodes;
+    u32 count, cap;
+    struct search_scratch strings;
+};
+
+struct query_options {
+    const struct search_schema *schema;
+    u64 dialect;   /* 1 or 2 */
+    u64 text_bits; /* where words without a field are looked for */
+    bool is_verbatim, keeps_stop_words;
+    struct search_stemmer *stemmer;
+    struct search_words parameters; /* names and values */
+};
+
+/* All return false with the error set. */
+bool search_query_parse(struct search_query *q, str text, const struct query_options *o,
+                        struct search_error *error);
+/* For the arguments FILTER and GEOFILTER: takes a field and its bounds, which must hold as well. */
+bool search_query_narrow(struct search_query *q, enum search_field_type type,
+                         struct search_words *w, const struct query_options *o);
+bool search_parameter(const struct query_options *o, str name, str *out,
+                      struct search_error *error);
+void search_query_done(struct search_query *q);
+
+/* ---- match.c ---- */
+
+static inline bool query_looks_in(const struct search_schema *s, const struct query_node *n,
+                                  u32 field)
+{
+    return n->text_bits ? (s->fields[field].text_bit & n->text_bits) != 0 : field == n->field;
+}
+
+/* False also when the meter stops. */
+bool search_query_matches(const struct search_query *q, const struct search_schema *s, str terms,
+                          struct doc_meter *meter);

@@ -1,0 +1,48 @@
+/* See indexes.h. */
+#include "server/node/indexes.h"
+
+#include "model/core/definitions.h"
+#include "model/kv/redis/search.h"
+#include "server/node/node_state.h"
+#include "server/self/metric.h"
+
+#define MEMORY_PART 4
+
+u64 node_index_bytes_max(const struct node *n) { return n->self.config.memory_bytes / MEMORY_PART; }
+
+void node_share_index_budget(struct node *n, struct machine *m)
+{
+    n->indexes.bytes_max = node_index_bytes_max(n);
+    kv_machine_share_budget(m, &n->indexes);
+}
+
+void node_configure_indexes(struct machine *m, const struct core *map,
+                            const struct core_keyspace *k)
+{
+    u32 count, indexes = 0;
+    const struct core_definition *const *all = core_definitions(map, k->id, &count);
+    str *texts = count ? mem_zalloc_array(count, sizeof *texts) : NULL;
+
+    for (u32 i = 0; i < count; i++)
+        if (all[i]->kind == CORE_INDEX) texts[indexes++] = all[i]->text;
+    if (kv_machine_kv(m)) kv_machine_define_indexes(m, texts, indexes); /* not of another engine */
+    mem_free(texts);
+}
+
+void node_index_metrics(const struct node *n, struct buf *out)
+{
+    const struct search_budget *b = &n->indexes;
+
+    metric_gauge(out, "index_bytes", "Memory of the secondary indexes on this node.", b->bytes);
+    metric_gauge(out, "indexes_building", "Indexes that replicas on this node are building.",
+                 b->building);
+    metric_gauge(out, "indexes_over_limit",
+                 "Indexes that replicas on this node have discarded for lack of memory.",
+                 b->over_limit);
+    metric_counter(out, "index_queries_total", "Queries that replicas on this node answered.",
+                   b->queries);
+    metric_counter(out, "index_scans_total",
+                   "Queries that scanned because the index was incomplete or discarded.", b->scans);
+    metric_counter(out, "index_cache_hits_total", "Queries that the query cache answered.",
+                   b->cache_hits);
+}

@@ -1,0 +1,15 @@
+/* Secondary indexes on this node: their definitions from the catalogue, their memory and metrics. */
+#pragma once
+
+#include "base/buf.h"
+
+struct core;
+struct core_keyspace;
+struct machine;
+struct node;
+
+u64 node_index_bytes_max(const struct node *n);
+void node_share_index_budget(struct node *n, struct machine *m);
+void node_configure_indexes(struct machine *m, const struct core *map,
+                            const struct core_keyspace *k);
+void node_index_metrics(const struct node *n, struct buf *out);
