@@ -17,11 +17,15 @@ static u32 any_of(struct prng *p, feature_set set)
     return (u32)__builtin_ctzll(set);
 }
 
+/* The rows from here on are drawn last and from a stream of their own. So a new row changes only the
+ * seeds that draw it, and the seeds that are known to catch a mutant stay useful. */
+static u32 first_later_row(void) { return workload_row(&workload_indexes); }
+
 static feature_set workloads_using(feature_set kinds)
 {
     feature_set found = 0;
 
-    for (u32 row = 0; workload_at(row); row++)
+    for (u32 row = 0; row < first_later_row(); row++)
         if (workload_needs(row).kinds & kinds) found |= FEATURE_BIT(FEATURE_WORKLOADS + row);
     return found;
 }
@@ -56,7 +60,7 @@ static feature_set draw_features(struct prng *p, struct prng *etcd, struct prng 
 
     do {
         drawn = 0;
-        for (u32 feature = 0; feature < feature_count(); feature++) {
+        for (u32 feature = 0; feature < FEATURE_WORKLOADS + first_later_row(); feature++) {
             struct prng *stream = feature == FEATURE_ETCD    ? etcd
                                   : feature == FEATURE_KAFKA ? kafka
                                   : feature == FEATURE_S3    ? s3
@@ -68,15 +72,28 @@ static feature_set draw_features(struct prng *p, struct prng *etcd, struct prng 
     return drawn;
 }
 
+static feature_set add_later_workloads(struct prng *p, feature_set drawn)
+{
+    for (u32 row = first_later_row(); workload_at(row); row++) {
+        u32 feature = FEATURE_WORKLOADS + row;
+        bool fits = workload_needs(row).kinds & drawn &&
+                    __builtin_popcountll(drawn >> FEATURE_WORKLOADS) < WORKLOADS_MAX;
+        if (prng_below(p, 100) < 2 * feature_percent(feature) && fits)
+            drawn |= FEATURE_BIT(feature);
+    }
+    return drawn;
+}
+
 feature_set swarm_features_of(u64 seed)
 {
-    struct prng p, etcd, kafka, s3;
+    struct prng p, etcd, kafka, s3, later;
 
     prng_init(&p, seed, CHANCE_SWARM);
     prng_init(&etcd, seed, CHANCE_ETCD);
     prng_init(&kafka, seed, CHANCE_KAFKA);
     prng_init(&s3, seed, CHANCE_S3);
-    return draw_features(&p, &etcd, &kafka, &s3);
+    prng_init(&later, seed, CHANCE_LATER_WORKLOADS);
+    return add_later_workloads(&later, draw_features(&p, &etcd, &kafka, &s3));
 }
 
 bool swarm_wants_seed(const struct sim_options *o, u64 seed)
@@ -96,6 +113,7 @@ void swarm_draw(struct world *w)
 
     s->drawn = draw_features(world_chance(w, CHANCE_SWARM), world_chance(w, CHANCE_ETCD),
                              world_chance(w, CHANCE_KAFKA), world_chance(w, CHANCE_S3));
+    s->drawn = add_later_workloads(world_chance(w, CHANCE_LATER_WORKLOADS), s->drawn);
     *o = *w->options;
     if (o->etcd) s->drawn |= FEATURE_BIT(FEATURE_ETCD);
     o->etcd = swarm_has(w, FEATURE_ETCD);
