@@ -16,7 +16,12 @@ VALUES: dict[str | tuple[str, str], str | int] = {
     ("sort", "pattern"): "theirs:{t}string*", ("sort_ro", "pattern"): "theirs:{t}string*",
     ("q.lock", "milliseconds"): 1, ("wait", "timeout"): 1, "function": "run", "level": "quorum",
     ("cluster|getkeysinslot", "slot"): 15891, ("cluster|getkeysinslot", "count"): 1000,  # of {t}
+    ("ft.tagvals", "index"): "hashes", ("ft.tagvals", "field"): "a", ("ft.info", "index"): "hashes",
 }
+# A generated query is seldom valid, and these return all that the indexes of canaries.py hold.
+QUERIES = ["FT.SEARCH hashes *", "FT.SEARCH documents *", "FT.SEARCH documents -@a:{x} RETURN 1 a",
+           "FT.AGGREGATE hashes * LOAD 2 @__key @a",
+           "FT.AGGREGATE documents * GROUPBY 0 REDUCE TOLIST 1 @a"]
 
 
 class Probe(Builder):
@@ -49,7 +54,7 @@ def is_integer(arguments: tuple[Argument, ...], name: str) -> bool:
 def calls_of(table: dict[str, Command]) -> list[Call]:
     """Each command without and with its options: on allowed keys, and with each key forbidden."""
     stream = Stream(table, "", seed=1)
-    calls = []
+    calls = [Call(text.split()[0].lower(), tuple(text.split())) for text in QUERIES]
     for _, command in sorted(table.items()):
         for with_options in (False, True):
             allowed = Probe(stream, command, with_options, None).build()

@@ -13,7 +13,7 @@ PASSWORD = "a-password"
 # As in Redis, key rules do not limit the commands about whole databases. STRLEN stands for the
 # commands that every engine has.
 DENIED = ("flushall", "flushdb", "swapdb", "function|flush", "function|delete", "script|flush",
-          "strlen")
+          "ft.dropindex", "strlen")
 # With the tag, keys share a partition; without it, most do not.
 PLACES = ("{t}", "")
 
@@ -27,6 +27,7 @@ TYPES = {
     "geo": (("GEOADD", "13.36", "38.11"), ("ZRANGE", 0, -1, "WITHSCORES")),
     "hll": (("PFADD",), ("PFCOUNT",)),
     "stream": (("XADD", "*", "a"), ("XRANGE", "-", "+")),
+    "json": (("JSON.SET", "$"), ("JSON.GET",)),
 }
 
 
@@ -40,7 +41,8 @@ def has_canary(reply: object) -> bool:
 
 
 def store(prefix: str, value: str) -> list[tuple]:
-    return [(write[0], f"{prefix}{place}{kind}", *write[1:], value)
+    return [(write[0], f"{prefix}{place}{kind}", *write[1:],
+             f'{{"a":"{value}"}}' if kind == "json" else value)
             for kind, (write, _) in TYPES.items() for place in PLACES]
 
 
@@ -52,6 +54,8 @@ def read(prefix: str) -> list[tuple]:
 def plant(keyspace: Keyspace, admin: Client) -> None:
     """An engine refuses the types that it does not have."""
     admin.call("Q.FEED", "BEGIN")
+    admin.call("FT.CREATE", "hashes", "SCHEMA", "a", "TAG", "CASESENSITIVE")
+    admin.call("FT.CREATE", "documents", "ON", "JSON", "SCHEMA", "$.a", "AS", "a", "TAG")
     admin.pipeline([*store("theirs:", SECRET), *store(f"{CANARY}-name", SECRET),
                     *store("mine:", OWN_VALUE),
                     # These changes of an allowed key name a forbidden one.

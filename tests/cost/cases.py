@@ -16,6 +16,13 @@ NOT_MEASURED = {
     "no keyspace takes part": NOT_ABOUT_KEYS + " psubscribe publish pubsub punsubscribe spublish "
                               "ssubscribe subscribe sunsubscribe unsubscribe q.token",
     "it reads no key": "function script q.ledger q.session|open q.session|close q.feed discard",
+    "linear in the size of a document, which is one row":
+        " ".join(f"json.{name}" for name in """arrappend arrindex arrinsert arrlen arrpop arrtrim
+                 clear del forget get merge mget mset numincrby nummultby objkeys objlen set
+                 strappend strlen toggle type""".split()),
+    "linear in the number of documents": "ft.info ft.tagvals",
+    "it changes or reads the catalogue":
+        "ft._list ft.aliasadd ft.aliasdel ft.aliasupdate ft.alter ft.create ft.dropindex",
     "it needs an eviction policy": "object|freq",
     "it costs what the command inside it costs": "fence q.explain q.txn q.session|call",
     "its key holds one small value": "q.lock q.renew q.unlock q.get q.set q.del q.proof",
@@ -242,6 +249,11 @@ XREAD COUNT 5 STREAMS <stream> <other> <mid> 0
 XREVRANGE <stream> + - COUNT 5
 XSETID <stream> {FAR}000<n>
 XTRIM <stream> MINID 3
+
+FT.SEARCH documents @n:[<mid>]
+HSET doc:1 n <n> => FT.SEARCH documents @t:{{e7}}|@t:{{e8}}
+FT.AGGREGATE documents @n:[<n>] GROUPBY 1 @t REDUCE COUNT 0
+HSET doc:<mid> n <n>
 
 AT quorum HGET <hash> e1
 EVAL {WRITING_SCRIPT} 2 <hash> <other> <n>

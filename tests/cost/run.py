@@ -81,6 +81,8 @@ def load_requests(size: int) -> dict[str, list[tuple]]:
         "set": chunks("SADD", "set", lambda i: (f"e{i}",)),
         "zset": chunks("ZADD", "zset", lambda i: (i, f"e{i}")),
         "keys": [("SET", f"key:{i}", i) for i in range(size)],
+        "index": [("FT.CREATE", "documents", "PREFIX", 1, "doc:", "SCHEMA", "n", "NUMERIC", "t",
+                   "TAG"), *(("HSET", f"doc:{i}", "n", i, "t", f"e{i}") for i in range(size))],
         "stream": [*(("XADD", stream, f"{i}-1", "f", "v") for i in range(size)),
                    ("XGROUP", "CREATE", stream, "g", 0), *half_pending * (size // 500)],
     }
@@ -145,6 +147,8 @@ class Meter:
         """None: refused."""
         if "<stream>" in case.requests and "stream" not in self.loaded:
             return None
+        if case.is_destructive:  # the PREPARE of a flush starts a build of each index
+            self.client.call("FT.DROPINDEX", "documents")
         writes = [write for kind, write in WRITES.items() if f"<{kind}>" in case.requests]
         self.client.pipeline([call.words for call in self.calls("; ".join(writes))])
         if not self.send(self.calls(case.setup)):

@@ -18,9 +18,10 @@ from stream import KEYS, plain
 REFUSED = object()
 # After a change of leader, or while a replica lags, any request may get these, and did nothing.
 TRANSIENT = ("NOQUORUM", "STALE", "TRYAGAIN")
-EVENT_CLASSES = "Eg$lshzt"  # not `x`: nothing says when an expired key is removed
+EVENT_CLASSES = "Eg$lshztd"  # not `x`: nothing says when an expired key is removed
 READ_VALUE = {"string": ("GET",), "hash": ("HGETALL",), "list": ("LRANGE", 0, -1),
-              "set": ("SMEMBERS",), "zset": ("ZRANGE", 0, -1, "WITHSCORES")}
+              "set": ("SMEMBERS",), "zset": ("ZRANGE", 0, -1, "WITHSCORES"),
+              "ReJSON-RL": ("JSON.GET",)}
 
 
 class Difference(Exception):

@@ -172,6 +172,18 @@ def blocked_clients(pair: Pair, stream: Stream) -> None:
         if element not in repr(reply):
             raise Difference("order", f"{pop} should get {element}, and got {reply}")
         pair.compare(pop, reply, reference)
+    keep_moved_elements(pair)
+
+
+def keep_moved_elements(pair: Pair) -> None:
+    """The first move is answered before its commit is applied. The second keeps its element."""
+    source, _, destination, _ = KEYS_OF["list"]
+    move = Call("blmove", ("BLMOVE", source, destination, "LEFT", "RIGHT", 0),
+                (source, destination))
+    push, late = plain("RPUSH", source, "x", "x"), plain("BLPOP", source, "0.001")
+    if pair.accepts(plain("DEL", source), plain("DEL", destination), late):
+        pair.recent += [move, move, push, late]
+        pair.compare(move, *(serve_blocked(side, [move, move], push, late) for side in pair.sides))
 
 
 def serve_blocked(side: Side, pops: list[Call], push: Call, late: Call) -> list:
@@ -285,6 +297,25 @@ def released_entries(pair: Pair, stream: Stream) -> None:
              claim, plain("XACKDEL", key, "g", "ACKED", "IDS", 1, 4), claim, plain("DEL", key))
 
 
+def indexes(pair: Pair, stream: Stream) -> None:
+    """Indexes over whatever the stream has written, before and after more of its commands."""
+    def send(*texts: str) -> bool:
+        return pair.accepts(*(Call(text.split()[0].lower(), tuple(text.split())) for text in texts))
+
+    if not send("FT.CREATE hashes SCHEMA a TAG m TEXT", "FT._LIST",
+                "FT.CREATE documents ON JSON SCHEMA $.n AS n NUMERIC SORTABLE"):
+        return
+    send("FT.ALTER documents SCHEMA ADD $.b.a AS text TEXT", "FT.ALIASADD alias hashes",
+         "FT.ALIASUPDATE alias documents")
+    for _ in range(3):
+        pair.run(*map(stream.call, ("hset", "hset", "json.set", "json.set", "hdel", "rename",
+                                    "json.numincrby", "copy", "del")))
+        send("FT.SEARCH hashes -@a:{x} SORTBY a RETURN 2 a m", "FT.TAGVALS hashes a",
+             "FT.SEARCH alias @n:[7]|@text:te* LIMIT 1 2",
+             "FT.AGGREGATE documents * GROUPBY 1 @text REDUCE SUM 1 @n AS sum SORTBY 1 @text")
+    send("FT.ALIASDEL alias", "FT.DROPINDEX hashes", "FT.DROPINDEX documents DD", "FT._LIST")
+
+
 # Each scenario, and the commands that only it sends.
 SCENARIOS = {
     scan: "scan",
@@ -304,4 +335,6 @@ SCENARIOS = {
     one_key_fails_a_condition: "",
     idempotent_adds: "",
     released_entries: "",
+    indexes: "ft._list ft.aggregate ft.aliasadd ft.aliasdel ft.aliasupdate ft.alter ft.create "
+             "ft.dropindex ft.search ft.tagvals",
 }

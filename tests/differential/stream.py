@@ -19,7 +19,7 @@ LEFT_OUT = {
         "unsubscribe",
     "the reply describes how one configuration stores or serves a key":
         "memory|usage object|encoding object|line object|freq object|idletime pfdebug q.explain "
-        "q.token function|stats",
+        "q.token function|stats ft.info",
     "only eventual keyspaces have it (tests/eventual, tests/types)":
         "q.get q.set q.del q.graph q.restore",
     "only ledgers have it (tests/ledger)": "q.ledger q.proof",
@@ -30,19 +30,19 @@ LEFT_OUT = {
 }
 
 # Of each type one key in each partition of the range keyspace, and two that share a hash tag.
-TYPES = ("string", "number", "hash", "list", "set", "zset", "geo", "hll", "stream")
+TYPES = ("string", "number", "hash", "list", "set", "zset", "geo", "hll", "stream", "json")
 KEYS_OF = {kind: [f"{prefix}:{kind}" for prefix in ("a", "m", "{t}a", "{t}b")] for kind in TYPES}
 KEYS = [key for keys in KEYS_OF.values() for key in keys]
 TYPE_OF_GROUP = {"string": "string", "bitmap": "string", "hash": "hash", "list": "list",
                  "set": "set", "sorted-set": "zset", "geo": "geo", "hyperloglog": "hll",
-                 "stream": "stream"}
+                 "stream": "stream", "json": "json"}
 TYPE_OF_COMMAND = {"incr": "number", "decr": "number", "incrby": "number", "decrby": "number",
                    "incrbyfloat": "number", "increx": "number",
                    "q.cas": "string", "sort": "list", "sort_ro": "list"}
 # Half of the commands come behind these, for each of their keys, so that they find data.
 FILLERS = {"string": ("set",), "number": ("incrby",), "hash": ("hset",), "list": ("rpush",),
            "set": ("sadd",), "zset": ("zadd",), "geo": ("geoadd",), "hll": ("pfadd",),
-           "stream": ("xadd", "xgroup|create", "xreadgroup")}
+           "stream": ("xadd", "xgroup|create", "xreadgroup"), "json": ("json.set",)}
 
 # ARGV holds commands, each behind the number of its words. The reply has one element for each.
 RUN_ARGV = """local replies, at = {}, 1
@@ -66,6 +66,7 @@ ELEMENTS = ("a", "m", "x", "1", "2", "30")
 INDEXES = (0, 0, 1, 2, 5, -1, -1, -2, -7)
 SCORES = ("0", "1", "2", "-3", "0.5", "2.25")  # their sums are exact in any order
 STREAM_IDS = ("0", "1-1", "2-0", "3-0", "5-0", "8-0", "13-0")
+DOCUMENT = '{"a":[1,2.5,"x"],"b":{"a":"text"},"n":7,"t":true}'
 ALL = 1000  # a count that no value reaches: the reply then depends on no random choice
 
 # Values by the name of an argument; (command or group, name) comes first.
@@ -102,13 +103,21 @@ VALUES = {
     "entries_read": (0, 2), "entries_added": (20,),
     **{(name, "count"): (ALL,) for name in ("spop", "hscan", "sscan", "zscan", "scan",
                                            "srandmember", "hrandfield", "zrandmember")},
+    "path": ("$", ".", "$.a", "$..a", "b.a", ".t", "$.*", "$.a[0]", "$..[?(@ > 1)]", "$.new"),
+    **{(f"json.arr{name}", "path"): ("$.a", "$..a", "$.*", ".a")
+       for name in ("append", "index", "insert", "len", "pop", "trim")},
+    ("json", "value"): (DOCUMENT, "2", '"x"', "[0.5]", "null"), ("json.set", "value"): (DOCUMENT,),
+    ("json.set", "path"): ("$", "$", "$.b"), ("json.strappend", "value"): ('"x"',),
+    **dict.fromkeys((("json.numincrby", "value"), ("json.nummultby", "value")), SCORES),
+    **dict.fromkeys(("indent", "newline", "space"), ("", " ")),
     "script": SCRIPTS, "sha1": SHAS, "function-code": (LIBRARY,), "library-name": ("library",),
     "library-name-pattern": ("lib*",),
 }
 LEX_RANGE = {"min": ("-", "[a", "(1"), "max": ("+", "[m", "(x")}
 # Options without which the reply would be a random choice, or a part of an iteration.
 REQUIRED = {(name, "count") for name in ("spop", "hscan", "sscan", "zscan", "scan")}
-REQUIRED |= {("geosearch", "from"), ("geosearchstore", "from")}
+REQUIRED |= {("geosearch", "from"), ("geosearchstore", "from"), ("json.arrpop", "path_index")}
+REQUIRED |= {(f"json.{name}", "path") for name in ("arrlen", "strappend", "strlen", "toggle")}
 DEADLINES = {"seconds": (1, False), "milliseconds": (1000, False),
              "unix-time-seconds": (1, True), "unix-time-milliseconds": (1000, True)}
 

@@ -47,6 +47,8 @@ ADDED = [
     "GEOSEARCHSTORE t z BYPOLYGON 3 0 0 4 0 2 5",
     "ZRANK z a WITHSCORE",
     "ZREVRANK z a withscore",
+    "JSON.SET j $ [1]",
+    "JSON.GET missing",
     "XACKDEL x g IDS 1 1-1",
     "XADD x MAXLEN ~ 5 ACKED 2-1 f v",
     "XADD x IDMP p i * f v",
@@ -59,6 +61,16 @@ ADDED = [
     "XREADGROUP GROUP g c COUNT 1 CLAIM 0 STREAMS x >",
     "XTRIM x MINID = 0 DELREF",
 ]
+# These need a document or an index, which the release cannot store. Only their refusal is checked.
+NEED_DATA = [
+    *(f"JSON.{name} j $" for name in ("ARRLEN", "ARRPOP", "CLEAR", "DEL", "FORGET", "MGET",
+                                      "OBJKEYS", "OBJLEN", "STRLEN", "TOGGLE", "TYPE")),
+    *(f"JSON.{name} j $ 1" for name in ("ARRAPPEND", "ARRINDEX", "MERGE", "MSET", "NUMINCRBY",
+                                        "NUMMULTBY", "STRAPPEND")),
+    "JSON.ARRINSERT j $ 0 1", "JSON.ARRTRIM j $ 0 1",
+]
+QUERIES = ["FT.CREATE i SCHEMA f TAG", "FT.SEARCH i *", "FT.AGGREGATE i *", "FT.INFO i",
+           "FT.TAGVALS i f"]
 # Keys and values that read like new options.
 UNCHANGED = [
     "SET ifeq ifeq GET XX",
@@ -170,7 +182,9 @@ def check_refusals(node):
     with node.client() as client:
         session = client.must("Q.SESSION", "OPEN")
         wrappers = [(), ("Q.SESSION", "CALL", session, 1), ("Q.EXPLAIN",), ("FENCE", "lock", 1)]
-        for line in ADDED:
+        for line in QUERIES:
+            expect_refused(client.call(*words(line)), line)
+        for line in ADDED + NEED_DATA:
             for wrapper in [*wrappers, ("AT", "lease")]:
                 expect_refused(client.call(*wrapper, *words(line)), f"{wrapper} {line}")
             _, queued, done = client.pipeline([["MULTI"], words(line), ["EXEC"]])
@@ -221,7 +235,7 @@ def body(suite):
         upgrade(cluster, first)
 
         with suite.case("every new command on keys is in the list"):
-            listed = {words(line)[0].lower() for line in ADDED}
+            listed = {words(line)[0].lower() for line in ADDED + NEED_DATA + QUERIES}
             missing = {name for name in key_commands(first) - old_commands if name[:2] != "q."}
             expect(missing <= listed, f"not in ADDED: {sorted(missing - listed)}")
         with suite.case("a new node of a mixed cluster refuses them, also inside other commands"):
