@@ -6,7 +6,8 @@
 #define ROW_FMT 1
 
 static const char *const kind_names[CORE_DEFINITION_KINDS] = {
-    [CORE_INDEX] = "index", [CORE_INDEX_ALIAS] = "alias"};
+    [CORE_INDEX] = "index", [CORE_INDEX_ALIAS] = "alias",
+    [CORE_CONSUMER] = "consumer", [CORE_VIEW] = "view"};
 
 /* ---- Rows ---- */
 
@@ -108,6 +109,16 @@ const struct core_definition *core_index_named(const struct core *c, u32 keyspac
     return alias ? core_definition_named(c, keyspace, CORE_INDEX, alias->text) : index;
 }
 
+const struct core_definition *core_view_of(const struct core *c, u32 keyspace)
+{
+    u32 count;
+    const struct core_definition *const *all = core_definitions(c, keyspace, &count);
+
+    for (u32 i = 0; i < count; i++)
+        if (all[i]->kind == CORE_VIEW) return all[i];
+    return NULL;
+}
+
 /* ---- The command ---- */
 
 static void drop(struct core_call *call, u64 id)
@@ -166,7 +177,7 @@ static bool keyspace_fits(struct core_call *call)
         core_refuse(call, CORE_NO_SUCH, "there is no keyspace %u", cmd->keyspace);
     else if (k->id == CORE_KEYSPACE || k->settings[CORE_MODEL] != CORE_MODEL_REDIS ||
              !core_engine_traits(k)->has_leader)
-        core_refuse(call, CORE_INVALID, "an %s needs a linearizable Redis keyspace with leader=yes",
+        core_refuse(call, CORE_INVALID, "the %s needs a linearizable Redis keyspace with leader=yes",
                     kind_names[cmd->kind]);
     return call->status == CORE_OK;
 }
@@ -244,6 +255,10 @@ void core_do_define(struct core_call *call)
     if (cmd->kind == CORE_INDEX_ALIAS &&
         !core_definition_named(c, cmd->keyspace, CORE_INDEX, cmd->key)) {
         core_refuse(call, CORE_NO_SUCH, "there is no such index");
+        return;
+    }
+    if (cmd->kind == CORE_VIEW && !old && core_view_of(c, cmd->keyspace)) {
+        core_refuse(call, CORE_EXISTS, "this keyspace is a view already");
         return;
     }
     if (!has_room(call, old)) return;

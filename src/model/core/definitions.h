@@ -15,6 +15,8 @@
 enum core_definition_kind {
     CORE_INDEX = 1,
     CORE_INDEX_ALIAS, /* its text is the name of an index, with which it is removed */
+    CORE_CONSUMER,    /* a trigger or a processor that writes the keyspace: model/consumer */
+    CORE_VIEW,        /* the consumer that owns the keyspace; there is one at most */
     CORE_DEFINITION_KINDS
 };
 
@@ -34,3 +36,4 @@ const struct core_definition *core_definition_named(const struct core *c, u32 ke
                                                     str name); /* or NULL */
 /* By its name or by an alias. NULL: there is none. */
 const struct core_definition *core_index_named(const struct core *c, u32 keyspace, str name);
+const struct core_definition *core_view_of(const struct core *c, u32 keyspace); /* or NULL */

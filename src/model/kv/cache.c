@@ -2,6 +2,7 @@
 #include "model/kv/cache.h"
 
 #include "base/mutant.h"
+#include "model/kv/images.h"
 #include "model/txn/prepared.h"
 #include "replica/machine/feed.h"
 
@@ -132,6 +133,7 @@ static void evict(struct view *v, u8 db, str key, u64 mod_ver)
     if (row.head.mod_ver != mod_ver && !MUTANT(evicted_though_changed)) return;
     /* The mistake of asking what only this replica knows. */
     if (MUTANT(eviction_minds_own_reads) && v->kv->cache && v->kv->cache->news.score) return;
+    if (v->kv->images) v->kv->images->event = "evicted";
     view_remove(v, db, key, &row);
     v->kv->counts.evicted++;
     view_tell_gone(v, FEED_EVICTED, db, key);

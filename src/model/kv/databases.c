@@ -3,6 +3,7 @@
 #include "base/mutant.h"
 #include "model/kv/changed.h"
 #include "model/kv/history.h"
+#include "model/kv/images.h"
 #include "model/kv/segments.h"
 #include "model/kv/undo.h"
 #include "replica/machine/feed.h"
@@ -59,6 +60,7 @@ bool view_flush(struct view *v, u8 first, u32 count)
             note_flush(v, (u8)db);
         lose_contents(d);
         if (db == 0 && !MUTANT(index_survives_flush)) kv_note_all_changed(kv);
+        if (db == 0 && kv->images) images_note_database(v);
         d->created_ver = 0;
         kv_db_renew(kv, d, kv->next_keyspace++);
         if (is_final && store_was_cut(kv->store)) kv_own(kv, false);
@@ -95,6 +97,7 @@ void view_swap(struct view *v, u8 a, u8 b)
     lose_contents(second);
     exchange(first, second);
     if (a == 0 || b == 0) kv_note_all_changed(kv);
+    if ((a == 0 || b == 0) && kv->images) images_note_database(v);
     /* What was lost stays with the number, all else goes with the contents. */
     u64 gone_ver = first->gone_ver;
     first->gone_ver = second->gone_ver;

@@ -1,5 +1,7 @@
 /* Fields and their values: hash.h. */
 #include "model/kv/hash_parts.h"
+#include "model/kv/images.h"
+#include "model/kv/state.h"
 
 #include "base/assert.h"
 
@@ -181,6 +183,7 @@ err hash_set(struct value *x, str field, str value, enum hash_time time, bool *c
     bool found;
     err e = OK;
 
+    if (UNLIKELY(x->view->kv->images != NULL)) images_edit_hash(x);
     if (field.len > COMPACT_LEN || value.len > COMPACT_LEN) x->head.flags |= HEAD_WIDE;
     if (value_is_flat(x)) {
         e = find_flat(x, field, &place, &found);
@@ -204,6 +207,7 @@ err hash_remove(struct value *x, str field, bool *removed)
 {
     struct place place;
 
+    if (UNLIKELY(x->view->kv->images != NULL)) images_edit_hash(x);
     if (!value_is_flat(x)) return remove_grown(x, field, removed);
     err e = find_flat(x, field, &place, removed);
     if (e || !*removed) return e;

@@ -2,6 +2,8 @@
 #include "model/kv/set.h"
 
 #include "model/kv/element.h"
+#include "model/kv/images.h"
+#include "model/kv/state.h"
 
 #include "base/assert.h"
 
@@ -98,6 +100,7 @@ err set_add(struct value *x, str member, bool *added)
     size_t at;
     err e = OK;
 
+    if (UNLIKELY(x->view->kv->images != NULL)) images_edit_set(x, member, true);
     if (!x->head.count && is_integer) x->head.flags |= HEAD_INTS;
     if (value_is_flat(x)) {
         e = find_flat(x, member, is_integer, &at, &found);
@@ -122,6 +125,7 @@ err set_remove(struct value *x, str member, bool *removed)
     size_t at;
     err e;
 
+    if (UNLIKELY(x->view->kv->images != NULL)) images_edit_set(x, member, false);
     if (value_is_flat(x)) {
         e = find_flat(x, member, false, &at, removed);
         if (!e && *removed) value_splice(x, at, value_text_bytes(member), NULL, 0);
@@ -139,8 +143,9 @@ err set_remove_at(struct value *x, u64 at)
 {
     struct set_walk w;
     str member;
-    err e = set_walk_at(x, at, &w);
 
+    if (UNLIKELY(x->view->kv->images != NULL)) images_edit_remove_range(x, at, 1);
+    err e = set_walk_at(x, at, &w);
     if (!e && value_is_flat(x)) {
         size_t from = (size_t)(w.texts.at - value_flat(x).at);
         e = set_next(&w, &member);

@@ -37,6 +37,7 @@ struct kv_db {
 };
 
 struct history;
+struct images;
 struct kv_txns;
 
 struct kv {
@@ -59,6 +60,7 @@ struct kv {
     bool records;     /* what happens to keys is kept: kv/redis/changes.h; follows from rows */
     bool has_history; /* what rows were is kept, too: */
     struct history *history; /* owned; NULL: it never was */
+    struct images *images;   /* images.h; NULL: no key is watched */
 
     /* this node's own */
     u64 past;          /* readers see the state as of this stamp: history_enter; 0: as it is */

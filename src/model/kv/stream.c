@@ -1,5 +1,7 @@
 /* See stream.h. Flat: what it knows of itself, then an id and fields for each entry. */
 #include "model/kv/stream.h"
+#include "model/kv/images.h"
+#include "model/kv/state.h"
 
 #include "base/assert.h"
 
@@ -171,6 +173,7 @@ err stream_add(struct value *x, struct stream_id id, str fields)
     struct tree_cursor c;
     err e = OK;
 
+    if (UNLIKELY(x->view->kv->images != NULL)) images_edit_stream(x, id, fields);
     stream_put_id(id, bytes);
     if (value_is_flat(x) && value_outgrows(x, sizeof bytes + 1 + value_text_bytes(fields), 1))
         e = stream_grow(x);

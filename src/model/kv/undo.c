@@ -7,6 +7,7 @@
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "model/kv/history.h"
+#include "model/kv/images.h"
 #include "model/kv/pieces.h"
 #include "model/kv/segments.h"
 #include "replica/machine/feed.h"
@@ -325,6 +326,13 @@ static void revert_edit(struct view *v, const struct undone *u)
     store_page_edit(v->kv->store, u->keyspace, &u->life, u->page, &back);
 }
 
+/* By the `db` of an UNDO_FEED. */
+static struct feed *feed_numbered(struct kv *kv, u8 number)
+{
+    if (number < 2) return number ? &kv->recorded : kv->feed;
+    return MUTANT(images_survive_rollback) ? NULL : &kv->images->recorded;
+}
+
 void view_keep_told(struct view *v)
 {
     const struct feed *f = v->kv->feed;
@@ -335,6 +343,9 @@ void view_keep_told(struct view *v)
     if (v->kv->records && v->applying)
         note(v, &(struct undone){
                     .kind = UNDO_FEED, .db = 1, .page = f->bytes.len, .life.n = f->count});
+    if (LIKELY(!v->kv->images) || !v->applying) return;
+    f = &v->kv->images->recorded;
+    note(v, &(struct undone){.kind = UNDO_FEED, .db = 2, .page = f->bytes.len, .life.n = f->count});
 }
 
 u64 view_mark(struct view *v)
@@ -379,7 +390,7 @@ void view_back(struct view *v, u64 mark)
             struct database_undo d = database_of(&u);
             database_restore(v->kv, &d);
         }
-        struct feed *f = u.db ? &v->kv->recorded : v->kv->feed;
-        if (u.kind == UNDO_FEED && f) feed_back(f, u.page, u.life.n);
+        struct feed *f = u.kind == UNDO_FEED ? feed_numbered(v->kv, u.db) : NULL;
+        if (f) feed_back(f, u.page, u.life.n);
     }
 }

@@ -2,7 +2,9 @@
 #include "model/kv/value.h"
 
 #include "base/assert.h"
+#include "model/kv/images.h"
 #include "model/kv/number.h"
+#include "model/kv/state.h"
 #include "model/kv/tree_page.h"
 
 /* Which trees a type has. */
@@ -119,6 +121,7 @@ void value_close(struct value *x)
 {
     buf_done(&x->made);
     buf_done(&x->tree_key);
+    if (UNLIKELY(x->edit != NULL)) images_edit_free(x->edit);
     for (u32 i = 0; i < VALUE_TREES; i++)
         if (x->is_open[i]) tree_done(&x->tree[i]);
 }
@@ -191,7 +194,7 @@ static err save_trees(struct value *x)
     return OK;
 }
 
-err value_save(struct value *x)
+static err save(struct value *x)
 {
     struct view *v = x->view;
 
@@ -215,7 +218,16 @@ err value_save(struct value *x)
     /* The texts lie in the row that is written. */
     buf_append_str(&x->made, value_flat(x));
     x->is_made = true;
-    return value_save(x);
+    return save(x);
+}
+
+err value_save(struct value *x)
+{
+    if (LIKELY(!x->view->kv->images)) return save(x);
+    images_begin_save(x);
+    err e = save(x);
+    images_end_save(x);
+    return e;
 }
 
 /* ---- flat ---- */

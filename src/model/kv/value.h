@@ -19,6 +19,8 @@
 #define VALUE_FLAT_LEN  512  /* elements */
 #define VALUE_PAGE_LOG2 10   /* of new values; each keeps its own */
 
+struct image_edit;
+
 struct value {
     struct view *view;
     u8 db;
@@ -32,6 +34,7 @@ struct value {
     struct buf tree_key; /* being made by its type */
     u64 due;             /* of a hash with HEAD_PAGES: fields that lie there and are absent */
     bool knows_due;
+    struct image_edit *edit; /* owned; what has changed of a watched key: images.h */
 
     /* with HEAD_PAGES */
     struct tree_pages pages;

@@ -8,6 +8,7 @@
 #include "model/kv/changed.h"
 #include "model/kv/hash.h"
 #include "model/kv/history.h"
+#include "model/kv/images.h"
 #include "model/kv/notes.h"
 #include "model/kv/pieces.h"
 #include "model/txn/prepared.h"
@@ -139,7 +140,7 @@ static void note_change(struct view *v, u8 db, str key)
 static void tell_groups(struct view *v, u8 db, str key) { view_event(v, db, key, 1); }
 
 static void forget_row(struct view *v, u8 db, str key, const struct kv_row *row, u64 bucket_ver,
-                       bool pages_too)
+                       bool pages_too, const char *event)
 {
     struct kv_db *d = &v->kv->dbs[db];
     u32 keyspace = kv_keyspace_of(d, key);
@@ -147,6 +148,7 @@ static void forget_row(struct view *v, u8 db, str key, const struct kv_row *row,
 
     assert(v->applying);
     if (UNLIKELY(v->marks.on)) undo_note_head(v, db, key, row);
+    if (UNLIKELY(v->kv->images != NULL)) images_before(v, db, key, row);
     if (UNLIKELY(row->head.flags & HEAD_PAGES) && pages_too) end_life(v, db, key, row);
     if (UNLIKELY(row->head.type == HEAD_TYPE_STREAM)) tell_groups(v, db, key);
     struct kv_change by = {-1, -(i64)head_expires(&row->head),
@@ -156,6 +158,7 @@ static void forget_row(struct view *v, u8 db, str key, const struct kv_row *row,
     note_change(v, db, key);
     if (UNLIKELY(v->kv->feed)) view_tell_free(v, db, key);
     store_delete(v->kv->store, keyspace, key);
+    if (UNLIKELY(v->kv->images != NULL)) images_after(v, db, key, event);
     settle(v, d, key);
 }
 
@@ -169,13 +172,13 @@ static void note_gone(struct view *v, enum note_kind kind, u8 db, str key)
 void view_remove(struct view *v, u8 db, str key, const struct kv_row *row)
 {
     note_gone(v, NOTE_REMOVED, db, key);
-    forget_row(v, db, key, row, v->ver, true);
+    forget_row(v, db, key, row, v->ver, true, NULL);
 }
 
 void view_remove_head(struct view *v, u8 db, str key, const struct kv_row *row)
 {
     note_gone(v, NOTE_REMOVED, db, key);
-    forget_row(v, db, key, row, v->ver, false);
+    forget_row(v, db, key, row, v->ver, false, NULL);
 }
 
 bool view_row_is_live(struct view *v, const struct kv_head *head)
@@ -217,7 +220,7 @@ bool view_find_any(struct view *v, u8 db, str key, struct kv_row *row)
 static void expire_row(struct view *v, u8 db, str key, const struct kv_row *row)
 {
     note_gone(v, NOTE_EXPIRED, db, key);
-    forget_row(v, db, key, row, row->head.mod_ver, true);
+    forget_row(v, db, key, row, row->head.mod_ver, true, "expired");
     v->kv->counts.expired++;
     view_tell_gone(v, FEED_EXPIRED, db, key);
 }
@@ -268,6 +271,7 @@ static void write_row(struct view *v, u8 db, str key, const struct kv_head *head
     }
     store_put(v->kv->store, kv_keyspace_of(&v->kv->dbs[db], key), key, first, value);
     v->steps += value.len / STEP_BYTES;
+    if (UNLIKELY(v->kv->images != NULL)) images_after(v, db, key, NULL);
 }
 
 static bool is_same_life(const struct kv_row *old, const struct kv_row *now)
@@ -298,6 +302,7 @@ void view_put_value(struct view *v, u8 db, str key, const struct kv_row *old,
     row.head.mod_ver = v->ver;
     row.head.version = old ? old->head.version + 1 : 1;
     if (UNLIKELY(v->marks.on)) undo_note_head(v, db, key, old);
+    if (UNLIKELY(v->kv->images != NULL)) images_before(v, db, key, old);
     if (old && UNLIKELY(old->head.flags & HEAD_PAGES) && !is_same_life(old, &row))
         end_life(v, db, key, old);
     if (old && UNLIKELY(old->head.type == HEAD_TYPE_STREAM) && as->type != HEAD_TYPE_STREAM)
@@ -329,6 +334,7 @@ void view_put_expiry(struct view *v, u8 db, str key, struct kv_row *row, u64 exp
     struct kv_head head = row->head;
 
     if (UNLIKELY(v->marks.on)) undo_note_head(v, db, key, row);
+    if (UNLIKELY(v->kv->images != NULL)) images_before_expiry(v, db, key, row);
     head.expire_us = expire_us;
     i64 expires = (i64)head_expires(&head) - head_expires(&row->head);
     if (expires) kv_count(v->kv, d, key, (struct kv_change){.expires = expires});

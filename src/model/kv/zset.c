@@ -3,6 +3,8 @@
 
 #include "model/kv/element.h"
 #include "model/kv/zset_order.h"
+#include "model/kv/images.h"
+#include "model/kv/state.h"
 
 #include "base/assert.h"
 #include "base/mutant.h"
@@ -178,6 +180,10 @@ err zset_put(struct zset_place *p, double score)
         else
             score = 0;
     }
+    if (UNLIKELY(x->view->kv->images != NULL)) {
+        if (p->found) images_edit_zset(x, p->member, p->score, false);
+        images_edit_zset(x, p->member, score, true);
+    }
     if (!p->found && value_is_flat(x) && value_outgrows(x, pair_bytes(p->member), 1)) {
         e = grow(x);
         if (!e) e = zset_find(x, p->member, p);
@@ -199,6 +205,7 @@ err zset_remove(struct zset_place *p)
     err e = OK;
 
     assert(p->found);
+    if (UNLIKELY(x->view->kv->images != NULL)) images_edit_zset(x, p->member, p->score, false);
     if (value_is_flat(x)) {
         value_splice(x, p->at, pair_bytes(p->member), NULL, 0);
     } else {
@@ -253,6 +260,7 @@ err zset_remove_range(struct value *x, u64 at, u64 count)
     err e = OK;
 
     assert(at + count <= x->head.count);
+    if (UNLIKELY(x->view->kv->images != NULL)) images_edit_remove_range(x, at, count);
     if (value_is_flat(x))
         e = remove_flat(x, at, count);
     else if (count < x->head.count) /* else the pages go with the key */

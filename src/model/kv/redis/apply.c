@@ -2,6 +2,7 @@
  * only time is the entry's, the only chance its seed. */
 #include "model/kv/redis/notices.h"
 #include "model/kv/redis/prepare.h"
+#include "model/kv/images.h"
 #include "model/kv/state.h"
 #include "replica/machine/parcel.h"
 
@@ -30,11 +31,13 @@ err kv_apply_entry(struct kv_call *c, const struct entry *e)
 
     m->nth = 0;
     if (UNLIKELY(m->kv->recorded.count)) feed_clear(&m->kv->recorded); /* by a first try */
+    if (UNLIKELY(m->kv->images != NULL)) feed_clear(&m->kv->images->recorded);
     buf_clear(&m->messages);
     if (UNLIKELY(m->kv->has_history)) history_begin(c->view);
     err failed = apply(c, e);
     if (UNLIKELY(m->kv->notes.len)) notices_tell(c); /* of what no command did */
-    if (UNLIKELY(m->kv->recorded.count) && !c->view->is_long && !c->view->is_over) changes_take(m);
+    if (UNLIKELY(m->kv->recorded.count || m->kv->images) && !c->view->is_long && !c->view->is_over)
+        changes_take(m);
     if (UNLIKELY(m->kv->has_history) && !failed && !c->view->is_long && !c->view->is_over)
         history_take(c->view, m->kv->clock);
     if (UNLIKELY(m->messages.len) && !c->view->is_long && !c->view->is_over) {

@@ -14,6 +14,7 @@ struct auth_user;
 struct rehearsal;
 struct search_budget;
 struct search_indexes;
+struct feed_subscriptions;
 
 /* A keyspace's rows, and what its commands keep between two turns. */
 struct kv_machine {
@@ -31,6 +32,8 @@ struct kv_machine {
     u32 nth;                /* of its commands, the one at work */
     struct kept kept;       /* the bodies of scripts */
     struct changes changes; /* for who follows them */
+    struct feed_subscriptions *subscriptions; /* subscriptions.h; NULL: none yet */
+    struct kept cursors;                              /* cursors.h */
     struct claims claims;   /* of a leader; no part of the state */
     struct search_indexes *indexes; /* search.h; NULL: none was defined yet */
     struct search_budget *index_budget;

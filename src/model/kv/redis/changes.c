@@ -11,6 +11,7 @@
 #include "base/mutant.h"
 #include "model/txn/prepared.h"
 #include "model/kv/redis/call.h"
+#include "model/kv/redis/subscriptions.h"
 #include "model/kv/state.h"
 #include "replica/machine/feed.h"
 
@@ -70,6 +71,23 @@ int change_place_compare(const struct change_place *a, const struct change_place
     if (a->hlc != b->hlc) return a->hlc < b->hlc ? -1 : 1;
     if (a->origin != b->origin) return a->origin < b->origin ? -1 : 1;
     return a->nth < b->nth ? -1 : a->nth > b->nth;
+}
+
+void change_place_encode(const struct change_place *p, struct buf *out)
+{
+    buf_append_u64(out, p->hlc);
+    buf_append_u32(out, p->origin);
+    buf_append_u32(out, p->nth);
+}
+
+struct change_place change_place_decode(struct reader *r)
+{
+    struct change_place p;
+
+    p.hlc = reader_u64(r);
+    p.origin = reader_u32(r);
+    p.nth = reader_u32(r);
+    return p;
 }
 
 /* Where a partition writes: those that exist at one moment have different ones. */
@@ -145,9 +163,7 @@ bool changes_next_entry(struct reader *r, struct changes_entry *out)
     const u8 *from = r->at;
 
     if (!reader_left(r)) return false;
-    out->first.hlc = reader_u64(r);
-    out->first.origin = reader_u32(r);
-    out->first.nth = reader_u32(r);
+    out->first = change_place_decode(r);
     out->count = reader_u32(r);
     out->changes = reader_str(r, reader_u32(r));
     out->all = str_from(from, (size_t)(r->at - from));
@@ -177,6 +193,32 @@ bool changes_next_piece(const struct changes *l, u32 *at, u64 *first, str *entri
     *first = l->latest_first;
     *entries = str_from(buf_bytes(&l->latest) + 1, l->latest.len - 1);
     return true;
+}
+
+bool changes_visit(const struct changes *l, const struct kv *kv, const struct change_place *after,
+                   bool (*fn)(void *context, const struct changes_entry *e), void *context)
+{
+    u32 at = 0;
+    u64 first, settled = changes_settled_hlc(l, kv);
+    str entries;
+    bool more = changes_next_piece(l, &at, &first, &entries), goes_on = true;
+    struct changes_entry e;
+
+    while (more && goes_on) {
+        struct reader r = reader_of(entries);
+        more = changes_next_piece(l, &at, &first, &entries);
+        if (more && first < after->hlc) continue; /* all before is */
+        while (goes_on && changes_next_entry(&r, &e) && e.first.hlc <= settled)
+            goes_on = fn(context, &e);
+    }
+    return goes_on;
+}
+
+/* Of the latest stamp that is gone one does not know how many changes had it. */
+bool changes_are_gone_after(const struct changes *l, const struct change_place *after)
+{
+    if (!after->hlc) return false; /* the oldest there is */
+    return after->hlc < l->gone || (after->hlc == l->gone && after->nth != CHANGE_PLACE_LAST);
 }
 
 static struct change_place last_of(str entries)
@@ -405,36 +447,51 @@ void changes_note(struct kv_call *c, str event, u8 db, str key)
     buf_done(&rest);
 }
 
-/* `p`: the transaction that made them, with the timestamp `hlc`; NULL: the entry did. */
-static void take(struct kv_machine *m, const struct kv_prepared *p, u64 hlc)
+bool changes_log_add(struct changes *l, const struct kv *kv, const struct kv_prepared *p, u64 hlc,
+                     const struct feed *recorded, u64 selector)
 {
-    struct kv *kv = m->kv;
-    struct changes *l = &m->changes;
-    struct reader r = reader_of(buf_str(&kv->recorded.bytes));
+    struct reader r = reader_of(buf_str(&recorded->bytes));
     struct buf *out = &l->entry;
     struct feed_event e;
+    u32 count = 0;
 
-    if (!kv->recorded.count || !kv->records) return;
+    buf_clear(out);
+    buf_reserve(out, ENTRY_HEAD);
+    buf_extend(out, ENTRY_HEAD);
+    while (feed_next(&r, &e)) {
+        if (e.count != selector) continue;
+        buf_append_str(out, e.subject);
+        count++;
+    }
+    if (!count) return false;
     changes_open(l);
     follow_time(l, kv);
     bool is_txn = p && is_placed_by_its_stamp(l, p) && hlc < kv_told(kv, kv->clock);
     struct change_place place = is_txn ? place_of_txn(kv, &p->id, hlc) : next_place(l, kv);
-    buf_clear(out);
-    buf_append_u64(out, place.hlc);
-    buf_append_u32(out, place.origin);
-    buf_append_u32(out, place.nth);
-    buf_append_u32(out, kv->recorded.count);
-    buf_append_u32(out, 0);
-    while (feed_next(&r, &e)) buf_append_str(out, e.subject);
-    put_u32(buf_bytes(out) + ENTRY_HEAD - 4, (u32)(out->len - ENTRY_HEAD));
-    struct change_place last = {place.hlc, place.origin, place.nth + kv->recorded.count - 1};
+    u8 *head = buf_bytes(out);
+    put_u64(head, place.hlc);
+    put_u32(head + 8, place.origin);
+    put_u32(head + 12, place.nth);
+    put_u32(head + 16, count);
+    put_u32(head + 20, (u32)(out->len - ENTRY_HEAD));
+    struct change_place last = {place.hlc, place.origin, place.nth + count - 1};
     if (change_place_compare(&place, &l->last) > 0)
         append(l, buf_str(out), place.hlc, last);
     else
         insert(l, buf_str(out), &place);
     if (out->len > 4 * kv_options(kv)->value_bytes_max + ENTRY_MORE) drop_oldest(l, 0);
-    feed_clear(&kv->recorded);
     if (out->cap > MIB) buf_done(out);
+    return true;
+}
+
+static void take(struct kv_machine *m, const struct kv_prepared *p, u64 hlc)
+{
+    struct kv *kv = m->kv;
+
+    subscriptions_take(m, p, hlc);
+    if (!kv->recorded.count || !kv->records) return;
+    (void)changes_log_add(&m->changes, kv, p, hlc, &kv->recorded, 1);
+    feed_clear(&kv->recorded);
     if (kv->recorded.bytes.cap > MIB) buf_done(&kv->recorded.bytes);
 }
 
@@ -473,7 +530,7 @@ static bool is_whole(const struct change *x)
     if (x->holds == HOLDS_LENGTH) reader_u64(&r);
     if (x->holds == HOLDS_WORDS)
         for (u32 words = reader_u32(&r); words && !r.bad; words--) reader_str(&r, reader_u32(&r));
-    return !r.bad && x->holds <= HOLDS_LENGTH;
+    return !r.bad && x->holds <= HOLDS_IMAGES;
 }
 
 /* What is read here is told to clients later, without a second look. */
@@ -492,10 +549,8 @@ static bool are_whole(str entries)
     return !r.bad;
 }
 
-err changes_restore(struct kv_machine *m, str key, str value)
+err changes_log_restore(struct changes *l, str key, str value)
 {
-    struct changes *l = &m->changes;
-
     if (!value.len) return ERR_CORRUPT;
     if (value.at[0] != FMT) return ERR_UNSUPPORTED;
     if (key.len == PIECE_KEY) {
@@ -505,12 +560,19 @@ err changes_restore(struct kv_machine *m, str key, str value)
         l->gone = get_u64(value.at + 9);
         l->floor = value.len == HEAD_LEN ? get_u64(value.at + 17) : 0;
         l->ahead_us = value.len == HEAD_LEN ? get_u64(value.at + 25) : 0;
-        m->kv->records = l->bytes_max != 0;
     } else {
         return ERR_CORRUPT;
     }
     kept_restore(&l->rows, key, value);
     return OK;
+}
+
+err changes_restore(struct kv_machine *m, str key, str value)
+{
+    err e = changes_log_restore(&m->changes, key, value);
+
+    m->kv->records = m->changes.bytes_max != 0;
+    return e;
 }
 
 u64 changes_digest(struct changes *l)
@@ -530,28 +592,28 @@ static void replace_rows(struct kept *rows, struct kept *from)
 }
 
 /* Both in one order; what both have from before they were split, once. */
-void changes_unite(struct kv_machine *left, struct kv_machine *right)
+void changes_log_unite(struct changes *left, const struct kv *left_kv, struct changes *right,
+                       const struct kv *right_kv)
 {
-    struct changes both = {.is_open = true}, *from[2] = {&left->changes, &right->changes};
+    struct changes both = {.is_open = true}, *from[2] = {left, right};
     struct reader r[2] = {{0}, {0}};
     struct changes_entry e[2];
     u32 at[2] = {0, 0};
-    bool has[2] = {true, true}, records = left->kv->records || right->kv->records;
+    bool has[2] = {true, true};
     u64 first;
     str entries;
 
-    if (!records) return;
     both.bytes_max = u64_max(from[0]->bytes_max, from[1]->bytes_max);
     both.gone = u64_max(from[0]->gone, from[1]->gone);
     for (u32 i = 0; i < 2; i++) {
         changes_open(from[i]);
-        follow_time(from[i], i ? right->kv : left->kv);
+        follow_time(from[i], i ? right_kv : left_kv);
     }
     both.floor = u64_max(from[0]->floor, from[1]->floor);
     both.ahead_us = u64_max(from[0]->ahead_us, from[1]->ahead_us); /* as what they become */
-    if (left->kv->records != right->kv->records)
-        both.gone = u64_max(greatest(from[0], left->kv),
-                            greatest(from[1], right->kv)); /* of one nothing is known */
+    if (!left->bytes_max != !right->bytes_max)
+        both.gone = u64_max(greatest(left, left_kv),
+                            greatest(right, right_kv)); /* of one nothing is known */
     put_head(&both);
     for (bool wants[2] = {true, true};;) {
         for (u32 i = 0; i < 2; i++)
@@ -573,10 +635,68 @@ void changes_unite(struct kv_machine *left, struct kv_machine *right)
     from[0]->rows = (struct kept){0};
     changes_done(from[0]);
     *from[0] = both;
+}
+
+void changes_unite(struct kv_machine *left, struct kv_machine *right)
+{
+    if (!left->kv->records && !right->kv->records) return;
+    changes_log_unite(&left->changes, left->kv, &right->changes, right->kv);
     left->kv->records = true;
 }
 
 /* ---- how much is kept ---- */
+
+void changes_log_begin(struct changes *l, const struct kv *kv, const struct changes *feed,
+                       u64 bytes_max)
+{
+    l->is_open = true;
+    l->bytes_max = bytes_max;
+    l->floor = feed->floor;
+    l->ahead_us = kv->ahead_us;
+    put_head(l);
+}
+
+void changes_log_clear(struct changes *l)
+{
+    str key, value;
+
+    for (u32 at = 0; kept_next(&l->rows, &at, STR(""), &key, &value);) kept_remove(&l->rows, key);
+    buf_done(&l->latest);
+    *l = (struct changes){.rows = l->rows, .entry = l->entry, .is_open = true};
+}
+
+/* The last piece stays, because a restart finds the last position in it. */
+void changes_log_trim(struct changes *l, const struct change_place *upto)
+{
+    u8 key[PIECE_KEY];
+    u32 at = 0;
+    u64 first, next_first;
+    str entries, next;
+
+    if (!changes_next_piece(l, &at, &first, &entries)) return;
+    for (; changes_next_piece(l, &at, &next_first, &next); first = next_first, entries = next) {
+        struct change_place last = last_of(entries);
+        if (change_place_compare(&last, upto) > 0) return;
+        kept_remove(&l->rows, piece_key(first, key));
+    }
+}
+
+void changes_log_forget_loss(struct changes *l)
+{
+    l->gone = 0;
+    put_head(l);
+}
+
+/* Whether the latest piece has a row yet depends on the replica's checkpoints. */
+u64 changes_log_bytes(const struct changes *l)
+{
+    u8 key[PIECE_KEY];
+    str row;
+
+    if (l->latest.len && kept_find(&l->rows, piece_key(l->latest_first, key), &row))
+        return l->rows.bytes - PIECE_KEY - row.len + l->latest.len;
+    return l->rows.bytes + l->latest.len;
+}
 
 void changes_begin(struct kv_machine *m, u64 bytes_max, bool old_rules)
 {

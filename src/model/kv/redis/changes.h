@@ -21,6 +21,8 @@ struct change_place {
 str change_place_print(const struct change_place *p, char out[CHANGE_PLACE_TEXT]);
 bool change_place_parse(str text, struct change_place *out);
 int change_place_compare(const struct change_place *a, const struct change_place *b);
+void change_place_encode(const struct change_place *p, struct buf *out);
+struct change_place change_place_decode(struct reader *r);
 
 struct changes {
     struct kept rows; /* a head, and pieces by the stamp they begin with */

@@ -3,6 +3,7 @@
 
 #include "model/kv/redis/changes.h"
 
+struct feed;
 struct kv;
 struct kv_prepared;
 
@@ -12,7 +13,7 @@ struct changes_entry { /* of a piece: what an entry changed */
     str changes, all;
 };
 
-enum holds { HOLDS_NOTHING, HOLDS_VALUE, HOLDS_WORDS, HOLDS_LENGTH };
+enum holds { HOLDS_NOTHING, HOLDS_VALUE, HOLDS_WORDS, HOLDS_LENGTH, HOLDS_IMAGES };
 struct change {
     u8 db, holds;
     str event, key, rest;
@@ -31,6 +32,30 @@ u64 changes_settled_hlc(const struct changes *l, const struct kv *kv);
 void changes_take_txn(struct kv_machine *m, const struct kv_prepared *p, u64 hlc);
 /* Whoever has heard of all by now goes on there. */
 struct change_place changes_end_place(const struct changes *l, const struct kv *kv);
+
+/* The entries from about `after` on that no prepared transaction can precede. False: `fn` has stopped. */
+bool changes_visit(const struct changes *l, const struct kv *kv, const struct change_place *after,
+                   bool (*fn)(void *context, const struct changes_entry *e), void *context);
+bool changes_are_gone_after(const struct changes *l, const struct change_place *after);
+
+/* ---- The log of a subscription ---- */
+
+/* Its positions continue those of `feed`, the partition's own log. */
+void changes_log_begin(struct changes *l, const struct kv *kv, const struct changes *feed,
+                       u64 bytes_max);
+void changes_log_clear(struct changes *l);
+/* Adds the events of `recorded` whose count is `selector`, as one entry. False: there is none. `p`: the
+ * transaction that made them, with the timestamp `hlc`; NULL: the current entry did. */
+bool changes_log_add(struct changes *l, const struct kv *kv, const struct kv_prepared *p, u64 hlc,
+                     const struct feed *recorded, u64 selector);
+void changes_log_trim(struct changes *l, const struct change_place *upto);
+void changes_log_forget_loss(struct changes *l);
+u64 changes_log_bytes(const struct changes *l); /* equal on all replicas */
+MUST_USE err changes_log_restore(struct changes *l, str key, str value);
+void changes_log_unite(struct changes *left, const struct kv *left_kv, struct changes *right,
+                       const struct kv *right_kv);
+
+/* ---- The partition's own log ---- */
 
 /* From now on so many bytes are kept, or nothing. */
 void changes_begin(struct kv_machine *m, u64 bytes_max, bool old_rules);

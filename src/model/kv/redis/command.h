@@ -45,6 +45,7 @@ enum command_flags {
     CMD_MESSAGE = BIT(24),    /* waits until everything before it is answered but other such */
     CMD_NO_USE = BIT(25),     /* to look at a key so is not to use it, for who drops unused ones */
     CMD_TELLS_KEYS = BIT(26), /* it names keys that were not among its arguments */
+    CMD_INTERNAL = BIT(27),   /* only the node's own connections may send it */
 };
 
 #define REDIS_BULK_MAX (512 * MIB) /* the longest string that Redis takes */

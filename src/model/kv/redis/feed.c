@@ -120,8 +120,9 @@ static bool may_go_on(struct view *v, u64 turn_steps)
 }
 
 /* False: that is enough. */
-static bool read_entry(struct reading *f, const struct changes_entry *e)
+static bool read_entry(void *context, const struct changes_entry *e)
 {
+    struct reading *f = context;
     struct reader r = reader_of(e->changes);
     struct change_place at = e->first;
     struct change x;
@@ -140,26 +141,6 @@ static bool read_entry(struct reading *f, const struct changes_entry *e)
         f->left--;
     }
     return true;
-}
-
-static void read_changes(struct reading *f)
-{
-    const struct changes *l = &f->call->machine->changes;
-    u32 at = 0;
-    u64 first;
-    str entries;
-    bool more = changes_next_piece(l, &at, &first, &entries), goes_on = true;
-    u64 settled = changes_settled_hlc(l, f->call->machine->kv);
-    struct changes_entry e;
-
-    while (more && goes_on) {
-        struct reader r = reader_of(entries);
-        more = changes_next_piece(l, &at, &first, &entries);
-        if (more && first < f->after.hlc) continue; /* all before is */
-        while (goes_on && changes_next_entry(&r, &e) && e.first.hlc <= settled)
-            goes_on = read_entry(f, &e);
-    }
-    if (goes_on) f->upto = changes_end_place(l, f->call->machine->kv);
 }
 
 static bool get_reading(struct kv_call *c, struct reading *f)
@@ -190,13 +171,6 @@ static bool is_behind(const struct kv_call *c)
     return !kv_has_all_keys(kv) && kv_time_us(kv) + 20000 < c->view->now_us;
 }
 
-/* Of the latest stamp that is gone one does not know how many changes had it. */
-static bool is_too_late(const struct changes *l, const struct change_place *after)
-{
-    if (!after->hlc) return false; /* the oldest there is */
-    return after->hlc < l->gone || (after->hlc == l->gone && after->nth != CHANGE_PLACE_LAST);
-}
-
 void cmd_q_feed_read(struct kv_call *c)
 {
     struct changes *l = &c->machine->changes;
@@ -215,7 +189,7 @@ void cmd_q_feed_read(struct kv_call *c)
         c->view->need_tick = true;
         return;
     }
-    if (is_too_late(l, &f.after)) {
+    if (changes_are_gone_after(l, &f.after)) {
         resp_errorf(&c->w,
                     "TOOLATE changes after this place are gone, as %llu bytes of them are kept: "
                     "read the keys anew, and go on "
@@ -224,7 +198,8 @@ void cmd_q_feed_read(struct kv_call *c)
         return;
     }
     c->view->scans = true;
-    read_changes(&f);
+    if (changes_visit(l, c->machine->kv, &f.after, read_entry, &f))
+        f.upto = changes_end_place(l, c->machine->kv);
     if (change_place_compare(&f.upto, &f.after) < 0) f.upto = f.after;
     resp_array(&c->w, 2);
     resp_bulk(&c->w, change_place_print(&f.upto, place));

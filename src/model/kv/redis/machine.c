@@ -7,11 +7,13 @@
 #include "model/kv/redis/streams.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/covers.h"
+#include "model/kv/redis/cursors.h"
 #include "model/kv/redis/named.h"
 #include "model/kv/redis/probe.h"
 #include "model/kv/redis/prepare.h"
 #include "model/kv/redis/scripts.h"
 #include "model/kv/redis/search.h"
+#include "model/kv/redis/subscriptions.h"
 #include "model/kv/cache.h"
 #include "model/kv/history.h"
 #include "model/kv/waiting.h"
@@ -29,10 +31,12 @@ static void machine_free(struct machine *base)
 
     kv_reads_free(m);
     kv_free_indexes(m);
+    subscriptions_free(m);
     kv_free(m->kv);
     buf_done(&m->scratch);
     buf_done(&m->messages);
     kept_done(&m->kept);
+    kept_done(&m->cursors);
     changes_done(&m->changes);
     claims_done(&m->claims);
     script_engine_free(m->own_engine);
@@ -49,6 +53,8 @@ static err state_decode(struct machine *m, str bytes)
     kv_reads_forget(kv_machine_of(m));
     kept_done(&kv_machine_of(m)->kept);
     changes_done(&kv_machine_of(m)->changes);
+    kept_done(&kv_machine_of(m)->cursors);
+    subscriptions_free(kv_machine_of(m));
     kv_of(m)->records = false; /* until its row is restored */
     return kv_state_decode(kv_of(m), bytes);
 }
@@ -58,12 +64,18 @@ static void rows(struct machine *m, enum machine_rows which, machine_row_fn fn, 
     kept_each(&kv_machine_of(m)->kept, which, fn, context);
     changes_each(&kv_machine_of(m)->changes, which, fn, context);
     history_each(kv_of(m), which, fn, context);
+    subscriptions_each(kv_machine_of(m), which, fn, context);
+    kept_each(&kv_machine_of(m)->cursors, which, fn, context);
 }
 
 static err row_restore(struct machine *m, str key, str value)
 {
     if (key.len && key.at[0] == 'c') return changes_restore(kv_machine_of(m), key, value);
     if (key.len && key.at[0] == 'h') return history_restore(kv_of(m), key, value);
+    if (key.len && key.at[0] == SUBSCRIPTION_ROW_LETTER)
+        return subscriptions_restore(kv_machine_of(m), key, value);
+    if (key.len && key.at[0] == CURSOR_ROW_LETTER)
+        return cursors_restore(kv_machine_of(m), key, value);
     err e = kv_script_row_check(key, value);
     if (!e) kept_restore(&kv_machine_of(m)->kept, key, value);
     return e;
@@ -170,7 +182,9 @@ static bool drain(struct machine *m, bool whole)
 /* Only readers of the past and of the feed look at the moment of a transaction. Elsewhere a log whose time is wrong would take others along for nothing. */
 static u64 not_before_us(const struct machine *m, const struct entry *e)
 {
-    return kv_of(m)->has_history || kv_of(m)->records ? txn_not_before_us(e) : 0;
+    const struct kv *kv = kv_of(m);
+
+    return kv->has_history || kv->records || kv->images ? txn_not_before_us(e) : 0;
 }
 
 static u64 oldest_txn(const struct machine *m) { return kv_txns_oldest(kv_of(m)->txns); }
@@ -263,13 +277,22 @@ static err subjects(const struct machine *m, const struct entry *e, struct buf *
     const struct redis_command *cmd = command_of(&kv_commands, c.argv, c.argc);
     bool waits = cmd && kv_blocking_of(cmd, c.argv, c.argc, &b);
     for (u32 i = 0; waits && i < b.count; i++) put_subject(&c, &b, i, out);
+    const str *argv = c.argv;
+    u32 argc = c.argc;
+    struct span span;
+    (void)kv_for_take(&argv, &argc, &span);
+    waits = waits || subscriptions_put_subject(argv, argc, out);
     entry_command_done(&c);
     return waits ? OK : ERR_UNSUPPORTED;
 }
 
 static err available(struct machine *m, str subject, u64 *count, u64 *due_us)
 {
-    return kv_available(kv_of(m), subject, count, due_us);
+    if (!subject.len || subject.at[0] != KV_SUBSCRIPTION)
+        return kv_available(kv_of(m), subject, count, due_us);
+    *count = subscriptions_available(kv_machine_of(m), subject);
+    *due_us = 0;
+    return OK;
 }
 
 /* Redis counts what a script was given as read if it has called a command that reads. */
@@ -440,7 +463,8 @@ static err digest(struct machine *m, u64 *out)
     err e = kv_digest(kv_of(m), out);
 
     *out ^= kept_digest(&kv_machine_of(m)->kept) ^ changes_digest(&kv_machine_of(m)->changes) ^
-            history_digest(kv_of(m));
+            history_digest(kv_of(m)) ^ subscriptions_digest(kv_machine_of(m)) ^
+            kept_digest(&kv_machine_of(m)->cursors);
     return e;
 }
 
@@ -477,6 +501,8 @@ static void merge(struct machine *left, const struct machine *right, u64 ver)
     /* Both tell what they have by their own clocks, before these become one. */
     struct history *both = history_unite(kv_of(left), kv_of(right));
     changes_unite(kv_machine_of(left), kv_machine_of(right));
+    subscriptions_unite(kv_machine_of(left), kv_machine_of(right));
+    cursors_unite(kv_machine_of(left), kv_machine_of(right));
     kv_merge(kv_of(left), kv_of(right), ver);
     history_replace(kv_of(left), both);
     kept_unite(&kv_machine_of(left)->kept, &kv_machine_of(right)->kept);

@@ -8,6 +8,7 @@
 #include "model/kv/history.h"
 #include "model/kv/redis/rehearsal.h"
 #include "model/kv/redis/sort_pattern.h"
+#include "model/kv/redis/subscriptions.h"
 #include "model/kv/state.h"
 #include "replica/machine/parcel.h"
 #include "replica/machine/stream_nodes.h"
@@ -86,6 +87,8 @@ static bool is_about_all(const struct redis_command *cmd)
 
     for (u32 i = 0; i < ARRAY_LEN(names); i++)
         if (!strcmp(cmd->name, names[i])) return true;
+    if (cmd->run == cmd_q_consumer_spare) return true;
+    if (cmd->run == cmd_q_feed_barrier) return !MUTANT(barrier_passes_prepared);
     return cmd->categories & ACL_SEARCH && !MUTANT(query_passes_prepared);
 }
 
@@ -317,7 +320,10 @@ static err carry_out(void *context, const struct kv_prepared *p, u64 hlc)
     c->no_memory = p->flags & ENTRY_NO_MEMORY;
     c->told_ver = p->ver;
     (void)view_mark(v); /* as there: steps are counted alike */
+    struct feed_subscriptions *subscriptions = c->machine->subscriptions;
+    if (subscriptions) subscriptions->is_committing = true;
     err e = kv_run_exec(c, p->body);
+    if (subscriptions) subscriptions->is_committing = false;
     v->steps_max = steps_max;
     buf_truncate(c->w.out, before);
     buf_clear(&v->kv->notes);

@@ -8,6 +8,7 @@
 #include "model/kv/redis/past.h"
 #include "model/kv/redis/rights_question.h"
 #include "model/kv/redis/stopped.h"
+#include "model/kv/redis/subscriptions.h"
 #include "model/kv/state.h"
 
 #include "base/assert.h"
@@ -80,6 +81,16 @@ bool kv_may_see(const struct kv_call *c, str key, u8 access)
     return auth_may_see_by(c->asker, &r, &k);
 }
 
+/* False: a full subscription forbids the command, and the error is written. */
+static bool begin_recording(struct kv_call *c)
+{
+    const struct feed_subscription *full = subscriptions_refuse(c, c->command);
+
+    c->machine->kv->images->event = c->command->name;
+    if (full) subscription_reply_full(c, full);
+    return !full;
+}
+
 /* Find the row, check arity, run the handler. */
 void kv_run(struct kv_call *c)
 {
@@ -99,10 +110,10 @@ void kv_run(struct kv_call *c)
         command_reply_arity(&c->w, c->command);
     else if (UNLIKELY(c->machine->kv->past) && !kv_past_has(c->command))
         kv_reply_not_past(c);
-    else if (c->command->run)
-        run_handler(c);
-    else
+    else if (!c->command->run)
         command_reply_unknown_sub(&c->w, c->command, c->argv[1]);
+    else if (LIKELY(!c->machine->kv->images) || !c->view->applying || begin_recording(c))
+        run_handler(c);
 }
 
 err kv_run_command(struct kv_call *c, str body)
@@ -141,7 +152,7 @@ err kv_run_command(struct kv_call *c, str body)
 struct measured {
     u64 args; /* in all */
     bool writes, may_be_long, is_fenced;
-    bool changes_functions, checks_reads;
+    bool changes_functions, checks_reads, advances_cursor;
 };
 
 /* One pass over the body before anything is changed: is it well-formed, and what is in it? */
@@ -166,6 +177,7 @@ static err measure(str body, struct measured *m)
         m->changes_functions |= row && row->flags & CMD_WRITE && !command_has_keys(row) &&
                                 !strncmp(row->name, "function|", 9);
         m->checks_reads |= row && row->run == cmd_q_txn_saw;
+        m->advances_cursor |= row && row->run == cmd_q_consumer_advance;
         m->is_fenced |= row && row->run == cmd_fence;
         m->may_be_long |= row && kv_may_stop_halfway(row) &&
                           (!(row->flags & CMD_FAST) || cmd.argc > SHORT_ARGS);
@@ -240,16 +252,22 @@ static bool run_all(struct kv_call *c, struct reader *r, u32 count, bool (*stops
     return true;
 }
 
-/* The undo log covers keys, but not functions. Scripts that were cached stay cached. */
-static void run_all_or_none(struct kv_call *c, struct reader *r, u32 count, bool changes_functions)
+static bool is_error(str reply) { return reply.len && reply.at[0] == '-'; }
+
+/* The undo log covers keys, but not functions. Scripts that were cached stay cached. A consumer's
+ * cursor advances only if all of its effects succeed. */
+static void run_all_or_none(struct kv_call *c, struct reader *r, u32 count,
+                            const struct measured *has)
 {
+    bool changes_functions = has->changes_functions;
+    bool needs_all = has->advances_cursor && !MUTANT(cursor_passes_failed_record);
     struct kv_machine *m = c->machine;
     struct kept functions = {0};
     size_t messages = m->messages.len;
     u64 mark = view_mark(c->view);
 
     if (changes_functions) kept_replace(&functions, &m->kept, 'f');
-    if (!run_all(c, r, count, kv_reply_is_stop) || c->view->is_over) {
+    if (!run_all(c, r, count, needs_all ? is_error : kv_reply_is_stop) || c->view->is_over) {
         view_back(c->view, mark);
         buf_truncate(&m->messages, messages);
         if (changes_functions) kept_replace(&m->kept, &functions, 'f');
@@ -298,7 +316,7 @@ err kv_run_exec(struct kv_call *c, str body)
     if (c->view->old_rules || c->told_ver || MUTANT(exec_keeps_half_at_a_limit))
         (void)run_all(c, &r, count, NULL);
     else if (m.writes || m.checks_reads || c->rehearsal) /* another participant may write */
-        run_all_or_none(c, &r, count, m.changes_functions);
+        run_all_or_none(c, &r, count, &m);
     else
         (void)run_all(c, &r, count, stops_reads);
     return c->view->failed;

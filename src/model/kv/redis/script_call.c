@@ -12,6 +12,7 @@
 #include "model/kv/redis/samples.h"
 #include "model/kv/redis/sort_pattern.h"
 #include "model/kv/redis/stopped.h"
+#include "model/kv/redis/subscriptions.h"
 #include "model/kv/state.h"
 #include "replica/machine/parcel.h"
 
@@ -29,6 +30,7 @@ struct host {
     bool met_lock;       /* of a transaction over partitions, on a key that KEYS had not named */
     bool left_partition; /* it used a key of another one */
     const struct redis_command *unavailable; /* it called this, which needs all keys in one place */
+    const struct feed_subscription *full;         /* it wrote a key of this, whose backlog is full */
 };
 
 struct script_engine *kv_script_engine(const struct kv_call *c)
@@ -297,6 +299,8 @@ static bool may_use_keys(struct host *h, const struct kv_call *c, const struct r
 {
     enum kv_script_need need = KV_NEEDS_NOTHING;
 
+    if (UNLIKELY(c->machine->kv->images != NULL) && (h->full = subscriptions_refuse(c, cmd)))
+        return false;
     if (UNLIKELY(h->caller->rehearsal != NULL))
         need = rehearsal_admit(h->caller->rehearsal, c, cmd);
     else if (!h->caller->told_ver && UNLIKELY(meets_lock(c)))
@@ -492,6 +496,10 @@ bool kv_script_run(struct kv_call *c, const struct kv_script *which)
                     KV_SCRIPT_NOT_LOCAL ": a script can call '%s' only in a linearizable keyspace "
                                         "with one partition; nothing was done",
                     h.unavailable->name);
+        return true;
+    }
+    if (UNLIKELY(h.full != NULL)) {
+        subscription_reply_full(c, h.full);
         return true;
     }
     if (UNLIKELY(h.met_lock)) {

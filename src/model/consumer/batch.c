@@ -1,0 +1,283 @@
+/* See batch.h. This file turns records into pairs of rows, and chooses the databases. */
+#include "model/consumer/batch_internal.h"
+
+#include "base/mutant.h"
+#include "model/kv/images.h"
+#include "model/kv/redis/cursors.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#define VIEW_DEAD_LETTERS_MAX "10000" /* no client can trim them */
+
+void batch_init(struct batch *b, const struct consumer_definition *d, str name,
+                const struct cursor *cursor)
+{
+    *b = (struct batch){.definition = d, .name = name};
+    cursor_copy(&b->cursor, cursor);
+}
+
+static void effects_done(struct effects *e)
+{
+    for (u32 i = 0; i < e->group_count; i++) {
+        hash_table_remove(&e->by_key, &e->groups[i]->link);
+        str_free(&e->groups[i]->key);
+        mem_free(e->groups[i]);
+    }
+    mem_free((void *)e->groups);
+    hash_table_done(&e->by_key);
+    commands_done(&e->commands);
+}
+
+void batch_done(struct batch *b)
+{
+    effects_done(&b->live);
+    effects_done(&b->spare);
+    commands_done(&b->dead_letters);
+    cursor_done(&b->cursor);
+    buf_done(&b->key);
+    buf_done(&b->scratch);
+}
+
+bool batch_fail(struct batch *b, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    vsnprintf(b->error, sizeof b->error, format, args);
+    va_end(args);
+    return false;
+}
+
+str batch_own_key(struct batch *b, const char *suffix)
+{
+    buf_clear(&b->key);
+    buf_append_str(&b->key, b->name);
+    buf_append_text(&b->key, suffix);
+    return buf_str(&b->key);
+}
+
+/* ---- Joins ---- */
+
+static bool put_join_key(const struct consumer_definition *d, const struct record *r,
+                         const struct row *row, struct buf *out)
+{
+    buf_clear(out);
+    return d->join_key.len &&
+           template_expand(d->join_key, &(struct scope){r, row, NULL, d->prefix.len}, out);
+}
+
+void batch_put_joins(const struct consumer_definition *d, const struct record *r,
+                     struct commands *out)
+{
+    struct rows rows = rows_of(&r->after);
+    struct buf key = {0};
+
+    for (struct row row; rows_next(&rows, &row);)
+        if (put_join_key(d, r, &row, &key)) COMMANDS_ADD(out, STR("Q.SNAPSHOT"), buf_str(&key));
+    buf_done(&key);
+}
+
+/* The reply is an array of one element: null, the fields of a hash, or a string or document. */
+static struct row take_joined(struct batch *b)
+{
+    str reply = str_from(b->joined.at, resp_value_length(b->joined)), whole;
+    struct row row = {0};
+    i64 count;
+
+    if (!reply.len) return row;
+    b->joined = str_from(reply.at + reply.len, b->joined.len - reply.len);
+    if (!resp_take_number(reply, '*', &count, &reply)) return row;
+    if (resp_take_number(reply, '*', &count, &row.pairs))
+        row.type = HEAD_TYPE_HASH;
+    else if (resp_take_bulk(&reply, &whole, &row.value))
+        row.type = HEAD_TYPE_STRING;
+    return row;
+}
+
+/* ---- Rows ---- */
+
+static bool add_rows(struct batch *b, struct effects *to, const struct record *r,
+                     const struct row *before, const struct row *after)
+{
+    const struct consumer_definition *d = b->definition;
+    struct scope old = {r, before, NULL, d->prefix.len}, new = {r, after, NULL, d->prefix.len};
+    struct row joined = {0};
+
+    if (after->type && put_join_key(d, r, after, &b->key)) joined = take_joined(b);
+    if (d->join_key.len) new.joined = &joined;
+    return d->window_ms ? windows_add(b, &new) : action_apply(b, to, &old, &new);
+}
+
+/* A view ignores a write that leaves the value as it was, and a processor a change of its TTL. */
+static bool is_ignored(const struct consumer_definition *d, const struct record *r)
+{
+    bool is_unchanged = image_is_one_row(r->after.type) && r->before.type == r->after.type &&
+                        !r->before.omitted && !r->after.omitted &&
+                        str_equal(r->before.data, r->after.data);
+    bool is_about_ttl = memmem(r->event.at, r->event.len, "expire", 6) ||
+                        memmem(r->event.at, r->event.len, "persist", 7) ||
+                        memmem(r->event.at, r->event.len, "getex", 5);
+
+    return d->type == CONSUMER_VIEW ? is_unchanged : d->type == CONSUMER_PROCESSOR && is_about_ttl;
+}
+
+/* A value above the limit was never added, so a built-in action has nothing to retract. */
+static bool is_complete(struct batch *b, const struct record *r)
+{
+    bool was_never_added = b->definition->action != ACTION_FUNCTION &&
+                           image_is_one_row(r->before.type) &&
+                           r->before.omitted > (i64)IMAGE_BYTES_MAX;
+
+    if (r->after.omitted || (r->before.omitted && !was_never_added))
+        return batch_fail(b, "TOOBIG limit=feed.image-bytes the value was too large to record");
+    if (str_equal(r->event, STR("backfill-trimmed")))
+        return batch_fail(b, "ERR the stream has lost entries, so a view cannot be built from it");
+    return true;
+}
+
+/* A trigger hears of every change. A view's function and a copy hear that a key is gone. */
+static bool needs_call_without_rows(const struct consumer_definition *d, const struct record *r)
+{
+    if (d->action == ACTION_FUNCTION && d->type == CONSUMER_TRIGGER) return true;
+    return d->type != CONSUMER_PROCESSOR && r->before.type && r->before.type != r->after.type;
+}
+
+static bool add_record(struct batch *b, struct effects *to, struct record r)
+{
+    static const struct row none;
+    const struct consumer_definition *d = b->definition;
+    bool has_rows = false, is_good = true;
+    struct row before, after;
+
+    if (is_ignored(d, &r)) return true;
+    if (d->type == CONSUMER_PROCESSOR) r.before = (struct record_image){0};
+    if (!is_complete(b, &r)) return false;
+    struct rows old = rows_of(&r.before), new = rows_of(&r.after);
+    if (image_is_one_row(old.type) && image_is_one_row(new.type)) {
+        (void)rows_next(&old, &before);
+        (void)rows_next(&new, &after);
+        return add_rows(b, to, &r, &before, &after);
+    }
+    for (; is_good && rows_next(&old, &before); has_rows = true)
+        is_good = add_rows(b, to, &r, &before, &none);
+    if (is_good && !has_rows && !new.rest.len && !image_is_one_row(new.type) &&
+        needs_call_without_rows(d, &r))
+        return add_rows(b, to, &r, &none, &none);
+    while (is_good && rows_next(&new, &after)) is_good = add_rows(b, to, &r, &none, &after);
+    return is_good;
+}
+
+/* ---- Records ---- */
+
+static bool add_to_databases(struct batch *b, const struct record *r)
+{
+    const struct cursor *c = &b->cursor;
+    bool is_live = c->build != BUILD_FIRST && !record_is_backfill(r);
+    bool is_in_spare = c->build && (r->backfill == c->backfill || MUTANT(spare_takes_every_change));
+
+    if (record_is_flush(r)) return true;
+    return (!is_live || add_record(b, &b->live, *r)) && (!is_in_spare || add_record(b, &b->spare, *r));
+}
+
+static void pass(struct batch *b, const struct record *r)
+{
+    if (r->is_of_topic)
+        b->cursor.lanes[r->partition].offset = r->offset + 1;
+    else
+        b->cursor.place = r->place;
+    b->cursor.processed += !record_is_backfill(r);
+}
+
+bool batch_add_record(struct batch *b, const struct record *r)
+{
+    pass(b, r);
+    if (b->definition->action != ACTION_PUBLISH) return add_to_databases(b, r);
+    action_publish(b, r);
+    return true;
+}
+
+void batch_put_dead_letter(struct batch *b, const struct record *r, const char *reason)
+{
+    bool is_view = b->definition->type == CONSUMER_VIEW;
+    struct resp_writer w = commands_begin(&b->dead_letters, is_view ? 9 : 7);
+
+    resp_bulk_text(&w, "XADD");
+    resp_bulk(&w, batch_own_key(b, CONSUMER_DEAD_LETTERS));
+    if (is_view) {
+        resp_bulk_text(&w, "MAXLEN");
+        resp_bulk_text(&w, VIEW_DEAD_LETTERS_MAX);
+    }
+    resp_bulk_text(&w, "*");
+    resp_bulk_text(&w, "error");
+    resp_bulk_text(&w, reason);
+    resp_bulk_text(&w, "record");
+    buf_clear(&b->scratch);
+    record_put_json(r, &b->scratch);
+    resp_bulk(&w, buf_str(&b->scratch));
+    b->cursor.dead_letters++;
+}
+
+void batch_add_dead_letter(struct batch *b, const struct record *r, const char *reason)
+{
+    const struct consumer_definition *d = b->definition;
+    struct record retraction = *r;
+
+    pass(b, r);
+    batch_put_dead_letter(b, r, reason);
+    retraction.after = (struct record_image){0};
+    if (d->type == CONSUMER_VIEW && d->action != ACTION_FUNCTION)
+        (void)add_to_databases(b, &retraction);
+}
+
+/* ---- The transaction ---- */
+
+static void put_group(struct batch *b, const struct group *g, struct commands *out)
+{
+    const struct consumer_definition *d = b->definition;
+    bool has_changed = g->rows;
+
+    for (u32 i = 0; i < d->sum_count; i++) has_changed |= g->sums[i] != 0;
+    if (!has_changed) return;
+    struct resp_writer w = commands_begin(out, 5 + 2 * (size_t)d->sum_count);
+    resp_bulk_text(&w, "Q.CONSUMER");
+    resp_bulk_text(&w, "ADD");
+    resp_bulk(&w, g->key);
+    resp_bulk_text(&w, "count");
+    resp_bulk_integer(&w, g->rows);
+    for (u32 i = 0; i < d->sum_count; i++) {
+        buf_clear(&b->scratch);
+        decimal_print(g->sums[i], &b->scratch);
+        resp_bulk(&w, d->sums[i]);
+        resp_bulk(&w, buf_str(&b->scratch));
+    }
+    if (d->window_ms)
+        COMMANDS_ADD(out, STR("ZADD"), batch_own_key(b, CONSUMER_OPEN_WINDOWS),
+                     NUMBER_STR(g->window_end_ms), g->key);
+}
+
+static void put_in_database(u32 database, const struct commands *commands, struct commands *out)
+{
+    if (!commands->count) return;
+    if (database) COMMANDS_ADD(out, STR("SELECT"), NUMBER_STR(database));
+    commands_append(out, commands);
+    if (database) COMMANDS_ADD(out, STR("SELECT"), STR("0"));
+}
+
+static void put_effects(struct batch *b, u32 database, struct effects *e, struct commands *out)
+{
+    for (u32 i = 0; i < e->group_count; i++) put_group(b, e->groups[i], &e->commands);
+    put_in_database(database, &e->commands, out);
+}
+
+void batch_finish(struct batch *b, struct commands *out)
+{
+    const struct consumer_definition *d = b->definition;
+    /* A published keyspace would publish its own dead letters. */
+    bool is_aside = d->type == CONSUMER_VIEW || d->action == ACTION_PUBLISH;
+
+    put_effects(b, 0, &b->live, out);
+    put_effects(b, VIEW_SPARE_DATABASE, &b->spare, out);
+    put_in_database(is_aside ? VIEW_DEAD_LETTER_DATABASE : 0, &b->dead_letters, out);
+}

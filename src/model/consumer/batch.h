@@ -1,0 +1,74 @@
+/* The effects of a run of records: the commands of one transaction, and the cursor after it.
+ *
+ *     batch_init(&b, &definition, name, &cursor);
+ *     for (each record) if (!batch_add_record(&b, record)) ...     b.error says why
+ *     batch_finish(&b, &commands);                          then commit with b.cursor
+ *
+ * The result depends only on the arguments and the inputs below. */
+#pragma once
+
+#include "base/hash_table.h"
+#include "model/consumer/commands.h"
+#include "model/consumer/cursor.h"
+#include "model/consumer/template.h"
+#include "model/kv/decimal.h"
+
+#define VIEW_DEAD_LETTER_DATABASE 2
+
+struct group { /* the change of one key's totals */
+    struct hash_link link;
+    str key; /* owned */
+    i64 rows;
+    i64 window_end_ms;
+    decimal sums[CONSUMER_SUMS_MAX];
+};
+
+struct effects { /* in one database */
+    struct commands commands;
+    struct hash_table by_key;
+    struct group **groups; /* in the order of their first change */
+    u32 group_count, group_cap;
+};
+
+struct batch {
+    const struct consumer_definition *definition;
+    str name;
+
+    /* Inputs, which the caller may set after batch_init. */
+    i64 now_ms;
+    const bool *is_idle;  /* of each lane; NULL: none is */
+    u32 topic_partitions; /* of publish= */
+    str joined;           /* the replies to the lookups of batch_put_joins */
+
+    struct cursor cursor;
+    char error[CURSOR_TEXT_BYTES];
+
+    /* Private to this folder. */
+    struct effects live, spare;
+    struct commands dead_letters;
+    struct record last_flush;
+    struct buf key, scratch;
+};
+
+void batch_init(struct batch *b, const struct consumer_definition *d, str name,
+                const struct cursor *cursor);
+void batch_done(struct batch *b);
+/* False: the record cannot be processed, and the batch is of no further use. */
+bool batch_add_record(struct batch *b, const struct record *r);
+/* In place of batch_add_record: the record goes to the dead letters. A built-in action still retracts the
+ * value before. */
+void batch_add_dead_letter(struct batch *b, const struct record *r, const char *reason);
+/* The commands begin and end in database 0. */
+void batch_finish(struct batch *b, struct commands *out);
+
+/* The lookups of join= for a record. */
+void batch_put_joins(const struct consumer_definition *d, const struct record *r,
+                     struct commands *out);
+
+/* ---- Windows: windows.c ---- */
+
+/* Raises the watermark as far as the lanes allow. */
+void batch_advance_watermark(struct batch *b);
+/* Emits a closed window and removes its state. `totals` is the reply of HGETALL. */
+void batch_close_window(struct batch *b, str key, i64 end_ms, str totals);
+bool event_time_parse(str text, i64 *ms); /* Unix milliseconds, or RFC 3339 */

@@ -1,0 +1,80 @@
+/* The definition of a consumer: its source, its action, and what an operator has asked of it. It is
+ * the text of a catalogue entry (core/definitions.h) in the consumer's target keyspace.
+ *
+ *   fmt:u8 = 1 | type:u8 | flags:u8 | rebuilds:u32 | verifications:u32 | skips:u32 | options
+ *   option   len:u32 | NAME=VALUE */
+#pragma once
+
+#include "base/buf.h"
+
+#define CONSUMER_NAME_BYTES_MAX 64
+#define CONSUMER_KEYS_MAX       8
+#define CONSUMER_SUMS_MAX       16
+#define CONSUMER_FIELDS_MAX     64
+#define CONSUMER_HOPS_MAX       100 /* windows that one record may fall into */
+
+enum consumer_type { CONSUMER_TRIGGER = 1, CONSUMER_VIEW, CONSUMER_PROCESSOR, CONSUMER_TYPES };
+enum consumer_action { ACTION_FUNCTION = 1, ACTION_TOTALS, ACTION_TOP, ACTION_COPY, ACTION_PUBLISH };
+
+/* An operator's request raises a counter, and the cursor has the value that was served last. */
+struct consumer_requests {
+    u32 rebuilds, verifications, skips;
+};
+
+struct consumer_controls {
+    bool is_paused;
+    bool replaces_keys; /* a view may begin in a keyspace that has keys */
+    struct consumer_requests requests;
+};
+
+/* All texts are borrowed from the definition's text. */
+struct consumer_definition {
+    enum consumer_type type;
+    struct consumer_controls controls;
+    str options; /* as stored */
+
+    bool is_from_topic;
+    str source, prefix; /* a keyspace or a topic */
+    str fields[CONSUMER_FIELDS_MAX];
+    u32 field_count;
+    u64 backlog_bytes; /* 0: the default */
+
+    enum consumer_action action;
+    str keys[CONSUMER_KEYS_MAX]; /* templates */
+    u32 key_count;
+    str function, top, topic;
+    str sums[CONSUMER_SUMS_MAX];
+    u32 sum_count;
+    bool skips_errors;
+
+    i64 window_ms, hop_ms, grace_ms, idle_ms;
+    str time_field;
+    str emit_topic, emit_stream;
+    str join_keyspace, join_key;
+};
+
+struct consumer_problem {
+    char text[200];
+};
+
+const char *consumer_type_name(enum consumer_type type);
+enum consumer_type consumer_type_named(str name); /* 0: none */
+bool consumer_name_is_valid(str name);
+
+/* Both append a text for consumer_parse. */
+void consumer_encode(enum consumer_type type, const str *options, u32 count, struct buf *out);
+void consumer_encode_changed(const struct consumer_definition *d, struct buf *out);
+/* False sets *problem to a sentence that names the option. */
+bool consumer_parse(str text, struct consumer_definition *out, struct consumer_problem *problem);
+bool consumer_next_option(struct reader *options, str *out);
+
+/* The fields of hashes that the consumer reads, some perhaps twice. False: it needs all. */
+bool consumer_each_field(const struct consumer_definition *d, void (*fn)(void *context, str field),
+                         void *context);
+/* May the consumer `name` write a key that begins with `prefix`? A function is judged by its KEYS. */
+bool consumer_may_write(const struct consumer_definition *d, str name, str prefix);
+
+/* The keys that a consumer keeps beside its results are its name and one of these. */
+#define CONSUMER_DEAD_LETTERS ":dead"
+#define CONSUMER_LATE_RECORDS ":late"
+#define CONSUMER_OPEN_WINDOWS ":windows"

@@ -1,0 +1,19 @@
+/* The cursors of consumers (model/consumer), and the other commands that a consumer's transactions
+ * need in its target keyspace.
+ *
+ * A cursor is a partition-local row. Its name routes and locks like a key, but no client sees it, and
+ * neither a flush nor eviction removes it. The state machine does not interpret its state. */
+#pragma once
+
+#include "model/kv/kept.h"
+
+struct kv_machine;
+
+#define CURSOR_ROW_LETTER   'u'
+#define KV_CURSOR_HAS_MOVED "ABORTED by=another-runner the consumer's cursor has moved"
+#define VIEW_SPARE_DATABASE 1 /* in which a view is rebuilt */
+
+enum view_difference { VIEW_SAME, VIEW_DIFFERS, VIEW_LACKS_KEY }; /* Q.CONSUMER COMPARE */
+
+MUST_USE err cursors_restore(struct kv_machine *m, str key, str value);
+void cursors_unite(struct kv_machine *left, const struct kv_machine *right);
