@@ -3,7 +3,9 @@
 #include "cli/common/loader.h"
 #include "cli/common/verbs.h"
 
-#include "model/kv/redis/changes.h"
+#include "model/consumer/commands.h"
+#include "model/consumer/record.h"
+#include "model/kv/redis/subscription_commands.h"
 #include "wire/resp/resp.h"
 
 #include <errno.h>
@@ -26,6 +28,8 @@ struct feed_reader {
     u64 noted_ms;     /* of the place in it */
     u64 count;        /* of changes asked for at once */
     bool ends;        /* when there are no more */
+    const char *subscription, *prefix; /* NULL: not given */
+    bool backfills;
 };
 
 static bool fail(const struct feed_reader *f, const char *name, const char *format, ...)
@@ -253,6 +257,67 @@ static bool begin(struct feed_reader *f)
     return ok;
 }
 
+/* ---- a subscription ---- */
+
+static bool ask_feed(struct feed_reader *f, const char *verb, const str *more, u32 count,
+                     struct buf *reply)
+{
+    str words[8] = {STR("Q.FEED"), str_of(verb), str_of(f->subscription)};
+
+    for (u32 i = 0; i < count; i++) words[3 + i] = more[i];
+    buf_clear(reply);
+    return ask(f, words, 3 + count, reply) && (buf_bytes(reply)[0] != '-' || refused(f, reply));
+}
+
+/* The subscription's first backfill. Once that has ended, this adds nothing. */
+static bool backfill_some(struct feed_reader *f, struct buf *reply)
+{
+    i64 state;
+    str rest;
+
+    if (!ask_feed(f, "BACKFILL", &STR("1"), 1, reply)) return false;
+    if (!resp_take_number(buf_str(reply), ':', &state, &rest) || state == BACKFILL_BROKEN)
+        return fail(f, "FAILED", "the backfill was interrupted; begin again with a new subscription");
+    f->backfills = state != BACKFILL_DONE;
+    return true;
+}
+
+/* The changes are acknowledged after they are written, so a crash between the two repeats them. */
+static bool fetch_some(struct feed_reader *f, struct buf *reply, bool *more)
+{
+    const str fetch[] = {STR("0"), STR("BLOCK"), STR("1000")};
+    struct buf lines = {0};
+    struct record record;
+    str rest, place = {0};
+    i64 count = 0;
+
+    if (!ask_feed(f, "FETCH", fetch, f->ends || f->backfills ? 1 : 3, reply)) return false;
+    bool ok = resp_take_number(buf_str(reply), '*', &count, &rest) && take_text(&rest, &place) &&
+              resp_take_number(rest, '*', &count, &rest);
+    *more = count > 0;
+    for (; ok && count > 0 && (ok = record_take_change(&rest, &record)); count--) {
+        record_put_json(&record, &lines);
+        buf_append_u8(&lines, '\n');
+    }
+    ok = (ok || fail(f, "FAILED", "the node's reply is malformed")) &&
+         (write_lines(buf_str(&lines)) || fail(f, "FAILED", "the output was closed by its reader"));
+    buf_done(&lines);
+    if (ok) snprintf(f->place, sizeof f->place, "%.*s", STR_ARG(place));
+    return ok && (!*more || ask_feed(f, "ACK", (str[]){str_of(f->place)}, 1, reply));
+}
+
+static bool follow_subscription(struct feed_reader *f)
+{
+    struct buf reply = {0};
+    bool more = true;
+    bool ok = !f->prefix || ask_feed(f, "SUBSCRIBE", (str[]){str_of(f->prefix)}, 1, &reply);
+
+    while (ok && (more || f->backfills || !f->ends))
+        ok = (!f->backfills || backfill_some(f, &reply)) && fetch_some(f, &reply, &more);
+    buf_done(&reply);
+    return ok;
+}
+
 static bool add_places(struct feed_reader *f)
 {
     const struct json *j = &f->call->answer;
@@ -278,6 +343,9 @@ static void take_rows(struct feed_reader *f)
         if (!strncmp(row, "after=", 6)) snprintf(f->place, sizeof f->place, "%s", row + 6);
         if (!strncmp(row, "file=", 5)) f->file = row + 5;
         if (!strcmp(row, "until=now")) f->ends = true;
+        if (!strncmp(row, "subscription=", 13)) f->subscription = row + 13;
+        if (!strncmp(row, "prefix=", 7)) f->prefix = row + 7;
+        if (!strcmp(row, "backfill=yes")) f->backfills = true;
     }
 }
 
@@ -288,11 +356,14 @@ static int feed_run(struct verb_call *call)
     bool more = true;
 
     take_rows(&f);
+    if (f.subscription ? f.file || f.place[0] != '$' : f.prefix || f.backfills)
+        return call_fail(call, "INVALID",
+                         "prefix= and backfill= go with subscription=, and after= and file= do not");
     if ((f.file && !read_place(&f)) || !add_places(&f)) return 1;
     open_loader(&f, 0);
-    bool ok = begin(&f);
+    bool ok = f.subscription ? follow_subscription(&f) : begin(&f);
     /* What was done just now may wait for the clock of another partition: a second answer has it. */
-    while (ok && (quiet < 2 || !f.ends)) {
+    while (ok && !f.subscription && (quiet < 2 || !f.ends)) {
         ok = read_some(&f, &more);
         quiet = more ? 0 : quiet + 1;
         if (ok && !more) poll(NULL, 0, REST_MS);
@@ -301,8 +372,10 @@ static int feed_run(struct verb_call *call)
     return ok ? 0 : 1;
 }
 
-static const struct verb verbs[] = {{NULL, "KEYSPACE [after=PLACE] [file=FILE] [until=now]", "", 1,
-                                     1, VERB_ROWS | VERB_TELLS, feed_run}};
+static const struct verb verbs[] = {
+    {NULL,
+     "KEYSPACE [after=PLACE] [file=FILE] [until=now] [subscription=NAME] [prefix=KEY] [backfill=yes]",
+     "", 1, 1, VERB_ROWS | VERB_TELLS, feed_run}};
 
 const struct noun feed_noun = {
     "feed",
@@ -311,11 +384,16 @@ const struct noun feed_noun = {
     "  after=PLACE  start after this position; 0 starts at the oldest retained change (default: "
     "new changes only)\n"
     "  file=FILE    resume from the position in this file, and save progress there\n"
-    "  until=now    exit after printing all existing changes",
+    "  until=now    exit after printing all existing changes\n"
+    "  subscription=NAME  print and acknowledge the changes of a subscription, with their values "
+    "before and after\n"
+    "  prefix=KEY   create that subscription, for the keys with this prefix\n"
+    "  backfill=yes begin with the keys that exist",
     verbs, ARRAY_LEN(verbs),
     "  quorate feed default\n"
     "  quorate feed orders file=/var/lib/search/place | ./index\n"
     "  quorate feed orders after=7234017283807682560-0-3\n"
-    "  quorate feed orders after=0 until=now\n"};
+    "  quorate feed orders after=0 until=now\n"
+    "  quorate feed orders subscription=search prefix=order: backfill=yes\n"};
 
 int feed_main(int argc, char **argv) { return noun_main(&feed_noun, argc, argv); }

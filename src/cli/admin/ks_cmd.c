@@ -2,6 +2,7 @@
 #include "base/escape.h"
 #include "base/mem.h"
 #include "cli/common/ask.h"
+#include "cli/admin/consumer_cmd.h"
 #include "cli/common/commands.h"
 #include "cli/common/loader.h"
 #include "cli/admin/pin.h"
@@ -148,6 +149,12 @@ static int ks_set(struct verb_call *call)
 {
     char path[300];
 
+    for (u32 i = 0; i < call->row_count; i++) {
+        if (strncmp(call->rows[i], "topic=", 6) != 0) continue;
+        if (call->row_count > 1 || call->dry_run)
+            return call_fail(call, "INVALID", "topic= takes no other setting, and no --dry-run");
+        return consumer_publish_keyspace(call, call->words[0], call->rows[i] + 6);
+    }
     if (!path_of(call, path, sizeof path, "")) return 2;
     return call_command(call, path, "", "keyspace %s is changed\n", call->words[0]);
 }
@@ -232,7 +239,7 @@ static const struct verb verbs[] = {
     {"list", "", "list all keyspaces", 0, 0, 0, ks_list},
     {"show", "NAME", "show a keyspace and its settings", 1, 1, 0, ks_show},
     {"set", "NAME name=value...", "change settings: description, replicas, durability, level, value-bytes-max, maxmemory, policy, "
-                                  "samples, history, notify, require-fence, stream-node-max-entries and -bytes; for eventual keyspaces "
+                                  "samples, history, notify, require-fence, topic, stream-node-max-entries and -bytes; for eventual keyspaces "
                                   "also conflict, read, write, sloppy", 1, 1,
      VERB_ROWS | VERB_POSTS | VERB_RISK, ks_set},
     {"drop", "NAME", "delete a keyspace and all its data; asks for confirmation only on a terminal", 1, 1,

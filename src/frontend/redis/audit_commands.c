@@ -176,7 +176,7 @@ void redis_audit_begin(const struct call *call, const struct redis_command *cmd,
     struct buf records = {0};
     bool is_exec = cmd->serve == door_exec && redis_transaction_is_open(c);
 
-    if (!d->audit.rule_of || d->audit.current) return;
+    if (!d->audit.rule_of || d->audit.current || c->is_internal) return;
     if (is_exec)
         buf_append_str(&records, buf_str(&c->tx->audited));
     else

@@ -28,7 +28,7 @@ void redis_clients_flush(struct redis_door *d)
 /* Who waits for an answer, or for what others do, is not idle. */
 static bool is_idle(const struct client *c)
 {
-    return !c->gone && !c->closed && c->queue.count == 0 && c->stream.in.len == 0 &&
+    return !c->gone && !c->closed && !c->is_internal && c->queue.count == 0 && c->stream.in.len == 0 &&
            !c->subscriber && list_is_empty((struct list *)(void *)&c->monitor) &&
            c->door->self->now >= c->seen_at + c->door->clients.idle_max;
 }
@@ -108,6 +108,7 @@ void redis_client_free(struct client *c)
     list_remove(&c->paused);
     buf_done(&c->stream.in);
     buf_done(&c->stream.out);
+    view_reads_forget(c);
     mem_free(c->name);
     mem_free(c->lib_name);
     mem_free(c->lib_version);
@@ -138,11 +139,19 @@ void redis_client_close(struct client *c)
     redis_client_touch(c);
 }
 
+static void close_stream(struct client *c, bool is_graceful)
+{
+    if (!c->is_internal)
+        env_close(c->door->env, &c->stream, is_graceful);
+    else if (c->job)
+        job_wake(c->job);
+}
+
 void redis_client_close_now(struct client *c)
 {
     c->closing = c->closed = true;
     redis_client_leave_line(c);
-    env_close(c->door->env, &c->stream, false);
+    close_stream(c, false);
 }
 
 void redis_client_drop(struct client *c, const char *why)
@@ -184,6 +193,7 @@ void redis_client_enter(struct client *c, u32 keyspace)
     c->keyspace = k;
     admission_set_keyspace(&c->admission, keyspace);
     redis_tracking_move(c);
+    view_reads_forget(c);
 }
 
 void redis_client_reset(struct client *c)
@@ -269,11 +279,14 @@ void redis_client_flush(struct client *c)
         return;
     }
     if (c->closed) return;
-    env_flush(d->env, &c->stream);
+    if (UNLIKELY(c->is_internal))
+        job_exchange(c);
+    else
+        env_flush(d->env, &c->stream);
     redis_memory_recount(c);
     if ((c->closing || has_nothing_left(c)) && c->queue.count == 0) {
         c->closed = true;
-        env_close(d->env, &c->stream, true);
+        close_stream(c, true);
         return;
     }
     if (c->stream.out.len > OUTPUT_DROP_BYTES + d->config->value_bytes_max) {

@@ -6,6 +6,7 @@
 #include "frontend/redis/admission.h"
 #include "frontend/redis/again.h"
 #include "frontend/redis/commands/whole_database.h"
+#include "frontend/redis/consumers/views.h"
 #include "frontend/redis/input.h"
 #include "frontend/redis/orders.h"
 #include "frontend/redis/oversize.h"
@@ -16,6 +17,7 @@
 #define OUTPUT_DROP_BYTES (64 * MIB) /* plus the largest value: the connection is dropped */
 
 struct client_login;
+struct job;
 struct subscriber;
 struct transaction;
 
@@ -62,6 +64,8 @@ struct client { /* a struct is written by the file named beside it, all else by 
     bool ended;    /* ENV_ENDED was seen: it may still read, and is closed after its replies */
     bool gone;     /* ENV_CLOSED was seen */
     bool is_certificate_seen; /* rights.c */
+    bool is_internal;         /* it has no socket: jobs.h */
+    struct job *job;          /* whose connection it is; NULL: nobody's */
 
     struct client_input input;         /* input.c */
     struct skip skip;                  /* oversize.c */
@@ -85,6 +89,7 @@ struct client { /* a struct is written by the file named beside it, all else by 
     struct subscriber *subscriber; /* pubsub/subscriptions.c; NULL: it listens to nothing */
     struct list monitor;           /* monitor.c: in the door's list; empty: it did not ask */
     struct list paused;            /* pause.c: likewise, while its next request is held */
+    struct client_view_reads view_reads; /* consumers/views.c, which also uses `paused` */
     struct transaction *tx;        /* commands/transaction.c; NULL: no MULTI, nothing watched */
     const char *last_command;      /* dispatch.c */
     const struct redis_command *found; /* the latest name's row: mostly the next one is the same */

@@ -8,6 +8,7 @@
 #include "model/kv/redis/refusals.h"
 #include "frontend/redis/blocking.h"
 #include "frontend/redis/commands/fence.h"
+#include "frontend/redis/commands/fetch.h"
 #include "frontend/redis/commands/indexes.h"
 #include "frontend/redis/commands/pubsub.h"
 #include "frontend/redis/commands/search.h"
@@ -26,6 +27,8 @@
 #include <stdio.h>
 
 enum { ENTRY_BLOCK_BYTES = 64 * 1024 };
+
+static const char internal_text[] = "ERR only the nodes themselves send this command";
 
 static const struct redis_command rows[] = {
 #define COMMAND(name, handler, arity, flags, categories, ...)                                      \
@@ -174,9 +177,14 @@ const struct redis_command *redis_inner_command(struct call *call, u32 from)
 {
     const str *argv = call->argv + from;
     const struct redis_command *cmd = command_of(&kv_commands, argv, call->argc - from);
+    const char *refusal = !cmd                        ? NULL
+                          : cmd->flags & CMD_INTERNAL ? internal_text
+                                                      : view_refuses(call->client, cmd);
     char error[OVERSIZE_ERROR_BYTES];
 
-    if (!cmd)
+    if (refusal)
+        resp_error(&call->w, refusal);
+    else if (!cmd)
         resp_errorf(&call->w, "ERR %s takes only commands on keys, not '%.*s'", call->command->name,
                     (int)size_min(argv[0].len, 64), (const char *)argv[0].at);
     else if (!command_takes(cmd, call->argc - from))
@@ -266,6 +274,16 @@ static bool check_values(struct call *call)
     return true;
 }
 
+/* False: the refusal is replied. */
+static bool is_enabled(struct call *call)
+{
+    if (call->command->flags & CMD_INTERNAL)
+        return call->client->is_internal || refuse_with(call, internal_text);
+    return call->door->config->debug_commands ||
+           refuse_with(call,
+                       "ERR DEBUG command not allowed. Start the node with --debug-commands on.");
+}
+
 /* Existence, subcommand, arity, permission. The subcommand takes its container's place in the call.
  * False: the error is replied. */
 static bool check_call(struct call *call)
@@ -286,9 +304,8 @@ static bool check_call(struct call *call)
         refuse_arity(call);
         return false;
     }
-    if (call->command->flags & CMD_DEBUG && !call->door->config->debug_commands)
-        return refuse_with(
-            call, "ERR DEBUG command not allowed. Start the node with --debug-commands on.");
+    if (UNLIKELY(call->command->flags & (CMD_DEBUG | CMD_INTERNAL)) && !is_enabled(call))
+        return false;
     if (UNLIKELY(!access_is_open(call->door->access)) && !may_run(call, has_rights)) return false;
     if (UNLIKELY(is_too_new(call, call->command, 0))) return refuse_newer(call);
     if (UNLIKELY(redis_client_only_listens(call->client)) && !is_for_listeners(call->command))
@@ -410,6 +427,10 @@ static struct partition *find_partition(const struct call *call, const struct en
     }
     if (UNLIKELY(call->command->categories & ACL_SEARCH)) {
         redis_search_submit(call, header);
+        return NULL;
+    }
+    if (UNLIKELY(call->command->run == cmd_q_feed_fetch) && !redis_together_never(c)) {
+        redis_fetch_submit(call, header);
         return NULL;
     }
     struct partition *h = c->settings.asked_map ? NULL : routes_only(c->door->routes, c->keyspace);
@@ -644,6 +665,12 @@ static bool dispatch(struct client *c, const str *argv, u32 argc, size_t request
         return true;
     }
     if (UNLIKELY(d->pause.until) && redis_pause_holds(&call)) return wait_for_room(&call);
+    if (UNLIKELY(c->keyspace->checks_commands)) {
+        const char *refusal;
+        if (view_holds(&call, &refusal)) return wait_for_room(&call);
+        if (refusal) redis_calls_reject(d, call.command);
+        if (refusal) return !refuse_with(&call, refusal);
+    }
     c->last_command = call.command->run ? cmd->name : call.command->name;
     admission_establish(&c->admission);
     return run_call(&call);

@@ -95,6 +95,7 @@ void *redis_door_new(struct node *n, u32 kind)
     list_init(&d->delayed);
     list_init(&d->parted);
     list_init(&d->pause.waiting);
+    redis_jobs_init(&d->jobs);
     redis_calls_init(&d->calls);
     redis_audit_init(d);
     redis_slow_log_init(&d->slow_log);
@@ -116,6 +117,8 @@ void redis_door_free(void *door)
     struct list *at;
 
     if (!d) return;
+    d->stopping = true;
+    redis_jobs_cancel_all(d);
     redis_keyspace_changes_drop(d);
     acl_changes_drop(d);
     redis_etcd_cursors_free(d->etcd_cursors);
@@ -260,6 +263,7 @@ void redis_door_flush(void *door)
 {
     sentinel_turn(door);
     redis_clients_flush(door);
+    if (UNLIKELY(redis_jobs_turn(door))) redis_clients_flush(door);
     redis_stats_turn(door);
     redis_latency_turn(door);
 }
@@ -269,7 +273,7 @@ nanos redis_door_deadline(const void *door)
     const struct redis_door *d = door;
     nanos at = u64_min(u64_min(d->slots.wake_at, d->stop_at), redis_tracking_deadline(d));
 
-    return u64_min(at, wishes_deadline(&d->wishes));
+    return u64_min(u64_min(at, d->jobs.wake_at), wishes_deadline(&d->wishes));
 }
 
 bool redis_door_stopping(void *door)
@@ -281,6 +285,7 @@ bool redis_door_stopping(void *door)
         d->stopping = true;
         d->stop_at = now + STOP_WAIT_MAX;
         stop_listening(d);
+        redis_jobs_cancel_all(d);
     }
     LIST_EACH(at, &d->frontend.connections)
     {

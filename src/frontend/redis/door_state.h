@@ -14,6 +14,7 @@
 #include "frontend/redis/commands/remembered.h"
 #include "frontend/redis/commands/sentinel.h"
 #include "frontend/redis/door.h"
+#include "frontend/redis/jobs.h"
 #include "frontend/redis/latency_events.h"
 #include "frontend/redis/pause.h"
 #include "frontend/redis/pubsub/others.h"
@@ -79,6 +80,7 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     struct latency_events events; /* latency_events.c */
     struct list monitors;         /* monitor.c: clients */
     struct pause pause;           /* pause.c */
+    struct jobs jobs;             /* jobs.c */
 };
 
 /* Does anybody want to be told of requests, or to have one read wrongly? */

@@ -171,7 +171,7 @@ static void ask_partition(struct gather *g, struct gather_ask *a, struct partiti
     a->req.moved = a->req.entry ? is_moved : NULL;
     a->req.index = index;
     a->req.replicas = g->replicas;
-    a->req.order = &a->order->order;
+    if (g->rule->kind != GATEWAY_BLOCK) a->req.order = &a->order->order;
     a->req.deadline = g->deadline;
     a->req.done = on_answer;
     a->share = admission_charge(&c->admission, g->rule->kind, g->entry.len);
@@ -308,18 +308,24 @@ static struct gather *gather_new(struct slot *s, const struct gather_rule *rule)
     return g;
 }
 
-void redis_gather(struct slot *s, const struct gather_rule *rule, struct rcbuf *entry)
+void redis_gather_until(struct slot *s, const struct gather_rule *rule, struct rcbuf *entry,
+                        nanos deadline)
 {
-    struct client *c = s->client;
-    struct redis_door *d = c->door;
     struct gather *g = gather_new(s, rule);
 
     buf_append_str(&g->entry, rcbuf_str(entry));
     s->req.kind = rule->kind;
-    if (UNLIKELY(redis_door_is_sampled(d))) redis_sample_begin(s, rcbuf_str(entry));
     rcbuf_unref(entry);
-    g->deadline = deadline_of(c);
+    g->deadline = deadline;
     ask_more(g);
+}
+
+void redis_gather(struct slot *s, const struct gather_rule *rule, struct rcbuf *entry)
+{
+    s->req.kind = rule->kind;
+    s->is_write = rule->kind == GATEWAY_WRITE;
+    if (UNLIKELY(redis_door_is_sampled(s->client->door))) redis_sample_begin(s, rcbuf_str(entry));
+    redis_gather_until(s, rule, entry, deadline_of(s->client));
 }
 
 void redis_gather_wait(struct slot *s, const struct gather_rule *rule,

@@ -39,6 +39,9 @@ struct gather_target {
 /* Ask every partition of the connection's keyspace; the slot is answered when all have. It is the
  * connection's barrier until then, and may be answered before this returns. */
 void redis_gather(struct slot *s, const struct gather_rule *rule, struct rcbuf *entry);
+/* The same for a BLOCK, which each partition answers by the deadline. */
+void redis_gather_until(struct slot *s, const struct gather_rule *rule, struct rcbuf *entry,
+                        nanos deadline);
 /* WAIT in these partitions, GATHER_WIDTH at most. */
 void redis_gather_wait(struct slot *s, const struct gather_rule *rule,
                        const struct gather_target *targets, u32 count, u32 replicas,

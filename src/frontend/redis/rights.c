@@ -188,7 +188,7 @@ bool redis_rights_allow(const struct call *call, const struct redis_command *cmd
     struct client *c = call->client;
     struct auth_verdict v;
 
-    if (cmd->flags & CMD_NO_AUTH) return true;
+    if (cmd->flags & CMD_NO_AUTH || (UNLIKELY(c->is_internal) && job_is_exempt(c, cmd))) return true;
     enum access_scope scope = access_scope(d->access, redis_principal(c));
     if (scope == ACCESS_ALL) return true;
     if (scope == ACCESS_NEEDS_MAP) return allow_while_awaited(c, cmd, w);
@@ -220,6 +220,7 @@ static bool get_rights(struct client *c, const struct redis_command *cmd, struct
     bool is_script = cmd->categories & ACL_SCRIPTING && command_has_keys(cmd);
 
     if (!is_script && !(cmd->flags & CMD_TELLS_KEYS)) return false;
+    if (c->is_internal && job_is_exempt(c, cmd)) return false;
     const struct auth_user *u = access_user(a, redis_principal(c));
     if (!u || auth_may_all(u) || (!is_script && !auth_needs_keys(u))) return false;
     struct auth_place place = principal_place(a, &c->principal);
@@ -395,6 +396,7 @@ static bool may_stay(struct client *c)
     bool listens = c->subscriber || !list_is_empty(&c->monitor) ||
                    (c->tracking.is_on && c->tracking.bcast);
 
+    if (c->job && !c->job->user.len) return true;
     if (!access_may_stay(a, &c->principal)) return false;
     if (!listens || access_scope(a, &c->principal) == ACCESS_ALL) return true;
     if (access_wants_login(a, &c->principal)) return false;

@@ -232,6 +232,7 @@ static struct together *together_new(struct slot *s, struct txn_spec spec, bool 
     struct together *g = s->together = mem_zalloc(sizeof *g);
 
     spec.entry_flags = redis_client_entry_flags(c);
+    spec.all_right |= c->is_internal && !spec.only_reads; /* a consumer's cursor moves with all its effects */
     spec.by_quorum = s->req.level.kind == LEVEL_QUORUM;
     spec.deadline = d->self->now + redis_client_patience(c);
     spec.context = s;
@@ -292,7 +293,8 @@ bool redis_together_flush(const struct call *call, const struct entry *header)
     struct entry_command args = {
         .db = c->settings.db, .argc = call->argc, .argv = (str *)call->argv};
 
-    if (cmd->run != cmd_flushdb && cmd->run != cmd_flushall) return false;
+    if (cmd->run != cmd_flushdb && cmd->run != cmd_flushall && cmd->run != cmd_q_consumer_spare)
+        return false;
     if (!redis_has_level(c, 3) || redis_together_never(c) || !is_plain(call, header)) return false;
     struct slot *s = redis_slot_push(c, call->request_bytes);
     s->call.command = cmd;

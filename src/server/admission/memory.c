@@ -83,7 +83,8 @@ static void check_speed(struct admission_conn *c)
 {
     struct stream *s = c->stream;
 
-    if (evictable_bytes(c)) env_flush(c->admission->self->env, s); /* updates s->unsent */
+    /* The flush updates s->unsent. An internal connection has no socket. */
+    if (evictable_bytes(c) && s->impl) env_flush(c->admission->self->env, s);
     struct admission_progress p = progress_of(c);
     u64 transferred = c->consumed + s->in.len + p.written_bytes - s->out.len - s->unsent;
     admission_count_replies(c, p.held_bytes);

@@ -3,6 +3,7 @@
 
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "model/core/definitions.h"
 #include "model/core/topics.h"
 #include "replica/machine/entry.h"
 
@@ -135,7 +136,7 @@ void routes_refresh(struct routes *r, struct keyspace_routes *k)
         make_of_map(k, core_keyspace(map, k->id));
     else
         make_alone(k);
-    k->checks_commands = k->is_mvcc || k->value_bytes_max;
+    k->checks_commands = k->is_mvcc || k->value_bytes_max || (map && core_view_of(map, k->id));
     k->checks_submits = k->is_mvcc || k->fence;
     k->only = k->count == 1 ? find(r, k->items[0].part) : NULL;
     k->version = r->version;

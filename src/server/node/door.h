@@ -43,4 +43,5 @@ struct door_ops {
     void (*status)(const void *door, struct buf *out);        /* JSON members of /v1/local, each after a comma */
 };
 
+void *node_door(const struct node *n, const struct door_ops *ops); /* an earlier row of the table */
 void node_put_door_status(const struct node *n, struct buf *out); /* `status` of each frontend */

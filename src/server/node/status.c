@@ -220,6 +220,15 @@ u64 node_replication_lag_ms(const struct node *n)
     return most;
 }
 
+void *node_door(const struct node *n, const struct door_ops *ops)
+{
+    u32 at = 0;
+
+    while (at < n->door_count && n->doors[at].ops != ops) at++;
+    assert(at < n->door_count);
+    return n->doors[at].door;
+}
+
 void node_put_door_status(const struct node *n, struct buf *out)
 {
     for (u32 k = 0; k < n->door_count; k++)

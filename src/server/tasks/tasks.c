@@ -17,6 +17,7 @@ struct tasks {
 
     u64 scanned_turns; /* parts_turns at the latest scan */
     nanos scan_at;     /* the earliest time of the next scan */
+    bool must_scan;
 };
 
 /* ---- the set of tasks ---- */
@@ -132,12 +133,14 @@ static bool needs_task(const struct tasks *t, const struct partition *p)
 /* Leadership and data change only in a turn of a partition, so an idle node does not scan. */
 static nanos scan_deadline(const struct tasks *t)
 {
+    if (t->must_scan) return 0;
     return parts_turns(t->parts) == t->scanned_turns ? NANOS_NEVER : t->scan_at;
 }
 
 /* Starts the missing tasks, and stops those that are not needed any more. */
 static void scan(struct tasks *t)
 {
+    t->must_scan = false;
     t->scan_at = t->self->now + TASKS_SCAN_INTERVAL;
     t->scanned_turns = parts_turns(t->parts);
     LIST_EACH(l, &t->all) CONTAINER_OF(l, struct task, link)->must_stop = true;
@@ -180,6 +183,12 @@ void tasks_turn(struct tasks *t)
 {
     if (t->self->now >= scan_deadline(t)) scan(t);
     if (t->self->now >= t->due_min) run_due_tasks(t);
+}
+
+void tasks_rescan(struct tasks *t)
+{
+    t->must_scan = true;
+    LIST_EACH(l, &t->all) task_wake_at(CONTAINER_OF(l, struct task, link), 0);
 }
 
 nanos tasks_deadline(const struct tasks *t) { return u64_min(scan_deadline(t), t->due_min); }

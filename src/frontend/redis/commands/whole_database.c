@@ -11,6 +11,7 @@
 #include "base/mutant.h"
 #include "model/kv/redis/scan.h"
 #include "frontend/redis/commands/feed.h"
+#include "frontend/redis/commands/fetch.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/gather.h"
 #include "frontend/redis/place.h"
@@ -151,6 +152,12 @@ static const struct gather_rule rules[] = {
     {"q.feed|begin", GATEWAY_WRITE, take_ok, give_ok, NULL},
     {"q.feed|end", GATEWAY_WRITE, take_ok, give_ok, NULL},
     {"q.feed|read", GATEWAY_READ, redis_feed_take, redis_feed_give, NULL},
+    {"q.feed|subscribe", GATEWAY_WRITE, take_ok, give_ok, NULL},
+    {"q.feed|unsubscribe", GATEWAY_WRITE, take_ok, give_ok, NULL},
+    {"q.feed|ack", GATEWAY_WRITE, take_ok, give_ok, NULL},
+    {"q.feed|backfill", GATEWAY_WRITE, redis_take_backfill, give_first, NULL},
+    {"q.feed|barrier", GATEWAY_READ, redis_take_barrier, give_first, NULL},
+    {"q.feed|subscriptions", GATEWAY_READ, redis_take_subscriptions, give_items, NULL},
     {"function|delete", GATEWAY_WRITE, take_ok, give_ok, NULL},
     {"function|flush", GATEWAY_WRITE, take_ok, give_ok, NULL},
     {"function|load", GATEWAY_WRITE, take_first, give_first, NULL},

@@ -358,6 +358,8 @@ static err make_changes(struct txn *t, struct txn **out)
             ask(inner, c->keyspace, c->db, exists, ARRAY_LEN(exists));
     }
     buf_done(&command);
+    for (struct command_walk w = run_commands_of(t); run_next_command(&w);)
+        if (w.row->run == cmd_q_consumer_advance) txn_add_command(inner, w.keyspace, w.bytes);
     run_add_watches(inner, buf_str(&t->watches));
     if (!MUTANT(copies_not_validated)) run_add_watches(inner, buf_str(&run_of(t)->watches));
     *out = inner;

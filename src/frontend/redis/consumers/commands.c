@@ -1,0 +1,276 @@
+/* The Q.CONSUMER commands that change the catalogue. */
+#include "frontend/redis/consumers/request.h"
+
+#include "frontend/redis/consumers/cycles.h"
+#include "frontend/redis/consumers/runner.h"
+#include "frontend/redis/dispatch.h"
+#include "frontend/redis/rights.h"
+
+#define START_POLL (5 * NANOS_MS)
+
+/* ---- Requests ---- */
+
+static void run_request(struct job *job)
+{
+    struct consumer_request *r = CONTAINER_OF(job, struct consumer_request, job);
+
+    if (!(job_map(job) ? r->serve(r) : job_fail(job, "NOQUORUM this node has no cluster map yet"))) {
+        buf_clear(&r->reply);
+        resp_error(&r->w, job->error);
+    }
+    if (!r->reply.len) resp_simple(&r->w, "OK");
+}
+
+static void answer_request(struct job *job)
+{
+    struct consumer_request *r = CONTAINER_OF(job, struct consumer_request, job);
+
+    redis_client_answer(job->door, r->client, buf_str(&r->reply));
+    str_free(&r->name);
+    str_free(&r->user);
+    buf_done(&r->text);
+    buf_done(&r->reply);
+    mem_free(r);
+}
+
+struct consumer_request *consumer_request_start(struct call *call,
+                                                bool (*serve)(struct consumer_request *r))
+{
+    struct client *c = call->client;
+    const struct keyspace_routes *k = routes_fresh(call->door->routes, c->keyspace);
+
+    if (k->merges_writes || k->single_key || k->is_mvcc) {
+        resp_error(&call->w, "ERR consumers need a linearizable Redis keyspace with leader=yes");
+        return NULL;
+    }
+    struct consumer_request *r = mem_zalloc(sizeof *r);
+    r->job = (struct job){
+        .run = run_request, .ended = answer_request, .name = "consumer-command", .home = k->id};
+    r->serve = serve;
+    r->client = c->id;
+    r->keyspace = k->id;
+    r->name = str_copy(call->argc > 2 ? call->argv[2] : STR(""));
+    r->user = str_copy(principal_name(redis_principal(c)));
+    r->w = (struct resp_writer){&r->reply, c->settings.proto};
+    call->later = true;
+    redis_slot_decide(redis_slot_push(c, call->request_bytes));
+    job_start(call->door, &r->job);
+    return r;
+}
+
+/* consumer_done in any case. */
+static bool find_consumer(struct consumer_request *r, struct consumer *out)
+{
+    const struct core_definition *d = consumer_named(job_map(&r->job), r->keyspace, r->name);
+
+    *out = (struct consumer){0};
+    if (!d) return job_fail(&r->job, "ERR this keyspace has no such consumer");
+    return consumer_init(out, d) || job_fail(&r->job, "ERR the consumer's definition is invalid");
+}
+
+static struct core_command define(const struct consumer *c)
+{
+    return (struct core_command){.op = CORE_DEFINE,
+                                 .keyspace = c->keyspace,
+                                 .kind = c->kind,
+                                 .name = c->name,
+                                 .owner = c->owner,
+                                 .epoch = c->epoch};
+}
+
+/* ---- DROP name ---- */
+
+/* The dropped cursor fences a runner that has not heard of the change. The leaders of the source
+ * remove the subscription. */
+static bool remove_consumer(struct job *job, const struct consumer *c)
+{
+    struct core_command undefine = define(c);
+    struct commands list = {0};
+
+    undefine.flags = CORE_UNDEFINE;
+    if (!job_propose(job, &undefine)) return false;
+    COMMANDS_ADD(&list, STR("Q.CONSUMER"), STR("ADVANCE"), str_of(c->id), STR("0"), STR(""));
+    return job_send(job, c->keyspace, &list) ||
+           job_fail(job, "UNKNOWN the consumer is dropped, but its last transaction may still "
+                         "commit: %s", job->error);
+}
+
+static bool serve_drop(struct consumer_request *r)
+{
+    struct consumer c;
+    bool ok = (find_consumer(r, &c) || c.kind) && remove_consumer(&r->job, &c);
+
+    consumer_done(&c);
+    return ok;
+}
+
+void door_q_consumer_drop(struct call *call) { (void)consumer_request_start(call, serve_drop); }
+
+/* ---- CREATE name type option... ---- */
+
+static bool has_consumers_that_write(const struct core *map, u32 keyspace)
+{
+    struct consumer_definition d;
+    struct consumer_problem problem;
+    u32 count;
+    const struct core_definition *const *all = core_definitions(map, keyspace, &count);
+
+    for (u32 i = 0; i < count; i++)
+        if (is_consumer_kind(all[i]->kind) && consumer_parse(all[i]->text, &d, &problem) &&
+            d.action != ACTION_PUBLISH)
+            return true;
+    return false;
+}
+
+static bool check_names(struct consumer_request *r, const struct consumer_definition *d)
+{
+    struct job *job = &r->job;
+    u32 source;
+
+    return consumer_find_source(job, &(struct consumer){.definition = *d}, &source) &&
+           (!d->topic.len || consumer_find_keyspace(job, d->topic, true)) &&
+           (!d->emit_topic.len || consumer_find_keyspace(job, d->emit_topic, true)) &&
+           (!d->join_key.len || consumer_find_keyspace(job, d->join_keyspace, false));
+}
+
+static bool check_target(struct consumer_request *r, const struct consumer_definition *d)
+{
+    const struct core *map = job_map(&r->job);
+    struct commands list = {0};
+
+    if (!core_keyspace(map, r->keyspace)) return job_fail(&r->job, "ERR the keyspace was dropped");
+    if (consumer_named(map, r->keyspace, r->name))
+        return job_fail(&r->job, "ERR this keyspace has another consumer of that name");
+    if (consumer_closes_cycle(map, r->keyspace, r->name, d))
+        return job_fail(&r->job, "ERR the consumer's results would reach its own source; choose "
+                                 "another keyspace, or prefixes that differ");
+    if (d->action != ACTION_PUBLISH && core_view_of(map, r->keyspace))
+        return job_fail(&r->job, "ERR this keyspace is a view already");
+    if (d->type != CONSUMER_VIEW) return true;
+    bool is_free = !has_consumers_that_write(map, r->keyspace);
+    COMMANDS_ADD(&list, STR("DBSIZE"));
+    if (!job_send(&r->job, r->keyspace, &list)) return false;
+    return (is_free && str_equal(r->job.replies, STR(":0\r\n"))) ||
+           job_fail(&r->job, "ERR a view needs an empty keyspace of its own");
+}
+
+/* Once the cursor names its source, no later change can be missed. A consumer that cannot begin is
+ * removed again. */
+static bool await_start(struct job *job, struct consumer *c)
+{
+    nanos deadline = job_now(job) + job->door->config->request_timeout;
+    char error[sizeof job->error];
+
+    while (job_now(job) < deadline && job_sleep(job, START_POLL)) {
+        if (!consumer_read_cursor(job, c)) continue;
+        if (c->cursor.source) return true;
+        (void)job_fail(job, "%s", c->cursor.error);
+        if (!c->cursor.error[0] || error_is_transient(job)) continue;
+        memcpy(error, job->error, sizeof error);
+        return remove_consumer(job, c) && job_fail(job, "%s", error);
+    }
+    return job_fail(job, "UNKNOWN the consumer is defined, but has not begun yet; see `quorate "
+                         "consumer list`");
+}
+
+/* A client sends the same CREATE again after an unknown outcome. */
+static bool is_repeated(struct consumer_request *r)
+{
+    const struct core_definition *d = consumer_named(job_map(&r->job), r->keyspace, r->name);
+
+    return d && str_equal(d->text, buf_str(&r->text)) && str_equal(core_str(&d->owner), r->user);
+}
+
+static bool serve_create(struct consumer_request *r)
+{
+    struct consumer_definition d;
+    struct consumer_problem problem;
+    struct consumer c;
+
+    if (!consumer_name_is_valid(r->name))
+        return job_fail(&r->job, "ERR a name has 1 to %d letters, digits, '_', '-' and '.'",
+                        CONSUMER_NAME_BYTES_MAX);
+    if (!consumer_parse(buf_str(&r->text), &d, &problem))
+        return job_fail(&r->job, "ERR %s", problem.text);
+    struct core_command create = {.op = CORE_DEFINE,
+                                  .keyspace = r->keyspace,
+                                  .kind = d.type == CONSUMER_VIEW ? CORE_VIEW : CORE_CONSUMER,
+                                  .name = r->name,
+                                  .owner = r->user,
+                                  .key = buf_str(&r->text)};
+    if (!is_repeated(r) &&
+        (!check_names(r, &d) || !check_target(r, &d) || !job_propose(&r->job, &create)))
+        return false;
+    bool ok = (find_consumer(r, &c) ||
+               job_fail(&r->job, "UNKNOWN the consumer was defined, but this node does not see it")) &&
+              await_start(&r->job, &c);
+    consumer_done(&c);
+    return ok;
+}
+
+void door_q_consumer_create(struct call *call)
+{
+    enum consumer_type type = consumer_type_named(call->argv[3]);
+
+    if (!type || call->request_bytes > CORE_DEFINITION_BYTES_MAX) {
+        resp_error(&call->w, type ? "ERR a definition has at most 32 KiB"
+                                  : "ERR the type is TRIGGER, VIEW or PROCESSOR");
+        return;
+    }
+    struct consumer_request *r = consumer_request_start(call, serve_create);
+    if (r) consumer_encode(type, call->argv + 4, call->argc - 4, &r->text);
+}
+
+/* ---- PAUSE, RESUME, SKIP, REBUILD, VERIFY and ADOPT name ---- */
+
+/* Any change of the definition restarts the runner, which then tries a failing record again. */
+static bool change_controls(struct consumer_request *r, struct consumer *c, str verb)
+{
+    struct consumer_controls *controls = &c->definition.controls;
+    struct core_command change = define(c);
+    bool rebuilds = str_is_word(verb, "rebuild"), verifies = str_is_word(verb, "verify");
+
+    if ((rebuilds || verifies) && c->kind != CORE_VIEW)
+        return job_fail(&r->job, "ERR only a view can be rebuilt or verified");
+    if (str_is_word(verb, "adopt")) {
+        if (!c->owner.len && consumer_closes_cycle(job_map(&r->job), c->keyspace, c->name, &c->definition))
+            return job_fail(&r->job, "ERR the consumer's results would reach its own source");
+        controls->replaces_keys |= !c->owner.len;
+        change.owner = r->user;
+    } else if (!c->owner.len) {
+        return job_fail(&r->job, "ERR the consumer was restored, and needs Q.CONSUMER ADOPT first");
+    }
+    if (str_is_word(verb, "pause") || str_is_word(verb, "resume"))
+        controls->is_paused = str_is_word(verb, "pause");
+    controls->requests.rebuilds += rebuilds;
+    controls->requests.verifications += verifies;
+    controls->requests.skips += str_is_word(verb, "skip");
+    struct buf text = {0};
+    consumer_encode_changed(&c->definition, &text);
+    change.key = buf_str(&text);
+    bool ok = job_propose(&r->job, &change);
+    buf_done(&text);
+    return ok;
+}
+
+static bool serve_control(struct consumer_request *r)
+{
+    struct consumer c;
+    bool ok = find_consumer(r, &c) && change_controls(r, &c, buf_str(&r->text));
+
+    consumer_done(&c);
+    return ok;
+}
+
+#define CONTROL(verb)                                                                              \
+    void door_q_consumer_##verb(struct call *call)                                                 \
+    {                                                                                              \
+        struct consumer_request *r = consumer_request_start(call, serve_control);                  \
+        if (r) buf_append_text(&r->text, #verb);                                                   \
+    }
+CONTROL(adopt)
+CONTROL(pause)
+CONTROL(rebuild)
+CONTROL(resume)
+CONTROL(skip)
+CONTROL(verify)

@@ -1,0 +1,22 @@
+/* A Q.CONSUMER command that a job answers. */
+#pragma once
+
+#include "frontend/redis/consumers/consumer.h"
+
+struct call;
+
+struct consumer_request {
+    struct job job;
+    /* False: job.error is the reply. If it writes nothing to `w`, the reply is OK. */
+    bool (*serve)(struct consumer_request *r);
+    u64 client;
+    u32 keyspace;
+    str name, user; /* owned */
+    struct buf text; /* a definition */
+    struct buf reply;
+    struct resp_writer w;
+};
+
+/* NULL: the keyspace can have no consumers, and the error is written. */
+struct consumer_request *consumer_request_start(struct call *call,
+                                                bool (*serve)(struct consumer_request *r));

@@ -1,0 +1,278 @@
+/* See supervisor.h. */
+#include "frontend/redis/consumers/supervisor.h"
+
+#include "frontend/redis/consumers/runner.h"
+#include "frontend/redis/door_state.h"
+#include "model/kv/redis/subscriptions.h"
+#include "server/host/parts.h"
+#include "server/self/metric.h"
+#include "server/tasks/tasks.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define CLEAN_INTERVAL NANOS_SEC
+
+struct supervisor {
+    struct node *node;
+    struct redis_door *redis;
+    struct tasks *tasks;
+    u64 epoch;            /* of the map that the tasks have seen */
+    u64 records_of_ended; /* runners */
+};
+
+struct partition_task {
+    struct task task;
+    bool has_begun;
+    struct list runners;
+    struct job cleaner;
+    u32 keyspace;
+    char orphan[SUBSCRIPTION_NAME_BYTES_MAX + 1];
+};
+
+static struct partition_task *partition_task_of(struct task *task)
+{
+    struct partition_task *t = CONTAINER_OF(task, struct partition_task, task);
+
+    if (!t->has_begun) list_init(&t->runners);
+    t->has_begun = true;
+    return t;
+}
+
+static const struct core *map_of(const struct supervisor *s)
+{
+    routes_look(s->redis->routes);
+    return routes_map(s->redis->routes);
+}
+
+/* The next consumer, from *at on, whose cursor lies in the partition. */
+static const struct core_definition *next_consumer(const struct supervisor *s, u64 partition, u32 *at)
+{
+    const struct core *map = map_of(s);
+    const struct core_part *p = map ? core_part(map, partition) : NULL;
+    u32 count = 0;
+    const struct core_definition *const *all = p ? core_definitions(map, p->keyspace, &count) : NULL;
+    char id[48];
+
+    while (*at < count) {
+        const struct core_definition *d = all[(*at)++];
+        if (!is_consumer_kind(d->kind)) continue;
+        consumer_put_id(d, id);
+        if (routes_covers(s->redis->routes, partition, str_of(id))) return d;
+    }
+    return NULL;
+}
+
+/* ---- Subscriptions without a consumer ---- */
+
+struct orphan_search {
+    const struct core *map;
+    char name[SUBSCRIPTION_NAME_BYTES_MAX + 1]; /* empty: there is none */
+};
+
+static void check_subscription(void *context, str name)
+{
+    struct orphan_search *search = context;
+    char text[sizeof search->name], *end;
+    u32 count;
+
+    if (!str_begins(name, STR(CONSUMER_ID_PREFIX))) return;
+    snprintf(text, sizeof text, "%.*s", STR_ARG(name));
+    u32 keyspace = (u32)strtoul(text + strlen(CONSUMER_ID_PREFIX), &end, 10);
+    u64 made = *end == ':' ? strtoull(end + 1, &end, 10) : UINT64_MAX;
+    if (*end || made > core_cluster(search->map)->epoch) return;
+    const struct core_definition *const *all = core_definitions(search->map, keyspace, &count);
+    while (count--)
+        if (all[count]->made == made) return;
+    memcpy(search->name, text, sizeof text);
+}
+
+static struct orphan_search find_orphan(const struct supervisor *s, const struct machine *m)
+{
+    struct orphan_search search = {.map = map_of(s)};
+
+    if (search.map && m) kv_each_subscription(m, check_subscription, &search);
+    return search;
+}
+
+static void remove_orphan(struct job *job)
+{
+    struct partition_task *t = CONTAINER_OF(job, struct partition_task, cleaner);
+    struct commands list = {0};
+
+    COMMANDS_ADD(&list, STR("Q.FEED"), STR("UNSUBSCRIBE"), str_of(t->orphan));
+    if (job_send(job, t->keyspace, &list)) task_wake_at(&t->task, job_now(job));
+}
+
+static void clean(struct supervisor *s, struct partition_task *t)
+{
+    struct partition *h = parts_find(node_parts(s->node), t->task.partition);
+    struct orphan_search search = find_orphan(s, h && h->part ? part_machine(h->part) : NULL);
+    const struct core_part *p = search.name[0] ? core_part(search.map, t->task.partition) : NULL;
+
+    if (!p) return;
+    task_wake_at(&t->task, s->redis->self->now + CLEAN_INTERVAL);
+    if (t->cleaner.fiber) return;
+    memcpy(t->orphan, search.name, sizeof t->orphan);
+    t->keyspace = p->keyspace;
+    t->cleaner = (struct job){.run = remove_orphan, .name = "consumer-cleanup"};
+    job_start(s->redis, &t->cleaner);
+}
+
+/* ---- Runners ---- */
+
+static void stop_runners(struct supervisor *s, struct list *runners)
+{
+    for (struct list *at; (at = list_first(runners));) {
+        struct runner *r = CONTAINER_OF(at, struct runner, link);
+        s->records_of_ended += r->records_committed;
+        list_remove(at);
+        runner_stop(r);
+    }
+}
+
+static struct runner *take_runner(struct list *runners, const struct core_definition *d)
+{
+    LIST_EACH(at, runners)
+    {
+        struct runner *r = CONTAINER_OF(at, struct runner, link);
+        if (r->consumer.made != d->made || r->consumer.epoch != d->changed) continue;
+        list_remove(at);
+        return r;
+    }
+    return NULL;
+}
+
+static void run_task(struct task *task)
+{
+    struct supervisor *s = task->context;
+    struct partition_task *t = partition_task_of(task);
+    const struct core_definition *d;
+    struct list old;
+
+    list_init(&old);
+    list_splice(&old, &t->runners);
+    for (u32 at = 0; (d = next_consumer(s, task->partition, &at));) {
+        struct runner *r = take_runner(&old, d);
+        list_push(&t->runners, &(r ? r : runner_start(s->redis, d))->link);
+    }
+    stop_runners(s, &old);
+    clean(s, t);
+}
+
+static void stop_task(struct task *task)
+{
+    struct partition_task *t = partition_task_of(task);
+
+    stop_runners(task->context, &t->runners);
+    job_cancel(&t->cleaner);
+}
+
+static bool is_needed(void *context, u64 partition, const struct machine *m)
+{
+    struct supervisor *s = context;
+    struct task *task = tasks_find(s->tasks, partition);
+    u32 at = 0;
+    bool has_orphan = find_orphan(s, m).name[0];
+
+    if (has_orphan && task) task_wake_at(task, 0);
+    return has_orphan || next_consumer(s, partition, &at);
+}
+
+/* ---- The frontend ---- */
+
+static void *supervisor_new(struct node *n, u32 kind)
+{
+    static const struct task_type type = {.task_bytes = sizeof(struct partition_task),
+                                          .is_needed = is_needed,
+                                          .run = run_task,
+                                          .stop = stop_task};
+    struct supervisor *s = mem_zalloc(sizeof *s);
+
+    (void)kind;
+    s->node = n;
+    s->redis = node_door(n, &redis_door_ops);
+    s->tasks = tasks_new(node_self(n), node_parts(n), &type, s);
+    return s;
+}
+
+static err supervisor_open(void *door, char *problem, size_t size)
+{
+    (void)door, (void)problem, (void)size;
+    return OK;
+}
+
+/* The Redis frontend is freed first, and has cancelled the jobs. */
+static void supervisor_free(void *door)
+{
+    struct supervisor *s = door;
+
+    tasks_free(s->tasks);
+    mem_free(s);
+}
+
+static void supervisor_on_event(void *door, const struct env_event *ev) { (void)door, (void)ev; }
+
+static void supervisor_flush(void *door)
+{
+    struct supervisor *s = door;
+    const struct core *map = routes_map(s->redis->routes);
+
+    if (!map || s->redis->stopping) return;
+    if (core_cluster(map)->epoch != s->epoch) {
+        s->epoch = core_cluster(map)->epoch;
+        tasks_rescan(s->tasks);
+    }
+    tasks_turn(s->tasks);
+}
+
+static nanos supervisor_deadline(const void *door)
+{
+    const struct supervisor *s = door;
+
+    return s->epoch && !s->redis->stopping ? tasks_deadline(s->tasks) : NANOS_NEVER;
+}
+
+struct runner_counts {
+    u64 runners, failing, records;
+    i64 lag_ms;
+};
+
+static void count_runners(struct task *task, struct runner_counts *n)
+{
+    LIST_EACH(at, &partition_task_of(task)->runners)
+    {
+        const struct runner *r = CONTAINER_OF(at, struct runner, link);
+        n->runners++;
+        n->failing += runner_is_failing(r);
+        n->records += r->records_committed;
+        if (r->lag_ms > n->lag_ms) n->lag_ms = r->lag_ms;
+    }
+}
+
+static void put_metrics(const void *door, struct buf *out)
+{
+    const struct supervisor *s = door;
+    struct runner_counts n = {.records = s->records_of_ended};
+
+    for (struct task *task = NULL; (task = tasks_next(s->tasks, task));) count_runners(task, &n);
+    metric_gauge(out, "consumers", "Triggers, views and processors that this node runs.", n.runners);
+    metric_gauge(out, "consumers_failing",
+                 "Consumers of this node that are stopped, retry an error, or wait for an owner.",
+                 n.failing);
+    metric_counter(out, "consumer_records_total",
+                   "Records whose effects this node's consumers have committed.", n.records);
+    metric_seconds(out, "consumer_lag_seconds",
+                   "The age of the oldest record in the latest batch of any consumer of this node.",
+                   (nanos)n.lag_ms * NANOS_MS);
+}
+
+const struct door_ops consumers_door_ops = {.name = "consumers",
+                                            .make = supervisor_new,
+                                            .open = supervisor_open,
+                                            .free = supervisor_free,
+                                            .on_event = supervisor_on_event,
+                                            .flush = supervisor_flush,
+                                            .deadline = supervisor_deadline,
+                                            .metrics = put_metrics};

@@ -1,0 +1,33 @@
+#!/usr/bin/python3
+"""Subscriptions, triggers, views and processors on three nodes with TLS and users. Words select
+cases. `SEED=7` draws other writes, and `LONG=1` makes 100,000 of them."""
+import os
+import sys
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import feeds
+import topics
+import views
+
+from lib.cluster import LONG_REQUEST_TIMEOUT
+from lib.kafka import KafkaCluster
+from lib.patience import administer
+from lib.report import run
+
+
+def body(suite):
+    with KafkaCluster(os.path.join(suite.dir, "cluster"), flags=LONG_REQUEST_TIMEOUT, tls=True) as cluster:
+        cluster.start()
+        administer(cluster, "settings", "merge-bytes=0")
+        administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
+        os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD="password")
+        cluster.login = ("admin", "password")
+        for claim, case in feeds.CASES + views.CASES + topics.CASES:
+            if not sys.argv[1:] or any(word in claim for word in sys.argv[1:]):
+                with suite.case(claim):
+                    cluster.make_whole()
+                    case(cluster)
+
+
+if __name__ == "__main__":
+    run("consumers", body)
