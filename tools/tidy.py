@@ -44,6 +44,7 @@ FOREIGN = {
     "crypt.h": {"security/auth"},
     "libstemmer.h": {"model/search"},
     "utf8proc.h": {"model/search"},
+    "sqlite3.h": {"cli/sql"},
     "cmocka.h": {"base"},
     "openssl/bio.h": {"security/tls"},
     "openssl/err.h": {"security/jwt", "security/tls"},

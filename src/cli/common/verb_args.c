@@ -38,6 +38,7 @@ static const struct placeholder {
     {NULL, "COMES", KIND_NUMBER, 0, UINT32_MAX},
     {NULL, "LEVEL", KIND_NUMBER, 0, UINT32_MAX},
     {NULL, "KEYSPACE", KIND_TEXT, 0, CORE_NAME_BYTES_MAX},
+    {"sql", "STATEMENT", KIND_TEXT, 0, 100000},
     {NULL, "HASH", KIND_DIGEST, 0, 0},
     {NULL, "PLACE", KIND_PLACE, 0, 0},
     {NULL, "KEY", KIND_ANY, 0, 0},

@@ -34,6 +34,9 @@ static const struct {
     {"--keep-records", VERB_KEEP, offsetof(struct verb_call, keep_records),
      "restore topics with retention.ms=-1, so that old records stay"},
     {"--yes", VERB_ASKS, offsetof(struct verb_call, yes), "do not ask for confirmation"},
+    {"--csv", VERB_SQL, offsetof(struct verb_call, csv), "print the result as CSV"},
+    {"--no-snapshot", VERB_SQL, offsetof(struct verb_call, no_snapshot),
+     "read current values, which need no history but may be from different times"},
 };
 
 static const struct { /* with a value */
@@ -55,6 +58,10 @@ static const struct { /* with a value */
     {"--only", "PART", VERB_ONLY, offsetof(struct verb_call, only), "restore only keyspaces, users or settings"},
     {"--ledger", "ID", VERB_PROOF, offsetof(struct verb_call, ledger), "require a proof of this ledger; its members print the ID"},
     {"--extends", "FILE", VERB_PROOF, offsetof(struct verb_call, extends_file), "require that the history extends this older proof"},
+    {"--keyspace", "NAME", VERB_SQL, offsetof(struct verb_call, keyspace), "the keyspace to read (default: the user's home keyspace)"},
+    {"--at", "TIME", VERB_SQL, offsetof(struct verb_call, at), "the time of the snapshot: -SECONDS ago, or Unix time (default: now)"},
+    {"--timeout", "DURATION", VERB_SQL, offsetof(struct verb_call, timeout), "stop a statement after this time (default: none; 5m with --listen)"},
+    {"--listen", "HOST:PORT", VERB_SQL, offsetof(struct verb_call, listen), "serve POST /query on this loopback address, with each caller's login"},
 };
 
 static void print_verb(const struct noun *noun, const struct verb *v, const char *lead)

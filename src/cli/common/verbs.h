@@ -26,6 +26,7 @@ enum verb_flags {
     VERB_S3 = BIT(14), /* --endpoint */
     VERB_BASE = BIT(15), /* --base */
     VERB_ONCE = BIT(16), /* no row may be repeated */
+    VERB_SQL = BIT(24), /* the options of quorate sql */
 };
 
 enum { BACKUP_DIR_MAX = 536 }; /* the longest path that backup, restore and export take */
@@ -39,6 +40,8 @@ struct verb_call {
     bool json, yes, dry_run, force, accept_risk, accept_loss, keep_records;
     const char *master_key_file, *master_key_command, *keys_file; /* NULL: not given */
     const char *ledger, *extends_file, *only, *endpoint, *base;
+    const char *keyspace, *at, *timeout, *listen;
+    bool csv, no_snapshot;
     char remote_dirs[2][BACKUP_DIR_MAX + 1]; /* DIR and --base as s3:// paths without a final slash */
     const char *words[VERB_WORDS_MAX];
     u32 word_count;

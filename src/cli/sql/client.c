@@ -1,0 +1,291 @@
+#include "cli/sql/client.h"
+
+#include "frontend/redis/commands/moment.h"
+#include "replica/machine/entry.h"
+#include "runtime/env/env_real.h"
+#include "wire/resp/resp.h"
+
+#include <stdio.h>
+
+#define RETRY_TIME  (30 * NANOS_SEC)
+#define PAGE_BYTES  (2 * MIB)
+#define PAGE_GROWTH 4
+#define SECOND_US   1000000
+
+/* ---- Batches ---- */
+
+void sql_batch_begin(struct sql_batch *b, const char *command)
+{
+    b->items = mem_grow(b->items, b->count, &b->cap, sizeof *b->items);
+    b->items[b->count++] = (struct sql_batch_item){.request_at = b->requests.len};
+    sql_batch_add_text(b, command);
+}
+
+void sql_batch_add(struct sql_batch *b, str word)
+{
+    assert(b->count > 0);
+    resp_bulk(&(struct resp_writer){&b->requests, 2}, word);
+    b->items[b->count - 1].word_count++;
+}
+
+void sql_batch_add_text(struct sql_batch *b, const char *word) { sql_batch_add(b, str_of(word)); }
+
+void sql_batch_add_number(struct sql_batch *b, u64 number)
+{
+    char text[24];
+
+    snprintf(text, sizeof text, "%lu", number);
+    sql_batch_add_text(b, text);
+}
+
+struct sql_reply sql_batch_reply(const struct sql_batch *b, u32 index)
+{
+    assert(index < b->kept);
+    const struct sql_batch_item *item = &b->items[index];
+    return (struct sql_reply){
+        .rest = str_from(buf_bytes(&b->replies) + item->reply_at, item->reply_bytes)};
+}
+
+void sql_batch_clear(struct sql_batch *b)
+{
+    b->count = b->kept = 0;
+    buf_clear(&b->requests);
+    buf_clear(&b->replies);
+}
+
+void sql_batch_done(struct sql_batch *b)
+{
+    mem_free(b->items);
+    buf_done(&b->requests);
+    buf_done(&b->replies);
+    *b = (struct sql_batch){0};
+}
+
+u32 sql_next_page_size(u32 count, size_t bytes, u32 count_max)
+{
+    u64 fitting = (u64)count * PAGE_BYTES / size_max(bytes, 1);
+
+    return (u32)u64_max(1, u64_min(u64_min(fitting, (u64)count * PAGE_GROWTH), count_max));
+}
+
+/* ---- Errors ---- */
+
+bool sql_client_may_continue(struct sql_client *c)
+{
+    const struct sql_client_options *o = &c->options;
+
+    if (o->is_cancelled && atomic_load(o->is_cancelled))
+        return sql_fail(c->error, "CANCELLED", "the statement was cancelled");
+    if (o->deadline && env_real_mono() >= o->deadline)
+        return sql_fail(c->error, "TIMEOUT", "the statement has run longer than --timeout");
+    return !sql_has_failed(c->error);
+}
+
+static const char *remedy_of(const struct sql_client *c, struct sql_reply reply)
+{
+    if (sql_reply_is_error(reply, "NOAUTH")) return " Log in with a user name and a password";
+    if (!sql_reply_is_error(reply, "NOHISTORY") || c->options.at) return "";
+    return c->has_read ? "; the statement has outlasted the keyspace's history or history-bytes"
+                       : "; or read without a snapshot, with --no-snapshot";
+}
+
+bool sql_client_reject(struct sql_client *c, struct sql_reply reply)
+{
+    char name[sizeof c->error->name];
+    size_t line = sql_reply_is_error(reply, "") ? resp_value_length(reply.rest) : 0;
+
+    if (!line) return sql_fail(c->error, "FAILED", "the reply of a node is malformed");
+    str text = str_from(reply.rest.at + 1, line - 3), rest = text, word = str_next_word(&rest);
+    snprintf(name, sizeof name, "%.*s", STR_ARG(word));
+    bool is_named = word.len && name[strspn(name, "ABCDEFGHIJKLMNOPQRSTUVWXYZ")] == 0 &&
+                    strcmp(name, "ERR") != 0;
+    return sql_fail(c->error, is_named ? name : "FAILED", "%.*s%s", STR_ARG(text),
+                    remedy_of(c, reply));
+}
+
+/* The loader reports a refused AUTH or SELECT only as text. */
+static bool fail_connection(struct sql_client *c)
+{
+    static const char *const refusals[] = {"WRONGPASS", "NOAUTH", "NOPERM", "DENIED"};
+    const struct loader *l = &c->loader;
+    const char *name = loader_error(l);
+
+    if (l->failure == LOADER_REJECTED && c->options.keyspace &&
+        strstr(l->problem, "not an integer"))
+        return sql_fail(c->error, "NOSUCH", "there is no keyspace %s", c->options.keyspace);
+    for (size_t i = 0; i < ARRAY_LEN(refusals) && l->failure == LOADER_REJECTED; i++)
+        if (strstr(l->problem, refusals[i])) name = refusals[i];
+    return sql_fail(c->error, name, "%s", l->problem);
+}
+
+/* ---- Requests ---- */
+
+static bool should_retry(struct sql_client *c, str reply)
+{
+    if (!loader_error_passes(reply) && !str_begins(reply, STR("-CLOCKUNSAFE"))) return false;
+    nanos now = env_real_mono();
+    if (!c->retries_end) c->retries_end = now + RETRY_TIME;
+    return now < c->retries_end;
+}
+
+static enum loader_verdict take_reply(void *context, const struct loader_request *r, str reply)
+{
+    struct sql_client *c = context;
+    struct sql_batch *b = c->batch;
+    u32 index = (u32)r->tag;
+
+    if (should_retry(c, reply)) return LOADER_AGAIN;
+    if (index >= SQL_BATCH_KEPT_MIN && index < b->kept &&
+        b->replies.len + reply.len > SQL_BATCH_BYTES_MAX)
+        b->kept = index;
+    if (index >= b->kept) return LOADER_DONE;
+    b->items[index].reply_at = b->replies.len;
+    buf_append_str(&b->replies, reply);
+    /* The loader strips the line ending from a reply that is a single line. */
+    if (reply.at[0] != '*' && reply.at[0] != '$') buf_append_text(&b->replies, "\r\n");
+    b->items[index].reply_bytes = b->replies.len - b->items[index].reply_at;
+    return LOADER_DONE;
+}
+
+static bool send_request(struct sql_client *c, u32 index, const char *timestamp)
+{
+    const struct sql_batch *b = c->batch;
+    size_t begin = b->items[index].request_at;
+    size_t end = index + 1 < b->count ? b->items[index + 1].request_at : b->requests.len;
+    struct buf request = {0};
+
+    buf_printf(&request, "*%u\r\n", b->items[index].word_count + (timestamp[0] ? 2 : 0));
+    if (timestamp[0])
+        buf_printf(&request, "$2\r\nAT\r\n$%zu\r\nts:%s\r\n", strlen(timestamp) + 3, timestamp);
+    buf_append(&request, buf_bytes(&b->requests) + begin, end - begin);
+    c->request_count++;
+    bool ok = loader_put_tagged(&c->loader, &request, index);
+    buf_done(&request);
+    return ok;
+}
+
+static bool run_batch(struct sql_client *c, struct sql_batch *b, const char *timestamp)
+{
+    bool ok = true;
+
+    if (!sql_client_may_continue(c)) return false; /* an earlier batch may be left in the loader */
+    c->batch = b;
+    c->retries_end = 0;
+    b->kept = b->count;
+    for (u32 i = 0; i < b->count && ok; i++) ok = send_request(c, i, timestamp);
+    while (ok && !loader_is_idle(&c->loader) && sql_client_may_continue(c))
+        ok = loader_step(&c->loader, LOADER_SLICE_MS);
+    c->batch = NULL;
+    return ok ? !sql_has_failed(c->error) : fail_connection(c);
+}
+
+bool sql_client_read(struct sql_client *c, struct sql_batch *b)
+{
+    if (!run_batch(c, b, c->timestamp)) return false;
+    c->has_read = c->has_read || (b->kept && !sql_reply_is_error(sql_batch_reply(b, 0), ""));
+    return true;
+}
+
+bool sql_client_call(struct sql_client *c, struct sql_batch *b) { return run_batch(c, b, ""); }
+
+/* ---- The snapshot ---- */
+
+static bool parse_timestamp(const char *text, u64 now_us, u64 *hlc)
+{
+    char word[64];
+    int len = snprintf(word, sizeof word, "%s%s", moment_is_one(str_of(text)) ? "" : "ts:", text);
+
+    return (size_t)len < sizeof word && moment_parse(str_of(word), now_us, hlc);
+}
+
+bool sql_is_timestamp(const char *text)
+{
+    u64 hlc;
+
+    return parse_timestamp(text, env_real_wall_us(), &hlc);
+}
+
+static bool decode_time(struct sql_client *c, struct sql_reply reply, u64 *now_us)
+{
+    struct sql_reply r = reply;
+    i64 seconds, micros;
+
+    if (sql_reply_is_error(reply, "NOPERM"))
+        return sql_fail(c->error, "NOPERM",
+                        "NOPERM this user may not run TIME, which gives the timestamp of the "
+                        "snapshot; grant the rule +time");
+    if (sql_reply_array(&r) != 2 || !str_to_i64(sql_reply_string(&r), &seconds) ||
+        !str_to_i64(sql_reply_string(&r), &micros))
+        return sql_client_reject(c, reply);
+    *now_us = (u64)seconds * SECOND_US + (u64)micros;
+    return true;
+}
+
+/* A relative timestamp is resolved here, once: each node would resolve it to another time. */
+static bool fix_timestamp(struct sql_client *c, u64 now_us)
+{
+    const char *at = c->options.at ? c->options.at : "-0";
+    u64 hlc;
+
+    if (!parse_timestamp(at, now_us, &hlc))
+        return sql_fail(c->error, "USAGE", "%.64s is not a timestamp", at);
+    u64 us = hlc_us(hlc);
+    if (hlc + 1 == hlc_from_us(us + 1))
+        snprintf(c->timestamp, sizeof c->timestamp, "%lu.%06lu", us / SECOND_US, us % SECOND_US);
+    else
+        snprintf(c->timestamp, sizeof c->timestamp, "%lu", hlc);
+    return true;
+}
+
+/* Every statement sends TIME, so a statement that reads no table needs a valid login too. */
+static bool begin_snapshot(struct sql_client *c)
+{
+    struct sql_batch batch = {0};
+    u64 now_us = 0;
+
+    sql_batch_begin(&batch, "TIME");
+    bool ok = sql_client_call(c, &batch);
+    if (ok && !c->options.has_no_snapshot)
+        ok = decode_time(c, sql_batch_reply(&batch, 0), &now_us) && fix_timestamp(c, now_us);
+    else if (ok && !sql_reply_is_error(sql_batch_reply(&batch, 0), "NOPERM"))
+        ok = decode_time(c, sql_batch_reply(&batch, 0), &now_us);
+    sql_batch_done(&batch);
+    return ok;
+}
+
+static void prepare_login(struct loader *l, const struct sql_client_options *o)
+{
+    if (o->uses_process_login) {
+        loader_open_node(l, o->nodes->at, str_of(o->keyspace ? o->keyspace : "default"));
+        buf_clear(&l->enter); /* its SELECT would leave the user's home keyspace */
+        l->enter_count = 0;
+    } else {
+        loader_open(l, o->nodes->at, 0);
+    }
+    if (o->password.at) {
+        loader_words(&l->enter, (str[]){STR("AUTH"), o->user, o->password}, 3);
+        l->enter_count++;
+    }
+    if (o->keyspace) {
+        loader_words(&l->enter, (str[]){STR("SELECT"), str_of(o->keyspace)}, 2);
+        l->enter_count++;
+    }
+}
+
+bool sql_client_open(struct sql_client *c, const struct sql_client_options *options,
+                     struct sql_error *error)
+{
+    struct loader *l = &c->loader;
+
+    *c = (struct sql_client){.options = *options, .error = error};
+    assert(options->nodes->count > 0);
+    prepare_login(l, options);
+    l->place_count = options->nodes->count;
+    mem_copy(l->places, options->nodes->at, l->place_count * sizeof *l->places);
+    l->begins_in_db0 = true;
+    l->take = take_reply;
+    l->context = c;
+    return begin_snapshot(c);
+}
+
+void sql_client_close(struct sql_client *c) { loader_close(&c->loader); }

@@ -1,0 +1,172 @@
+/* `quorate sql`: the options, and the output of one statement. */
+#include "cli/common/commands.h"
+#include "cli/common/values.h"
+#include "cli/common/verbs.h"
+#include "cli/common/who.h"
+#include "cli/sql/listener.h"
+#include "model/core/core.h"
+#include "runtime/env/env_real.h"
+#include "server/self/address.h"
+
+#include <errno.h>
+#include <unistd.h>
+
+#define STATEMENT_BYTES_MAX MIB
+#define PIECE_BYTES         (64 * KIB)
+#define LISTENER_TIMEOUT    (300 * NANOS_SEC)
+#define TIMEOUT_MAX         (365 * NANOS_SEC * 24 * 3600)
+
+/* ---- Options ---- */
+
+static const char *check_statement_options(const struct verb_call *call, nanos *timeout)
+{
+    if (call->json && call->csv) return "--csv and --json exclude each other";
+    if (call->at && call->no_snapshot) return "--at and --no-snapshot exclude each other";
+    if (call->at && !sql_is_timestamp(call->at))
+        return "--at must be a timestamp, such as -60 (seconds ago) or 1766582400.25";
+    if (call->keyspace && strlen(call->keyspace) > CORE_NAME_BYTES_MAX)
+        return "--keyspace must be the name of a keyspace";
+    if (call->timeout &&
+        (!value_duration(call->timeout, timeout) || !*timeout || *timeout > TIMEOUT_MAX))
+        return "--timeout must be a duration of at most 365d, such as 30s";
+    return NULL;
+}
+
+static const char *check_listen_option(const struct verb_call *call, struct http_place *address)
+{
+    if (!call->listen) return call->word_count ? NULL : "STATEMENT is missing";
+    if (call->word_count) return "--listen takes its statements from HTTP requests";
+    if (!value_host_port(call->listen, address->host, &address->port))
+        return "--listen must be HOST:PORT, such as 127.0.0.1:8500";
+    /* Passwords arrive without TLS, and a node on this host takes every caller for a local one. */
+    return host_is_loopback(address->host)
+               ? NULL
+               : "--listen must be a loopback address, such as 127.0.0.1:8500; serve other hosts "
+                 "through a proxy with TLS";
+}
+
+static bool is_same_place(const struct http_place *a, const struct http_place *b)
+{
+    return a->port == b->port && strcmp(a->host, b->host) == 0;
+}
+
+/* The node of --node comes first. */
+static bool find_nodes(struct verb_call *call, struct sql_nodes *out)
+{
+    const struct json *j = &call->answer;
+
+    if (!call_find_redis(call, &out->at[0])) return false;
+    out->count = 1;
+    u32 nodes = json_get(j, 0, "nodes");
+    for (u32 n = json_each(j, nodes, 0); n && out->count < ARRAY_LEN(out->at);
+         n = json_each(j, nodes, n)) {
+        char address[NODE_HOST_MAX + 8];
+        struct http_place *next = &out->at[out->count];
+        snprintf(address, sizeof address, "%.*s", STR_ARG(json_get_str(j, n, "redis")));
+        if (place_parse(address, next) && !is_same_place(next, out->at)) out->count++;
+    }
+    return true;
+}
+
+/* ---- One statement ---- */
+
+static bool read_standard_input(struct buf *out, struct sql_error *error)
+{
+    for (size_t got = 1; got && out->len <= STATEMENT_BYTES_MAX; buf_extend(out, got))
+        got = fread(buf_reserve(out, PIECE_BYTES), 1, PIECE_BYTES, stdin);
+    if (ferror(stdin))
+        return sql_fail(error, "FAILED", "cannot read the statement: %s", strerror(errno));
+    return out->len <= STATEMENT_BYTES_MAX ||
+           sql_fail(error, "TOOBIG", "the statement has more than %zu bytes", STATEMENT_BYTES_MAX);
+}
+
+/* The filter of stdout (cli/common/output.h) would change a carriage return in a CSV field, so
+ * only a terminal gets the result through that filter. */
+static bool write_output(str bytes)
+{
+    if (isatty(STDOUT_FILENO))
+        return fwrite(bytes.at, 1, bytes.len, stdout) == bytes.len && fflush(stdout) == 0;
+    while (bytes.len) {
+        ssize_t written = write(STDOUT_FILENO, bytes.at, bytes.len);
+        if (written < 0 && errno == EINTR) continue;
+        if (written <= 0) return false;
+        bytes = str_from(bytes.at + written, bytes.len - (size_t)written);
+    }
+    return true;
+}
+
+static bool print_result(struct sql_spool *result, struct sql_error *error)
+{
+    struct buf piece = {0};
+    bool ok = true;
+
+    while (ok && sql_spool_unread(result))
+        ok = sql_spool_read(result, PIECE_BYTES, &piece, error) &&
+             (write_output(buf_str(&piece)) ||
+              sql_fail(error, "FAILED", "cannot write the result: %s", strerror(errno)));
+    buf_done(&piece);
+    return ok;
+}
+
+static bool run_statement(struct sql_request request, const char *word, nanos timeout,
+                          struct sql_error *error)
+{
+    struct sql_spool result = {0};
+    struct buf input = {0};
+    bool is_piped = strcmp(word, "-") == 0;
+
+    who_ask();
+    bool ok = !is_piped || read_standard_input(&input, error);
+    request.text = is_piped ? buf_str(&input) : str_of(word);
+    request.client.uses_process_login = true;
+    request.client.deadline = timeout ? env_real_mono() + timeout : 0;
+    ok = ok && sql_run(&request, &result, error) && print_result(&result, error);
+    sql_spool_done(&result);
+    buf_done(&input);
+    return ok;
+}
+
+static int run(struct verb_call *call)
+{
+    struct sql_nodes nodes;
+    struct sql_error error = {0};
+    struct sql_request request = {.format = call->csv                    ? SQL_FORMAT_CSV
+                                            : call->json || call->listen ? SQL_FORMAT_JSON
+                                                                         : SQL_FORMAT_TABLE,
+                                  .client = {.nodes = &nodes,
+                                             .keyspace = call->keyspace,
+                                             .at = call->at,
+                                             .has_no_snapshot = call->no_snapshot}};
+    struct sql_listener_options listener = {.defaults = request};
+    nanos timeout = 0;
+    const char *problem = check_statement_options(call, &timeout);
+
+    if (!problem) problem = check_listen_option(call, &listener.address);
+    if (problem) {
+        call_fail(call, "USAGE", "%s; see quorate sql --help", problem);
+        return 2;
+    }
+    if (!find_nodes(call, &nodes)) return 1;
+    listener.timeout = timeout ? timeout : LISTENER_TIMEOUT;
+    bool ok = call->listen ? sql_listen(&listener, &error)
+                           : run_statement(request, call->words[0], timeout, &error);
+    return ok ? 0 : call_fail(call, error.name, "%s", error.reason);
+}
+
+static const struct verb verbs[] = {
+    {NULL, "[STATEMENT]", "", 0, 1, VERB_SQL | VERB_TELLS | VERB_MINUS, run}};
+
+const struct noun sql_noun = {
+    "sql",
+    "Run a SELECT statement on one snapshot of a keyspace, in SQLite's dialect. See "
+    "docs/how-to/sql.md.\n\n"
+    "The tables are keys, strings, hashes, lists, sets, zsets, streams, documents, and one for "
+    "each index.\n"
+    "The table columns describes them. The STATEMENT - is read from standard input.",
+    verbs, ARRAY_LEN(verbs),
+    "  quorate sql --keyspace shop \"SELECT state, sum(total) FROM orders GROUP BY 1\"\n"
+    "  quorate sql --keyspace shop --at -60 --csv \"SELECT * FROM hashes WHERE key = 'order:7'\"\n"
+    "  quorate sql --no-snapshot \"SELECT type, count(*) FROM keys GROUP BY 1\"\n"
+    "  quorate sql --listen 127.0.0.1:8500\n"};
+
+int sql_main(int argc, char **argv) { return noun_main(&sql_noun, argc, argv); }
