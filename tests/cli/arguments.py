@@ -25,6 +25,7 @@ VALUES: dict[str | tuple[str, str], tuple[str, list[str]]] = {
     **dict.fromkeys(["ID", "N", "NODE", "LEVEL", "LEAVES", "COMES", "PARTITION"], NUMBER),
     **dict.fromkeys(["KEY", "INPUT"], ANY),
     **dict.fromkeys(["KEYSPACE", ("ks", "NAME"), ("topic", "NAME")], ("a", ["", "x" * 250])),
+    "STATEMENT": ("SELECT 1", ["", "x" * 100_001]),
     "HASH": ("0" * 64, ["", "0" * 63, "g" * 64]),
     "PLACE": ("0", ["", "1-x", "yesterday"]),
 }

@@ -24,6 +24,7 @@ USERS = {
     "prober": ["+admin.read", "+select", "+q.explain", "+at", "+get", "~*", "home=home",
                "keyspace=*"],
     "app": [*DATA, "+q.feed|begin", "home=home", "keyspace=*"],
+    "analyst": ["role=reader", "+time", "keyspace=*"],
     "powerless": ["+ping"],
 }
 NOT_RUN = {
@@ -243,6 +244,14 @@ def feed_and_sagas(q: Shell) -> None:
     q("app", "saga", "retry", "one", where, says="parked", status=1)
 
 
+def sql(q: Shell) -> None:
+    name = f"{q.tag}-queried"
+    q.cluster.make_keyspace(name, "history=1h")
+    with q.client(name) as c:
+        c.must("SET", "k", "selected")
+    q("analyst", "sql", "--keyspace", name, "SELECT value FROM strings", says="selected")
+
+
 def checkers_and_load(q: Shell) -> None:
     name = f"{q.tag}-carts"
     q.cluster.make_keyspace(name, "consistency=eventual", "partitions=hash:1")
@@ -313,6 +322,7 @@ def stopped_node(q: Shell) -> None:
 
 STEPS = [looking, keyspaces_and_groups, topics, buckets, users_and_roles, backup_and_restore,
          export_and_import, feed_and_sagas, checkers_and_load, ledgers, nodes_and_settings,
+         sql,
          without_a_node, stopped_node]
 
 
