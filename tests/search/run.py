@@ -173,6 +173,9 @@ def key_rules(cluster):
     equal(count(bob, "numbers"), 11)  # ~* belongs to other commands
     bob.must("FT.CREATE", "own", "PREFIX", 1, "doc:1", "SCHEMA", "n", "NUMERIC")
     equal(count(admin, "numbers", "-@n==2"), 29)
+    admin.must("ACL", "SETUSER", "eve", "on", ">password", "~doc:", "~doc:[^a]*", "+@search",
+               "+select")
+    refused(connect(keyspace, cluster.node(1), "eve").call("FT.DROPINDEX", "numbers"), "NOPERM")
 
 
 def past(cluster):
@@ -232,6 +235,8 @@ def memory_limit(cluster):
         c.must("HSET", f"doc:{n}", "t", f"{n},{'x' * 150_000}")
     wait_until(lambda: info(c, "tags")["partitions_over_memory_limit"], "the index is discarded")
     equal(c.must("FT.SEARCH", "tags", "@t:{77}", "NOCONTENT"), [1, b"doc:77"])
+    wait_until(lambda: "index tags (large) is over the memory limit" in cluster.quorate("status"),
+               "a warning", every=0.2)
     c.must("DEL", *(f"doc:{n}" for n in range(1, 120)))
     wait_until(lambda: info(c, "tags")["num_records"] == 2,
                lambda: f"the index is built again: {info(c, 'tags')}")

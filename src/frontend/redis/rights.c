@@ -10,6 +10,7 @@
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/etcd_keys.h"
 #include "frontend/redis/place.h"
+#include "security/auth/prefix.h"
 
 /* ---- what a command asks for ---- */
 
@@ -261,7 +262,6 @@ bool redis_rights_see(struct client *c, str key)
     return access_may_see(c->door->access, redis_principal(c), core_str(&c->keyspace->name), key);
 }
 
-/* A pattern that matches the prefix, and the prefix with an arbitrary tail, ends in '*'. */
 bool redis_rights_read_prefix(const struct call *call, str prefix)
 {
     struct client *c = call->client;
@@ -271,15 +271,8 @@ bool redis_rights_read_prefix(const struct call *call, str prefix)
                              .argv = call->argv,
                              .argc = call->argc,
                              .keyspace = core_str(&c->keyspace->name)};
-    struct buf longer = {0};
 
-    if (!u || !auth_needs_keys(u)) return true; /* the command itself was allowed */
-    buf_append_str(&longer, prefix);
-    buf_append_text(&longer, "\377*?\001");
-    bool may = auth_may_see_by(u, &r, &(struct auth_key){prefix, AUTH_READ}) &&
-               auth_may_see_by(u, &r, &(struct auth_key){buf_str(&longer), AUTH_READ});
-    buf_done(&longer);
-    return may;
+    return !u || !auth_needs_keys(u) || auth_may_read_prefix(u, &r, prefix);
 }
 
 /* ---- a transaction ---- */

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/glob.h"
 #include "security/auth/acl.h"
+#include "security/auth/prefix.h"
 #include "security/auth/range.h"
 
 #include <stdio.h>
@@ -430,6 +431,45 @@ bool auth_may_see_by(const struct auth_user *u, const struct auth_request *r,
         const struct auth_rules *rules = u->grants[g].rules;
         for (u32 i = 0; i < rules->set_count; i++)
             if (allows_key(rules->sets[i], key) &&
+                allows_keyspace(u, rules->sets[i], r->keyspace, &v) &&
+                (!r->command.len || allows_command(rules->sets[i], r, &v)))
+                return true;
+    }
+    return false;
+}
+
+static bool pattern_covers_prefix(str pattern, str prefix)
+{
+    size_t at = 0;
+
+    for (size_t matched = 0; at < pattern.len && pattern.at[at] != '*'; at++, matched++) {
+        if (pattern.at[at] == '?' || pattern.at[at] == '[') return false;
+        at += pattern.at[at] == '\\' && at + 1 < pattern.len;
+        if (matched == prefix.len || pattern.at[at] != prefix.at[matched]) return false;
+    }
+    size_t literal_end = at;
+    while (at < pattern.len && pattern.at[at] == '*') at++;
+    return at > literal_end && at == pattern.len;
+}
+
+static bool set_covers_prefix(const struct auth_set *s, str prefix)
+{
+    for (u32 i = 0; i < s->count; i++) {
+        const struct auth_word *w = &s->words[i];
+        if (w->kind == AUTH_KEY && w->access & AUTH_READ && pattern_covers_prefix(w->text, prefix))
+            return true;
+    }
+    return s->all_keys;
+}
+
+bool auth_may_read_prefix(const struct auth_user *u, const struct auth_request *r, str prefix)
+{
+    struct auth_verdict v;
+
+    for (u32 g = 0; g < u->count; g++) {
+        const struct auth_rules *rules = u->grants[g].rules;
+        for (u32 i = 0; i < rules->set_count; i++)
+            if (set_covers_prefix(rules->sets[i], prefix) &&
                 allows_keyspace(u, rules->sets[i], r->keyspace, &v) &&
                 (!r->command.len || allows_command(rules->sets[i], r, &v)))
                 return true;
