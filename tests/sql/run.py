@@ -145,7 +145,7 @@ def constant_sum(cluster):
     administer(cluster, "settings", "merge-bytes=0")
     shop = Shop(cluster, "bank")
     create_accounts(shop)
-    add_user(cluster, "auditor", "role=reader", "+time", "keyspace=*")
+    add_user(cluster, "auditor", "role=reader", "keyspace=*")
     victim = cluster.node(wait_until(lambda: shop.keyspace.groups()[0]["leader-node"], "a leader"))
     survivor = next(node for node in cluster.nodes if node is not victim)
     transfers, states = Transfers(shop, survivor), set()
@@ -391,7 +391,7 @@ def listener_requests(cluster):
     shop.write([("SET", "k", "old")])
     earlier = shop.now()
     shop.write([("SET", "k", "new")])
-    add_user(cluster, "slow", "role=reader", "+time", "keyspace=*")
+    add_user(cluster, "slow", "role=reader", "keyspace=*")
     statement, node = "SELECT value FROM strings", cluster.node(1)
     with shop.listener() as listener, shop.connect(node) as client:
         equal(listener.post(statement, "?format=table"), (200, b"value\nnew\n"))

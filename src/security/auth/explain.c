@@ -12,7 +12,7 @@ const struct auth_role auth_roles[] = {
     {"operator", "on -@all +admin.read +info +ping +@connection keyspace=*",
      "views the cluster's state, but no data"},
     {"writer", "on ~* &* +@all -@admin -@dangerous +info", "reads and writes"},
-    {"reader", "on ~* &* +@read +@connection +@pubsub -publish -spublish -@admin -@dangerous",
+    {"reader", "on ~* &* +@read +@connection +@pubsub -publish -spublish -@admin -@dangerous +time",
      "reads and subscribes"},
     {0},
 };
