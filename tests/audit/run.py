@@ -23,7 +23,9 @@ from lib.single import AS_ADMIN, FLAGS, PASSWORD, command, request, require_logi
 NOT_ADMINISTRATIVE = {
     "reads": "acl|dryrun acl|getuser acl|list acl|users client|list config|get info keys role "
              "latency|doctor latency|graph latency|histogram latency|history latency|latest "
-             "lastsave module|list pfselftest slowlog|get slowlog|len sort_ro",
+             "lastsave module|list pfselftest slowlog|get slowlog|len sort_ro "
+             "q.consumer|keyspaces q.consumer|list q.feed|subscriptions",
+    "no client may send it": "q.consumer|spare",
     "changes only the client's own state": "client|no-evict q.session|open q.session|close",
     "writes keys or records": "sort restore q.restore q.txn|commit q.topic|add",
     "caches a script, as EVAL does": "q.txn|script",
@@ -164,6 +166,19 @@ def results_and_wrappers(directory):
         expect("".join(part["what"] for part in parts) == " ".join(words), "a long change is cut")
 
 
+def consumers(directory):
+    """The runner subscribes and acknowledges, which are administrative commands for a client."""
+    with audited_node(directory) as (node, log), admin(node) as client:
+        words = "Q.CONSUMER CREATE copier TRIGGER from=default/in: keys=out:$suffix copy=yes"
+        client.must(*words.split())
+        client.must("SET", "in:1", "v")
+        wait_until(lambda: client.must("EXISTS", "out:1"), "the copy")
+        client.must("Q.CONSUMER", "LIST")
+        client.must("Q.CONSUMER", "DROP", "copier")
+        wait_until(lambda: not client.must("Q.FEED", "SUBSCRIPTIONS"), "the subscription ends")
+        log.expect((words, "OK"), ("Q.CONSUMER DROP copier", "OK"))
+
+
 def mistyped_passwords(directory):
     with audited_node(directory) as (node, log), admin(node) as client:
         for words, line in ((["bob", "on >s3cret +@read"], "bob (1 more)"),
@@ -261,6 +276,7 @@ CASES = [
     ("a change of topics has a line with its settings", topic_changes),
     ("every administrative Redis command leaves a line, also in MULTI", every_command),
     ("a line has the result and no secret, also through wrappers", results_and_wrappers),
+    ("a consumer's definition has a line, and its work has none", consumers),
     ("a mistyped password is not logged", mistyped_passwords),
     ("a change whose client leaves has a line", clients_that_leave),
     ("a node that joins has a line", joins),

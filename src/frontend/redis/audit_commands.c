@@ -36,6 +36,9 @@ static const struct rule {
     {.command = "latency|latest"},
     {.command = "module|list"},
     {.command = "pfselftest"},
+    {.command = "q.consumer|keyspaces"},
+    {.command = "q.consumer|list"},
+    {.command = "q.feed|subscriptions"},
     {.command = "slowlog|get"},
     {.command = "slowlog|len"},
 
