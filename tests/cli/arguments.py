@@ -21,13 +21,19 @@ ANY: tuple[str, list[str]] = ("a", [])
 VALUES: dict[str | tuple[str, str], tuple[str, list[str]]] = {
     **dict.fromkeys(["NAME", "DIR", "FILE", "FILE.rdb", "FILE.crt", "FILE.json", "HOST", "RULE",
                      "PREFIX", "SLOT|KEY", "STATE", "SPAN", "TIME", "WRITER", "COMMAND",
-                     "ACTION", "KEY-ID", ("saga", "ID")], TEXT),
+                     "ACTION", "KEY-ID", ("saga", "ID"), "SOURCE", "TEMPLATE", "FUNCTION", "FIELD",
+                     "FIELDS", "SIZE", "TOPIC", "DURATION", "TARGET", "LOOKUP"], TEXT),
     **dict.fromkeys(["ID", "N", "NODE", "LEVEL", "LEAVES", "COMES", "PARTITION"], NUMBER),
     **dict.fromkeys(["KEY", "INPUT"], ANY),
     **dict.fromkeys(["KEYSPACE", ("ks", "NAME"), ("topic", "NAME")], ("a", ["", "x" * 250])),
     "STATEMENT": ("SELECT 1", ["", "x" * 100_001]),
     "HASH": ("0" * 64, ["", "0" * 63, "g" * 64]),
     "PLACE": ("0", ["", "1-x", "yesterday"]),
+}
+# Arguments that are good alone, and what the refusal of their combination must name.
+CONFLICTS: dict[tuple[str, ...], list[tuple[list[str], str]]] = {
+    ("feed",): [(["a", "prefix=a"], "prefix="), (["a", "subscription=a", "after=0"], "after=")],
+    ("ks", "set"): [(["a", "topic=a", "replicas=1"], "topic=")],
 }
 
 
@@ -48,6 +54,7 @@ def wrong_lines(verb: Verb) -> Iterator[tuple[list[str], str]]:
         for bad in values_of(verb, place)[1]:
             if bad or not verb.usage.startswith("["):  # an empty filter is none
                 yield [*good[:i], bad, *good[i + 1:]], f"'{bad[:20]}"
+    yield from CONFLICTS.get(verb.words, ())
     yield [*good, "--nonsense"], "--nonsense"
     yield [*good, "--node", "nowhere"], "--node"
     yield [*good, "--tls", "maybe"], "--tls"
@@ -62,7 +69,8 @@ def wrong_lines(verb: Verb) -> Iterator[tuple[list[str], str]]:
         yield [*good, "nonsense=1"], "nonsense=1"
         for name, placeholder in (token.split("=") for token in tokens if "=" in token):
             value, bads = values_of(verb, placeholder)
-            if verb.words[0] not in LAST_SETTING_COUNTS:
+            is_list = f"[{name}={placeholder}]..." in verb.usage
+            if verb.words[0] not in LAST_SETTING_COUNTS and not is_list:
                 yield [*good, f"{name}={value}", f"{name}=2"], f"{name}= is given twice"
             for bad in bads:
                 yield [*good, f"{name}={bad}"], f"{name}={bad[:20]}"

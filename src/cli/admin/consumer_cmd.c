@@ -315,7 +315,7 @@ int consumer_publish_keyspace(struct verb_call *call, const char *keyspace, cons
 
 /* ---- The commands ---- */
 
-#define FLAGS (VERB_ROWS | VERB_TELLS)
+#define FLAGS (VERB_ROWS | VERB_TELLS | VERB_ONCE)
 #define CREATE_ARGS(more)                                                                          \
     "NAME from=SOURCE [into=KEYSPACE] [keys=TEMPLATE]... [function=FUNCTION] " more                \
     " [fields=FIELDS] [backlog=SIZE] [on-error=stop|skip]"

@@ -356,9 +356,11 @@ static int feed_run(struct verb_call *call)
     bool more = true;
 
     take_rows(&f);
-    if (f.subscription ? f.file || f.place[0] != '$' : f.prefix || f.backfills)
-        return call_fail(call, "INVALID",
-                         "prefix= and backfill= go with subscription=, and after= and file= do not");
+    if (f.subscription ? f.file || f.place[0] != '$' : f.prefix || f.backfills) {
+        (void)call_fail(call, "INVALID",
+                        "prefix= and backfill= go with subscription=, and after= and file= do not");
+        return 2;
+    }
     if ((f.file && !read_place(&f)) || !add_places(&f)) return 1;
     open_loader(&f, 0);
     bool ok = f.subscription ? follow_subscription(&f) : begin(&f);

@@ -151,8 +151,10 @@ static int ks_set(struct verb_call *call)
 
     for (u32 i = 0; i < call->row_count; i++) {
         if (strncmp(call->rows[i], "topic=", 6) != 0) continue;
-        if (call->row_count > 1 || call->dry_run)
-            return call_fail(call, "INVALID", "topic= takes no other setting, and no --dry-run");
+        if (call->row_count > 1 || call->dry_run) {
+            (void)call_fail(call, "INVALID", "topic= takes no other setting, and no --dry-run");
+            return 2;
+        }
         return consumer_publish_keyspace(call, call->words[0], call->rows[i] + 6);
     }
     if (!path_of(call, path, sizeof path, "")) return 2;

@@ -169,7 +169,8 @@ static bool check_row(const struct verb_call *call, u32 index, char *problem, si
                        SHOWN_MAX, row, v->args);
         return false;
     }
-    for (u32 i = 0; i < index; i++) {
+    bool is_list = !strncmp((const char *)placeholder.at + placeholder.len, "]...", 4);
+    for (u32 i = 0; i < index && !is_list; i++) {
         if (strncmp(call->rows[i], row, name.len) != 0 || may_repeat(call, call->rows[i], row))
             continue;
         (void)snprintf(problem, size, "%.*s is given twice", STR_ARG(name));
