@@ -53,7 +53,7 @@ static int session_close(struct session *s, bool has_succeeded)
     return !has_succeeded;
 }
 
-static bool ask(struct session *s, const str *words, u32 count)
+static bool send_words(struct session *s, const str *words, u32 count)
 {
     struct buf command = {0};
 
@@ -61,6 +61,30 @@ static bool ask(struct session *s, const str *words, u32 count)
     loader_words(&command, words, count);
     bool is_answered = loader_ask(&s->loader, &command, &s->reply);
     buf_done(&command);
+    return is_answered;
+}
+
+/* In a cluster with users, only a node with a replica of the metadata service changes the catalogue.
+ * Any other node names one in parentheses. */
+static bool follow_redirection(struct session *s)
+{
+    char error[512], address[256], keyspace[sizeof s->loader.keyspace];
+    struct http_place redis;
+
+    snprintf(error, sizeof error, "%.*s", STR_ARG(buf_str(&s->reply)));
+    if (sscanf(error, "-ELSEWHERE %*[^(](%255[^)]", address) != 1 || !place_parse(address, &redis))
+        return false;
+    memcpy(keyspace, s->loader.keyspace, sizeof keyspace);
+    loader_close(&s->loader);
+    loader_open_node(&s->loader, &redis, str_of(keyspace));
+    return true;
+}
+
+static bool ask(struct session *s, const str *words, u32 count)
+{
+    bool is_answered = send_words(s, words, count);
+
+    if (is_answered && follow_redirection(s)) is_answered = send_words(s, words, count);
     if (!is_answered) return !call_fail(s->call, loader_error(&s->loader), "%s", s->loader.problem);
     str text = buf_str(&s->reply);
     if (text.at[0] != '-') return true;
