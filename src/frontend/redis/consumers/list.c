@@ -2,6 +2,10 @@
 #include "frontend/redis/consumers/request.h"
 
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/rights.h"
+#include "security/auth/prefix.h"
+
+#include <stdio.h>
 
 #define LAG_UNKNOWN (-1)
 
@@ -45,7 +49,7 @@ static i64 lag_of(struct job *job, const struct consumer *c)
     return records.len && record_take_change(&records, &record) ? age_ms(job, &record) : 0;
 }
 
-static const char *state_of(const struct consumer *c)
+const char *consumer_state(const struct consumer *c)
 {
     const struct consumer_requests *asked = &c->definition.controls.requests;
     const struct cursor *cursor = &c->cursor;
@@ -59,6 +63,19 @@ static const char *state_of(const struct consumer *c)
     if (cursor->build == BUILD_REPLACE || asked->rebuilds != cursor->served.rebuilds)
         return "rebuilding";
     return asked->verifications != cursor->served.verifications ? "verifying" : "running";
+}
+
+/* A function chooses the text of its errors, so only a known name is safe to show. */
+str consumer_error_name(const char *error)
+{
+    static const char *const names[] = {"DISKFULL", "FENCED",     "NOAUTH",   "NOFEED", "NOPERM",
+                                        "NOQUORUM", "OOM",        "READONLY", "STALE",  "TOOBIG",
+                                        "TOOLATE",  "OVERLOADED", "TRYAGAIN", "WRONGTYPE"};
+    str rest = str_of(error), name = str_next_word(&rest);
+
+    for (size_t i = 0; i < ARRAY_LEN(names); i++)
+        if (str_equal(name, str_of(names[i]))) return name;
+    return error[0] ? STR("ERR") : STR("");
 }
 
 static void put_text(struct resp_writer *w, const char *name, str value)
@@ -95,7 +112,7 @@ static void put_consumer(struct resp_writer *w, const struct consumer *c, i64 la
     resp_map(w, 15);
     put_text(w, "name", c->name);
     put_text(w, "type", str_of(consumer_type_name(c->definition.type)));
-    put_text(w, "state", str_of(state_of(c)));
+    put_text(w, "state", str_of(consumer_state(c)));
     put_text(w, "owner", c->owner);
     put_options(w, c->definition.options);
     put_text(w, "subscription", c->definition.is_from_topic ? STR("") : str_of(c->id));
@@ -108,6 +125,38 @@ static void put_consumer(struct resp_writer *w, const struct consumer *c, i64 la
     put_text(w, "failed-at", str_of(cursor->failed_at));
     put_number(w, "differences", cursor->differences, cursor->differences != NEVER_VERIFIED);
     put_text(w, "different-key", str_of(cursor->different_key));
+}
+
+/* An error and a differing key may quote any data that the consumer's owner can read. */
+static bool may_see_details(const struct call *call, const struct core_definition *d)
+{
+    struct principal *p = redis_principal(call->client);
+    const struct auth_user *u = access_user(call->door->access, p);
+    struct auth_request r = {.command = str_of(call->command->name),
+                             .categories = command_categories(call->command)};
+    struct consumer_definition definition;
+    struct consumer_problem problem;
+
+    if (!u || auth_may_read_prefix(u, &r, STR(""))) return true;
+    if (!str_equal(principal_name(p), core_str(&d->owner)) ||
+        !consumer_parse(d->text, &definition, &problem))
+        return false;
+    r.keyspace = definition.source; /* the error may be of an earlier owner */
+    return definition.is_from_topic || auth_may_read_prefix(u, &r, definition.prefix);
+}
+
+/* The request's text has the `made` of each consumer whose details the user may see. */
+static void hide_details(const struct consumer_request *r, struct consumer *c)
+{
+    char name[16];
+
+    for (struct reader shown = reader_of(buf_str(&r->text)); reader_left(&shown);)
+        if (reader_u64(&shown) == c->made) return;
+    c->cursor.different_key[0] = 0;
+    if (!c->cursor.error[0]) return;
+    snprintf(name, sizeof name, "%.*s", STR_ARG(consumer_error_name(c->cursor.error)));
+    snprintf(c->cursor.error, sizeof c->cursor.error,
+             "%s the text is hidden, because this user may not read all keys", name);
 }
 
 static bool serve_list(struct consumer_request *r)
@@ -126,6 +175,7 @@ static bool serve_list(struct consumer_request *r)
     resp_array(&r->w, count);
     for (u32 i = 0; i < count; i++) {
         ok = ok && consumer_read_cursor(&r->job, &consumers[i]);
+        hide_details(r, &consumers[i]);
         if (ok) put_consumer(&r->w, &consumers[i], lag_of(&r->job, &consumers[i]));
         consumer_done(&consumers[i]);
     }
@@ -135,8 +185,16 @@ static bool serve_list(struct consumer_request *r)
 
 void door_q_consumer_list(struct call *call)
 {
-    if (call->argc > 3)
+    if (call->argc > 3) {
         resp_error(&call->w, "ERR syntax error");
-    else
-        (void)consumer_request_start(call, serve_list);
+        return;
+    }
+    struct consumer_request *r = consumer_request_start(call, serve_list);
+    const struct core *map = r ? routes_map(call->door->routes) : NULL;
+    u32 count = 0;
+    const struct core_definition *const *all = map ? core_definitions(map, r->keyspace, &count) : NULL;
+
+    for (u32 i = 0; i < count; i++)
+        if (is_consumer_kind(all[i]->kind) && may_see_details(call, all[i]))
+            buf_append_u64(&r->text, all[i]->made);
 }

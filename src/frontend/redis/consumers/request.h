@@ -20,3 +20,7 @@ struct consumer_request {
 /* NULL: the keyspace can have no consumers, and the error is written. */
 struct consumer_request *consumer_request_start(struct call *call,
                                                 bool (*serve)(struct consumer_request *r));
+
+/* list.c */
+const char *consumer_state(const struct consumer *c);
+str consumer_error_name(const char *error); /* such as NOPERM; empty if `error` is */
