@@ -221,6 +221,30 @@ void door_ft_aliasadd(struct call *call) { set_alias(call, false); }
 
 void door_ft_aliasupdate(struct call *call) { set_alias(call, true); }
 
+static bool is_alias_of(const struct core_definition *d, const struct core_definition *index)
+{
+    return d->kind == CORE_INDEX_ALIAS && str_equal(d->text, core_str(&index->name));
+}
+
+void door_ft_aliaslist(struct call *call)
+{
+    struct search_error error = {0};
+    const struct core_definition *index = redis_find_index(call->client, call->argv[1], no_index,
+                                                           &error);
+    u32 count, aliases = 0;
+
+    if (!index) {
+        resp_error(&call->w, error.text);
+        return;
+    }
+    const struct core_definition *const *all = core_definitions(routes_map(call->door->routes),
+                                                                call->client->keyspace->id, &count);
+    for (u32 i = 0; i < count; i++) aliases += is_alias_of(all[i], index);
+    resp_set(&call->w, aliases);
+    for (u32 i = 0; i < count; i++)
+        if (is_alias_of(all[i], index)) resp_bulk(&call->w, core_str(&all[i]->name));
+}
+
 void door_ft_aliasdel(struct call *call)
 {
     struct search_error error = {0};
