@@ -148,35 +148,75 @@ static bool put_value(str *rest, struct buf *out)
     return true;
 }
 
-static bool put_listing(str rest, struct buf *out)
+static bool put_consumers(str rest, str keyspace, struct buf *out)
 {
     i64 count, members;
 
     if (!resp_take_number(rest, '*', &count, &rest)) return false;
-    buf_append_text(out, "{\"consumers\":[");
     for (i64 i = 0; i < count; i++) {
         if (!resp_take_number(rest, '*', &members, &rest)) return false;
-        buf_append_text(out, i ? ",{" : "{");
+        buf_append_text(out, out->len ? ",{\"into\":" : "{\"into\":");
+        json_put(out, keyspace);
         for (i64 at = 0; at < members; at++) {
-            if (at) buf_append_u8(out, at % 2 ? ':' : ',');
+            buf_append_u8(out, at % 2 ? ':' : ',');
             if (!put_value(&rest, out)) return false;
         }
         buf_append_u8(out, '}');
     }
-    buf_append_text(out, "]}");
     return true;
+}
+
+static bool fail_malformed(const struct session *s)
+{
+    return !call_fail(s->call, "FAILED", "the node's reply is malformed");
+}
+
+/* Appends the consumers of the session's keyspace to `rows`, as JSON objects. */
+static bool add_consumers(struct session *s, const char *name, struct buf *rows)
+{
+    return ask_about(s, "LIST", name) &&
+           (put_consumers(buf_str(&s->reply), str_of(s->loader.keyspace), rows) || fail_malformed(s));
+}
+
+static bool end_listing(struct session *s, const struct buf *rows)
+{
+    buf_clear(&s->reply);
+    buf_append_text(&s->reply, "{\"consumers\":[");
+    buf_append_str(&s->reply, buf_str(rows));
+    buf_append_text(&s->reply, "]}");
+    return !json_parse(&s->listing, buf_str(&s->reply)) || fail_malformed(s);
 }
 
 /* Leaves the listing's JSON text in s->reply. An empty name lists all. */
 static bool list(struct session *s, const char *name)
 {
-    struct buf text = {0};
+    struct buf rows = {0};
+    bool ok = add_consumers(s, name, &rows) && end_listing(s, &rows);
 
-    if (!ask_about(s, "LIST", name)) return false;
-    bool is_valid = put_listing(buf_str(&s->reply), &text) && !json_parse(&s->listing, buf_str(&text));
-    buf_done(&s->reply);
-    s->reply = text;
-    return is_valid || !call_fail(s->call, "FAILED", "the node's reply is malformed");
+    buf_done(&rows);
+    return ok;
+}
+
+/* The same for all keyspaces. */
+static bool list_everywhere(struct session *s, const char *name)
+{
+    const struct http_place redis = s->loader.places[0];
+    struct buf rows = {0};
+    str rest, whole, keyspace;
+    i64 count;
+
+    if (!ask(s, (str[]){STR("Q.CONSUMER"), STR("KEYSPACES")}, 2)) return false;
+    str keyspaces = str_copy(buf_str(&s->reply));
+    bool ok = resp_take_number(keyspaces, '*', &count, &rest) || fail_malformed(s);
+    while (ok && resp_take_bulk(&rest, &whole, &keyspace)) {
+        loader_close(&s->loader);
+        loader_open_node(&s->loader, &redis, keyspace);
+        ok = add_consumers(s, name, &rows);
+    }
+    ok = ok && end_listing(s, &rows);
+    str_free(&keyspaces);
+    buf_done(&rows);
+    return ok;
 }
 
 static u32 next_listed(const struct session *s, u32 item)
@@ -206,7 +246,7 @@ static void put_escaped(struct table *t, str text)
 
 static void print_table(const struct session *s)
 {
-    static const char *const headers[] = {"name", "type",       "from",          "state",
+    static const char *const headers[] = {"name", "type",       "from",          "into", "state",
                                           ">lag", ">processed", ">dead letters", "error"};
     const struct json *j = &s->listing;
     struct table t;
@@ -216,6 +256,7 @@ static void print_table(const struct session *s)
         put_escaped(&t, json_get_str(j, c, "name"));
         table_str(&t, json_get_str(j, c, "type"));
         put_escaped(&t, option_of(j, c, STR("from=")));
+        put_escaped(&t, json_get_str(j, c, "into"));
         table_str(&t, json_get_str(j, c, "state"));
         table_cell(&t, "%s",
                    json_get_str(j, c, "lag-ms").len ? units_ms(json_get_u64(j, c, "lag-ms")).at : "?");
@@ -228,17 +269,22 @@ static void print_table(const struct session *s)
 
 static int list_run(struct verb_call *call)
 {
+    const char *name = call->word_count ? call->words[0] : "";
+    bool is_of_all = !call->row_count;
     struct session s;
 
-    if (!session_open(&s, call, target_of(call))) return 1;
-    bool ok = list(&s, call->word_count ? call->words[0] : "");
+    /* SELECT 0 stays in the user's home keyspace. */
+    if (!session_open(&s, call, is_of_all ? "0" : target_of(call))) return 1;
+    bool ok = is_of_all ? list_everywhere(&s, name) : list(&s, name);
     if (ok && call->json)
         printf("%.*s\n", STR_ARG(buf_str(&s.reply)));
     else if (ok && next_listed(&s, 0))
         print_table(&s);
+    else if (ok && is_of_all)
+        printf("there is no %sconsumer\n", *name ? "such " : "");
     else if (ok)
         printf("no %sconsumer writes keyspace %s; into= names another keyspace\n",
-               call->word_count ? "such " : "", target_of(call));
+               *name ? "such " : "", target_of(call));
     return session_close(&s, ok);
 }
 
@@ -382,7 +428,7 @@ const struct noun processor_noun = {
     "window=1m emit=topic:totals\n"};
 
 static const struct verb consumer_verbs[] = {
-    {"list", "[NAME] [into=KEYSPACE]", "show the state, lag and error of each consumer of a keyspace",
+    {"list", "[NAME] [into=KEYSPACE]", "show the state, lag and error of each consumer; into= selects a keyspace",
      0, 1, FLAGS, list_run},
     {"pause", NAMED, "pause a consumer; its source retains the changes", 1, 1, FLAGS, control_run},
     {"resume", NAMED, "resume a consumer, or retry the record at which it stopped", 1, 1, FLAGS,
