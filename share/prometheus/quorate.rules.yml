@@ -132,6 +132,18 @@ groups:
             ID` show which compensation failed. Fix the cause and run `quorate saga retry ID`. If you undo the step
             manually instead, add `settled=yes`.
 
+      - alert: QuorateConsumerFailing
+        expr: quorate_consumers_failing > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} triggers, views or processors make no progress"
+          description: >-
+            `quorate status` names each consumer, and `quorate consumer list` shows its error. Fix the cause and run
+            `quorate consumer resume`, or pass the failing record with `quorate consumer skip`. Once the backlog of a
+            trigger or processor is full, its source refuses writes.
+
       - alert: QuorateAnonymousAccess
         expr: quorate_access_anonymous_remote == 1
         for: 10m

@@ -6,6 +6,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import feeds
+import reports
 import topics
 import views
 
@@ -22,7 +23,7 @@ def body(suite):
         administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
         os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD="password")
         cluster.login = ("admin", "password")
-        for claim, case in feeds.CASES + views.CASES + topics.CASES:
+        for claim, case in feeds.CASES + views.CASES + topics.CASES + reports.CASES:
             if not sys.argv[1:] or any(word in claim for word in sys.argv[1:]):
                 with suite.case(claim):
                     cluster.make_whole()

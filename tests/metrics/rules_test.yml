@@ -39,6 +39,10 @@ tests:
         values: '0x60'
       - series: 'quorate_sagas_parked{job="quorate",instance="parked"}'
         values: '1x60'
+      - series: 'quorate_consumers_failing{job="quorate",instance="well"}'
+        values: '0x60'
+      - series: 'quorate_consumers_failing{job="quorate",instance="failing"}'
+        values: '1x60'
       - series: 'up{job="quorate",instance="down"}'
         values: '0x60'
       - series: 'quorate_serving{job="quorate",instance="no-quorum"}'
@@ -108,6 +112,8 @@ tests:
           - labels: 'ALERTS{alertname="QuorateUnprovenPeers",alertstate="firing",severity="warning",job="quorate",instance="unproven"}'
             value: 1
           - labels: 'ALERTS{alertname="QuorateSagaParked",alertstate="firing",severity="warning",job="quorate",instance="parked"}'
+            value: 1
+          - labels: 'ALERTS{alertname="QuorateConsumerFailing",alertstate="firing",severity="warning",job="quorate",instance="failing"}'
             value: 1
           - labels: 'ALERTS{alertname="QuorateLongScripts",alertstate="firing",severity="warning",job="quorate",instance="scripts"}'
             value: 1

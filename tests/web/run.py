@@ -74,6 +74,15 @@ def main() -> None:
             cluster.post("/v3/maintenance/alarm", alarm | {"action": "ACTIVATE"})
             browser.does("etcd", page_of(one), cluster.endpoints().replace("http://", ""))
             cluster.post("/v3/maintenance/alarm", alarm | {"action": "DEACTIVATE"})
+        with suite.case("a keyspace is shown with its consumers and indexes"):
+            cluster.make_keyspace("shop")
+            with one.client() as c:
+                wait_until(lambda: c.call("SELECT", "shop") == "OK", "the node knows the keyspace")
+                c.must("FT.CREATE", "numbers", "SCHEMA", "n", "NUMERIC")
+                c.must("Q.CONSUMER", "CREATE", "audit", "TRIGGER", "from=shop/in:", "keys=out", "function=missing")
+                c.must("SET", "in:1", 1)
+                browser.does("derived", page_of(one))
+                c.must("Q.CONSUMER", "DROP", "audit")
         with suite.case("a dead node is named, and what to do"):
             three.kill9()
             browser.does("dead", page_of(one), "3")

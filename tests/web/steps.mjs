@@ -169,6 +169,16 @@ const steps = {
     await shoot("etcd-keys");
   },
 
+  /** Keyspace shop has an index, and a trigger whose function does not exist. */
+  async derived() {
+    await page.goto(origin);
+    await page.getByRole("button", { name: "shop", exact: true }).click();
+    await reads(page.getByRole("table", { name: "Consumers and indexes" }), /audit\s+trigger\s+retrying\s+numbers\s+index\s+ready/);
+    await reads(page.getByRole("region", { name: "Health" }), /trigger audit keeps retrying/);
+    await shoot("derived");
+    await fits("derived");
+  },
+
   /** Topic events has nine records in partition 1, of which a group has read two. Topic lone has one replica. */
   async topics() {
     await page.goto(origin);

@@ -5,7 +5,7 @@ import { get } from "./api";
 import { Chart, Spark } from "./chart";
 import { inWords, outcomes } from "./cut";
 import { bytes, count, list, plural, us } from "./format";
-import type { Etcd, GroupState, Live, Survey } from "./survey";
+import type { Derived, Etcd, GroupState, Live, Survey } from "./survey";
 
 const SHOWN = 20;
 
@@ -110,6 +110,25 @@ function EtcdState({ etcd }: { etcd: Etcd }): JSX.Element {
   );
 }
 
+const NEEDS_ATTENTION = new Set(["stopped", "retrying", "restored", "over-limit"]);
+
+function DerivedData({ rows }: { rows: Derived[] }): JSX.Element {
+  return (
+    <div class="scroll"><table aria-label="Consumers and indexes">
+      <thead><tr><th>name</th><th>type</th><th>state</th></tr></thead>
+      <tbody>
+        {rows.map((r) => (
+          <tr key={`${r.type} ${r.name}`}>
+            <th scope="row">{r.name}</th>
+            <td>{r.type}</td>
+            <td class={`state ${NEEDS_ATTENTION.has(r.state) ? "trouble" : "well"}`}>{r.state === "over-limit" ? "over the memory limit" : r.state}</td>
+          </tr>
+        ))}
+      </tbody>
+    </table></div>
+  );
+}
+
 export function Keyspaces({ live, survey, cut, theme }: { live: Live; survey: Survey; cut: ReadonlySet<number>; theme: string }): JSX.Element {
   const [filter, setFilter] = useState("");
   const [all, setAll] = useState(false);
@@ -121,6 +140,7 @@ export function Keyspaces({ live, survey, cut, theme }: { live: Live; survey: Su
   const selected = rows.find((r) => r.name === chosen) ?? rows.find((r) => r.name === "default") ?? rows[0];
   const history = selected && live.history.keyspaces.get(selected.name);
   const etcd = selected && survey.keyspaces[selected.place]?.etcd;
+  const derived = [...survey.consumers, ...survey.indexes].filter((d) => d.keyspace === selected?.name);
   const rate = selected && live.rates.get(selected.name);
   return (
     <div class="keyspaces">
@@ -178,6 +198,7 @@ export function Keyspaces({ live, survey, cut, theme }: { live: Live; survey: Su
           </h2>
           <Chart times={history ? live.history.times : []} reads={history?.reads ?? []} writes={history?.writes ?? []} label={`Reads and writes per second of ${selected.name}`} theme={theme} />
           {etcd && <EtcdState etcd={etcd} />}
+          {derived.length > 0 && <DerivedData rows={derived} />}
           <Latencies name={selected.name} own={selected.level} leaderless={selected.leaderless} />
         </section>
       )}

@@ -52,6 +52,13 @@ export interface Keyspace {
   etcd?: Etcd;
   topic?: Topic;
 }
+/** A consumer or an index. */
+export interface Derived {
+  keyspace: string;
+  name: string;
+  type: string;
+  state: string;
+}
 export type GroupState = "serves" | "weak" | "full" | "unavailable";
 export type Group = [id: number, keyspace: number, leader: number, state: GroupState, bytes: number, behind: number, voters: number[], learners: number[]];
 export interface Move {
@@ -79,6 +86,8 @@ export interface Survey {
   why: { part: "headline" | "groups" | "member" | "works" | "remedy"; text: string }[];
   nodes: Node[];
   keyspaces: Keyspace[];
+  consumers: Derived[];
+  indexes: Derived[];
   groups: Group[];
   "groups-left-out": number;
   moves: Move[];

@@ -3,6 +3,7 @@
 #include "cli/common/ask.h"
 #include "cli/common/commands.h"
 #include "cli/common/table.h"
+#include "server/survey/derived.h"
 #include "server/survey/etcd.h"
 #include "server/survey/objects.h"
 #include "server/survey/topics.h"
@@ -288,6 +289,7 @@ static void print_all(struct survey *s)
     print_moves(s);
     print_line(s, survey_say_objects);
     print_line(s, survey_say_conflicts);
+    print_line(s, survey_say_index_builds);
     print_warnings(s);
 }
 

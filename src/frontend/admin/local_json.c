@@ -4,6 +4,7 @@
 #include "server/access/access.h"
 #include "frontend/admin/admin_internal.h"
 #include "server/node/door.h"
+#include "server/node/indexes.h"
 
 #define REACTORS_TOLD_MAX 64
 
@@ -174,6 +175,7 @@ void admin_get_local(struct admin_request *r)
     put_reactors(out, &first, node_self(r->door->node)->env);
     admin_put_tls(out, &first, node_self(r->door->node)->env);
     node_put_door_status(r->door->node, out);
+    node_put_index_status(r->door->node, out);
     objects_put_status(node_objects(r->door->node), out);
     json_put_name(out, &first, "groups");
     buf_append_u8(out, '[');

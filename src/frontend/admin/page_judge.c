@@ -2,6 +2,7 @@
 #include "base/mem.h"
 #include "base/search.h"
 #include "frontend/admin/page.h"
+#include "server/survey/derived.h"
 #include "server/survey/etcd.h"
 #include "server/survey/moves.h"
 #include "server/survey/objects.h"
@@ -343,6 +344,27 @@ static void put_keyspaces(struct judge *j, bool *first)
     mem_free(topics);
 }
 
+static void put_derived(struct judge *j, enum derived_kind kind, const char *name, bool *first)
+{
+    u32 count, written = 0;
+    struct derived_row *rows = survey_derived(&j->look.survey, kind, &count);
+
+    json_put_name(j->out, first, name);
+    buf_append_u8(j->out, '[');
+    for (u32 i = 0; i < count; i++) {
+        bool inner = true;
+        put_next(j->out, &written);
+        buf_append_u8(j->out, '{');
+        json_put_text(j->out, &inner, "keyspace", rows[i].keyspace);
+        json_put_text(j->out, &inner, "name", rows[i].name);
+        json_put_text(j->out, &inner, "type", kind == DERIVED_INDEXES ? STR("index") : rows[i].type);
+        json_put_text(j->out, &inner, "state", rows[i].state);
+        buf_append_u8(j->out, '}');
+    }
+    buf_append_u8(j->out, ']');
+    mem_free(rows);
+}
+
 static void put_members(struct buf *out, const struct json *groups, u32 item, const char *role)
 {
     u32 members = json_get(groups, item, "members"), count = 0;
@@ -442,6 +464,8 @@ void page_judge(const struct page_evidence *e, struct buf *out)
     put_why(j, &first);
     put_nodes(j, places, &first);
     put_keyspaces(j, &first);
+    put_derived(j, DERIVED_CONSUMERS, "consumers", &first);
+    put_derived(j, DERIVED_INDEXES, "indexes", &first);
     put_groups(j, places, &first);
     put_moves(j, &first);
     buf_append_text(out, "}\n");

@@ -118,6 +118,13 @@ void search_indexes_define(struct search_indexes *x, const str *definitions, u32
     kv_track_changes(x->kv, x->count > 0);
 }
 
+enum local_state search_indexes_state(const struct search_indexes *x, str definition)
+{
+    for (u32 i = 0; x && i < x->count; i++)
+        if (str_equal(definition, x->at[i]->schema->definition)) return x->at[i]->state;
+    return INDEX_DROPPED;
+}
+
 struct search_indexes *search_indexes_new(struct kv *kv, struct search_budget *budget)
 {
     struct search_indexes *x = mem_zalloc(sizeof *x);

@@ -67,3 +67,5 @@ struct search_indexes {
 };
 
 void local_index_unref(struct local_index *l);
+/* INDEX_DROPPED: the replica has no such index. `x` may be NULL. */
+enum local_state search_indexes_state(const struct search_indexes *x, str definition);

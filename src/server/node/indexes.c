@@ -5,6 +5,7 @@
 #include "model/kv/redis/search.h"
 #include "server/node/node_state.h"
 #include "server/self/metric.h"
+#include "wire/json/json.h"
 
 #define MEMORY_PART 4
 
@@ -45,4 +46,40 @@ void node_index_metrics(const struct node *n, struct buf *out)
                    "Queries that scanned because the index was incomplete or discarded.", b->scans);
     metric_counter(out, "index_cache_hits_total", "Queries that the query cache answered.",
                    b->cache_hits);
+}
+
+static void put_replica_indexes(const struct core *map, const struct partition *h, u32 *rows,
+                                struct buf *out)
+{
+    const struct core_part *p = core_part(map, h->id);
+    u32 count = 0;
+    const struct core_definition *const *all = p ? core_definitions(map, p->keyspace, &count) : NULL;
+
+    if (!count || !kv_machine_kv(part_machine(h->part))) return;
+    for (u32 i = 0; i < count; i++) {
+        if (all[i]->kind != CORE_INDEX) continue;
+        const char *state = kv_machine_index_state(part_machine(h->part), all[i]->text);
+        bool is_ready = state && !strcmp(state, "ready"), first = true;
+        /* Only the first partition reports a ready index, which keeps the document small. */
+        const struct core_keyspace *k = core_keyspace(map, p->keyspace);
+        if (!state || (is_ready && k->parts[0] != p)) continue;
+        buf_append_text(out, (*rows)++ ? ",{" : "{");
+        json_put_text(out, &first, "keyspace", core_str(&k->name));
+        json_put_text(out, &first, "name", core_str(&all[i]->name));
+        json_put_text(out, &first, "state", str_of(state));
+        buf_append_u8(out, '}');
+    }
+}
+
+void node_put_index_status(const struct node *n, struct buf *out)
+{
+    const struct core *map = map_newest(node_map(n));
+    u32 rows = 0;
+
+    buf_append_text(out, ",\"indexes\":[");
+    for (u32 i = 0; map && i < parts_count(n->host.parts); i++) {
+        const struct partition *h = parts_at(n->host.parts, i);
+        if (h->part) put_replica_indexes(map, h, &rows, out);
+    }
+    buf_append_u8(out, ']');
 }

@@ -1,7 +1,9 @@
 #include "server/survey/warnings.h"
 
+#include "base/escape.h"
 #include "base/mem.h"
 #include "base/units.h"
+#include "server/survey/derived.h"
 #include "server/survey/etcd.h"
 #include "server/survey/objects.h"
 
@@ -552,6 +554,61 @@ static bool has_damaged_files(struct survey *s, u32 g)
     return false;
 }
 
+/* ---- consumers, subscriptions and indexes ---- */
+
+static void warn_of_consumer(const struct derived_row *r, struct warnings *w)
+{
+    bool is_stopped = str_equal(r->state, STR("stopped"));
+
+    if (str_equal(r->state, STR("restored")))
+        warn(w, WARNING_TROUBLE,
+             "%.*s %.*s was restored and has no owner, so it does not run: run quorate consumer "
+             "adopt %.*s into=%.*s",
+             STR_ARG(r->type), STR_ARG(r->name), STR_ARG(r->name), STR_ARG(r->keyspace));
+    else if (is_stopped || str_equal(r->state, STR("retrying")))
+        warn(w, WARNING_TROUBLE, "%.*s %.*s %s%s%.*s: see quorate consumer list %.*s into=%.*s",
+             STR_ARG(r->type), STR_ARG(r->name), is_stopped ? "is stopped" : "keeps retrying",
+             r->error.len ? " after the error " : "", STR_ARG(r->error), STR_ARG(r->name),
+             STR_ARG(r->keyspace));
+}
+
+static void warn_of_full_subscription(const struct derived_row *r, struct warnings *w)
+{
+    if (r->consumer.len)
+        warn(w, WARNING_OUTAGE,
+             "keyspace %.*s refuses writes to the keys that consumer %.*s reads, because its "
+             "backlog is full: see quorate consumer list %.*s into=%.*s",
+             STR_ARG(r->keyspace), STR_ARG(r->consumer), STR_ARG(r->consumer), STR_ARG(r->into));
+    else
+        warn(w, WARNING_OUTAGE,
+             "keyspace %.*s refuses writes to the keys of subscription %.*s, because its backlog "
+             "is full: start its reader, or remove it with Q.FEED UNSUBSCRIBE",
+             STR_ARG(r->keyspace), STR_ARG(r->name));
+}
+
+static void warn_of_index(const struct derived_row *r, struct warnings *w)
+{
+    struct buf name = {0};
+
+    if (!str_equal(r->state, STR("over-limit"))) return;
+    escape_word(&name, r->name);
+    warn(w, WARNING_NOTE,
+         "index %.*s (%.*s) is over the memory limit of a node, so its queries scan there: raise "
+         "--memory, or drop an index",
+         STR_ARG(buf_str(&name)), STR_ARG(r->keyspace));
+    buf_done(&name);
+}
+
+static void warn_of_each(const struct survey *s, enum derived_kind kind, struct warnings *w,
+                         void (*warn_of)(const struct derived_row *r, struct warnings *w))
+{
+    u32 count;
+    struct derived_row *rows = survey_derived(s, kind, &count);
+
+    for (u32 i = 0; i < count; i++) warn_of(&rows[i], w);
+    mem_free(rows);
+}
+
 bool warnings_concern(struct survey *s, u32 group)
 {
     return warn_of_group(s, group, NULL) || has_removed_voter(s, group) ||
@@ -574,6 +631,9 @@ void warnings_take(struct survey *s, struct warnings *w)
              "%u group%s a replica on a removed node: stop no other node until the rebuild has "
              "finished; see quorate rebalance status",
              short_groups, short_groups == 1 ? " has" : "s have");
+    warn_of_each(s, DERIVED_FULL_SUBSCRIPTIONS, w, warn_of_full_subscription);
+    warn_of_each(s, DERIVED_CONSUMERS, w, warn_of_consumer);
+    warn_of_each(s, DERIVED_INDEXES, w, warn_of_index);
     for (u32 i = json_each(&s->plan, blocked, 0); i; i = json_each(&s->plan, blocked, i))
         warn(w, WARNING_NOTE, "%.*s", STR_ARG(json_str(&s->plan, i)));
     if (json_get_true(&s->plan, 0, "paused"))

@@ -2,6 +2,7 @@
 #include "frontend/redis/consumers/supervisor.h"
 
 #include "frontend/redis/consumers/runner.h"
+#include "frontend/redis/consumers/status.h"
 #include "frontend/redis/door_state.h"
 #include "model/kv/redis/subscriptions.h"
 #include "server/host/parts.h"
@@ -268,6 +269,23 @@ static void put_metrics(const void *door, struct buf *out)
                    (nanos)n.lag_ms * NANOS_MS);
 }
 
+static void put_status(const void *door, struct buf *out)
+{
+    const struct supervisor *s = door;
+    const struct core *map = routes_map(s->redis->routes);
+
+    if (!map) return;
+    buf_append_text(out, ",\"consumers\":[");
+    for (struct task *task = NULL; (task = tasks_next(s->tasks, task));) {
+        LIST_EACH(at, &partition_task_of(task)->runners)
+        {
+            runner_put_status(CONTAINER_OF(at, struct runner, link), map, out);
+        }
+    }
+    buf_append_u8(out, ']');
+    subscriptions_put_status(s->node, map, out);
+}
+
 const struct door_ops consumers_door_ops = {.name = "consumers",
                                             .make = supervisor_new,
                                             .open = supervisor_open,
@@ -275,4 +293,5 @@ const struct door_ops consumers_door_ops = {.name = "consumers",
                                             .on_event = supervisor_on_event,
                                             .flush = supervisor_flush,
                                             .deadline = supervisor_deadline,
-                                            .metrics = put_metrics};
+                                            .metrics = put_metrics,
+                                            .status = put_status};

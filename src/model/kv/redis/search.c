@@ -60,6 +60,16 @@ void kv_machine_define_indexes(struct machine *base, const str *definitions, u32
     if (m->indexes) search_indexes_define(m->indexes, definitions, count);
 }
 
+const char *kv_machine_index_state(const struct machine *m, str definition)
+{
+    static const char *const names[] = {[INDEX_BUILDING] = "building",
+                                        [INDEX_COMPLETE] = "ready",
+                                        [INDEX_OVER_LIMIT] = "over-limit",
+                                        [INDEX_DROPPED] = NULL};
+
+    return names[search_indexes_state(kv_machine_of(m)->indexes, definition)];
+}
+
 err kv_follow_indexes(struct kv_machine *m)
 {
     return m->long_entry ? OK : search_indexes_follow(m->indexes);

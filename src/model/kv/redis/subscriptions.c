@@ -121,6 +121,16 @@ void kv_each_subscription(const struct machine *m, machine_key_fn fn, void *cont
         if (t->all[i]->is_active) fn(context, t->all[i]->name);
 }
 
+void kv_each_full_subscription(const struct machine *m, machine_key_fn fn, void *context)
+{
+    const struct feed_subscriptions *t = kv_machine_kv(m) ? kv_machine_of(m)->subscriptions : NULL;
+
+    for (u32 i = 0; t && i < t->count; i++) {
+        struct feed_subscription *s = t->all[i];
+        if (s->refuses_writes && subscription_backlog(s) >= s->backlog_max) fn(context, s->name);
+    }
+}
+
 /* ---- One subscription ---- */
 
 static void put_sized(struct buf *out, str text)

@@ -66,3 +66,5 @@ void subscriptions_unite(struct kv_machine *left, struct kv_machine *right);
 
 /* For the node: the name of each subscription. `m` may be of any model. */
 void kv_each_subscription(const struct machine *m, machine_key_fn fn, void *context);
+/* The same of those that refuse writes now. */
+void kv_each_full_subscription(const struct machine *m, machine_key_fn fn, void *context);
