@@ -14,6 +14,7 @@ import time
 
 from sources import (DIE_WITH_PARENT, Redis, Writer, binary, disconnect, expect, fill, redis_cluster, run_import, start_quorate,
                      wait_until)
+import of_indexes
 import of_logs
 import of_losses
 import of_reports
@@ -386,6 +387,7 @@ CASES = [
     *of_losses.CASES,
     *of_logs.CASES,
     *of_reports.CASES,
+    *of_indexes.CASES,
     *of_versions.CASES,
 ]
 

@@ -13,6 +13,7 @@
  *   import_inexact.c   commands of a file whose replay may have another result
  *   import_values.c    one value into the keyspace
  *   import_libraries.c function libraries
+ *   import_indexes.c   search indexes and their aliases
  *   import_compare.c   are both the same? and copying what is not
  *   import_digest.c    whether one value is the same on both sides
  *   import_extra.c     keys that only the keyspace has
@@ -135,6 +136,9 @@ struct import {
     /* Keys that may come to differ without a replicated write, and so are compared during the pause:
      * streams with consumer groups, and keys whose deadline looks like a held one. */
     struct import_keys unreplicated;
+    struct import_keys created_indexes;  /* and aliases, by this import */
+    struct import_keys alias_candidates; /* names that may be aliases at the source */
+    bool indexes_changed, has_warned_of_indexes;
     bool may_not_list_libraries; /* at the nodes */
     bool tracks_dirty, libraries_changed, before_changed;
     /* Of files. In Redis 6.2 a claim of a deleted entry leaves it pending; in later versions the same
@@ -178,7 +182,12 @@ enum import_mark {
     KEY_INEXACT,     /* a replayed command may have had another result than at the source */
 };
 /* Database numbers in m->aside for what is no key. */
-enum { IMPORT_DB_TEXT = 253, IMPORT_DB_LIBRARY = 254, IMPORT_DB_MODULE = 255 };
+enum {
+    IMPORT_DB_INDEX = 252, /* the key is the line of the report */
+    IMPORT_DB_TEXT = 253,
+    IMPORT_DB_LIBRARY = 254,
+    IMPORT_DB_MODULE = 255
+};
 void import_set_aside(struct import *m, u8 db, str key, enum import_mark why);
 /* A loss in words, which a resumed import still knows. */
 void import_note_loss(struct import *m, enum import_mark why, const char *format, ...)
@@ -285,6 +294,17 @@ bool import_compare_libraries(struct import *m);
 bool import_flush_libraries(struct import *m); /* except those that the keyspace had before */
 bool import_load_library(struct import *m, str code);  /* one that is refused is set aside */
 bool import_check_library(struct import *m, str code); /* so is one that is missing */
+
+/* ---- import_indexes.c ---- */
+
+#define IMPORT_INDEX_MODULE "ft_index0" /* RediSearch's module type for index definitions */
+
+/* Gives the keyspace the indexes and aliases of a source server, and sets aside those that it cannot
+ * have. With --verify or --dry-run it only names them. */
+bool import_compare_indexes(struct import *m);
+/* For each module record of a dump file. `data` is the record's value. */
+void import_note_module(struct import *m, const char *module, str data);
+void import_note_index_write(struct import *m, const str *words, u32 count); /* any replicated write */
 
 /* ---- import_changes.c ---- */
 

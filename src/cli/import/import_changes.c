@@ -193,6 +193,7 @@ bool import_note_write(struct import_feed *f, u64 there, const str *words, u32 c
     *replay = kind != WORDS_NOTHING && import_db(m, there, &db);
     if (kind == WORDS_NOTHING) return true;
     m->changes++;
+    import_note_index_write(m, words, count);
     if (kind == WORDS_EMPTY || kind == WORDS_LIBRARY) {
         *replay |= !str_is_word(words[0], "flushdb");
         return true;

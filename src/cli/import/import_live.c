@@ -37,7 +37,7 @@ static bool note_db(struct import *m, u8 db)
 
 static bool is_import_file(const char *name, bool goes_on)
 {
-    static const char *const names[] = {"before", "aside",
+    static const char *const names[] = {"before", "aside", "indexes",
                                         "state"}; /* also as they are written: before.new */
 
     if (!strcmp(name, "lock")) return true;
@@ -235,7 +235,8 @@ static bool load(struct import_feed *f)
     replica_file(f, "snapshot.rdb", path);
     if (!import_map_file(m, path, &file)) return false;
     m->bytes = m->all_bytes = 0;
-    bool ok = import_look(m, file) && (m->o.dry_run || import_load(f, file));
+    bool ok = import_look(m, file) && import_compare_indexes(m) &&
+              (m->o.dry_run || import_load(f, file));
     import_unmap_file(file);
     if (ok && !m->o.dry_run) remove_file(f, "snapshot.rdb");
     return ok;
@@ -333,6 +334,7 @@ bool import_goes_on(struct import *m)
     if (!m->o.is_server || begun < m->topology_due_at) return true;
     bool ok = import_pause_has_time(m) && import_check_topology(m, false);
     if (ok && m->libraries_changed) ok = import_compare_libraries(m);
+    if (ok && m->indexes_changed) ok = import_compare_indexes(m);
     /* With many or distant masters, checks take at most a tenth of the time. */
     m->topology_due_at = begun + u64_max(TOPOLOGY_EVERY, 10 * (env_real_mono() - begun));
     return ok;
@@ -413,7 +415,7 @@ static bool import_without_replicas(struct import *m, const struct import_feed *
     m->holds_times = false;
     m->has_no_snapshot = true;
     if (!look_for_conflicts(m)) return false;
-    if (m->o.dry_run) return import_count_source(m, &m->all_keys);
+    if (m->o.dry_run) return import_count_source(m, &m->all_keys) && import_compare_indexes(m);
     /* An earlier run may have followed the source, and held the deadlines. */
     return (!m->goes_on || import_release_times(m, 0)) && import_by_passes(m);
 }
@@ -431,6 +433,7 @@ bool import_server(struct import *m)
         ok = wait_for_snapshot(&m->feeds[i]) && load(&m->feeds[i]);
     if (m->o.dry_run) return ok;
     if (ok && m->goes_on) ok = import_hold_times(m);
+    m->indexes_changed = m->goes_on;
     for (u32 i = 0; ok && i < m->feed_count; i++) ok = open_follow(&m->feeds[i]);
     return ok && follow_until_stopped(m);
 }

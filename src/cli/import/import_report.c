@@ -196,7 +196,13 @@ static void name_key(const struct import *m, const struct import_key *k)
     }
     fprintf(stderr, "import: %s: ",
             m->o.skips_unsupported && is_unsupported(k) ? "skipped" : "not imported");
-    if (k->db == IMPORT_DB_MODULE)
+    if (k->db == IMPORT_DB_INDEX)
+        fprintf(stderr, "%.*s\n", (int)k->len, (const char *)k->bytes);
+    else if (k->db == IMPORT_DB_MODULE && str_equal(name, STR(IMPORT_INDEX_MODULE)))
+        fprintf(stderr, "the definitions of search indexes (module type " IMPORT_INDEX_MODULE "): %s\n",
+                m->o.is_server ? "grant the source's user +ft._list +ft.info"
+                               : "run FT.CREATE at the target, or import from a running server");
+    else if (k->db == IMPORT_DB_MODULE)
         fprintf(stderr, "the data that module %.*s keeps outside of keys\n", STR_ARG(name));
     else if (k->db == IMPORT_DB_LIBRARY)
         fprintf(stderr, "function library %.*s: %s\n", STR_ARG(name), library_reason(m, k));
@@ -212,7 +218,8 @@ static void name_losses(const struct import *m)
     for (u32 unsupported = 0; unsupported < 2; unsupported++) { /* failures come first */
         u64 at = 0;
         for (struct import_key *k; (k = import_keys_next(&m->aside, &at));)
-            if (is_absent(m, k) && is_unsupported(k) == unsupported && named++ < IMPORT_KEYS_NAMED)
+            if (is_absent(m, k) && is_unsupported(k) == unsupported &&
+                (k->db == IMPORT_DB_INDEX || named++ < IMPORT_KEYS_NAMED))
                 name_key(m, k);
     }
     if (named > IMPORT_KEYS_NAMED)

@@ -54,8 +54,7 @@ bool import_look(struct import *m, str file)
 
     while (rdb_file_next(&f, &r)) {
         functions += r.kind == RDB_RECORD_FUNCTIONS;
-        if (r.kind == RDB_RECORD_MODULE)
-            import_set_aside(m, IMPORT_DB_MODULE, str_of(r.module), KEY_UNSUPPORTED);
+        if (r.kind == RDB_RECORD_MODULE) import_note_module(m, r.module, r.value);
         if (r.kind > RDB_RECORD_MODULE_KEY) continue;
         if (!import_db(m, r.db, &db)) {
             m->left += import_is_wanted(m, r.db);

@@ -299,7 +299,7 @@ static bool last_round(struct import *m, struct import_keys *keys)
     import_keys_merge(keys, &streams);
     ok = ok && make_equal(m, keys) && (is_all_dirty || counts_agree(m, &agree));
     if (ok && !agree) ok = copy_everything(m, keys) && make_equal(m, keys);
-    return ok && import_compare_libraries(m);
+    return ok && import_compare_libraries(m) && (!m->indexes_changed || import_compare_indexes(m));
 }
 
 static bool pause_source(struct import *m)
@@ -350,8 +350,8 @@ bool import_switch(struct import *m)
 {
     struct import_keys different = {0};
     bool is_settled = false;
-    bool ok = compare_everything(m) && import_check_sentinels(m) && shrink_dirty(m) &&
-              import_catch_up(m);
+    bool ok = compare_everything(m) && import_compare_indexes(m) && import_check_sentinels(m) &&
+              shrink_dirty(m) && import_catch_up(m);
 
     m->phase = IMPORT_SWITCHES;
     /* To look at all takes a while, too. */
@@ -381,7 +381,8 @@ bool import_by_passes(struct import *m)
     m->phase = IMPORT_COMPARES;
     m->wrote = true;
     while (ok && !is_settled && !import_stopped(m)) {
-        ok = copy_everything(m, &different) && import_compare_libraries(m);
+        ok = copy_everything(m, &different) && import_compare_libraries(m) &&
+             import_compare_indexes(m);
         ok = import_save_before(m) && ok; /* also after Ctrl-C */
         u64 copied = different.count;
         import_keys_done(&different);
@@ -401,7 +402,8 @@ bool import_by_passes(struct import *m)
         /* Without a pause or a mark, only a pass that finds no difference shows that writes have ended. */
         is_settled = (m->pause && !first.is_partial) || !different.count;
         ok = ok && make_equal(m, &different) && import_compare_libraries(m) &&
-             import_save_before(m) && mark_writes(m, &last) && import_pause_has_time(m);
+             import_compare_indexes(m) && import_save_before(m) && mark_writes(m, &last) &&
+             import_pause_has_time(m);
         is_settled &= !import_pause_has_lapsed(m) && last.value == first.value;
     }
     if (ok && last.is_partial)
@@ -420,7 +422,7 @@ bool import_verify(struct import *m)
     u64 at = 0, named = 0;
 
     m->phase = IMPORT_COMPARES;
-    bool ok = import_compare_all(m, &c) && import_compare_libraries(m);
+    bool ok = import_compare_all(m, &c) && import_compare_libraries(m) && import_compare_indexes(m);
     for (u32 look = 0; ok && different.count && look < 3; look++)
         ok = keep_different(m, &different, false);
     ok = ok && import_check_topology(m, true);

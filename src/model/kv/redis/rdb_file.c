@@ -195,7 +195,9 @@ static bool read_record(struct rdb_file *f, u8 byte, struct rdb_record *out)
         return true;
     case MODULE_ITSELF:
         out->kind = RDB_RECORD_MODULE;
+        out->value.at = f->r.at;
         rdb_skip_module(&f->r, out->module);
+        out->value.len = (size_t)(f->r.at - out->value.at);
         return true;
     case SLOT_IMPORT:
         if (f->version < RDB_VERSION_VALKEY) {

@@ -19,7 +19,7 @@
 enum rdb_record_kind {
     RDB_RECORD_KEY,
     RDB_RECORD_MODULE_KEY, /* a key that Quorate cannot hold: `foreign` says why */
-    RDB_RECORD_MODULE,     /* of the module itself; it has no key */
+    RDB_RECORD_MODULE,     /* of the module itself; it has no key. value: its id and parts */
     RDB_RECORD_FUNCTIONS,  /* value: the source of a library */
     RDB_RECORD_NOTE,       /* key and value: what the server tells of itself */
 };

@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-enum { MODULE_LETTERS = 9, CLASS_LETTERS = 4 };
+enum { MODULE_LETTERS = 9, CLASS_LETTERS = 4, MODULE_STRING = 5 };
 
 /* From the highest bits of `id` down. */
 static void read_letters(u64 id, u32 count, char *out)
@@ -18,18 +18,39 @@ static void read_letters(u64 id, u32 count, char *out)
 }
 
 /* A module's parts, each with its kind before it; 0 ends them. */
+static void skip_module_part(struct reader *r, u64 kind)
+{
+    if (kind <= 2)
+        rdb_read_len(r);
+    else if (kind == 3 || kind == 4)
+        reader_take(r, kind == 3 ? 4 : 8);
+    else if (kind == MODULE_STRING)
+        rdb_skip_string(r);
+    else
+        r->bad = true;
+}
+
 static void skip_module_parts(struct reader *r)
 {
-    for (u64 kind = rdb_read_len(r); kind && !r->bad; kind = rdb_read_len(r)) {
-        if (kind <= 2)
-            rdb_read_len(r);
-        else if (kind == 3 || kind == 4)
-            reader_take(r, kind == 3 ? 4 : 8);
-        else if (kind == 5)
-            rdb_skip_string(r);
-        else
-            r->bad = true;
+    for (u64 kind = rdb_read_len(r); kind && !r->bad; kind = rdb_read_len(r))
+        skip_module_part(r, kind);
+}
+
+void rdb_each_module_string(str data, void (*fn)(void *context, str text), void *context)
+{
+    struct reader r = reader_of(data);
+    struct buf room = {0};
+
+    rdb_read_len(&r);
+    for (u64 kind = rdb_read_len(&r); kind && !r.bad; kind = rdb_read_len(&r)) {
+        if (kind != MODULE_STRING) {
+            skip_module_part(&r, kind);
+            continue;
+        }
+        str text = rdb_read_string(&r, &room, SIZE_MAX / 2);
+        if (!r.bad) fn(context, text);
     }
+    buf_done(&room);
 }
 
 void rdb_skip_module(struct reader *r, char module[RDB_MODULE_NAME_MAX])

@@ -23,6 +23,9 @@ void rdb_skip_module(struct reader *r, char module[RDB_MODULE_NAME_MAX]);
 /* `r` is after the opcode. `name`: for example "key metadata KEY1". */
 void rdb_skip_key_metadata(struct reader *r, char name[RDB_FOREIGN_NAME_MAX]);
 
+/* Calls `fn` for each string among the parts of a module. `data` begins with the module's id. */
+void rdb_each_module_string(str data, void (*fn)(void *context, str text), void *context);
+
 /* Names a value that Quorate lacks: "array", "module type vectorset", "key metadata KEY1". `value`
  * is what follows the type's byte. False: the byte is not that of such a value. */
 bool rdb_foreign_name(u8 byte, u32 version, str value, char name[RDB_FOREIGN_NAME_MAX]);
