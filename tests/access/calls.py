@@ -2,7 +2,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from canaries import PLACES, TYPES
+from canaries import PLACES, SUBSCRIPTIONS, TYPES
 from lib.commands import Argument, Command
 from lib.refusals import Call
 from lib.report import Failed
@@ -11,6 +11,9 @@ from stream import SCRIPTED, SCRIPTS, SHAS, TYPE_OF_GROUP, Builder, Stream
 # Values that make a command return as much as it can, or return at once.
 VALUES: dict[str | tuple[str, str], str | int] = {
     ("q.feed|read", "place"): 0, ("q.feed|read", "count"): 10000,
+    ("q.feed|fetch", "name"): "all", ("q.feed|fetch", "place"): 0, ("q.feed|fetch", "count"): 10000,
+    ("q.feed|fetch", "milliseconds"): 1, ("q.feed|barrier", "name"): "all",
+    ("ft.aliaslist", "index"): "hashes",
     ("q.scan", "from"): "mine:", ("q.scan", "to"): "z", ("q.scan", "count"): 1000,
     ("keys", "pattern"): "*", ("scan", "pattern"): "*", ("scan", "type"): "string",
     ("sort", "pattern"): "theirs:{t}string*", ("sort_ro", "pattern"): "theirs:{t}string*",
@@ -55,6 +58,7 @@ def calls_of(table: dict[str, Command]) -> list[Call]:
     """Each command without and with its options: on allowed keys, and with each key forbidden."""
     stream = Stream(table, "", seed=1)
     calls = [Call(text.split()[0].lower(), tuple(text.split())) for text in QUERIES]
+    calls += [Call("q.feed|fetch", ("Q.FEED", "FETCH", name, 0)) for name in SUBSCRIPTIONS]
     for _, command in sorted(table.items()):
         for with_options in (False, True):
             allowed = Probe(stream, command, with_options, None).build()

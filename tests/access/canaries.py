@@ -16,6 +16,8 @@ DENIED = ("flushall", "flushdb", "swapdb", "function|flush", "function|delete", 
           "ft.dropindex", "strlen")
 # With the tag, keys share a partition; without it, most do not.
 PLACES = ("{t}", "")
+# Names and prefixes.
+SUBSCRIPTIONS = {"all": "", "mine": "mine:", "theirs": "theirs:"}
 
 # By type: the command that stores a value, which follows it, and one that reads all of the key.
 TYPES = {
@@ -54,6 +56,7 @@ def read(prefix: str) -> list[tuple]:
 def plant(keyspace: Keyspace, admin: Client) -> None:
     """An engine refuses the types that it does not have."""
     admin.call("Q.FEED", "BEGIN")
+    admin.pipeline([("Q.FEED", "SUBSCRIBE", *each) for each in SUBSCRIPTIONS.items()])
     admin.call("FT.CREATE", "hashes", "SCHEMA", "a", "TAG", "CASESENSITIVE")
     admin.call("FT.CREATE", "documents", "ON", "JSON", "SCHEMA", "$.a", "AS", "a", "TAG")
     admin.pipeline([*store("theirs:", SECRET), *store(f"{CANARY}-name", SECRET),

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from unittest import mock
 
 import canaries
+import consumers
 from calls import MULTI, PLAIN, WRAPPERS, Context, Wrapper, changes_connection, is_forbidden
 from canaries import OWN_VALUE, PASSWORD, SECRET, has_canary
 from lib.cluster import Node
@@ -85,6 +86,7 @@ class Matrix:
         # An agent's function has only the keys of its call, and its CLIENT changes nothing.
         if way == "agent fcall" or (way.startswith("agent") and call.name.startswith("client|")):
             must_fail = False
+        must_fail |= self.table[call.name].is_internal
         if has_canary(replies):
             self.faults.append(f"{way}: {call} shows a canary: {replies!r:.200}")
         elif must_fail and not has_error(replies):
@@ -214,6 +216,10 @@ class Matrix:
         self.check_foreign_session()
         self.check_other_keyspace()
         self.check_invalidations()
+        if self.keyspace.configuration.kind == "linearizable":
+            with self.connect(self.nodes[0]) as client:
+                consumers.check_subscriptions(client, self.admin)
+            consumers.check_consumers(self.keyspace)
         if has_canary(copied := self.admin.pipeline(canaries.read("mine:"))):
             self.faults.append(f"a canary was copied into an allowed key: {copied}")
         if canaries.forbidden_data(self.admin) != before:

@@ -24,7 +24,9 @@ USERS = {
     "prober": ["+admin.read", "+select", "+q.explain", "+at", "+get", "~*", "home=home",
                "keyspace=*"],
     "app": [*DATA, "+q.feed|begin", "home=home", "keyspace=*"],
-    "analyst": ["role=reader", "+time", "keyspace=*"],
+    "deriver": [*DATA, "+q.consumer", "keyspace=*"],
+    "subscriber": ["~*", "+select", "+q.feed", "keyspace=*"],
+    "analyst": ["role=reader", "keyspace=*"],
     "powerless": ["+ping"],
 }
 NOT_RUN = {
@@ -244,6 +246,37 @@ def feed_and_sagas(q: Shell) -> None:
     q("app", "saga", "retry", "one", where, says="parked", status=1)
 
 
+def consumers(q: Shell) -> None:
+    source, view, copies = (f"{q.tag}-{name}" for name in ("source", "view", "copies"))
+    for name in source, view, copies:
+        q.cluster.make_keyspace(name)
+    with q.client(source) as c:
+        c.must("SET", "k", "v")
+    q("subscriber", "feed", source, "subscription=s", "prefix=k", "backfill=yes", "until=now",
+      says='"backfill"')
+    q("app", "feed", source, "subscription=s", "prefix=k", "until=now", says="NOPERM", status=1)
+    options = (f"from={source}", "keys=$key")
+    q("deriver", "view", "create", "rows", *options, "count=yes", f"into={view}", says="is created")
+    q("deriver", "view", "rebuild", "rows", f"into={view}", says="is rebuilt")
+    q("deriver", "view", "verify", "rows", f"into={view}", says="is equal")
+    into = f"into={copies}"
+    q("deriver", "trigger", "create", "copier", *options, "copy=yes", into, says="is created")
+    q("deriver", "processor", "create", "counter", f"from={source}", "keys=total", "count=yes",
+      into, says="is created")
+    listed = json.loads(q("deriver", "consumer", "list", "--json"))["consumers"]
+    expect({(each["into"], each["name"]) for each in listed} ==
+           {(view, "rows"), (copies, "copier"), (copies, "counter")}, f"{listed}")
+    q("app", "consumer", "list", into, says="NOPERM", status=1)
+    for verb, result in (("pause", "paused"), ("resume", "resumed"), ("skip", "told to skip"),
+                         ("adopt", "adopted"), ("drop", "dropped")):
+        q("deriver", "consumer", verb, "copier", into, says=f"is {result}")
+    q.cluster.quorate("topic", "create", f"{q.tag}.changes")
+    q("admin", "ks", "set", source, f"topic={q.tag}.changes", says="is published")
+    q("deriver", "ks", "set", source, "topic=", says="not published")
+    for name in view, copies, source:
+        q.cluster.quorate("ks", "drop", name)
+
+
 def sql(q: Shell) -> None:
     name = f"{q.tag}-queried"
     q.cluster.make_keyspace(name, "history=1h")
@@ -322,7 +355,7 @@ def stopped_node(q: Shell) -> None:
 
 STEPS = [looking, keyspaces_and_groups, topics, buckets, users_and_roles, backup_and_restore,
          export_and_import, feed_and_sagas, checkers_and_load, ledgers, nodes_and_settings,
-         sql,
+         sql, consumers,
          without_a_node, stopped_node]
 
 

@@ -15,14 +15,19 @@ NOT_MEASURED = {
         "object|digest q.snapshot q.restore q.graph|delv",
     "no keyspace takes part": NOT_ABOUT_KEYS + " psubscribe publish pubsub punsubscribe spublish "
                               "ssubscribe subscribe sunsubscribe unsubscribe q.token",
-    "it reads no key": "function script q.ledger q.session|open q.session|close q.feed discard",
+    "it reads no key": "function script q.ledger q.session|open q.session|close q.feed|begin "
+                       "q.feed|end q.feed|read discard",
+    "only a consumer's runner sends it":
+        "q.consumer|add q.consumer|advance q.consumer|compare q.consumer|cursor q.consumer|spare",
     "linear in the size of a document, which is one row":
         " ".join(f"json.{name}" for name in """arrappend arrindex arrinsert arrlen arrpop arrtrim
                  clear del forget get merge mget mset numincrby nummultby objkeys objlen set
                  strappend strlen toggle type""".split()),
     "linear in the number of documents": "ft.info ft.tagvals",
     "it changes or reads the catalogue":
-        "ft._list ft.aliasadd ft.aliasdel ft.aliasupdate ft.alter ft.create ft.dropindex",
+        "ft._list ft.aliasadd ft.aliasdel ft.aliasupdate ft.alter ft.create ft.dropindex "
+        "ft.aliaslist " + " ".join(f"q.consumer|{name}" for name in """adopt create drop keyspaces
+                                   list pause rebuild resume skip verify""".split()),
     "it needs an eviction policy": "object|freq",
     "it costs what the command inside it costs": "fence q.explain q.txn q.session|call",
     "its key holds one small value": "q.lock q.renew q.unlock q.get q.set q.del q.proof",
@@ -42,6 +47,11 @@ NEAR_A_POINT = "0 0 1 m"
 PENDING = "XREADGROUP GROUP g c COUNT 1 STREAMS <stream> >"
 # The first calls build an index, of 10,000 pending entries each.
 CLAIM = "XREADGROUP GROUP g c COUNT 1 CLAIM 0 STREAMS <stream> >"
+WATCH_SET, WATCH_ZSET, WATCH_STREAM = (f"Q.FEED SUBSCRIBE {kind} <{kind}>"
+                                       for kind in ("set", "zset", "stream"))
+WATCH_FIELD = "Q.FEED SUBSCRIBE hash <hash> FIELD e1"
+WATCH_KEYS = "Q.FEED SUBSCRIBE keys key:; SET key:1 <n>"
+AFTER_ALL_CHANGES = f"{2**63}-0-0"
 
 CASES = f"""
 APPEND <string> x
@@ -265,6 +275,24 @@ FUNCTION LOAD REPLACE <library> => FCALL_RO length 1 key:1
 MULTI; HSET <hash> e1 <n>; RPUSH <list> x; INCR <other>; EXEC
 MULTI; EVAL {WRITING_SCRIPT} 2 <hash> <hash>{{a}} <n>; INCR <other>; EXEC
 WATCH <hash> <zset>; UNWATCH
+
+{WATCH_SET} => SADD <set> watched<n>
+{WATCH_SET}; SADD <set> watched => SREM <set> watched
+{WATCH_SET} => SPOP <set> 1
+{WATCH_ZSET} => ZADD <zset> <mid> watched<n>
+{WATCH_ZSET} => ZINCRBY <zset> 2 e<mid>
+{WATCH_ZSET} => ZPOPMIN <zset> 1
+{WATCH_STREAM} => XADD <stream> * watched <n>
+{WATCH_FIELD} => HSET <hash> e1 watched<n>
+{WATCH_FIELD} => HSET <hash> watched<n> 1
+{WATCH_FIELD}; {WATCH_SET} => EXPIRE <hash> {FAR // 10}; EXPIRE <set> {FAR // 10}
+Q.FEED UNSUBSCRIBE keys => Q.FEED SUBSCRIBE keys key:
+{WATCH_KEYS} => Q.FEED BARRIER keys
+{WATCH_KEYS} => Q.FEED FETCH keys 0 COUNT 5
+{WATCH_KEYS} => Q.FEED ACK keys {AFTER_ALL_CHANGES}
+{WATCH_KEYS} => Q.FEED SUBSCRIPTIONS
+{WATCH_KEYS} => Q.FEED BACKFILL keys <n>
+{"; ".join(f"Q.FEED UNSUBSCRIBE {name}" for name in ("set", "zset", "stream", "hash", "keys"))}
 
 SWAPDB 0 1; SWAPDB 0 1
 MOVE <set> 1

@@ -4,8 +4,8 @@ from lib.refusals import Call, may_span_partitions
 from lib.report import wait_until
 from lib.resp import RespError, encode
 from pair import REFUSED, Both, Difference, Pair, Side
-from stream import (DEADLINE_GAP, KEYS, KEYS_OF, LIBRARY, SCRIPTS, SHAS, Stream, plain, script,
-                    transaction)
+from stream import (DEADLINE_GAP, KEYS, KEYS_OF, LIBRARY, SCRIPTS, SHAS, Builder, Stream, plain,
+                    script, transaction)
 
 
 def scan(pair: Pair, stream: Stream) -> None:
@@ -306,7 +306,7 @@ def indexes(pair: Pair, stream: Stream) -> None:
                 "FT.CREATE documents ON JSON SCHEMA $.n AS n NUMERIC SORTABLE"):
         return
     send("FT.ALTER documents SCHEMA ADD $.b.a AS text TEXT", "FT.ALIASADD alias hashes",
-         "FT.ALIASUPDATE alias documents")
+         "FT.ALIASUPDATE alias documents", "FT.ALIASLIST documents", "FT.ALIASLIST hashes")
     for _ in range(3):
         pair.run(*map(stream.call, ("hset", "hset", "json.set", "json.set", "hdel", "rename",
                                     "json.numincrby", "copy", "del")))
@@ -314,6 +314,82 @@ def indexes(pair: Pair, stream: Stream) -> None:
              "FT.SEARCH alias @n:[7]|@text:te* LIMIT 1 2",
              "FT.AGGREGATE documents * GROUPBY 1 @text REDUCE SUM 1 @n AS sum SORTBY 1 @text")
     send("FT.ALIASDEL alias", "FT.DROPINDEX hashes", "FT.DROPINDEX documents DD", "FT._LIST")
+
+
+WATCHED_WRITES = {"string": ("set", "append", "del"), "hash": ("hset", "hset", "hdel"),
+                  "set": ("sadd", "sadd", "srem"), "zset": ("zadd", "zincrby", "zrem"),
+                  "stream": ("xadd",), "json": ("json.set",)}
+
+
+def subcommand(*words) -> Call:
+    return Call("|".join(words[:2]).lower(), words)
+
+
+def write_watched(pair: Pair, stream: Stream, prefixes: tuple[str, ...]) -> list[str]:
+    """The keys are not those of the stream, so they have no deadline."""
+    keys = {f"{prefix}watched:{kind}": names for prefix in prefixes
+            for kind, names in WATCHED_WRITES.items()}
+    pair.run(*(Builder(stream, stream.table[stream.random.choice(names)], 0, key).build()
+               for _ in range(2) for key, names in keys.items()))
+    return list(keys)
+
+
+def subscription(pair: Pair, stream: Stream) -> None:
+    """Each key has the same records. Positions, and the order among keys, depend on the clocks."""
+    if not pair.accepts(subcommand("Q.FEED", "UNSUBSCRIBE", "all")):
+        return
+    keys = write_watched(pair, stream, ("a", "z"))
+
+    def backfill(side: Side) -> bool:
+        return wait_until(lambda: side.client.must("Q.FEED", "BACKFILL", "all", 1) == 0, "its end")
+
+    def drain(side: Side) -> list:
+        barrier, position, records = side.client.must("Q.FEED", "BARRIER", "all"), b"0-0-0", []
+        while [*map(int, position.split(b"-"))] < [*map(int, barrier.split(b"-"))]:
+            position, more = side.client.must("Q.FEED", "FETCH", "all", position, "COUNT", 7)
+            records += [record[1:] for record in more if b"watched" in record[2]]
+        side.client.must("Q.FEED", "ACK", "all", position)
+        return sorted(records, key=lambda record: record[1])
+
+    def settings(side: Side) -> list:
+        return [row[:-1] for row in side.client.must("Q.FEED", "SUBSCRIPTIONS") if row[0] == b"all"]
+
+    if pair.accepts(subcommand("Q.FEED", "SUBSCRIBE", "all", "", "BACKLOG", "8mb")):
+        pair.compare(subcommand("Q.FEED", "BACKFILL"), *map(backfill, pair.sides))
+        write_watched(pair, stream, ("a", "z"))
+        pair.compare(subcommand("Q.FEED", "FETCH"), *map(drain, pair.sides))
+        pair.compare(subcommand("Q.FEED", "ACK"), *map(drain, pair.sides))
+        pair.compare(subcommand("Q.FEED", "SUBSCRIPTIONS"), *map(settings, pair.sides))
+        pair.succeeded.add("q.feed|barrier")
+    for side in pair.sides:
+        side.client.pipeline([("Q.FEED", "UNSUBSCRIBE", "all"), ("DEL", *keys)])
+
+
+def trigger(pair: Pair, stream: Stream) -> None:
+    """A trigger that copies keys within the keyspace ends with the same copies and counts."""
+    for side in pair.sides:
+        side.client.call("Q.CONSUMER", "DROP", "copier")  # after a difference it may still exist
+    if not pair.accepts(subcommand("Q.CONSUMER", "CREATE", "copier", "TRIGGER", "copy=yes",
+                                   f"from={pair.configuration.name}/z", "keys=a$suffix")):
+        return
+    pair.run(subcommand("Q.CONSUMER", "PAUSE", "copier"))
+    keys = write_watched(pair, stream, ("z",))
+    copies = [f"a{key[1:]}" for key in keys]
+    pair.run(*(subcommand("Q.CONSUMER", verb, "copier") for verb in ("SKIP", "ADOPT")))
+
+    def result(side: Side) -> list:
+        def when_idle() -> list | None:
+            row, = side.client.must("Q.CONSUMER", "LIST", "copier")
+            state = dict(zip(row[::2], row[1::2], strict=True))
+            counts = [state[name] for name in (b"options", b"processed", b"dead-letters")]
+            return counts if (state[b"state"], state[b"lag-ms"]) == (b"running", 0) else None
+        return [wait_until(when_idle, "an idle trigger"), side.client.must("Q.SNAPSHOT", *copies)]
+
+    if pair.accepts(subcommand("Q.CONSUMER", "RESUME", "copier")):
+        pair.compare(subcommand("Q.CONSUMER", "LIST"), *map(result, pair.sides))
+    pair.run(subcommand("Q.CONSUMER", "DROP", "copier"))
+    for side in pair.sides:
+        side.client.must("DEL", *keys, *copies)
 
 
 # Each scenario, and the commands that only it sends.
@@ -336,5 +412,9 @@ SCENARIOS = {
     idempotent_adds: "",
     released_entries: "",
     indexes: "ft._list ft.aggregate ft.aliasadd ft.aliasdel ft.aliasupdate ft.alter ft.create "
-             "ft.dropindex ft.search ft.tagvals",
+             "ft.aliaslist ft.dropindex ft.search ft.tagvals",
+    subscription: "q.feed|ack q.feed|backfill q.feed|barrier q.feed|fetch q.feed|subscribe "
+                  "q.feed|subscriptions q.feed|unsubscribe",
+    trigger: "q.consumer|adopt q.consumer|create q.consumer|drop q.consumer|list q.consumer|pause "
+             "q.consumer|resume q.consumer|skip",
 }

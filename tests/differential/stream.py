@@ -24,8 +24,12 @@ LEFT_OUT = {
         "q.get q.set q.del q.graph q.restore",
     "only ledgers have it (tests/ledger)": "q.ledger q.proof",
     "only range keyspaces have it": "q.scan",
-    "its cursors and its order are per partition": "q.feed",
-    "nodes send it to each other": "q.txn|claim q.txn|release q.txn|saw q.txn|script",
+    "its cursors and its order are per partition": "q.feed|begin q.feed|end q.feed|read",
+    "it is about a second keyspace (tests/consumers)":
+        "q.consumer|keyspaces q.consumer|rebuild q.consumer|verify",
+    "nodes send it to each other":
+        "q.txn|claim q.txn|release q.txn|saw q.txn|script q.consumer|add q.consumer|advance "
+        "q.consumer|compare q.consumer|cursor q.consumer|spare",
     "its effect depends on when it arrives": "function|kill script|kill",
 }
 

@@ -70,7 +70,17 @@ NEED_DATA = [
     "JSON.ARRINSERT j $ 0 1", "JSON.ARRTRIM j $ 0 1",
 ]
 QUERIES = ["FT.CREATE i SCHEMA f TAG", "FT.SEARCH i *", "FT.AGGREGATE i *", "FT.INFO i",
-           "FT.TAGVALS i f"]
+           "FT.TAGVALS i f", "FT.ALIASLIST i"]
+# They succeed at level 3 in this order. No script may call them at any level.
+DERIVED = [
+    "Q.FEED SUBSCRIBE s s", "Q.FEED SUBSCRIPTIONS", "Q.FEED BACKFILL s 1", "Q.FEED BARRIER s",
+    "Q.FEED FETCH s 0", "Q.FEED ACK s 0", "Q.FEED UNSUBSCRIBE s",
+    "Q.CONSUMER CREATE v VIEW from=default/s keys=$key copy=yes", "Q.CONSUMER KEYSPACES",
+    *(f"Q.CONSUMER {verb} v"
+      for verb in ("LIST", "PAUSE", "RESUME", "SKIP", "ADOPT", "VERIFY", "REBUILD", "DROP")),
+]
+INTERNAL = ["Q.CONSUMER ADD k f 1", "Q.CONSUMER ADVANCE k 0 x", "Q.CONSUMER COMPARE k",
+            "Q.CONSUMER CURSOR k", "Q.CONSUMER SPARE k 0 x CLEAR"]
 # Keys and values that read like new options.
 UNCHANGED = [
     "SET ifeq ifeq GET XX",
@@ -125,6 +135,11 @@ def script_replies(node):
         calls += [("EVAL", script, 0) for script in NEW_SCRIPTS + OLD_SCRIPTS]
         calls.append(("FUNCTION", "LOAD", LIBRARY))
         return {call: after_setup(client, *call) for call in calls}
+
+
+def refused_script_replies(node):
+    with node.client() as client:
+        return {line: client.call("EVAL", CALL, 0, *words(line)) for line in DERIVED + INTERNAL}
 
 
 def one_key_replies(keyspace, node):
@@ -182,7 +197,7 @@ def check_refusals(node):
     with node.client() as client:
         session = client.must("Q.SESSION", "OPEN")
         wrappers = [(), ("Q.SESSION", "CALL", session, 1), ("Q.EXPLAIN",), ("FENCE", "lock", 1)]
-        for line in QUERIES:
+        for line in QUERIES + DERIVED:
             expect_refused(client.call(*words(line)), line)
         for line in ADDED + NEED_DATA:
             for wrapper in [*wrappers, ("AT", "lease")]:
@@ -223,7 +238,7 @@ def body(suite):
     with Cluster(suite.dir, 4, LONG_REQUEST_TIMEOUT, binary_file=old, extra_ports=4) as cluster:
         leader = cluster.start()
         scripts, unchanged = script_replies(leader), direct_replies(leader, UNCHANGED)
-        old_commands = key_commands(leader)
+        old_commands, refused_scripts = key_commands(leader), refused_script_replies(leader)
         one_key = [Keyspace(cluster, c.name, c) for c in CONFIGURATIONS if c.kind in ONE_KEY]
         conditional = [one_key_replies(keyspace, leader) for keyspace in one_key]
         spread = Keyspace(cluster, "hash", next(c for c in CONFIGURATIONS if c.name == "hash"))
@@ -236,7 +251,9 @@ def body(suite):
 
         with suite.case("every new command on keys is in the list"):
             listed = {words(line)[0].lower() for line in ADDED + NEED_DATA + QUERIES}
-            missing = {name for name in key_commands(first) - old_commands if name[:2] != "q."}
+            listed |= {"|".join(words(line)[:2]).lower() for line in DERIVED + INTERNAL}
+            missing = {name for name in key_commands(first) - old_commands
+                       if name[:2] != "q." or name.startswith(("q.feed|", "q.consumer|"))}
             expect(missing <= listed, f"not in ADDED: {sorted(missing - listed)}")
         with suite.case("a new node of a mixed cluster refuses them, also inside other commands"):
             check_refusals(first)
@@ -261,6 +278,7 @@ def body(suite):
         with suite.case("below level 3 scripts end as on the release"):
             upgrade(cluster, leader)
             expect_same(script_replies(first), scripts)
+            expect_same(refused_script_replies(first), refused_scripts)
             for keyspace, wanted in zip(one_key, conditional, strict=True):
                 expect_same(one_key_replies(keyspace, first), wanted)
             check_ledger_functions(one_key[-1], first, is_known=False)
@@ -282,6 +300,10 @@ def body(suite):
             check_spread_scripts(spread, first, is_known=True)
         with suite.case("at level 3 every node has the new metadata"):
             metadata.check_accepted(cluster)
+        with suite.case("at level 3 subscriptions and consumers run"):
+            with Keyspace(cluster, "derived", CONFIGURATIONS[0]).connect(first) as client:
+                for line in DERIVED:
+                    client.must(*words(line))
         with suite.case("at level 3 topics are served"):
             topics.check_accepted(cluster, first)
         with suite.case("at level 3 buckets are served"):

@@ -20,6 +20,7 @@ class Command:
     flags: frozenset[str]
     complexity: str
     arguments: tuple[Argument, ...]
+    is_internal: bool = False  # only the nodes themselves may send it
 
 
 def as_dict(reply: list) -> dict:
@@ -44,7 +45,9 @@ def read_table(client) -> dict[str, Command]:
             docs = as_dict(row)
             table[name] = Command(name, docs["group"].decode(), frozenset(flags[name]),
                                   docs.get("complexity", b"").decode(),
-                                  parse_arguments(docs.get("arguments", [])))
+                                  parse_arguments(docs.get("arguments", [])),
+                                  docs.get("summary", b"").startswith(b"Internal: ")
+                                  and not name.startswith("q.txn|"))  # these obey key rules
     return table
 
 
@@ -65,4 +68,4 @@ NOT_ABOUT_KEYS = (
     "quit readonly readwrite reset role select slowlog time wait pfselftest script|debug "
     "lastsave sentinel waitaof q.topic "
     "function|help memory|help object|help pubsub|help q.session|help q.txn|help script|help "
-    "xgroup|help xinfo|help")
+    "xgroup|help xinfo|help q.consumer|help")

@@ -8,6 +8,7 @@ import subprocess
 from pathlib import Path
 
 from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, Cluster, binary
+from lib.commands import read_table
 from lib.patience import patient
 from lib.released import LEVEL_2, released_binary
 from lib.report import WATCHDOG, expect, wait_until
@@ -90,7 +91,10 @@ def refuses_bad_batches(directory: str) -> None:
         return struct.pack("<BI", db, len(encode(*words))) + encode(*words)
 
     with single_node(directory) as node, node.client() as client:
-        for batch in (b"\0", framed("SET", "k", "v")[:-1], framed("FLUSHALL"),
+        internal = [framed(*name.split("|"), *["1"] * count) for count in (1, 3, 4)
+                    for name, row in read_table(client).items() if row.is_internal]
+        expect(internal, "the command table has no internal command")
+        for batch in (b"\0", framed("SET", "k", "v")[:-1], framed("FLUSHALL"), *internal,
                       framed("SET", "k", "v", db=16)):
             status, said = request(node, "POST", ROUTE, batch)
             expect(status == 409, f"{batch!r}: {status} {said}")

@@ -437,6 +437,46 @@ TEST(commands, debug_is_refused_where_it_is_not_enabled)
     fixture_free(f);
 }
 
+static void check_internal_is_refused(const struct redis_command *row, const char *before,
+                                      const char *error)
+{
+    struct fixture *f = fixture_open();
+    fixture_open_keyspace(f);
+    struct far_end *e = fixture_connect(f);
+    char line[200];
+    size_t len = (size_t)snprintf(line, sizeof line, "%s%s", before, row->name);
+
+    *strrchr(line, '|') = ' ';
+    for (i32 words = 2; words < row->arity || words < -row->arity; words++)
+        len += (size_t)snprintf(line + len, sizeof line - len, " 1");
+    fixture_send(f, e, line);
+    fixture_send(f, e, "\r\n");
+    fixture_serve(f);
+    CHECK(holds(e, error));
+    fixture_free(f);
+}
+
+TEST(commands, that_are_internal_are_refused_alone_and_inside_others)
+{
+    static const char *const wrappers[] = {
+        "",           "MULTI\r\n",     "AT quorum ",
+        "Q.EXPLAIN ", "FENCE lock 1 ", "Q.SESSION CALL ffffffffffffffffffffffffffffffff 1 "};
+    u32 count = 0;
+
+    for (u32 i = 0; i < kv_commands.count; i++) {
+        const struct redis_command *row = &kv_commands.rows[i];
+        /* The suites recognise such a command by its summary. */
+        if (strncmp(row->name, "q.txn|", 6) != 0)
+            CHECK_EQ(!(row->flags & CMD_INTERNAL), strncmp(row->summary, "Internal: ", 10) != 0);
+        if (!(row->flags & CMD_INTERNAL)) continue;
+        for (size_t w = 0; w < ARRAY_LEN(wrappers); w++)
+            check_internal_is_refused(row, wrappers[w], "-ERR only the nodes themselves");
+        check_internal_is_refused(row, "EVAL 'return redis.call(unpack(ARGV))' 0 ", "from script");
+        count++;
+    }
+    CHECK(count > 0);
+}
+
 TEST(commands, a_body_of_http_is_not_executed)
 {
     static const char *const heads[] = {"POST / HTTP/1.1\r\n", "GET / HTTP/1.1\r\nHost: x\r\n",
@@ -455,6 +495,7 @@ TEST(commands, a_body_of_http_is_not_executed)
 }
 
 TEST_MAIN(RUN(commands, a_body_of_http_is_not_executed),
+          RUN(commands, that_are_internal_are_refused_alone_and_inside_others),
           RUN(commands, hello_introduces_a_redis_and_the_connections_number),
           RUN(commands, role_and_time_are_this_nodes),
           RUN(commands, members_tell_who_is_there_and_who_has_the_duties),

@@ -68,7 +68,7 @@ static void append_own(struct buf *out, const struct command_table *t)
 {
     for (u32 i = 0; i < t->count; i++) {
         const struct redis_command *row = &t->rows[i];
-        if (strcmp(row->group, "quorate") || (row->flags & CMD_CONTAINER)) continue;
+        if (strcmp(row->group, "quorate") || row->flags & (CMD_CONTAINER | CMD_INTERNAL)) continue;
         buf_append_text(out, "| ");
         append_name(out, row->name, strlen(row->name));
         buf_printf(out, "| %s |\n", row->summary);
@@ -115,6 +115,16 @@ static void append_refused(struct buf *out, const struct command_table *t)
                 append_name(out, t->rows[j].name, strlen(t->rows[j].name));
         buf_printf(out, "| %s |\n", why + strlen(REFUSED));
     }
+}
+
+static void append_internal(struct buf *out)
+{
+    buf_append_text(out, "| ");
+    for (u32 i = 0; i < kv_commands.count; i++) {
+        const struct redis_command *row = &kv_commands.rows[i];
+        if (row->flags & CMD_INTERNAL) append_name(out, row->name, strlen(row->name));
+    }
+    buf_append_text(out, "| only the nodes themselves send these |\n");
 }
 
 /* ---- What a kind of keyspace refuses. tests/differential reads this table. ---- */
@@ -178,9 +188,14 @@ static const struct refusal {
     {"ledger", "`Q.SESSION OPEN` ", NULL, "always", "`-ERR a ledger has no sessions`"},
     {CRDTS ", registers, ledger", "`Q.TXN BEGIN` ", NULL, "always", "`-ERR Q.TXN needs`"},
     {CRDTS ", registers, ledger",
-     "`FT.AGGREGATE` `FT.ALIASADD` `FT.ALIASDEL` `FT.ALIASUPDATE` `FT.ALTER` `FT.CREATE` "
-     "`FT.DROPINDEX` `FT.INFO` `FT.SEARCH` `FT.TAGVALS` ",
+     "`FT.AGGREGATE` `FT.ALIASADD` `FT.ALIASDEL` `FT.ALIASLIST` `FT.ALIASUPDATE` `FT.ALTER` "
+     "`FT.CREATE` `FT.DROPINDEX` `FT.INFO` `FT.SEARCH` `FT.TAGVALS` ",
      NULL, "always", "`-ERR an index needs`"},
+    {CRDTS ", registers, ledger",
+     "`Q.CONSUMER ADOPT` `Q.CONSUMER CREATE` `Q.CONSUMER DROP` `Q.CONSUMER LIST` "
+     "`Q.CONSUMER PAUSE` `Q.CONSUMER REBUILD` `Q.CONSUMER RESUME` `Q.CONSUMER SKIP` "
+     "`Q.CONSUMER VERIFY` ",
+     NULL, "always", "`-ERR consumers need`"},
     {CRDTS ", registers, ledger", "`CONFIG SET` ", NULL, "with `notify-keyspace-events`",
      "`-ERR CONFIG SET failed`"},
 };
@@ -190,7 +205,8 @@ static void append_refusal(struct buf *out, const struct refusal *r)
     buf_printf(out, "| %s | %s", r->keyspaces, r->commands);
     for (u32 i = 0; r->selects && i < kv_commands.count; i++) {
         const struct redis_command *row = &kv_commands.rows[i];
-        if (r->selects(row)) append_name(out, row->name, strlen(row->name));
+        if (r->selects(row) && !(row->flags & CMD_INTERNAL))
+            append_name(out, row->name, strlen(row->name));
     }
     buf_printf(out, "| %s | %s |\n", r->when, r->error);
 }
@@ -208,6 +224,7 @@ static void append_lists(struct buf *out)
     for (const struct unsupported *u = redis_unsupported; u->names; u++) append_unsupported(out, u);
     append_refused(out, &kv_commands);
     append_refused(out, &door_commands);
+    append_internal(out);
     buf_append_text(out, "\n### Commands that some keyspaces refuse\n\n"
                          "A refused command changes nothing. In this table, `registers` is a "
                          "keyspace with `leader=none`, and `ledger` is\n"
