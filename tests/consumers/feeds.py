@@ -63,7 +63,7 @@ def random_write(rng):
     scored = [word for member in dict.fromkeys(many) for word in (rng.randrange(50), member)]
     kind = rng.choice("shezj")
     return rng.choice([
-        ("SET", key("s"), rng.random()), ("APPEND", key("s"), "x"), ("SET", key(kind), 1, "PX", 1),
+        ("SET", key("s"), rng.randrange(999)), ("APPEND", key("s"), "x"), ("SET", key(kind), 1, "PX", 1),
         ("MSET", key("s"), 1, key("s"), 2), ("DEL", key(kind), key("l")), ("EXPIRE", key(kind), 9999),
         ("HSET", key("h"), *scored[::-1]), ("HDEL", key("h"), *many), ("HINCRBY", key("h"), "n", 5),
         ("HPEXPIRE", key("h"), 1, "FIELDS", len(many), *many), ("HSET", key("h"), *scored[::-1]),

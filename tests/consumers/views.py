@@ -25,6 +25,7 @@ from common import (
     split_one,
     status,
 )
+from feeds import drain
 
 from lib.keyspaces import Keyspace
 from lib.patience import administer
@@ -136,6 +137,7 @@ def built_in_actions(cluster):
                   ("EVAL", "return redis.call('SET', 'k', 1)", 0)):
         refused(copies.call(*words), "READONLY")
     refused(copies.call("Q.CONSUMER", "ADD", "copy:z", "count", 1), "only the nodes")
+    refused(source.call("Q.FEED", "ACK", status(copies, "all")["subscription"], "1-0-0"), "belong")
     source.must("FLUSHDB")
     source.must("SET", "new", 1)
     equal((copies.must("KEYS", "*"), top.must("DBSIZE")), ([b"copy:new"], 0))
@@ -306,20 +308,42 @@ def replaced_source(cluster):
 
 
 def backup(cluster):
-    source, view = connect(keyspace(cluster, "kept")), connect(keyspace(cluster, "kept-view"))
+    names = ("kept", "kept-view", "kept-counts")
+    spaces = [keyspace(cluster, name) for name in names]
+    source, view, counts = map(connect, spaces)
+    load_function(counts, "count", "redis.call('INCR', keys[1])")
+    create(counts, "count", "TRIGGER", "from=kept", "keys=$key", "function=count")
+    source.must("Q.FEED", "SUBSCRIBE", "outside", "4")
     create(view, "rows", "VIEW", "from=kept", "keys=rows", "count=yes")
     source.pipeline([("SET", n, n) for n in range(50)])
     equal(view.must("HGET", "rows", "count"), b"50")
+    await_idle(counts, "count")
+    counts.must("Q.CONSUMER", "PAUSE", "count")
+    source.pipeline([("SET", n, "pending" * 3000) for n in range(25, 50)])
+    split_one(cluster, spaces[0])
+    split_one(cluster, spaces[2])
     folder = os.path.join(cluster.dir, "backup")
-    cluster.quorate("backup", folder, "kept-view")
-    administer(cluster, "ks", "drop", "kept-view", "--yes")
-    source.must("SET", "later", 1)
-    cluster.quorate("restore", folder, "kept-view")
-    view = connect(Keyspace(cluster, "kept-view", BY_NAME["hash"], exists=True))
+    cluster.quorate("backup", folder)
+
+    def restore(*wanted):
+        for name in wanted:
+            administer(cluster, "ks", "drop", name, "--yes")
+            cluster.quorate("restore", folder, name)
+        return [connect(Keyspace(cluster, name, BY_NAME["hash"], exists=True)) for name in wanted]
+    source, view, counts = restore(*names)
+    source.must("SET", 50, "before the adoption")
     await_state(view, "rows", "restored")
     refused(view.call("HGET", "rows", "count"), "adopt")
     view.must("Q.CONSUMER", "ADOPT", "rows")
     equal(view.must("HGET", "rows", "count"), b"51")
+    counts.pipeline([("Q.CONSUMER", "ADOPT", "count"), ("Q.CONSUMER", "RESUME", "count")])
+    await_state(counts, "count", "running", processed=76)
+    equal(counts.must("MGET", *range(51)), [b"1"] * 25 + [b"2"] * 25 + [b"1"])
+    source.must("Q.FEED", "SUBSCRIBE", "outside", "4", "FROM", "restored:outside")
+    equal(len(drain(source, "outside")[0]), 21, "the changes of an outside reader")
+    (counts,) = restore("kept-counts")
+    counts.pipeline([("Q.CONSUMER", "ADOPT", "count"), ("Q.CONSUMER", "RESUME", "count")])
+    expect("not restored with" in await_state(counts, "count", "stopped")["error"], "another error")
 
 
 CASES = [
@@ -339,5 +363,5 @@ CASES = [
     ("a wrong definition is refused and leaves nothing", definitions),
     ("a consumer has its owner's current rights", owners),
     ("a replaced source stops a trigger and rebuilds a view", replaced_source),
-    ("a restored view is rebuilt once it is adopted", backup),
+    ("after a restore, a view is rebuilt and a trigger gets the changes that were pending", backup),
 ]

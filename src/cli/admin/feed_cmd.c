@@ -265,7 +265,6 @@ static bool ask_feed(struct feed_reader *f, const char *verb, const str *more, u
     str words[8] = {STR("Q.FEED"), str_of(verb), str_of(f->subscription)};
 
     for (u32 i = 0; i < count; i++) words[3 + i] = more[i];
-    buf_clear(reply);
     return ask(f, words, 3 + count, reply) && (buf_bytes(reply)[0] != '-' || refused(f, reply));
 }
 
@@ -273,10 +272,10 @@ static bool ask_feed(struct feed_reader *f, const char *verb, const str *more, u
 static bool backfill_some(struct feed_reader *f, struct buf *reply)
 {
     i64 state;
-    str rest;
 
     if (!ask_feed(f, "BACKFILL", &STR("1"), 1, reply)) return false;
-    if (!resp_take_number(buf_str(reply), ':', &state, &rest) || state == BACKFILL_BROKEN)
+    if (!str_to_i64(str_from(buf_bytes(reply) + 1, reply->len - 1), &state) ||
+        state == BACKFILL_BROKEN)
         return fail(f, "FAILED", "the backfill was interrupted; begin again with a new subscription");
     f->backfills = state != BACKFILL_DONE;
     return true;

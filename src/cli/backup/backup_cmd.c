@@ -104,7 +104,8 @@ static bool take_users(struct backup *b, struct buf *manifest)
     return list_extra(b, is_taken, &core, &w, "users and roles", manifest);
 }
 
-/* Every partition has all that was loaded into its keyspace, so the first one is asked. Eventual
+/* Every partition has all that was loaded into its keyspace, so the first one is asked, and the
+ * others only for their subscriptions and cursors. Eventual
  * keyspaces have their libraries among their rows, and registers have none. */
 static bool take_scripts(struct backup *b, struct progress *progress, struct buf *manifest)
 {
@@ -120,8 +121,14 @@ static bool take_scripts(struct backup *b, struct progress *progress, struct buf
         while (g < end && g->keyspace != json_get_u64(j, k, "id")) g++;
         if (g == end || g->is_eventual || g->majority) continue;
         snprintf(what, sizeof what, "the functions of %.*s", STR_ARG(json_get_str(j, k, "name")));
-        bool is_taken = backup_take_scripts(&b->cut, g, b->dir, progress, &w);
-        if (!list_extra(b, is_taken, g, &w, what, manifest)) return false;
+        u64 keyspace = g->keyspace;
+        for (bool needs_all = false; g < end; g++) {
+            if (g->keyspace != keyspace) continue;
+            bool is_taken = backup_take_scripts(&b->cut, g, b->dir, progress, &w);
+            if (!list_extra(b, is_taken, g, &w, what, manifest)) return false;
+            needs_all |= w.has_feed_state;
+            if (!needs_all) break;
+        }
     }
     return true;
 }

@@ -6,6 +6,8 @@
 #include "base/mem.h"
 #include "cli/backup/s3_client.h"
 #include "cli/backup/target.h"
+#include "model/core/definitions.h"
+#include "model/kv/redis/backup_format.h"
 #include "server/node/backup_formats.h"
 
 #include <stdarg.h>
@@ -95,6 +97,19 @@ static bool has_newer_types(str payload)
     return false;
 }
 
+static bool has_feed_state(str payload)
+{
+    for (struct reader r = reader_of(payload); reader_left(&r) && !r.bad;) {
+        u8 type = reader_u8(&r), kind = reader_u8(&r);
+        if (type == BACKUP_FEED_STATE || (type == BACKUP_DEFINITION && kind == CORE_CONSUMER))
+            return true;
+        reader_u64(&r);
+        u64 len = reader_u32(&r);
+        reader_str(&r, len + reader_u32(&r));
+    }
+    return false;
+}
+
 /* A whole block: does it say of itself what is true? */
 static bool take_block(struct backup_writer *w, const u8 *at, u32 bytes, u32 rows)
 {
@@ -103,6 +118,7 @@ static bool take_block(struct backup_writer *w, const u8 *at, u32 bytes, u32 row
         return false;
     }
     w->has_newer_types |= has_newer_types(str_from(at + BLOCK_HEAD, rows ? bytes : 0));
+    w->has_feed_state |= has_feed_state(str_from(at + BLOCK_HEAD, rows ? bytes : 0));
     if (rows == 0) {
         w->ended = bytes == 16 && get_u64(at + BLOCK_HEAD) == w->rows &&
                    get_u64(at + BLOCK_HEAD + 8) == w->row_bytes;

@@ -29,6 +29,7 @@ struct backup_writer {
     u64 rows, row_bytes;
     bool ended;           /* the block of totals was there, and fits */
     bool has_newer_types; /* than a manifest of format 1 allows */
+    bool has_feed_state;  /* a subscription, a cursor or a consumer, which differ by partition */
     bool broke_off;       /* the node failed, not the file: backup_rows.c */
     bool is_unknown;      /* the node's program does not serve such rows */
     char problem[BACKUP_PROBLEM_MAX];

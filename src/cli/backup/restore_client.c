@@ -204,6 +204,7 @@ struct load { /* of one file, whose records all have one format */
     struct restore_client *client;
     struct backup_reader reader;
     struct restore_counts *counts;
+    bool has_scripts;
 };
 
 static bool has_format(struct load *l, const struct backup_row *row)
@@ -230,6 +231,8 @@ static bool load_row(struct load *l, const struct backup_row *row)
                        item == BACKUP_ITEM_DEFINITION;
 
     if (!has_format(l, row)) return false;
+    if (is_optional && c->has_scripts) return true;
+    l->has_scripts |= is_optional;
     /* The refusal of an earlier request must not pass for that of this record. */
     if (is_optional && !sink_flush(&c->sink, NULL)) return false;
     if (c->format->restore(c->restorer, row)) {
@@ -266,6 +269,7 @@ bool restore_client_load(struct restore_client *c, const char *dir, str file,
             ok = c->progress(c->context, l.reader.bytes - reported) || fail(c, "stopped");
         reported = l.reader.bytes;
     }
+    c->has_scripts |= l.has_scripts && str_begins(file, STR("scripts-"));
     if (l.reader.problem[0]) ok = fail(c, "%s", l.reader.problem);
     if (c->format && !c->format->spans_files) ok = ok && restore_client_finish(c);
     if (!ok && !c->sink.problem[0]) fail(c, "a value of the backup is damaged");

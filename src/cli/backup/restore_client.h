@@ -23,6 +23,7 @@ struct restore_client {
     struct buf batch, replies;
     const struct backup_format *format; /* of the restorer; NULL: there is none */
     void *restorer;
+    bool has_scripts; /* an earlier file had the libraries and definitions, which others repeat */
 };
 
 /* False: the node runs a program without the restore route. The client needs no close. */

@@ -6,6 +6,7 @@
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/levels.h"
 #include "model/kv/redis/refusals.h"
+#include "model/kv/redis/restore_subscriptions.h"
 #include "frontend/redis/blocking.h"
 #include "frontend/redis/commands/fence.h"
 #include "frontend/redis/commands/fetch.h"
@@ -27,8 +28,6 @@
 #include <stdio.h>
 
 enum { ENTRY_BLOCK_BYTES = 64 * 1024 };
-
-static const char internal_text[] = "ERR only the nodes themselves send this command";
 
 static const struct redis_command rows[] = {
 #define COMMAND(name, handler, arity, flags, categories, ...)                                      \
@@ -68,6 +67,19 @@ const struct redis_command *redis_sub(const struct redis_command *container, str
 }
 
 /* --- refusing --- */
+
+/* An acknowledgement from outside would make a consumer miss changes without a word. */
+static const char *internal_refusal(const struct client *c, const struct redis_command *cmd,
+                                    const str *argv, u32 argc)
+{
+    bool steers_subscription = cmd->run == cmd_q_feed_ack || cmd->run == cmd_q_feed_backfill ||
+                               cmd->run == cmd_q_feed_subscribe;
+
+    if (c->is_internal) return NULL;
+    if (steers_subscription && argc > 2 && str_begins(argv[2], STR(SUBSCRIPTION_CONSUMER_PREFIX)))
+        return "ERR names that begin with consumer: belong to triggers, views and processors";
+    return cmd->flags & CMD_INTERNAL ? "ERR only the nodes themselves send this command" : NULL;
+}
 
 /* A refused EXEC ends its transaction, any other refused command spoils it. */
 static void spoil_transaction(struct call *call, const char *exec_text)
@@ -177,11 +189,10 @@ const struct redis_command *redis_inner_command(struct call *call, u32 from)
 {
     const str *argv = call->argv + from;
     const struct redis_command *cmd = command_of(&kv_commands, argv, call->argc - from);
-    const char *refusal = !cmd                        ? NULL
-                          : cmd->flags & CMD_INTERNAL ? internal_text
-                                                      : view_refuses(call->client, cmd);
+    const char *refusal = cmd ? internal_refusal(call->client, cmd, argv, call->argc - from) : NULL;
     char error[OVERSIZE_ERROR_BYTES];
 
+    if (cmd && !refusal) refusal = view_refuses(call->client, cmd);
     if (refusal)
         resp_error(&call->w, refusal);
     else if (!cmd)
@@ -277,11 +288,11 @@ static bool check_values(struct call *call)
 /* False: the refusal is replied. */
 static bool is_enabled(struct call *call)
 {
-    if (call->command->flags & CMD_INTERNAL)
-        return call->client->is_internal || refuse_with(call, internal_text);
-    return call->door->config->debug_commands ||
-           refuse_with(call,
-                       "ERR DEBUG command not allowed. Start the node with --debug-commands on.");
+    const char *refusal = internal_refusal(call->client, call->command, call->argv, call->argc);
+
+    if (call->command->flags & CMD_DEBUG && !call->door->config->debug_commands)
+        refusal = "ERR DEBUG command not allowed. Start the node with --debug-commands on.";
+    return !refusal || refuse_with(call, refusal);
 }
 
 /* Existence, subcommand, arity, permission. The subcommand takes its container's place in the call.
@@ -304,7 +315,7 @@ static bool check_call(struct call *call)
         refuse_arity(call);
         return false;
     }
-    if (UNLIKELY(call->command->flags & (CMD_DEBUG | CMD_INTERNAL)) && !is_enabled(call))
+    if (UNLIKELY(call->command->flags & (CMD_DEBUG | CMD_INTERNAL | CMD_ADMIN)) && !is_enabled(call))
         return false;
     if (UNLIKELY(!access_is_open(call->door->access)) && !may_run(call, has_rights)) return false;
     if (UNLIKELY(is_too_new(call, call->command, 0))) return refuse_newer(call);

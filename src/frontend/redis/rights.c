@@ -32,13 +32,20 @@ static void find_channels(struct auth_request *r, const struct redis_command *cm
     r->has_patterns = cmd->serve == door_psubscribe;
 }
 
+/* A consumer reads other keyspaces with its owner's rights, so its commands need only their own. */
+static bool is_about_subscriptions(const struct redis_command *cmd)
+{
+    return cmd->level >= 3 && (!strncmp(cmd->name, "q.feed|", 7) || !strncmp(cmd->name, "q.consumer|", 11));
+}
+
 /* What is about the node or the cluster is about all keyspaces, but for CONFIG, which knows settings of a keyspace. */
 static struct rights_question question_in(str keyspace, bool with_keys,
                                           const struct redis_command *cmd, const str *argv,
                                           u32 argc)
 {
     struct rights_question q;
-    bool is_of_all = cmd->flags & CMD_ADMIN && !redis_config_is_of_keyspace(cmd, argv, argc);
+    bool is_of_all = cmd->flags & CMD_ADMIN && !redis_config_is_of_keyspace(cmd, argv, argc) &&
+                     !is_about_subscriptions(cmd);
 
     rights_question_init(&q, cmd, argv, argc, with_keys && !(cmd->flags & CMD_PUBSUB));
     q.request.keyspace = is_of_all ? (str){0} : keyspace;

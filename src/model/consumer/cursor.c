@@ -53,9 +53,7 @@ void cursor_encode(const struct cursor *c, struct buf *out)
     buf_append_u64(out, c->processed);
     buf_append_u64(out, c->dead_letters);
     buf_append_u64(out, c->late_records);
-    buf_append_u32(out, c->served.rebuilds);
-    buf_append_u32(out, c->served.verifications);
-    buf_append_u32(out, c->served.skips);
+    consumer_requests_encode(&c->served, out);
     buf_append_u8(out, (u8)c->build);
     buf_append_u32(out, c->backfill);
     buf_append_u64(out, (u64)c->differences);
@@ -81,9 +79,7 @@ bool cursor_decode(str state, struct cursor *c)
     c->processed = reader_u64(&r);
     c->dead_letters = reader_u64(&r);
     c->late_records = reader_u64(&r);
-    c->served.rebuilds = reader_u32(&r);
-    c->served.verifications = reader_u32(&r);
-    c->served.skips = reader_u32(&r);
+    c->served = consumer_requests_decode(&r);
     c->build = reader_u8(&r);
     c->backfill = reader_u32(&r);
     c->differences = (i64)reader_u64(&r);

@@ -10,7 +10,7 @@
 #define IDLE_MS_DEFAULT 60000
 #define DURATION_MS_MAX ((i64)3650 * 86400 * 1000)
 
-enum { FMT = 1, IS_PAUSED = 1, REPLACES_KEYS = 2 };
+enum { FMT = 1 };
 
 static const char *const type_names[CONSUMER_TYPES] = {
     [CONSUMER_TRIGGER] = "trigger", [CONSUMER_VIEW] = "view", [CONSUMER_PROCESSOR] = "processor"};
@@ -34,19 +34,37 @@ bool consumer_name_is_valid(str name)
 
 /* ---- Encoding ---- */
 
+void consumer_requests_encode(const struct consumer_requests *requests, struct buf *out)
+{
+    buf_append_u32(out, requests->rebuilds);
+    buf_append_u32(out, requests->verifications);
+    buf_append_u32(out, requests->skips);
+    buf_append_u32(out, requests->adoptions);
+}
+
+struct consumer_requests consumer_requests_decode(struct reader *r)
+{
+    struct consumer_requests requests;
+
+    requests.rebuilds = reader_u32(r);
+    requests.verifications = reader_u32(r);
+    requests.skips = reader_u32(r);
+    requests.adoptions = reader_u32(r);
+    return requests;
+}
+
 static void put_head(enum consumer_type type, const struct consumer_controls *c, struct buf *out)
 {
     buf_append_u8(out, FMT);
     buf_append_u8(out, (u8)type);
-    buf_append_u8(out, (u8)(c->is_paused * IS_PAUSED | c->replaces_keys * REPLACES_KEYS));
-    buf_append_u32(out, c->requests.rebuilds);
-    buf_append_u32(out, c->requests.verifications);
-    buf_append_u32(out, c->requests.skips);
+    buf_append_u8(out, c->is_paused);
+    buf_append_u64(out, c->token);
+    consumer_requests_encode(&c->requests, out);
 }
 
-void consumer_encode(enum consumer_type type, const str *options, u32 count, struct buf *out)
+void consumer_encode(enum consumer_type type, u64 token, const str *options, u32 count, struct buf *out)
 {
-    put_head(type, &(struct consumer_controls){0}, out);
+    put_head(type, &(struct consumer_controls){.token = token}, out);
     for (u32 i = 0; i < count; i++) {
         buf_append_u32(out, (u32)options[i].len);
         buf_append_str(out, options[i]);
@@ -57,6 +75,14 @@ void consumer_encode_changed(const struct consumer_definition *d, struct buf *ou
 {
     put_head(d->type, &d->controls, out);
     buf_append_str(out, d->options);
+}
+
+u64 consumer_token_of(str text)
+{
+    struct reader r = reader_of(text);
+
+    reader_str(&r, 3);
+    return reader_u64(&r);
 }
 
 bool consumer_next_option(struct reader *options, str *out)
@@ -322,16 +348,14 @@ static bool check_whole(struct consumer_definition *d, u32 given, struct consume
 bool consumer_parse(str text, struct consumer_definition *d, struct consumer_problem *problem)
 {
     struct reader r = reader_of(text);
-    u8 fmt = reader_u8(&r), type = reader_u8(&r), flags = reader_u8(&r);
+    u8 fmt = reader_u8(&r), type = reader_u8(&r);
     u32 given = 0;
     str option;
 
     *d = (struct consumer_definition){.type = type, .idle_ms = IDLE_MS_DEFAULT};
-    d->controls.is_paused = flags & IS_PAUSED;
-    d->controls.replaces_keys = flags & REPLACES_KEYS;
-    d->controls.requests.rebuilds = reader_u32(&r);
-    d->controls.requests.verifications = reader_u32(&r);
-    d->controls.requests.skips = reader_u32(&r);
+    d->controls.is_paused = reader_u8(&r);
+    d->controls.token = reader_u64(&r);
+    d->controls.requests = consumer_requests_decode(&r);
     d->options = str_from(r.at, reader_left(&r));
     r.bad |= fmt != FMT || !type || type >= CONSUMER_TYPES;
     while (!r.bad && consumer_next_option(&r, &option))

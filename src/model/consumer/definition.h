@@ -1,7 +1,8 @@
 /* The definition of a consumer: its source, its action, and what an operator has asked of it. It is
  * the text of a catalogue entry (core/definitions.h) in the consumer's target keyspace.
  *
- *   fmt:u8 = 1 | type:u8 | flags:u8 | rebuilds:u32 | verifications:u32 | skips:u32 | options
+ *   fmt:u8 = 1 | type:u8 | is_paused:u8 | token:u64 | requests | options
+ *   requests rebuilds:u32 | verifications:u32 | skips:u32 | adoptions:u32
  *   option   len:u32 | NAME=VALUE */
 #pragma once
 
@@ -19,11 +20,14 @@ enum consumer_action { ACTION_FUNCTION = 1, ACTION_TOTALS, ACTION_TOP, ACTION_CO
 /* An operator's request raises a counter, and the cursor has the value that was served last. */
 struct consumer_requests {
     u32 rebuilds, verifications, skips;
+    u32 adoptions; /* after a restore */
 };
+void consumer_requests_encode(const struct consumer_requests *requests, struct buf *out);
+struct consumer_requests consumer_requests_decode(struct reader *r);
 
 struct consumer_controls {
     bool is_paused;
-    bool replaces_keys; /* a view may begin in a keyspace that has keys */
+    u64 token; /* random; it ties a restored definition to its cursor and subscription */
     struct consumer_requests requests;
 };
 
@@ -62,10 +66,12 @@ enum consumer_type consumer_type_named(str name); /* 0: none */
 bool consumer_name_is_valid(str name);
 
 /* Both append a text for consumer_parse. */
-void consumer_encode(enum consumer_type type, const str *options, u32 count, struct buf *out);
+void consumer_encode(enum consumer_type type, u64 token, const str *options, u32 count,
+                     struct buf *out);
 void consumer_encode_changed(const struct consumer_definition *d, struct buf *out);
 /* False sets *problem to a sentence that names the option. */
 bool consumer_parse(str text, struct consumer_definition *out, struct consumer_problem *problem);
+u64 consumer_token_of(str text);
 bool consumer_next_option(struct reader *options, str *out);
 
 /* The fields of hashes that the consumer reads, some perhaps twice. False: it needs all. */

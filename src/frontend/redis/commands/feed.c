@@ -93,7 +93,7 @@ void redis_feed_give(struct gather_result *g, struct resp_writer *w)
     if (g->too_big) {
         resp_error(w, "TOOBIG limit=command.reply-bytes the changes of all partitions do not fit "
                       "in one reply; use a lower COUNT");
-    } else if (!good || !merge(told, g->count, &upto, &changes, &count)) {
+    } else if (!good || !g->count || !merge(told, g->count, &upto, &changes, &count)) {
         resp_error(w, "ERR a partition returned malformed changes");
     } else {
         resp_array(w, 2);

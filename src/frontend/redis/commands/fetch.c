@@ -10,6 +10,7 @@
 #include "base/mutant.h"
 #include "frontend/redis/commands/feed.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/place.h"
 #include "frontend/redis/rights.h"
 #include "model/consumer/commands.h"
 #include "model/kv/redis/call.h"
@@ -121,6 +122,20 @@ static struct rcbuf *fetch_entry(struct slot *s, struct change_place until)
     return entry_of(s, argv, ARRAY_LEN(argv));
 }
 
+/* A gather over no partition would succeed at once. True: the slot is answered. */
+static bool refuse_if_dropped(struct slot *s)
+{
+    struct client *c = s->client;
+    struct buf error = {0};
+
+    if (routes_count(c->door->routes, c->keyspace)) return false;
+    struct place gone = {.verdict = routes_map(c->door->routes) ? PLACE_GONE : PLACE_ABSENT};
+    redis_place_refuse(c, &gone, &(struct resp_writer){&error, 2});
+    redis_slot_answer(s, buf_str(&error));
+    buf_done(&error);
+    return true;
+}
+
 static void on_barrier(struct slot *s, const struct gateway_reply *reply);
 
 static void ask_for_barrier(struct slot *s, const struct gateway_reply *woken)
@@ -130,6 +145,7 @@ static void ask_for_barrier(struct slot *s, const struct gateway_reply *woken)
     const str argv[] = {STR("q.feed"), STR("barrier"), buf_str(&s->bytes)};
 
     (void)woken;
+    if (refuse_if_dropped(s)) return;
     s->finish = on_barrier;
     redis_gather(s, &rule, entry_of(s, argv, ARRAY_LEN(argv)));
 }
@@ -163,6 +179,7 @@ static void on_barrier(struct slot *s, const struct gateway_reply *reply)
     struct change_place end = place_in(reply->bytes);
     bool has_news = change_place_compare(&end, &f->request.after) > 0;
 
+    if (refuse_if_dropped(s)) return;
     if (!has_news && c->door->self->now < f->deadline && !c->gone && !c->ended &&
         !c->door->stopping) {
         wait_for_change(s);

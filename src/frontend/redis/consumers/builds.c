@@ -29,7 +29,7 @@ bool view_check_keyspace(struct runner *r)
 
     if (k && k->settings[CORE_MAXMEMORY] && k->settings[CORE_POLICY] != CACHE_NOEVICTION)
         return job_fail(&r->job, "ERR a view needs a keyspace that evicts no keys: policy=noeviction");
-    return c->cursor.source || c->definition.controls.replaces_keys || is_empty(r);
+    return c->cursor.source || c->definition.controls.requests.adoptions || is_empty(r);
 }
 
 bool view_begin_build(struct runner *r, struct cursor *next, enum view_build build)

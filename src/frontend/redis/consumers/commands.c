@@ -89,7 +89,7 @@ static bool remove_consumer(struct job *job, const struct consumer *c)
 
     undefine.flags = CORE_UNDEFINE;
     if (!job_propose(job, &undefine)) return false;
-    COMMANDS_ADD(&list, STR("Q.CONSUMER"), STR("ADVANCE"), str_of(c->id), STR("0"), STR(""));
+    COMMANDS_ADD(&list, STR("Q.CONSUMER"), STR("ADVANCE"), str_of(c->token), STR("0"), STR(""));
     return job_send(job, c->keyspace, &list) ||
            job_fail(job, "UNKNOWN the consumer is dropped, but its last transaction may still "
                          "commit: %s", job->error);
@@ -174,11 +174,14 @@ static bool await_start(struct job *job, struct consumer *c)
 }
 
 /* A client sends the same CREATE again after an unknown outcome. */
-static bool is_repeated(struct consumer_request *r)
+static bool is_repeated(struct consumer_request *r, const struct consumer_definition *wanted)
 {
     const struct core_definition *d = consumer_named(job_map(&r->job), r->keyspace, r->name);
+    struct consumer_definition old;
+    struct consumer_problem problem;
 
-    return d && str_equal(d->text, buf_str(&r->text)) && str_equal(core_str(&d->owner), r->user);
+    return d && consumer_parse(d->text, &old, &problem) && old.type == wanted->type &&
+           str_equal(old.options, wanted->options) && str_equal(core_str(&d->owner), r->user);
 }
 
 static bool serve_create(struct consumer_request *r)
@@ -198,7 +201,7 @@ static bool serve_create(struct consumer_request *r)
                                   .name = r->name,
                                   .owner = r->user,
                                   .key = buf_str(&r->text)};
-    if (!is_repeated(r) &&
+    if (!is_repeated(r, &d) &&
         (!check_names(r, &d) || !check_target(r, &d) || !job_propose(&r->job, &create)))
         return false;
     bool ok = (find_consumer(r, &c) ||
@@ -218,7 +221,7 @@ void door_q_consumer_create(struct call *call)
         return;
     }
     struct consumer_request *r = consumer_request_start(call, serve_create);
-    if (r) consumer_encode(type, call->argv + 4, call->argc - 4, &r->text);
+    if (r) consumer_encode(type, env_random(call->door->env), call->argv + 4, call->argc - 4, &r->text);
 }
 
 /* ---- PAUSE, RESUME, SKIP, REBUILD, VERIFY and ADOPT name ---- */
@@ -235,7 +238,7 @@ static bool change_controls(struct consumer_request *r, struct consumer *c, str 
     if (str_is_word(verb, "adopt")) {
         if (!c->owner.len && consumer_closes_cycle(job_map(&r->job), c->keyspace, c->name, &c->definition))
             return job_fail(&r->job, "ERR the consumer's results would reach its own source");
-        controls->replaces_keys |= !c->owner.len;
+        controls->requests.adoptions += !c->owner.len;
         change.owner = r->user;
     } else if (!c->owner.len) {
         return job_fail(&r->job, "ERR the consumer was restored, and needs Q.CONSUMER ADOPT first");

@@ -3,6 +3,7 @@
 
 #include "frontend/redis/door_state.h"
 #include "model/core/topics.h"
+#include "model/kv/redis/restore_subscriptions.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -14,9 +15,14 @@ const struct core_definition *consumer_named(const struct core *map, u32 keyspac
     return d ? d : core_definition_named(map, keyspace, CORE_VIEW, name);
 }
 
-void consumer_put_id(const struct core_definition *d, char out[48])
+void consumer_put_token(const struct core_definition *d, char out[CONSUMER_TOKEN_BYTES])
 {
-    snprintf(out, 48, CONSUMER_ID_PREFIX "%u:%" PRIu64, core_definition_keyspace(d->id), d->made);
+    snprintf(out, CONSUMER_TOKEN_BYTES, "%016" PRIx64, consumer_token_of(d->text));
+}
+
+bool consumer_is_inherited(const struct consumer *c)
+{
+    return !c->owner.len || c->cursor.served.adoptions != c->definition.controls.requests.adoptions;
 }
 
 bool consumer_init(struct consumer *c, const struct core_definition *d)
@@ -30,7 +36,9 @@ bool consumer_init(struct consumer *c, const struct core_definition *d)
                            .name = str_copy(core_str(&d->name)),
                            .owner = str_copy(core_str(&d->owner)),
                            .text = str_copy(d->text)};
-    consumer_put_id(d, c->id);
+    consumer_put_token(d, c->token);
+    snprintf(c->id, sizeof c->id, SUBSCRIPTION_CONSUMER_PREFIX "%u:%" PRIu64 ":%s", c->keyspace,
+             c->made, c->token);
     cursor_init(&c->cursor);
     return consumer_parse(c->text, &c->definition, &problem) &&
            (c->definition.type == CONSUMER_VIEW) == (d->kind == CORE_VIEW);
@@ -82,7 +90,7 @@ bool consumer_read_cursor(struct job *job, struct consumer *c)
     str rest, whole, state;
     i64 count;
 
-    COMMANDS_ADD(&list, STR("Q.CONSUMER"), STR("CURSOR"), str_of(c->id));
+    COMMANDS_ADD(&list, STR("Q.CONSUMER"), STR("CURSOR"), str_of(c->token));
     if (!job_send(job, c->keyspace, &list)) return false;
     cursor_done(&c->cursor);
     if (!resp_take_number(job->replies, '*', &count, &rest) ||

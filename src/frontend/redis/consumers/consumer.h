@@ -6,7 +6,7 @@
 #include "model/consumer/record.h"
 #include "model/core/definitions.h"
 
-#define CONSUMER_ID_PREFIX "consumer:"
+#define CONSUMER_TOKEN_BYTES 17
 
 struct consumer { /* a copy, which survives changes of the map */
     u32 keyspace;
@@ -14,7 +14,8 @@ struct consumer { /* a copy, which survives changes of the map */
     u64 made, epoch;
     str name, owner, text; /* owned */
     struct consumer_definition definition;
-    char id[48]; /* the name of its cursor and of its subscription */
+    char token[CONSUMER_TOKEN_BYTES]; /* the name of its cursor */
+    char id[64];                      /* of its subscription: consumer:KEYSPACE:MADE:TOKEN */
 
     i64 version; /* of the cursor; 0: there is none yet */
     bool is_dropped;
@@ -23,11 +24,13 @@ struct consumer { /* a copy, which survives changes of the map */
 
 static inline bool is_consumer_kind(u8 kind) { return kind == CORE_CONSUMER || kind == CORE_VIEW; }
 const struct core_definition *consumer_named(const struct core *map, u32 keyspace, str name);
-void consumer_put_id(const struct core_definition *d, char out[48]);
+void consumer_put_token(const struct core_definition *d, char out[CONSUMER_TOKEN_BYTES]);
 
 /* False: the text cannot be parsed. consumer_done in any case. */
 bool consumer_init(struct consumer *c, const struct core_definition *d);
 void consumer_done(struct consumer *c);
+/* Its cursor is from a backup, and names a source of the old cluster. */
+bool consumer_is_inherited(const struct consumer *c);
 
 /* ---- On a job's fiber. False sets job->error ---- */
 

@@ -39,7 +39,7 @@ static i64 lag_of(struct job *job, const struct consumer *c)
     struct record record;
     str records;
 
-    if (!c->cursor.source) return LAG_UNKNOWN;
+    if (!c->cursor.source || consumer_is_inherited(c)) return LAG_UNKNOWN;
     if (c->definition.is_from_topic) return lag_of_topic(job, c);
     if (!consumer_fetch(job, c, c->cursor.source, 1, 0, &upto, &records)) return LAG_UNKNOWN;
     return records.len && record_take_change(&records, &record) ? age_ms(job, &record) : 0;
@@ -54,7 +54,7 @@ static const char *state_of(const struct consumer *c)
     if (c->definition.controls.is_paused) return "paused";
     if (cursor->stopped_epoch == c->epoch) return "stopped";
     if (cursor->error[0]) return "retrying";
-    if (!cursor->source) return "starting";
+    if (!cursor->source || consumer_is_inherited(c)) return "starting";
     if (cursor->build == BUILD_FIRST) return "building";
     if (cursor->build == BUILD_REPLACE || asked->rebuilds != cursor->served.rebuilds)
         return "rebuilding";

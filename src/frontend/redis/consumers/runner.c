@@ -29,7 +29,7 @@ static void put_advance(const struct runner *r, const struct cursor *next, const
 
     cursor_encode(next, &state);
     const str words[] = {STR("Q.CONSUMER"),      spare ? STR("SPARE") : STR("ADVANCE"),
-                         str_of(r->consumer.id), NUMBER_STR(r->consumer.version),
+                         str_of(r->consumer.token), NUMBER_STR(r->consumer.version),
                          buf_str(&state),        str_of(spare ? spare : "")};
     commands_add(out, words, spare ? 6 : 5);
     buf_done(&state);
@@ -60,17 +60,24 @@ bool runner_commit_with_spare(struct runner *r, const struct cursor *next, const
 
 /* ---- The source ---- */
 
-static bool begin_at(struct runner *r, u32 source, bool skips_loss)
+static bool begin_at(struct runner *r, u32 source,
+                     bool (*begin)(struct runner *r, u32 source, struct cursor *next))
 {
+    struct consumer *c = &r->consumer;
+    bool is_view = c->kind == CORE_VIEW;
     struct cursor next;
 
+    /* A new subscription has nothing pending, so readers would take the old keys for current. */
+    if (is_view && c->cursor.source && c->cursor.build != BUILD_FIRST) {
+        c->cursor.build = BUILD_FIRST;
+        if (!runner_commit(r, NULL, &c->cursor)) return false;
+    }
     cursor_init(&next);
-    cursor_copy(&next, &r->consumer.cursor);
+    cursor_copy(&next, &c->cursor);
+    next.served.adoptions = c->definition.controls.requests.adoptions;
     next.error[0] = next.failed_at[0] = 0;
     next.stopped_epoch = 0;
-    bool is_view = r->consumer.kind == CORE_VIEW;
-    bool ok = (!is_view || view_check_keyspace(r)) &&
-              (skips_loss ? source_skip_loss(r, source, &next) : source_begin(r, source, &next)) &&
+    bool ok = (!is_view || view_check_keyspace(r)) && begin(r, source, &next) &&
               (is_view ? view_begin_build(r, &next, BUILD_FIRST) : runner_commit(r, NULL, &next));
     cursor_done(&next);
     return ok;
@@ -81,10 +88,10 @@ static bool handle_loss(struct runner *r, u32 source)
 {
     struct consumer *c = &r->consumer;
 
-    if (c->kind == CORE_VIEW) return begin_at(r, source, false);
+    if (c->kind == CORE_VIEW) return begin_at(r, source, source_begin);
     if (r->skips_source) {
         r->skips_source = false;
-        return begin_at(r, source, true);
+        return begin_at(r, source, source_skip_loss);
     }
     snprintf(c->cursor.error, sizeof c->cursor.error, "%s", r->job.error);
     c->cursor.failed_at[0] = 0;
@@ -109,13 +116,17 @@ static bool step(struct runner *r)
 {
     const struct cursor *cursor = &r->consumer.cursor;
     u32 source;
+    bool ok;
 
     if (!consumer_find_source(&r->job, &r->consumer, &source)) return false;
-    if (!cursor->source) return begin_at(r, source, false);
-    if (cursor->source == source && process_records(r)) return true;
-    if (cursor->source != source)
-        (void)job_fail(&r->job, "TOOLATE the source was dropped and created again");
-    return source_has_lost_records(r) && handle_loss(r, source);
+    if (!cursor->source) return begin_at(r, source, source_begin);
+    if (consumer_is_inherited(&r->consumer))
+        ok = begin_at(r, source, r->consumer.kind == CORE_VIEW ? source_begin : source_inherit);
+    else if (cursor->source == source)
+        ok = process_records(r);
+    else
+        ok = job_fail(&r->job, "TOOLATE the source was dropped and created again");
+    return ok || (source_has_lost_records(r) && handle_loss(r, source));
 }
 
 /* A request to skip is about the failure that the cursor reports now. */

@@ -2,6 +2,7 @@
 #include "frontend/redis/consumers/runner.h"
 
 #include "base/mutant.h"
+#include "model/kv/redis/restore_subscriptions.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -40,14 +41,14 @@ static void put_field(void *context, str field)
     words->count += 2;
 }
 
-static bool subscribe(struct runner *r, u32 source)
+static bool subscribe(struct runner *r, u32 source, bool takes_over)
 {
     const struct consumer *c = &r->consumer;
     const struct consumer_definition *d = &c->definition;
     struct commands list = {0}, fields = {0};
 
     if (consumer_each_field(d, put_field, &fields) && !fields.count) put_field(&fields, STR(""));
-    struct resp_writer w = commands_begin(&list, (d->backlog_bytes ? 8u : 6u) + fields.count);
+    struct resp_writer w = commands_begin(&list, 6 + (d->backlog_bytes ? 2u : 0) + (takes_over ? 2u : 0) + fields.count);
     resp_bulk_text(&w, "Q.FEED");
     resp_bulk_text(&w, "SUBSCRIBE");
     resp_bulk_text(&w, c->id);
@@ -57,6 +58,12 @@ static bool subscribe(struct runner *r, u32 source)
     if (d->backlog_bytes) {
         resp_bulk_text(&w, "BACKLOG");
         resp_bulk_integer(&w, (i64)d->backlog_bytes);
+    }
+    if (takes_over) {
+        char parked[sizeof SUBSCRIPTION_RESTORED_PREFIX + CONSUMER_TOKEN_BYTES];
+        snprintf(parked, sizeof parked, SUBSCRIPTION_RESTORED_PREFIX "%s", c->token);
+        resp_bulk_text(&w, "FROM");
+        resp_bulk_text(&w, parked);
     }
     buf_append_str(w.out, buf_str(&fields.bytes));
     commands_done(&fields);
@@ -194,7 +201,17 @@ bool source_begin(struct runner *r, u32 source, struct cursor *next)
     next->lane_count = 0;
     if (r->consumer.definition.is_from_topic) return true;
     cursor_add_lanes(next, 1);
-    return subscribe(r, source) && may_fetch(r, source);
+    return subscribe(r, source, false) && may_fetch(r, source);
+}
+
+/* A restored topic has its old offsets, and a restored keyspace the changes that were pending. */
+bool source_inherit(struct runner *r, u32 source, struct cursor *next)
+{
+    next->source = source;
+    if (r->consumer.definition.is_from_topic || subscribe(r, source, true)) return true;
+    return job_error_is(&r->job, "NOFEED") &&
+           job_fail(&r->job, "NOFEED the source was not restored with this consumer, so the changes "
+                             "since the backup are missing");
 }
 
 bool source_read(struct runner *r, bool may_wait)

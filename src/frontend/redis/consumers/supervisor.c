@@ -3,7 +3,7 @@
 
 #include "frontend/redis/consumers/runner.h"
 #include "frontend/redis/door_state.h"
-#include "model/kv/redis/subscriptions.h"
+#include "model/kv/redis/restore_subscriptions.h"
 #include "server/host/parts.h"
 #include "server/self/metric.h"
 #include "server/tasks/tasks.h"
@@ -53,13 +53,13 @@ static const struct core_definition *next_consumer(const struct supervisor *s, u
     const struct core_part *p = map ? core_part(map, partition) : NULL;
     u32 count = 0;
     const struct core_definition *const *all = p ? core_definitions(map, p->keyspace, &count) : NULL;
-    char id[48];
+    char token[CONSUMER_TOKEN_BYTES];
 
     while (*at < count) {
         const struct core_definition *d = all[(*at)++];
         if (!is_consumer_kind(d->kind)) continue;
-        consumer_put_id(d, id);
-        if (routes_covers(s->redis->routes, partition, str_of(id))) return d;
+        consumer_put_token(d, token);
+        if (routes_covers(s->redis->routes, partition, str_of(token))) return d;
     }
     return NULL;
 }
@@ -77,11 +77,11 @@ static void check_subscription(void *context, str name)
     char text[sizeof search->name], *end;
     u32 count;
 
-    if (!str_begins(name, STR(CONSUMER_ID_PREFIX))) return;
+    if (!str_begins(name, STR(SUBSCRIPTION_CONSUMER_PREFIX))) return;
     snprintf(text, sizeof text, "%.*s", STR_ARG(name));
-    u32 keyspace = (u32)strtoul(text + strlen(CONSUMER_ID_PREFIX), &end, 10);
+    u32 keyspace = (u32)strtoul(text + strlen(SUBSCRIPTION_CONSUMER_PREFIX), &end, 10);
     u64 made = *end == ':' ? strtoull(end + 1, &end, 10) : UINT64_MAX;
-    if (*end || made > core_cluster(search->map)->epoch) return;
+    if (*end != ':' || made > core_cluster(search->map)->epoch) return;
     const struct core_definition *const *all = core_definitions(search->map, keyspace, &count);
     while (count--)
         if (all[count]->made == made) return;

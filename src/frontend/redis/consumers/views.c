@@ -66,7 +66,7 @@ static bool is_current(struct job *job, struct consumer *c, struct change_place 
     if ((!has_barrier && !job_error_is(job, "NOFEED")) || !consumer_read_cursor(job, c))
         return false;
     if (has_barrier && change_place_compare(&barrier, least) < 0) *least = barrier;
-    return (has_barrier && c->cursor.source == source && c->cursor.build != BUILD_FIRST &&
+    return (has_barrier && c->cursor.source == source && !consumer_is_inherited(c) && c->cursor.build != BUILD_FIRST &&
             change_place_compare(&c->cursor.place, least) >= 0) ||
            explain_wait(job, c);
 }

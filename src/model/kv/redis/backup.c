@@ -5,6 +5,7 @@
 #include "model/kv/kv.h"
 #include "model/kv/redis/backup_format.h"
 #include "model/kv/redis/libraries.h"
+#include "model/kv/redis/restore_subscriptions.h"
 #include "model/kv/redis/scripts.h"
 #include "model/kv/redis/types.h"
 
@@ -128,7 +129,8 @@ err kv_backup_row(const struct machine_backup *b, u32 keyspace, str key, str val
 
 err kv_backup_script(str key, str value, struct buf *out, bool *told)
 {
-    *told = false;
+    *told = is_row_of_feed_state(key);
+    if (*told) backup_row_encode(&(struct backup_row){BACKUP_FEED_STATE, 0, 0, key, value}, out);
     if (!key.len || (key.at[0] != 'f' && key.at[0] != 's')) return OK;
     err e = kv_script_row_check(key, value);
     if (e) return e;

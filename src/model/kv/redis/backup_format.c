@@ -5,6 +5,7 @@
 #include "model/kv/redis/restore_definitions.h"
 #include "model/kv/redis/restore_rows.h"
 #include "model/kv/redis/restore_scripts.h"
+#include "model/kv/redis/restore_subscriptions.h"
 
 bool backup_elements_open(struct backup_elements *e, const struct backup_row *row)
 {
@@ -42,8 +43,8 @@ static err inspect(const struct backup_row *row, str previous_key, enum backup_i
         *out = row->type == BACKUP_LIBRARY ? BACKUP_ITEM_LIBRARY : BACKUP_ITEM_SCRIPT;
         return OK;
     }
-    if (row->type == BACKUP_DEFINITION) {
-        *out = BACKUP_ITEM_DEFINITION;
+    if (row->type == BACKUP_DEFINITION || row->type == BACKUP_FEED_STATE) {
+        *out = row->type == BACKUP_DEFINITION ? BACKUP_ITEM_DEFINITION : BACKUP_ITEM_NONE;
         return OK;
     }
     if (!backup_is_whole(row->type) && !backup_elements_open(&e, row)) return ERR_MALFORMED;
@@ -64,6 +65,7 @@ static bool restore(void *restorer, const struct backup_row *row)
     struct restore_rows *r = restorer;
 
     if (row->type == BACKUP_DEFINITION) return restore_definition(r->sink, row);
+    if (row->type == BACKUP_FEED_STATE) return restore_feed_state(r->sink, row);
     return is_script(row) ? restore_script(r->sink, row) : restore_row(r, row);
 }
 
@@ -78,7 +80,7 @@ static void restorer_free(void *restorer)
 const struct backup_format kv_backup_format = {
     .types = BIT(BACKUP_STRING) | BIT(BACKUP_HASH) | BIT(BACKUP_LIST) | BIT(BACKUP_SET) |
              BIT(BACKUP_ZSET) | BIT(BACKUP_STREAM) | BIT(BACKUP_LIBRARY) | BIT(BACKUP_SCRIPT) |
-             BIT(BACKUP_JSON) | BIT(BACKUP_DEFINITION),
+             BIT(BACKUP_JSON) | BIT(BACKUP_DEFINITION) | BIT(BACKUP_FEED_STATE),
     .definition_type = BACKUP_DEFINITION,
     .inspect = inspect,
     .model = &kv_restore_model,

@@ -19,6 +19,7 @@ enum {
     BACKUP_SCRIPT,
     BACKUP_JSON = 24,
     BACKUP_DEFINITION, /* of the catalogue: `db` is its kind */
+    BACKUP_FEED_STATE, /* restore_subscriptions.h */
 };
 
 u8 backup_type_of(u8 head_type);

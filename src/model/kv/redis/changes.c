@@ -329,6 +329,14 @@ static void append(struct changes *l, str entry, u64 hlc, struct change_place la
     latest_has_grown(l);
 }
 
+void changes_log_append(struct changes *l, const struct changes_entry *e)
+{
+    struct change_place last = e->first;
+
+    last.nth += e->count - 1;
+    append(l, e->all, last.hlc, last);
+}
+
 static bool begins_before(str entries, const struct change_place *place)
 {
     struct reader r = reader_of(entries);
@@ -549,12 +557,17 @@ static bool are_whole(str entries)
     return !r.bad;
 }
 
+bool changes_piece_is_whole(str piece)
+{
+    return piece.len && piece.at[0] == FMT && are_whole(str_from(piece.at + 1, piece.len - 1));
+}
+
 err changes_log_restore(struct changes *l, str key, str value)
 {
     if (!value.len) return ERR_CORRUPT;
     if (value.at[0] != FMT) return ERR_UNSUPPORTED;
     if (key.len == PIECE_KEY) {
-        if (!are_whole(str_from(value.at + 1, value.len - 1))) return ERR_CORRUPT;
+        if (!changes_piece_is_whole(value)) return ERR_CORRUPT;
     } else if (key.len == 1 && (value.len == HEAD_LEN || value.len == HEAD_LEN_BEFORE)) {
         l->bytes_max = get_u64(value.at + 1);
         l->gone = get_u64(value.at + 9);
@@ -623,10 +636,7 @@ void changes_log_unite(struct changes *left, const struct kv *left_kv, struct ch
             }
         if (!has[0] && !has[1]) break;
         int order = !has[0] ? 1 : !has[1] ? -1 : change_place_compare(&e[0].first, &e[1].first);
-        const struct changes_entry *next = &e[order > 0];
-        struct change_place last = next->first;
-        last.nth += next->count - 1;
-        append(&both, next->all, last.hlc, last);
+        changes_log_append(&both, &e[order > 0]);
         wants[0] = order <= 0;
         wants[1] = order >= 0;
     }
@@ -681,9 +691,10 @@ void changes_log_trim(struct changes *l, const struct change_place *upto)
     }
 }
 
-void changes_log_forget_loss(struct changes *l)
+void changes_log_set_limits(struct changes *l, u64 bytes_max, u64 gone)
 {
-    l->gone = 0;
+    l->bytes_max = bytes_max;
+    l->gone = gone;
     put_head(l);
 }
 

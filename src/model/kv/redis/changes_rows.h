@@ -49,7 +49,9 @@ void changes_log_clear(struct changes *l);
 bool changes_log_add(struct changes *l, const struct kv *kv, const struct kv_prepared *p, u64 hlc,
                      const struct feed *recorded, u64 selector);
 void changes_log_trim(struct changes *l, const struct change_place *upto);
-void changes_log_forget_loss(struct changes *l);
+void changes_log_append(struct changes *l, const struct changes_entry *e); /* behind all others */
+void changes_log_set_limits(struct changes *l, u64 bytes_max, u64 gone);
+bool changes_piece_is_whole(str piece);
 u64 changes_log_bytes(const struct changes *l); /* equal on all replicas */
 MUST_USE err changes_log_restore(struct changes *l, str key, str value);
 void changes_log_unite(struct changes *left, const struct kv *left_kv, struct changes *right,

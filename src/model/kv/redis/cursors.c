@@ -46,6 +46,19 @@ err cursors_restore(struct kv_machine *m, str key, str value)
     return OK;
 }
 
+/* Each old partition may have had a copy from a split, so the highest version counts. */
+bool cursor_take_from_backup(struct kv_machine *m, str key, str value)
+{
+    str name = str_from(key.at + 1, key.len - 1);
+    struct cursor_row row = find_cursor(m, name);
+
+    if (value.len < HEAD_BYTES_OF_ROW || value.at[0] != FMT) return false;
+    if (value.len > HEAD_BYTES_OF_ROW && kv_has_key(m->kv, name) &&
+        (!row.state.len || (i64)get_u64(value.at + 1) > row.version))
+        kept_put(&m->cursors, key, value);
+    return true;
+}
+
 /* A split copies all rows, so only the partition that has the name has the current one. */
 void cursors_unite(struct kv_machine *left, const struct kv_machine *right)
 {

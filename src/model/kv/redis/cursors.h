@@ -16,4 +16,6 @@ struct kv_machine;
 enum view_difference { VIEW_SAME, VIEW_DIFFERS, VIEW_LACKS_KEY }; /* Q.CONSUMER COMPARE */
 
 MUST_USE err cursors_restore(struct kv_machine *m, str key, str value);
+/* A row of a backup. False: it is damaged. */
+bool cursor_take_from_backup(struct kv_machine *m, str key, str value);
 void cursors_unite(struct kv_machine *left, const struct kv_machine *right);

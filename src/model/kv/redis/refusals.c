@@ -11,7 +11,7 @@ static const struct merge_refusal refusals[] = {
     {"q.cas setnx msetnx hsetnx renamenx rpushx lpushx delex delifeq", true,
      "use " LINEARIZABLE " for what only one may do"},
     {"q.feed|begin q.feed|end q.feed|read q.feed|ack q.feed|backfill q.feed|barrier q.feed|fetch "
-     "q.feed|subscribe q.feed|subscriptions q.feed|unsubscribe q.consumer|add q.consumer|advance q.consumer|spare",
+     "q.feed|subscribe q.feed|subscriptions q.feed|unsubscribe q.consumer|add q.consumer|advance q.consumer|restore q.consumer|spare",
      true,
      "a feed has one order of all changes: use " LINEARIZABLE},
     {"q.lock q.renew q.unlock fence", true, "a lock is held by one: take it in " LINEARIZABLE},

@@ -18,7 +18,7 @@ enum { REQUEST_ROOM_BYTES = MIB, AUDIT_LINE_BYTES_MAX = 256 };
 static const char *const commands[] = {
     "set",           "hset",          "sadd",        "zadd",       "eval",
     "q.restore",     "xadd",          "pexpireat",   "hpexpireat", "dbsize",
-    "function|list", "function|load", "script|load", "json.set",
+    "function|list", "function|load", "script|load", "json.set",   "q.consumer|restore",
 };
 
 static bool has_keys(struct restore_sink *sink, bool *out)
@@ -124,7 +124,7 @@ static bool decode_command(u8 db, const str *argv, u32 argc, const struct restor
     entry_encode_command(db, argv, argc, &out->body);
     if (policy->rights.len && cmd->flags & CMD_AS_SCRIPT && command_has_keys(cmd))
         entry_add_rights(&out->body, 0, policy->rights);
-    if (out->is_write && out->place == RESTORE_AT_ALL && !(cmd->flags & CMD_AS_SCRIPT))
+    if (out->is_write && out->place == RESTORE_AT_ALL && !(cmd->flags & (CMD_AS_SCRIPT | CMD_INTERNAL)))
         put_audit(argv, argc, &out->audit);
     return true;
 }

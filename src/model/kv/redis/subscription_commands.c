@@ -2,6 +2,7 @@
 #include "base/mutant.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/changes_rows.h"
+#include "model/kv/redis/restore_subscriptions.h"
 #include "model/kv/redis/subscription_commands.h"
 #include "model/kv/state.h"
 #include "model/txn/prepared.h"
@@ -19,15 +20,20 @@ static bool is_name(str name)
     return name.len && name.len <= SUBSCRIPTION_NAME_BYTES_MAX;
 }
 
+static bool is_parked(str name) { return str_begins(name, STR(SUBSCRIPTION_RESTORED_PREFIX)); }
+
 struct feed_subscription *kv_get_subscription(struct kv_call *c)
 {
     struct feed_subscription *s = subscription_find(c->machine, c->argv[2]);
 
-    if (s)
+    if (s && !is_parked(s->name)) {
         changes_open(&s->log);
-    else
-        resp_error(&c->w, KV_NO_SUBSCRIPTION);
-    return s;
+        return s;
+    }
+    resp_error(&c->w, s ? "NOFEED a restored subscription has to be taken over by Q.FEED SUBSCRIBE "
+                          "... FROM"
+                        : KV_NO_SUBSCRIPTION);
+    return NULL;
 }
 
 bool kv_read_position(str text, struct change_place *out, struct resp_writer *w)
@@ -45,9 +51,9 @@ static void reply_position(struct resp_writer *w, struct change_place place)
     resp_bulk(w, change_place_print(&place, text));
 }
 
-/* ---- SUBSCRIBE name prefix [BACKLOG bytes] [OVERFLOW REFUSE|DROP] [FIELD name]... ---- */
+/* ---- SUBSCRIBE name prefix [BACKLOG bytes] [OVERFLOW REFUSE|DROP] [FIELD name]... [FROM name] ---- */
 
-static const char *read_settings(const struct kv_call *c, struct feed_subscription *s, struct buf *fields)
+static const char *read_settings(const struct kv_call *c, struct feed_subscription *s, struct buf *fields, str *from)
 {
     for (u32 at = 4; at < c->argc; at += 2) {
         str option = c->argv[at], value = at + 1 < c->argc ? c->argv[at + 1] : (str){0};
@@ -61,6 +67,8 @@ static const char *read_settings(const struct kv_call *c, struct feed_subscripti
         } else if (str_is_word(option, "overflow") &&
                    (str_is_word(value, "refuse") || str_is_word(value, "drop"))) {
             s->refuses_writes = str_is_word(value, "refuse");
+        } else if (str_is_word(option, "from") && is_parked(value)) {
+            *from = value;
         } else if (str_is_word(option, "field")) {
             buf_append_u32(fields, (u32)value.len);
             buf_append_str(fields, value);
@@ -70,19 +78,29 @@ static const char *read_settings(const struct kv_call *c, struct feed_subscripti
     }
     s->fields = buf_str(fields);
     if (!is_name(s->name)) return "ERR a name has 1 to 128 printable characters, and no spaces";
+    if (is_parked(s->name)) return "ERR only a restore gives names that begin with restored:";
     if (s->prefix.len + fields->len > SETTINGS_BYTES_MAX)
         return "ERR the prefix and the fields have at most 16 KiB";
     return NULL;
 }
 
-static const char *subscribe(struct kv_machine *m, const struct feed_subscription *wanted)
+static bool records_the_same(const struct feed_subscription *a, const struct feed_subscription *b)
 {
-    const struct feed_subscription *s = subscription_find(m, wanted->name);
+    return str_equal(a->prefix, b->prefix) && str_equal(a->fields, b->fields);
+}
 
-    if (!s)
-        return subscription_begin(m, wanted) ? NULL : "ERR a keyspace has at most 64 subscriptions";
-    bool is_same = str_equal(s->prefix, wanted->prefix) && str_equal(s->fields, wanted->fields) &&
-                   s->refuses_writes == wanted->refuses_writes &&
+static const char *subscribe(struct kv_machine *m, const struct feed_subscription *wanted, str from)
+{
+    struct feed_subscription *s = subscription_find(m, wanted->name), *parked = subscription_find(m, from);
+
+    if (!s) {
+        if (from.len && !(parked && records_the_same(parked, wanted)))
+            return "NOFEED no restored subscription has this name, prefix and fields";
+        s = subscription_begin(m, wanted);
+        if (s && parked) subscription_take_over(m, s, parked);
+        return s ? NULL : "ERR a keyspace has at most 64 subscriptions";
+    }
+    bool is_same = records_the_same(s, wanted) && s->refuses_writes == wanted->refuses_writes &&
                    s->backlog_max == wanted->backlog_max;
     return is_same ? NULL : "ERR a subscription with this name has other settings";
 }
@@ -94,9 +112,10 @@ void cmd_q_feed_subscribe(struct kv_call *c)
                                   .refuses_writes = true,
                                   .backlog_max = BACKLOG_BYTES_DEFAULT};
     struct buf fields = {0};
-    const char *error = read_settings(c, &wanted, &fields);
+    str from = STR("");
+    const char *error = read_settings(c, &wanted, &fields, &from);
 
-    if (!error) error = subscribe(c->machine, &wanted);
+    if (!error) error = subscribe(c->machine, &wanted, from);
     if (error)
         resp_error(&c->w, error);
     else
@@ -268,7 +287,7 @@ static void begin_backfill(struct kv_call *c, struct feed_subscription *s, u32 n
     s->backfill = (struct backfill){.number = number};
     if (restarts) {
         subscription_acknowledge(s, changes_end_place(&s->log, c->machine->kv));
-        changes_log_forget_loss(&s->log);
+        changes_log_set_limits(&s->log, s->log.bytes_max, 0);
     }
     subscription_save(s);
 }

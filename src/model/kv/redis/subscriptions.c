@@ -1,7 +1,8 @@
 /* See subscriptions.h.
  *
- *   key 'i' | name_len:u8 | name | 's'     the settings and the progress, as `encode` writes them
- *   key 'i' | name_len:u8 | name | 'c'...  the rows of its log */
+ *   key 'i' | name_len:u8 | name | 'b'     the settings and the progress, as `encode` writes them
+ *   key 'i' | name_len:u8 | name | 'c'...  the rows of its log
+ *   key 'i' | name_len:u8 | name | 'p'...  pieces that a restore has staged */
 #include "model/kv/redis/subscriptions.h"
 
 #include "base/hash.h"
@@ -12,8 +13,7 @@
 #include "model/kv/state.h"
 #include "model/kv/waiting.h"
 
-#define SETTINGS_KEY STR("s")
-#define WAKES_ALL    (UINT64_MAX / 2)
+#define WAKES_ALL (UINT64_MAX / 2)
 
 enum { FMT = 1, REFUSES_WRITES = 1, BACKFILL_IS_DONE = 2, BACKFILL_IS_BROKEN = 4 };
 
@@ -67,7 +67,7 @@ static void renew_watches(struct kv_machine *m)
     m->kv->images = images->count ? images : NULL;
 }
 
-static void forget_settings(struct feed_subscription *s)
+void subscription_forget_settings(struct feed_subscription *s)
 {
     str_free(&s->prefix);
     str_free(&s->fields);
@@ -77,7 +77,7 @@ static void forget_settings(struct feed_subscription *s)
 
 static void subscription_free(struct feed_subscription *s)
 {
-    forget_settings(s);
+    subscription_forget_settings(s);
     changes_done(&s->log);
     str_free(&s->name);
     mem_free(s);
@@ -147,13 +147,13 @@ static void encode(const struct feed_subscription *s, struct buf *out)
     put_sized(out, s->fields);
 }
 
-static err decode(str row, struct feed_subscription *s)
+err subscription_decode(str row, struct feed_subscription *s)
 {
     struct reader r = reader_of(row);
     struct backfill *b = &s->backfill;
 
     if (reader_u8(&r) != FMT) return ERR_UNSUPPORTED;
-    forget_settings(s);
+    subscription_forget_settings(s);
     u8 flags = reader_u8(&r);
     s->is_active = true;
     s->refuses_writes = flags & REFUSES_WRITES;
@@ -176,7 +176,7 @@ void subscription_save(struct feed_subscription *s)
     struct buf row = {0};
 
     encode(s, &row);
-    kept_put(&s->log.rows, SETTINGS_KEY, buf_str(&row));
+    kept_put(&s->log.rows, SUBSCRIPTION_SETTINGS_KEY, buf_str(&row));
     buf_done(&row);
 }
 
@@ -204,7 +204,7 @@ struct feed_subscription *subscription_begin(struct kv_machine *m, const struct 
 void subscription_end(struct kv_machine *m, struct feed_subscription *s)
 {
     changes_log_clear(&s->log);
-    forget_settings(s);
+    subscription_forget_settings(s);
     renew_watches(m);
 }
 
@@ -370,9 +370,12 @@ err subscriptions_restore(struct kv_machine *m, str key, str value)
     str name = reader_str(&r, reader_u8(&r)), rest = reader_str(&r, reader_left(&r));
     if (r.bad || !rest.len) return ERR_CORRUPT;
     struct feed_subscription *s = find_or_add(m, name);
-    bool is_settings = str_equal(rest, SETTINGS_KEY);
-    err e = is_settings ? decode(value, s) : changes_log_restore(&s->log, rest, value);
-    if (!e && is_settings) kept_restore(&s->log.rows, rest, value);
+    bool is_settings = str_equal(rest, SUBSCRIPTION_SETTINGS_KEY);
+    bool is_staged = rest.at[0] == SUBSCRIPTION_STAGED_LETTER && changes_piece_is_whole(value);
+    err e = is_staged     ? OK
+            : is_settings ? subscription_decode(value, s)
+                          : changes_log_restore(&s->log, rest, value);
+    if (!e && (is_settings || is_staged)) kept_restore(&s->log.rows, rest, value);
     renew_watches(m);
     return e;
 }
@@ -405,7 +408,16 @@ static void unite_backfills(struct backfill *left, const struct backfill *right)
 static void unite(struct kv_machine *left, struct feed_subscription *s, struct kv_machine *right,
                   struct feed_subscription *other)
 {
+    struct kept staged = {0}, others = {0};
+
+    kept_replace(&staged, &s->log.rows, SUBSCRIPTION_STAGED_LETTER);
+    kept_replace(&others, &other->log.rows, SUBSCRIPTION_STAGED_LETTER);
     changes_log_unite(&s->log, left->kv, &other->log, right->kv);
+    kept_unite(&s->log.rows, &staged);
+    kept_unite(&s->log.rows, &others);
+    if (others.bytes) changes_log_set_limits(&s->log, s->log.bytes_max + others.bytes, s->log.gone);
+    kept_done(&staged);
+    kept_done(&others);
     unite_backfills(&s->backfill, &other->backfill);
     if (change_place_compare(&other->acknowledged, &s->acknowledged) < 0)
         s->acknowledged = other->acknowledged;

@@ -14,6 +14,8 @@ struct redis_command;
 #define SUBSCRIPTIONS_MAX           64
 #define SUBSCRIPTION_NAME_BYTES_MAX 128
 #define SUBSCRIPTION_ROW_LETTER     'i'
+#define SUBSCRIPTION_SETTINGS_KEY   STR("b") /* among the rows of its log, and before them */
+#define SUBSCRIPTION_STAGED_LETTER  'p'      /* likewise, after them: restore_subscriptions.c */
 #define KV_BACKLOG_IS_FULL          "OVERLOADED limit=feed.backlog"
 
 struct feed_subscription {
@@ -39,6 +41,8 @@ struct feed_subscription *subscription_find(const struct kv_machine *m, str name
 struct feed_subscription *subscription_begin(struct kv_machine *m, const struct feed_subscription *like);
 void subscription_end(struct kv_machine *m, struct feed_subscription *s);
 void subscription_save(struct feed_subscription *s); /* after a change of anything but its log */
+MUST_USE err subscription_decode(str row, struct feed_subscription *s);
+void subscription_forget_settings(struct feed_subscription *s);
 void subscription_acknowledge(struct feed_subscription *s, struct change_place place);
 u64 subscription_backlog(struct feed_subscription *s); /* bytes */
 /* The position of its latest change; zero if that is acknowledged. */

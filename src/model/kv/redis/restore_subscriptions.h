@@ -1,0 +1,21 @@
+/* Subscriptions and cursors in a backup. A record is one partition-local row.
+ *
+ * A restore sends each record to all partitions, after the keys. A subscription is parked there as
+ * `restored:NAME`: it has the changes that were pending at the backup and records new ones, but it
+ * refuses no write and has no reader. Q.FEED SUBSCRIBE ... FROM takes it over. */
+#pragma once
+
+#include "model/kv/redis/subscriptions.h"
+#include "replica/machine/backup.h"
+
+#define SUBSCRIPTION_RESTORED_PREFIX "restored:"
+/* A consumer's subscription has this prefix, and its name ends with a colon and a token that a restore
+ * keeps. */
+#define SUBSCRIPTION_CONSUMER_PREFIX "consumer:"
+
+bool is_row_of_feed_state(str key);
+bool restore_feed_state(struct restore_sink *sink, const struct backup_row *row);
+
+/* Moves the changes of a parked subscription into a new one, and removes the parked one. */
+void subscription_take_over(struct kv_machine *m, struct feed_subscription *s,
+                            struct feed_subscription *parked);
