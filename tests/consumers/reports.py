@@ -57,8 +57,8 @@ def restored_trigger(cluster):
 
 
 def listings(cluster):
-    for name in ("left", "right"):
-        c = connect(keyspace(cluster, name))
+    spaces = [keyspace(cluster, name) for name in ("left", "right")]
+    for c in map(connect, spaces):
         create(c, "twin", "VIEW", "from=default/x", "keys=$key", "copy=yes")
     c.must("Q.CONSUMER", "PAUSE", "twin")
     c.must("FT.CREATE", "numbers", "SCHEMA", "n", "NUMERIC")
@@ -71,6 +71,10 @@ def listings(cluster):
     expect(re.search(r"twin +view +default/x +right +paused", cluster.quorate("consumer", "list")),
            "the table lacks the view")
     equal(cluster.quorate("consumer", "list", "missing"), "there is no such consumer\n")
+    c.must("ACL", "SETUSER", "leftist", "on", ">password", "+q.consumer", "+select", "home=left")
+    for node in cluster.nodes:
+        connect(spaces[0], node, "leftist").close()
+    equal(keyspaces_of("--user", "leftist"), ["left"], "the list of a user of one keyspace")
 
     def surveyed():
         survey = cluster.ask("/v1/survey") or {}

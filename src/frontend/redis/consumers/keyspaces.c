@@ -1,6 +1,8 @@
-/* Q.CONSUMER KEYSPACES: the keyspaces in which Q.CONSUMER LIST has something to list. */
+/* Q.CONSUMER KEYSPACES: the keyspaces in which Q.CONSUMER LIST shows this user something. */
 #include "frontend/redis/consumers/consumer.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/rights.h"
+#include "server/access/authorize.h"
 
 static bool has_consumers(const struct core *map, u32 keyspace)
 {
@@ -10,6 +12,17 @@ static bool has_consumers(const struct core *map, u32 keyspace)
     for (u32 i = 0; i < count; i++)
         if (is_consumer_kind(all[i]->kind)) return true;
     return false;
+}
+
+static bool may_list(const struct call *call, const struct core_keyspace *k)
+{
+    struct principal *p = redis_principal(call->client);
+    struct auth_request r = {.command = STR("q.consumer|list"),
+                             .categories = command_categories(call->command),
+                             .keyspace = core_str(&k->name)};
+
+    return access_scope(call->door->access, p) == ACCESS_ALL ||
+           access_would_allow(call->door->access, p, &r);
 }
 
 void door_q_consumer_keyspaces(struct call *call)
@@ -24,7 +37,7 @@ void door_q_consumer_keyspaces(struct call *call)
     }
     const struct core_keyspace *const *all = core_keyspaces(map, &count);
     for (u32 i = 0; i < count; i++) {
-        if (!has_consumers(map, all[i]->id)) continue;
+        if (!has_consumers(map, all[i]->id) || !may_list(call, all[i])) continue;
         resp_bulk(&(struct resp_writer){&names, 2}, core_str(&all[i]->name));
         listed++;
     }
