@@ -2,7 +2,7 @@
 from canaries import CANARY, OWN_VALUE, PASSWORD, SECRET, has_canary
 from routes import request
 
-from lib.keyspaces import Keyspace
+from lib.keyspaces import Keyspace, metadata_nodes
 from lib.patience import administer
 from lib.report import expect, wait_until
 from lib.resp import Client
@@ -47,11 +47,9 @@ def check_consumers(keyspace: Keyspace) -> None:
     """The manager may define and inspect consumers, and may use only the keys `mine:*`."""
     user = f"{keyspace.name}-manager"
     administer(keyspace.cluster, "user", "set", user, "on", f">{PASSWORD}", "~mine:*", "+@all",
-               "-@admin", "+q.consumer")
-    core = wait_until(lambda: keyspace.cluster.ask("/v1/groups?keyspace=core"), "the groups")
-    members = {member["node"] for member in core["groups"][0]["members"]}
-    inside = keyspace.cluster.node(min(members))  # only such a node changes the catalogue
-    with keyspace.connect(inside) as admin, keyspace.connect(inside) as manager:
+               "-@admin", "+q.consumer", f"home={keyspace.name}")
+    members = metadata_nodes(keyspace.cluster)
+    with keyspace.connect(members[0]) as admin, keyspace.connect(members[0]) as manager:
         wait_until(lambda: manager.call("AUTH", user, PASSWORD) == "OK", f"{user} logs in")
         admin.must("FUNCTION", "LOAD", "REPLACE", LIBRARY)
         admin.must("Q.CONSUMER", "CREATE", "quoting", "TRIGGER", "keys=mine:quoted",
@@ -71,7 +69,7 @@ def check_consumers(keyspace: Keyspace) -> None:
             manager.must("Q.CONSUMER", verb, "quoting")
             reply = manager.must("Q.CONSUMER", "LIST")
             expect(not has_canary(reply), f"Q.CONSUMER LIST after {verb} shows {reply}")
-    outside = next(node for node in keyspace.cluster.nodes if node.id not in members)
+    outside = next(node for node in keyspace.cluster.nodes if node not in members)
     for name in ("quoting", "copying", "own"):
         status, said = command("consumer", "drop", name, f"into={keyspace.name}", node=outside)
         expect(status == 0, f"the command does not follow a redirection: {said}")

@@ -17,8 +17,9 @@ NOT_MEASURED = {
                               "ssubscribe subscribe sunsubscribe unsubscribe q.token",
     "it reads no key": "function script q.ledger q.session|open q.session|close q.feed|begin "
                        "q.feed|end q.feed|read discard",
-    "only a consumer's runner sends it":
-        "q.consumer|add q.consumer|advance q.consumer|compare q.consumer|cursor q.consumer|spare",
+    "only a consumer's runner or a restore sends it":
+        "q.consumer|add q.consumer|advance q.consumer|compare q.consumer|cursor q.consumer|restore "
+        "q.consumer|spare",
     "linear in the size of a document, which is one row":
         " ".join(f"json.{name}" for name in """arrappend arrindex arrinsert arrlen arrpop arrtrim
                  clear del forget get merge mget mset numincrby nummultby objkeys objlen set

@@ -13,7 +13,7 @@ import metadata
 import topics
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, binary
 from lib.commands import read_table
-from lib.keyspaces import CONFIGURATIONS, Keyspace
+from lib.keyspaces import CONFIGURATIONS, Keyspace, metadata_nodes
 from lib.released import LEVEL_2, raise_level, released_binary
 from lib.report import expect, run, wait_until
 from lib.resp import RespError
@@ -80,7 +80,7 @@ DERIVED = [
       for verb in ("LIST", "PAUSE", "RESUME", "SKIP", "ADOPT", "VERIFY", "REBUILD", "DROP")),
 ]
 INTERNAL = ["Q.CONSUMER ADD k f 1", "Q.CONSUMER ADVANCE k 0 x", "Q.CONSUMER COMPARE k",
-            "Q.CONSUMER CURSOR k", "Q.CONSUMER SPARE k 0 x CLEAR"]
+            "Q.CONSUMER CURSOR k", "Q.CONSUMER RESTORE k x", "Q.CONSUMER SPARE k 0 x CLEAR"]
 # Keys and values that read like new options.
 UNCHANGED = [
     "SET ifeq ifeq GET XX",
@@ -301,7 +301,8 @@ def body(suite):
         with suite.case("at level 3 every node has the new metadata"):
             metadata.check_accepted(cluster)
         with suite.case("at level 3 subscriptions and consumers run"):
-            with Keyspace(cluster, "derived", CONFIGURATIONS[0]).connect(first) as client:
+            derived = Keyspace(cluster, "derived", CONFIGURATIONS[0])
+            with derived.connect(metadata_nodes(cluster)[0]) as client:
                 for line in DERIVED:
                     client.must(*words(line))
         with suite.case("at level 3 topics are served"):

@@ -35,6 +35,12 @@ CONFIGURATIONS = [
 ]
 
 
+def metadata_nodes(cluster: Cluster) -> list[Node]:
+    """In a cluster with users, only these nodes change indexes and consumers."""
+    listed = wait_until(lambda: cluster.ask("/v1/groups?keyspace=core"), "a list of groups")
+    return [cluster.node(member["node"]) for member in listed["groups"][0]["members"]]
+
+
 class Keyspace:
     def __init__(self, cluster: Cluster, name: str, configuration: Configuration, *settings: str,
                  exists: bool = False):

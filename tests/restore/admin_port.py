@@ -91,7 +91,8 @@ def refuses_bad_batches(directory: str) -> None:
         return struct.pack("<BI", db, len(encode(*words))) + encode(*words)
 
     with single_node(directory) as node, node.client() as client:
-        internal = [framed(*name.split("|"), *["1"] * count) for count in (1, 3, 4)
+        # A restore may send Q.CONSUMER RESTORE, but these arguments are no row of a backup.
+        internal = [framed(*name.split("|"), *["1"] * count) for count in range(1, 5)
                     for name, row in read_table(client).items() if row.is_internal]
         expect(internal, "the command table has no internal command")
         for batch in (b"\0", framed("SET", "k", "v")[:-1], framed("FLUSHALL"), *internal,
