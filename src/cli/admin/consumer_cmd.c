@@ -62,7 +62,7 @@ static bool ask(struct session *s, const str *words, u32 count)
     buf_done(&command);
     if (!is_answered) return !call_fail(s->call, loader_error(&s->loader), "%s", s->loader.problem);
     str text = buf_str(&s->reply);
-    if (text.at[0] != '-') return true;
+    if (!str_begins(text, STR("-"))) return true;
     text = str_from(text.at + 1, text.len - 1);
     if (str_begins(text, STR("ERR "))) (void)str_next_word(&text);
     return !call_fail(s->call, "REFUSED", "%.*s", STR_ARG(text));

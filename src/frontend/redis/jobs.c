@@ -188,7 +188,8 @@ static bool find_error(struct job *job)
 {
     for (str rest = job->replies; rest.len;) {
         size_t len = resp_value_length(rest);
-        if (rest.at[0] == '-') return !job_fail(job, "%.*s", (int)len - 3, (const char *)rest.at + 1);
+        if (str_begins(rest, STR("-")))
+            return !job_fail(job, "%.*s", (int)len - 3, (const char *)rest.at + 1);
         rest = str_from(rest.at + len, rest.len - len);
     }
     return false;

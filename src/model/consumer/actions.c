@@ -66,7 +66,7 @@ bool totals_add(struct batch *b, struct effects *to, const decimal *amounts, int
 static bool apply_totals(struct batch *b, struct effects *to, const struct scope *before,
                          const struct scope *after)
 {
-    decimal amounts[CONSUMER_SUMS_MAX];
+    decimal amounts[CONSUMER_SUMS_MAX] = {0};
     bool is_in_group;
 
     if (totals_read(b, before, amounts, &is_in_group) && is_in_group &&

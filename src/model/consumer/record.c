@@ -67,8 +67,8 @@ static bool take_image(str *rest, struct record_image *out)
     if (take_null(rest)) return true;
     if (!take_array_of(rest, 3) || !take_bulk(rest, &name) || !take_integer(rest, &out->expires_ms))
         return false;
-    for (u8 type = 1; type < ARRAY_LEN(type_names); type++)
-        if (str_is_word(name, type_names[type])) out->type = type;
+    for (size_t type = 1; type < ARRAY_LEN(type_names); type++)
+        if (str_is_word(name, type_names[type])) out->type = (u8)type;
     if (!out->type) return false;
     if (rest->len && rest->at[0] == ':') return take_integer(rest, &out->omitted) && out->omitted > 0;
     bool is_text = out->type == HEAD_TYPE_STRING || out->type == HEAD_TYPE_JSON;

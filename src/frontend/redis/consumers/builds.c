@@ -109,7 +109,7 @@ static bool compare_chunk(struct runner *r)
 {
     struct build_progress *p = &r->build;
     struct commands list = {0};
-    str keys, whole, key;
+    str keys = {0}, whole, key;
     i64 difference;
 
     if (!scan_chunk(r, &keys)) return false;
