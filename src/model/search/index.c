@@ -5,6 +5,7 @@
 
 #define PAGE_LOG2       10
 #define MALLOC_OVERHEAD 16
+#define CACHE_LINE      64
 
 struct index_page {
     u8 *bytes; /* NULL: it is free, and `len` is the next free number */
@@ -18,10 +19,12 @@ static struct search_index *index_of(struct tree_pages *p)
     return CONTAINER_OF(p, struct search_index, pages);
 }
 
+/* A search walks a page entry by entry, and would otherwise wait for one cache line at a time. */
 static err get_page(struct tree_pages *p, u64 number, str *out)
 {
     const struct index_page *page = &index_of(p)->page_at[number];
 
+    for (u32 at = 0; at < page->len; at += CACHE_LINE) __builtin_prefetch(page->bytes + at);
     *out = str_from(page->bytes, page->len);
     return OK;
 }
