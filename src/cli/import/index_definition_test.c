@@ -53,7 +53,7 @@ static void check_info(const char *info, bool is_supported, const char *expected
 }
 
 #define INFO(rule, fields)                                                                         \
-    "index_name i index_options [ ] index_definition [ key_type HASH prefixes [ doc: ]" rule      \
+    "index_name i index_options [ ] index_definition [ key_type HASH prefixes [ doc: ]" rule       \
     " ] attributes [ [ identifier f attribute f type " fields " ] ] num_docs 3"
 
 TEST(index_definition, has_the_options_and_fields_of_a_hash_index)
@@ -80,8 +80,9 @@ TEST(index_definition, keeps_empty_prefixes_separators_and_stop_lists_apart)
 
 TEST(index_definition, leaves_out_the_defaults_that_older_versions_report)
 {
-    check_info(INFO(" language_field __language score_field __score payload_field __payload", "GEO"),
-               true, "ON HASH PREFIX 1 doc: SCHEMA f GEO ");
+    check_info(
+        INFO(" language_field __language score_field __score payload_field __payload", "GEO"), true,
+        "ON HASH PREFIX 1 doc: SCHEMA f GEO ");
 }
 
 TEST(index_definition, prefers_the_original_arguments)

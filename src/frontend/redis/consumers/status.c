@@ -63,8 +63,8 @@ static void put_reader(const struct core *map, str subscription, bool *first, st
     for (u32 k = 0; k < keyspace_count; k++) {
         const struct core_definition *const *all = core_definitions(map, keyspaces[k]->id, &count);
         for (u32 i = 0; i < count; i++) {
-            snprintf(id, sizeof id, SUBSCRIPTION_CONSUMER_PREFIX "%u:%" PRIu64 ":", keyspaces[k]->id,
-                     all[i]->made);
+            snprintf(id, sizeof id, SUBSCRIPTION_CONSUMER_PREFIX "%u:%" PRIu64 ":",
+                     keyspaces[k]->id, all[i]->made);
             if (!is_consumer_kind(all[i]->kind) || !str_begins(subscription, str_of(id))) continue;
             json_put_text(out, first, "consumer", core_str(&all[i]->name));
             json_put_text(out, first, "into", core_str(&keyspaces[k]->name));
