@@ -1,0 +1,138 @@
+#include "model/consumer/testing/batch_fixture.h"
+
+static struct batch_fixture f;
+
+#define SPEND "from=a/o: keys=s:$who sum=n"
+
+TEST(totals, retract_the_old_row_and_add_the_new_one)
+{
+    fixture_define(&f, CONSUMER_VIEW, SPEND);
+    CHECK(add_change(&f, "o:1", "-", "hash who ann n 0.1"));
+    CHECK(add_change(&f, "o:2", "hash who bob n 5", "hash who ann n 0.2"));
+    CHECK(add_change(&f, "o:3", "-", "hash n 9")); /* of no group */
+    CHECK(add_change(&f, "o:4", "-", "hash who eve n 1"));
+    CHECK(add_change(&f, "o:4", "hash who eve n 1", "-"));
+    CHECK_EFFECTS(&f, "Q.CONSUMER ADD s:ann count 2 n 0.3; Q.CONSUMER ADD s:bob count -1 n -5");
+    CHECK(f.batch.cursor.processed == 5 && f.batch.cursor.place.nth == 9);
+    fixture_drop(&f);
+}
+
+TEST(totals, retract_a_row_that_becomes_a_dead_letter_once)
+{
+    fixture_define(&f, CONSUMER_VIEW, SPEND);
+    struct record bad = change_of(&f.record, "hset", "o:1", "hash who ann n 1", "hash who ann n x");
+    batch_add_dead_letter(&f.batch, &bad, "why");
+    CHECK(str_begins(str_of(effects_of(&f)), STR("Q.CONSUMER ADD s:ann count -1 n -1; SELECT 2; "
+                                                 "XADD c:dead MAXLEN 10000 * error why record {")));
+    CHECK(add_change(&f, "o:1", "hash who ann n x", "hash who ann n 2"));
+    CHECK_EFFECTS(&f, "Q.CONSUMER ADD s:ann count 1 n 2");
+    CHECK_EQ(f.batch.cursor.dead_letters, 1);
+    CHECK(!add_change(&f, "o:1", "-", "hash who ann n x"));
+    assert_string_equal(f.batch.error, "ERR the field 'n' is not a number");
+    fixture_drop(&f);
+}
+
+static void add_of_backfill(const char *event, const char *after, u32 backfill)
+{
+    struct record r = change_of(&f.record, event, "o:1", "-", after);
+
+    r.backfill = backfill;
+    CHECK(batch_add_record(&f.batch, &r));
+}
+
+TEST(build, gives_the_spare_only_what_its_backfill_has_passed)
+{
+    fixture_define(&f, CONSUMER_VIEW, "from=a keys=k sum=value");
+    f.batch.cursor.backfill = 2;
+    for (enum view_build build = BUILD_NONE; build <= BUILD_REPLACE; build++) {
+        f.batch.cursor.build = build;
+        add_of_backfill("set", "string 1", 0);
+        add_of_backfill("set", "string 10", 1);
+        add_of_backfill("set", "string 100", 2);
+        add_of_backfill("backfill", "string 1000", 1);
+        add_of_backfill("backfill", "string 10000", 2);
+#define LIVE  "Q.CONSUMER ADD k count 3 value 111"
+#define SPARE "SELECT 1; Q.CONSUMER ADD k count 2 value 10100; SELECT 0"
+        CHECK_EFFECTS(&f, build == BUILD_NONE    ? LIVE
+                          : build == BUILD_FIRST ? SPARE
+                                                 : LIVE "; " SPARE);
+    }
+    fixture_drop(&f);
+}
+
+TEST(build, fails_at_a_trimmed_stream_and_at_an_omitted_value)
+{
+    fixture_define(&f, CONSUMER_VIEW, SPEND);
+    struct record r = change_of(&f.record, "set", "o:1", "string s", "-");
+    r.before.omitted = 2 * MIB; /* it was never added */
+    CHECK(batch_add_record(&f.batch, &r));
+    r.after = r.before;
+    CHECK(!batch_add_record(&f.batch, &r) && strstr(f.batch.error, "TOOBIG"));
+    f.batch.cursor.build = BUILD_FIRST;
+    r = change_of(&f.record, "backfill-trimmed", "o:1", "-", "stream 1-1 f v");
+    CHECK(!batch_add_record(&f.batch, &r) && strstr(f.batch.error, "lost entries"));
+    fixture_drop(&f);
+}
+
+TEST(top, moves_a_key_between_sorted_sets)
+{
+    fixture_define(&f, CONSUMER_VIEW, "from=a keys=best:$team top=n");
+    CHECK(add_change(&f, "p", "hash team red n 1", "hash team blue n 2"));
+    CHECK(add_change(&f, "p", "hash team blue n 2", "hash team blue n 2"));
+    CHECK(add_change(&f, "q", "hash team red n 1", "hash team red"));
+    CHECK_EFFECTS(&f, "ZREM best:red p; ZADD best:blue 2 p; ZREM best:red q");
+    fixture_drop(&f);
+}
+
+TEST(copy, replaces_values_and_edits_collections)
+{
+    fixture_define(&f, CONSUMER_VIEW, "from=a/p keys=$suffix copy=yes");
+    CHECK(add_change(&f, "ph", "hash a 1 b 2", "hash a 3"));
+    CHECK(add_change(&f, "pz", "zset m 1", "zset m 2"));
+    CHECK(add_change(&f, "px", "stream", "stream 1-1 f v"));
+    CHECK(add_change(&f, "px", "stream", "-"));
+    CHECK_EFFECTS(&f, "DEL h; HSET h a 3; ZREM z m; ZADD z 2 m; XADD x 1-1 f v; DEL x");
+    fixture_drop(&f);
+}
+
+TEST(function, is_called_twice_for_a_row_that_moves_to_other_keys)
+{
+    fixture_define(&f, CONSUMER_TRIGGER, "from=a keys=k:$g keys=all function=f");
+    CHECK(add_change(&f, "o", "hash g 1", "hash g 1"));
+    CHECK_EFFECTS(&f, "FCALL f 2 k:1 all <binary>");
+    CHECK(add_change(&f, "o", "hash g 1", "hash g 2"));
+    CHECK(add_change(&f, "o", "-", "hash other 1"));
+    CHECK_EFFECTS(&f, "FCALL f 2 k:1 all <binary>; FCALL f 2 k:2 all <binary>");
+    fixture_drop(&f);
+}
+
+TEST(function, of_a_trigger_is_called_for_each_row_and_for_a_change_without_rows)
+{
+    fixture_define(&f, CONSUMER_TRIGGER, "from=a keys=$key function=f");
+    CHECK(add_change(&f, "l", "list", "list"));
+    CHECK(add_change(&f, "s", "set a", "set b"));
+    CHECK(add_change(&f, NULL, "-", "-"));
+    CHECK_EFFECTS(&f, "FCALL f 1 l <binary>; FCALL f 1 s <binary>; FCALL f 1 s <binary>");
+    fixture_drop(&f);
+}
+
+TEST(publish, sends_a_flush_to_each_partition_once)
+{
+    fixture_define(&f, CONSUMER_TRIGGER, "from=a publish=t");
+    f.batch.topic_partitions = 2;
+    for (u32 source_partition = 0; source_partition < 3; source_partition++)
+        CHECK(add_change(&f, NULL, "-", "-"));
+    CHECK_EQ(f.batch.live.commands.count, 2);
+    CHECK(strstr(effects_of(&f), "PARTITION 1 NOKEY"));
+    fixture_drop(&f);
+}
+
+TEST_MAIN(RUN(totals, retract_the_old_row_and_add_the_new_one),
+          RUN(totals, retract_a_row_that_becomes_a_dead_letter_once),
+          RUN(build, gives_the_spare_only_what_its_backfill_has_passed),
+          RUN(build, fails_at_a_trimmed_stream_and_at_an_omitted_value),
+          RUN(top, moves_a_key_between_sorted_sets),
+          RUN(copy, replaces_values_and_edits_collections),
+          RUN(function, is_called_twice_for_a_row_that_moves_to_other_keys),
+          RUN(function, of_a_trigger_is_called_for_each_row_and_for_a_change_without_rows),
+          RUN(publish, sends_a_flush_to_each_partition_once))

@@ -1,0 +1,319 @@
+#include "model/kv/redis/testing/subscription_fixture.h"
+
+#include <stdlib.h>
+
+static struct kv_fixture f, g;
+static struct follower reader;
+static struct kept disk;
+
+static void subscribe(struct kv_fixture *to, const char *options)
+{
+    fixture_init(to);
+    CHECK_STR(applyf(to, "Q.FEED SUBSCRIBE s \"\" %s", options), "+OK\r\n");
+}
+
+static void end(void)
+{
+    fixture_done(&f);
+    kept_done(&disk);
+    buf_done(&reader.text);
+    reader = (struct follower){0};
+}
+
+static u64 backlog_of(struct kv_fixture *of)
+{
+    return subscription_backlog(subscription_find(kv_machine_of(of->machine), STR("s")));
+}
+
+static void acknowledge_all(void)
+{
+    while (*fetch_some(&f, &reader, 1000)) {
+    }
+    CHECK_STR(applyf(&f, "Q.FEED ACK s %s", reader.place), "+OK\r\n");
+}
+
+#define NO_POSITION "$5\r\n0-0-0\r\n"
+
+/* ---- Definitions ---- */
+
+TEST(subscriptions, are_idempotent_and_refuse_other_settings)
+{
+    subscribe(&f, "");
+    apply(&f, "SET a 1");
+    CHECK_STR(apply(&f, "Q.FEED SUBSCRIBE s \"\""), "+OK\r\n");
+    CHECK(contains(apply(&f, "Q.FEED SUBSCRIBE s other"), "other settings"));
+    CHECK(contains(apply(&f, "Q.FEED SUBSCRIBE t p BACKLOG 1kb"), "1mb to 1gb"));
+    CHECK(contains(apply(&f, "Q.FEED SUBSCRIBE t p OVERFLOW"), "syntax"));
+    CHECK(contains(apply(&f, "Q.FEED SUBSCRIBE \"a b\" p"), "no spaces"));
+    CHECK(contains(read_now(&f, "Q.FEED FETCH t 0"), "-NOFEED"));
+    CHECK(contains(read_now(&f, "Q.FEED FETCH s 1-"), "-ERR a position"));
+    for (u32 i = 1; i < SUBSCRIPTIONS_MAX; i++)
+        CHECK_STR(applyf(&f, "Q.FEED SUBSCRIBE n%u p", i), "+OK\r\n");
+    CHECK(contains(apply(&f, "Q.FEED SUBSCRIBE t p"), "at most 64"));
+    apply(&f, "SET b 2");
+    CHECK_FETCHES(&f, &reader, "set a - [string 0 1] 0; set b - [string 0 2] 0");
+    end();
+}
+
+TEST(subscriptions, leave_no_row_and_begin_empty_again)
+{
+    subscribe(&f, "");
+    apply_padded(&f, "SET a", 100 * KIB);
+    checkpoint(&f, &disk);
+    apply(&f, "Q.FEED UNSUBSCRIBE s");
+    checkpoint(&f, &disk);
+    CHECK_EQ(disk.bytes, 0);
+    apply(&f, "SET b 1");
+    apply(&f, "Q.FEED SUBSCRIBE s \"\"");
+    apply(&f, "SET b 2");
+    restart_from(&f, &disk);
+    CHECK_FETCHES(&f, &reader, "set b [string 0 1] [string 0 2] 0");
+    end();
+}
+
+/* ---- Retention ---- */
+
+TEST(subscriptions, retain_changes_until_they_are_acknowledged)
+{
+    subscribe(&f, "");
+    CHECK_STR(read_now(&f, "Q.FEED BARRIER s"), NO_POSITION);
+    apply(&f, "MSET a 1 b 1");
+    apply(&f, "SET c 1");
+    assert_string_equal(fetch_some(&f, &reader, 1), /* an entry stays whole */
+                        "mset a - [string 0 1] 0; mset b - [string 0 1] 0");
+    applyf(&f, "Q.FEED ACK s %s", reader.place);
+    apply(&f, "Q.FEED ACK s 1-0-0"); /* a late one */
+    CHECK(backlog_of(&f) > 0);
+    reader.place[0] = 0;
+    CHECK_FETCHES(&f, &reader, "set c - [string 0 1] 0");
+    acknowledge_all();
+    CHECK_EQ(backlog_of(&f), 0);
+    CHECK_STR(read_now(&f, "Q.FEED BARRIER s"), NO_POSITION);
+    end();
+}
+
+TEST(subscriptions, accept_no_acknowledgement_of_the_future)
+{
+    subscribe(&f, "");
+    apply(&f, "Q.FEED ACK s 18446744073709551615-0-0");
+    apply(&f, "SET a 1");
+    CHECK_FETCHES(&f, &reader, "set a - [string 0 1] 0");
+    end();
+}
+
+TEST(subscriptions, refuse_writes_at_the_limit_but_no_commit)
+{
+    static const char *const both[] = {"SET other 1", "SET w 1"};
+
+    fixture_init(&f);
+    apply(&f, "Q.FEED SUBSCRIBE s w BACKLOG 1mb");
+    CHECK_EQ(prepare(&f, 1, 10, 0, "SET w-prepared 1"), TXN_YES);
+    for (u32 i = 0; i < 2; i++) CHECK_STR(apply_padded(&f, "SET w", 400 * KIB), "+OK\r\n");
+    CHECK(contains(apply(&f, "DEL w"), "-" KV_BACKLOG_IS_FULL));
+    CHECK(contains(apply(&f, "EVAL \"redis.call('SET', 'other', 1) redis.pcall('DEL', 'w')\" 0"),
+                   "-" KV_BACKLOG_IS_FULL));
+    CHECK(contains(exec(&f, NULL, 0, both, 2), KV_BACKLOG_IS_FULL));
+    CHECK_STR(apply(&f, "INCR other"), ":1\r\n");
+    tell(&f, ENTRY_RESOLVE, 1, TXN_COMMITTED);
+    CHECK_STR(read_now(&f, "EXISTS w w-prepared"), ":2\r\n");
+    acknowledge_all();
+    CHECK_STR(apply(&f, "DEL w"), ":1\r\n");
+    end();
+}
+
+TEST(subscriptions, that_drop_changes_report_the_loss_until_a_restart)
+{
+    subscribe(&f, "BACKLOG 1mb OVERFLOW DROP");
+    for (u32 i = 0; i < 8; i++) CHECK_STR(apply_padded(&f, "SET a", 100 * KIB), "+OK\r\n");
+    CHECK(backlog_of(&f) <= MIB);
+    CHECK(contains(read_now(&f, "Q.FEED FETCH s 0"), "-TOOLATE"));
+    CHECK_STR(apply(&f, "Q.FEED BACKFILL s 1 RESTART"), ":1\r\n");
+    CHECK_STR(apply(&f, "Q.FEED BACKFILL s 1 RESTART"), ":0\r\n");
+    CHECK_FETCHES(&f, &reader, "backfill a - [string 0 <102400>] 1");
+    end();
+}
+
+/* The backlog decides whether a write is refused, so it must not depend on checkpoints. */
+TEST(subscriptions, have_the_same_backlog_on_a_replica_that_restarts)
+{
+    u32 refusals = 0;
+
+    subscribe(&f, "BACKLOG 1mb");
+    subscribe(&g, "BACKLOG 1mb");
+    for (u32 i = 1; i <= 240; i++) {
+        size_t bytes = i * 7919 % 20000;
+        str reply = apply_padded(&f, "SET a", bytes);
+        CHECK(str_equal(reply, apply_padded(&g, "SET a", bytes)));
+        refusals += str_begins(reply, STR("-"));
+        if (i % 3 == 0) checkpoint(&g, &disk);
+        if (i % 7 == 0) restart_from(&g, &disk);
+        if (i % 80 == 0) {
+            fetch_some(&f, &reader, 1000);
+            applyf(&f, "Q.FEED ACK s %s", reader.place);
+            applyf(&g, "Q.FEED ACK s %s", reader.place);
+        }
+        CHECK_EQ(backlog_of(&f), backlog_of(&g));
+    }
+    CHECK(refusals > 0 && refusals < 200);
+    CHECK_EQ(machine_digest_of(&f), machine_digest_of(&g));
+    fixture_done(&g);
+    end();
+}
+
+TEST(subscriptions, have_a_barrier_that_waits_for_prepared_transactions)
+{
+    subscribe(&f, "");
+    CHECK_EQ(prepare(&f, 1, 10, 0, "SET a 1"), TXN_YES);
+    CHECK(read_waits(&f, "Q.FEED BARRIER s"));
+    tell(&f, ENTRY_RESOLVE, 1, TXN_COMMITTED);
+    CHECK(!read_waits(&f, "Q.FEED BARRIER s"));
+    CHECK(!str_equal(read_now(&f, "Q.FEED BARRIER s"), STR(NO_POSITION)));
+    end();
+}
+
+/* ---- Splits and merges ---- */
+
+TEST(subscriptions, return_each_change_once_after_a_split_and_a_merge)
+{
+    subscribe(&f, "");
+    apply(&f, "MSET a 1 b 1");
+    split_rows(&f, &g);
+    apply(&g, "SET {a}2 2");
+    f.now_us += 10;
+    apply(&f, "SET {b}2 2");
+    CHECK_FETCHES(&f, &reader, "mset b - [string 0 1] 0; set {b}2 - [string 0 2] 0");
+    reader.place[0] = 0;
+    CHECK_FETCHES(&g, &reader, "mset a - [string 0 1] 0; set {a}2 - [string 0 2] 0");
+    merge_rows(&f, &g);
+    restart_from(&f, &disk);
+    reader.place[0] = 0;
+    CHECK_FETCHES(&f, &reader,
+                  "mset a - [string 0 1] 0; mset b - [string 0 1] 0; "
+                  "set {a}2 - [string 0 2] 0; set {b}2 - [string 0 2] 0");
+    end();
+}
+
+TEST(subscriptions, that_one_side_lacks_end_at_a_merge)
+{
+    subscribe(&f, "");
+    split_rows(&f, &g);
+    apply(&g, "Q.FEED UNSUBSCRIBE s");
+    merge_rows(&f, &g);
+    CHECK(contains(read_now(&f, "Q.FEED FETCH s 0"), "-NOFEED"));
+    end();
+}
+
+/* ---- Backfills ---- */
+
+TEST(backfill, is_broken_by_a_merge_unless_both_sides_are_done)
+{
+    subscribe(&f, "");
+    split_rows(&f, &g);
+    CHECK_STR(apply(&f, "Q.FEED BACKFILL s 1"), ":0\r\n");
+    merge_rows(&f, &g);
+    CHECK_STR(apply(&f, "Q.FEED BACKFILL s 1"), ":2\r\n");
+    CHECK_STR(apply(&f, "Q.FEED BACKFILL s 2"), ":0\r\n");
+    CHECK_STR(apply(&f, "Q.FEED BACKFILL s 1"), ":2\r\n");
+    end();
+}
+
+TEST(backfill, marks_only_the_changes_of_keys_that_it_has_passed)
+{
+    subscribe(&f, "");
+    apply(&f, "SET a 1");
+    CHECK_STR(apply(&f, "Q.FEED BACKFILL s 7 RESTART"), ":1\r\n");
+    apply(&f, "INCR a");
+    CHECK_STR(apply(&f, "Q.FEED BACKFILL s 7"), ":0\r\n");
+    apply(&f, "INCR a");
+    CHECK_STR(apply(&f, "Q.FEED BACKFILL s 7"), ":0\r\n");
+    CHECK_FETCHES(&f, &reader,
+                  "incr a [string 0 1] [string 0 2] 0; backfill a - [string 0 2] 7; "
+                  "incr a [string 0 2] [string 0 3] 7");
+    end();
+}
+
+TEST(backfill, waits_before_a_key_of_a_prepared_transaction)
+{
+    subscribe(&f, "");
+    apply(&f, "SET a 1");
+    acknowledge_all();
+    CHECK_EQ(prepare(&f, 1, 10, 0, "INCR a"), TXN_YES);
+    u64 prepared_us = f.now_us;
+    CHECK_STR(apply(&f, "Q.FEED BACKFILL s 1"), ":1\r\n");
+    commit_at(&f, 1, prepared_us);
+    CHECK_STR(apply(&f, "Q.FEED BACKFILL s 1"), ":0\r\n");
+    CHECK_FETCHES(&f, &reader, "incr a [string 0 1] [string 0 2] 0; backfill a - [string 0 2] 1");
+    end();
+}
+
+TEST(backfill, records_each_key_once_across_restarts)
+{
+    enum { KEYS = 1300 };
+    u32 calls = 0, records = 0;
+    u8 times[KEYS] = {0};
+
+    fixture_init(&f);
+    for (u32 i = 0; i < KEYS; i++) applyf(&f, "SET %s%u 1", i % 10 ? "w" : "other", i);
+    apply(&f, "Q.FEED SUBSCRIBE s w");
+    for (bool is_done = false; !is_done; calls++) {
+        is_done = str_equal(apply(&f, "Q.FEED BACKFILL s 1"), STR(":0\r\n"));
+        restart_from(&f, &disk);
+        for (const char *at = fetch_some(&f, &reader, 1000); (at = strstr(at, " w")); records++)
+            CHECK_EQ(times[strtoul(at += 2, NULL, 10)]++, 0);
+    }
+    CHECK(calls > 2);
+    CHECK_EQ(records, KEYS - KEYS / 10);
+    end();
+}
+
+static void begin_long_stream(void)
+{
+    subscribe(&f, "");
+    apply_padded(&f, "XADD a 1-1 f", 70 * KIB);
+    apply(&f, "XADD a 1-2 f v");
+    acknowledge_all();
+    CHECK_STR(apply(&f, "Q.FEED BACKFILL s 1"), ":1\r\n");
+    CHECK_FETCHES(&f, &reader, "backfill a - [stream 0 [1-1 [f <71680>]]] 1");
+}
+
+TEST(backfill, records_a_long_stream_in_pieces)
+{
+    begin_long_stream();
+    restart_from(&f, &disk);
+    apply(&f, "XADD a 1-3 f w");
+    CHECK_STR(apply(&f, "Q.FEED BACKFILL s 1"), ":0\r\n");
+    CHECK_FETCHES(&f, &reader,
+                  "xadd a [stream 0 []] [stream 0 [1-3 [f w]]] 0; "
+                  "backfill a - [stream 0 [1-2 [f v] 1-3 [f w]]] 1");
+    end();
+}
+
+TEST(backfill, is_broken_if_a_half_recorded_stream_is_deleted)
+{
+    begin_long_stream();
+    apply(&f, "DEL a");
+    CHECK_STR(apply(&f, "Q.FEED BACKFILL s 1"), ":2\r\n");
+    apply(&f, "XADD a 2-1 f v");
+    apply(&f, "XADD a MAXLEN 1 2-2 f v");
+    acknowledge_all();
+    CHECK_STR(apply(&f, "Q.FEED BACKFILL s 2"), ":0\r\n");
+    CHECK_FETCHES(&f, &reader, "backfill-trimmed a - [stream 0 [2-2 [f v]]] 2");
+    end();
+}
+
+TEST_MAIN(RUN(subscriptions, are_idempotent_and_refuse_other_settings),
+          RUN(subscriptions, leave_no_row_and_begin_empty_again),
+          RUN(subscriptions, retain_changes_until_they_are_acknowledged),
+          RUN(subscriptions, accept_no_acknowledgement_of_the_future),
+          RUN(subscriptions, refuse_writes_at_the_limit_but_no_commit),
+          RUN(subscriptions, that_drop_changes_report_the_loss_until_a_restart),
+          RUN(subscriptions, have_the_same_backlog_on_a_replica_that_restarts),
+          RUN(subscriptions, have_a_barrier_that_waits_for_prepared_transactions),
+          RUN(subscriptions, return_each_change_once_after_a_split_and_a_merge),
+          RUN(subscriptions, that_one_side_lacks_end_at_a_merge),
+          RUN(backfill, is_broken_by_a_merge_unless_both_sides_are_done),
+          RUN(backfill, marks_only_the_changes_of_keys_that_it_has_passed),
+          RUN(backfill, waits_before_a_key_of_a_prepared_transaction),
+          RUN(backfill, records_each_key_once_across_restarts),
+          RUN(backfill, records_a_long_stream_in_pieces),
+          RUN(backfill, is_broken_if_a_half_recorded_stream_is_deleted))
