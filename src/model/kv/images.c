@@ -306,6 +306,7 @@ void images_before(struct view *v, u8 db, str key, const struct kv_row *old)
     const struct image_watch *watch;
 
     buf_clear(&images->before);
+    images->expire_before_us = old ? old->head.expire_us : 0;
     if (edit && edit->hashes.len) {
         buf_append_str(&images->before, buf_str(&edit->hashes));
         return;
@@ -340,6 +341,16 @@ static void put_after(struct view *v, const struct image_watch *watch, str key,
         put_whole(v, watch, key, row, out);
 }
 
+/* The old image of a paged hash whose fields have not changed. */
+static void put_unedited(struct view *v, const struct image_watch *watch, str key,
+                         const struct kv_row *row, struct buf *out)
+{
+    struct kv_row old = row ? *row : (struct kv_row){0};
+
+    old.head.expire_us = v->kv->images->expire_before_us;
+    put_after(v, watch, key, row ? &old : NULL, out);
+}
+
 void images_after(struct view *v, u8 db, str key, const char *event)
 {
     struct images *images = v->kv->images;
@@ -354,7 +365,7 @@ void images_after(struct view *v, u8 db, str key, const char *event)
         struct buf *out = begin_record(images, event, key, IMAGE_CHANGE,
                                        passed_by(v->kv, watch->backfill, key));
         buf_append_str(out, before);
-        if (!before.len) put_after(v, watch, key, exists ? &row : NULL, out);
+        if (!before.len) put_unedited(v, watch, key, exists ? &row : NULL, out);
         put_after(v, watch, key, exists ? &row : NULL, out);
         end_record(images, watch);
         if (!images->saving && is_half_recorded(watch->backfill, key))

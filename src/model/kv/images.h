@@ -54,6 +54,7 @@ struct images { /* kv.images; owned by the subscriptions */
     /* Private to images.c. */
     const struct value *saving;
     struct buf before; /* len:u32 | image, for each watch that matches; len 0: the same as after */
+    u64 expire_before_us;
     struct buf change;
 };
 void images_done(struct images *images);

@@ -95,6 +95,16 @@ TEST(images, of_a_paged_hash_have_the_named_fields)
     end();
 }
 
+TEST(images, of_a_paged_hash_show_the_old_expiry_time)
+{
+    begin("FIELD m1");
+    fill("HSET", "w", "", "1");
+    CHECK_RECORDS("PEXPIREAT w 1900000000000",
+                  "pexpireat w [hash 0 [m1 1]] [hash 1900000000000 [m1 1]] 0");
+    CHECK_RECORDS("PERSIST w", "persist w [hash 1900000000000 [m1 1]] [hash 0 [m1 1]] 0");
+    end();
+}
+
 TEST(images, show_an_expired_key_or_field_until_it_is_removed)
 {
     for (u32 is_paged = 0; is_paged < 2; is_paged++) {
@@ -218,6 +228,7 @@ TEST(images, of_a_transaction_come_once_and_at_its_commit)
 TEST_MAIN(RUN(images, of_strings_and_documents_are_whole),
           RUN(images, are_only_of_the_prefix_in_database_0), RUN(images, of_a_flat_hash_are_whole),
           RUN(images, of_a_paged_hash_have_the_named_fields),
+          RUN(images, of_a_paged_hash_show_the_old_expiry_time),
           RUN(images, show_an_expired_key_or_field_until_it_is_removed),
           RUN(images, of_sets_have_the_members_that_left_and_came),
           RUN(images, of_sorted_sets_have_the_old_and_the_new_scores),
