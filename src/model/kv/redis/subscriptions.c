@@ -216,11 +216,14 @@ void subscription_acknowledge(struct feed_subscription *s, struct change_place p
     subscription_save(s);
 }
 
+/* If the latest change was dropped, a replica that has restarted knows only its time. */
 struct change_place subscription_pending_end(struct feed_subscription *s)
 {
     changes_open(&s->log);
-    return change_place_compare(&s->log.last, &s->acknowledged) > 0 ? s->log.last
-                                                                    : (struct change_place){0};
+    struct change_place end = s->log.last;
+    if (s->log.gone && end.hlc <= s->log.gone)
+        end = (struct change_place){s->log.gone, CHANGE_PLACE_LAST, CHANGE_PLACE_LAST};
+    return change_place_compare(&end, &s->acknowledged) > 0 ? end : (struct change_place){0};
 }
 
 u64 subscription_backlog(struct feed_subscription *s)

@@ -133,6 +133,18 @@ TEST(subscriptions, that_drop_changes_report_the_loss_until_a_restart)
     end();
 }
 
+TEST(subscriptions, keep_their_barrier_across_a_restart_after_all_changes_were_dropped)
+{
+    subscribe(&f, "BACKLOG 1mb OVERFLOW DROP");
+    for (u32 i = 0; i < 2; i++) apply_padded(&f, "SET a", 600 * KIB);
+    str before = str_copy(read_now(&f, "Q.FEED BARRIER s"));
+    CHECK(!str_equal(before, STR(NO_POSITION)));
+    restart_from(&f, &disk);
+    CHECK(str_equal(read_now(&f, "Q.FEED BARRIER s"), before));
+    str_free(&before);
+    end();
+}
+
 /* The backlog decides whether a write is refused, so it must not depend on checkpoints. */
 TEST(subscriptions, have_the_same_backlog_on_a_replica_that_restarts)
 {
@@ -307,6 +319,7 @@ TEST_MAIN(RUN(subscriptions, are_idempotent_and_refuse_other_settings),
           RUN(subscriptions, accept_no_acknowledgement_of_the_future),
           RUN(subscriptions, refuse_writes_at_the_limit_but_no_commit),
           RUN(subscriptions, that_drop_changes_report_the_loss_until_a_restart),
+          RUN(subscriptions, keep_their_barrier_across_a_restart_after_all_changes_were_dropped),
           RUN(subscriptions, have_the_same_backlog_on_a_replica_that_restarts),
           RUN(subscriptions, have_a_barrier_that_waits_for_prepared_transactions),
           RUN(subscriptions, return_each_change_once_after_a_split_and_a_merge),
