@@ -604,11 +604,22 @@ static void replace_rows(struct kept *rows, struct kept *from)
     kept_done(from);
 }
 
+static bool next_unread(struct reader *r, const struct change_place *read, struct changes_entry *out)
+{
+    while (changes_next_entry(r, out)) {
+        struct change_place last = out->first;
+        last.nth += out->count - 1;
+        if (!read || change_place_compare(&last, read) > 0) return true;
+    }
+    return false;
+}
+
 /* Both in one order; what both have from before they were split, once. */
 void changes_log_unite(struct changes *left, const struct kv *left_kv, struct changes *right,
-                       const struct kv *right_kv)
+                       const struct kv *right_kv, const struct change_place read[2])
 {
     struct changes both = {.is_open = true}, *from[2] = {left, right};
+    const struct kv *kvs[2] = {left_kv, right_kv};
     struct reader r[2] = {{0}, {0}};
     struct changes_entry e[2];
     u32 at[2] = {0, 0};
@@ -620,9 +631,12 @@ void changes_log_unite(struct changes *left, const struct kv *left_kv, struct ch
     both.gone = u64_max(from[0]->gone, from[1]->gone);
     for (u32 i = 0; i < 2; i++) {
         changes_open(from[i]);
-        follow_time(from[i], i ? right_kv : left_kv);
+        follow_time(from[i], kvs[i]);
     }
     both.floor = u64_max(from[0]->floor, from[1]->floor);
+    for (u32 i = 0; read && i < 2; i++) /* no later change gets the position of one that is left out */
+        if (from[i]->last.hlc > kv_told(kvs[i], kvs[i]->clock))
+            both.floor = u64_max(both.floor, from[i]->last.hlc);
     both.ahead_us = u64_max(from[0]->ahead_us, from[1]->ahead_us); /* as what they become */
     if (!left->bytes_max != !right->bytes_max)
         both.gone = u64_max(greatest(left, left_kv),
@@ -630,7 +644,7 @@ void changes_log_unite(struct changes *left, const struct kv *left_kv, struct ch
     put_head(&both);
     for (bool wants[2] = {true, true};;) {
         for (u32 i = 0; i < 2; i++)
-            while (wants[i] && has[i] && !changes_next_entry(&r[i], &e[i])) {
+            while (wants[i] && has[i] && !next_unread(&r[i], read ? &read[i] : NULL, &e[i])) {
                 has[i] = changes_next_piece(from[i], &at[i], &first, &entries);
                 if (has[i]) r[i] = reader_of(entries);
             }
@@ -650,7 +664,7 @@ void changes_log_unite(struct changes *left, const struct kv *left_kv, struct ch
 void changes_unite(struct kv_machine *left, struct kv_machine *right)
 {
     if (!left->kv->records && !right->kv->records) return;
-    changes_log_unite(&left->changes, left->kv, &right->changes, right->kv);
+    changes_log_unite(&left->changes, left->kv, &right->changes, right->kv, NULL);
     left->kv->records = true;
 }
 

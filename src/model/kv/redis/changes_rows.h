@@ -54,8 +54,9 @@ void changes_log_set_limits(struct changes *l, u64 bytes_max, u64 gone);
 bool changes_piece_is_whole(str piece);
 u64 changes_log_bytes(const struct changes *l); /* equal on all replicas */
 MUST_USE err changes_log_restore(struct changes *l, str key, str value);
+/* Leaves out the entries of each side that end by its position in `read`, unless that is NULL. */
 void changes_log_unite(struct changes *left, const struct kv *left_kv, struct changes *right,
-                       const struct kv *right_kv);
+                       const struct kv *right_kv, const struct change_place read[2]);
 
 /* ---- The partition's own log ---- */
 

@@ -415,7 +415,8 @@ static void unite(struct kv_machine *left, struct feed_subscription *s, struct k
 
     kept_replace(&staged, &s->log.rows, SUBSCRIPTION_STAGED_LETTER);
     kept_replace(&others, &other->log.rows, SUBSCRIPTION_STAGED_LETTER);
-    changes_log_unite(&s->log, left->kv, &other->log, right->kv);
+    changes_log_unite(&s->log, left->kv, &other->log, right->kv,
+                      (struct change_place[]){s->acknowledged, other->acknowledged});
     kept_unite(&s->log.rows, &staged);
     kept_unite(&s->log.rows, &others);
     if (others.bytes) changes_log_set_limits(&s->log, s->log.bytes_max + others.bytes, s->log.gone);

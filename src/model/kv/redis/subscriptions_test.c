@@ -205,6 +205,27 @@ TEST(subscriptions, return_each_change_once_after_a_split_and_a_merge)
     end();
 }
 
+/* Each partition restarts at a position of its own. A view that is built from then on never had the
+ * key, and must not subtract it. */
+TEST(subscriptions, do_not_return_after_a_merge_what_a_restart_has_discarded)
+{
+    subscribe(&f, "");
+    split_rows(&f, &g);
+    apply(&f, "SET b 1");
+    g.now_us += 10;
+    apply(&g, "Q.FEED BACKFILL s 1 RESTART");
+    f.now_us += 20;
+    apply(&f, "DEL b");
+    apply(&f, "Q.FEED BACKFILL s 1 RESTART");
+    CHECK_STR(apply(&f, "Q.FEED BACKFILL s 1"), ":0\r\n");
+    CHECK_STR(apply(&g, "Q.FEED BACKFILL s 1"), ":0\r\n");
+    apply(&g, "SET a 1");
+    merge_rows(&f, &g);
+    apply(&f, "SET b 2");
+    CHECK_FETCHES(&f, &reader, "set a - [string 0 1] 1; set b - [string 0 2] 1");
+    end();
+}
+
 TEST(subscriptions, that_one_side_lacks_end_at_a_merge)
 {
     subscribe(&f, "");
@@ -323,6 +344,7 @@ TEST_MAIN(RUN(subscriptions, are_idempotent_and_refuse_other_settings),
           RUN(subscriptions, have_the_same_backlog_on_a_replica_that_restarts),
           RUN(subscriptions, have_a_barrier_that_waits_for_prepared_transactions),
           RUN(subscriptions, return_each_change_once_after_a_split_and_a_merge),
+          RUN(subscriptions, do_not_return_after_a_merge_what_a_restart_has_discarded),
           RUN(subscriptions, that_one_side_lacks_end_at_a_merge),
           RUN(backfill, is_broken_by_a_merge_unless_both_sides_are_done),
           RUN(backfill, marks_only_the_changes_of_keys_that_it_has_passed),
