@@ -58,6 +58,19 @@ str batch_own_key(struct batch *b, const char *suffix)
     return buf_str(&b->key);
 }
 
+/* A view ignores a write that leaves the value as it was, and a processor a change of its TTL. */
+static bool is_ignored(const struct consumer_definition *d, const struct record *r)
+{
+    bool is_unchanged = image_is_one_row(r->after.type) && r->before.type == r->after.type &&
+                        !r->before.omitted && !r->after.omitted &&
+                        str_equal(r->before.data, r->after.data);
+    bool is_about_ttl = memmem(r->event.at, r->event.len, "expire", 6) ||
+                        memmem(r->event.at, r->event.len, "persist", 7) ||
+                        memmem(r->event.at, r->event.len, "getex", 5);
+
+    return d->type == CONSUMER_VIEW ? is_unchanged : d->type == CONSUMER_PROCESSOR && is_about_ttl;
+}
+
 /* ---- Joins ---- */
 
 static bool put_join_key(const struct consumer_definition *d, const struct record *r,
@@ -74,6 +87,7 @@ void batch_put_joins(const struct consumer_definition *d, const struct record *r
     struct rows rows = rows_of(&r->after);
     struct buf key = {0};
 
+    if (is_ignored(d, r)) return;
     for (struct row row; rows_next(&rows, &row);)
         if (put_join_key(d, r, &row, &key)) COMMANDS_ADD(out, STR("Q.SNAPSHOT"), buf_str(&key));
     buf_done(&key);
@@ -108,19 +122,6 @@ static bool add_rows(struct batch *b, struct effects *to, const struct record *r
     if (after->type && put_join_key(d, r, after, &b->key)) joined = take_joined(b);
     if (d->join_key.len) new.joined = &joined;
     return d->window_ms ? windows_add(b, &new) : action_apply(b, to, &old, &new);
-}
-
-/* A view ignores a write that leaves the value as it was, and a processor a change of its TTL. */
-static bool is_ignored(const struct consumer_definition *d, const struct record *r)
-{
-    bool is_unchanged = image_is_one_row(r->after.type) && r->before.type == r->after.type &&
-                        !r->before.omitted && !r->after.omitted &&
-                        str_equal(r->before.data, r->after.data);
-    bool is_about_ttl = memmem(r->event.at, r->event.len, "expire", 6) ||
-                        memmem(r->event.at, r->event.len, "persist", 7) ||
-                        memmem(r->event.at, r->event.len, "getex", 5);
-
-    return d->type == CONSUMER_VIEW ? is_unchanged : d->type == CONSUMER_PROCESSOR && is_about_ttl;
 }
 
 /* A value above the limit was never added, so a built-in action has nothing to retract. */

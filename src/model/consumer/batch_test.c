@@ -127,6 +127,27 @@ TEST(publish, sends_a_flush_to_each_partition_once)
     fixture_drop(&f);
 }
 
+TEST(join, gives_each_row_its_own_lookup_after_an_ignored_record)
+{
+    struct buf bytes[2] = {{0}, {0}}, replies = {0};
+    const struct record records[] = {change_of(&bytes[0], "expire", "o", "hash id 1", "hash id 1"),
+                                     change_of(&bytes[1], "hset", "p", "-", "hash id 2")};
+    struct commands lookups = {0};
+
+    fixture_define(&f, CONSUMER_PROCESSOR, "from=a keys=${joined.city} count=yes join=users/u:$id");
+    for (u32 i = 0; i < 2; i++) batch_put_joins(&f.definition, &records[i], &lookups);
+    commands_print(&lookups, &f.printed);
+    for (const char *at = text_of(&f.printed); (at = strstr(at, "u:")); at++)
+        buf_printf(&replies, "*1\r\n*2\r\n$4\r\ncity\r\n$5\r\ncity%c\r\n", at[2]);
+    f.batch.joined = buf_str(&replies);
+    for (u32 i = 0; i < 2; i++) CHECK(batch_add_record(&f.batch, &records[i]));
+    CHECK_EFFECTS(&f, "Q.CONSUMER ADD city2 count 1");
+    for (u32 i = 0; i < 2; i++) buf_done(&bytes[i]);
+    buf_done(&replies);
+    commands_done(&lookups);
+    fixture_drop(&f);
+}
+
 TEST_MAIN(RUN(totals, retract_the_old_row_and_add_the_new_one),
           RUN(totals, retract_a_row_that_becomes_a_dead_letter_once),
           RUN(build, gives_the_spare_only_what_its_backfill_has_passed),
@@ -135,4 +156,5 @@ TEST_MAIN(RUN(totals, retract_the_old_row_and_add_the_new_one),
           RUN(copy, replaces_values_and_edits_collections),
           RUN(function, is_called_twice_for_a_row_that_moves_to_other_keys),
           RUN(function, of_a_trigger_is_called_for_each_row_and_for_a_change_without_rows),
-          RUN(publish, sends_a_flush_to_each_partition_once))
+          RUN(publish, sends_a_flush_to_each_partition_once),
+          RUN(join, gives_each_row_its_own_lookup_after_an_ignored_record))
