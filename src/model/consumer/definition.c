@@ -385,10 +385,22 @@ static bool own_key_begins_with(str name, const char *suffix, str prefix)
            (take_prefix(&prefix, name) && str_begins(str_of(suffix), prefix));
 }
 
+/* The key of a window ends with the window's start. */
+static bool result_may_begin_with(const struct consumer_definition *d, str template, str prefix)
+{
+    struct buf whole = {0};
+
+    buf_append_str(&whole, template);
+    if (d->window_ms) buf_append_text(&whole, ":$start");
+    bool may_begin = template_may_begin_with(buf_str(&whole), prefix);
+    buf_done(&whole);
+    return may_begin;
+}
+
 bool consumer_may_write(const struct consumer_definition *d, str name, str prefix)
 {
     for (u32 i = 0; i < d->key_count; i++)
-        if (template_may_begin_with(d->keys[i], prefix)) return true;
+        if (result_may_begin_with(d, d->keys[i], prefix)) return true;
     if (d->emit_stream.len && str_begins(d->emit_stream, prefix)) return true;
     if (d->window_ms && (own_key_begins_with(name, CONSUMER_LATE_RECORDS, prefix) ||
                          own_key_begins_with(name, CONSUMER_OPEN_WINDOWS, prefix)))

@@ -125,8 +125,19 @@ TEST(definition, tells_which_prefixes_it_may_write)
     fixture_drop(&f);
 }
 
+/* Otherwise a processor could read the keys of its own windows, and count them without end. */
+TEST(definition, knows_that_the_key_of_a_window_ends_with_its_start)
+{
+    fixture_define(&f, CONSUMER_PROCESSOR, "from=a keys=hits count=yes window=1s");
+    CHECK(consumer_may_write(&f.definition, STR("c"), STR("hits:")));
+    CHECK(consumer_may_write(&f.definition, STR("c"), STR("hits:18")));
+    CHECK(!consumer_may_write(&f.definition, STR("c"), STR("hitsx")));
+    fixture_drop(&f);
+}
+
 TEST_MAIN(RUN(definition, has_the_values_of_its_options),
           RUN(definition, that_is_wrong_gets_a_sentence_about_the_option),
           RUN(definition, keeps_its_controls_and_is_refused_if_cut_short),
           RUN(definition, names_the_fields_that_it_reads),
-          RUN(definition, tells_which_prefixes_it_may_write))
+          RUN(definition, tells_which_prefixes_it_may_write),
+          RUN(definition, knows_that_the_key_of_a_window_ends_with_its_start))
