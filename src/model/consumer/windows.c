@@ -35,6 +35,11 @@ static i64 days_since_1970(i64 year, i64 month, i64 day)
            before_month[month - 1] + day - 1;
 }
 
+static i64 days_in(i64 year, i64 month)
+{
+    return days_since_1970(year + month / 12, month % 12 + 1, 1) - days_since_1970(year, month, 1);
+}
+
 static bool take_zone(struct reader *r, u8 sign, i64 *minutes)
 {
     i64 hours;
@@ -42,7 +47,7 @@ static bool take_zone(struct reader *r, u8 sign, i64 *minutes)
     *minutes = 0;
     if (sign == 'Z' || sign == 'z') return true;
     if ((sign != '+' && sign != '-') || !take_number(r, 2, ":", &hours) ||
-        !take_number(r, 2, "", minutes))
+        !take_number(r, 2, "", minutes) || hours > 23 || *minutes > 59)
         return false;
     *minutes = (hours * 60 + *minutes) * (sign == '-' ? -1 : 1);
     return true;
@@ -62,7 +67,7 @@ static bool parse_rfc3339(str text, i64 *ms)
         for (i64 unit = 100; (unsigned)((next = reader_u8(&r)) - '0') <= 9; unit /= 10)
             fraction += (next - '0') * unit;
     if (!take_zone(&r, next, &zone) || reader_end(&r) || month < 1 || month > 12 || day < 1 ||
-        day > 31 || hour > 23 || minute > 59 || second > 60)
+        day > days_in(year, month) || hour > 23 || minute > 59 || second > 60)
         return false;
     *ms = (((days_since_1970(year, month, day) * 24 + hour) * 60 + minute - zone) * 60 + second) *
               1000 +

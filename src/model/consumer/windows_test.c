@@ -129,10 +129,23 @@ TEST(event_time, refuses_other_texts)
     for (u32 i = 0; i < ARRAY_LEN(cases); i++) CHECK(!event_time_parse(str_of(cases[i]), &ms));
 }
 
+/* A time that is accepted raises the watermark, which then makes other records late. */
+TEST(event_time, refuses_days_and_offsets_that_do_not_exist)
+{
+    static const char *const cases[] = {"2023-02-29T00:00:00Z", "2100-02-29T00:00:00Z",
+                                        "2023-04-31T00:00:00Z", "2023-11-14T00:00:00-24:00",
+                                        "2023-11-14T00:00:00+00:60"};
+    i64 ms;
+
+    for (u32 i = 0; i < ARRAY_LEN(cases); i++) CHECK(!event_time_parse(str_of(cases[i]), &ms));
+    CHECK(event_time_parse(STR("2023-12-31T00:00:00+23:59"), &ms));
+}
+
 TEST_MAIN(RUN(windows, that_tumble_include_their_start_and_not_their_end),
           RUN(windows, that_hop_take_a_record_while_they_are_open),
           RUN(windows, take_no_record_after_the_grace_period),
           RUN(watermark, follows_the_slowest_lane_that_is_not_idle_and_never_falls),
           RUN(watermark, ignores_a_time_far_in_the_future),
           RUN(windows, that_close_are_emitted_and_deleted_or_else_kept),
-          RUN(event_time, is_unix_milliseconds_or_rfc_3339), RUN(event_time, refuses_other_texts))
+          RUN(event_time, is_unix_milliseconds_or_rfc_3339), RUN(event_time, refuses_other_texts),
+          RUN(event_time, refuses_days_and_offsets_that_do_not_exist))
