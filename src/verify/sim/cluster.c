@@ -85,7 +85,8 @@ static void choose_clients(struct world *w)
         if (workload_at(row) == &workload_spread) continue; /* without a cluster there is one keyspace */
         if (workload_at(row) == &workload_carts || workload_at(row) == &workload_bank || workload_at(row) == &workload_appends) continue;
         if (workload_at(row) == &workload_tokens) continue;
-        bool drawn = chance_one_in(p, 2);
+        /* Rows after indexes are on request and take no random number, so that known seeds stay as they are. */
+        bool drawn = row <= workload_row(&workload_indexes) && chance_one_in(p, 2);
         const char *list = w->options->workloads;
         if (list ? sim_list_has(list, workload_at(row)->name) : drawn) chosen[count++] = workload_at(row);
     }

@@ -42,6 +42,7 @@ static const struct {
     {&workload_batches, {KINDS_RAFT | CACHE, 3}, true},
     {&workload_conditions, {KINDS_LINEARIZABLE, 3}, true},
     {&workload_indexes, {KINDS_RAFT & ~MEMORY, 3}, true},
+    {&workload_consumers, {KINDS_RAFT & ~MEMORY, 3}, true},
 };
 
 const struct workload *workload_at(u32 row) { return row < ARRAY_LEN(rows) ? rows[row].workload : NULL; }
