@@ -182,7 +182,8 @@ bool runner_apply(struct runner *r)
     }
     if (!count || error_is_transient(&r->job)) return false;
     if (count == 1) return handle_failing_record(r);
-    if (job_error_is(&r->job, "TOOBIG")) r->fetch_count = r->fetch_count / 2 + 1;
+    /* Where failures are frequent, a smaller batch takes fewer attempts for each. */
+    r->fetch_count = (u32)u64_min(r->fetch_count, count + 1) / 2 + 1;
     r->suspects = count;
     return true;
 }
