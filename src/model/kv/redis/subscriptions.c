@@ -226,11 +226,14 @@ void subscription_acknowledge(struct feed_subscription *s, struct change_place p
     subscription_save(s);
 }
 
+/* If the latest change was dropped, a replica that has restarted knows only its time. */
 struct change_place subscription_pending_end(struct feed_subscription *s)
 {
     changes_open(&s->log);
-    return change_place_compare(&s->log.last, &s->acknowledged) > 0 ? s->log.last
-                                                                    : (struct change_place){0};
+    struct change_place end = s->log.last;
+    if (s->log.gone && end.hlc <= s->log.gone)
+        end = (struct change_place){s->log.gone, CHANGE_PLACE_LAST, CHANGE_PLACE_LAST};
+    return change_place_compare(&end, &s->acknowledged) > 0 ? end : (struct change_place){0};
 }
 
 u64 subscription_backlog(struct feed_subscription *s)
@@ -422,7 +425,8 @@ static void unite(struct kv_machine *left, struct feed_subscription *s, struct k
 
     kept_replace(&staged, &s->log.rows, SUBSCRIPTION_STAGED_LETTER);
     kept_replace(&others, &other->log.rows, SUBSCRIPTION_STAGED_LETTER);
-    changes_log_unite(&s->log, left->kv, &other->log, right->kv);
+    changes_log_unite(&s->log, left->kv, &other->log, right->kv,
+                      (struct change_place[]){s->acknowledged, other->acknowledged});
     kept_unite(&s->log.rows, &staged);
     kept_unite(&s->log.rows, &others);
     if (others.bytes) changes_log_set_limits(&s->log, s->log.bytes_max + others.bytes, s->log.gone);
