@@ -7,6 +7,7 @@
 #include "frontend/redis/commands/introspect.h"
 #include "frontend/redis/commands/keyspace_settings.h"
 #include "frontend/redis/commands/transaction.h"
+#include "frontend/redis/consumers/consumer.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/etcd_keys.h"
 #include "frontend/redis/place.h"
@@ -189,6 +190,22 @@ static bool refuse_stranger(struct client *c, const struct redis_command *cmd,
     return false;
 }
 
+/* A user who replaces a consumer's function runs code with the rights of the consumer's owner. */
+static bool allow_change_of_functions(struct client *c, const struct redis_command *cmd,
+                                      struct resp_writer *w)
+{
+    if (!(cmd->flags & CMD_WRITE) || command_has_keys(cmd) || strncmp(cmd->name, "function|", 9) != 0)
+        return true;
+    const struct auth_user *u = access_user(c->door->access, &c->principal);
+    const struct core *map = routes_map(c->door->routes);
+    if (!u || auth_may_all(u) || !map ||
+        !consumer_of_another_calls_functions(map, c->keyspace->id, principal_name(&c->principal)))
+        return true;
+    resp_error(w, "NOPERM a consumer of another user calls the functions of this keyspace; only "
+                  "that user or an administrator may change them");
+    return false;
+}
+
 bool redis_rights_allow(const struct call *call, const struct redis_command *cmd, const str *argv,
                         u32 argc, struct resp_writer *w)
 {
@@ -216,7 +233,7 @@ bool redis_rights_allow(const struct call *call, const struct redis_command *cmd
         acl_log_add(call, &q.request, &v);
     }
     rights_question_done(&q);
-    return may;
+    return may && allow_change_of_functions(c, cmd, w);
 }
 
 /* ---- what goes with an entry ---- */

@@ -15,6 +15,22 @@ const struct core_definition *consumer_named(const struct core *map, u32 keyspac
     return d ? d : core_definition_named(map, keyspace, CORE_VIEW, name);
 }
 
+bool consumer_of_another_calls_functions(const struct core *map, u32 keyspace, str user)
+{
+    struct consumer_definition d;
+    struct consumer_problem problem;
+    u32 count;
+    const struct core_definition *const *all = core_definitions(map, keyspace, &count);
+
+    for (u32 i = 0; i < count; i++) {
+        str owner = core_str(&all[i]->owner);
+        if (is_consumer_kind(all[i]->kind) && owner.len && !str_equal(owner, user) &&
+            consumer_parse(all[i]->text, &d, &problem) && d.action == ACTION_FUNCTION)
+            return true;
+    }
+    return false;
+}
+
 void consumer_put_token(const struct core_definition *d, char out[CONSUMER_TOKEN_BYTES])
 {
     snprintf(out, CONSUMER_TOKEN_BYTES, "%016" PRIx64, consumer_token_of(d->text));

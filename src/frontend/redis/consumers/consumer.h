@@ -24,6 +24,7 @@ struct consumer { /* a copy, which survives changes of the map */
 
 static inline bool is_consumer_kind(u8 kind) { return kind == CORE_CONSUMER || kind == CORE_VIEW; }
 const struct core_definition *consumer_named(const struct core *map, u32 keyspace, str name);
+bool consumer_of_another_calls_functions(const struct core *map, u32 keyspace, str user);
 void consumer_put_token(const struct core_definition *d, char out[CONSUMER_TOKEN_BYTES]);
 
 /* False: the text cannot be parsed. consumer_done in any case. */
