@@ -219,10 +219,33 @@ def stopped_view(cluster):
     cluster.quorate("view", "rebuild", "sum", "into=strict")
     equal((strict.must("HGET", "all", "n"), lenient.must("HGET", "all", "n")), (b"10.1", b"10.1"))
     strict.must("Q.CONSUMER", "PAUSE", "sum")
+    equal(strict.pipeline([("MULTI",), ("EXISTS", "all")]), ["OK", "QUEUED"])
     source.must("DEL", "a", "b")
+    refused(strict.call("EXEC"), "STALE")
+    equal(strict.call("PING"), "PONG", "the reply after a refused EXEC")
     refused(strict.call("EXISTS", "all"), "STALE")
+    refused(strict.call("Q.SESSION", "CALL", strict.must("Q.SESSION", "OPEN"), 1, "EXISTS", "all"), "STALE")
+    refused(source.pipeline([("MULTI",), ("SELECT", "strict"), ("EXEC",)])[1], "a view")
     strict.must("Q.CONSUMER", "RESUME", "sum")
     equal(strict.must("EXISTS", "all"), 0)
+
+
+def view_keeps_to_itself(cluster):
+    source, space = connect(keyspace(cluster, "fenced", "single")), keyspace(cluster, "guarded")
+    view, early = connect(space), connect(space)
+    words = ("copy", "VIEW", "from=fenced", "keys=$key", "copy=yes")
+    early.pipeline([("SELECT", 1), ("SET", "kept", 1)])
+    refused(view.call("Q.CONSUMER", "CREATE", *words), "empty keyspace")
+    equal(early.pipeline([("DEL", "kept"), ("SELECT", 0), ("MULTI",), ("SET", "k", 1)])[0], 1)
+    create(view, *words)
+    refused(early.call("EXEC"), "READONLY")
+    source.must("HSET", "doc", "n", 1)
+    view.must("FT.CREATE", "index", "SCHEMA", "n", "NUMERIC")
+    refused(view.call("FT.DROPINDEX", "index", "DD"), "READONLY")
+    equal(view.must("KEYS", "*"), [b"doc"])
+    administer(cluster, "ks", "set", "fenced", "require-fence=writer")
+    view.must("Q.CONSUMER", "DROP", "copy")
+    wait_until(lambda: not source.must("Q.FEED", "SUBSCRIPTIONS"), "the subscription is removed")
 
 
 def overflowing_view(cluster):
@@ -281,11 +304,16 @@ def owners(cluster):
     into.must("Q.CONSUMER", "DROP", "calls")
     bob.must("FUNCTION", "FLUSH")
     admin.must("ACL", "SETUSER", "bob", "keyspace=private", "resetkeys", "~open:*")
+    refused(bob.call(*words), "every key of the source")
+    admin.must("ACL", "SETUSER", "bob", "~*")
     equal(bob.call(*words), "OK")
+    admin.must("ACL", "SETUSER", "bob", "resetkeys", "~open:*")
     admin.must("SET", "open:1", 1)
     await_state(into, "leak", "running", processed=1)
     admin.must("SET", "secret", "canary")
     expect("NOPERM" in await_state(into, "leak", "retrying")["error"], "another error")
+    for verb in ("SKIP", "ADOPT"):
+        refused(bob.call("Q.CONSUMER", verb, "leak"), "every key of the source")
     admin.must("ACL", "DELUSER", "bob")
     wait_until(lambda: "NOAUTH" in status(into, "leak")["error"], "the owner is missed")
     equal(into.must("KEYS", "*"), [b"open:1"])
@@ -362,6 +390,7 @@ CASES = [
     ("a failing record stops a trigger until it is skipped, in four partitions",
      lambda cluster: failing_records(cluster, "hash")),
     ("a view that is stopped or paused refuses stale reads", stopped_view),
+    ("a view deletes no keys of clients, and they write none of its keys", view_keeps_to_itself),
     ("a view whose backlog overflows is rebuilt", overflowing_view),
     ("a function may use keys that it does not declare", functions_that_reach_further),
     ("a wrong definition is refused and leaves nothing", definitions),

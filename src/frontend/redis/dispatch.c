@@ -680,6 +680,7 @@ static bool dispatch(struct client *c, const str *argv, u32 argc, size_t request
         const char *refusal;
         if (view_holds(&call, &refusal)) return wait_for_room(&call);
         if (refusal) redis_calls_reject(d, call.command);
+        if (refusal && redis_ends_transaction(call.command)) redis_transaction_drop(c);
         if (refusal) return !refuse_with(&call, refusal);
     }
     c->last_command = call.command->run ? cmd->name : call.command->name;

@@ -149,9 +149,13 @@ static bool connect_job(struct job *job)
     c->settings.has_level = true; /* linearizable, whatever the keyspace's default */
     (void)redis_client_set_name(&c->name, str_of(job->name));
     principal_init(d->access, &c->principal, LOCAL_ADDRESS, (str){0});
-    if (!job->user.len || access_is_open(d->access) ||
-        !access_assume(d->access, &c->principal, job->user))
+    if (!job->user.len || access_is_open(d->access)) return true;
+    if (!access_assume(d->access, &c->principal, job->user)) {
+        /* Anyone can log in as a user without credentials, so it does not satisfy auth=required. */
+        const struct auth_user *u = access_user(d->access, &c->principal);
+        c->principal.is_verified = u && !auth_is_anonymous(auth_user_rules(u));
         return true;
+    }
     job_disconnect(job);
     return job_fail(job, "NOAUTH the owner '%.*s' is dropped, off, or restricted to other hosts",
                     STR_ARG(job->user));

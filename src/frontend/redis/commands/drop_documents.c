@@ -5,6 +5,7 @@
 
 #include "frontend/redis/commands/fence.h"
 #include "frontend/redis/commands/search.h"
+#include "frontend/redis/consumers/views.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/gather.h"
 #include "frontend/redis/rights.h"
@@ -63,6 +64,8 @@ static void delete_keys(struct slot *s, u64 part, const struct search_results *f
                         .argc = found->count + 1};
     if (!h || !h->gateway)
         resp_error(&w, "TRYAGAIN the partitions of the keyspace have changed; repeat the command");
+    else if (view_refuses(c, call.command))
+        resp_error(&w, view_refuses(c, call.command));
     if (!error.len && redis_rights_allow(&call, call.command, argv, call.argc, &w) &&
         redis_fence_lets(&call, call.command, argv, STR(""), &w)) {
         s->finish = on_deleted;

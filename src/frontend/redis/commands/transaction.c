@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "model/core/definitions.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/outcome.h"
 #include "model/kv/redis/sort_pattern.h"
@@ -54,6 +55,11 @@ static void transaction_done(struct redis_door *d, struct transaction *t)
 static void go_home(struct client *c, const struct transaction *t)
 {
     if (t->home && c->keyspace->id != t->home) redis_client_enter(c, t->home);
+}
+
+bool redis_ends_transaction(const struct redis_command *cmd)
+{
+    return cmd->serve == door_exec || cmd->serve == door_q_txn_commit;
 }
 
 void redis_transaction_drop(struct client *c)
@@ -130,6 +136,12 @@ static bool queue_elsewhere(struct call *call, u32 keyspace, struct resp_writer 
     if (c->subscriber) {
         resp_error(w, "ERR this connection has subscriptions in its keyspace; UNSUBSCRIBE before "
                       "you leave it");
+        return false;
+    }
+    const struct core *map = routes_map(c->door->routes);
+    if (map && (core_view_of(map, c->keyspace->id) || core_view_of(map, keyspace))) {
+        resp_error(w, "CROSSSLOT a transaction over several keyspaces cannot include a view, which "
+                      "follows its source later; nothing was done");
         return false;
     }
     if (!t->home) {

@@ -53,6 +53,7 @@ void redis_transaction_queue_record(struct call *call);
 /* Like redis_transaction_add, but in front of all others. Only for a transaction without commands of the connection. */
 void redis_transaction_add_first(struct client *c, const struct redis_command *cmd, const str *argv,
                                  u32 argc);
+bool redis_ends_transaction(const struct redis_command *cmd); /* EXEC and Q.TXN COMMIT */
 void redis_transaction_drop(struct client *c);
 u32 redis_transaction_length(const struct client *c); /* commands queued */
 u32 redis_transaction_watches(const struct client *c);

@@ -11,16 +11,6 @@
 
 #define COMPARED_AT_ONCE 500
 
-static bool is_empty(struct runner *r)
-{
-    struct commands list = {0};
-
-    COMMANDS_ADD(&list, STR("DBSIZE"));
-    if (!job_send(&r->job, r->consumer.keyspace, &list)) return false;
-    return str_equal(r->job.replies, STR(":0\r\n")) ||
-           job_fail(&r->job, "ERR a view needs an empty keyspace of its own");
-}
-
 bool view_check_keyspace(struct runner *r)
 {
     const struct consumer *c = &r->consumer;
@@ -29,7 +19,8 @@ bool view_check_keyspace(struct runner *r)
 
     if (k && k->settings[CORE_MAXMEMORY] && k->settings[CORE_POLICY] != CACHE_NOEVICTION)
         return job_fail(&r->job, "ERR a view needs a keyspace that evicts no keys: policy=noeviction");
-    return c->cursor.source || c->definition.controls.requests.adoptions || is_empty(r);
+    return c->cursor.source || c->definition.controls.requests.adoptions ||
+           consumer_check_empty(&r->job, c->keyspace);
 }
 
 bool view_begin_build(struct runner *r, struct cursor *next, enum view_build build)

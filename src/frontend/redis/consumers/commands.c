@@ -5,6 +5,8 @@
 #include "frontend/redis/consumers/runner.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
+#include "security/auth/prefix.h"
+#include "server/access/authorize.h"
 
 #define START_POLL (5 * NANOS_MS)
 
@@ -58,6 +60,13 @@ struct consumer_request *consumer_request_start(struct call *call,
     return r;
 }
 
+static void start_with_text(struct call *call, bool (*serve)(struct consumer_request *r), str text)
+{
+    struct consumer_request *r = consumer_request_start(call, serve);
+
+    if (r) buf_append_str(&r->text, text);
+}
+
 /* consumer_done in any case. */
 static bool find_consumer(struct consumer_request *r, struct consumer *out)
 {
@@ -76,6 +85,27 @@ static struct core_command define(const struct consumer *c)
                                  .name = c->name,
                                  .owner = c->owner,
                                  .epoch = c->epoch};
+}
+
+/* An owner who cannot read a change would fill the backlog, and so block the source's writers. A dead
+ * letter shows a record. False: the error is written. */
+static bool may_read_source(struct call *call, str definition)
+{
+    const str words[] = {STR("Q.FEED"), STR("FETCH")};
+    const struct redis_command *fetch = command_of(&kv_commands, words, ARRAY_LEN(words));
+    struct access *a = call->door->access;
+    struct principal *p = redis_principal(call->client);
+    const struct auth_user *u = access_user(a, p);
+    struct consumer_definition d;
+    struct consumer_problem problem;
+
+    if (!u || !consumer_parse(definition, &d, &problem) || d.is_from_topic) return true;
+    struct auth_request r = {.command = str_of(fetch->name),
+                             .categories = command_categories(fetch),
+                             .keyspace = d.source};
+    if (access_would_allow(a, p, &r) && auth_may_read_prefix(u, &r, d.prefix)) return true;
+    resp_error(&call->w, "NOPERM this user may not run Q.FEED FETCH on every key of the source");
+    return false;
 }
 
 /* ---- DROP name ---- */
@@ -136,7 +166,6 @@ static bool check_names(struct consumer_request *r, const struct consumer_defini
 static bool check_target(struct consumer_request *r, const struct consumer_definition *d)
 {
     const struct core *map = job_map(&r->job);
-    struct commands list = {0};
 
     if (!core_keyspace(map, r->keyspace)) return job_fail(&r->job, "ERR the keyspace was dropped");
     if (consumer_named(map, r->keyspace, r->name))
@@ -147,11 +176,9 @@ static bool check_target(struct consumer_request *r, const struct consumer_defin
     if (d->action != ACTION_PUBLISH && core_view_of(map, r->keyspace))
         return job_fail(&r->job, "ERR this keyspace is a view already");
     if (d->type != CONSUMER_VIEW) return true;
-    bool is_free = !has_consumers_that_write(map, r->keyspace);
-    COMMANDS_ADD(&list, STR("DBSIZE"));
-    if (!job_send(&r->job, r->keyspace, &list)) return false;
-    return (is_free && str_equal(r->job.replies, STR(":0\r\n"))) ||
-           job_fail(&r->job, "ERR a view needs an empty keyspace of its own");
+    if (has_consumers_that_write(map, r->keyspace))
+        return job_fail(&r->job, "ERR a view needs a keyspace that no other consumer writes");
+    return consumer_check_empty(&r->job, r->keyspace);
 }
 
 /* Once the cursor names its source, no later change can be missed. A consumer that cannot begin is
@@ -220,8 +247,10 @@ void door_q_consumer_create(struct call *call)
                                   : "ERR the type is TRIGGER, VIEW or PROCESSOR");
         return;
     }
-    struct consumer_request *r = consumer_request_start(call, serve_create);
-    if (r) consumer_encode(type, env_random(call->door->env), call->argv + 4, call->argc - 4, &r->text);
+    struct buf text = {0};
+    consumer_encode(type, env_random(call->door->env), call->argv + 4, call->argc - 4, &text);
+    if (may_read_source(call, buf_str(&text))) start_with_text(call, serve_create, buf_str(&text));
+    buf_done(&text);
 }
 
 /* ---- PAUSE, RESUME, SKIP, REBUILD, VERIFY and ADOPT name ---- */
@@ -265,15 +294,17 @@ static bool serve_control(struct consumer_request *r)
     return ok;
 }
 
-#define CONTROL(verb)                                                                              \
-    void door_q_consumer_##verb(struct call *call)                                                 \
-    {                                                                                              \
-        struct consumer_request *r = consumer_request_start(call, serve_control);                  \
-        if (r) buf_append_text(&r->text, #verb);                                                   \
-    }
-CONTROL(adopt)
-CONTROL(pause)
-CONTROL(rebuild)
-CONTROL(resume)
-CONTROL(skip)
-CONTROL(verify)
+static void control(struct call *call, str verb, bool needs_source)
+{
+    const struct core *map = routes_map(call->door->routes);
+    const struct core_definition *d = map ? consumer_named(map, call->client->keyspace->id, call->argv[2]) : NULL;
+
+    if (!needs_source || !d || may_read_source(call, d->text)) start_with_text(call, serve_control, verb);
+}
+
+void door_q_consumer_adopt(struct call *call) { control(call, STR("adopt"), true); }
+void door_q_consumer_pause(struct call *call) { control(call, STR("pause"), false); }
+void door_q_consumer_rebuild(struct call *call) { control(call, STR("rebuild"), false); }
+void door_q_consumer_resume(struct call *call) { control(call, STR("resume"), false); }
+void door_q_consumer_skip(struct call *call) { control(call, STR("skip"), true); }
+void door_q_consumer_verify(struct call *call) { control(call, STR("verify"), false); }

@@ -3,6 +3,7 @@
 
 #include "frontend/redis/door_state.h"
 #include "model/core/topics.h"
+#include "model/kv/redis/cursors.h"
 #include "model/kv/redis/restore_subscriptions.h"
 
 #include <inttypes.h>
@@ -98,6 +99,19 @@ bool consumer_find_source(struct job *job, const struct consumer *c, u32 *id)
            (k->id != CORE_KEYSPACE && k->settings[CORE_MODEL] == CORE_MODEL_REDIS &&
             core_engine_traits(k)->has_leader) ||
            job_fail(job, "ERR from= needs a linearizable Redis keyspace with leader=yes");
+}
+
+bool consumer_check_empty(struct job *job, u32 keyspace)
+{
+    struct commands list = {0};
+
+    COMMANDS_ADD(&list, STR("SELECT"), NUMBER_STR(VIEW_SPARE_DATABASE));
+    COMMANDS_ADD(&list, STR("DBSIZE"));
+    COMMANDS_ADD(&list, STR("SELECT"), STR("0"));
+    COMMANDS_ADD(&list, STR("DBSIZE"));
+    return job_send(job, keyspace, &list) &&
+           (str_equal(job->replies, STR("+OK\r\n:0\r\n+OK\r\n:0\r\n")) ||
+            job_fail(job, "ERR a view needs an empty keyspace of its own"));
 }
 
 bool consumer_read_cursor(struct job *job, struct consumer *c)

@@ -38,6 +38,7 @@ bool consumer_is_inherited(const struct consumer *c);
 /* The keyspace or topic that has this name now. NULL sets job->error. Borrowed from the map. */
 const struct core_keyspace *consumer_find_keyspace(struct job *job, str name, bool is_topic);
 bool consumer_find_source(struct job *job, const struct consumer *c, u32 *id);
+bool consumer_check_empty(struct job *job, u32 keyspace); /* the databases that a view replaces */
 bool consumer_read_cursor(struct job *job, struct consumer *c);
 bool consumer_read_barrier(struct job *job, const struct consumer *c, u32 source,
                            struct change_place *out);

@@ -67,11 +67,9 @@ static bool begin_at(struct runner *r, u32 source,
     bool is_view = c->kind == CORE_VIEW;
     struct cursor next;
 
-    /* A new subscription has nothing pending, so readers would take the old keys for current. */
-    if (is_view && c->cursor.source && c->cursor.build != BUILD_FIRST) {
-        c->cursor.build = BUILD_FIRST;
-        if (!runner_commit(r, NULL, &c->cursor)) return false;
-    }
+    /* A new subscription has nothing pending, so readers would take the old keys for current. It also
+     * scans from the start, so the spare must be empty even if this attempt fails halfway. */
+    if (is_view && c->cursor.source && !view_begin_build(r, &c->cursor, BUILD_FIRST)) return false;
     cursor_init(&next);
     cursor_copy(&next, &c->cursor);
     next.served.adoptions = c->definition.controls.requests.adoptions;

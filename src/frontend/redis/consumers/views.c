@@ -29,8 +29,9 @@ const char *view_refuses(const struct client *c, const struct redis_command *cmd
 {
     bool changes_keys = command_has_keys(cmd) || cmd->run == cmd_flushdb ||
                         cmd->run == cmd_flushall || cmd->run == cmd_swapdb;
+    bool commits_writes = redis_ends_transaction(cmd) && c->tx && c->tx->writes && !c->tx->dirty;
 
-    return cmd->flags & CMD_WRITE && changes_keys && view_of(c)
+    return ((cmd->flags & CMD_WRITE && changes_keys) || commits_writes) && view_of(c)
                ? "READONLY this keyspace is a view, and only the view's source changes it"
                : NULL;
 }
@@ -141,7 +142,9 @@ static bool reads_keys(const struct call *call)
     const struct redis_command *cmd = call->command;
 
     if (cmd->serve == door_exec) return call->client->tx && call->client->tx->command_count;
-    if (cmd->serve) return cmd->serve == door_at || cmd->serve == door_q_explain;
+    if (cmd->serve)
+        return cmd->serve == door_at || cmd->serve == door_q_explain ||
+               cmd->serve == door_q_session_call;
     if (cmd->flags & (CMD_WRITE | CMD_INTERNAL)) return false;
     if (!strncmp(cmd->name, "q.feed|", 7)) return cmd->run == cmd_q_feed_barrier && call->client->job &&
                                                   !call->client->job->home;
@@ -152,8 +155,11 @@ static bool reads_keys(const struct call *call)
 static bool accepts_old_data(const struct call *call)
 {
     struct level level = redis_client_level(call->client);
+    u32 at = call->command->serve == door_q_explain;
 
-    if (call->command->serve == door_at && !level_parse(call->argv[1], &level)) return false;
+    if (at + 1 < call->argc && str_is_word(call->argv[at], "at") &&
+        !level_parse(call->argv[at + 1], &level))
+        return false;
     return level.kind == LEVEL_STALE || level.kind == LEVEL_LOCAL;
 }
 
