@@ -19,7 +19,7 @@ struct call {
     struct saga_ask tell;
     struct list link;
     struct calls *calls;
-    struct call_place *place; /* NULL: it may not be called */
+    struct allowed_address *place; /* NULL: it may not be called */
     u64 part, attempt;
     struct buf key;
     nanos until;       /* of telling */
@@ -135,40 +135,6 @@ void calls_on_event(struct calls *c, const struct env_event *ev)
 
 /* ---- the beginning ---- */
 
-/* Their rows are keys that clients may write, and this becomes a line of a request. */
-static bool is_one_word(str s)
-{
-    for (size_t i = 0; i < s.len; i++)
-        if (s.at[i] <= ' ' || s.at[i] >= 127) return false;
-    return true;
-}
-
-/* http://HOST:PORT/PATH or https://..., whose usual ports need no word. */
-static struct call_place *place_of(struct calls *c, str url, str *path, bool *by_tls)
-{
-    static const char plain[] = "http://", safe[] = "https://";
-    *by_tls = str_begins(url, STR(safe));
-    size_t scheme = strlen(*by_tls ? safe : plain), end = scheme;
-    char place[sizeof c->places[0].host + 8], wanted[sizeof place];
-
-    *path = (str){0};
-    if ((!*by_tls && !str_begins(url, STR(plain))) || !is_one_word(url)) return NULL;
-    while (end < url.len && url.at[end] != '/') end++;
-    *path = end < url.len ? str_from(url.at + end, url.len - end) : STR("/");
-    if (end - scheme + strlen(":443") >= sizeof wanted) return NULL;
-    str said = str_from(url.at + scheme, end - scheme);
-    bool has_port = memrchr(said.at, ':', said.len) > memrchr(said.at, ']', said.len);
-    snprintf(wanted, sizeof wanted, "%.*s%s", STR_ARG(said),
-             has_port  ? ""
-             : *by_tls ? ":443"
-                       : ":80");
-    for (u32 i = 0; i < c->place_count; i++) {
-        snprintf(place, sizeof place, "%s:%u", c->places[i].host, c->places[i].port);
-        if (!strcmp(place, wanted)) return &c->places[i];
-    }
-    return NULL;
-}
-
 static void dial(struct call *x, const struct saga_call *call, str path, bool by_tls)
 {
     static const struct http_client_handler handler = {.on_done = on_response};
@@ -195,7 +161,7 @@ static void dial(struct call *x, const struct saga_call *call, str path, bool by
 
     http_client_init(&x->http, &config);
     err e = http_client_send(&x->http, &request);
-    assert(!e); /* the URL and the key have passed is_one_word */
+    assert(!e); /* the URL and the key have passed http_is_one_word */
 }
 
 void calls_begin(struct calls *c, const struct saga_call *call)
@@ -210,7 +176,9 @@ void calls_begin(struct calls *c, const struct saga_call *call)
     buf_append_str(&x->key, call->key);
     list_push(&c->all, &x->link);
     c->count++;
-    x->place = is_one_word(call->key) ? place_of(c, call->url, &path, &by_tls) : NULL;
+    /* Clients can write the rows that these come from. */
+    if (http_is_one_word(call->key))
+        x->place = allow_list_find(&c->allowed, call->url, &path, &by_tls);
     if (!x->place) { /* another node may lead by the next attempt, and be allowed to */
         end(x, "saga_failed", STR("this node may not call that address: --saga-http HOST:PORT"));
     } else if (!breaker_lets(&x->place->breaker, c->self->now)) {
@@ -251,23 +219,10 @@ nanos calls_deadline(const struct calls *c)
 void calls_init(struct calls *c, struct node *node, u32 kind)
 {
     const struct self *self = node_self(node);
-    const char *at = self->config.saga_http;
 
     *c = (struct calls){.node = node, .self = self, .kind = kind};
     list_init(&c->all);
-    while (*at && c->place_count < PLACES_MAX) {
-        struct call_place *p = &c->places[c->place_count];
-        size_t len = strcspn(at, ",");
-        const char *colon = memrchr(at, ':', len);
-        i64 port;
-        if (colon && (size_t)(colon - at) < sizeof p->host &&
-            str_to_i64(str_from(colon + 1, (size_t)(at + len - colon - 1)), &port)) {
-            memcpy(p->host, at, (size_t)(colon - at));
-            p->port = (u16)port;
-            c->place_count++;
-        }
-        at += len + (at[len] == ',');
-    }
+    allow_list_init(&c->allowed, self->config.saga_http);
 }
 
 void calls_done(struct calls *c)
@@ -282,21 +237,19 @@ void calls_done(struct calls *c)
 
 void calls_metrics(const struct calls *c, struct buf *out)
 {
-    u32 open = 0;
+    u32 open = allow_list_open_breakers(&c->allowed, c->self->now);
 
-    for (u32 i = 0; i < c->place_count; i++)
-        open += breaker_state(&c->places[i].breaker, c->self->now) != BREAKER_CLOSED;
     buf_printf(out,
                "# HELP quorate_saga_breakers_open Addresses whose circuit breaker is open, so that "
                "saga steps are not sent there.\n"
                "# TYPE quorate_saga_breakers_open gauge\n"
                "quorate_saga_breakers_open %u\n",
                open);
-    if (!c->place_count) return;
+    if (!c->allowed.count) return;
     buf_append_text(out, "# HELP quorate_saga_calls_total HTTP calls of sagas, by result.\n"
                          "# TYPE quorate_saga_calls_total counter\n");
-    for (u32 i = 0; i < c->place_count; i++) {
-        const struct call_place *p = &c->places[i];
+    for (u32 i = 0; i < c->allowed.count; i++) {
+        const struct allowed_address *p = &c->allowed.addresses[i];
         buf_printf(out,
                    "quorate_saga_calls_total{to=\"%s:%u\",result=\"success\"} %llu\n"
                    "quorate_saga_calls_total{to=\"%s:%u\",result=\"failure\"} %llu\n"

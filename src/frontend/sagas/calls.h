@@ -5,20 +5,12 @@
 #include "base/buf.h"
 #include "base/list.h"
 #include "runtime/env/env.h"
-#include "frontend/sagas/breaker.h"
+#include "server/http/allow_list.h"
 
-#define CALLS_MAX  64 /* under way */
-#define PLACES_MAX 64 /* that may be called */
+#define CALLS_MAX 64 /* under way */
 
 struct node;
 struct self;
-
-struct call_place { /* HOST:PORT, as the setting has it */
-    char host[256];
-    u16 port;
-    struct breaker breaker;
-    u64 succeeded, failed, refused;
-};
 
 struct calls {
     struct node *node;
@@ -26,8 +18,7 @@ struct calls {
     u32 kind;
     struct list all;
     u32 count;
-    struct call_place places[PLACES_MAX];
-    u32 place_count;
+    struct allow_list allowed;
 };
 
 struct saga_call { /* as saga_turn tells it; borrowed */

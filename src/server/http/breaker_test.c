@@ -1,5 +1,5 @@
 #include "base/testing/test.h"
-#include "frontend/sagas/breaker.h"
+#include "server/http/breaker.h"
 
 static void fail_times(struct breaker *b, u32 times, nanos now)
 {

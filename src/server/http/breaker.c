@@ -1,4 +1,4 @@
-#include "frontend/sagas/breaker.h"
+#include "server/http/breaker.h"
 
 enum breaker_state breaker_state(const struct breaker *b, nanos now)
 {
