@@ -7,7 +7,7 @@
 
 static const char *const kind_names[CORE_DEFINITION_KINDS] = {
     [CORE_INDEX] = "index", [CORE_INDEX_ALIAS] = "alias",
-    [CORE_CONSUMER] = "consumer", [CORE_VIEW] = "view"};
+    [CORE_CONSUMER] = "consumer", [CORE_VIEW] = "view", [CORE_ORIGIN] = "origin"};
 
 /* ---- Rows ---- */
 
@@ -259,6 +259,11 @@ void core_do_define(struct core_call *call)
     }
     if (cmd->kind == CORE_VIEW && !old && core_view_of(c, cmd->keyspace)) {
         core_refuse(call, CORE_EXISTS, "this keyspace is a view already");
+        return;
+    }
+    if (cmd->kind == CORE_VIEW ? core_origin_of(c, cmd->keyspace) != NULL
+                               : cmd->kind == CORE_ORIGIN && core_view_of(c, cmd->keyspace)) {
+        core_refuse(call, CORE_INVALID, "a keyspace cannot be a view and have an origin");
         return;
     }
     if (!has_room(call, old)) return;

@@ -11,12 +11,14 @@
 #define CORE_DEFINITION_BYTES_MAX (32 * KIB)
 #define CORE_DEFINITIONS_MAX      1024       /* of one keyspace */
 #define CORE_CATALOGUE_BYTES_MAX  (32 * MIB) /* of all keyspaces */
+#define CORE_ORIGIN_NAME          "origin"
 
 enum core_definition_kind {
     CORE_INDEX = 1,
     CORE_INDEX_ALIAS, /* its text is the name of an index, with which it is removed */
     CORE_CONSUMER,    /* a trigger or a processor that writes the keyspace: model/consumer */
     CORE_VIEW,        /* the consumer that owns the keyspace; there is one at most */
+    CORE_ORIGIN,      /* of which the keyspace is a cache; its name is CORE_ORIGIN_NAME */
     CORE_DEFINITION_KINDS
 };
 
@@ -37,3 +39,8 @@ const struct core_definition *core_definition_named(const struct core *c, u32 ke
 /* By its name or by an alias. NULL: there is none. */
 const struct core_definition *core_index_named(const struct core *c, u32 keyspace, str name);
 const struct core_definition *core_view_of(const struct core *c, u32 keyspace); /* or NULL */
+
+static inline const struct core_definition *core_origin_of(const struct core *c, u32 keyspace)
+{
+    return core_definition_named(c, keyspace, CORE_ORIGIN, STR(CORE_ORIGIN_NAME));
+}

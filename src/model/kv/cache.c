@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "model/kv/images.h"
+#include "model/kv/origin.h"
 #include "model/txn/prepared.h"
 #include "replica/machine/feed.h"
 
@@ -129,10 +130,15 @@ static void evict(struct view *v, u8 db, str key, u64 mod_ver)
     struct kv_row row;
 
     if (!kv_has_key(v->kv, key) || kv_lock_holder(v->kv->txns, key, true)) return;
+    if (v->kv->origin && origin_pins(v, db, key)) return;
     if (!view_find(v, db, key, &row)) return;
     if (row.head.mod_ver != mod_ver && !MUTANT(evicted_though_changed)) return;
     /* The mistake of asking what only this replica knows. */
     if (MUTANT(eviction_minds_own_reads) && v->kv->cache && v->kv->cache->news.score) return;
+    if (origin_reserves(v->kv, db)) {
+        origin_remove_row(v, db, key);
+        return;
+    }
     if (v->kv->images) v->kv->images->event = "evicted";
     view_remove(v, db, key, &row);
     v->kv->counts.evicted++;

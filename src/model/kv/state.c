@@ -7,6 +7,7 @@
 #include "model/kv/cache.h"
 #include "model/kv/head.h"
 #include "model/kv/history.h"
+#include "model/kv/origin.h"
 #include "model/kv/number.h"
 #include "model/kv/pieces.h"
 #include "model/txn/prepared.h"
@@ -88,6 +89,7 @@ void kv_free(struct kv *kv)
     mem_free(kv->deletes);
     kv_txns_free(kv->txns);
     history_free(kv->history);
+    origin_attach(kv, NULL);
     mem_free(kv);
 }
 

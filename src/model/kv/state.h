@@ -38,6 +38,7 @@ struct kv_db {
 
 struct history;
 struct images;
+struct kv_origin;
 struct kv_txns;
 
 struct kv {
@@ -61,6 +62,7 @@ struct kv {
     bool has_history; /* what rows were is kept, too: */
     struct history *history; /* owned; NULL: it never was */
     struct images *images;   /* images.h; NULL: no key is watched */
+    struct kv_origin *origin; /* owned, origin.h; NULL: the keyspace has none */
 
     /* this node's own */
     u64 past;          /* readers see the state as of this stamp: history_enter; 0: as it is */

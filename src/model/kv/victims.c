@@ -1,6 +1,7 @@
 /* Which keys of a cache should go: some rows are drawn by lot, those that are worst by its policy stay
  * candidates, and the worst of them goes. Source: Redis's approximation of LRU, which keeps 16. */
 #include "model/kv/cache.h"
+#include "model/kv/origin.h"
 #include "model/kv/pieces.h"
 
 #include "base/search.h"
@@ -179,6 +180,17 @@ static err look_around(struct kv *kv, u64 now_us, const struct draw *from)
     return l.is_corrupt ? ERR_CORRUPT : e;
 }
 
+static bool is_pinned(struct kv *kv, u64 now_us, const struct candidate *c)
+{
+    struct view v;
+
+    if (!kv->origin) return false;
+    view_begin_read(&v, kv, now_us, 0);
+    bool pins = origin_pins(&v, c->db, buf_str(&c->key));
+    view_end(&v);
+    return pins;
+}
+
 /* The worst one that was not used since. False: there is none at hand. */
 static bool take_worst(struct kv *kv, u64 now_us, struct candidate *out)
 {
@@ -188,7 +200,8 @@ static bool take_worst(struct kv *kv, u64 now_us, struct candidate *out)
         *out = c->candidates[--c->candidate_count];
         bool used = cache_minds_uses(c->set.policy) &&
                     ages_score(&c->ages, out->hash, now_us) < out->score;
-        if (!used && !c->under_way[out->hash % UNDER_WAY]) return true;
+        if (!used && !c->under_way[out->hash % UNDER_WAY] && !is_pinned(kv, now_us, out))
+            return true;
     }
     return false;
 }

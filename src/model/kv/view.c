@@ -10,6 +10,7 @@
 #include "model/kv/history.h"
 #include "model/kv/images.h"
 #include "model/kv/notes.h"
+#include "model/kv/origin.h"
 #include "model/kv/pieces.h"
 #include "model/txn/prepared.h"
 #include "model/kv/segments.h"
@@ -219,6 +220,10 @@ bool view_find_any(struct view *v, u8 db, str key, struct kv_row *row)
  * absent before it was made must notice that it was there: hence its mod_ver. */
 static void expire_row(struct view *v, u8 db, str key, const struct kv_row *row)
 {
+    if (origin_reserves(v->kv, db)) {
+        forget_row(v, db, key, row, row->head.mod_ver, true, NULL);
+        return;
+    }
     note_gone(v, NOTE_EXPIRED, db, key);
     forget_row(v, db, key, row, row->head.mod_ver, true, "expired");
     v->kv->counts.expired++;

@@ -10,6 +10,7 @@
 
 enum { PARCEL_MARK = 0xff };
 enum { PARCEL_CHANNEL = 0, PARCEL_SHARD_CHANNEL = 2 }; /* kinds */
+enum { PARCEL_ORIGIN_WRITE = 3 }; /* for the frontend, not for clients: model/kv/redis/origins.h */
 
 struct parcel_message {
     u8 kind;

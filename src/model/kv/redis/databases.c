@@ -1,5 +1,6 @@
 /* Whole databases: FLUSHDB, FLUSHALL, SWAPDB, DBSIZE. */
 #include "model/kv/notes.h"
+#include "model/kv/origin.h"
 #include "model/kv/redis/call.h"
 
 static bool get_flush_mode(struct kv_call *c)
@@ -29,7 +30,10 @@ static void flush(struct kv_call *c, u8 first, u32 count)
 
 void cmd_flushdb(struct kv_call *c) { flush(c, c->db, 1); }
 
-void cmd_flushall(struct kv_call *c) { flush(c, 0, KV_DATABASES); }
+void cmd_flushall(struct kv_call *c)
+{
+    flush(c, 0, c->machine->kv->origin ? ORIGIN_DB_ENTRIES : KV_DATABASES);
+}
 
 void cmd_swapdb(struct kv_call *c)
 {

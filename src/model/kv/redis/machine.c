@@ -9,6 +9,7 @@
 #include "model/kv/redis/covers.h"
 #include "model/kv/redis/cursors.h"
 #include "model/kv/redis/named.h"
+#include "model/kv/redis/origins.h"
 #include "model/kv/redis/probe.h"
 #include "model/kv/redis/prepare.h"
 #include "model/kv/redis/scripts.h"
@@ -55,6 +56,7 @@ static err state_decode(struct machine *m, str bytes)
     changes_done(&kv_machine_of(m)->changes);
     kept_done(&kv_machine_of(m)->cursors);
     subscriptions_free(kv_machine_of(m));
+    origin_attach(kv_of(m), NULL);
     kv_of(m)->records = false; /* until its row is restored */
     return kv_state_decode(kv_of(m), bytes);
 }
@@ -76,6 +78,8 @@ static err row_restore(struct machine *m, str key, str value)
         return subscriptions_restore(kv_machine_of(m), key, value);
     if (key.len && key.at[0] == CURSOR_ROW_LETTER)
         return cursors_restore(kv_machine_of(m), key, value);
+    if (key.len && key.at[0] == ORIGIN_ROW_LETTER)
+        return origin_restore(kv_machine_of(m), key, value);
     err e = kv_script_row_check(key, value);
     if (!e) kept_restore(&kv_machine_of(m)->kept, key, value);
     return e;
@@ -503,6 +507,7 @@ static void merge(struct machine *left, const struct machine *right, u64 ver)
     changes_unite(kv_machine_of(left), kv_machine_of(right));
     subscriptions_unite(kv_machine_of(left), kv_machine_of(right));
     cursors_unite(kv_machine_of(left), kv_machine_of(right));
+    origin_unite(kv_machine_of(left), kv_machine_of(right));
     kv_merge(kv_of(left), kv_of(right), ver);
     history_replace(kv_of(left), both);
     kept_unite(&kv_machine_of(left)->kept, &kv_machine_of(right)->kept);

@@ -33,7 +33,7 @@ struct rule {
 
 static const struct rule rules[] = {
     {"setex psetex q.lock", NOTICE_STRING, "set", SET_TIMED},
-    {"set setnx getset mset msetex msetnx bitop", NOTICE_STRING, "set", EACH},
+    {"set setnx getset mset msetex msetnx bitop q.origin|fill", NOTICE_STRING, "set", EACH},
     {"append", NOTICE_STRING, "append", EACH},
     {"setrange", NOTICE_STRING, "setrange", EACH},
     {"incr decr incrby decrby increx", NOTICE_STRING, "incrby", EACH},

@@ -14,6 +14,8 @@ static const struct merge_refusal refusals[] = {
      "q.feed|subscribe q.feed|subscriptions q.feed|unsubscribe q.consumer|add q.consumer|advance q.consumer|restore q.consumer|spare",
      true,
      "a feed has one order of all changes: use " LINEARIZABLE},
+    {"q.invalidate q.origin|configure q.origin|fill q.origin|lease q.origin|settle", true,
+     "a lease needs one order of all writes: use " LINEARIZABLE},
     {"q.lock q.renew q.unlock fence", true, "a lock is held by one: take it in " LINEARIZABLE},
     {"getset getdel", true,
      "Q.GET, then Q.SET or Q.DEL with its context, take away exactly what was read"},

@@ -5,6 +5,7 @@
 #include "model/kv/redis/levels.h"
 #include "model/kv/redis/locks.h"
 #include "model/kv/redis/notices.h"
+#include "model/kv/redis/origins.h"
 #include "model/kv/redis/past.h"
 #include "model/kv/redis/rights_question.h"
 #include "model/kv/redis/stopped.h"
@@ -91,6 +92,11 @@ static bool begin_recording(struct kv_call *c)
     return !full;
 }
 
+static void run_recorded(struct kv_call *c)
+{
+    if (!c->machine->kv->images || !c->view->applying || begin_recording(c)) run_handler(c);
+}
+
 /* Find the row, check arity, run the handler. */
 void kv_run(struct kv_call *c)
 {
@@ -112,6 +118,8 @@ void kv_run(struct kv_call *c)
         kv_reply_not_past(c);
     else if (!c->command->run)
         command_reply_unknown_sub(&c->w, c->command, c->argv[1]);
+    else if (UNLIKELY(c->machine->kv->origin != NULL))
+        origin_run(c, run_recorded);
     else if (LIKELY(!c->machine->kv->images) || !c->view->applying || begin_recording(c))
         run_handler(c);
 }
@@ -280,7 +288,8 @@ static bool stops_reads(str reply)
 {
     enum kv_script_need need = kv_script_need_of(reply);
 
-    return need == KV_NEEDS_OTHER_KEYS || need == KV_NEEDS_LOCKED_KEY;
+    return need == KV_NEEDS_OTHER_KEYS || need == KV_NEEDS_LOCKED_KEY ||
+           kv_reply_is_error(reply, KV_ORIGIN_ERROR);
 }
 
 err kv_run_exec(struct kv_call *c, str body)

@@ -6,6 +6,7 @@
 #include "model/kv/redis/blocking.h"
 #include "model/kv/redis/covers.h"
 #include "model/kv/redis/levels.h"
+#include "model/kv/redis/origins.h"
 #include "model/kv/redis/prepare.h"
 #include "model/kv/redis/rehearsal.h"
 #include "model/kv/redis/rights_question.h"
@@ -31,6 +32,7 @@ struct host {
     bool left_partition; /* it used a key of another one */
     const struct redis_command *unavailable; /* it called this, which needs all keys in one place */
     const struct feed_subscription *full;         /* it wrote a key of this, whose backlog is full */
+    struct buf origin_stop; /* the error by which the origin has stopped it */
 };
 
 struct script_engine *kv_script_engine(const struct kv_call *c)
@@ -307,7 +309,9 @@ static bool may_use_keys(struct host *h, const struct kv_call *c, const struct r
         need = KV_NEEDS_LOCKED_KEY;
     h->met_lock = need == KV_NEEDS_LOCKED_KEY;
     h->left_partition = need == KV_NEEDS_OTHER_KEYS;
-    return need == KV_NEEDS_NOTHING;
+    if (need != KV_NEEDS_NOTHING) return false;
+    return LIKELY(!c->machine->kv->origin) ||
+           !origin_stops(c, cmd, h->caller->told_ver != 0, &(struct resp_writer){&h->origin_stop, 2});
 }
 
 static void tell(const struct kv_call *c, const struct redis_command *cmd, u8 db, size_t from)
@@ -487,6 +491,11 @@ bool kv_script_run(struct kv_call *c, const struct kv_script *which)
         buf_truncate(&c->machine->messages, messages);
     }
     if (UNLIKELY(is_stopped)) kv_reply_stop(&c->w, from, from);
+    if (UNLIKELY(h.origin_stop.len)) {
+        buf_append_str(c->w.out, buf_str(&h.origin_stop));
+        buf_done(&h.origin_stop);
+        return true;
+    }
     if (UNLIKELY(h.left_partition)) {
         resp_error(&c->w, KV_SCRIPT_NOT_LOCAL "; nothing was done");
         return true;

@@ -2,6 +2,7 @@
 #include "model/kv/redis/stopped.h"
 
 #include "base/mutant.h"
+#include "model/kv/redis/origins.h"
 #include "model/kv/redis/subscriptions.h"
 
 #include <string.h>
@@ -19,6 +20,8 @@ bool kv_reply_is_stop(str reply)
            kv_reply_is_error(reply, KV_SCRIPT_MET_LOCK) ||
            kv_reply_is_error(reply, KV_READ_CHANGED) ||
            kv_reply_is_error(reply, KV_BACKLOG_IS_FULL) ||
+           kv_reply_is_error(reply, KV_ORIGIN_ERROR) ||
+           kv_reply_is_error(reply, KV_ORIGIN_IS_FULL) ||
            (kv_reply_is_error(reply, KV_SCRIPT_NOT_LOCAL) &&
             !MUTANT(script_stops_at_another_partition));
 }

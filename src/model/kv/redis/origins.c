@@ -1,0 +1,413 @@
+/* See origins.h. This file has what precedes and follows a client's command. */
+#include "model/kv/redis/origins.h"
+
+#include "model/kv/redis/sort_pattern.h"
+#include "model/kv/redis/stopped.h"
+#include "replica/machine/parcel.h"
+
+#define MISS_KEYSPACE KV_ORIGIN_ERROR "miss keyspace="
+#define MISS_KEY      " key="
+
+#define HAS_EXPIRED                                                                                \
+    "ERR the expiry time has passed; use Q.INVALIDATE, or DEL to delete at the origin"
+
+#define OTHER_TYPES (ACL_LIST | ACL_SET | ACL_SORTEDSET | ACL_STREAM | ACL_GEO | ACL_BLOCKING)
+
+/* ---- Kinds of commands ---- */
+
+static bool is_among(const struct redis_command *cmd, const char *names)
+{
+    for (str rest = str_of(names); rest.len;)
+        if (str_equal(str_next_word(&rest), str_of(cmd->name))) return true;
+    return false;
+}
+
+static bool ignores_origin(const struct redis_command *cmd)
+{
+    if (cmd->run == cmd_q_consumer_add) return false; /* it writes an ordinary key */
+    return !command_has_keys(cmd) || cmd->flags & (CMD_INTERNAL | CMD_AS_SCRIPT) ||
+           cmd->run == cmd_q_invalidate || cmd->run == cmd_fence || cmd->run == cmd_q_txn_claim ||
+           cmd->run == cmd_q_txn_release;
+}
+
+static bool is_delete(const struct redis_command *cmd)
+{
+    return cmd->flags & CMD_WRITE && is_among(cmd, "del unlink");
+}
+
+static bool changes_only_expiry(const struct redis_command *cmd)
+{
+    return is_among(cmd, "expire pexpire expireat pexpireat persist getex");
+}
+
+static bool may_expire_at_once(const struct redis_command *cmd)
+{
+    return changes_only_expiry(cmd) || is_among(cmd, "set msetex increx restore q.restore");
+}
+
+static bool is_unconditional_set(const str *argv, u32 argc)
+{
+    if (argc != 5) return argc == 3;
+    return str_is_word(argv[3], "ex") || str_is_word(argv[3], "px") ||
+           str_is_word(argv[3], "exat") || str_is_word(argv[3], "pxat");
+}
+
+bool origin_command_reads(const struct redis_command *cmd, const str *argv, u32 argc)
+{
+    if (ignores_origin(cmd)) return false;
+    if (!(cmd->flags & CMD_WRITE)) return true;
+    if (cmd->run == cmd_set) return !is_unconditional_set(argv, argc);
+    return !is_among(cmd, "mset setex psetex del unlink");
+}
+
+static bool next_origin_key(const struct kv_call *c, struct key_walk *k, str *key)
+{
+    for (u32 at; command_next_key(k, &at);) {
+        *key = c->argv[at];
+        if (origin_has_key(c->machine->kv->origin, c->db, *key)) return true;
+    }
+    return false;
+}
+
+/* ---- Refusals ---- */
+
+/* A server would resolve a dot segment of a URL to another resource. */
+static bool is_valid_key(const struct origin_settings *s, str key)
+{
+    str suffix = str_from(key.at + s->prefix.len, key.len - s->prefix.len);
+
+    return suffix.len && key.len <= ORIGIN_KEY_BYTES_MAX && !str_equal(suffix, STR(".")) &&
+           !str_equal(suffix, STR(".."));
+}
+
+static bool crosses_databases(const struct kv_call *c, const struct redis_command *cmd)
+{
+    for (u32 at = 3; cmd->run == cmd_copy && at < c->argc; at++)
+        if (str_is_word(c->argv[at], "db")) return true;
+    return cmd->run == cmd_move || cmd->run == cmd_swapdb;
+}
+
+/* NULL: the command may run. */
+static const char *refusal_of(const struct kv_call *c, const struct redis_command *cmd)
+{
+    const struct origin_settings *s = &c->machine->kv->origin->settings;
+    struct key_walk k = command_keys(cmd, c->argv, c->argc);
+
+    if (c->db >= ORIGIN_DB_ENTRIES && !(cmd->flags & (CMD_ANYWHERE | CMD_AS_SCRIPT)))
+        return "ERR a keyspace with an origin reserves databases 13 to 15";
+    if (crosses_databases(c, cmd))
+        return "ERR a keyspace with an origin has no MOVE, SWAPDB or COPY with DB";
+    if (ignores_origin(cmd)) return NULL;
+    if (c->db == 0 && sort_reads_others(cmd, c->argv, c->argc))
+        return "ERR a keyspace with an origin has no SORT with patterns";
+    for (str key; next_origin_key(c, &k, &key);) {
+        if (cmd->categories & OTHER_TYPES || cmd->flags & CMD_BLOCKING)
+            return "WRONGTYPE the keys of an origin hold strings, hashes or JSON documents";
+        if (!is_valid_key(s, key))
+            return "ERR a key of an origin has at most 1024 bytes, and after the prefix it is not "
+                   "empty, '.' or '..'";
+        if (s->write_mode && cmd->flags & CMD_WRITE &&
+            is_among(cmd, "hexpire hpexpire hexpireat hpexpireat hgetex hsetex"))
+            return "ERR fields cannot expire in a key that is written to an origin";
+    }
+    return NULL;
+}
+
+/* ---- Misses ---- */
+
+static void reply_miss(const struct view *v, str key, struct resp_writer *w)
+{
+    if (v->kv->past) {
+        resp_error(w, KV_ORIGIN_ERROR "the key was not cached at that time");
+    } else if (v->has_databases) { /* a retry would flush the loaded key again */
+        resp_error(w, KV_ORIGIN_ERROR "a transaction cannot load a key after its own flush");
+    } else {
+        buf_printf(w->out, "-" MISS_KEYSPACE "%u" MISS_KEY, v->kv->origin->settings.keyspace);
+        for (size_t i = 0; i < key.len; i++) buf_printf(w->out, "%02x", key.at[i]);
+        buf_append_text(w->out, "; nothing was done\r\n");
+    }
+}
+
+static int hex_digit(u8 byte)
+{
+    if (byte >= '0' && byte <= '9') return byte - '0';
+    return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
+}
+
+bool origin_read_miss(str reply, u32 *keyspace, struct buf *key)
+{
+    u64 id;
+
+    if (!kv_reply_is_error(reply, MISS_KEYSPACE)) return false;
+    str rest = str_from(reply.at + sizeof MISS_KEYSPACE, reply.len - sizeof MISS_KEYSPACE);
+    if (!origin_parse_u64(str_next_word(&rest), &id) || id > UINT32_MAX ||
+        !str_begins(rest, STR("key=")))
+        return false;
+    for (size_t at = strlen("key="); at + 1 < rest.len; at += 2) {
+        int high = hex_digit(rest.at[at]), low = hex_digit(rest.at[at + 1]);
+        if (high < 0 || low < 0) break;
+        buf_append_u8(key, (u8)(high << 4 | low));
+    }
+    *keyspace = (u32)id;
+    return key->len && key->len <= ORIGIN_KEY_BYTES_MAX;
+}
+
+/* Of a key that has no row. */
+static bool is_known_absent(struct view *v, str key)
+{
+    struct origin_pending pending;
+    str text;
+
+    if (origin_find_pending(v, key, &pending)) return pending.is_delete;
+    enum origin_entry_kind kind = origin_find_entry(v, key, &text);
+    return kind == ORIGIN_ENTRY_ABSENT || kind == ORIGIN_ENTRY_DELETED;
+}
+
+static bool is_unconfirmed(struct view *v, str key)
+{
+    struct origin_pending pending;
+
+    return v->kv->origin->settings.write_mode == ORIGIN_WRITE_THROUGH && !v->kv->past &&
+           origin_find_pending(v, key, &pending) && !pending.is_new;
+}
+
+static bool is_missing(struct view *v, str key, bool is_write)
+{
+    struct kv_row row;
+
+    if (!view_find(v, 0, key, &row)) return v->kv->past || !is_known_absent(v, key);
+    if (!is_write && !v->kv->past && origin_is_due_for_refresh(v, &row.head))
+        origin_hint_refresh(v, key);
+    return false;
+}
+
+static bool exceeds_pending_max(struct view *v, str key)
+{
+    const struct origin_settings *s = &v->kv->origin->settings;
+    struct origin_pending pending;
+
+    return s->write_mode && v->kv->dbs[ORIGIN_DB_PENDING].keys >= s->pending_max &&
+           !origin_find_pending(v, key, &pending);
+}
+
+static bool stops_at_key(const struct kv_call *c, const struct redis_command *cmd, bool is_commit,
+                         struct resp_writer *w)
+{
+    struct view *v = c->view;
+    struct key_walk k = command_keys(cmd, c->argv, c->argc);
+    bool reads = origin_command_reads(cmd, c->argv, c->argc), is_write = cmd->flags & CMD_WRITE;
+
+    for (str key; next_origin_key(c, &k, &key);) {
+        if (is_write && !is_commit && exceeds_pending_max(v, key)) {
+            resp_errorf(w,
+                        KV_ORIGIN_IS_FULL " this partition has %llu keys whose writes the origin "
+                                          "has not confirmed; nothing was done",
+                        (unsigned long long)v->kv->origin->settings.pending_max);
+            return true;
+        }
+        if (is_unconfirmed(v, key) || (reads && is_missing(v, key, is_write))) {
+            reply_miss(v, key, w);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool origin_stops(const struct kv_call *c, const struct redis_command *cmd, bool is_commit,
+                  struct resp_writer *w)
+{
+    return !c->machine->kv->lacks && !ignores_origin(cmd) && !refusal_of(c, cmd) &&
+           stops_at_key(c, cmd, is_commit, w);
+}
+
+/* ---- Writes ---- */
+
+enum change { UNCHANGED, WRITTEN, RETIMED, DELETED };
+
+/* The command has passed stops_at_key, so a key that it reads had a row or was known to be absent. */
+static enum change change_of(const struct kv_call *c, str key, struct kv_row *row)
+{
+    struct view *v = c->view;
+
+    if (!view_find(v, 0, key, row))
+        return origin_command_reads(c->command, c->argv, c->argc) && is_known_absent(v, key)
+                   ? UNCHANGED
+                   : DELETED;
+    if (row->head.mod_ver != v->ver) return UNCHANGED;
+    return changes_only_expiry(c->command) ? RETIMED : WRITTEN;
+}
+
+/* A key that is pending stays so when the mode changes to none. */
+static bool goes_to_origin(struct view *v, str key)
+{
+    struct origin_pending pending;
+
+    return v->kv->origin->settings.write_mode || origin_find_pending(v, key, &pending);
+}
+
+/* NULL: the origin can take the change. */
+static const char *refusal_of_change(const struct kv_call *c, str key)
+{
+    struct kv_row row;
+
+    if (!goes_to_origin(c->view, key)) return NULL;
+    enum change change = change_of(c, key, &row);
+    if (change == DELETED && !is_delete(c->command) && may_expire_at_once(c->command))
+        return HAS_EXPIRED;
+    if (change != WRITTEN) return NULL;
+    if (row.head.type != c->machine->kv->origin->settings.type || row.head.flags & HEAD_TIMED)
+        return "WRONGTYPE the value would not have the type= of the keyspace's origin";
+    if (head_value_bytes(&row) > ORIGIN_VALUE_BYTES_MAX)
+        return "TOOBIG limit=origin.value-bytes a value that is written to an origin has at most "
+               "1 MiB; nothing was done";
+    return NULL;
+}
+
+static void tell_frontend(struct kv_call *c, str key, struct origin_write_id id)
+{
+    u8 token[ORIGIN_WRITE_TOKEN_BYTES];
+
+    put_u32(token, c->machine->kv->origin->settings.keyspace);
+    put_u64(token + 4, id.time_us);
+    put_u64(token + 12, id.seed);
+    parcel_put(&c->machine->messages, &(struct parcel_message){PARCEL_ORIGIN_WRITE, c->machine->nth,
+                                                               key, str_from(token, sizeof token)});
+}
+
+/* The id has to be the same in the trial run of a PREPARE and in its commit. */
+static void mark_pending(struct kv_call *c, str key, bool deletes, u64 expire_us)
+{
+    struct view *v = c->view;
+    struct origin_pending p;
+    bool was_pending = origin_find_pending(v, key, &p);
+
+    if (!was_pending && v->kv->origin->settings.write_mode == ORIGIN_WRITE_THROUGH) {
+        p.id = (struct origin_write_id){v->now_us, v->seed};
+        tell_frontend(c, key, p.id);
+    }
+    p.version = u64_max(p.version + 1, v->kv->clock);
+    p.is_delete = deletes;
+    if (expire_us || !origin_command_reads(c->command, c->argv, c->argc)) p.expire_us = expire_us;
+    p.retry_us = 0;
+    origin_put_pending(v, key, &p);
+    origin_set_expiry(v, key, 0);
+}
+
+static void note_change(struct kv_call *c, str key)
+{
+    struct view *v = c->view;
+    struct origin_pending p;
+    struct kv_row row;
+    enum change change = change_of(c, key, &row);
+    u64 expire_us = change == WRITTEN || change == RETIMED ? row.head.expire_us : 0;
+
+    if (change == UNCHANGED) return;
+    origin_remove_row(v, ORIGIN_DB_ENTRIES, key);
+    if (change == RETIMED && origin_find_pending(v, key, &p)) {
+        if (expire_us) p.expire_us = expire_us;
+        origin_put_pending(v, key, &p);
+        origin_set_expiry(v, key, 0);
+    } else if (change != RETIMED && goes_to_origin(v, key)) {
+        mark_pending(c, key, change == DELETED, expire_us);
+    } else if (change == DELETED) {
+        origin_put_entry(v, key, ORIGIN_ENTRY_DELETED, STR(""), 1);
+    } else {
+        origin_set_expiry(v, key, origin_bound_expiry(v, expire_us));
+    }
+}
+
+static void undo_command(struct kv_call *c, u64 mark, size_t reply_at, const char *error)
+{
+    view_back(c->view, mark);
+    buf_clear(&c->view->kv->notes);
+    buf_truncate(c->w.out, reply_at);
+    resp_error(&c->w, error);
+}
+
+static void run_write(struct kv_call *c, void (*run)(struct kv_call *c))
+{
+    struct view *v = c->view;
+    struct view_marks marks = v->marks;
+    struct key_walk first = command_keys(c->command, c->argv, c->argc), k = first;
+    size_t before = c->w.out->len;
+    u64 mark = view_mark(v);
+    const char *refusal = NULL;
+
+    if (c->by_script || !stops_at_key(c, c->command, c->told_ver != 0, &c->w)) run(c);
+    if (v->is_long) view_back(v, mark); /* it begins anew, and expires the same keys again */
+    bool has_run = !v->failed && !v->is_long && !v->is_over && c->w.out->len > before &&
+                   buf_bytes(c->w.out)[before] != '-';
+    v->notes_uses = false;
+    for (str key; has_run && !refusal && next_origin_key(c, &k, &key);)
+        refusal = refusal_of_change(c, key);
+    if (refusal) {
+        undo_command(c, mark, before, refusal);
+        return;
+    }
+    for (str key; has_run && next_origin_key(c, &first, &key);) note_change(c, key);
+    if (has_run && marks.on) view_unmark(v, &marks);
+}
+
+/* ---- Copies of keys, on which a transaction over several partitions runs ---- */
+
+static u32 count_existing(const struct kv_call *c)
+{
+    struct key_walk k = command_keys(c->command, c->argv, c->argc);
+    struct kv_row row;
+    u32 count = 0;
+
+    for (str key; next_origin_key(c, &k, &key);) count += view_find(c->view, 0, key, &row);
+    return count;
+}
+
+/* The partitions have loaded the keys, and they check and mark the changes. But a copy that has
+ * expired would reach its partition as a DEL. */
+static void run_on_copies(struct kv_call *c, void (*run)(struct kv_call *c))
+{
+    if (!c->machine->kv->origin->settings.write_mode || !may_expire_at_once(c->command)) {
+        run(c);
+        return;
+    }
+    size_t before = c->w.out->len;
+    u64 mark = view_mark(c->view);
+    u32 existing = count_existing(c);
+    run(c);
+    if (!c->view->is_long && count_existing(c) < existing)
+        undo_command(c, mark, before, HAS_EXPIRED);
+}
+
+/* ---- Flushes ---- */
+
+/* A flush invalidates every key, so the leases and negative entries go as well. False: the command
+ * ends here. */
+static bool begin_flush(struct kv_call *c)
+{
+    if (c->machine->kv->dbs[ORIGIN_DB_PENDING].keys) {
+        resp_error(&c->w, KV_ORIGIN_ERROR "a flush would lose writes that the origin has not "
+                                          "confirmed; nothing was done");
+        return false;
+    }
+    if (!view_settle(c->view)) return false;
+    kv_reads_forget(c->machine);
+    if (view_flush(c->view, ORIGIN_DB_ENTRIES, 1)) return true;
+    resp_error(&c->w, "ERR this partition has used up its ids for emptied databases");
+    return false;
+}
+
+void origin_run(struct kv_call *c, void (*run)(struct kv_call *c))
+{
+    const struct redis_command *cmd = c->command;
+    const char *refusal = refusal_of(c, cmd);
+
+    if (refusal) {
+        resp_error(&c->w, refusal);
+    } else if (c->machine->kv->lacks) {
+        run_on_copies(c, run);
+    } else if (cmd->run == cmd_flushall || (cmd->run == cmd_flushdb && c->db == 0)) {
+        if (begin_flush(c)) run(c);
+    } else if (!ignores_origin(cmd) && cmd->flags & CMD_WRITE) {
+        run_write(c, run);
+    } else if (ignores_origin(cmd) || c->by_script || !stops_at_key(c, cmd, false, &c->w)) {
+        run(c);
+    }
+}

@@ -1,0 +1,399 @@
+/* The state machine of a cache over an origin. The tests play the node that loads and delivers. */
+#include "model/kv/redis/testing/prepare_fixture.h"
+
+#include "model/kv/cache.h"
+#include "model/kv/redis/origins.h"
+#include "model/kv/redis/stopped.h"
+#include "replica/machine/parcel.h"
+
+#define SECOND_US ((u64)1000000)
+#define MISS_OF_K "-ORIGIN miss keyspace=7 key=6b; nothing was done\r\n"
+#define READY     "*2\r\n:0\r\n$0\r\n\r\n"
+#define LEASED    "*2\r\n:2\r\n$0\r\n\r\n"
+#define LOADING   "*2\r\n:3\r\n$0\r\n\r\n"
+
+static str apply_words(struct kv_fixture *f, const str *words, u32 count)
+{
+    buf_clear(&f->body);
+    entry_encode_command(0, words, count, &f->body);
+    return fixture_apply(f, ENTRY_COMMAND);
+}
+
+static void configure(struct kv_fixture *f, u64 epoch, u8 type, u8 write_mode)
+{
+    const struct origin_settings s = {.epoch = epoch,
+                                      .keyspace = 7,
+                                      .type = type,
+                                      .write_mode = write_mode,
+                                      .refresh_percent = 80,
+                                      .ttl_us = 100 * SECOND_US,
+                                      .miss_ttl_us = 10 * SECOND_US,
+                                      .pending_max = 2};
+    struct buf bytes = {0};
+
+    origin_settings_encode(&s, &bytes);
+    CHECK_STR(apply_words(f, (str[]){STR("Q.ORIGIN"), STR("CONFIGURE"), buf_str(&bytes)}, 3),
+              "+OK\r\n");
+    buf_done(&bytes);
+}
+
+static void begin(struct kv_fixture *f, u8 write_mode)
+{
+    fixture_init(f);
+    configure(f, 5, HEAD_TYPE_STRING, write_mode);
+}
+
+static void load_k(struct kv_fixture *f)
+{
+    CHECK_STR(apply(f, "Q.ORIGIN LEASE k t 5000 MISS"), LEASED);
+    CHECK_STR(apply(f, "Q.ORIGIN FILL k t FOUND 41"), ":1\r\n");
+}
+
+static void pass(struct kv_fixture *f, u64 seconds)
+{
+    f->now_us += seconds * SECOND_US;
+    apply(f, "DBSIZE");
+}
+
+static struct origin_pending pending_of_k(struct kv_fixture *f)
+{
+    struct origin_pending p;
+    struct view v;
+
+    view_begin_read(&v, f->kv, f->now_us, 0);
+    (void)origin_find_pending(&v, STR("k"), &p);
+    view_end(&v);
+    return p;
+}
+
+static str settle_k(struct kv_fixture *f, u64 version, const char *outcome)
+{
+    char line[100];
+
+    (void)snprintf(line, sizeof line, "Q.ORIGIN SETTLE k %llu %s", (unsigned long long)version,
+                   outcome);
+    return apply(f, line);
+}
+
+/* ---- Loads ---- */
+
+TEST(origins, a_miss_names_its_key_and_changes_nothing)
+{
+    struct kv_fixture f;
+    struct buf key = {0};
+    u32 keyspace = 0;
+
+    begin(&f, ORIGIN_WRITE_NONE);
+    CHECK_STR(read_now(&f, "GET k"), MISS_OF_K);
+    CHECK_STR(apply(&f, "Q.CONSUMER ADD k count 1"), MISS_OF_K);
+    CHECK_STR(exec(&f, NULL, 0, (const char *[]){"SET a 1", "INCR k"}, 2), MISS_OF_K);
+    CHECK_STR(apply(&f, "EVAL \"redis.call('SET','a',1) redis.pcall('GET','k')\" 0"), MISS_OF_K);
+    CHECK(origin_read_miss(buf_str(&f.out), &keyspace, &key));
+    CHECK_EQ(keyspace, 7);
+    CHECK_STR(buf_str(&key), "k");
+    CHECK_EQ(kv_key_count(f.kv), 0);
+    load_k(&f);
+    CHECK_STR(apply(&f, "INCR k"), ":42\r\n");
+    buf_done(&key);
+    fixture_done(&f);
+}
+
+TEST(origins, a_lease_has_one_holder_until_it_expires)
+{
+    struct kv_fixture f;
+
+    begin(&f, ORIGIN_WRITE_NONE);
+    CHECK_STR(apply(&f, "Q.ORIGIN LEASE k first 5000 MISS"), LEASED);
+    CHECK_STR(apply(&f, "Q.ORIGIN LEASE k second 5000 MISS"), LOADING);
+    CHECK_STR(apply(&f, "Q.ORIGIN LEASE k first 5000 MISS"), LEASED);
+    pass(&f, 6);
+    CHECK_STR(apply(&f, "Q.ORIGIN LEASE k second 5000 MISS"), LEASED);
+    CHECK_STR(apply(&f, "Q.ORIGIN FILL k first FOUND old"), ":0\r\n");
+    fixture_done(&f);
+}
+
+TEST(origins, each_write_and_invalidation_removes_the_lease)
+{
+    const char *changes[] = {"SET k new", "DEL k", "Q.INVALIDATE k", "FLUSHDB", "FLUSHALL"};
+
+    for (u32 i = 0; i < 2 * ARRAY_LEN(changes); i++) {
+        struct kv_fixture f;
+        begin(&f, i % 2 ? ORIGIN_WRITE_BEHIND : ORIGIN_WRITE_NONE);
+        CHECK_STR(apply(&f, "Q.ORIGIN LEASE k t 5000 MISS"), LEASED);
+        apply(&f, changes[i / 2]);
+        CHECK_STR(apply(&f, "Q.ORIGIN FILL k t FOUND old"), ":0\r\n");
+        fixture_done(&f);
+    }
+}
+
+TEST(origins, only_an_absent_answer_is_nil_and_only_until_it_expires)
+{
+    struct kv_fixture f;
+
+    begin(&f, ORIGIN_WRITE_NONE);
+    apply(&f, "Q.ORIGIN LEASE k t 5000 MISS");
+    apply(&f, "Q.ORIGIN FILL k t FAILED down");
+    CHECK_STR(read_now(&f, "GET k"), MISS_OF_K);
+    pass(&f, 1);
+    apply(&f, "Q.ORIGIN LEASE k t 5000 MISS");
+    apply(&f, "Q.ORIGIN FILL k t ABSENT -");
+    CHECK_STR(read_now(&f, "GET k"), "$-1\r\n");
+    pass(&f, 11);
+    CHECK_STR(read_now(&f, "GET k"), MISS_OF_K);
+    fixture_done(&f);
+}
+
+TEST(origins, a_local_delete_is_nil_only_within_its_transaction)
+{
+    struct kv_fixture f;
+
+    begin(&f, ORIGIN_WRITE_NONE);
+    CHECK_STR(exec(&f, NULL, 0, (const char *[]){"DEL k", "GET k"}, 2), "*2\r\n:0\r\n$-1\r\n");
+    CHECK_STR(read_now(&f, "GET k"), MISS_OF_K);
+    CHECK(kv_reply_is_error(exec(&f, NULL, 0, (const char *[]){"SET k 1", "FLUSHDB", "GET k"}, 3),
+                            "ORIGIN a transaction cannot load"));
+    fixture_done(&f);
+}
+
+TEST(origins, a_late_hit_asks_for_one_refresh)
+{
+    struct kv_fixture f;
+
+    begin(&f, ORIGIN_WRITE_NONE);
+    load_k(&f);
+    pass(&f, 79);
+    read_now(&f, "GET k");
+    CHECK_STR(read_now(&f, "Q.ORIGIN DUE 0"), "*3\r\n$1\r\n0\r\n*0\r\n*0\r\n");
+    CHECK_STR(apply(&f, "Q.ORIGIN LEASE k t 5000 REFRESH"), READY);
+    pass(&f, 2);
+    read_now(&f, "MGET k k");
+    CHECK_STR(read_now(&f, "Q.ORIGIN DUE 0"), "*3\r\n$1\r\n0\r\n*1\r\n$1\r\nk\r\n*0\r\n");
+    CHECK_STR(apply(&f, "Q.ORIGIN LEASE k t 5000 REFRESH"), LEASED);
+    CHECK_STR(read_now(&f, "GET k"), "$2\r\n41\r\n");
+    fixture_done(&f);
+}
+
+TEST(origins, the_change_feed_has_no_row_of_a_reserved_database)
+{
+    struct kv_fixture f;
+
+    begin(&f, ORIGIN_WRITE_NONE);
+    apply(&f, "Q.FEED BEGIN");
+    apply(&f, "Q.ORIGIN LEASE hidden t 5000 MISS");
+    pass(&f, 6);
+    apply(&f, "Q.ORIGIN LEASE hidden t 5000 MISS");
+    apply(&f, "Q.INVALIDATE hidden");
+    apply(&f, "SET shown v");
+    str feed = read_now(&f, "Q.FEED READ 0");
+    CHECK(feed.at && memmem(feed.at, feed.len, "shown", 5));
+    CHECK(feed.at && !memmem(feed.at, feed.len, "hidden", 6));
+    fixture_done(&f);
+}
+
+/* ---- Pending writes ---- */
+
+TEST(origins, a_mark_ends_only_with_its_own_version)
+{
+    struct kv_fixture f;
+
+    begin(&f, ORIGIN_WRITE_BEHIND);
+    apply(&f, "SET k first");
+    u64 first = pending_of_k(&f).version;
+    apply(&f, "SET k second EX 50");
+    CHECK_STR(settle_k(&f, first, "DONE -"), ":0\r\n");
+    CHECK_STR(read_now(&f, "TTL k"), ":-1\r\n");
+    CHECK_STR(settle_k(&f, pending_of_k(&f).version, "NEWER 9000000000000000000"), ":1\r\n");
+    CHECK_STR(settle_k(&f, 9000000000000000001, "DONE -"), ":1\r\n");
+    CHECK_STR(read_now(&f, "TTL k"), ":50\r\n");
+    CHECK_EQ(pending_of_k(&f).version, 0);
+    fixture_done(&f);
+}
+
+static void evict(struct kv_fixture *f, u8 db)
+{
+    buf_clear(&f->body);
+    buf_append_u32(&f->body, 1);
+    buf_append_u8(&f->body, db);
+    struct view v;
+    struct kv_row row;
+    view_begin_read(&v, f->kv, f->now_us, 0);
+    CHECK(view_find(&v, db, STR("k"), &row));
+    buf_append_u64(&f->body, row.head.mod_ver);
+    view_end(&v);
+    buf_append_u32(&f->body, 1);
+    buf_append_text(&f->body, "k");
+    buf_append_u32(&f->body, 0);
+    fixture_apply(f, ENTRY_EVICT);
+}
+
+TEST(origins, nothing_but_a_delivery_removes_a_pending_key)
+{
+    struct kv_fixture f;
+
+    begin(&f, ORIGIN_WRITE_BEHIND);
+    apply(&f, "SET k v EX 1");
+    pass(&f, 1000);
+    evict(&f, 0);
+    evict(&f, ORIGIN_DB_PENDING);
+    CHECK_STR(apply(&f, "Q.INVALIDATE k"), ":0\r\n");
+    CHECK(kv_reply_is_error(apply(&f, "FLUSHALL"), "ORIGIN a flush"));
+    CHECK(kv_reply_is_error(apply(&f, "EXPIRE k -1"), "ERR the expiry time has passed"));
+    CHECK(kv_reply_is_error(apply(&f, "SET k w PXAT 1"), "ERR the expiry time has passed"));
+    CHECK_STR(read_now(&f, "GET k"), "$1\r\nv\r\n");
+    CHECK_STR(settle_k(&f, pending_of_k(&f).version, "DONE -"), ":1\r\n");
+    CHECK_EQ(kv_key_count(f.kv), 0);
+    fixture_done(&f);
+}
+
+TEST(origins, expiry_eviction_and_failed_conditions_are_no_writes)
+{
+    struct kv_fixture f;
+
+    begin(&f, ORIGIN_WRITE_BEHIND);
+    load_k(&f);
+    apply(&f, "SET k v NX");
+    evict(&f, 0);
+    load_k(&f);
+    apply(&f, "EXPIRE k 1");
+    pass(&f, 2);
+    CHECK_STR(apply(&f, "INCR k"), MISS_OF_K);
+    CHECK_EQ(kv_key_count(f.kv), 0);
+    fixture_done(&f);
+}
+
+TEST(origins, a_write_that_the_origin_cannot_take_is_undone)
+{
+    struct kv_fixture f;
+
+    begin(&f, ORIGIN_WRITE_BEHIND);
+    apply(&f, "DEL k");
+    CHECK(kv_reply_is_error(apply(&f, "HSET k f v"), "WRONGTYPE"));
+    CHECK(kv_reply_is_error(apply(&f, "SETRANGE k 2000000 v"), "TOOBIG limit=origin.value-bytes"));
+    CHECK_STR(read_now(&f, "EXISTS k"), ":0\r\n");
+    CHECK(pending_of_k(&f).is_delete);
+    fixture_done(&f);
+}
+
+TEST(origins, the_limit_of_pending_keys_stops_a_prepare_but_no_commit)
+{
+    struct kv_fixture f;
+
+    begin(&f, ORIGIN_WRITE_BEHIND);
+    CHECK_EQ(prepare(&f, 1, 10, 0, "SET k v"), TXN_YES);
+    CHECK_EQ(kv_key_count(f.kv), 0);
+    apply(&f, "MSET a 1 b 2");
+    CHECK_EQ(prepare(&f, 2, 10, 0, "SET c v"), TXN_REFUSED);
+    CHECK_STR(apply(&f, "SET a 3"), "+OK\r\n");
+    commit_at(&f, 1, f.now_us);
+    CHECK(pending_of_k(&f).version);
+    fixture_done(&f);
+}
+
+/* ---- Write-through ---- */
+
+static void write_through(struct kv_fixture *f, u8 token[ORIGIN_WRITE_TOKEN_BYTES])
+{
+    struct parcel_message m = {0};
+    str messages;
+
+    CHECK_STR(parcel_open(apply(f, "SET k v"), &messages), "+OK\r\n");
+    struct reader r = reader_of(messages);
+    CHECK(parcel_next(&r, &m));
+    CHECK_EQ(m.text.len, ORIGIN_WRITE_TOKEN_BYTES);
+    mem_copy(token, m.text.at, m.text.len);
+}
+
+static int verdict(struct kv_fixture *f, const u8 *token)
+{
+    const str words[] = {STR("Q.ORIGIN"), STR("VERDICT"), STR("k"),
+                         str_from(token, ORIGIN_WRITE_TOKEN_BYTES)};
+
+    str rest = apply_words(f, words, 4);
+    i64 number = 0;
+    CHECK(resp_take_number(rest, '*', &number, &rest) &&
+          resp_take_number(rest, ':', &number, &rest));
+    return (int)number;
+}
+
+TEST(origins, each_write_through_keeps_its_own_verdict)
+{
+    u8 refused[ORIGIN_WRITE_TOKEN_BYTES], accepted[ORIGIN_WRITE_TOKEN_BYTES];
+    struct kv_fixture f;
+
+    begin(&f, ORIGIN_WRITE_THROUGH);
+    write_through(&f, refused);
+    CHECK_EQ(verdict(&f, refused), ORIGIN_UNCONFIRMED);
+    CHECK_STR(read_now(&f, "GET k"), MISS_OF_K);
+    CHECK_STR(apply(&f, "SET k other"), MISS_OF_K);
+    settle_k(&f, pending_of_k(&f).version, "REFUSED no");
+    write_through(&f, accepted);
+    settle_k(&f, pending_of_k(&f).version, "DONE -");
+    apply(&f, "FLUSHALL");
+    CHECK_EQ(verdict(&f, refused), ORIGIN_FAILED);
+    CHECK_EQ(verdict(&f, accepted), ORIGIN_READY);
+    pass(&f, 121);
+    CHECK_EQ(verdict(&f, refused), ORIGIN_FORGOTTEN);
+    fixture_done(&f);
+}
+
+TEST(origins, a_displaced_refusal_does_not_count_as_accepted)
+{
+    u8 first[ORIGIN_WRITE_TOKEN_BYTES], later[ORIGIN_WRITE_TOKEN_BYTES];
+    struct kv_fixture f;
+
+    begin(&f, ORIGIN_WRITE_THROUGH);
+    for (u32 i = 0; i < 9; i++) {
+        write_through(&f, i ? later : first);
+        settle_k(&f, pending_of_k(&f).version, "REFUSED no");
+    }
+    CHECK_EQ(verdict(&f, first), ORIGIN_FORGOTTEN);
+    CHECK_EQ(verdict(&f, later), ORIGIN_FAILED);
+    fixture_done(&f);
+}
+
+/* ---- Settings ---- */
+
+TEST(origins, older_settings_do_not_bring_a_dropped_origin_back)
+{
+    struct kv_fixture f;
+
+    begin(&f, ORIGIN_WRITE_BEHIND);
+    apply(&f, "SET a v");
+    configure(&f, 6, 0, ORIGIN_WRITE_NONE);
+    configure(&f, 5, HEAD_TYPE_STRING, ORIGIN_WRITE_BEHIND);
+    CHECK_STR(read_now(&f, "GET k"), "$-1\r\n");
+    CHECK_EQ(kv_key_count(f.kv), 1);
+    fixture_done(&f);
+}
+
+TEST(origins, a_merge_takes_the_newer_settings)
+{
+    struct kv_fixture left, right;
+
+    begin(&left, ORIGIN_WRITE_NONE);
+    begin(&right, ORIGIN_WRITE_NONE);
+    configure(&right, 6, HEAD_TYPE_STRING, ORIGIN_WRITE_BEHIND);
+    origin_unite(kv_machine_of(right.machine), kv_machine_of(left.machine));
+    origin_unite(kv_machine_of(left.machine), kv_machine_of(right.machine));
+    CHECK_EQ(left.kv->origin->settings.write_mode, ORIGIN_WRITE_BEHIND);
+    CHECK_EQ(right.kv->origin->settings.write_mode, ORIGIN_WRITE_BEHIND);
+    fixture_done(&left);
+    fixture_done(&right);
+}
+
+TEST_MAIN(RUN(origins, a_miss_names_its_key_and_changes_nothing),
+          RUN(origins, a_lease_has_one_holder_until_it_expires),
+          RUN(origins, each_write_and_invalidation_removes_the_lease),
+          RUN(origins, only_an_absent_answer_is_nil_and_only_until_it_expires),
+          RUN(origins, a_local_delete_is_nil_only_within_its_transaction),
+          RUN(origins, a_late_hit_asks_for_one_refresh),
+          RUN(origins, the_change_feed_has_no_row_of_a_reserved_database),
+          RUN(origins, a_mark_ends_only_with_its_own_version),
+          RUN(origins, nothing_but_a_delivery_removes_a_pending_key),
+          RUN(origins, expiry_eviction_and_failed_conditions_are_no_writes),
+          RUN(origins, a_write_that_the_origin_cannot_take_is_undone),
+          RUN(origins, the_limit_of_pending_keys_stops_a_prepare_but_no_commit),
+          RUN(origins, each_write_through_keeps_its_own_verdict),
+          RUN(origins, a_displaced_refusal_does_not_count_as_accepted),
+          RUN(origins, older_settings_do_not_bring_a_dropped_origin_back),
+          RUN(origins, a_merge_takes_the_newer_settings))
