@@ -196,6 +196,8 @@ const struct setting settings_table[SETTING_COUNT] = {
                           "share of requests to trace, like 0.1%, unless the client decides with CLIENT TRACE"},
     [SET_SAGA_HTTP] = {"saga-http", KIND_TEXT, BOTH | PASSED_ON, "HOST:PORT,...", NULL, 0, 0, doors,
                        "addresses that saga steps may call over HTTP (default: none)"},
+    [SET_ORIGIN_HTTP] = {"origin-http", KIND_TEXT, BOTH | PASSED_ON, "HOST:PORT,...", NULL, 0, 0, doors,
+                         "addresses that the origins of caches may have (default: none)"},
     [SET_DEBUG_COMMANDS] = {"debug-commands", KIND_SWITCH, BOTH | PASSED_ON, "on|off", "off", 0, 0,
                             looking, "allow DEBUG SLEEP and similar commands"},
     [SET_DIE_WITH_PARENT] = {"die-with-parent", KIND_NUMBER, FOR_START | HIDDEN, "PID", NULL, 1,

@@ -191,9 +191,9 @@ static bool traces_from(const struct settings *s, struct node_config *c, char *p
 }
 
 /* HOST:PORT,HOST:PORT */
-static bool saga_places_from(const struct settings *s, struct node_config *c, char *problem, size_t size)
+static bool allow_list_from(const char *all, const char *flag, char *out, size_t out_size, char *problem, size_t size)
 {
-    const char *all = settings_text(s, SET_SAGA_HTTP), *at = all ? all : "";
+    const char *at = all ? all : "";
     char place[NODE_HOST_MAX + 8], host[NODE_HOST_MAX];
     u16 port;
 
@@ -201,15 +201,21 @@ static bool saga_places_from(const struct settings *s, struct node_config *c, ch
         len = strcspn(at, ",");
         snprintf(place, sizeof place, "%.*s", (int)size_min(len, sizeof place), at);
         if (len < sizeof place && value_host_port(place, host, &port)) continue;
-        snprintf(problem, size, "--saga-http %s: give addresses like 10.0.0.7:8080,pay.internal:80", all);
+        snprintf(problem, size, "%s %s: give addresses like 10.0.0.7:8080,pay.internal:80", flag, all);
         return false;
     }
-    if (all && strlen(all) >= sizeof c->saga_http) {
-        snprintf(problem, size, "--saga-http is longer than %zu bytes", sizeof c->saga_http);
+    if (all && strlen(all) >= out_size) {
+        snprintf(problem, size, "%s is longer than %zu bytes", flag, out_size);
         return false;
     }
-    snprintf(c->saga_http, sizeof c->saga_http, "%s", all ? all : "");
+    snprintf(out, out_size, "%s", all ? all : "");
     return true;
+}
+
+static bool allow_lists_from(const struct settings *s, struct node_config *c, char *problem, size_t size)
+{
+    return allow_list_from(settings_text(s, SET_SAGA_HTTP), "--saga-http", c->saga_http, sizeof c->saga_http, problem, size) &&
+           allow_list_from(settings_text(s, SET_ORIGIN_HTTP), "--origin-http", c->origin_http, sizeof c->origin_http, problem, size);
 }
 
 /* A rack is in a datacentre: the map knows it as NAME/LABEL. */
@@ -295,7 +301,7 @@ bool node_config_from(const struct settings *s, struct node_config *c, char *pro
 
     node_config_defaults(c);
     if (!members_from(s, c, problem, size) || !addresses_from(s, c, problem, size) ||
-        !timing_from(s, c, problem, size) || !traces_from(s, c, problem, size) || !saga_places_from(s, c, problem, size) ||
+        !timing_from(s, c, problem, size) || !traces_from(s, c, problem, size) || !allow_lists_from(s, c, problem, size) ||
         !secret_settings_from(s, c, problem, size) || !jwt_settings_from(s, c, problem, size))
         return false;
     if (!rack_from(s, c, problem, size) || !redis_version_from(s, c, problem, size)) return false;

@@ -6,6 +6,7 @@
 #include "frontend/redis/blocking.h"
 #include "frontend/redis/door_state.h"
 #include "frontend/redis/gather.h"
+#include "frontend/redis/origins/requests.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/pubsub/awaited.h"
 #include "frontend/redis/script_retry.h"
@@ -46,7 +47,7 @@ void redis_slot_tell(struct slot *s, struct outcome o)
     buf_done(&words);
 }
 
-static void take_answer(struct slot *s, const struct gateway_reply *reply)
+static void take_answer(struct slot *s, const struct gateway_reply *reply, bool has_messages)
 {
     const struct gateway_request *req = &s->req;
 
@@ -60,12 +61,13 @@ static void take_answer(struct slot *s, const struct gateway_reply *reply)
         redis_slot_ask_elsewhere(s, reply->moved))
         return;
     if (UNLIKELY(reply->bytes.len && reply->bytes.at[0] == '-') &&
-        redis_script_retry(s, reply->bytes))
+        (redis_script_retry(s, reply->bytes) || origin_retry_entry(s, reply->bytes)))
         return;
     note_time_out(s, reply);
     if (UNLIKELY(s->tracking.keeps)) redis_tracking_answered(s, reply);
     latencies_count(s->client->door->latencies, s->ask.keyspace, req, s->ask.began, reply);
     s->ask.began = 0;
+    if (has_messages && origin_holds_reply(s, reply)) return;
     if (s->finish) {
         routes_look(s->client->door->routes); /* it may ask another partition */
         s->finish(s, reply);
@@ -81,10 +83,10 @@ static void on_answer(struct gateway_request *req, const struct gateway_reply *t
     struct buf words = {0};
     struct gateway_reply reply = redis_in_words(told, &words);
 
-    if (UNLIKELY(parcel_is_one(reply.bytes)))
-        reply.bytes = redis_slot_take_messages(s, reply.bytes);
+    bool has_messages = UNLIKELY(parcel_is_one(reply.bytes));
+    if (has_messages) reply.bytes = redis_slot_take_messages(s, reply.bytes);
     calls->entry = req->entry;
-    take_answer(s, &reply);
+    take_answer(s, &reply, has_messages);
     calls->entry = NULL;
     buf_done(&words);
 }

@@ -39,6 +39,7 @@ static const struct rule {
     {.command = "q.consumer|keyspaces"},
     {.command = "q.consumer|list"},
     {.command = "q.feed|subscriptions"},
+    {.command = "q.origin|show"},
     {.command = "slowlog|get"},
     {.command = "slowlog|len"},
 

@@ -27,6 +27,7 @@ static const struct cut cuts[] = {
     {"mget", "MGET", 1, CUT_ARRAY, false, RULE("MGET", GATEWAY_READ)},
     {"mset", "SET", 2, CUT_OK, false, RULE("MSET", GATEWAY_WRITE)},
     {"msetnx", "SET", 2, CUT_OK, true, {0}},
+    {"q.invalidate", "Q.INVALIDATE", 1, CUT_SUM, false, {0}},
     {"q.snapshot", "Q.SNAPSHOT", 1, CUT_ARRAY, false, {0}},
     {"touch", "TOUCH", 1, CUT_SUM, false, RULE("TOUCH", GATEWAY_READ)},
     {"unlink", "UNLINK", 1, CUT_SUM, false, RULE("UNLINK", GATEWAY_WRITE)},

@@ -4,6 +4,8 @@
 
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/door_state.h"
+#include "model/kv/redis/origins.h"
+#include "model/kv/redis/stopped.h"
 
 #define REQUEST_BYTES_MAX 4096
 #define HINTS_MAX         16
@@ -105,7 +107,9 @@ bool redis_read_direct(const struct call *call, struct partition *h, const struc
     }
     assert(buf_bytes(w.out)); /* a reply has bytes */
     str reply = str_from(buf_bytes(w.out) + from, w.out->len - from);
-    if (UNLIKELY(!admission_reply_fits(&c->admission, reply.len))) { /* again.c lets it wait */
+    bool misses = UNLIKELY(reply.at[0] == '-') && kv_reply_is_error(reply, KV_ORIGIN_ERROR);
+    /* In a slot it can wait: for the origin, or for room (again.c). */
+    if (misses || UNLIKELY(!admission_reply_fits(&c->admission, reply.len))) {
         buf_truncate(w.out, from);
         buf_shrink(w.out);
         redis_reply_leave(d);

@@ -19,6 +19,7 @@
 #include "frontend/redis/direct_read.h"
 #include "frontend/redis/etcd_keys.h"
 #include "frontend/redis/monitor.h"
+#include "frontend/redis/origins/requests.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/rights.h"
 #include "frontend/redis/script_retry.h"
@@ -641,6 +642,23 @@ static bool run_call(struct call *call)
     return taken;
 }
 
+static bool run_over_origin(struct call *call)
+{
+    struct client *c = call->client;
+    const struct call asked = *call;
+    const char *refusal = origin_refuses(call);
+    u32 slots = c->queue.count;
+
+    if (refusal) {
+        redis_calls_reject(call->door, call->command);
+        return !refuse_with(call, refusal);
+    }
+    admission_establish(&c->admission);
+    bool taken = run_call(call);
+    if (c->queue.count > slots) origin_keep_order(&asked);
+    return taken;
+}
+
 /* CLIENT CACHING is about the next command, or the whole next transaction. */
 static void end_caching(struct client *c, const struct redis_command *cmd)
 {
@@ -676,14 +694,15 @@ static bool dispatch(struct client *c, const str *argv, u32 argc, size_t request
         return true;
     }
     if (UNLIKELY(d->pause.until) && redis_pause_holds(&call)) return wait_for_room(&call);
+    c->last_command = call.command->run ? cmd->name : call.command->name;
     if (UNLIKELY(c->keyspace->checks_commands)) {
         const char *refusal;
+        if (c->keyspace->has_origin) return run_over_origin(&call);
         if (view_holds(&call, &refusal)) return wait_for_room(&call);
         if (refusal) redis_calls_reject(d, call.command);
         if (refusal && redis_ends_transaction(call.command)) redis_transaction_drop(c);
         if (refusal) return !refuse_with(&call, refusal);
     }
-    c->last_command = call.command->run ? cmd->name : call.command->name;
     admission_establish(&c->admission);
     return run_call(&call);
 }

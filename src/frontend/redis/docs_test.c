@@ -196,6 +196,8 @@ static const struct refusal {
      "`Q.CONSUMER PAUSE` `Q.CONSUMER REBUILD` `Q.CONSUMER RESUME` `Q.CONSUMER SKIP` "
      "`Q.CONSUMER VERIFY` ",
      NULL, "always", "`-ERR consumers need`"},
+    {CRDTS ", registers, ledger", "`Q.ORIGIN DROP` `Q.ORIGIN SET` `Q.ORIGIN SHOW` ", NULL, "always",
+     "`-ERR an origin needs`"},
     {CRDTS ", registers, ledger", "`CONFIG SET` ", NULL, "with `notify-keyspace-events`",
      "`-ERR CONFIG SET failed`"},
 };

@@ -10,10 +10,12 @@
 #include "frontend/redis/cut.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/door_state.h"
+#include "frontend/redis/origins/requests.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/rights.h"
 #include "frontend/redis/sample_commands.h"
 #include "frontend/redis/txn/redis_txn.h"
+#include "server/txn/strategy.h"
 
 struct together {
     struct slot *slot;
@@ -177,6 +179,24 @@ static u64 latest(const struct txn_result *r)
     return hlc;
 }
 
+/* The same transaction again, which has not begun. */
+static struct txn *copy_of(struct redis_door *d, const struct txn *t)
+{
+    struct txn *copy = redis_txn_new(d->txns, d->workplace, &t->spec, false);
+
+    for (struct reader r = reader_of(buf_str(&t->watches)); reader_left(&r);) {
+        u32 keyspace = reader_u32(&r);
+        txn_add_watch(copy, keyspace, reader_str(&r, reader_u32(&r)));
+    }
+    for (struct reader r = reader_of(buf_str(&t->commands)); reader_left(&r);) {
+        u32 keyspace = reader_u32(&r);
+        txn_add_command(copy, keyspace, reader_str(&r, reader_u32(&r)));
+    }
+    return copy;
+}
+
+void redis_together_resume(struct slot *s) { txn_begin(s->together->txn); }
+
 static void on_done(void *context, const struct txn_result *r)
 {
     struct slot *s = context;
@@ -185,6 +205,10 @@ static void on_done(void *context, const struct txn_result *r)
     struct buf out = {0};
 
     routes_look(c->door->routes);
+    if (r->end == TXN_DENIED && origin_retry_txn(s, r->replies, g->txn)) {
+        g->txn = copy_of(c->door, g->txn);
+        return;
+    }
     put_reply(g, r, c->settings.proto, &out);
     note_marks(c, r);
     s->messages = own_messages(g, r->messages);
@@ -197,10 +221,12 @@ static void on_done(void *context, const struct txn_result *r)
                                   .hlc = latest(r),
                                   .outcome = r->outcome};
     if (r->end == TXN_BLOCKED) reply.outcome.kind = OUTCOME_OVERLOADED;
-    if (s->finish)
-        s->finish(s, &reply);
-    else
-        redis_slot_answer(s, reply.bytes);
+    if (!origin_holds_reply(s, &reply)) {
+        if (s->finish)
+            s->finish(s, &reply);
+        else
+            redis_slot_answer(s, reply.bytes);
+    }
     buf_done(&out);
 }
 

@@ -137,6 +137,10 @@ void routes_refresh(struct routes *r, struct keyspace_routes *k)
     else
         make_alone(k);
     k->checks_commands = k->is_mvcc || k->value_bytes_max || (map && core_view_of(map, k->id));
+    const struct core_definition *origin = map ? core_origin_of(map, k->id) : NULL;
+    k->has_origin = origin != NULL;
+    k->origin_is_restored = origin && !origin->owner.len;
+    k->checks_commands |= k->has_origin;
     k->checks_submits = k->is_mvcc || k->fence;
     k->only = k->count == 1 ? find(r, k->items[0].part) : NULL;
     k->version = r->version;

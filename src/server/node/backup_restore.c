@@ -204,6 +204,14 @@ static bool submit_to_one(struct restore_batch *b)
 }
 
 /* Makes b->entry of the next request. False: the batch has failed. */
+/* Restored keys would count as writes, and go to that origin. */
+static bool has_live_origin(struct restore_batch *b)
+{
+    const struct keyspace_routes *k = routes_fresh(b->routes, b->table);
+
+    return k->has_origin && !k->origin_is_restored;
+}
+
 static bool decode_next(struct restore_batch *b)
 {
     struct buf reason = {0};
@@ -221,6 +229,8 @@ static bool decode_next(struct restore_batch *b)
         fail(b, b->next, RESTORE_REFUSED, buf_str(&reason));
     else if (b->entry.is_write && routes_fence(b->routes, b->table))
         fail(b, b->next, RESTORE_REFUSED, STR("FENCED the keyspace has the setting require-fence"));
+    else if (b->entry.is_write && has_live_origin(b))
+        fail(b, b->next, RESTORE_REFUSED, STR("ERR the keyspace has an origin; drop that first"));
     buf_done(&reason);
     return b->verdict == RESTORE_DONE;
 }

@@ -149,6 +149,7 @@ struct node_config { /* node_config_defaults fills everything; the command line 
         u32 millionths; /* of requests that nobody wants to see are traced nevertheless */
     } traces;
     char saga_http[1024];           /* HOST:PORT,... that steps of sagas may call; empty: none */
+    char origin_http[1024];         /* the same for the origins of caches */
     const struct jwt *jwt;          /* whose tokens the admin port believes; NULL: nobody's */
     bool has_audit;                 /* env takes lines of an audit log, */
     struct audit_mark audit_latest; /* of which this is the latest */

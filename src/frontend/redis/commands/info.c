@@ -1,6 +1,7 @@
 /* INFO: sections are rows, each a writer. Keys have Redis's names where what they say is true here;
  * what has no meaning here is left out. */
 #include "base/hex.h"
+#include "model/kv/origin.h"
 #include "model/kv/redis/machine.h"
 #include "replica/part/part.h"
 #include "frontend/redis/blocking.h"
@@ -332,7 +333,7 @@ struct kv_db_stats redis_keys_here(const struct redis_door *d, struct keyspace_r
 
 static void info_keyspace(const struct info *i)
 {
-    for (u8 db = 0; db < KV_DATABASES; db++) {
+    for (u8 db = 0; db < (i->keyspace->has_origin ? ORIGIN_DB_ENTRIES : KV_DATABASES); db++) {
         struct kv_db_stats s = redis_keys_here(i->door, i->keyspace, db);
         if (s.keys)
             buf_printf(i->out, "db%u:keys=%llu,expires=%llu,avg_ttl=0\r\n", db,

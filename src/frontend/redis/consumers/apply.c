@@ -23,7 +23,7 @@ bool error_is_transient(const struct job *job)
     static const char *const names[] = {
         "ABORTED ",  "BUSY ",       "CLOCKUNSAFE ", "DISKFULL ", "NOQUORUM ",
         "NOTREADY ", "OVERLOADED ", "STALE ",       "TRYAGAIN ", "UNKNOWN ",
-        "EXECABORT Transaction discarded because of: NOPERM the rules"};
+        "ORIGIN ",   "EXECABORT Transaction discarded because of: NOPERM the rules"};
 
     return error_is_among(job, names, ARRAY_LEN(names));
 }

@@ -171,8 +171,8 @@ static void end_done(struct txn *t, const struct txn_result *r)
             s->rule->reply(buf_str(&s->probed), acted, &w);
         } else {
             buf_append_str(w.out, acted);
-            txn_take_messages(&messages, taken - 1, i, &run_of(t)->messages);
         }
+        if (taken) txn_take_messages(&messages, taken - 1, i, &run_of(t)->messages);
     }
     txn_end(t, &(struct txn_result){.end = TXN_DONE,
                                     .replies = buf_str(w.out),

@@ -7,6 +7,7 @@
 #include "frontend/redis/txn/run.h"
 
 #include "base/hash.h"
+#include "frontend/redis/origins/definition.h"
 #include "model/kv/redis/call.h"
 #include "replica/machine/parcel.h"
 
@@ -178,6 +179,7 @@ static bool is_dropped(str reply) { return reply.len > 7 && mem_equal(reply.at, 
 static err take_copies(struct txn *t, str replies, str *error)
 {
     struct workplace *place = redis_txn_of(t)->workplace;
+    const struct core *map = routes_map(t->txns->routes);
     struct command_walk w = run_commands_of(t);
     str whole, value, rest;
     err e = OK;
@@ -192,6 +194,8 @@ static err take_copies(struct txn *t, str replies, str *error)
         }
         if (!resp_take_bulk(&dump, &whole, &value)) value = (str){0};
         (void)resp_take_number(time, ':', &ends, &rest);
+        /* A copy that expired here would read as nil, although the origin has the key. */
+        if (ends > 0 && map && core_origin_of(map, run_of(t)->keys.all[i]->keyspace)) ends = -1;
         e = workplace_put(place, run_of(t)->keys.all[i], value, ends);
     }
     while (run_next_command(&w)) {
@@ -228,6 +232,10 @@ static err run_some(struct txn *t, u32 keyspace, str commands, u32 count, u32 be
     u8 flags = t->spec.entry_flags | (run->no_memory ? ENTRY_NO_MEMORY : 0);
     const struct core *map = routes_map(t->txns->routes);
     const struct core_keyspace *k = map ? core_keyspace(map, keyspace) : NULL;
+    struct origin_copy origin;
+    if (origin_copy_init(&origin, map, keyspace))
+        workplace_use_origin(redis_txn_of(t)->workplace, keyspace, &origin.definition.settings);
+    origin_copy_done(&origin);
     err e = workplace_run(redis_txn_of(t)->workplace, keyspace,
                           k ? core_stream_nodes(k->settings) : 0, flags, commands, count, &reply);
     if (!e) {
@@ -314,6 +322,18 @@ static bool may_do_without_memory(struct txn *t, const struct txn_result *r)
     return may;
 }
 
+/* The changes run no script, so their only messages are write-throughs. */
+static void add_origin_writes(struct txn *t, str messages)
+{
+    struct reader r = reader_of(messages);
+    struct parcel_message m;
+
+    while (parcel_next(&r, &m)) {
+        m.command = t->command_count - 1;
+        parcel_put(&run_of(t)->messages, &m);
+    }
+}
+
 static void on_written(void *context, const struct txn_result *r)
 {
     struct txn *t = context;
@@ -321,6 +341,7 @@ static void on_written(void *context, const struct txn_result *r)
     txn_note_marks(t, r);
     txn_unlock(t->txns, &run_of(t)->locks);
     if (r->end == TXN_DONE) {
+        add_origin_writes(t, r->messages);
         end_done(t);
     } else if (may_do_without_memory(t, r)) {
         run_of(t)->no_memory = true;

@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "base/mem.h"
+#include "model/kv/origin.h"
 #include "model/kv/redis/machine.h"
 #include "model/kv/redis/rdb.h"
 #include "model/kv/redis/scratch.h"
@@ -209,6 +210,11 @@ err workplace_learn_functions(struct workplace *w, u32 keyspace, str dump)
 
 /* ---- running ---- */
 
+void workplace_use_origin(struct workplace *w, u32 keyspace, const struct origin_settings *origin)
+{
+    origin_attach(rows_of(room_of(w, keyspace)), origin);
+}
+
 err workplace_run(struct workplace *w, u32 keyspace, u32 stream_nodes, u8 flags, str commands,
                   u32 count, struct buf *reply)
 {
@@ -222,6 +228,7 @@ err workplace_run(struct workplace *w, u32 keyspace, u32 stream_nodes, u8 flags,
                       .seed = stream_nodes_into_seed(w->seed, stream_nodes),
                       .body = buf_str(&body)};
     err failed = scratch_apply(room_of(w, keyspace)->rows, w->now_us, &e, reply);
+    workplace_use_origin(w, keyspace, NULL);
     buf_done(&body);
     return failed;
 }

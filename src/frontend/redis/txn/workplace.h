@@ -40,6 +40,10 @@ MUST_USE err workplace_put(struct workplace *w, struct copy *c, str dump, i64 en
 MUST_USE err workplace_learn(struct workplace *w, u32 keyspace, str script);
 MUST_USE err workplace_learn_functions(struct workplace *w, u32 keyspace, str dump);
 
+/* The settings of the keyspace's origin for the next workplace_run. */
+struct origin_settings;
+void workplace_use_origin(struct workplace *w, u32 keyspace, const struct origin_settings *origin);
+
 /* Commands as an EXEC has them. The reply is an EXEC's, perhaps behind messages (machine/parcel.h). */
 MUST_USE err workplace_run(struct workplace *w, u32 keyspace, u32 stream_nodes, u8 flags,
                            str commands, u32 count, struct buf *reply);
