@@ -45,6 +45,7 @@ FOREIGN = {
     "libstemmer.h": {"model/search"},
     "utf8proc.h": {"model/search"},
     "sqlite3.h": {"cli/sql"},
+    "postgresql/libpq-fe.h": {"cli/origin"},
     "cmocka.h": {"base"},
     "openssl/bio.h": {"security/tls"},
     "openssl/err.h": {"security/jwt", "security/tls"},

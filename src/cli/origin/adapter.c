@@ -1,0 +1,331 @@
+/* See adapter.h. */
+#include "cli/origin/adapter.h"
+
+#include "runtime/env/env_real.h"
+#include "server/http/server.h"
+#include "server/self/address.h"
+
+#include <stdio.h>
+
+#define VERSION_FIELD   "Quorate-Version"
+#define CONNECTIONS_MAX 1024
+#define BODY_BYTES_MAX  (8 * MIB)
+#define BODIES_MAX      (256 * MIB) /* of all requests; beyond it a request gets 503 */
+#define BUFFER_BYTES    (64 * KIB)
+#define POOL_MAX        8 /* connections to PostgreSQL, besides the one that listens */
+
+struct adapter {
+    struct http_server http;
+    struct env *env;
+    struct listener socket;
+    nanos now;
+    struct postgres_table table;
+    struct postgres *idle[POOL_MAX];
+    u32 idle_count;
+    struct list waiting; /* exchanges that need a connection */
+    size_t body_bytes;
+    struct invalidations invalidations;
+    struct env_job invalidations_job;
+    bool is_invalidating;
+};
+
+/* While its job runs, the event loop may touch only `conn`. */
+struct exchange {
+    struct env_job job;
+    struct list link;
+    struct conn *conn; /* NULL: the connection has closed */
+    const struct postgres_table *table;
+    struct postgres *pg; /* set while its job runs */
+    struct buf key, body;
+    char version[24];
+    struct postgres_request request;
+    struct postgres_response response;
+};
+
+struct conn {
+    struct http_conn http;
+    struct exchange *exchange; /* from the head of a request to its response */
+};
+
+static struct conn *conn_of(struct http_conn *c) { return CONTAINER_OF(c, struct conn, http); }
+
+static struct adapter *adapter_of(struct http_conn *c)
+{
+    return CONTAINER_OF(c->server, struct adapter, http);
+}
+
+static void free_exchange(struct adapter *a, struct exchange *x)
+{
+    if (x->conn) x->conn->exchange = NULL;
+    a->body_bytes -= x->body.len;
+    list_remove(&x->link);
+    buf_done(&x->key);
+    buf_done(&x->body);
+    buf_done(&x->response.body);
+    mem_free(x);
+}
+
+static void respond(struct adapter *a, struct exchange *x)
+{
+    const struct postgres_response *r = &x->response;
+    const struct http_field version = {STR(VERSION_FIELD), str_of(r->version)};
+    struct http_response response = {
+        .status = r->status, .fields = {&version, r->version[0] != 0}, .body = buf_str(&r->body)};
+
+    if (r->body.len) response.content_type = r->status == 200 ? "application/json" : "text/plain";
+    if (x->conn) {
+        err e = http_conn_respond(&x->conn->http, &response);
+        assert(!e);
+    }
+    free_exchange(a, x);
+}
+
+/* ---- Statements ---- */
+
+static void run_exchange(struct env_job *job)
+{
+    struct exchange *x = job->owner;
+
+    postgres_serve(x->pg, x->table, &x->request, &x->response);
+}
+
+static void start_waiting(struct adapter *a)
+{
+    for (struct list *at; a->idle_count && (at = list_first(&a->waiting));) {
+        struct exchange *x = CONTAINER_OF(at, struct exchange, link);
+        list_remove(at);
+        x->pg = a->idle[--a->idle_count];
+        x->job = (struct env_job){.run = run_exchange, .owner = x, .is_read = true};
+        env_job_submit(a->env, &x->job);
+    }
+}
+
+static void finish_exchange(struct adapter *a, struct exchange *x)
+{
+    a->idle[a->idle_count++] = x->pg;
+    respond(a, x);
+    start_waiting(a);
+}
+
+/* ---- Requests ---- */
+
+static void refuse(struct exchange *x, u32 status, const char *why)
+{
+    if (x->response.status) return;
+    x->response.status = status;
+    buf_append_text(&x->response.body, why);
+}
+
+static int hex_digit(u8 byte)
+{
+    if (byte >= '0' && byte <= '9') return byte - '0';
+    return (byte | 0x20) >= 'a' && (byte | 0x20) <= 'f' ? (byte | 0x20) - 'a' + 10 : -1;
+}
+
+/* The key is the last segment of the path, and ends with a zero byte in `out`. */
+static bool read_key(str target, struct buf *out)
+{
+    const u8 *slash = memrchr(target.at, '/', target.len), *end = target.at + target.len;
+
+    if (!slash || memchr(target.at, '?', target.len)) return false;
+    for (const u8 *at = slash + 1; at < end; at++) {
+        int byte = *at;
+        if (byte == '%') {
+            if (end - at < 3 || hex_digit(at[1]) < 0 || hex_digit(at[2]) < 0) return false;
+            byte = hex_digit(at[1]) << 4 | hex_digit(at[2]);
+            at += 2;
+        }
+        if (!byte) return false;
+        buf_append_u8(out, (u8)byte);
+    }
+    buf_append_u8(out, 0);
+    return out->len > 1;
+}
+
+static bool read_version(str text, char out[24])
+{
+    for (size_t i = 0; i < text.len; i++)
+        if (text.at[i] < '0' || text.at[i] > '9') return false;
+    if (!text.len || text.len > 20) return false;
+    memcpy(out, text.at, text.len);
+    return true;
+}
+
+/* A web page can make a browser call a loopback address under the page's own host name. */
+static bool names_loopback(str field)
+{
+    char text[NODE_HOST_MAX + 8];
+    struct http_place place;
+
+    (void)snprintf(text, sizeof text, "%.*s", STR_ARG(field.at ? field : STR("")));
+    return place_parse(text, &place) && host_is_loopback(place.host);
+}
+
+static void on_head(struct http_conn *c, const struct http_head *head)
+{
+    struct exchange *x = conn_of(c)->exchange = mem_zalloc(sizeof *x);
+    bool is_put = str_equal(head->method, STR("PUT"));
+    bool is_write = is_put || str_equal(head->method, STR("DELETE"));
+
+    x->conn = conn_of(c);
+    x->table = &adapter_of(c)->table;
+    list_init(&x->link);
+    if (is_write) x->request.method = is_put ? POSTGRES_PUT : POSTGRES_DELETE;
+    if (!names_loopback(http_fields_get(head->fields, "Host")))
+        refuse(x, 403, "Host must be a loopback address with its port");
+    if (!is_write && !str_equal(head->method, STR("GET")))
+        refuse(x, 501, "the methods are GET, PUT and DELETE");
+    if (!read_key(head->target, &x->key))
+        refuse(x, 400, "the path must end with a key without zero bytes, and have no query");
+    if (is_write && !read_version(http_fields_get(head->fields, VERSION_FIELD), x->version))
+        refuse(x, 400, "a write needs " VERSION_FIELD);
+}
+
+static void on_body(struct http_conn *c, str piece)
+{
+    struct adapter *a = adapter_of(c);
+    struct exchange *x = conn_of(c)->exchange;
+
+    if (a->body_bytes + piece.len > BODIES_MAX)
+        refuse(x, 503, "OVERLOADED the adapter holds 256 MiB of requests");
+    if (x->response.status) return;
+    buf_append_str(&x->body, piece);
+    a->body_bytes += piece.len;
+}
+
+static void on_end(struct http_conn *c)
+{
+    struct adapter *a = adapter_of(c);
+    struct exchange *x = conn_of(c)->exchange;
+
+    if (atomic_load(&a->invalidations.is_stopping)) refuse(x, 503, "the adapter is stopping");
+    if (x->response.status) {
+        respond(a, x);
+        return;
+    }
+    x->request.key = (const char *)buf_bytes(&x->key);
+    x->request.version = x->version;
+    x->request.body = buf_str(&x->body);
+    list_push(&a->waiting, &x->link);
+    start_waiting(a);
+}
+
+static void on_writable(struct http_conn *c) { (void)c; } /* no response is streamed */
+
+static struct http_conn *new_conn(struct http_server *server)
+{
+    struct conn *c = mem_zalloc(sizeof *c);
+
+    (void)server;
+    return &c->http;
+}
+
+static void on_close(struct http_conn *c)
+{
+    struct exchange *x = conn_of(c)->exchange;
+
+    if (!x) return;
+    conn_of(c)->exchange = NULL;
+    x->conn = NULL;
+    if (!x->pg) free_exchange(adapter_of(c), x);
+}
+
+static void free_conn(struct http_conn *c) { mem_free(conn_of(c)); }
+
+/* ---- The event loop ---- */
+
+static void run_invalidations(struct env_job *job) { invalidations_run(job->owner); }
+
+static bool run_iteration(void *context)
+{
+    struct adapter *a = context;
+    struct env_event event;
+
+    a->now = env_mono(a->env);
+    while (env_next_event(a->env, &event)) {
+        if (event.kind == ENV_STOP)
+            atomic_store(&a->invalidations.is_stopping, true);
+        else if (event.kind != ENV_JOB_DONE)
+            http_server_on_event(&a->http, &event);
+        else if (event.job == &a->invalidations_job)
+            a->is_invalidating = false;
+        else
+            finish_exchange(a, event.job->owner);
+    }
+    http_server_flush(&a->http);
+    env_wake_at(a->env, http_server_deadline(&a->http));
+    if (!a->is_invalidating && a->idle_count == POOL_MAX) env_real_stop(a->env);
+    return false;
+}
+
+static void init_server(struct adapter *a)
+{
+    static const struct http_handler handler = {.new_conn = new_conn,
+                                                .on_close = on_close,
+                                                .free_conn = free_conn,
+                                                .on_head = on_head,
+                                                .on_body = on_body,
+                                                .on_end = on_end,
+                                                .on_writable = on_writable};
+    const struct http_server_config config = {
+        .env = a->env,
+        .now = &a->now,
+        .handler = &handler,
+        .connections_max = CONNECTIONS_MAX,
+        .limits = {.target_bytes = 8 * KIB, .head_bytes = 16 * KIB, .body_bytes = BODY_BYTES_MAX},
+        .input_bytes = BUFFER_BYTES,
+        .output_bytes = BUFFER_BYTES,
+        .request_timeout = 90 * NANOS_SEC,
+        .idle_timeout = 60 * NANOS_SEC};
+
+    http_server_init(&a->http, &config);
+}
+
+static void serve(struct adapter *a, const struct http_place *at)
+{
+    bool is_ipv6 = strchr(at->host, ':');
+
+    while (a->idle_count < POOL_MAX) a->idle[a->idle_count++] = postgres_new();
+    a->invalidations_job = (struct env_job){.run = run_invalidations, .owner = &a->invalidations};
+    a->is_invalidating = true;
+    env_job_submit(a->env, &a->invalidations_job);
+    printf("table %s is at url=http://%s%s%s:%u/$suffix\n", a->table.name, is_ipv6 ? "[" : "",
+           at->host, is_ipv6 ? "]" : "", a->socket.port);
+    (void)fflush(stdout);
+    env_real_run(a->env, run_iteration, a);
+    a->env->ops->unlisten(a->env, &a->socket);
+    while (a->idle_count) postgres_free(a->idle[--a->idle_count]);
+}
+
+static bool listen_and_serve(struct adapter *a, const struct http_place *at, char *problem,
+                             size_t size)
+{
+    const struct env_real_options env_options = {.dir = "/", .read_only = true};
+
+    if (env_real_new(&env_options, &a->env, problem, size)) return false;
+    init_server(a);
+    a->socket = (struct listener){.owner = a, .protocol = "origin", .refusal = http_server_busy};
+    err e = a->env->ops->listen(a->env, at->host, at->port, &a->socket);
+    if (e)
+        (void)snprintf(problem, size, "listen=%s:%u: %s", at->host, at->port, err_text(e));
+    else
+        serve(a, at);
+    http_server_done(&a->http);
+    env_real_free(a->env);
+    return !e;
+}
+
+bool adapter_run(const struct adapter_options *options, char *problem, size_t size)
+{
+    struct postgres *pg = postgres_new();
+    struct adapter a = {.invalidations = {.options = options, .table = &a.table, .pg = pg}};
+
+    list_init(&a.waiting);
+    bool ok = postgres_open_table(pg, options->table, options->key, options->installs, &a.table) &&
+              postgres_listen(pg, &a.table);
+    if (!ok) (void)snprintf(problem, size, "PostgreSQL: %s", postgres_error(pg));
+    ok = ok && listen_and_serve(&a, &options->listen, problem, size);
+    postgres_table_done(&a.table);
+    postgres_free(pg);
+    return ok;
+}

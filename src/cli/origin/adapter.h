@@ -1,0 +1,33 @@
+/* `quorate origin postgres`: serves a table by the HTTP protocol of origins, and turns the table's
+ * notifications into Q.INVALIDATE. An event loop has the sockets, and workers run the statements. */
+#pragma once
+
+#include "cli/common/loader.h"
+#include "cli/origin/postgres.h"
+
+#include <stdatomic.h>
+
+struct adapter_options {
+    struct http_place listen;
+    const char *table, *key;
+    bool installs;
+    const char *keyspace, *prefix;
+    struct http_place nodes[LOADER_PLACES_MAX]; /* their Redis listeners */
+    u32 node_count;
+};
+
+/* Returns after SIGTERM or SIGINT. False: it could not start, and `problem` says why. */
+bool adapter_run(const struct adapter_options *options, char *problem, size_t size);
+
+/* ---- invalidations.c ---- */
+
+struct invalidations {
+    const struct adapter_options *options;
+    const struct postgres_table *table;
+    struct postgres *pg; /* borrowed; it listens already */
+    atomic_bool is_stopping;
+};
+
+/* Whether a node accepts the login and has the keyspace. */
+bool invalidations_check(const struct adapter_options *options, char *problem, size_t size);
+void invalidations_run(struct invalidations *i); /* blocks until is_stopping */

@@ -1,0 +1,422 @@
+/* See postgres.h. Values reach the server only as parameters, and names only as the server has
+ * quoted them. */
+#include "cli/origin/postgres.h"
+
+#include "model/document/document.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <postgresql/libpq-fe.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#define INVALID_VALUE "22" /* classes of SQLSTATE */
+#define CONSTRAINT    "23"
+#define RAISED        "P0001"
+
+struct postgres {
+    PGconn *conn;
+    PGresult *result; /* of the latest statement */
+    char error[POSTGRES_ERROR_BYTES], sqlstate[6];
+};
+
+/* ---- Statements ---- */
+
+struct postgres *postgres_new(void) { return mem_zalloc(sizeof(struct postgres)); }
+
+static void disconnect(struct postgres *pg)
+{
+    PQclear(pg->result);
+    PQfinish(pg->conn);
+    pg->result = NULL;
+    pg->conn = NULL;
+}
+
+void postgres_free(struct postgres *pg)
+{
+    disconnect(pg);
+    mem_free(pg);
+}
+
+const char *postgres_error(const struct postgres *pg) { return pg->error; }
+
+static bool fail(struct postgres *pg, const char *sqlstate, const char *format, ...)
+    PRINTF_LIKE(3, 4);
+static bool fail(struct postgres *pg, const char *sqlstate, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(pg->error, sizeof pg->error, format, args);
+    va_end(args);
+    pg->error[strcspn(pg->error, "\n")] = 0;
+    (void)snprintf(pg->sqlstate, sizeof pg->sqlstate, "%s", sqlstate);
+    return false;
+}
+
+static bool run(struct postgres *pg, const char *sql, int count, const char *const *values)
+{
+    PQclear(pg->result);
+    pg->result = count ? PQexecParams(pg->conn, sql, count, NULL, values, NULL, NULL, 0)
+                       : PQexec(pg->conn, sql);
+    ExecStatusType status = PQresultStatus(pg->result);
+    if (status == PGRES_COMMAND_OK || status == PGRES_TUPLES_OK) return true;
+    const char *sqlstate = PQresultErrorField(pg->result, PG_DIAG_SQLSTATE);
+    const char *message = PQresultErrorField(pg->result, PG_DIAG_MESSAGE_PRIMARY);
+    return fail(pg, sqlstate ? sqlstate : "", "%s", message ? message : PQerrorMessage(pg->conn));
+}
+
+/* Runs and frees a statement that was built in a buffer. */
+static bool run_built(struct postgres *pg, struct buf *sql, int count, const char *const *values)
+{
+    buf_append_u8(sql, 0);
+    bool ok = run(pg, (const char *)buf_bytes(sql), count, values);
+    buf_done(sql);
+    return ok;
+}
+
+static const char *cell(const struct postgres *pg, int row, int column)
+{
+    return PQgetvalue(pg->result, row, column);
+}
+
+static bool is_connected(const struct postgres *pg) { return PQstatus(pg->conn) == CONNECTION_OK; }
+
+/* The keepalives end a connection whose server has vanished within half a minute. */
+static bool ensure_connected(struct postgres *pg)
+{
+    static const char *const names[] = {
+        "fallback_application_name", "client_encoding",  "connect_timeout",  "keepalives_idle",
+        "keepalives_interval",       "keepalives_count", "tcp_user_timeout", NULL};
+    static const char *const values[] = {"quorate", "UTF8", "10", "10", "5", "3", "30000", NULL};
+
+    if (is_connected(pg)) return true;
+    disconnect(pg);
+    pg->conn = PQconnectdbParams(names, values, 0);
+    if (!is_connected(pg)) return fail(pg, "", "%s", PQerrorMessage(pg->conn));
+    return run(pg, "SET statement_timeout = '60s'; SET client_min_messages = warning", 0, NULL);
+}
+
+/* ---- The table ---- */
+
+static const char find_table_sql[] =
+    "SELECT format('%I.%I', n.nspname, c.relname), quote_ident(a.attname), 'quorate_' || c.oid "
+    "FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
+    "JOIN pg_attribute a ON a.attrelid = c.oid AND a.attname = $2 "
+    "WHERE c.oid = $1::regclass AND EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid "
+    "AND i.indisunique AND i.indimmediate AND i.indnkeyatts = 1 AND i.indkey[0] = a.attnum "
+    "AND i.indpred IS NULL)";
+
+/* The trigger skips the row that the adapter itself is writing. Adapters may start together. */
+static const char install_sql[] =
+    "SELECT pg_advisory_xact_lock(hashtext('quorate_versions'));"
+    "CREATE TABLE IF NOT EXISTS quorate_versions (relation text, key text, "
+    "  version numeric(20) NOT NULL, PRIMARY KEY (relation, key));"
+    "CREATE OR REPLACE FUNCTION quorate_notify() RETURNS trigger LANGUAGE plpgsql AS $$ "
+    "DECLARE keys text[]; key text; "
+    "BEGIN "
+    "  EXECUTE format('SELECT ARRAY[($1).%1$I::text, ($2).%1$I::text]', TG_ARGV[1]) INTO keys "
+    "    USING CASE WHEN TG_OP = 'INSERT' THEN NEW ELSE OLD END, "
+    "          CASE WHEN TG_OP = 'DELETE' THEN OLD ELSE NEW END; "
+    "  FOREACH key IN ARRAY keys LOOP "
+    "    IF octet_length(key) <= 1024 AND TG_ARGV[0] || ':' || key IS DISTINCT FROM "
+    "        current_setting('quorate.writing', true) THEN "
+    "      PERFORM pg_notify(TG_ARGV[0], key); "
+    "    END IF; "
+    "  END LOOP; "
+    "  RETURN NULL; "
+    "END $$;";
+
+bool postgres_open_table(struct postgres *pg, const char *name, const char *key, bool installs,
+                         struct postgres_table *out)
+{
+    struct buf sql = {0};
+
+    *out = (struct postgres_table){0};
+    if (!ensure_connected(pg) || !run(pg, find_table_sql, 2, (const char *[]){name, key}))
+        return false;
+    if (!PQntuples(pg->result))
+        return fail(pg, "", "table %s has no column %s with a unique index of its own", name, key);
+    *out = (struct postgres_table){.name = mem_strdup(cell(pg, 0, 0)),
+                                   .key_column = mem_strdup(cell(pg, 0, 1)),
+                                   .key_name = mem_strdup(key),
+                                   .channel = mem_strdup(cell(pg, 0, 2))};
+    if (!installs) return true;
+    buf_printf(&sql,
+               "%s CREATE OR REPLACE TRIGGER quorate_notify AFTER INSERT OR UPDATE OR DELETE ON %s "
+               "FOR EACH ROW EXECUTE FUNCTION quorate_notify(%s, %s)",
+               install_sql, out->name, out->channel, out->key_column);
+    return run_built(pg, &sql, 0, NULL);
+}
+
+void postgres_table_done(struct postgres_table *t)
+{
+    mem_free(t->name);
+    mem_free(t->key_column);
+    mem_free(t->key_name);
+    mem_free(t->channel);
+}
+
+/* ---- Reads ---- */
+
+static void put_json_string(const char *text, struct buf *out)
+{
+    buf_append_u8(out, '"');
+    doc_escape(str_of(text), out);
+    buf_append_u8(out, '"');
+}
+
+static void put_row(const struct postgres *pg, struct buf *out)
+{
+    buf_append_u8(out, '{');
+    for (int column = 0, count = 0; column < PQnfields(pg->result); column++) {
+        if (PQgetisnull(pg->result, 0, column)) continue;
+        if (count++) buf_append_u8(out, ',');
+        put_json_string(PQfname(pg->result, column), out);
+        buf_append_u8(out, ':');
+        put_json_string(cell(pg, 0, column), out);
+    }
+    buf_append_u8(out, '}');
+}
+
+/* A row has one key, the text that its notifications carry. So 007 does not find the number 7. */
+static bool run_on_row(struct postgres *pg, const struct postgres_table *t, const char *verb,
+                       const char *key)
+{
+    struct buf sql = {0};
+
+    buf_printf(&sql, "%s FROM %s WHERE %s = $1 AND %s::text = $2", verb, t->name, t->key_column,
+               t->key_column);
+    return run_built(pg, &sql, 2, (const char *[]){key, key});
+}
+
+static bool is_invalid_value(const struct postgres *pg)
+{
+    return str_begins(str_of(pg->sqlstate), STR(INVALID_VALUE));
+}
+
+static bool get(struct postgres *pg, const struct postgres_table *t, const char *key,
+                struct postgres_response *out)
+{
+    out->status = 404;
+    if (!run_on_row(pg, t, "SELECT *", key)) return is_invalid_value(pg);
+    if (!PQntuples(pg->result)) return true;
+    out->status = 200;
+    put_row(pg, &out->body);
+    return true;
+}
+
+/* ---- Writes ---- */
+
+struct upsert {
+    struct buf columns, placeholders;
+    char **values; /* owned; the first is the key */
+    int count;
+};
+
+/* The text of a JSON value, owned. NULL: the value is null. */
+static char *text_of(str value, bool *has_nul)
+{
+    struct buf text = {0};
+
+    if (doc_type_of(value) == DOC_NULL) return NULL;
+    if (doc_type_of(value) == DOC_STRING)
+        doc_unescape(doc_inside(value), &text);
+    else
+        buf_append_str(&text, value);
+    buf_append_u8(&text, 0);
+    char *copy = mem_strdup((const char *)buf_bytes(&text));
+    *has_nul |= strlen(copy) != text.len - 1;
+    buf_done(&text);
+    return copy;
+}
+
+static const char columns_sql[] =
+    "SELECT attname, quote_ident(attname), attgenerated <> '', attidentity <> '' FROM pg_attribute "
+    "WHERE attrelid = $1::regclass AND attnum > 0 AND NOT attisdropped";
+
+static int column_named(const struct postgres *pg, str canonical_name)
+{
+    struct buf name = {0};
+    int row = PQntuples(pg->result);
+
+    doc_unescape(canonical_name, &name);
+    while (--row >= 0 && !str_equal(str_of(cell(pg, row, 0)), buf_str(&name))) {
+    }
+    buf_done(&name);
+    return row;
+}
+
+static bool add_field(struct postgres *pg, const struct postgres_table *t,
+                      const struct doc_item *field, struct upsert *u)
+{
+    int row = column_named(pg, field->name);
+    bool has_nul = false;
+
+    if (row < 0)
+        return fail(pg, INVALID_VALUE, "the table has no column '%.*s'", STR_ARG(field->name));
+    char *text = text_of(field->value, &has_nul);
+    bool is_key = !strcmp(cell(pg, row, 0), t->key_name);
+    bool is_other_key = is_key && (!text || strcmp(text, u->values[0]) != 0);
+    if (is_key || cell(pg, row, 2)[0] == 't') {
+        mem_free(text);
+    } else {
+        u->values[u->count++] = text;
+        buf_printf(&u->columns, ", %s", cell(pg, row, 1));
+        buf_printf(&u->placeholders, ", $%d", u->count);
+    }
+    if (is_other_key) return fail(pg, INVALID_VALUE, "the field %s is not the key", t->key_name);
+    return !has_nul || fail(pg, INVALID_VALUE, "a field has a zero byte");
+}
+
+/* A column that the object lacks gets its default. An identity column keeps its value. */
+static bool run_upsert(struct postgres *pg, const struct postgres_table *t, const struct upsert *u)
+{
+    struct buf sql = {0};
+    int updates = 0;
+
+    buf_printf(
+        &sql, "INSERT INTO %s (%s%.*s) OVERRIDING SYSTEM VALUE VALUES ($1%.*s) ON CONFLICT (%s) DO",
+        t->name, t->key_column, STR_ARG(u->columns.len ? buf_str(&u->columns) : STR("")),
+        STR_ARG(u->placeholders.len ? buf_str(&u->placeholders) : STR("")), t->key_column);
+    for (int row = 0; row < PQntuples(pg->result); row++) {
+        const char *column = cell(pg, row, 1);
+        if (strcmp(column, t->key_column) != 0 && cell(pg, row, 2)[0] != 't' &&
+            cell(pg, row, 3)[0] != 't')
+            buf_printf(&sql, "%s %s = EXCLUDED.%s", updates++ ? "," : " UPDATE SET", column,
+                       column);
+    }
+    if (!updates) buf_append_text(&sql, " NOTHING");
+    return run_built(pg, &sql, u->count, (const char *const *)u->values);
+}
+
+static bool upsert(struct postgres *pg, const struct postgres_table *t, const char *key, str object)
+{
+    struct doc_items fields = doc_items_of(object);
+    struct upsert u = {.values = mem_zalloc_array(doc_count_items(object) + 1, sizeof(char *))};
+    bool ok = run(pg, columns_sql, 1, (const char *[]){t->name});
+
+    u.values[u.count++] = mem_strdup(key);
+    for (struct doc_item field; ok && doc_next_item(&fields, &field);)
+        ok = add_field(pg, t, &field, &u);
+    ok = ok && run_upsert(pg, t, &u);
+    while (u.count) mem_free(u.values[--u.count]);
+    mem_free((void *)u.values);
+    buf_done(&u.columns);
+    buf_done(&u.placeholders);
+    return ok;
+}
+
+/* Defaults, triggers and types can make the stored row differ from the object. The cache then has to
+ * load it again. */
+static bool notify_if_different(struct postgres *pg, const struct postgres_table *t,
+                                const char *key, str object)
+{
+    struct doc_meter meter = {.limit = UINT64_MAX};
+    struct buf stored = {0};
+
+    if (!run_on_row(pg, t, "SELECT *", key)) return false;
+    if (!PQntuples(pg->result))
+        return fail(pg, INVALID_VALUE, "the table spells this key differently");
+    put_row(pg, &stored);
+    bool is_same = doc_equal(buf_str(&stored), object, &meter);
+    buf_done(&stored);
+    return is_same || run(pg, "SELECT pg_notify($1, $2)", 2, (const char *[]){t->channel, key});
+}
+
+static bool put(struct postgres *pg, const struct postgres_table *t, const char *key, str body)
+{
+    struct doc_meter meter = {.limit = UINT64_MAX};
+    struct doc_problem problem;
+    struct buf object = {0};
+    u32 depth;
+    bool is_object = !doc_parse(body, &meter, &object, &depth, &problem) &&
+                     doc_type_of(buf_str(&object)) == DOC_OBJECT;
+    bool ok = is_object ? upsert(pg, t, key, buf_str(&object)) &&
+                              notify_if_different(pg, t, key, buf_str(&object))
+                        : fail(pg, INVALID_VALUE, "the body is not a JSON object in UTF-8");
+
+    buf_done(&object);
+    return ok;
+}
+
+/* The row of the version stays locked until the transaction ends, which orders a key's writes. */
+static const char raise_version_sql[] =
+    "INSERT INTO quorate_versions AS v VALUES ($1, $2, $3) ON CONFLICT (relation, key) "
+    "DO UPDATE SET version = EXCLUDED.version WHERE v.version < EXCLUDED.version RETURNING 1";
+
+static bool write_row(struct postgres *pg, const struct postgres_table *t,
+                      const struct postgres_request *r, struct postgres_response *out)
+{
+    const char *const values[] = {t->name, r->key, r->version};
+
+    if (!run(pg, "BEGIN ISOLATION LEVEL READ COMMITTED", 0, NULL) ||
+        !run(pg, raise_version_sql, 3, values))
+        return false;
+    if (!PQntuples(pg->result)) {
+        if (!run(pg, "SELECT max(version) FROM quorate_versions WHERE relation = $1 AND key = $2",
+                 2, values))
+            return false;
+        out->status = 412;
+        (void)snprintf(out->version, sizeof out->version, "%s", cell(pg, 0, 0));
+        return true;
+    }
+    out->status = 204;
+    if (!run(pg, "SELECT set_config('quorate.writing', $1 || ':' || $2, true)", 2,
+             (const char *[]){t->channel, r->key}))
+        return false;
+    if (r->method == POSTGRES_DELETE && !run_on_row(pg, t, "DELETE", r->key))
+        return is_invalid_value(pg); /* no row can have such a key */
+    return (r->method == POSTGRES_DELETE || put(pg, t, r->key, r->body)) &&
+           run(pg, "COMMIT", 0, NULL);
+}
+
+static bool attempt(struct postgres *pg, const struct postgres_table *t,
+                    const struct postgres_request *r, struct postgres_response *out)
+{
+    bool ok = ensure_connected(pg) &&
+              (r->method == POSTGRES_GET ? get(pg, t, r->key, out) : write_row(pg, t, r, out));
+
+    if (is_connected(pg) && PQtransactionStatus(pg->conn) != PQTRANS_IDLE)
+        PQclear(PQexec(pg->conn, "ROLLBACK"));
+    return ok;
+}
+
+/* The server may have closed an idle connection, and the version makes a second attempt safe. */
+void postgres_serve(struct postgres *pg, const struct postgres_table *t,
+                    const struct postgres_request *request, struct postgres_response *out)
+{
+    bool was_connected = is_connected(pg);
+
+    if (attempt(pg, t, request, out) ||
+        (was_connected && !is_connected(pg) && attempt(pg, t, request, out)))
+        return;
+    bool is_refusal = is_invalid_value(pg) || str_begins(str_of(pg->sqlstate), STR(CONSTRAINT)) ||
+                      !strcmp(pg->sqlstate, RAISED);
+    out->status = is_refusal && request->method != POSTGRES_GET ? 422 : 503;
+    buf_append_text(&out->body, pg->error);
+}
+
+/* ---- Notifications ---- */
+
+bool postgres_listen(struct postgres *pg, const struct postgres_table *t)
+{
+    struct buf sql = {0};
+
+    if (!ensure_connected(pg)) return false;
+    buf_printf(&sql, "LISTEN %s", t->channel);
+    return run_built(pg, &sql, 0, NULL);
+}
+
+bool postgres_take_changes(struct postgres *pg, int wait_ms, void (*fn)(void *context, str key),
+                           void *context)
+{
+    struct pollfd socket = {.fd = PQsocket(pg->conn), .events = POLLIN};
+    bool is_open = (poll(&socket, 1, wait_ms) >= 0 || errno == EINTR) && PQconsumeInput(pg->conn);
+
+    for (PGnotify *n; (n = PQnotifies(pg->conn)); PQfreemem(n)) fn(context, str_of(n->extra));
+    if (is_open && is_connected(pg)) return true;
+    (void)fail(pg, "", "%s", PQerrorMessage(pg->conn));
+    disconnect(pg);
+    return false;
+}

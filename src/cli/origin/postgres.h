@@ -1,0 +1,50 @@
+/* A PostgreSQL table as an origin. A row is a JSON object of the texts of its columns, without those
+ * that are NULL. All functions block, and a connection serves one thread at a time. libpq takes the
+ * server and the login from its PG* variables. */
+#pragma once
+
+#include "base/buf.h"
+
+#define POSTGRES_ERROR_BYTES 300
+
+struct postgres; /* a connection; it connects when it is used, and again after a failure */
+
+struct postgres_table {      /* the texts are owned */
+    char *name, *key_column; /* quoted for SQL */
+    char *key_name;          /* as it is */
+    char *channel;           /* of its notifications */
+};
+
+enum postgres_method { POSTGRES_GET, POSTGRES_PUT, POSTGRES_DELETE };
+
+struct postgres_request {
+    enum postgres_method method;
+    const char *key, *version; /* a GET has no version */
+    str body;
+};
+
+struct postgres_response {
+    u32 status;       /* of HTTP */
+    struct buf body;  /* a row, or the text of an error */
+    char version[24]; /* with 412: the one that the table has */
+};
+
+struct postgres *postgres_new(void);
+void postgres_free(struct postgres *pg);
+const char *postgres_error(const struct postgres *pg); /* of the latest call that returned false */
+
+/* Checks that the column alone is a unique key. With `installs`, creates the table of versions and
+ * the trigger that notifies. postgres_table_done in any case. */
+bool postgres_open_table(struct postgres *pg, const char *name, const char *key, bool installs,
+                         struct postgres_table *out);
+void postgres_table_done(struct postgres_table *t);
+
+/* `out` is zero. A write and the check of its version are one transaction. */
+void postgres_serve(struct postgres *pg, const struct postgres_table *t,
+                    const struct postgres_request *request, struct postgres_response *out);
+
+bool postgres_listen(struct postgres *pg, const struct postgres_table *t);
+/* Waits up to `wait_ms`, and calls `fn` with the key of each row that has changed. False: the
+ * connection is lost, and postgres_listen has to follow. */
+bool postgres_take_changes(struct postgres *pg, int wait_ms, void (*fn)(void *context, str key),
+                           void *context);
