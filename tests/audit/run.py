@@ -28,6 +28,7 @@ NOT_ADMINISTRATIVE = {
     "no client may send it": "q.consumer|restore q.consumer|spare",
     "changes only the client's own state": "client|no-evict q.session|open q.session|close",
     "writes keys or records": "sort restore q.restore q.txn|commit q.topic|add",
+    "reads an origin, or only the nodes send it": "q.origin|show q.origin|configure",
     "caches a script, as EVAL does": "q.txn|script",
 }
 # The arguments with which these change something. Any other command gets "1" for each argument.

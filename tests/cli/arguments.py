@@ -24,6 +24,7 @@ VALUES: dict[str | tuple[str, str], tuple[str, list[str]]] = {
                      "ACTION", "KEY-ID", ("saga", "ID"), "SOURCE", "TEMPLATE", "FUNCTION", "FIELD",
                      "FIELDS", "SIZE", "TOPIC", "DURATION", "TARGET", "LOOKUP"], TEXT),
     **dict.fromkeys(["ID", "N", "NODE", "LEVEL", "LEAVES", "COMES", "PARTITION"], NUMBER),
+    **dict.fromkeys(["URL", "PERCENT", "TABLE", "COLUMN", "ADDRESS"], TEXT),
     **dict.fromkeys(["KEY", "INPUT"], ANY),
     **dict.fromkeys(["KEYSPACE", ("ks", "NAME"), ("topic", "NAME")], ("a", ["", "x" * 250])),
     "STATEMENT": ("SELECT 1", ["", "x" * 100_001]),

@@ -27,16 +27,19 @@ USERS = {
     "deriver": [*DATA, "+q.consumer", "keyspace=*"],
     "subscriber": ["~*", "+select", "+q.feed", "keyspace=*"],
     "analyst": ["role=reader", "keyspace=*"],
+    "cacher": ["+q.origin", "+q.invalidate", "+select", "+ping", "~*", "keyspace=*"],
     "powerless": ["+ping"],
 }
 NOT_RUN = {
     ("start",): "it is the fixture",
     ("demo",): "it starts nodes of its own",
     ("sim",): "it opens no socket",
+    ("origin", "postgres"): "it needs PostgreSQL; tests/origins runs it with TLS and a user",
 }
 REFUSALS = ("NOAUTH", "NOPERM", "refuses")
 OUTAGES = ("does not answer", "has not answered", "cannot connect to", "no HTTP answer",
            "no leader")
+UNCALLED_ORIGIN = f"127.0.0.1:{EXTRA_PORT}"
 LIBRARY = "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
 
 
@@ -285,6 +288,14 @@ def sql(q: Shell) -> None:
     q("analyst", "sql", "--keyspace", name, "SELECT value FROM strings", says="selected")
 
 
+def origins(q: Shell) -> None:
+    name = f"{q.tag}-cached"
+    q.cluster.make_keyspace(name)
+    q("cacher", "origin", "set", name, f"url=http://{UNCALLED_ORIGIN}/$key", says="is set")
+    q("cacher", "origin", "show", name, says="active")
+    q("cacher", "origin", "drop", name, says="is dropped")
+
+
 def checkers_and_load(q: Shell) -> None:
     name = f"{q.tag}-carts"
     q.cluster.make_keyspace(name, "consistency=eventual", "partitions=hash:1")
@@ -355,7 +366,7 @@ def stopped_node(q: Shell) -> None:
 
 STEPS = [looking, keyspaces_and_groups, topics, buckets, users_and_roles, backup_and_restore,
          export_and_import, feed_and_sagas, checkers_and_load, ledgers, nodes_and_settings,
-         sql, consumers,
+         sql, consumers, origins,
          without_a_node, stopped_node]
 
 
@@ -363,6 +374,7 @@ def every_verb_works(directory: str, tag: str) -> None:
     place = os.path.join(directory, tag)
     master = os.path.join(place, "master.key")
     with SecuredCluster(place, 4, ["--master-key-file", master]) as cluster:
+        cluster.flags += ["--origin-http", UNCALLED_ORIGIN]
         with open(os.open(master, os.O_WRONLY | os.O_CREAT, 0o600), "w", encoding="ascii") as f:
             f.write(os.urandom(32).hex())
         cluster.nodes[0].flags += ["--audit-file", os.path.join(place, "audit-1")]

@@ -93,6 +93,7 @@ UNCHANGED = [
     "XREAD STREAMS + 0",
     "XREADGROUP GROUP g claim STREAMS x >",
 ]
+ORIGINS = ["Q.INVALIDATE k", "Q.ORIGIN SET url=http://h/$key", "Q.ORIGIN SHOW", "Q.ORIGIN DROP"]
 NEW_SCRIPTS = [
     "return server.call('GET', 's')",
     "return type(os.clock())",
@@ -198,6 +199,8 @@ def check_refusals(node):
         session = client.must("Q.SESSION", "OPEN")
         wrappers = [(), ("Q.SESSION", "CALL", session, 1), ("Q.EXPLAIN",), ("FENCE", "lock", 1)]
         for line in QUERIES + DERIVED:
+            expect_refused(client.call(*words(line)), line)
+        for line in ORIGINS:
             expect_refused(client.call(*words(line)), line)
         for line in ADDED + NEED_DATA:
             for wrapper in [*wrappers, ("AT", "lease")]:

@@ -100,6 +100,8 @@ EXISTING = [
              "who shows no certificate where one is asked for is refused"),
     Existing("--saga-http --trace-sample", "tests/tls/outside.py",
              "outside the cluster only who proves its name is called"),
+    Existing("--origin-http", "tests/origins/reads.py",
+             "definitions are checked against the allow-list and the user's rights"),
     Existing("--trace-to", "tests/metrics/run.py",
              "a traced request is told to a collector with its price"),
 ]

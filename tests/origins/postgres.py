@@ -1,0 +1,203 @@
+"""The PostgreSQL adapter, with a real server."""
+import glob
+import http.client
+import json
+import os
+import random
+import shutil
+import signal
+import subprocess
+import tempfile
+from contextlib import contextmanager
+from itertools import chain
+
+from common import TRANSIENT, Roaming, await_delivery, connect, equal, pairs, pending, refused
+
+from lib.cluster import DIE_WITH_PARENT, run_limited
+from lib.report import WATCHDOG, expect, wait_until
+
+TABLE = """CREATE TABLE products (id integer PRIMARY KEY, name text NOT NULL,
+           stock integer DEFAULT 0 CHECK (stock >= 0), "Note" text)"""
+
+
+class Postgres:
+    """A server with only a Unix socket. PostgreSQL refuses to run as root, and the user nobody may
+    be unable to enter the suite's directory."""
+
+    def __init__(self):
+        found = sorted(glob.glob("/usr/lib/postgresql/*/bin"))
+        expect(found, "PostgreSQL is installed (tools/packages-test.txt)")
+        self.bin, self.process = found[-1], None
+        self.dir = tempfile.mkdtemp(prefix="quorate-postgres-", dir="/tmp")
+        self.prefix = list(DIE_WITH_PARENT)
+        if os.getuid() == 0:
+            shutil.chown(self.dir, "nobody")
+            self.prefix[1:1] = ["--reuid=nobody", "--regid=nogroup", "--clear-groups"]
+        self.env = {"PGHOST": self.dir, "PGUSER": "test", "PGDATABASE": "postgres",
+                    "PGPORT": "5432"}
+
+    def __enter__(self):
+        done = run_limited([*self.prefix, f"{self.bin}/initdb", "--no-sync", "--no-locale",
+                            "-E", "UTF8", "-U", "test", f"{self.dir}/data"], cwd=self.dir)
+        expect(not done.returncode, done.stderr)
+        self.start()
+        return self
+
+    def __exit__(self, *_):
+        self.stop()
+        shutil.rmtree(self.dir)
+
+    def start(self):
+        self.process = subprocess.Popen(
+            [*self.prefix, f"{self.bin}/postgres", "-D", f"{self.dir}/data", "-k", self.dir,
+             "-h", "", "-p", "5432", "-F"], cwd=self.dir, stderr=subprocess.DEVNULL)
+        wait_until(lambda: not self.psql("SELECT 1").returncode, "PostgreSQL starts", every=0.1)
+
+    def stop(self):
+        self.process.send_signal(signal.SIGINT)
+        self.process.wait(WATCHDOG)
+
+    def psql(self, statement):
+        return run_limited([f"{self.bin}/psql", "-XAtc", statement], env={**os.environ, **self.env})
+
+    def sql(self, statement):
+        done = self.psql(statement)
+        expect(not done.returncode, done.stderr)
+        return done.stdout
+
+    def rows(self):
+        rows = json.loads(self.sql("SELECT coalesce(json_agg(p), '[]') FROM products p"))
+        return {f"product:{row['id']}": {name: str(value) for name, value in row.items()
+                                         if value is not None}
+                for row in rows}
+
+
+@contextmanager
+def adapter(s, database, space):
+    """Yields the path of its log."""
+    node, path = s.cluster.nodes[0], os.path.join(s.cluster.dir, f"adapter-{space.name}.log")
+    with open(path, "w", encoding="utf-8") as log:
+        process = subprocess.Popen(
+            [*DIE_WITH_PARENT, s.cluster.binary, "origin", "postgres", space.name, "table=products",
+             "key=id", "prefix=product:", f"listen=127.0.0.1:{s.ports[5]}", "--node",
+             f"{node.host}:{node.admin_port}", *s.cluster.command_flags],
+            env={**os.environ, **database.env}, stdout=log, stderr=log)
+    try:
+        wait_until(lambda: "url=" in read(path) or process.poll() is not None, "the adapter starts")
+        expect(process.poll() is None, read(path))
+        yield path
+    finally:
+        process.terminate()
+        status = process.wait(WATCHDOG)
+    equal(status, 0, f"the adapter's status after {read(path)!r}")
+
+
+def read(path):
+    with open(path, encoding="utf-8") as f:
+        return f.read()
+
+
+def cache_of(s, name, mode):
+    return s.cache(name, "type=hash", "prefix=product:", f"write={mode}", "ttl=1h", "miss-ttl=1h",
+                   url=f"http://127.0.0.1:{s.ports[5]}/$suffix")
+
+
+def as_text(flat):
+    return {name.decode(): value.decode() for name, value in pairs(flat).items()}
+
+
+def put(s, key, row, version):
+    connection = http.client.HTTPConnection("127.0.0.1", s.ports[5], timeout=WATCHDOG)
+    connection.request("PUT", f"/{key}", json.dumps(row), {"Quorate-Version": str(version)})
+    response = connection.getresponse()
+    connection.close()
+    return response.status, response.getheader("Quorate-Version")
+
+
+def rows_and_notifications(s):
+    with Postgres() as database:
+        database.sql(f"{TABLE}; INSERT INTO products VALUES (1, 'pen', 5, NULL)")
+        space = cache_of(s, "catalogue", "through")
+        client = connect(space)
+
+        def await_row(key, row):
+            wait_until(lambda: as_text(client.must("HGETALL", key)) == row, f"{key} becomes {row}")
+        with adapter(s, database, space) as log:
+            equal(as_text(client.must("HGETALL", "product:1")),
+                  {"id": "1", "name": "pen", "stock": "5"})
+            equal(client.call("EXISTS", "product:2", "product:01", "product:1'--"), 0)
+            database.sql("UPDATE products SET id = 2")
+            await_row("product:1", {})
+            await_row("product:2", {"id": "2", "name": "pen", "stock": "5"})
+            name = "O'Neil \"ü\"; \\ \n"
+            client.must("HSET", "product:3", "name", name, "Note", "n")
+            equal(database.rows()["product:3"],
+                  {"id": "3", "name": name, "stock": "0", "Note": "n"})
+            await_row("product:3", database.rows()["product:3"])
+            for words, why in ((("HINCRBY", "product:2", "stock", -6), "check constraint"),
+                               (("HSET", "product:2", "colour", "red"), "no column"),
+                               (("HSET", "product:2", "id", 9), "not the key"),
+                               (("HSET", "product:04", "name", "x"), "spells this key")):
+                refused(client.call(*words), "ORIGIN the origin refused", why)
+            equal(client.pipeline([("HGET", "product:2", "stock"), ("HDEL", "product:3", "Note"),
+                                   ("DEL", "product:2")]), [b"5", 1, 1])
+            equal(database.rows(), {"product:3": {"id": "3", "name": name, "stock": "0"}})
+            equal([put(s, 7, {"name": "new"}, 20), put(s, 7, {"name": "old"}, 10)],
+                  [(204, None), (412, "20")])
+            equal(database.rows()["product:7"]["name"], "new")
+            database.stop()
+            refused(client.call("HGETALL", "product:8"), "ORIGIN", "503")
+            database.start()
+            wait_until(lambda: "resumed" in read(log), "the adapter listens again")
+            database.sql("DELETE FROM products")
+            await_row("product:3", {})
+
+
+def outage_and_kill(s):
+    with Postgres() as database:
+        database.sql(f"{TABLE}; INSERT INTO products SELECT n, 'old' FROM generate_series(0, 49) n")
+        space = cache_of(s, "stock", "behind")
+        client = Roaming(space, (*TRANSIENT, "ORIGIN"))
+        rng, model = random.Random(1), database.rows()
+        keys = [f"product:{n}" for n in range(100)]
+
+        def write(rounds):
+            for _ in range(rounds):
+                commands = []
+                for n in rng.sample(range(len(keys)), 10):
+                    model.pop(keys[n], None)
+                    commands.append(("DEL", keys[n]))
+                    if rng.random() < 0.8:
+                        row = model[keys[n]] = {"id": str(n), "name": f"name {rng.random()}",
+                                                "stock": str(rng.randrange(100))}
+                        commands.append(("HSET", keys[n], *chain(*row.items())))
+                client.pipeline([("MULTI",), *commands, ("EXEC",)])
+        with adapter(s, database, space):
+            write(10)
+            database.stop()
+            write(10)
+            wait_until(lambda: s.show(space)["state"] == "retrying", "deliveries fail")
+            killed = s.kill_a_leader(space)
+            write(10)
+            expect(pending(client), "writes are pending during the outage")
+            database.start()
+            write(10)
+            killed.start()
+            s.cluster.wait_ready()
+            s.kill_a_leader(space)
+            write(10)
+            await_delivery(space)
+            equal(database.rows(), model, "the table")
+            cached = [key.decode() for key in client.must("KEYS", "*")]
+            expect(len(cached) > len(model) / 2, f"only {len(cached)} keys are cached")
+            values = client.pipeline([("HGETALL", key) for key in keys])
+            equal({key: as_text(value) for key, value in zip(keys, values, strict=True) if value},
+                  model, "the cache")
+
+
+CASES = [
+    ("PostgreSQL: rows are hashes, changes invalidate, and old versions are ignored",
+     rows_and_notifications),
+    ("PostgreSQL equals the cache after write-behind through an outage and a leader's kill",
+     outage_and_kill),
+]

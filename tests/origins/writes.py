@@ -1,0 +1,162 @@
+"""Write-through and write-behind."""
+import os
+from concurrent.futures import ThreadPoolExecutor
+
+from common import BY_NAME, Origin, Roaming, await_delivery, connect, equal, pending, refused
+
+from lib.keyspaces import Keyspace
+from lib.patience import administer
+from lib.report import expect, wait_until
+
+
+def through(s):
+    space = s.cache("through", "write=through")
+    writer, reader = connect(space, s.cluster.nodes[0]), connect(space, s.cluster.nodes[1])
+    s.origin.values.update(n=b"1", gone=b"x", r0=b"moved")
+    many = [word for i in range(8) for word in (f"k{i}", i)]
+    for command, values in (
+            (("INCR", "n"), {"n": b"2"}), (("DEL", "gone"), {"gone": None}),
+            (("MSET", *many), {"k0": b"0", "k7": b"7"}),
+            (("MSETEX", 4, "k1", "e", "k2", "e", "k3", "e", "k4", "e", "EX", 60),
+             {"k1": b"e", "k4": b"e"}),
+            *((("RENAME", f"r{i}", f"r{i + 1}"), {f"r{i}": None, f"r{i + 1}": b"moved"})
+              for i in range(4)),
+            (("EVAL", "return redis.call('SET', 'undeclared', 's')", 0), {"undeclared": b"s"})):
+        writer.must(*command)
+        equal({key: s.origin.values.get(key) for key in values}, values,
+              f"the origin after {command[0]}")
+    equal(writer.pipeline([("MULTI",), ("SET", "m", 1), ("INCR", "m"), ("PING",), ("EXEC",)])[-1],
+          ["OK", 2, "PONG"])
+    equal((s.origin.values["m"], s.origin.requests["PUT", "m"]), (b"2", 1), "the value and PUTs")
+    expire_all = "for _, key in ipairs(KEYS) do redis.call('EXPIRE', key, -1) end"
+    refused(writer.call("EVAL", expire_all, 8, *many[::2]), "the expiry time has passed")
+    equal(s.origin.values["k0"], b"0", "the origin after an expiry")
+    s.origin.statuses["n"] = 422
+    misses = s.total("origin_misses_total")
+    with s.origin.held():
+        writer.send("SET", "n", "refused")
+        s.origin.await_request("PUT", "n", 2)
+        reader.send("GET", "n")
+        wait_until(lambda: s.total("origin_misses_total") > misses, "the reader waits")
+        del s.origin.statuses["n"]
+    refused(writer.receive(), "ORIGIN the origin refused", "422")
+    equal(reader.receive(), b"2")
+
+
+def through_concurrently(s):
+    space = s.cache("counter", "write=through", configuration="single")
+    clients = [connect(space, node) for node in s.cluster.nodes]
+
+    def count(client):
+        for _ in range(10):
+            reply = client.must("INCR", "n")
+            expect(int(s.origin.values["n"]) >= reply, "the origin has each acknowledged write")
+    with ThreadPoolExecutor(len(clients)) as pool:
+        list(pool.map(count, clients))
+    equal(s.origin.values["n"], b"30", "the origin's value")
+
+
+def through_silence(s):
+    with Origin(s.ports[2]) as origin:
+        space = s.cache("silent", "write=through", "timeout=300ms", url=origin.url,
+                        configuration="single")
+        client = connect(space)
+        origin.statuses["k"] = 503
+        refused(client.call("SET", "k", "v"), "UNKNOWN", "delivery continues")
+        refused(client.call("GET", "k"), "ORIGIN", "not confirmed")
+        s.set_origin(space, "write=through", url=origin.url)
+        origin.statuses.clear()
+        equal(client.call("GET", "k"), b"v")
+        equal(origin.values, {"k": b"v"}, "the origin")
+
+
+def behind(s):
+    space = s.cache("behind", "write=behind", "pending-max=3", configuration="single")
+    client = connect(space)
+    s.origin.values.update(deleted=b"x", kept=b"y")
+    s.origin.versions["ahead"] = 9 * 10**18
+    with s.origin.held():
+        client.must("SET", "k", "first")
+        s.origin.await_request("PUT", "k")
+        equal(client.pipeline([("SET", "k", "second"), ("SET", "k", "third"), ("DEL", "deleted"),
+                               ("GET", "deleted"), ("SET", "ahead", "v"), ("Q.INVALIDATE", "k"),
+                               ("GET", "k")]), ["OK", "OK", 0, None, "OK", 0, b"third"])
+        refused(client.call("SET", "fourth", "v"), "OVERLOADED", "limit=origin.pending")
+        refused(client.call("FLUSHALL"), "ORIGIN", "would lose")
+    await_delivery(space)
+    equal(s.origin.values, {"k": b"third", "kept": b"y", "ahead": b"v"}, "the origin")
+    equal(s.origin.requests["PUT", "k"], 2, "the PUTs of three writes")
+    equal(client.call("KEYS", "*"), [b"ahead"])
+    equal(client.pipeline([("GET", "kept"), ("Q.INVALIDATE", "kept"), ("GET", "k"), ("FLUSHDB",)]),
+          [b"y", 1, b"third", "OK"])
+    equal(pending(client), 0, "the pending writes after an invalidation and a flush")
+    s.origin.statuses["bad"] = 422
+    client.must("SET", "bad", "v")
+    wait_until(lambda: "422" in s.show(space)["error"], "the refusal is shown")
+    equal(client.call("GET", "bad"), b"v")
+    refusal = s.fails("origin", "drop", space.name)
+    expect("--force" in refusal, f"a drop would lose the write: {refusal}")
+    s.set_origin(space, "write=behind", "on-refusal=drop")
+    client.must("SET", "bad", "again")
+    await_delivery(space)
+    equal(client.call("DBSIZE"), 0)
+    administer(s.cluster, "origin", "drop", space.name)
+    refused(client.call("Q.ORIGIN", "SHOW"), "no origin")
+
+
+def pending_keys_stay(s):
+    with Origin(s.ports[3]) as origin:
+        space = s.keyspace("pinned", "single", "maxmemory=2mb", "policy=allkeys-lru")
+        s.set_origin(space, "write=behind", "prefix=p:", "ttl=100ms", url=origin.url)
+        client = Roaming(space)
+        values = {f"p:{i}": b"%d" % i * 500 for i in range(40)}
+        origin.statuses[None] = 503
+        client.pipeline([("SET", key, value, "PX", 1) for key, value in values.items()])
+        client.must("SET", "clock", "x", "PX", 200)
+        wait_until(lambda: not client.must("EXISTS", "clock"), "the ttl has passed")
+        client.pipeline([("SET", f"filler{i}", "x" * 20_000) for i in range(300)])
+        wait_until(lambda: len(client.must("KEYS", "filler*")) < 150, "keys are evicted")
+        s.split_one(space)
+        equal(client.must("MGET", *values), list(values.values()))
+        origin.statuses.clear()
+        await_delivery(space)
+        equal(origin.values, values, "the origin")
+        wait_until(lambda: not client.must("KEYS", "p:*"), "delivered keys expire")
+        equal(client.must("MGET", *values), list(values.values()))
+
+
+def restored(s):
+    space = s.cache("saved", "write=behind")
+    client = connect(space)
+    s.origin.values.update(uncached=b"u", deleted=b"d")
+    s.origin.statuses.update(k=422, deleted=422)
+    client.pipeline([("SET", "k", "v"), ("DEL", "deleted")])
+    s.origin.await_request("PUT", "k")
+    folder = os.path.join(s.cluster.dir, "backup")
+    s.cluster.quorate("backup", folder)
+    administer(s.cluster, "origin", "drop", "saved", "--force")
+    administer(s.cluster, "ks", "drop", "saved")
+    s.cluster.quorate("restore", folder, "saved")
+    space = Keyspace(s.cluster, "saved", BY_NAME["hash"], exists=True)
+    s.origin.statuses.clear()
+    client = connect(space)
+    wait_until(lambda: b"restored" in client.call("Q.ORIGIN", "SHOW"), "the origin is restored")
+    equal(pending(client), 2, "the pending writes")
+    for words in (("GET", "uncached"), ("SET", "k", "other"), ("FLUSHALL",)):
+        refused(client.call(*words), "ORIGIN", "restored")
+    with Origin(s.ports[4]) as copy:
+        copy.values["deleted"] = b"d"
+        s.set_origin(space, "write=behind", url=copy.url)
+        await_delivery(space)
+        equal(copy.values, {"k": b"v"}, "the confirmed origin")
+    equal(s.origin.values, {"uncached": b"u", "deleted": b"d"}, "the origin of the backup")
+
+
+CASES = [
+    ("write-through replies after the origin, and no reader sees a refused value", through),
+    ("concurrent write-throughs of one key all reach the origin", through_concurrently),
+    ("a write-through without an answer is UNKNOWN, and is delivered later", through_silence),
+    ("write-behind merges writes, keeps refused ones, and has a limit", behind),
+    ("pending keys survive expiry, eviction and a split", pending_keys_stay),
+    ("a restored origin gets no request until an operator confirms it", restored),
+]
