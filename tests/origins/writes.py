@@ -28,8 +28,15 @@ def through(s):
     equal(writer.pipeline([("MULTI",), ("SET", "m", 1), ("INCR", "m"), ("PING",), ("EXEC",)])[-1],
           ["OK", 2, "PONG"])
     equal((s.origin.values["m"], s.origin.requests["PUT", "m"]), (b"2", 1), "the value and PUTs")
-    expire_all = "for _, key in ipairs(KEYS) do redis.call('EXPIRE', key, -1) end"
-    refused(writer.call("EVAL", expire_all, 8, *many[::2]), "the expiry time has passed")
+    expire_all = "for _, key in ipairs(KEYS) do %s redis.call('EXPIRE', key, -1) end"
+    refused(writer.call("EVAL", expire_all % "", 8, *many[::2]), "has to write a key")
+    refused(writer.call("EVAL", expire_all % "redis.call('APPEND', key, '')", 8, *many[::2]),
+            "the expiry time has passed")
+    puts = s.origin.requests["PUT", "k7"]
+    equal(writer.pipeline([("MULTI",), ("EXPIRE", "k7", 60), ("SETNX", "k7", "x"), ("EXEC",)])[-1], [1, 0])
+    equal(s.origin.requests["PUT", "k7"], puts, "the PUTs after a change of the expiry")
+    refused(writer.call("MSET", *(w for i in range(8) for w in (f"half{i}", i)), "..", 1), "'..'")
+    equal(writer.must("KEYS", "half*"), [], "the keys of a refused MSET")
     equal(s.origin.values["k0"], b"0", "the origin after an expiry")
     s.origin.statuses["n"] = 422
     misses = s.total("origin_misses_total")
@@ -129,8 +136,8 @@ def restored(s):
     space = s.cache("saved", "write=behind")
     client = connect(space)
     s.origin.values.update(uncached=b"u", deleted=b"d")
-    s.origin.statuses.update(k=422, deleted=422)
-    client.pipeline([("SET", "k", "v"), ("DEL", "deleted")])
+    s.origin.statuses.update(k=422, deleted=422, overtaken=422)
+    client.pipeline([("SET", "k", "v"), ("DEL", "deleted"), ("SET", "overtaken", "old")])
     s.origin.await_request("PUT", "k")
     folder = os.path.join(s.cluster.dir, "backup")
     s.cluster.quorate("backup", folder)
@@ -141,14 +148,16 @@ def restored(s):
     s.origin.statuses.clear()
     client = connect(space)
     wait_until(lambda: b"restored" in client.call("Q.ORIGIN", "SHOW"), "the origin is restored")
-    equal(pending(client), 2, "the pending writes")
+    equal(pending(client), 3, "the pending writes")
     for words in (("GET", "uncached"), ("SET", "k", "other"), ("FLUSHALL",)):
         refused(client.call(*words), "ORIGIN", "restored")
     with Origin(s.ports[4]) as copy:
-        copy.values["deleted"] = b"d"
+        copy.values.update(deleted=b"d", overtaken=b"new")
+        copy.versions["overtaken"] = 9 * 10**18
         s.set_origin(space, "write=behind", url=copy.url)
         await_delivery(space)
-        equal(copy.values, {"k": b"v"}, "the confirmed origin")
+        equal(copy.values, {"k": b"v", "overtaken": b"new"}, "the confirmed origin")
+        equal(client.must("GET", "overtaken"), b"new")
     equal(s.origin.values, {"uncached": b"u", "deleted": b"d"}, "the origin of the backup")
 
 

@@ -195,11 +195,29 @@ static bool is_invalid_value(const struct postgres *pg)
     return str_begins(str_of(pg->sqlstate), STR(INVALID_VALUE));
 }
 
+static void roll_back(const struct postgres *pg)
+{
+    if (is_connected(pg) && PQtransactionStatus(pg->conn) != PQTRANS_IDLE)
+        PQclear(PQexec(pg->conn, "ROLLBACK"));
+}
+
+/* After a failed statement: was the key no value of the column's type? A trigger or a policy can fail
+ * with the same class. If not, the statement's error stays. */
+static bool is_impossible_key(struct postgres *pg, const struct postgres_table *t, const char *key)
+{
+    struct buf sql = {0};
+
+    if (!is_invalid_value(pg)) return false;
+    roll_back(pg);
+    buf_printf(&sql, "SELECT FROM %s WHERE %s = $1 LIMIT 0", t->name, t->key_column);
+    return !run_built(pg, &sql, 1, &key) && is_invalid_value(pg);
+}
+
 static bool get(struct postgres *pg, const struct postgres_table *t, const char *key,
                 struct postgres_response *out)
 {
     out->status = 404;
-    if (!run_on_row(pg, t, "SELECT *", key)) return is_invalid_value(pg);
+    if (!run_on_row(pg, t, "SELECT *", key)) return is_impossible_key(pg, t, key);
     if (!PQntuples(pg->result)) return true;
     out->status = 200;
     put_row(pg, &out->body);
@@ -366,7 +384,7 @@ static bool write_row(struct postgres *pg, const struct postgres_table *t,
              (const char *[]){t->channel, r->key}))
         return false;
     if (r->method == POSTGRES_DELETE && !run_on_row(pg, t, "DELETE", r->key))
-        return is_invalid_value(pg); /* no row can have such a key */
+        return is_impossible_key(pg, t, r->key);
     return (r->method == POSTGRES_DELETE || put(pg, t, r->key, r->body)) &&
            run(pg, "COMMIT", 0, NULL);
 }
@@ -377,8 +395,7 @@ static bool attempt(struct postgres *pg, const struct postgres_table *t,
     bool ok = ensure_connected(pg) &&
               (r->method == POSTGRES_GET ? get(pg, t, r->key, out) : write_row(pg, t, r, out));
 
-    if (is_connected(pg) && PQtransactionStatus(pg->conn) != PQTRANS_IDLE)
-        PQclear(PQexec(pg->conn, "ROLLBACK"));
+    roll_back(pg);
     return ok;
 }
 

@@ -15,6 +15,7 @@ void origin_settings_encode(const struct origin_settings *s, struct buf *out)
     buf_append_u8(out, FMT);
     buf_append_u64(out, s->epoch);
     buf_append_u32(out, s->keyspace);
+    buf_append_u64(out, s->generation);
     buf_append_u8(out, s->type);
     buf_append_u8(out, s->write_mode);
     buf_append_u8(out, s->refresh_percent);
@@ -32,6 +33,7 @@ bool origin_settings_decode(str bytes, struct origin_settings *out)
 
     out->epoch = reader_u64(&r);
     out->keyspace = reader_u32(&r);
+    out->generation = reader_u64(&r);
     out->type = reader_u8(&r);
     out->write_mode = reader_u8(&r);
     out->refresh_percent = reader_u8(&r);
@@ -131,6 +133,7 @@ bool origin_pending_decode(str value, struct origin_pending *out)
     *out = (struct origin_pending){.is_delete = flags & IS_DELETE,
                                    .is_invalidated = flags & IS_INVALIDATED};
     out->version = reader_u64(&r);
+    out->generation = reader_u64(&r);
     out->expire_us = reader_u64(&r);
     out->retry_us = reader_u64(&r);
     out->id.time_us = reader_u64(&r);
@@ -160,6 +163,7 @@ void origin_put_pending(struct view *v, str key, const struct origin_pending *p)
     buf_append_u8(&value, FMT);
     buf_append_u8(&value, (u8)(p->is_delete * IS_DELETE | p->is_invalidated * IS_INVALIDATED));
     buf_append_u64(&value, p->version);
+    buf_append_u64(&value, p->generation);
     buf_append_u64(&value, p->expire_us);
     buf_append_u64(&value, p->retry_us);
     buf_append_u64(&value, p->id.time_us);

@@ -23,12 +23,13 @@ enum origin_write_mode { ORIGIN_WRITE_NONE, ORIGIN_WRITE_THROUGH, ORIGIN_WRITE_B
 struct origin_settings {
     u64 epoch; /* of the map; a partition ignores older settings */
     u32 keyspace;
+    u64 generation; /* of the definition; a restored definition has another */
     u8 type; /* HEAD_TYPE_*; 0: the origin was dropped */
     u8 write_mode;
     u8 refresh_percent; /* of the TTL; 0: no refresh-ahead */
     bool drops_refused;
     u64 ttl_us, miss_ttl_us;
-    u64 pending_max; /* keys of one partition */
+    u64 pending_max; /* keys of one partition; 0: the origin is being dropped */
     str prefix;
 };
 
@@ -80,6 +81,7 @@ struct origin_pending {
     bool is_invalidated; /* the key is dropped once the write is delivered */
     bool is_new;         /* the current log entry has written it; not stored */
     u64 version;
+    u64 generation;                         /* of the settings at the latest write */
     u64 expire_us;                          /* that the client gave the key; 0: none */
     u64 retry_us;                           /* no delivery is due before */
     struct origin_write_id id;              /* zero: no client waits */

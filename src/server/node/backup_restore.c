@@ -203,7 +203,6 @@ static bool submit_to_one(struct restore_batch *b)
     return to && gateway_room(to->gateway, kind_of(&b->entry)) && !gateway_full(to->gateway);
 }
 
-/* Makes b->entry of the next request. False: the batch has failed. */
 /* Restored keys would count as writes, and go to that origin. */
 static bool has_live_origin(struct restore_batch *b)
 {
@@ -212,6 +211,7 @@ static bool has_live_origin(struct restore_batch *b)
     return k->has_origin && !k->origin_is_restored;
 }
 
+/* Makes b->entry of the next request. False: the batch has failed. */
 static bool decode_next(struct restore_batch *b)
 {
     struct buf reason = {0};

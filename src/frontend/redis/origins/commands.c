@@ -116,6 +116,7 @@ static bool check_change(struct consumer_request *r, const struct origin_copy *o
         return job_fail(&r->job, "ERR type= and prefix= of an origin cannot change; drop it first");
     wanted.epoch = was->epoch;
     wanted.keyspace = was->keyspace;
+    wanted.generation = was->generation;
     return !old->is_restored || origin_configure(&r->job, &wanted);
 }
 
@@ -216,8 +217,8 @@ static bool await_deliveries(struct consumer_request *r, nanos timeout)
     return false;
 }
 
-/* A write may become pending after the first count, so the second one follows the end of the write
- * mode. *epoch becomes that of the changed definition. */
+/* A write may become pending after the first count, so the second one follows a definition that
+ * refuses new writes. *epoch becomes that of the changed definition. */
 static bool drain(struct consumer_request *r, const struct origin_copy *origin, u64 *epoch)
 {
     const struct origin_definition *d = &origin->definition;

@@ -1,6 +1,7 @@
 /* See definition.h. */
 #include "frontend/redis/origins/definition.h"
 
+#include "base/hash.h"
 #include "server/http/allow_list.h"
 
 #include <stdarg.h>
@@ -260,7 +261,7 @@ bool origin_parse(str text, struct origin_definition *out, struct origin_problem
     for (str option; fmt == FMT && origin_next_option(&r, &option);)
         if (!read_option(out, option, &seen, problem)) return false;
     if (r.bad || fmt != FMT) return fail(problem, "the origin's definition is damaged");
-    if (out->is_dropping) out->settings.write_mode = ORIGIN_WRITE_NONE;
+    if (out->is_dropping) out->settings.pending_max = 0;
     return out->url.len || fail(problem, "an origin needs url=");
 }
 
@@ -278,6 +279,8 @@ bool origin_copy_init(struct origin_copy *c, const struct core *map, u32 keyspac
     bool is_valid = origin_parse(c->text, &c->definition, &problem);
     c->definition.settings.epoch = d->changed;
     c->definition.settings.keyspace = keyspace;
+    c->definition.settings.generation =
+        hash_mix(hash64(&core_cluster(map)->uuid, sizeof core_cluster(map)->uuid), d->made);
     return is_valid;
 }
 

@@ -186,21 +186,31 @@ static void start_queued(struct origins *o, struct queue *q)
     mem_free(q);
 }
 
+static void unlink_load(struct load *l)
+{
+    hash_table_remove(&l->origins->loads.by_key, &l->by_key);
+    l->origins->loads.background_bytes -= l->background_bytes;
+    list_remove(&l->link);
+}
+
+static void free_load(struct load *l)
+{
+    str_free(&l->key);
+    mem_free(l);
+}
+
 static void end_load(struct job *job)
 {
     struct load *l = CONTAINER_OF(job, struct load, job);
     struct origins *o = l->origins;
 
-    hash_table_remove(&o->loads.by_key, &l->by_key);
-    o->loads.background_bytes -= l->background_bytes;
-    list_remove(&l->link);
+    unlink_load(l);
     l->queue->running_count--;
     start_queued(o, l->queue);
     for (struct list *at; (at = list_first(&l->waiters));)
         origin_waiter_end(CONTAINER_OF(at, struct origin_waiter, link),
                           l->has_failed ? job->error : NULL);
-    str_free(&l->key);
-    mem_free(l);
+    free_load(l);
 }
 
 static struct queue *queue_of(struct origins *o, u32 keyspace)
@@ -296,6 +306,17 @@ static void take_late_waiters(struct origins *o, struct list *loads, struct list
     }
 }
 
+static void drop_abandoned_loads(struct queue *q)
+{
+    LIST_EACH_SAFE(at, &q->awaited)
+    {
+        struct load *l = CONTAINER_OF(at, struct load, link);
+        if (is_awaited(l)) continue;
+        unlink_load(l);
+        free_load(l);
+    }
+}
+
 void origin_loads_expire_waiters(struct origins *o)
 {
     struct list late;
@@ -308,6 +329,7 @@ void origin_loads_expire_waiters(struct origins *o)
         struct queue *q = CONTAINER_OF(at, struct queue, link);
         take_late_waiters(o, &q->running, &late);
         take_late_waiters(o, &q->awaited, &late);
+        drop_abandoned_loads(q);
     }
     for (struct list *at; (at = list_first(&late));)
         origin_waiter_end(CONTAINER_OF(at, struct origin_waiter, link), NULL);

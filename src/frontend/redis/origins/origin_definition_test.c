@@ -68,7 +68,8 @@ TEST(origin_definition, an_origin_that_is_being_dropped_takes_no_writes)
     CHECK(parse("url=http://h/$key write=through"));
     origin_encode_dropping(&definition, &dropping);
     CHECK(origin_parse(buf_str(&dropping), &definition, &problem));
-    CHECK_EQ(definition.settings.write_mode, ORIGIN_WRITE_NONE);
+    CHECK_EQ(definition.settings.write_mode, ORIGIN_WRITE_THROUGH);
+    CHECK_EQ(definition.settings.pending_max, 0);
     buf_done(&dropping);
 }
 

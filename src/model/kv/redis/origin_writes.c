@@ -245,6 +245,8 @@ void cmd_q_origin_settle(struct kv_call *c)
     value.len = size_min(value.len, ORIGIN_ERROR_BYTES_MAX);
     if (str_is_word(outcome, "done")) {
         end_pending(c, key, &p, p.is_invalidated);
+    } else if (str_is_word(outcome, "newer") && p.generation != s->generation) {
+        end_pending(c, key, &p, true); /* it is from a backup, and the origin has moved on */
     } else if (is_refused &&
                (s->drops_refused || (p.id.time_us && s->write_mode == ORIGIN_WRITE_THROUGH))) {
         if (p.id.time_us) add_refusal(v, key, &(struct refusal){p.id, value});

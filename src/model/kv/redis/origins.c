@@ -1,6 +1,7 @@
 /* See origins.h. This file has what precedes and follows a client's command. */
 #include "model/kv/redis/origins.h"
 
+#include "model/kv/redis/origin_commands.h"
 #include "model/kv/redis/sort_pattern.h"
 #include "model/kv/redis/stopped.h"
 #include "replica/machine/parcel.h"
@@ -72,7 +73,7 @@ static bool next_origin_key(const struct kv_call *c, struct key_walk *k, str *ke
 /* ---- Refusals ---- */
 
 /* A server would resolve a dot segment of a URL to another resource. */
-static bool is_valid_key(const struct origin_settings *s, str key)
+bool origin_is_valid_key(const struct origin_settings *s, str key)
 {
     str suffix = str_from(key.at + s->prefix.len, key.len - s->prefix.len);
 
@@ -103,7 +104,7 @@ static const char *refusal_of(const struct kv_call *c, const struct redis_comman
     for (str key; next_origin_key(c, &k, &key);) {
         if (cmd->categories & OTHER_TYPES || cmd->flags & CMD_BLOCKING)
             return "WRONGTYPE the keys of an origin hold strings, hashes or JSON documents";
-        if (!is_valid_key(s, key))
+        if (!origin_is_valid_key(s, key))
             return "ERR a key of an origin has at most 1024 bytes, and after the prefix it is not "
                    "empty, '.' or '..'";
         if (s->write_mode && cmd->flags & CMD_WRITE &&
@@ -198,7 +199,12 @@ static bool stops_at_key(const struct kv_call *c, const struct redis_command *cm
     bool reads = origin_command_reads(cmd, c->argv, c->argc), is_write = cmd->flags & CMD_WRITE;
 
     for (str key; next_origin_key(c, &k, &key);) {
-        if (is_write && !is_commit && exceeds_pending_max(v, key)) {
+        bool is_full = is_write && !is_commit && exceeds_pending_max(v, key);
+        if (is_full && !v->kv->origin->settings.pending_max) {
+            resp_error(w, KV_ORIGIN_ERROR "the origin is being dropped; nothing was done");
+            return true;
+        }
+        if (is_full) {
             resp_errorf(w,
                         KV_ORIGIN_IS_FULL " this partition has %llu keys whose writes the origin "
                                           "has not confirmed; nothing was done",
@@ -224,8 +230,19 @@ bool origin_stops(const struct kv_call *c, const struct redis_command *cmd, bool
 
 enum change { UNCHANGED, WRITTEN, RETIMED, DELETED };
 
-/* The command has passed stops_at_key, so a key that it reads had a row or was known to be absent. */
-static enum change change_of(const struct kv_call *c, str key, struct kv_row *row)
+/* The row's version if an earlier command of this entry has changed only its expiry, and else 0. */
+static u64 retimed_version(struct view *v, str key)
+{
+    struct origin_pending pending;
+    struct kv_row row;
+
+    if (origin_find_pending(v, key, &pending) || !view_find_any(v, 0, key, &row)) return 0;
+    return row.head.mod_ver == v->ver ? row.head.version : 0;
+}
+
+/* The command has passed stops_at_key, so a key that it reads had a row or was known to be absent.
+ * `retimed` is retimed_version before the command. */
+static enum change change_of(const struct kv_call *c, str key, u64 retimed, struct kv_row *row)
 {
     struct view *v = c->view;
 
@@ -233,7 +250,7 @@ static enum change change_of(const struct kv_call *c, str key, struct kv_row *ro
         return origin_command_reads(c->command, c->argv, c->argc) && is_known_absent(v, key)
                    ? UNCHANGED
                    : DELETED;
-    if (row->head.mod_ver != v->ver) return UNCHANGED;
+    if (row->head.mod_ver != v->ver || row->head.version == retimed) return UNCHANGED;
     return changes_only_expiry(c->command) ? RETIMED : WRITTEN;
 }
 
@@ -246,12 +263,12 @@ static bool goes_to_origin(struct view *v, str key)
 }
 
 /* NULL: the origin can take the change. */
-static const char *refusal_of_change(const struct kv_call *c, str key)
+static const char *refusal_of_change(const struct kv_call *c, str key, u64 retimed)
 {
     struct kv_row row;
 
     if (!goes_to_origin(c->view, key)) return NULL;
-    enum change change = change_of(c, key, &row);
+    enum change change = change_of(c, key, retimed, &row);
     if (change == DELETED && !is_delete(c->command) && may_expire_at_once(c->command))
         return HAS_EXPIRED;
     if (change != WRITTEN) return NULL;
@@ -286,6 +303,7 @@ static void mark_pending(struct kv_call *c, str key, bool deletes, u64 expire_us
         tell_frontend(c, key, p.id);
     }
     p.version = u64_max(p.version + 1, v->kv->clock);
+    p.generation = v->kv->origin->settings.generation;
     p.is_delete = deletes;
     if (expire_us || !origin_command_reads(c->command, c->argv, c->argc)) p.expire_us = expire_us;
     p.retry_us = 0;
@@ -293,12 +311,12 @@ static void mark_pending(struct kv_call *c, str key, bool deletes, u64 expire_us
     origin_set_expiry(v, key, 0);
 }
 
-static void note_change(struct kv_call *c, str key)
+static void note_change(struct kv_call *c, str key, u64 retimed)
 {
     struct view *v = c->view;
     struct origin_pending p;
     struct kv_row row;
-    enum change change = change_of(c, key, &row);
+    enum change change = change_of(c, key, retimed, &row);
     u64 expire_us = change == WRITTEN || change == RETIMED ? row.head.expire_us : 0;
 
     if (change == UNCHANGED) return;
@@ -332,20 +350,29 @@ static void run_write(struct kv_call *c, void (*run)(struct kv_call *c))
     size_t before = c->w.out->len;
     u64 mark = view_mark(v);
     const char *refusal = NULL;
+    struct buf versions = {0};
+    str key;
 
+    for (bool notes_uses = v->notes_uses; next_origin_key(c, &k, &key); v->notes_uses = notes_uses) {
+        v->notes_uses = false;
+        buf_append_u64(&versions, retimed_version(v, key));
+    }
     if (c->by_script || !stops_at_key(c, c->command, c->told_ver != 0, &c->w)) run(c);
     if (v->is_long) view_back(v, mark); /* it begins anew, and expires the same keys again */
     bool has_run = !v->failed && !v->is_long && !v->is_over && c->w.out->len > before &&
                    buf_bytes(c->w.out)[before] != '-';
     v->notes_uses = false;
-    for (str key; has_run && !refusal && next_origin_key(c, &k, &key);)
-        refusal = refusal_of_change(c, key);
-    if (refusal) {
+    struct reader retimed = reader_of(buf_str(&versions));
+    for (k = first; has_run && !refusal && next_origin_key(c, &k, &key);)
+        refusal = refusal_of_change(c, key, reader_u64(&retimed));
+    retimed = reader_of(buf_str(&versions));
+    for (k = first; has_run && !refusal && next_origin_key(c, &k, &key);)
+        note_change(c, key, reader_u64(&retimed));
+    if (refusal)
         undo_command(c, mark, before, refusal);
-        return;
-    }
-    for (str key; has_run && next_origin_key(c, &first, &key);) note_change(c, key);
-    if (has_run && marks.on) view_unmark(v, &marks);
+    else if (has_run && marks.on)
+        view_unmark(v, &marks);
+    buf_done(&versions);
 }
 
 /* ---- Copies of keys, on which a transaction over several partitions runs ---- */
@@ -360,12 +387,25 @@ static u32 count_existing(const struct kv_call *c)
     return count;
 }
 
+static bool retimes_unwritten_key(const struct kv_call *c)
+{
+    struct kv_row row;
+
+    return changes_only_expiry(c->command) && origin_has_key(c->machine->kv->origin, c->db, c->argv[1]) &&
+           view_find(c->view, 0, c->argv[1], &row) && row.head.mod_ver != c->view->ver;
+}
+
 /* The partitions have loaded the keys, and they check and mark the changes. But a copy that has
- * expired would reach its partition as a DEL. */
+ * expired would reach its partition as a DEL, and one with another expiry time as a write. */
 static void run_on_copies(struct kv_call *c, void (*run)(struct kv_call *c))
 {
     if (!c->machine->kv->origin->settings.write_mode || !may_expire_at_once(c->command)) {
         run(c);
+        return;
+    }
+    if (retimes_unwritten_key(c)) {
+        resp_error(&c->w, "ERR a script over several partitions has to write a key of the origin "
+                          "before it changes the key's expiry");
         return;
     }
     size_t before = c->w.out->len;
