@@ -11,6 +11,5 @@
 #include "frontend/traces/traces_door.h"
 
 const struct door_ops *const quorate_doors[] = {
-    &redis_door_ops, &admin_door_ops, &traces_door_ops, &sagas_door_ops,
-    &etcd_door_ops,  &kafka_door_ops, &s3_door_ops,     &consumers_door_ops,
-    &origins_door_ops, NULL};
+    &redis_door_ops, &admin_door_ops, &traces_door_ops,    &sagas_door_ops,   &etcd_door_ops,
+    &kafka_door_ops, &s3_door_ops,    &consumers_door_ops, &origins_door_ops, NULL};

@@ -53,7 +53,8 @@ class Roaming:
         except (Closed, OSError):
             self.client = None
             return None
-        return not any(isinstance(r, RespError) and r.name in TRANSIENT for r in replies) and replies
+        return not any(isinstance(r, RespError) and r.name in TRANSIENT
+                       for r in replies) and replies
 
     def pipeline(self, commands):
         replies = wait_until(lambda: self.attempt(commands), f"an answer to {commands[0]}")

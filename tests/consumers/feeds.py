@@ -36,7 +36,8 @@ def apply(copy, record):
         copy[key] = (kind, (kept or set()) - set(before[2] if kept else []) | set(after[2]))
     elif kind == b"zset":
         gone = pairs(before[2]) if kept else {}
-        copy[key] = (kind, {m: s for m, s in (kept or {}).items() if m not in gone} | pairs(after[2]))
+        copy[key] = (kind, {m: s for m, s in (kept or {}).items() if m not in gone}
+                     | pairs(after[2]))
     elif kind == b"stream":
         copy[key] = (kind, (kept or []) + [list(entry) for entry in pairs(after[2]).items()])
     elif kind:
@@ -63,8 +64,10 @@ def random_write(rng):
     scored = [word for member in dict.fromkeys(many) for word in (rng.randrange(50), member)]
     kind = rng.choice("shezj")
     return rng.choice([
-        ("SET", key("s"), rng.randrange(999)), ("APPEND", key("s"), "x"), ("SET", key(kind), 1, "PX", 1),
-        ("MSET", key("s"), 1, key("s"), 2), ("DEL", key(kind), key("l")), ("EXPIRE", key(kind), 9999),
+        ("SET", key("s"), rng.randrange(999)), ("APPEND", key("s"), "x"),
+        ("SET", key(kind), 1, "PX", 1),
+        ("MSET", key("s"), 1, key("s"), 2), ("DEL", key(kind), key("l")),
+        ("EXPIRE", key(kind), 9999),
         ("HSET", key("h"), *scored[::-1]), ("HDEL", key("h"), *many), ("HINCRBY", key("h"), "n", 5),
         ("HPEXPIRE", key("h"), 1, "FIELDS", len(many), *many), ("HSET", key("h"), *scored[::-1]),
         ("SADD", key("e"), *many), ("SREM", key("e"), *many), ("SPOP", key("e"), len(many)),

@@ -17,7 +17,8 @@ from lib.report import run
 
 
 def body(suite):
-    with KafkaCluster(os.path.join(suite.dir, "cluster"), flags=LONG_REQUEST_TIMEOUT, tls=True) as cluster:
+    with KafkaCluster(os.path.join(suite.dir, "cluster"), flags=LONG_REQUEST_TIMEOUT,
+                      tls=True) as cluster:
         cluster.start()
         administer(cluster, "settings", "merge-bytes=0")
         administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")

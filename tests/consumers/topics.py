@@ -35,9 +35,9 @@ def windows_from_kcat(cluster):
     cluster.create_topic("clicks", partitions=3)
     cluster.create_topic("totals", partitions=2)
     stats, rng = keyspace(cluster, "stats"), random.Random(SEED)
-    cluster.quorate("processor", "create", "hits", "from=topic:clicks", "into=stats", "keys=hits:$page",
-                    "sum=bytes", "window=1m", "hop=20s", "time=at", "grace=10s", "idle=1d",
-                    "emit=topic:totals")
+    cluster.quorate("processor", "create", "hits", "from=topic:clicks", "into=stats",
+                    "keys=hits:$page", "sum=bytes", "window=1m", "hop=20s", "time=at", "grace=10s",
+                    "idle=1d", "emit=topic:totals")
     clicks = [{"page": f"/{rng.randrange(7)}", "bytes": rng.randrange(999),
                "at": START + n * 200 - rng.randrange(10_000)} for n in range(4500)]
 
@@ -54,7 +54,8 @@ def windows_from_kcat(cluster):
         for start in range(click["at"] // 20_000 * 20_000, click["at"] - 60_000, -20_000):
             counts[f"hits:{click['page']}", start] += 1
             sums[f"hits:{click['page']}", start] += click["bytes"]
-    expected = [{"key": key, "start": start, "end": start + 60_000, "count": count, "bytes": sums[key, start]}
+    expected = [{"key": key, "start": start, "end": start + 60_000, "count": count,
+                 "bytes": sums[key, start]}
                 for (key, start), count in sorted(counts.items())]
     c = Roaming(stats)
     await_state(c, "hits", "running", processed=4503)
@@ -74,12 +75,14 @@ def idle_partitions(cluster):
         text = datetime.fromtimestamp((START + at) / 1000, UTC).isoformat()
         c.must("Q.TOPIC", "ADD", "sparse", "k", json.dumps({"at": text}), "PARTITION", 2)
     ((_, fields),) = wait_until(lambda: c.must("XRANGE", "results", "-", "+"), "a closed window")
-    equal(json.loads(pairs(fields)[b"result"]), {"key": "n", "start": START, "end": START + 1000, "count": 2})
+    equal(json.loads(pairs(fields)[b"result"]),
+          {"key": "n", "start": START, "end": START + 1000, "count": 2})
 
 
 def joins_and_streams(cluster):
     source, c = connect(keyspace(cluster, "visits")), connect(keyspace(cluster, "countries"))
-    source.pipeline([("HSET", "user:1", "country", "no"), ("JSON.SET", "user:2", "$", '{"country":"pe"}')])
+    source.pipeline([("HSET", "user:1", "country", "no"),
+                     ("JSON.SET", "user:2", "$", '{"country":"pe"}')])
     create(c, "by-country", "PROCESSOR", "from=visits/log", "join=visits/user:$user",
            "keys=visits:${joined.country}", "count=yes")
     source.pipeline([("XADD", "log", "MAXLEN", 2, "*", "user", n) for n in (1, 2, 3, 1, 1)])
@@ -95,7 +98,8 @@ def lost_records(cluster):
     def add_and_delete(values, before):
         c.pipeline([("Q.TOPIC", "ADD", "short", "k", value) for value in values])
         wanted = [{"name": "short", "partitions": [{"partition_index": 0, "offset": before}]}]
-        reply = cluster.call("DeleteRecords", 2, cluster.partition_leader("short"), topics=wanted, timeout_ms=20000)
+        reply = cluster.call("DeleteRecords", 2, cluster.partition_leader("short"), topics=wanted,
+                             timeout_ms=20000)
         equal(reply.topics[0].partitions[0].error_code, 0)
     add_and_delete("ab", 1)
     create(c, "log", "TRIGGER", "from=topic:short", "keys=log", "function=log")
@@ -116,10 +120,12 @@ def published_keyspace(cluster):
     c, rounds = Roaming(orders), Counter()
 
     def write():  # a repeated MSETNX changes nothing
-        c.pipeline([("MSETNX", f"a:{rounds['n']}:{n}", 1, f"b:{rounds['n']}:{n}", 2) for n in range(5)])
+        c.pipeline([("MSETNX", f"a:{rounds['n']}:{n}", 1, f"b:{rounds['n']}:{n}", 2)
+                    for n in range(5)])
         rounds["n"] += 1
     with in_background(write) as check:
-        for fault in (lambda: split_one(cluster, orders), *(lambda n=n: restart(cluster, n) for n in cluster.nodes)):
+        for fault in (lambda: split_one(cluster, orders),
+                      *(lambda n=n: restart(cluster, n) for n in cluster.nodes)):
             due = rounds["n"] + 5
             wait_until(lambda due=due: check() or rounds["n"] > due, "more writes")
             fault()
@@ -134,9 +140,11 @@ def published_keyspace(cluster):
 
 
 CASES = [
-    ("topics: windows over out-of-order records from kcat are exact and emitted once, through kills", windows_from_kcat),
+    ("topics: windows over kcat's out-of-order records are exact and emitted once, through kills",
+     windows_from_kcat),
     ("topics: idle partitions do not hold the watermark", idle_partitions),
     ("topics: a processor joins the entries of a stream with other keys", joins_and_streams),
     ("topics: deleted records stop a consumer until the loss is accepted", lost_records),
-    ("topics: a published keyspace has each change once, through kills and a split", published_keyspace),
+    ("topics: a published keyspace has each change once, through kills and a split",
+     published_keyspace),
 ]

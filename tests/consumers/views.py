@@ -111,9 +111,11 @@ def transactions_stay_whole(cluster):
     await_state(view, "total", "running")
     with in_background(transfer) as check:
         view.must("Q.CONSUMER", "REBUILD", "total")
-        wait_until(lambda: check() or equal(view.must("AT", "local", "HGET", "total", "balance"), b"200000")
+        wait_until(lambda: check()
+                   or equal(view.must("AT", "local", "HGET", "total", "balance"), b"200000")
                    or equal(view.must("HMGET", "total", "count", "balance"), [b"2000", b"200000"])
-                   or (status(view, "total")["processed"] > 400 and status(view, "total")["state"] == "running"),
+                   or (status(view, "total")["processed"] > 400
+                       and status(view, "total")["state"] == "running"),
                    "transfers")
 
 
@@ -125,14 +127,17 @@ def built_in_actions(cluster):
     create(copies, "all", "VIEW", "from=games", "keys=copy:$key", "copy=yes")
     source.pipeline([("SET", "player:bob", '{"team":{"name":"red"},"score":5}'),
                      ("HSET", "player:eve", "team.name", "red", "score", 4),
-                     ("JSON.SET", "player:ann", "$.team.name", '"blue"'), ("SADD", "tags", "a", "b"),
+                     ("JSON.SET", "player:ann", "$.team.name", '"blue"'),
+                     ("SADD", "tags", "a", "b"),
                      ("SREM", "tags", "a"), ("ZADD", "z", 1, "m"), ("ZINCRBY", "z", 2, "m"),
-                     ("XADD", "log", "1-1", "f", "v"), ("XADD", "gone", "*", "f", "v"), ("DEL", "gone")])
+                     ("XADD", "log", "1-1", "f", "v"), ("XADD", "gone", "*", "f", "v"),
+                     ("DEL", "gone")])
     equal(top.must("ZRANGE", "best:red", 0, -1, "REV"), [b"player:bob", b"player:eve"])
     equal(top.must("ZSCORE", "best:blue", "player:ann"), b"3")
     keys = sorted(source.must("KEYS", "*"))
     equal(sorted(copies.must("KEYS", "*")), [b"copy:" + key for key in keys])
-    equal(copies.must("Q.SNAPSHOT", *(b"copy:" + k for k in keys)), source.must("Q.SNAPSHOT", *keys))
+    equal(copies.must("Q.SNAPSHOT", *(b"copy:" + k for k in keys)),
+          source.must("Q.SNAPSHOT", *keys))
     for words in (("SET", "k", 1), ("FLUSHALL",), ("AT", "quorum", "DEL", "copy:z"),
                   ("EVAL", "return redis.call('SET', 'k', 1)", 0)):
         refused(copies.call(*words), "READONLY")
@@ -150,11 +155,13 @@ def event_sourcing(cluster):
     events, state = connect(keyspace(cluster, "events")), connect(keyspace(cluster, "state"))
     fold = "if record.after then redis.call('APPEND', keys[1], record.after.letter%s) end"
     load_function(state, "fold", fold % "")
-    texts = {n: "".join(random.Random(n).choices("abc", k=4000 if n == 0 else 40)) for n in range(5)}
+    texts = {n: "".join(random.Random(n).choices("abc", k=4000 if n == 0 else 40))
+             for n in range(5)}
 
     def append(part):
         events.pipeline([("XADD", f"order:{n}", f"0-{at + 1}", "letter", letter)
-                         for n, text in texts.items() for at, letter in list(enumerate(text))[part]])
+                         for n, text in texts.items()
+                         for at, letter in list(enumerate(text))[part]])
 
     def folded():
         return [value.decode() for value in state.must("MGET", *(f"order:{n}" for n in texts))]
@@ -171,7 +178,8 @@ def event_sourcing(cluster):
     cluster.quorate("view", "rebuild", "orders", "into=state")
     equal(folded(), [text.upper() for text in texts.values()])
     events.must("XTRIM", "order:2", "MAXLEN", 5)
-    expect("lost entries" in fails(cluster, "view", "rebuild", "orders", "into=state"), "no refusal")
+    expect("lost entries" in fails(cluster, "view", "rebuild", "orders", "into=state"),
+           "no refusal")
 
 
 def view_of_a_view(cluster):
@@ -201,7 +209,8 @@ def failing_records(cluster, configuration):
         cluster.quorate("consumer", "skip", "strict", f"into={name}")
     await_state(c, "strict", "running", processed=100, dead_letters=2)
     equal(Counter(c.must("MGET", *(f"out:{n}" for n in range(100)))), {b"1": 98, None: 2})
-    letters = [json.loads(pairs(fields)[b"record"]) for _, fields in c.must("XRANGE", "strict:dead", "-", "+")]
+    letters = [json.loads(pairs(fields)[b"record"])
+               for _, fields in c.must("XRANGE", "strict:dead", "-", "+")]
     equal(sorted(letter["key"] for letter in letters), ["in:37", "in:38"])
 
 
@@ -214,7 +223,8 @@ def stopped_view(cluster):
     equal(strict.must("HGET", "all", "n"), b"0.3")
     source.must("HSET", "b", "n", "many")
     refused(strict.call("HGET", "all", "n"), "STALE")
-    equal((strict.must("AT", "local", "HGET", "all", "n"), lenient.must("HGET", "all", "n")), (b"0.3", b"0.1"))
+    equal((strict.must("AT", "local", "HGET", "all", "n"), lenient.must("HGET", "all", "n")),
+          (b"0.3", b"0.1"))
     source.must("HSET", "b", "n", "1e1")
     cluster.quorate("view", "rebuild", "sum", "into=strict")
     equal((strict.must("HGET", "all", "n"), lenient.must("HGET", "all", "n")), (b"10.1", b"10.1"))
@@ -224,7 +234,8 @@ def stopped_view(cluster):
     refused(strict.call("EXEC"), "STALE")
     equal(strict.call("PING"), "PONG", "the reply after a refused EXEC")
     refused(strict.call("EXISTS", "all"), "STALE")
-    refused(strict.call("Q.SESSION", "CALL", strict.must("Q.SESSION", "OPEN"), 1, "EXISTS", "all"), "STALE")
+    refused(strict.call("Q.SESSION", "CALL", strict.must("Q.SESSION", "OPEN"), 1, "EXISTS", "all"),
+            "STALE")
     refused(source.pipeline([("MULTI",), ("SELECT", "strict"), ("EXEC",)])[1], "a view")
     strict.must("Q.CONSUMER", "RESUME", "sum")
     equal(strict.must("EXISTS", "all"), 0)
@@ -262,7 +273,8 @@ def functions_that_reach_further(cluster):
     load_function(c, "stamp", """redis.call('TIME')
         for n = 1, 4 do redis.call('INCR', 'undeclared:' .. n) end
         return 1 / record.after""")
-    create(c, "stamp", "TRIGGER", "from=far/in:", "keys=out:$suffix", "function=stamp", "on-error=skip")
+    create(c, "stamp", "TRIGGER", "from=far/in:", "keys=out:$suffix", "function=stamp",
+           "on-error=skip")
     c.pipeline([("SET", f"in:{n}", n or "bad") for n in range(30)])
     await_state(c, "stamp", "running", processed=30, dead_letters=1)
     equal(c.must("MGET", *(f"undeclared:{n}" for n in range(1, 5))), [b"29"] * 4)
@@ -283,12 +295,14 @@ def definitions(cluster):
     equal(c.must("Q.CONSUMER", "LIST"), [])
     for _ in range(2):
         create(c, "name", "TRIGGER", "from=default/x", "keys=$key", "copy=yes")
-    refused(c.call("Q.CONSUMER", "CREATE", "name", "TRIGGER", "from=default/y", "keys=$key", "copy=yes"), "another")
+    refused(c.call("Q.CONSUMER", "CREATE", "name", "TRIGGER", "from=default/y", "keys=$key",
+                   "copy=yes"), "another")
     expect("running" in cluster.quorate("consumer", "list", "into=defined"), "it is not listed")
     loose = connect(keyspace(cluster, "loose", "eventual"))
     refused(loose.call("Q.CONSUMER", "LIST"), "linearizable")
     refused(loose.call("Q.FEED", "SUBSCRIBE", "s", ""), "linearizable")
-    refused(c.call("Q.CONSUMER", "CREATE", "n", "TRIGGER", "from=loose", "keys=$key", "copy=yes"), "linearizable")
+    refused(c.call("Q.CONSUMER", "CREATE", "n", "TRIGGER", "from=loose", "keys=$key", "copy=yes"),
+            "linearizable")
 
 
 def owners(cluster):
@@ -379,8 +393,8 @@ def backup(cluster):
 
 
 CASES = [
-    ("a trigger's count is exact, a view equals its recomputation, and no read is stale, through kills and splits",
-     exact_through_faults),
+    ("a trigger's count is exact, a view equals its recomputation, and no read is stale, "
+     "through kills and splits", exact_through_faults),
     ("a view shows no half of a transaction, also during a rebuild", transactions_stay_whole),
     ("top= and copy= follow every type and a flush; clients cannot write a view", built_in_actions),
     ("a view folds streams, and a rebuild replays them", event_sourcing),

@@ -139,7 +139,8 @@ def rows_and_notifications(s):
                                (("HSET", "product:2", "id", 9), "not the key"),
                                (("HSET", "product:04", "name", "x"), "spells this key")):
                 refused(client.call(*words), "ORIGIN the origin refused", why)
-            database.sql("CREATE RULE failing AS ON DELETE TO products DO ALSO SELECT 1 / (OLD.id - 2)")
+            database.sql("CREATE RULE failing AS ON DELETE TO products DO ALSO "
+                         "SELECT 1 / (OLD.id - 2)")
             refused(client.call("DEL", "product:2"), "ORIGIN the origin refused", "division")
             database.sql("DROP RULE failing ON products")
             equal(client.call("DEL", "product:no-number"), 0)

@@ -33,7 +33,8 @@ def through(s):
     refused(writer.call("EVAL", expire_all % "redis.call('APPEND', key, '')", 8, *many[::2]),
             "the expiry time has passed")
     puts = s.origin.requests["PUT", "k7"]
-    equal(writer.pipeline([("MULTI",), ("EXPIRE", "k7", 60), ("SETNX", "k7", "x"), ("EXEC",)])[-1], [1, 0])
+    equal(writer.pipeline([("MULTI",), ("EXPIRE", "k7", 60), ("SETNX", "k7", "x"), ("EXEC",)])[-1],
+          [1, 0])
     equal(s.origin.requests["PUT", "k7"], puts, "the PUTs after a change of the expiry")
     refused(writer.call("MSET", *(w for i in range(8) for w in (f"half{i}", i)), "..", 1), "'..'")
     equal(writer.must("KEYS", "half*"), [], "the keys of a refused MSET")

@@ -174,7 +174,8 @@ static bool fail_malformed(const struct session *s)
 static bool add_consumers(struct session *s, const char *name, struct buf *rows)
 {
     return ask_about(s, "LIST", name) &&
-           (put_consumers(buf_str(&s->reply), str_of(s->loader.keyspace), rows) || fail_malformed(s));
+           (put_consumers(buf_str(&s->reply), str_of(s->loader.keyspace), rows) ||
+            fail_malformed(s));
 }
 
 static bool end_listing(struct session *s, const struct buf *rows)
@@ -258,7 +259,8 @@ static void print_table(const struct session *s)
         put_escaped(&t, json_get_str(j, c, "into"));
         table_str(&t, json_get_str(j, c, "state"));
         table_cell(&t, "%s",
-                   json_get_str(j, c, "lag-ms").len ? units_ms(json_get_u64(j, c, "lag-ms")).at : "?");
+                   json_get_str(j, c, "lag-ms").len ? units_ms(json_get_u64(j, c, "lag-ms")).at
+                                                    : "?");
         table_str(&t, json_get_str(j, c, "processed"));
         table_str(&t, json_get_str(j, c, "dead-letters"));
         put_escaped(&t, json_get_str(j, c, "error"));
@@ -346,10 +348,11 @@ static bool report_verification(struct session *s, const char *name, u32 view)
 
     if (!differences) return report(s->call, name, "equal to its recomputation");
     escape_append(&key, json_get_str(&s->listing, view, "different-key"));
-    (void)call_fail(s->call, "FAILED",
-                    "%s differs from its recomputation in %lu keys, such as %.*s; run `quorate view "
-                    "rebuild`",
-                    name, differences, STR_ARG(buf_str(&key)));
+    (void)call_fail(
+        s->call, "FAILED",
+        "%s differs from its recomputation in %lu keys, such as %.*s; run `quorate view "
+        "rebuild`",
+        name, differences, STR_ARG(buf_str(&key)));
     buf_done(&key);
     return false;
 }
@@ -379,7 +382,8 @@ int consumer_publish_keyspace(struct verb_call *call, const char *keyspace, cons
     bool ok = *topic ? ask(&s, create, ARRAY_LEN(create)) : ask_about(&s, "DROP", PUBLISHER_NAME);
     buf_done(&from);
     buf_done(&publish);
-    return session_close(&s, ok && report(call, keyspace, *topic ? "published" : "not published any more"));
+    return session_close(
+        &s, ok && report(call, keyspace, *topic ? "published" : "not published any more"));
 }
 
 /* ---- The commands ---- */
@@ -388,28 +392,33 @@ int consumer_publish_keyspace(struct verb_call *call, const char *keyspace, cons
 #define CREATE_ARGS(more)                                                                          \
     "NAME from=SOURCE [into=KEYSPACE] [keys=TEMPLATE]... [function=FUNCTION] " more                \
     " [fields=FIELDS] [backlog=SIZE] [on-error=stop|skip]"
-#define NAMED "NAME [into=KEYSPACE]"
+#define NAMED  "NAME [into=KEYSPACE]"
 #define MANUAL "See docs/how-to/derived-data.md."
 
-static const struct verb trigger_verbs[] = {
-    {"create", CREATE_ARGS("[copy=yes] [publish=TOPIC]"), "define a trigger, and start it", 1, 1,
-     FLAGS, create_run}};
+static const struct verb trigger_verbs[] = {{"create", CREATE_ARGS("[copy=yes] [publish=TOPIC]"),
+                                             "define a trigger, and start it", 1, 1, FLAGS,
+                                             create_run}};
 
 const struct noun trigger_noun = {
-    "trigger", "Run a function exactly once for each change of some keys, or each record of a topic.\n" MANUAL,
+    "trigger",
+    "Run a function exactly once for each change of some keys, or each record of a topic.\n" MANUAL,
     trigger_verbs, ARRAY_LEN(trigger_verbs),
-    "  quorate trigger create audit from=shop/order: into=shop keys='audit:$customer' function=note\n"};
+    "  quorate trigger create audit from=shop/order: into=shop keys='audit:$customer' "
+    "function=note\n"};
 
 static const struct verb view_verbs[] = {
     {"create", CREATE_ARGS("[count=yes] [sum=FIELDS] [top=FIELD] [copy=yes]"),
      "make an empty keyspace a view of another one", 1, 1, FLAGS, create_run},
     {"rebuild", NAMED, "compute the view again while it serves reads, and wait for the end", 1, 1,
      FLAGS, build_run},
-    {"verify", NAMED, "compute the view again, and fail if any key differs", 1, 1, FLAGS, build_run},
+    {"verify", NAMED, "compute the view again, and fail if any key differs", 1, 1, FLAGS,
+     build_run},
 };
 
 const struct noun view_noun = {
-    "view", "Manage materialised views. A read of a view sees every completed write of its source.\n" MANUAL,
+    "view",
+    "Manage materialised views. A read of a view sees every completed write of its "
+    "source.\n" MANUAL,
     view_verbs, ARRAY_LEN(view_verbs),
     "  quorate view create spend from=shop/order: into=reports keys='spend:$customer' sum=total\n"
     "  quorate view verify spend into=reports\n"};
@@ -421,28 +430,31 @@ static const struct verb processor_verbs[] = {
      "define a processor, and start it", 1, 1, FLAGS, create_run}};
 
 const struct noun processor_noun = {
-    "processor", "Count and sum the records of a topic or of streams, in windows of event time.\n" MANUAL,
+    "processor",
+    "Count and sum the records of a topic or of streams, in windows of event time.\n" MANUAL,
     processor_verbs, ARRAY_LEN(processor_verbs),
     "  quorate processor create hits from=topic:clicks into=stats keys='hits:$page' count=yes "
     "window=1m emit=topic:totals\n"};
 
 static const struct verb consumer_verbs[] = {
-    {"list", "[NAME] [into=KEYSPACE]", "show the state, lag and error of each consumer; into= selects a keyspace",
-     0, 1, FLAGS, list_run},
+    {"list", "[NAME] [into=KEYSPACE]",
+     "show the state, lag and error of each consumer; into= selects a keyspace", 0, 1, FLAGS,
+     list_run},
     {"pause", NAMED, "pause a consumer; its source retains the changes", 1, 1, FLAGS, control_run},
     {"resume", NAMED, "resume a consumer, or retry the record at which it stopped", 1, 1, FLAGS,
      control_run},
-    {"skip", NAMED, "move the failing record to the dead letters, and go on", 1, 1, FLAGS, control_run},
+    {"skip", NAMED, "move the failing record to the dead letters, and go on", 1, 1, FLAGS,
+     control_run},
     {"adopt", NAMED, "run a consumer with your rights; a restored consumer needs this", 1, 1, FLAGS,
      control_run},
     {"drop", NAMED, "remove a consumer; the keys that it wrote stay", 1, 1, FLAGS, control_run},
 };
 
-const struct noun consumer_noun = {
-    "consumer", "Inspect and control triggers, views and processors.\n" MANUAL, consumer_verbs,
-    ARRAY_LEN(consumer_verbs),
-    "  quorate consumer list into=reports\n"
-    "  quorate consumer skip audit into=shop\n"};
+const struct noun consumer_noun = {"consumer",
+                                   "Inspect and control triggers, views and processors.\n" MANUAL,
+                                   consumer_verbs, ARRAY_LEN(consumer_verbs),
+                                   "  quorate consumer list into=reports\n"
+                                   "  quorate consumer skip audit into=shop\n"};
 
 int trigger_main(int argc, char **argv) { return noun_main(&trigger_noun, argc, argv); }
 int view_main(int argc, char **argv) { return noun_main(&view_noun, argc, argv); }

@@ -24,10 +24,10 @@ struct feed_reader {
     struct http_place nodes[LOADER_PLACES_MAX];
     u32 node_count;
     char place[CHANGE_PLACE_TEXT];
-    const char *file; /* which remembers the place; NULL: nobody does */
-    u64 noted_ms;     /* of the place in it */
-    u64 count;        /* of changes asked for at once */
-    bool ends;        /* when there are no more */
+    const char *file;                  /* which remembers the place; NULL: nobody does */
+    u64 noted_ms;                      /* of the place in it */
+    u64 count;                         /* of changes asked for at once */
+    bool ends;                         /* when there are no more */
     const char *subscription, *prefix; /* NULL: not given */
     bool backfills;
 };
@@ -276,7 +276,8 @@ static bool backfill_some(struct feed_reader *f, struct buf *reply)
     if (!ask_feed(f, "BACKFILL", &STR("1"), 1, reply)) return false;
     if (!str_to_i64(str_from(buf_bytes(reply) + 1, reply->len - 1), &state) ||
         state == BACKFILL_BROKEN)
-        return fail(f, "FAILED", "the backfill was interrupted; begin again with a new subscription");
+        return fail(f, "FAILED",
+                    "the backfill was interrupted; begin again with a new subscription");
     f->backfills = state != BACKFILL_DONE;
     return true;
 }
@@ -373,10 +374,10 @@ static int feed_run(struct verb_call *call)
     return ok ? 0 : 1;
 }
 
-static const struct verb verbs[] = {
-    {NULL,
-     "KEYSPACE [after=PLACE] [file=FILE] [until=now] [subscription=NAME] [prefix=KEY] [backfill=yes]",
-     "", 1, 1, VERB_ROWS | VERB_TELLS, feed_run}};
+static const struct verb verbs[] = {{NULL,
+                                     "KEYSPACE [after=PLACE] [file=FILE] [until=now] "
+                                     "[subscription=NAME] [prefix=KEY] [backfill=yes]",
+                                     "", 1, 1, VERB_ROWS | VERB_TELLS, feed_run}};
 
 const struct noun feed_noun = {
     "feed",

@@ -304,7 +304,8 @@ bool import_check_library(struct import *m, str code); /* so is one that is miss
 bool import_compare_indexes(struct import *m);
 /* For each module record of a dump file. `data` is the record's value. */
 void import_note_module(struct import *m, const char *module, str data);
-void import_note_index_write(struct import *m, const str *words, u32 count); /* any replicated write */
+void import_note_index_write(struct import *m, const str *words,
+                             u32 count); /* any replicated write */
 
 /* ---- import_changes.c ---- */
 

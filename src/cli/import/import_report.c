@@ -199,7 +199,8 @@ static void name_key(const struct import *m, const struct import_key *k)
     if (k->db == IMPORT_DB_INDEX)
         fprintf(stderr, "%.*s\n", (int)k->len, (const char *)k->bytes);
     else if (k->db == IMPORT_DB_MODULE && str_equal(name, STR(IMPORT_INDEX_MODULE)))
-        fprintf(stderr, "the definitions of search indexes (module type " IMPORT_INDEX_MODULE "): %s\n",
+        fprintf(stderr,
+                "the definitions of search indexes (module type " IMPORT_INDEX_MODULE "): %s\n",
                 m->o.is_server ? "grant the source's user +ft._list +ft.info"
                                : "run FT.CREATE at the target, or import from a running server");
     else if (k->db == IMPORT_DB_MODULE)

@@ -357,7 +357,8 @@ static void put_derived(struct judge *j, enum derived_kind kind, const char *nam
         buf_append_u8(j->out, '{');
         json_put_text(j->out, &inner, "keyspace", rows[i].keyspace);
         json_put_text(j->out, &inner, "name", rows[i].name);
-        json_put_text(j->out, &inner, "type", kind == DERIVED_INDEXES ? STR("index") : rows[i].type);
+        json_put_text(j->out, &inner, "type",
+                      kind == DERIVED_INDEXES ? STR("index") : rows[i].type);
         json_put_text(j->out, &inner, "state", rows[i].state);
         buf_append_u8(j->out, '}');
     }

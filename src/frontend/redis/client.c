@@ -28,8 +28,9 @@ void redis_clients_flush(struct redis_door *d)
 /* Who waits for an answer, or for what others do, is not idle. */
 static bool is_idle(const struct client *c)
 {
-    return !c->gone && !c->closed && !c->is_internal && c->queue.count == 0 && c->stream.in.len == 0 &&
-           !c->subscriber && list_is_empty((struct list *)(void *)&c->monitor) &&
+    return !c->gone && !c->closed && !c->is_internal && c->queue.count == 0 &&
+           c->stream.in.len == 0 && !c->subscriber &&
+           list_is_empty((struct list *)(void *)&c->monitor) &&
            c->door->self->now >= c->seen_at + c->door->clients.idle_max;
 }
 

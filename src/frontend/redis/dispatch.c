@@ -316,7 +316,8 @@ static bool check_call(struct call *call)
         refuse_arity(call);
         return false;
     }
-    if (UNLIKELY(call->command->flags & (CMD_DEBUG | CMD_INTERNAL | CMD_ADMIN)) && !is_enabled(call))
+    if (UNLIKELY(call->command->flags & (CMD_DEBUG | CMD_INTERNAL | CMD_ADMIN)) &&
+        !is_enabled(call))
         return false;
     if (UNLIKELY(!access_is_open(call->door->access)) && !may_run(call, has_rights)) return false;
     if (UNLIKELY(is_too_new(call, call->command, 0))) return refuse_newer(call);

@@ -29,7 +29,7 @@ struct job { /* embedded in its owner, which sets the first five members */
     void (*ended)(struct job *job); /* may free the job; optional */
     const char *name;               /* in CLIENT LIST */
     str user;                       /* borrowed; empty: no rule restricts the job */
-    u32 home;                       /* a keyspace that it may write even if that is a view; 0: none */
+    u32 home; /* a keyspace that it may write even if that is a view; 0: none */
 
     bool is_cancelled;
     str replies;                 /* of the latest job_send, until the next one */
@@ -60,11 +60,11 @@ void job_wake(struct job *job);   /* ends a job_sleep */
 /* Sends the commands in one keyspace, empties the list, and waits for all replies. False: the
  * connection failed, or a reply is an error; job->error has the first one. */
 bool job_send(struct job *job, u32 keyspace, struct commands *commands);
-bool job_propose(struct job *job, const struct core_command *command); /* a change of the map */
-bool job_sleep(struct job *job, nanos duration);                       /* or NANOS_NEVER */
+bool job_propose(struct job *job, const struct core_command *command);     /* a change of the map */
+bool job_sleep(struct job *job, nanos duration);                           /* or NANOS_NEVER */
 bool job_fail(struct job *job, const char *format, ...) PRINTF_LIKE(2, 3); /* returns false */
 bool job_error_is(const struct job *job, const char *beginning);
-void job_disconnect(struct job *job); /* the next job_send logs in again */
+void job_disconnect(struct job *job);              /* the next job_send logs in again */
 const struct core *job_map(const struct job *job); /* NULL: this node has none yet */
 nanos job_now(const struct job *job);
 

@@ -37,7 +37,8 @@ static void find_channels(struct auth_request *r, const struct redis_command *cm
 /* A consumer reads other keyspaces with its owner's rights, so its commands need only their own. */
 static bool is_about_subscriptions(const struct redis_command *cmd)
 {
-    return cmd->level >= 3 && (!strncmp(cmd->name, "q.feed|", 7) || !strncmp(cmd->name, "q.consumer|", 11));
+    return cmd->level >= 3 &&
+           (!strncmp(cmd->name, "q.feed|", 7) || !strncmp(cmd->name, "q.consumer|", 11));
 }
 
 /* What is about the node or the cluster is about all keyspaces, but for CONFIG, which knows settings of a keyspace. */
@@ -194,7 +195,8 @@ static bool refuse_stranger(struct client *c, const struct redis_command *cmd,
 static bool allow_change_of_functions(struct client *c, const struct redis_command *cmd,
                                       struct resp_writer *w)
 {
-    if (!(cmd->flags & CMD_WRITE) || command_has_keys(cmd) || strncmp(cmd->name, "function|", 9) != 0)
+    if (!(cmd->flags & CMD_WRITE) || command_has_keys(cmd) ||
+        strncmp(cmd->name, "function|", 9) != 0)
         return true;
     const struct auth_user *u = access_user(c->door->access, &c->principal);
     const struct core *map = routes_map(c->door->routes);
@@ -213,7 +215,8 @@ bool redis_rights_allow(const struct call *call, const struct redis_command *cmd
     struct client *c = call->client;
     struct auth_verdict v;
 
-    if (cmd->flags & CMD_NO_AUTH || (UNLIKELY(c->is_internal) && job_is_exempt(c, cmd))) return true;
+    if (cmd->flags & CMD_NO_AUTH || (UNLIKELY(c->is_internal) && job_is_exempt(c, cmd)))
+        return true;
     enum access_scope scope = access_scope(d->access, redis_principal(c));
     if (scope == ACCESS_ALL) return true;
     if (scope == ACCESS_NEEDS_MAP) return allow_while_awaited(c, cmd, w);

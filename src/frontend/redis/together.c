@@ -258,7 +258,8 @@ static struct together *together_new(struct slot *s, struct txn_spec spec, bool 
     struct together *g = s->together = mem_zalloc(sizeof *g);
 
     spec.entry_flags = redis_client_entry_flags(c);
-    spec.all_right |= c->is_internal && !spec.only_reads; /* a consumer's cursor moves with all its effects */
+    spec.all_right |= c->is_internal &&
+                      !spec.only_reads; /* a consumer's cursor moves with all its effects */
     spec.by_quorum = s->req.level.kind == LEVEL_QUORUM;
     spec.deadline = d->self->now + redis_client_patience(c);
     spec.context = s;

@@ -136,7 +136,8 @@ static bool apply_copy(struct batch *b, struct effects *to, const struct scope *
         else
             COMMANDS_ADD(&to->commands, STR("DEL"), buf_str(&b->key));
     }
-    if (after->row->type && put_key(b, after)) put_copy(&to->commands, buf_str(&b->key), after->row);
+    if (after->row->type && put_key(b, after))
+        put_copy(&to->commands, buf_str(&b->key), after->row);
     return true;
 }
 

@@ -179,7 +179,8 @@ static bool add_to_databases(struct batch *b, const struct record *r)
     bool is_in_spare = c->build && (r->backfill == c->backfill || MUTANT(spare_takes_every_change));
 
     if (record_is_flush(r)) return true;
-    return (!is_live || add_record(b, &b->live, *r)) && (!is_in_spare || add_record(b, &b->spare, *r));
+    return (!is_live || add_record(b, &b->live, *r)) &&
+           (!is_in_spare || add_record(b, &b->spare, *r));
 }
 
 static void pass(struct batch *b, const struct record *r)

@@ -5,10 +5,10 @@
 #include "model/consumer/definition.h"
 #include "model/kv/redis/changes.h"
 
-#define CURSOR_TEXT_BYTES  400
-#define OFFSET_AT_START    (-1)
-#define TIME_NONE          INT64_MIN
-#define NEVER_VERIFIED     (-1)
+#define CURSOR_TEXT_BYTES 400
+#define OFFSET_AT_START   (-1)
+#define TIME_NONE         INT64_MIN
+#define NEVER_VERIFIED    (-1)
 
 enum view_build {
     BUILD_NONE,
@@ -38,7 +38,8 @@ struct cursor {
 
     u64 stopped_epoch; /* the version of the definition under which it stopped; 0: it has not */
     char error[CURSOR_TEXT_BYTES];
-    char failed_at[CHANGE_PLACE_TEXT]; /* the position of the failing record; empty: the source failed */
+    char failed_at
+        [CHANGE_PLACE_TEXT]; /* the position of the failing record; empty: the source failed */
     char different_key[CURSOR_TEXT_BYTES / 4];
 };
 

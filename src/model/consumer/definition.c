@@ -62,7 +62,8 @@ static void put_head(enum consumer_type type, const struct consumer_controls *c,
     consumer_requests_encode(&c->requests, out);
 }
 
-void consumer_encode(enum consumer_type type, u64 token, const str *options, u32 count, struct buf *out)
+void consumer_encode(enum consumer_type type, u64 token, const str *options, u32 count,
+                     struct buf *out)
 {
     put_head(type, &(struct consumer_controls){.token = token}, out);
     for (u32 i = 0; i < count; i++) {

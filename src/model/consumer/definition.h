@@ -15,7 +15,13 @@
 #define CONSUMER_HOPS_MAX       100 /* windows that one record may fall into */
 
 enum consumer_type { CONSUMER_TRIGGER = 1, CONSUMER_VIEW, CONSUMER_PROCESSOR, CONSUMER_TYPES };
-enum consumer_action { ACTION_FUNCTION = 1, ACTION_TOTALS, ACTION_TOP, ACTION_COPY, ACTION_PUBLISH };
+enum consumer_action {
+    ACTION_FUNCTION = 1,
+    ACTION_TOTALS,
+    ACTION_TOP,
+    ACTION_COPY,
+    ACTION_PUBLISH
+};
 
 /* An operator's request raises a counter, and the cursor has the value that was served last. */
 struct consumer_requests {

@@ -70,7 +70,8 @@ static bool take_image(str *rest, struct record_image *out)
     for (size_t type = 1; type < ARRAY_LEN(type_names); type++)
         if (str_is_word(name, type_names[type])) out->type = (u8)type;
     if (!out->type) return false;
-    if (rest->len && rest->at[0] == ':') return take_integer(rest, &out->omitted) && out->omitted > 0;
+    if (rest->len && rest->at[0] == ':')
+        return take_integer(rest, &out->omitted) && out->omitted > 0;
     bool is_text = out->type == HEAD_TYPE_STRING || out->type == HEAD_TYPE_JSON;
     return is_text ? take_bulk(rest, &out->data) : take_elements(rest, &out->data);
 }

@@ -22,7 +22,8 @@ str field_name_of(str name); /* as a hash has it */
 
 bool template_is_name_byte(u8 byte);
 bool template_is_valid(str template);
-bool template_expand(str template, const struct scope *scope, struct buf *out); /* false: a field is missing */
+bool template_expand(str template, const struct scope *scope,
+                     struct buf *out); /* false: a field is missing */
 void template_each_field(str template, void (*fn)(void *context, str field), void *context);
 bool template_names_source_key(str template);
 bool template_may_begin_with(str template, str prefix);

@@ -9,8 +9,9 @@
 
 #include <inttypes.h>
 
-#define AHEAD_MS_MAX ((i64)3600 * 1000) /* of the node's clock; a later time would close every window */
-#define TIME_MS_MAX  ((i64)1 << 52)
+#define AHEAD_MS_MAX                                                                               \
+    ((i64)3600 * 1000) /* of the node's clock; a later time would close every window */
+#define TIME_MS_MAX ((i64)1 << 52)
 
 /* ---- Event times ---- */
 

@@ -5,9 +5,11 @@
 
 #define ROW_FMT 1
 
-static const char *const kind_names[CORE_DEFINITION_KINDS] = {
-    [CORE_INDEX] = "index", [CORE_INDEX_ALIAS] = "alias",
-    [CORE_CONSUMER] = "consumer", [CORE_VIEW] = "view", [CORE_ORIGIN] = "origin"};
+static const char *const kind_names[CORE_DEFINITION_KINDS] = {[CORE_INDEX] = "index",
+                                                              [CORE_INDEX_ALIAS] = "alias",
+                                                              [CORE_CONSUMER] = "consumer",
+                                                              [CORE_VIEW] = "view",
+                                                              [CORE_ORIGIN] = "origin"};
 
 /* ---- Rows ---- */
 
@@ -177,7 +179,8 @@ static bool keyspace_fits(struct core_call *call)
         core_refuse(call, CORE_NO_SUCH, "there is no keyspace %u", cmd->keyspace);
     else if (k->id == CORE_KEYSPACE || k->settings[CORE_MODEL] != CORE_MODEL_REDIS ||
              !core_engine_traits(k)->has_leader)
-        core_refuse(call, CORE_INVALID, "the %s needs a linearizable Redis keyspace with leader=yes",
+        core_refuse(call, CORE_INVALID,
+                    "the %s needs a linearizable Redis keyspace with leader=yes",
                     kind_names[cmd->kind]);
     return call->status == CORE_OK;
 }

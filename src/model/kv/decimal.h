@@ -10,5 +10,5 @@ __extension__ typedef __int128 decimal;
 
 /* A number such as 12, -0.5 or 1e3, below 10^27. Further places are rounded, half away from zero. */
 bool decimal_parse(str text, decimal *out);
-bool decimal_add(decimal *sum, decimal more); /* false: out of range; *sum is unchanged */
+bool decimal_add(decimal *sum, decimal more);        /* false: out of range; *sum is unchanged */
 void decimal_print(decimal number, struct buf *out); /* without exponent and trailing zeros */

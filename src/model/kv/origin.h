@@ -24,7 +24,7 @@ struct origin_settings {
     u64 epoch; /* of the map; a partition ignores older settings */
     u32 keyspace;
     u64 generation; /* of the definition; a restored definition has another */
-    u8 type; /* HEAD_TYPE_*; 0: the origin was dropped */
+    u8 type;        /* HEAD_TYPE_*; 0: the origin was dropped */
     u8 write_mode;
     u8 refresh_percent; /* of the TTL; 0: no refresh-ahead */
     bool drops_refused;

@@ -60,8 +60,8 @@ struct kv {
 
     bool records;     /* what happens to keys is kept: kv/redis/changes.h; follows from rows */
     bool has_history; /* what rows were is kept, too: */
-    struct history *history; /* owned; NULL: it never was */
-    struct images *images;   /* images.h; NULL: no key is watched */
+    struct history *history;  /* owned; NULL: it never was */
+    struct images *images;    /* images.h; NULL: no key is watched */
     struct kv_origin *origin; /* owned, origin.h; NULL: the keyspace has none */
 
     /* this node's own */

@@ -53,7 +53,8 @@ static void put_replica_indexes(const struct core *map, const struct partition *
 {
     const struct core_part *p = core_part(map, h->id);
     u32 count = 0;
-    const struct core_definition *const *all = p ? core_definitions(map, p->keyspace, &count) : NULL;
+    const struct core_definition *const *all = p ? core_definitions(map, p->keyspace, &count)
+                                                 : NULL;
 
     if (!count || !kv_machine_kv(part_machine(h->part))) return;
     for (u32 i = 0; i < count; i++) {

@@ -37,7 +37,8 @@ bool redis_fence_lets(const struct call *call, const struct redis_command *cmd, 
 {
     u64 wanted = routes_fence(call->door->routes, call->client->keyspace);
 
-    if (LIKELY(!wanted) || !(cmd->flags & CMD_WRITE) || job_is_exempt(call->client, cmd)) return true;
+    if (LIKELY(!wanted) || !(cmd->flags & CMD_WRITE) || job_is_exempt(call->client, cmd))
+        return true;
     if (is_of_locks(cmd)) lock = argv[1];
     if (is_wanted(wanted, call->client->settings.db, lock)) return true;
     return refuse(call, wanted, w);

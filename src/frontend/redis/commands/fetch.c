@@ -42,8 +42,9 @@ bool redis_take_barrier(struct gather_result *g, u64 part, str reply)
     struct change_place known = place_in(buf_str(&g->items)), place = place_in(reply);
 
     (void)part;
-    return keep_if(g, reply, (change_place_compare(&place, &known) > 0) !=
-                                 MUTANT(barrier_takes_least_position));
+    return keep_if(g, reply,
+                   (change_place_compare(&place, &known) > 0) !=
+                       MUTANT(barrier_takes_least_position));
 }
 
 bool redis_take_backfill(struct gather_result *g, u64 part, str reply)

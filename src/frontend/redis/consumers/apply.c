@@ -4,9 +4,9 @@
 
 #include <stdio.h>
 
-#define FETCH_COUNT_MAX  2000
-#define WINDOWS_AT_ONCE  500
-#define RETRY_PAUSE      NANOS_SEC
+#define FETCH_COUNT_MAX 2000
+#define WINDOWS_AT_ONCE 500
+#define RETRY_PAUSE     NANOS_SEC
 
 /* ---- Errors ---- */
 
@@ -21,9 +21,10 @@ static bool error_is_among(const struct job *job, const char *const *beginnings,
 bool error_is_transient(const struct job *job)
 {
     static const char *const names[] = {
-        "ABORTED ",  "BUSY ",       "CLOCKUNSAFE ", "DISKFULL ", "NOQUORUM ",
-        "NOTREADY ", "OVERLOADED ", "STALE ",       "TRYAGAIN ", "UNKNOWN ",
-        "ORIGIN ",   "EXECABORT Transaction discarded because of: NOPERM the rules"};
+        "ABORTED ",    "BUSY ",     "CLOCKUNSAFE ",
+        "DISKFULL ",   "NOQUORUM ", "NOTREADY ",
+        "OVERLOADED ", "STALE ",    "TRYAGAIN ",
+        "UNKNOWN ",    "ORIGIN ",   "EXECABORT Transaction discarded because of: NOPERM the rules"};
 
     return error_is_among(job, names, ARRAY_LEN(names));
 }
@@ -135,7 +136,8 @@ static bool handle_failing_record(struct runner *r)
         return commit_dead_letter(r);
     r->suspects = 1;
     snprintf(error, sizeof error, "%.280s (key '%.*s')", r->job.error,
-             (int)size_min(record->key.len, 100), record->key.at ? (const char *)record->key.at : "");
+             (int)size_min(record->key.len, 100),
+             record->key.at ? (const char *)record->key.at : "");
     if (is_setup && !strcmp(error, c->cursor.error) && !c->cursor.stopped_epoch)
         return job_sleep(&r->job, RETRY_PAUSE);
     memcpy(c->cursor.error, error, sizeof error);
@@ -156,7 +158,8 @@ static u32 choose_count(const struct runner *r)
     for (u32 i = 0; r->consumer.kind == CORE_VIEW && i < count; i++)
         if (record_is_flush(&at[i])) count = i;
     u32 whole = count;
-    while (whole && whole < r->records.count && records_share_transaction(&at[whole - 1], &at[whole]))
+    while (whole && whole < r->records.count &&
+           records_share_transaction(&at[whole - 1], &at[whole]))
         whole--;
     return whole ? whole : count;
 }
@@ -221,7 +224,8 @@ bool runner_close_windows(struct runner *r)
     i64 watermark = c->cursor.watermark_ms, count = 0;
 
     if (!d->window_ms || watermark <= 0) return true;
-    i64 latest_end = watermark - (watermark + (CONSUMER_HOPS_MAX * d->hop_ms - d->window_ms)) % d->hop_ms;
+    i64 latest_end = watermark -
+                     (watermark + (CONSUMER_HOPS_MAX * d->hop_ms - d->window_ms)) % d->hop_ms;
     while (latest_end > r->closed_until_ms) {
         struct commands list = {0};
         struct buf key = {0};

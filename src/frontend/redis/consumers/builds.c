@@ -18,7 +18,8 @@ bool view_check_keyspace(struct runner *r)
     const struct core_keyspace *k = map ? core_keyspace(map, c->keyspace) : NULL;
 
     if (k && k->settings[CORE_MAXMEMORY] && k->settings[CORE_POLICY] != CACHE_NOEVICTION)
-        return job_fail(&r->job, "ERR a view needs a keyspace that evicts no keys: policy=noeviction");
+        return job_fail(&r->job,
+                        "ERR a view needs a keyspace that evicts no keys: policy=noeviction");
     return c->cursor.source || c->definition.controls.requests.adoptions ||
            consumer_check_empty(&r->job, c->keyspace);
 }
@@ -30,7 +31,8 @@ bool view_begin_build(struct runner *r, struct cursor *next, enum view_build bui
     next->error[0] = next->failed_at[0] = 0;
     next->stopped_epoch = 0;
     if (build == BUILD_FIRST) next->place = (struct change_place){0};
-    if (build != BUILD_VERIFY) next->served.rebuilds = r->consumer.definition.controls.requests.rebuilds;
+    if (build != BUILD_VERIFY)
+        next->served.rebuilds = r->consumer.definition.controls.requests.rebuilds;
     r->build = (struct build_progress){.scan_cursor = "0"};
     return runner_commit_with_spare(r, next, "CLEAR");
 }
@@ -62,7 +64,8 @@ static bool backfill(struct runner *r)
 
     commands_add(&list, words, c->cursor.build == BUILD_FIRST ? 5 : 4);
     if (!job_send(&r->job, c->cursor.source, &list)) return false;
-    if (!resp_take_number(r->job.replies, ':', &state, &rest)) return job_reply_is_malformed(&r->job);
+    if (!resp_take_number(r->job.replies, ':', &state, &rest))
+        return job_reply_is_malformed(&r->job);
     if (state == BACKFILL_BROKEN)
         return view_begin_build(r, &c->cursor, c->cursor.build) &&
                job_fail(&r->job, "TRYAGAIN the backfill begins again");

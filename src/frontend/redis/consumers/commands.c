@@ -16,7 +16,8 @@ static void run_request(struct job *job)
 {
     struct consumer_request *r = CONTAINER_OF(job, struct consumer_request, job);
 
-    if (!(job_map(job) ? r->serve(r) : job_fail(job, "NOQUORUM this node has no cluster map yet"))) {
+    if (!(job_map(job) ? r->serve(r)
+                       : job_fail(job, "NOQUORUM this node has no cluster map yet"))) {
         buf_clear(&r->reply);
         resp_error(&r->w, job->error);
     }
@@ -121,8 +122,10 @@ static bool remove_consumer(struct job *job, const struct consumer *c)
     if (!job_propose(job, &undefine)) return false;
     COMMANDS_ADD(&list, STR("Q.CONSUMER"), STR("ADVANCE"), str_of(c->token), STR("0"), STR(""));
     return job_send(job, c->keyspace, &list) ||
-           job_fail(job, "UNKNOWN the consumer is dropped, but its last transaction may still "
-                         "commit: %s", job->error);
+           job_fail(job,
+                    "UNKNOWN the consumer is dropped, but its last transaction may still "
+                    "commit: %s",
+                    job->error);
 }
 
 static bool serve_drop(struct consumer_request *r)
@@ -232,7 +235,8 @@ static bool serve_create(struct consumer_request *r)
         (!check_names(r, &d) || !check_target(r, &d) || !job_propose(&r->job, &create)))
         return false;
     bool ok = (find_consumer(r, &c) ||
-               job_fail(&r->job, "UNKNOWN the consumer was defined, but this node does not see it")) &&
+               job_fail(&r->job,
+                        "UNKNOWN the consumer was defined, but this node does not see it")) &&
               await_start(&r->job, &c);
     consumer_done(&c);
     return ok;
@@ -265,7 +269,8 @@ static bool change_controls(struct consumer_request *r, struct consumer *c, str 
     if ((rebuilds || verifies) && c->kind != CORE_VIEW)
         return job_fail(&r->job, "ERR only a view can be rebuilt or verified");
     if (str_is_word(verb, "adopt")) {
-        if (!c->owner.len && consumer_closes_cycle(job_map(&r->job), c->keyspace, c->name, &c->definition))
+        if (!c->owner.len &&
+            consumer_closes_cycle(job_map(&r->job), c->keyspace, c->name, &c->definition))
             return job_fail(&r->job, "ERR the consumer's results would reach its own source");
         controls->requests.adoptions += !c->owner.len;
         change.owner = r->user;
@@ -297,9 +302,11 @@ static bool serve_control(struct consumer_request *r)
 static void control(struct call *call, str verb, bool needs_source)
 {
     const struct core *map = routes_map(call->door->routes);
-    const struct core_definition *d = map ? consumer_named(map, call->client->keyspace->id, call->argv[2]) : NULL;
+    const struct core_definition *d =
+        map ? consumer_named(map, call->client->keyspace->id, call->argv[2]) : NULL;
 
-    if (!needs_source || !d || may_read_source(call, d->text)) start_with_text(call, serve_control, verb);
+    if (!needs_source || !d || may_read_source(call, d->text))
+        start_with_text(call, serve_control, verb);
 }
 
 void door_q_consumer_adopt(struct call *call) { control(call, STR("adopt"), true); }

@@ -71,7 +71,10 @@ void consumer_done(struct consumer *c)
 
 /* ---- Requests ---- */
 
-bool job_reply_is_malformed(struct job *job) { return job_fail(job, "TRYAGAIN a reply is malformed"); }
+bool job_reply_is_malformed(struct job *job)
+{
+    return job_fail(job, "TRYAGAIN a reply is malformed");
+}
 
 i64 job_time_ms(const struct job *job) { return (i64)(node_time_us(job->door->node) / 1000); }
 
@@ -124,8 +127,8 @@ bool consumer_read_cursor(struct job *job, struct consumer *c)
     if (!job_send(job, c->keyspace, &list)) return false;
     cursor_done(&c->cursor);
     if (!resp_take_number(job->replies, '*', &count, &rest) ||
-        !resp_take_number(rest, ':', &c->version, &rest) || !resp_take_bulk(&rest, &whole, &state) ||
-        (state.len && !cursor_decode(state, &c->cursor)))
+        !resp_take_number(rest, ':', &c->version, &rest) ||
+        !resp_take_bulk(&rest, &whole, &state) || (state.len && !cursor_decode(state, &c->cursor)))
         return job_reply_is_malformed(job);
     c->is_dropped = c->version && !state.len;
     return true;
@@ -153,10 +156,10 @@ bool consumer_fetch(struct job *job, const struct consumer *c, u32 source, u32 c
 {
     struct commands list = {0};
     char after[CHANGE_PLACE_TEXT];
-    const str words[] = {STR("Q.FEED"),  STR("FETCH"),
-                         str_of(c->id),  change_place_print(&c->cursor.place, after),
-                         STR("COUNT"),   NUMBER_STR(count),
-                         STR("BLOCK"),   NUMBER_STR(block_ms)};
+    const str words[] = {STR("Q.FEED"), STR("FETCH"),
+                         str_of(c->id), change_place_print(&c->cursor.place, after),
+                         STR("COUNT"),  NUMBER_STR(count),
+                         STR("BLOCK"),  NUMBER_STR(block_ms)};
     i64 number;
 
     commands_add(&list, words, block_ms ? 8 : 6);

@@ -37,7 +37,8 @@ static bool feeds(const struct vertex *writer, const struct vertex *reader)
 {
     const struct consumer_definition *w = &writer->definition, *r = &reader->definition;
 
-    if (r->is_from_topic) return str_equal(w->topic, r->source) || str_equal(w->emit_topic, r->source);
+    if (r->is_from_topic)
+        return str_equal(w->topic, r->source) || str_equal(w->emit_topic, r->source);
     return str_equal(writer->keyspace, r->source) && consumer_may_write(w, writer->name, r->prefix);
 }
 

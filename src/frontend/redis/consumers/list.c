@@ -68,8 +68,8 @@ const char *consumer_state(const struct consumer *c)
 /* A function chooses the text of its errors, so only a known name is safe to show. */
 str consumer_error_name(const char *error)
 {
-    static const char *const names[] = {"DISKFULL", "FENCED",     "NOAUTH",   "NOFEED", "NOPERM",
-                                        "NOQUORUM", "OOM",        "READONLY", "STALE",  "TOOBIG",
+    static const char *const names[] = {"DISKFULL", "FENCED",     "NOAUTH",   "NOFEED",   "NOPERM",
+                                        "NOQUORUM", "OOM",        "READONLY", "STALE",    "TOOBIG",
                                         "TOOLATE",  "OVERLOADED", "TRYAGAIN", "WRONGTYPE"};
     str rest = str_of(error), name = str_next_word(&rest);
 
@@ -162,7 +162,8 @@ static void hide_details(const struct consumer_request *r, struct consumer *c)
 static bool serve_list(struct consumer_request *r)
 {
     u32 total, count = 0;
-    const struct core_definition *const *all = core_definitions(job_map(&r->job), r->keyspace, &total);
+    const struct core_definition *const *all = core_definitions(job_map(&r->job), r->keyspace,
+                                                                &total);
     struct consumer *consumers = mem_zalloc_array(total + 1, sizeof *consumers);
     bool ok = true;
 
@@ -192,7 +193,8 @@ void door_q_consumer_list(struct call *call)
     struct consumer_request *r = consumer_request_start(call, serve_list);
     const struct core *map = r ? routes_map(call->door->routes) : NULL;
     u32 count = 0;
-    const struct core_definition *const *all = map ? core_definitions(map, r->keyspace, &count) : NULL;
+    const struct core_definition *const *all = map ? core_definitions(map, r->keyspace, &count)
+                                                   : NULL;
 
     for (u32 i = 0; i < count; i++)
         if (is_consumer_kind(all[i]->kind) && may_see_details(call, all[i]))

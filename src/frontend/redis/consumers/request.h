@@ -11,7 +11,7 @@ struct consumer_request {
     bool (*serve)(struct consumer_request *r);
     u64 client;
     u32 keyspace;
-    str name, user; /* owned */
+    str name, user;  /* owned */
     struct buf text; /* a definition */
     struct buf reply;
     struct resp_writer w;

@@ -28,9 +28,9 @@ static void put_advance(const struct runner *r, const struct cursor *next, const
     struct buf state = {0};
 
     cursor_encode(next, &state);
-    const str words[] = {STR("Q.CONSUMER"),      spare ? STR("SPARE") : STR("ADVANCE"),
+    const str words[] = {STR("Q.CONSUMER"),         spare ? STR("SPARE") : STR("ADVANCE"),
                          str_of(r->consumer.token), NUMBER_STR(r->consumer.version),
-                         buf_str(&state),        str_of(spare ? spare : "")};
+                         buf_str(&state),           str_of(spare ? spare : "")};
     commands_add(out, words, spare ? 6 : 5);
     buf_done(&state);
 }
@@ -198,8 +198,10 @@ struct runner *runner_start(struct redis_door *d, const struct core_definition *
     bool is_valid = consumer_init(&r->consumer, definition);
 
     r->fetch_count = FETCH_COUNT_FIRST;
-    r->job = (struct job){
-        .run = run, .name = r->consumer.id, .user = r->consumer.owner, .home = r->consumer.keyspace};
+    r->job = (struct job){.run = run,
+                          .name = r->consumer.id,
+                          .user = r->consumer.owner,
+                          .home = r->consumer.keyspace};
     /* A restored consumer has no owner, and waits until a user adopts it. */
     if (is_valid && r->consumer.owner.len) job_start(d, &r->job);
     return r;

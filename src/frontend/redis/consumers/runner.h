@@ -68,8 +68,8 @@ bool runner_commit_with_spare(struct runner *r, const struct cursor *next, const
 /* sources.c */
 bool source_begin(struct runner *r, u32 source, struct cursor *next);
 bool source_inherit(struct runner *r, u32 source, struct cursor *next); /* from a backup */
-bool source_read(struct runner *r, bool may_wait); /* into r->records */
-void source_pass_all(const struct runner *r, struct cursor *next); /* of r->records */
+bool source_read(struct runner *r, bool may_wait);                      /* into r->records */
+void source_pass_all(const struct runner *r, struct cursor *next);      /* of r->records */
 bool source_acknowledge(struct runner *r);
 bool source_has_lost_records(const struct runner *r); /* by the latest error */
 bool source_skip_loss(struct runner *r, u32 source, struct cursor *next);

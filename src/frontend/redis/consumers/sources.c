@@ -48,7 +48,8 @@ static bool subscribe(struct runner *r, u32 source, bool takes_over)
     struct commands list = {0}, fields = {0};
 
     if (consumer_each_field(d, put_field, &fields) && !fields.count) put_field(&fields, STR(""));
-    struct resp_writer w = commands_begin(&list, 6 + (d->backlog_bytes ? 2u : 0) + (takes_over ? 2u : 0) + fields.count);
+    struct resp_writer w = commands_begin(&list, 6 + (d->backlog_bytes ? 2u : 0) +
+                                                     (takes_over ? 2u : 0) + fields.count);
     resp_bulk_text(&w, "Q.FEED");
     resp_bulk_text(&w, "SUBSCRIBE");
     resp_bulk_text(&w, c->id);
@@ -177,7 +178,8 @@ static bool read_topic(struct runner *r, bool may_wait)
     struct commands list = {0};
 
     if (!add_lanes(r)) return false;
-    u32 first = r->next_lane % r->lane_count, count = (u32)u64_min(r->lane_count - first, LANES_AT_ONCE);
+    u32 first = r->next_lane % r->lane_count,
+        count = (u32)u64_min(r->lane_count - first, LANES_AT_ONCE);
     for (u32 i = 0; i < r->lane_count; i++) r->lanes[i].next_offset = OFFSET_AT_START;
     for (u32 i = 0; i < count; i++)
         consumer_put_topic_read(&r->consumer, first + i, r->fetch_count, &list);
@@ -210,8 +212,9 @@ bool source_inherit(struct runner *r, u32 source, struct cursor *next)
     next->source = source;
     if (r->consumer.definition.is_from_topic || subscribe(r, source, true)) return true;
     return job_error_is(&r->job, "NOFEED") &&
-           job_fail(&r->job, "NOFEED the source was not restored with this consumer, so the changes "
-                             "since the backup are missing");
+           job_fail(&r->job,
+                    "NOFEED the source was not restored with this consumer, so the changes "
+                    "since the backup are missing");
 }
 
 bool source_read(struct runner *r, bool may_wait)

@@ -48,12 +48,14 @@ static const struct core *map_of(const struct supervisor *s)
 }
 
 /* The next consumer, from *at on, whose cursor lies in the partition. */
-static const struct core_definition *next_consumer(const struct supervisor *s, u64 partition, u32 *at)
+static const struct core_definition *next_consumer(const struct supervisor *s, u64 partition,
+                                                   u32 *at)
 {
     const struct core *map = map_of(s);
     const struct core_part *p = map ? core_part(map, partition) : NULL;
     u32 count = 0;
-    const struct core_definition *const *all = p ? core_definitions(map, p->keyspace, &count) : NULL;
+    const struct core_definition *const *all = p ? core_definitions(map, p->keyspace, &count)
+                                                 : NULL;
     char token[CONSUMER_TOKEN_BYTES];
 
     while (*at < count) {
@@ -258,7 +260,8 @@ static void put_metrics(const void *door, struct buf *out)
     struct runner_counts n = {.records = s->records_of_ended};
 
     for (struct task *task = NULL; (task = tasks_next(s->tasks, task));) count_runners(task, &n);
-    metric_gauge(out, "consumers", "Triggers, views and processors that this node runs.", n.runners);
+    metric_gauge(out, "consumers", "Triggers, views and processors that this node runs.",
+                 n.runners);
     metric_gauge(out, "consumers_failing",
                  "Consumers of this node that are stopped, retry an error, or wait for an owner.",
                  n.failing);

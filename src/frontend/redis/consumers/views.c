@@ -46,8 +46,9 @@ static bool explain_wait(struct job *job, const struct consumer *c)
         return job_fail(job, "STALE view '%.*s' was restored; run `quorate consumer adopt`",
                         STR_ARG(c->name));
     if (c->definition.controls.is_paused || cursor->stopped_epoch == c->epoch)
-        return job_fail(job, "STALE view '%.*s' is %s and behind its source; see `quorate consumer "
-                             "list`, or read with AT local",
+        return job_fail(job,
+                        "STALE view '%.*s' is %s and behind its source; see `quorate consumer "
+                        "list`, or read with AT local",
                         STR_ARG(c->name), cursor->stopped_epoch ? "stopped" : "paused");
     if (!cursor->source || cursor->build == BUILD_FIRST)
         return job_fail(job, "NOTREADY view '%.*s' is being built; try again", STR_ARG(c->name));
@@ -67,8 +68,8 @@ static bool is_current(struct job *job, struct consumer *c, struct change_place 
     if ((!has_barrier && !job_error_is(job, "NOFEED")) || !consumer_read_cursor(job, c))
         return false;
     if (has_barrier && change_place_compare(&barrier, least) < 0) *least = barrier;
-    return (has_barrier && c->cursor.source == source && !consumer_is_inherited(c) && c->cursor.build != BUILD_FIRST &&
-            change_place_compare(&c->cursor.place, least) >= 0) ||
+    return (has_barrier && c->cursor.source == source && !consumer_is_inherited(c) &&
+            c->cursor.build != BUILD_FIRST && change_place_compare(&c->cursor.place, least) >= 0) ||
            explain_wait(job, c);
 }
 
@@ -83,7 +84,8 @@ static bool wait_for_view(struct gate *g)
     bool ok = false;
 
     if (!d) return true;
-    bool may_succeed = consumer_init(&c, d) || job_fail(job, "ERR the view's definition is invalid");
+    bool may_succeed = consumer_init(&c, d) ||
+                       job_fail(job, "ERR the view's definition is invalid");
     for (; may_succeed && !(ok = is_current(job, &c, &barrier));
          pause = u64_min(pause + pause / 2, POLL_MAX))
         may_succeed = (job_error_is(job, "TRYAGAIN") || job_error_is(job, "NOTREADY")) &&
@@ -146,8 +148,8 @@ static bool reads_keys(const struct call *call)
         return cmd->serve == door_at || cmd->serve == door_q_explain ||
                cmd->serve == door_q_session_call;
     if (cmd->flags & (CMD_WRITE | CMD_INTERNAL)) return false;
-    if (!strncmp(cmd->name, "q.feed|", 7)) return cmd->run == cmd_q_feed_barrier && call->client->job &&
-                                                  !call->client->job->home;
+    if (!strncmp(cmd->name, "q.feed|", 7))
+        return cmd->run == cmd_q_feed_barrier && call->client->job && !call->client->job->home;
     return command_has_keys(cmd) || cmd->flags & CMD_TELLS_KEYS || cmd->run == cmd_dbsize ||
            cmd->categories & ACL_SEARCH;
 }

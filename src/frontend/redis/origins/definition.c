@@ -279,8 +279,8 @@ bool origin_copy_init(struct origin_copy *c, const struct core *map, u32 keyspac
     bool is_valid = origin_parse(c->text, &c->definition, &problem);
     c->definition.settings.epoch = d->changed;
     c->definition.settings.keyspace = keyspace;
-    c->definition.settings.generation =
-        hash_mix(hash64(&core_cluster(map)->uuid, sizeof core_cluster(map)->uuid), d->made);
+    c->definition.settings.generation = hash_mix(
+        hash64(&core_cluster(map)->uuid, sizeof core_cluster(map)->uuid), d->made);
     return is_valid;
 }
 

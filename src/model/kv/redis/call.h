@@ -33,9 +33,9 @@ struct kv_machine {
     struct kept kept;       /* the bodies of scripts */
     struct changes changes; /* for who follows them */
     struct feed_subscriptions *subscriptions; /* subscriptions.h; NULL: none yet */
-    struct kept cursors;                              /* cursors.h */
-    struct claims claims;   /* of a leader; no part of the state */
-    struct search_indexes *indexes; /* search.h; NULL: none was defined yet */
+    struct kept cursors;                      /* cursors.h */
+    struct claims claims;                     /* of a leader; no part of the state */
+    struct search_indexes *indexes;           /* search.h; NULL: none was defined yet */
     struct search_budget *index_budget;
     struct script_engine **engine; /* of scripts: a shared one, or own_engine */
     struct script_engine *own_engine;

@@ -604,7 +604,8 @@ static void replace_rows(struct kept *rows, struct kept *from)
     kept_done(from);
 }
 
-static bool next_unread(struct reader *r, const struct change_place *read, struct changes_entry *out)
+static bool next_unread(struct reader *r, const struct change_place *read,
+                        struct changes_entry *out)
 {
     while (changes_next_entry(r, out)) {
         struct change_place last = out->first;
@@ -634,7 +635,8 @@ void changes_log_unite(struct changes *left, const struct kv *left_kv, struct ch
         follow_time(from[i], kvs[i]);
     }
     both.floor = u64_max(from[0]->floor, from[1]->floor);
-    for (u32 i = 0; read && i < 2; i++) /* no later change gets the position of one that is left out */
+    for (u32 i = 0; read && i < 2;
+         i++) /* no later change gets the position of one that is left out */
         if (from[i]->last.hlc > kv_told(kvs[i], kvs[i]->clock))
             both.floor = u64_max(both.floor, from[i]->last.hlc);
     both.ahead_us = u64_max(from[0]->ahead_us, from[1]->ahead_us); /* as what they become */

@@ -127,7 +127,8 @@ static enum origin_state state_of(struct view *v, str key, bool refreshes, str *
     struct kv_row row;
 
     *text = STR("");
-    if (!origin_has_key(v->kv->origin, 0, key) || !origin_is_valid_key(&v->kv->origin->settings, key))
+    if (!origin_has_key(v->kv->origin, 0, key) ||
+        !origin_is_valid_key(&v->kv->origin->settings, key))
         return ORIGIN_READY;
     bool exists = view_find(v, 0, key, &row);
     bool is_due = exists && origin_is_due_for_refresh(v, &row.head);

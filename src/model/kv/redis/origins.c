@@ -353,7 +353,8 @@ static void run_write(struct kv_call *c, void (*run)(struct kv_call *c))
     struct buf versions = {0};
     str key;
 
-    for (bool notes_uses = v->notes_uses; next_origin_key(c, &k, &key); v->notes_uses = notes_uses) {
+    for (bool notes_uses = v->notes_uses; next_origin_key(c, &k, &key);
+         v->notes_uses = notes_uses) {
         v->notes_uses = false;
         buf_append_u64(&versions, retimed_version(v, key));
     }
@@ -391,7 +392,8 @@ static bool retimes_unwritten_key(const struct kv_call *c)
 {
     struct kv_row row;
 
-    return changes_only_expiry(c->command) && origin_has_key(c->machine->kv->origin, c->db, c->argv[1]) &&
+    return changes_only_expiry(c->command) &&
+           origin_has_key(c->machine->kv->origin, c->db, c->argv[1]) &&
            view_find(c->view, 0, c->argv[1], &row) && row.head.mod_ver != c->view->ver;
 }
 

@@ -11,9 +11,9 @@ static const struct merge_refusal refusals[] = {
     {"q.cas setnx msetnx hsetnx renamenx rpushx lpushx delex delifeq", true,
      "use " LINEARIZABLE " for what only one may do"},
     {"q.feed|begin q.feed|end q.feed|read q.feed|ack q.feed|backfill q.feed|barrier q.feed|fetch "
-     "q.feed|subscribe q.feed|subscriptions q.feed|unsubscribe q.consumer|add q.consumer|advance q.consumer|restore q.consumer|spare",
-     true,
-     "a feed has one order of all changes: use " LINEARIZABLE},
+     "q.feed|subscribe q.feed|subscriptions q.feed|unsubscribe q.consumer|add q.consumer|advance "
+     "q.consumer|restore q.consumer|spare",
+     true, "a feed has one order of all changes: use " LINEARIZABLE},
     {"q.invalidate q.origin|configure q.origin|fill q.origin|lease q.origin|settle", true,
      "a lease needs one order of all writes: use " LINEARIZABLE},
     {"q.lock q.renew q.unlock fence", true, "a lock is held by one: take it in " LINEARIZABLE},

@@ -124,7 +124,8 @@ static bool decode_command(u8 db, const str *argv, u32 argc, const struct restor
     entry_encode_command(db, argv, argc, &out->body);
     if (policy->rights.len && cmd->flags & CMD_AS_SCRIPT && command_has_keys(cmd))
         entry_add_rights(&out->body, 0, policy->rights);
-    if (out->is_write && out->place == RESTORE_AT_ALL && !(cmd->flags & (CMD_AS_SCRIPT | CMD_INTERNAL)))
+    if (out->is_write && out->place == RESTORE_AT_ALL &&
+        !(cmd->flags & (CMD_AS_SCRIPT | CMD_INTERNAL)))
         put_audit(argv, argc, &out->audit);
     return true;
 }

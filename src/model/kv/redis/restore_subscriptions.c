@@ -180,7 +180,8 @@ static bool restore_subscription_row(struct kv_machine *m, str key, str value)
     if (is_valid && str_equal(name.row, SUBSCRIPTION_SETTINGS_KEY))
         is_valid = restore_settings(m, &name, buf_str(&parked), value);
     else if (s)
-        is_valid = is_piece(&name) ? stage_piece(m->kv, s, value) : restore_loss(s, name.row, value);
+        is_valid = is_piece(&name) ? stage_piece(m->kv, s, value)
+                                   : restore_loss(s, name.row, value);
     buf_done(&parked);
     return is_valid;
 }
@@ -189,11 +190,13 @@ void cmd_q_consumer_restore(struct kv_call *c)
 {
     str key = c->argv[2], value = c->argv[3];
 
-    if (key.len && key.at[0] == CURSOR_ROW_LETTER ? cursor_take_from_backup(c->machine, key, value)
-                                                  : restore_subscription_row(c->machine, key, value))
+    if (key.len && key.at[0] == CURSOR_ROW_LETTER
+            ? cursor_take_from_backup(c->machine, key, value)
+            : restore_subscription_row(c->machine, key, value))
         kv_reply_ok(c);
     else
-        resp_error(&c->w, "ERR a subscription of the backup is damaged, or the keyspace has too many");
+        resp_error(&c->w,
+                   "ERR a subscription of the backup is damaged, or the keyspace has too many");
 }
 
 /* ---- Taking over ---- */

@@ -31,8 +31,8 @@ struct host {
     bool met_lock;       /* of a transaction over partitions, on a key that KEYS had not named */
     bool left_partition; /* it used a key of another one */
     const struct redis_command *unavailable; /* it called this, which needs all keys in one place */
-    const struct feed_subscription *full;         /* it wrote a key of this, whose backlog is full */
-    struct buf origin_stop; /* the error by which the origin has stopped it */
+    const struct feed_subscription *full;    /* it wrote a key of this, whose backlog is full */
+    struct buf origin_stop;                  /* the error by which the origin has stopped it */
 };
 
 struct script_engine *kv_script_engine(const struct kv_call *c)
@@ -311,7 +311,8 @@ static bool may_use_keys(struct host *h, const struct kv_call *c, const struct r
     h->left_partition = need == KV_NEEDS_OTHER_KEYS;
     if (need != KV_NEEDS_NOTHING) return false;
     return LIKELY(!c->machine->kv->origin) ||
-           !origin_stops(c, cmd, h->caller->told_ver != 0, &(struct resp_writer){&h->origin_stop, 2});
+           !origin_stops(c, cmd, h->caller->told_ver != 0,
+                         &(struct resp_writer){&h->origin_stop, 2});
 }
 
 static void tell(const struct kv_call *c, const struct redis_command *cmd, u8 db, size_t from)

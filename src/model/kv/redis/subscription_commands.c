@@ -53,7 +53,8 @@ static void reply_position(struct resp_writer *w, struct change_place place)
 
 /* ---- SUBSCRIBE name prefix [BACKLOG bytes] [OVERFLOW REFUSE|DROP] [FIELD name]... [FROM name] ---- */
 
-static const char *read_settings(const struct kv_call *c, struct feed_subscription *s, struct buf *fields, str *from)
+static const char *read_settings(const struct kv_call *c, struct feed_subscription *s,
+                                 struct buf *fields, str *from)
 {
     for (u32 at = 4; at < c->argc; at += 2) {
         str option = c->argv[at], value = at + 1 < c->argc ? c->argv[at + 1] : (str){0};
@@ -91,7 +92,8 @@ static bool records_the_same(const struct feed_subscription *a, const struct fee
 
 static const char *subscribe(struct kv_machine *m, const struct feed_subscription *wanted, str from)
 {
-    struct feed_subscription *s = subscription_find(m, wanted->name), *parked = subscription_find(m, from);
+    struct feed_subscription *s = subscription_find(m, wanted->name),
+                             *parked = subscription_find(m, from);
 
     if (!s) {
         if (from.len && !(parked && records_the_same(parked, wanted)))
@@ -108,9 +110,9 @@ static const char *subscribe(struct kv_machine *m, const struct feed_subscriptio
 void cmd_q_feed_subscribe(struct kv_call *c)
 {
     struct feed_subscription wanted = {.name = c->argv[2],
-                                  .prefix = c->argv[3],
-                                  .refuses_writes = true,
-                                  .backlog_max = BACKLOG_BYTES_DEFAULT};
+                                       .prefix = c->argv[3],
+                                       .refuses_writes = true,
+                                       .backlog_max = BACKLOG_BYTES_DEFAULT};
     struct buf fields = {0};
     str from = STR("");
     const char *error = read_settings(c, &wanted, &fields, &from);
@@ -281,7 +283,8 @@ static void backfill_chunk(struct kv_call *c, struct feed_subscription *s)
     buf_done(&chunk.next_key);
 }
 
-static void begin_backfill(struct kv_call *c, struct feed_subscription *s, u32 number, bool restarts)
+static void begin_backfill(struct kv_call *c, struct feed_subscription *s, u32 number,
+                           bool restarts)
 {
     buf_done(&s->backfill.key);
     s->backfill = (struct backfill){.number = number};

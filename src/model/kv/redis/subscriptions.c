@@ -114,8 +114,7 @@ static void free_ended(struct kv_machine *m)
 
 void kv_each_subscription(const struct machine *m, machine_key_fn fn, void *context)
 {
-    const struct feed_subscriptions *t = kv_machine_kv(m) ? kv_machine_of(m)->subscriptions
-                                                                  : NULL;
+    const struct feed_subscriptions *t = kv_machine_kv(m) ? kv_machine_of(m)->subscriptions : NULL;
 
     for (u32 i = 0; t && i < t->count; i++)
         if (t->all[i]->is_active) fn(context, t->all[i]->name);
@@ -190,7 +189,8 @@ void subscription_save(struct feed_subscription *s)
     buf_done(&row);
 }
 
-static struct feed_subscription *activate(struct kv_machine *m, const struct feed_subscription *like)
+static struct feed_subscription *activate(struct kv_machine *m,
+                                          const struct feed_subscription *like)
 {
     struct feed_subscription *s = find_or_add(m, like->name);
 
@@ -206,7 +206,8 @@ static struct feed_subscription *activate(struct kv_machine *m, const struct fee
     return s;
 }
 
-struct feed_subscription *subscription_begin(struct kv_machine *m, const struct feed_subscription *like)
+struct feed_subscription *subscription_begin(struct kv_machine *m,
+                                             const struct feed_subscription *like)
 {
     return m->kv->images && m->kv->images->count >= SUBSCRIPTIONS_MAX ? NULL : activate(m, like);
 }
@@ -255,7 +256,7 @@ static bool writes_into(const struct kv_call *c, const struct redis_command *cmd
 
 /* A script is judged by the commands that it calls. MOVE and COPY reach database 0 from any other. */
 const struct feed_subscription *subscriptions_refuse(const struct kv_call *c,
-                                                const struct redis_command *cmd)
+                                                     const struct redis_command *cmd)
 {
     const struct feed_subscriptions *t = c->machine->subscriptions;
 

@@ -38,7 +38,8 @@ struct feed_subscriptions {
 
 struct feed_subscription *subscription_find(const struct kv_machine *m, str name); /* NULL: none */
 /* `like` has the name and the settings, which are copied. NULL: there are too many. */
-struct feed_subscription *subscription_begin(struct kv_machine *m, const struct feed_subscription *like);
+struct feed_subscription *subscription_begin(struct kv_machine *m,
+                                             const struct feed_subscription *like);
 void subscription_end(struct kv_machine *m, struct feed_subscription *s);
 void subscription_save(struct feed_subscription *s); /* after a change of anything but its log */
 MUST_USE err subscription_decode(str row, struct feed_subscription *s);
@@ -50,7 +51,7 @@ struct change_place subscription_pending_end(struct feed_subscription *s);
 
 /* The subscription whose backlog forbids this write. NULL: it may run. */
 const struct feed_subscription *subscriptions_refuse(const struct kv_call *c,
-                                                const struct redis_command *cmd);
+                                                     const struct redis_command *cmd);
 void subscription_reply_full(struct kv_call *c, const struct feed_subscription *s);
 /* Moves what the entry has recorded into the logs. `p` and `hlc` as for changes_take_txn, or NULL. */
 void subscriptions_take(struct kv_machine *m, const struct kv_prepared *p, u64 hlc);
