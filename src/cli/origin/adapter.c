@@ -1,6 +1,7 @@
 /* See adapter.h. */
 #include "cli/origin/adapter.h"
 
+#include "base/hex.h"
 #include "runtime/env/env_real.h"
 #include "server/http/server.h"
 #include "server/self/address.h"
@@ -114,12 +115,6 @@ static void refuse(struct exchange *x, u32 status, const char *why)
     if (x->response.status) return;
     x->response.status = status;
     buf_append_text(&x->response.body, why);
-}
-
-static int hex_digit(u8 byte)
-{
-    if (byte >= '0' && byte <= '9') return byte - '0';
-    return (byte | 0x20) >= 'a' && (byte | 0x20) <= 'f' ? (byte | 0x20) - 'a' + 10 : -1;
 }
 
 /* The key is the last segment of the path, and ends with a zero byte in `out`. */

@@ -1,6 +1,7 @@
 /* See definition.h. */
 #include "model/consumer/definition.h"
 
+#include "model/consumer/options.h"
 #include "model/consumer/template.h"
 #include "model/kv/redis/subscription_commands.h"
 
@@ -8,7 +9,6 @@
 #include <stdio.h>
 
 #define IDLE_MS_DEFAULT 60000
-#define DURATION_MS_MAX ((i64)3650 * 86400 * 1000)
 
 enum { FMT = 1 };
 
@@ -66,10 +66,7 @@ void consumer_encode(enum consumer_type type, u64 token, const str *options, u32
                      struct buf *out)
 {
     put_head(type, &(struct consumer_controls){.token = token}, out);
-    for (u32 i = 0; i < count; i++) {
-        buf_append_u32(out, (u32)options[i].len);
-        buf_append_str(out, options[i]);
-    }
+    options_encode(options, count, out);
 }
 
 void consumer_encode_changed(const struct consumer_definition *d, struct buf *out)
@@ -86,13 +83,6 @@ u64 consumer_token_of(str text)
     return reader_u64(&r);
 }
 
-bool consumer_next_option(struct reader *options, str *out)
-{
-    if (!reader_left(options)) return false;
-    *out = reader_str(options, reader_u32(options));
-    return !options->bad;
-}
-
 /* ---- Values ---- */
 
 /* Leaves what follows the separator in *text. False: there is none, and *head is all of it. */
@@ -105,13 +95,6 @@ static bool cut(str *text, u8 separator, str *head)
     return at;
 }
 
-static bool take_prefix(str *text, str prefix)
-{
-    if (!str_begins(*text, prefix)) return false;
-    *text = str_from(text->at + prefix.len, text->len - prefix.len);
-    return true;
-}
-
 static bool read_list(str text, str *items, u32 *count, u32 max)
 {
     for (bool has_more = true; has_more; ++*count) {
@@ -122,27 +105,11 @@ static bool read_list(str text, str *items, u32 *count, u32 max)
     return true;
 }
 
-static bool read_duration(str text, i64 *ms)
-{
-    static const struct {
-        const char *name;
-        i64 ms;
-    } units[] = {{"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}};
-
-    for (u32 i = 0; i < ARRAY_LEN(units); i++) {
-        size_t len = text.len - size_min(text.len, strlen(units[i].name));
-        if (!len || !str_is_word(str_from(text.at + len, text.len - len), units[i].name)) continue;
-        if (!str_to_i64(str_from(text.at, len), ms)) return false;
-        return *ms >= 0 && *ms <= DURATION_MS_MAX / units[i].ms && (*ms *= units[i].ms, true);
-    }
-    return false;
-}
-
 /* ---- Options ---- */
 
 static bool read_from(struct consumer_definition *d, str value)
 {
-    d->is_from_topic = take_prefix(&value, STR("topic:"));
+    d->is_from_topic = option_take_prefix(&value, STR("topic:"));
     d->source = value;
     d->prefix = STR("");
     if (!d->is_from_topic && cut(&value, '/', &d->source)) d->prefix = value;
@@ -208,22 +175,22 @@ static bool read_publish(struct consumer_definition *d, str value)
 
 static bool read_window(struct consumer_definition *d, str value)
 {
-    return read_duration(value, &d->window_ms) && d->window_ms;
+    return option_read_duration(value, &d->window_ms) && d->window_ms;
 }
 
 static bool read_hop(struct consumer_definition *d, str value)
 {
-    return read_duration(value, &d->hop_ms) && d->hop_ms;
+    return option_read_duration(value, &d->hop_ms) && d->hop_ms;
 }
 
 static bool read_grace(struct consumer_definition *d, str value)
 {
-    return read_duration(value, &d->grace_ms);
+    return option_read_duration(value, &d->grace_ms);
 }
 
 static bool read_idle(struct consumer_definition *d, str value)
 {
-    return read_duration(value, &d->idle_ms);
+    return option_read_duration(value, &d->idle_ms);
 }
 
 static bool read_time(struct consumer_definition *d, str value)
@@ -233,8 +200,8 @@ static bool read_time(struct consumer_definition *d, str value)
 
 static bool read_emit(struct consumer_definition *d, str value)
 {
-    if (take_prefix(&value, STR("topic:"))) return (d->emit_topic = value).len;
-    return take_prefix(&value, STR("stream:")) && (d->emit_stream = value).len;
+    if (option_take_prefix(&value, STR("topic:"))) return (d->emit_topic = value).len;
+    return option_take_prefix(&value, STR("stream:")) && (d->emit_stream = value).len;
 }
 
 static bool read_join(struct consumer_definition *d, str value)
@@ -359,7 +326,7 @@ bool consumer_parse(str text, struct consumer_definition *d, struct consumer_pro
     d->controls.requests = consumer_requests_decode(&r);
     d->options = str_from(r.at, reader_left(&r));
     r.bad |= fmt != FMT || !type || type >= CONSUMER_TYPES;
-    while (!r.bad && consumer_next_option(&r, &option))
+    while (!r.bad && options_next(&r, &option))
         if (!read_option(d, option, &given, problem)) return false;
     return r.bad ? fail(problem, "the definition has an unknown format")
                  : check_whole(d, given, problem);
@@ -383,7 +350,7 @@ bool consumer_each_field(const struct consumer_definition *d, void (*fn)(void *c
 static bool own_key_begins_with(str name, const char *suffix, str prefix)
 {
     return str_begins(name, prefix) ||
-           (take_prefix(&prefix, name) && str_begins(str_of(suffix), prefix));
+           (option_take_prefix(&prefix, name) && str_begins(str_of(suffix), prefix));
 }
 
 /* The key of a window ends with the window's start. */

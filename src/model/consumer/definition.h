@@ -78,7 +78,6 @@ void consumer_encode_changed(const struct consumer_definition *d, struct buf *ou
 /* False sets *problem to a sentence that names the option. */
 bool consumer_parse(str text, struct consumer_definition *out, struct consumer_problem *problem);
 u64 consumer_token_of(str text);
-bool consumer_next_option(struct reader *options, str *out);
 
 /* The fields of hashes that the consumer reads, some perhaps twice. False: it needs all. */
 bool consumer_each_field(const struct consumer_definition *d, void (*fn)(void *context, str field),

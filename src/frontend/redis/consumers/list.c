@@ -3,6 +3,7 @@
 
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
+#include "model/consumer/options.h"
 #include "security/auth/prefix.h"
 
 #include <stdio.h>
@@ -93,18 +94,6 @@ static void put_number(struct resp_writer *w, const char *name, i64 value, bool 
         resp_null(w);
 }
 
-static void put_options(struct resp_writer *w, str options)
-{
-    size_t count = 0;
-    str option;
-
-    for (struct reader r = reader_of(options); consumer_next_option(&r, &option);) count++;
-    resp_bulk_text(w, "options");
-    resp_array(w, count);
-    for (struct reader r = reader_of(options); consumer_next_option(&r, &option);)
-        resp_bulk(w, option);
-}
-
 static void put_consumer(struct resp_writer *w, const struct consumer *c, i64 lag_ms)
 {
     const struct cursor *cursor = &c->cursor;
@@ -114,7 +103,8 @@ static void put_consumer(struct resp_writer *w, const struct consumer *c, i64 la
     put_text(w, "type", str_of(consumer_type_name(c->definition.type)));
     put_text(w, "state", str_of(consumer_state(c)));
     put_text(w, "owner", c->owner);
-    put_options(w, c->definition.options);
+    resp_bulk_text(w, "options");
+    options_reply(w, c->definition.options);
     put_text(w, "subscription", c->definition.is_from_topic ? STR("") : str_of(c->id));
     put_number(w, "lag-ms", lag_ms, lag_ms != LAG_UNKNOWN);
     put_number(w, "processed", (i64)cursor->processed, true);

@@ -3,6 +3,7 @@
 
 #include "frontend/redis/consumers/request.h"
 #include "frontend/redis/dispatch.h"
+#include "model/consumer/options.h"
 
 #include <stdio.h>
 
@@ -165,18 +166,11 @@ static const char *state_of(const struct origin_copy *origin, const struct count
 static void put_origin(struct resp_writer *w, const struct origin_copy *origin,
                        const struct counts *counts)
 {
-    size_t count = 0;
-    str option;
-
     resp_map(w, 4);
     resp_bulk_text(w, "state");
     resp_bulk_text(w, state_of(origin, counts));
     resp_bulk_text(w, "options");
-    for (struct reader r = reader_of(origin->definition.options); origin_next_option(&r, &option);)
-        count++;
-    resp_array(w, count);
-    for (struct reader r = reader_of(origin->definition.options); origin_next_option(&r, &option);)
-        resp_bulk(w, option);
+    options_reply(w, origin->definition.options);
     resp_bulk_text(w, "pending");
     resp_integer(w, counts->pending);
     resp_bulk_text(w, "error");

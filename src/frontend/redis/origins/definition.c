@@ -2,6 +2,7 @@
 #include "frontend/redis/origins/definition.h"
 
 #include "base/hash.h"
+#include "model/consumer/options.h"
 #include "server/http/allow_list.h"
 
 #include <stdarg.h>
@@ -20,10 +21,7 @@ void origin_encode(const str *options, u32 count, struct buf *out)
 {
     buf_append_u8(out, FMT);
     buf_append_u8(out, 0);
-    for (u32 i = 0; i < count; i++) {
-        buf_append_u32(out, (u32)options[i].len);
-        buf_append_str(out, options[i]);
-    }
+    options_encode(options, count, out);
 }
 
 void origin_encode_dropping(const struct origin_definition *d, struct buf *out)
@@ -33,21 +31,7 @@ void origin_encode_dropping(const struct origin_definition *d, struct buf *out)
     buf_append_str(out, d->options);
 }
 
-bool origin_next_option(struct reader *options, str *out)
-{
-    if (!reader_left(options)) return false;
-    *out = reader_str(options, reader_u32(options));
-    return !options->bad;
-}
-
 /* ---- URLs ---- */
-
-static bool take_prefix(str *text, str prefix)
-{
-    if (!str_begins(*text, prefix)) return false;
-    *text = str_from(text->at + prefix.len, text->len - prefix.len);
-    return true;
-}
 
 static u8 take_byte(str *text)
 {
@@ -74,11 +58,11 @@ void origin_put_url(const struct origin_definition *d, str key, struct buf *out)
 {
     str suffix = key;
 
-    (void)take_prefix(&suffix, d->settings.prefix);
+    (void)option_take_prefix(&suffix, d->settings.prefix);
     for (str rest = d->url; rest.len;) {
-        if (take_prefix(&rest, STR("$key")))
+        if (option_take_prefix(&rest, STR("$key")))
             put_escaped(key, out);
-        else if (take_prefix(&rest, STR("$suffix")))
+        else if (option_take_prefix(&rest, STR("$suffix")))
             put_escaped(suffix, out);
         else
             buf_append_u8(out, take_byte(&rest));
@@ -92,11 +76,12 @@ static bool read_url(struct origin_definition *d, str value)
 
     d->url = value;
     if (value.len > URL_BYTES_MAX || !http_is_one_word(value) ||
-        !(take_prefix(&value, STR("http://")) || take_prefix(&value, STR("https://"))))
+        !(option_take_prefix(&value, STR("http://")) ||
+          option_take_prefix(&value, STR("https://"))))
         return false;
     while (value.len) {
-        if (is_in_path &&
-            (take_prefix(&value, STR("$key")) || take_prefix(&value, STR("$suffix")))) {
+        if (is_in_path && (option_take_prefix(&value, STR("$key")) ||
+                           option_take_prefix(&value, STR("$suffix")))) {
             names_key = true;
             continue;
         }
@@ -109,6 +94,15 @@ static bool read_url(struct origin_definition *d, str value)
 
 /* ---- Options ---- */
 
+static bool read_duration(str text, u64 min_us, u64 max_us, u64 *us)
+{
+    i64 ms;
+
+    if (!option_read_duration(text, &ms)) return false;
+    *us = (u64)ms * 1000;
+    return *us >= min_us && *us <= max_us;
+}
+
 static bool read_number(str text, const char *unit, u64 min, u64 max, u64 *out)
 {
     size_t digits = text.len - size_min(text.len, strlen(unit));
@@ -119,25 +113,6 @@ static bool read_number(str text, const char *unit, u64 min, u64 max, u64 *out)
         return false;
     *out = (u64)number;
     return *out >= min && *out <= max;
-}
-
-static bool read_duration(str text, u64 min_us, u64 max_us, u64 *us)
-{
-    static const struct {
-        const char *name;
-        u64 us;
-    } units[] = {{"ms", 1000},
-                 {"s", SECOND_US},
-                 {"m", 60 * SECOND_US},
-                 {"h", 3600 * SECOND_US},
-                 {"d", 86400 * SECOND_US}};
-
-    for (u32 i = 0; i < ARRAY_LEN(units); i++) {
-        if (!read_number(text, units[i].name, 1, max_us / units[i].us, us)) continue;
-        *us *= units[i].us;
-        return *us >= min_us;
-    }
-    return false;
 }
 
 static bool read_type(struct origin_definition *d, str value)
@@ -234,7 +209,7 @@ static bool read_option(struct origin_definition *d, str option, u32 *seen,
 {
     for (u32 i = 0; i < ARRAY_LEN(known_options); i++) {
         const char *name = known_options[i].name;
-        if (!take_prefix(&option, str_of(name))) continue;
+        if (!option_take_prefix(&option, str_of(name))) continue;
         if (*seen & BIT(i)) return fail(problem, "%s is given twice", name);
         *seen |= BIT(i);
         return known_options[i].read(d, option) ||
@@ -258,7 +233,7 @@ bool origin_parse(str text, struct origin_definition *out, struct origin_problem
                                       .options = str_from(r.at, reader_left(&r)),
                                       .timeout = 5 * NANOS_SEC,
                                       .is_dropping = flags & IS_DROPPING};
-    for (str option; fmt == FMT && origin_next_option(&r, &option);)
+    for (str option; fmt == FMT && options_next(&r, &option);)
         if (!read_option(out, option, &seen, problem)) return false;
     if (r.bad || fmt != FMT) return fail(problem, "the origin's definition is damaged");
     if (out->is_dropping) out->settings.pending_max = 0;

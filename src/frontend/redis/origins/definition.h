@@ -12,7 +12,7 @@ struct origin_definition {           /* all texts are borrowed from the definiti
     str options;                     /* as stored */
     str url;
     nanos timeout;
-    bool is_dropping; /* the write mode is none, and a DROP waits for the pending writes */
+    bool is_dropping; /* new writes are refused, and a DROP waits for the pending writes */
 };
 
 struct origin_problem {
@@ -24,7 +24,6 @@ void origin_encode(const str *options, u32 count, struct buf *out);
 void origin_encode_dropping(const struct origin_definition *d, struct buf *out);
 /* False sets *problem to a sentence that names the option. */
 bool origin_parse(str text, struct origin_definition *out, struct origin_problem *problem);
-bool origin_next_option(struct reader *options, str *out);
 
 /* The key has the origin's prefix. */
 void origin_put_url(const struct origin_definition *d, str key, struct buf *out);

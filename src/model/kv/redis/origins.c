@@ -1,6 +1,7 @@
 /* See origins.h. This file has what precedes and follows a client's command. */
 #include "model/kv/redis/origins.h"
 
+#include "base/hex.h"
 #include "model/kv/redis/origin_commands.h"
 #include "model/kv/redis/sort_pattern.h"
 #include "model/kv/redis/stopped.h"
@@ -124,15 +125,9 @@ static void reply_miss(const struct view *v, str key, struct resp_writer *w)
         resp_error(w, KV_ORIGIN_ERROR "a transaction cannot load a key after its own flush");
     } else {
         buf_printf(w->out, "-" MISS_KEYSPACE "%u" MISS_KEY, v->kv->origin->settings.keyspace);
-        for (size_t i = 0; i < key.len; i++) buf_printf(w->out, "%02x", key.at[i]);
+        hex_append(w->out, key.at, key.len);
         buf_append_text(w->out, "; nothing was done\r\n");
     }
-}
-
-static int hex_digit(u8 byte)
-{
-    if (byte >= '0' && byte <= '9') return byte - '0';
-    return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
 }
 
 bool origin_read_miss(str reply, u32 *keyspace, struct buf *key)
