@@ -392,6 +392,10 @@ def trigger(pair: Pair, stream: Stream) -> None:
         side.client.must("DEL", *keys, *copies)
 
 
+def no_origin(pair: Pair, _stream: Stream) -> None:
+    pair.run(subcommand("Q.ORIGIN", "SHOW"), subcommand("Q.ORIGIN", "DROP"))
+
+
 # Each scenario, and the commands that only it sends.
 SCENARIOS = {
     scan: "scan",
@@ -411,6 +415,7 @@ SCENARIOS = {
     one_key_fails_a_condition: "",
     idempotent_adds: "",
     released_entries: "",
+    no_origin: "",
     indexes: "ft._list ft.aggregate ft.aliasadd ft.aliasdel ft.aliasupdate ft.alter ft.create "
              "ft.aliaslist ft.dropindex ft.search ft.tagvals",
     subscription: "q.feed|ack q.feed|backfill q.feed|barrier q.feed|fetch q.feed|subscribe "
