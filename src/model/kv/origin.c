@@ -1,6 +1,7 @@
 /* See origin.h. */
 #include "model/kv/origin.h"
 
+#include "base/mutant.h"
 #include "base/hash.h"
 
 #define HINTS_BYTES_MAX  (64 * KIB) /* a key beyond it is not refreshed, and expires */
@@ -178,6 +179,7 @@ bool origin_pins(struct view *v, u8 db, str key)
 {
     struct kv_row row;
 
+    if (db == 0 && MUTANT(pending_key_is_evicted)) return false;
     return db > ORIGIN_DB_ENTRIES || (db == 0 && origin_find_row(v, ORIGIN_DB_PENDING, key, &row));
 }
 

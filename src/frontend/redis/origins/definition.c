@@ -1,6 +1,7 @@
 /* See definition.h. */
 #include "frontend/redis/origins/definition.h"
 
+#include "base/mutant.h"
 #include "base/hash.h"
 #include "model/consumer/options.h"
 #include "server/http/allow_list.h"
@@ -47,7 +48,7 @@ static void put_escaped(str bytes, struct buf *out)
     for (size_t i = 0; i < bytes.len; i++) {
         u8 byte = bytes.at[i], letter = byte | 0x20;
         if ((letter >= 'a' && letter <= 'z') || (byte >= '0' && byte <= '9') ||
-            (byte && strchr("-._~", byte)))
+            (byte && strchr("-._~", byte)) || MUTANT(origin_url_not_escaped))
             buf_append_u8(out, byte);
         else
             buf_printf(out, "%%%02X", byte);

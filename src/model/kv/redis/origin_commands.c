@@ -1,6 +1,7 @@
 /* See origins.h. This file has Q.INVALIDATE, the settings, and the commands of a load. */
 #include "model/kv/redis/origins.h"
 
+#include "base/mutant.h"
 #include "model/document/document.h"
 #include "model/kv/hash.h"
 #include "model/kv/redis/origin_commands.h"
@@ -102,7 +103,9 @@ static bool invalidate(struct view *v, str key)
         origin_put_pending(v, key, &pending);
         return false;
     }
-    origin_remove_row(v, ORIGIN_DB_ENTRIES, key);
+    str text;
+    if (!MUTANT(invalidation_keeps_lease) || origin_find_entry(v, key, &text) != ORIGIN_ENTRY_LEASE)
+        origin_remove_row(v, ORIGIN_DB_ENTRIES, key);
     if (!view_find(v, 0, key, &row)) return false;
     view_remove(v, 0, key, &row);
     return true;
@@ -165,6 +168,7 @@ void cmd_q_origin_lease(struct kv_call *c)
         return;
     }
     enum origin_state state = state_of(c->view, key, str_is_word(c->argv[5], "refresh"), &text);
+    if (state == ORIGIN_LOADING && MUTANT(lease_granted_to_all)) state = ORIGIN_MISSING;
     if (state == ORIGIN_MISSING || (state == ORIGIN_LOADING && str_equal(text, token))) {
         origin_put_entry(c->view, key, ORIGIN_ENTRY_LEASE, token, (u64)ms * 1000);
         state = ORIGIN_LEASED;
@@ -235,11 +239,13 @@ void cmd_q_origin_fill(struct kv_call *c)
     struct kv_row row;
 
     if (!origin_is_attached(c)) return;
-    if (origin_find_entry(v, key, &token) != ORIGIN_ENTRY_LEASE || !str_equal(token, c->argv[3])) {
+    bool has_lease = origin_find_entry(v, key, &token) == ORIGIN_ENTRY_LEASE &&
+                     str_equal(token, c->argv[3]);
+    if (!has_lease && !MUTANT(fill_ignores_lease)) {
         resp_integer(&c->w, 0);
         return;
     }
-    if (str_is_word(outcome, "failed")) {
+    if (str_is_word(outcome, "failed") && !MUTANT(failed_load_reads_as_nil)) {
         value.len = size_min(value.len, ORIGIN_ERROR_BYTES_MAX);
         origin_put_entry(v, key, ORIGIN_ENTRY_FAILED, value, FAILURE_TTL_US);
     } else if (!(str_is_word(outcome, "found") ? fill(c, key, value) : kv_clear_key(c, key))) {

@@ -1,6 +1,7 @@
 /* See origins.h. This file has the commands that deliver pending writes. */
 #include "model/kv/redis/origin_commands.h"
 
+#include "base/mutant.h"
 #include "model/document/document.h"
 #include "model/kv/hash.h"
 
@@ -236,7 +237,7 @@ void cmd_q_origin_settle(struct kv_call *c)
 
     if (!origin_is_attached(c)) return;
     if (!origin_parse_u64(c->argv[3], &version) || !origin_find_pending(v, key, &p) ||
-        p.version != version) {
+        (p.version != version && !MUTANT(settle_ignores_version))) {
         resp_integer(&c->w, 0);
         return;
     }
@@ -245,12 +246,13 @@ void cmd_q_origin_settle(struct kv_call *c)
     value.len = size_min(value.len, ORIGIN_ERROR_BYTES_MAX);
     if (str_is_word(outcome, "done")) {
         end_pending(c, key, &p, p.is_invalidated);
-    } else if (str_is_word(outcome, "newer") && p.generation != s->generation) {
+    } else if (str_is_word(outcome, "newer") && p.generation != s->generation &&
+               !MUTANT(restored_write_overrides_newer)) {
         end_pending(c, key, &p, true); /* it is from a backup, and the origin has moved on */
     } else if (is_refused &&
                (s->drops_refused || (p.id.time_us && s->write_mode == ORIGIN_WRITE_THROUGH))) {
         if (p.id.time_us) add_refusal(v, key, &(struct refusal){p.id, value});
-        end_pending(c, key, &p, true);
+        end_pending(c, key, &p, !MUTANT(refused_write_stays_cached));
     } else if (str_is_word(outcome, "newer") && origin_parse_u64(value, &version) &&
                version >= p.version && version < INT64_MAX) {
         p.version = version + 1;

@@ -2,6 +2,7 @@
 #include "model/kv/redis/origins.h"
 
 #include "base/hex.h"
+#include "base/mutant.h"
 #include "model/kv/redis/origin_commands.h"
 #include "model/kv/redis/sort_pattern.h"
 #include "model/kv/redis/stopped.h"
@@ -58,6 +59,7 @@ bool origin_command_reads(const struct redis_command *cmd, const str *argv, u32 
 {
     if (ignores_origin(cmd)) return false;
     if (!(cmd->flags & CMD_WRITE)) return true;
+    if (MUTANT(update_skips_load)) return false;
     if (cmd->run == cmd_set) return !is_unconditional_set(argv, argc);
     return !is_among(cmd, "mset setex psetex del unlink");
 }
@@ -154,7 +156,8 @@ static bool is_known_absent(struct view *v, str key)
     struct origin_pending pending;
     str text;
 
-    if (origin_find_pending(v, key, &pending)) return pending.is_delete;
+    if (origin_find_pending(v, key, &pending))
+        return pending.is_delete && !MUTANT(pending_delete_is_reloaded);
     enum origin_entry_kind kind = origin_find_entry(v, key, &text);
     return kind == ORIGIN_ENTRY_ABSENT || kind == ORIGIN_ENTRY_DELETED;
 }
@@ -164,7 +167,8 @@ static bool is_unconfirmed(struct view *v, str key)
     struct origin_pending pending;
 
     return v->kv->origin->settings.write_mode == ORIGIN_WRITE_THROUGH && !v->kv->past &&
-           origin_find_pending(v, key, &pending) && !pending.is_new;
+           origin_find_pending(v, key, &pending) && !pending.is_new &&
+           !MUTANT(read_passes_write_through);
 }
 
 static bool is_missing(struct view *v, str key, bool is_write)
@@ -264,7 +268,8 @@ static const char *refusal_of_change(const struct kv_call *c, str key, u64 retim
 
     if (!goes_to_origin(c->view, key)) return NULL;
     enum change change = change_of(c, key, retimed, &row);
-    if (change == DELETED && !is_delete(c->command) && may_expire_at_once(c->command))
+    if (change == DELETED && !is_delete(c->command) && may_expire_at_once(c->command) &&
+        !MUTANT(expiry_deletes_at_origin))
         return HAS_EXPIRED;
     if (change != WRITTEN) return NULL;
     if (row.head.type != c->machine->kv->origin->settings.type || row.head.flags & HEAD_TIMED)
@@ -295,7 +300,7 @@ static void mark_pending(struct kv_call *c, str key, bool deletes, u64 expire_us
 
     if (!was_pending && v->kv->origin->settings.write_mode == ORIGIN_WRITE_THROUGH) {
         p.id = (struct origin_write_id){v->now_us, v->seed};
-        tell_frontend(c, key, p.id);
+        if (!MUTANT(write_through_replies_early)) tell_frontend(c, key, p.id);
     }
     p.version = u64_max(p.version + 1, v->kv->clock);
     p.generation = v->kv->origin->settings.generation;
@@ -303,7 +308,7 @@ static void mark_pending(struct kv_call *c, str key, bool deletes, u64 expire_us
     if (expire_us || !origin_command_reads(c->command, c->argv, c->argc)) p.expire_us = expire_us;
     p.retry_us = 0;
     origin_put_pending(v, key, &p);
-    origin_set_expiry(v, key, 0);
+    if (!MUTANT(pending_key_expires)) origin_set_expiry(v, key, 0);
 }
 
 static void note_change(struct kv_call *c, str key, u64 retimed)
@@ -315,7 +320,7 @@ static void note_change(struct kv_call *c, str key, u64 retimed)
     u64 expire_us = change == WRITTEN || change == RETIMED ? row.head.expire_us : 0;
 
     if (change == UNCHANGED) return;
-    origin_remove_row(v, ORIGIN_DB_ENTRIES, key);
+    if (!MUTANT(write_keeps_lease)) origin_remove_row(v, ORIGIN_DB_ENTRIES, key);
     if (change == RETIMED && origin_find_pending(v, key, &p)) {
         if (expire_us) p.expire_us = expire_us;
         origin_put_pending(v, key, &p);
@@ -419,7 +424,7 @@ static void run_on_copies(struct kv_call *c, void (*run)(struct kv_call *c))
  * ends here. */
 static bool begin_flush(struct kv_call *c)
 {
-    if (c->machine->kv->dbs[ORIGIN_DB_PENDING].keys) {
+    if (c->machine->kv->dbs[ORIGIN_DB_PENDING].keys && !MUTANT(flush_drops_pending_key)) {
         resp_error(&c->w, KV_ORIGIN_ERROR "a flush would lose writes that the origin has not "
                                           "confirmed; nothing was done");
         return false;

@@ -19,6 +19,16 @@ static str apply_words(struct kv_fixture *f, const str *words, u32 count)
     return fixture_apply(f, ENTRY_COMMAND);
 }
 
+static void apply_settings(struct kv_fixture *f, const struct origin_settings *s)
+{
+    struct buf bytes = {0};
+
+    origin_settings_encode(s, &bytes);
+    CHECK_STR(apply_words(f, (str[]){STR("Q.ORIGIN"), STR("CONFIGURE"), buf_str(&bytes)}, 3),
+              "+OK\r\n");
+    buf_done(&bytes);
+}
+
 static void configure(struct kv_fixture *f, u64 epoch, u8 type, u8 write_mode)
 {
     const struct origin_settings s = {.epoch = epoch,
@@ -29,12 +39,8 @@ static void configure(struct kv_fixture *f, u64 epoch, u8 type, u8 write_mode)
                                       .ttl_us = 100 * SECOND_US,
                                       .miss_ttl_us = 10 * SECOND_US,
                                       .pending_max = 2};
-    struct buf bytes = {0};
 
-    origin_settings_encode(&s, &bytes);
-    CHECK_STR(apply_words(f, (str[]){STR("Q.ORIGIN"), STR("CONFIGURE"), buf_str(&bytes)}, 3),
-              "+OK\r\n");
-    buf_done(&bytes);
+    apply_settings(f, &s);
 }
 
 static void begin(struct kv_fixture *f, u8 write_mode)
@@ -261,6 +267,32 @@ TEST(origins, expiry_eviction_and_failed_conditions_are_no_writes)
     fixture_done(&f);
 }
 
+TEST(origins, a_pending_delete_is_nil_without_a_load)
+{
+    struct kv_fixture f;
+
+    begin(&f, ORIGIN_WRITE_BEHIND);
+    apply(&f, "DEL k");
+    CHECK_STR(read_now(&f, "GET k"), "$-1\r\n");
+    CHECK_STR(apply(&f, "Q.ORIGIN LEASE k t 5000 MISS"), READY);
+    fixture_done(&f);
+}
+
+TEST(origins, a_restored_write_yields_to_a_later_version_at_the_origin)
+{
+    struct kv_fixture f;
+
+    begin(&f, ORIGIN_WRITE_BEHIND);
+    apply(&f, "SET k restored");
+    struct origin_settings restored = f.kv->origin->settings;
+    restored.generation++;
+    apply_settings(&f, &restored);
+    CHECK_STR(settle_k(&f, pending_of_k(&f).version, "NEWER 9000000000000000000"), ":1\r\n");
+    CHECK_EQ(pending_of_k(&f).version, 0);
+    CHECK_STR(read_now(&f, "GET k"), MISS_OF_K);
+    fixture_done(&f);
+}
+
 TEST(origins, a_write_that_the_origin_cannot_take_is_undone)
 {
     struct kv_fixture f;
@@ -336,6 +368,18 @@ TEST(origins, each_write_through_keeps_its_own_verdict)
     fixture_done(&f);
 }
 
+TEST(origins, a_refused_write_through_leaves_the_cache)
+{
+    u8 token[ORIGIN_WRITE_TOKEN_BYTES];
+    struct kv_fixture f;
+
+    begin(&f, ORIGIN_WRITE_THROUGH);
+    write_through(&f, token);
+    settle_k(&f, pending_of_k(&f).version, "REFUSED no");
+    CHECK_STR(read_now(&f, "GET k"), MISS_OF_K);
+    fixture_done(&f);
+}
+
 TEST(origins, a_displaced_refusal_does_not_count_as_accepted)
 {
     u8 first[ORIGIN_WRITE_TOKEN_BYTES], later[ORIGIN_WRITE_TOKEN_BYTES];
@@ -391,9 +435,12 @@ TEST_MAIN(RUN(origins, a_miss_names_its_key_and_changes_nothing),
           RUN(origins, a_mark_ends_only_with_its_own_version),
           RUN(origins, nothing_but_a_delivery_removes_a_pending_key),
           RUN(origins, expiry_eviction_and_failed_conditions_are_no_writes),
+          RUN(origins, a_pending_delete_is_nil_without_a_load),
+          RUN(origins, a_restored_write_yields_to_a_later_version_at_the_origin),
           RUN(origins, a_write_that_the_origin_cannot_take_is_undone),
           RUN(origins, the_limit_of_pending_keys_stops_a_prepare_but_no_commit),
           RUN(origins, each_write_through_keeps_its_own_verdict),
+          RUN(origins, a_refused_write_through_leaves_the_cache),
           RUN(origins, a_displaced_refusal_does_not_count_as_accepted),
           RUN(origins, older_settings_do_not_bring_a_dropped_origin_back),
           RUN(origins, a_merge_takes_the_newer_settings))
