@@ -5,12 +5,12 @@
 #include "server/node/node_calls.h"
 #include "verify/sim/disk.h"
 #include "verify/sim/engine.h"
-#include "verify/sim/consumer_keyspaces.h"
 #include "verify/sim/faults.h"
 #include "verify/sim/groups.h"
 #include "verify/sim/host.h"
 #include "verify/sim/levels.h"
 #include "verify/sim/observe.h"
+#include "verify/sim/reserved_keyspaces.h"
 #include "verify/sim/s3/s3.h"
 #include "verify/sim/swarm/keyspaces.h"
 #include "verify/sim/swarm/swarm.h"
@@ -437,7 +437,7 @@ static void tune(struct churn *c)
 /* Those of --config stay, and clients use no others. */
 static bool has_own_keyspaces(const struct world *w)
 {
-    return (w->options->config && w->options->config->keyspace_count) || consumer_keyspaces_are_needed(w);
+    return (w->options->config && w->options->config->keyspace_count) || reserved_keyspaces_are_needed(w);
 }
 
 static void trouble(struct churn *c, const struct core *map)
@@ -598,7 +598,7 @@ static void fire_step(struct world *w, void *context, u64 arg)
         join_all(c);
         if (map && !w->swarm && (tell_config(c) || churn_make_eventual(c, map) || churn_make_partitions(c, map))) map = NULL;
         if (map && w->s3 && sim_s3_operate(c, map, !over)) map = NULL;
-        if (map && consumer_keyspaces_operate(c, map)) map = NULL;
+        if (map && reserved_keyspaces_operate(c, map)) map = NULL;
         if (map && over) calm(c, map);
         else if (map) (w->swarm ? swarm_step : trouble)(c, map);
     }

@@ -2,8 +2,8 @@
 #include "base/mem.h"
 #include "verify/sim/churn_internal.h"
 #include "verify/sim/client.h"
-#include "verify/sim/consumer_keyspaces.h"
 #include "verify/sim/faults.h"
+#include "verify/sim/reserved_keyspaces.h"
 
 #include <stdio.h>
 
@@ -23,7 +23,7 @@ u32 churn_keyspace_of(const struct world *w, struct prng *p, feature_set kinds)
     for (u32 i = 0; i < count && fit < KEYSPACES_MAX; i++)
         if (all[i]->id >= CORE_KEYSPACE_FIRST && !churn_drops(w, all[i]->id) &&
             all[i]->settings[CORE_MODEL] == CORE_MODEL_REDIS &&
-            !consumer_keyspaces_include(all[i]) &&
+            !reserved_keyspaces_include(all[i]) &&
             (!kinds || kinds & FEATURE_BIT(feature_of_keyspace(all[i]))))
             made[fit++] = all[i]->id;
     return fit ? made[prng_below(p, fit)] : 0;
@@ -45,7 +45,7 @@ u32 churn_keyspaces_made(const struct core *map)
     const struct core_keyspace *const *all = core_keyspaces(map, &count);
 
     for (u32 i = 0; i < count; i++)
-        made += core_keyspace_model(all[i])->serves_redis && !consumer_keyspaces_include(all[i]);
+        made += core_keyspace_model(all[i])->serves_redis && !reserved_keyspaces_include(all[i]);
     return made - 2; /* the core's and the default one */
 }
 

@@ -2,45 +2,18 @@
 #include "verify/sim/consumer_keyspaces.h"
 
 #include "verify/sim/churn_internal.h"
-#include "verify/sim/faults.h"
+#include "verify/sim/reserved_keyspaces.h"
 #include "verify/sim/swarm/swarm.h"
 #include "verify/sim/workload/table.h"
 
-#include <stdio.h>
-
-enum { RESHAPE_ONE_IN = 3, NODES_MIN = 3 };
+enum { RESHAPE_ONE_IN = 3 };
 
 static const char *const names[CONSUMER_KEYSPACES] = {CONSUMER_SOURCE_NAME, "consumers-effects",
                                                       "consumers-view"};
 
-bool consumer_keyspaces_are_needed(const struct world *w)
-{
-    for (u32 i = 0; i < w->client_count; i++)
-        if (w->clients[i]->workload == &workload_consumers) return true;
-    return false;
-}
-
-bool consumer_keyspaces_include(const struct core_keyspace *k)
-{
-    return str_begins(core_str(&k->name), STR("consumers-"));
-}
-
 u32 consumer_keyspace_id(const struct world *w, enum consumer_keyspace which)
 {
-    const struct core *map = w->churn ? churn_map(w) : NULL;
-    const struct core_keyspace *k = map ? core_keyspace_named(map, str_of(names[which])) : NULL;
-
-    return k ? k->id : 0;
-}
-
-static bool may_create(const struct churn *c, const struct core *map)
-{
-    u32 count, up = 0;
-    const struct core_node *const *nodes = core_nodes(map, &count);
-
-    for (u32 i = 0; i < count; i++) up += nodes[i]->state == CORE_UP;
-    return up >= NODES_MIN && c->lost_count <= 1 &&
-           core_cluster(map)->version >= workload_needs(workload_row(&workload_consumers)).level;
+    return reserved_keyspace_id(w, names[which]);
 }
 
 /* With a clock bound, a keyspace with history would refuse writes while clocks are wrong. */
@@ -60,55 +33,18 @@ static void create(struct churn *c, struct prng *p, const struct core *map,
     churn_ask(c, &cmd, names[which], layout);
 }
 
-static bool split(struct churn *c, struct prng *p, const struct core_part *part)
-{
-    char text[16];
-
-    if (!part->is_range) {
-        if (part->slot_first == part->slot_last) return false;
-        churn_split_at(c, part, (u16)prng_between(p, part->slot_first + 1u, part->slot_last),
-                       STR(""));
-        return true;
-    }
-    snprintf(text, sizeof text, "order:%u", (u32)prng_below(p, 6));
-    str key = str_of(text);
-    if (str_compare(part->from, key) >= 0 || (part->to.len && str_compare(key, part->to) >= 0))
-        return false;
-    churn_split_at(c, part, 0, key);
-    return true;
-}
-
-static bool is_allowed(const struct world *w, enum feature operation)
-{
-    return !w->swarm || swarm_has(w, operation);
-}
-
-static bool reshape(struct churn *c, struct prng *p, const struct core *map)
-{
-    const char *name =
-        names[chance_one_in(p, 3) ? KEYSPACE_SOURCE : prng_below(p, CONSUMER_KEYSPACES)];
-    const struct core_keyspace *k = core_keyspace_named(map, str_of(name));
-    u64 at = prng_below(p, k->part_count);
-
-    if (at + 1 < k->part_count && is_allowed(c->world, FEATURE_MERGE)) {
-        churn_merge_from(c, map, k->parts[at]);
-        return true;
-    }
-    return is_allowed(c->world, FEATURE_SPLIT) && split(c, p, k->parts[at]);
-}
-
 bool consumer_keyspaces_operate(struct churn *c, const struct core *map)
 {
     struct world *w = c->world;
     struct prng *p = world_chance(w, CHANCE_MEMBERS);
 
-    if (!consumer_keyspaces_are_needed(w) || (faults_are_over(w) && !w->options->calm))
-        return false;
     for (u32 which = 0; which < CONSUMER_KEYSPACES; which++) {
         if (core_keyspace_named(map, str_of(names[which]))) continue;
-        if (!may_create(c, map)) return false;
+        if (!reserved_keyspace_may_be_created(c, map, &workload_consumers)) return false;
         create(c, p, map, (enum consumer_keyspace)which);
         return true;
     }
-    return !w->options->calm && chance_one_in(p, RESHAPE_ONE_IN) && reshape(c, p, map);
+    if (w->options->calm || !chance_one_in(p, RESHAPE_ONE_IN)) return false;
+    u64 which = chance_one_in(p, 3) ? KEYSPACE_SOURCE : prng_below(p, CONSUMER_KEYSPACES);
+    return reserved_keyspace_reshape(c, map, names[which], "order:");
 }
