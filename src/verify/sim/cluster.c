@@ -14,6 +14,7 @@
 #include "verify/sim/lock_ages.h"
 #include "verify/sim/members.h"
 #include "verify/sim/net.h"
+#include "verify/sim/origin_service.h"
 #include "verify/sim/settings.h"
 #include "verify/sim/swarm/http_client.h"
 #include "verify/sim/swarm/invariants.h"
@@ -119,6 +120,7 @@ void cluster_make_clients(struct world *w)
     if (w->options->etcd) sim_etcd_make_clients(w);
     if (w->options->kafka) sim_kafka_make_clients(w);
     if (w->options->s3) sim_s3_make_clients(w);
+    sim_origin_make(w);
     for (u32 i = 0; i < w->nodes; i++) w->hosts[i]->config.open_kvs_context = w->hosts[i]->engine;
 }
 

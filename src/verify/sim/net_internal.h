@@ -9,7 +9,7 @@
 #include "verify/sim/host.h"
 #include "verify/sim/net.h"
 
-#define PORTS_MAX (4 * WORLD_NODES_MAX + 1)
+#define PORTS_MAX (4 * WORLD_NODES_MAX + 2)
 
 struct segment {
     nanos left_at, at;

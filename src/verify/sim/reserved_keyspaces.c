@@ -4,6 +4,7 @@
 #include "verify/sim/churn_internal.h"
 #include "verify/sim/consumer_keyspaces.h"
 #include "verify/sim/faults.h"
+#include "verify/sim/origin_keyspaces.h"
 #include "verify/sim/swarm/swarm.h"
 #include "verify/sim/workload/table.h"
 
@@ -17,6 +18,7 @@ static const struct {
     bool (*operate)(struct churn *c, const struct core *map);
 } owners[] = {
     {&workload_consumers, "consumers-", consumer_keyspaces_operate},
+    {&workload_origins, "origins-", origin_keyspaces_operate},
 };
 
 bool workload_has_clients(const struct world *w, const struct workload *k)

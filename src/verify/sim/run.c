@@ -16,6 +16,7 @@
 #include "verify/sim/lock_ages.h"
 #include "verify/sim/net.h"
 #include "verify/sim/observe.h"
+#include "verify/sim/origin_service.h"
 #include "verify/sim/sides.h"
 #include "verify/sim/standstill.h"
 #include "verify/sim/steps.h"
@@ -255,6 +256,7 @@ static void run_phases(struct world *w)
     if (!w->stopped && w->etcd) sim_etcd_finish(w);
     if (!w->stopped && w->kafka) sim_kafka_finish(w);
     if (!w->stopped && w->s3) sim_s3_finish(w);
+    if (!w->stopped && w->origin) sim_origin_finish(w);
     if (!w->stopped) audit(w);
     if (!run_until(w, w->cluster ? CONVERGE_CLUSTER_MAX : CONVERGE_MAX, observe_converged)) {
         describe_nodes(w, nodes, sizeof nodes);
@@ -311,6 +313,7 @@ void run_end(struct world *w)
     sim_etcd_free(w);
     sim_kafka_free(w);
     sim_s3_free(w);
+    sim_origin_free(w);
     for (u32 i = 0; i < w->host_count; i++) host_free(w->hosts[i]);
     for (u32 i = 0; i < w->client_count; i++) client_free(w->clients[i]);
     http_client_free(w->http_client);

@@ -29,6 +29,7 @@ struct http_client;
 struct sim_etcd;
 struct sim_kafka;
 struct sim_s3;
+struct sim_origin;
 
 struct world {
     const struct sim_options *options;
@@ -58,6 +59,7 @@ struct world {
     struct sim_etcd *etcd; /* owned; NULL without etcd clients */
     struct sim_kafka *kafka; /* owned; NULL without Kafka clients */
     struct sim_s3 *s3; /* owned; NULL without S3 clients */
+    struct sim_origin *origin; /* owned; NULL without clients of workload/origins.c */
     struct history *history;
     struct client *clients[WORLD_HOSTS_MAX];
     u32 client_count;

@@ -26,6 +26,7 @@ extern const struct workload workload_flags; /* Q.CAS, in made keyspaces: with l
 extern const struct workload workload_conditions; /* likewise: SET IFEQ, DELEX, DELIFEQ */
 extern const struct workload workload_indexes;    /* likewise: JSON and FT commands */
 extern const struct workload workload_consumers;  /* a trigger, a view and processors */
+extern const struct workload workload_origins;    /* caches over a simulated HTTP service */
 extern const struct workload workload_sagas; /* of two steps, with workers that refuse and are slow */
 extern const struct workload workload_bank; /* MULTI/EXEC over partitions: sums stay */
 extern const struct workload workload_appends; /* likewise: lists and registers that tell the order of all transactions */
