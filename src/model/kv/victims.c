@@ -180,11 +180,14 @@ static err look_around(struct kv *kv, u64 now_us, const struct draw *from)
     return l.is_corrupt ? ERR_CORRUPT : e;
 }
 
-static bool is_pinned(struct kv *kv, u64 now_us, const struct candidate *c)
+/* A candidate may be older than a split. The store would cache the other partition's row, and after a
+ * merge that copy would hide later changes. */
+static bool is_spared(struct kv *kv, u64 now_us, const struct candidate *c)
 {
     struct view v;
 
     if (!kv->origin) return false;
+    if (!kv_has_key(kv, buf_str(&c->key))) return true;
     view_begin_read(&v, kv, now_us, 0);
     bool pins = origin_pins(&v, c->db, buf_str(&c->key));
     view_end(&v);
@@ -200,7 +203,7 @@ static bool take_worst(struct kv *kv, u64 now_us, struct candidate *out)
         *out = c->candidates[--c->candidate_count];
         bool used = cache_minds_uses(c->set.policy) &&
                     ages_score(&c->ages, out->hash, now_us) < out->score;
-        if (!used && !c->under_way[out->hash % UNDER_WAY] && !is_pinned(kv, now_us, out))
+        if (!used && !c->under_way[out->hash % UNDER_WAY] && !is_spared(kv, now_us, out))
             return true;
     }
     return false;

@@ -1,5 +1,6 @@
 /* The state machine of a cache over an origin. The tests play the node that loads and delivers. */
 #include "model/kv/redis/testing/prepare_fixture.h"
+#include "model/kv/redis/testing/split_fixture.h"
 
 #include "model/kv/cache.h"
 #include "model/kv/redis/origins.h"
@@ -321,6 +322,63 @@ TEST(origins, the_limit_of_pending_keys_stops_a_prepare_but_no_commit)
     fixture_done(&f);
 }
 
+enum { SPLIT_KEYS = 100 };
+
+static str run_on_key(struct set *s, const char *command, u32 number, const char *argument)
+{
+    char key[16], line[64];
+
+    (void)snprintf(key, sizeof key, "k%u", number);
+    (void)snprintf(line, sizeof line, "%s %s%s", command, key, argument);
+    s->ver++;
+    return apply_at(s, &part_of(s, key)->f, 0, line);
+}
+
+static void find_one_victim(struct set *s)
+{
+    struct kv_fixture *f = &s->parts[0].f;
+    struct victims found, wanted = {.count = 1, .bytes = UINT64_MAX};
+
+    buf_clear(&f->body);
+    CHECK_OK(kv_find_victims(f->kv, s->now_us, &wanted, true, &f->body, &found));
+}
+
+static void split_evict_and_merge(u64 seed)
+{
+    const struct origin_settings settings = {.epoch = 5,
+                                             .type = HEAD_TYPE_STRING,
+                                             .write_mode = ORIGIN_WRITE_BEHIND,
+                                             .ttl_us = 100 * SECOND_US,
+                                             .pending_max = 2 * SPLIT_KEYS};
+    const struct cache cache = {.bytes_max = 1, .policy = CACHE_ALLKEYS_RANDOM, .samples = 16};
+    struct set s;
+
+    set_init(&s, seed, false);
+    struct kv_fixture *left = &s.parts[0].f;
+    kv_set_cache(left->kv, &cache, s.now_us);
+    for (u32 i = 0; i < SPLIT_KEYS; i++) run_on_key(&s, "SET", i, " cached");
+    find_one_victim(&s);
+    apply_settings(left, &settings);
+    s.ver++;
+    for (u32 i = 0; i < SPLIT_KEYS; i++) run_on_key(&s, "SET", i, " pending");
+    split_one(&s, 0);
+    CHECK(store_evict_clean(left->store));
+    store_hold(left->store, true); /* what it reads from now on stays in memory */
+    find_one_victim(&s);
+    for (u32 i = 0; i < SPLIT_KEYS; i++) run_on_key(&s, "DEL", i, "");
+    merge_one(&s, 0);
+    CHECK_EQ(s.count, 1);
+    for (u32 i = 0; i < SPLIT_KEYS; i++) CHECK_STR(run_on_key(&s, "GET", i, ""), "$-1\r\n");
+    set_done(&s);
+}
+
+/* The candidates for eviction outlive a split. A look-up of one that has moved would leave its row
+ * in the left partition's memory, where a merge would bring it back. */
+TEST(origins, eviction_reads_no_pending_mark_of_another_partition)
+{
+    for (u64 seed = 1; seed <= 12; seed++) split_evict_and_merge(seed);
+}
+
 /* ---- Write-through ---- */
 
 static void write_through(struct kv_fixture *f, u8 token[ORIGIN_WRITE_TOKEN_BYTES])
@@ -439,6 +497,7 @@ TEST_MAIN(RUN(origins, a_miss_names_its_key_and_changes_nothing),
           RUN(origins, a_restored_write_yields_to_a_later_version_at_the_origin),
           RUN(origins, a_write_that_the_origin_cannot_take_is_undone),
           RUN(origins, the_limit_of_pending_keys_stops_a_prepare_but_no_commit),
+          RUN(origins, eviction_reads_no_pending_mark_of_another_partition),
           RUN(origins, each_write_through_keeps_its_own_verdict),
           RUN(origins, a_refused_write_through_leaves_the_cache),
           RUN(origins, a_displaced_refusal_does_not_count_as_accepted),
