@@ -45,8 +45,8 @@ def full_subscription(cluster):
 
 
 def restored_trigger(cluster):
-    create(connect(keyspace(cluster, "revived", "single")), "orphan", "TRIGGER", "from=default/x",
-           "keys=$key", "copy=yes")
+    create(connect(keyspace(cluster, "revived", "single")), "orphan", "TRIGGER", "from=revived/x",
+           "keys=y$key", "copy=yes")
     folder = os.path.join(cluster.dir, "revived-backup")
     cluster.quorate("backup", folder)
     administer(cluster, "ks", "drop", "revived", "--yes")
