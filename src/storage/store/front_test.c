@@ -95,6 +95,25 @@ TEST(front, clean_rows_are_evicted_above_the_budget_and_dirty_ones_never)
     done(&f);
 }
 
+TEST(front, eviction_ends_although_the_only_clean_row_is_read_in_every_turn)
+{
+    struct fixture f = fixture(1);
+    u32 turns = 0;
+    put(&f, "clean", "1");
+    checkpoint(&f);
+    for (char key[] = "dirty a"; key[6] <= 'z'; key[6]++) put(&f, key, "2"); /* a lap takes many turns */
+    store_hold(f.store, true);
+    CHECK(is(&f, "clean", "1"));
+    store_tidy(f.store, 1); /* spends the extra steps that the new rows have earned */
+    store_hold(f.store, false);
+    for (bool has_work = true; has_work && turns < 10000; turns++) {
+        CHECK(is(&f, "clean", "1"));
+        has_work = store_tidy(f.store, 1);
+    }
+    CHECK(turns < 10000);
+    done(&f);
+}
+
 TEST(front, a_row_that_was_read_outlives_one_that_was_not)
 {
     struct fixture f = fixture(MIB);
@@ -190,6 +209,7 @@ TEST_MAIN(RUN(front, a_value_is_the_concatenation_of_head_and_body),
           RUN(front, a_body_borrowed_from_the_row_itself_is_copied_before_the_row_changes),
           RUN(front, what_a_get_returned_outlives_other_reads_even_over_budget),
           RUN(front, clean_rows_are_evicted_above_the_budget_and_dirty_ones_never),
+          RUN(front, eviction_ends_although_the_only_clean_row_is_read_in_every_turn),
           RUN(front, a_row_that_was_read_outlives_one_that_was_not),
           RUN(front, a_keyspace_that_fits_in_memory_never_asks_the_kvs),
           RUN(front, memory_is_accounted_for_to_the_byte),

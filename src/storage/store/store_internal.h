@@ -434,6 +434,7 @@ struct store {
     bool settling_thaws;      /* it failed: its rows go back to current */
     bool settling_is_retired; /* an install came between: all its rows are in dying keyspaces */
     struct hand clock;
+    u32 idle_laps; /* of the clock, since it last evicted a row */
     struct hand packer;       /* of rows that lie in sparse slabs */
     bool is_packing;
     bool packs_all;           /* a test's wish: rows move all the time */

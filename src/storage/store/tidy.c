@@ -210,12 +210,16 @@ static void evict(struct store *s, struct keyspace *ks, struct place at)
     store_row_free(s, r);
 }
 
+/* If every clean row is read again within each lap, the clock would never stop. */
+#define IDLE_LAPS_MAX 8
+
 static u32 turn_clock(struct store *s, u32 steps)
 {
     while (steps && can_evict(s)) {
         struct keyspace *ks = hand_keyspace(s, &s->clock);
         if (!ks) {
             hand_begin(&s->clock);
+            s->idle_laps++;
             continue; /* there is one: it has a clean row */
         }
         if (resident_is_protected(s, ks)) {
@@ -227,7 +231,9 @@ static u32 turn_clock(struct store *s, u32 steps)
         struct row *r = NULL;
         bool evicted = false;
         for (; steps && !evicted && (r = walk_row(&w)); steps--) {
-            if (is_evictable(s, r) && !(r->flags & ROW_REFERENCED)) {
+            if (is_evictable(s, r) &&
+                (!(r->flags & ROW_REFERENCED) || s->idle_laps > IDLE_LAPS_MAX)) {
+                s->idle_laps = 0;
                 hand_set(&s->clock, r);
                 evict(s, ks, w.at);
                 evicted = true;
