@@ -54,8 +54,12 @@ def check_consumers(keyspace: Keyspace) -> None:
         admin.must("FUNCTION", "LOAD", "REPLACE", LIBRARY)
         admin.must("Q.CONSUMER", "CREATE", "quoting", "TRIGGER", "keys=mine:quoted",
                    f"from={keyspace.name}/{CANARY[:-1]}", "function=quote")
-        manager.must("Q.CONSUMER", "CREATE", "copying", "TRIGGER", "keys=mine:$suffix",
-                     f"from={keyspace.name}/theirs:", "copy=yes")
+        copying = ("Q.CONSUMER", "CREATE", "copying", "TRIGGER", "keys=mine:$suffix",
+                   f"from={keyspace.name}/theirs:", "copy=yes")
+        expect("NOPERM" in manager.call(*copying), "a consumer of forbidden keys is created")
+        admin.must("ACL", "SETUSER", user, "~theirs:*")
+        manager.must(*copying)
+        admin.must("ACL", "SETUSER", user, "resetkeys", "~mine:*")
         manager.must("Q.CONSUMER", "CREATE", "own", "TRIGGER", "keys=mine:quoted",
                      f"from={keyspace.name}/mine:failing", "function=quote")
         admin.must("MSET", "theirs:string", SECRET, f"{CANARY}-namestring", SECRET,
@@ -65,10 +69,11 @@ def check_consumers(keyspace: Keyspace) -> None:
         expect(OWN_VALUE in repr(listed_as(manager, "own", b"stopped")),
                "an owner does not see an error about its own keys")
         check_reports(keyspace)
-        for verb in ("PAUSE", "ADOPT"):  # the new owner must not see the error of the old one
-            manager.must("Q.CONSUMER", verb, "quoting")
-            reply = manager.must("Q.CONSUMER", "LIST")
-            expect(not has_canary(reply), f"Q.CONSUMER LIST after {verb} shows {reply}")
+        for verb in ("SKIP", "ADOPT"):
+            expect("NOPERM" in manager.call("Q.CONSUMER", verb, "quoting"), f"{verb} is allowed")
+        manager.must("Q.CONSUMER", "PAUSE", "quoting")
+        reply = manager.must("Q.CONSUMER", "LIST")
+        expect(not has_canary(reply), f"Q.CONSUMER LIST shows {reply}")
     outside = next(node for node in keyspace.cluster.nodes if node not in members)
     for name in ("quoting", "copying", "own"):
         status, said = command("consumer", "drop", name, f"into={keyspace.name}", node=outside)
