@@ -224,6 +224,9 @@ def rare_calls(pair: Pair, stream: Stream) -> None:
     pair.run(plain("DEL", queue),
              Call("xgroup|create", ("XGROUP", "CREATE", queue, "g", 0, "MKSTREAM"), (queue,)),
              plain("XAUTOCLAIM", queue, "g", "c", 0, 0))
+    document = KEYS_OF["json"][0]
+    pair.run(plain("DEL", document), plain("JSON.SET", document, "$", 2),
+             plain("JSON.NUMMULTBY", document, "$", 3))
     pair.run(script("evalsha", "0" * 40, (KEYS_OF["string"][-1],)))
     pair.run(Call("script|load", ("SCRIPT", "LOAD", SCRIPTS[0])),
              Call("script|show", ("SCRIPT", "SHOW", SHAS[0])))
