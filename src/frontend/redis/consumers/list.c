@@ -166,8 +166,11 @@ static bool serve_list(struct consumer_request *r)
     resp_array(&r->w, count);
     for (u32 i = 0; i < count; i++) {
         ok = ok && consumer_read_cursor(&r->job, &consumers[i]);
+        i64 lag_ms = ok ? lag_of(&r->job, &consumers[i]) : LAG_UNKNOWN;
+        /* The source also has nothing if the runner has just committed and acknowledged it. */
+        ok = ok && (lag_ms || consumer_read_cursor(&r->job, &consumers[i]));
         hide_details(r, &consumers[i]);
-        if (ok) put_consumer(&r->w, &consumers[i], lag_of(&r->job, &consumers[i]));
+        if (ok) put_consumer(&r->w, &consumers[i], lag_ms);
         consumer_done(&consumers[i]);
     }
     mem_free(consumers);
