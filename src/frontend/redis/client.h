@@ -37,14 +37,15 @@ struct client_settings { /* what commands have set for the connection; RESET tak
     bool by_number; /* the latest SELECT was of the keyspace's number */
     bool has_level;
     struct level level; /* of its reads */
-    bool price;         /* is told with each reply */
-    bool has_trace, trace_is_sampled; /* CLIENT TRACE */
+    bool trace_is_sampled; /* CLIENT TRACE, as the next two */
     struct trace_context trace;
-    bool reply_off, reply_skip, reply_skip_next;
+    bool has_trace : 1;
+    bool price : 1; /* is told with each reply */
+    bool reply_off : 1, reply_skip : 1, reply_skip_next : 1;
+    bool asked_map : 1; /* it knows slots and nodes: MOVED tells it something */
+    bool asking : 1;    /* as a Redis Cluster would: do not send the next request elsewhere, */
+    bool readonly : 1;  /* nor reads */
     bool no_evict, no_touch;
-    bool asked_map; /* it knows slots and nodes: MOVED tells it something */
-    bool asking;    /* as a Redis Cluster would: do not send the next request elsewhere, */
-    bool readonly;  /* nor reads */
 };
 
 struct client { /* a struct is written by the file named beside it, all else by client.c */
@@ -89,7 +90,7 @@ struct client { /* a struct is written by the file named beside it, all else by 
     struct subscriber *subscriber; /* pubsub/subscriptions.c; NULL: it listens to nothing */
     struct list monitor;           /* monitor.c: in the door's list; empty: it did not ask */
     struct list paused;            /* pause.c: likewise, while its next request is held */
-    struct client_view_reads view_reads; /* consumers/views.c, which also uses `paused` */
+    struct client_view_reads *view_reads; /* consumers/views.c, which also uses `paused`; or NULL */
     struct transaction *tx;        /* commands/transaction.c; NULL: no MULTI, nothing watched */
     const char *last_command;      /* dispatch.c */
     const struct redis_command *found; /* the latest name's row: mostly the next one is the same */

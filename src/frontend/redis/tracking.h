@@ -18,10 +18,10 @@ struct slot;
 enum tracking_caching { CACHING_UNSAID, CACHING_YES, CACHING_NO };
 
 struct client_tracking {
-    bool is_on, bcast, optin, optout, noloop;
-    bool is_broken;      /* the client that `redirect` names is gone */
-    bool has_copies;     /* some were remembered since it was last told to forget all */
-    bool has_moved;      /* some may be of a keyspace that it has left */
+    bool is_on : 1, bcast : 1, optin : 1, optout : 1, noloop : 1;
+    bool is_broken : 1;  /* the client that `redirect` names is gone */
+    bool has_copies : 1; /* some were remembered since it was last told to forget all */
+    bool has_moved : 1;  /* some may be of a keyspace that it has left */
     u8 caching;          /* CLIENT CACHING has said so of the next command */
     u64 redirect;        /* who is told instead; 0: itself */
     struct buf prefixes; /* of bcast, in order: track_put_prefix */

@@ -99,7 +99,7 @@ static void release(struct list *clients, const char *refusal)
     for (struct list *at; (at = list_first(clients));) {
         struct client *c = CONTAINER_OF(at, struct client, paused);
         list_remove(at);
-        c->view_reads.refusal = refusal ? mem_strdup(refusal) : NULL;
+        if (refusal && c->view_reads) c->view_reads->refusal = mem_strdup(refusal);
         redis_client_wake(c);
     }
 }
@@ -167,8 +167,9 @@ static bool accepts_old_data(const struct call *call)
 
 void view_reads_forget(struct client *c)
 {
-    mem_free(c->view_reads.refusal);
-    c->view_reads = (struct client_view_reads){0};
+    if (c->view_reads) mem_free(c->view_reads->refusal);
+    mem_free(c->view_reads);
+    c->view_reads = NULL;
 }
 
 bool view_holds(const struct call *call, const char **refusal)
@@ -179,13 +180,15 @@ bool view_holds(const struct call *call, const char **refusal)
     if (*refusal || !reads_keys(call) || !view_of(c) || accepts_old_data(call) || c->gone ||
         MUTANT(view_read_skips_barrier))
         return false;
-    if (c->admission.consumed + call->request_bytes <= c->view_reads.admitted_until) {
-        *refusal = c->view_reads.refusal;
+    if (c->view_reads &&
+        c->admission.consumed + call->request_bytes <= c->view_reads->admitted_until) {
+        *refusal = c->view_reads->refusal;
         return false;
     }
     if (c->queue.count) return true; /* an earlier request may be a write to the source */
     view_reads_forget(c);
-    c->view_reads.admitted_until = c->admission.consumed + c->stream.in.len;
+    c->view_reads = mem_zalloc(sizeof *c->view_reads);
+    c->view_reads->admitted_until = c->admission.consumed + c->stream.in.len;
     struct gate *g = gate_of(c->door, c->keyspace->id);
     list_push(&g->waiting, &c->paused);
     if (!g->job.awaited) job_wake(&g->job);
