@@ -251,6 +251,7 @@ def view_keeps_to_itself(cluster):
     create(view, *words)
     refused(early.call("EXEC"), "READONLY")
     source.must("HSET", "doc", "n", 1)
+    equal(view.must("HGET", "doc", "n"), b"1")
     view.must("FT.CREATE", "index", "SCHEMA", "n", "NUMERIC")
     refused(view.call("FT.DROPINDEX", "index", "DD"), "READONLY")
     equal(view.must("KEYS", "*"), [b"doc"])
