@@ -1,4 +1,4 @@
-/* See changes.h. docs/formats/keys.md has the rows.
+/* The log of a change feed or a subscription. See changes.h; docs/formats/keys.md has the rows.
  *
  *   key 'c'                      fmt:u8 = 1 | bytes_max:u64 | gone:u64 | floor:u64 | ahead_us:u64
  *   key 'c' | first stamp:u64be  fmt:u8 = 1, entries
@@ -11,84 +11,17 @@
 #include "base/mutant.h"
 #include "model/txn/prepared.h"
 #include "model/kv/redis/call.h"
-#include "model/kv/redis/subscriptions.h"
 #include "model/kv/state.h"
 #include "replica/machine/feed.h"
 
-#include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
-
 enum { FMT = 1, HEAD_LEN = 33, HEAD_LEN_BEFORE = 17, PIECE_KEY = 9, ENTRY_HEAD = 24 };
 #define PIECE_BYTES  (64 * KIB)
-#define VALUE_MAX    (64 * KIB) /* longer ones are told by their length alone, */
-#define VALUES_MAX   (4 * MIB)  /* and those of an entry behind so many bytes of changes */
 #define ENTRY_MORE   (32 * MIB) /* than four values, and it is not kept: no frame takes its row */
 #define TXN_NTH_BITS 17         /* places that a transaction has for each slot of a partition */
 /* A place that was told is older than the BEGIN of another partition by less than this. */
 #define BEGIN_MARGIN_US (250 * 1000ull)
 
 /* ---- places ---- */
-
-str change_place_print(const struct change_place *p, char out[CHANGE_PLACE_TEXT])
-{
-    int len = snprintf(out, CHANGE_PLACE_TEXT, "%" PRIu64 "-%u-%u", p->hlc, p->origin, p->nth);
-    return str_from(out, (size_t)len);
-}
-
-static bool take_part(str *text, u64 most, u64 *out)
-{
-    size_t len = 0;
-
-    *out = 0;
-    for (; len < text->len && text->at[len] != '-'; len++) {
-        u64 digit = (u64)text->at[len] - '0';
-        if (digit > 9 || __builtin_mul_overflow(*out, (u64)10, out) ||
-            __builtin_add_overflow(*out, digit, out))
-            return false;
-    }
-    if (!len || *out > most) return false;
-    size_t used = len + (len < text->len);
-    *text = str_from(text->at + used, text->len - used);
-    return true;
-}
-
-bool change_place_parse(str text, struct change_place *out)
-{
-    u64 origin, nth;
-
-    if (!text.len || text.at[text.len - 1] == '-') return false;
-    if (!take_part(&text, UINT64_MAX, &out->hlc) || !take_part(&text, UINT32_MAX, &origin))
-        return false;
-    if (!take_part(&text, UINT32_MAX, &nth) || text.len) return false;
-    out->origin = (u32)origin;
-    out->nth = (u32)nth;
-    return true;
-}
-
-int change_place_compare(const struct change_place *a, const struct change_place *b)
-{
-    if (a->hlc != b->hlc) return a->hlc < b->hlc ? -1 : 1;
-    if (a->origin != b->origin) return a->origin < b->origin ? -1 : 1;
-    return a->nth < b->nth ? -1 : a->nth > b->nth;
-}
-
-void change_place_encode(const struct change_place *p, struct buf *out)
-{
-    buf_append_u64(out, p->hlc);
-    buf_append_u32(out, p->origin);
-    buf_append_u32(out, p->nth);
-}
-
-struct change_place change_place_decode(struct reader *r)
-{
-    struct change_place p;
-
-    p.hlc = reader_u64(r);
-    p.origin = reader_u32(r);
-    p.nth = reader_u32(r);
-    return p;
-}
 
 /* Where a partition writes: those that exist at one moment have different ones. */
 static u32 origin_of(const struct kv *kv)
@@ -397,64 +330,6 @@ void changes_done(struct changes *l)
 
 /* ---- what an entry changed ---- */
 
-static void put_words(const struct kv_call *c, struct buf *out)
-{
-    buf_append_u32(out, c->argc);
-    for (u32 i = 0; i < c->argc; i++) {
-        buf_append_u32(out, (u32)c->argv[i].len);
-        buf_append_str(out, c->argv[i]);
-    }
-}
-
-/* It says all there is to say. */
-static bool is_end(str event)
-{
-    return str_equal(event, STR("del")) || str_equal(event, STR("expired")) ||
-           str_equal(event, STR("evicted"));
-}
-
-static enum holds put_rest(struct kv_call *c, str event, u8 db, str key, struct buf *out)
-{
-    struct kv_row row;
-    u64 bytes = 0, most = c->machine->kv->recorded.bytes.len < VALUES_MAX ? VALUE_MAX : 0;
-
-    if (!c->command || !key.len || is_end(event)) return HOLDS_NOTHING;
-    if (view_find_any(c->view, db, key, &row) && row.head.type == HEAD_TYPE_STRING) {
-        if (row.value.len <= most) {
-            buf_append_str(out, row.value);
-            return HOLDS_VALUE;
-        }
-        buf_append_u64(out, row.value.len);
-        return HOLDS_LENGTH;
-    }
-    for (u32 i = 0; i < c->argc; i++) bytes += c->argv[i].len;
-    if (bytes <= most)
-        put_words(c, out);
-    else
-        buf_append_u64(out, bytes);
-    return bytes <= most ? HOLDS_WORDS : HOLDS_LENGTH;
-}
-
-void changes_note(struct kv_call *c, str event, u8 db, str key)
-{
-    struct kv *kv = c->machine->kv;
-    struct buf change = {0}, rest = {0};
-
-    if (LIKELY(!kv->records)) return;
-    enum holds holds = put_rest(c, event, db, key, &rest);
-    buf_append_u8(&change, (u8)event.len);
-    buf_append_u8(&change, db);
-    buf_append_u8(&change, (u8)holds);
-    buf_append_u32(&change, (u32)key.len);
-    buf_append_u32(&change, (u32)rest.len);
-    buf_append_str(&change, event);
-    buf_append_str(&change, key);
-    buf_append_str(&change, buf_str(&rest));
-    feed_add(&kv->recorded, &(struct feed_event){FEED_RECORDED, 1, buf_str(&change)});
-    buf_done(&change);
-    buf_done(&rest);
-}
-
 bool changes_log_add(struct changes *l, const struct kv *kv, const struct kv_prepared *p, u64 hlc,
                      const struct feed *recorded, u64 selector)
 {
@@ -490,24 +365,6 @@ bool changes_log_add(struct changes *l, const struct kv *kv, const struct kv_pre
     if (out->len > 4 * kv_options(kv)->value_bytes_max + ENTRY_MORE) drop_oldest(l, 0);
     if (out->cap > MIB) buf_done(out);
     return true;
-}
-
-static void take(struct kv_machine *m, const struct kv_prepared *p, u64 hlc)
-{
-    struct kv *kv = m->kv;
-
-    subscriptions_take(m, p, hlc);
-    if (!kv->recorded.count || !kv->records) return;
-    (void)changes_log_add(&m->changes, kv, p, hlc, &kv->recorded, 1);
-    feed_clear(&kv->recorded);
-    if (kv->recorded.bytes.cap > MIB) buf_done(&kv->recorded.bytes);
-}
-
-void changes_take(struct kv_machine *m) { take(m, NULL, 0); }
-
-void changes_take_txn(struct kv_machine *m, const struct kv_prepared *p, u64 hlc)
-{
-    take(m, p, hlc);
 }
 
 /* ---- rows ---- */
