@@ -195,9 +195,7 @@ static bool refuse_stranger(struct client *c, const struct redis_command *cmd,
 static bool allow_change_of_functions(struct client *c, const struct redis_command *cmd,
                                       struct resp_writer *w)
 {
-    if (!(cmd->flags & CMD_WRITE) || command_has_keys(cmd) ||
-        strncmp(cmd->name, "function|", 9) != 0)
-        return true;
+    if (!command_changes_functions(cmd)) return true;
     const struct auth_user *u = access_user(c->door->access, &c->principal);
     const struct core *map = routes_map(c->door->routes);
     if (!u || auth_may_all(u) || !map ||

@@ -167,6 +167,12 @@ static inline bool command_has_keys(const struct redis_command *cmd)
     return cmd->keys.first || cmd->keys.specs;
 }
 
+static inline bool command_changes_functions(const struct redis_command *cmd)
+{
+    return cmd->flags & CMD_WRITE && !command_has_keys(cmd) &&
+           !strncmp(cmd->name, "function|", strlen("function|"));
+}
+
 /* The keys among the arguments of a command, in their order:
  *
  *     struct key_walk k = command_keys(cmd, argv, argc);

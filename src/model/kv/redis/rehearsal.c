@@ -62,7 +62,7 @@ static bool calls_function(const struct kv_prepared *p)
 
 bool rehearsal_needs_functions(const struct kv_txns *txns, const struct redis_command *cmd)
 {
-    if (!(cmd->flags & CMD_WRITE) || strncmp(cmd->name, "function|", 9) != 0) return false;
+    if (!command_changes_functions(cmd)) return false;
     LIST_EACH(at, &txns->prepared)
     {
         if (calls_function(CONTAINER_OF(at, const struct kv_prepared, link))) return true;

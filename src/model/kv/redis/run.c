@@ -182,8 +182,7 @@ static err measure(str body, struct measured *m)
         const struct redis_command *row = command_of(&kv_commands, cmd.argv, cmd.argc);
         m->args += cmd.argc;
         m->writes |= row && row->flags & CMD_WRITE;
-        m->changes_functions |= row && row->flags & CMD_WRITE && !command_has_keys(row) &&
-                                !strncmp(row->name, "function|", 9);
+        m->changes_functions |= row && command_changes_functions(row);
         m->checks_reads |= row && row->run == cmd_q_txn_saw;
         m->advances_cursor |= row && row->run == cmd_q_consumer_advance;
         m->is_fenced |= row && row->run == cmd_fence;
