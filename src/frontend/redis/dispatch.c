@@ -643,20 +643,24 @@ static bool run_call(struct call *call)
     return taken;
 }
 
-static bool run_over_origin(struct call *call)
+/* The keyspace may be a view, or have an origin. */
+static bool run_checked_call(struct call *call)
 {
     struct client *c = call->client;
     const struct call asked = *call;
-    const char *refusal = origin_refuses(call);
+    bool has_origin = c->keyspace->has_origin;
+    const char *refusal = has_origin ? origin_refuses(call) : NULL;
     u32 slots = c->queue.count;
 
+    if (!has_origin && view_holds(call, &refusal)) return wait_for_room(call);
     if (refusal) {
         redis_calls_reject(call->door, call->command);
+        if (redis_ends_transaction(call->command)) redis_transaction_drop(c);
         return !refuse_with(call, refusal);
     }
     admission_establish(&c->admission);
     bool taken = run_call(call);
-    if (c->queue.count > slots) origin_keep_order(&asked);
+    if (has_origin && c->queue.count > slots) origin_keep_order(&asked);
     return taken;
 }
 
@@ -696,14 +700,7 @@ static bool dispatch(struct client *c, const str *argv, u32 argc, size_t request
     }
     if (UNLIKELY(d->pause.until) && redis_pause_holds(&call)) return wait_for_room(&call);
     c->last_command = call.command->run ? cmd->name : call.command->name;
-    if (UNLIKELY(c->keyspace->checks_commands)) {
-        const char *refusal;
-        if (c->keyspace->has_origin) return run_over_origin(&call);
-        if (view_holds(&call, &refusal)) return wait_for_room(&call);
-        if (refusal) redis_calls_reject(d, call.command);
-        if (refusal && redis_ends_transaction(call.command)) redis_transaction_drop(c);
-        if (refusal) return !refuse_with(&call, refusal);
-    }
+    if (UNLIKELY(c->keyspace->checks_commands)) return run_checked_call(&call);
     admission_establish(&c->admission);
     return run_call(&call);
 }
