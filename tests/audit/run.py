@@ -27,6 +27,7 @@ NOT_ADMINISTRATIVE = {
              "q.consumer|keyspaces q.consumer|list q.feed|subscriptions",
     "no client may send it": "q.consumer|restore q.consumer|spare",
     "changes only the client's own state": "client|no-evict q.session|open q.session|close",
+    "a subscription's reader sends it after each batch": "q.feed|ack",
     "writes keys or records": "sort restore q.restore q.txn|commit q.topic|add",
     "reads an origin, or only the nodes send it": "q.origin|show q.origin|configure",
     "caches a script, as EVAL does": "q.txn|script",
@@ -168,7 +169,7 @@ def results_and_wrappers(directory):
 
 
 def consumers(directory):
-    """The runner subscribes and acknowledges, which are administrative commands for a client."""
+    """The runner subscribes, which is an administrative command for a client."""
     with audited_node(directory) as (node, log), admin(node) as client:
         words = "Q.CONSUMER CREATE copier TRIGGER from=default/in: keys=out:$suffix copy=yes"
         client.must(*words.split())

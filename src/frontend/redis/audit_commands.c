@@ -43,6 +43,9 @@ static const struct rule {
     {.command = "slowlog|get"},
     {.command = "slowlog|len"},
 
+    /* With CMD_ADMIN, but a reader sends it after each batch. */
+    {.command = "q.feed|ack"},
+
     /* With CMD_ADMIN, and logged in part: the other arguments may be keys and values. */
     {"acl|log", ALL, "reset"},
     {"debug", 2, NULL},
