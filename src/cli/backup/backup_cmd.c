@@ -218,6 +218,7 @@ static void put_keyspace(struct buf *out, const struct json *j, u32 k,
         if (text.len) json_put_text(out, &first, core_text_setting_name(s), text);
     }
     json_put_bool(out, &first, "accepted-risk", json_get_true(j, k, "accepted-risk"));
+    if (json_get_true(j, k, "origin")) json_put_bool(out, &first, "origin", true);
     if (backup_is_topic(j, k)) put_topic(out, j, k);
     if (key) put_key(out, key);
     buf_append_u8(out, '}');

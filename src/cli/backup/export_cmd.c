@@ -10,6 +10,7 @@
 
 #include "base/crc.h"
 #include "model/core/core.h"
+#include "model/kv/origin.h"
 #include "model/kv/redis/backup_format.h"
 #include "model/kv/redis/rdb.h"
 #include "model/kv/redis/rdb_json.h"
@@ -36,6 +37,7 @@ enum {
 struct export
 {
     struct verb_call *call;
+    bool has_origin; /* then the last databases have only the cache's own rows */
     const char *path;
     char part[BACKUP_PATH_MAX], dir[BACKUP_PATH_MAX]; /* until it is whole */
     int fd;
@@ -188,6 +190,7 @@ static bool put_group(struct export *x, struct backup_cut *c, const struct backu
     bool ok = backup_reader_open(&r, x->dir, str_of(file), NULL);
     while (ok && backup_reader_next(&r, &row)) {
         backup_cut_keep(c);
+        if (x->has_origin && row.db >= ORIGIN_DB_ENTRIES) continue;
         ok = put_row(x, &row, r.item == BACKUP_ITEM_KEY);
     }
     if (r.problem[0]) ok = refuse(x, "%s", r.problem);
@@ -304,6 +307,7 @@ static bool put_all(struct export *x, struct backup_cut *c, const char *name)
     x->now_us = c->stamp >> 12;
     buf_append_text(&x->out, "REDIS0010");
     /* Where there is no leader there are no functions. */
+    x->has_origin = json_get_true(&c->keyspaces, find_keyspace(c, str_of(name)), "origin");
     bool lacks_functions = !backup_is_of_registers(&c->keyspaces, find_keyspace(c, str_of(name)));
     bool ok = true;
     progress_begin(&progress, "export", all);

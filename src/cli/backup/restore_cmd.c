@@ -168,6 +168,14 @@ static bool is_ready(struct restore *r, str name, bool counts)
                   STR_ARG(name));
 }
 
+static bool evicts(const struct json *keyspaces, u32 k)
+{
+    str limit = json_get_str(keyspaces, k, "maxmemory");
+
+    return limit.len && !str_equal(limit, STR("0")) &&
+           !str_equal(json_get_str(keyspaces, k, "policy"), STR("noeviction"));
+}
+
 /* It exists, and holds nothing. *made: it gets the settings of the backup. */
 static bool prepare(struct restore *r, u32 k, u64 *number, bool *made)
 {
@@ -180,6 +188,15 @@ static bool prepare(struct restore *r, u32 k, u64 *number, bool *made)
     *made = !found ||
             (!*number && r->is_whole &&
              restore_keyspace_is_untouched(&r->call->answer, named(&r->call->answer, name)));
+    if (found && json_get_true(&r->call->answer, named(&r->call->answer, name), "origin"))
+        return refuse(r, "keyspace %.*s has an origin: run quorate origin drop first",
+                      STR_ARG(name));
+    if (found && json_get_true(&r->manifest, k, "origin") &&
+        evicts(&r->call->answer, named(&r->call->answer, name)))
+        return refuse(r,
+                      "keyspace %.*s evicts keys, so it could lose the backup's pending writes to "
+                      "its origin: drop it, or set policy=noeviction until the restore has ended",
+                      STR_ARG(name));
     if (!*made) tell_settings(r, k);
     if (!found) {
         if (!create(r, k) || !call_get(r->call, "/v1/keyspaces")) return false;

@@ -4,6 +4,7 @@
 #include "base/hex.h"
 #include "frontend/admin/backup_topics.h"
 #include "base/search.h"
+#include "model/core/definitions.h"
 #include "model/core/reads.h"
 #include "model/core/topics.h"
 #include "server/self/rack.h"
@@ -52,7 +53,7 @@ static void put_printed(struct buf *out, bool *first, const char *name, const st
 
 /* ---- keyspaces ---- */
 
-static void put_keyspace(struct buf *out, const struct core_keyspace *k)
+static void put_keyspace(struct buf *out, const struct core *map, const struct core_keyspace *k)
 {
     struct buf value = {0};
     bool first = true;
@@ -86,6 +87,7 @@ static void put_keyspace(struct buf *out, const struct core_keyspace *k)
     json_put_number(out, &first, "led", leaders);
     json_put_bool(out, &first, "accepted-risk", k->accepted_risk);
     json_put_number(out, &first, "changed", k->changed);
+    if (core_origin_of(map, k->id)) json_put_bool(out, &first, "origin", true);
     if (k->key.len) {
         buf_clear(&value);
         hex_append(&value, k->key.bytes, k->key.len);
@@ -115,7 +117,7 @@ void admin_get_keyspaces(struct admin_request *r)
         if (is_kafka)
             admin_put_kafka_keyspace(out, map, all[i]);
         else
-            put_keyspace(out, all[i]);
+            put_keyspace(out, map, all[i]);
     }
     buf_append_text(out, "]}\n");
 }
@@ -149,7 +151,7 @@ void admin_get_keyspace(struct admin_request *r)
     }
     struct buf *out = begin(r, map, &first);
     json_put_name(out, &first, "keyspace");
-    put_keyspace(out, k);
+    put_keyspace(out, map, k);
     buf_append_text(out, "}\n");
 }
 

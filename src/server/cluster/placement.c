@@ -7,6 +7,7 @@
  * it: a map older than the one before is not carried out, also after a restart, as the catalog
  * keeps its epoch. */
 #include "replica/machine/notices.h"
+#include "model/core/definitions.h"
 #include "replica/part/reshape.h"
 #include "replica/part/status.h"
 #include "server/cluster/cluster_internal.h"
@@ -370,12 +371,23 @@ static void carry_out_part(struct cluster *c, const struct core_part *p)
 
 /* ---- the whole map ---- */
 
+/* A view would lose totals. The partitions of a restored origin do not know its pending writes until
+ * an operator confirms the origin. */
+static bool may_evict(const struct core *map, u32 keyspace)
+{
+    const struct core_definition *origin = core_origin_of(map, keyspace);
+
+    return !core_view_of(map, keyspace) && (!origin || origin->owner.len);
+}
+
 /* Keys are spread evenly over slots. By key nobody knows, so each partition may have as much as the
  * others. */
-static struct cache cache_of(const struct core_keyspace *k, const struct core_part *p)
+static struct cache cache_of(const struct core *map, const struct core_keyspace *k,
+                             const struct core_part *p)
 {
+    u64 policy = may_evict(map, k->id) ? k->settings[CORE_POLICY] : CACHE_NOEVICTION;
     struct cache c = {.bytes_max = k->settings[CORE_MAXMEMORY],
-                      .policy = (u8)k->settings[CORE_POLICY],
+                      .policy = (u8)policy,
                       .samples = (u32)k->settings[CORE_SAMPLES]};
     u64 slots = p->is_range ? SLOTS / k->part_count : (u64)(p->slot_last - p->slot_first) + 1;
 
@@ -392,7 +404,7 @@ static void carry_out_settings(struct cluster *c, const struct core *map, struct
 
     if (!k) return;
     part_set_memory(h->part, k->settings[CORE_DURABILITY] != 0);
-    struct cache cache = cache_of(k, p);
+    struct cache cache = cache_of(map, k, p);
     part_set_cache(h->part, &cache);
     part_set_notices(h->part, notice_flags_tell(k->settings[CORE_NOTIFY]));
     part_set_stream_nodes(h->part, core_stream_nodes(k->settings));

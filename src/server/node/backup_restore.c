@@ -1,6 +1,7 @@
 #include "server/node/backup_restore.h"
 
 #include "base/mem.h"
+#include "model/core/definitions.h"
 #include "replica/machine/entry.h"
 #include "replica/machine/parcel.h"
 #include "server/cluster/cluster.h"
@@ -211,6 +212,14 @@ static bool has_live_origin(struct restore_batch *b)
     return k->has_origin && !k->origin_is_restored;
 }
 
+static bool has_live_view(const struct restore_batch *b)
+{
+    const struct core *map = routes_map(b->routes);
+    const struct core_definition *view = map ? core_view_of(map, b->table->id) : NULL;
+
+    return view && view->owner.len;
+}
+
 /* Makes b->entry of the next request. False: the batch has failed. */
 static bool decode_next(struct restore_batch *b)
 {
@@ -231,6 +240,8 @@ static bool decode_next(struct restore_batch *b)
         fail(b, b->next, RESTORE_REFUSED, STR("FENCED the keyspace has the setting require-fence"));
     else if (b->entry.is_write && has_live_origin(b))
         fail(b, b->next, RESTORE_REFUSED, STR("ERR the keyspace has an origin; drop that first"));
+    else if (b->entry.is_write && has_live_view(b))
+        fail(b, b->next, RESTORE_REFUSED, STR("ERR the keyspace is a view; drop that first"));
     buf_done(&reason);
     return b->verdict == RESTORE_DONE;
 }
