@@ -73,13 +73,14 @@ class Postgres:
 
 
 @contextmanager
-def adapter(s, database, space):
+def adapter(s, database, space, *options, key="id", port=None):
     """Yields the path of its log."""
+    port = port or s.ports[5]
     node, path = s.cluster.nodes[0], os.path.join(s.cluster.dir, f"adapter-{space.name}.log")
     with open(path, "w", encoding="utf-8") as log:
         process = subprocess.Popen(
             [*DIE_WITH_PARENT, s.cluster.binary, "origin", "postgres", space.name, "table=products",
-             "key=id", "prefix=product:", f"listen=127.0.0.1:{s.ports[5]}", "--node",
+             f"key={key}", "prefix=product:", f"listen=127.0.0.1:{port}", *options, "--node",
              f"{node.host}:{node.admin_port}", *s.cluster.command_flags],
             env={**os.environ, **database.env}, stdout=log, stderr=log)
     try:
@@ -97,9 +98,9 @@ def read(path):
         return f.read()
 
 
-def cache_of(s, name, mode):
+def cache_of(s, name, mode, port=None):
     return s.cache(name, "type=hash", "prefix=product:", f"write={mode}", "ttl=1h", "miss-ttl=1h",
-                   url=f"http://127.0.0.1:{s.ports[5]}/$suffix")
+                   url=f"http://127.0.0.1:{port or s.ports[5]}/$suffix")
 
 
 def as_text(flat):
@@ -158,6 +159,54 @@ def rows_and_notifications(s):
             await_row("product:3", {})
 
 
+def updates(s):
+    with Postgres() as database:
+        database.sql("""
+            CREATE TABLE products (id char(8) PRIMARY KEY, stock int, role text DEFAULT 'member',
+                                   inserts int DEFAULT 0, n int GENERATED ALWAYS AS IDENTITY);
+            CREATE INDEX ON products (role);
+            CREATE FUNCTION count_insert() RETURNS trigger LANGUAGE plpgsql AS
+                $$ BEGIN NEW.inserts = NEW.inserts + 1; RETURN NEW; END $$;
+            CREATE TRIGGER counted BEFORE INSERT ON products
+                FOR EACH ROW EXECUTE FUNCTION count_insert();
+            INSERT INTO products VALUES ('ab', 5, NULL)""")
+        space = cache_of(s, "updated", "through")
+        client = connect(space)
+        with adapter(s, database, space):
+            equal(client.call("HINCRBY", "product:ab", "stock", 1), 6)
+            equal(database.sql("SELECT stock, role IS NULL, inserts, n FROM products"), "6|t|1|1\n")
+            refused(client.call("HSET", "product:ab", "role", random.randbytes(8000).hex()),
+                    "ORIGIN the origin refused", "index row")
+        database.sql("ALTER TABLE products RENAME id TO code; UPDATE products SET stock = 0")
+
+
+def shared_table(s):
+    """Three keyspaces cache one table, which has just been restored from a dump."""
+    day, row = "product:2026-01-02", "product:1"
+    with Postgres() as database:
+        database.sql("CREATE TABLE products (id int PRIMARY KEY, day date UNIQUE, n int);"
+                     "INSERT INTO products VALUES (1, '2026-01-02', 1)")
+        writer, twin, by_day = (cache_of(s, name, "through", s.ports[at])
+                                for name, at in (("writer", 5), ("twin", 4), ("by-day", 3)))
+        with adapter(s, database, writer):
+            dump = run_limited([f"{database.bin}/pg_dump", "--clean", "--inserts", "-tproducts"],
+                               env={**os.environ, **database.env}).stdout
+        database.sql("\n".join(line for line in dump.splitlines() if not line.startswith("\\")))
+        readers = [(connect(twin), row), (connect(by_day), day)]
+
+        def await_readers(value):
+            wait_until(lambda: all(c.must("HGET", key, "n") == value for c, key in readers),
+                       f"the other keyspaces have {value}")
+        with (adapter(s, database, writer, "install=no"),
+              adapter(s, database, twin, "install=no", port=s.ports[4]),
+              adapter(s, database, by_day, key="day", port=s.ports[3])):
+            await_readers(b"1")
+            connect(writer).must("HSET", row, "n", 2)
+            await_readers(b"2")
+            database.sql("SET datestyle = German; UPDATE products SET n = 3")
+            await_readers(b"3")
+
+
 def outage_and_kill(s):
     with Postgres() as database:
         database.sql(f"{TABLE}; INSERT INTO products SELECT n, 'old' FROM generate_series(0, 49) n")
@@ -203,6 +252,8 @@ def outage_and_kill(s):
 CASES = [
     ("PostgreSQL: rows are hashes, changes invalidate, and old versions are ignored",
      rows_and_notifications),
+    ("PostgreSQL: an update keeps NULLs, and runs no insert trigger", updates),
+    ("PostgreSQL: each keyspace that caches a table gets its invalidations", shared_table),
     ("PostgreSQL equals the cache after write-behind through an outage and a leader's kill",
      outage_and_kill),
 ]

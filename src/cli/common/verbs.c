@@ -25,7 +25,7 @@ static const struct {
 } verb_flags[] = {
     {"--json", 0, offsetof(struct verb_call, json), "print the result as JSON"},
     {"--dry-run", VERB_POSTS, offsetof(struct verb_call, dry_run), "show what would happen, but change nothing"},
-    {"--force", VERB_FORCE, offsetof(struct verb_call, force), "confirm that the node is permanently lost"},
+    {"--force", VERB_FORCE, offsetof(struct verb_call, force), "confirm the loss: of a node for good, or of an origin's pending writes"},
     {"--accept-risk", VERB_RISK, offsetof(struct verb_call, accept_risk), "accept a risky choice, such as too few replicas or an even "
                                                                           "number"},
     {"--probe", VERB_PROBE, offsetof(struct verb_call, probe), "measure 200 reads of a missing key at each consistency level"},

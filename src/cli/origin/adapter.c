@@ -316,7 +316,8 @@ bool adapter_run(const struct adapter_options *options, char *problem, size_t si
     struct adapter a = {.invalidations = {.options = options, .table = &a.table, .pg = pg}};
 
     list_init(&a.waiting);
-    bool ok = postgres_open_table(pg, options->table, options->key, options->installs, &a.table) &&
+    bool ok = postgres_open_table(pg, options->table, options->key, options->keyspace,
+                                  options->installs, &a.table) &&
               postgres_listen(pg, &a.table);
     if (!ok) (void)snprintf(problem, size, "PostgreSQL: %s", postgres_error(pg));
     ok = ok && listen_and_serve(&a, &options->listen, problem, size);

@@ -14,19 +14,22 @@ static void open_loader(struct loader *l, const struct adapter_options *options)
     l->place_count = options->node_count;
 }
 
+/* The prefix alone is no key of the origin. The keyspace may have no origin yet. */
 bool invalidations_check(const struct adapter_options *options, char *problem, size_t size)
 {
     struct buf command = {0}, reply = {0};
     struct loader loader;
 
     open_loader(&loader, options);
-    loader_words(&command, (str[]){STR("PING")}, 1);
+    loader_words(&command, (str[]){STR("Q.INVALIDATE"), str_of(options->prefix)}, 2);
     bool is_answered = loader_ask(&loader, &command, &reply);
     if (!is_answered) (void)snprintf(problem, size, "%s", loader.problem);
+    bool is_refused = is_answered && str_begins(buf_str(&reply), STR("-NOPERM"));
+    if (is_refused) (void)snprintf(problem, size, "this user may not run Q.INVALIDATE on the keys");
     loader_close(&loader);
     buf_done(&command);
     buf_done(&reply);
-    return is_answered;
+    return is_answered && !is_refused;
 }
 
 static void warn(const char *what, str why)
@@ -98,7 +101,8 @@ void invalidations_run(struct invalidations *i)
 
     open_for_batches(&loader, i->options);
     while (!atomic_load(&i->is_stopping)) {
-        if (!b.keys.len && !postgres_take_changes(i->pg, WAIT_MS, add_key, &b)) listen_again(i);
+        if (!b.keys.len && !postgres_take_changes(i->pg, i->table, WAIT_MS, add_key, &b))
+            listen_again(i);
         if (!b.keys.len || send_batch(&loader, &b)) {
             buf_clear(&b.keys);
             continue;

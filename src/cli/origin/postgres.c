@@ -12,6 +12,7 @@
 
 #define INVALID_VALUE "22" /* classes of SQLSTATE */
 #define CONSTRAINT    "23"
+#define BEYOND_LIMIT  "54"
 #define RAISED        "P0001"
 
 struct postgres {
@@ -94,41 +95,67 @@ static bool ensure_connected(struct postgres *pg)
     disconnect(pg);
     pg->conn = PQconnectdbParams(names, values, 0);
     if (!is_connected(pg)) return fail(pg, "", "%s", PQerrorMessage(pg->conn));
-    return run(pg, "SET statement_timeout = '60s'; SET client_min_messages = warning", 0, NULL);
+    return run(pg,
+               "SET statement_timeout = '60s'; SET client_min_messages = warning; "
+               "SET datestyle = 'ISO'; SET timezone = 'UTC'; SET bytea_output = 'hex'",
+               0, NULL);
 }
 
 /* ---- The table ---- */
 
+/* The channel depends only on names, because a restored dump has other OIDs. */
 static const char find_table_sql[] =
-    "SELECT format('%I.%I', n.nspname, c.relname), quote_ident(a.attname), 'quorate_' || c.oid "
+    "SELECT format('%I.%I', n.nspname, c.relname), quote_ident(a.attname), "
+    "'quorate_' || md5(format('%I.%I.%I', n.nspname, c.relname, a.attname)) "
     "FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
     "JOIN pg_attribute a ON a.attrelid = c.oid AND a.attname = $2 "
     "WHERE c.oid = $1::regclass AND EXISTS (SELECT FROM pg_index i WHERE i.indrelid = c.oid "
     "AND i.indisunique AND i.indimmediate AND i.indnkeyatts = 1 AND i.indkey[0] = a.attnum "
     "AND i.indpred IS NULL)";
 
-/* The trigger skips the row that the adapter itself is writing. Adapters may start together. */
+/* A notification is `WRITER KEY`. WRITER is the keyspace whose adapter writes that very row, or empty.
+ * The function spells keys as the adapter's session does, whatever the writer's settings. It must not
+ * fail the application's writes after a change of the table. Adapters may start together. */
 static const char install_sql[] =
     "SELECT pg_advisory_xact_lock(hashtext('quorate_versions'));"
     "CREATE TABLE IF NOT EXISTS quorate_versions (relation text, key text, "
     "  version numeric(20) NOT NULL, PRIMARY KEY (relation, key));"
-    "CREATE OR REPLACE FUNCTION quorate_notify() RETURNS trigger LANGUAGE plpgsql AS $$ "
+    "CREATE OR REPLACE FUNCTION quorate_notify() RETURNS trigger LANGUAGE plpgsql "
+    "SET datestyle = 'ISO' SET timezone = 'UTC' SET bytea_output = 'hex' AS $$ "
     "DECLARE keys text[]; key text; "
     "BEGIN "
-    "  EXECUTE format('SELECT ARRAY[($1).%1$I::text, ($2).%1$I::text]', TG_ARGV[1]) INTO keys "
-    "    USING CASE WHEN TG_OP = 'INSERT' THEN NEW ELSE OLD END, "
-    "          CASE WHEN TG_OP = 'DELETE' THEN OLD ELSE NEW END; "
+    "  BEGIN "
+    "    EXECUTE format('SELECT ARRAY[($1).%1$I::text, ($2).%1$I::text]', TG_ARGV[1]) INTO keys "
+    "      USING CASE WHEN TG_OP = 'INSERT' THEN NEW ELSE OLD END, "
+    "            CASE WHEN TG_OP = 'DELETE' THEN OLD ELSE NEW END; "
+    "  EXCEPTION WHEN undefined_column THEN "
+    "    RAISE WARNING 'trigger % needs the column %; drop the trigger', TG_NAME, TG_ARGV[1]; "
+    "    RETURN NULL; "
+    "  END; "
     "  FOREACH key IN ARRAY keys LOOP "
-    "    IF octet_length(key) <= 1024 AND TG_ARGV[0] || ':' || key IS DISTINCT FROM "
-    "        current_setting('quorate.writing', true) THEN "
-    "      PERFORM pg_notify(TG_ARGV[0], key); "
+    "    IF octet_length(key) <= 1024 THEN "
+    "      PERFORM pg_notify(TG_ARGV[0], "
+    "        CASE WHEN TG_ARGV[0] || ':' || key = current_setting('quorate.writing', true) "
+    "          THEN current_setting('quorate.writer') ELSE '' END || ' ' || key); "
     "    END IF; "
     "  END LOOP; "
     "  RETURN NULL; "
     "END $$;";
 
-bool postgres_open_table(struct postgres *pg, const char *name, const char *key, bool installs,
-                         struct postgres_table *out)
+static bool check_trigger(struct postgres *pg, const struct postgres_table *t)
+{
+    if (!run(pg,
+             "SELECT FROM pg_trigger WHERE tgrelid = $1::regclass AND tgname = $2 "
+             "AND tgenabled <> 'D'",
+             2, (const char *[]){t->name, t->channel}))
+        return false;
+    return PQntuples(pg->result) ||
+           fail(pg, "", "table %s has no enabled trigger %s; start once without install=no",
+                t->name, t->channel);
+}
+
+bool postgres_open_table(struct postgres *pg, const char *name, const char *key,
+                         const char *keyspace, bool installs, struct postgres_table *out)
 {
     struct buf sql = {0};
 
@@ -140,12 +167,13 @@ bool postgres_open_table(struct postgres *pg, const char *name, const char *key,
     *out = (struct postgres_table){.name = mem_strdup(cell(pg, 0, 0)),
                                    .key_column = mem_strdup(cell(pg, 0, 1)),
                                    .key_name = mem_strdup(key),
-                                   .channel = mem_strdup(cell(pg, 0, 2))};
-    if (!installs) return true;
+                                   .channel = mem_strdup(cell(pg, 0, 2)),
+                                   .keyspace = keyspace};
+    if (!installs) return check_trigger(pg, out);
     buf_printf(&sql,
-               "%s CREATE OR REPLACE TRIGGER quorate_notify AFTER INSERT OR UPDATE OR DELETE ON %s "
+               "%s CREATE OR REPLACE TRIGGER %s AFTER INSERT OR UPDATE OR DELETE ON %s "
                "FOR EACH ROW EXECUTE FUNCTION quorate_notify(%s, %s)",
-               install_sql, out->name, out->channel, out->key_column);
+               install_sql, out->channel, out->name, out->channel, out->key_column);
     return run_built(pg, &sql, 0, NULL);
 }
 
@@ -159,22 +187,18 @@ void postgres_table_done(struct postgres_table *t)
 
 /* ---- Reads ---- */
 
-static void put_json_string(const char *text, struct buf *out)
-{
-    buf_append_u8(out, '"');
-    doc_escape(str_of(text), out);
-    buf_append_u8(out, '"');
-}
-
-static void put_row(const struct postgres *pg, struct buf *out)
+/* The key's column has the key, because the output of a type such as char(n) differs from its text. */
+static void put_row(const struct postgres *pg, const struct postgres_table *t, const char *key,
+                    struct buf *out)
 {
     buf_append_u8(out, '{');
     for (int column = 0, count = 0; column < PQnfields(pg->result); column++) {
         if (PQgetisnull(pg->result, 0, column)) continue;
         if (count++) buf_append_u8(out, ',');
-        put_json_string(PQfname(pg->result, column), out);
+        const char *name = PQfname(pg->result, column);
+        doc_put_string(str_of(name), out);
         buf_append_u8(out, ':');
-        put_json_string(cell(pg, 0, column), out);
+        doc_put_string(str_of(strcmp(name, t->key_name) ? cell(pg, 0, column) : key), out);
     }
     buf_append_u8(out, '}');
 }
@@ -220,15 +244,18 @@ static bool get(struct postgres *pg, const struct postgres_table *t, const char 
     if (!run_on_row(pg, t, "SELECT *", key)) return is_impossible_key(pg, t, key);
     if (!PQntuples(pg->result)) return true;
     out->status = 200;
-    put_row(pg, &out->body);
+    put_row(pg, t, key, &out->body);
     return true;
 }
 
 /* ---- Writes ---- */
 
 struct upsert {
-    struct buf columns, placeholders;
-    char **values; /* owned; the first is the key */
+    PGresult *old;   /* owned: the locked row, if there is one */
+    bool *is_listed; /* owned: for each row of columns_sql, whether the object has that column */
+    struct buf columns, placeholders; /* of an INSERT; each after a comma */
+    struct buf assignments;           /* of an UPDATE; likewise */
+    char **values;                    /* owned; the first is the key */
     int count;
 };
 
@@ -265,6 +292,12 @@ static int column_named(const struct postgres *pg, str canonical_name)
     return row;
 }
 
+/* An identity column of an existing row keeps its value. */
+static bool is_writable(const struct postgres *pg, int row, const struct upsert *u)
+{
+    return cell(pg, row, 2)[0] != 't' && !(PQntuples(u->old) && cell(pg, row, 3)[0] == 't');
+}
+
 static bool add_field(struct postgres *pg, const struct postgres_table *t,
                       const struct doc_item *field, struct upsert *u)
 {
@@ -276,52 +309,76 @@ static bool add_field(struct postgres *pg, const struct postgres_table *t,
     char *text = text_of(field->value, &has_nul);
     bool is_key = !strcmp(cell(pg, row, 0), t->key_name);
     bool is_other_key = is_key && (!text || strcmp(text, u->values[0]) != 0);
-    if (is_key || cell(pg, row, 2)[0] == 't') {
+    u->is_listed[row] = true;
+    if (is_key || !is_writable(pg, row, u)) {
         mem_free(text);
     } else {
         u->values[u->count++] = text;
         buf_printf(&u->columns, ", %s", cell(pg, row, 1));
         buf_printf(&u->placeholders, ", $%d", u->count);
+        buf_printf(&u->assignments, ", %s = $%d", cell(pg, row, 1), u->count);
     }
     if (is_other_key) return fail(pg, INVALID_VALUE, "the field %s is not the key", t->key_name);
     return !has_nul || fail(pg, INVALID_VALUE, "a field has a zero byte");
 }
 
-/* A column that the object lacks gets its default. An identity column keeps its value. */
-static bool run_upsert(struct postgres *pg, const struct postgres_table *t, const struct upsert *u)
+/* Another writer may have inserted the row since the lock was tried. The next attempt then finds it. */
+static bool run_insert(struct postgres *pg, const struct postgres_table *t, const struct upsert *u)
 {
     struct buf sql = {0};
-    int updates = 0;
 
-    buf_printf(
-        &sql, "INSERT INTO %s (%s%.*s) OVERRIDING SYSTEM VALUE VALUES ($1%.*s) ON CONFLICT (%s) DO",
-        t->name, t->key_column, STR_ARG(u->columns.len ? buf_str(&u->columns) : STR("")),
-        STR_ARG(u->placeholders.len ? buf_str(&u->placeholders) : STR("")), t->key_column);
+    buf_printf(&sql, "INSERT INTO %s (%s", t->name, t->key_column);
+    buf_append_str(&sql, buf_str(&u->columns));
+    buf_append_text(&sql, ") OVERRIDING SYSTEM VALUE VALUES ($1");
+    buf_append_str(&sql, buf_str(&u->placeholders));
+    buf_printf(&sql, ") ON CONFLICT (%s) DO NOTHING", t->key_column);
+    return run_built(pg, &sql, u->count, (const char *const *)u->values) &&
+           (strcmp(PQcmdTuples(pg->result), "0") != 0 ||
+            fail(pg, "", "another writer has just inserted the row"));
+}
+
+/* A column that the object lacks gets its default, unless it is NULL: a load leaves those out. */
+static bool run_update(struct postgres *pg, const struct postgres_table *t, struct upsert *u)
+{
+    struct buf sql = {0};
+
     for (int row = 0; row < PQntuples(pg->result); row++) {
         const char *column = cell(pg, row, 1);
-        if (strcmp(column, t->key_column) != 0 && cell(pg, row, 2)[0] != 't' &&
-            cell(pg, row, 3)[0] != 't')
-            buf_printf(&sql, "%s %s = EXCLUDED.%s", updates++ ? "," : " UPDATE SET", column,
-                       column);
+        if (!u->is_listed[row] && strcmp(column, t->key_column) != 0 && is_writable(pg, row, u) &&
+            !PQgetisnull(u->old, 0, PQfnumber(u->old, column)))
+            buf_printf(&u->assignments, ", %s = DEFAULT", column);
     }
-    if (!updates) buf_append_text(&sql, " NOTHING");
+    if (!u->assignments.len) return true;
+    buf_consume(&u->assignments, strlen(","));
+    buf_printf(&sql, "UPDATE %s SET%.*s WHERE %s = $1", t->name, STR_ARG(buf_str(&u->assignments)),
+               t->key_column);
     return run_built(pg, &sql, u->count, (const char *const *)u->values);
 }
 
+/* INSERT ... ON CONFLICT DO UPDATE would run the table's insert triggers for each update. */
 static bool upsert(struct postgres *pg, const struct postgres_table *t, const char *key, str object)
 {
     struct doc_items fields = doc_items_of(object);
-    struct upsert u = {.values = mem_zalloc_array(doc_count_items(object) + 1, sizeof(char *))};
-    bool ok = run(pg, columns_sql, 1, (const char *[]){t->name});
+    struct buf sql = {0};
 
+    buf_printf(&sql, "SELECT * FROM %s WHERE %s = $1 FOR NO KEY UPDATE", t->name, t->key_column);
+    if (!run_built(pg, &sql, 1, &key)) return false;
+    struct upsert u = {.old = pg->result,
+                       .values = mem_zalloc_array(doc_count_items(object) + 1, sizeof(char *))};
+    pg->result = NULL;
+    bool ok = run(pg, columns_sql, 1, (const char *[]){t->name});
+    u.is_listed = mem_zalloc_array((size_t)PQntuples(pg->result) + 1, sizeof *u.is_listed);
     u.values[u.count++] = mem_strdup(key);
     for (struct doc_item field; ok && doc_next_item(&fields, &field);)
         ok = add_field(pg, t, &field, &u);
-    ok = ok && run_upsert(pg, t, &u);
+    ok = ok && (PQntuples(u.old) ? run_update(pg, t, &u) : run_insert(pg, t, &u));
     while (u.count) mem_free(u.values[--u.count]);
     mem_free((void *)u.values);
+    mem_free(u.is_listed);
+    PQclear(u.old);
     buf_done(&u.columns);
     buf_done(&u.placeholders);
+    buf_done(&u.assignments);
     return ok;
 }
 
@@ -336,10 +393,11 @@ static bool notify_if_different(struct postgres *pg, const struct postgres_table
     if (!run_on_row(pg, t, "SELECT *", key)) return false;
     if (!PQntuples(pg->result))
         return fail(pg, INVALID_VALUE, "the table spells this key differently");
-    put_row(pg, &stored);
+    put_row(pg, t, key, &stored);
     bool is_same = doc_equal(buf_str(&stored), object, &meter);
     buf_done(&stored);
-    return is_same || run(pg, "SELECT pg_notify($1, $2)", 2, (const char *[]){t->channel, key});
+    return is_same ||
+           run(pg, "SELECT pg_notify($1, ' ' || $2)", 2, (const char *[]){t->channel, key});
 }
 
 static bool put(struct postgres *pg, const struct postgres_table *t, const char *key, str body)
@@ -366,7 +424,7 @@ static const char raise_version_sql[] =
 static bool write_row(struct postgres *pg, const struct postgres_table *t,
                       const struct postgres_request *r, struct postgres_response *out)
 {
-    const char *const values[] = {t->name, r->key, r->version};
+    const char *const values[] = {t->channel, r->key, r->version};
 
     if (!run(pg, "BEGIN ISOLATION LEVEL READ COMMITTED", 0, NULL) ||
         !run(pg, raise_version_sql, 3, values))
@@ -380,8 +438,10 @@ static bool write_row(struct postgres *pg, const struct postgres_table *t,
         return true;
     }
     out->status = 204;
-    if (!run(pg, "SELECT set_config('quorate.writing', $1 || ':' || $2, true)", 2,
-             (const char *[]){t->channel, r->key}))
+    if (!run(pg,
+             "SELECT set_config('quorate.writing', $1 || ':' || $2, true), "
+             "set_config('quorate.writer', $3, true)",
+             3, (const char *[]){t->channel, r->key, t->keyspace}))
         return false;
     if (r->method == POSTGRES_DELETE && !run_on_row(pg, t, "DELETE", r->key))
         return is_impossible_key(pg, t, r->key);
@@ -409,6 +469,7 @@ void postgres_serve(struct postgres *pg, const struct postgres_table *t,
         (was_connected && !is_connected(pg) && attempt(pg, t, request, out)))
         return;
     bool is_refusal = is_invalid_value(pg) || str_begins(str_of(pg->sqlstate), STR(CONSTRAINT)) ||
+                      str_begins(str_of(pg->sqlstate), STR(BEYOND_LIMIT)) ||
                       !strcmp(pg->sqlstate, RAISED);
     out->status = is_refusal && request->method != POSTGRES_GET ? 422 : 503;
     buf_append_text(&out->body, pg->error);
@@ -425,13 +486,18 @@ bool postgres_listen(struct postgres *pg, const struct postgres_table *t)
     return run_built(pg, &sql, 0, NULL);
 }
 
-bool postgres_take_changes(struct postgres *pg, int wait_ms, void (*fn)(void *context, str key),
-                           void *context)
+bool postgres_take_changes(struct postgres *pg, const struct postgres_table *t, int wait_ms,
+                           void (*fn)(void *context, str key), void *context)
 {
     struct pollfd socket = {.fd = PQsocket(pg->conn), .events = POLLIN};
     bool is_open = (poll(&socket, 1, wait_ms) >= 0 || errno == EINTR) && PQconsumeInput(pg->conn);
 
-    for (PGnotify *n; (n = PQnotifies(pg->conn)); PQfreemem(n)) fn(context, str_of(n->extra));
+    for (PGnotify *n; (n = PQnotifies(pg->conn)); PQfreemem(n)) {
+        const char *space = strchr(n->extra, ' ');
+        if (space &&
+            !str_equal(str_from(n->extra, (size_t)(space - n->extra)), str_of(t->keyspace)))
+            fn(context, str_of(space + 1));
+    }
     if (is_open && is_connected(pg)) return true;
     (void)fail(pg, "", "%s", PQerrorMessage(pg->conn));
     disconnect(pg);

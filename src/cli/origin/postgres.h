@@ -12,7 +12,8 @@ struct postgres; /* a connection; it connects when it is used, and again after a
 struct postgres_table {      /* the texts are owned */
     char *name, *key_column; /* quoted for SQL */
     char *key_name;          /* as it is */
-    char *channel;           /* of its notifications */
+    char *channel;           /* of its notifications; also names its trigger and its versions */
+    const char *keyspace;    /* borrowed: of the cache */
 };
 
 enum postgres_method { POSTGRES_GET, POSTGRES_PUT, POSTGRES_DELETE };
@@ -35,8 +36,8 @@ const char *postgres_error(const struct postgres *pg); /* of the latest call tha
 
 /* Checks that the column alone is a unique key. With `installs`, creates the table of versions and
  * the trigger that notifies. postgres_table_done in any case. */
-bool postgres_open_table(struct postgres *pg, const char *name, const char *key, bool installs,
-                         struct postgres_table *out);
+bool postgres_open_table(struct postgres *pg, const char *name, const char *key,
+                         const char *keyspace, bool installs, struct postgres_table *out);
 void postgres_table_done(struct postgres_table *t);
 
 /* `out` is zero. A write and the check of its version are one transaction. */
@@ -44,7 +45,7 @@ void postgres_serve(struct postgres *pg, const struct postgres_table *t,
                     const struct postgres_request *request, struct postgres_response *out);
 
 bool postgres_listen(struct postgres *pg, const struct postgres_table *t);
-/* Waits up to `wait_ms`, and calls `fn` with the key of each row that has changed. False: the
- * connection is lost, and postgres_listen has to follow. */
-bool postgres_take_changes(struct postgres *pg, int wait_ms, void (*fn)(void *context, str key),
-                           void *context);
+/* Waits up to `wait_ms`, and calls `fn` with the key of each row that another writer has changed.
+ * False: the connection is lost, and postgres_listen has to follow. */
+bool postgres_take_changes(struct postgres *pg, const struct postgres_table *t, int wait_ms,
+                           void (*fn)(void *context, str key), void *context);

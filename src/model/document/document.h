@@ -81,6 +81,7 @@ u64 doc_count_items(str container);
 
 /* Between the bytes of a string and its canonical form, both without quotes. */
 void doc_escape(str bytes, struct buf *out);
+void doc_put_string(str bytes, struct buf *out); /* escaped, and in quotes */
 void doc_unescape(str canonical, struct buf *out);
 static inline str doc_inside(str value) { return str_from(value.at + 1, value.len - 2); }
 

@@ -110,6 +110,13 @@ void doc_escape(str bytes, struct buf *out)
     }
 }
 
+void doc_put_string(str bytes, struct buf *out)
+{
+    buf_append_u8(out, '"');
+    doc_escape(bytes, out);
+    buf_append_u8(out, '"');
+}
+
 void doc_unescape(str canonical, struct buf *out)
 {
     const u8 *at = canonical.at, *end = at + canonical.len;

@@ -110,13 +110,6 @@ void cmd_q_origin_counts(struct kv_call *c)
 
 /* ---- PENDING key ---- */
 
-static void put_json_string(str bytes, struct buf *out)
-{
-    buf_append_u8(out, '"');
-    doc_escape(bytes, out);
-    buf_append_u8(out, '"');
-}
-
 static err put_hash(struct view *v, str key, const struct kv_row *row, struct buf *out)
 {
     struct hash_walk walk;
@@ -129,9 +122,9 @@ static err put_hash(struct view *v, str key, const struct kv_row *row, struct bu
     buf_append_u8(out, '{');
     while (!e && !(e = hash_next(&walk, &f, &has_more)) && has_more) {
         if (out->len > 1) buf_append_u8(out, ',');
-        put_json_string(f.field, out);
+        doc_put_string(f.field, out);
         buf_append_u8(out, ':');
-        put_json_string(f.value, out);
+        doc_put_string(f.value, out);
     }
     buf_append_u8(out, '}');
     value_close(&x);
