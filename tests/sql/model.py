@@ -179,6 +179,7 @@ class Statements:
             f" = {first}", f" = {first}", f" {pick(['<', '<=', '>', '>=', '!=', 'IS'])} {first}",
             f" {pick(['<', '<=', '>', '>='])} {first}", f" BETWEEN {first} AND {second}",
             f" IN ({first}, {second}, {third})", f" = {first} COLLATE {pick(['NOCASE', 'RTRIM'])}",
+            f" IN (SELECT {first} COLLATE NOCASE)",
             f" LIKE {literal(text + '%')}", f" GLOB {literal(text + '*')}",
         ])
 

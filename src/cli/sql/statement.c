@@ -122,9 +122,21 @@ static bool confirm_indexes(struct execution *e)
     return true;
 }
 
+static bool mentions_collate(str text)
+{
+    const size_t len = strlen("collate");
+
+    for (size_t at = 0; at + len <= text.len; at++)
+        if (str_is_word(str_from(text.at + at, len), "collate")) return true;
+    return false;
+}
+
 bool sql_run(const struct sql_request *request, struct sql_spool *out, struct sql_error *error)
 {
-    struct execution e = {.request = request, .error = error, .context = {.client = &e.client}};
+    struct execution e = {
+        .request = request,
+        .error = error,
+        .context = {.client = &e.client, .has_collate = mentions_collate(request->text)}};
     bool ok = sql_client_open(&e.client, &request->client, error) && open_database(&e) &&
               prepare(&e) && write_header(&e, out) && write_rows(&e) && confirm_indexes(&e) &&
               sql_writer_end(&e.writer,

@@ -129,14 +129,18 @@ static enum sql_operator pushed_operator(const struct sql_table *t, sqlite3_inde
 }
 
 /* Adds the constraints on columns whose SQL_ARGUMENT flag equals `argument`. */
-static void add_terms(const struct sql_table *t, sqlite3_index_info *info, u32 argument,
+static void add_terms(const struct vtab *v, sqlite3_index_info *info, u32 argument,
                       struct plan *plan)
 {
+    const struct sql_table *t = v->table;
+
     for (int i = 0; i < info->nConstraint && plan->count < SQL_CONDITIONS_MAX; i++) {
         enum sql_operator op = pushed_operator(t, info, i);
         if (op == SQL_OPERATORS || !info->aConstraint[i].usable) continue;
         u32 column = (u32)info->aConstraint[i].iColumn;
         if ((t->columns[column].flags & SQL_ARGUMENT) != argument) continue;
+        /* SQLite does not report the collation of a subquery after IN. */
+        if (!argument && v->context->has_collate && sqlite3_vtab_in(info, i, -1)) continue;
         bool is_list = !argument && sqlite3_vtab_in(info, i, 1);
         plan->terms[plan->count++] = (struct plan_term){column, op, is_list};
         info->aConstraintUsage[i].argvIndex = (int)plan->count;
@@ -181,10 +185,10 @@ static int on_best_index(sqlite3_vtab *base, sqlite3_index_info *info)
     struct vtab *v = vtab_of(base);
     struct plan plan = {.used_columns = info->colUsed};
 
-    add_terms(v->table, info, SQL_ARGUMENT, &plan);
+    add_terms(v, info, SQL_ARGUMENT, &plan);
     /* The argument comes from another table, which must then be the outer loop. */
     if (!plan.count && has_argument_constraint(v->table, info)) return SQLITE_CONSTRAINT;
-    add_terms(v->table, info, 0, &plan);
+    add_terms(v, info, 0, &plan);
 
     double rows = estimate_rows(v->table, &plan);
     info->estimatedRows = (sqlite3_int64)rows;

@@ -8,6 +8,7 @@ struct sqlite3_value;
 
 struct sql_scan_context { /* shared by the tables of one statement */
     struct sql_client *client;
+    bool has_collate; /* the statement may contain COLLATE */
     u64 rows_read;
 };
 
