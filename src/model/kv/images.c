@@ -7,14 +7,18 @@
 #include "model/kv/state.h"
 #include "model/kv/zset.h"
 
-#define ENTRY_BYTES_MAX    (32 * MIB) /* recorded by one log entry; later images are omitted */
-#define STREAM_CHUNK_BYTES (64 * KIB) /* of a backfill */
-#define KEPT_BYTES_MAX     (64 * KIB) /* of an idle buffer */
-#define BYTES_PER_STEP     64
+#include <stdlib.h>
+
+#define ENTRY_BYTES_MAX (32 * MIB) /* recorded by one log entry; later images are omitted */
+#define CHUNK_BYTES     (64 * KIB) /* of a backfill */
+#define KEPT_BYTES_MAX  (64 * KIB) /* of an idle buffer */
+#define BYTES_PER_STEP  64
+#define MEMBER_OVERHEAD (2 * sizeof(u32) + ZSET_SCORE_BYTES) /* in an image, at most */
 
 struct texts {
     struct buf kept;
     u64 bytes; /* above IMAGE_BYTES_MAX, `kept` is incomplete */
+    bool has_no_limit;
 };
 
 struct image_edit {
@@ -51,7 +55,10 @@ bool image_next_text(struct reader *texts, str *out)
     return !texts->bad;
 }
 
-static bool is_full(const struct texts *t) { return t->bytes > IMAGE_BYTES_MAX; }
+static bool is_full(const struct texts *t)
+{
+    return t->bytes > IMAGE_BYTES_MAX && !t->has_no_limit;
+}
 
 static void add_text(struct texts *t, str text)
 {
@@ -176,7 +183,8 @@ static err add_elements(struct value *x, str fields, struct texts *out)
 
     switch (x->head.type) {
     case HEAD_TYPE_HASH: return add_fields(x, fields, out);
-    case HEAD_TYPE_STREAM: return add_entries(x, &place, IMAGE_BYTES_MAX, &last, out);
+    case HEAD_TYPE_STREAM:
+        return add_entries(x, &place, out->has_no_limit ? UINT64_MAX : IMAGE_BYTES_MAX, &last, out);
     case HEAD_TYPE_LIST: return OK;
     default: return add_members(x, 0, x->head.count, out);
     }
@@ -206,7 +214,7 @@ static void put_whole(struct view *v, const struct image_watch *watch, str key,
 
 static const struct image_watch *next_watch(const struct images *images, u32 *at, u8 db, str key)
 {
-    while (!db && *at < images->count) {
+    while (!db && !images->is_muted && *at < images->count) {
         const struct image_watch *watch = &images->watches[(*at)++];
         if (str_begins(key, watch->prefix)) return watch;
     }
@@ -259,9 +267,14 @@ static u32 passed_by(const struct kv *kv, const struct backfill *b, str key)
     return has_passed ? b->number : 0;
 }
 
-static bool is_half_recorded(const struct backfill *b, str key)
+/* A backfill cannot go on in the middle of a stream that has been replaced. */
+static void break_half_recorded(struct images *images, const struct image_watch *watch, str key)
 {
-    return (b->entry.ms || b->entry.seq) && str_equal(key, buf_str(&b->key));
+    const struct backfill *b = watch->backfill;
+
+    if ((b->entry.ms || b->entry.seq) && str_equal(key, buf_str(&b->key)))
+        feed_add(&images->recorded,
+                 &(struct feed_event){.kind = FEED_RECORDED, watch->id | IMAGE_BREAKS_BACKFILL});
 }
 
 /* ---- Changes ---- */
@@ -368,9 +381,7 @@ void images_after(struct view *v, u8 db, str key, const char *event)
         if (!before.len) put_unedited(v, watch, key, exists ? &row : NULL, out);
         put_after(v, watch, key, exists ? &row : NULL, out);
         end_record(images, watch);
-        if (!images->saving && is_half_recorded(watch->backfill, key))
-            feed_add(&images->recorded, &(struct feed_event){.kind = FEED_RECORDED,
-                                                             watch->id | IMAGE_BREAKS_BACKFILL});
+        if (!images->saving) break_half_recorded(images, watch, key);
     }
     images->saving = NULL;
     if (images->before.cap > KEPT_BYTES_MAX) buf_done(&images->before);
@@ -470,6 +481,172 @@ void images_end_save(struct value *x)
     x->edit = NULL;
 }
 
+/* ---- Replacements ---- */
+
+struct elements { /* of a set, a sorted set or a stream */
+    struct texts texts;
+    str *sorted; /* each element's texts */
+    u64 count, entries_added;
+};
+
+struct image_replacement {
+    struct kv_head old;
+    struct elements elements;
+    struct buf befores; /* as images.before */
+};
+
+static bool has_elements(u8 type) { return !has_whole_images(type) && type != HEAD_TYPE_LIST; }
+
+static str next_element(struct reader *r, u8 type)
+{
+    const u8 *from = r->at;
+    str text;
+
+    for (u32 i = type == HEAD_TYPE_SET; i < 2; i++) (void)image_next_text(r, &text);
+    return str_from(from, (size_t)(r->at - from));
+}
+
+static int compare_elements(const void *a, const void *b)
+{
+    return str_compare(*(const str *)a, *(const str *)b);
+}
+
+static struct elements read_elements(struct view *v, str key, const struct kv_row *row)
+{
+    struct elements all = {.texts.has_no_limit = true,
+                           .sorted = mem_zalloc_array(row->head.count + 1, sizeof(str))};
+    struct view raw = raw_view(v);
+    struct stream_own own = {0};
+    struct value x;
+
+    err e = value_open(&x, &raw, 0, key, row, row->head.type);
+    if (!e && row->head.type == HEAD_TYPE_STREAM) e = stream_own(&x, &own);
+    if (!e) e = add_elements(&x, STR(""), &all.texts);
+    value_close(&x);
+    note_failure(v, &raw, e);
+    v->steps += all.texts.kept.len / BYTES_PER_STEP;
+    all.entries_added = own.added;
+    for (struct reader r = reader_of(buf_str(&all.texts.kept)); reader_left(&r);)
+        all.sorted[all.count++] = next_element(&r, row->head.type);
+    qsort(all.sorted, all.count, sizeof *all.sorted, compare_elements);
+    return all;
+}
+
+static void elements_done(struct elements *all)
+{
+    buf_done(&all->texts.kept);
+    mem_free(all->sorted);
+}
+
+/* Adds the elements of `a` that `b` lacks, in their order. Returns their number. */
+static u64 subtract(const struct elements *a, const struct elements *b, u8 type, struct texts *out)
+{
+    u64 count = 0;
+
+    for (struct reader r = reader_of(buf_str(&a->texts.kept)); reader_left(&r);) {
+        str element = next_element(&r, type), text;
+        if (bsearch(&element, b->sorted, b->count, sizeof element, compare_elements)) continue;
+        count++;
+        for (struct reader texts = reader_of(element); image_next_text(&texts, &text);)
+            add_text(out, text);
+    }
+    return count;
+}
+
+/* Appends both images. False: the new stream does not continue the old one. */
+static bool put_difference(struct view *v, const struct image_replacement *r, str key,
+                           const struct kv_row *row, struct buf *out)
+{
+    struct elements now = read_elements(v, key, row);
+    struct texts removed = {0}, added = {0};
+    bool is_stream = row->head.type == HEAD_TYPE_STREAM;
+    u64 added_count = subtract(&now, &r->elements, row->head.type, &added);
+    bool continues = !is_stream || now.entries_added >= r->elements.entries_added + added_count;
+
+    if (!is_stream) (void)subtract(&r->elements, &now, row->head.type, &removed);
+    if (continues) put_image(v, &r->old, &removed, out);
+    if (continues) put_image(v, &row->head, &added, out);
+    elements_done(&now);
+    buf_done(&removed.kept);
+    buf_done(&added.kept);
+    return continues;
+}
+
+/* A value that is larger than any copy is not worth a comparison. */
+struct image_replacement *images_begin_replace(struct view *v, u8 db, str key,
+                                               const struct kv_row *old)
+{
+    struct images *images = v->kv->images;
+    u32 at = 0;
+
+    if (!next_watch(images, &at, db, key) || MUTANT(replacement_is_recorded_whole) ||
+        head_value_bytes(old) > 2 * kv_options(v->kv)->value_bytes_max)
+        return NULL;
+    struct image_replacement *r = mem_zalloc(sizeof *r);
+    r->old = old->head;
+    images_before(v, db, key, old);
+    buf_append_str(&r->befores, buf_str(&images->before));
+    if (has_elements(old->head.type)) r->elements = read_elements(v, key, old);
+    images->is_muted = true;
+    return r;
+}
+
+static void add_record(struct view *v, const struct image_watch *watch, str key, str before,
+                       str after)
+{
+    struct images *images = v->kv->images;
+    struct reader old = reader_of(before), new = reader_of(after);
+    struct image a = image_read(&old), b = image_read(&new);
+    bool is_retimed = a.type == b.type && a.expire_us != b.expire_us && !a.omitted && !b.omitted &&
+                      str_equal(a.texts, b.texts);
+    struct buf *out = begin_record(images, is_retimed ? "pexpireat" : images->event, key,
+                                   IMAGE_CHANGE, passed_by(v->kv, watch->backfill, key));
+
+    buf_append_str(out, before);
+    buf_append_str(out, after);
+    end_record(images, watch);
+}
+
+static void record_replacement(struct view *v, const struct image_replacement *r, str key,
+                               const struct kv_row *row)
+{
+    static const str absent = {(const u8 *)"", 1};
+    struct reader befores = reader_of(buf_str(&r->befores));
+    struct buf difference = {0}, after = {0};
+    bool is_edit = row->head.type == r->old.type &&
+                   (!has_elements(r->old.type) || put_difference(v, r, key, row, &difference));
+    const struct image_watch *watch;
+
+    for (u32 at = 0; (watch = next_watch(v->kv->images, &at, 0, key));) {
+        str before = reader_str(&befores, reader_u32(&befores));
+        struct reader both = reader_of(buf_str(&difference));
+        buf_clear(&after);
+        if (difference.len) {
+            (void)image_read(&both);
+            before = str_from(buf_bytes(&difference), difference.len - reader_left(&both));
+            buf_append(&after, both.at, reader_left(&both));
+        } else {
+            put_whole(v, watch, key, row, &after);
+        }
+        if (!is_edit) add_record(v, watch, key, before, absent);
+        add_record(v, watch, key, is_edit ? before : absent, buf_str(&after));
+        break_half_recorded(v->kv->images, watch, key);
+    }
+    buf_done(&difference);
+    buf_done(&after);
+}
+
+void images_end_replace(struct view *v, struct image_replacement *r, str key, bool is_done)
+{
+    struct kv_row row;
+
+    v->kv->images->is_muted = false;
+    if (is_done && view_find_any(v, 0, key, &row)) record_replacement(v, r, key, &row);
+    elements_done(&r->elements);
+    buf_done(&r->befores);
+    mem_free(r);
+}
+
 /* ---- Backfills ---- */
 
 static struct buf *begin_backfill_record(struct view *v, const struct image_watch *watch,
@@ -496,7 +673,7 @@ static bool backfill_stream(struct view *v, const struct image_watch *watch, str
     if (!e) e = stream_own(&x, &own);
     if (!e) e = stream_find(&x, *entry, &place, &found);
     place += found;
-    if (!e) e = add_entries(&x, &place, STREAM_CHUNK_BYTES, entry, &texts);
+    if (!e) e = add_entries(&x, &place, CHUNK_BYTES, entry, &texts);
     note_failure(v, &raw, e);
     const char *event = own.added > stream_count(&x) ? "backfill-trimmed" : "backfill";
     put_image(v, &x.head, &texts, begin_backfill_record(v, watch, event, key));
@@ -506,13 +683,36 @@ static bool backfill_stream(struct view *v, const struct image_watch *watch, str
     return place >= row->head.count;
 }
 
-bool images_backfill_key(struct view *v, const struct image_watch *watch, str key,
+/* All records of the value belong to one log entry, so no change comes between them. */
+static void backfill_members(struct view *v, const struct image_watch *watch, str key,
+                             const struct kv_row *row)
+{
+    struct elements all = read_elements(v, key, row);
+
+    for (struct reader r = reader_of(buf_str(&all.texts.kept)); reader_left(&r);) {
+        struct texts chunk = {0};
+        while (reader_left(&r) && chunk.kept.len < CHUNK_BYTES)
+            buf_append_str(&chunk.kept, next_element(&r, row->head.type));
+        chunk.bytes = chunk.kept.len;
+        put_image(v, &row->head, &chunk, begin_backfill_record(v, watch, "backfill", key));
+        end_record(v->kv->images, watch);
+        buf_done(&chunk.kept);
+    }
+    elements_done(&all);
+}
+
+bool images_backfill_key(struct view *v, const struct image_watch *watch, str key, u64 bytes_max,
                          struct stream_id *entry)
 {
     struct kv_row row;
 
     if (!view_find_any(v, 0, key, &row)) return true;
     if (row.head.type == HEAD_TYPE_STREAM) return backfill_stream(v, watch, key, &row, entry);
+    u64 bytes = head_value_bytes(&row) + row.head.count * MEMBER_OVERHEAD;
+    if (has_elements(row.head.type) && bytes <= u64_min(bytes_max, ENTRY_BYTES_MAX / 2)) {
+        backfill_members(v, watch, key, &row);
+        return true;
+    }
     put_whole(v, watch, key, &row, begin_backfill_record(v, watch, "backfill", key));
     end_record(v->kv->images, watch);
     return true;

@@ -50,6 +50,7 @@ struct images { /* kv.images; owned by the subscriptions */
     u32 count;
     struct feed recorded; /* by the current entry */
     const char *event;    /* for the changes that follow */
+    bool is_muted;        /* they are not recorded */
 
     /* Private to images.c. */
     const struct value *saving;
@@ -85,10 +86,17 @@ void images_begin_save(struct value *x);
 void images_end_save(struct value *x);
 void images_edit_free(struct image_edit *edit);
 
+/* Around the removal of a key and the writes of its new value, which become one change. A transaction
+ * that ran on copies commits in that way. NULL: the hooks above record it, and no end follows. */
+struct image_replacement *images_begin_replace(struct view *v, u8 db, str key,
+                                               const struct kv_row *old);
+void images_end_replace(struct view *v, struct image_replacement *r, str key, bool is_done);
+
 /* ---- Backfills ---- */
 
 u64 backfill_position(const struct kv *kv, str key);
 /* Records a key for the backfill of a watch. Of a stream it records some entries after *entry, and
- * advances that. Returns whether the key is recorded to its end. */
-bool images_backfill_key(struct view *v, const struct image_watch *watch, str key,
+ * advances that. A set or a sorted set of up to `bytes_max` takes several records. Returns whether the
+ * key is recorded to its end. */
+bool images_backfill_key(struct view *v, const struct image_watch *watch, str key, u64 bytes_max,
                          struct stream_id *entry);

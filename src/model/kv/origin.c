@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "base/hash.h"
+#include "model/kv/images.h"
 
 #define HINTS_BYTES_MAX  (64 * KIB) /* a key beyond it is not refreshed, and expires */
 #define HINTS_PER_WINDOW 8          /* of one key, between its refresh time and its expiry */
@@ -191,7 +192,9 @@ void origin_set_expiry(struct view *v, str key, u64 expire_us)
     struct kv_row row;
 
     if (!view_find_any(v, 0, key, &row) || row.head.expire_us == expire_us) return;
+    if (v->kv->images) v->kv->images->is_muted = true;
     view_put_expiry(v, 0, key, &row, expire_us);
+    if (v->kv->images) v->kv->images->is_muted = false;
     buf_truncate(&v->kv->notes, notes);
 }
 

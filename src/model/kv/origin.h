@@ -97,7 +97,7 @@ bool origin_find_row(struct view *v, u8 db, str key, struct kv_row *row);
 void origin_put_row(struct view *v, u8 db, str key, str value, u64 expire_us);
 void origin_remove_row(struct view *v, u8 db, str key);
 
-/* Gives a key of database 0 this expiry time, without a key event. */
+/* Gives a key of database 0 this expiry time, without a key event or an image. */
 void origin_set_expiry(struct view *v, str key, u64 expire_us);
 /* The earlier of a client's expiry time, which may be 0, and the end of the origin's TTL. */
 u64 origin_bound_expiry(const struct view *v, u64 expire_us);

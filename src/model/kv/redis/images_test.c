@@ -225,6 +225,60 @@ TEST(images, of_a_transaction_come_once_and_at_its_commit)
     end();
 }
 
+/* Replaces the key w with the value of the unwatched key `copy`. */
+static void replace_with_copy(const char *milliseconds)
+{
+    str reply = str_copy(read_now(&f, "DUMP copy")), rest = reply, whole, payload;
+
+    CHECK(resp_take_bulk(&rest, &whole, &payload));
+    const str words[] = {STR("RESTORE"), STR("w"), str_of(milliseconds), payload, STR("REPLACE")};
+    buf_clear(&f.body);
+    entry_encode_command(0, words, ARRAY_LEN(words), &f.body);
+    CHECK_STR(fixture_apply(&f, ENTRY_COMMAND), "+OK\r\n");
+    str_free(&reply);
+}
+
+static void check_replacement(const char *old, const char *edit, const char *records)
+{
+    begin("");
+    apply(&f, old);
+    apply(&f, "COPY w copy");
+    apply(&f, edit);
+    skip_records();
+    replace_with_copy("0");
+    CHECK_FETCHES(&f, &reader, records);
+    end();
+}
+
+TEST(images, of_a_replaced_value_have_only_the_difference)
+{
+    check_replacement("SADD w a b",
+                      "EVAL \"redis.call('SREM', 'copy', 'a') redis.call('SADD', 'copy', 'c')\" 0",
+                      "restore w [set 0 [a]] [set 0 [c]] 0");
+    check_replacement("ZADD w 1 a 2 b", "ZADD copy 3 b",
+                      "restore w [zset 0 [b 2]] [zset 0 [b 3]] 0");
+    check_replacement("XADD w 1-1 f v", "XADD copy 2-1 f x",
+                      "restore w [stream 0 []] [stream 0 [2-1 [f x]]] 0");
+    check_replacement("HSET w f 1", "HSET copy f 2", "restore w [hash 0 [f 1]] [hash 0 [f 2]] 0");
+    check_replacement("SADD w a", "SET copy s",
+                      "restore w [set 0 [a]] - 0; restore w - [string 0 s] 0");
+    check_replacement(
+        "XADD w 1-1 f v",
+        "EVAL \"redis.call('DEL', 'copy') redis.call('XADD', 'copy', '2-1', 'f', 'x')\" 0",
+        "restore w [stream 0 []] - 0; restore w - [stream 0 [2-1 [f x]]] 0");
+}
+
+TEST(images, of_a_value_that_is_replaced_with_a_new_expiry_time_name_that)
+{
+    begin("");
+    apply(&f, "MSET w v copy v");
+    skip_records();
+    replace_with_copy("5000");
+    CHECK(
+        str_begins(str_of(fetch_some(&f, &reader, 10)), STR("pexpireat w [string 0 v] [string ")));
+    end();
+}
+
 TEST_MAIN(RUN(images, of_strings_and_documents_are_whole),
           RUN(images, are_only_of_the_prefix_in_database_0), RUN(images, of_a_flat_hash_are_whole),
           RUN(images, of_a_paged_hash_have_the_named_fields),
@@ -236,5 +290,7 @@ TEST_MAIN(RUN(images, of_strings_and_documents_are_whole),
           RUN(images, of_streams_have_the_new_entries_and_of_lists_nothing),
           RUN(images, show_the_removal_of_a_stream_that_a_collection_replaces),
           RUN(images, above_the_limit_have_only_their_size),
+          RUN(images, of_a_replaced_value_have_only_the_difference),
+          RUN(images, of_a_value_that_is_replaced_with_a_new_expiry_time_name_that),
           RUN(images, of_a_rolled_back_script_are_dropped),
           RUN(images, of_a_transaction_come_once_and_at_its_commit))

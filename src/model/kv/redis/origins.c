@@ -91,6 +91,18 @@ static bool crosses_databases(const struct kv_call *c, const struct redis_comman
     return cmd->run == cmd_move || cmd->run == cmd_swapdb;
 }
 
+static bool has_binary_field(const struct kv_call *c)
+{
+    for (u32 at = 2; at < c->argc; at++) {
+        for (str rest = c->argv[at]; rest.len;) {
+            u32 bytes = str_utf8(rest);
+            if (!bytes) return true;
+            rest = str_from(rest.at + bytes, rest.len - bytes);
+        }
+    }
+    return false;
+}
+
 /* NULL: the command may run. */
 static const char *refusal_of(const struct kv_call *c, const struct redis_command *cmd)
 {
@@ -113,6 +125,9 @@ static const char *refusal_of(const struct kv_call *c, const struct redis_comman
         if (s->write_mode && cmd->flags & CMD_WRITE &&
             is_among(cmd, "hexpire hpexpire hexpireat hpexpireat hgetex hsetex"))
             return "ERR fields cannot expire in a key that is written to an origin";
+        if (s->write_mode && cmd->flags & CMD_WRITE && cmd->categories & ACL_HASH &&
+            has_binary_field(c))
+            return "ERR a hash is written to its origin as JSON, so its fields must be UTF-8";
     }
     return NULL;
 }

@@ -36,7 +36,7 @@ enum origin_delivery {
     ORIGIN_DELIVER_NOTHING,
     ORIGIN_DELIVER_PUT,
     ORIGIN_DELIVER_DELETE,
-    ORIGIN_DELIVER_LOST, /* the value is gone, which only an eviction during a restore can cause */
+    ORIGIN_DELIVER_LOST, /* the value is gone, which only an incomplete restore can cause */
 };
 
 /* ---- origins.c ---- */

@@ -1,6 +1,7 @@
 /* RESTORE: what DUMP gave, here, on a Redis or on a Valkey (rdb_value.h). A value that breaks off leaves the key as it
  * was. */
 #include "model/kv/redis/rdb_foreign.h"
+#include "model/kv/images.h"
 #include "model/kv/redis/rdb_value.h"
 
 #include "model/kv/redis/call.h"
@@ -189,8 +190,13 @@ static void restore(struct kv_call *c, const struct restore_options *o, const st
         .charge = charge,
         .context = &r,
     };
+    struct image_replacement *replacement = old && c->machine->kv->images
+                                                ? images_begin_replace(c->view, c->db, c->argv[1],
+                                                                       old)
+                                                : NULL;
     if (old) view_remove(c->view, c->db, c->argv[1], old);
     err e = restore_value(&r, type, expire_us);
+    if (replacement) images_end_replace(c->view, replacement, c->argv[1], !e);
     rdb_value_done(&r.v);
     if (e == ERR_MALFORMED) {
         if (!MUTANT(restore_leaves_half_a_value)) view_back(c->view, mark);

@@ -114,7 +114,7 @@ static bool restore_settings(struct kv_machine *m, const struct row_name *name, 
 
     old.name = parked;
     old.refuses_writes = false;
-    if (is_valid && !is_of_view && !s && (is_valid = (s = subscription_begin(m, &old))))
+    if (is_valid && !is_of_view && !s && (is_valid = (s = subscription_begin(m, &old, false))))
         s->backfill.number = old.backfill.number;
     if (is_valid && s) {
         if (change_place_compare(&old.acknowledged, &s->acknowledged) < 0)

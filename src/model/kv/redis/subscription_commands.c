@@ -98,7 +98,7 @@ static const char *subscribe(struct kv_machine *m, const struct feed_subscriptio
     if (!s) {
         if (from.len && !(parked && records_the_same(parked, wanted)))
             return "NOFEED no restored subscription has this name, prefix and fields";
-        s = subscription_begin(m, wanted);
+        s = subscription_begin(m, wanted, parked != NULL);
         if (s && parked) subscription_take_over(m, s, parked);
         return s ? NULL : "ERR a keyspace has at most 64 subscriptions";
     }
@@ -261,7 +261,8 @@ static bool record_keys(struct kv_call *c, struct feed_subscription *s, const st
         if (kv->images->recorded.bytes.len >= BACKFILL_BYTES) return false;
         if (kv_lock_holder(kv->txns, key, false) && !MUTANT(backfill_passes_locked_key))
             return false;
-        if (!images_backfill_key(c->view, watch, key, &s->backfill.entry)) return false;
+        if (!images_backfill_key(c->view, watch, key, s->backlog_max / 2, &s->backfill.entry))
+            return false;
     }
     return true;
 }

@@ -207,9 +207,12 @@ static struct feed_subscription *activate(struct kv_machine *m,
 }
 
 struct feed_subscription *subscription_begin(struct kv_machine *m,
-                                             const struct feed_subscription *like)
+                                             const struct feed_subscription *like,
+                                             bool replaces_another)
 {
-    return m->kv->images && m->kv->images->count >= SUBSCRIPTIONS_MAX ? NULL : activate(m, like);
+    bool is_full = m->kv->images && m->kv->images->count >= SUBSCRIPTIONS_MAX;
+
+    return is_full && !replaces_another ? NULL : activate(m, like);
 }
 
 void subscription_end(struct kv_machine *m, struct feed_subscription *s)
@@ -254,6 +257,13 @@ static bool writes_into(const struct kv_call *c, const struct redis_command *cmd
     return false;
 }
 
+/* A cache's commands here change only keys that exist, so their changes have a bound. */
+static bool is_bookkeeping(const struct redis_command *cmd)
+{
+    return cmd->run == cmd_q_consumer_advance || cmd->run == cmd_q_origin_settle ||
+           cmd->run == cmd_q_origin_lease || cmd->run == cmd_q_invalidate;
+}
+
 /* A script is judged by the commands that it calls. MOVE and COPY reach database 0 from any other. */
 const struct feed_subscription *subscriptions_refuse(const struct kv_call *c,
                                                      const struct redis_command *cmd)
@@ -261,7 +271,7 @@ const struct feed_subscription *subscriptions_refuse(const struct kv_call *c,
     const struct feed_subscriptions *t = c->machine->subscriptions;
 
     if (!(cmd->flags & CMD_WRITE) || cmd->flags & CMD_AS_SCRIPT || t->is_committing) return NULL;
-    if (cmd->run == cmd_q_consumer_advance) return NULL;
+    if (is_bookkeeping(cmd)) return NULL;
     if (c->db && cmd->run != cmd_move && cmd->run != cmd_copy) return NULL;
     for (u32 i = 0; i < t->count; i++) {
         struct feed_subscription *s = t->all[i];

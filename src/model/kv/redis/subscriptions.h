@@ -39,7 +39,8 @@ struct feed_subscriptions {
 struct feed_subscription *subscription_find(const struct kv_machine *m, str name); /* NULL: none */
 /* `like` has the name and the settings, which are copied. NULL: there are too many. */
 struct feed_subscription *subscription_begin(struct kv_machine *m,
-                                             const struct feed_subscription *like);
+                                             const struct feed_subscription *like,
+                                             bool replaces_another);
 void subscription_end(struct kv_machine *m, struct feed_subscription *s);
 void subscription_save(struct feed_subscription *s); /* after a change of anything but its log */
 MUST_USE err subscription_decode(str row, struct feed_subscription *s);
