@@ -144,6 +144,19 @@ groups:
             `quorate consumer resume`, or pass the failing record with `quorate consumer skip`. Once the backlog of a
             trigger or processor is full, its source refuses writes.
 
+      - alert: QuorateOriginFailing
+        expr: >-
+          quorate_origin_pending_writes > 0 and
+          rate(quorate_origin_write_failures_total[2m]) + rate(quorate_origin_write_refusals_total[2m]) > 0
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "An origin does not accept the pending writes of {{ $labels.instance }}"
+          description: >-
+            `quorate status` names the keyspace, and `quorate origin show` prints the error. Once a partition has
+            `pending-max` pending keys, it refuses writes to further keys.
+
       - alert: QuorateAnonymousAccess
         expr: quorate_access_anonymous_remote == 1
         for: 10m

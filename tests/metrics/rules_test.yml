@@ -43,6 +43,18 @@ tests:
         values: '0x60'
       - series: 'quorate_consumers_failing{job="quorate",instance="failing"}'
         values: '1x60'
+      - series: 'quorate_origin_pending_writes{job="quorate",instance="well"}'
+        values: '3x60'
+      - series: 'quorate_origin_write_failures_total{job="quorate",instance="well"}'
+        values: '0x60'
+      - series: 'quorate_origin_write_refusals_total{job="quorate",instance="well"}'
+        values: '0x60'
+      - series: 'quorate_origin_pending_writes{job="quorate",instance="origin"}'
+        values: '3x60'
+      - series: 'quorate_origin_write_failures_total{job="quorate",instance="origin"}'
+        values: '0+60x60'
+      - series: 'quorate_origin_write_refusals_total{job="quorate",instance="origin"}'
+        values: '0x60'
       - series: 'up{job="quorate",instance="down"}'
         values: '0x60'
       - series: 'quorate_serving{job="quorate",instance="no-quorum"}'
@@ -114,6 +126,8 @@ tests:
           - labels: 'ALERTS{alertname="QuorateSagaParked",alertstate="firing",severity="warning",job="quorate",instance="parked"}'
             value: 1
           - labels: 'ALERTS{alertname="QuorateConsumerFailing",alertstate="firing",severity="warning",job="quorate",instance="failing"}'
+            value: 1
+          - labels: 'ALERTS{alertname="QuorateOriginFailing",alertstate="firing",severity="warning",job="quorate",instance="origin"}'
             value: 1
           - labels: 'ALERTS{alertname="QuorateLongScripts",alertstate="firing",severity="warning",job="quorate",instance="scripts"}'
             value: 1

@@ -1,9 +1,14 @@
-/* Consumers, indexes and full subscriptions, as the nodes of a survey report them. */
+/* Consumers, indexes, origins and full subscriptions, as the nodes of a survey report them. */
 #pragma once
 
 #include "server/survey/survey.h"
 
-enum derived_kind { DERIVED_CONSUMERS, DERIVED_INDEXES, DERIVED_FULL_SUBSCRIPTIONS };
+enum derived_kind {
+    DERIVED_CONSUMERS,
+    DERIVED_INDEXES,
+    DERIVED_ORIGINS,
+    DERIVED_FULL_SUBSCRIPTIONS
+};
 
 struct derived_row { /* its strings are borrowed from the survey; an absent one is empty */
     str keyspace, name;

@@ -554,7 +554,7 @@ static bool has_damaged_files(struct survey *s, u32 g)
     return false;
 }
 
-/* ---- consumers, subscriptions and indexes ---- */
+/* ---- consumers, origins, subscriptions and indexes ---- */
 
 static void warn_of_consumer(const struct derived_row *r, struct warnings *w)
 {
@@ -570,6 +570,25 @@ static void warn_of_consumer(const struct derived_row *r, struct warnings *w)
              STR_ARG(r->type), STR_ARG(r->name), is_stopped ? "is stopped" : "keeps retrying",
              r->error.len ? " after the error " : "", STR_ARG(r->error), STR_ARG(r->name),
              STR_ARG(r->keyspace));
+    else if (str_equal(r->state, STR("paused")))
+        warn(w, WARNING_NOTE,
+             "%.*s %.*s is paused, so its backlog grows: run quorate consumer resume %.*s "
+             "into=%.*s",
+             STR_ARG(r->type), STR_ARG(r->name), STR_ARG(r->name), STR_ARG(r->keyspace));
+}
+
+static void warn_of_origin(const struct derived_row *r, struct warnings *w)
+{
+    if (str_equal(r->state, STR("restored")))
+        warn(w, WARNING_TROUBLE,
+             "keyspace %.*s was restored and refuses commands until its origin is confirmed: run "
+             "quorate origin set %.*s",
+             STR_ARG(r->keyspace), STR_ARG(r->keyspace));
+    else if (str_equal(r->state, STR("retrying")))
+        warn(w, WARNING_TROUBLE,
+             "the origin of keyspace %.*s does not accept pending writes: see quorate origin show "
+             "%.*s",
+             STR_ARG(r->keyspace), STR_ARG(r->keyspace));
 }
 
 static void warn_of_full_subscription(const struct derived_row *r, struct warnings *w)
@@ -633,6 +652,7 @@ void warnings_take(struct survey *s, struct warnings *w)
              short_groups, short_groups == 1 ? " has" : "s have");
     warn_of_each(s, DERIVED_FULL_SUBSCRIPTIONS, w, warn_of_full_subscription);
     warn_of_each(s, DERIVED_CONSUMERS, w, warn_of_consumer);
+    warn_of_each(s, DERIVED_ORIGINS, w, warn_of_origin);
     warn_of_each(s, DERIVED_INDEXES, w, warn_of_index);
     for (u32 i = json_each(&s->plan, blocked, 0); i; i = json_each(&s->plan, blocked, i))
         warn(w, WARNING_NOTE, "%.*s", STR_ARG(json_str(&s->plan, i)));

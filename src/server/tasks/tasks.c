@@ -17,6 +17,7 @@ struct tasks {
 
     u64 scanned_turns; /* parts_turns at the latest scan */
     nanos scan_at;     /* the earliest time of the next scan */
+    u64 map_epoch;
     bool must_scan;
 };
 
@@ -185,8 +186,10 @@ void tasks_turn(struct tasks *t)
     if (t->self->now >= t->due_min) run_due_tasks(t);
 }
 
-void tasks_rescan(struct tasks *t)
+void tasks_follow_map(struct tasks *t, u64 epoch)
 {
+    if (epoch == t->map_epoch) return;
+    t->map_epoch = epoch;
     t->must_scan = true;
     LIST_EACH(l, &t->all) task_wake_at(CONTAINER_OF(l, struct task, link), 0);
 }

@@ -57,7 +57,9 @@ struct tasks *tasks_new(const struct self *self, struct parts *parts, const stru
 void tasks_free(struct tasks *t); /* stops all tasks; call it before the partitions are freed */
 
 void tasks_turn(struct tasks *t);
-void tasks_rescan(struct tasks *t); /* the next turn scans at once, and all tasks are due */
+/* For tasks that depend on the cluster map. After a change of `epoch` the next turn scans at once,
+ * and all tasks are due. */
+void tasks_follow_map(struct tasks *t, u64 epoch);
 nanos tasks_deadline(const struct tasks *t);
 
 struct task *tasks_find(const struct tasks *t, u64 partition); /* NULL: it has no task here */

@@ -19,7 +19,6 @@ struct supervisor {
     struct node *node;
     struct redis_door *redis;
     struct tasks *tasks;
-    u64 epoch;            /* of the map that the tasks have seen */
     u64 records_of_ended; /* runners */
 };
 
@@ -223,22 +222,20 @@ static void supervisor_flush(void *door)
     const struct core *map = routes_map(s->redis->routes);
 
     if (!map || s->redis->stopping) return;
-    if (core_cluster(map)->epoch != s->epoch) {
-        s->epoch = core_cluster(map)->epoch;
-        tasks_rescan(s->tasks);
-    }
+    tasks_follow_map(s->tasks, core_cluster(map)->epoch);
     tasks_turn(s->tasks);
 }
 
 static nanos supervisor_deadline(const void *door)
 {
     const struct supervisor *s = door;
+    bool has_turns = routes_map(s->redis->routes) && !s->redis->stopping;
 
-    return s->epoch && !s->redis->stopping ? tasks_deadline(s->tasks) : NANOS_NEVER;
+    return has_turns ? tasks_deadline(s->tasks) : NANOS_NEVER;
 }
 
 struct runner_counts {
-    u64 runners, failing, records;
+    u64 runners, failing, paused, records;
     i64 lag_ms;
 };
 
@@ -249,6 +246,7 @@ static void count_runners(struct task *task, struct runner_counts *n)
         const struct runner *r = CONTAINER_OF(at, struct runner, link);
         n->runners++;
         n->failing += runner_is_failing(r);
+        n->paused += r->consumer.definition.controls.is_paused;
         n->records += r->records_committed;
         if (r->lag_ms > n->lag_ms) n->lag_ms = r->lag_ms;
     }
@@ -265,6 +263,8 @@ static void put_metrics(const void *door, struct buf *out)
     metric_gauge(out, "consumers_failing",
                  "Consumers of this node that are stopped, retry an error, or wait for an owner.",
                  n.failing);
+    metric_gauge(out, "consumers_paused", "Consumers of this node that an operator has paused.",
+                 n.paused);
     metric_counter(out, "consumer_records_total",
                    "Records whose effects this node's consumers have committed.", n.records);
     metric_seconds(out, "consumer_lag_seconds",

@@ -6,9 +6,11 @@
 #include "frontend/redis/origins/origins.h"
 #include "server/host/parts.h"
 #include "server/node/node_calls.h"
+#include "wire/json/json.h"
 
 #define BATCH_MAX      16 /* requests of one partition at a time */
 #define ROUND_INTERVAL (500 * NANOS_MS)
+#define FAILURE_SHOWN  (15 * NANOS_SEC) /* longer than the pause before a retry */
 
 struct delivery_task {
     struct task task;
@@ -20,6 +22,7 @@ struct delivery_task {
     u64 events;      /* of the partition when the round began */
     u64 pending;
     nanos paused_until; /* after a failure */
+    nanos failed_at;    /* of the latest delivery that the origin did not accept; 0: none */
 };
 
 static struct delivery_task *task_of(struct task *task)
@@ -75,7 +78,8 @@ static bool take_pending(str *replies, i64 *delivery, struct origin_call *call)
            resp_take_bulk(replies, &whole, &call->body);
 }
 
-/* The calls borrow from the job's replies, which stay until its next request. */
+/* The calls borrow from the job's replies, which stay until its next request. False also if each call
+ * of a full batch has failed. */
 static bool deliver_batch(struct delivery_task *t, const struct origin_definition *d,
                           const str *keys, u32 key_count)
 {
@@ -100,13 +104,16 @@ static bool deliver_batch(struct delivery_task *t, const struct origin_definitio
         put_settle(keys[i], call->version, "DONE", "", &list);
     }
     ok = ok && origin_calls_run(o, &t->job, d, calls, count);
+    u64 failures_before = o->stats.write_failures, writes_before = o->stats.writes;
     for (u32 i = 0; i < count; i++) {
         if (ok) put_outcome(o, &calls[i], &list);
         origin_call_done(&calls[i]);
     }
+    bool have_all_failed = o->stats.write_failures - failures_before == BATCH_MAX;
+    if (ok && o->stats.writes - writes_before < count) t->failed_at = now_of(t);
     ok = ok && (!list.count || job_send(&t->job, t->keyspace, &list));
     commands_done(&list);
-    return ok;
+    return ok && !have_all_failed;
 }
 
 /* During an outage a round ends after one batch, so that it does not log a failure for each key. */
@@ -256,6 +263,24 @@ void origin_task_poll(struct task *task)
 u64 origin_task_pending(const struct task *task)
 {
     return CONTAINER_OF(task, const struct delivery_task, task)->pending;
+}
+
+void origin_task_put_status(const struct task *task, const struct core *map, struct buf *out)
+{
+    const struct delivery_task *t = CONTAINER_OF(task, const struct delivery_task, task);
+    const struct core_definition *d = core_origin_of(map, t->keyspace);
+    const struct core_keyspace *k = core_keyspace(map, t->keyspace);
+    bool is_retrying = t->pending && t->failed_at && now_of(t) < t->failed_at + FAILURE_SHOWN;
+    bool first = true;
+
+    if (!d || !k) return;
+    buf_append_text(out, buf_bytes(out)[out->len - 1] == '[' ? "{" : ",{");
+    json_put_text(out, &first, "keyspace", core_str(&k->name));
+    json_put_text(out, &first, "state",
+                  !d->owner.len ? STR("restored")
+                  : is_retrying ? STR("retrying")
+                                : STR("active"));
+    buf_append_u8(out, '}');
 }
 
 static void stop_task(struct task *task) { job_cancel(&task_of(task)->job); }

@@ -10,7 +10,6 @@
 struct supervisor {
     struct origins origins;
     struct tasks *tasks;
-    u64 epoch; /* of the map that the tasks have seen */
 };
 
 static void *supervisor_new(struct node *n, u32 kind)
@@ -65,10 +64,7 @@ static void supervisor_flush(void *door)
 
     origin_calls_flush(&s->origins);
     if (!map || s->origins.redis->stopping) return;
-    if (core_cluster(map)->epoch != s->epoch) {
-        s->epoch = core_cluster(map)->epoch;
-        tasks_rescan(s->tasks);
-    }
+    tasks_follow_map(s->tasks, core_cluster(map)->epoch);
     for (struct task *task = NULL; (task = tasks_next(s->tasks, task));) origin_task_poll(task);
     tasks_turn(s->tasks);
 }
@@ -77,8 +73,9 @@ static nanos supervisor_deadline(const void *door)
 {
     const struct supervisor *s = door;
     nanos at = u64_min(s->origins.loads.waiters_due, origin_calls_deadline(&s->origins));
+    bool has_turns = routes_map(s->origins.redis->routes) && !s->origins.redis->stopping;
 
-    return s->epoch && !s->origins.redis->stopping ? u64_min(at, tasks_deadline(s->tasks)) : at;
+    return has_turns ? u64_min(at, tasks_deadline(s->tasks)) : at;
 }
 
 static void put_metrics(const void *door, struct buf *out)
@@ -114,6 +111,18 @@ static void put_metrics(const void *door, struct buf *out)
                  allow_list_open_breakers(&o->http.allowed, o->redis->self->now));
 }
 
+static void put_status(const void *door, struct buf *out)
+{
+    const struct supervisor *s = door;
+    const struct core *map = routes_map(s->origins.redis->routes);
+
+    if (!map) return;
+    buf_append_text(out, ",\"origins\":[");
+    for (struct task *task = NULL; (task = tasks_next(s->tasks, task));)
+        origin_task_put_status(task, map, out);
+    buf_append_u8(out, ']');
+}
+
 const struct door_ops origins_door_ops = {.name = "origins",
                                           .make = supervisor_new,
                                           .open = supervisor_open,
@@ -122,4 +131,5 @@ const struct door_ops origins_door_ops = {.name = "origins",
                                           .turn = supervisor_turn,
                                           .flush = supervisor_flush,
                                           .deadline = supervisor_deadline,
-                                          .metrics = put_metrics};
+                                          .metrics = put_metrics,
+                                          .status = put_status};
