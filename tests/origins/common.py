@@ -68,6 +68,7 @@ class Origin(ThreadingHTTPServer):
         self.url = f"http://127.0.0.1:{port}/keys/$key"
         self.values, self.versions, self.requests = {}, Counter(), Counter()
         self.statuses = {}  # by key, or by None for all keys: the status in place of an answer
+        self.fields = {}  # by key: more fields of the response to a GET
         self.lock, self.gate, self.connections = threading.Lock(), threading.Event(), set()
         self.gate.set()
 
@@ -89,7 +90,9 @@ class Origin(ThreadingHTTPServer):
             if status := self.statuses.get(key) or self.statuses.get(None):
                 return status, b"as the test says", {"Location": "/keys/elsewhere"}
             if method == "GET":
-                return (200, self.values[key], {}) if key in self.values else (404, b"", {})
+                if key not in self.values:
+                    return 404, b"", {}
+                return 200, self.values[key], self.fields.get(key, {})
             if version <= self.versions[key]:
                 return 412, b"", {"Quorate-Version": self.versions[key]}
             self.versions[key] = version

@@ -67,6 +67,11 @@ def types(s):
     client = connect(s.cache("hashes", "type=hash", configuration="single"))
     equal(client.call("HINCRBY", "h", "n", 1), 2)
     equal(pairs(client.call("HGETALL", "h")), {b"a": b"x\n", b"n": b"2", b"o": b'{"k":[1]}'})
+    s.origin.values["exact"] = rb'{"a\"1": -19.90, "b":12345678901234567890123E+2,"c":[1.0, "\\"]}'
+    equal(pairs(client.call("HGETALL", "exact")),
+          {b'a"1': b"-19.90", b"b": b"12345678901234567890123E+2", b"c": rb'[1.0,"\\"]'})
+    s.origin.values["packed"], s.origin.fields["packed"] = b"{}", {"Content-Encoding": "gzip"}
+    refused(client.call("HGETALL", "packed"), "ORIGIN", "compressed")
     refused(client.call("HGETALL", "bad"), "ORIGIN", "not a JSON object")
     client = connect(s.cache("documents", "type=json", configuration="range"))
     equal(json.loads(client.call("JSON.GET", "h", "$.o.k")), [[1]])
@@ -74,7 +79,7 @@ def types(s):
 
 def transactions(s):
     space = s.cache("transactions", "miss-ttl=1h")
-    s.origin.values.update({f"{kind}{i}": b"%d" % i for kind in "mtsurq" for i in range(20)})
+    s.origin.values.update({f"{kind}{i}": b"%d" % i for kind in "mtsurqx" for i in range(20)})
     client = connect(space)
     equal(client.call("MGET", *(f"m{i}" for i in range(22))),
           [b"%d" % i for i in range(20)] + [None, None])
@@ -87,6 +92,8 @@ def transactions(s):
     equal(client.call("EVAL", "return redis.call('MGET', 'u1', 'u2', 'u3')", 0), [b"1", b"2", b"3"])
     equal(client.pipeline([("RENAME", f"r{i}", f"renamed{i}") for i in range(4)]), ["OK"] * 4)
     equal(client.call("GET", "renamed3"), b"3")
+    equal(client.call("MSETNX", *(word for i in range(8) for word in (f"x{i}", "new"))), 0)
+    equal(client.call("GET", "x7"), b"7")
     equal(client.pipeline([("Q.TXN", "BEGIN"), ("GET", "q7"), ("INCR", "q8"),
                            ("Q.TXN", "COMMIT")])[1::2], [b"7", [9]])
     equal(set(s.origin.requests.values()), {1}, "the loads of each key")

@@ -1,4 +1,5 @@
 """Write-through and write-behind."""
+import json
 import os
 from concurrent.futures import ThreadPoolExecutor
 
@@ -133,6 +134,45 @@ def pending_keys_stay(s):
         equal(client.must("MGET", *values), list(values.values()))
 
 
+def one_failing_key(s):
+    with Origin(s.ports[3]) as origin:
+        space = s.cache("poisoned", "write=behind", "type=hash", url=origin.url)
+        client = connect(space)
+        origin.values.update(bad=b"{}", other=b'{"f": "v"}')
+        refused(client.call("HSET", "other", "f", b"\xff"), "UTF-8")
+        client.must("HGETALL", "bad")
+        origin.statuses["bad"] = 409
+        client.must("HSET", "bad", "f", "v")
+        origin.await_request("PUT", "bad", count=7)
+        equal(s.total("origin_breakers_open"), 0, "the open circuit breakers")
+        equal(client.call("HGET", "other", "f"), b"v")
+        warning = "the origin of keyspace poisoned does not accept pending writes"
+        wait_until(lambda: warning in s.cluster.quorate("status"), "status warns", every=0.2)
+        origin.statuses.clear()
+        await_delivery(space)
+        wait_until(lambda: warning not in s.cluster.quorate("status"), "it ends", every=0.2)
+
+
+def with_other_features(s):
+    space = s.cache("combined", "write=behind", "type=hash", "prefix=p:", configuration="single")
+    client = connect(space)
+    client.must("Q.FEED", "SUBSCRIBE", "reader", "p:", "BACKLOG", "1mb")
+    client.must("FT.CREATE", "numbers", "SCHEMA", "n", "NUMERIC")
+    client.must("HSET", "p:1", "n", 1)
+    await_delivery(space)
+    equal([change[1] for change in client.must("Q.FEED", "FETCH", "reader", 0)[1]], [b"hset"])
+    refused(client.call("FT.DROPINDEX", "numbers", "DD"), "with DD")
+    client.must("EXISTS", "p:absent")
+    dump = os.path.join(s.cluster.dir, "combined.rdb")
+    equal(json.loads(s.cluster.quorate("export", dump, "combined", "--json"))["keys"], 1)
+    with s.origin.held():
+        refused(client.pipeline([("HSET", "p:1", "n", str(n) * 400_000) for n in range(4)])[-1],
+                "feed.backlog")
+    await_delivery(space)
+    equal(client.call("Q.INVALIDATE", "p:1"), 1)
+    refused(client.call("HGET", "p:1", "n"), "feed.backlog")
+
+
 def restored(s):
     space = s.cache("saved", "write=behind")
     client = connect(space)
@@ -150,6 +190,7 @@ def restored(s):
     client = connect(space)
     wait_until(lambda: b"restored" in client.call("Q.ORIGIN", "SHOW"), "the origin is restored")
     equal(pending(client), 3, "the pending writes")
+    wait_until(lambda: "origin set saved" in s.cluster.quorate("status"), "status warns", every=0.2)
     for words in (("GET", "uncached"), ("SET", "k", "other"), ("FLUSHALL",)):
         refused(client.call(*words), "ORIGIN", "restored")
     with Origin(s.ports[4]) as copy:
@@ -162,11 +203,44 @@ def restored(s):
     equal(s.origin.values, {"uncached": b"u", "deleted": b"d"}, "the origin of the backup")
 
 
+def restored_over_the_limit(s):
+    values = {f"k{i}": b"%d" % i * 5000 for i in range(40)}
+    evicting = ("maxmemory=64kb", "policy=allkeys-lru")
+    folder = os.path.join(s.cluster.dir, "backup-over-the-limit")
+    with Origin(s.ports[3]) as origin:
+        space = s.keyspace("tight", "single")
+        s.set_origin(space, "write=behind", url=origin.url)
+        origin.statuses[None] = 503
+        connect(space).pipeline([("SET", *pair) for pair in values.items()])
+        administer(s.cluster, "ks", "set", "tight", *evicting)
+        s.cluster.quorate("backup", folder)
+        administer(s.cluster, "ks", "drop", "tight")
+        s.keyspace("tight", "single", *evicting)
+        refusal = s.fails("restore", folder, "tight")
+        expect("evicts keys" in refusal, f"a restore could lose pending writes: {refusal}")
+        administer(s.cluster, "ks", "drop", "tight")
+        s.cluster.quorate("restore", folder, "tight")
+        # This keyspace has the limit later, so its eviction shows that the other had the time.
+        other = connect(s.keyspace("witness", "single"))
+        other.pipeline([("SET", *pair) for pair in values.items()])
+        administer(s.cluster, "ks", "set", "witness", *evicting)
+        wait_until(lambda: other.must("DBSIZE") < len(values), "another keyspace evicts")
+        space = Keyspace(s.cluster, "tight", BY_NAME["single"], exists=True)
+        origin.statuses.clear()
+        s.set_origin(space, "write=behind", url=origin.url)
+        await_delivery(space)
+        equal(origin.values, values, "the origin")
+
+
 CASES = [
     ("write-through replies after the origin, and no reader sees a refused value", through),
     ("concurrent write-throughs of one key all reach the origin", through_concurrently),
     ("a write-through without an answer is UNKNOWN, and is delivered later", through_silence),
     ("write-behind merges writes, keeps refused ones, and has a limit", behind),
     ("pending keys survive expiry, eviction and a split", pending_keys_stay),
+    ("a key that the origin keeps failing is reported, and blocks no other", one_failing_key),
+    ("a cache works with a subscription, also a full one, an index and an export",
+     with_other_features),
     ("a restored origin gets no request until an operator confirms it", restored),
+    ("a restored keyspace above its memory limit keeps pending writes", restored_over_the_limit),
 ]

@@ -338,6 +338,7 @@ bool redis_together_submit(const struct call *call, const struct entry *header)
     const struct cut *cut = cut_of(cmd, call->argc);
 
     if (!redis_together_may(c) || !is_plain(call, header)) return false;
+    if (cut && cut->all_new && c->keyspace->has_origin) cut = NULL; /* it has to load its keys */
     bool may_fail_in_part = cut && cmd->flags & CMD_WRITE && c->keyspace->has_origin;
     struct slot *s = redis_slot_push(c, call->request_bytes);
     struct together *g = together_new(s,

@@ -64,6 +64,8 @@ static void delete_keys(struct slot *s, u64 part, const struct search_results *f
                         .argc = found->count + 1};
     if (!h || !h->gateway)
         resp_error(&w, "TRYAGAIN the partitions of the keyspace have changed; repeat the command");
+    else if (c->keyspace->has_origin)
+        resp_error(&w, "ERR a keyspace with an origin has no FT.DROPINDEX with DD");
     else if (view_refuses(c, call.command))
         resp_error(&w, view_refuses(c, call.command));
     if (!error.len && redis_rights_allow(&call, call.command, argv, call.argc, &w) &&

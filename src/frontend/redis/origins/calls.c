@@ -54,10 +54,11 @@ bool origin_is_failing(struct origins *o, const struct origin_definition *d)
 
 static bool send_request(struct origin_connection *c, struct origin_call *call)
 {
-    const struct http_field version = {STR(VERSION_FIELD), call->version};
+    const struct http_field fields[] = {{STR("Accept-Encoding"), STR("identity")},
+                                        {STR(VERSION_FIELD), call->version}};
     struct http_client_request request = {.method = str_of(call->method),
                                           .target = call->path,
-                                          .fields = {&version, call->version.len != 0},
+                                          .fields = {fields, call->version.len ? 2 : 1},
                                           .body = call->body,
                                           .deadline = call->deadline};
     bool was_open = !http_client_is_closed(&c->http);
@@ -87,11 +88,24 @@ static void describe_response(struct origin_call *call, str body)
     call->error[at] = 0;
 }
 
+static bool is_absent_or(const struct http_head *head, const char *field, const char *word)
+{
+    str value = http_fields_get(head->fields, field);
+
+    return !value.len || str_is_word(value, word);
+}
+
 static void take_response(struct origin_connection *c, struct origin_call *call)
 {
     const struct http_head *head = http_client_head(&c->http);
     str version = http_fields_get(head->fields, VERSION_FIELD);
 
+    if (head->status == 200 && !call->version.len &&
+        !(is_absent_or(head, "Content-Encoding", "identity") &&
+          is_absent_or(head, "Transfer-Encoding", "chunked"))) {
+        (void)snprintf(call->error, sizeof call->error, "the body is compressed");
+        return;
+    }
     call->status = head->status;
     buf_append_str(&call->response, buf_str(&c->http.body));
     if (head->status == 412 && version.len < sizeof call->newer_version)
@@ -99,7 +113,9 @@ static void take_response(struct origin_connection *c, struct origin_call *call)
     describe_response(call, buf_str(&call->response));
 }
 
-/* A server may close an idle connection at any moment, and each request here is idempotent. */
+/* A server may close an idle connection at any moment, and each request here is idempotent.
+ * Any answer to a write is a success for the breaker. Otherwise the retries of one failing key would
+ * open it for all keys. */
 static void on_done(struct http_client_conn *http, enum http_fault fault)
 {
     struct origin_connection *c = CONTAINER_OF(http, struct origin_connection, http);
@@ -109,7 +125,8 @@ static void on_done(struct http_client_conn *http, enum http_fault fault)
     nanos now = now_of(c->origins);
 
     if (call && !head && c->is_reused && now < call->deadline && send_request(c, call)) return;
-    bool is_answer = (status >= 200 && status < 300) || origin_status_is_refusal(status);
+    bool is_answer = (status >= 200 && status < 300) || origin_status_is_refusal(status) ||
+                     (status && call && call->version.len);
     breaker_note(&c->address->breaker, is_answer && (!fault || fault == HTTP_FAULT_BODY_TOO_LARGE),
                  now);
     c->call = NULL;

@@ -6,6 +6,7 @@
 #include "frontend/redis/consumers/runner.h"
 #include "frontend/redis/door_state.h"
 #include "model/document/document.h"
+#include "model/kv/redis/subscriptions.h"
 
 #include <stdio.h>
 
@@ -58,8 +59,29 @@ static bool send_words(struct load *l, const str *words, size_t count)
         struct commands list = {0};
         commands_add(&list, words, count);
         if (job_send(&l->job, l->queue->keyspace, &list)) return true;
+        if (job_error_is(&l->job, KV_BACKLOG_IS_FULL)) return false;
         if (!error_is_transient(&l->job) || !is_awaited(l) || !job_sleep(&l->job, ORIGIN_POLL_MAX))
             return false;
+    }
+}
+
+/* The canonical form rounds numbers, and a write of the hash would send them back so. This makes the
+ * numbers among the members of a valid object strings. */
+static void quote_numbers(str object, struct buf *out)
+{
+    bool in_string = false, in_number = false, is_escaped = false;
+    u32 depth = 0;
+
+    for (size_t i = 0; i < object.len; i++) {
+        u8 byte = object.at[i];
+        bool is_of_number = !in_string && depth == 1 &&
+                            strchr(in_number ? "0123456789+-.eE" : "0123456789-", byte);
+        if (is_of_number != in_number) buf_append_u8(out, '"');
+        buf_append_u8(out, byte);
+        in_number = is_of_number;
+        if (!in_string) depth += (u32)((byte == '{' || byte == '[') - (byte == '}' || byte == ']'));
+        in_string ^= byte == '"' && !is_escaped;
+        is_escaped = byte == '\\' && !is_escaped;
     }
 }
 
@@ -73,6 +95,13 @@ static const char *make_canonical(u8 type, size_t bytes_max, struct buf *body)
 
     if (type == HEAD_TYPE_STRING) return NULL;
     err e = doc_parse(buf_str(body), &meter, &canonical, &depth, &problem);
+    if (!e && type == HEAD_TYPE_HASH) {
+        struct buf quoted = {0};
+        quote_numbers(buf_str(body), &quoted);
+        buf_clear(&canonical);
+        e = doc_parse(buf_str(&quoted), &meter, &canonical, &depth, &problem);
+        buf_done(&quoted);
+    }
     buf_done(body);
     *body = canonical;
     if (e) return "the body is not JSON";
