@@ -56,11 +56,26 @@ def restored_trigger(cluster):
     await_status(cluster, "orphan", is_shown=False)
 
 
+def owner_is_off(cluster):
+    space = keyspace(cluster, "owned", "single")
+    c = connect(space)
+    c.must("ACL", "SETUSER", "leaver", "on", ">password", "~*", "+@all", "home=owned")
+    create(connect(space, None, "leaver"), "heir", "TRIGGER", "from=owned/x", "keys=y$key",
+           "copy=yes")
+    c.must("ACL", "SETUSER", "leaver", "off")
+    c.must("SET", "x", "1")
+    await_status(cluster, "trigger heir keeps retrying after the error NOAUTH")
+    equal(c.must("EXISTS", "yx"), 0)
+    c.must("Q.CONSUMER", "ADOPT", "heir")
+    wait_until(lambda: c.must("EXISTS", "yx"), "the trigger continues")
+
+
 def listings(cluster):
     spaces = [keyspace(cluster, name) for name in ("left", "right")]
     for c in map(connect, spaces):
         create(c, "twin", "VIEW", "from=default/x", "keys=$key", "copy=yes")
     c.must("Q.CONSUMER", "PAUSE", "twin")
+    await_status(cluster, "view twin is paused")
     c.must("FT.CREATE", "numbers", "SCHEMA", "n", "NUMERIC")
 
     def keyspaces_of(*words):
@@ -89,5 +104,6 @@ CASES = [
     ("report: status names a failing trigger, and its full backlog", failing_trigger),
     ("report: status names a subscription that refuses writes", full_subscription),
     ("report: status names a restored consumer until it is adopted", restored_trigger),
+    ("report: a consumer stops while its owner is off", owner_is_off),
     ("report: the consumers of all keyspaces are listed, and the page has their states", listings),
 ]

@@ -5,6 +5,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import combinations
 import feeds
 import reports
 import topics
@@ -24,7 +25,8 @@ def body(suite):
         administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
         os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD="password")
         cluster.login = ("admin", "password")
-        for claim, case in feeds.CASES + views.CASES + topics.CASES + reports.CASES:
+        modules = (feeds, views, topics, combinations, reports)
+        for claim, case in (each for module in modules for each in module.CASES):
             if not sys.argv[1:] or any(word in claim for word in sys.argv[1:]):
                 with suite.case(claim):
                     cluster.make_whole()

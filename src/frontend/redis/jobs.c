@@ -5,6 +5,7 @@
 #include "frontend/redis/dispatch.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/outcome.h"
+#include "server/access/tokens.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -208,10 +209,18 @@ static bool await_replies(struct job *job)
     return job_fail(job, "UNKNOWN the internal connection was closed");
 }
 
+/* A client's login outlives `off`, but a job's connection may stay open for months. */
+static bool is_user_off(const struct job *job)
+{
+    struct access *a = job->door->access;
+
+    return job->user.len && !access_is_open(a) && !access_credentials_id(a, job->user);
+}
+
 bool job_send(struct job *job, u32 keyspace, struct commands *commands)
 {
     job->replies = STR("");
-    if (job->client && job->client->closing) job_disconnect(job);
+    if (job->client && (job->client->closing || is_user_off(job))) job_disconnect(job);
     if (job->is_cancelled ? !job_sleep(job, 0) : !job->client && !connect_job(job)) {
         commands_done(commands);
         return false;

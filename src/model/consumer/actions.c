@@ -5,6 +5,8 @@
 #include "base/hash.h"
 #include "base/mutant.h"
 
+enum { BATCH_OVERHEAD_BYTES = 128 }; /* of a topic's batch with one record, at most */
+
 static bool put_key(struct batch *b, const struct scope *scope)
 {
     buf_clear(&b->key);
@@ -203,6 +205,21 @@ bool action_apply(struct batch *b, struct effects *to, const struct scope *befor
 
 /* ---- publish= ---- */
 
+/* Into b->scratch. A record that would not fit has only the size of `before`, or of both images. */
+static void put_fitting_json(struct batch *b, struct record r)
+{
+    struct record_image *const images[] = {&r.before, &r.after};
+
+    for (u32 i = 0;; i++) {
+        buf_clear(&b->scratch);
+        record_put_json(&r, &b->scratch);
+        if (i == ARRAY_LEN(images) || !b->topic_bytes_max ||
+            b->scratch.len + r.key.len + BATCH_OVERHEAD_BYTES <= b->topic_bytes_max)
+            return;
+        if (!images[i]->omitted) images[i]->omitted = (i64)images[i]->data.len;
+    }
+}
+
 /* Each partition of the keyspace reports a flush, and each partition of the topic gets it once. */
 void action_publish(struct batch *b, const struct record *r)
 {
@@ -210,11 +227,10 @@ void action_publish(struct batch *b, const struct record *r)
     str topic = b->definition->topic;
 
     if (record_is_backfill(r)) return;
-    buf_clear(&b->scratch);
-    record_put_json(r, &b->scratch);
+    put_fitting_json(b, *r);
     if (r->key.at) {
         COMMANDS_ADD(out, STR("Q.TOPIC"), STR("ADD"), topic, r->key, buf_str(&b->scratch));
-    } else if (!records_share_transaction(r, &b->last_flush)) {
+    } else if (!records_share_transaction(r, &b->last_flush) && !MUTANT(flush_is_not_published)) {
         for (u32 i = 0; i < b->topic_partitions; i++)
             COMMANDS_ADD(out, STR("Q.TOPIC"), STR("ADD"), topic, STR(""), buf_str(&b->scratch),
                          STR("PARTITION"), NUMBER_STR(i), STR("NOKEY"));

@@ -2,6 +2,7 @@
 #include "model/consumer/batch_internal.h"
 
 #include "base/mutant.h"
+#include "model/document/document.h"
 #include "model/kv/images.h"
 #include "model/kv/redis/cursors.h"
 
@@ -125,13 +126,51 @@ static bool add_rows(struct batch *b, struct effects *to, const struct record *r
 }
 
 /* A value above the limit was never added, so a built-in action has nothing to retract. */
-static bool is_complete(struct batch *b, const struct record *r)
+static bool lacks_old_rows(const struct consumer_definition *d, const struct record *r)
 {
-    bool was_never_added = b->definition->action != ACTION_FUNCTION &&
-                           image_is_one_row(r->before.type) &&
+    bool was_never_added = d->action != ACTION_FUNCTION && image_is_one_row(r->before.type) &&
                            r->before.omitted > (i64)IMAGE_BYTES_MAX;
 
-    if (r->after.omitted || (r->before.omitted && !was_never_added))
+    return r->before.omitted && !was_never_added;
+}
+
+bool batch_needs_rebuild(const struct consumer_definition *d, const struct record *r)
+{
+    return d->type == CONSUMER_VIEW && !MUTANT(view_ignores_flush) &&
+           (record_is_flush(r) || (lacks_old_rows(d, r) && !r->after.omitted));
+}
+
+static void note_member(void *context, str field)
+{
+    static const char *const own[] = {"key", "suffix", "value"};
+    bool is_member = !str_begins(field, STR("joined."));
+
+    for (size_t i = 0; i < ARRAY_LEN(own); i++) is_member &= !str_equal(field, str_of(own[i]));
+    *(bool *)context |= is_member;
+}
+
+/* A template filters by the members of an object. Other values must not vanish in that way. */
+static bool is_unreadable(struct batch *b, const struct record *r)
+{
+    const struct consumer_definition *d = b->definition;
+    struct doc_meter meter = {.limit = UINT64_MAX};
+    struct doc_problem problem;
+    bool needs_members = false;
+    u32 depth;
+
+    if (!r->is_of_topic || !r->after.type) return false;
+    for (u32 i = 0; i < d->key_count; i++)
+        template_each_field(d->keys[i], note_member, &needs_members);
+    for (u32 i = 0; i < d->sum_count; i++) note_member(&needs_members, d->sums[i]);
+    buf_clear(&b->scratch);
+    return needs_members && (doc_parse(r->after.data, &meter, &b->scratch, &depth, &problem) ||
+                             doc_type_of(buf_str(&b->scratch)) != DOC_OBJECT);
+}
+
+static bool is_complete(struct batch *b, const struct record *r)
+{
+    if (is_unreadable(b, r)) return batch_fail(b, "ERR the record's value is not a JSON object");
+    if (r->after.omitted || lacks_old_rows(b->definition, r))
         return batch_fail(b, "TOOBIG limit=feed.image-bytes the value was too large to record");
     if (str_equal(r->event, STR("backfill-trimmed")))
         return batch_fail(b, "ERR the stream has lost entries, so a view cannot be built from it");

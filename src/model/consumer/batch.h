@@ -38,6 +38,7 @@ struct batch {
     i64 now_ms;
     const bool *is_idle;  /* of each lane; NULL: none is */
     u32 topic_partitions; /* of publish= */
+    u64 topic_bytes_max;  /* of a record batch there; 0: no limit */
     str joined;           /* the replies to the lookups of batch_put_joins */
 
     struct cursor cursor;
@@ -53,6 +54,8 @@ struct batch {
 void batch_init(struct batch *b, const struct consumer_definition *d, str name,
                 const struct cursor *cursor);
 void batch_done(struct batch *b);
+/* A view cannot retract what this record has removed: a flush, or a value too large to record. */
+bool batch_needs_rebuild(const struct consumer_definition *d, const struct record *r);
 /* False: the record cannot be processed, and the batch is of no further use. */
 bool batch_add_record(struct batch *b, const struct record *r);
 /* In place of batch_add_record: the record goes to the dead letters. A built-in action still retracts the

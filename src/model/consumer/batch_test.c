@@ -148,6 +148,55 @@ TEST(join, gives_each_row_its_own_lookup_after_an_ignored_record)
     fixture_drop(&f);
 }
 
+TEST(build, begins_again_if_a_view_cannot_retract_the_old_rows)
+{
+    fixture_define(&f, CONSUMER_VIEW, SPEND);
+    struct record r = change_of(&f.record, "del", "o:1", "set a", "-");
+    CHECK(!batch_needs_rebuild(&f.definition, &r));
+    r.before.omitted = 2 * MIB;
+    CHECK(batch_needs_rebuild(&f.definition, &r));
+    r.before.type = HEAD_TYPE_HASH; /* it was never added */
+    CHECK(!batch_needs_rebuild(&f.definition, &r));
+    fixture_drop(&f);
+}
+
+static bool takes_message(const char *options, const char *value)
+{
+    const struct record r = {.event = STR("record"),
+                             .key = STR("k"),
+                             .after = {.type = HEAD_TYPE_STRING, .data = str_of(value)},
+                             .is_of_topic = true};
+
+    fixture_define(&f, CONSUMER_PROCESSOR, options);
+    bool is_taken = batch_add_record(&f.batch, &r);
+    fixture_drop(&f);
+    return is_taken;
+}
+
+TEST(topic, record_fails_if_its_members_are_needed_and_it_is_no_object)
+{
+    CHECK(takes_message("from=topic:t keys=$page count=yes", "{}"));
+    CHECK(!takes_message("from=topic:t keys=$page count=yes", "{\"page\":"));
+    CHECK(!takes_message("from=topic:t keys=$key sum=n", "7"));
+    CHECK(takes_message("from=topic:t keys=$key sum=value", "7"));
+    CHECK(takes_message("from=topic:t keys=$value count=yes", "plain text"));
+}
+
+TEST(publish, gives_the_size_of_an_image_that_does_not_fit)
+{
+    char image[308] = "string ";
+
+    memset(image + strlen(image), 'x', 300);
+    fixture_define(&f, CONSUMER_TRIGGER, "from=a publish=t");
+    f.batch.topic_bytes_max = 700;
+    CHECK(add_change(&f, "k", image, image));
+    CHECK(strstr(effects_of(&f), "\"bytes\":300},\"after\":{\"type\":\"string\",\"value\":\"xxx"));
+    f.batch.topic_bytes_max = 400;
+    CHECK(add_change(&f, "k", "-", image));
+    CHECK(strstr(effects_of(&f), "null,\"after\":{\"type\":\"string\",\"bytes\":300}"));
+    fixture_drop(&f);
+}
+
 TEST_MAIN(RUN(totals, retract_the_old_row_and_add_the_new_one),
           RUN(totals, retract_a_row_that_becomes_a_dead_letter_once),
           RUN(build, gives_the_spare_only_what_its_backfill_has_passed),
@@ -157,4 +206,7 @@ TEST_MAIN(RUN(totals, retract_the_old_row_and_add_the_new_one),
           RUN(function, is_called_twice_for_a_row_that_moves_to_other_keys),
           RUN(function, of_a_trigger_is_called_for_each_row_and_for_a_change_without_rows),
           RUN(publish, sends_a_flush_to_each_partition_once),
-          RUN(join, gives_each_row_its_own_lookup_after_an_ignored_record))
+          RUN(join, gives_each_row_its_own_lookup_after_an_ignored_record),
+          RUN(build, begins_again_if_a_view_cannot_retract_the_old_rows),
+          RUN(topic, record_fails_if_its_members_are_needed_and_it_is_no_object),
+          RUN(publish, gives_the_size_of_an_image_that_does_not_fit))

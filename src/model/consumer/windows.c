@@ -128,16 +128,30 @@ static void put_late(struct batch *b, const struct record *r)
     b->cursor.late_records++;
 }
 
+static void note_time(struct batch *b, const struct record *r, i64 time_ms)
+{
+    struct lane *lane = &b->cursor.lanes[r->partition];
+
+    if (time_ms <= lane->time_max_ms || time_ms - AHEAD_MS_MAX > b->now_ms) return;
+    lane->time_max_ms = time_ms;
+    batch_advance_watermark(b);
+}
+
+/* A row that the template filters out still moves the watermark, if it has a time. Otherwise a
+ * partition of such rows would keep all windows open. */
 bool windows_add(struct batch *b, const struct scope *scope)
 {
     const struct consumer_definition *d = b->definition;
-    struct lane *lane = &b->cursor.lanes[scope->record->partition];
     decimal amounts[CONSUMER_SUMS_MAX];
     bool is_in_group, is_late = true;
     i64 time_ms;
 
     if (!totals_read(b, scope, amounts, &is_in_group)) return false;
-    if (!is_in_group) return true;
+    if (!is_in_group) {
+        if (scope->row->type && read_event_time(b, scope, &time_ms))
+            note_time(b, scope->record, time_ms);
+        return true;
+    }
     if (!read_event_time(b, scope, &time_ms)) return false;
     if (time_ms - AHEAD_MS_MAX > b->now_ms) {
         batch_put_dead_letter(b, scope->record, "ERR the event time is over an hour in the future");
@@ -153,9 +167,7 @@ bool windows_add(struct batch *b, const struct scope *scope)
         is_late = false;
     }
     if (is_late) put_late(b, scope->record);
-    if (time_ms <= lane->time_max_ms) return true;
-    lane->time_max_ms = time_ms;
-    batch_advance_watermark(b);
+    note_time(b, scope->record, time_ms);
     return true;
 }
 

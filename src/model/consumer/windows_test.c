@@ -67,6 +67,15 @@ TEST(watermark, follows_the_slowest_lane_that_is_not_idle_and_never_falls)
     fixture_drop(&f);
 }
 
+TEST(watermark, follows_records_that_the_template_filters_out)
+{
+    fixture_define(&f, CONSUMER_PROCESSOR, "from=topic:t keys=$page count=yes window=100ms");
+    CHECK(add_event(0, 900));
+    CHECK_EQ(f.batch.cursor.watermark_ms, 900);
+    CHECK_EFFECTS(&f, "");
+    fixture_drop(&f);
+}
+
 TEST(watermark, ignores_a_time_far_in_the_future)
 {
     fixture_define(&f, CONSUMER_PROCESSOR, HITS);
@@ -148,4 +157,5 @@ TEST_MAIN(RUN(windows, that_tumble_include_their_start_and_not_their_end),
           RUN(watermark, ignores_a_time_far_in_the_future),
           RUN(windows, that_close_are_emitted_and_deleted_or_else_kept),
           RUN(event_time, is_unix_milliseconds_or_rfc_3339), RUN(event_time, refuses_other_texts),
-          RUN(event_time, refuses_days_and_offsets_that_do_not_exist))
+          RUN(event_time, refuses_days_and_offsets_that_do_not_exist),
+          RUN(watermark, follows_records_that_the_template_filters_out))

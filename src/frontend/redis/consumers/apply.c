@@ -2,6 +2,8 @@
  * batch until it has found that record. */
 #include "frontend/redis/consumers/runner.h"
 
+#include "model/core/topic_settings.h"
+
 #include <stdio.h>
 
 #define FETCH_COUNT_MAX 2000
@@ -58,8 +60,11 @@ static bool begin_batch(struct runner *r, struct batch *b)
     b->is_idle = r->is_idle;
     if (c->definition.action != ACTION_PUBLISH) return true;
     const struct core_keyspace *topic = consumer_find_keyspace(&r->job, c->definition.topic, true);
-    b->topic_partitions = topic ? topic->part_count : 0;
-    return topic;
+    if (!topic) return false;
+    b->topic_partitions = topic->part_count;
+    b->topic_bytes_max = (u64)core_topic_setting(job_map(&r->job), topic,
+                                                 CORE_TOPIC_MAX_MESSAGE_BYTES);
+    return true;
 }
 
 static bool commit_batch(struct runner *r, struct batch *b)
@@ -148,15 +153,15 @@ static bool handle_failing_record(struct runner *r)
 
 /* ---- The next step ---- */
 
-/* A batch ends before a flush of a view's source, and between two transactions if it can. */
+/* A batch ends before a record that needs a rebuild, and between two transactions if it can. */
 static u32 choose_count(const struct runner *r)
 {
     const struct record *at = r->records.at;
     u32 count = r->suspects ? (u32)u64_min((r->suspects + 1) / 2, r->records.count)
                             : r->records.count;
 
-    for (u32 i = 0; r->consumer.kind == CORE_VIEW && i < count; i++)
-        if (record_is_flush(&at[i])) count = i;
+    for (u32 i = 0; i < count; i++)
+        if (batch_needs_rebuild(&r->consumer.definition, &at[i])) count = i;
     u32 whole = count;
     while (whole && whole < r->records.count &&
            records_share_transaction(&at[whole - 1], &at[whole]))
@@ -164,7 +169,7 @@ static u32 choose_count(const struct runner *r)
     return whole ? whole : count;
 }
 
-static bool rebuild_after_flush(struct runner *r)
+static bool rebuild(struct runner *r)
 {
     r->suspects = 0;
     return view_begin_build(r, &r->consumer.cursor, BUILD_FIRST);
@@ -174,7 +179,7 @@ bool runner_apply(struct runner *r)
 {
     u32 count = choose_count(r);
 
-    if (r->records.count && !count) return rebuild_after_flush(r);
+    if (r->records.count && !count) return rebuild(r);
     r->lag_ms = count ? job_time_ms(&r->job) - r->records.at[0].time_ms : 0;
     if (commit_records(r, &count)) {
         r->records_committed += count;

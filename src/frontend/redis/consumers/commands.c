@@ -5,8 +5,11 @@
 #include "frontend/redis/consumers/runner.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
+#include "model/kv/redis/restore_subscriptions.h"
 #include "security/auth/prefix.h"
 #include "server/access/authorize.h"
+
+#include <stdio.h>
 
 #define START_POLL (5 * NANOS_MS)
 
@@ -111,6 +114,19 @@ static bool may_read_source(struct call *call, str definition)
 
 /* ---- DROP name ---- */
 
+/* The source may not have been restored. If this fails, Q.FEED SUBSCRIPTIONS still lists the name. */
+static void remove_restored_subscription(struct job *job, const struct consumer *c)
+{
+    char name[sizeof SUBSCRIPTION_RESTORED_PREFIX + CONSUMER_TOKEN_BYTES];
+    struct commands list = {0};
+    u32 source;
+
+    if (c->definition.is_from_topic || !consumer_find_source(job, c, &source)) return;
+    (void)snprintf(name, sizeof name, SUBSCRIPTION_RESTORED_PREFIX "%s", c->token);
+    COMMANDS_ADD(&list, STR("Q.FEED"), STR("UNSUBSCRIBE"), str_of(name));
+    (void)job_send(job, source, &list);
+}
+
 /* The dropped cursor fences a runner that has not heard of the change. The leaders of the source
  * remove the subscription. */
 static bool remove_consumer(struct job *job, const struct consumer *c)
@@ -120,6 +136,7 @@ static bool remove_consumer(struct job *job, const struct consumer *c)
 
     undefine.flags = CORE_UNDEFINE;
     if (!job_propose(job, &undefine)) return false;
+    if (!c->owner.len || consumer_is_inherited(c)) remove_restored_subscription(job, c);
     COMMANDS_ADD(&list, STR("Q.CONSUMER"), STR("ADVANCE"), str_of(c->token), STR("0"), STR(""));
     return job_send(job, c->keyspace, &list) ||
            job_fail(job,
@@ -176,6 +193,12 @@ static bool check_target(struct consumer_request *r, const struct consumer_defin
     if (consumer_closes_cycle(map, r->keyspace, r->name, d))
         return job_fail(&r->job, "ERR the consumer's results would reach its own source; choose "
                                  "another keyspace, or prefixes that differ");
+    const struct core_keyspace *source = d->is_from_topic ? NULL
+                                                          : core_keyspace_named(map, d->source);
+    if (d->type != CONSUMER_VIEW && d->action != ACTION_PUBLISH && source &&
+        core_view_of(map, source->id))
+        return job_fail(&r->job, "ERR only a view or publish= can read a view, because a build "
+                                 "replaces all its keys at once");
     if (d->action != ACTION_PUBLISH && core_view_of(map, r->keyspace))
         return job_fail(&r->job, "ERR this keyspace is a view already");
     if (d->type != CONSUMER_VIEW) return true;

@@ -228,7 +228,8 @@ void source_pass_all(const struct runner *r, struct cursor *next)
     if (!r->consumer.definition.is_from_topic) next->place = r->records.upto;
     for (u32 i = 0; i < r->lane_count; i++)
         if (r->lanes[i].next_offset != OFFSET_AT_START)
-            next->lanes[i].offset = r->lanes[i].next_offset;
+            next->lanes[i].offset = r->lanes[i].next_offset -
+                                    (MUTANT(topic_offset_stays_behind) && r->lanes[i].next_offset);
 }
 
 bool source_has_lost_records(const struct runner *r)

@@ -138,7 +138,8 @@ static struct gate *gate_of(struct redis_door *d, u32 keyspace)
 
 /* ---- Requests ---- */
 
-/* A barrier counts, so that a view of a view is current, too. */
+/* A barrier counts, so that a view of a view is current, too. So does TIME, from which a client takes
+ * the timestamp of a snapshot. */
 static bool reads_keys(const struct call *call)
 {
     const struct redis_command *cmd = call->command;
@@ -146,7 +147,7 @@ static bool reads_keys(const struct call *call)
     if (cmd->serve == door_exec) return call->client->tx && call->client->tx->command_count;
     if (cmd->serve)
         return cmd->serve == door_at || cmd->serve == door_q_explain ||
-               cmd->serve == door_q_session_call;
+               cmd->serve == door_q_session_call || cmd->serve == door_time;
     if (cmd->flags & (CMD_WRITE | CMD_INTERNAL)) return false;
     if (!strncmp(cmd->name, "q.feed|", 7))
         return cmd->run == cmd_q_feed_barrier && call->client->job && !call->client->job->home;
