@@ -20,9 +20,9 @@ failed=$((seeds - passed))
 [ "$status" -eq 0 ] || [ "$failed" -gt 0 ] || failed=1
 
 # Nodes of several reactors, where whole clusters ask most of replicas that run elsewhere. Groups whose members change while faults strike; whole clusters, with an operator at work; with entries in memory;
-# with transactions over partitions; with reads of the past; with keys that are agreed on without a leader; with a ledger; with keyspaces that take writes on both sides of a cut; and while programs of two levels are at work. The two plain ones run as most clusters do all day; they take ten times the memory. Last, triggers, views and processors, caches over an origin, and clients of the etcd API, the Kafka protocol and the S3 API.
+# with transactions over partitions; with reads of the past; with keys that are agreed on without a leader; with a ledger; with keyspaces that take writes on both sides of a cut; and while programs of two levels are at work. The two plain ones run as most clusters do all day; they take ten times the memory. Last, triggers, views and processors, caches over an origin, the reads of SQL, and clients of the etcd API, the Kafka protocol and the S3 API.
 changing=$((seeds / 5))
-for options in "--reactors 3 --cluster" "--nodes 5 --founders 3" "--cluster" "--memory" "--eventual" "--upgrade" "--transactions" "--past" "--swarm" "--config tests/registers/simulate.conf" "--config tests/ledger/simulate.conf" "--plain" "--plain --cluster" "--cluster --founders 3 --workloads consumers" "--cluster --founders 3 --workloads origins" "--etcd" "--kafka" "--s3"; do
+for options in "--reactors 3 --cluster" "--nodes 5 --founders 3" "--cluster" "--memory" "--eventual" "--upgrade" "--transactions" "--past" "--swarm" "--config tests/registers/simulate.conf" "--config tests/ledger/simulate.conf" "--plain" "--plain --cluster" "--cluster --founders 3 --workloads consumers" "--cluster --founders 3 --workloads projections" "--cluster --founders 3 --workloads origins" "--past --founders 3 --workloads snapshots" "--etcd" "--kafka" "--s3"; do
     [[ $options != --plain* ]] || changing=$((seeds / 16))
     # shellcheck disable=SC2086
     if "$quorate" sim --seeds "1-$changing" --until $until --jobs "$(nproc)" $options >"$log.members" 2>&1; then

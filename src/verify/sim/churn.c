@@ -590,6 +590,7 @@ static void fire_step(struct world *w, void *context, u64 arg)
     const struct core *map = churn_map(w);
     bool stays = w->options->eventual && w->founders == w->nodes && !w->swarm;
     bool over = faults_are_over(w) || w->options->calm || stays;
+    bool creates = false; /* then the next step comes soon, because a workload waits for all its keyspaces */
 
     (void)arg;
     if (map) look_at_stations(c, map);
@@ -598,11 +599,12 @@ static void fire_step(struct world *w, void *context, u64 arg)
         join_all(c);
         if (map && !w->swarm && (tell_config(c) || churn_make_eventual(c, map) || churn_make_partitions(c, map))) map = NULL;
         if (map && w->s3 && sim_s3_operate(c, map, !over)) map = NULL;
-        if (map && reserved_keyspaces_operate(c, map)) map = NULL;
+        creates = map && reserved_keyspaces_create(c, map);
+        if (creates || (map && !over && reserved_keyspaces_reshape(c, map))) map = NULL;
         if (map && over) calm(c, map);
         else if (map) (w->swarm ? swarm_step : trouble)(c, map);
     }
-    nanos wait = over ? STEP_CALM : chance_exponential(world_chance(w, CHANCE_MEMBERS), w->swarm ? STEP_SWARM : STEP_MEAN);
+    nanos wait = over || creates ? STEP_CALM : chance_exponential(world_chance(w, CHANCE_MEMBERS), w->swarm ? STEP_SWARM : STEP_MEAN);
     world_at(w, w->now + wait, EVENT_MEMBERS, 0, fire_step, c, 0);
 }
 

@@ -525,6 +525,7 @@ void faults_heal(struct world *w, bool keep_one)
     struct prng *p = world_chance(w, CHANCE_SWARM);
 
     f->over = true;
+    w->healed_at = w->now;
     w->crash_at_answer = w->break_at_chunk = 0;
     world_say(w, NULL, "all faults end");
     struct net_character *c = net_character(w->net);

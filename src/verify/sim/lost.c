@@ -174,6 +174,16 @@ static void fire_copy_back(struct world *w, void *context, u64 tries)
     faults_use_atlas(w);
 }
 
+/* A copy of such a replica elects itself, and asks no other node about its past. */
+static bool has_sole_voter(struct host *h)
+{
+    struct parts *ps = node_parts(h->node);
+
+    for (u32 i = 0; i < parts_count(ps); i++)
+        if (parts_at(ps, i)->id == PART_CORE && parts_at(ps, i)->part) return part_stats(parts_at(ps, i)->part)->voters == 1;
+    return false;
+}
+
 /* An operator copies the directory while the node runs, or takes a snapshot of its machine, and puts that back some time later. */
 bool copied_back_strike(struct world *w, struct prng *p)
 {
@@ -181,6 +191,7 @@ bool copied_back_strike(struct world *w, struct prng *p)
 
     if (w->options->upgrade) return false; /* older programs remember nothing */
     if (!h->up || !h->node || node_is_joining(h->node) || disk_is_unmounted(h->disk) || disk_has_copy(h->disk)) return false;
+    if (w->cluster && has_sole_voter(h)) return false;
     const struct wal *wal = node_wal(h->node);
     u64 behind = wal_staged(wal) - u64_min(wal_staged(wal), wal_durable(wal));
     h->copy_mileage = wal_mileage(wal) + behind + 2 * WAL_BLOCK; /* of padding, and an empty unit under way */

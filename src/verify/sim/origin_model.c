@@ -3,6 +3,9 @@
 
 #include "base/assert.h"
 
+#define OBJECT_BEGIN STR("{\"v\":\"")
+#define OBJECT_END   STR("\"}")
+
 static u32 write_count(const struct origin_model *m)
 {
     return (u32)(m->writes.len / sizeof(struct model_write));
@@ -68,6 +71,22 @@ u32 model_parse_value(const struct origin_model *m, str value)
         if (number > write_count(m)) return WRITE_INVALID;
     }
     return number && value.len >= m->value_bytes ? (u32)number : WRITE_INVALID;
+}
+
+void model_put_body(const struct origin_model *m, u32 number, struct buf *out)
+{
+    if (m->type != CACHE_STRING) buf_append_str(out, OBJECT_BEGIN);
+    model_put_value(m, number, out);
+    if (m->type != CACHE_STRING) buf_append_str(out, OBJECT_END);
+}
+
+u32 model_parse_body(const struct origin_model *m, str body)
+{
+    size_t frame = OBJECT_BEGIN.len + OBJECT_END.len;
+
+    if (m->type == CACHE_STRING) return model_parse_value(m, body);
+    if (body.len < frame || !str_begins(body, OBJECT_BEGIN)) return WRITE_INVALID;
+    return model_parse_value(m, str_from(body.at + OBJECT_BEGIN.len, body.len - frame));
 }
 
 /* NULL: the observation is legal. */

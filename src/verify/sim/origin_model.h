@@ -8,7 +8,8 @@
 
 #include "verify/sim/world.h"
 
-enum cache_mode { CACHE_THROUGH, CACHE_BEHIND, CACHE_MODES };
+enum cache_mode { CACHE_THROUGH, CACHE_BEHIND, CACHE_READ_ONLY, CACHE_MODES };
+enum cache_type { CACHE_STRING, CACHE_HASH, CACHE_JSON, CACHE_TYPES };
 enum { KEYS_PER_CACHE = 12, MODEL_KEYS = CACHE_MODES * KEYS_PER_CACHE };
 
 #define WRITE_NIL     0 /* in place of a write's number: the key is absent */
@@ -30,14 +31,18 @@ struct model_key {
 
 struct origin_model {
     struct world *world;
-    u32 value_bytes; /* values are padded to this length */
+    enum cache_type type; /* of all caches. A hash or a document has its value in the member v */
+    u32 value_bytes;      /* values are padded to this length */
     u64 ticks;
     struct buf writes; /* struct model_write, from number 1 */
     struct model_key keys[MODEL_KEYS];
 };
 
 /* Such a key changes only at the origin, and the others only through the cache. */
-static inline bool model_key_is_external(u32 key) { return key % 3 == 0; }
+static inline bool model_key_is_external(u32 key)
+{
+    return key % 3 == 0 || key / KEYS_PER_CACHE == CACHE_READ_ONLY;
+}
 /* A delete with an unknown outcome excuses nil for good, so half of the keys have none. */
 static inline bool model_key_may_be_deleted(u32 key) { return key % 2 == 0; }
 
@@ -51,7 +56,10 @@ void model_fail_write(struct origin_model *m, u32 number);
 
 void model_put_value(const struct origin_model *m, u32 number, struct buf *out);
 u32 model_parse_value(const struct origin_model *m, str value); /* or WRITE_INVALID */
+/* The same for the body of an HTTP message, or a whole document. */
+void model_put_body(const struct origin_model *m, u32 number, struct buf *out);
+u32 model_parse_body(const struct origin_model *m, str body);
 
-/* A violation if `observer` must not have this write of the key. `floor` is that of the key when the
+/* Reports a violation if `observer` must not have this write of the key. `floor` is that of the key when the
  * observation began. */
 bool model_check(struct origin_model *m, const char *observer, u32 key, u32 number, u64 floor);

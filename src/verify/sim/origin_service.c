@@ -86,7 +86,7 @@ static bool take_request(struct sim_origin *o, struct buf *in, struct request *o
                             .version = number_after(head, "\nQuorate-Version: ")};
     assert(out->key < MODEL_KEYS);
     if (out->method == METHOD_PUT)
-        out->write = model_parse_value(&o->model, str_from(input.at + head.len, body_bytes));
+        out->write = model_parse_body(&o->model, str_from(input.at + head.len, body_bytes));
     buf_consume(in, head.len + body_bytes);
     return true;
 }
@@ -105,7 +105,7 @@ static void execute_get(struct sim_origin *o, const struct request *r, struct bu
     struct buf value = {0};
 
     o->loads++;
-    if (write != WRITE_NIL) model_put_value(&o->model, write, &value);
+    if (write != WRITE_NIL) model_put_body(&o->model, write, &value);
     respond(out, write == WRITE_NIL ? 404 : 200, 0, buf_str(&value));
     buf_done(&value);
 }
@@ -265,6 +265,7 @@ void sim_origin_make(struct world *w)
     o->answers_412 = !chance_one_in(&o->chance, 3);
     o->model.world = w;
     o->model.value_bytes = chance_one_in(&o->chance, 3) ? LARGE_VALUE_BYTES : 0;
+    o->model.type = (enum cache_type)prng_below(&o->chance, CACHE_TYPES);
     for (u32 key = 0; key < MODEL_KEYS; key++)
         model_complete_write(&o->model, sim_origin_change(o, key, false));
 }

@@ -1,25 +1,40 @@
 /* See reserved_keyspaces.h. */
 #include "verify/sim/reserved_keyspaces.h"
 
+#include "model/core/topics.h"
 #include "verify/sim/churn_internal.h"
-#include "verify/sim/consumer_keyspaces.h"
 #include "verify/sim/faults.h"
-#include "verify/sim/origin_keyspaces.h"
+#include "verify/sim/origin_service.h"
 #include "verify/sim/swarm/swarm.h"
 #include "verify/sim/workload/table.h"
 
 #include <stdio.h>
 
-enum { NODES_MIN = 3 };
+enum { NODES_MIN = 3, RESHAPE_ONE_IN = 3 };
 
-static const struct {
+static const struct reserved {
     const struct workload *workload;
-    const char *name_prefix;
-    bool (*operate)(struct churn *c, const struct core *map);
-} owners[] = {
-    {&workload_consumers, "consumers-", consumer_keyspaces_operate},
-    {&workload_origins, "origins-", origin_keyspaces_operate},
+    const char *name;
+    enum { SOURCE, TARGET, CACHE, SNAPSHOTS, TOPIC } role;
+    const char *key_prefix; /* a range is split at this prefix and a digit */
+} reserved[RESERVED_KEYSPACES] = {
+    [CONSUMERS_SOURCE] = {&workload_consumers, CONSUMERS_SOURCE_NAME, SOURCE, "order:"},
+    [CONSUMERS_EFFECTS] = {&workload_consumers, "consumers-effects", TARGET, NULL},
+    [CONSUMERS_VIEW] = {&workload_consumers, "consumers-view", TARGET, NULL},
+    [ORIGINS_THROUGH] = {&workload_origins, "origins-through", CACHE, ORIGIN_KEY_PREFIX},
+    [ORIGINS_BEHIND] = {&workload_origins, "origins-behind", CACHE, ORIGIN_KEY_PREFIX},
+    [ORIGINS_READ_ONLY] = {&workload_origins, "origins-read-only", CACHE, ORIGIN_KEY_PREFIX},
+    [PROJECTIONS_SOURCE] = {&workload_projections, PROJECTIONS_SOURCE_NAME, SOURCE, "item:"},
+    [PROJECTIONS_VIEW] = {&workload_projections, "projections-view", TARGET, NULL},
+    [PROJECTIONS_RELAY] = {&workload_projections, "projections-relay", TARGET, NULL},
+    [PROJECTIONS_TOPIC] = {&workload_projections, PROJECTIONS_TOPIC_NAME, TOPIC, NULL},
+    [SNAPSHOTS_ACCOUNTS] = {&workload_snapshots, "snapshots-accounts", SNAPSHOTS, "account:"},
 };
+
+static const struct core_keyspace *find(const struct core *map, const struct reserved *r)
+{
+    return (r->role == TOPIC ? core_topic_named : core_keyspace_named)(map, str_of(r->name));
+}
 
 bool workload_has_clients(const struct world *w, const struct workload *k)
 {
@@ -30,46 +45,101 @@ bool workload_has_clients(const struct world *w, const struct workload *k)
 
 bool reserved_keyspaces_are_needed(const struct world *w)
 {
-    for (u32 i = 0; i < ARRAY_LEN(owners); i++)
-        if (workload_has_clients(w, owners[i].workload)) return true;
+    for (u32 i = 0; i < RESERVED_KEYSPACES; i++)
+        if (workload_has_clients(w, reserved[i].workload)) return true;
     return false;
 }
 
 bool reserved_keyspaces_include(const struct core_keyspace *k)
 {
-    for (u32 i = 0; i < ARRAY_LEN(owners); i++)
-        if (str_begins(core_str(&k->name), str_of(owners[i].name_prefix))) return true;
+    for (u32 i = 0; i < RESERVED_KEYSPACES; i++)
+        if (str_equal(core_str(&k->name), str_of(reserved[i].name))) return true;
     return false;
 }
 
-bool reserved_keyspaces_operate(struct churn *c, const struct core *map)
-{
-    const struct world *w = c->world;
-
-    if (faults_are_over(w) && !w->options->calm) return false;
-    for (u32 i = 0; i < ARRAY_LEN(owners); i++)
-        if (workload_has_clients(w, owners[i].workload) && owners[i].operate(c, map)) return true;
-    return false;
-}
-
-u32 reserved_keyspace_id(const struct world *w, const char *name)
+u32 reserved_keyspace_id(const struct world *w, enum reserved_keyspace which)
 {
     const struct core *map = w->churn ? churn_map(w) : NULL;
-    const struct core_keyspace *k = map ? core_keyspace_named(map, str_of(name)) : NULL;
 
-    return k ? k->id : 0;
+    for (u32 i = 0; i < RESERVED_KEYSPACES; i++)
+        if (!map || (reserved[i].workload == reserved[which].workload && !find(map, &reserved[i])))
+            return 0;
+    return find(map, &reserved[which])->id;
 }
 
-bool reserved_keyspace_may_be_created(const struct churn *c, const struct core *map,
-                                      const struct workload *k)
+/* ---- Creation ---- */
+
+static bool may_create(const struct churn *c, const struct core *map, const struct reserved *r)
 {
     u32 count, up = 0;
     const struct core_node *const *nodes = core_nodes(map, &count);
 
     for (u32 i = 0; i < count; i++) up += nodes[i]->state == CORE_UP;
     return up >= NODES_MIN && c->lost_count <= 1 &&
-           core_cluster(map)->version >= workload_needs(workload_row(k)).level;
+           core_cluster(map)->version >= workload_needs(workload_row(r->workload)).level;
 }
+
+static void add_setting(struct core_command *cmd, const char *name, const char *value)
+{
+    cmd->rows[cmd->row_count++] = (struct core_setting_row){.name = str_of(name),
+                                                            .value = str_of(value)};
+}
+
+static void create_topic(struct churn *c, struct prng *p, const char *name)
+{
+    const struct core_topic_change change = {.action = CORE_TOPIC_CREATE,
+                                             .name = str_of(name),
+                                             .partitions = (u32)prng_between(p, 1, 2),
+                                             .replicas = NODES_MIN};
+    struct core_command cmd;
+    struct buf body = {0};
+
+    core_topic_command(&change, &body, &cmd);
+    churn_ask(c, &cmd, name, change.partitions);
+    buf_done(&body);
+}
+
+/* With a clock bound, a keyspace with history refuses writes while clocks are wrong. Only the
+ * workload of snapshots may then make no progress. */
+static void create_keyspace(struct churn *c, struct prng *p, const struct core *map,
+                            const struct reserved *r)
+{
+    static const char *const layouts[] = {"hash:1", "hash:2", "hash:3", "range"};
+    struct core_command cmd = {.op = CORE_KS_CREATE, .name = str_of(r->name)};
+    u64 layout = prng_between(p, r->role == SOURCE, r->role == TARGET ? 1 : 3);
+
+    add_setting(&cmd, "partitions", layouts[layout]);
+    if (r->role == SNAPSHOTS) {
+        add_setting(&cmd, "history", chance_one_in(p, 3) ? "1s" : "20s");
+    } else if (r->role == CACHE && c->world->origin->model.value_bytes) { /* not all keys fit */
+        add_setting(&cmd, "maxmemory", "24kb");
+        add_setting(&cmd, "policy", "allkeys-lru");
+    } else if (swarm_has(c->world, FEATURE_HISTORY) &&
+               !core_cluster(map)->settings[CORE_CLOCK_BOUND] && chance_one_in(p, 2)) {
+        add_setting(&cmd, "history", "1s");
+    }
+    churn_ask(c, &cmd, r->name, layout);
+}
+
+bool reserved_keyspaces_create(struct churn *c, const struct core *map)
+{
+    struct world *w = c->world;
+    struct prng *p = world_chance(w, CHANCE_MEMBERS);
+
+    if (faults_are_over(w) && !w->options->calm) return false;
+    for (const struct reserved *r = reserved; r < reserved + RESERVED_KEYSPACES; r++) {
+        if (!workload_has_clients(w, r->workload) || find(map, r)) continue;
+        if (!may_create(c, map, r)) return false;
+        if (r->role == TOPIC)
+            create_topic(c, p, r->name);
+        else
+            create_keyspace(c, p, map, r);
+        return true;
+    }
+    return false;
+}
+
+/* ---- Splits and merges ---- */
 
 static bool split(struct churn *c, struct prng *p, const struct core_part *part,
                   const char *key_prefix)
@@ -95,16 +165,27 @@ static bool is_allowed(const struct world *w, enum feature operation)
     return !w->swarm || swarm_has(w, operation);
 }
 
-bool reserved_keyspace_reshape(struct churn *c, const struct core *map, const char *name,
-                               const char *key_prefix)
+static bool reshape(struct churn *c, struct prng *p, const struct core *map,
+                    const struct reserved *r)
 {
-    struct prng *p = world_chance(c->world, CHANCE_MEMBERS);
-    const struct core_keyspace *k = core_keyspace_named(map, str_of(name));
+    const struct core_keyspace *k = find(map, r);
     u64 at = prng_below(p, k->part_count);
 
     if (at + 1 < k->part_count && is_allowed(c->world, FEATURE_MERGE)) {
         churn_merge_from(c, map, k->parts[at]);
         return true;
     }
-    return is_allowed(c->world, FEATURE_SPLIT) && split(c, p, k->parts[at], key_prefix);
+    return is_allowed(c->world, FEATURE_SPLIT) && split(c, p, k->parts[at], r->key_prefix);
+}
+
+bool reserved_keyspaces_reshape(struct churn *c, const struct core *map)
+{
+    struct prng *p = world_chance(c->world, CHANCE_MEMBERS);
+    const struct reserved *existing[RESERVED_KEYSPACES];
+    u32 count = 0;
+
+    for (const struct reserved *r = reserved; r < reserved + RESERVED_KEYSPACES; r++)
+        if (r->role != TOPIC && find(map, r)) existing[count++] = r;
+    return count && chance_one_in(p, RESHAPE_ONE_IN) &&
+           reshape(c, p, map, existing[prng_below(p, count)]);
 }

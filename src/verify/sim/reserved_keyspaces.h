@@ -1,4 +1,4 @@
-/* Keyspaces that belong to one workload. The operator creates, splits and merges them, but never
+/* Keyspaces and topics that belong to one workload. The operator creates, splits and merges them, but never
  * drops them, and no other workload uses them. */
 #pragma once
 
@@ -9,16 +9,32 @@ struct core;
 struct core_keyspace;
 struct workload;
 
+enum reserved_keyspace {
+    CONSUMERS_SOURCE,
+    CONSUMERS_EFFECTS,
+    CONSUMERS_VIEW,
+    ORIGINS_THROUGH, /* in the order of enum cache_mode */
+    ORIGINS_BEHIND,
+    ORIGINS_READ_ONLY,
+    PROJECTIONS_SOURCE,
+    PROJECTIONS_VIEW,
+    PROJECTIONS_RELAY,
+    PROJECTIONS_TOPIC,
+    SNAPSHOTS_ACCOUNTS,
+    RESERVED_KEYSPACES,
+};
+
+#define CONSUMERS_SOURCE_NAME   "consumers-source"
+#define PROJECTIONS_SOURCE_NAME "projections-source"
+#define PROJECTIONS_TOPIC_NAME  "projections-changes"
+#define ORIGIN_KEY_PREFIX       "item:"
+
+/* 0 until all keyspaces of its workload exist. */
+u32 reserved_keyspace_id(const struct world *w, enum reserved_keyspace which);
+
+bool workload_has_clients(const struct world *w, const struct workload *k);
 bool reserved_keyspaces_are_needed(const struct world *w);
 bool reserved_keyspaces_include(const struct core_keyspace *k);
-/* One step of the operator. False: the step is free for other work. */
-bool reserved_keyspaces_operate(struct churn *c, const struct core *map);
-
-/* For the files that describe such keyspaces. */
-bool workload_has_clients(const struct world *w, const struct workload *k);
-u32 reserved_keyspace_id(const struct world *w, const char *name); /* 0: none yet */
-bool reserved_keyspace_may_be_created(const struct churn *c, const struct core *map,
-                                      const struct workload *k);
-/* Asks for a split or a merge. A range is split at `key_prefix` and a digit. False: it has not. */
-bool reserved_keyspace_reshape(struct churn *c, const struct core *map, const char *name,
-                               const char *key_prefix);
+/* Steps of the operator. False: the step is free for other work. */
+bool reserved_keyspaces_create(struct churn *c, const struct core *map);
+bool reserved_keyspaces_reshape(struct churn *c, const struct core *map);

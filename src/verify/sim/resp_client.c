@@ -2,19 +2,25 @@
 
 #include "model/core/core.h"
 #include "verify/sim/churn.h"
+#include "verify/sim/faults.h"
+#include "verify/sim/standstill.h"
 #include "verify/sim/swarm/swarm.h"
 
+#include <stdarg.h>
 #include <stdio.h>
 
 #define FIRST_REDIS_PORT 6379
 #define FIRST_KEYSPACE   16
 #define TAG_SELECT       UINT32_MAX
 #define TAG_AUDIT        (UINT32_MAX - 1)
-#define TAG_AUDIT_SELECT (UINT32_MAX - 2)
+#define TAG_ENTER        (UINT32_MAX - 2)
+#define TAG_AUDIT_SELECT (UINT32_MAX - 3)
+#define KEYSPACE_PAUSE   (100 * NANOS_MS)
 
 struct resp_state {
     struct reply_reader reader;
     struct reply reply; /* the latest that was decoded */
+    void (*after_enter)(struct client *c);
 };
 
 /* ---- commands ---- */
@@ -42,6 +48,34 @@ static void select_db(struct client *c, u32 tag, u32 db)
     snprintf(number, sizeof number, "%u", db);
     CLIENT_SEND(c, tag, NO_PLACE, STR("SELECT"), str_of(number));
     c->db = db;
+}
+
+void client_send_in(struct client *c, u32 keyspace, void (*send)(struct client *c))
+{
+    if (!keyspace) {
+        c->next_at = client_now(c) + KEYSPACE_PAUSE;
+    } else if (c->db == keyspace) {
+        send(c);
+    } else {
+        ((struct resp_state *)c->protocol_state)->after_enter = send;
+        select_db(c, TAG_ENTER, keyspace);
+    }
+}
+
+str client_print(char out[CLIENT_TEXT_BYTES], const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(out, CLIENT_TEXT_BYTES, format, args);
+    va_end(args);
+    return str_of(out);
+}
+
+bool client_may_read_old(const struct client *c, nanos since)
+{
+    return faults_skew_clocks(c->host->world) ||
+           standstill_may_be_old(c->host->world, since, client_now(c));
 }
 
 /* ---- replies in the history ---- */
@@ -153,8 +187,10 @@ static void on_reply(struct client *c, const struct client_request *request, con
     if (request->tag < TAG_AUDIT_SELECT && r->kind != REPLY_ERROR) swarm_on_success(c);
     if (request->tag == TAG_AUDIT)
         client_close_op(c, request->place, r);
-    else if (request->tag == TAG_SELECT && r->kind == REPLY_ERROR)
+    else if ((request->tag == TAG_SELECT || request->tag == TAG_ENTER) && r->kind == REPLY_ERROR)
         client_hang_up(c); /* this node does not know that keyspace or user */
+    else if (request->tag == TAG_ENTER)
+        ((struct resp_state *)c->protocol_state)->after_enter(c);
     else if (request->tag != TAG_SELECT && request->tag != TAG_AUDIT_SELECT)
         c->workload->reply(c, request->tag, request->place, r);
 }

@@ -78,6 +78,7 @@ struct world {
     u64 fault_count;
     u64 split_count, merge_count, move_count; /* of a cluster's partitions, carried out */
     struct buf no_memory; /* u32 of each keyspace that refused a write, as it has all the memory that it may */
+    nanos healed_at;                          /* the end of the faults */
     nanos stop_ended_at;                      /* of the latest fault `stop`: a busy node needs seconds */
     nanos merged_at[16];                      /* the latest merges, merge_count % 16 is the next one's place */
     u32 violation_count;

@@ -125,7 +125,7 @@ void swarm_draw(struct world *w)
     o->eventual = s->drawn & KINDS_EVENTUAL;
     o->upgrade = swarm_has(w, FEATURE_UPGRADE);
     o->transactions = true;
-    o->past = has_workload(s->drawn, &workload_past);
+    o->past = has_workload(s->drawn, &workload_past) || has_workload(s->drawn, &workload_snapshots);
     if (swarm_has(w, FEATURE_REACTORS) && !o->reactors) o->reactors = 3;
     w->options = o;
     for (u32 feature = 0; feature < feature_count(); feature++)

@@ -6,18 +6,12 @@
  * whole view. Events have explicit ids, so a client repeats each until the stream has it. */
 #include "verify/sim/workload/table.h"
 
-#include "verify/sim/consumer_keyspaces.h"
-#include "verify/sim/faults.h"
-#include "verify/sim/standstill.h"
+#include "verify/sim/reserved_keyspaces.h"
+#include "verify/sim/workload/consumer_watch.h"
 
-#include <stdarg.h>
-#include <stdio.h>
-
-enum { ORDERS = 6, GROUPS = 2, AMOUNT_MAX = 1000, TEXT = 96 };
+enum { ORDERS = 6, GROUPS = 2, AMOUNT_MAX = 1000, TEXT = CLIENT_TEXT_BYTES };
 enum { EVENT_MS = 10, WINDOW_EVENTS = 5, GRACE_EVENTS = 2, RESULTS_READ_MAX = 500 };
 #define CONTROL_MEAN (5 * NANOS_SEC)
-#define RECOVERY     (10 * NANOS_SEC) /* after the faults, until STALL_MAX holds */
-#define STALL_MAX    (5 * NANOS_SEC)
 
 enum consumer { TRIGGER, VIEW, PROCESSOR, CONSUMERS };
 static const char *const consumer_names[CONSUMERS] = {"trigger", "view", "processor"};
@@ -33,7 +27,6 @@ enum request {
     READ_EFFECTS,
     READ_VIEW,
     READ_WINDOWS,
-    TAG_SELECTED,
     TAG_QUEUED,
 };
 
@@ -43,16 +36,9 @@ struct orders {
     u64 changes;
 };
 
-struct progress {
-    u64 due;          /* what the client had written when a read last showed all that was due */
-    nanos stalled_at; /* of the first read since then that did not, after the faults; 0: none */
-};
-
 struct state {
-    u32 keyspaces[CONSUMER_KEYSPACES];
-    bool is_running[CONSUMERS];
-    struct progress progress[CONSUMERS];
-    nanos calm_at, control_at;
+    struct consumer_watch watches[CONSUMERS];
+    nanos control_at;
 
     u32 generation;
     struct orders orders;
@@ -61,7 +47,6 @@ struct state {
     u64 events; /* that were acknowledged */
 
     /* The request in flight. */
-    enum request request;
     enum consumer consumer;
     u32 subject; /* the group or the generation that it reads */
     nanos asked_at;
@@ -85,70 +70,27 @@ static const char rolled_back_script[] =
     "for _, key in ipairs(KEYS) do redis.call('HSET', key, 'serial', 'undone', 'amount', 1) end "
     "return string.rep('x', 2^30)";
 
+/* Its keys often lie in two partitions. It then runs on copies, and replaces the whole stream. */
+static const char event_script[] =
+    "redis.call('XADD', KEYS[2], unpack(ARGV)) return redis.call('INCR', KEYS[1])";
+
 static void begin(struct client *c, enum request request, enum consumer consumer);
 
 /* ---- Names ---- */
-
-static str print(char out[TEXT], const char *format, ...) PRINTF_LIKE(2, 3);
-static str print(char out[TEXT], const char *format, ...)
-{
-    va_list args;
-
-    va_start(args, format);
-    vsnprintf(out, TEXT, format, args);
-    va_end(args);
-    return str_of(out);
-}
-
-/* Valid until the end of the enclosing block. */
-#define PRINT(...) print((char[TEXT]){0}, __VA_ARGS__)
 
 static str order_key(const struct client *c, u32 order, char out[TEXT])
 {
     const struct state *s = c->state;
 
-    return print(out, "order:%u:c%ug%u", order, c->number, s->generation);
+    return client_print(out, "order:%u:c%ug%u", order, c->number, s->generation);
 }
 
 static str consumer_name(const struct client *c, char out[TEXT])
 {
     const struct state *s = c->state;
 
-    return print(out, "%s%u", consumer_names[s->consumer],
-                 s->consumer == PROCESSOR ? c->number : 0);
-}
-
-/* ---- What may be excused, and liveness ---- */
-
-static bool may_be_old(const struct client *c, nanos since)
-{
-    return faults_skew_clocks(c->host->world) ||
-           standstill_may_be_old(c->host->world, since, client_now(c));
-}
-
-/* A request has found that the consumer is behind, or has failed. */
-static void note_stall(struct client *c, enum consumer consumer)
-{
-    struct state *s = c->state;
-    struct progress *p = &s->progress[consumer];
-    struct world *w = c->host->world;
-    nanos now = client_now(c);
-
-    if (!s->calm_at || w->options->mode == SIM_SAFETY) return;
-    if (!p->stalled_at) p->stalled_at = now;
-    if (now > p->stalled_at + STALL_MAX && now > u64_max(s->calm_at, w->stop_ended_at) + RECOVERY)
-        world_violation(w, "liveness: client %u sees that the %s does not catch up", c->number,
-                        consumer_names[consumer]);
-}
-
-static void note_progress(struct client *c, enum consumer consumer, u64 seen, u64 written)
-{
-    struct progress *p = &((struct state *)c->state)->progress[consumer];
-
-    if (seen >= p->due)
-        *p = (struct progress){.due = written};
-    else
-        note_stall(c, consumer);
+    return client_print(out, "%s%u", consumer_names[s->consumer],
+                        s->consumer == PROCESSOR ? c->number : 0);
 }
 
 /* ---- Definitions ---- */
@@ -160,38 +102,12 @@ static void send_list(struct client *c)
     CLIENT_SEND(c, LIST, NO_PLACE, STR("Q.CONSUMER"), STR("LIST"), consumer_name(c, name));
 }
 
-static const struct reply *member_of(const struct reply *map, const char *name)
-{
-    static const struct reply none = {.kind = REPLY_NULL};
-
-    for (u32 i = 0; i + 1 < map->count; i += 2)
-        if (str_equal(map->items[i].text, str_of(name))) return &map->items[i + 1];
-    return &none;
-}
-
 static void on_list(struct client *c, const struct reply *r)
 {
     struct state *s = c->state;
-    struct world *w = c->host->world;
 
-    if (!r->count) {
-        note_stall(c, s->consumer);
+    if (!consumer_watch_list(c, &s->watches[s->consumer], r))
         begin(c, s->consumer == TRIGGER ? LOAD : CREATE, s->consumer);
-        return;
-    }
-    const struct reply *row = &r->items[0], *differences = member_of(row, "differences");
-    str state = member_of(row, "state")->text, error = member_of(row, "error")->text;
-    world_say(w, c->host, "the %s is %.*s, has processed %lld, and %s verified %.*s",
-              consumer_names[s->consumer], STR_ARG(state),
-              (long long)member_of(row, "processed")->integer,
-              differences->kind == REPLY_INTEGER ? "is" : "is not", STR_ARG(error));
-    s->is_running[s->consumer] |= s->consumer == VIEW || str_equal(state, STR("running"));
-    if (!s->is_running[s->consumer]) note_stall(c, s->consumer);
-    if (str_equal(state, STR("stopped")))
-        world_violation(w, "the %s has stopped: %.*s", consumer_names[s->consumer], STR_ARG(error));
-    else if (differences->kind == REPLY_INTEGER && differences->integer && !may_be_old(c, 0))
-        world_violation(w, "the view differs from its recomputation in '%.*s'",
-                        STR_ARG(member_of(row, "different-key")->text));
 }
 
 static void send_load(struct client *c)
@@ -209,7 +125,7 @@ static void send_create(struct client *c)
 {
     const struct state *s = c->state;
     char text[TEXT];
-    str name = consumer_name(c, text), orders = STR("from=" CONSUMER_SOURCE_NAME "/order:");
+    str name = consumer_name(c, text), orders = STR("from=" CONSUMERS_SOURCE_NAME "/order:");
 
     if (s->consumer == TRIGGER)
         CLIENT_SEND(c, CREATE, NO_PLACE, STR("Q.CONSUMER"), STR("CREATE"), name, STR("TRIGGER"),
@@ -219,7 +135,7 @@ static void send_create(struct client *c)
                     orders, STR("keys=total:$owner:$group"), STR("sum=amount"));
     else
         CLIENT_SEND(c, CREATE, NO_PLACE, STR("Q.CONSUMER"), STR("CREATE"), name, STR("PROCESSOR"),
-                    PRINT("from=" CONSUMER_SOURCE_NAME "/events:%u:", c->number),
+                    PRINT("from=" CONSUMERS_SOURCE_NAME "/events:%u:", c->number),
                     PRINT("keys=hits:%u", c->number), STR("sum=n"), STR("time=at"),
                     PRINT("window=%ums", WINDOW_EVENTS * EVENT_MS),
                     PRINT("grace=%ums", GRACE_EVENTS * EVENT_MS),
@@ -244,7 +160,7 @@ static void begin_generation(struct state *s)
     s->generation++;
     s->orders = (struct orders){0};
     s->is_writing = false;
-    s->progress[TRIGGER].due = 0;
+    s->watches[TRIGGER].due = 0;
 }
 
 static void send_order(struct client *c, u32 tag, u32 order)
@@ -298,7 +214,7 @@ static void on_write(struct client *c, const struct reply *r)
                             STR_ARG(r->items[i].text));
     s->orders = s->written;
     s->is_writing = false;
-    if (s->is_running[VIEW] && chance_one_in(&c->chance, 3)) begin(c, READ_VIEW, VIEW);
+    if (s->watches[VIEW].is_running && chance_one_in(&c->chance, 3)) begin(c, READ_VIEW, VIEW);
 }
 
 static void send_roll_back(struct client *c)
@@ -338,7 +254,7 @@ static void send_read_effects(struct client *c)
 
 static void on_read_effects(struct client *c, const struct reply *r)
 {
-    const struct state *s = c->state;
+    struct state *s = c->state;
     u64 seen = number_of(&r->items[0]);
 
     if (r->items[1].kind != REPLY_NULL)
@@ -348,7 +264,7 @@ static void on_read_effects(struct client *c, const struct reply *r)
     if (seen > s->orders.changes)
         world_violation(c->host->world, "client %u: the trigger counts %llu of %llu changes",
                         c->number, (unsigned long long)seen, (unsigned long long)s->orders.changes);
-    note_progress(c, TRIGGER, seen, s->orders.changes);
+    consumer_watch_progress(c, &s->watches[TRIGGER], seen, s->orders.changes);
 }
 
 static void send_read_view(struct client *c)
@@ -364,7 +280,7 @@ static void send_read_view(struct client *c)
 
 static void on_read_view(struct client *c, const struct reply *r)
 {
-    const struct state *s = c->state;
+    struct state *s = c->state;
     u64 count = 0, sum = 0;
 
     for (u32 i = 0; i < ORDERS; i++) {
@@ -372,9 +288,9 @@ static void on_read_view(struct client *c, const struct reply *r)
         count++;
         sum += s->orders.amounts[i];
     }
-    note_progress(c, VIEW, 0, 0);
+    consumer_watch_progress(c, &s->watches[VIEW], 0, 0);
     if ((number_of(&r->items[0]) == count && number_of(&r->items[1]) == sum) ||
-        may_be_old(c, s->asked_at))
+        client_may_read_old(c, s->asked_at))
         return;
     world_violation(
         c->host->world, "client %u: the view has %lld orders with the sum %lld, not %llu with %llu",
@@ -389,10 +305,22 @@ static void send_event(struct client *c)
 {
     const struct state *s = c->state;
     unsigned long long id = s->events + 1, n = s->events ^ 1;
+    const str words[] = {STR("EVAL"),
+                         STR(event_script),
+                         STR("2"),
+                         STR("tally"),
+                         PRINT("events:%u:all", c->number),
+                         PRINT("0-%llu", id),
+                         STR("at"),
+                         PRINT("%llu", n * EVENT_MS),
+                         STR("n"),
+                         PRINT("%llu", n)};
 
-    CLIENT_SEND(c, ADD_EVENT, NO_PLACE, STR("XADD"), PRINT("events:%u:all", c->number),
-                PRINT("0-%llu", id), STR("at"), PRINT("%llu", n * EVENT_MS), STR("n"),
-                PRINT("%llu", n));
+    if (chance_one_in(&c->chance, 8))
+        client_send(c, ADD_EVENT, NO_PLACE, ARRAY_LEN(words), words);
+    else
+        CLIENT_SEND(c, ADD_EVENT, NO_PLACE, STR("XADD"), words[4], words[5], words[6], words[7],
+                    words[8], words[9]);
 }
 
 static void on_event(struct client *c, const struct reply *r)
@@ -417,13 +345,13 @@ static void send_read_windows(struct client *c)
 
 static void on_read_windows(struct client *c, const struct reply *r)
 {
-    const struct state *s = c->state;
+    struct state *s = c->state;
     char text[TEXT];
 
     for (u32 i = 0; i < r->count; i++) {
         u32 first = i * WINDOW_EVENTS;
         str result = r->items[i].items[1].items[1].text;
-        str expected = print(
+        str expected = client_print(
             text, "{\"key\":\"hits:%u\",\"start\":%u,\"end\":%u,\"count\":%u,\"n\":%u}", c->number,
             first * EVENT_MS, (first + WINDOW_EVENTS) * EVENT_MS, WINDOW_EVENTS,
             WINDOW_EVENTS * first + WINDOW_EVENTS * (WINDOW_EVENTS - 1) / 2);
@@ -435,7 +363,8 @@ static void on_read_windows(struct client *c, const struct reply *r)
     if (r->count > windows_closed_by(s->events + 1))
         world_violation(c->host->world, "client %u: a window was emitted before its watermark",
                         c->number);
-    note_progress(c, PROCESSOR, r->count, u64_min(windows_closed_by(s->events), RESULTS_READ_MAX));
+    consumer_watch_progress(c, &s->watches[PROCESSOR], r->count,
+                            u64_min(windows_closed_by(s->events), RESULTS_READ_MAX));
 }
 
 /* ---- Requests ---- */
@@ -458,24 +387,16 @@ static const struct {
     [READ_WINDOWS] = {send_read_windows, on_read_windows, NULL, false},
 };
 
-static u32 keyspace_of_request(const struct state *s)
-{
-    if (requests[s->request].is_to_source) return s->keyspaces[KEYSPACE_SOURCE];
-    return s->keyspaces[s->consumer == VIEW ? KEYSPACE_VIEW : KEYSPACE_EFFECTS];
-}
-
-/* A node may refuse a SELECT, so the request waits for that reply. */
 static void begin(struct client *c, enum request request, enum consumer consumer)
 {
     struct state *s = c->state;
+    enum reserved_keyspace keyspace = requests[request].is_to_source ? CONSUMERS_SOURCE
+                                      : consumer == VIEW             ? CONSUMERS_VIEW
+                                                                     : CONSUMERS_EFFECTS;
 
-    s->request = request;
     s->consumer = consumer;
     s->asked_at = client_now(c);
-    if (c->db == keyspace_of_request(s))
-        requests[request].send(c);
-    else
-        CLIENT_SEND(c, TAG_SELECTED, NO_PLACE, STR("SELECT"), PRINT("%u", keyspace_of_request(s)));
+    client_send_in(c, reserved_keyspace_id(c->host->world, keyspace), requests[request].send);
 }
 
 static void begin_any(struct client *c)
@@ -493,24 +414,17 @@ static void begin_any(struct client *c)
     u32 row = 0;
 
     while (left >= mix[row].percent) left -= mix[row++].percent;
-    begin(c, s->is_running[mix[row].needs] ? mix[row].request : LIST, mix[row].needs);
+    begin(c, s->watches[mix[row].needs].is_running ? mix[row].request : LIST, mix[row].needs);
 }
 
 static void turn(struct client *c)
 {
     struct state *s = c->state;
 
-    for (u32 i = 0; i < CONSUMER_KEYSPACES; i++) {
-        if (!s->keyspaces[i])
-            s->keyspaces[i] = consumer_keyspace_id(c->host->world, (enum consumer_keyspace)i);
-        if (s->keyspaces[i]) continue;
-        c->next_at = client_now(c) + 100 * NANOS_MS;
-        return;
-    }
-    if (!s->calm_at && faults_are_over(c->host->world)) s->calm_at = client_now(c);
+    for (u32 i = 0; i < CONSUMERS; i++) s->watches[i].name = consumer_names[i];
     if (chance_one_in(&c->chance, 200)) {
         client_hang_up(c); /* and choose another node */
-    } else if (s->is_running[VIEW] && client_now(c) >= s->control_at) {
+    } else if (s->watches[VIEW].is_running && client_now(c) >= s->control_at) {
         s->control_at = client_now(c) + chance_exponential(&c->chance, CONTROL_MEAN);
         begin(c, CONTROL, chance_one_in(&c->chance, 3) ? TRIGGER : VIEW);
     } else {
@@ -523,9 +437,9 @@ static void lost(struct client *c)
 {
     struct state *s = c->state;
 
-    s->is_running[VIEW] = false;
+    s->watches[VIEW].is_running = false;
     if (s->is_writing) begin_generation(s);
-    if (s->is_reading_view) note_stall(c, VIEW);
+    if (s->is_reading_view) consumer_watch_stall(c, &s->watches[VIEW]);
     s->is_reading_view = false;
 }
 
@@ -550,14 +464,9 @@ static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
 
     (void)place;
     s->is_reading_view = false;
-    if (tag == READ_VIEW && r->kind == REPLY_ERROR) note_stall(c, VIEW);
+    if (tag == READ_VIEW && r->kind == REPLY_ERROR) consumer_watch_stall(c, &s->watches[VIEW]);
     if (tag == TAG_QUEUED) {
         (void)client_outcome(c, r);
-    } else if (tag == TAG_SELECTED && r->kind == REPLY_ERROR) {
-        client_hang_up(c); /* this node does not know the keyspace yet */
-    } else if (tag == TAG_SELECTED) {
-        c->db = keyspace_of_request(s);
-        requests[s->request].send(c);
     } else if (r->kind == REPLY_ERROR) {
         on_error(c, tag, r);
     } else if (requests[tag].on_success) {

@@ -4,8 +4,6 @@
 #include "verify/sim/workload/table.h"
 
 #include "verify/sim/churn.h"
-#include "verify/sim/faults.h"
-#include "verify/sim/standstill.h"
 
 #include <stdio.h>
 
@@ -142,14 +140,6 @@ static bool is_expected(const struct client *c, u32 tag, const struct reply *r)
     return matches ? r->count == 2 && is_number(&r->items[1], sum) : r->count == 1;
 }
 
-static bool may_be_old(const struct client *c)
-{
-    const struct state *s = c->state;
-
-    return faults_skew_clocks(c->host->world) ||
-           standstill_may_be_old(c->host->world, s->asked_at, client_now(c));
-}
-
 static void lost(struct client *c)
 {
     if (((struct state *)c->state)->is_writing) begin_generation(c);
@@ -170,7 +160,7 @@ static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
     } else if (tag == TAG_WRITE) {
         s->is_writing = false;
         memcpy(s->numbers, s->written, sizeof s->numbers);
-    } else if (!is_expected(c, tag, r) && !may_be_old(c)) {
+    } else if (!is_expected(c, tag, r) && !client_may_read_old(c, s->asked_at)) {
         world_violation(
             c->host->world,
             "client %u: %s of its documents of generation %u differs from what it wrote", c->number,

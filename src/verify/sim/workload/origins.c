@@ -1,37 +1,33 @@
-/* A write-through and a write-behind cache over one origin (origin_service.h). All clients read and
- * write the same few keys. They change some keys directly at the origin, and then invalidate them.
- * origin_model.h says what a read may return. */
+/* A write-through, a write-behind and a read-only cache over one origin (origin_service.h). All
+ * clients read and write the same few keys. They change some keys directly at the origin, and then
+ * invalidate them. origin_model.h says what a read may return. */
 #include "verify/sim/workload/table.h"
 
-#include "verify/sim/faults.h"
-#include "verify/sim/origin_keyspaces.h"
 #include "verify/sim/origin_service.h"
-#include "verify/sim/standstill.h"
+#include "verify/sim/reserved_keyspaces.h"
 
 #include <stdio.h>
 
 enum { REQUEST_KEYS = 2, DELETE_ONE_IN = 4, REFUSE_ONE_IN = 12, TEXT = 24 };
-#define RETRY_PAUSE (100 * NANOS_MS)
 
 enum request {
     DEFINE,
     GET,
     MGET,
     SET,
-    SET_GET,
+    SCRIPT,
     MSET,
     INVALIDATE,
     FLUSH,
     AUDIT_PENDING,
     AUDIT_KEY,
-    TAG_SELECTED,
+    TAG_QUEUED,
 };
 
 struct state {
     /* The request in flight. */
     enum request request;
     enum cache_mode mode;
-    u32 keyspace;
     nanos asked_at;
     u32 key_count, write_count;
     u32 keys[REQUEST_KEYS], writes[REQUEST_KEYS];
@@ -65,7 +61,8 @@ static str add_random_key(struct client *c, bool is_external)
     u32 key;
 
     do key = (u32)s->mode * KEYS_PER_CACHE + (u32)prng_below(&c->chance, KEYS_PER_CACHE);
-    while (model_key_is_external(key) != is_external || (s->key_count && key == s->keys[0]));
+    while (model_key_is_external(key) != (is_external || s->mode == CACHE_READ_ONLY) ||
+           (s->key_count && key == s->keys[0]));
     return add_key(c, key);
 }
 
@@ -85,15 +82,60 @@ static str add_write(struct client *c, bool is_delete, struct buf *value)
     s->writes[at] = model_begin_write(model_of(c), s->keys[at], is_delete);
     world_say(c->host->world, c->host, "write %u %s key %u", s->writes[at],
               is_delete ? "deletes" : "sets", s->keys[at]);
-    model_put_value(model_of(c), s->writes[at], value);
+    (model_of(c)->type == CACHE_JSON ? model_put_body : model_put_value)(model_of(c), s->writes[at],
+                                                                         value);
     return buf_str(value);
 }
+
+/* ---- The commands of each type ---- */
+
+static const struct {
+    const char *option;
+    const char *read, *write;
+    const char *member; /* the argument after the key; of a read, only in a hash */
+} types[CACHE_TYPES] = {
+    [CACHE_STRING] = {"type=string", "GET", "SET", NULL},
+    [CACHE_HASH] = {"type=hash", "HGET", "HSET", "v"},
+    [CACHE_JSON] = {"type=json", "JSON.GET", "JSON.SET", "$"},
+};
+
+static void put_read(struct client *c, u32 tag, str key)
+{
+    enum cache_type type = model_of(c)->type;
+    const str words[] = {str_of(types[type].read), key, STR("v")};
+
+    client_send(c, tag, NO_PLACE, type == CACHE_HASH ? 3 : 2, words);
+}
+
+static void put_write(struct client *c, u32 tag, str key, str value)
+{
+    enum cache_type type = model_of(c)->type;
+
+    if (types[type].member)
+        CLIENT_SEND(c, tag, NO_PLACE, str_of(types[type].write), key, str_of(types[type].member),
+                    value);
+    else
+        CLIENT_SEND(c, tag, NO_PLACE, str_of(types[type].write), key, value);
+}
+
+/* Returns the old values of its keys, and writes those for which it has a value. */
+static const char script[] = "local function call(command, key, member, ...)\n"
+                             "  if member == '' then return redis.call(command, key, ...) end\n"
+                             "  return redis.call(command, key, member, ...)\n"
+                             "end\n"
+                             "local old = {}\n"
+                             "for i, key in ipairs(KEYS) do\n"
+                             "  old[i] = call(ARGV[1], key, ARGV[1] == 'HGET' and ARGV[3] or '')\n"
+                             "  if ARGV[3 + i] then call(ARGV[2], key, ARGV[3], ARGV[3 + i]) end\n"
+                             "end\n"
+                             "return old";
 
 /* ---- The definition ---- */
 
 static void send_define(struct client *c)
 {
     static const char *const ttls[] = {"ttl=200ms", "ttl=1s", "ttl=1h"};
+    static const char *const modes[CACHE_MODES] = {"write=through", "write=behind", "write=none"};
     const struct state *s = c->state;
     str ttl = str_of(ttls[prng_below(&c->chance, ARRAY_LEN(ttls))]);
     str timeout = str_of(chance_one_in(&c->chance, 2) ? "timeout=300ms" : "timeout=1s");
@@ -101,7 +143,7 @@ static void send_define(struct client *c)
 
     CLIENT_SEND(c, DEFINE, NO_PLACE, STR("Q.ORIGIN"), STR("SET"),
                 STR("url=http://" SIM_ORIGIN_ADDRESS "/$suffix"), STR("prefix=" ORIGIN_KEY_PREFIX),
-                str_of(s->mode == CACHE_THROUGH ? "write=through" : "write=behind"),
+                str_of(modes[s->mode]), str_of(types[model_of(c)->type].option),
                 STR("refresh-ahead=50%"), STR("miss-ttl=1s"), ttl, timeout, limit);
 }
 
@@ -115,19 +157,29 @@ static void on_define(struct client *c, const struct reply *r)
 
 static void send_get(struct client *c)
 {
-    CLIENT_SEND(c, GET, NO_PLACE, STR("GET"), add_random_key(c, chance_one_in(&c->chance, 2)));
+    put_read(c, GET, add_random_key(c, chance_one_in(&c->chance, 2)));
 }
 
 static void send_mget(struct client *c)
 {
     str first = add_random_key(c, false), second = add_random_key(c, chance_one_in(&c->chance, 2));
 
-    CLIENT_SEND(c, MGET, NO_PLACE, STR("MGET"), first, second);
+    if (model_of(c)->type == CACHE_STRING) {
+        CLIENT_SEND(c, MGET, NO_PLACE, STR("MGET"), first, second);
+        return;
+    }
+    CLIENT_SEND(c, TAG_QUEUED, NO_PLACE, STR("MULTI"));
+    put_read(c, TAG_QUEUED, first);
+    put_read(c, TAG_QUEUED, second);
+    CLIENT_SEND(c, MGET, NO_PLACE, STR("EXEC"));
 }
 
 static u32 write_in(const struct client *c, const struct reply *r)
 {
-    return r->kind == REPLY_NULL ? WRITE_NIL : model_parse_value(model_of(c), r->text);
+    const struct origin_model *m = model_of(c);
+
+    if (r->kind == REPLY_NULL) return WRITE_NIL;
+    return (m->type == CACHE_JSON ? model_parse_body : model_parse_value)(m, r->text);
 }
 
 static void check_read(struct client *c, u32 at, const struct reply *r)
@@ -135,7 +187,7 @@ static void check_read(struct client *c, u32 at, const struct reply *r)
     const struct state *s = c->state;
     struct world *w = c->host->world;
     u32 key = s->keys[at], write = write_in(c, r);
-    bool may_be_old = faults_skew_clocks(w) || standstill_may_be_old(w, s->asked_at, client_now(c));
+    bool may_be_old = client_may_read_old(c, s->asked_at);
 
     world_say(w, c->host, "key %u has write %u", key, write);
     if (model_check(model_of(c), "a read", key, write, may_be_old ? 0 : s->floors[at]) &&
@@ -165,19 +217,23 @@ static void send_set(struct client *c)
         model_write_at(model_of(c), s->writes[0])->is_refused = true;
     if (is_delete)
         CLIENT_SEND(c, SET, NO_PLACE, STR("DEL"), key);
-    else if (chance_one_in(&c->chance, 3))
+    else if (model_of(c)->type == CACHE_STRING && chance_one_in(&c->chance, 3))
         CLIENT_SEND(c, SET, NO_PLACE, STR("SET"), key, value, STR("PX"), STR("20"));
     else
-        CLIENT_SEND(c, SET, NO_PLACE, STR("SET"), key, value);
+        put_write(c, SET, key, value);
     buf_done(&bytes);
 }
 
-static void send_set_get(struct client *c)
+static void send_script(struct client *c)
 {
+    enum cache_type type = model_of(c)->type;
     struct buf bytes = {0};
-    str key = add_random_key(c, false), value = add_write(c, false, &bytes);
+    str first = add_random_key(c, false), value = add_write(c, false, &bytes);
+    str second = add_random_key(c, chance_one_in(&c->chance, 2));
 
-    CLIENT_SEND(c, SET_GET, NO_PLACE, STR("SET"), key, value, STR("GET"));
+    CLIENT_SEND(c, SCRIPT, NO_PLACE, STR("EVAL"), STR(script), STR("2"), first, second,
+                str_of(types[type].read), str_of(types[type].write),
+                str_of(types[type].member ? types[type].member : ""), value);
     buf_done(&bytes);
 }
 
@@ -190,7 +246,14 @@ static void send_mset(struct client *c)
         words[1 + 2 * i] = add_random_key(c, false);
         words[2 + 2 * i] = add_write(c, false, &bytes[i]);
     }
-    client_send(c, MSET, NO_PLACE, ARRAY_LEN(words), words);
+    if (model_of(c)->type == CACHE_STRING) {
+        client_send(c, MSET, NO_PLACE, ARRAY_LEN(words), words);
+    } else {
+        CLIENT_SEND(c, TAG_QUEUED, NO_PLACE, STR("MULTI"));
+        for (u32 i = 0; i < REQUEST_KEYS; i++)
+            put_write(c, TAG_QUEUED, words[1 + 2 * i], words[2 + 2 * i]);
+        CLIENT_SEND(c, MSET, NO_PLACE, STR("EXEC"));
+    }
     for (u32 i = 0; i < REQUEST_KEYS; i++) buf_done(&bytes[i]);
 }
 
@@ -199,7 +262,7 @@ static void on_write(struct client *c, const struct reply *r)
     const struct state *s = c->state;
     struct origin_model *m = model_of(c);
 
-    if (s->request == SET_GET) check_read(c, 0, r);
+    if (s->request == SCRIPT) on_mget(c, r);
     for (u32 i = 0; i < s->write_count; i++) {
         u32 key = s->keys[i];
         const struct model_write *write = model_write_at(m, s->writes[i]);
@@ -250,8 +313,7 @@ static void on_audit_pending(struct client *c, const struct reply *r)
 
 static void send_audit_key(struct client *c)
 {
-    CLIENT_SEND(c, AUDIT_KEY, NO_PLACE, STR("GET"),
-                add_key(c, ((struct state *)c->state)->audit_key));
+    put_read(c, AUDIT_KEY, add_key(c, ((struct state *)c->state)->audit_key));
 }
 
 /* A write with an unknown outcome may still arrive, so a difference makes the audit wait again. An
@@ -283,7 +345,7 @@ static const struct {
     [GET] = {send_get, on_get, 45},
     [MGET] = {send_mget, on_mget, 8},
     [SET] = {send_set, on_write, 22},
-    [SET_GET] = {send_set_get, on_write, 5},
+    [SCRIPT] = {send_script, on_write, 5},
     [MSET] = {send_mset, on_write, 5},
     [INVALIDATE] = {send_invalidate, on_invalidate, 14},
     [FLUSH] = {send_flush, NULL, 1},
@@ -300,22 +362,14 @@ static void send_request(struct client *c)
     requests[s->request].send(c);
 }
 
-/* A node may refuse a SELECT, so the request waits for that reply. */
 static void begin(struct client *c, enum request request, enum cache_mode mode)
 {
     struct state *s = c->state;
-    char number[TEXT];
+    enum reserved_keyspace keyspace = (enum reserved_keyspace)(ORIGINS_THROUGH + (u32)mode);
 
     s->request = request;
     s->mode = mode;
-    s->keyspace = origin_keyspace_id(c->host->world, mode);
-    snprintf(number, sizeof number, "%u", s->keyspace);
-    if (!s->keyspace)
-        c->next_at = client_now(c) + RETRY_PAUSE;
-    else if (c->db == s->keyspace)
-        send_request(c);
-    else
-        CLIENT_SEND(c, TAG_SELECTED, NO_PLACE, STR("SELECT"), str_of(number));
+    client_send_in(c, reserved_keyspace_id(c->host->world, keyspace), send_request);
 }
 
 static void continue_audit(struct client *c)
@@ -332,13 +386,14 @@ static void continue_audit(struct client *c)
         o->is_audited = c->stopping = true;
 }
 
-static enum request draw_request(struct client *c)
+static enum request draw_request(struct client *c, enum cache_mode mode)
 {
     u64 left = prng_below(&c->chance, 100);
     u32 row = 0;
 
     while (left >= requests[row].percent) left -= requests[row++].percent;
-    return (enum request)row;
+    bool writes = requests[row].on_success == on_write;
+    return writes && mode == CACHE_READ_ONLY ? GET : (enum request)row;
 }
 
 static void turn(struct client *c)
@@ -350,7 +405,7 @@ static void turn(struct client *c)
     else if (chance_one_in(&c->chance, 200))
         client_hang_up(c); /* and choose another node */
     else
-        begin(c, origin_of(c)->is_defined[mode] ? draw_request(c) : DEFINE, mode);
+        begin(c, origin_of(c)->is_defined[mode] ? draw_request(c, mode) : DEFINE, mode);
 }
 
 static void on_error(struct client *c, const struct reply *r)
@@ -367,14 +422,9 @@ static void on_error(struct client *c, const struct reply *r)
 
 static void reply(struct client *c, u32 tag, u32 place, const struct reply *r)
 {
-    const struct state *s = c->state;
-
     (void)place;
-    if (tag == TAG_SELECTED && r->kind == REPLY_ERROR) {
-        client_hang_up(c); /* this node does not know the keyspace yet */
-    } else if (tag == TAG_SELECTED) {
-        c->db = s->keyspace;
-        send_request(c);
+    if (tag == TAG_QUEUED) {
+        (void)client_outcome(c, r);
     } else if (r->kind == REPLY_ERROR) {
         on_error(c, r);
     } else if (requests[tag].on_success) {

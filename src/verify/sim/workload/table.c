@@ -44,6 +44,8 @@ static const struct {
     {&workload_indexes, {KINDS_RAFT & ~MEMORY, 3}, true},
     {&workload_consumers, {KINDS_RAFT & ~MEMORY, 3}, true},
     {&workload_origins, {KINDS_RAFT & ~MEMORY, 3}, true},
+    {&workload_projections, {KINDS_RAFT & ~MEMORY, 3}, true},
+    {&workload_snapshots, {HISTORY, 3}, true},
 };
 
 const struct workload *workload_at(u32 row) { return row < ARRAY_LEN(rows) ? rows[row].workload : NULL; }
