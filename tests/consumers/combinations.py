@@ -56,6 +56,10 @@ def view_is_protected(cluster):
     create(view, "mirror", "VIEW", "from=kept-0", "keys=$key", "copy=yes")
     refused(other.call("Q.CONSUMER", "CREATE", "t", "TRIGGER", "from=kept-1", "keys=$key",
                        "copy=yes"), "can read a view")
+    create(source, "reader", "TRIGGER", "from=kept-2/x", "keys=$key", "copy=yes")
+    refused(other.call("Q.CONSUMER", "CREATE", "v", "VIEW", "from=default/x", "keys=$key",
+                       "copy=yes"), "can read a view")
+    source.must("Q.CONSUMER", "DROP", "reader")
     writes = [("SET", n, "x" * 5000) for n in range(40)]
     source.pipeline(writes)
     other.pipeline(writes)

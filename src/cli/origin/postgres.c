@@ -12,6 +12,7 @@
 
 #define INVALID_VALUE "22" /* classes of SQLSTATE */
 #define CONSTRAINT    "23"
+#define DUPLICATE     "23505"
 #define BEYOND_LIMIT  "54"
 #define RAISED        "P0001"
 
@@ -114,7 +115,7 @@ static const char find_table_sql[] =
     "AND i.indpred IS NULL)";
 
 /* A notification is `WRITER KEY`. WRITER is the keyspace whose adapter writes that very row, or empty.
- * The function spells keys as the adapter's session does, whatever the writer's settings. It must not
+ * The function spells dates, times and bytes as the adapter's session does. It must not
  * fail the application's writes after a change of the table. Adapters may start together. */
 static const char install_sql[] =
     "SELECT pg_advisory_xact_lock(hashtext('quorate_versions'));"
@@ -322,7 +323,6 @@ static bool add_field(struct postgres *pg, const struct postgres_table *t,
     return !has_nul || fail(pg, INVALID_VALUE, "a field has a zero byte");
 }
 
-/* Another writer may have inserted the row since the lock was tried. The next attempt then finds it. */
 static bool run_insert(struct postgres *pg, const struct postgres_table *t, const struct upsert *u)
 {
     struct buf sql = {0};
@@ -331,10 +331,8 @@ static bool run_insert(struct postgres *pg, const struct postgres_table *t, cons
     buf_append_str(&sql, buf_str(&u->columns));
     buf_append_text(&sql, ") OVERRIDING SYSTEM VALUE VALUES ($1");
     buf_append_str(&sql, buf_str(&u->placeholders));
-    buf_printf(&sql, ") ON CONFLICT (%s) DO NOTHING", t->key_column);
-    return run_built(pg, &sql, u->count, (const char *const *)u->values) &&
-           (strcmp(PQcmdTuples(pg->result), "0") != 0 ||
-            fail(pg, "", "another writer has just inserted the row"));
+    buf_append_u8(&sql, ')');
+    return run_built(pg, &sql, u->count, (const char *const *)u->values);
 }
 
 /* A column that the object lacks gets its default, unless it is NULL: a load leaves those out. */
@@ -459,15 +457,16 @@ static bool attempt(struct postgres *pg, const struct postgres_table *t,
     return ok;
 }
 
-/* The server may have closed an idle connection, and the version makes a second attempt safe. */
+/* The server may have closed an idle connection, or another writer may just have inserted the row.
+ * The version makes a second attempt safe. */
 void postgres_serve(struct postgres *pg, const struct postgres_table *t,
                     const struct postgres_request *request, struct postgres_response *out)
 {
     bool was_connected = is_connected(pg);
 
-    if (attempt(pg, t, request, out) ||
-        (was_connected && !is_connected(pg) && attempt(pg, t, request, out)))
-        return;
+    if (attempt(pg, t, request, out)) return;
+    bool may_pass = (was_connected && !is_connected(pg)) || !strcmp(pg->sqlstate, DUPLICATE);
+    if (may_pass && attempt(pg, t, request, out)) return;
     bool is_refusal = is_invalid_value(pg) || str_begins(str_of(pg->sqlstate), STR(CONSTRAINT)) ||
                       str_begins(str_of(pg->sqlstate), STR(BEYOND_LIMIT)) ||
                       !strcmp(pg->sqlstate, RAISED);

@@ -134,19 +134,19 @@ static bool lacks_old_rows(const struct consumer_definition *d, const struct rec
     return r->before.omitted && !was_never_added;
 }
 
-bool batch_needs_rebuild(const struct consumer_definition *d, const struct record *r)
+bool batch_needs_rebuild(const struct consumer_definition *d, const struct cursor *cursor,
+                         const struct record *r)
 {
+    bool is_in_view = cursor->build != BUILD_FIRST || r->backfill == cursor->backfill;
+    bool can_be_built = !r->after.omitted || !image_is_one_row(r->before.type);
+
     return d->type == CONSUMER_VIEW && !MUTANT(view_ignores_flush) &&
-           (record_is_flush(r) || (lacks_old_rows(d, r) && !r->after.omitted));
+           (record_is_flush(r) || (is_in_view && can_be_built && lacks_old_rows(d, r)));
 }
 
 static void note_member(void *context, str field)
 {
-    static const char *const own[] = {"key", "suffix", "value"};
-    bool is_member = !str_begins(field, STR("joined."));
-
-    for (size_t i = 0; i < ARRAY_LEN(own); i++) is_member &= !str_equal(field, str_of(own[i]));
-    *(bool *)context |= is_member;
+    *(bool *)context |= !str_equal(field, STR("value")) && !str_begins(field, STR("joined."));
 }
 
 /* A template filters by the members of an object. Other values must not vanish in that way. */

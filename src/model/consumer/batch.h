@@ -55,7 +55,8 @@ void batch_init(struct batch *b, const struct consumer_definition *d, str name,
                 const struct cursor *cursor);
 void batch_done(struct batch *b);
 /* A view cannot retract what this record has removed: a flush, or a value too large to record. */
-bool batch_needs_rebuild(const struct consumer_definition *d, const struct record *r);
+bool batch_needs_rebuild(const struct consumer_definition *d, const struct cursor *cursor,
+                         const struct record *r);
 /* False: the record cannot be processed, and the batch is of no further use. */
 bool batch_add_record(struct batch *b, const struct record *r);
 /* In place of batch_add_record: the record goes to the dead letters. A built-in action still retracts the

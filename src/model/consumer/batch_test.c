@@ -152,11 +152,16 @@ TEST(build, begins_again_if_a_view_cannot_retract_the_old_rows)
 {
     fixture_define(&f, CONSUMER_VIEW, SPEND);
     struct record r = change_of(&f.record, "del", "o:1", "set a", "-");
-    CHECK(!batch_needs_rebuild(&f.definition, &r));
+    CHECK(!batch_needs_rebuild(&f.definition, &f.batch.cursor, &r));
     r.before.omitted = 2 * MIB;
-    CHECK(batch_needs_rebuild(&f.definition, &r));
+    CHECK(batch_needs_rebuild(&f.definition, &f.batch.cursor, &r));
+    r.after = r.before;
+    CHECK(batch_needs_rebuild(&f.definition, &f.batch.cursor, &r));
+    r.after = (struct record_image){0};
+    struct cursor building = {.build = BUILD_FIRST, .backfill = 1}; /* it has not passed the key */
+    CHECK(!batch_needs_rebuild(&f.definition, &building, &r));
     r.before.type = HEAD_TYPE_HASH; /* it was never added */
-    CHECK(!batch_needs_rebuild(&f.definition, &r));
+    CHECK(!batch_needs_rebuild(&f.definition, &f.batch.cursor, &r));
     fixture_drop(&f);
 }
 

@@ -267,6 +267,13 @@ static u32 passed_by(const struct kv *kv, const struct backfill *b, str key)
     return has_passed ? b->number : 0;
 }
 
+static struct buf *begin_change(struct view *v, const struct image_watch *watch, const char *event,
+                                str key)
+{
+    return begin_record(v->kv->images, event, key, IMAGE_CHANGE,
+                        passed_by(v->kv, watch->backfill, key));
+}
+
 /* A backfill cannot go on in the middle of a stream that has been replaced. */
 static void break_half_recorded(struct images *images, const struct image_watch *watch, str key)
 {
@@ -375,8 +382,7 @@ void images_after(struct view *v, u8 db, str key, const char *event)
     if (!event) event = v->is_settling ? "hexpired" : images->event;
     for (u32 at = 0; (watch = next_watch(images, &at, db, key));) {
         str before = reader_str(&befores, reader_u32(&befores));
-        struct buf *out = begin_record(images, event, key, IMAGE_CHANGE,
-                                       passed_by(v->kv, watch->backfill, key));
+        struct buf *out = begin_change(v, watch, event, key);
         buf_append_str(out, before);
         if (!before.len) put_unedited(v, watch, key, exists ? &row : NULL, out);
         put_after(v, watch, key, exists ? &row : NULL, out);
@@ -483,26 +489,51 @@ void images_end_save(struct value *x)
 
 /* ---- Replacements ---- */
 
-struct elements { /* of a set, a sorted set or a stream */
+struct contents { /* of a whole value; a list has none */
+    u8 type;
     struct texts texts;
-    str *sorted; /* each element's texts */
-    u64 count, entries_added;
+    u64 entries_added; /* of a stream, ever */
 };
 
 struct image_replacement {
     struct kv_head old;
-    struct elements elements;
+    struct contents contents;
     struct buf befores; /* as images.before */
 };
 
 static bool has_elements(u8 type) { return !has_whole_images(type) && type != HEAD_TYPE_LIST; }
 
+static bool is_text(u8 type) { return type == HEAD_TYPE_STRING || type == HEAD_TYPE_JSON; }
+
+static struct contents read_contents(struct view *v, str key, const struct kv_row *row)
+{
+    struct contents all = {.type = row->head.type, .texts.has_no_limit = true};
+
+    if (is_text(all.type)) {
+        add_text(&all.texts, row->value);
+    } else {
+        struct view raw = raw_view(v);
+        struct stream_own own = {0};
+        struct value x;
+        err e = value_open(&x, &raw, 0, key, row, all.type);
+        if (!e && all.type == HEAD_TYPE_STREAM) e = stream_own(&x, &own);
+        if (!e) e = add_elements(&x, STR(""), &all.texts);
+        value_close(&x);
+        note_failure(v, &raw, e);
+        all.entries_added = own.added;
+    }
+    v->steps += all.texts.kept.len / BYTES_PER_STEP;
+    return all;
+}
+
+/* The one or two texts of a member, a field or an entry. */
 static str next_element(struct reader *r, u8 type)
 {
     const u8 *from = r->at;
     str text;
 
-    for (u32 i = type == HEAD_TYPE_SET; i < 2; i++) (void)image_next_text(r, &text);
+    for (u32 i = type == HEAD_TYPE_SET || is_text(type); i < 2; i++)
+        (void)image_next_text(r, &text);
     return str_from(from, (size_t)(r->at - from));
 }
 
@@ -511,68 +542,54 @@ static int compare_elements(const void *a, const void *b)
     return str_compare(*(const str *)a, *(const str *)b);
 }
 
-static struct elements read_elements(struct view *v, str key, const struct kv_row *row)
-{
-    struct elements all = {.texts.has_no_limit = true,
-                           .sorted = mem_zalloc_array(row->head.count + 1, sizeof(str))};
-    struct view raw = raw_view(v);
-    struct stream_own own = {0};
-    struct value x;
-
-    err e = value_open(&x, &raw, 0, key, row, row->head.type);
-    if (!e && row->head.type == HEAD_TYPE_STREAM) e = stream_own(&x, &own);
-    if (!e) e = add_elements(&x, STR(""), &all.texts);
-    value_close(&x);
-    note_failure(v, &raw, e);
-    v->steps += all.texts.kept.len / BYTES_PER_STEP;
-    all.entries_added = own.added;
-    for (struct reader r = reader_of(buf_str(&all.texts.kept)); reader_left(&r);)
-        all.sorted[all.count++] = next_element(&r, row->head.type);
-    qsort(all.sorted, all.count, sizeof *all.sorted, compare_elements);
-    return all;
-}
-
-static void elements_done(struct elements *all)
-{
-    buf_done(&all->texts.kept);
-    mem_free(all->sorted);
-}
-
 /* Adds the elements of `a` that `b` lacks, in their order. Returns their number. */
-static u64 subtract(const struct elements *a, const struct elements *b, u8 type, struct texts *out)
+static u64 subtract(const struct contents *a, const struct contents *b, struct texts *out)
 {
-    u64 count = 0;
+    u32 count = 0, cap = 0;
+    str *sorted = mem_grow(NULL, count, &cap, sizeof *sorted);
+    u64 missing = 0;
 
+    for (struct reader r = reader_of(buf_str(&b->texts.kept)); reader_left(&r);) {
+        sorted = mem_grow(sorted, count, &cap, sizeof *sorted);
+        sorted[count++] = next_element(&r, b->type);
+    }
+    qsort(sorted, count, sizeof *sorted, compare_elements);
     for (struct reader r = reader_of(buf_str(&a->texts.kept)); reader_left(&r);) {
-        str element = next_element(&r, type), text;
-        if (bsearch(&element, b->sorted, b->count, sizeof element, compare_elements)) continue;
-        count++;
+        str element = next_element(&r, a->type), text;
+        if (bsearch(&element, sorted, count, sizeof element, compare_elements)) continue;
+        missing++;
         for (struct reader texts = reader_of(element); image_next_text(&texts, &text);)
             add_text(out, text);
     }
-    return count;
+    mem_free(sorted);
+    return missing;
 }
 
-/* Appends both images. False: the new stream does not continue the old one. */
-static bool put_difference(struct view *v, const struct image_replacement *r, str key,
-                           const struct kv_row *row, struct buf *out)
+struct difference {
+    bool is_edit;    /* the new value continues the old one */
+    bool is_retimed; /* only its expiry time has changed */
+    struct texts removed, added;
+};
+
+/* A copy of a key has its expiry time in milliseconds. */
+static struct difference compare(struct view *v, const struct image_replacement *r, str key,
+                                 const struct kv_row *row)
 {
-    struct elements now = read_elements(v, key, row);
-    struct texts removed = {0}, added = {0};
-    bool is_stream = row->head.type == HEAD_TYPE_STREAM;
-    u64 added_count = subtract(&now, &r->elements, row->head.type, &added);
-    bool continues = !is_stream || now.entries_added >= r->elements.entries_added + added_count;
+    struct difference d = {0};
 
-    if (!is_stream) (void)subtract(&r->elements, &now, row->head.type, &removed);
-    if (continues) put_image(v, &r->old, &removed, out);
-    if (continues) put_image(v, &row->head, &added, out);
-    elements_done(&now);
-    buf_done(&removed.kept);
-    buf_done(&added.kept);
-    return continues;
+    if (!row || row->head.type != r->old.type) return d;
+    struct contents now = read_contents(v, key, row);
+    bool is_stream = now.type == HEAD_TYPE_STREAM;
+    u64 added = subtract(&now, &r->contents, &d.added);
+    u64 removed = is_stream ? 0 : subtract(&r->contents, &now, &d.removed);
+    d.is_edit = !is_stream || now.entries_added >= r->contents.entries_added + added;
+    d.is_retimed = d.is_edit && !added && !removed && now.type != HEAD_TYPE_LIST &&
+                   row->head.expire_us / 1000 != r->old.expire_us / 1000;
+    buf_done(&now.texts.kept);
+    return d;
 }
 
-/* A value that is larger than any copy is not worth a comparison. */
+/* A transaction copies no value far above the size limit, so such a value is not compared. */
 struct image_replacement *images_begin_replace(struct view *v, u8 db, str key,
                                                const struct kv_row *old)
 {
@@ -583,57 +600,45 @@ struct image_replacement *images_begin_replace(struct view *v, u8 db, str key,
         head_value_bytes(old) > 2 * kv_options(v->kv)->value_bytes_max)
         return NULL;
     struct image_replacement *r = mem_zalloc(sizeof *r);
-    r->old = old->head;
     images_before(v, db, key, old);
     buf_append_str(&r->befores, buf_str(&images->before));
-    if (has_elements(old->head.type)) r->elements = read_elements(v, key, old);
+    r->old = old->head;
+    r->contents = read_contents(v, key, old);
     images->is_muted = true;
     return r;
 }
 
-static void add_record(struct view *v, const struct image_watch *watch, str key, str before,
-                       str after)
-{
-    struct images *images = v->kv->images;
-    struct reader old = reader_of(before), new = reader_of(after);
-    struct image a = image_read(&old), b = image_read(&new);
-    bool is_retimed = a.type == b.type && a.expire_us != b.expire_us && !a.omitted && !b.omitted &&
-                      str_equal(a.texts, b.texts);
-    struct buf *out = begin_record(images, is_retimed ? "pexpireat" : images->event, key,
-                                   IMAGE_CHANGE, passed_by(v->kv, watch->backfill, key));
-
-    buf_append_str(out, before);
-    buf_append_str(out, after);
-    end_record(images, watch);
-}
-
+/* An edit is one change. Otherwise the old value goes, and the new one comes if there is one. */
 static void record_replacement(struct view *v, const struct image_replacement *r, str key,
                                const struct kv_row *row)
 {
-    static const str absent = {(const u8 *)"", 1};
+    struct images *images = v->kv->images;
     struct reader befores = reader_of(buf_str(&r->befores));
-    struct buf difference = {0}, after = {0};
-    bool is_edit = row->head.type == r->old.type &&
-                   (!has_elements(r->old.type) || put_difference(v, r, key, row, &difference));
+    struct difference d = compare(v, r, key, row);
+    const char *event = d.is_retimed ? "pexpireat" : images->event;
     const struct image_watch *watch;
 
-    for (u32 at = 0; (watch = next_watch(v->kv->images, &at, 0, key));) {
+    for (u32 at = 0; (watch = next_watch(images, &at, 0, key));) {
         str before = reader_str(&befores, reader_u32(&befores));
-        struct reader both = reader_of(buf_str(&difference));
-        buf_clear(&after);
-        if (difference.len) {
-            (void)image_read(&both);
-            before = str_from(buf_bytes(&difference), difference.len - reader_left(&both));
-            buf_append(&after, both.at, reader_left(&both));
+        struct buf *out = begin_change(v, watch, event, key);
+        if (d.is_edit && has_elements(r->old.type)) {
+            put_image(v, &r->old, &d.removed, out);
+            put_image(v, &row->head, &d.added, out);
         } else {
-            put_whole(v, watch, key, row, &after);
+            buf_append_str(out, before);
+            put_after(v, watch, key, d.is_edit ? row : NULL, out);
         }
-        if (!is_edit) add_record(v, watch, key, before, absent);
-        add_record(v, watch, key, is_edit ? before : absent, buf_str(&after));
-        break_half_recorded(v->kv->images, watch, key);
+        end_record(images, watch);
+        if (row && !d.is_edit) {
+            out = begin_change(v, watch, event, key);
+            buf_append_u8(out, 0);
+            put_whole(v, watch, key, row, out);
+            end_record(images, watch);
+        }
+        break_half_recorded(images, watch, key);
     }
-    buf_done(&difference);
-    buf_done(&after);
+    buf_done(&d.removed.kept);
+    buf_done(&d.added.kept);
 }
 
 void images_end_replace(struct view *v, struct image_replacement *r, str key, bool is_done)
@@ -641,8 +646,8 @@ void images_end_replace(struct view *v, struct image_replacement *r, str key, bo
     struct kv_row row;
 
     v->kv->images->is_muted = false;
-    if (is_done && view_find_any(v, 0, key, &row)) record_replacement(v, r, key, &row);
-    elements_done(&r->elements);
+    if (is_done) record_replacement(v, r, key, view_find_any(v, 0, key, &row) ? &row : NULL);
+    buf_done(&r->contents.texts.kept);
     buf_done(&r->befores);
     mem_free(r);
 }
@@ -687,7 +692,7 @@ static bool backfill_stream(struct view *v, const struct image_watch *watch, str
 static void backfill_members(struct view *v, const struct image_watch *watch, str key,
                              const struct kv_row *row)
 {
-    struct elements all = read_elements(v, key, row);
+    struct contents all = read_contents(v, key, row);
 
     for (struct reader r = reader_of(buf_str(&all.texts.kept)); reader_left(&r);) {
         struct texts chunk = {0};
@@ -698,7 +703,7 @@ static void backfill_members(struct view *v, const struct image_watch *watch, st
         end_record(v->kv->images, watch);
         buf_done(&chunk.kept);
     }
-    elements_done(&all);
+    buf_done(&all.texts.kept);
 }
 
 bool images_backfill_key(struct view *v, const struct image_watch *watch, str key, u64 bytes_max,

@@ -161,7 +161,7 @@ static u32 choose_count(const struct runner *r)
                             : r->records.count;
 
     for (u32 i = 0; i < count; i++)
-        if (batch_needs_rebuild(&r->consumer.definition, &at[i])) count = i;
+        if (batch_needs_rebuild(&r->consumer.definition, &r->consumer.cursor, &at[i])) count = i;
     u32 whole = count;
     while (whole && whole < r->records.count &&
            records_share_transaction(&at[whole - 1], &at[whole]))

@@ -172,6 +172,32 @@ static bool has_consumers_that_write(const struct core *map, u32 keyspace)
     return false;
 }
 
+/* The source of a consumer that would miss a swap of all its keys. Else NULL. */
+static const struct core_keyspace *source_needing_changes(const struct core *map,
+                                                          const struct consumer_definition *d)
+{
+    bool sees_swaps = d->type == CONSUMER_VIEW || d->action == ACTION_PUBLISH;
+
+    return sees_swaps || d->is_from_topic ? NULL : core_keyspace_named(map, d->source);
+}
+
+static bool has_reader_needing_changes(const struct core *map, u32 keyspace)
+{
+    struct consumer_definition d;
+    struct consumer_problem problem;
+    u32 keyspace_count, count;
+    const struct core_keyspace *const *keyspaces = core_keyspaces(map, &keyspace_count);
+
+    for (u32 k = 0; k < keyspace_count; k++) {
+        const struct core_definition *const *all = core_definitions(map, keyspaces[k]->id, &count);
+        for (u32 i = 0; i < count; i++)
+            if (is_consumer_kind(all[i]->kind) && consumer_parse(all[i]->text, &d, &problem) &&
+                source_needing_changes(map, &d) == core_keyspace(map, keyspace))
+                return true;
+    }
+    return false;
+}
+
 static bool check_names(struct consumer_request *r, const struct consumer_definition *d)
 {
     struct job *job = &r->job;
@@ -193,10 +219,9 @@ static bool check_target(struct consumer_request *r, const struct consumer_defin
     if (consumer_closes_cycle(map, r->keyspace, r->name, d))
         return job_fail(&r->job, "ERR the consumer's results would reach its own source; choose "
                                  "another keyspace, or prefixes that differ");
-    const struct core_keyspace *source = d->is_from_topic ? NULL
-                                                          : core_keyspace_named(map, d->source);
-    if (d->type != CONSUMER_VIEW && d->action != ACTION_PUBLISH && source &&
-        core_view_of(map, source->id))
+    const struct core_keyspace *source = source_needing_changes(map, d);
+    if ((source && core_view_of(map, source->id)) ||
+        (d->type == CONSUMER_VIEW && has_reader_needing_changes(map, r->keyspace)))
         return job_fail(&r->job, "ERR only a view or publish= can read a view, because a build "
                                  "replaces all its keys at once");
     if (d->action != ACTION_PUBLISH && core_view_of(map, r->keyspace))

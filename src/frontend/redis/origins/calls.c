@@ -113,22 +113,31 @@ static void take_response(struct origin_connection *c, struct origin_call *call)
     describe_response(call, buf_str(&call->response));
 }
 
-/* A server may close an idle connection at any moment, and each request here is idempotent.
- * Any answer to a write is a success for the breaker. Otherwise the retries of one failing key would
- * open it for all keys. */
+/* A write that is answered with a failure neither opens the breaker nor keeps it open. Otherwise the
+ * retries of one failing key would block all keys. */
+static void note_outcome(struct origin_connection *c, u32 status, enum http_fault fault)
+{
+    struct breaker *breaker = &c->address->breaker;
+    nanos now = now_of(c->origins);
+    bool is_whole = status && (!fault || fault == HTTP_FAULT_BODY_TOO_LARGE);
+    bool is_final = (status >= 200 && status < 300) || origin_status_is_refusal(status);
+    bool is_write = c->call && c->call->version.len;
+
+    if (is_whole && is_write && !is_final && breaker_state(breaker, now) != BREAKER_HALF_OPEN)
+        return;
+    breaker_note(breaker, is_whole && (is_final || is_write), now);
+}
+
+/* A server may close an idle connection at any moment, and each request here is idempotent. */
 static void on_done(struct http_client_conn *http, enum http_fault fault)
 {
     struct origin_connection *c = CONTAINER_OF(http, struct origin_connection, http);
     const struct http_head *head = http_client_head(http);
     struct origin_call *call = c->call;
-    u32 status = head ? head->status : 0;
     nanos now = now_of(c->origins);
 
     if (call && !head && c->is_reused && now < call->deadline && send_request(c, call)) return;
-    bool is_answer = (status >= 200 && status < 300) || origin_status_is_refusal(status) ||
-                     (status && call && call->version.len);
-    breaker_note(&c->address->breaker, is_answer && (!fault || fault == HTTP_FAULT_BODY_TOO_LARGE),
-                 now);
+    note_outcome(c, head ? head->status : 0, fault);
     c->call = NULL;
     c->idle_until = now + IDLE_LIFE;
     if (!call) return;

@@ -22,7 +22,7 @@ struct delivery_task {
     u64 events;      /* of the partition when the round began */
     u64 pending;
     nanos paused_until; /* after a failure */
-    nanos failed_at;    /* of the latest delivery that the origin did not accept; 0: none */
+    nanos failed_at;    /* of the latest delivery that has to be tried again; 0: none */
 };
 
 static struct delivery_task *task_of(struct task *task)
@@ -49,7 +49,8 @@ static void put_settle(str key, str version, const char *outcome, const char *va
     COMMANDS_ADD(out, STR("Q.ORIGIN"), STR("SETTLE"), key, version, str_of(outcome), str_of(value));
 }
 
-static void put_outcome(struct origins *o, const struct origin_call *call, struct commands *out)
+/* Returns whether the write has failed, and is tried again. */
+static bool put_outcome(struct origins *o, const struct origin_call *call, struct commands *out)
 {
     bool is_gone = (call->status == 404 || call->status == 410) && !strcmp(call->method, "DELETE");
 
@@ -61,10 +62,14 @@ static void put_outcome(struct origins *o, const struct origin_call *call, struc
     } else if (origin_status_is_refusal(call->status)) {
         o->stats.write_refusals++;
         put_settle(call->key, call->version, "REFUSED", call->error, out);
+        const struct origin_settings *s = &call->definition->settings;
+        return s->write_mode != ORIGIN_WRITE_THROUGH && !s->drops_refused;
     } else {
         o->stats.write_failures++;
         put_settle(call->key, call->version, "FAILED", call->error, out);
+        return true;
     }
+    return false;
 }
 
 static bool take_pending(str *replies, i64 *delivery, struct origin_call *call)
@@ -78,8 +83,8 @@ static bool take_pending(str *replies, i64 *delivery, struct origin_call *call)
            resp_take_bulk(replies, &whole, &call->body);
 }
 
-/* The calls borrow from the job's replies, which stay until its next request. False also if each call
- * of a full batch has failed. */
+/* The calls borrow from the job's replies, which stay until its next request. A full batch of
+ * failures is followed by a pause. */
 static bool deliver_batch(struct delivery_task *t, const struct origin_definition *d,
                           const str *keys, u32 key_count)
 {
@@ -104,19 +109,18 @@ static bool deliver_batch(struct delivery_task *t, const struct origin_definitio
         put_settle(keys[i], call->version, "DONE", "", &list);
     }
     ok = ok && origin_calls_run(o, &t->job, d, calls, count);
-    u64 failures_before = o->stats.write_failures, writes_before = o->stats.writes;
+    u32 failures = 0;
     for (u32 i = 0; i < count; i++) {
-        if (ok) put_outcome(o, &calls[i], &list);
+        if (ok) failures += put_outcome(o, &calls[i], &list);
         origin_call_done(&calls[i]);
     }
-    bool have_all_failed = o->stats.write_failures - failures_before == BATCH_MAX;
-    if (ok && o->stats.writes - writes_before < count) t->failed_at = now_of(t);
+    if (failures) t->failed_at = now_of(t);
     ok = ok && (!list.count || job_send(&t->job, t->keyspace, &list));
     commands_done(&list);
-    return ok && !have_all_failed;
+    return ok && (failures < BATCH_MAX || job_sleep(&t->job, ROUND_INTERVAL));
 }
 
-/* During an outage a round ends after one batch, so that it does not log a failure for each key. */
+/* While the breaker is open the job ends after one batch, so that it does not log a failure for each key. */
 static void deliver(struct job *job)
 {
     struct delivery_task *t = CONTAINER_OF(job, struct delivery_task, job);

@@ -50,10 +50,10 @@ struct origin_call { /* the caller sets the first four members, and zeroes the o
     u32 status;                             /* 0: there was no whole response */
     char newer_version[24];                 /* of a 412 */
     char error[ORIGIN_ERROR_BYTES_MAX + 1]; /* in case the caller cannot use the response */
+    const struct origin_definition *definition;
 
     /* Private to calls.c. */
     struct job *job;
-    const struct origin_definition *definition;
     struct origin_connection *connection; /* NULL: it is done */
     struct buf url;
     str path;

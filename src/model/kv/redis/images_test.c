@@ -279,6 +279,17 @@ TEST(images, of_a_value_that_is_replaced_with_a_new_expiry_time_name_that)
     end();
 }
 
+TEST(images, of_a_replaced_hash_show_a_change_of_a_field_that_they_leave_out)
+{
+    begin("FIELD other");
+    apply(&f, "HSET w f 1");
+    apply(&f, "HSET copy f 2");
+    skip_records();
+    replace_with_copy("5000");
+    CHECK(str_begins(str_of(fetch_some(&f, &reader, 10)), STR("restore w ")));
+    end();
+}
+
 TEST_MAIN(RUN(images, of_strings_and_documents_are_whole),
           RUN(images, are_only_of_the_prefix_in_database_0), RUN(images, of_a_flat_hash_are_whole),
           RUN(images, of_a_paged_hash_have_the_named_fields),
@@ -292,5 +303,6 @@ TEST_MAIN(RUN(images, of_strings_and_documents_are_whole),
           RUN(images, above_the_limit_have_only_their_size),
           RUN(images, of_a_replaced_value_have_only_the_difference),
           RUN(images, of_a_value_that_is_replaced_with_a_new_expiry_time_name_that),
+          RUN(images, of_a_replaced_hash_show_a_change_of_a_field_that_they_leave_out),
           RUN(images, of_a_rolled_back_script_are_dropped),
           RUN(images, of_a_transaction_come_once_and_at_its_commit))

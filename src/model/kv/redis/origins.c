@@ -126,8 +126,9 @@ static const char *refusal_of(const struct kv_call *c, const struct redis_comman
             is_among(cmd, "hexpire hpexpire hexpireat hpexpireat hgetex hsetex"))
             return "ERR fields cannot expire in a key that is written to an origin";
         if (s->write_mode && cmd->flags & CMD_WRITE && cmd->categories & ACL_HASH &&
-            has_binary_field(c))
-            return "ERR a hash is written to its origin as JSON, so its fields must be UTF-8";
+            !is_among(cmd, "hdel") && has_binary_field(c))
+            return "ERR a hash is written to its origin as JSON, so its names and values must be "
+                   "UTF-8";
     }
     return NULL;
 }
