@@ -139,7 +139,7 @@ class RandomWrites:
             replies = [client.call(*call.words) for client in self.clients]
             return not isinstance(replies[0], RespError)
         requests = [self.call(filler, key).words for key in call.keys[:3] if draw < 0.6
-                    for filler in FILLERS.get(key.partition(":")[2], ())]
+                    for filler in FILLERS.get(key.partition(":")[2], ()) if filler in self.table]
         if len(self.servers) == 1:
             requests.insert(0, ("SELECT", self.random.choice((0, 0, 0, 1))))
         if draw < 0.1 and not self.table[name].flags & {"noscript", "blocking"}:

@@ -22,6 +22,7 @@ struct looked {
     bool there; /* the source has it */
     size_t key_at;
     u32 key_len;
+    bool is_foreign; /* such as the value of a module other than JSON */
     struct import_digest digest;
     u64 digest_here;         /* 0: none */
     i64 end_ms, end_here_ms; /* -1: never; -2: no such key */
@@ -63,8 +64,8 @@ static void take_dump(struct batch *b, struct looked *k, u8 type, str value)
 {
     char name[RDB_FOREIGN_NAME_MAX];
 
-    if (rdb_foreign_name(type, RDB_VERSION_LATEST, value, name))
-        import_keys_add(&b->m->foreign_types, 0, str_of(name));
+    k->is_foreign = rdb_foreign_name(type, RDB_VERSION_LATEST, value, name);
+    if (k->is_foreign) import_keys_add(&b->m->foreign_types, 0, str_of(name));
     k->there = true;
     k->type = type;
     k->digest = import_digest_of(type, value);
@@ -288,7 +289,7 @@ static bool settle(struct batch *b, struct looked *k)
     import_note_replaced(m, k->db, key);
     if (aside && aside->mark != KEY_BY_VALUE && !m->o.is_server) return true;
     if (aside && c->copies) aside->mark = KEY_BY_VALUE; /* a refusal marks it again */
-    if (k->there && !rdb_head_type(k->type)) {
+    if (k->there && (k->is_foreign || !rdb_head_type(k->type))) {
         import_set_aside(m, k->db, key, KEY_UNSUPPORTED);
         if (k->digest_here && c->doubtful && !c->copies) import_keys_add(c->doubtful, k->db, key);
         return !c->copies || !k->digest_here || remove_here(b, k);
