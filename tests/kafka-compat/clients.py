@@ -22,6 +22,7 @@ from lib.kafka import (
     output_of,
     running,
 )
+from lib.patience import administer
 from lib.report import WATCHDOG, expect, wait_until
 
 HERE = Path(__file__).resolve().parent
@@ -35,6 +36,7 @@ class Program:
     words: list
     codecs: tuple = CODECS
     env: dict | None = None
+    needs_fixed_leaders: bool = False  # KafkaJS can drop records if a leader moves: docs/kafka.md
 
     def command(self, cluster, action, topic, option):
         return [*self.words, action, cluster.bootstrap(), topic, option]
@@ -71,7 +73,8 @@ CLIENTS = [
     ("confluent-kafka", "cooperative", confluent),
     ("confluent-kafka", "consumer", confluent),
     ("kafkajs", "eager",
-     lambda: Program(["node", str(HERE / "kafkajs_client.js")], CODECS[:2], kafkajs_env())),
+     lambda: Program(["node", str(HERE / "kafkajs_client.js")], CODECS[:2], kafkajs_env(),
+                     needs_fixed_leaders=True)),
     ("franz-go", "cooperative", lambda: Program([str(franz.built() / "client")])),
     ("Java-2.1", "eager", lambda: java_client(jars("2.1.1", ("kafka-clients",)))),
     ("Java-4.4", "cooperative", java_client),
@@ -160,6 +163,8 @@ class Story:
 
 def story(cluster, name, protocol, install):
     s = Story(cluster, name, protocol, install())
+    if s.program.needs_fixed_leaders:
+        administer(cluster, "rebalance", "pause")
     cluster.create_topic(s.topic, PARTITIONS)
     with contextlib.ExitStack() as stack:
         s.join(stack)
