@@ -104,7 +104,7 @@ def in_memory(directory):
         cluster.kill_all()
         for node in cluster.nodes:
             node.start()
-        wait_until(lambda: all(node.ask("/v1/local") for node in cluster.nodes), "the nodes run")
+        wait_until(lambda: all(node.ask("/v1/cluster") for node in cluster.nodes), "their maps")
         group = wait_until(lambda: re.search(r"group recover (\d+)", cluster.quorate("status")),
                            "status names the remedy", 0.2)[1]
         away.terminate()
