@@ -42,10 +42,10 @@ enum feature {
     FEATURE_S3,
     /* The rows of workload/table.c follow. */
     FEATURE_WORKLOADS,
-    FEATURES_MAX = 64,
+    FEATURES_MAX = 128,
 };
 
-typedef u64 feature_set;
+typedef unsigned __int128 feature_set;
 
 #define FEATURE_BIT(feature) ((feature_set)1 << (feature))
 

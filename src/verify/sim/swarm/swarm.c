@@ -11,10 +11,15 @@ enum { CLIENTS_PER_WORKLOAD = 2, CLIENTS_OF_BATCHES = 6, WORKLOADS_MAX = 12 };
 /* One long script takes the real time of hundreds of commands, so those clients pause longer. */
 enum { SCRIPTS_THINK_FACTOR = 8 };
 
+static u32 count_of(feature_set set)
+{
+    return (u32)(__builtin_popcountll((u64)set) + __builtin_popcountll((u64)(set >> 64)));
+}
+
 static u32 any_of(struct prng *p, feature_set set)
 {
-    for (u64 skip = prng_below(p, (u64)__builtin_popcountll(set)); skip; skip--) set &= set - 1;
-    return (u32)__builtin_ctzll(set);
+    for (u64 skip = prng_below(p, count_of(set)); skip; skip--) set &= set - 1;
+    return count_of(~set & (set - 1));
 }
 
 /* The rows from here on are drawn last and from a stream of their own. So a new row changes only the
@@ -68,7 +73,7 @@ static feature_set draw_features(struct prng *p, struct prng *etcd, struct prng 
             if (prng_below(stream, 100) < feature_percent(feature)) drawn |= FEATURE_BIT(feature);
         }
         drawn = complete(p, drawn);
-    } while (__builtin_popcountll(drawn >> FEATURE_WORKLOADS) > WORKLOADS_MAX);
+    } while (count_of(drawn >> FEATURE_WORKLOADS) > WORKLOADS_MAX);
     return drawn;
 }
 
@@ -77,7 +82,7 @@ static feature_set add_later_workloads(struct prng *p, feature_set drawn)
     for (u32 row = first_later_row(); workload_at(row); row++) {
         u32 feature = FEATURE_WORKLOADS + row;
         bool fits = workload_needs(row).kinds & drawn &&
-                    __builtin_popcountll(drawn >> FEATURE_WORKLOADS) < WORKLOADS_MAX;
+                    count_of(drawn >> FEATURE_WORKLOADS) < WORKLOADS_MAX;
         if (prng_below(p, 100) < 2 * feature_percent(feature) && fits)
             drawn |= FEATURE_BIT(feature);
     }
