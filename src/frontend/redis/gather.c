@@ -218,6 +218,12 @@ static bool begin_again(struct gather *g)
     return true;
 }
 
+/* The walk then ends early, so a read would return a part of its result. */
+static bool is_dropped(const struct gather *g)
+{
+    return !g->targets && !is_write(g) && !routes_count(g->slot->client->door->routes, g->keyspace);
+}
+
 /* Ask as many as may be under way; the end when nobody is left. */
 static void ask_more(struct gather *g)
 {
@@ -228,6 +234,8 @@ static void ask_more(struct gather *g)
     while (!g->ended && (a = free_ask(g))) {
         if (!next_partition(g, &h, &part, &index)) {
             g->ended = true;
+            if (is_dropped(g))
+                note_failure(g, 0, STR("-ERR the keyspace of this connection was dropped"));
             break;
         }
         g->asked++;
