@@ -2,6 +2,7 @@
 
 #include "model/core/core.h"
 #include "verify/sim/churn.h"
+#include "verify/sim/reserved_keyspaces.h"
 #include "wire/kafka/messages/security.h"
 #include "wire/kafka/numbers.h"
 
@@ -179,7 +180,9 @@ static void on_metadata(struct client *c, const struct kafka_metadata_response *
 
     b->known = b->led_here = 0;
     for (u32 i = 0; i < m->topics.count; i++)
-        if (!m->topics.at[i].is_internal) note_topic(c, m, &m->topics.at[i]);
+        if (!m->topics.at[i].is_internal &&
+            !str_equal(m->topics.at[i].name, STR(PROJECTIONS_TOPIC_NAME)))
+            note_topic(c, m, &m->topics.at[i]);
     b->stage = BROKER_READY;
     b->metadata_at = client_now(c);
 }
