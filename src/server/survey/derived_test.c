@@ -43,7 +43,17 @@ static void check_report(const char *first, const char *second, const char *expe
 
 TEST(derived, healthy_consumers_and_older_nodes_cause_no_warning)
 {
-    check_report("{\"consumers\":[" VIEW("a", "running") "," VIEW("b", "paused") "]}", "{}", "");
+    check_report("{\"consumers\":[" VIEW("a", "running") "," VIEW("b", "building") "]}", "{}", "");
+}
+
+TEST(derived, a_paused_consumer_and_a_failing_origin_are_named)
+{
+    check_report(
+        "{\"consumers\":[" VIEW("a", "paused") "],\"origins\":[" ROW("", "active", "") "]}",
+        "{\"origins\":[" ROW("", "retrying", "") "]}",
+        "view a is paused, so its backlog grows: run quorate consumer resume a into=shop\n"
+        "the origin of keyspace shop does not accept pending writes: see quorate origin "
+        "show shop\n");
 }
 
 TEST(derived, each_failing_consumer_is_named_once)
@@ -68,5 +78,6 @@ TEST(derived, an_index_has_the_worst_state_of_its_replicas)
 }
 
 TEST_MAIN(RUN(derived, healthy_consumers_and_older_nodes_cause_no_warning),
+          RUN(derived, a_paused_consumer_and_a_failing_origin_are_named),
           RUN(derived, each_failing_consumer_is_named_once),
           RUN(derived, an_index_has_the_worst_state_of_its_replicas))
