@@ -86,6 +86,14 @@ TEST(watermark, ignores_a_time_far_in_the_future)
     fixture_drop(&f);
 }
 
+TEST(watermark, ignores_a_future_time_of_a_record_that_is_filtered_out)
+{
+    fixture_define(&f, CONSUMER_PROCESSOR, "from=topic:t keys=$page count=yes window=100ms");
+    CHECK(add_event(0, 900) && add_event(0, 3600001));
+    CHECK_EQ(f.batch.cursor.watermark_ms, 900);
+    fixture_drop(&f);
+}
+
 TEST(windows, that_close_are_emitted_and_deleted_or_else_kept)
 {
     str totals = STR("*4\r\n$5\r\ncount\r\n$1\r\n2\r\n$1\r\nn\r\n$1\r\nx\r\n");
@@ -158,4 +166,5 @@ TEST_MAIN(RUN(windows, that_tumble_include_their_start_and_not_their_end),
           RUN(windows, that_close_are_emitted_and_deleted_or_else_kept),
           RUN(event_time, is_unix_milliseconds_or_rfc_3339), RUN(event_time, refuses_other_texts),
           RUN(event_time, refuses_days_and_offsets_that_do_not_exist),
-          RUN(watermark, follows_records_that_the_template_filters_out))
+          RUN(watermark, follows_records_that_the_template_filters_out),
+          RUN(watermark, ignores_a_future_time_of_a_record_that_is_filtered_out))

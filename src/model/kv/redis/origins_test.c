@@ -252,6 +252,18 @@ TEST(origins, nothing_but_a_delivery_removes_a_pending_key)
     fixture_done(&f);
 }
 
+TEST(origins, an_invalidated_pending_key_goes_once_it_is_delivered)
+{
+    struct kv_fixture f;
+
+    begin(&f, ORIGIN_WRITE_BEHIND);
+    apply(&f, "SET k v");
+    CHECK_STR(apply(&f, "Q.INVALIDATE k"), ":0\r\n");
+    CHECK_STR(settle_k(&f, pending_of_k(&f).version, "DONE -"), ":1\r\n");
+    CHECK_STR(read_now(&f, "GET k"), MISS_OF_K);
+    fixture_done(&f);
+}
+
 TEST(origins, expiry_eviction_and_failed_conditions_are_no_writes)
 {
     struct kv_fixture f;
@@ -502,4 +514,5 @@ TEST_MAIN(RUN(origins, a_miss_names_its_key_and_changes_nothing),
           RUN(origins, a_refused_write_through_leaves_the_cache),
           RUN(origins, a_displaced_refusal_does_not_count_as_accepted),
           RUN(origins, older_settings_do_not_bring_a_dropped_origin_back),
-          RUN(origins, a_merge_takes_the_newer_settings))
+          RUN(origins, a_merge_takes_the_newer_settings),
+          RUN(origins, an_invalidated_pending_key_goes_once_it_is_delivered))

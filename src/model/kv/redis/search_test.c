@@ -123,6 +123,24 @@ TEST(search, scans_while_the_index_is_built_or_too_large)
     search_done(&s);
 }
 
+TEST(search, a_build_finds_a_hash_that_has_pages)
+{
+    struct search_fixture s;
+    struct buf line = {0};
+
+    search_init(&s, "SCHEMA other TAG");
+    buf_append_text(&line, "HSET paged n 1");
+    for (u32 i = 0; i < 600; i++) buf_printf(&line, " f%u v", i);
+    CHECK_STR(apply_str(&s.f, buf_str(&line)), ":601\r\n");
+    work_off(&s);
+    define(&s, SCHEMA);
+    work_off(&s);
+    expect(&s, "FT.SEARCH @n==1 NOCONTENT", "1 paged");
+    CHECK_EQ(s.budget.scans, 0);
+    buf_done(&line);
+    search_done(&s);
+}
+
 TEST(search, a_split_takes_keys_out_of_the_index)
 {
     struct search_fixture s;
@@ -257,4 +275,5 @@ TEST_MAIN(RUN(search, follows_every_way_to_change_a_key),
           RUN(search, waits_for_a_prepared_transaction),
           RUN(search, a_long_query_sees_one_state_while_writes_go_on),
           RUN(search, a_document_too_large_for_one_turn_is_found),
-          RUN(search, counts_equal_a_model_through_random_changes))
+          RUN(search, counts_equal_a_model_through_random_changes),
+          RUN(search, a_build_finds_a_hash_that_has_pages))

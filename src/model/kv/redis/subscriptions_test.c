@@ -334,6 +334,32 @@ TEST(backfill, is_broken_if_a_half_recorded_stream_is_deleted)
     end();
 }
 
+TEST(backfill, is_broken_if_a_half_recorded_stream_is_replaced)
+{
+    str whole, payload;
+
+    begin_long_stream();
+    apply(&f, "XADD b 2-1 f v");
+    str reply = str_copy(read_now(&f, "DUMP b")), rest = reply;
+    CHECK(resp_take_bulk(&rest, &whole, &payload));
+    const str words[] = {STR("RESTORE"), STR("a"), STR("0"), payload, STR("REPLACE")};
+    buf_clear(&f.body);
+    entry_encode_command(0, words, ARRAY_LEN(words), &f.body);
+    CHECK_STR(fixture_apply(&f, ENTRY_COMMAND), "+OK\r\n");
+    CHECK_STR(apply(&f, "Q.FEED BACKFILL s 1"), ":2\r\n");
+    str_free(&reply);
+    end();
+}
+
+TEST(backfill, stays_broken_across_a_restart)
+{
+    begin_long_stream();
+    apply(&f, "DEL a");
+    restart_from(&f, &disk);
+    CHECK_STR(apply(&f, "Q.FEED BACKFILL s 1"), ":2\r\n");
+    end();
+}
+
 TEST_MAIN(RUN(subscriptions, are_idempotent_and_refuse_other_settings),
           RUN(subscriptions, leave_no_row_and_begin_empty_again),
           RUN(subscriptions, retain_changes_until_they_are_acknowledged),
@@ -351,4 +377,6 @@ TEST_MAIN(RUN(subscriptions, are_idempotent_and_refuse_other_settings),
           RUN(backfill, waits_before_a_key_of_a_prepared_transaction),
           RUN(backfill, records_each_key_once_across_restarts),
           RUN(backfill, records_a_long_stream_in_pieces),
-          RUN(backfill, is_broken_if_a_half_recorded_stream_is_deleted))
+          RUN(backfill, is_broken_if_a_half_recorded_stream_is_deleted),
+          RUN(backfill, is_broken_if_a_half_recorded_stream_is_replaced),
+          RUN(backfill, stays_broken_across_a_restart))
