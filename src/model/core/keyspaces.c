@@ -1,6 +1,7 @@
 /* Keyspaces: created with their partitions placed at once, changed by settings, dropped whole. */
 #include "model/core/buckets.h"
 #include "model/core/core_internal.h"
+#include "model/core/definitions.h"
 
 #define NAME_BYTES_MAX_LEVEL_2 63
 #define KEYSPACES_MAX_LEVEL_2  1000
@@ -392,6 +393,13 @@ void core_do_ks_drop(struct core_call *call)
     if (k->id == CORE_KEYSPACE || k->id == CORE_KEYSPACE_DEFAULT) {
         core_refuse(call, CORE_UNSAFE,
                     "keyspace %.*s cannot be dropped; FLUSHALL empties databases",
+                    STR_ARG(core_str(&k->name)));
+        return;
+    }
+    if (core_origin_of(call->core, k->id)) {
+        core_refuse(call, CORE_UNSAFE,
+                    "keyspace %.*s may have writes that its origin has not confirmed; run "
+                    "`quorate origin drop` first",
                     STR_ARG(core_str(&k->name)));
         return;
     }
