@@ -25,7 +25,7 @@ NOT_ADMINISTRATIVE = {
              "latency|doctor latency|graph latency|histogram latency|history latency|latest "
              "lastsave module|list pfselftest slowlog|get slowlog|len sort_ro "
              "q.consumer|keyspaces q.consumer|list q.feed|subscriptions",
-    "no client may send it": "q.consumer|restore q.consumer|spare",
+    "no client may send it": "q.consumer|guard q.consumer|restore q.consumer|spare",
     "changes only the client's own state": "client|no-evict q.session|open q.session|close",
     "a subscription's reader sends it after each batch": "q.feed|ack",
     "writes keys or records": "sort restore q.restore q.txn|commit q.topic|add",

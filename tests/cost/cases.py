@@ -19,7 +19,7 @@ NOT_MEASURED = {
                        "q.feed|end q.feed|read discard",
     "only a consumer's runner or a restore sends it":
         "q.consumer|add q.consumer|advance q.consumer|compare q.consumer|cursor q.consumer|restore "
-        "q.consumer|spare",
+        "q.consumer|guard q.consumer|spare",
     "linear in the size of a document, which is one row":
         " ".join(f"json.{name}" for name in """arrappend arrindex arrinsert arrlen arrpop arrtrim
                  clear del forget get merge mget mset numincrby nummultby objkeys objlen set

@@ -30,7 +30,7 @@ LEFT_OUT = {
         "q.consumer|keyspaces q.consumer|rebuild q.consumer|verify",
     "nodes send it to each other":
         "q.txn|claim q.txn|release q.txn|saw q.txn|script q.consumer|add q.consumer|advance "
-        "q.consumer|compare q.consumer|cursor q.consumer|restore q.consumer|spare",
+        "q.consumer|compare q.consumer|cursor q.consumer|guard q.consumer|restore q.consumer|spare",
     "its effect depends on when it arrives": "function|kill script|kill",
 }
 

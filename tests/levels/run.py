@@ -80,7 +80,8 @@ DERIVED = [
       for verb in ("LIST", "PAUSE", "RESUME", "SKIP", "ADOPT", "VERIFY", "REBUILD", "DROP")),
 ]
 INTERNAL = ["Q.CONSUMER ADD k f 1", "Q.CONSUMER ADVANCE k 0 x", "Q.CONSUMER COMPARE k",
-            "Q.CONSUMER CURSOR k", "Q.CONSUMER RESTORE k x", "Q.CONSUMER SPARE k 0 x CLEAR"]
+            "Q.CONSUMER CURSOR k", "Q.CONSUMER RESTORE k x", "Q.CONSUMER SPARE k 0 x CLEAR",
+            "Q.CONSUMER GUARD 1 ON"]
 # Keys and values that read like new options.
 UNCHANGED = [
     "SET ifeq ifeq GET XX",

@@ -54,6 +54,7 @@ enum entry_flags {
     /* Of an eventual keyspace, by its setting `conflict`: a write replaces the whole value; all values are shown. */
     ENTRY_LATEST = BIT(2),
     ENTRY_SIBLINGS = BIT(3),
+    ENTRY_KNOWS_VIEW = BIT(2), /* of a linearizable keyspace: model/kv/redis/view_guard.h */
     ENTRY_PAST = BIT(4), /* a read's alone: of the state at `hlc`, which is a time here: none is added to it */
     ENTRY_ON_DISK = BIT(5), /* a DECIDE's: it commits only on disk, also with durability=memory */
 };

@@ -136,7 +136,9 @@ void routes_refresh(struct routes *r, struct keyspace_routes *k)
         make_of_map(k, core_keyspace(map, k->id));
     else
         make_alone(k);
-    k->checks_commands = k->is_mvcc || k->value_bytes_max || (map && core_view_of(map, k->id));
+    bool is_view = map && core_view_of(map, k->id);
+    if (is_view) k->entry_flags |= ENTRY_KNOWS_VIEW;
+    k->checks_commands = k->is_mvcc || k->value_bytes_max || is_view;
     const struct core_definition *origin = map ? core_origin_of(map, k->id) : NULL;
     k->has_origin = origin != NULL;
     k->origin_is_restored = origin && !origin->owner.len;

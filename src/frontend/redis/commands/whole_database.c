@@ -158,6 +158,7 @@ static const struct gather_rule rules[] = {
     {"q.feed|backfill", GATEWAY_WRITE, redis_take_backfill, give_first, NULL},
     {"q.feed|barrier", GATEWAY_READ, redis_take_barrier, give_first, NULL},
     {"q.feed|subscriptions", GATEWAY_READ, redis_take_subscriptions, give_items, NULL},
+    {"q.consumer|guard", GATEWAY_WRITE, take_ok, give_ok, NULL},
     {"q.origin|configure", GATEWAY_WRITE, take_ok, give_ok, NULL},
     {"q.origin|counts", GATEWAY_READ, add_items, give_items, NULL},
     {"function|delete", GATEWAY_WRITE, take_ok, give_ok, NULL},

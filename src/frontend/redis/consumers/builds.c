@@ -20,8 +20,11 @@ bool view_check_keyspace(struct runner *r)
     if (k && k->settings[CORE_MAXMEMORY] && k->settings[CORE_POLICY] != CACHE_NOEVICTION)
         return job_fail(&r->job,
                         "ERR a view needs a keyspace that evicts no keys: policy=noeviction");
-    return c->cursor.source || c->definition.controls.requests.adoptions ||
-           consumer_check_empty(&r->job, c->keyspace);
+    if (c->cursor.source) return true;
+    /* Without the guard, a node with an older map could write a key after the check. */
+    return consumer_send_guard(&r->job, c->keyspace, (struct view_guard){c->made, true}) &&
+           (c->definition.controls.requests.adoptions ||
+            consumer_check_empty(&r->job, c->keyspace));
 }
 
 bool view_begin_build(struct runner *r, struct cursor *next, enum view_build build)

@@ -138,11 +138,14 @@ static bool remove_consumer(struct job *job, const struct consumer *c)
     if (!job_propose(job, &undefine)) return false;
     if (!c->owner.len || consumer_is_inherited(c)) remove_restored_subscription(job, c);
     COMMANDS_ADD(&list, STR("Q.CONSUMER"), STR("ADVANCE"), str_of(c->token), STR("0"), STR(""));
-    return job_send(job, c->keyspace, &list) ||
-           job_fail(job,
-                    "UNKNOWN the consumer is dropped, but its last transaction may still "
-                    "commit: %s",
-                    job->error);
+    if (!job_send(job, c->keyspace, &list))
+        return job_fail(job,
+                        "UNKNOWN the consumer is dropped, but its last transaction may still "
+                        "commit: %s",
+                        job->error);
+    if (c->kind == CORE_VIEW && job_map(job)) /* otherwise the leaders remove the guard */
+        (void)consumer_send_guard(job, c->keyspace, consumer_guard_in(job_map(job), c->keyspace));
+    return true;
 }
 
 static bool serve_drop(struct consumer_request *r)

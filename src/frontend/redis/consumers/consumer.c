@@ -117,6 +117,22 @@ bool consumer_check_empty(struct job *job, u32 keyspace)
             job_fail(job, "ERR a view needs an empty keyspace of its own"));
 }
 
+struct view_guard consumer_guard_in(const struct core *map, u32 keyspace)
+{
+    const struct core_definition *view = core_view_of(map, keyspace);
+
+    return (struct view_guard){view ? view->made : core_cluster(map)->epoch, view != NULL};
+}
+
+bool consumer_send_guard(struct job *job, u32 keyspace, struct view_guard guard)
+{
+    struct commands list = {0};
+
+    COMMANDS_ADD(&list, STR("Q.CONSUMER"), STR("GUARD"), NUMBER_STR(guard.epoch),
+                 guard.is_on ? STR("ON") : STR("OFF"));
+    return job_send(job, keyspace, &list);
+}
+
 bool consumer_read_cursor(struct job *job, struct consumer *c)
 {
     struct commands list = {0};

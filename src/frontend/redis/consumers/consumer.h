@@ -5,6 +5,7 @@
 #include "model/consumer/cursor.h"
 #include "model/consumer/record.h"
 #include "model/core/definitions.h"
+#include "model/kv/redis/view_guard.h"
 
 #define CONSUMER_TOKEN_BYTES 17
 
@@ -32,6 +33,8 @@ bool consumer_init(struct consumer *c, const struct core_definition *d);
 void consumer_done(struct consumer *c);
 /* Its cursor is from a backup, and names a source of the old cluster. */
 bool consumer_is_inherited(const struct consumer *c);
+/* The guard that the keyspace's partitions need according to this map. */
+struct view_guard consumer_guard_in(const struct core *map, u32 keyspace);
 
 /* ---- On a job's fiber. False sets job->error ---- */
 
@@ -39,6 +42,7 @@ bool consumer_is_inherited(const struct consumer *c);
 const struct core_keyspace *consumer_find_keyspace(struct job *job, str name, bool is_topic);
 bool consumer_find_source(struct job *job, const struct consumer *c, u32 *id);
 bool consumer_check_empty(struct job *job, u32 keyspace); /* the databases that a view replaces */
+bool consumer_send_guard(struct job *job, u32 keyspace, struct view_guard guard);
 bool consumer_read_cursor(struct job *job, struct consumer *c);
 bool consumer_read_barrier(struct job *job, const struct consumer *c, u32 source,
                            struct change_place *out);

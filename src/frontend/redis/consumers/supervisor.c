@@ -3,6 +3,7 @@
 
 #include "frontend/redis/consumers/runner.h"
 #include "frontend/redis/consumers/status.h"
+#include "frontend/redis/dispatch.h"
 #include "frontend/redis/door_state.h"
 #include "model/kv/redis/restore_subscriptions.h"
 #include "server/host/parts.h"
@@ -44,6 +45,13 @@ static const struct core *map_of(const struct supervisor *s)
 {
     routes_look(s->redis->routes);
     return routes_map(s->redis->routes);
+}
+
+static const struct machine *machine_of(const struct supervisor *s, const struct task *task)
+{
+    struct partition *h = parts_find(node_parts(s->node), task->partition);
+
+    return h && h->part ? part_machine(h->part) : NULL;
 }
 
 /* The next consumer, from *at on, whose cursor lies in the partition. */
@@ -109,8 +117,7 @@ static void remove_orphan(struct job *job)
 
 static void clean(struct supervisor *s, struct partition_task *t)
 {
-    struct partition *h = parts_find(node_parts(s->node), t->task.partition);
-    struct orphan_search search = find_orphan(s, h && h->part ? part_machine(h->part) : NULL);
+    struct orphan_search search = find_orphan(s, machine_of(s, &t->task));
     const struct core_part *p = search.name[0] ? core_part(search.map, t->task.partition) : NULL;
 
     if (!p) return;
@@ -120,6 +127,39 @@ static void clean(struct supervisor *s, struct partition_task *t)
     t->keyspace = p->keyspace;
     t->cleaner = (struct job){.run = remove_orphan, .name = "consumer-cleanup"};
     job_start(s->redis, &t->cleaner);
+}
+
+/* ---- The guard of a view, after a restore or a command that did not finish ---- */
+
+static bool needs_guard(const struct supervisor *s, u64 partition, const struct machine *m,
+                        struct view_guard *wanted)
+{
+    const struct core *map = map_of(s);
+    const struct core_part *p = map && m ? core_part(map, partition) : NULL;
+
+    if (!p) return false;
+    struct view_guard stored = view_guard_of(m);
+    *wanted = consumer_guard_in(map, p->keyspace);
+    return wanted->epoch > stored.epoch && (wanted->is_on || stored.is_on);
+}
+
+static void on_guard(struct task *task, const struct gateway_reply *reply)
+{
+    (void)task, (void)reply; /* the next scan finds a guard that is still missing */
+}
+
+static void update_guard(struct supervisor *s, struct task *task)
+{
+    struct view_guard guard;
+
+    if (!needs_guard(s, task->partition, machine_of(s, task), &guard)) return;
+    const str words[] = {STR("Q.CONSUMER"), STR("GUARD"), NUMBER_STR(guard.epoch),
+                         guard.is_on ? STR("ON") : STR("OFF")};
+    task_wake_at(task, s->redis->self->now + CLEAN_INTERVAL);
+    task_send(task, GATEWAY_WRITE,
+              redis_command_entry(s->redis, true, &(struct entry){.op = ENTRY_COMMAND}, 0, words,
+                                  ARRAY_LEN(words)),
+              on_guard);
 }
 
 /* ---- Runners ---- */
@@ -161,6 +201,7 @@ static void run_task(struct task *task)
     }
     stop_runners(s, &old);
     clean(s, t);
+    update_guard(s, task);
 }
 
 static void stop_task(struct task *task)
@@ -176,10 +217,11 @@ static bool is_needed(void *context, u64 partition, const struct machine *m)
     struct supervisor *s = context;
     struct task *task = tasks_find(s->tasks, partition);
     u32 at = 0;
-    bool has_orphan = find_orphan(s, m).name[0];
+    struct view_guard guard;
+    bool is_outdated = find_orphan(s, m).name[0] || needs_guard(s, partition, m, &guard);
 
-    if (has_orphan && task) task_wake_at(task, 0);
-    return has_orphan || next_consumer(s, partition, &at);
+    if (is_outdated && task) task_wake_at(task, 0);
+    return is_outdated || next_consumer(s, partition, &at);
 }
 
 /* ---- The frontend ---- */

@@ -34,6 +34,7 @@ struct kv_machine {
     struct changes changes; /* for who follows them */
     struct feed_subscriptions *subscriptions; /* subscriptions.h; NULL: none yet */
     struct kept cursors;                      /* cursors.h */
+    bool is_guarded;                          /* view_guard.h */
     struct claims claims;                     /* of a leader; no part of the state */
     struct search_indexes *indexes;           /* search.h; NULL: none was defined yet */
     struct search_budget *index_budget;
@@ -67,6 +68,7 @@ struct kv_call {
     const struct auth_user *asker; /* NULL: who may do everything */
     str rights;                    /* the same in words, outside an EXEC; empty: everything */
     bool no_memory;                /* a script is told so where it would write more */
+    bool knows_view;               /* ENTRY_KNOWS_VIEW */
     struct resp_writer w;
 };
 

@@ -1,6 +1,7 @@
 #include "model/kv/redis/cursors.h"
 
 #include "model/kv/redis/testing/subscription_fixture.h"
+#include "model/kv/redis/view_guard.h"
 
 static struct kv_fixture f, g;
 
@@ -132,6 +133,52 @@ TEST(totals, are_exact_and_go_with_their_last_row)
     fixture_done(&f);
 }
 
+#define GUARDED "-" KV_VIEW_IS_UNKNOWN "\r\n"
+
+TEST(guard, refuses_keys_to_a_node_that_does_not_know_the_view)
+{
+    const char *writes[] = {"SET k 1", "FLUSHALL", "SWAPDB 0 1", "EVAL \"return 1\" 0"};
+    const char *reads[] = {"GET k", "DBSIZE", "SCAN 0", "KEYS *"};
+    struct kept disk = {0};
+
+    begin();
+    apply(&f, "Q.CONSUMER GUARD 5 ON");
+    restart_from(&f, &disk);
+    for (u32 i = 0; i < ARRAY_LEN(writes); i++) CHECK_STR(apply(&f, writes[i]), GUARDED);
+    for (u32 i = 0; i < ARRAY_LEN(reads); i++) CHECK_STR(read_now(&f, reads[i]), GUARDED);
+    CHECK_STR(exec(&f, NULL, 0, writes, 1), GUARDED);
+    CHECK_EQ(prepare(&f, 1, 10, 0, "SET k 1"), TXN_REFUSED);
+    CHECK_CURSOR("a", "1", "x");
+    f.flags = ENTRY_KNOWS_VIEW;
+    CHECK_STR(apply(&f, "INCR k"), ":1\r\n");
+    kept_done(&disk);
+    fixture_done(&f);
+}
+
+TEST(guard, lets_a_prepared_transaction_commit)
+{
+    begin();
+    CHECK_EQ(prepare(&f, 1, 10, 0, "SET k 1"), TXN_YES);
+    apply(&f, "Q.CONSUMER GUARD 5 ON");
+    tell(&f, ENTRY_RESOLVE, 1, TXN_COMMITTED);
+    f.flags = ENTRY_KNOWS_VIEW;
+    CHECK_STR(apply(&f, "INCR k"), ":2\r\n");
+    fixture_done(&f);
+}
+
+TEST(guard, follows_the_highest_epoch_also_in_a_merge)
+{
+    begin();
+    apply(&f, "Q.CONSUMER GUARD 6 OFF");
+    apply(&f, "Q.CONSUMER GUARD 5 ON");
+    CHECK_STR(read_now(&f, "DBSIZE"), ":0\r\n");
+    split_rows(&f, &g);
+    apply(&g, "Q.CONSUMER GUARD 7 ON");
+    merge_rows(&f, &g);
+    CHECK_STR(read_now(&f, "DBSIZE"), GUARDED);
+    fixture_done(&f);
+}
+
 TEST_MAIN(RUN(cursors, advance_only_from_their_version_and_never_after_a_drop),
           RUN(cursors, are_no_keys_and_survive_a_flush_and_a_restart),
           RUN(cursors, advance_with_all_effects_or_not_at_all),
@@ -139,4 +186,7 @@ TEST_MAIN(RUN(cursors, advance_only_from_their_version_and_never_after_a_drop),
           RUN(cursors, come_from_their_own_side_of_a_merge),
           RUN(spare, is_compared_with_the_view_key_by_key),
           RUN(spare, is_swapped_in_only_with_the_cursor),
+          RUN(guard, refuses_keys_to_a_node_that_does_not_know_the_view),
+          RUN(guard, lets_a_prepared_transaction_commit),
+          RUN(guard, follows_the_highest_epoch_also_in_a_merge),
           RUN(totals, are_exact_and_go_with_their_last_row))

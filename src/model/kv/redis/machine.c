@@ -15,6 +15,7 @@
 #include "model/kv/redis/scripts.h"
 #include "model/kv/redis/search.h"
 #include "model/kv/redis/subscriptions.h"
+#include "model/kv/redis/view_guard.h"
 #include "model/kv/cache.h"
 #include "model/kv/history.h"
 #include "model/kv/waiting.h"
@@ -57,6 +58,7 @@ static err state_decode(struct machine *m, str bytes)
     kept_done(&kv_machine_of(m)->cursors);
     subscriptions_free(kv_machine_of(m));
     origin_attach(kv_of(m), NULL);
+    kv_machine_of(m)->is_guarded = false;
     kv_of(m)->records = false; /* until its row is restored */
     return kv_state_decode(kv_of(m), bytes);
 }
@@ -80,6 +82,8 @@ static err row_restore(struct machine *m, str key, str value)
         return cursors_restore(kv_machine_of(m), key, value);
     if (key.len && key.at[0] == ORIGIN_ROW_LETTER)
         return origin_restore(kv_machine_of(m), key, value);
+    if (key.len && key.at[0] == VIEW_GUARD_ROW_LETTER)
+        return view_guard_restore(kv_machine_of(m), key, value);
     err e = kv_script_row_check(key, value);
     if (!e) kept_restore(&kv_machine_of(m)->kept, key, value);
     return e;
@@ -508,6 +512,7 @@ static void merge(struct machine *left, const struct machine *right, u64 ver)
     subscriptions_unite(kv_machine_of(left), kv_machine_of(right));
     cursors_unite(kv_machine_of(left), kv_machine_of(right));
     origin_unite(kv_machine_of(left), kv_machine_of(right));
+    view_guard_unite(kv_machine_of(left), kv_machine_of(right));
     kv_merge(kv_of(left), kv_of(right), ver);
     history_replace(kv_of(left), both);
     kept_unite(&kv_machine_of(left)->kept, &kv_machine_of(right)->kept);

@@ -10,6 +10,7 @@
 #include "model/kv/redis/rights_question.h"
 #include "model/kv/redis/stopped.h"
 #include "model/kv/redis/subscriptions.h"
+#include "model/kv/redis/view_guard.h"
 #include "model/kv/state.h"
 
 #include "base/assert.h"
@@ -124,6 +125,13 @@ void kv_run(struct kv_call *c)
         run_handler(c);
 }
 
+/* The commit of a prepared transaction is never refused. */
+static bool meets_view_guard(const struct kv_call *c)
+{
+    return UNLIKELY(c->machine->is_guarded) && !c->knows_view && !c->told_ver &&
+           !MUTANT(old_map_passes_view_guard);
+}
+
 err kv_run_command(struct kv_call *c, str body)
 {
     struct reader r = reader_of(body);
@@ -139,10 +147,14 @@ err kv_run_command(struct kv_call *c, str body)
     c->argv = cmd.argv;
     c->argc = cmd.argc;
     c->db = cmd.db;
+    (void)kv_for_take(&c->argv, &c->argc, &span); /* kv_covers has looked at it */
+    if (meets_view_guard(c) && view_guard_refuses_command(c)) {
+        entry_command_done(&cmd);
+        return OK;
+    }
     struct auth_user *asker = asker_of(&cmd);
     c->asker = asker;
     c->rights = cmd.rights;
-    (void)kv_for_take(&c->argv, &c->argc, &span); /* kv_covers has looked at it */
     if (view_charge(c->view, cmd.argc))
         kv_run(c);
     else if (c->view->is_short)
@@ -299,6 +311,10 @@ err kv_run_exec(struct kv_call *c, str body)
     err e = measure(body, &m);
     if (e) return e;
     if (m.writes && !c->view->applying) return ERR_INVALID;
+    if (meets_view_guard(c)) {
+        resp_error(&c->w, KV_VIEW_IS_UNKNOWN);
+        return OK;
+    }
     if (c->view->is_short && m.may_be_long) { /* it begins anew as a long entry */
         c->view->is_long = true;
         return OK;

@@ -20,6 +20,7 @@ struct kv_fixture {
     struct kv *kv; /* the machine's */
     u64 ver, now_us;
     u8 db, proto, apply_ver;
+    u8 flags; /* of each applied entry */
     struct resp_parser words;
     struct buf body, out, line;
 };
@@ -88,7 +89,7 @@ static inline str fixture_apply(struct kv_fixture *f, enum entry_op op)
     struct entry e = {
         .apply_ver = f->apply_ver,
         .op = (u8)op,
-        .flags = f->proto == 3 ? ENTRY_RESP3 : 0,
+        .flags = f->flags | (f->proto == 3 ? ENTRY_RESP3 : 0),
         .hlc = hlc_from_us(++f->now_us),
         .seed = f->ver,
         .body = buf_str(&f->body),

@@ -1,0 +1,73 @@
+/* See view_guard.h. The row outlives a dropped view, so that a late runner cannot bring it back.
+ *
+ *   key 'v'    fmt:u8 = 1 | epoch:u64 | is_on:u8 */
+#include "model/kv/redis/view_guard.h"
+
+#include "model/kv/redis/call.h"
+
+#define ROW_KEY STR("v")
+
+enum { FMT = 1, ROW_BYTES = 10 };
+
+static struct view_guard find_guard(const struct kv_machine *m)
+{
+    str row;
+
+    if (!kept_find(&m->kept, ROW_KEY, &row)) return (struct view_guard){0};
+    return (struct view_guard){get_u64(row.at + 1), row.at[9]};
+}
+
+struct view_guard view_guard_of(const struct machine *m)
+{
+    return kv_machine_kv(m) ? find_guard(kv_machine_of(m)) : (struct view_guard){0};
+}
+
+static void put_if_newer(struct kv_machine *m, struct view_guard guard)
+{
+    u8 row[ROW_BYTES] = {FMT, [9] = guard.is_on};
+
+    if (guard.epoch <= find_guard(m).epoch) return;
+    put_u64(row + 1, guard.epoch);
+    kept_put(&m->kept, ROW_KEY, str_from(row, sizeof row));
+    m->is_guarded = guard.is_on;
+}
+
+err view_guard_restore(struct kv_machine *m, str key, str value)
+{
+    if (!str_equal(key, ROW_KEY) || value.len != ROW_BYTES || value.at[0] != FMT)
+        return ERR_UNSUPPORTED;
+    kept_restore(&m->kept, key, value);
+    m->is_guarded = find_guard(m).is_on;
+    return OK;
+}
+
+void view_guard_unite(struct kv_machine *left, const struct kv_machine *right)
+{
+    put_if_newer(left, find_guard(right));
+}
+
+/* GUARD epoch ON|OFF */
+void cmd_q_consumer_guard(struct kv_call *c)
+{
+    i64 epoch;
+
+    if (!kv_get_i64(c, c->argv[2], &epoch)) return;
+    put_if_newer(c->machine, (struct view_guard){(u64)epoch, str_is_word(c->argv[3], "on")});
+    kv_reply_ok(c);
+}
+
+static bool uses_keys(const struct redis_command *cmd)
+{
+    return command_has_keys(cmd) || cmd->flags & (CMD_TELLS_KEYS | CMD_AS_SCRIPT) ||
+           cmd->run == cmd_dbsize || cmd->run == cmd_flushdb || cmd->run == cmd_flushall ||
+           cmd->run == cmd_swapdb;
+}
+
+bool view_guard_refuses_command(struct kv_call *c)
+{
+    const struct redis_command *cmd = command_of(&kv_commands, c->argv, c->argc);
+
+    if (!cmd || cmd->flags & CMD_INTERNAL || !uses_keys(cmd)) return false;
+    resp_error(&c->w, KV_VIEW_IS_UNKNOWN);
+    return true;
+}

@@ -1,0 +1,28 @@
+/* Only its runner may write a view, and a read has to wait for the runner. The node that takes a
+ * request enforces both, but that node's map may be older than the view. So a partition of a view
+ * refuses keys to each request that lacks ENTRY_KNOWS_VIEW. */
+#pragma once
+
+#include "base/err.h"
+#include "base/str.h"
+
+struct kv_call;
+struct kv_machine;
+struct machine;
+
+#define VIEW_GUARD_ROW_LETTER 'v'
+#define KV_VIEW_IS_UNKNOWN                                                                         \
+    "TRYAGAIN this node's map is older than the keyspace's view, or the view is being dropped; "   \
+    "nothing was done"
+
+struct view_guard {
+    u64 epoch; /* of the map; a partition ignores a guard of a lower one */
+    bool is_on;
+};
+
+struct view_guard view_guard_of(const struct machine *m); /* zero unless it is a Redis keyspace */
+/* For a request that the guard applies to. True: the error is written. */
+bool view_guard_refuses_command(struct kv_call *c);
+
+MUST_USE err view_guard_restore(struct kv_machine *m, str key, str value);
+void view_guard_unite(struct kv_machine *left, const struct kv_machine *right);
