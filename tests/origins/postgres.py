@@ -9,7 +9,7 @@ import signal
 import subprocess
 import tempfile
 from contextlib import contextmanager
-from itertools import chain
+from itertools import chain, count
 
 from common import TRANSIENT, Roaming, await_delivery, connect, equal, pairs, pending, refused
 
@@ -100,16 +100,19 @@ def read(path):
 
 def cache_of(s, name, mode, port=None):
     return s.cache(name, "type=hash", "prefix=product:", f"write={mode}", "ttl=1h", "miss-ttl=1h",
-                   url=f"http://127.0.0.1:{port or s.ports[5]}/$suffix")
+                   "conditional=yes", url=f"http://127.0.0.1:{port or s.ports[5]}/$suffix")
 
 
 def as_text(flat):
     return {name.decode(): value.decode() for name, value in pairs(flat).items()}
 
 
-def put(s, key, row, version):
+def patch(s, key, row, version, *, series=None, base=None):
+    before = json.dumps(base) if base else ""
+    fields = {"Quorate-Version": version, "Quorate-Series": series or version,
+              "Quorate-Base": "none" if base is None else len(before) or "absent"}
     connection = http.client.HTTPConnection("127.0.0.1", s.ports[5], timeout=WATCHDOG)
-    connection.request("PUT", f"/{key}", json.dumps(row), {"Quorate-Version": str(version)})
+    connection.request("PATCH", f"/{key}", before + json.dumps(row), fields)
     response = connection.getresponse()
     connection.close()
     return response.status, response.getheader("Quorate-Version")
@@ -148,7 +151,7 @@ def rows_and_notifications(s):
             equal(client.pipeline([("HGET", "product:2", "stock"), ("HDEL", "product:3", "Note"),
                                    ("DEL", "product:2")]), [b"5", 1, 1])
             equal(database.rows(), {"product:3": {"id": "3", "name": name, "stock": "0"}})
-            equal([put(s, 7, {"name": "new"}, 20), put(s, 7, {"name": "old"}, 10)],
+            equal([patch(s, 7, {"name": "new"}, 20), patch(s, 7, {"name": "old"}, 10)],
                   [(204, None), (412, "20")])
             equal(database.rows()["product:7"]["name"], "new")
             database.stop()
@@ -178,6 +181,74 @@ def updates(s):
             refused(client.call("HSET", "product:ab", "role", random.randbytes(8000).hex()),
                     "ORIGIN the origin refused", "index row")
         database.sql("ALTER TABLE products RENAME id TO code; UPDATE products SET stock = 0")
+
+
+def other_writers(s):
+    """Without its trigger the table invalidates nothing, so the cache is stale at each write."""
+    with Postgres() as database:
+        database.sql("CREATE TABLE products (id int PRIMARY KEY, stock int, price numeric(9, 2));"
+                     "INSERT INTO products SELECT n, 5, 10 FROM generate_series(1, 6) n")
+        space = cache_of(s, "contended", "through")
+        client, url = connect(space), f"http://127.0.0.1:{s.ports[5]}/$suffix"
+
+        def change(key, statement):
+            client.must("HGETALL", f"product:{key}")
+            database.sql(f"SET session_replication_role = replica; {statement} WHERE id = {key}")
+
+        def row(key):
+            return database.sql(f"SELECT stock, price FROM products WHERE id = {key}").strip()
+        with adapter(s, database, space):
+            change(1, "UPDATE products SET price = 99")
+            equal((client.call("HINCRBY", "product:1", "stock", 1), row(1)), (6, "6|99.00"))
+            wait_until(lambda: client.must("HGET", "product:1", "price") == b"99.00", "a reload")
+            change(2, "UPDATE products SET stock = 6")
+            refused(client.call("HINCRBY", "product:2", "stock", 1), "ORIGIN", "column stock")
+            equal((client.call("HINCRBY", "product:2", "stock", 1), row(2)), (7, "7|10.00"))
+            change(3, "DELETE FROM products")
+            refused(client.call("HSET", "product:3", "stock", 1), "ORIGIN", "deleted the row")
+            equal(row(3), "")
+
+            options = ("type=hash", "prefix=product:", "ttl=1h")
+            s.set_origin(space, *options, "write=through", url=url)
+            refused(client.call("HSET", "product:4", "stock", 1), "ORIGIN", "conditional=yes")
+
+            s.set_origin(space, *options, "write=behind", "conditional=yes", url=url)
+            change(4, "UPDATE products SET stock = 50")
+            equal(client.call("HINCRBY", "product:4", "stock", 1), 6)
+            wait_until(lambda: "column stock" in s.show(space)["error"], "the conflict is shown")
+            equal((pending(client), row(4)), (1, "50|10.00"))
+            client.pipeline([("MULTI",), ("DEL", "product:4"),
+                             ("HSET", "product:4", "stock", 51, "price", 1), ("EXEC",)])
+            await_delivery(space)
+            equal(row(4), "51|1.00")
+
+
+def series_of_writes(s):
+    """A node does not know whether its earlier request has arrived, so each has the same base."""
+    base = {"id": "1", "stock": "5", "price": "10.00"}
+    with Postgres() as database:
+        database.sql("CREATE TABLE products (id int PRIMARY KEY, stock int, price numeric(9, 2),"
+                     "note text DEFAULT 'new'); INSERT INTO products VALUES (1, 5, 10, NULL)")
+        versions = count(100)
+
+        def send(series, before, key=1, **changes):
+            status, _ = patch(s, key, before | changes, next(versions), series=series, base=before)
+            return status, database.sql(f"SELECT stock, price, note FROM products WHERE id = {key}")
+        with adapter(s, database, cache_of(s, "series", "behind")):
+            equal(send(1, base, stock="6"), (204, "6|10.00|\n"))
+            equal(send(1, base, stock="6"), (204, "6|10.00|\n"))
+            database.sql("UPDATE products SET note = 'theirs'")
+            equal(send(1, base, price="1.5"), (204, "5|1.50|theirs\n"))
+            equal(send(1, base, price="1.5", note="ours"), (412, "5|1.50|theirs\n"))
+            stale = base | {"price": "1.5"}
+            equal(send(2, stale, price="2"), (204, "5|2.00|theirs\n"))
+            equal(send(3, stale | {"price": "2"}, note="ours"), (412, "5|2.00|theirs\n"))
+            loaded = base | {"price": "2.00", "note": "theirs"}
+            equal(send(4, loaded, note="ours"), (204, "5|2.00|ours\n"))
+            equal(send(5, {}, key=2, stock="1"), (204, "1||new\n"))
+            equal(send(5, {}, key=2, stock="1", note="ours"), (204, "1||ours\n"))
+            database.sql("INSERT INTO products VALUES (3, 7)")
+            equal(send(6, {}, key=3, stock="1"), (412, "7||new\n"))
 
 
 def shared_table(s):
@@ -253,6 +324,8 @@ CASES = [
     ("PostgreSQL: rows are hashes, changes invalidate, and old versions are ignored",
      rows_and_notifications),
     ("PostgreSQL: an update keeps NULLs, and runs no insert trigger", updates),
+    ("PostgreSQL: a write keeps another program's change, or is refused", other_writers),
+    ("PostgreSQL: the writes of a series do not conflict with each other", series_of_writes),
     ("PostgreSQL: each keyspace that caches a table gets its invalidations", shared_table),
     ("PostgreSQL equals the cache after write-behind through an outage and a leader's kill",
      outage_and_kill),

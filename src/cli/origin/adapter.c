@@ -10,7 +10,7 @@
 
 #define VERSION_FIELD   "Quorate-Version"
 #define CONNECTIONS_MAX 1024
-#define BODY_BYTES_MAX  (8 * MIB)
+#define BODY_BYTES_MAX  (16 * MIB)
 #define BODIES_MAX      (256 * MIB) /* of all requests; beyond it a request gets 503 */
 #define BUFFER_BYTES    (64 * KIB)
 #define POOL_MAX        8 /* connections to PostgreSQL, besides the one that listens */
@@ -38,7 +38,8 @@ struct exchange {
     const struct postgres_table *table;
     struct postgres *pg; /* set while its job runs */
     struct buf key, body;
-    char version[24];
+    char version[24], series[24];
+    size_t base_bytes; /* with which the body begins */
     struct postgres_request request;
     struct postgres_response response;
 };
@@ -137,12 +138,23 @@ static bool read_key(str target, struct buf *out)
     return out->len > 1;
 }
 
-static bool read_version(str text, char out[24])
+static bool read_number(str text, char out[24])
 {
     for (size_t i = 0; i < text.len; i++)
         if (text.at[i] < '0' || text.at[i] > '9') return false;
     if (!text.len || text.len > 20) return false;
     memcpy(out, text.at, text.len);
+    return true;
+}
+
+static bool read_base(str text, struct exchange *x)
+{
+    i64 bytes;
+
+    x->request.has_base = !str_equal(text, STR("none"));
+    if (!x->request.has_base || str_equal(text, STR("absent"))) return true;
+    if (!text.len || !str_to_i64(text, &bytes) || bytes < 1) return false;
+    x->base_bytes = (size_t)bytes;
     return true;
 }
 
@@ -159,21 +171,26 @@ static bool names_loopback(str field)
 static void on_head(struct http_conn *c, const struct http_head *head)
 {
     struct exchange *x = conn_of(c)->exchange = mem_zalloc(sizeof *x);
-    bool is_put = str_equal(head->method, STR("PUT"));
-    bool is_write = is_put || str_equal(head->method, STR("DELETE"));
+    bool is_patch = str_equal(head->method, STR("PATCH"));
+    bool is_write = is_patch || str_equal(head->method, STR("DELETE"));
 
     x->conn = conn_of(c);
     x->table = &adapter_of(c)->table;
     list_init(&x->link);
-    if (is_write) x->request.method = is_put ? POSTGRES_PUT : POSTGRES_DELETE;
+    if (is_write) x->request.method = is_patch ? POSTGRES_PATCH : POSTGRES_DELETE;
     if (!names_loopback(http_fields_get(head->fields, "Host")))
         refuse(x, 403, "Host must be a loopback address with its port");
+    if (str_equal(head->method, STR("PUT")))
+        refuse(x, 428, "the origin needs conditional=yes, which protects other programs' changes");
     if (!is_write && !str_equal(head->method, STR("GET")))
-        refuse(x, 501, "the methods are GET, PUT and DELETE");
+        refuse(x, 501, "the methods are GET, PATCH and DELETE");
     if (!read_key(head->target, &x->key))
         refuse(x, 400, "the path must end with a key without zero bytes, and have no query");
-    if (is_write && !read_version(http_fields_get(head->fields, VERSION_FIELD), x->version))
+    if (is_write && !read_number(http_fields_get(head->fields, VERSION_FIELD), x->version))
         refuse(x, 400, "a write needs " VERSION_FIELD);
+    if (is_patch && !(read_number(http_fields_get(head->fields, "Quorate-Series"), x->series) &&
+                      read_base(http_fields_get(head->fields, "Quorate-Base"), x)))
+        refuse(x, 400, "a PATCH needs Quorate-Series and Quorate-Base");
 }
 
 static void on_body(struct http_conn *c, str piece)
@@ -194,13 +211,20 @@ static void on_end(struct http_conn *c)
     struct exchange *x = conn_of(c)->exchange;
 
     if (atomic_load(&a->invalidations.is_stopping)) refuse(x, 503, "the adapter is stopping");
+    if (x->request.method == POSTGRES_PATCH && x->base_bytes >= x->body.len)
+        refuse(x, 400, "the body has no value after its base");
     if (x->response.status) {
         respond(a, x);
         return;
     }
     x->request.key = (const char *)buf_bytes(&x->key);
     x->request.version = x->version;
-    x->request.body = buf_str(&x->body);
+    x->request.series = x->series;
+    if (x->body.len) {
+        x->request.base = str_from(buf_bytes(&x->body), x->base_bytes);
+        x->request.value = str_from(buf_bytes(&x->body) + x->base_bytes,
+                                    x->body.len - x->base_bytes);
+    }
     list_push(&a->waiting, &x->link);
     start_waiting(a);
 }

@@ -230,8 +230,8 @@ static int postgres_run(struct verb_call *call)
 static const struct verb verbs[] = {
     {"set",
      "KEYSPACE url=URL [type=string|hash|json] [prefix=PREFIX] [ttl=DURATION] [miss-ttl=DURATION] "
-     "[refresh-ahead=PERCENT] [write=none|through|behind] [on-refusal=keep|drop] [pending-max=N] "
-     "[timeout=DURATION]",
+     "[refresh-ahead=PERCENT] [write=none|through|behind] [conditional=yes|no] "
+     "[on-refusal=keep|drop] [pending-max=N] [timeout=DURATION]",
      "give a keyspace an origin, replace all its options, or confirm a restored one", 1, 1,
      WITH_ROWS, set_run},
     {"show", "KEYSPACE", "show the origin's options, and the writes that it has not confirmed", 1,
@@ -252,6 +252,7 @@ const struct noun origin_noun = {
     verbs, ARRAY_LEN(verbs),
     "  quorate origin set pages url='https://shop/pages/$key' ttl=5m refresh-ahead=80%\n"
     "  quorate origin postgres products table=products key=id\n"
-    "  quorate origin set products url='http://127.0.0.1:8400/$suffix' type=hash write=behind\n"};
+    "  quorate origin set products url='http://127.0.0.1:8400/$suffix' type=hash write=behind "
+    "conditional=yes\n"};
 
 int origin_main(int argc, char **argv) { return noun_main(&origin_noun, argc, argv); }

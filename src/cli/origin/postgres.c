@@ -2,6 +2,8 @@
  * quoted them. */
 #include "cli/origin/postgres.h"
 
+#include "base/hex.h"
+#include "cli/origin/baseline.h"
 #include "model/document/document.h"
 
 #include <errno.h>
@@ -15,6 +17,7 @@
 #define DUPLICATE     "23505"
 #define BEYOND_LIMIT  "54"
 #define RAISED        "P0001"
+#define CONFLICT      "QCONF" /* not PostgreSQL's */
 
 struct postgres {
     PGconn *conn;
@@ -121,6 +124,8 @@ static const char install_sql[] =
     "SELECT pg_advisory_xact_lock(hashtext('quorate_versions'));"
     "CREATE TABLE IF NOT EXISTS quorate_versions (relation text, key text, "
     "  version numeric(20) NOT NULL, PRIMARY KEY (relation, key));"
+    "CREATE TABLE IF NOT EXISTS quorate_baselines (relation text, key text, keyspace text, "
+    "  series numeric(20) NOT NULL, digests bytea NOT NULL, PRIMARY KEY (relation, key, keyspace));"
     "CREATE OR REPLACE FUNCTION quorate_notify() RETURNS trigger LANGUAGE plpgsql "
     "SET datestyle = 'ISO' SET timezone = 'UTC' SET bytea_output = 'hex' AS $$ "
     "DECLARE keys text[]; key text; "
@@ -252,7 +257,9 @@ static bool get(struct postgres *pg, const struct postgres_table *t, const char 
 /* ---- Writes ---- */
 
 struct upsert {
-    PGresult *old;   /* owned: the locked row, if there is one */
+    bool has_row;
+    struct digests row, write; /* the locked row, and the request's value */
+    struct baseline baseline;
     bool *is_listed; /* owned: for each row of columns_sql, whether the object has that column */
     struct buf columns, placeholders; /* of an INSERT; each after a comma */
     struct buf assignments;           /* of an UPDATE; likewise */
@@ -296,7 +303,15 @@ static int column_named(const struct postgres *pg, str canonical_name)
 /* An identity column of an existing row keeps its value. */
 static bool is_writable(const struct postgres *pg, int row, const struct upsert *u)
 {
-    return cell(pg, row, 2)[0] != 't' && !(PQntuples(u->old) && cell(pg, row, 3)[0] == 't');
+    return cell(pg, row, 2)[0] != 't' && !(u->has_row && cell(pg, row, 3)[0] == 't');
+}
+
+static bool is_assigned(const struct postgres *pg, const struct postgres_table *t, int row,
+                        const struct upsert *u)
+{
+    return strcmp(cell(pg, row, 0), t->key_name) != 0 && is_writable(pg, row, u) &&
+           (!u->has_row ||
+            baseline_write_changes(&u->baseline, str_of(cell(pg, row, 0)), &u->write));
 }
 
 static bool add_field(struct postgres *pg, const struct postgres_table *t,
@@ -311,7 +326,7 @@ static bool add_field(struct postgres *pg, const struct postgres_table *t,
     bool is_key = !strcmp(cell(pg, row, 0), t->key_name);
     bool is_other_key = is_key && (!text || strcmp(text, u->values[0]) != 0);
     u->is_listed[row] = true;
-    if (is_key || !is_writable(pg, row, u)) {
+    if (!is_assigned(pg, t, row, u)) {
         mem_free(text);
     } else {
         u->values[u->count++] = text;
@@ -327,6 +342,8 @@ static bool run_insert(struct postgres *pg, const struct postgres_table *t, cons
 {
     struct buf sql = {0};
 
+    if (baseline_has_row(&u->baseline))
+        return fail(pg, CONFLICT, "another program has deleted the row");
     buf_printf(&sql, "INSERT INTO %s (%s", t->name, t->key_column);
     buf_append_str(&sql, buf_str(&u->columns));
     buf_append_text(&sql, ") OVERRIDING SYSTEM VALUE VALUES ($1");
@@ -335,16 +352,17 @@ static bool run_insert(struct postgres *pg, const struct postgres_table *t, cons
     return run_built(pg, &sql, u->count, (const char *const *)u->values);
 }
 
-/* A column that the object lacks gets its default, unless it is NULL: a load leaves those out. */
+/* A column whose field was removed gets its default. */
 static bool run_update(struct postgres *pg, const struct postgres_table *t, struct upsert *u)
 {
     struct buf sql = {0};
 
     for (int row = 0; row < PQntuples(pg->result); row++) {
-        const char *column = cell(pg, row, 1);
-        if (!u->is_listed[row] && strcmp(column, t->key_column) != 0 && is_writable(pg, row, u) &&
-            !PQgetisnull(u->old, 0, PQfnumber(u->old, column)))
-            buf_printf(&u->assignments, ", %s = DEFAULT", column);
+        if (!is_assigned(pg, t, row, u)) continue;
+        if (baseline_row_has_changed(&u->baseline, str_of(cell(pg, row, 0)), &u->row))
+            return fail(pg, CONFLICT, "another program has changed the column %s",
+                        cell(pg, row, 1));
+        if (!u->is_listed[row]) buf_printf(&u->assignments, ", %s = DEFAULT", cell(pg, row, 1));
     }
     if (!u->assignments.len) return true;
     buf_consume(&u->assignments, strlen(","));
@@ -353,65 +371,147 @@ static bool run_update(struct postgres *pg, const struct postgres_table *t, stru
     return run_built(pg, &sql, u->count, (const char *const *)u->values);
 }
 
-/* INSERT ... ON CONFLICT DO UPDATE would run the table's insert triggers for each update. */
-static bool upsert(struct postgres *pg, const struct postgres_table *t, const char *key, str object)
+static bool lock_row(struct postgres *pg, const struct postgres_table *t, const char *key,
+                     struct upsert *u)
 {
-    struct doc_items fields = doc_items_of(object);
-    struct buf sql = {0};
+    struct buf sql = {0}, row = {0};
 
     buf_printf(&sql, "SELECT * FROM %s WHERE %s = $1 FOR NO KEY UPDATE", t->name, t->key_column);
     if (!run_built(pg, &sql, 1, &key)) return false;
-    struct upsert u = {.old = pg->result,
-                       .values = mem_zalloc_array(doc_count_items(object) + 1, sizeof(char *))};
-    pg->result = NULL;
-    bool ok = run(pg, columns_sql, 1, (const char *[]){t->name});
-    u.is_listed = mem_zalloc_array((size_t)PQntuples(pg->result) + 1, sizeof *u.is_listed);
-    u.values[u.count++] = mem_strdup(key);
-    for (struct doc_item field; ok && doc_next_item(&fields, &field);)
-        ok = add_field(pg, t, &field, &u);
-    ok = ok && (PQntuples(u.old) ? run_update(pg, t, &u) : run_insert(pg, t, &u));
-    while (u.count) mem_free(u.values[--u.count]);
-    mem_free((void *)u.values);
-    mem_free(u.is_listed);
-    PQclear(u.old);
-    buf_done(&u.columns);
-    buf_done(&u.placeholders);
-    buf_done(&u.assignments);
+    u->has_row = PQntuples(pg->result);
+    if (u->has_row) put_row(pg, t, key, &row);
+    u->row = digests_of(buf_str(&row));
+    buf_done(&row);
+    return true;
+}
+
+/* A write without a base replaces whatever the row has. */
+static bool load_baseline(struct postgres *pg, const struct postgres_table *t,
+                          const struct postgres_request *r, str base, struct upsert *u)
+{
+    if (!run(pg,
+             "SELECT series = $4, digests FROM quorate_baselines "
+             "WHERE relation = $1 AND key = $2 AND keyspace = $3",
+             4, (const char *[]){t->channel, r->key, t->keyspace, r->series}))
+        return false;
+    bool continues = PQntuples(pg->result) && cell(pg, 0, 0)[0] == 't';
+    if (continues || (PQntuples(pg->result) && r->has_base)) {
+        size_t len = 0;
+        u8 *bytes = PQunescapeBytea((const u8 *)cell(pg, 0, 1), &len);
+        if (!bytes) return fail(pg, "", "libpq has no memory");
+        u->baseline = baseline_decode(str_from(bytes, len));
+        PQfreemem(bytes);
+    }
+    if (continues) return true;
+    struct digests digests = digests_of(base);
+    baseline_begin(&u->baseline, r->has_base ? &digests : &u->row, &u->row);
+    digests_done(&digests);
+    return true;
+}
+
+static bool save_baseline(struct postgres *pg, const struct postgres_table *t,
+                          const struct postgres_request *r, const struct baseline *baseline)
+{
+    struct buf bytes = {0}, hex = {0};
+
+    baseline_encode(baseline, &bytes);
+    hex_append(&hex, buf_bytes(&bytes), bytes.len);
+    buf_append_u8(&hex, 0);
+    bool ok = run(pg,
+                  "INSERT INTO quorate_baselines VALUES ($1, $2, $3, $4, decode($5, 'hex')) "
+                  "ON CONFLICT (relation, key, keyspace) "
+                  "DO UPDATE SET series = EXCLUDED.series, digests = EXCLUDED.digests",
+                  5,
+                  (const char *[]){t->channel, r->key, t->keyspace, r->series,
+                                   (const char *)buf_bytes(&hex)});
+    buf_done(&bytes);
+    buf_done(&hex);
     return ok;
 }
 
-/* Defaults, triggers and types can make the stored row differ from the object. The cache then has to
- * load it again. */
-static bool notify_if_different(struct postgres *pg, const struct postgres_table *t,
-                                const char *key, str object)
+/* INSERT ... ON CONFLICT DO UPDATE would run the table's insert triggers for each update. */
+static bool upsert(struct postgres *pg, const struct postgres_table *t, const char *key, str object,
+                   struct upsert *u)
+{
+    struct doc_items fields = doc_items_of(object);
+    bool ok = run(pg, columns_sql, 1, (const char *[]){t->name});
+
+    u->values = mem_zalloc_array(doc_count_items(object) + 1, sizeof(char *));
+    u->is_listed = mem_zalloc_array((size_t)PQntuples(pg->result) + 1, sizeof *u->is_listed);
+    u->values[u->count++] = mem_strdup(key);
+    for (struct doc_item field; ok && doc_next_item(&fields, &field);)
+        ok = add_field(pg, t, &field, u);
+    return ok && (u->has_row ? run_update(pg, t, u) : run_insert(pg, t, u));
+}
+
+static void upsert_done(struct upsert *u)
+{
+    while (u->count) mem_free(u->values[--u->count]);
+    mem_free((void *)u->values);
+    mem_free(u->is_listed);
+    digests_done(&u->row);
+    digests_done(&u->write);
+    baseline_done(&u->baseline);
+    buf_done(&u->columns);
+    buf_done(&u->placeholders);
+    buf_done(&u->assignments);
+}
+
+/* Other programs, defaults, triggers and types can make the stored row differ from the object. The
+ * cache then has to load it again. */
+static bool finish_upsert(struct postgres *pg, const struct postgres_table *t,
+                          const struct postgres_request *r, str object, struct upsert *u)
 {
     struct doc_meter meter = {.limit = UINT64_MAX};
     struct buf stored = {0};
 
-    if (!run_on_row(pg, t, "SELECT *", key)) return false;
+    if (!run_on_row(pg, t, "SELECT *", r->key)) return false;
     if (!PQntuples(pg->result))
         return fail(pg, INVALID_VALUE, "the table spells this key differently");
-    put_row(pg, t, key, &stored);
+    put_row(pg, t, r->key, &stored);
     bool is_same = doc_equal(buf_str(&stored), object, &meter);
+    struct digests after = digests_of(buf_str(&stored));
+    baseline_advance(&u->baseline, &u->write, &u->row, &after);
+    digests_done(&after);
     buf_done(&stored);
-    return is_same ||
-           run(pg, "SELECT pg_notify($1, ' ' || $2)", 2, (const char *[]){t->channel, key});
+    return save_baseline(pg, t, r, &u->baseline) &&
+           (is_same ||
+            run(pg, "SELECT pg_notify($1, ' ' || $2)", 2, (const char *[]){t->channel, r->key}));
 }
 
-static bool put(struct postgres *pg, const struct postgres_table *t, const char *key, str body)
+static bool parse_object(struct postgres *pg, str text, struct buf *out)
 {
     struct doc_meter meter = {.limit = UINT64_MAX};
     struct doc_problem problem;
-    struct buf object = {0};
     u32 depth;
-    bool is_object = !doc_parse(body, &meter, &object, &depth, &problem) &&
-                     doc_type_of(buf_str(&object)) == DOC_OBJECT;
-    bool ok = is_object ? upsert(pg, t, key, buf_str(&object)) &&
-                              notify_if_different(pg, t, key, buf_str(&object))
-                        : fail(pg, INVALID_VALUE, "the body is not a JSON object in UTF-8");
 
+    return (!doc_parse(text, &meter, out, &depth, &problem) &&
+            doc_type_of(buf_str(out)) == DOC_OBJECT) ||
+           fail(pg, INVALID_VALUE, "the body is not a JSON object in UTF-8");
+}
+
+static bool patch(struct postgres *pg, const struct postgres_table *t,
+                  const struct postgres_request *r)
+{
+    struct buf base = {0}, object = {0};
+    bool ok = parse_object(pg, r->value, &object) &&
+              (!r->base.len || parse_object(pg, r->base, &base));
+    struct upsert u = {.write = digests_of(ok ? buf_str(&object) : STR(""))};
+
+    ok = ok && lock_row(pg, t, r->key, &u) && load_baseline(pg, t, r, buf_str(&base), &u) &&
+         upsert(pg, t, r->key, buf_str(&object), &u) &&
+         finish_upsert(pg, t, r, buf_str(&object), &u);
+    upsert_done(&u);
+    buf_done(&base);
     buf_done(&object);
     return ok;
+}
+
+static bool delete_baseline(struct postgres *pg, const struct postgres_table *t, const char *key)
+{
+    return run(pg,
+               "DELETE FROM quorate_baselines WHERE relation = $1 AND key = $2 AND keyspace = $3",
+               3, (const char *[]){t->channel, key, t->keyspace});
 }
 
 /* The row of the version stays locked until the transaction ends, which orders a key's writes. */
@@ -443,7 +543,7 @@ static bool write_row(struct postgres *pg, const struct postgres_table *t,
         return false;
     if (r->method == POSTGRES_DELETE && !run_on_row(pg, t, "DELETE", r->key))
         return is_impossible_key(pg, t, r->key);
-    return (r->method == POSTGRES_DELETE || put(pg, t, r->key, r->body)) &&
+    return (r->method == POSTGRES_DELETE ? delete_baseline(pg, t, r->key) : patch(pg, t, r)) &&
            run(pg, "COMMIT", 0, NULL);
 }
 
@@ -471,6 +571,7 @@ void postgres_serve(struct postgres *pg, const struct postgres_table *t,
                       str_begins(str_of(pg->sqlstate), STR(BEYOND_LIMIT)) ||
                       !strcmp(pg->sqlstate, RAISED);
     out->status = is_refusal && request->method != POSTGRES_GET ? 422 : 503;
+    if (!strcmp(pg->sqlstate, CONFLICT)) out->status = 412;
     buf_append_text(&out->body, pg->error);
 }
 

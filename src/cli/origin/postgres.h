@@ -16,25 +16,30 @@ struct postgres_table {      /* the texts are owned */
     const char *keyspace;    /* borrowed: of the cache */
 };
 
-enum postgres_method { POSTGRES_GET, POSTGRES_PUT, POSTGRES_DELETE };
+enum postgres_method { POSTGRES_GET, POSTGRES_PATCH, POSTGRES_DELETE };
 
 struct postgres_request {
     enum postgres_method method;
     const char *key, *version; /* a GET has no version */
-    str body;
+
+    /* Of a PATCH. */
+    const char *series;
+    bool has_base;
+    str base; /* empty: the row was absent */
+    str value;
 };
 
 struct postgres_response {
     u32 status;       /* of HTTP */
     struct buf body;  /* a row, or the text of an error */
-    char version[24]; /* with 412: the one that the table has */
+    char version[24]; /* the table's, if the request's is not higher */
 };
 
 struct postgres *postgres_new(void);
 void postgres_free(struct postgres *pg);
 const char *postgres_error(const struct postgres *pg); /* of the latest call that returned false */
 
-/* Checks that the column alone is a unique key. With `installs`, creates the table of versions and
+/* Checks that the column alone is a unique key. With `installs`, creates the adapter's tables and
  * the trigger that notifies. postgres_table_done in any case. */
 bool postgres_open_table(struct postgres *pg, const char *name, const char *key,
                          const char *keyspace, bool installs, struct postgres_table *out);

@@ -8,7 +8,9 @@
 #define HINTS_BYTES_MAX  (64 * KIB) /* a key beyond it is not refreshed, and expires */
 #define HINTS_PER_WINDOW 8          /* of one key, between its refresh time and its expiry */
 
-enum { FMT = 1, IS_DELETE = 1, IS_INVALIDATED = 2 };
+enum { FMT = 1 };
+enum { DROPS_REFUSED = 1, IS_CONDITIONAL = 2 }; /* flags of the settings */
+enum { IS_DELETE = 1, IS_INVALIDATED = 2 };     /* of a pending write */
 
 /* ---- Settings ---- */
 
@@ -21,7 +23,7 @@ void origin_settings_encode(const struct origin_settings *s, struct buf *out)
     buf_append_u8(out, s->type);
     buf_append_u8(out, s->write_mode);
     buf_append_u8(out, s->refresh_percent);
-    buf_append_u8(out, s->drops_refused);
+    buf_append_u8(out, (u8)(s->drops_refused * DROPS_REFUSED | s->is_conditional * IS_CONDITIONAL));
     buf_append_u64(out, s->ttl_us);
     buf_append_u64(out, s->miss_ttl_us);
     buf_append_u64(out, s->pending_max);
@@ -39,7 +41,9 @@ bool origin_settings_decode(str bytes, struct origin_settings *out)
     out->type = reader_u8(&r);
     out->write_mode = reader_u8(&r);
     out->refresh_percent = reader_u8(&r);
-    out->drops_refused = reader_u8(&r);
+    u8 flags = reader_u8(&r);
+    out->drops_refused = flags & DROPS_REFUSED;
+    out->is_conditional = flags & IS_CONDITIONAL;
     out->ttl_us = reader_u64(&r);
     out->miss_ttl_us = reader_u64(&r);
     out->pending_max = reader_u64(&r);
@@ -111,7 +115,7 @@ enum origin_entry_kind origin_find_entry(struct view *v, str key, str *text)
     if (!origin_find_row(v, ORIGIN_DB_ENTRIES, key, &row) || !row.value.len)
         return ORIGIN_ENTRY_NONE;
     u8 kind = row.value.at[0];
-    if (kind > ORIGIN_ENTRY_DELETED || (kind == ORIGIN_ENTRY_DELETED && !is_of_this_entry(v, &row)))
+    if (kind > ORIGIN_ENTRY_BASE || (kind == ORIGIN_ENTRY_DELETED && !is_of_this_entry(v, &row)))
         return ORIGIN_ENTRY_NONE;
     *text = str_from(row.value.at + 1, row.value.len - 1);
     return (enum origin_entry_kind)kind;
@@ -123,7 +127,7 @@ void origin_put_entry(struct view *v, str key, enum origin_entry_kind kind, str 
 
     buf_append_u8(&value, (u8)kind);
     buf_append_str(&value, text);
-    origin_put_row(v, ORIGIN_DB_ENTRIES, key, buf_str(&value), v->now_us + ttl_us);
+    origin_put_row(v, ORIGIN_DB_ENTRIES, key, buf_str(&value), ttl_us ? v->now_us + ttl_us : 0);
     buf_done(&value);
 }
 
@@ -181,7 +185,8 @@ bool origin_pins(struct view *v, u8 db, str key)
     struct kv_row row;
 
     if (db == 0 && MUTANT(pending_key_is_evicted)) return false;
-    return db > ORIGIN_DB_ENTRIES || (db == 0 && origin_find_row(v, ORIGIN_DB_PENDING, key, &row));
+    if (db != 0 && db != ORIGIN_DB_ENTRIES) return db > ORIGIN_DB_ENTRIES;
+    return origin_find_row(v, ORIGIN_DB_PENDING, key, &row);
 }
 
 /* ---- Expiry and refresh ---- */

@@ -13,7 +13,7 @@
 #define ORIGIN_ERROR_BYTES_MAX 200
 
 enum origin_database {
-    ORIGIN_DB_ENTRIES = 13, /* leases and negative entries; they expire, and may be evicted */
+    ORIGIN_DB_ENTRIES = 13, /* leases, negative entries and bases; only a base is never evicted */
     ORIGIN_DB_REFUSALS,     /* recent write-throughs that the origin refused */
     ORIGIN_DB_PENDING,      /* writes that the origin has not confirmed */
 };
@@ -28,6 +28,7 @@ struct origin_settings {
     u8 write_mode;
     u8 refresh_percent; /* of the TTL; 0: no refresh-ahead */
     bool drops_refused;
+    bool is_conditional; /* a delivery carries the key's base */
     u64 ttl_us, miss_ttl_us;
     u64 pending_max; /* keys of one partition; 0: the origin is being dropped */
     str prefix;
@@ -66,9 +67,11 @@ enum origin_entry_kind {
     ORIGIN_ENTRY_ABSENT,  /* the origin has no such key */
     ORIGIN_ENTRY_FAILED,  /* a load has just failed; the text says why */
     ORIGIN_ENTRY_DELETED, /* the current log entry has deleted the key */
+    ORIGIN_ENTRY_BASE,    /* of a pending key: kv/redis/origin_base.h */
 };
 
 enum origin_entry_kind origin_find_entry(struct view *v, str key, str *text);
+/* With ttl_us 0 the entry does not expire. */
 void origin_put_entry(struct view *v, str key, enum origin_entry_kind kind, str text, u64 ttl_us);
 
 /* Names a write-through for the node that waits for the origin's answer. */

@@ -17,10 +17,17 @@ enum { PORT = 9379, LARGE_VALUE_BYTES = 3000, STALL_ONE_IN = 100 };
 #define AUDIT_MAX       (60 * NANOS_SEC) /* a circuit breaker stays open for up to 30 s */
 #define AUDIT_STEP      (100 * NANOS_MS)
 
+enum method { METHOD_GET, METHOD_PUT, METHOD_PATCH, METHOD_DELETE };
+
 struct request {
-    enum { METHOD_GET, METHOD_PUT, METHOD_DELETE } method;
+    enum method method;
     u32 key, write;
     u64 version;
+
+    /* Of a PATCH. */
+    u64 series;
+    bool has_base;
+    u32 base; /* a write, or WRITE_NIL */
 };
 
 struct connection {
@@ -57,10 +64,22 @@ static bool draw_failure(struct sim_origin *o)
 
 /* ---- Requests ---- */
 
+static enum method method_of(str head)
+{
+    if (str_begins(head, STR("GET "))) return METHOD_GET;
+    if (str_begins(head, STR("PUT "))) return METHOD_PUT;
+    return str_begins(head, STR("PATCH ")) ? METHOD_PATCH : METHOD_DELETE;
+}
+
+static const u8 *find_text(str head, const char *text)
+{
+    return memmem(head.at, head.len, text, strlen(text));
+}
+
 /* The decimal number that follows `label`, or 0. */
 static u64 number_after(str head, const char *label)
 {
-    const u8 *at = memmem(head.at, head.len, label, strlen(label));
+    const u8 *at = find_text(head, label);
     u64 number = 0;
 
     if (!at) return 0;
@@ -79,14 +98,18 @@ static bool take_request(struct sim_origin *o, struct buf *in, struct request *o
     str head = str_from(input.at, (size_t)(end - input.at) + 4);
     size_t body_bytes = (size_t)number_after(head, "\nContent-Length: ");
     if (input.len < head.len + body_bytes) return false;
-    *out = (struct request){.method = str_begins(head, STR("GET "))   ? METHOD_GET
-                                      : str_begins(head, STR("PUT ")) ? METHOD_PUT
-                                                                      : METHOD_DELETE,
+    size_t base_bytes = (size_t)number_after(head, "\nQuorate-Base: ");
+    const u8 *body = input.at + head.len;
+    *out = (struct request){.method = method_of(head),
                             .key = (u32)number_after(head, " /"),
-                            .version = number_after(head, "\nQuorate-Version: ")};
-    assert(out->key < MODEL_KEYS);
-    if (out->method == METHOD_PUT)
-        out->write = model_parse_body(&o->model, str_from(input.at + head.len, body_bytes));
+                            .version = number_after(head, "\nQuorate-Version: "),
+                            .series = number_after(head, "\nQuorate-Series: "),
+                            .has_base = base_bytes || find_text(head, "\nQuorate-Base: absent")};
+    assert(out->key < MODEL_KEYS && base_bytes <= body_bytes);
+    if (base_bytes) out->base = model_parse_body(&o->model, str_from(body, base_bytes));
+    if (out->method == METHOD_PUT || out->method == METHOD_PATCH)
+        out->write = model_parse_body(&o->model,
+                                      str_from(body + base_bytes, body_bytes - base_bytes));
     buf_consume(in, head.len + body_bytes);
     return true;
 }
@@ -110,6 +133,18 @@ static void execute_get(struct sim_origin *o, const struct request *r, struct bu
     buf_done(&value);
 }
 
+/* Only the cache writes these keys, so the base of a new series is what the origin has. Only a delete
+ * or a SET replaces a value without reading it. */
+static void check_base(struct sim_origin *o, const struct request *r)
+{
+    const struct origin_row *row = &o->rows[r->key];
+    bool may_be_blind = o->model.type == CACHE_STRING || model_key_may_be_deleted(r->key);
+
+    if (r->series == row->series || (r->has_base ? r->base == row->write : may_be_blind)) return;
+    world_violation(o->host->world, "origins: write %u of key %u is not based on write %u", r->write,
+                    r->key, row->write);
+}
+
 /* A higher version must not bring an older write. */
 static void store(struct sim_origin *o, const struct request *r)
 {
@@ -117,8 +152,10 @@ static void store(struct sim_origin *o, const struct request *r)
 
     if (!model_check(&o->model, "a new version at the origin", r->key, r->write, row->floor))
         return;
+    if (r->method == METHOD_PATCH) check_base(o, r);
     o->writes++;
     row->version = r->version;
+    row->series = r->series;
     row->write = r->write;
     if (r->write == WRITE_NIL) return;
     model_note_effect(&o->model, r->write);
@@ -263,6 +300,7 @@ void sim_origin_make(struct world *w)
     o->delay_mean = chance_between(&o->chance, NANOS_MS, 30 * NANOS_MS);
     o->failure_ppm = (u32)prng_between(&o->chance, 10000, 80000);
     o->answers_412 = !chance_one_in(&o->chance, 3);
+    o->is_conditional = w->seed % 2 == 0;
     o->model.world = w;
     o->model.value_bytes = chance_one_in(&o->chance, 3) ? LARGE_VALUE_BYTES : 0;
     o->model.type = (enum cache_type)prng_below(&o->chance, CACHE_TYPES);

@@ -12,6 +12,7 @@
 struct origin_row {
     u32 write; /* its number, or WRITE_NIL */
     u64 version;
+    u64 series; /* of the latest conditional write */
     u64 floor; /* the latest beginning of a write that the row has held */
 };
 
@@ -20,6 +21,7 @@ struct sim_origin {
     struct origin_row rows[MODEL_KEYS]; /* the path of a request is the index */
 
     /* What the clients share. */
+    bool is_conditional;
     bool is_defined[CACHE_MODES];
     bool is_auditing, is_audited;
 

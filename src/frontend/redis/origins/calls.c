@@ -55,16 +55,19 @@ bool origin_is_failing(struct origins *o, const struct origin_definition *d)
 static bool send_request(struct origin_connection *c, struct origin_call *call)
 {
     const struct http_field fields[] = {{STR("Accept-Encoding"), STR("identity")},
-                                        {STR(VERSION_FIELD), call->version}};
+                                        {STR(VERSION_FIELD), call->version},
+                                        {STR("Quorate-Series"), call->series},
+                                        {STR("Quorate-Base"), call->base}};
+    bool is_patch = !strcmp(call->method, "PATCH");
     struct http_client_request request = {.method = str_of(call->method),
                                           .target = call->path,
-                                          .fields = {fields, call->version.len ? 2 : 1},
+                                          .fields = {fields, is_patch ? 4 : call->version.len ? 2 : 1},
                                           .body = call->body,
                                           .deadline = call->deadline};
     bool was_open = !http_client_is_closed(&c->http);
 
-    if (!strcmp(call->method, "PUT"))
-        request.content_type = call->definition->settings.type == HEAD_TYPE_STRING
+    if (is_patch || !strcmp(call->method, "PUT"))
+        request.content_type = is_patch || call->definition->settings.type == HEAD_TYPE_STRING
                                    ? "application/octet-stream"
                                    : "application/json";
     if (http_client_send(&c->http, &request)) return false;

@@ -163,6 +163,12 @@ static bool read_on_refusal(struct origin_definition *d, str value)
     return d->settings.drops_refused || str_is_word(value, "keep");
 }
 
+static bool read_conditional(struct origin_definition *d, str value)
+{
+    d->settings.is_conditional = str_is_word(value, "yes");
+    return d->settings.is_conditional || str_is_word(value, "no");
+}
+
 static bool read_pending_max(struct origin_definition *d, str value)
 {
     return read_number(value, "", 1, 100000000, &d->settings.pending_max);
@@ -189,6 +195,7 @@ static const struct {
     {"miss-ttl=", read_miss_ttl, "a duration of at least 100ms, such as 10s"},
     {"refresh-ahead=", read_refresh_ahead, "1% to 99%"},
     {"write=", read_write, "none, through or behind"},
+    {"conditional=", read_conditional, "yes or no"},
     {"on-refusal=", read_on_refusal, "keep or drop"},
     {"pending-max=", read_pending_max, "1 to 100000000"},
     {"timeout=", read_timeout, "a duration of 1ms to 60s"},

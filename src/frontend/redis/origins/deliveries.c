@@ -80,7 +80,20 @@ static bool take_pending(str *replies, i64 *delivery, struct origin_call *call)
     return resp_take_number(*replies, '*', &count, replies) &&
            resp_take_number(*replies, ':', delivery, replies) &&
            resp_take_bulk(replies, &whole, &call->version) &&
+           resp_take_bulk(replies, &whole, &call->series) &&
+           resp_take_bulk(replies, &whole, &call->base) &&
            resp_take_bulk(replies, &whole, &call->body);
+}
+
+/* NULL: nothing is sent. */
+static const char *method_of(i64 delivery)
+{
+    switch (delivery) {
+    case ORIGIN_DELIVER_PUT: return "PUT";
+    case ORIGIN_DELIVER_PATCH: return "PATCH";
+    case ORIGIN_DELIVER_DELETE: return "DELETE";
+    default: return NULL;
+    }
 }
 
 /* The calls borrow from the job's replies, which stay until its next request. A full batch of
@@ -101,8 +114,8 @@ static bool deliver_batch(struct delivery_task *t, const struct origin_definitio
         i64 delivery = ORIGIN_DELIVER_NOTHING;
         *call = (struct origin_call){.key = keys[i]};
         ok = take_pending(&t->job.replies, &delivery, call);
-        call->method = delivery == ORIGIN_DELIVER_PUT ? "PUT" : "DELETE";
-        count += delivery == ORIGIN_DELIVER_PUT || delivery == ORIGIN_DELIVER_DELETE;
+        call->method = method_of(delivery);
+        count += call->method != NULL;
         if (!ok || delivery != ORIGIN_DELIVER_LOST) continue;
         env_log(o->redis->env, LOG_ERROR,
                 "a pending write to an origin has lost its value keyspace=%u", t->keyspace);

@@ -2,8 +2,7 @@
 #include "model/kv/redis/origin_commands.h"
 
 #include "base/mutant.h"
-#include "model/document/document.h"
-#include "model/kv/hash.h"
+#include "model/kv/redis/origin_base.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -110,25 +109,13 @@ void cmd_q_origin_counts(struct kv_call *c)
 
 /* ---- PENDING key ---- */
 
-static err put_hash(struct view *v, str key, const struct kv_row *row, struct buf *out)
+/* A write that was pending before the origin became conditional is a series of its own. */
+static struct origin_base base_of(struct view *v, str key, const struct origin_pending *p)
 {
-    struct hash_walk walk;
-    struct hash_field f;
-    struct value x;
-    bool has_more = true;
+    struct origin_base base;
 
-    err e = value_open(&x, v, 0, key, row, HEAD_TYPE_HASH);
-    if (!e) e = hash_walk_at(&x, 0, &walk);
-    buf_append_u8(out, '{');
-    while (!e && !(e = hash_next(&walk, &f, &has_more)) && has_more) {
-        if (out->len > 1) buf_append_u8(out, ',');
-        doc_put_string(f.field, out);
-        buf_append_u8(out, ':');
-        doc_put_string(f.value, out);
-    }
-    buf_append_u8(out, '}');
-    value_close(&x);
-    return e;
+    return origin_find_base(v, key, &base) ? base
+                                           : (struct origin_base){p->version, ORIGIN_BASE_NONE, {0}};
 }
 
 void cmd_q_origin_pending(struct kv_call *c)
@@ -140,20 +127,25 @@ void cmd_q_origin_pending(struct kv_call *c)
     err e = OK;
 
     if (!origin_is_attached(c)) return;
+    bool is_conditional = c->machine->kv->origin->settings.is_conditional;
     c->view->notes_uses = false;
     if (origin_find_pending(c->view, c->argv[2], &p))
         delivery = p.is_delete ? ORIGIN_DELIVER_DELETE : ORIGIN_DELIVER_LOST;
+    struct origin_base base = base_of(c->view, c->argv[2], &p);
+    if (is_conditional && !p.is_delete) buf_append_str(&body, base.body);
     if (delivery == ORIGIN_DELIVER_LOST && view_find(c->view, 0, c->argv[2], &row)) {
-        delivery = ORIGIN_DELIVER_PUT;
-        if (row.head.type == HEAD_TYPE_HASH)
-            e = put_hash(c->view, c->argv[2], &row, &body);
-        else
-            buf_append_str(&body, row.value);
+        delivery = is_conditional ? ORIGIN_DELIVER_PATCH : ORIGIN_DELIVER_PUT;
+        e = origin_put_body(c->view, c->argv[2], &row, &body);
     }
     if (kv_ok(c, e)) {
-        resp_array(&c->w, 3);
+        resp_array(&c->w, 5);
         resp_integer(&c->w, delivery);
         reply_u64(&c->w, p.version);
+        reply_u64(&c->w, base.series);
+        if (base.kind == ORIGIN_BASE_VALUE)
+            reply_u64(&c->w, base.body.len);
+        else
+            resp_bulk_text(&c->w, base.kind == ORIGIN_BASE_ABSENT ? "absent" : "none");
         resp_bulk(&c->w, buf_str(&body));
     }
     buf_done(&body);
@@ -206,6 +198,7 @@ static void add_refusal(struct view *v, str key, const struct refusal *latest)
 static void end_pending(struct kv_call *c, str key, const struct origin_pending *p, bool drops_key)
 {
     origin_remove_row(c->view, ORIGIN_DB_PENDING, key);
+    origin_remove_row(c->view, ORIGIN_DB_ENTRIES, key);
     if (drops_key || (p->expire_us && p->expire_us <= c->view->now_us))
         (void)kv_clear_key(c, key);
     else

@@ -3,6 +3,7 @@
 
 #include "base/hex.h"
 #include "base/mutant.h"
+#include "model/kv/redis/origin_base.h"
 #include "model/kv/redis/origin_commands.h"
 #include "model/kv/redis/sort_pattern.h"
 #include "model/kv/redis/stopped.h"
@@ -255,6 +256,34 @@ static u64 retimed_version(struct view *v, str key)
     return row.head.mod_ver == v->ver ? row.head.version : 0;
 }
 
+struct before { /* a key before the command */
+    u64 retimed;
+    struct origin_base base;
+};
+
+static void put_before(const struct kv_call *c, str key, struct buf *out)
+{
+    const struct origin_settings *s = &c->machine->kv->origin->settings;
+    bool needs_base = s->is_conditional && s->write_mode && !is_delete(c->command) &&
+                      !changes_only_expiry(c->command);
+    struct buf body = {0};
+
+    buf_append_u64(out, retimed_version(c->view, key));
+    buf_append_u8(out, (u8)(needs_base ? origin_read_base(c->view, key, &body) : ORIGIN_BASE_NONE));
+    buf_append_u32(out, (u32)body.len);
+    buf_append_str(out, buf_str(&body));
+    buf_done(&body);
+}
+
+static struct before next_before(struct reader *r)
+{
+    struct before b = {.retimed = reader_u64(r)};
+
+    b.base.kind = (enum origin_base_kind)reader_u8(r);
+    b.base.body = reader_str(r, reader_u32(r));
+    return b;
+}
+
 /* The command has passed stops_at_key, so a key that it reads had a row or was known to be absent.
  * `retimed` is retimed_version before the command. */
 static enum change change_of(const struct kv_call *c, str key, u64 retimed, struct kv_row *row)
@@ -278,19 +307,19 @@ static bool goes_to_origin(struct view *v, str key)
 }
 
 /* NULL: the origin can take the change. */
-static const char *refusal_of_change(const struct kv_call *c, str key, u64 retimed)
+static const char *refusal_of_change(const struct kv_call *c, str key, struct before before)
 {
     struct kv_row row;
 
     if (!goes_to_origin(c->view, key)) return NULL;
-    enum change change = change_of(c, key, retimed, &row);
+    enum change change = change_of(c, key, before.retimed, &row);
     if (change == DELETED && !is_delete(c->command) && may_expire_at_once(c->command) &&
         !MUTANT(expiry_deletes_at_origin))
         return HAS_EXPIRED;
     if (change != WRITTEN) return NULL;
     if (row.head.type != c->machine->kv->origin->settings.type || row.head.flags & HEAD_TIMED)
         return "WRONGTYPE the value would not have the type= of the keyspace's origin";
-    if (head_value_bytes(&row) > ORIGIN_VALUE_BYTES_MAX)
+    if (head_value_bytes(&row) > ORIGIN_VALUE_BYTES_MAX || before.base.kind == ORIGIN_BASE_TOO_LARGE)
         return "TOOBIG limit=origin.value-bytes a value that is written to an origin has at most "
                "1 MiB; nothing was done";
     return NULL;
@@ -307,8 +336,24 @@ static void tell_frontend(struct kv_call *c, str key, struct origin_write_id id)
                                                                key, str_from(token, sizeof token)});
 }
 
+static void begin_or_continue_series(struct view *v, str key, const struct origin_pending *p,
+                                     struct origin_base base)
+{
+    struct origin_base earlier;
+
+    if (!v->kv->origin->settings.is_conditional) {
+        if (origin_find_base(v, key, &earlier)) origin_remove_row(v, ORIGIN_DB_ENTRIES, key);
+        return;
+    }
+    if (!p->is_delete && origin_find_base(v, key, &earlier) && !MUTANT(later_write_forgets_base))
+        return;
+    base.series = p->version;
+    origin_put_base(v, key, p->is_delete ? &(struct origin_base){.series = p->version} : &base);
+}
+
 /* The id has to be the same in the trial run of a PREPARE and in its commit. */
-static void mark_pending(struct kv_call *c, str key, bool deletes, u64 expire_us)
+static void mark_pending(struct kv_call *c, str key, bool deletes, u64 expire_us,
+                         struct origin_base base)
 {
     struct view *v = c->view;
     struct origin_pending p;
@@ -324,25 +369,27 @@ static void mark_pending(struct kv_call *c, str key, bool deletes, u64 expire_us
     if (expire_us || !origin_command_reads(c->command, c->argv, c->argc)) p.expire_us = expire_us;
     p.retry_us = 0;
     origin_put_pending(v, key, &p);
+    begin_or_continue_series(v, key, &p, base);
     if (!MUTANT(pending_key_expires)) origin_set_expiry(v, key, 0);
 }
 
-static void note_change(struct kv_call *c, str key, u64 retimed)
+static void note_change(struct kv_call *c, str key, struct before before)
 {
     struct view *v = c->view;
     struct origin_pending p;
     struct kv_row row;
-    enum change change = change_of(c, key, retimed, &row);
+    enum change change = change_of(c, key, before.retimed, &row);
     u64 expire_us = change == WRITTEN || change == RETIMED ? row.head.expire_us : 0;
 
     if (change == UNCHANGED) return;
-    if (!MUTANT(write_keeps_lease)) origin_remove_row(v, ORIGIN_DB_ENTRIES, key);
-    if (change == RETIMED && origin_find_pending(v, key, &p)) {
+    bool is_pending = origin_find_pending(v, key, &p);
+    if (!is_pending && !MUTANT(write_keeps_lease)) origin_remove_row(v, ORIGIN_DB_ENTRIES, key);
+    if (change == RETIMED && is_pending) {
         if (expire_us) p.expire_us = expire_us;
         origin_put_pending(v, key, &p);
         origin_set_expiry(v, key, 0);
     } else if (change != RETIMED && goes_to_origin(v, key)) {
-        mark_pending(c, key, change == DELETED, expire_us);
+        mark_pending(c, key, change == DELETED, expire_us, before.base);
     } else if (change == DELETED) {
         origin_put_entry(v, key, ORIGIN_ENTRY_DELETED, STR(""), 1);
     } else {
@@ -366,30 +413,30 @@ static void run_write(struct kv_call *c, void (*run)(struct kv_call *c))
     size_t before = c->w.out->len;
     u64 mark = view_mark(v);
     const char *refusal = NULL;
-    struct buf versions = {0};
+    struct buf befores = {0};
     str key;
 
     for (bool notes_uses = v->notes_uses; next_origin_key(c, &k, &key);
          v->notes_uses = notes_uses) {
         v->notes_uses = false;
-        buf_append_u64(&versions, retimed_version(v, key));
+        put_before(c, key, &befores);
     }
     if (c->by_script || !stops_at_key(c, c->command, c->told_ver != 0, &c->w)) run(c);
     if (v->is_long) view_back(v, mark); /* it begins anew, and expires the same keys again */
     bool has_run = !v->failed && !v->is_long && !v->is_over && c->w.out->len > before &&
                    buf_bytes(c->w.out)[before] != '-';
     v->notes_uses = false;
-    struct reader retimed = reader_of(buf_str(&versions));
+    struct reader r = reader_of(buf_str(&befores));
     for (k = first; has_run && !refusal && next_origin_key(c, &k, &key);)
-        refusal = refusal_of_change(c, key, reader_u64(&retimed));
-    retimed = reader_of(buf_str(&versions));
+        refusal = refusal_of_change(c, key, next_before(&r));
+    r = reader_of(buf_str(&befores));
     for (k = first; has_run && !refusal && next_origin_key(c, &k, &key);)
-        note_change(c, key, reader_u64(&retimed));
+        note_change(c, key, next_before(&r));
     if (refusal)
         undo_command(c, mark, before, refusal);
     else if (has_run && marks.on)
         view_unmark(v, &marks);
-    buf_done(&versions);
+    buf_done(&befores);
 }
 
 /* ---- Copies of keys, on which a transaction over several partitions runs ---- */

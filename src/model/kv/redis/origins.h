@@ -31,10 +31,12 @@ enum origin_state {
     ORIGIN_FORGOTTEN,   /* the answer to the write is no longer kept */
 };
 
-/* The first element of the reply of Q.ORIGIN PENDING. The version and the body follow. */
+/* The first element of the reply of Q.ORIGIN PENDING. The request's fields for the version, the series
+ * and the base follow, and then its body. */
 enum origin_delivery {
     ORIGIN_DELIVER_NOTHING,
     ORIGIN_DELIVER_PUT,
+    ORIGIN_DELIVER_PATCH,
     ORIGIN_DELIVER_DELETE,
     ORIGIN_DELIVER_LOST, /* the value is gone, which only an incomplete restore can cause */
 };

@@ -495,6 +495,75 @@ TEST(origins, a_merge_takes_the_newer_settings)
     fixture_done(&right);
 }
 
+static void begin_conditional(struct kv_fixture *f, u8 type)
+{
+    fixture_init(f);
+    apply_settings(f, &(struct origin_settings){.epoch = 5,
+                                                .type = type,
+                                                .write_mode = ORIGIN_WRITE_BEHIND,
+                                                .is_conditional = true,
+                                                .ttl_us = 100 * SECOND_US,
+                                                .miss_ttl_us = 10 * SECOND_US,
+                                                .pending_max = 2});
+}
+
+static void check_patch(struct kv_fixture *f, u64 series, const char *base, const char *body)
+{
+    struct buf expected = {0};
+    struct resp_writer w = {&expected, 2};
+    char number[24];
+
+    resp_array(&w, 5);
+    resp_integer(&w, ORIGIN_DELIVER_PATCH);
+    for (u32 i = 0; i < 2; i++) {
+        u64 version = i ? series : pending_of_k(f).version;
+        (void)snprintf(number, sizeof number, "%llu", (unsigned long long)version);
+        resp_bulk_text(&w, number);
+    }
+    resp_bulk_text(&w, base);
+    resp_bulk_text(&w, body);
+    CHECK(str_equal(read_now(f, "Q.ORIGIN PENDING k"), buf_str(&expected)));
+    buf_done(&expected);
+}
+
+TEST(origins, a_series_keeps_its_base_until_a_delete_or_its_delivery)
+{
+    struct kv_fixture f;
+
+    begin_conditional(&f, HEAD_TYPE_STRING);
+    load_k(&f);
+    apply(&f, "INCR k");
+    u64 first = pending_of_k(&f).version;
+    apply(&f, "EXPIRE k 5000");
+    apply(&f, "Q.INVALIDATE k");
+    pass(&f, 1000);
+    apply(&f, "SET k new");
+    check_patch(&f, first, "2", "41new");
+    apply(&f, "DEL k");
+    u64 deleted = pending_of_k(&f).version;
+    apply(&f, "INCR k");
+    check_patch(&f, deleted, "none", "1");
+    settle_k(&f, pending_of_k(&f).version, "DONE -");
+    CHECK_EQ(kv_key_count(f.kv), 0);
+    fixture_done(&f);
+}
+
+TEST(origins, the_base_of_a_hash_is_absent_or_its_fields)
+{
+    struct kv_fixture f;
+
+    begin_conditional(&f, HEAD_TYPE_HASH);
+    apply(&f, "Q.ORIGIN LEASE k t 5000 MISS");
+    apply(&f, "Q.ORIGIN FILL k t ABSENT -");
+    apply(&f, "HSET k f 1");
+    check_patch(&f, pending_of_k(&f).version, "absent", "{\"f\":\"1\"}");
+    settle_k(&f, pending_of_k(&f).version, "DONE -");
+    CHECK_EQ(prepare(&f, 1, 10, 0, "HINCRBY k f 1"), TXN_YES);
+    tell(&f, ENTRY_RESOLVE, 1, TXN_COMMITTED);
+    check_patch(&f, pending_of_k(&f).version, "9", "{\"f\":\"1\"}{\"f\":\"2\"}");
+    fixture_done(&f);
+}
+
 TEST_MAIN(RUN(origins, a_miss_names_its_key_and_changes_nothing),
           RUN(origins, a_lease_has_one_holder_until_it_expires),
           RUN(origins, each_write_and_invalidation_removes_the_lease),
@@ -514,5 +583,7 @@ TEST_MAIN(RUN(origins, a_miss_names_its_key_and_changes_nothing),
           RUN(origins, a_refused_write_through_leaves_the_cache),
           RUN(origins, a_displaced_refusal_does_not_count_as_accepted),
           RUN(origins, older_settings_do_not_bring_a_dropped_origin_back),
+          RUN(origins, a_series_keeps_its_base_until_a_delete_or_its_delivery),
+          RUN(origins, the_base_of_a_hash_is_absent_or_its_fields),
           RUN(origins, a_merge_takes_the_newer_settings),
           RUN(origins, an_invalidated_pending_key_goes_once_it_is_delivered))

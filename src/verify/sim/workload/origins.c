@@ -144,7 +144,8 @@ static void send_define(struct client *c)
     CLIENT_SEND(c, DEFINE, NO_PLACE, STR("Q.ORIGIN"), STR("SET"),
                 STR("url=http://" SIM_ORIGIN_ADDRESS "/$suffix"), STR("prefix=" ORIGIN_KEY_PREFIX),
                 str_of(modes[s->mode]), str_of(types[model_of(c)->type].option),
-                STR("refresh-ahead=50%"), STR("miss-ttl=1s"), ttl, timeout, limit);
+                STR("refresh-ahead=50%"), STR("miss-ttl=1s"), ttl, timeout, limit,
+                str_of(origin_of(c)->is_conditional ? "conditional=yes" : "conditional=no"));
 }
 
 static void on_define(struct client *c, const struct reply *r)
