@@ -17,6 +17,7 @@ import signal
 import socket
 import subprocess
 import time
+from collections import deque
 
 from lib.report import WATCHDOG, Failed, wait_until
 from lib.resp import Client, Closed, RespError
@@ -85,6 +86,10 @@ def port_range():
     return first + int(lane) * width, first + (int(lane) + 1) * width
 
 
+# Of the latest clusters, the ports modulo 1000. A port looks free until its node has started.
+RECENT_PORTS = deque(maxlen=4)
+
+
 def free_offset(nodes=3, extra=0):
     """An offset at which every port of `nodes` nodes (and `extra` more above EXTRA_PORT) is free now."""
     first, end = port_range()
@@ -92,7 +97,9 @@ def free_offset(nodes=3, extra=0):
         offset = 10 * random.randrange((first - REDIS_PORT) // 10 + 1, (end - EXTRA_PORT - nodes - extra) // 10)
         ports = [b + offset + i for b in [REDIS_PORT, PEER_PORT, ADMIN_PORT] for i in range(nodes)]
         ports += [EXTRA_PORT + offset + i for i in range(extra)]
-        if all(is_free(p) for p in ports):
+        residues = {p % 1000 for p in ports}
+        if all(residues.isdisjoint(r) for r in RECENT_PORTS) and all(is_free(p) for p in ports):
+            RECENT_PORTS.append(residues)
             return offset
     raise Failed("no free range of ports")
 
