@@ -1,12 +1,23 @@
 """Consumers together with transactions on copies, large values, SQL, eviction and restores."""
 import os
 
-from common import BY_NAME, await_idle, await_state, connect, create, equal, keyspace, refused
+from common import (
+    BY_NAME,
+    Roaming,
+    await_idle,
+    await_state,
+    connect,
+    create,
+    equal,
+    keyspace,
+    refused,
+)
 from views import fails
 
 from lib.keyspaces import Keyspace
 from lib.patience import administer
 from lib.report import expect, wait_until
+from lib.resp import RespError
 
 
 def script_over_partitions(cluster):
@@ -77,6 +88,27 @@ def view_is_protected(cluster):
     expect("is a view" in refusal, f"a restore wrote into a view: {refusal}")
 
 
+def node_with_an_older_map(cluster):
+    """The node takes the requests as it wakes, before it has fetched the new map."""
+    source, space = (keyspace(cluster, f"unheard-{n}", "single") for n in range(2))
+    leaders = {wait_until(lambda k=k: k.groups()[0]["leader-node"], "a leader")
+               for k in (source, space)}
+    late = next(node for node in cluster.nodes if node.id not in leaders)
+    other = next(node for node in cluster.nodes if node is not late)
+    writer, view = connect(space, late), connect(space, other)
+    equal(writer.call("EXISTS", "mine"), 0)
+    late.pause()
+    Roaming(space, nodes=[other]).must("Q.CONSUMER", "CREATE", "v", "VIEW", "from=unheard-0",
+                                       "keys=$key", "copy=yes")
+    writer.send("SET", "mine", 1)
+    late.resume()
+    reply = writer.receive()
+    expect(isinstance(reply, RespError), f"a view took a client's write: {reply}")
+    wait_until(lambda: view.call("DBSIZE") == 0, "the view is built")
+    Roaming(space).must("Q.CONSUMER", "DROP", "v")
+    equal(Roaming(space).must("SET", "mine", 2), "OK")
+
+
 def restored_subscriptions(cluster):
     c = connect(keyspace(cluster, "crowded", "single"))
     for name in ("adopted", "dropped"):
@@ -99,6 +131,7 @@ CASES = [
     ("a view verifies a set above the limit of an image, and follows its deletion", large_set),
     ("the snapshot of a SQL statement waits for a view", sql_on_a_view),
     ("no eviction or restore changes a view, and no trigger reads it", view_is_protected),
+    ("a node that has not learned of a view cannot write it", node_with_an_older_map),
     ("a restored trigger takes over its subscription at the limit, or removes it",
      restored_subscriptions),
 ]

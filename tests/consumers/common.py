@@ -42,13 +42,14 @@ def connect(space, node=None, user="admin"):
 class Roaming:
     """A connection that repeats its requests, on any node, until none of them fails transiently."""
 
-    def __init__(self, space, seed=0):
+    def __init__(self, space, seed=0, nodes=None):
         self.space, self.rng, self.client = space, random.Random(seed), None
+        self.nodes = nodes or space.cluster.nodes
 
     def attempt(self, commands):
         try:
             self.client = self.client or connect(
-                self.space, self.rng.choice([n for n in self.space.cluster.nodes if n.alive()]))
+                self.space, self.rng.choice([n for n in self.nodes if n.alive()]))
             replies = self.client.pipeline(commands)
         except (Closed, OSError):
             self.client = None
