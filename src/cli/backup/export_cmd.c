@@ -301,14 +301,15 @@ static bool put_all(struct export *x, struct backup_cut *c, const char *name)
     u64 all = 0;
 
     if (!may_export(x, c, name)) return false;
-    u64 keyspace = json_get_u64(&c->keyspaces, find_keyspace(c, str_of(name)), "id");
+    u32 described = find_keyspace(c, str_of(name));
+    u64 keyspace = json_get_u64(&c->keyspaces, described, "id");
     for (u32 i = 0; i < c->group_count; i++)
         all += c->groups[i].keyspace == keyspace ? c->groups[i].bytes : 0;
     x->now_us = c->stamp >> 12;
     buf_append_text(&x->out, "REDIS0010");
+    x->has_origin = json_get_true(&c->keyspaces, described, "origin");
     /* Where there is no leader there are no functions. */
-    x->has_origin = json_get_true(&c->keyspaces, find_keyspace(c, str_of(name)), "origin");
-    bool lacks_functions = !backup_is_of_registers(&c->keyspaces, find_keyspace(c, str_of(name)));
+    bool lacks_functions = !backup_is_of_registers(&c->keyspaces, described);
     bool ok = true;
     progress_begin(&progress, "export", all);
     for (u32 i = 0; i < c->group_count && ok; i++) {

@@ -62,6 +62,7 @@ void json_put(struct buf *out, str s); /* a string in quotes */
 
 /* Members of an object; `first` is true before its first one. */
 void json_put_name(struct buf *out, bool *first, const char *name); /* ,"name": */
+void json_begin_element(struct buf *out); /* an object, in the array that `out` ends in */
 void json_put_text(struct buf *out, bool *first, const char *name, str value);
 void json_put_number(struct buf *out, bool *first, const char *name, u64 value);
 void json_put_bool(struct buf *out, bool *first, const char *name, bool value);

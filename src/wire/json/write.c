@@ -31,6 +31,11 @@ void json_put_name(struct buf *out, bool *first, const char *name)
     *first = false;
 }
 
+void json_begin_element(struct buf *out)
+{
+    buf_append_text(out, buf_bytes(out)[out->len - 1] == '[' ? "{" : ",{");
+}
+
 void json_put_text(struct buf *out, bool *first, const char *name, str value)
 {
     json_put_name(out, first, name);

@@ -5,11 +5,8 @@
 #include "frontend/redis/consumers/runner.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
-#include "model/kv/redis/restore_subscriptions.h"
 #include "security/auth/prefix.h"
 #include "server/access/authorize.h"
-
-#include <stdio.h>
 
 #define START_POLL (5 * NANOS_MS)
 
@@ -117,13 +114,11 @@ static bool may_read_source(struct call *call, str definition)
 /* The source may not have been restored. If this fails, Q.FEED SUBSCRIPTIONS still lists the name. */
 static void remove_restored_subscription(struct job *job, const struct consumer *c)
 {
-    char name[sizeof SUBSCRIPTION_RESTORED_PREFIX + CONSUMER_TOKEN_BYTES];
     struct commands list = {0};
     u32 source;
 
     if (c->definition.is_from_topic || !consumer_find_source(job, c, &source)) return;
-    (void)snprintf(name, sizeof name, SUBSCRIPTION_RESTORED_PREFIX "%s", c->token);
-    COMMANDS_ADD(&list, STR("Q.FEED"), STR("UNSUBSCRIBE"), str_of(name));
+    COMMANDS_ADD(&list, STR("Q.FEED"), STR("UNSUBSCRIBE"), str_of(c->restored_id));
     (void)job_send(job, source, &list);
 }
 

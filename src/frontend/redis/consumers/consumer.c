@@ -56,6 +56,7 @@ bool consumer_init(struct consumer *c, const struct core_definition *d)
     consumer_put_token(d, c->token);
     snprintf(c->id, sizeof c->id, SUBSCRIPTION_CONSUMER_PREFIX "%u:%" PRIu64 ":%s", c->keyspace,
              c->made, c->token);
+    snprintf(c->restored_id, sizeof c->restored_id, SUBSCRIPTION_RESTORED_PREFIX "%s", c->token);
     cursor_init(&c->cursor);
     return consumer_parse(c->text, &c->definition, &problem) &&
            (c->definition.type == CONSUMER_VIEW) == (d->kind == CORE_VIEW);

@@ -17,6 +17,7 @@ struct consumer { /* a copy, which survives changes of the map */
     struct consumer_definition definition;
     char token[CONSUMER_TOKEN_BYTES]; /* the name of its cursor */
     char id[64];                      /* of its subscription: consumer:KEYSPACE:MADE:TOKEN */
+    char restored_id[32];             /* of that subscription after a restore */
 
     i64 version; /* of the cursor; 0: there is none yet */
     bool is_dropped;

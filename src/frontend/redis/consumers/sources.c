@@ -61,10 +61,8 @@ static bool subscribe(struct runner *r, u32 source, bool takes_over)
         resp_bulk_integer(&w, (i64)d->backlog_bytes);
     }
     if (takes_over) {
-        char parked[sizeof SUBSCRIPTION_RESTORED_PREFIX + CONSUMER_TOKEN_BYTES];
-        snprintf(parked, sizeof parked, SUBSCRIPTION_RESTORED_PREFIX "%s", c->token);
         resp_bulk_text(&w, "FROM");
-        resp_bulk_text(&w, parked);
+        resp_bulk_text(&w, c->restored_id);
     }
     buf_append_str(w.out, buf_str(&fields.bytes));
     commands_done(&fields);

@@ -10,11 +10,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-static void begin_element(struct buf *out)
-{
-    buf_append_text(out, buf_bytes(out)[out->len - 1] == '[' ? "{" : ",{");
-}
-
 /* ---- Consumers ---- */
 
 /* A runner that cannot commit cannot store its error in the cursor either. */
@@ -36,7 +31,7 @@ void runner_put_status(const struct runner *r, const struct core *map, struct bu
     bool first = true;
 
     if (!k) return;
-    begin_element(out);
+    json_begin_element(out);
     json_put_text(out, &first, "keyspace", core_str(&k->name));
     json_put_text(out, &first, "name", c->name);
     json_put_text(out, &first, "type",
@@ -78,7 +73,7 @@ static void put_subscription(void *context, str name)
     const struct subscription_report *report = context;
     bool first = true;
 
-    begin_element(report->out);
+    json_begin_element(report->out);
     json_put_text(report->out, &first, "keyspace", core_str(&report->keyspace->name));
     json_put_text(report->out, &first, "name", name);
     put_reader(report->map, name, &first, report->out);

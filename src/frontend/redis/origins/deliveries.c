@@ -291,7 +291,7 @@ void origin_task_put_status(const struct task *task, const struct core *map, str
     bool first = true;
 
     if (!d || !k) return;
-    buf_append_text(out, buf_bytes(out)[out->len - 1] == '[' ? "{" : ",{");
+    json_begin_element(out);
     json_put_text(out, &first, "keyspace", core_str(&k->name));
     json_put_text(out, &first, "state",
                   !d->owner.len ? STR("restored")
