@@ -109,6 +109,21 @@ def node_with_an_older_map(cluster):
     equal(Roaming(space).must("SET", "mine", 2), "OK")
 
 
+def view_over_partitions(cluster):
+    source, space = (keyspace(cluster, f"ranked-{n}") for n in range(2))
+    writer, view, blocked = connect(source), connect(space), connect(space)
+    blocked.send("BZPOPMIN", "top:a", 0)
+    wait_until(lambda: b"blocked_clients:1" in view.must("INFO", "clients"), "the client waits")
+    create(view, "ranks", "VIEW", "from=ranked-0", "keys=top:$group", "top=score")
+    for group in "abcd":
+        writer.must("HSET", group, "group", group, "score", ord(group))
+    refused(blocked.receive(), "READONLY")
+    keys, members = [f"top:{group}" for group in "abcd"], [b"a", b"b", b"c", b"d"]
+    equal(view.call("ZUNION", len(keys), *keys), members)
+    script = "return redis.call('ZUNION', #KEYS, unpack(KEYS))"
+    equal(view.call("EVAL_RO", script, len(keys), *keys), members)
+
+
 def restored_subscriptions(cluster):
     c = connect(keyspace(cluster, "crowded", "single"))
     for name in ("adopted", "dropped"):
@@ -132,6 +147,7 @@ CASES = [
     ("the snapshot of a SQL statement waits for a view", sql_on_a_view),
     ("no eviction or restore changes a view, and no trigger reads it", view_is_protected),
     ("a node that has not learned of a view cannot write it", node_with_an_older_map),
+    ("a view serves reads over its partitions, and no pop that was waiting", view_over_partitions),
     ("a restored trigger takes over its subscription at the limit, or removes it",
      restored_subscriptions),
 ]

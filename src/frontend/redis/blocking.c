@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "model/kv/redis/blocking.h"
 #include "server/node/node_calls.h"
+#include "frontend/redis/consumers/views.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/together.h"
 
@@ -160,12 +161,26 @@ static struct partition *partition_of(const struct block *b, u32 key, u64 *part)
 
 static bool is_read(const struct block *b) { return !(b->command->flags & CMD_WRITE); }
 
+/* The keyspace may have become a view while the client waited. True: the client is answered. */
+static bool is_refused_by_view(struct block *b)
+{
+    const char *refusal = view_refuses(b->slot->client, b->command);
+    struct buf out = {0};
+
+    if (!refusal) return false;
+    resp_error(&(struct resp_writer){&out, 2}, refusal);
+    answer(b, buf_str(&out));
+    buf_done(&out);
+    return true;
+}
+
 static void try_keys(struct block *b, struct partition *h, const u32 *keys, u32 count, u64 woken_by)
 {
     struct slot *s = b->slot;
     struct client *c = s->client;
     bool is_write = !is_read(b);
 
+    if (is_refused_by_view(b)) return;
     /* The first try may take as long as any request. */
     s->req.deadline = b->ticket ? c->door->self->now + redis_client_patience(c) : 0;
     s->req.index = is_write ? woken_by : 0;

@@ -89,6 +89,7 @@ struct txn *run_new_inner(struct txn *t, const struct txn_spec *as,
     struct txn_spec spec = *as;
 
     spec.by_quorum = t->spec.by_quorum;
+    spec.entry_flags = t->spec.entry_flags & ENTRY_KNOWS_VIEW;
     spec.deadline = t->spec.deadline;
     spec.context = t;
     spec.done = done;
