@@ -582,6 +582,7 @@ static void take_from(struct block *b, u32 key, u64 woken_by)
     }
     b->next = b->tried = b->shape.count;
     if (is_apart(b)) {
+        if (is_refused_by_view(b)) return;
         b->claim.number = woken_by;
         b->claim.part = part;
         redis_together_move(b->slot, b->command, &b->args);
