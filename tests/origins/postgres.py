@@ -204,6 +204,8 @@ def other_writers(s):
             change(2, "UPDATE products SET stock = 6")
             refused(client.call("HINCRBY", "product:2", "stock", 1), "ORIGIN", "column stock")
             equal((client.call("HINCRBY", "product:2", "stock", 1), row(2)), (7, "7|10.00"))
+            change(5, "UPDATE products SET stock = 6")
+            refused(client.call("HSET", "product:5", "stock", 5), "ORIGIN", "column stock")
             change(3, "DELETE FROM products")
             refused(client.call("HSET", "product:3", "stock", 1), "ORIGIN", "deleted the row")
             equal(row(3), "")
@@ -211,6 +213,14 @@ def other_writers(s):
             options = ("type=hash", "prefix=product:", "ttl=1h")
             s.set_origin(space, *options, "write=through", url=url)
             refused(client.call("HSET", "product:4", "stock", 1), "ORIGIN", "conditional=yes")
+
+            s.set_origin(space, *options, "write=behind", url=url)
+            change(6, "UPDATE products SET price = 99")
+            client.must("HINCRBY", "product:6", "stock", 1)
+            s.set_origin(space, *options, "write=behind", "conditional=yes", "on-refusal=drop",
+                         url=url)
+            await_delivery(space)
+            equal(row(6), "5|99.00", "the row after a write without a base")
 
             s.set_origin(space, *options, "write=behind", "conditional=yes", url=url)
             change(4, "UPDATE products SET stock = 50")

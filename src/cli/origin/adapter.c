@@ -37,7 +37,7 @@ struct exchange {
     struct conn *conn; /* NULL: the connection has closed */
     const struct postgres_table *table;
     struct postgres *pg; /* set while its job runs */
-    struct buf key, body;
+    struct buf key, set_fields, body;
     char version[24], series[24];
     size_t base_bytes; /* with which the body begins */
     struct postgres_request request;
@@ -62,6 +62,7 @@ static void free_exchange(struct adapter *a, struct exchange *x)
     a->body_bytes -= x->body.len;
     list_remove(&x->link);
     buf_done(&x->key);
+    buf_done(&x->set_fields);
     buf_done(&x->body);
     buf_done(&x->response.body);
     mem_free(x);
@@ -191,6 +192,7 @@ static void on_head(struct http_conn *c, const struct http_head *head)
     if (is_patch && !(read_number(http_fields_get(head->fields, "Quorate-Series"), x->series) &&
                       read_base(http_fields_get(head->fields, "Quorate-Base"), x)))
         refuse(x, 400, "a PATCH needs Quorate-Series and Quorate-Base");
+    buf_append_str(&x->set_fields, http_fields_get(head->fields, "Quorate-Set"));
 }
 
 static void on_body(struct http_conn *c, str piece)
@@ -220,6 +222,7 @@ static void on_end(struct http_conn *c)
     x->request.key = (const char *)buf_bytes(&x->key);
     x->request.version = x->version;
     x->request.series = x->series;
+    x->request.set_fields = buf_str(&x->set_fields);
     if (x->body.len) {
         x->request.base = str_from(buf_bytes(&x->body), x->base_bytes);
         x->request.value = str_from(buf_bytes(&x->body) + x->base_bytes,

@@ -260,6 +260,7 @@ struct upsert {
     bool has_row;
     struct digests row, write; /* the locked row, and the request's value */
     struct baseline baseline;
+    str set_fields;
     bool *is_listed; /* owned: for each row of columns_sql, whether the object has that column */
     struct buf columns, placeholders; /* of an INSERT; each after a comma */
     struct buf assignments;           /* of an UPDATE; likewise */
@@ -306,12 +307,27 @@ static bool is_writable(const struct postgres *pg, int row, const struct upsert 
     return cell(pg, row, 2)[0] != 't' && !(u->has_row && cell(pg, row, 3)[0] == 't');
 }
 
+static bool is_set(const struct upsert *u, str column)
+{
+    struct buf hex = {0};
+    bool is_listed = str_equal(u->set_fields, STR("*"));
+
+    hex_append(&hex, column.at, column.len);
+    for (str rest = u->set_fields; rest.len && !is_listed;)
+        is_listed = str_equal(str_next_word(&rest), buf_str(&hex));
+    buf_done(&hex);
+    return is_listed;
+}
+
+/* A field that a client has set counts even if it has the value that the cache had. */
 static bool is_assigned(const struct postgres *pg, const struct postgres_table *t, int row,
                         const struct upsert *u)
 {
-    return strcmp(cell(pg, row, 0), t->key_name) != 0 && is_writable(pg, row, u) &&
-           (!u->has_row ||
-            baseline_write_changes(&u->baseline, str_of(cell(pg, row, 0)), &u->write));
+    str column = str_of(cell(pg, row, 0));
+
+    return !str_equal(column, str_of(t->key_name)) && is_writable(pg, row, u) &&
+           (!u->has_row || baseline_write_changes(&u->baseline, column, &u->write) ||
+            (u->is_listed[row] && is_set(u, column)));
 }
 
 static bool add_field(struct postgres *pg, const struct postgres_table *t,
@@ -496,7 +512,8 @@ static bool patch(struct postgres *pg, const struct postgres_table *t,
     struct buf base = {0}, object = {0};
     bool ok = parse_object(pg, r->value, &object) &&
               (!r->base.len || parse_object(pg, r->base, &base));
-    struct upsert u = {.write = digests_of(ok ? buf_str(&object) : STR(""))};
+    struct upsert u = {.write = digests_of(ok ? buf_str(&object) : STR("")),
+                       .set_fields = r->set_fields};
 
     ok = ok && lock_row(pg, t, r->key, &u) && load_baseline(pg, t, r, buf_str(&base), &u) &&
          upsert(pg, t, r->key, buf_str(&object), &u) &&

@@ -27,6 +27,7 @@ struct postgres_request {
     bool has_base;
     str base; /* empty: the row was absent */
     str value;
+    str set_fields; /* as in Quorate-Set */
 };
 
 struct postgres_response {

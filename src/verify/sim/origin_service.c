@@ -141,8 +141,8 @@ static void check_base(struct sim_origin *o, const struct request *r)
     bool may_be_blind = o->model.type == CACHE_STRING || model_key_may_be_deleted(r->key);
 
     if (r->series == row->series || (r->has_base ? r->base == row->write : may_be_blind)) return;
-    world_violation(o->host->world, "origins: write %u of key %u is not based on write %u", r->write,
-                    r->key, row->write);
+    world_violation(o->host->world, "origins: write %u of key %u is not based on write %u",
+                    r->write, r->key, row->write);
 }
 
 /* A higher version must not bring an older write. */

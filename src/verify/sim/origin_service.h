@@ -13,7 +13,7 @@ struct origin_row {
     u32 write; /* its number, or WRITE_NIL */
     u64 version;
     u64 series; /* of the latest conditional write */
-    u64 floor; /* the latest beginning of a write that the row has held */
+    u64 floor;  /* the latest beginning of a write that the row has held */
 };
 
 struct sim_origin {

@@ -66,7 +66,8 @@ static void ask_from(struct slot *s, u64 cursor)
 {
     struct client *c = s->client;
     struct routes *r = c->door->routes;
-    struct entry header = {.op = ENTRY_COMMAND, .flags = c->keyspace->entry_flags & ENTRY_KNOWS_VIEW};
+    struct entry header = {.op = ENTRY_COMMAND,
+                           .flags = c->keyspace->entry_flags & ENTRY_KNOWS_VIEW};
     const struct slot_keys *k = s->state;
     struct buf text = {0};
     struct partition *h = NULL;

@@ -57,11 +57,13 @@ static bool send_request(struct origin_connection *c, struct origin_call *call)
     const struct http_field fields[] = {{STR("Accept-Encoding"), STR("identity")},
                                         {STR(VERSION_FIELD), call->version},
                                         {STR("Quorate-Series"), call->series},
-                                        {STR("Quorate-Base"), call->base}};
+                                        {STR("Quorate-Base"), call->base},
+                                        {STR("Quorate-Set"), call->set_fields}};
     bool is_patch = !strcmp(call->method, "PATCH");
+    u32 field_count = is_patch ? 4 + (call->set_fields.len != 0) : 1 + (call->version.len != 0);
     struct http_client_request request = {.method = str_of(call->method),
                                           .target = call->path,
-                                          .fields = {fields, is_patch ? 4 : call->version.len ? 2 : 1},
+                                          .fields = {fields, field_count},
                                           .body = call->body,
                                           .deadline = call->deadline};
     bool was_open = !http_client_is_closed(&c->http);

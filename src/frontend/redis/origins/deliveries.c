@@ -82,6 +82,7 @@ static bool take_pending(str *replies, i64 *delivery, struct origin_call *call)
            resp_take_bulk(replies, &whole, &call->version) &&
            resp_take_bulk(replies, &whole, &call->series) &&
            resp_take_bulk(replies, &whole, &call->base) &&
+           resp_take_bulk(replies, &whole, &call->set_fields) &&
            resp_take_bulk(replies, &whole, &call->body);
 }
 

@@ -44,8 +44,8 @@ static inline nanos origin_next_poll(nanos pause)
 
 struct origin_call { /* the caller sets the method and the texts, and zeroes the other members */
     const char *method;
-    str key, body, version; /* borrowed until the call is done; a GET has only the key */
-    str series, base;       /* only a PATCH sends them */
+    str key, body, version;       /* borrowed until the call is done; a GET has only the key */
+    str series, base, set_fields; /* only a PATCH sends them */
 
     struct buf response;                    /* the body */
     u32 status;                             /* 0: there was no whole response */

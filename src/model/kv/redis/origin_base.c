@@ -1,8 +1,11 @@
 /* See origin_base.h. */
 #include "model/kv/redis/origin_base.h"
 
+#include "base/hex.h"
 #include "model/document/document.h"
 #include "model/kv/hash.h"
+
+#define FIELDS_BYTES_MAX (4 * KIB) /* they are sent in an HTTP field */
 
 static err put_hash(struct view *v, str key, const struct kv_row *row, struct buf *out)
 {
@@ -50,7 +53,8 @@ enum origin_base_kind origin_read_base(struct view *v, str key, struct buf *body
     struct kv_row row;
     str text;
 
-    if (origin_find_pending(v, key, &pending)) return ORIGIN_BASE_NONE;
+    if (origin_find_pending(v, key, &pending))
+        return pending.is_delete ? ORIGIN_BASE_NONE : ORIGIN_BASE_UNKNOWN;
     if (!view_find(v, 0, key, &row))
         return origin_find_entry(v, key, &text) == ORIGIN_ENTRY_ABSENT ? ORIGIN_BASE_ABSENT
                                                                        : ORIGIN_BASE_NONE;
@@ -60,12 +64,42 @@ enum origin_base_kind origin_read_base(struct view *v, str key, struct buf *body
     return ORIGIN_BASE_VALUE;
 }
 
+static bool has_all(const struct buf *fields)
+{
+    return str_equal(buf_str(fields), STR(ORIGIN_ALL_FIELDS));
+}
+
+bool origin_add_all_fields(struct buf *fields)
+{
+    if (has_all(fields)) return false;
+    buf_clear(fields);
+    buf_append_text(fields, ORIGIN_ALL_FIELDS);
+    return true;
+}
+
+bool origin_add_field(struct buf *fields, str name)
+{
+    struct buf hex = {0};
+    bool is_listed = false;
+
+    if (has_all(fields) || !name.len || fields->len + 2 * name.len >= FIELDS_BYTES_MAX)
+        return origin_add_all_fields(fields);
+    hex_append(&hex, name.at, name.len);
+    for (str rest = buf_str(fields); rest.len && !is_listed;)
+        is_listed = str_equal(str_next_word(&rest), buf_str(&hex));
+    if (!is_listed) buf_printf(fields, "%s%.*s", fields->len ? " " : "", STR_ARG(buf_str(&hex)));
+    buf_done(&hex);
+    return !is_listed;
+}
+
 void origin_put_base(struct view *v, str key, const struct origin_base *base)
 {
     struct buf text = {0};
 
     buf_append_u64(&text, base->series);
     buf_append_u8(&text, (u8)base->kind);
+    buf_append_u32(&text, (u32)base->fields.len);
+    buf_append_str(&text, base->fields);
     buf_append_str(&text, base->body);
     origin_put_entry(v, key, ORIGIN_ENTRY_BASE, buf_str(&text), 0);
     buf_done(&text);
@@ -79,6 +113,7 @@ bool origin_find_base(struct view *v, str key, struct origin_base *out)
     struct reader r = reader_of(text);
     out->series = reader_u64(&r);
     out->kind = (enum origin_base_kind)reader_u8(&r);
+    out->fields = reader_str(&r, reader_u32(&r));
     out->body = reader_str(&r, reader_left(&r));
     return !r.bad && out->kind <= ORIGIN_BASE_VALUE;
 }

@@ -109,19 +109,22 @@ void cmd_q_origin_counts(struct kv_call *c)
 
 /* ---- PENDING key ---- */
 
-/* A write that was pending before the origin became conditional is a series of its own. */
-static struct origin_base base_of(struct view *v, str key, const struct origin_pending *p)
+static void reply_series(struct kv_call *c, const struct origin_base *base)
 {
-    struct origin_base base;
-
-    return origin_find_base(v, key, &base) ? base
-                                           : (struct origin_base){p->version, ORIGIN_BASE_NONE, {0}};
+    reply_u64(&c->w, base->series);
+    if (base->kind == ORIGIN_BASE_VALUE)
+        reply_u64(&c->w, base->body.len);
+    else
+        resp_bulk_text(&c->w, base->kind == ORIGIN_BASE_ABSENT ? "absent" : "none");
+    resp_bulk(&c->w, base->fields.len ? base->fields : STR(""));
 }
 
 void cmd_q_origin_pending(struct kv_call *c)
 {
     enum origin_delivery delivery = ORIGIN_DELIVER_NOTHING;
+    str key = c->argv[2];
     struct origin_pending p;
+    struct origin_base base;
     struct buf body = {0};
     struct kv_row row;
     err e = OK;
@@ -129,25 +132,24 @@ void cmd_q_origin_pending(struct kv_call *c)
     if (!origin_is_attached(c)) return;
     bool is_conditional = c->machine->kv->origin->settings.is_conditional;
     c->view->notes_uses = false;
-    if (origin_find_pending(c->view, c->argv[2], &p))
+    if (origin_find_pending(c->view, key, &p))
         delivery = p.is_delete ? ORIGIN_DELIVER_DELETE : ORIGIN_DELIVER_LOST;
-    struct origin_base base = base_of(c->view, c->argv[2], &p);
-    if (is_conditional && !p.is_delete) buf_append_str(&body, base.body);
-    if (delivery == ORIGIN_DELIVER_LOST && view_find(c->view, 0, c->argv[2], &row)) {
+    if (!origin_find_base(c->view, key, &base))
+        base = (struct origin_base){.series = p.version, .kind = ORIGIN_BASE_UNKNOWN};
+    base.fields = str_copy(base.fields);
+    if (is_conditional) buf_append_str(&body, base.body);
+    if (delivery == ORIGIN_DELIVER_LOST && view_find(c->view, 0, key, &row)) {
         delivery = is_conditional ? ORIGIN_DELIVER_PATCH : ORIGIN_DELIVER_PUT;
-        e = origin_put_body(c->view, c->argv[2], &row, &body);
+        e = origin_put_body(c->view, key, &row, &body);
     }
     if (kv_ok(c, e)) {
-        resp_array(&c->w, 5);
+        resp_array(&c->w, 6);
         resp_integer(&c->w, delivery);
         reply_u64(&c->w, p.version);
-        reply_u64(&c->w, base.series);
-        if (base.kind == ORIGIN_BASE_VALUE)
-            reply_u64(&c->w, base.body.len);
-        else
-            resp_bulk_text(&c->w, base.kind == ORIGIN_BASE_ABSENT ? "absent" : "none");
+        reply_series(c, &base);
         resp_bulk(&c->w, buf_str(&body));
     }
+    str_free(&base.fields);
     buf_done(&body);
 }
 
@@ -213,6 +215,16 @@ static void defer(struct view *v, str key, struct origin_pending *p, str error, 
     origin_put_pending(v, key, p);
 }
 
+/* The origin has this very write. Sent again, it must not conflict with a later change there. */
+static void forget_set_fields(struct view *v, str key)
+{
+    struct origin_base base;
+
+    if (!origin_find_base(v, key, &base) || !base.fields.len) return;
+    base.fields = STR("");
+    origin_put_base(v, key, &base);
+}
+
 /* Replies 0 if a later write has replaced that version, which then stays pending. */
 void cmd_q_origin_settle(struct kv_call *c)
 {
@@ -241,6 +253,7 @@ void cmd_q_origin_settle(struct kv_call *c)
         end_pending(c, key, &p, !MUTANT(refused_write_stays_cached));
     } else if (str_is_word(outcome, "newer") && origin_parse_u64(value, &version) &&
                version >= p.version && version < INT64_MAX) {
+        if (version == p.version) forget_set_fields(v, key);
         p.version = version + 1;
         p.retry_us = 0;
         origin_put_pending(v, key, &p);

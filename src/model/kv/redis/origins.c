@@ -256,6 +256,14 @@ static u64 retimed_version(struct view *v, str key)
     return row.head.mod_ver == v->ver ? row.head.version : 0;
 }
 
+/* A key that is pending stays so when the mode changes to none. */
+static bool goes_to_origin(struct view *v, str key)
+{
+    struct origin_pending pending;
+
+    return v->kv->origin->settings.write_mode || origin_find_pending(v, key, &pending);
+}
+
 struct before { /* a key before the command */
     u64 retimed;
     struct origin_base base;
@@ -264,8 +272,8 @@ struct before { /* a key before the command */
 static void put_before(const struct kv_call *c, str key, struct buf *out)
 {
     const struct origin_settings *s = &c->machine->kv->origin->settings;
-    bool needs_base = s->is_conditional && s->write_mode && !is_delete(c->command) &&
-                      !changes_only_expiry(c->command);
+    bool needs_base = s->is_conditional && !is_delete(c->command) &&
+                      !changes_only_expiry(c->command) && goes_to_origin(c->view, key);
     struct buf body = {0};
 
     buf_append_u64(out, retimed_version(c->view, key));
@@ -298,14 +306,6 @@ static enum change change_of(const struct kv_call *c, str key, u64 retimed, stru
     return changes_only_expiry(c->command) ? RETIMED : WRITTEN;
 }
 
-/* A key that is pending stays so when the mode changes to none. */
-static bool goes_to_origin(struct view *v, str key)
-{
-    struct origin_pending pending;
-
-    return v->kv->origin->settings.write_mode || origin_find_pending(v, key, &pending);
-}
-
 /* NULL: the origin can take the change. */
 static const char *refusal_of_change(const struct kv_call *c, str key, struct before before)
 {
@@ -319,9 +319,12 @@ static const char *refusal_of_change(const struct kv_call *c, str key, struct be
     if (change != WRITTEN) return NULL;
     if (row.head.type != c->machine->kv->origin->settings.type || row.head.flags & HEAD_TIMED)
         return "WRONGTYPE the value would not have the type= of the keyspace's origin";
-    if (head_value_bytes(&row) > ORIGIN_VALUE_BYTES_MAX || before.base.kind == ORIGIN_BASE_TOO_LARGE)
+    if (head_value_bytes(&row) > ORIGIN_VALUE_BYTES_MAX)
         return "TOOBIG limit=origin.value-bytes a value that is written to an origin has at most "
                "1 MiB; nothing was done";
+    if (before.base.kind == ORIGIN_BASE_TOO_LARGE)
+        return "TOOBIG limit=origin.value-bytes a value that a conditional write replaces has at "
+               "most 1 MiB; nothing was done";
     return NULL;
 }
 
@@ -336,19 +339,36 @@ static void tell_frontend(struct kv_call *c, str key, struct origin_write_id id)
                                                                key, str_from(token, sizeof token)});
 }
 
-static void begin_or_continue_series(struct view *v, str key, const struct origin_pending *p,
-                                     struct origin_base base)
+/* The other commands on a hash change a field only if they give it another value. */
+static bool add_set_fields(const struct kv_call *c, struct buf *fields)
 {
-    struct origin_base earlier;
+    bool has_changed = false;
 
-    if (!v->kv->origin->settings.is_conditional) {
-        if (origin_find_base(v, key, &earlier)) origin_remove_row(v, ORIGIN_DB_ENTRIES, key);
-        return;
-    }
-    if (!p->is_delete && origin_find_base(v, key, &earlier) && !MUTANT(later_write_forgets_base))
-        return;
+    if (c->machine->kv->origin->settings.type != HEAD_TYPE_HASH) return false;
+    if (!(c->command->categories & ACL_HASH)) return origin_add_all_fields(fields);
+    for (u32 at = 2; is_among(c->command, "hset hmset") && at < c->argc; at += 2)
+        has_changed |= origin_add_field(fields, c->argv[at]);
+    return has_changed;
+}
+
+/* `base` is that of a new series. One that has begun stays even if the option is turned off. */
+static void extend_series(struct kv_call *c, str key, const struct origin_pending *p,
+                          struct origin_base base)
+{
+    struct origin_base stored;
+    struct buf fields = {0};
+    bool has_base = origin_find_base(c->view, key, &stored);
+    bool continues = has_base && !p->is_delete && !MUTANT(later_write_forgets_base);
+
+    if (!has_base && !c->machine->kv->origin->settings.is_conditional) return;
     base.series = p->version;
-    origin_put_base(v, key, p->is_delete ? &(struct origin_base){.series = p->version} : &base);
+    if (continues) base = stored;
+    if (p->is_delete) base = (struct origin_base){.series = p->version};
+    buf_append_str(&fields, base.fields);
+    bool has_new_field = !p->is_delete && add_set_fields(c, &fields);
+    base.fields = buf_str(&fields);
+    if (!continues || has_new_field) origin_put_base(c->view, key, &base);
+    buf_done(&fields);
 }
 
 /* The id has to be the same in the trial run of a PREPARE and in its commit. */
@@ -369,7 +389,7 @@ static void mark_pending(struct kv_call *c, str key, bool deletes, u64 expire_us
     if (expire_us || !origin_command_reads(c->command, c->argv, c->argc)) p.expire_us = expire_us;
     p.retry_us = 0;
     origin_put_pending(v, key, &p);
-    begin_or_continue_series(v, key, &p, base);
+    extend_series(c, key, &p, base);
     if (!MUTANT(pending_key_expires)) origin_set_expiry(v, key, 0);
 }
 

@@ -31,8 +31,8 @@ enum origin_state {
     ORIGIN_FORGOTTEN,   /* the answer to the write is no longer kept */
 };
 
-/* The first element of the reply of Q.ORIGIN PENDING. The request's fields for the version, the series
- * and the base follow, and then its body. */
+/* The first element of the reply of Q.ORIGIN PENDING. The request's fields for the version, the series,
+ * the base and the set fields follow, and then its body. */
 enum origin_delivery {
     ORIGIN_DELIVER_NOTHING,
     ORIGIN_DELIVER_PUT,

@@ -507,13 +507,14 @@ static void begin_conditional(struct kv_fixture *f, u8 type)
                                                 .pending_max = 2});
 }
 
-static void check_patch(struct kv_fixture *f, u64 series, const char *base, const char *body)
+static void check_patch(struct kv_fixture *f, u64 series, const char *base, const char *fields,
+                        const char *body)
 {
     struct buf expected = {0};
     struct resp_writer w = {&expected, 2};
     char number[24];
 
-    resp_array(&w, 5);
+    resp_array(&w, 6);
     resp_integer(&w, ORIGIN_DELIVER_PATCH);
     for (u32 i = 0; i < 2; i++) {
         u64 version = i ? series : pending_of_k(f).version;
@@ -521,6 +522,7 @@ static void check_patch(struct kv_fixture *f, u64 series, const char *base, cons
         resp_bulk_text(&w, number);
     }
     resp_bulk_text(&w, base);
+    resp_bulk_text(&w, fields);
     resp_bulk_text(&w, body);
     CHECK(str_equal(read_now(f, "Q.ORIGIN PENDING k"), buf_str(&expected)));
     buf_done(&expected);
@@ -538,11 +540,11 @@ TEST(origins, a_series_keeps_its_base_until_a_delete_or_its_delivery)
     apply(&f, "Q.INVALIDATE k");
     pass(&f, 1000);
     apply(&f, "SET k new");
-    check_patch(&f, first, "2", "41new");
+    check_patch(&f, first, "2", "", "41new");
     apply(&f, "DEL k");
     u64 deleted = pending_of_k(&f).version;
     apply(&f, "INCR k");
-    check_patch(&f, deleted, "none", "1");
+    check_patch(&f, deleted, "none", "", "1");
     settle_k(&f, pending_of_k(&f).version, "DONE -");
     CHECK_EQ(kv_key_count(f.kv), 0);
     fixture_done(&f);
@@ -555,12 +557,19 @@ TEST(origins, the_base_of_a_hash_is_absent_or_its_fields)
     begin_conditional(&f, HEAD_TYPE_HASH);
     apply(&f, "Q.ORIGIN LEASE k t 5000 MISS");
     apply(&f, "Q.ORIGIN FILL k t ABSENT -");
-    apply(&f, "HSET k f 1");
-    check_patch(&f, pending_of_k(&f).version, "absent", "{\"f\":\"1\"}");
+    apply(&f, "HSET k f 1 g 2 f 1");
+    u64 first = pending_of_k(&f).version;
+    apply(&f, "HDEL k g");
+    check_patch(&f, first, "absent", "66 67", "{\"f\":\"1\"}");
+    u64 version = pending_of_k(&f).version;
+    char applied[40];
+    (void)snprintf(applied, sizeof applied, "NEWER %llu", (unsigned long long)version);
+    settle_k(&f, version, applied);
+    check_patch(&f, first, "absent", "", "{\"f\":\"1\"}");
     settle_k(&f, pending_of_k(&f).version, "DONE -");
     CHECK_EQ(prepare(&f, 1, 10, 0, "HINCRBY k f 1"), TXN_YES);
     tell(&f, ENTRY_RESOLVE, 1, TXN_COMMITTED);
-    check_patch(&f, pending_of_k(&f).version, "9", "{\"f\":\"1\"}{\"f\":\"2\"}");
+    check_patch(&f, pending_of_k(&f).version, "9", "", "{\"f\":\"1\"}{\"f\":\"2\"}");
     fixture_done(&f);
 }
 
