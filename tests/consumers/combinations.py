@@ -112,8 +112,9 @@ def node_with_an_older_map(cluster):
 def view_over_partitions(cluster):
     source, space = (keyspace(cluster, f"ranked-{n}") for n in range(2))
     writer, view, blocked = connect(source), connect(space), connect(space)
+    number = blocked.must("CLIENT", "ID")
     blocked.send("BZPOPMIN", "top:a", 0)
-    wait_until(lambda: b"blocked_clients:1" in view.must("INFO", "clients"), "the client waits")
+    wait_until(lambda: b" flags=b " in view.must("CLIENT", "LIST", "ID", number), "it waits")
     create(view, "ranks", "VIEW", "from=ranked-0", "keys=top:$group", "top=score")
     for group in "abcd":
         writer.must("HSET", group, "group", group, "score", ord(group))
