@@ -58,18 +58,25 @@ def writes(cluster: Cluster, rounds: int) -> dict[str, list[Figure]]:
     return figures
 
 
-def queries(cluster: Cluster, rounds: int) -> dict[str, list[Figure]]:
-    figures: dict[str, list[Figure]] = {}
+def load(cluster: Cluster, size: int) -> None:
     with cluster.leader().client() as client:
         client.must(*CREATE)
-        for begin, size in zip((0, *SIZES), SIZES, strict=False):
-            for at in range(begin, size, 2000):
-                replies = client.pipeline([("HSET", f"doc:{n}", "n", n, "t", n % 1000)
-                                           for n in range(at, at + 2000)])
-                expect(set(replies) == {2}, f"loading failed: {set(replies)}")
-            wait_until(lambda: not cluster.leader().metric("indexes_building"), "the index")
-            figures[str(size)] = [measure(cluster, QUERY, 50_000, size) for _ in range(rounds)]
-    expect(not cluster.leader().metric("index_scans_total"), "a query scanned")
+        for at in range(0, size, 2000):
+            replies = client.pipeline([("HSET", f"doc:{n}", "n", n, "t", n % 1000)
+                                       for n in range(at, at + 2000)])
+            expect(set(replies) == {2}, f"loading failed: {set(replies)}")
+    wait_until(lambda: not cluster.leader().metric("indexes_building"), "the index")
+
+
+def queries(clusters: dict[int, Cluster], rounds: int) -> dict[str, list[Figure]]:
+    """The sizes alternate, because the machine's speed drifts."""
+    figures: dict[str, list[Figure]] = {str(size): [] for size in clusters}
+    for size, cluster in clusters.items():
+        load(cluster, size)
+    for _ in range(rounds):
+        for size, cluster in clusters.items():
+            figures[str(size)].append(measure(cluster, QUERY, 50_000, size))
+            expect(not cluster.leader().metric("index_scans_total"), "a query scanned")
     return figures
 
 
@@ -91,10 +98,14 @@ def main() -> int:
     parser.add_argument("--docs", action="store_true", help="also update the manual")
     options = parser.parse_args()
     machine = docs.machine()
+    flags = ["--memory", "2GB", *LONG_REQUEST_TIMEOUT]
     with (tempfile.TemporaryDirectory(prefix="quorate-bench-") as directory,
-          Cluster(directory, 3, ["--memory", "2GB", *LONG_REQUEST_TIMEOUT]) as cluster):
-        cluster.start()
-        figures = writes(cluster, options.rounds) | queries(cluster, options.rounds)
+          Cluster(f"{directory}/small", 3, flags) as small,
+          Cluster(f"{directory}/large", 3, flags) as large):
+        small.start()
+        figures = writes(small, options.rounds)
+        large.start()
+        figures |= queries(dict(zip(SIZES, (small, large), strict=True)), options.rounds)
     path = docs.save("search", {"machine": machine, "options": vars(options), "rows": figures})
     body = section(figures, machine, options.rounds)
     print(body, f"written to {os.path.relpath(path)}", sep="\n\n")
