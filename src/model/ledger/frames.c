@@ -132,12 +132,10 @@ static void put_certificate(struct buf *out, const u8 *const signatures[PBFT_MEM
     buf_bytes(out)[at] = had;
 }
 
-static void prove_claim(struct ledger_frames *f, const struct pbft_record *r, struct buf *out)
+/* Makes the slot's certificate from the known `signatures` and the slot's matching PREPAREs. */
+static void certify_claim(struct ledger_frames *f, struct proven_slot *s,
+                          const struct pbft_record *r, const u8 *signatures[PBFT_MEMBERS_MAX])
 {
-    struct proven_slot *s = slot_of(f, r->index);
-    const u8 *signatures[PBFT_MEMBERS_MAX] = {0};
-
-    if (!s) return;
     for (u32 i = 0; i < f->config.count; i++) {
         const struct proven_prepare *p = &s->prepares[i];
         bool counts = i != r->view % f->config.count && p->is_there && p->view == r->view &&
@@ -147,6 +145,15 @@ static void prove_claim(struct ledger_frames *f, const struct pbft_record *r, st
     s->claim = (struct pbft_claim){r->index, r->view, r->hash, r->flags};
     buf_clear(&s->certificate);
     put_certificate(&s->certificate, signatures, f->config.count, 2u * f->config.f);
+}
+
+static void prove_claim(struct ledger_frames *f, const struct pbft_record *r, struct buf *out)
+{
+    struct proven_slot *s = slot_of(f, r->index);
+    const u8 *signatures[PBFT_MEMBERS_MAX] = {0};
+
+    if (!s) return;
+    certify_claim(f, s, r, signatures);
     buf_append_str(out, buf_str(&s->certificate));
 }
 
@@ -186,19 +193,45 @@ void proven_prove_record(struct ledger_frames *f, const struct pbft_record *r, s
     }
 }
 
+/* The core counts a logged vote at once, but the log does not hold the vote's signature. */
+static void sign_logged_vote(struct ledger_frames *f, const struct pbft_record *r)
+{
+    const struct pbft_message vote = {.kind = PBFT_PREPARE,
+                                      .flags = r->flags,
+                                      .view = r->view,
+                                      .index = r->index,
+                                      .hash = r->hash};
+    struct buf frame = {0};
+
+    if (r->view % f->config.count == f->self || MUTANT(ledger_logged_vote_unsigned)) return;
+    proven_seal(f, &vote, &frame);
+    buf_done(&frame);
+}
+
+/* A certificate that a release of level 2 stored may lack this member's own signature. */
+static void take_claim(struct ledger_frames *f, const struct pbft_record *r, str certificate)
+{
+    struct proven_slot *s = slot_of(f, r->index);
+    const u8 *signatures[PBFT_MEMBERS_MAX] = {0};
+    struct reader stored = reader_of(certificate);
+
+    if (!s) return;
+    for (u32 count = reader_u8(&stored); count && !stored.bad; count--) {
+        u8 place = reader_u8(&stored) % PBFT_MEMBERS_MAX;
+        signatures[place] = reader_take(&stored, LEDGER_SIGNATURE_BYTES);
+    }
+    certify_claim(f, s, r, signatures);
+}
+
 void proven_take_proof(struct ledger_frames *f, const struct pbft_record *r, str proof)
 {
+    if (r->kind == PBFT_PROPOSED) sign_logged_vote(f, r);
+    if (r->kind == PBFT_PREPARED) take_claim(f, r, proof);
     if (r->kind == PBFT_STABLE) {
         buf_clear(&f->stable);
         buf_append_str(&f->stable, proof);
         f->stable_index = r->index;
-        return;
     }
-    struct proven_slot *s = r->kind == PBFT_PREPARED ? slot_of(f, r->index) : NULL;
-    if (!s) return;
-    s->claim = (struct pbft_claim){r->index, r->view, r->hash, r->flags};
-    buf_clear(&s->certificate);
-    buf_append_str(&s->certificate, proof);
 }
 
 /* ---- Out ---- */

@@ -80,7 +80,7 @@ void proven_note_statement(struct ledger_frames *f, const struct ledger_statemen
                            struct pbft_mark *out);
 /* What a record needs to be shown to others later: of PREPARED its certificate, of STABLE statement and certificate. */
 void proven_prove_record(struct ledger_frames *f, const struct pbft_record *r, struct buf *out);
-void proven_take_proof(struct ledger_frames *f, const struct pbft_record *r,
-                       str proof); /* after a start */
+/* After a start: every record of the log, a slot's PROPOSED before its PREPARED. */
+void proven_take_proof(struct ledger_frames *f, const struct pbft_record *r, str proof);
 bool proven_statement(struct ledger_frames *f, const struct digest *hash,
                       struct ledger_statement *out);

@@ -148,6 +148,42 @@ static bool a_primary_proves_nothing(struct members *m)
     return !is_taken(m, &change);
 }
 
+static void restart(struct members *m, u8 place)
+{
+    proven_done(m->all[place]);
+    CHECK(proven_init(m->all[place], &m->keys[place], &m->config, &ledger, &(struct pbft_mark){0}));
+}
+
+/* Member 1 restarts after its vote for batch 7, and prepares the batch when member 2 votes. With
+ * `stored_first`, member 1 stored the certificate without its own signature, as level 2 did. */
+static bool proves_after_restart(struct members *m, bool stored_first)
+{
+    const struct pbft_record voted = {.kind = PBFT_PROPOSED, .index = 7, .hash = batch},
+                             prepared = {.kind = PBFT_PREPARED, .index = 7, .hash = batch};
+    const struct pbft_claim claim = {.index = 7, .hash = batch};
+    const struct pbft_view_change change = {.view = 1, .count = 1, .claims = &claim};
+    struct buf certificate = {0};
+
+    restart(m, 1);
+    if (!stored_first) proven_take_proof(m->all[1], &voted, STR(""));
+    CHECK_OK(send(m, 2, 1, (struct pbft_message){.kind = PBFT_PREPARE, .index = 7, .hash = batch}));
+    proven_prove_record(m->all[1], &prepared, &certificate);
+    if (stored_first) {
+        restart(m, 1);
+        proven_take_proof(m->all[1], &voted, STR(""));
+        proven_take_proof(m->all[1], &prepared, buf_str(&certificate));
+    }
+    buf_done(&certificate);
+    err e = send(m, 1, 3,
+                 (struct pbft_message){.kind = PBFT_VIEW_CHANGE, .changes = &change, .count = 1});
+    return !e && m->all[3]->opened[0].count == 1;
+}
+
+static bool logged_vote_is_signed(struct members *m)
+{
+    return proves_after_restart(m, false) && proves_after_restart(m, true);
+}
+
 static const struct claim {
     const char *mutant;
     bool (*holds)(struct members *m);
@@ -156,6 +192,7 @@ static const struct claim {
     {"ledger_few_prepared", one_vote_proves_nothing},
     {"ledger_few_signed_state", two_names_are_too_few},
     {"ledger_primary_prepares", a_primary_proves_nothing},
+    {"ledger_logged_vote_unsigned", logged_vote_is_signed},
 };
 
 static bool holds(const struct claim *c)
