@@ -28,6 +28,7 @@ enum head_flags {
     HEAD_INTS = BIT(5),    /* a set of integers alone */
     /* A sorted set in which some score was -0. */
     HEAD_MINUS_ZERO = BIT(6),
+    HEAD_PARTIAL = BIT(7), /* a mirror has copied a part of it, and it is absent: effects.h */
 };
 
 struct kv_head {

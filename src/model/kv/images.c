@@ -2,6 +2,7 @@
 #include "model/kv/images.h"
 
 #include "base/mutant.h"
+#include "model/kv/effects.h"
 #include "model/kv/hash.h"
 #include "model/kv/set.h"
 #include "model/kv/state.h"
@@ -32,6 +33,7 @@ void images_done(struct images *images)
     buf_done(&images->recorded.bytes);
     buf_done(&images->before);
     buf_done(&images->change);
+    buf_done(&images->old_text);
     *images = (struct images){0};
 }
 
@@ -216,7 +218,7 @@ static const struct image_watch *next_watch(const struct images *images, u32 *at
 {
     while (!db && !images->is_muted && *at < images->count) {
         const struct image_watch *watch = &images->watches[(*at)++];
-        if (str_begins(key, watch->prefix)) return watch;
+        if (watch->records == WATCH_IMAGES && str_begins(key, watch->prefix)) return watch;
     }
     return NULL;
 }
@@ -252,19 +254,31 @@ static void end_record(struct images *images, const struct image_watch *watch)
     if (change->cap > KEPT_BYTES_MAX) buf_done(change);
 }
 
+void images_record_effect(struct images *images, const struct image_watch *watch, const char *event,
+                          str key, str fragment)
+{
+    buf_append_str(begin_record(images, event, key, IMAGE_EFFECT, watch->backfill->number),
+                   fragment);
+    end_record(images, watch);
+}
+
 u64 backfill_position(const struct kv *kv, str key)
 {
     return kv->span.by_key ? 0 : store_position(key);
 }
 
+bool backfill_has_passed(const struct kv *kv, const struct backfill *b, str key)
+{
+    if (b->is_done || MUTANT(backfill_counts_key_twice)) return true;
+    u64 position = backfill_position(kv, key);
+    return position != b->position ? position < b->position
+                                   : str_compare(key, buf_str(&b->key)) < 0;
+}
+
 /* The number of the backfill, if it has passed the key. */
 static u32 passed_by(const struct kv *kv, const struct backfill *b, str key)
 {
-    if (!b->number || b->is_done || MUTANT(backfill_counts_key_twice)) return b->number;
-    u64 position = backfill_position(kv, key);
-    bool has_passed = position != b->position ? position < b->position
-                                              : str_compare(key, buf_str(&b->key)) < 0;
-    return has_passed ? b->number : 0;
+    return b->number && backfill_has_passed(kv, b, key) ? b->number : 0;
 }
 
 static struct buf *begin_change(struct view *v, const struct image_watch *watch, const char *event,
@@ -325,6 +339,7 @@ void images_before(struct view *v, u8 db, str key, const struct kv_row *old)
     const struct image_edit *edit = images->saving ? images->saving->edit : NULL;
     const struct image_watch *watch;
 
+    if (images->has_effects && !db) effects_before(v, old);
     buf_clear(&images->before);
     images->expire_before_us = old ? old->head.expire_us : 0;
     if (edit && edit->hashes.len) {
@@ -389,6 +404,7 @@ void images_after(struct view *v, u8 db, str key, const char *event)
         end_record(images, watch);
         if (!images->saving) break_half_recorded(images, watch, key);
     }
+    if (images->has_effects && !db) effects_after(v, key);
     images->saving = NULL;
     if (images->before.cap > KEPT_BYTES_MAX) buf_done(&images->before);
 }
@@ -398,9 +414,11 @@ void images_note_database(struct view *v)
     struct images *images = v->kv->images;
 
     for (u32 i = 0; i < images->count; i++) {
-        struct buf *out = begin_record(images, images->event, STR(""), IMAGE_DATABASE, 0);
+        const struct image_watch *watch = &images->watches[i];
+        u32 backfill = watch->records == WATCH_IMAGES ? 0 : watch->backfill->number;
+        struct buf *out = begin_record(images, images->event, STR(""), IMAGE_DATABASE, backfill);
         buf_append_u16(out, 0); /* two absent images */
-        end_record(images, &images->watches[i]);
+        end_record(images, watch);
     }
 }
 
@@ -485,6 +503,7 @@ void images_end_save(struct value *x)
     x->view->kv->images->saving = NULL;
     if (x->edit) images_edit_free(x->edit);
     x->edit = NULL;
+    buf_clear(&x->journal);
 }
 
 /* ---- Replacements ---- */

@@ -22,7 +22,10 @@ enum image_record_kind {
     IMAGE_CHANGE,
     IMAGE_BACKFILL, /* no change: the key as a backfill found it */
     IMAGE_DATABASE, /* all keys were removed or replaced */
+    IMAGE_EFFECT,   /* a fragment of an effect, or nothing, takes the place of both images */
 };
+
+enum watch_records { WATCH_IMAGES, WATCH_EFFECTS /* effects.h */, WATCH_KEYS };
 
 /* A backfill records each existing key once, in the order of (position, key). A change of a key that
  * the backfill has passed carries the backfill's number. */
@@ -33,6 +36,8 @@ struct backfill {
     u64 position;           /* of the next key; 0 in a partition of key ranges */
     struct buf key;         /* the next key, or a lower bound */
     struct stream_id entry; /* of that key, a stream, the entries up to this one are recorded */
+    bool is_copying;        /* of effects: so many elements of each tree of that key are recorded */
+    u32 copied[VALUE_TREES];
 };
 
 struct image_watch {
@@ -40,6 +45,7 @@ struct image_watch {
     str prefix; /* borrowed, as the next */
     str fields; /* texts: images of hashes have only these; empty: all */
     const struct backfill *backfill;
+    enum watch_records records;
 };
 
 /* An event of `recorded` that has this bit in its count has no change: it breaks the backfill. */
@@ -51,8 +57,10 @@ struct images { /* kv.images; owned by the subscriptions */
     struct feed recorded; /* by the current entry */
     const char *event;    /* for the changes that follow */
     bool is_muted;        /* they are not recorded */
+    bool has_effects;     /* some watch records effects or keys */
 
-    /* Private to images.c. */
+    /* Private to images.c and effects.c. */
+    struct buf old_text;
     const struct value *saving;
     struct buf before; /* len:u32 | image, for each watch that matches; len 0: the same as after */
     u64 expire_before_us;
@@ -92,8 +100,13 @@ struct image_replacement *images_begin_replace(struct view *v, u8 db, str key,
                                                const struct kv_row *old);
 void images_end_replace(struct view *v, struct image_replacement *r, str key, bool is_done);
 
+/* For effects.c: one record, with the number of the watch's backfill. */
+void images_record_effect(struct images *images, const struct image_watch *watch, const char *event,
+                          str key, str fragment);
+
 /* ---- Backfills ---- */
 
+bool backfill_has_passed(const struct kv *kv, const struct backfill *b, str key);
 u64 backfill_position(const struct kv *kv, str key);
 /* Records a key for the backfill of a watch. Of a stream it records some entries after *entry, and
  * advances that. A set or a sorted set of up to `bytes_max` takes several records. Returns whether the

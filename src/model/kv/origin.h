@@ -12,6 +12,10 @@
 #define ORIGIN_VALUE_BYTES_MAX MIB /* of a write that goes to the origin */
 #define ORIGIN_ERROR_BYTES_MAX 200
 
+/* In place of a type: the origin is another cluster, and its keys have any type. Their only writer is
+ * the load, and the value of its fill is expire_ms:u64 | what DUMP returned. */
+#define ORIGIN_TYPE_LINKED 0xff
+
 enum origin_database {
     ORIGIN_DB_ENTRIES = 13, /* leases, negative entries and bases; only a base is never evicted */
     ORIGIN_DB_REFUSALS,     /* recent write-throughs that the origin refused */

@@ -361,6 +361,7 @@ err kv_state_decode(struct kv *kv, str bytes)
 
 bool kv_may_expire(const struct kv *kv)
 {
+    if (kv->is_mirror && !MUTANT(mirror_expires_keys)) return false;
     for (u32 i = 0; i < KV_DATABASES; i++)
         if (kv->dbs[i].expires) return true;
     return false;

@@ -47,6 +47,7 @@ struct tree_pages {
         u64 (*next)(struct tree_pages *p);
         err (*charge)(struct tree_pages *p, u64 steps);
     } * ops;
+    struct buf *journal; /* gets each change of an element: tree_journal.h; NULL: nobody asks */
 };
 
 struct tree {

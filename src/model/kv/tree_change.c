@@ -1,5 +1,6 @@
 /* Changes: a leaf gets new bytes, then each page above it, up to the root. On the way pages that
  * became too long are cut, and neighbours that became short are joined. */
+#include "model/kv/tree_journal.h"
 #include "model/kv/tree_page.h"
 
 #include "base/mutant.h"
@@ -390,6 +391,9 @@ err tree_insert(struct tree_cursor *c, str key, str value)
 
     assert(!c->found);
     if (t->count == UINT32_MAX) return ERR_TOO_BIG;
+    if (UNLIKELY(t->pages->journal != NULL))
+        tree_op_put(&(struct tree_op){TREE_OP_INSERT, t->id, (u32)c->rank, 0, key, value},
+                    t->pages->journal);
     if (t->shape & TREE_KEYS) len = encode_text(t, entry, key, TREE_KEY);
     if (t->shape & TREE_VALUES) len += encode_text(t, entry + len, value, TREE_VALUE);
     return change(c, 0, str_from(entry, len), 1);
@@ -406,6 +410,9 @@ err tree_replace(struct tree_cursor *c, str value)
     if (e) return e;
     e = tree_entry_from(t, c->path[0].bytes, c->path[0].offset, &old);
     if (e) return e;
+    if (UNLIKELY(t->pages->journal != NULL))
+        tree_op_put(&(struct tree_op){TREE_OP_REPLACE, t->id, (u32)c->rank, .value = value},
+                    t->pages->journal);
     size_t len = old.key.encoded.len;
     assert(len <= ENCODED_TEXT_MAX);
     mem_copy(entry, old.key.encoded.at, len);
@@ -436,6 +443,9 @@ err tree_remove_some(struct tree_cursor *c, u64 count, u64 *removed)
     if (!e && it.r.bad) e = ERR_CORRUPT;
     if (e) return e;
     *removed = end - leaf->at;
+    if (UNLIKELY(t->pages->journal != NULL))
+        tree_op_put(&(struct tree_op){TREE_OP_REMOVE, t->id, (u32)c->rank, .count = end - leaf->at},
+                    t->pages->journal);
     return change(c, entry.to - leaf->offset, STR(""), -(i32)(end - leaf->at));
 }
 

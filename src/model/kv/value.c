@@ -111,6 +111,8 @@ err value_open(struct value *x, struct view *v, u8 db, str key, const struct kv_
     x->head = row->head;
     if (value_is_flat(x)) return OK;
     x->life = head_life(row, key, &x->next_page);
+    if (v->applying && UNLIKELY(v->kv->images != NULL) && v->kv->images->has_effects)
+        x->pages.journal = &x->journal;
     x->page_log2 = row->value.at[12];
     x->page_bytes = get_u64(row->value.at + 24);
     return x->page_log2 < TREE_PAGE_LOG2_MIN || x->page_log2 > TREE_PAGE_LOG2_MAX ? ERR_CORRUPT
@@ -121,6 +123,7 @@ void value_close(struct value *x)
 {
     buf_done(&x->made);
     buf_done(&x->tree_key);
+    if (UNLIKELY(x->pages.journal != NULL)) buf_done(&x->journal);
     if (UNLIKELY(x->edit != NULL)) images_edit_free(x->edit);
     for (u32 i = 0; i < VALUE_TREES; i++)
         if (x->is_open[i]) tree_done(&x->tree[i]);
@@ -151,6 +154,14 @@ static err open_tree(struct value *x, struct tree *t, u8 id, str root)
     return shape ? tree_open(t, &x->pages, id, shape, x->page_log2, root) : ERR_CORRUPT;
 }
 
+u8 value_tree_count(u8 type)
+{
+    u8 count = 0;
+
+    while (count < VALUE_TREES && shapes[type][count]) count++;
+    return count;
+}
+
 err value_tree(struct value *x, u8 id, struct tree **out)
 {
     str roots[VALUE_TREES];
@@ -168,7 +179,7 @@ static err save_trees(struct value *x)
 {
     u8 head[HEAD_PAGED_BYTES] = {0}, body[VALUE_TREES * (2 + TREE_ROOT_BYTES)];
     str roots[VALUE_TREES];
-    u32 trees = 0;
+    u32 trees = x->head.flags & HEAD_PARTIAL ? 1 : 0; /* all its trees may be empty */
     size_t len = 0;
     err e = roots_in_row(x, roots);
 

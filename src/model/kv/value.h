@@ -40,6 +40,7 @@ struct value {
     struct tree_pages pages;
     struct store_life life;
     u64 next_page, page_bytes;
+    struct buf journal; /* of `pages`, if a watch records effects: effects.h */
     u64 unwritten_page; /* the latest number given out, until its page is put; or 0 */
     u8 page_log2;
     bool is_open[VALUE_TREES];     /* the other trees are as they lie in the row */
@@ -81,6 +82,7 @@ void value_grow(struct value *x, struct buf *texts);
 
 /* Tree `id` of the type, good until value_close. Which there are: `shapes` in value.c. */
 MUST_USE err value_tree(struct value *x, u8 id, struct tree **out);
+u8 value_tree_count(u8 type); /* of a type that can have trees */
 
 /* ---- Any type ---- */
 

@@ -234,7 +234,7 @@ static void expire_row(struct view *v, u8 db, str key, const struct kv_row *row)
  * applied since its PREPARE. So neither it nor those entries may change a key that they share. */
 bool view_removes_expired(const struct view *v, str key)
 {
-    if (!v->applying) return false;
+    if (!v->applying || (v->kv->is_mirror && !MUTANT(mirror_expires_keys))) return false;
     return v->old_rules || MUTANT(expiry_under_read_lock) || !kv_lock_is_shared(v->kv->txns, key);
 }
 
@@ -244,7 +244,8 @@ bool view_find(struct view *v, u8 db, str key, struct kv_row *row)
     if (!view_find_any(v, db, key, row)) return false;
     if (LIKELY(view_row_is_live(v, &row->head))) {
         if (UNLIKELY(v->notes_uses)) kv_note_use(v, db, key, false);
-        if (LIKELY(!(row->head.flags & HEAD_TIMED))) return true;
+        if (LIKELY(!(row->head.flags & (HEAD_TIMED | HEAD_PARTIAL)))) return true;
+        if (row->head.flags & HEAD_PARTIAL) return false;
         return hash_settle(v, db, key, row) && view_find_any(v, db, key, row);
     }
     if (view_removes_expired(v, key)) expire_row(v, db, key, row);

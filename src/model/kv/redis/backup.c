@@ -113,6 +113,8 @@ err kv_backup_row(const struct machine_backup *b, u32 keyspace, str key, str val
     *told = kv_backup_db(b->state, keyspace, key, &db);
     if (!*told) return OK;
     if (!head_decode(value, &row)) return ERR_CORRUPT;
+    *told = !(row.head.flags & HEAD_PARTIAL);
+    if (!*told) return OK;
     put_head(out, db, &row.head, key);
     size_t value_at = out->len;
     if (backup_is_whole(backup_type_of(row.head.type))) {

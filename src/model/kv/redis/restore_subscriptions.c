@@ -104,17 +104,19 @@ static str parked_name(str name, struct buf *out)
     return buf_str(out);
 }
 
-/* A view's subscription is left out, because a restored view is rebuilt. */
+/* A view's subscription is left out, because a restored view is rebuilt. So is that of a link, which
+ * refuses a restored source. */
 static bool restore_settings(struct kv_machine *m, const struct row_name *name, str parked, str row)
 {
     struct feed_subscription old = {0}, *s = subscription_find(m, parked);
     bool is_valid = !subscription_decode(row, &old) && parked.len <= UINT8_MAX;
     bool is_of_view = str_begins(name->subscription, STR(SUBSCRIPTION_CONSUMER_PREFIX)) &&
                       !old.refuses_writes;
+    bool is_left_out = is_of_view || old.records != WATCH_IMAGES;
 
     old.name = parked;
     old.refuses_writes = false;
-    if (is_valid && !is_of_view && !s && (is_valid = (s = subscription_begin(m, &old, false))))
+    if (is_valid && !is_left_out && !s && (is_valid = (s = subscription_begin(m, &old, false))))
         s->backfill.number = old.backfill.number;
     if (is_valid && s) {
         if (change_place_compare(&old.acknowledged, &s->acknowledged) < 0)

@@ -1,5 +1,6 @@
 /* The subcommands of Q.FEED that manage subscriptions, as one partition answers them. */
 #include "base/mutant.h"
+#include "model/kv/effects.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/changes_rows.h"
 #include "model/kv/redis/restore_subscriptions.h"
@@ -51,7 +52,16 @@ static void reply_position(struct resp_writer *w, struct change_place place)
     resp_bulk(w, change_place_print(&place, text));
 }
 
-/* ---- SUBSCRIBE name prefix [BACKLOG bytes] [OVERFLOW REFUSE|DROP] [FIELD name]... [FROM name] ---- */
+/* ---- SUBSCRIBE name prefix [BACKLOG bytes] [OVERFLOW REFUSE|DROP] [FIELD name]... [FROM name]
+ *      [RECORD IMAGES|EFFECTS|KEYS] ---- */
+
+static bool read_records(str word, enum watch_records *out)
+{
+    *out = str_is_word(word, "effects") ? WATCH_EFFECTS
+           : str_is_word(word, "keys")  ? WATCH_KEYS
+                                        : WATCH_IMAGES;
+    return *out != WATCH_IMAGES || str_is_word(word, "images");
+}
 
 static const char *read_settings(const struct kv_call *c, struct feed_subscription *s,
                                  struct buf *fields, str *from)
@@ -73,11 +83,14 @@ static const char *read_settings(const struct kv_call *c, struct feed_subscripti
         } else if (str_is_word(option, "field")) {
             buf_append_u32(fields, (u32)value.len);
             buf_append_str(fields, value);
-        } else {
+        } else if (!str_is_word(option, "record") || !read_records(value, &s->records)) {
             return "ERR syntax error";
         }
     }
     s->fields = buf_str(fields);
+    if (s->records != WATCH_IMAGES && fields->len) return "ERR FIELD needs RECORD IMAGES";
+    if (s->records == WATCH_IMAGES && c->machine->kv->is_mirror)
+        return "ERR a mirror records no images; subscribe at its source";
     if (!is_name(s->name)) return "ERR a name has 1 to 128 printable characters, and no spaces";
     if (is_parked(s->name)) return "ERR only a restore gives names that begin with restored:";
     if (s->prefix.len + fields->len > SETTINGS_BYTES_MAX)
@@ -87,7 +100,8 @@ static const char *read_settings(const struct kv_call *c, struct feed_subscripti
 
 static bool records_the_same(const struct feed_subscription *a, const struct feed_subscription *b)
 {
-    return str_equal(a->prefix, b->prefix) && str_equal(a->fields, b->fields);
+    return str_equal(a->prefix, b->prefix) && str_equal(a->fields, b->fields) &&
+           a->records == b->records;
 }
 
 static const char *subscribe(struct kv_machine *m, const struct feed_subscription *wanted, str from)
@@ -245,6 +259,7 @@ static void move_to(struct backfill *b, u64 position, str key)
     buf_clear(&b->key);
     buf_append_str(&b->key, key);
     b->entry = (struct stream_id){0};
+    b->is_copying = false;
 }
 
 /* The scan stops before a key that a prepared transaction writes. That transaction's change may get an
@@ -261,7 +276,9 @@ static bool record_keys(struct kv_call *c, struct feed_subscription *s, const st
         if (kv->images->recorded.bytes.len >= BACKFILL_BYTES) return false;
         if (kv_lock_holder(kv->txns, key, false) && !MUTANT(backfill_passes_locked_key))
             return false;
-        if (!images_backfill_key(c->view, watch, key, s->backlog_max / 2, &s->backfill.entry))
+        if (s->records == WATCH_EFFECTS
+                ? !effects_backfill_key(c->view, watch, key, &s->backfill)
+                : !images_backfill_key(c->view, watch, key, s->backlog_max / 2, &s->backfill.entry))
             return false;
     }
     return true;
@@ -288,7 +305,7 @@ static void begin_backfill(struct kv_call *c, struct feed_subscription *s, u32 n
                            bool restarts)
 {
     buf_done(&s->backfill.key);
-    s->backfill = (struct backfill){.number = number};
+    s->backfill = (struct backfill){.number = number, .is_done = s->records == WATCH_KEYS};
     if (restarts) {
         subscription_acknowledge(s, changes_end_place(&s->log, c->machine->kv));
         changes_log_set_limits(&s->log, s->log.bytes_max, 0);

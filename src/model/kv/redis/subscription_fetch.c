@@ -128,8 +128,13 @@ static void reply_record(struct resp_writer *w, const struct change_place *place
         resp_null(w);
     else
         resp_bulk(w, x->key);
-    reply_image(w, image_read(&r));
-    reply_image(w, image_read(&r));
+    if (kind == IMAGE_EFFECT) {
+        resp_null(w);
+        resp_bulk(w, reader_str(&r, reader_left(&r)));
+    } else {
+        reply_image(w, image_read(&r));
+        reply_image(w, image_read(&r));
+    }
     resp_integer(w, backfill);
 }
 

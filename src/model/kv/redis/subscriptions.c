@@ -8,6 +8,7 @@
 #include "base/hash.h"
 #include "base/mutant.h"
 #include "base/search.h"
+#include "model/kv/effects.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/changes_rows.h"
 #include "model/kv/state.h"
@@ -16,6 +17,7 @@
 #define WAKES_ALL (UINT64_MAX / 2)
 
 enum { FMT = 1, REFUSES_WRITES = 1, BACKFILL_IS_DONE = 2, BACKFILL_IS_BROKEN = 4 };
+enum { RECORDS_SHIFT = 3 }; /* of enum watch_records among those flags */
 
 /* ---- The table ---- */
 
@@ -58,11 +60,13 @@ static void renew_watches(struct kv_machine *m)
     images->watches = mem_zalloc_array(t->count + 1, sizeof *images->watches);
     images->count = 0;
     images->event = "";
+    images->has_effects = false;
     for (u32 i = 0; i < t->count; i++) {
         const struct feed_subscription *s = t->all[i];
-        if (s->is_active)
-            images->watches[images->count++] = (struct image_watch){i, s->prefix, s->fields,
-                                                                    &s->backfill};
+        if (!s->is_active) continue;
+        images->watches[images->count++] = (struct image_watch){i, s->prefix, s->fields,
+                                                                &s->backfill, s->records};
+        images->has_effects |= s->records != WATCH_IMAGES;
     }
     m->kv->images = images->count ? images : NULL;
 }
@@ -144,7 +148,7 @@ static void encode(const struct feed_subscription *s, struct buf *out)
 
     buf_append_u8(out, FMT);
     buf_append_u8(out, (u8)(s->refuses_writes * REFUSES_WRITES | b->is_done * BACKFILL_IS_DONE |
-                            b->is_broken * BACKFILL_IS_BROKEN));
+                            b->is_broken * BACKFILL_IS_BROKEN | (int)s->records << RECORDS_SHIFT));
     buf_append_u64(out, s->backlog_max);
     change_place_encode(&s->acknowledged, out);
     buf_append_u32(out, b->number);
@@ -154,6 +158,9 @@ static void encode(const struct feed_subscription *s, struct buf *out)
     put_sized(out, buf_str(&b->key));
     put_sized(out, s->prefix);
     put_sized(out, s->fields);
+    if (s->records != WATCH_EFFECTS) return;
+    buf_append_u8(out, b->is_copying);
+    for (u32 i = 0; i < VALUE_TREES; i++) buf_append_u32(out, b->copied[i]);
 }
 
 err subscription_decode(str row, struct feed_subscription *s)
@@ -177,7 +184,12 @@ err subscription_decode(str row, struct feed_subscription *s)
     buf_append_str(&b->key, reader_str(&r, reader_u32(&r)));
     s->prefix = str_copy(reader_str(&r, reader_u32(&r)));
     s->fields = str_copy(reader_str(&r, reader_u32(&r)));
-    return reader_end(&r) ? ERR_CORRUPT : OK;
+    s->records = (enum watch_records)(flags >> RECORDS_SHIFT);
+    if (s->records == WATCH_EFFECTS) {
+        b->is_copying = reader_u8(&r);
+        for (u32 i = 0; i < VALUE_TREES; i++) b->copied[i] = reader_u32(&r);
+    }
+    return reader_end(&r) || s->records > WATCH_KEYS ? ERR_CORRUPT : OK;
 }
 
 void subscription_save(struct feed_subscription *s)
@@ -198,6 +210,7 @@ static struct feed_subscription *activate(struct kv_machine *m,
     s->prefix = str_copy(like->prefix);
     s->fields = str_copy(like->fields);
     s->refuses_writes = like->refuses_writes;
+    s->records = like->records;
     s->backlog_max = like->backlog_max;
     changes_log_begin(&s->log, m->kv, &m->changes, s->refuses_writes ? UINT64_MAX : s->backlog_max);
     s->acknowledged = changes_end_place(&s->log, m->kv);
@@ -308,9 +321,13 @@ void subscriptions_take(struct kv_machine *m, const struct kv_prepared *p, u64 h
 
     if (!images || !images->recorded.count) return;
     for (struct reader r = reader_of(buf_str(&images->recorded.bytes)); feed_next(&r, &e);) {
-        if (!(e.count & IMAGE_BREAKS_BACKFILL)) continue;
-        m->subscriptions->all[(u32)e.count]->backfill.is_broken = true;
-        subscription_save(m->subscriptions->all[(u32)e.count]);
+        if (e.count <= UINT32_MAX) continue; /* a record */
+        struct feed_subscription *s = m->subscriptions->all[(u32)e.count];
+        if (e.count & IMAGE_BREAKS_BACKFILL)
+            s->backfill.is_broken = true;
+        else
+            effects_follow_copy(&s->backfill, &e);
+        subscription_save(s);
     }
     for (u32 i = 0; i < images->count; i++) {
         struct feed_subscription *s = m->subscriptions->all[images->watches[i].id];

@@ -23,6 +23,7 @@ struct feed_subscription {
     str prefix, fields;  /* as in struct image_watch */
     bool is_active;      /* else it waits until the store has deleted its rows */
     bool refuses_writes; /* at the backlog limit; else it drops its oldest changes */
+    enum watch_records records;
     u64 backlog_max;
     struct change_place acknowledged;
     struct backfill backfill;

@@ -1,0 +1,158 @@
+/* See effects.h. Rows are read as they are stored, so an effect also applies to a key or a field that
+ * has expired by this cluster's clock. */
+#include "model/kv/effects.h"
+
+#include "model/kv/state.h"
+#include "model/kv/tree_journal.h"
+
+struct target {
+    struct view *view;
+    u8 db;
+    str key;
+    const struct kv_row *old; /* NULL: the key has no row */
+};
+
+static bool is_text(u8 type) { return type == HEAD_TYPE_STRING || type == HEAD_TYPE_JSON; }
+
+static bool read_head(struct reader *r, u8 db, struct kv_head *out)
+{
+    *out = (struct kv_head){.type = reader_u8(r)};
+    out->flags = reader_u16(r);
+    out->count = reader_u32(r);
+    out->expire_us = reader_u64(r);
+    if (r->bad || !out->type || out->type > HEAD_TYPE_JSON || out->flags >= 2 * HEAD_PARTIAL)
+        return false;
+    if (out->flags & HEAD_TIMED && out->type != HEAD_TYPE_HASH) return false;
+    if (out->flags & HEAD_PARTIAL && (!db || !(out->flags & HEAD_PAGES))) return false;
+    return is_text(out->type) ? !(out->flags & HEAD_PAGES)
+                              : out->count || out->type == HEAD_TYPE_STREAM;
+}
+
+/* ---- Values without trees ---- */
+
+static bool has_texts(str flat, u32 count)
+{
+    struct reader r = reader_of(flat);
+    u64 texts = 0;
+
+    for (str text; value_next_text(&r, &text);) texts++;
+    return !r.bad && texts >= count && count <= VALUE_FLAT_LEN;
+}
+
+static err put_flat(const struct target *t, const struct kv_head *head, str bytes)
+{
+    if (head->flags & HEAD_PAGES || (!is_text(head->type) && !has_texts(bytes, head->count)))
+        return ERR_MALFORMED;
+    view_put_value(t->view, t->db, t->key, t->old, head, bytes, (str){0});
+    return t->view->failed;
+}
+
+static err splice(const struct target *t, const struct kv_head *head, struct reader *r)
+{
+    u64 length = reader_u32(r), at = reader_u32(r), dropped = reader_u32(r);
+    str with = reader_str(r, reader_left(r));
+    struct buf bytes = {0};
+
+    if (r->bad || !t->old || t->old->head.flags & HEAD_PAGES || t->old->value.len != length ||
+        !length || at + dropped > length)
+        return ERR_MALFORMED;
+    buf_append_str(&bytes, t->old->value);
+    buf_splice(&bytes, (struct splice){at, dropped, with});
+    err e = put_flat(t, head, buf_str(&bytes));
+    buf_done(&bytes);
+    return e;
+}
+
+/* ---- Trees ---- */
+
+static err apply_operations(struct value *x, struct reader *r, bool clips)
+{
+    struct tree_op op;
+    struct tree *tree;
+    err e = OK;
+
+    while (!e && tree_op_next(r, &op)) {
+        if (op.tree >= value_tree_count(x->head.type)) return ERR_MALFORMED;
+        e = value_tree(x, op.tree, &tree);
+        if (!e && (!clips || tree_op_clip(&op, &(u32){(u32)tree->count})))
+            e = tree_op_apply(tree, &op);
+    }
+    return !e && r->bad ? ERR_MALFORMED : e;
+}
+
+static err check_count(struct value *x)
+{
+    struct tree *tree;
+    err e = OK;
+
+    if (x->head.flags & HEAD_PARTIAL) return OK;
+    for (u8 id = 0; !e && id <= (x->head.type == HEAD_TYPE_ZSET); id++) {
+        e = value_tree(x, id, &tree);
+        if (!e && tree->count != x->head.count) e = ERR_MALFORMED;
+    }
+    if (e || x->head.type != HEAD_TYPE_STREAM) return e;
+    e = value_tree(x, STREAM_NAMES, &tree);
+    return e || tree->count ? e : ERR_MALFORMED;
+}
+
+/* `head` NULL: the value is partial, stays so, and gets only the operations within its trees. */
+static err edit(const struct target *t, const struct kv_head *head, struct reader *r)
+{
+    u8 type = head ? head->type : t->old->head.type;
+    struct value x;
+
+    if (head && !(head->flags & HEAD_PAGES)) return ERR_MALFORMED;
+    if (t->old && (t->old->head.type != type || !(t->old->head.flags & HEAD_PAGES)))
+        return ERR_MALFORMED;
+    err e = value_open(&x, t->view, t->db, t->key, t->old, type);
+    if (!e && !t->old) {
+        struct buf none = {0};
+        value_grow(&x, &none);
+        buf_done(&none);
+    }
+    if (head) x.head = *head;
+    if (!e) e = apply_operations(&x, r, !head);
+    if (!e) e = check_count(&x);
+    if (!e) e = value_save(&x);
+    value_close(&x);
+    return e;
+}
+
+/* ---- Effects ---- */
+
+static void remove_old(struct target *t)
+{
+    if (t->old) view_remove(t->view, t->db, t->key, t->old);
+    t->old = NULL;
+}
+
+static err apply_with_head(struct target *t, u8 kind, const struct kv_head *head, struct reader *r)
+{
+    if (kind == EFFECT_SPLICE) return splice(t, head, r);
+    if (kind == EFFECT_EDIT) return t->old ? edit(t, head, r) : ERR_MALFORMED;
+    if (kind != EFFECT_PUT) return ERR_MALFORMED;
+    if (!(head->flags & HEAD_PAGES)) return put_flat(t, head, reader_str(r, reader_left(r)));
+    remove_old(t);
+    return edit(t, head, r);
+}
+
+err effect_apply(struct view *v, u8 db, str key, str effect)
+{
+    struct reader r = reader_of(effect);
+    struct kv_head head;
+    struct kv_row row;
+    struct target t = {v, db, key, view_find_any(v, db, key, &row) ? &row : NULL};
+    u8 kind = reader_u8(&r);
+
+    if (v->failed) return v->failed;
+    if (kind == EFFECT_DELETE) {
+        if (reader_end(&r)) return ERR_MALFORMED;
+        remove_old(&t);
+        return v->failed;
+    }
+    if (kind == EFFECT_EDIT_PARTIAL)
+        return t.old && row.head.flags & HEAD_PARTIAL ? edit(&t, NULL, &r) : OK;
+    err e = read_head(&r, db, &head) ? apply_with_head(&t, kind, &head, &r) : ERR_MALFORMED;
+    if (!e && head.type == HEAD_TYPE_STREAM) view_event(v, db, key, head.count); /* XREAD BLOCK */
+    return e;
+}
