@@ -2,10 +2,8 @@
 #include "cli/admin/consumer_cmd.h"
 
 #include "base/escape.h"
+#include "cli/admin/verb_session.h"
 #include "cli/common/commands.h"
-#include "cli/common/loader.h"
-#include "cli/common/table.h"
-#include "cli/common/verbs.h"
 #include "wire/resp/resp.h"
 
 #include <poll.h>
@@ -19,13 +17,6 @@ enum { POLL_MS = 100 };
 
 /* ---- Requests ---- */
 
-struct session {
-    struct verb_call *call;
-    struct loader loader;
-    struct buf reply;
-    struct json listing; /* the latest Q.CONSUMER LIST */
-};
-
 static const char *target_of(const struct verb_call *call)
 {
     const char *keyspace = "default";
@@ -35,163 +26,24 @@ static const char *target_of(const struct verb_call *call)
     return keyspace;
 }
 
-static bool session_open(struct session *s, struct verb_call *call, const char *keyspace)
-{
-    struct http_place redis;
-
-    *s = (struct session){.call = call};
-    if (!call_find_redis(call, &redis)) return false;
-    loader_open_node(&s->loader, &redis, str_of(keyspace));
-    return true;
-}
-
-static int session_close(struct session *s, bool has_succeeded)
-{
-    loader_close(&s->loader);
-    buf_done(&s->reply);
-    json_done(&s->listing);
-    return !has_succeeded;
-}
-
-static bool send_words(struct session *s, const str *words, u32 count)
-{
-    struct buf command = {0};
-
-    loader_words(&command, words, count);
-    bool is_answered = loader_ask(&s->loader, &command, &s->reply);
-    buf_done(&command);
-    return is_answered;
-}
-
-/* In a cluster with users, only a node with a replica of the metadata service changes the catalogue.
- * Any other node names one in parentheses. */
-static bool follow_redirection(struct session *s)
-{
-    char error[512], address[256], keyspace[sizeof s->loader.keyspace];
-    struct http_place redis;
-
-    snprintf(error, sizeof error, "%.*s", STR_ARG(buf_str(&s->reply)));
-    if (sscanf(error, "-ELSEWHERE %*[^(](%255[^)]", address) != 1 || !place_parse(address, &redis))
-        return false;
-    memcpy(keyspace, s->loader.keyspace, sizeof keyspace);
-    loader_close(&s->loader);
-    loader_open_node(&s->loader, &redis, str_of(keyspace));
-    return true;
-}
-
-static bool ask(struct session *s, const str *words, u32 count)
-{
-    bool is_answered = send_words(s, words, count);
-
-    if (is_answered && follow_redirection(s)) is_answered = send_words(s, words, count);
-    if (!is_answered) return !call_fail(s->call, loader_error(&s->loader), "%s", s->loader.problem);
-    str text = buf_str(&s->reply);
-    if (!str_begins(text, STR("-"))) return true;
-    text = str_from(text.at + 1, text.len - 1);
-    if (str_begins(text, STR("ERR "))) (void)str_next_word(&text);
-    return !call_fail(s->call, "REFUSED", "%.*s", STR_ARG(text));
-}
-
 static bool ask_about(struct session *s, const char *subcommand, const char *name)
 {
-    return ask(s, (str[]){STR("Q.CONSUMER"), str_of(subcommand), str_of(name)}, 3);
-}
-
-static bool report(const struct verb_call *call, const char *name, const char *state)
-{
-    struct buf out = {0};
-    bool is_first = true;
-
-    if (call->json) {
-        buf_append_u8(&out, '{');
-        json_put_text(&out, &is_first, "name", str_of(name));
-        json_put_text(&out, &is_first, "result", str_of(state));
-        buf_append_u8(&out, '}');
-    } else {
-        buf_printf(&out, "%s is %s", name, state);
-    }
-    printf("%.*s\n", STR_ARG(buf_str(&out)));
-    buf_done(&out);
-    return true;
+    return session_ask(s, (str[]){STR("Q.CONSUMER"), str_of(subcommand), str_of(name)}, 3);
 }
 
 /* ---- Listings ---- */
 
-static bool put_scalar(str *rest, struct buf *out)
-{
-    str whole, text;
-    i64 number;
-
-    if (resp_take_number(*rest, ':', &number, rest))
-        buf_printf(out, "%lld", (long long)number);
-    else if (resp_take_number(*rest, '$', &number, &text) && number < 0)
-        buf_append_text(out, "null"), *rest = text;
-    else if (resp_take_bulk(rest, &whole, &text))
-        json_put(out, text);
-    else
-        return false;
-    return true;
-}
-
-static bool put_value(str *rest, struct buf *out)
-{
-    i64 count;
-
-    if (!resp_take_number(*rest, '*', &count, rest)) return put_scalar(rest, out);
-    buf_append_u8(out, '[');
-    for (i64 i = 0; i < count; i++) {
-        if (i) buf_append_u8(out, ',');
-        if (!put_scalar(rest, out)) return false;
-    }
-    buf_append_u8(out, ']');
-    return true;
-}
-
-static bool put_consumers(str rest, str keyspace, struct buf *out)
-{
-    i64 count, members;
-
-    if (!resp_take_number(rest, '*', &count, &rest)) return false;
-    for (i64 i = 0; i < count; i++) {
-        if (!resp_take_number(rest, '*', &members, &rest)) return false;
-        buf_append_text(out, out->len ? ",{\"into\":" : "{\"into\":");
-        json_put(out, keyspace);
-        for (i64 at = 0; at < members; at++) {
-            buf_append_u8(out, at % 2 ? ':' : ',');
-            if (!put_value(&rest, out)) return false;
-        }
-        buf_append_u8(out, '}');
-    }
-    return true;
-}
-
-static bool fail_malformed(const struct session *s)
-{
-    return !call_fail(s->call, "FAILED", "the node's reply is malformed");
-}
-
 /* Appends the consumers of the session's keyspace to `rows`, as JSON objects. */
 static bool add_consumers(struct session *s, const char *name, struct buf *rows)
 {
-    return ask_about(s, "LIST", name) &&
-           (put_consumers(buf_str(&s->reply), str_of(s->loader.keyspace), rows) ||
-            fail_malformed(s));
-}
-
-static bool end_listing(struct session *s, const struct buf *rows)
-{
-    buf_clear(&s->reply);
-    buf_append_text(&s->reply, "{\"consumers\":[");
-    buf_append_str(&s->reply, buf_str(rows));
-    buf_append_text(&s->reply, "]}");
-    return !json_parse(&s->listing, buf_str(&s->reply)) || fail_malformed(s);
+    return ask_about(s, "LIST", name) && session_add_rows(s, s->loader.keyspace, rows);
 }
 
 /* Leaves the listing's JSON text in s->reply. An empty name lists all. */
 static bool list(struct session *s, const char *name)
 {
     struct buf rows = {0};
-    bool ok = add_consumers(s, name, &rows) && end_listing(s, &rows);
+    bool ok = add_consumers(s, name, &rows) && session_end_listing(s, "consumers", &rows);
 
     buf_done(&rows);
     return ok;
@@ -205,15 +57,15 @@ static bool list_everywhere(struct session *s, const char *name)
     str rest, whole, keyspace;
     i64 count;
 
-    if (!ask(s, (str[]){STR("Q.CONSUMER"), STR("KEYSPACES")}, 2)) return false;
+    if (!session_ask(s, (str[]){STR("Q.CONSUMER"), STR("KEYSPACES")}, 2)) return false;
     str keyspaces = str_copy(buf_str(&s->reply));
-    bool ok = resp_take_number(keyspaces, '*', &count, &rest) || fail_malformed(s);
+    bool ok = resp_take_number(keyspaces, '*', &count, &rest) || session_fail_malformed(s);
     while (ok && resp_take_bulk(&rest, &whole, &keyspace)) {
         loader_close(&s->loader);
         loader_open_node(&s->loader, &redis, keyspace);
         ok = add_consumers(s, name, &rows);
     }
-    ok = ok && end_listing(s, &rows);
+    ok = ok && session_end_listing(s, "consumers", &rows);
     str_free(&keyspaces);
     buf_done(&rows);
     return ok;
@@ -235,15 +87,6 @@ static str option_of(const struct json *j, u32 consumer, str name)
     return STR("");
 }
 
-static void put_escaped(struct table *t, str text)
-{
-    struct buf safe = {0};
-
-    escape_append(&safe, text);
-    table_str(t, buf_str(&safe));
-    buf_done(&safe);
-}
-
 static void print_table(const struct session *s)
 {
     static const char *const headers[] = {"name", "type",       "from",          "into", "state",
@@ -253,17 +96,17 @@ static void print_table(const struct session *s)
 
     table_init(&t, headers, ARRAY_LEN(headers));
     for (u32 c = next_listed(s, 0); c; c = next_listed(s, c)) {
-        put_escaped(&t, json_get_str(j, c, "name"));
+        session_put_cell(&t, json_get_str(j, c, "name"));
         table_str(&t, json_get_str(j, c, "type"));
-        put_escaped(&t, option_of(j, c, STR("from=")));
-        put_escaped(&t, json_get_str(j, c, "into"));
+        session_put_cell(&t, option_of(j, c, STR("from=")));
+        session_put_cell(&t, json_get_str(j, c, "into"));
         table_str(&t, json_get_str(j, c, "state"));
         table_cell(&t, "%s",
                    json_get_str(j, c, "lag-ms").len ? units_ms(json_get_u64(j, c, "lag-ms")).at
                                                     : "?");
         table_str(&t, json_get_str(j, c, "processed"));
         table_str(&t, json_get_str(j, c, "dead-letters"));
-        put_escaped(&t, json_get_str(j, c, "error"));
+        session_put_cell(&t, json_get_str(j, c, "error"));
     }
     table_print(&t, "", stdout);
 }
@@ -275,7 +118,7 @@ static int list_run(struct verb_call *call)
     struct session s;
 
     /* SELECT 0 stays in the user's home keyspace. */
-    if (!session_open(&s, call, is_of_all ? "0" : target_of(call))) return 1;
+    if (!session_begin(&s, call, is_of_all ? "0" : target_of(call))) return 1;
     bool ok = is_of_all ? list_everywhere(&s, name) : list(&s, name);
     if (ok && call->json)
         printf("%.*s\n", STR_ARG(buf_str(&s.reply)));
@@ -286,7 +129,7 @@ static int list_run(struct verb_call *call)
     else if (ok)
         printf("no %sconsumer writes keyspace %s; into= names another keyspace\n",
                *name ? "such " : "", target_of(call));
-    return session_close(&s, ok);
+    return session_end(&s, ok);
 }
 
 /* ---- Changes ---- */
@@ -300,8 +143,9 @@ static int create_run(struct verb_call *call)
 
     for (u32 i = 0; i < call->row_count; i++)
         if (strncmp(call->rows[i], INTO, strlen(INTO)) != 0) words[count++] = str_of(call->rows[i]);
-    if (!session_open(&s, call, target_of(call))) return 1;
-    return session_close(&s, ask(&s, words, count) && report(call, call->words[0], "created"));
+    if (!session_begin(&s, call, target_of(call))) return 1;
+    return session_end(&s, session_ask(&s, words, count) &&
+                               session_report(call, call->words[0], "created"));
 }
 
 static int control_run(struct verb_call *call)
@@ -315,9 +159,9 @@ static int control_run(struct verb_call *call)
     struct session s;
 
     while (strcmp(results[at][0], call->verb->name) != 0) at++;
-    if (!session_open(&s, call, target_of(call))) return 1;
-    return session_close(&s, ask_about(&s, call->verb->name, call->words[0]) &&
-                                 report(call, call->words[0], results[at][1]));
+    if (!session_begin(&s, call, target_of(call))) return 1;
+    return session_end(&s, ask_about(&s, call->verb->name, call->words[0]) &&
+                               session_report(call, call->words[0], results[at][1]));
 }
 
 /* Returns the view's item in the listing, or 0 after a failure. The first listings may still have the
@@ -346,7 +190,7 @@ static bool report_verification(struct session *s, const char *name, u32 view)
     u64 differences = json_get_u64(&s->listing, view, "differences");
     struct buf key = {0};
 
-    if (!differences) return report(s->call, name, "equal to its recomputation");
+    if (!differences) return session_report(s->call, name, "equal to its recomputation");
     escape_append(&key, json_get_str(&s->listing, view, "different-key"));
     (void)call_fail(
         s->call, "FAILED",
@@ -362,11 +206,11 @@ static int build_run(struct verb_call *call)
     const char *name = call->words[0];
     struct session s;
 
-    if (!session_open(&s, call, target_of(call))) return 1;
+    if (!session_begin(&s, call, target_of(call))) return 1;
     u32 view = ask_about(&s, call->verb->name, name) ? await_build(&s, name) : 0;
-    return session_close(&s, view && (strcmp(call->verb->name, "verify") != 0
-                                          ? report(call, name, "rebuilt")
-                                          : report_verification(&s, name, view)));
+    return session_end(&s, view && (strcmp(call->verb->name, "verify") != 0
+                                        ? session_report(call, name, "rebuilt")
+                                        : report_verification(&s, name, view)));
 }
 
 int consumer_publish_keyspace(struct verb_call *call, const char *keyspace, const char *topic)
@@ -374,16 +218,17 @@ int consumer_publish_keyspace(struct verb_call *call, const char *keyspace, cons
     struct buf from = {0}, publish = {0};
     struct session s;
 
-    if (!session_open(&s, call, keyspace)) return 1;
+    if (!session_begin(&s, call, keyspace)) return 1;
     buf_printf(&from, "from=%s", keyspace);
     buf_printf(&publish, "publish=%s", topic);
     const str create[] = {STR("Q.CONSUMER"), STR("CREATE"),  STR(PUBLISHER_NAME),
                           STR("TRIGGER"),    buf_str(&from), buf_str(&publish)};
-    bool ok = *topic ? ask(&s, create, ARRAY_LEN(create)) : ask_about(&s, "DROP", PUBLISHER_NAME);
+    bool ok = *topic ? session_ask(&s, create, ARRAY_LEN(create))
+                     : ask_about(&s, "DROP", PUBLISHER_NAME);
     buf_done(&from);
     buf_done(&publish);
-    return session_close(
-        &s, ok && report(call, keyspace, *topic ? "published" : "not published any more"));
+    return session_end(
+        &s, ok && session_report(call, keyspace, *topic ? "published" : "not published any more"));
 }
 
 /* ---- The commands ---- */

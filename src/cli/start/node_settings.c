@@ -12,6 +12,7 @@
 #include "storage/wal/wal.h"
 
 #include <ctype.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -212,10 +213,27 @@ static bool allow_list_from(const char *all, const char *flag, char *out, size_t
     return true;
 }
 
+/* The node opens files relative to its own directory, so it gets an absolute path. */
+static bool link_credentials_from(const char *dir, struct node_config *c, char *problem, size_t size)
+{
+    char path[PATH_MAX];
+
+    if (!dir) return true;
+    if (realpath(dir, path) && strlen(path) < sizeof c->link_credentials) {
+        mem_copy(c->link_credentials, path, strlen(path) + 1);
+        return true;
+    }
+    snprintf(problem, size, "--link-credentials %s: give an existing directory with a path of at most %zu bytes", dir,
+             sizeof c->link_credentials - 1);
+    return false;
+}
+
 static bool allow_lists_from(const struct settings *s, struct node_config *c, char *problem, size_t size)
 {
     return allow_list_from(settings_text(s, SET_SAGA_HTTP), "--saga-http", c->saga_http, sizeof c->saga_http, problem, size) &&
-           allow_list_from(settings_text(s, SET_ORIGIN_HTTP), "--origin-http", c->origin_http, sizeof c->origin_http, problem, size);
+           allow_list_from(settings_text(s, SET_ORIGIN_HTTP), "--origin-http", c->origin_http, sizeof c->origin_http, problem, size) &&
+           allow_list_from(settings_text(s, SET_LINK_TO), "--link-to", c->link_to, sizeof c->link_to, problem, size) &&
+           link_credentials_from(settings_text(s, SET_LINK_CREDENTIALS), c, problem, size);
 }
 
 /* A rack is in a datacentre: the map knows it as NAME/LABEL. */

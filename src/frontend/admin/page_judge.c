@@ -467,6 +467,7 @@ void page_judge(const struct page_evidence *e, struct buf *out)
     put_keyspaces(j, &first);
     put_derived(j, DERIVED_CONSUMERS, "consumers", &first);
     put_derived(j, DERIVED_INDEXES, "indexes", &first);
+    put_derived(j, DERIVED_LINKS, "links", &first);
     put_groups(j, places, &first);
     put_moves(j, &first);
     buf_append_text(out, "}\n");

@@ -39,12 +39,14 @@ static const struct rule {
     {.command = "q.consumer|keyspaces"},
     {.command = "q.consumer|list"},
     {.command = "q.feed|subscriptions"},
+    {.command = "q.link|status"},
     {.command = "q.origin|show"},
     {.command = "slowlog|get"},
     {.command = "slowlog|len"},
 
     /* With CMD_ADMIN, but a reader sends it after each batch. */
     {.command = "q.feed|ack"},
+    {.command = "q.link|hello"}, /* a link sends it every few seconds */
 
     /* With CMD_ADMIN, and logged in part: the other arguments may be keys and values. */
     {"acl|log", ALL, "reset"},

@@ -18,6 +18,7 @@
 #include "frontend/redis/cut.h"
 #include "frontend/redis/direct_read.h"
 #include "frontend/redis/etcd_keys.h"
+#include "frontend/redis/links/requests.h"
 #include "frontend/redis/monitor.h"
 #include "frontend/redis/origins/requests.h"
 #include "frontend/redis/place.h"
@@ -643,16 +644,22 @@ static bool run_call(struct call *call)
     return taken;
 }
 
-/* The keyspace may be a view, or have an origin. */
+/* The keyspace may be a view, or have an origin or a link. */
 static bool run_checked_call(struct call *call)
 {
     struct client *c = call->client;
     const struct call asked = *call;
     bool has_origin = c->keyspace->has_origin;
-    const char *refusal = has_origin ? origin_refuses(call) : NULL;
+    const char *refusal = NULL;
     u32 slots = c->queue.count;
+    bool waits;
 
-    if (!has_origin && view_holds(call, &refusal)) return wait_for_room(call);
+    if (c->keyspace->has_link && link_takes(call, &waits, &refusal)) {
+        admission_establish(&c->admission);
+        return !waits || wait_for_room(call);
+    }
+    if (!refusal && has_origin) refusal = origin_refuses(call);
+    if (!refusal && !has_origin && view_holds(call, &refusal)) return wait_for_room(call);
     if (refusal) {
         redis_calls_reject(call->door, call->command);
         if (redis_ends_transaction(call->command)) redis_transaction_drop(c);

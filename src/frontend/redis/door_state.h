@@ -82,6 +82,7 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     struct pause pause;           /* pause.c */
     struct jobs jobs;             /* jobs.c */
     struct origins *origins;      /* origins/supervisor.c */
+    struct links *links;          /* links/supervisor.c */
 };
 
 /* Does anybody want to be told of requests, or to have one read wrongly? */

@@ -34,9 +34,11 @@ static void find_channels(struct auth_request *r, const struct redis_command *cm
     r->has_patterns = cmd->serve == door_psubscribe;
 }
 
-/* A consumer reads other keyspaces with its owner's rights, so its commands need only their own. */
+/* A consumer reads other keyspaces with its owner's rights, so its commands need only their own. So do
+ * the commands that a link sends to its source. */
 static bool is_about_subscriptions(const struct redis_command *cmd)
 {
+    if (cmd->serve == door_q_link_hello || cmd->serve == door_q_link_yield) return true;
     return cmd->level >= 3 &&
            (!strncmp(cmd->name, "q.feed|", 7) || !strncmp(cmd->name, "q.consumer|", 11));
 }

@@ -5,11 +5,10 @@
 
 #define ROW_FMT 1
 
-static const char *const kind_names[CORE_DEFINITION_KINDS] = {[CORE_INDEX] = "index",
-                                                              [CORE_INDEX_ALIAS] = "alias",
-                                                              [CORE_CONSUMER] = "consumer",
-                                                              [CORE_VIEW] = "view",
-                                                              [CORE_ORIGIN] = "origin"};
+static const char *const kind_names[CORE_DEFINITION_KINDS] = {
+    [CORE_INDEX] = "index",     [CORE_INDEX_ALIAS] = "alias", [CORE_CONSUMER] = "consumer",
+    [CORE_VIEW] = "view",       [CORE_ORIGIN] = "origin",     [CORE_MIRROR] = "link",
+    [CORE_CACHE_LINK] = "link", [CORE_LINK] = "link"};
 
 /* ---- Rows ---- */
 
@@ -111,14 +110,35 @@ const struct core_definition *core_index_named(const struct core *c, u32 keyspac
     return alias ? core_definition_named(c, keyspace, CORE_INDEX, alias->text) : index;
 }
 
-const struct core_definition *core_view_of(const struct core *c, u32 keyspace)
+/* `kinds` has a bit for each. */
+static const struct core_definition *first_among(const struct core *c, u32 keyspace, u64 kinds)
 {
     u32 count;
     const struct core_definition *const *all = core_definitions(c, keyspace, &count);
 
     for (u32 i = 0; i < count; i++)
-        if (all[i]->kind == CORE_VIEW) return all[i];
+        if (kinds & BIT(all[i]->kind)) return all[i];
     return NULL;
+}
+
+const struct core_definition *core_view_of(const struct core *c, u32 keyspace)
+{
+    return first_among(c, keyspace, BIT(CORE_VIEW));
+}
+
+const struct core_definition *core_origin_of(const struct core *c, u32 keyspace)
+{
+    return first_among(c, keyspace, BIT(CORE_ORIGIN) | BIT(CORE_CACHE_LINK));
+}
+
+const struct core_definition *core_owning_link_of(const struct core *c, u32 keyspace)
+{
+    return first_among(c, keyspace, BIT(CORE_MIRROR) | BIT(CORE_CACHE_LINK));
+}
+
+bool core_has_link(const struct core *c, u32 keyspace)
+{
+    return first_among(c, keyspace, BIT(CORE_MIRROR) | BIT(CORE_CACHE_LINK) | BIT(CORE_LINK));
 }
 
 /* ---- The command ---- */
@@ -178,7 +198,7 @@ static bool keyspace_fits(struct core_call *call)
     else if (!k)
         core_refuse(call, CORE_NO_SUCH, "there is no keyspace %u", cmd->keyspace);
     else if (k->id == CORE_KEYSPACE || k->settings[CORE_MODEL] != CORE_MODEL_REDIS ||
-             !core_engine_traits(k)->has_leader)
+             (!core_engine_traits(k)->has_leader && cmd->kind != CORE_LINK))
         core_refuse(call, CORE_INVALID,
                     "the %s needs a linearizable Redis keyspace with leader=yes",
                     kind_names[cmd->kind]);
@@ -262,6 +282,16 @@ void core_do_define(struct core_call *call)
     }
     if (cmd->kind == CORE_VIEW && !old && core_view_of(c, cmd->keyspace)) {
         core_refuse(call, CORE_EXISTS, "this keyspace is a view already");
+        return;
+    }
+    const u64 owners = BIT(CORE_VIEW) | BIT(CORE_ORIGIN) | BIT(CORE_MIRROR) | BIT(CORE_CACHE_LINK);
+    const struct core_definition *owner = first_among(c, cmd->keyspace, owners);
+    if (!old && owner && owners & BIT(cmd->kind) &&
+        (core_is_link(cmd->kind) || core_is_link(owner->kind))) {
+        core_refuse(call, CORE_INVALID,
+                    "a keyspace can be only one of a view, a mirror and a cache, and this one has "
+                    "the %s '%.*s'",
+                    kind_names[owner->kind], STR_ARG(core_str(&owner->name)));
         return;
     }
     if (cmd->kind == CORE_VIEW ? core_origin_of(c, cmd->keyspace) != NULL

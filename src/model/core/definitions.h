@@ -19,6 +19,10 @@ enum core_definition_kind {
     CORE_CONSUMER,    /* a trigger or a processor that writes the keyspace: model/consumer */
     CORE_VIEW,        /* the consumer that owns the keyspace; there is one at most */
     CORE_ORIGIN,      /* of which the keyspace is a cache; its name is CORE_ORIGIN_NAME */
+    /* Links to other clusters: frontend/redis/links. */
+    CORE_MIRROR,     /* of which the keyspace is a read-only copy */
+    CORE_CACHE_LINK, /* that is the keyspace's origin */
+    CORE_LINK,       /* any other; it does not own its keyspace, which needs no leader */
     CORE_DEFINITION_KINDS
 };
 
@@ -39,8 +43,10 @@ const struct core_definition *core_definition_named(const struct core *c, u32 ke
 /* By its name or by an alias. NULL: there is none. */
 const struct core_definition *core_index_named(const struct core *c, u32 keyspace, str name);
 const struct core_definition *core_view_of(const struct core *c, u32 keyspace); /* or NULL */
+/* Of kind CORE_ORIGIN or CORE_CACHE_LINK, or NULL. */
+const struct core_definition *core_origin_of(const struct core *c, u32 keyspace);
+/* Of kind CORE_MIRROR or CORE_CACHE_LINK, or NULL. */
+const struct core_definition *core_owning_link_of(const struct core *c, u32 keyspace);
+bool core_has_link(const struct core *c, u32 keyspace);
 
-static inline const struct core_definition *core_origin_of(const struct core *c, u32 keyspace)
-{
-    return core_definition_named(c, keyspace, CORE_ORIGIN, STR(CORE_ORIGIN_NAME));
-}
+static inline bool core_is_link(u8 kind) { return kind >= CORE_MIRROR && kind <= CORE_LINK; }

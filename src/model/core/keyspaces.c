@@ -396,6 +396,12 @@ void core_do_ks_drop(struct core_call *call)
                     STR_ARG(core_str(&k->name)));
         return;
     }
+    if (core_has_link(call->core, k->id)) {
+        core_refuse(call, CORE_UNSAFE,
+                    "keyspace %.*s has a link to another cluster; run `quorate link drop` first",
+                    STR_ARG(core_str(&k->name)));
+        return;
+    }
     if (core_origin_of(call->core, k->id)) {
         core_refuse(call, CORE_UNSAFE,
                     "keyspace %.*s may have writes that its origin has not confirmed; run "

@@ -10,7 +10,7 @@
 #define WARN_EVERY (24 * 3600 * NANOS_SEC)
 
 struct loading {
-    struct tls_context *clients, *nodes, *strangers;
+    struct tls_context *clients, *nodes, *strangers, *links;
     char problem[256];
     bool is_good;
 };
@@ -37,6 +37,9 @@ static void load_now(struct loading *l, const struct env_tls_options *o)
 
     l->is_good = !o->strangers ||
                  tls_context_new(&(struct tls_options){0}, &l->strangers, problem, size) == OK;
+    if (l->is_good && o->link_ca)
+        l->is_good = !tls_context_new(&(struct tls_options){.ca = o->link_ca}, &l->links, problem,
+                                      size);
     if (l->is_good && any_door_of_clients(o))
         l->is_good = tls_context_new(&o->files, &l->clients, problem, size) == OK;
     if (!l->is_good || !o->nodes) return;
@@ -93,6 +96,7 @@ static void drop(struct loading *l)
     tls_context_free(l->clients);
     tls_context_free(l->nodes);
     tls_context_free(l->strangers);
+    tls_context_free(l->links);
 }
 
 bool env_real_check_tls(const struct env_tls_options *o, char *problem, size_t size)
@@ -117,6 +121,7 @@ static void take(struct real_env *r, struct loading *l)
         replace(&all->clients, l->clients);
         replace(&all->nodes, l->nodes);
         replace(&all->strangers, l->strangers);
+        replace(&all->links, l->links);
         all->contexts[SIDE_CLIENTS] = all->contexts[SIDE_ADMINS] = all->clients;
         all->contexts[SIDE_NODES] = all->nodes;
         all->contexts[SIDE_STRANGERS] = all->strangers;
@@ -196,6 +201,7 @@ void secure_done(struct real_env *r)
     tls_context_free(r->security.clients);
     tls_context_free(r->security.nodes);
     tls_context_free(r->security.strangers);
+    tls_context_free(r->security.links);
 }
 
 void secure_see(struct env *env, struct env_tls *out)

@@ -60,6 +60,7 @@ struct stream {
     bool roams;         /* its socket may be moved to another reactor (reactor/home.h) */
     bool is_to_stranger; /* dialled, and not to a node of the cluster: without TLS, unless */
     bool by_tls;         /* it is wanted: with who proves to be whom the owner dialled */
+    bool by_link_ca;     /* of a linked cluster, for which the authorities of links vouch */
     bool wants_ack;     /* the next flush acknowledges the input at once, and clears this */
     bool is_away;       /* the backend's: it is there */
     bool is_encrypted;  /* the backend's: by TLS */

@@ -21,7 +21,8 @@ enum env_tls_mode { /* of a door */
 struct env_tls_options { /* docs/how-to/secure.md; names of files are borrowed */
     enum env_tls_mode clients, admins, nodes;
     struct tls_options files, peer_files; /* of both doors of clients; between nodes */
-    bool strangers; /* streams may be by_tls: authorities of the system vouch for them */
+    bool strangers;      /* streams may be by_tls: authorities of the system vouch for them */
+    const char *link_ca; /* in their place, for streams that are by_link_ca; NULL: none */
 };
 
 struct env_real_options { /* zero is a working default, except dir */

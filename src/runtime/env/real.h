@@ -112,9 +112,9 @@ enum { SHAKING_MAX = 1024 }; /* handshakes under way at one door; others wait fo
 
 struct security {
     struct env_tls_options options;
-    struct tls_context *clients, *nodes, *strangers; /* certificates.c */
-    struct tls_context *contexts[SIDES];             /* one of these each */
-    struct list shaking, waiting[SIDES];             /* secure.link, the oldest first */
+    struct tls_context *clients, *nodes, *strangers, *links; /* certificates.c */
+    struct tls_context *contexts[SIDES];                     /* one of these each */
+    struct list shaking, waiting[SIDES];                     /* secure.link, the oldest first */
     u32 count[SIDES];
     uv_timer_t late, hourly;
     struct loading *loading; /* what the reloader has read, until it is applied */

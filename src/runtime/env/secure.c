@@ -265,7 +265,9 @@ bool secure_on_dialled(struct conn *c)
 
     if (!s) return false;
     s->until = env_mono(&c->env->env) + SHAKING_TIME;
-    begin(s, tls_dial(c->env->security.contexts[c->side], name));
+    const struct security *all = &c->env->security;
+    begin(s, tls_dial(c->stream->by_link_ca && all->links ? all->links : all->contexts[c->side],
+                      name));
     shake(c);
     return true;
 }

@@ -377,6 +377,7 @@ static bool may_evict(const struct core *map, u32 keyspace)
 {
     const struct core_definition *origin = core_origin_of(map, keyspace);
 
+    if (!origin && core_owning_link_of(map, keyspace)) return false; /* a mirror */
     return !core_view_of(map, keyspace) && (!origin || origin->owner.len);
 }
 

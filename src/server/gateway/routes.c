@@ -142,7 +142,9 @@ void routes_refresh(struct routes *r, struct keyspace_routes *k)
     const struct core_definition *origin = map ? core_origin_of(map, k->id) : NULL;
     k->has_origin = origin != NULL;
     k->origin_is_restored = origin && !origin->owner.len;
-    k->checks_commands |= k->has_origin;
+    k->has_link = map && core_owning_link_of(map, k->id);
+    if (k->has_link) k->entry_flags |= ENTRY_KNOWS_VIEW; /* a cache has the guard of a view */
+    k->checks_commands |= k->has_origin || k->has_link;
     k->checks_submits = k->is_mvcc || k->fence;
     k->only = k->count == 1 ? find(r, k->items[0].part) : NULL;
     k->version = r->version;

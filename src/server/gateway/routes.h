@@ -41,8 +41,9 @@ struct keyspace_routes {
     bool merges_writes, self_governed, single_key;
     bool is_mvcc; /* it has model=etcd */
     bool has_origin, origin_is_restored; /* the second: no operator has confirmed it yet */
+    bool has_link;                       /* it is a mirror or a cache of another cluster */
     /* Unions of the fields above, so that a request to an ordinary keyspace tests one flag. */
-    bool checks_commands; /* value_bytes_max, is_mvcc, has_origin, or it is a view */
+    bool checks_commands; /* value_bytes_max, is_mvcc, has_origin, has_link, or it is a view */
     bool checks_submits;  /* fence or is_mvcc */
     u8 entry_flags;     /* that its requests have besides their connection's */
     struct route *items;

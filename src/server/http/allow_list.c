@@ -33,7 +33,7 @@ struct allowed_address *allow_list_find(struct allow_list *list, str url, str *p
     static const char plain[] = "http://", secure[] = "https://";
     *by_tls = str_begins(url, STR(secure));
     size_t scheme = strlen(*by_tls ? secure : plain), end = scheme;
-    char address[sizeof list->addresses[0].host + 8], wanted[sizeof address];
+    char wanted[sizeof list->addresses[0].host + 8];
 
     *path = (str){0};
     if ((!*by_tls && !str_begins(url, STR(plain))) || !http_is_one_word(url)) return NULL;
@@ -45,10 +45,17 @@ struct allowed_address *allow_list_find(struct allow_list *list, str url, str *p
                     memrchr(authority.at, ']', authority.len);
     const char *default_port = *by_tls ? ":443" : ":80";
     snprintf(wanted, sizeof wanted, "%.*s%s", STR_ARG(authority), has_port ? "" : default_port);
+    return allow_list_find_address(list, str_of(wanted));
+}
+
+struct allowed_address *allow_list_find_address(struct allow_list *list, str wanted)
+{
+    char address[sizeof list->addresses[0].host + 8];
+
     for (u32 i = 0; i < list->count; i++) {
         struct allowed_address *a = &list->addresses[i];
         snprintf(address, sizeof address, "%s:%u", a->host, a->port);
-        if (!strcmp(address, wanted)) return a;
+        if (str_equal(str_of(address), wanted)) return a;
     }
     return NULL;
 }

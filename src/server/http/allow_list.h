@@ -24,6 +24,9 @@ void allow_list_init(struct allow_list *list, const char *setting); /* HOST:PORT
  * NULL: the URL is invalid or not allowed. *path is borrowed from the URL. */
 struct allowed_address *allow_list_find(struct allow_list *list, str url, str *path, bool *by_tls);
 
+struct allowed_address *allow_list_find_address(struct allow_list *list,
+                                                str address); /* HOST:PORT */
+
 u32 allow_list_open_breakers(const struct allow_list *list, nanos now);
 
 bool http_is_one_word(str text); /* printable ASCII without spaces, as a request line needs */

@@ -220,6 +220,14 @@ static bool has_live_view(const struct restore_batch *b)
     return view && view->owner.len;
 }
 
+static bool has_live_link(const struct restore_batch *b)
+{
+    const struct core *map = routes_map(b->routes);
+    const struct core_definition *link = map ? core_owning_link_of(map, b->table->id) : NULL;
+
+    return link && link->owner.len;
+}
+
 /* Makes b->entry of the next request. False: the batch has failed. */
 static bool decode_next(struct restore_batch *b)
 {
@@ -238,6 +246,8 @@ static bool decode_next(struct restore_batch *b)
         fail(b, b->next, RESTORE_REFUSED, buf_str(&reason));
     else if (b->entry.is_write && routes_fence(b->routes, b->table))
         fail(b, b->next, RESTORE_REFUSED, STR("FENCED the keyspace has the setting require-fence"));
+    else if (b->entry.is_write && has_live_link(b))
+        fail(b, b->next, RESTORE_REFUSED, STR("ERR the keyspace has a link; drop that first"));
     else if (b->entry.is_write && has_live_origin(b))
         fail(b, b->next, RESTORE_REFUSED, STR("ERR the keyspace has an origin; drop that first"));
     else if (b->entry.is_write && has_live_view(b))

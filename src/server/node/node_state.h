@@ -22,7 +22,7 @@
 #include "server/peers/join.h"
 #include "server/txn/txn.h"
 
-#define DOORS_MAX 10
+#define DOORS_MAX 16
 
 struct node {
     struct self self;

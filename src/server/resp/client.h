@@ -36,8 +36,8 @@ struct resp_client_config {
     u32 kind;         /* for the stream */
     const char *host; /* borrowed for the life of the client */
     u16 port;
-    bool by_tls;
-    nanos connect_timeout; /* includes the login */
+    bool by_tls, by_link_ca; /* as in struct stream */
+    nanos connect_timeout;   /* includes the login */
     size_t reply_bytes_max;
     const struct resp_client_handler *handler;
 };

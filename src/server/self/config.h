@@ -150,6 +150,8 @@ struct node_config { /* node_config_defaults fills everything; the command line 
     } traces;
     char saga_http[1024];           /* HOST:PORT,... that steps of sagas may call; empty: none */
     char origin_http[1024];         /* the same for the origins of caches */
+    char link_to[1024];             /* the same for the nodes of linked clusters */
+    char link_credentials[256];     /* the directory of their logins; empty: none */
     const struct jwt *jwt;          /* whose tokens the admin port believes; NULL: nobody's */
     bool has_audit;                 /* env takes lines of an audit log, */
     struct audit_mark audit_latest; /* of which this is the latest */

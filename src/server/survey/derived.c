@@ -53,6 +53,7 @@ struct derived_row *survey_derived(const struct survey *s, enum derived_kind kin
     static const char *const members[] = {[DERIVED_CONSUMERS] = "consumers",
                                           [DERIVED_INDEXES] = "indexes",
                                           [DERIVED_ORIGINS] = "origins",
+                                          [DERIVED_LINKS] = "links",
                                           [DERIVED_FULL_SUBSCRIPTIONS] = "full-subscriptions"};
     struct derived_row *rows = NULL;
     u32 reported = 0, cap = 0;

@@ -1,4 +1,4 @@
-/* Consumers, indexes, origins and full subscriptions, as the nodes of a survey report them. */
+/* Consumers, indexes, origins, links and full subscriptions, as the nodes of a survey report them. */
 #pragma once
 
 #include "server/survey/survey.h"
@@ -7,13 +7,14 @@ enum derived_kind {
     DERIVED_CONSUMERS,
     DERIVED_INDEXES,
     DERIVED_ORIGINS,
+    DERIVED_LINKS,
     DERIVED_FULL_SUBSCRIPTIONS
 };
 
 struct derived_row { /* its strings are borrowed from the survey; an absent one is empty */
     str keyspace, name;
     str state;          /* of an index: the worst state of any replica */
-    str type, error;    /* of a consumer */
+    str type, error;    /* of a consumer or a link */
     str consumer, into; /* of a subscription: the consumer that reads it, and its keyspace */
 };
 

@@ -577,6 +577,25 @@ static void warn_of_consumer(const struct derived_row *r, struct warnings *w)
              STR_ARG(r->type), STR_ARG(r->name), STR_ARG(r->name), STR_ARG(r->keyspace));
 }
 
+static void warn_of_link(const struct derived_row *r, struct warnings *w)
+{
+    if (str_equal(r->state, STR("restored")) || str_equal(r->state, STR("incomplete")))
+        warn(w, WARNING_TROUBLE,
+             "link %.*s is %.*s, so it does not dial and keyspace %.*s refuses writes: run quorate "
+             "link create %.*s with its options, or quorate link drop %.*s",
+             STR_ARG(r->name), STR_ARG(r->state), STR_ARG(r->keyspace), STR_ARG(r->name),
+             STR_ARG(r->name));
+    else if (str_equal(r->state, STR("retrying")) || str_equal(r->state, STR("partial")))
+        warn(w, WARNING_TROUBLE, "link %.*s %s: see quorate link status %.*s", STR_ARG(r->name),
+             str_equal(r->state, STR("partial")) ? "does not mirror all keys of its source"
+                                                 : "keeps failing",
+             STR_ARG(r->name));
+    else if (str_equal(r->state, STR("scanning")))
+        warn(w, WARNING_NOTE,
+             "link %.*s has lost its position and begins again: see quorate link status %.*s",
+             STR_ARG(r->name), STR_ARG(r->name));
+}
+
 static void warn_of_origin(const struct derived_row *r, struct warnings *w)
 {
     if (str_equal(r->state, STR("restored")))
@@ -653,6 +672,7 @@ void warnings_take(struct survey *s, struct warnings *w)
     warn_of_each(s, DERIVED_FULL_SUBSCRIPTIONS, w, warn_of_full_subscription);
     warn_of_each(s, DERIVED_CONSUMERS, w, warn_of_consumer);
     warn_of_each(s, DERIVED_ORIGINS, w, warn_of_origin);
+    warn_of_each(s, DERIVED_LINKS, w, warn_of_link);
     warn_of_each(s, DERIVED_INDEXES, w, warn_of_index);
     for (u32 i = json_each(&s->plan, blocked, 0); i; i = json_each(&s->plan, blocked, i))
         warn(w, WARNING_NOTE, "%.*s", STR_ARG(json_str(&s->plan, i)));

@@ -144,6 +144,11 @@ static bool queue_elsewhere(struct call *call, u32 keyspace, struct resp_writer 
                       "follows its source later; nothing was done");
         return false;
     }
+    if (map && (core_owning_link_of(map, c->keyspace->id) || core_owning_link_of(map, keyspace))) {
+        resp_error(w, "CROSSSLOT a transaction over several keyspaces cannot include a mirror or a "
+                      "cache of another cluster; nothing was done");
+        return false;
+    }
     if (!t->home) {
         t->home = c->keyspace->id;
         for (u32 i = 0; i < t->command_count; i++) buf_append_u32(&t->keyspaces, t->home);

@@ -22,7 +22,7 @@ bool view_check_keyspace(struct runner *r)
                         "ERR a view needs a keyspace that evicts no keys: policy=noeviction");
     if (c->cursor.source) return true;
     /* Without the guard, a node with an older map could write a key after the check. */
-    return consumer_send_guard(&r->job, c->keyspace, (struct view_guard){c->made, true}) &&
+    return consumer_send_guard(&r->job, c->keyspace, (struct view_guard){c->made, .is_on = true}) &&
            (c->definition.controls.requests.adoptions ||
             consumer_check_empty(&r->job, c->keyspace));
 }

@@ -39,14 +39,22 @@ static void answer_request(struct job *job)
 struct consumer_request *consumer_request_start(struct call *call,
                                                 bool (*serve)(struct consumer_request *r))
 {
-    struct client *c = call->client;
-    const struct keyspace_routes *k = routes_fresh(call->door->routes, c->keyspace);
+    const struct keyspace_routes *k = routes_fresh(call->door->routes, call->client->keyspace);
 
     if (k->merges_writes || k->single_key || k->is_mvcc) {
         resp_error(&call->w, "ERR consumers need a linearizable Redis keyspace with leader=yes");
         return NULL;
     }
+    return consumer_request_begin(call, serve);
+}
+
+struct consumer_request *consumer_request_begin(struct call *call,
+                                                bool (*serve)(struct consumer_request *r))
+{
+    struct client *c = call->client;
+    const struct keyspace_routes *k = c->keyspace;
     struct consumer_request *r = mem_zalloc(sizeof *r);
+
     r->job = (struct job){
         .run = run_request, .ended = answer_request, .name = "consumer-command", .home = k->id};
     r->serve = serve;
@@ -214,6 +222,8 @@ static bool check_target(struct consumer_request *r, const struct consumer_defin
     if (!core_keyspace(map, r->keyspace)) return job_fail(&r->job, "ERR the keyspace was dropped");
     if (consumer_named(map, r->keyspace, r->name))
         return job_fail(&r->job, "ERR this keyspace has another consumer of that name");
+    if (core_owning_link_of(map, r->keyspace))
+        return job_fail(&r->job, "ERR this keyspace is a mirror or a cache of another cluster");
     if (consumer_closes_cycle(map, r->keyspace, r->name, d))
         return job_fail(&r->job, "ERR the consumer's results would reach its own source; choose "
                                  "another keyspace, or prefixes that differ");

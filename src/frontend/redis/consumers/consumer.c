@@ -2,6 +2,7 @@
 #include "frontend/redis/consumers/consumer.h"
 
 #include "frontend/redis/door_state.h"
+#include "frontend/redis/links/requests.h"
 #include "model/core/topics.h"
 #include "model/kv/redis/cursors.h"
 #include "model/kv/redis/restore_subscriptions.h"
@@ -120,9 +121,12 @@ bool consumer_check_empty(struct job *job, u32 keyspace)
 
 struct view_guard consumer_guard_in(const struct core *map, u32 keyspace)
 {
-    const struct core_definition *view = core_view_of(map, keyspace);
+    const struct core_definition *view = core_view_of(map, keyspace),
+                                 *link = core_owning_link_of(map, keyspace);
 
-    return (struct view_guard){view ? view->made : core_cluster(map)->epoch, view != NULL};
+    if (link) return link_guard(link);
+    return (struct view_guard){.epoch = view ? view->made : core_cluster(map)->epoch,
+                               .is_on = view != NULL};
 }
 
 bool consumer_send_guard(struct job *job, u32 keyspace, struct view_guard guard)
@@ -130,7 +134,7 @@ bool consumer_send_guard(struct job *job, u32 keyspace, struct view_guard guard)
     struct commands list = {0};
 
     COMMANDS_ADD(&list, STR("Q.CONSUMER"), STR("GUARD"), NUMBER_STR(guard.epoch),
-                 guard.is_on ? STR("ON") : STR("OFF"));
+                 view_guard_word(guard));
     return job_send(job, keyspace, &list);
 }
 

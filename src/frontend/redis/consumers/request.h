@@ -1,4 +1,4 @@
-/* A Q.CONSUMER command that a job answers. */
+/* A command of Q.CONSUMER, Q.ORIGIN or Q.LINK that a job answers. */
 #pragma once
 
 #include "frontend/redis/consumers/consumer.h"
@@ -17,6 +17,9 @@ struct consumer_request {
     struct resp_writer w;
 };
 
+/* In a keyspace of any kind. */
+struct consumer_request *consumer_request_begin(struct call *call,
+                                                bool (*serve)(struct consumer_request *r));
 /* NULL: the keyspace can have no consumers, and the error is written. */
 struct consumer_request *consumer_request_start(struct call *call,
                                                 bool (*serve)(struct consumer_request *r));

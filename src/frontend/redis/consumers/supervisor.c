@@ -129,7 +129,7 @@ static void clean(struct supervisor *s, struct partition_task *t)
     job_start(s->redis, &t->cleaner);
 }
 
-/* ---- The guard of a view, after a restore or a command that did not finish ---- */
+/* ---- The guard of a view or a link, after a restore or a command that did not finish ---- */
 
 static bool needs_guard(const struct supervisor *s, u64 partition, const struct machine *m,
                         struct view_guard *wanted)
@@ -140,7 +140,8 @@ static bool needs_guard(const struct supervisor *s, u64 partition, const struct 
     if (!p) return false;
     struct view_guard stored = view_guard_of(m);
     *wanted = consumer_guard_in(map, p->keyspace);
-    return wanted->epoch > stored.epoch && (wanted->is_on || stored.is_on);
+    return wanted->epoch > stored.epoch &&
+           (wanted->is_on || wanted->is_mirror || stored.is_on || stored.is_mirror);
 }
 
 static void on_guard(struct task *task, const struct gateway_reply *reply)
@@ -154,7 +155,7 @@ static void update_guard(struct supervisor *s, struct task *task)
 
     if (!needs_guard(s, task->partition, machine_of(s, task), &guard)) return;
     const str words[] = {STR("Q.CONSUMER"), STR("GUARD"), NUMBER_STR(guard.epoch),
-                         guard.is_on ? STR("ON") : STR("OFF")};
+                         view_guard_word(guard)};
     task_wake_at(task, s->redis->self->now + CLEAN_INTERVAL);
     task_send(task, GATEWAY_WRITE,
               redis_command_entry(s->redis, true, &(struct entry){.op = ENTRY_COMMAND}, 0, words,

@@ -89,6 +89,11 @@ static struct consumer_request *start_request(struct call *call,
 {
     const struct keyspace_routes *k = routes_fresh(call->door->routes, call->client->keyspace);
 
+    if (k->has_link) {
+        resp_error(&call->w,
+                   "ERR this keyspace follows another cluster; see `quorate link status`");
+        return NULL;
+    }
     if (!k->merges_writes && !k->single_key && !k->is_mvcc && call->door->origins)
         return consumer_request_start(call, serve);
     resp_error(&call->w, "ERR an origin needs a linearizable Redis keyspace with leader=yes");

@@ -3,6 +3,8 @@
 
 #include "base/mutant.h"
 #include "base/hash.h"
+#include "frontend/redis/links/definition.h"
+#include "frontend/redis/links/requests.h"
 #include "model/consumer/options.h"
 #include "server/http/allow_list.h"
 
@@ -233,6 +235,8 @@ bool origin_parse(str text, struct origin_definition *out, struct origin_problem
     u8 fmt = reader_u8(&r), flags = reader_u8(&r);
     u32 seen = 0;
 
+    if (fmt == LINK_FMT)
+        return link_parse_as_origin(text, out) || fail(problem, "the link's definition is damaged");
     *out = (struct origin_definition){.settings = {.type = HEAD_TYPE_STRING,
                                                    .ttl_us = 300 * SECOND_US,
                                                    .miss_ttl_us = 10 * SECOND_US,

@@ -291,7 +291,7 @@ void origin_task_put_status(const struct task *task, const struct core *map, str
     bool is_retrying = t->pending && t->failed_at && now_of(t) < t->failed_at + FAILURE_SHOWN;
     bool first = true;
 
-    if (!d || !k) return;
+    if (!d || !k || d->kind != CORE_ORIGIN) return;
     json_begin_element(out);
     json_put_text(out, &first, "keyspace", core_str(&k->name));
     json_put_text(out, &first, "state",

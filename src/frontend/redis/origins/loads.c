@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "frontend/redis/consumers/runner.h"
 #include "frontend/redis/door_state.h"
+#include "frontend/redis/links/requests.h"
 #include "model/document/document.h"
 #include "model/kv/redis/subscriptions.h"
 
@@ -93,7 +94,7 @@ static const char *make_canonical(u8 type, size_t bytes_max, struct buf *body)
     struct buf canonical = {0};
     u32 depth;
 
-    if (type == HEAD_TYPE_STRING) return NULL;
+    if (type == HEAD_TYPE_STRING || type == ORIGIN_TYPE_LINKED) return NULL;
     err e = doc_parse(buf_str(body), &meter, &canonical, &depth, &problem);
     if (!e && type == HEAD_TYPE_HASH) {
         struct buf quoted = {0};
@@ -137,7 +138,10 @@ static bool fill(struct load *l, const struct origin_definition *d, struct origi
 static bool fetch(struct load *l, const struct origin_definition *d)
 {
     struct origin_call call = {.method = "GET", .key = l->key};
-    bool ok = origin_calls_run(l->origins, &l->job, d, &call, 1) && fill(l, d, &call);
+    bool is_answered = d->settings.type == ORIGIN_TYPE_LINKED
+                           ? link_load_key(&l->job, l->queue->keyspace, &call)
+                           : origin_calls_run(l->origins, &l->job, d, &call, 1);
+    bool ok = is_answered && fill(l, d, &call);
 
     origin_call_done(&call);
     return ok;

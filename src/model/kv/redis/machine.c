@@ -58,7 +58,7 @@ static err state_decode(struct machine *m, str bytes)
     kept_done(&kv_machine_of(m)->cursors);
     subscriptions_free(kv_machine_of(m));
     origin_attach(kv_of(m), NULL);
-    kv_machine_of(m)->is_guarded = false;
+    kv_machine_of(m)->is_guarded = kv_of(m)->is_mirror = false;
     kv_of(m)->records = false; /* until its row is restored */
     return kv_state_decode(kv_of(m), bytes);
 }

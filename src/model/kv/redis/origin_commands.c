@@ -6,6 +6,8 @@
 #include "model/kv/hash.h"
 #include "model/kv/redis/origin_commands.h"
 
+#include <stdio.h>
+
 #define SETTINGS_KEY   STR("o")
 #define FAILURE_TTL_US 250000 /* long enough for the other nodes' next poll */
 #define LEASE_MS_MAX   ((i64)2 * 3600 * 1000)
@@ -78,7 +80,10 @@ void cmd_q_origin_configure(struct kv_call *c)
     if (s.epoch > stored && !s.type) {
         if (!view_settle(c->view)) return;
         kv_reads_forget(c->machine);
-        if (!view_flush(c->view, ORIGIN_DB_ENTRIES, KV_DATABASES - ORIGIN_DB_ENTRIES)) {
+        /* Without their link, nothing would invalidate the keys of another cluster. */
+        const struct kv_origin *old = c->machine->kv->origin;
+        u8 first = old && old->settings.type == ORIGIN_TYPE_LINKED ? 0 : ORIGIN_DB_ENTRIES;
+        if (!view_flush(c->view, first, KV_DATABASES - first)) {
             resp_error(&c->w, "ERR this partition has used up its ids for emptied databases");
             return;
         }
@@ -217,6 +222,28 @@ static bool fill_hash(struct kv_call *c, str key, str object, u64 expire_us)
     return kv_ok(c, e);
 }
 
+/* False: return at once. */
+static bool fill_from_dump(struct kv_call *c, str key, str value)
+{
+    struct reader r = reader_of(value);
+    struct buf reply = {0};
+    char expire_ms[24];
+
+    (void)snprintf(expire_ms, sizeof expire_ms, "%llu", (unsigned long long)reader_u64(&r));
+    const str words[] = {STR("restore"),    key,
+                         str_of(expire_ms), reader_str(&r, reader_left(&r)),
+                         STR("replace"),    STR("absttl")};
+    struct kv_call restore = *c;
+    restore.argv = words;
+    restore.argc = ARRAY_LEN(words);
+    restore.w.out = &reply;
+    cmd_restore(&restore);
+    bool is_filled = str_begins(buf_str(&reply), STR("+"));
+    if (!is_filled) buf_append_str(c->w.out, buf_str(&reply));
+    buf_done(&reply);
+    return is_filled;
+}
+
 /* The node has made the text of a hash or a document canonical. False: return at once. */
 static bool fill(struct kv_call *c, str key, str value)
 {
@@ -225,6 +252,7 @@ static bool fill(struct kv_call *c, str key, str value)
                            .expire_us = origin_bound_expiry(v, 0)};
     struct kv_row old;
 
+    if (head.type == ORIGIN_TYPE_LINKED) return fill_from_dump(c, key, value);
     if (head.type == HEAD_TYPE_HASH) return fill_hash(c, key, value, head.expire_us);
     if (head.type == HEAD_TYPE_STRING) head.flags = head_flags_of(value);
     bool found = view_find(v, 0, key, &old);

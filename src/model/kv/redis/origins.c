@@ -81,6 +81,7 @@ bool origin_is_valid_key(const struct origin_settings *s, str key)
 {
     str suffix = str_from(key.at + s->prefix.len, key.len - s->prefix.len);
 
+    if (s->type == ORIGIN_TYPE_LINKED) return key.len <= ORIGIN_KEY_BYTES_MAX;
     return suffix.len && key.len <= ORIGIN_KEY_BYTES_MAX && !str_equal(suffix, STR(".")) &&
            !str_equal(suffix, STR(".."));
 }
@@ -104,6 +105,19 @@ static bool has_binary_field(const struct kv_call *c)
     return false;
 }
 
+static const char *refusal_of_linked(const struct kv_call *c, const struct redis_command *cmd)
+{
+    struct key_walk k = command_keys(cmd, c->argv, c->argc);
+
+    if (cmd->flags & CMD_WRITE)
+        return "READONLY a cache passes on only plain commands and MULTI; send this to its source";
+    if (cmd->flags & CMD_BLOCKING) return "ERR a cache has no commands that can block";
+    for (u32 at; command_next_key(&k, &at);)
+        if (c->db || c->argv[at].len > ORIGIN_KEY_BYTES_MAX)
+            return "ERR a cache has only the keys of database 0 with at most 1024 bytes";
+    return NULL;
+}
+
 /* NULL: the command may run. */
 static const char *refusal_of(const struct kv_call *c, const struct redis_command *cmd)
 {
@@ -117,6 +131,7 @@ static const char *refusal_of(const struct kv_call *c, const struct redis_comman
     if (ignores_origin(cmd)) return NULL;
     if (c->db == 0 && sort_reads_others(cmd, c->argv, c->argc))
         return "ERR a keyspace with an origin has no SORT with patterns";
+    if (s->type == ORIGIN_TYPE_LINKED) return refusal_of_linked(c, cmd);
     for (str key; next_origin_key(c, &k, &key);) {
         if (cmd->categories & OTHER_TYPES || cmd->flags & CMD_BLOCKING)
             return "WRONGTYPE the keys of an origin hold strings, hashes or JSON documents";

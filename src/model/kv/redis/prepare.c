@@ -125,7 +125,9 @@ static bool command_waits(const struct kv *kv, const struct entry_command *c,
     (void)kv_for_take(&argv, &argc, &span);
     const struct redis_command *cmd = command_of(&kv_commands, argv, argc);
     if (!cmd) return false;
-    if (is_about_all(cmd) || rehearsal_needs_functions(kv->txns, cmd))
+    /* The guard of a mirror changes how a prepared transaction would run. */
+    bool freezes = cmd->run == cmd_q_consumer_guard && argc > 3 && str_is_word(argv[3], "mirror");
+    if (is_about_all(cmd) || freezes || rehearsal_needs_functions(kv->txns, cmd))
         return waits_for_all(kv, cmd, asks, since);
     struct key_walk k = command_keys(cmd, argv, argc);
     for (u32 at; command_next_key(&k, &at);)

@@ -4,6 +4,7 @@
 #include "model/kv/redis/covers.h"
 #include "model/kv/redis/levels.h"
 #include "model/kv/redis/locks.h"
+#include "model/kv/redis/mirror.h"
 #include "model/kv/redis/notices.h"
 #include "model/kv/redis/origins.h"
 #include "model/kv/redis/past.h"
@@ -119,6 +120,8 @@ void kv_run(struct kv_call *c)
         kv_reply_not_past(c);
     else if (!c->command->run)
         command_reply_unknown_sub(&c->w, c->command, c->argv[1]);
+    else if (UNLIKELY(c->machine->kv->is_mirror) && mirror_refuses_command(c))
+        return;
     else if (UNLIKELY(c->machine->kv->origin != NULL))
         origin_run(c, run_recorded);
     else if (LIKELY(!c->machine->kv->images) || !c->view->applying || begin_recording(c))

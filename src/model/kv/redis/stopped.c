@@ -2,6 +2,7 @@
 #include "model/kv/redis/stopped.h"
 
 #include "base/mutant.h"
+#include "model/kv/redis/mirror.h"
 #include "model/kv/redis/origins.h"
 #include "model/kv/redis/subscriptions.h"
 
@@ -20,6 +21,7 @@ bool kv_reply_is_stop(str reply)
            kv_reply_is_error(reply, KV_SCRIPT_MET_LOCK) ||
            kv_reply_is_error(reply, KV_READ_CHANGED) ||
            kv_reply_is_error(reply, KV_BACKLOG_IS_FULL) ||
+           kv_reply_is_error(reply, KV_MIRROR_IS_READ_ONLY) ||
            kv_reply_is_error(reply, KV_ORIGIN_ERROR) ||
            kv_reply_is_error(reply, KV_ORIGIN_IS_FULL) ||
            (kv_reply_is_error(reply, KV_SCRIPT_NOT_LOCAL) &&

@@ -1,20 +1,35 @@
 /* See view_guard.h. The row outlives a dropped view, so that a late runner cannot bring it back.
  *
- *   key 'v'    fmt:u8 = 1 | epoch:u64 | is_on:u8 */
+ *   key 'v'    fmt:u8 = 1 | epoch:u64 | kind:u8, which is 0 off, 1 on, or 2 mirror */
 #include "model/kv/redis/view_guard.h"
 
 #include "model/kv/redis/call.h"
+#include "model/kv/state.h"
 
 #define ROW_KEY STR("v")
 
 enum { FMT = 1, ROW_BYTES = 10 };
+enum { KIND_ON = 1, KIND_MIRROR };
 
 static struct view_guard find_guard(const struct kv_machine *m)
 {
     str row;
 
     if (!kept_find(&m->kept, ROW_KEY, &row)) return (struct view_guard){0};
-    return (struct view_guard){get_u64(row.at + 1), row.at[9]};
+    return (struct view_guard){get_u64(row.at + 1), row.at[9] == KIND_ON, row.at[9] == KIND_MIRROR};
+}
+
+static void follow_row(struct kv_machine *m)
+{
+    struct view_guard guard = find_guard(m);
+
+    m->is_guarded = guard.is_on;
+    m->kv->is_mirror = guard.is_mirror;
+}
+
+str view_guard_word(struct view_guard guard)
+{
+    return guard.is_mirror ? STR("MIRROR") : guard.is_on ? STR("ON") : STR("OFF");
 }
 
 struct view_guard view_guard_of(const struct machine *m)
@@ -24,12 +39,12 @@ struct view_guard view_guard_of(const struct machine *m)
 
 static void put_if_newer(struct kv_machine *m, struct view_guard guard)
 {
-    u8 row[ROW_BYTES] = {FMT, [9] = guard.is_on};
+    u8 row[ROW_BYTES] = {FMT, [9] = guard.is_mirror ? KIND_MIRROR : guard.is_on};
 
     if (guard.epoch <= find_guard(m).epoch) return;
     put_u64(row + 1, guard.epoch);
     kept_put(&m->kept, ROW_KEY, str_from(row, sizeof row));
-    m->is_guarded = guard.is_on;
+    follow_row(m);
 }
 
 err view_guard_restore(struct kv_machine *m, str key, str value)
@@ -37,7 +52,7 @@ err view_guard_restore(struct kv_machine *m, str key, str value)
     if (!str_equal(key, ROW_KEY) || value.len != ROW_BYTES || value.at[0] != FMT)
         return ERR_UNSUPPORTED;
     kept_restore(&m->kept, key, value);
-    m->is_guarded = find_guard(m).is_on;
+    follow_row(m);
     return OK;
 }
 
@@ -46,13 +61,14 @@ void view_guard_unite(struct kv_machine *left, const struct kv_machine *right)
     put_if_newer(left, find_guard(right));
 }
 
-/* GUARD epoch ON|OFF */
+/* GUARD epoch ON|OFF|MIRROR */
 void cmd_q_consumer_guard(struct kv_call *c)
 {
     i64 epoch;
 
     if (!kv_get_i64(c, c->argv[2], &epoch)) return;
-    put_if_newer(c->machine, (struct view_guard){(u64)epoch, str_is_word(c->argv[3], "on")});
+    put_if_newer(c->machine, (struct view_guard){(u64)epoch, str_is_word(c->argv[3], "on"),
+                                                 str_is_word(c->argv[3], "mirror")});
     kv_reply_ok(c);
 }
 

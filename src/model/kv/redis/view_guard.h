@@ -18,7 +18,10 @@ struct machine;
 struct view_guard {
     u64 epoch; /* of the map; a partition ignores a guard of a lower one */
     bool is_on;
+    bool is_mirror; /* instead: mirror.h */
 };
+
+str view_guard_word(struct view_guard guard); /* the last argument of Q.CONSUMER GUARD */
 
 struct view_guard view_guard_of(const struct machine *m); /* zero unless it is a Redis keyspace */
 /* For a request that the guard applies to. True: the error is written. */

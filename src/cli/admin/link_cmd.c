@@ -1,0 +1,212 @@
+/* `quorate link`: the Q.LINK commands. */
+#include "cli/admin/verb_session.h"
+
+#include "cli/common/commands.h"
+#include "wire/resp/resp.h"
+
+#include <poll.h>
+#include <stdio.h>
+#include <string.h>
+
+#define INTO "into="
+
+enum { POLL_MS = 20, FAILING_POLLS_MAX = 750 };
+
+/* SELECT 0 stays in the user's home keyspace; a link is found by its name. */
+static bool open_session(struct session *s, struct verb_call *call)
+{
+    return session_begin(s, call, "0");
+}
+
+/* Sends the verb with the link's name, the call's options, and `more` unless that is empty. */
+static bool ask_verb(struct session *s, str more)
+{
+    const struct verb_call *call = s->call;
+    str words[4 + VERB_ROWS_MAX] = {STR("Q.LINK"), str_of(call->verb->name),
+                                    str_of(call->words[0])};
+    u32 count = 3;
+
+    for (u32 i = 0; i < call->row_count; i++) words[count++] = str_of(call->rows[i]);
+    if (more.len) words[count++] = more;
+    return session_ask(s, words, count);
+}
+
+/* ---- status ---- */
+
+/* Leaves the listing's JSON text in s->reply. An empty name lists all. */
+static bool list(struct session *s, const char *name)
+{
+    struct buf rows = {0};
+    bool ok = session_ask(s, (str[]){STR("Q.LINK"), STR("STATUS"), str_of(name)}, 3) &&
+              session_add_rows(s, NULL, &rows) && session_end_listing(s, "links", &rows);
+
+    buf_done(&rows);
+    return ok;
+}
+
+static u32 next_listed(const struct session *s, u32 item)
+{
+    return json_each(&s->listing, json_get(&s->listing, 0, "links"), item);
+}
+
+static void put_age(struct table *t, const struct json *j, u32 link, const char *member)
+{
+    bool is_known = json_get_str(j, link, member).len;
+
+    table_cell(t, "%s", is_known ? units_ms(json_get_u64(j, link, member)).at : "?");
+}
+
+static void print_table(const struct session *s)
+{
+    static const char *const headers[] = {"name", "mode",    "from",          "into", "state",
+                                          ">lag", ">unsent", ">last contact", "error"};
+    const struct json *j = &s->listing;
+    struct table t;
+
+    table_init(&t, headers, ARRAY_LEN(headers));
+    for (u32 l = next_listed(s, 0); l; l = next_listed(s, l)) {
+        for (u32 i = 0; i < 5; i++) session_put_cell(&t, json_get_str(j, l, headers[i]));
+        put_age(&t, j, l, "lag-ms");
+        table_cell(&t, "%s", units_bytes(json_get_u64(j, l, "unsent-bytes")).at);
+        put_age(&t, j, l, "last-contact-ms");
+        bool is_scanning = str_equal(json_get_str(j, l, "state"), STR("scanning"));
+        session_put_cell(&t, json_get_str(j, l, is_scanning ? "scan-reason" : "error"));
+    }
+    table_print(&t, "", stdout);
+    for (u32 l = next_listed(s, 0); l; l = next_listed(s, l))
+        if (json_get_u64(j, l, "unmirrored-keys"))
+            printf("the source of %.*s has %lu keys outside database 0, which are not mirrored\n",
+                   STR_ARG(json_get_str(j, l, "name")), json_get_u64(j, l, "unmirrored-keys"));
+}
+
+static int status_run(struct verb_call *call)
+{
+    const char *name = call->word_count ? call->words[0] : "";
+    struct session s;
+
+    if (!open_session(&s, call)) return 1;
+    bool ok = list(&s, name);
+    if (ok && call->json)
+        printf("%.*s\n", STR_ARG(buf_str(&s.reply)));
+    else if (ok && next_listed(&s, 0))
+        print_table(&s);
+    else if (ok)
+        printf("there is no %slink\n", *name ? "such " : "");
+    return session_end(&s, ok);
+}
+
+/* ---- Changes ---- */
+
+static int create_run(struct verb_call *call)
+{
+    struct buf into = {0};
+    struct session s;
+
+    if (!open_session(&s, call)) return 1;
+    buf_printf(&into, INTO "%s", call->words[0]);
+    for (u32 i = 0; i < call->row_count; i++)
+        if (!strncmp(call->rows[i], INTO, strlen(INTO))) buf_clear(&into);
+    bool ok = ask_verb(&s, buf_str(&into)) && session_report(call, call->words[0], "created");
+    buf_done(&into);
+    return session_end(&s, ok);
+}
+
+static str force_word(const struct verb_call *call) { return call->force ? STR("FORCE") : STR(""); }
+
+static int drop_run(struct verb_call *call)
+{
+    char result[200] = "dropped";
+    struct session s;
+    str whole, subscription;
+
+    if (!open_session(&s, call)) return 1;
+    bool ok = ask_verb(&s, force_word(call));
+    str reply = buf_str(&s.reply);
+    if (ok && resp_take_bulk(&reply, &whole, &subscription))
+        (void)snprintf(result, sizeof result,
+                       "dropped, but its source was not reached; run Q.FEED UNSUBSCRIBE %.*s there",
+                       STR_ARG(subscription));
+    return session_end(&s, ok && session_report(call, call->words[0], result));
+}
+
+/* The clusters complete the switch by themselves, so the command only watches. */
+static bool await_switch(struct session *s, const char *name)
+{
+    for (u32 failing = 0; list(s, name); poll(NULL, 0, POLL_MS)) {
+        u32 link = next_listed(s, 0);
+        if (!link) return true;
+        str error = json_get_str(&s->listing, link, "error");
+        failing = error.len ? failing + 1 : 0;
+        if (failing == FAILING_POLLS_MAX)
+            return !call_fail(s->call, "UNKNOWN", "the switch goes on, but keeps failing: %.*s",
+                              STR_ARG(error));
+    }
+    return false;
+}
+
+static int switch_run(struct verb_call *call)
+{
+    const char *name = call->words[0];
+    struct session s;
+
+    if (!open_session(&s, call)) return 1;
+    return session_end(&s, ask_verb(&s, STR("")) && await_switch(&s, name) &&
+                               session_report(call, name, "switched: this side takes the writes"));
+}
+
+static bool print_promotion(struct session *s)
+{
+    str rest, whole, place;
+    i64 count, current_ms;
+
+    if (!resp_take_number(buf_str(&s->reply), '*', &count, &rest) ||
+        !resp_take_bulk(&rest, &whole, &place) || !resp_take_number(rest, ':', &current_ms, &rest))
+        return session_fail_malformed(s);
+    if (s->call->json)
+        printf("{\"name\":\"%s\",\"result\":\"promoted\",\"place\":\"%.*s\",\"current-ms\":%lld}\n",
+               s->call->words[0], STR_ARG(place), (long long)current_ms);
+    else
+        printf("%s is promoted; the last place applied is %.*s\n", s->call->words[0],
+               STR_ARG(place));
+    return true;
+}
+
+static int promote_run(struct verb_call *call)
+{
+    struct session s;
+
+    if (!open_session(&s, call)) return 1;
+    return session_end(&s, ask_verb(&s, force_word(call)) && print_promotion(&s));
+}
+
+/* ---- The command ---- */
+
+#define WITH_ROWS (VERB_ROWS | VERB_ONCE | VERB_TELLS)
+#define BACK      "[back=URL] [back-credentials=FILE]"
+
+static const struct verb verbs[] = {
+    {"create",
+     "NAME from=URL mode=mirror|cache [into=KEYSPACE] [credentials=FILE] [timeout=DURATION] "
+     "[backlog=SIZE] [replace=yes|no] " BACK " [stale=DURATION] [offline=refuse|serve]",
+     "link a keyspace, by default NAME, to one of another cluster; or confirm a restored link", 1,
+     1, WITH_ROWS, create_run},
+    {"status", "[NAME]", "show the state, lag, unsent changes and last contact of each link", 0, 1,
+     VERB_TELLS, status_run},
+    {"switch", "NAME " BACK, "exchange the roles of a mirror and its source, and lose nothing", 1,
+     1, WITH_ROWS, switch_run},
+    {"promote", "NAME", "make a mirror writable after the loss of its source", 1, 1,
+     VERB_FORCE | VERB_TELLS, promote_run},
+    {"drop", "NAME", "remove a link; a mirror keeps its keys, and a cache is emptied", 1, 1,
+     VERB_FORCE | VERB_TELLS, drop_run},
+};
+
+const struct noun link_noun = {
+    "link",
+    "Make a keyspace a mirror or a cache of a keyspace in another cluster.\n"
+    "Run these commands in the cluster that has the copy. See docs/how-to/links.md.",
+    verbs, ARRAY_LEN(verbs),
+    "  quorate link create orders from=rediss://hq:6379/orders mode=mirror credentials=hq\n"
+    "  quorate link switch orders back=rediss://dr:6379/orders back-credentials=dr\n"
+    "  quorate link create prices from=rediss://hq:6379/prices mode=cache stale=2s\n"};
+
+int link_main(int argc, char **argv) { return noun_main(&link_noun, argc, argv); }

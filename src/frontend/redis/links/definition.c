@@ -1,0 +1,223 @@
+/* See definition.h. */
+#include "frontend/redis/links/definition.h"
+
+#include "frontend/redis/links/links.h"
+#include "model/consumer/options.h"
+#include "model/kv/redis/subscription_commands.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#define URL_BYTES_MAX 2048
+
+void link_encode(const struct link_definition *d, struct buf *out)
+{
+    buf_append_u8(out, LINK_FMT);
+    buf_append_u8(out, (u8)d->phase);
+    buf_append_u64(out, d->token);
+    buf_append(out, d->peer.cluster.bytes, sizeof d->peer.cluster.bytes);
+    buf_append_u32(out, d->peer.keyspace);
+    buf_append_str(out, d->options);
+}
+
+enum link_phase link_phase_of(const struct core_definition *d)
+{
+    bool is_known = d->text.len > 1 && d->text.at[1] < LINK_PHASES;
+
+    return is_known ? (enum link_phase)d->text.at[1] : LINK_STARTING;
+}
+
+bool link_is_restored(const struct core_definition *d)
+{
+    return !d->owner.len && link_phase_of(d) != LINK_PREPARING;
+}
+
+bool link_sides_equal(const struct link_side *a, const struct link_side *b)
+{
+    return a->keyspace == b->keyspace &&
+           mem_equal(a->cluster.bytes, b->cluster.bytes, sizeof a->cluster.bytes);
+}
+
+bool link_name_is_valid(str name)
+{
+    for (size_t i = 0; i < name.len; i++) {
+        u8 byte = name.at[i];
+        if (byte > 127 || !(isalnum(byte) || (i && (byte == '_' || byte == '-' || byte == '.'))))
+            return false;
+    }
+    return name.len && name.len <= LINK_NAME_BYTES_MAX;
+}
+
+/* ---- Options ---- */
+
+static bool has_port(str address)
+{
+    const u8 *colon = memrchr(address.at, ':', address.len);
+    i64 port;
+
+    return colon && colon > address.at &&
+           str_to_i64(str_from(colon + 1, (size_t)(address.at + address.len - colon - 1)), &port) &&
+           port > 0 && port <= UINT16_MAX;
+}
+
+/* A URL with a user is refused, because the catalogue and the audit log would show its password. */
+static bool read_url(str text, struct link_url *out)
+{
+    *out = (struct link_url){.text = text, .by_tls = str_begins(text, STR("rediss://"))};
+    if (text.len > URL_BYTES_MAX || !http_is_one_word(text) ||
+        !option_take_prefix(&text, out->by_tls ? STR("rediss://") : STR("redis://")) ||
+        memchr(text.at, '@', text.len))
+        return false;
+    for (size_t from = 0, at = 0; at < text.len; at++) {
+        if (text.at[at] != ',' && text.at[at] != '/') continue;
+        str address = str_from(text.at + from, at - from);
+        if (out->address_count == LINK_ADDRESSES_MAX || !has_port(address)) return false;
+        out->addresses[out->address_count++] = address;
+        from = at + 1;
+        if (text.at[at] == ',') continue;
+        out->keyspace = str_from(text.at + from, text.len - from);
+        break;
+    }
+    i64 database;
+    return out->keyspace.len && !str_to_i64(out->keyspace, &database);
+}
+
+static bool read_from(struct link_definition *d, str value) { return read_url(value, &d->from); }
+static bool read_back(struct link_definition *d, str value) { return read_url(value, &d->back); }
+
+static bool read_mode(struct link_definition *d, str value)
+{
+    d->mode = link_mode_named(value);
+    return d->mode;
+}
+
+static bool read_credentials(struct link_definition *d, str value)
+{
+    d->credentials = value;
+    return link_name_is_valid(value);
+}
+
+static bool read_back_credentials(struct link_definition *d, str value)
+{
+    d->back_credentials = value;
+    return link_name_is_valid(value);
+}
+
+static bool read_backlog(struct link_definition *d, str value)
+{
+    i64 bytes = 0;
+    bool is_size = str_to_bytes(value, &bytes);
+
+    d->backlog = (u64)bytes;
+    return is_size && d->backlog >= BACKLOG_BYTES_MIN && d->backlog <= BACKLOG_BYTES_MAX;
+}
+
+static bool read_duration(str text, nanos max, nanos *out)
+{
+    i64 ms = 0;
+    bool is_duration = option_read_duration(text, &ms);
+
+    *out = is_duration ? (nanos)ms * NANOS_MS : 0;
+    return *out >= 100 * NANOS_MS && *out <= max;
+}
+
+static bool read_timeout(struct link_definition *d, str value)
+{
+    return read_duration(value, 60 * NANOS_SEC, &d->timeout);
+}
+
+static bool read_stale(struct link_definition *d, str value)
+{
+    return read_duration(value, 86400 * NANOS_SEC, &d->stale);
+}
+
+static bool read_offline(struct link_definition *d, str value)
+{
+    d->serves_offline = str_is_word(value, "serve");
+    return d->serves_offline || str_is_word(value, "refuse");
+}
+
+static bool read_replace(struct link_definition *d, str value)
+{
+    d->replaces = str_is_word(value, "yes");
+    return d->replaces || str_is_word(value, "no");
+}
+
+#define URL_FORM                                                                                   \
+    "rediss://HOST:PORT/KEYSPACE or redis://..., with up to 8 addresses and no password; a "       \
+    "bucket cannot be linked"
+#define FILE_FORM "the name of a file in --link-credentials"
+
+static const struct {
+    const char *name; /* with its '=' */
+    bool (*read)(struct link_definition *d, str value);
+    const char *expected;
+    const char *modes; /* that have the option; NULL: all */
+} known_options[] = {
+    {"from=", read_from, URL_FORM, NULL},
+    {"mode=", read_mode, "mirror or cache", NULL},
+    {"credentials=", read_credentials, FILE_FORM, NULL},
+    {"timeout=", read_timeout, "a duration of 100ms to 60s", NULL},
+    {"backlog=", read_backlog, "a size of 1mb to 1gb", "mirror cache"},
+    {"replace=", read_replace, "yes or no", "mirror"},
+    {"back=", read_back, URL_FORM, "mirror"},
+    {"back-credentials=", read_back_credentials, FILE_FORM, "mirror"},
+    {"stale=", read_stale, "a duration of 100ms to 1d", "cache"},
+    {"offline=", read_offline, "refuse or serve", "cache"},
+};
+
+static bool fail(struct link_problem *problem, const char *format, ...) PRINTF_LIKE(2, 3);
+static bool fail(struct link_problem *problem, const char *format, ...)
+{
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(problem->text, sizeof problem->text, format, args);
+    va_end(args);
+    return false;
+}
+
+static bool read_option(struct link_definition *d, str option, u32 *seen,
+                        struct link_problem *problem)
+{
+    for (u32 i = 0; i < ARRAY_LEN(known_options); i++) {
+        const char *name = known_options[i].name;
+        if (!option_take_prefix(&option, str_of(name))) continue;
+        if (*seen & BIT(i)) return fail(problem, "%s is given twice", name);
+        *seen |= BIT(i);
+        return known_options[i].read(d, option) ||
+               fail(problem, "%s takes %s", name, known_options[i].expected);
+    }
+    return fail(problem, "a link has no option '%.*s'", (int)size_min(option.len, 60),
+                (const char *)option.at);
+}
+
+bool link_parse(str text, struct link_definition *out, struct link_problem *problem)
+{
+    struct reader r = reader_of(text);
+    u8 fmt = reader_u8(&r), phase = reader_u8(&r);
+    u32 seen = 0;
+
+    *out = (struct link_definition){.phase = (enum link_phase)phase,
+                                    .token = reader_u64(&r),
+                                    .backlog = BACKLOG_BYTES_DEFAULT,
+                                    .timeout = 5 * NANOS_SEC,
+                                    .stale = 5 * NANOS_SEC};
+    str cluster = reader_str(&r, sizeof out->peer.cluster.bytes);
+    mem_copy(out->peer.cluster.bytes, cluster.at, cluster.len);
+    out->peer.keyspace = reader_u32(&r);
+    out->options = str_from(r.at, reader_left(&r));
+    for (str option; fmt == LINK_FMT && options_next(&r, &option);)
+        if (!read_option(out, option, &seen, problem)) return false;
+    if (r.bad || fmt != LINK_FMT || phase >= LINK_PHASES)
+        return fail(problem, "the link's definition is damaged");
+    if (!out->from.text.len || !out->mode) return fail(problem, "a link needs from= and mode=");
+    for (u32 i = 0; i < ARRAY_LEN(known_options); i++) {
+        const char *modes = known_options[i].modes;
+        if (seen & BIT(i) && modes && !strstr(modes, out->mode->name))
+            return fail(problem, "mode=%s has no option %s", out->mode->name,
+                        known_options[i].name);
+    }
+    return true;
+}

@@ -1,0 +1,27 @@
+/* What the rest of the Redis frontend asks about a keyspace that is a mirror or a cache of another
+ * cluster. */
+#pragma once
+
+#include "model/kv/redis/view_guard.h"
+
+#define LINK_SUBSCRIPTION_PREFIX "link:"
+
+struct call;
+struct core_definition;
+struct job;
+struct origin_call;
+struct origin_definition;
+
+/* True: the link has taken the request, or *waits says that it stays in the input. Else *refusal is
+ * its error, or NULL. */
+bool link_takes(struct call *call, bool *waits, const char **refusal);
+bool link_uses_keys(const struct call *call);
+
+/* The guard that the partitions need for this definition. */
+struct view_guard link_guard(const struct core_definition *d);
+
+/* ---- A cache has an origin (frontend/redis/origins), which is the link's source ---- */
+
+bool link_parse_as_origin(str text, struct origin_definition *out);
+/* On a job's fiber: answers the GET of `call`. False: the job is cancelled. */
+bool link_load_key(struct job *job, u32 keyspace, struct origin_call *call);
