@@ -54,11 +54,13 @@ static bool node_program(struct host *h)
         host_crash(h, false, "begins again");
         return false;
     }
-    observe_turn(w, h);
-    sides_look(w, h);
-    sides_check_refill(w, h);
-    levels_turn(w, h);
-    duties_watch(w, h);
+    if (!w->has_links) {
+        observe_turn(w, h);
+        sides_look(w, h);
+        sides_check_refill(w, h);
+        levels_turn(w, h);
+        duties_watch(w, h);
+    }
     if (node_failure(h->node)) {
         char why[200];
         snprintf(why, sizeof why, "stopped itself: %s", node_failure(h->node));
@@ -117,7 +119,7 @@ static void fire_start(struct world *w, void *context, u64 number)
         return;
     }
     world_say(w, h, "started, life %u", h->boot + 1);
-    observe_start(w, h);
+    if (!w->has_links) observe_start(w, h);
     sides_look(w, h);
     h->busy_until = w->now + h->ahead;
     h->ahead = 0;

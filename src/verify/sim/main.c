@@ -7,6 +7,7 @@
 #include "verify/sim/commit.h"
 #include "verify/sim/etcd/etcd.h"
 #include "verify/sim/kafka/kafka.h"
+#include "verify/sim/links/links.h"
 #include "verify/sim/s3/s3.h"
 #include "verify/sim/run.h"
 #include "verify/sim/swarm/swarm.h"
@@ -35,7 +36,7 @@ struct totals {
     nanos simulated;
     u64 deaths[STEP_PLACES]; /* steps.h */
     struct feature_pairs pairs;
-    u64 etcd[ETCD_COVERED_COUNT], kafka[KAFKA_COVERED_COUNT], s3[S3_COVERED_COUNT];
+    u64 etcd[ETCD_COVERED_COUNT], kafka[KAFKA_COVERED_COUNT], s3[S3_COVERED_COUNT], links[LINKS_COVERED_COUNT];
 };
 
 static bool choose_mutant(const char *name)
@@ -53,11 +54,13 @@ static bool choose_mutant(const char *name)
 
 static void run_checked(const struct sim_options *o, u64 seed, struct run_result *r)
 {
-    run_seed(o, seed, r);
+    void (*run)(const struct sim_options *o, u64 seed, struct run_result *r) = o->links ? sim_links_run_seed : run_seed;
+
+    run(o, seed, r);
     if (seed % AGAIN_ONE_IN != 0 || r->violations) return;
 
     struct run_result *again = mem_zalloc(sizeof *again);
-    run_seed(o, seed, again);
+    run(o, seed, again);
     if (again->trace_hash != r->trace_hash) {
         r->violations++;
         snprintf(r->text, sizeof r->text,
@@ -83,6 +86,7 @@ static void print_replay(const struct sim_options *o, u64 seed)
     if (o->config_path) printf(" --config %s", o->config_path);
     else if (o->swarm) printf(" --swarm");
     else if (o->cluster) printf(o->memory ? " --memory" : o->eventual ? " --eventual" : o->upgrade ? " --upgrade" : o->past ? " --past" : o->transactions ? " --transactions" : " --cluster");
+    if (o->links) printf(" --links");
     if (o->etcd) printf(" --etcd");
     if (o->kafka) printf(" --kafka");
     if (o->s3) printf(" --s3");
@@ -111,6 +115,7 @@ static void report(const struct sim_options *o, const struct run_result *r, stru
     for (u32 i = 0; i < ETCD_COVERED_COUNT; i++) t->etcd[i] += r->etcd[i];
     for (u32 i = 0; i < KAFKA_COVERED_COUNT; i++) t->kafka[i] += r->kafka[i];
     for (u32 i = 0; i < S3_COVERED_COUNT; i++) t->s3[i] += r->s3[i];
+    for (u32 i = 0; i < LINKS_COVERED_COUNT; i++) t->links[i] += r->links[i];
     feature_pairs_add(&t->pairs, r->reached);
     fputs(r->text, stdout);
     if (r->violations) print_replay(o, r->seed);
@@ -265,6 +270,7 @@ int sim_main(int argc, char **argv)
     if (o.etcd || t.etcd[ETCD_COVERED_REVISIONS]) sim_etcd_print_coverage(t.etcd);
     if (o.kafka || t.kafka[KAFKA_COVERED_RECORDS]) sim_kafka_print_coverage(t.kafka);
     if (o.s3 || t.s3[S3_COVERED_OPERATIONS]) sim_s3_print_coverage(t.s3);
+    if (o.links) sim_links_print_coverage(t.links);
     if (o.swarm) feature_pairs_print(&t.pairs);
     printf("%llu seeds, simulated %llus, %llu operations checked, %llu faults, %llu violations\n",
            (unsigned long long)t.seeds, (unsigned long long)(t.simulated / NANOS_SEC),

@@ -42,6 +42,8 @@ void sim_print_help(void)
           "                    on topics with retention and compaction. Seeds last 30s by default\n"
           "  --s3              like --cluster, with S3 clients: objects as copies and erasure-coded, uploads and buckets.\n"
           "                    Seeds last 30s by default\n"
+          "  --links           two clusters with a mirror or a cache between them; the link is cut, nodes are killed,\n"
+          "                    and mirrors are switched. --mode, --faults and --workloads do not apply. Seeds last 20s\n"
           "  --swarm           like --cluster, with a random subset of all engines, workloads and operations per seed;\n"
           "                    the summary lists feature pairs that no seed reached. Seeds last 30s by default\n"
           "  --with LIST       with --swarm, skip seeds that lack any of these features\n"
@@ -187,6 +189,7 @@ static bool take_word(struct sim_options *o, const char *name)
     if (strcmp(name, "--etcd") == 0) return o->cluster = o->etcd = true;
     if (strcmp(name, "--kafka") == 0) return o->cluster = o->kafka = true;
     if (strcmp(name, "--s3") == 0) return o->cluster = o->s3 = true;
+    if (strcmp(name, "--links") == 0) return o->links = true;
     if (strcmp(name, "--memory") == 0) return o->cluster = o->memory = true;
     if (strcmp(name, "--eventual") == 0) return o->cluster = o->eventual = true;
     if (strcmp(name, "--upgrade") == 0) return o->cluster = o->upgrade = true;
@@ -213,6 +216,8 @@ enum sim_parse sim_options_parse(struct sim_options *o, int argc, char **argv)
         if (strcmp(argv[i], "--swarm") == 0 || strcmp(argv[i], "--etcd") == 0 || strcmp(argv[i], "--kafka") == 0 ||
             strcmp(argv[i], "--s3") == 0)
             o->until = 30 * NANOS_SEC;
+        else if (strcmp(argv[i], "--links") == 0)
+            o->until = 20 * NANOS_SEC;
     for (int i = 1; i < argc; i++) {
         const char *name = argv[i];
         bool known = false;

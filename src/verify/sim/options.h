@@ -30,6 +30,7 @@ struct sim_options {
     bool etcd; /* of a cluster: its nodes serve the etcd API to clients of that protocol */
     bool kafka; /* of a cluster: the same for the Kafka protocol */
     bool s3; /* and for the S3 API */
+    bool links; /* two clusters with a link between them, in place of all else */
     bool swarm; /* of a cluster: each seed draws its features, and with them the modes here */
     bool upgrade; /* of a cluster: its nodes begin as older programs, get newer ones and older ones again, and are raised */
     enum sim_mode mode;

@@ -3,6 +3,7 @@
 
 #include "verify/check/etcd/check.h"
 #include "verify/check/kafka/check.h"
+#include "verify/sim/links/links.h"
 #include "verify/sim/s3/s3.h"
 #include "verify/sim/options.h"
 #include "verify/sim/steps.h"
@@ -15,7 +16,8 @@ struct run_result {
     u64 splits, merges, moves;
     u32 deaths[STEP_PLACES]; /* steps.h */
     feature_set reached;     /* with --swarm */
-    u64 etcd[ETCD_COVERED_COUNT], kafka[KAFKA_COVERED_COUNT], s3[S3_COVERED_COUNT];
+    u64 etcd[ETCD_COVERED_COUNT], kafka[KAFKA_COVERED_COUNT], s3[S3_COVERED_COUNT],
+        links[LINKS_COVERED_COUNT];
     nanos simulated;
     char text[RUN_TEXT_MAX]; /* the violations, for people */
 };

@@ -60,6 +60,7 @@ struct world {
     struct sim_kafka *kafka; /* owned; NULL without Kafka clients */
     struct sim_s3 *s3; /* owned; NULL without S3 clients */
     struct sim_origin *origin; /* owned; NULL without clients of workload/origins.c */
+    bool has_links; /* two clusters: sim/links. No observer watches their nodes */
     struct history *history;
     struct client *clients[WORLD_HOSTS_MAX];
     u32 client_count;

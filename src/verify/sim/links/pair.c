@@ -1,0 +1,362 @@
+/* See links.h and pair.h. This file has the clusters, the faults and the phases of a seed. */
+#include "verify/sim/links/pair.h"
+
+#include "server/map/map.h"
+#include "verify/sim/engine.h"
+#include "verify/sim/faults.h"
+#include "verify/sim/net.h"
+#include "verify/sim/observe.h"
+#include "verify/sim/run.h"
+#include "verify/sim/settings.h"
+
+#include <stdio.h>
+
+#define STEP      (50 * NANOS_MS)
+#define SETUP_MAX (60 * NANOS_SEC)
+#define DRAIN_MAX (60 * NANOS_SEC)
+#define AUDIT_MAX (90 * NANOS_SEC)
+
+enum { REDIS_PORT = 6379, PEER_PORT = 7379, ADMIN_PORT = 8379 };
+
+static const struct link_scenario *const scenarios[] = {&link_scenario_mirror,
+                                                        &link_scenario_cache};
+
+static struct prng *chance_of(const struct pair *p) { return world_chance(p->world, CHANCE_FAULT); }
+
+/* ---- The clusters ---- */
+
+/* A new scan would repair a copy that has diverged, and hide the fault from the audit. */
+static void watch_log(struct env *env, enum log_level level, const char *line)
+{
+    struct host *h = CONTAINER_OF(env, struct host, env);
+    struct pair *p = h->program;
+
+    (void)level;
+    world_say(h->world, h, "%s", line);
+    p->covered[LINKS_COVERED_LOSSES] += strstr(line, "a link has lost its position") != NULL;
+    if (strstr(line, "has diverged")) world_violation(h->world, "node %u: %s", h->id, line);
+}
+
+static void make_side(struct pair *p, struct pair_side *s, const struct node_config *common)
+{
+    struct world *w = p->world;
+    struct node_config config = *common;
+    u32 first = w->host_count;
+    struct buf url = {0};
+
+    s->nodes = &w->hosts[first];
+    s->node_count = config.member_count = chance_one_in(chance_of(p), 2) ? 1 : 3;
+    for (u32 i = 0; i < s->node_count; i++) {
+        config.members[i] = (struct node_member){.id = i + 1,
+                                                 .peer_port = (u16)(PEER_PORT + first + i)};
+        (void)snprintf(config.members[i].host, NODE_HOST_MAX, "10.0.0.%u", first + i + 1);
+    }
+    for (u32 i = 0; i < s->node_count; i++) {
+        struct host *h = host_new(w, w->host_count + 1, true);
+        w->hosts[w->host_count++] = h;
+        h->program = p;
+        ((struct env_ops *)(uintptr_t)h->env.ops)->log = watch_log; /* each host owns its table */
+        h->config = config;
+        h->config.self = i + 1;
+        memcpy(h->config.host, config.members[i].host, NODE_HOST_MAX);
+        h->config.redis_port = (u16)(REDIS_PORT + first + i);
+        h->config.peer_port = config.members[i].peer_port;
+        h->config.admin_port = (u16)(ADMIN_PORT + first + i);
+        buf_printf(&url, "%s%s:%u", i ? "," : "redis://", h->config.host, h->config.redis_port);
+    }
+    (void)snprintf(s->url, sizeof s->url, "%.*s/" PAIR_KEYSPACE, STR_ARG(buf_str(&url)));
+    buf_done(&url);
+}
+
+static void make_clusters(struct pair *p)
+{
+    struct world *w = p->world;
+    struct node_config common;
+
+    settings_draw(w, &common);
+    w->settings_differ = false;
+    common.memory_bytes = size_max(common.memory_bytes, 8 * MIB);
+    common.is_insecure = true;
+    common.open_kvs = engine_open;
+    for (size_t i = 0, at = 0; i < 6; i++)
+        at += (size_t)snprintf(common.link_to + at, sizeof common.link_to - at, "10.0.0.%zu:%zu,",
+                               i + 1, REDIS_PORT + i);
+    for (u32 side = 0; side < 2; side++) {
+        bool is_read = secrets_parse(str_of(side ? "all machines of the second cluster know it"
+                                                 : "all machines of the first cluster know it"),
+                                     &common.secret);
+        assert(is_read);
+        make_side(p, &p->sides[side], &common);
+    }
+    w->nodes = w->host_count;
+    w->faults = faults_new(w); /* for the disks, the clocks and the network; it strikes nothing */
+    for (u32 i = 0; i < w->nodes; i++) {
+        w->hosts[i]->config.open_kvs_context = w->hosts[i]->engine;
+        host_start_at(w->hosts[i], 0);
+    }
+}
+
+/* ---- The operator ---- */
+
+static const struct core *map_of(const struct host *h)
+{
+    bool is_member = h->up && h->node && !node_is_joining(h->node) && node_cluster(h->node);
+    const struct core *map = is_member ? map_newest(node_map(h->node)) : NULL;
+
+    return map && core_cluster(map) ? map : NULL;
+}
+
+static void on_answer(struct cluster_request *request, const struct core_reply *reply,
+                      const struct outcome *failed)
+{
+    (void)reply, (void)failed;
+    CONTAINER_OF(request, struct pair_side, request)->asked = NULL;
+}
+
+static void ask(struct pair_side *s, struct host *h, const struct core_command *command)
+{
+    if (s->asked && s->asked->boot == s->asked_boot) return;
+    s->request = (struct cluster_request){.done = on_answer};
+    s->asked = h;
+    s->asked_boot = h->boot;
+    h->in_turn = true;
+    h->ahead = 0;
+    cluster_ask(node_cluster(h->node), &s->request, command, 0);
+    h->in_turn = false;
+    h->busy_until = u64_max(h->busy_until, h->world->now + h->ahead);
+    h->ahead = 0;
+    host_turn_by(h, h->busy_until);
+}
+
+static void add_setting(struct core_command *command, const char *name, const char *value)
+{
+    command->rows[command->row_count++] = (struct core_setting_row){.name = str_of(name),
+                                                                    .value = str_of(value)};
+}
+
+/* Returns whether the keyspace exists. */
+static bool create_keyspace(struct pair *p, struct pair_side *s)
+{
+    static const char *const layouts[] = {"hash:1", "hash:2", "hash:3", "range"};
+    const char *const *options = p->scenario->options;
+    struct core_command command = {.op = CORE_KS_CREATE, .name = STR(PAIR_KEYSPACE)};
+    const struct core *map = map_of(s->nodes[0]);
+
+    if (!map || core_keyspace_named(map, command.name)) return map;
+    add_setting(&command, "partitions", layouts[prng_below(chance_of(p), options ? 3 : 4)]);
+    add_setting(&command, "replicas", s->node_count == 1 ? "1" : "3");
+    for (; options && *options; options += 2) add_setting(&command, options[0], options[1]);
+    ask(s, s->nodes[0], &command);
+    return false;
+}
+
+static void reshape(struct pair *p, struct pair_side *s, struct host *h)
+{
+    const struct core *map = map_of(h);
+    const struct core_keyspace *k = map ? core_keyspace_named(map, STR(PAIR_KEYSPACE)) : NULL;
+    struct prng *chance = chance_of(p);
+
+    if (!k) return;
+    u64 at = prng_below(chance, k->part_count);
+    const struct core_part *part = k->parts[at];
+    u8 letter = (u8)prng_between(chance, 'b', 'y');
+    struct core_command command = {
+        .op = CORE_PART_BEGIN, .kind = CORE_OP_SPLIT, .part = part->id, .epoch = part->epoch};
+    if (at + 1 < k->part_count) {
+        command.kind = CORE_OP_MERGE;
+        command.other = k->parts[at + 1]->id;
+    } else if (part->is_range) {
+        command.key = str_from(&letter, 1);
+    } else {
+        command.slot = (u16)prng_between(chance, part->slot_first, part->slot_last);
+    }
+    ask(s, h, &command);
+    p->covered[LINKS_COVERED_RESHAPES]++;
+}
+
+/* ---- Faults ---- */
+
+static void cut_link(struct pair *p, bool is_cut)
+{
+    for (u32 a = 0; a < p->sides[0].node_count; a++) {
+        for (u32 b = 0; b < p->sides[1].node_count; b++) {
+            net_cut(p->world->net, p->sides[0].nodes[a]->id, p->sides[1].nodes[b]->id, is_cut);
+            net_cut(p->world->net, p->sides[1].nodes[b]->id, p->sides[0].nodes[a]->id, is_cut);
+        }
+    }
+}
+
+/* A former leader of the metadata service keeps its runner, and still reaches the other cluster. */
+static void isolate(struct pair *p, const struct pair_side *s, const struct host *h)
+{
+    for (u32 i = 0; i < s->node_count; i++) {
+        if (s->nodes[i] == h) continue;
+        net_cut(p->world->net, h->id, s->nodes[i]->id, true);
+        net_cut(p->world->net, s->nodes[i]->id, h->id, true);
+    }
+}
+
+static void kill_node(struct pair *p, struct host *h)
+{
+    p->covered[LINKS_COVERED_KILLS] += h->up;
+    host_crash(h, chance_one_in(chance_of(p), 2), "killed");
+    host_start_at(h, p->world->now + chance_between(chance_of(p), 10 * NANOS_MS, NANOS_SEC));
+}
+
+/* Returns when the network is to heal, or 0. */
+static nanos strike(struct pair *p)
+{
+    struct prng *chance = chance_of(p);
+    struct pair_side *s = &p->sides[prng_below(chance, 2)];
+    struct host *h = s->nodes[prng_below(chance, s->node_count)];
+    u64 kind = prng_below(chance, 10);
+
+    p->world->fault_count++;
+    if (kind < 2) {
+        world_say(p->world, NULL, "the link is cut");
+        p->covered[LINKS_COVERED_CUTS]++;
+        cut_link(p, true);
+        return p->world->now + chance_between(chance, 200 * NANOS_MS, 4 * NANOS_SEC);
+    }
+    if (kind == 2) {
+        world_say(p->world, h, "isolated in its cluster");
+        isolate(p, s, h);
+        return p->world->now + chance_between(chance, 500 * NANOS_MS, 2 * NANOS_SEC);
+    }
+    for (u32 i = 0; kind == 3 && i < s->node_count; i++) kill_node(p, s->nodes[i]);
+    if (kind == 4 || kind == 5) kill_node(p, h);
+    if (kind == 6) (void)net_reset_any(p->world->net);
+    if (kind > 6) reshape(p, s, h);
+    return 0;
+}
+
+static void run_faults(struct pair *p, nanos until)
+{
+    struct world *w = p->world;
+    nanos mean = chance_between(chance_of(p), 500 * NANOS_MS, 3 * NANOS_SEC), heal_at = 0;
+
+    while (!w->stopped && w->now < until) {
+        world_run(w, w->now + chance_between(chance_of(p), STEP / 2, STEP * 3 / 2));
+        if (heal_at && w->now >= heal_at) {
+            world_say(w, NULL, "the network heals");
+            net_heal(w->net);
+            heal_at = 0;
+        }
+        nanos at = !w->stopped && chance_one_in(chance_of(p), mean / STEP) ? strike(p) : 0;
+        if (!heal_at) heal_at = at;
+    }
+    net_heal(w->net);
+    p->is_healed = true;
+}
+
+/* ---- Phases ---- */
+
+static bool have_keyspaces(struct pair *p)
+{
+    bool first = create_keyspace(p, &p->sides[0]);
+
+    return create_keyspace(p, &p->sides[1]) && first;
+}
+
+static bool have_actors_ended(struct pair *p)
+{
+    for (u32 i = 0; i < p->actor_count; i++)
+        if (p->actors[i]->fiber) return false;
+    return true;
+}
+
+static void run_until(struct pair *p, nanos most, bool (*claim)(struct pair *p),
+                      const char *failure)
+{
+    struct world *w = p->world;
+
+    for (nanos end = w->now + most; !w->stopped && !claim(p); world_run(w, w->now + STEP))
+        if (w->now >= end) world_violation(w, "%s", failure);
+}
+
+static void audit(struct actor *a)
+{
+    struct pair *p = a->pair;
+    nanos end = actor_now(a) + AUDIT_MAX;
+
+    for (const char *wrong; (wrong = p->scenario->audit(a)) && !p->world->stopped;) {
+        if (actor_now(a) >= end)
+            world_violation(p->world, "%s: after healing, %s", p->scenario->name, wrong);
+        (void)actor_pause(a, 300 * NANOS_MS);
+    }
+}
+
+static void run_phases(struct pair *p)
+{
+    struct world *w = p->world;
+
+    run_until(p, SETUP_MAX, have_keyspaces, "the keyspaces are not created");
+    nanos start = w->now;
+    p->scenario->start(p);
+    run_faults(p, start + w->options->until * 4 / 5);
+    world_run(w, start + w->options->until);
+    p->is_over = true;
+    run_until(p, DRAIN_MAX, have_actors_ended, "after healing, the clients do not finish");
+    actor_start(p, audit);
+    run_until(p, 2 * AUDIT_MAX, have_actors_ended, "after healing, the audit does not finish");
+}
+
+static void end_world(struct pair *p)
+{
+    struct world *w = p->world;
+
+    w->stopped = true;
+    for (u32 i = 0; i < w->nodes; i++) host_keep_down(w->hosts[i]);
+    net_free(w->net);
+    for (u32 i = 0; i < p->actor_count; i++) actor_free(p->actors[i]);
+    for (u32 i = 0; i < w->host_count; i++) host_free(w->hosts[i]);
+    faults_free(w->faults);
+    observer_free(w->observer);
+    mem_free(p->state);
+    world_free(w);
+}
+
+void sim_links_run_seed(const struct sim_options *options, u64 seed, struct run_result *out)
+{
+    struct sim_options own = *options;
+    struct pair p = {.scenario = scenarios[seed % ARRAY_LEN(scenarios)]};
+
+    own.faults = "drift";
+    struct world *w = p.world = world_new(&own, seed);
+    w->has_links = true;
+    w->net = net_new(w);
+    w->observer = observer_new(w);
+    p.state = mem_zalloc(p.scenario->state_bytes);
+    make_clusters(&p);
+    world_say(w, NULL, "mode %s, %u and %u nodes", p.scenario->name, p.sides[0].node_count,
+              p.sides[1].node_count);
+    run_phases(&p);
+    *out = (struct run_result){.seed = seed,
+                               .trace_hash = w->trace_hash,
+                               .events = w->events,
+                               .operations = p.operations,
+                               .faults = w->fault_count,
+                               .violations = w->violation_count,
+                               .simulated = w->now};
+    memcpy(out->links, p.covered, sizeof p.covered);
+    if (w->violation_count)
+        (void)snprintf(out->text, sizeof out->text, "violation: %s\n", w->violations[0]);
+    end_world(&p);
+}
+
+void sim_links_print_coverage(const u64 covered[LINKS_COVERED_COUNT])
+{
+    static const char *const names[LINKS_COVERED_COUNT] = {
+        [LINKS_COVERED_CUTS] = "cuts",
+        [LINKS_COVERED_KILLS] = "kills",
+        [LINKS_COVERED_RESHAPES] = "splits or merges asked",
+        [LINKS_COVERED_LOSSES] = "lost positions",
+        [LINKS_COVERED_SWITCHES] = "switches",
+        [LINKS_COVERED_MIRROR_READS] = "reads of mirrored keyspaces",
+        [LINKS_COVERED_CACHE_READS] = "reads of caches",
+        [LINKS_COVERED_STALE_REFUSALS] = "refused as stale"};
+
+    for (u32 i = 0; i < LINKS_COVERED_COUNT; i++)
+        printf("%s %llu %s", i ? "," : "links:", (unsigned long long)covered[i], names[i]);
+    putchar('\n');
+}
