@@ -60,9 +60,7 @@ err kv_apply(struct machine *base, const struct entry *e, u64 ver, struct buf *o
 {
     struct kv_machine *m = kv_machine_of(base);
     struct view v;
-    struct kv_call c = {.machine = m, .view = &v, .w = {out, e->flags & ENTRY_RESP3 ? 3 : 2},
-                        .no_memory = e->flags & ENTRY_NO_MEMORY,
-                        .knows_view = e->flags & ENTRY_KNOWS_VIEW};
+    struct kv_call c = kv_call_of(m, &v, e, out);
 
     if (UNLIKELY(m->long_entry)) return kv_long_entry_go_on(m, out);
     if (e->apply_ver == 0 || e->apply_ver > ENTRY_APPLY_VER_MAX) return ERR_UNSUPPORTED;

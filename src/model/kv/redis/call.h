@@ -72,6 +72,17 @@ struct kv_call {
     struct resp_writer w;
 };
 
+/* A call that runs `e` as its flags say, and replies into `out`. */
+static inline struct kv_call kv_call_of(struct kv_machine *m, struct view *v, const struct entry *e,
+                                        struct buf *out)
+{
+    return (struct kv_call){.machine = m,
+                            .view = v,
+                            .w = {out, e->flags & ENTRY_RESP3 ? 3 : 2},
+                            .no_memory = e->flags & ENTRY_NO_MEMORY,
+                            .knows_view = e->flags & ENTRY_KNOWS_VIEW};
+}
+
 /* The body of a COMMAND or EXEC entry. A reader that would write fails with ERR_INVALID;
  * ERR_MALFORMED comes before anything is changed. */
 MUST_USE err kv_run_command(struct kv_call *c, str body);

@@ -138,8 +138,8 @@ err kv_long_entry_begin(struct kv_call *c, const struct entry *e, struct buf *ou
     l->view.more = more;
     l->steps_max = kv_options(m->kv)->step_budget;
     l->view.steps_max = kv_options(m->kv)->turn_steps;
-    l->call = (struct kv_call){
-        .machine = m, .view = &l->view, .w = {&l->reply, c->w.proto}, .knows_view = c->knows_view};
+    l->call = kv_call_of(m, &l->view, e, &l->reply);
+    if (l->view.old_rules) l->call.no_memory = false; /* apply rules 1 let a long script write */
     l->shared = m->engine;
     m->engine = &m->own_engine;
     store_hold(m->kv->store, true);

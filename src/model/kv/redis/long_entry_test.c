@@ -409,6 +409,29 @@ TEST(long_entry, answers_who_asks_for_it_or_for_its_end)
     fixture_done(&f);
 }
 
+TEST(long_entry, that_may_take_no_memory_is_refused_as_a_short_one_is)
+{
+    const str words[] = {STR("EVAL"), STR("for i = 1, 100000 do end return redis.call('set', 'k', 1)"),
+                         STR("1"), STR("k")};
+    struct kv_fixture f;
+    struct machine_work w;
+
+    begin(&f, TURN);
+    f.apply_ver = ENTRY_APPLY_VER_2;
+    buf_clear(&f.body);
+    entry_encode_command(0, words, ARRAY_LEN(words), &f.body);
+    struct entry e = entry_of(&f, ENTRY_COMMAND);
+    e.flags = ENTRY_NO_MEMORY;
+    CHECK_OK(f.machine->ops->apply(f.machine, &e, ++f.ver, &f.out));
+    CHECK(works(&f, &w));
+    while (works(&f, &w)) {
+        if (w.waits) f.machine->ops->work_allow(f.machine, w.steps_max + BUDGET);
+        go_on(&f, ENTRY_COMMAND);
+    }
+    CHECK(memmem(buf_bytes(&f.out), f.out.len, "OOM", 3));
+    fixture_done(&f);
+}
+
 TEST_MAIN(RUN(long_entry, leaves_the_same_past_as_one_that_never_rests),
           RUN(long_entry, that_emptied_a_database_tells_what_stays),
           RUN(long_entry, ends_as_one_that_never_rests),
@@ -419,5 +442,6 @@ TEST_MAIN(RUN(long_entry, leaves_the_same_past_as_one_that_never_rests),
           RUN(long_entry, that_is_stopped_leaves_the_same_scripts_everywhere),
           RUN(long_entry, that_is_stopped_leaves_the_same_pieces_everywhere),
           RUN(long_entry, may_be_a_transaction),
+          RUN(long_entry, that_may_take_no_memory_is_refused_as_a_short_one_is),
           RUN(long_entry, goes_on_at_whichever_step_of_a_script_its_first_turn_ends),
           RUN(long_entry, answers_who_asks_for_it_or_for_its_end))

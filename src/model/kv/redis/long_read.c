@@ -99,10 +99,7 @@ static struct long_read *begin(struct kv_machine *m, const struct entry *e, u64 
     buf_clear(&l->body);
     buf_append_str(&l->body, e->body);
     buf_clear(&l->reply);
-    l->call = (struct kv_call){.machine = m,
-                               .view = &l->view,
-                               .w = {&l->reply, e->flags & ENTRY_RESP3 ? 3 : 2},
-                               .knows_view = e->flags & ENTRY_KNOWS_VIEW};
+    l->call = kv_call_of(m, &l->view, e, &l->reply);
     view_begin_read(&l->view, m->kv, now_us, seed);
     l->view.old_rules = m->reads_by_old_rules;
     l->view.rest = rest;

@@ -21,8 +21,7 @@ static err read_inline(struct kv_machine *m, const struct entry *e, u64 now_us, 
     const struct kv_options *options = kv_options(m->kv);
     size_t before = out->len;
     struct view v;
-    struct kv_call c = {.machine = m, .view = &v, .w = {out, e->flags & ENTRY_RESP3 ? 3 : 2},
-                        .knows_view = e->flags & ENTRY_KNOWS_VIEW};
+    struct kv_call c = kv_call_of(m, &v, e, out);
 
     view_begin_read(&v, m->kv, now_us, seed);
     v.old_rules = m->reads_by_old_rules;
