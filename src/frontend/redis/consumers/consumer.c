@@ -129,8 +129,7 @@ bool consumer_send_guard(struct job *job, u32 keyspace, struct view_guard guard)
 {
     struct commands list = {0};
 
-    COMMANDS_ADD(&list, STR("Q.CONSUMER"), STR("GUARD"), NUMBER_STR(guard.epoch),
-                 guard.is_on ? STR("ON") : STR("OFF"));
+    COMMANDS_ADD(&list, CONSUMER_GUARD_WORDS(guard));
     return job_send(job, keyspace, &list);
 }
 

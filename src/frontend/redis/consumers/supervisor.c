@@ -153,8 +153,7 @@ static void update_guard(struct supervisor *s, struct task *task)
     struct view_guard guard;
 
     if (!needs_guard(s, task->partition, machine_of(s, task), &guard)) return;
-    const str words[] = {STR("Q.CONSUMER"), STR("GUARD"), NUMBER_STR(guard.epoch),
-                         guard.is_on ? STR("ON") : STR("OFF")};
+    const str words[] = {CONSUMER_GUARD_WORDS(guard)};
     task_wake_at(task, s->redis->self->now + CLEAN_INTERVAL);
     task_send(task, GATEWAY_WRITE,
               redis_command_entry(s->redis, true, &(struct entry){.op = ENTRY_COMMAND}, 0, words,
