@@ -140,6 +140,8 @@ def restored_subscriptions(cluster):
     wait_until(lambda: c.must("EXISTS", "copy:in:adopted"), "the trigger runs")
     c.must("Q.CONSUMER", "DROP", "dropped")
     equal(len(c.must("Q.FEED", "SUBSCRIPTIONS")), 63, "the number of subscriptions")
+    refusal = fails(cluster, "restore", folder, "crowded")
+    expect("a trigger or processor writes" in refusal, f"a restore met a live cursor: {refusal}")
 
 
 CASES = [
@@ -149,6 +151,6 @@ CASES = [
     ("no eviction or restore changes a view, and no trigger reads it", view_is_protected),
     ("a node that has not learned of a view cannot write it", node_with_an_older_map),
     ("a view serves reads over its partitions, and no pop that was waiting", view_over_partitions),
-    ("a restored trigger takes over its subscription at the limit, or removes it",
+    ("a restored trigger takes over its subscription at the limit, and then stops a restore",
      restored_subscriptions),
 ]

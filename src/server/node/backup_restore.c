@@ -212,12 +212,16 @@ static bool has_live_origin(struct restore_batch *b)
     return k->has_origin && !k->origin_is_restored;
 }
 
-static bool has_live_view(const struct restore_batch *b)
+/* A consumer's cursor says which changes its target has. A restore would change one without the other. */
+static bool has_live_consumer(const struct restore_batch *b, enum core_definition_kind kind)
 {
     const struct core *map = routes_map(b->routes);
-    const struct core_definition *view = map ? core_view_of(map, b->table->id) : NULL;
+    u32 count = 0;
+    const struct core_definition *const *all = map ? core_definitions(map, b->table->id, &count) : NULL;
 
-    return view && view->owner.len;
+    for (u32 i = 0; i < count; i++)
+        if (all[i]->kind == kind && all[i]->owner.len) return true;
+    return false;
 }
 
 /* Makes b->entry of the next request. False: the batch has failed. */
@@ -240,8 +244,11 @@ static bool decode_next(struct restore_batch *b)
         fail(b, b->next, RESTORE_REFUSED, STR("FENCED the keyspace has the setting require-fence"));
     else if (b->entry.is_write && has_live_origin(b))
         fail(b, b->next, RESTORE_REFUSED, STR("ERR the keyspace has an origin; drop that first"));
-    else if (b->entry.is_write && has_live_view(b))
+    else if (b->entry.is_write && has_live_consumer(b, CORE_VIEW))
         fail(b, b->next, RESTORE_REFUSED, STR("ERR the keyspace is a view; drop that first"));
+    else if (b->entry.is_write && has_live_consumer(b, CORE_CONSUMER))
+        fail(b, b->next, RESTORE_REFUSED,
+             STR("ERR a trigger or processor writes the keyspace; drop that first"));
     buf_done(&reason);
     return b->verdict == RESTORE_DONE;
 }
