@@ -154,7 +154,10 @@ class Setup:
         return Keyspace(self.cluster, name, BY_NAME[configuration], *settings)
 
     def set_origin(self, space, *options, url=None):
-        """Returns once every node knows the options. The timeout is long unless they have one."""
+        """Returns once every node knows the options. By default the timeout is long, and writes
+        are not conditional."""
+        if not any(option.startswith("conditional=") for option in options):
+            options += ("conditional=no",)
         if not any(option.startswith("timeout=") for option in options):
             options += ("timeout=60s",)
         options = (f"url={url or self.origin.url}", *options)

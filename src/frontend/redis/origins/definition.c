@@ -165,6 +165,7 @@ static bool read_on_refusal(struct origin_definition *d, str value)
 
 static bool read_conditional(struct origin_definition *d, str value)
 {
+    d->names_conditional = true;
     d->settings.is_conditional = str_is_word(value, "yes");
     return d->settings.is_conditional || str_is_word(value, "no");
 }
@@ -245,7 +246,10 @@ bool origin_parse(str text, struct origin_definition *out, struct origin_problem
         if (!read_option(out, option, &seen, problem)) return false;
     if (r.bad || fmt != FMT) return fail(problem, "the origin's definition is damaged");
     if (out->is_dropping) out->settings.pending_max = 0;
-    return out->url.len || fail(problem, "an origin needs url=");
+    if (!out->url.len) return fail(problem, "an origin needs url=");
+    return !out->settings.write_mode || out->names_conditional ||
+           fail(problem, "write= needs conditional=yes, or conditional=no if no other program "
+                         "changes these keys at the origin");
 }
 
 /* ---- Copies ---- */

@@ -12,6 +12,7 @@ struct origin_definition {           /* all texts are borrowed from the definiti
     str options;                     /* as stored */
     str url;
     nanos timeout;
+    bool names_conditional;
     bool is_dropping; /* new writes are refused, and a DROP waits for the pending writes */
 };
 

@@ -19,7 +19,8 @@ static bool parse(const char *options)
 
 TEST(origin_definition, options_set_the_settings)
 {
-    CHECK(parse("url=http://h/$key type=hash ttl=2m refresh-ahead=80% write=behind timeout=250ms"));
+    CHECK(parse("url=http://h/$key type=hash ttl=2m refresh-ahead=80% write=behind timeout=250ms "
+                "conditional=no"));
     CHECK_EQ(definition.settings.type, HEAD_TYPE_HASH);
     CHECK_EQ(definition.settings.ttl_us, 120000000);
     CHECK_EQ(definition.settings.refresh_percent, 80);
@@ -41,6 +42,7 @@ TEST(origin_definition, a_wrong_option_is_named)
         {"ttl=9999999999999999d", "ttl= takes"},
         {"refresh-ahead=100%", "refresh-ahead= takes"},
         {"write=around", "write= takes"},
+        {"url=http://h/$key write=behind", "needs conditional=yes"},
         {"ttl=1s ttl=2s", "given twice"},
         {"colour=red", "no option 'colour=red'"},
     };
@@ -65,7 +67,7 @@ TEST(origin_definition, an_origin_that_is_being_dropped_takes_no_writes)
 {
     struct buf dropping = {0};
 
-    CHECK(parse("url=http://h/$key write=through"));
+    CHECK(parse("url=http://h/$key write=through conditional=yes"));
     origin_encode_dropping(&definition, &dropping);
     CHECK(origin_parse(buf_str(&dropping), &definition, &problem));
     CHECK_EQ(definition.settings.write_mode, ORIGIN_WRITE_THROUGH);

@@ -346,7 +346,8 @@ static bool add_set_fields(const struct kv_call *c, struct buf *fields)
 
     if (c->machine->kv->origin->settings.type != HEAD_TYPE_HASH) return false;
     if (!(c->command->categories & ACL_HASH)) return origin_add_all_fields(fields);
-    for (u32 at = 2; is_among(c->command, "hset hmset") && at < c->argc; at += 2)
+    if (!is_among(c->command, "hset hmset")) return false;
+    for (u32 at = 2; at < c->argc; at += 2)
         has_changed |= origin_add_field(fields, c->argv[at]);
     return has_changed;
 }
