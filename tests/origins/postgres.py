@@ -107,12 +107,18 @@ def as_text(flat):
     return {name.decode(): value.decode() for name, value in pairs(flat).items()}
 
 
-def patch(s, key, row, version, *, series=None, base=None):
+def patch(s, key, row, version, *, series=None, base=None, sets=None):
     before = json.dumps(base) if base else ""
     fields = {"Quorate-Version": version, "Quorate-Series": series or version,
-              "Quorate-Base": "none" if base is None else len(before) or "absent"}
-    connection = http.client.HTTPConnection("127.0.0.1", s.ports[5], timeout=WATCHDOG)
-    connection.request("PATCH", f"/{key}", before + json.dumps(row), fields)
+              "Quorate-Base": "none" if base is None else len(before) or "absent",
+              "Quorate-Set": " ".join(f"{name.encode().hex()}:{at}"
+                                      for name, at in (sets or {}).items())}
+    return request(s.ports[5], "PATCH", key, before + json.dumps(row), fields)
+
+
+def request(port, method, key, body, fields):
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=WATCHDOG)
+    connection.request(method, f"/{key}", body, fields)
     response = connection.getresponse()
     connection.close()
     return response.status, response.getheader("Quorate-Version")
@@ -180,6 +186,18 @@ def updates(s):
             equal(database.sql("SELECT stock, role IS NULL, inserts, n FROM products"), "6|t|1|1\n")
             refused(client.call("HSET", "product:ab", "role", random.randbytes(8000).hex()),
                     "ORIGIN the origin refused", "index row")
+            refused(client.call("HSET", "product:ab", "n", 9), "ORIGIN", "generates the column n")
+            refused(client.call("RENAME", "product:ab", "product:cd"), "ERR", "rename")
+            for action in ("ASSERT false, 'no'", "RAISE 'no' USING ERRCODE = 'ZZ123'"):
+                database.sql(f"""
+                    CREATE OR REPLACE FUNCTION deny() RETURNS trigger LANGUAGE plpgsql AS
+                        $$ BEGIN {action}; END $$;
+                    CREATE OR REPLACE TRIGGER denied BEFORE UPDATE ON products
+                        FOR EACH ROW EXECUTE FUNCTION deny()""")
+                refused(client.call("HSET", "product:ab", "stock", 1), "ORIGIN the origin refused")
+            client.must("HGETALL", "product:ab")
+            database.sql("DROP TRIGGER denied ON products; ALTER TABLE products DROP inserts")
+            equal(client.call("HINCRBY", "product:ab", "stock", 1), 7)
         database.sql("ALTER TABLE products RENAME id TO code; UPDATE products SET stock = 0")
 
 
@@ -261,6 +279,54 @@ def series_of_writes(s):
             equal(send(6, {}, key=3, stock="1"), (412, "7||new\n"))
 
 
+def repeated_writes(s):
+    """Each first reply is lost, and another program writes before the node tries again."""
+    base = {"id": "1", "a": "0", "b": "0"}
+    with Postgres() as database:
+        database.sql("CREATE TABLE products (id int PRIMARY KEY, a int, b int);"
+                     "INSERT INTO products VALUES (1, 0, 0)")
+
+        def row():
+            return database.sql("SELECT a, b FROM products").strip()
+
+        def delete(port, version):
+            return request(port, "DELETE", 1, None, {"Quorate-Version": version})
+        with (adapter(s, database, cache_of(s, "repeats", "behind")),
+              adapter(s, database, cache_of(s, "rival", "behind", s.ports[4]), port=s.ports[4])):
+            for _ in range(2):
+                equal(patch(s, 1, base | {"a": "1"}, 10, base=base, sets={"a": 10}), (204, None))
+                database.sql("UPDATE products SET a = 9")
+            written = base | {"a": "1", "b": "2"}
+            equal((patch(s, 1, written, 11, series=10, base=base, sets={"a": 10, "b": 11}), row()),
+                  ((204, None), "9|2"))
+            equal(patch(s, 1, written, 12, series=10, base=base, sets={"a": 12}), (412, None))
+            equal((delete(s.ports[5], 20), row()), ((204, None), ""))
+            database.sql("INSERT INTO products VALUES (1, 3, 3)")
+            equal((delete(s.ports[5], 20), row()), ((204, None), "3|3"))
+            equal(delete(s.ports[4], 20), (412, "20"), "the same version of another keyspace")
+
+
+def uncommitted_change(s):
+    with Postgres() as database:
+        database.sql(f"{TABLE}; INSERT INTO products VALUES (1, 'pen', 5)")
+        space = cache_of(s, "racing", "through")
+        client = connect(space)
+
+        def await_session(condition):
+            wait_until(lambda: database.sql(f"SELECT 1 FROM pg_stat_activity WHERE {condition}"),
+                       f"a session with {condition}")
+        with (adapter(s, database, space),
+              subprocess.Popen([f"{database.bin}/psql", "-Xq"], stdin=subprocess.PIPE, text=True,
+                               env={**os.environ, **database.env}) as other):
+            client.must("HGETALL", "product:1")
+            print("BEGIN; UPDATE products SET stock = 50;", file=other.stdin, flush=True)
+            await_session("state = 'idle in transaction' AND query LIKE 'UPDATE%'")
+            client.send("HINCRBY", "product:1", "stock", 1)
+            await_session("wait_event_type = 'Lock'")
+            other.communicate("COMMIT;")
+            refused(client.receive(), "ORIGIN", "column stock")
+
+
 def shared_table(s):
     """Three keyspaces cache one table, which has just been restored from a dump."""
     day, row = "product:2026-01-02", "product:1"
@@ -336,6 +402,8 @@ CASES = [
     ("PostgreSQL: an update keeps NULLs, and runs no insert trigger", updates),
     ("PostgreSQL: a write keeps another program's change, or is refused", other_writers),
     ("PostgreSQL: the writes of a series do not conflict with each other", series_of_writes),
+    ("PostgreSQL: a repeated write keeps another program's later change", repeated_writes),
+    ("PostgreSQL: a write waits for another program's open transaction", uncommitted_change),
     ("PostgreSQL: each keyspace that caches a table gets its invalidations", shared_table),
     ("PostgreSQL equals the cache after write-behind through an outage and a leader's kill",
      outage_and_kill),

@@ -20,12 +20,13 @@ def through(s):
             (("MSET", *many), {"k0": b"0", "k7": b"7"}),
             (("MSETEX", 4, "k1", "e", "k2", "e", "k3", "e", "k4", "e", "EX", 60),
              {"k1": b"e", "k4": b"e"}),
-            *((("RENAME", f"r{i}", f"r{i + 1}"), {f"r{i}": None, f"r{i + 1}": b"moved"})
-              for i in range(4)),
+            *((("COPY", f"r{i}", f"r{i + 1}"), {f"r{i + 1}": b"moved"}) for i in range(4)),
             (("EVAL", "return redis.call('SET', 'undeclared', 's')", 0), {"undeclared": b"s"})):
         writer.must(*command)
         equal({key: s.origin.values.get(key) for key in values}, values,
               f"the origin after {command[0]}")
+    for i in range(4):
+        refused(writer.call("RENAME", f"r{i}", f"r{i + 1}"), "the delete of a rename")
     equal(writer.pipeline([("MULTI",), ("SET", "m", 1), ("INCR", "m"), ("PING",), ("EXEC",)])[-1],
           ["OK", 2, "PONG"])
     equal((s.origin.values["m"], s.origin.requests["PUT", "m"]), (b"2", 1), "the value and PUTs")

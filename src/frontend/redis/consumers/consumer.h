@@ -36,8 +36,9 @@ void consumer_done(struct consumer *c);
 bool consumer_is_inherited(const struct consumer *c);
 /* The guard that the keyspace's partitions need according to this map. */
 struct view_guard consumer_guard_in(const struct core *map, u32 keyspace);
-#define CONSUMER_GUARD_WORDS(guard) \
-    STR("Q.CONSUMER"), STR("GUARD"), NUMBER_STR((guard).epoch), (guard).is_on ? STR("ON") : STR("OFF")
+#define CONSUMER_GUARD_WORDS(guard)                                                                \
+    STR("Q.CONSUMER"), STR("GUARD"), NUMBER_STR((guard).epoch),                                    \
+        (guard).is_on ? STR("ON") : STR("OFF")
 
 /* ---- On a job's fiber. False sets job->error ---- */
 

@@ -1,11 +1,8 @@
 /* See origin_base.h. */
 #include "model/kv/redis/origin_base.h"
 
-#include "base/hex.h"
 #include "model/document/document.h"
 #include "model/kv/hash.h"
-
-#define FIELDS_BYTES_MAX (4 * KIB) /* they are sent in an HTTP field */
 
 static err put_hash(struct view *v, str key, const struct kv_row *row, struct buf *out)
 {
@@ -62,34 +59,6 @@ enum origin_base_kind origin_read_base(struct view *v, str key, struct buf *body
     if (head_value_bytes(&row) > ORIGIN_VALUE_BYTES_MAX) return ORIGIN_BASE_TOO_LARGE;
     put_body_uncharged(v, key, &row, body);
     return ORIGIN_BASE_VALUE;
-}
-
-static bool has_all(const struct buf *fields)
-{
-    return str_equal(buf_str(fields), STR(ORIGIN_ALL_FIELDS));
-}
-
-bool origin_add_all_fields(struct buf *fields)
-{
-    if (has_all(fields)) return false;
-    buf_clear(fields);
-    buf_append_text(fields, ORIGIN_ALL_FIELDS);
-    return true;
-}
-
-bool origin_add_field(struct buf *fields, str name)
-{
-    struct buf hex = {0};
-    bool is_listed = false;
-
-    if (has_all(fields) || !name.len || fields->len + 2 * name.len >= FIELDS_BYTES_MAX)
-        return origin_add_all_fields(fields);
-    hex_append(&hex, name.at, name.len);
-    for (str rest = buf_str(fields); rest.len && !is_listed;)
-        is_listed = str_equal(str_next_word(&rest), buf_str(&hex));
-    if (!is_listed) buf_printf(fields, "%s%.*s", fields->len ? " " : "", STR_ARG(buf_str(&hex)));
-    buf_done(&hex);
-    return !is_listed;
 }
 
 void origin_put_base(struct view *v, str key, const struct origin_base *base)

@@ -1,5 +1,5 @@
-/* Conditional writes. A *series* is the writes of a key from the one that makes it pending, or from a
- * delete, until the mark ends. Its *base* is the value that the cache had before the series. Each
+/* Conditional writes. A *series* is the writes of a key from the one that makes the key pending, or from
+ * a delete, until the mark ends. The *base* is the value that the cache had before the series. Each
  * delivery carries both, so the origin can tell this cache's changes from another program's. */
 #pragma once
 
@@ -18,23 +18,15 @@ enum origin_base_kind {
 struct origin_base {
     u64 series; /* the version of its first write */
     enum origin_base_kind kind;
-    /* The fields of a hash that the series has set, whether or not their values have changed: in
-     * hexadecimal with spaces between them, or ORIGIN_ALL_FIELDS. */
-    str fields;
+    str fields; /* that the series has set, even to their old values: model/kv/origin_fields.h */
     str body;
 };
-
-#define ORIGIN_ALL_FIELDS "*"
 
 /* Appends the value of a key as the body of an HTTP message. */
 MUST_USE err origin_put_body(struct view *v, str key, const struct kv_row *row, struct buf *out);
 
-/* Before a write: the base that it would begin a series with. Appends the body, if it has one. */
+/* Before a write: the base of the series that the write would begin. Appends the base's body. */
 enum origin_base_kind origin_read_base(struct view *v, str key, struct buf *body);
-
-/* These extend a list of fields, and return whether it has changed. */
-bool origin_add_field(struct buf *fields, str name);
-bool origin_add_all_fields(struct buf *fields);
 
 void origin_put_base(struct view *v, str key, const struct origin_base *base);
 bool origin_find_base(struct view *v, str key, struct origin_base *out); /* borrows the texts */

@@ -215,16 +215,6 @@ static void defer(struct view *v, str key, struct origin_pending *p, str error, 
     origin_put_pending(v, key, p);
 }
 
-/* The origin has this very write. Sent again, it must not conflict with a later change there. */
-static void forget_set_fields(struct view *v, str key)
-{
-    struct origin_base base;
-
-    if (!origin_find_base(v, key, &base) || !base.fields.len) return;
-    base.fields = STR("");
-    origin_put_base(v, key, &base);
-}
-
 /* Replies 0 if a later write has replaced that version, which then stays pending. */
 void cmd_q_origin_settle(struct kv_call *c)
 {
@@ -240,11 +230,11 @@ void cmd_q_origin_settle(struct kv_call *c)
         return;
     }
     const struct origin_settings *s = &v->kv->origin->settings;
-    bool is_refused = str_is_word(outcome, "refused");
+    bool is_refused = str_is_word(outcome, "refused"), is_restored = p.generation != s->generation;
     value.len = size_min(value.len, ORIGIN_ERROR_BYTES_MAX);
     if (str_is_word(outcome, "done")) {
-        end_pending(c, key, &p, p.is_invalidated);
-    } else if (str_is_word(outcome, "newer") && p.generation != s->generation &&
+        end_pending(c, key, &p, p.is_invalidated || is_restored);
+    } else if (str_is_word(outcome, "newer") && is_restored &&
                !MUTANT(restored_write_overrides_newer)) {
         end_pending(c, key, &p, true); /* it is from a backup, and the origin has moved on */
     } else if (is_refused &&
@@ -253,7 +243,6 @@ void cmd_q_origin_settle(struct kv_call *c)
         end_pending(c, key, &p, !MUTANT(refused_write_stays_cached));
     } else if (str_is_word(outcome, "newer") && origin_parse_u64(value, &version) &&
                version >= p.version && version < INT64_MAX) {
-        if (version == p.version) forget_set_fields(v, key);
         p.version = version + 1;
         p.retry_us = 0;
         origin_put_pending(v, key, &p);

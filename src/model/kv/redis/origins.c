@@ -3,6 +3,7 @@
 
 #include "base/hex.h"
 #include "base/mutant.h"
+#include "model/kv/origin_fields.h"
 #include "model/kv/redis/origin_base.h"
 #include "model/kv/redis/origin_commands.h"
 #include "model/kv/redis/sort_pattern.h"
@@ -126,6 +127,9 @@ static const char *refusal_of(const struct kv_call *c, const struct redis_comman
         if (s->write_mode && cmd->flags & CMD_WRITE &&
             is_among(cmd, "hexpire hpexpire hexpireat hpexpireat hgetex hsetex"))
             return "ERR fields cannot expire in a key that is written to an origin";
+        if (s->write_mode && is_among(cmd, "rename renamenx"))
+            return "ERR an origin could accept only the delete of a rename; write the new key "
+                   "first";
         if (s->write_mode && cmd->flags & CMD_WRITE && cmd->categories & ACL_HASH &&
             !is_among(cmd, "hdel") && has_binary_field(c))
             return "ERR a hash is written to its origin as JSON, so its names and values must be "
@@ -340,21 +344,22 @@ static void tell_frontend(struct kv_call *c, str key, struct origin_write_id id)
 }
 
 /* The other commands on a hash change a field only if they give it another value. */
-static bool add_set_fields(const struct kv_call *c, struct buf *fields)
+static bool add_set_fields(const struct kv_call *c, u64 version, struct buf *fields)
 {
-    bool has_changed = false;
-
     if (c->machine->kv->origin->settings.type != HEAD_TYPE_HASH) return false;
-    if (!(c->command->categories & ACL_HASH)) return origin_add_all_fields(fields);
+    if (!(c->command->categories & ACL_HASH)) {
+        origin_fields_set_all(fields, version);
+        return true;
+    }
     if (!is_among(c->command, "hset hmset")) return false;
-    for (u32 at = 2; at < c->argc; at += 2)
-        has_changed |= origin_add_field(fields, c->argv[at]);
-    return has_changed;
+    for (u32 at = 2; at < c->argc; at += 2) origin_fields_set(fields, c->argv[at], version);
+    return true;
 }
 
-/* `base` is that of a new series. One that has begun stays even if the option is turned off. */
+/* `base` is that of a new series. A series that has begun stays even if the option is turned off.
+ * A restored series gets a new number, because the old cluster may have continued the old one. */
 static void extend_series(struct kv_call *c, str key, const struct origin_pending *p,
-                          struct origin_base base)
+                          struct origin_base base, bool is_restored)
 {
     struct origin_base stored;
     struct buf fields = {0};
@@ -362,13 +367,14 @@ static void extend_series(struct kv_call *c, str key, const struct origin_pendin
     bool continues = has_base && !p->is_delete && !MUTANT(later_write_forgets_base);
 
     if (!has_base && !c->machine->kv->origin->settings.is_conditional) return;
-    base.series = p->version;
     if (continues) base = stored;
-    if (p->is_delete) base = (struct origin_base){.series = p->version};
+    if (p->is_delete) base = (struct origin_base){0};
+    bool is_new = !continues || is_restored;
+    if (is_new) base.series = p->version;
     buf_append_str(&fields, base.fields);
-    bool has_new_field = !p->is_delete && add_set_fields(c, &fields);
+    bool sets_fields = !p->is_delete && add_set_fields(c, p->version, &fields);
     base.fields = buf_str(&fields);
-    if (!continues || has_new_field) origin_put_base(c->view, key, &base);
+    if (is_new || sets_fields) origin_put_base(c->view, key, &base);
     buf_done(&fields);
 }
 
@@ -379,6 +385,7 @@ static void mark_pending(struct kv_call *c, str key, bool deletes, u64 expire_us
     struct view *v = c->view;
     struct origin_pending p;
     bool was_pending = origin_find_pending(v, key, &p);
+    bool is_restored = was_pending && p.generation != v->kv->origin->settings.generation;
 
     if (!was_pending && v->kv->origin->settings.write_mode == ORIGIN_WRITE_THROUGH) {
         p.id = (struct origin_write_id){v->now_us, v->seed};
@@ -390,7 +397,7 @@ static void mark_pending(struct kv_call *c, str key, bool deletes, u64 expire_us
     if (expire_us || !origin_command_reads(c->command, c->argv, c->argc)) p.expire_us = expire_us;
     p.retry_us = 0;
     origin_put_pending(v, key, &p);
-    extend_series(c, key, &p, base);
+    extend_series(c, key, &p, base, is_restored);
     if (!MUTANT(pending_key_expires)) origin_set_expiry(v, key, 0);
 }
 

@@ -560,16 +560,69 @@ TEST(origins, the_base_of_a_hash_is_absent_or_its_fields)
     apply(&f, "HSET k f 1 g 2 f 1");
     u64 first = pending_of_k(&f).version;
     apply(&f, "HDEL k g");
-    check_patch(&f, first, "absent", "66 67", "{\"f\":\"1\"}");
-    u64 version = pending_of_k(&f).version;
-    char applied[40];
-    (void)snprintf(applied, sizeof applied, "NEWER %llu", (unsigned long long)version);
-    settle_k(&f, version, applied);
-    check_patch(&f, first, "absent", "", "{\"f\":\"1\"}");
+    apply(&f, "HMSET k f 1");
+    char fields[80];
+    (void)snprintf(fields, sizeof fields, "67:%llu 66:%llu", (unsigned long long)first,
+                   (unsigned long long)pending_of_k(&f).version);
+    check_patch(&f, first, "absent", fields, "{\"f\":\"1\"}");
     settle_k(&f, pending_of_k(&f).version, "DONE -");
     CHECK_EQ(prepare(&f, 1, 10, 0, "HINCRBY k f 1"), TXN_YES);
     tell(&f, ENTRY_RESOLVE, 1, TXN_COMMITTED);
     check_patch(&f, pending_of_k(&f).version, "9", "", "{\"f\":\"1\"}{\"f\":\"2\"}");
+    fixture_done(&f);
+}
+
+TEST(origins, a_copied_hash_sets_all_fields_and_a_renamed_one_is_refused)
+{
+    struct kv_fixture f;
+    char fields[40];
+
+    begin_conditional(&f, HEAD_TYPE_HASH);
+    apply(&f, "DEL k j");
+    u64 series = pending_of_k(&f).version;
+    apply(&f, "HSET j f 1");
+    CHECK(str_begins(apply(&f, "RENAME j k"), STR("-ERR an origin could accept only")));
+    CHECK_STR(apply(&f, "COPY j k"), ":1\r\n");
+    (void)snprintf(fields, sizeof fields, "*:%llu", (unsigned long long)pending_of_k(&f).version);
+    check_patch(&f, series, "none", fields, "{\"f\":\"1\"}");
+    fixture_done(&f);
+}
+
+static void change_settings(struct kv_fixture *f, u64 generation, bool is_conditional)
+{
+    struct origin_settings s = f->kv->origin->settings;
+
+    s.epoch++;
+    s.prefix = STR("");
+    s.generation = generation;
+    s.is_conditional = is_conditional;
+    apply_settings(f, &s);
+}
+
+TEST(origins, a_write_to_a_restored_series_begins_another_with_the_same_base)
+{
+    struct kv_fixture f;
+
+    begin_conditional(&f, HEAD_TYPE_STRING);
+    load_k(&f);
+    apply(&f, "INCR k");
+    change_settings(&f, 1, true);
+    apply(&f, "INCR k");
+    check_patch(&f, pending_of_k(&f).version, "2", "", "4143");
+    fixture_done(&f);
+}
+
+TEST(origins, a_key_that_was_pending_without_a_base_replaces_no_value)
+{
+    struct kv_fixture f;
+
+    begin_conditional(&f, HEAD_TYPE_STRING);
+    change_settings(&f, 0, false);
+    load_k(&f);
+    apply(&f, "INCR k");
+    change_settings(&f, 0, true);
+    apply(&f, "INCR k");
+    check_patch(&f, pending_of_k(&f).version, "absent", "", "43");
     fixture_done(&f);
 }
 
@@ -594,5 +647,8 @@ TEST_MAIN(RUN(origins, a_miss_names_its_key_and_changes_nothing),
           RUN(origins, older_settings_do_not_bring_a_dropped_origin_back),
           RUN(origins, a_series_keeps_its_base_until_a_delete_or_its_delivery),
           RUN(origins, the_base_of_a_hash_is_absent_or_its_fields),
+          RUN(origins, a_copied_hash_sets_all_fields_and_a_renamed_one_is_refused),
+          RUN(origins, a_write_to_a_restored_series_begins_another_with_the_same_base),
+          RUN(origins, a_key_that_was_pending_without_a_base_replaces_no_value),
           RUN(origins, a_merge_takes_the_newer_settings),
           RUN(origins, an_invalidated_pending_key_goes_once_it_is_delivered))

@@ -1,0 +1,35 @@
+/* What postgres.c shares with postgres_write.c. A function that returns false has set the
+ * connection's error. */
+#pragma once
+
+#include "cli/origin/postgres.h"
+
+#include <postgresql/libpq-fe.h>
+
+#define INVALID_VALUE "22" /* classes of SQLSTATE */
+#define CONSTRAINT    "23"
+#define DUPLICATE     "23505"
+#define BEYOND_LIMIT  "54"
+#define ROLLED_BACK   "40"
+#define PLPGSQL       "P0"
+#define CONFLICT      "QCONF" /* not PostgreSQL's */
+
+struct postgres {
+    PGconn *conn;
+    PGresult *result; /* of the latest statement */
+    char error[POSTGRES_ERROR_BYTES], sqlstate[6];
+};
+
+bool pg_fail(struct postgres *pg, const char *sqlstate, const char *format, ...) PRINTF_LIKE(3, 4);
+bool pg_run(struct postgres *pg, const char *sql, int count, const char *const *values);
+bool pg_run_built(struct postgres *pg, struct buf *sql, int count, const char *const *values);
+bool pg_run_on_row(struct postgres *pg, const struct postgres_table *t, const char *verb,
+                   const char *key);
+const char *pg_cell(const struct postgres *pg, int row, int column);
+void pg_put_row(const struct postgres *pg, const struct postgres_table *t, const char *key,
+                struct buf *out);
+bool pg_is_impossible_key(struct postgres *pg, const struct postgres_table *t, const char *key);
+
+/* The caller rolls back a transaction that stays open. */
+bool pg_write_row(struct postgres *pg, const struct postgres_table *t,
+                  const struct postgres_request *r, struct postgres_response *out);
