@@ -156,9 +156,10 @@ class Setup:
     def set_origin(self, space, *options, url=None):
         """Returns once every node knows the options. By default the timeout is long, and writes
         are not conditional."""
-        if not any(option.startswith("conditional=") for option in options):
+        names = {option.partition("=")[0] for option in options}
+        if "write" in names and "conditional" not in names:
             options += ("conditional=no",)
-        if not any(option.startswith("timeout=") for option in options):
+        if "timeout" not in names:
             options += ("timeout=60s",)
         options = (f"url={url or self.origin.url}", *options)
         administer(self.cluster, "origin", "set", space.name, *options)

@@ -43,6 +43,8 @@ static inline bool model_key_is_external(u32 key)
 {
     return key % 3 == 0 || key / KEYS_PER_CACHE == CACHE_READ_ONLY;
 }
+/* If writes are conditional, another program also changes these keys of the write-through cache. */
+static inline bool model_key_is_contended(u32 key) { return key == 5 || key == 7; }
 /* A delete with an unknown outcome excuses nil for good, so half of the keys have none. */
 static inline bool model_key_may_be_deleted(u32 key) { return key % 2 == 0; }
 

@@ -133,8 +133,14 @@ static void execute_get(struct sim_origin *o, const struct request *r, struct bu
     buf_done(&value);
 }
 
-/* Only the cache writes these keys, so the base of a new series is what the origin has. Only a delete
- * or a SET replaces a value without reading it. */
+static bool conflicts(const struct origin_row *row, const struct request *r)
+{
+    return r->method == METHOD_PATCH && row->is_of_other_program && r->has_base &&
+           r->base != row->write;
+}
+
+/* Without a conflict, the base of a new series is what the origin has. Only a delete or a SET replaces
+ * a value without reading it. */
 static void check_base(struct sim_origin *o, const struct request *r)
 {
     const struct origin_row *row = &o->rows[r->key];
@@ -157,6 +163,7 @@ static void store(struct sim_origin *o, const struct request *r)
     row->version = r->version;
     row->series = r->series;
     row->write = r->write;
+    row->is_of_other_program = false;
     if (r->write == WRITE_NIL) return;
     model_note_effect(&o->model, r->write);
     row->floor = u64_max(row->floor, model_write_at(&o->model, r->write)->began_at);
@@ -176,7 +183,11 @@ static void execute_write(struct sim_origin *o, const struct request *r, struct 
         respond(out, 422, 0, STR("refused"));
     } else if (r->version <= row->version) {
         o->old_versions++;
-        respond(out, o->answers_412 ? 412 : 204, row->version, STR(""));
+        bool is_repeat = o->is_conditional && r->version == row->version;
+        respond(out, o->answers_412 && !is_repeat ? 412 : 204, row->version, STR(""));
+    } else if (conflicts(row, r)) {
+        o->conflicts++;
+        respond(out, 412, 0, STR("conflict"));
     } else {
         store(o, r);
         respond(out, 204, 0, STR(""));
@@ -277,6 +288,7 @@ u32 sim_origin_change(struct sim_origin *o, u32 key, bool is_delete)
 
     model_note_effect(&o->model, number);
     o->rows[key].write = is_delete ? WRITE_NIL : number;
+    o->rows[key].is_of_other_program = model_key_is_contended(key) && o->is_defined[CACHE_THROUGH];
     return number;
 }
 
@@ -323,10 +335,12 @@ void sim_origin_finish(struct world *w)
     auditor->stopping = true;
     if (!w->stopped && !o->is_audited)
         world_violation(w, "origins: after healing, writes stay pending or keys cannot be read");
-    world_say(w, o->host,
-              "the origin had %llu loads, %llu writes, %llu old versions, %llu failures",
-              (unsigned long long)o->loads, (unsigned long long)o->writes,
-              (unsigned long long)o->old_versions, (unsigned long long)o->failures);
+    world_say(
+        w, o->host,
+        "the origin had %llu loads, %llu writes, %llu old versions, %llu conflicts, %llu failures",
+        (unsigned long long)o->loads, (unsigned long long)o->writes,
+        (unsigned long long)o->old_versions, (unsigned long long)o->conflicts,
+        (unsigned long long)o->failures);
 }
 
 void sim_origin_free(struct world *w)

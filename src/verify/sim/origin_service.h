@@ -13,7 +13,8 @@ struct origin_row {
     u32 write; /* its number, or WRITE_NIL */
     u64 version;
     u64 series; /* of the latest conditional write */
-    u64 floor;  /* the latest beginning of a write that the row has held */
+    bool is_of_other_program;
+    u64 floor; /* the latest beginning of a write that the row has held */
 };
 
 struct sim_origin {
@@ -33,7 +34,7 @@ struct sim_origin {
     nanos delay_mean, outage_from, outage_until;
     u32 failure_ppm;
     bool answers_412; /* to a version that is not higher; otherwise 204 */
-    u64 loads, writes, old_versions, failures;
+    u64 loads, writes, old_versions, conflicts, failures;
 };
 
 /* After all clients are made. Does nothing unless some run workload/origins.c. */

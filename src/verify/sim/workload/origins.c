@@ -66,6 +66,11 @@ static str add_random_key(struct client *c, bool is_external)
     return add_key(c, key);
 }
 
+static bool is_contended(const struct client *c, u32 key)
+{
+    return origin_of(c)->is_conditional && model_key_is_contended(key);
+}
+
 static bool draw_delete(struct client *c)
 {
     const struct state *s = c->state;
@@ -211,6 +216,8 @@ static void send_set(struct client *c)
     const struct state *s = c->state;
     struct buf bytes = {0};
     str key = add_random_key(c, false);
+    if (is_contended(c, s->keys[0]) && chance_one_in(&c->chance, 2))
+        (void)sim_origin_change(origin_of(c), s->keys[0], false); /* without an invalidation */
     bool is_delete = draw_delete(c);
     str value = add_write(c, is_delete, &bytes);
 
@@ -240,11 +247,15 @@ static void send_script(struct client *c)
 
 static void send_mset(struct client *c)
 {
+    struct state *s = c->state;
     struct buf bytes[REQUEST_KEYS] = {{0}};
     str words[1 + 2 * REQUEST_KEYS] = {STR("MSET")};
 
     for (u32 i = 0; i < REQUEST_KEYS; i++) {
-        words[1 + 2 * i] = add_random_key(c, false);
+        do { /* a conflict would refuse one key of the two */
+            s->key_count = i;
+            words[1 + 2 * i] = add_random_key(c, false);
+        } while (is_contended(c, s->keys[i]));
         words[2 + 2 * i] = add_write(c, false, &bytes[i]);
     }
     if (model_of(c)->type == CACHE_STRING) {
@@ -281,8 +292,12 @@ static void on_write(struct client *c, const struct reply *r)
 static void send_invalidate(struct client *c)
 {
     struct state *s = c->state;
-    str key = add_random_key(c, true);
+    str key = add_random_key(c, false);
 
+    if (!is_contended(c, s->keys[0])) {
+        s->key_count = 0;
+        key = add_random_key(c, true);
+    }
     s->writes[0] = sim_origin_change(origin_of(c), s->keys[0], draw_delete(c));
     world_say(c->host->world, c->host, "write %u changes key %u at the origin", s->writes[0],
               s->keys[0]);
@@ -317,15 +332,15 @@ static void send_audit_key(struct client *c)
     put_read(c, AUDIT_KEY, add_key(c, ((struct state *)c->state)->audit_key));
 }
 
-/* A write with an unknown outcome may still arrive, so a difference makes the audit wait again. An
- * external key may differ, because its invalidation may have failed. */
+/* A write with an unknown outcome may still arrive, so a difference makes the audit wait again. A key
+ * that another program changes may differ, because its invalidation may have failed. */
 static void on_audit_key(struct client *c, const struct reply *r)
 {
     struct state *s = c->state;
     u32 key = s->audit_key, stored = origin_of(c)->rows[key].write;
 
     check_read(c, 0, r);
-    if (!model_key_is_external(key) && write_in(c, r) != stored) {
+    if (!model_key_is_external(key) && !is_contended(c, key) && write_in(c, r) != stored) {
         s->is_drained = false;
         return;
     }
