@@ -4,7 +4,7 @@ elements as at 1,000, in every configuration. A step is a row that a node's stor
 writes, or a KiB that it writes; /metrics counts them. Without LONG=1 the large size is 10,000,
 and three configurations run.
 
-    tests/cost/run.py [--size N] [--verbose] [etcd] [kafka] [s3] [CONFIGURATION...]"""
+    tests/cost/run.py [--size N] [--verbose] [etcd] [kafka] [s3] [origin] [CONFIGURATION...]"""
 import argparse
 import itertools
 import os
@@ -15,6 +15,7 @@ from dataclasses import dataclass
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import etcd_api
 import kafka_api
+import origin_api
 import s3_api
 from cases import CASES, DESTRUCTIVE, LIBRARY, NOT_MEASURED
 from known import KNOWN, is_crdt
@@ -203,13 +204,15 @@ def check(suite: Suite, keyspace: Keyspace, table: dict[str, Command],
     expect(not faults, "\n    ".join(faults))
 
 
-# The other protocols: the claim, the cluster and the check of each.
+# The other protocols, and caches: the claim, the cluster and the check of each.
 PROTOCOLS = {
     "etcd": ("etcd: point requests, pages and recent watches stay constant", EtcdApiCluster,
              etcd_api.check),
     "kafka": ("Kafka: records, queues, transactions and lookups stay constant", KafkaCluster,
               kafka_api.check),
     "s3": ("S3: objects, uploads and listings stay constant", S3Cluster, s3_api.check),
+    "origin": ("a cache over an origin: hits, misses and writes stay constant",
+               origin_api.OriginCluster, origin_api.check),
 }
 
 

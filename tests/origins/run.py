@@ -5,6 +5,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import differential
 import postgres
 import reads
 import writes
@@ -34,7 +35,7 @@ def body(suite):
         administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
         os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD="password")
         cluster.login = ("admin", "password")
-        for claim, case in reads.CASES + writes.CASES + postgres.CASES:
+        for claim, case in reads.CASES + writes.CASES + differential.CASES + postgres.CASES:
             if not sys.argv[1:] or any(word in claim for word in sys.argv[1:]):
                 with suite.case(claim), Origin(ports[0]) as origin:
                     cluster.make_whole()
