@@ -140,6 +140,7 @@ def restored_subscriptions(cluster):
     wait_until(lambda: c.must("EXISTS", "copy:in:adopted"), "the trigger runs")
     c.must("Q.CONSUMER", "DROP", "dropped")
     equal(len(c.must("Q.FEED", "SUBSCRIPTIONS")), 63, "the number of subscriptions")
+    c.must("FLUSHALL")
     refusal = fails(cluster, "restore", folder, "crowded")
     expect("a trigger or processor writes" in refusal, f"a restore met a live cursor: {refusal}")
 

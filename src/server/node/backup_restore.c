@@ -217,7 +217,8 @@ static bool has_live_consumer(const struct restore_batch *b, enum core_definitio
 {
     const struct core *map = routes_map(b->routes);
     u32 count = 0;
-    const struct core_definition *const *all = map ? core_definitions(map, b->table->id, &count) : NULL;
+    const struct core_definition *const *all = map ? core_definitions(map, b->table->id, &count)
+                                                   : NULL;
 
     for (u32 i = 0; i < count; i++)
         if (all[i]->kind == kind && all[i]->owner.len) return true;

@@ -411,8 +411,9 @@ TEST(long_entry, answers_who_asks_for_it_or_for_its_end)
 
 TEST(long_entry, that_may_take_no_memory_is_refused_as_a_short_one_is)
 {
-    const str words[] = {STR("EVAL"), STR("for i = 1, 100000 do end return redis.call('set', 'k', 1)"),
-                         STR("1"), STR("k")};
+    const str words[] = {STR("EVAL"),
+                         STR("for i = 1, 100000 do end return redis.call('set', 'k', 1)"), STR("1"),
+                         STR("k")};
     struct kv_fixture f;
     struct machine_work w;
 
