@@ -195,6 +195,13 @@ def updates(s):
                     CREATE OR REPLACE TRIGGER denied BEFORE UPDATE ON products
                         FOR EACH ROW EXECUTE FUNCTION deny()""")
                 refused(client.call("HSET", "product:ab", "stock", 1), "ORIGIN the origin refused")
+            database.sql("""
+                CREATE OR REPLACE FUNCTION deny() RETURNS trigger LANGUAGE plpgsql AS
+                    $$ BEGIN RETURN NULL; END $$;
+                CREATE OR REPLACE TRIGGER denied BEFORE UPDATE OR DELETE ON products
+                    FOR EACH ROW EXECUTE FUNCTION deny()""")
+            for words in (("HSET", "product:ab", "stock", 1), ("DEL", "product:ab")):
+                refused(client.call(*words), "ORIGIN", "has skipped")
             client.must("HGETALL", "product:ab")
             database.sql("DROP TRIGGER denied ON products; ALTER TABLE products DROP inserts")
             equal(client.call("HINCRBY", "product:ab", "stock", 1), 7)
@@ -300,6 +307,7 @@ def repeated_writes(s):
             equal((patch(s, 1, written, 11, series=10, base=base, sets={"a": 10, "b": 11}), row()),
                   ((204, None), "9|2"))
             equal(patch(s, 1, written, 12, series=10, base=base, sets={"a": 12}), (412, None))
+            equal(patch(s, 1, written, 12), (412, "12"), "a late copy of the refused write")
             equal((delete(s.ports[5], 20), row()), ((204, None), ""))
             database.sql("INSERT INTO products VALUES (1, 3, 3)")
             equal((delete(s.ports[5], 20), row()), ((204, None), "3|3"))

@@ -201,7 +201,8 @@ def definitions(s):
     unlisted = s.origin.url.replace("127.0.0.1", "localhost")
     for options, words in (((f"url={unlisted}",), "--origin-http"),
                            (("url=http://$key/",), "url= takes"), (("ttl=1m",), "needs url="),
-                           ((url, "ttl=soon"), "ttl= takes")):
+                           ((url, "ttl=soon"), "ttl= takes"),
+                           ((url, "write=behind"), "needs conditional=")):
         expect(words in s.fails("origin", "set", space.name, *options), f"{options} is refused")
     expect("linearizable" in s.fails("origin", "set", s.keyspace("loose", "eventual").name, url),
            "an eventual keyspace is refused")

@@ -63,6 +63,11 @@ struct digests digests_of(str object)
     return d;
 }
 
+bool digests_differ(const struct digests *a, const struct digests *b, str column)
+{
+    return value_in(a, digest(column)) != value_in(b, digest(column));
+}
+
 void digests_done(struct digests *d) { buf_done(&d->columns); }
 
 /* ---- Baselines ---- */
@@ -133,10 +138,10 @@ bool baseline_has_row(const struct baseline *b)
 
 bool baseline_write_changes(const struct baseline *b, str column, const struct digests *write)
 {
-    return value_in(write, digest(column)) != value_in(&b->seen, digest(column));
+    return digests_differ(write, &b->seen, column);
 }
 
 bool baseline_row_has_changed(const struct baseline *b, str column, const struct digests *row)
 {
-    return value_in(row, digest(column)) != value_in(&b->actual, digest(column));
+    return digests_differ(row, &b->actual, column);
 }

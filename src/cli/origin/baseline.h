@@ -12,6 +12,7 @@ struct digests {
 
 /* `object` is canonical JSON. Empty: there is no row. */
 struct digests digests_of(str object);
+bool digests_differ(const struct digests *a, const struct digests *b, str column);
 void digests_done(struct digests *d);
 
 struct baseline {

@@ -277,6 +277,8 @@ void postgres_serve(struct postgres *pg, const struct postgres_table *t,
     out->status = is_refusal(pg) && request->method != POSTGRES_GET ? 422 : 503;
     if (!strcmp(pg->sqlstate, CONFLICT)) out->status = 412;
     buf_append_text(&out->body, pg->error);
+    if (out->status != 503 && !pg_retire_version(pg, t, request, out)) out->status = 503;
+    if (out->status == 204) buf_clear(&out->body);
 }
 
 /* ---- Notifications ---- */

@@ -33,3 +33,7 @@ bool pg_is_impossible_key(struct postgres *pg, const struct postgres_table *t, c
 /* The caller rolls back a transaction that stays open. */
 bool pg_write_row(struct postgres *pg, const struct postgres_table *t,
                   const struct postgres_request *r, struct postgres_response *out);
+/* Stores the version of a refused write, so that no late copy of the write is applied. If a copy came
+ * first, `out` gets the answer to an old version. */
+bool pg_retire_version(struct postgres *pg, const struct postgres_table *t,
+                       const struct postgres_request *r, struct postgres_response *out);

@@ -133,9 +133,11 @@ static bool run_insert(struct postgres *pg, const struct postgres_table *t, cons
 static bool run_update(struct postgres *pg, const struct postgres_table *t, struct upsert *u)
 {
     struct buf sql = {0};
+    bool changes_row = false;
 
     for (int row = 0; row < PQntuples(pg->result); row++) {
         if (!is_assigned(pg, t, row, u)) continue;
+        changes_row |= digests_differ(&u->write, &u->row, str_of(pg_cell(pg, row, 0)));
         if (baseline_row_has_changed(&u->baseline, str_of(pg_cell(pg, row, 0)), &u->row))
             return pg_fail(pg, CONFLICT, "another program has changed the column %s",
                            pg_cell(pg, row, 1));
@@ -145,7 +147,9 @@ static bool run_update(struct postgres *pg, const struct postgres_table *t, stru
     buf_consume(&u->assignments, strlen(","));
     buf_printf(&sql, "UPDATE %s SET%.*s WHERE %s = $1", t->name, STR_ARG(buf_str(&u->assignments)),
                t->key_column);
-    return pg_run_built(pg, &sql, u->count, (const char *const *)u->values);
+    if (!pg_run_built(pg, &sql, u->count, (const char *const *)u->values)) return false;
+    return !changes_row || strcmp(PQcmdTuples(pg->result), "0") != 0 ||
+           pg_fail(pg, CONSTRAINT, "a trigger or a row policy has skipped the update");
 }
 
 static bool lock_row(struct postgres *pg, const struct postgres_table *t, const char *key,
@@ -312,6 +316,23 @@ static const char raise_version_sql[] =
     "INSERT INTO quorate_versions AS v VALUES ($1, $2, $3) ON CONFLICT (relation, key) "
     "DO UPDATE SET version = EXCLUDED.version WHERE v.version < EXCLUDED.version RETURNING 1";
 
+static bool delete_row(struct postgres *pg, const struct postgres_table *t,
+                       const struct postgres_request *r)
+{
+    if (!pg_run_on_row(pg, t, "DELETE", r->key)) return pg_is_impossible_key(pg, t, r->key);
+    if (!pg_run_on_row(pg, t, "SELECT", r->key)) return false;
+    if (PQntuples(pg->result))
+        return pg_fail(pg, CONSTRAINT, "a trigger or a row policy has skipped the delete");
+    return save_baseline(pg, t, r, "0", &(struct baseline){0}) && pg_run(pg, "COMMIT", 0, NULL);
+}
+
+bool pg_retire_version(struct postgres *pg, const struct postgres_table *t,
+                       const struct postgres_request *r, struct postgres_response *out)
+{
+    return pg_run(pg, raise_version_sql, 3, (const char *[]){t->channel, r->key, r->version}) &&
+           (PQntuples(pg->result) || answer_old_version(pg, t, r, out));
+}
+
 bool pg_write_row(struct postgres *pg, const struct postgres_table *t,
                   const struct postgres_request *r, struct postgres_response *out)
 {
@@ -327,9 +348,6 @@ bool pg_write_row(struct postgres *pg, const struct postgres_table *t,
                 "set_config('quorate.writer', $3, true)",
                 3, (const char *[]){t->channel, r->key, t->keyspace}))
         return false;
-    if (r->method == POSTGRES_DELETE && !pg_run_on_row(pg, t, "DELETE", r->key))
-        return pg_is_impossible_key(pg, t, r->key);
-    bool ok = r->method == POSTGRES_DELETE ? save_baseline(pg, t, r, "0", &(struct baseline){0})
-                                           : patch(pg, t, r);
-    return ok && pg_run(pg, "COMMIT", 0, NULL);
+    if (r->method == POSTGRES_DELETE) return delete_row(pg, t, r);
+    return patch(pg, t, r) && pg_run(pg, "COMMIT", 0, NULL);
 }

@@ -129,6 +129,9 @@ static bool serve_set(struct consumer_request *r)
 
     if (!origin_parse(buf_str(&r->text), &d, &problem))
         return job_fail(&r->job, "ERR %s", problem.text);
+    if (d.settings.write_mode && !d.names_conditional)
+        return job_fail(&r->job, "ERR write= needs conditional=yes, or conditional=no if no other "
+                                 "program changes these keys at the origin");
     if (!origin_is_allowed(r->job.door->origins, &d))
         return job_fail(&r->job, "ERR the address of url= is not on this node's allow-list; start "
                                  "each node with --origin-http HOST:PORT");

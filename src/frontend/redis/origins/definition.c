@@ -246,10 +246,7 @@ bool origin_parse(str text, struct origin_definition *out, struct origin_problem
         if (!read_option(out, option, &seen, problem)) return false;
     if (r.bad || fmt != FMT) return fail(problem, "the origin's definition is damaged");
     if (out->is_dropping) out->settings.pending_max = 0;
-    if (!out->url.len) return fail(problem, "an origin needs url=");
-    return !out->settings.write_mode || out->names_conditional ||
-           fail(problem, "write= needs conditional=yes, or conditional=no if no other program "
-                         "changes these keys at the origin");
+    return out->url.len || fail(problem, "an origin needs url=");
 }
 
 /* ---- Copies ---- */

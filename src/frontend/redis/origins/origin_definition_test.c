@@ -19,8 +19,7 @@ static bool parse(const char *options)
 
 TEST(origin_definition, options_set_the_settings)
 {
-    CHECK(parse("url=http://h/$key type=hash ttl=2m refresh-ahead=80% write=behind timeout=250ms "
-                "conditional=no"));
+    CHECK(parse("url=http://h/$key type=hash ttl=2m refresh-ahead=80% write=behind timeout=250ms"));
     CHECK_EQ(definition.settings.type, HEAD_TYPE_HASH);
     CHECK_EQ(definition.settings.ttl_us, 120000000);
     CHECK_EQ(definition.settings.refresh_percent, 80);
@@ -42,7 +41,6 @@ TEST(origin_definition, a_wrong_option_is_named)
         {"ttl=9999999999999999d", "ttl= takes"},
         {"refresh-ahead=100%", "refresh-ahead= takes"},
         {"write=around", "write= takes"},
-        {"url=http://h/$key write=behind", "needs conditional=yes"},
         {"ttl=1s ttl=2s", "given twice"},
         {"colour=red", "no option 'colour=red'"},
     };
@@ -67,7 +65,7 @@ TEST(origin_definition, an_origin_that_is_being_dropped_takes_no_writes)
 {
     struct buf dropping = {0};
 
-    CHECK(parse("url=http://h/$key write=through conditional=yes"));
+    CHECK(parse("url=http://h/$key write=through"));
     origin_encode_dropping(&definition, &dropping);
     CHECK(origin_parse(buf_str(&dropping), &definition, &problem));
     CHECK_EQ(definition.settings.write_mode, ORIGIN_WRITE_THROUGH);

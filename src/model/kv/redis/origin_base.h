@@ -22,6 +22,13 @@ struct origin_base {
     str body;
 };
 
+/* The old cluster may have continued such a series. So a new write waits until the series has ended. */
+static inline bool origin_is_restored_series(const struct origin_settings *s,
+                                             const struct origin_pending *p)
+{
+    return s->is_conditional && p->generation != s->generation;
+}
+
 /* Appends the value of a key as the body of an HTTP message. */
 MUST_USE err origin_put_body(struct view *v, str key, const struct kv_row *row, struct buf *out);
 

@@ -5,6 +5,7 @@
 #include "model/document/document.h"
 #include "model/kv/hash.h"
 #include "model/kv/redis/origin_commands.h"
+#include "model/kv/redis/origin_base.h"
 
 #define SETTINGS_KEY   STR("o")
 #define FAILURE_TTL_US 250000 /* long enough for the other nodes' next poll */
@@ -136,7 +137,8 @@ static enum origin_state state_of(struct view *v, str key, bool refreshes, str *
     bool exists = view_find(v, 0, key, &row);
     bool is_due = exists && origin_is_due_for_refresh(v, &row.head);
     if (origin_find_pending(v, key, &pending)) {
-        bool holds = v->kv->origin->settings.write_mode == ORIGIN_WRITE_THROUGH;
+        bool holds = v->kv->origin->settings.write_mode == ORIGIN_WRITE_THROUGH ||
+                     origin_is_restored_series(&v->kv->origin->settings, &pending);
         return holds || !(exists || pending.is_delete) ? ORIGIN_UNCONFIRMED : ORIGIN_READY;
     }
     if (exists && !(refreshes && is_due)) return ORIGIN_READY;

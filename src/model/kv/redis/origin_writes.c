@@ -231,18 +231,18 @@ void cmd_q_origin_settle(struct kv_call *c)
     }
     const struct origin_settings *s = &v->kv->origin->settings;
     bool is_refused = str_is_word(outcome, "refused"), is_restored = p.generation != s->generation;
+    bool is_newer = str_is_word(outcome, "newer") && origin_parse_u64(value, &version);
     value.len = size_min(value.len, ORIGIN_ERROR_BYTES_MAX);
     if (str_is_word(outcome, "done")) {
         end_pending(c, key, &p, p.is_invalidated || is_restored);
-    } else if (str_is_word(outcome, "newer") && is_restored &&
+    } else if (is_newer && version > p.version && is_restored &&
                !MUTANT(restored_write_overrides_newer)) {
         end_pending(c, key, &p, true); /* it is from a backup, and the origin has moved on */
     } else if (is_refused &&
                (s->drops_refused || (p.id.time_us && s->write_mode == ORIGIN_WRITE_THROUGH))) {
         if (p.id.time_us) add_refusal(v, key, &(struct refusal){p.id, value});
         end_pending(c, key, &p, !MUTANT(refused_write_stays_cached));
-    } else if (str_is_word(outcome, "newer") && origin_parse_u64(value, &version) &&
-               version >= p.version && version < INT64_MAX) {
+    } else if (is_newer && version >= p.version && version < INT64_MAX) {
         p.version = version + 1;
         p.retry_us = 0;
         origin_put_pending(v, key, &p);

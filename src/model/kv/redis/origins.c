@@ -183,13 +183,14 @@ static bool is_known_absent(struct view *v, str key)
     return kind == ORIGIN_ENTRY_ABSENT || kind == ORIGIN_ENTRY_DELETED;
 }
 
-static bool is_unconfirmed(struct view *v, str key)
+static bool is_unconfirmed(struct view *v, str key, bool is_write)
 {
     struct origin_pending pending;
+    const struct origin_settings *s = &v->kv->origin->settings;
+    bool is_through = s->write_mode == ORIGIN_WRITE_THROUGH && !MUTANT(read_passes_write_through);
 
-    return v->kv->origin->settings.write_mode == ORIGIN_WRITE_THROUGH && !v->kv->past &&
-           origin_find_pending(v, key, &pending) && !pending.is_new &&
-           !MUTANT(read_passes_write_through);
+    return (is_through || is_write) && !v->kv->past && origin_find_pending(v, key, &pending) &&
+           !pending.is_new && (is_through || origin_is_restored_series(s, &pending));
 }
 
 static bool is_missing(struct view *v, str key, bool is_write)
@@ -231,7 +232,7 @@ static bool stops_at_key(const struct kv_call *c, const struct redis_command *cm
                         (unsigned long long)v->kv->origin->settings.pending_max);
             return true;
         }
-        if (is_unconfirmed(v, key) || (reads && is_missing(v, key, is_write))) {
+        if (is_unconfirmed(v, key, is_write) || (reads && is_missing(v, key, is_write))) {
             reply_miss(v, key, w);
             return true;
         }
@@ -356,10 +357,9 @@ static bool add_set_fields(const struct kv_call *c, u64 version, struct buf *fie
     return true;
 }
 
-/* `base` is that of a new series. A series that has begun stays even if the option is turned off.
- * A restored series gets a new number, because the old cluster may have continued the old one. */
+/* `base` is that of a new series. A series that has begun stays even if the option is turned off. */
 static void extend_series(struct kv_call *c, str key, const struct origin_pending *p,
-                          struct origin_base base, bool is_restored)
+                          struct origin_base base)
 {
     struct origin_base stored;
     struct buf fields = {0};
@@ -367,14 +367,13 @@ static void extend_series(struct kv_call *c, str key, const struct origin_pendin
     bool continues = has_base && !p->is_delete && !MUTANT(later_write_forgets_base);
 
     if (!has_base && !c->machine->kv->origin->settings.is_conditional) return;
+    base.series = p->version;
     if (continues) base = stored;
-    if (p->is_delete) base = (struct origin_base){0};
-    bool is_new = !continues || is_restored;
-    if (is_new) base.series = p->version;
+    if (p->is_delete) base = (struct origin_base){.series = p->version};
     buf_append_str(&fields, base.fields);
     bool sets_fields = !p->is_delete && add_set_fields(c, p->version, &fields);
     base.fields = buf_str(&fields);
-    if (is_new || sets_fields) origin_put_base(c->view, key, &base);
+    if (!continues || sets_fields) origin_put_base(c->view, key, &base);
     buf_done(&fields);
 }
 
@@ -385,7 +384,6 @@ static void mark_pending(struct kv_call *c, str key, bool deletes, u64 expire_us
     struct view *v = c->view;
     struct origin_pending p;
     bool was_pending = origin_find_pending(v, key, &p);
-    bool is_restored = was_pending && p.generation != v->kv->origin->settings.generation;
 
     if (!was_pending && v->kv->origin->settings.write_mode == ORIGIN_WRITE_THROUGH) {
         p.id = (struct origin_write_id){v->now_us, v->seed};
@@ -397,7 +395,7 @@ static void mark_pending(struct kv_call *c, str key, bool deletes, u64 expire_us
     if (expire_us || !origin_command_reads(c->command, c->argv, c->argc)) p.expire_us = expire_us;
     p.retry_us = 0;
     origin_put_pending(v, key, &p);
-    extend_series(c, key, &p, base, is_restored);
+    extend_series(c, key, &p, base);
     if (!MUTANT(pending_key_expires)) origin_set_expiry(v, key, 0);
 }
 

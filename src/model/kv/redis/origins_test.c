@@ -499,6 +499,7 @@ static void begin_conditional(struct kv_fixture *f, u8 type)
 {
     fixture_init(f);
     apply_settings(f, &(struct origin_settings){.epoch = 5,
+                                                .keyspace = 7,
                                                 .type = type,
                                                 .write_mode = ORIGIN_WRITE_BEHIND,
                                                 .is_conditional = true,
@@ -599,7 +600,7 @@ static void change_settings(struct kv_fixture *f, u64 generation, bool is_condit
     apply_settings(f, &s);
 }
 
-TEST(origins, a_write_to_a_restored_series_begins_another_with_the_same_base)
+TEST(origins, a_write_waits_for_the_end_of_a_restored_series)
 {
     struct kv_fixture f;
 
@@ -607,8 +608,12 @@ TEST(origins, a_write_to_a_restored_series_begins_another_with_the_same_base)
     load_k(&f);
     apply(&f, "INCR k");
     change_settings(&f, 1, true);
-    apply(&f, "INCR k");
-    check_patch(&f, pending_of_k(&f).version, "2", "", "4143");
+    CHECK_STR(apply(&f, "INCR k"), MISS_OF_K);
+    CHECK_STR(apply(&f, "DEL k"), MISS_OF_K);
+    CHECK_STR(read_now(&f, "GET k"), "$2\r\n42\r\n");
+    settle_k(&f, pending_of_k(&f).version, "DONE -");
+    load_k(&f);
+    CHECK_STR(apply(&f, "INCR k"), ":42\r\n");
     fixture_done(&f);
 }
 
@@ -648,7 +653,7 @@ TEST_MAIN(RUN(origins, a_miss_names_its_key_and_changes_nothing),
           RUN(origins, a_series_keeps_its_base_until_a_delete_or_its_delivery),
           RUN(origins, the_base_of_a_hash_is_absent_or_its_fields),
           RUN(origins, a_copied_hash_sets_all_fields_and_a_renamed_one_is_refused),
-          RUN(origins, a_write_to_a_restored_series_begins_another_with_the_same_base),
+          RUN(origins, a_write_waits_for_the_end_of_a_restored_series),
           RUN(origins, a_key_that_was_pending_without_a_base_replaces_no_value),
           RUN(origins, a_merge_takes_the_newer_settings),
           RUN(origins, an_invalidated_pending_key_goes_once_it_is_delivered))
