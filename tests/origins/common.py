@@ -154,8 +154,12 @@ class Setup:
         return Keyspace(self.cluster, name, BY_NAME[configuration], *settings)
 
     def set_origin(self, space, *options, url=None):
-        """Returns once every node knows the options. The timeout is long unless they have one."""
-        if not any(option.startswith("timeout=") for option in options):
+        """Returns once every node knows the options. By default the timeout is long, and writes
+        are not conditional."""
+        names = {option.partition("=")[0] for option in options}
+        if "write" in names and "conditional" not in names:
+            options += ("conditional=no",)
+        if "timeout" not in names:
             options += ("timeout=60s",)
         options = (f"url={url or self.origin.url}", *options)
         administer(self.cluster, "origin", "set", space.name, *options)

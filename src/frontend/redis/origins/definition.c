@@ -167,6 +167,7 @@ static bool read_on_refusal(struct origin_definition *d, str value)
 
 static bool read_conditional(struct origin_definition *d, str value)
 {
+    d->names_conditional = true;
     d->settings.is_conditional = str_is_word(value, "yes");
     return d->settings.is_conditional || str_is_word(value, "no");
 }

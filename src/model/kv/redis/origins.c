@@ -3,6 +3,7 @@
 
 #include "base/hex.h"
 #include "base/mutant.h"
+#include "model/kv/origin_fields.h"
 #include "model/kv/redis/origin_base.h"
 #include "model/kv/redis/origin_commands.h"
 #include "model/kv/redis/sort_pattern.h"
@@ -141,6 +142,9 @@ static const char *refusal_of(const struct kv_call *c, const struct redis_comman
         if (s->write_mode && cmd->flags & CMD_WRITE &&
             is_among(cmd, "hexpire hpexpire hexpireat hpexpireat hgetex hsetex"))
             return "ERR fields cannot expire in a key that is written to an origin";
+        if (s->write_mode && is_among(cmd, "rename renamenx"))
+            return "ERR an origin could accept only the delete of a rename; write the new key "
+                   "first";
         if (s->write_mode && cmd->flags & CMD_WRITE && cmd->categories & ACL_HASH &&
             !is_among(cmd, "hdel") && has_binary_field(c))
             return "ERR a hash is written to its origin as JSON, so its names and values must be "
@@ -194,13 +198,14 @@ static bool is_known_absent(struct view *v, str key)
     return kind == ORIGIN_ENTRY_ABSENT || kind == ORIGIN_ENTRY_DELETED;
 }
 
-static bool is_unconfirmed(struct view *v, str key)
+static bool is_unconfirmed(struct view *v, str key, bool is_write)
 {
     struct origin_pending pending;
+    const struct origin_settings *s = &v->kv->origin->settings;
+    bool is_through = s->write_mode == ORIGIN_WRITE_THROUGH && !MUTANT(read_passes_write_through);
 
-    return v->kv->origin->settings.write_mode == ORIGIN_WRITE_THROUGH && !v->kv->past &&
-           origin_find_pending(v, key, &pending) && !pending.is_new &&
-           !MUTANT(read_passes_write_through);
+    return (is_through || is_write) && !v->kv->past && origin_find_pending(v, key, &pending) &&
+           !pending.is_new && (is_through || origin_is_restored_series(s, &pending));
 }
 
 static bool is_missing(struct view *v, str key, bool is_write)
@@ -242,7 +247,7 @@ static bool stops_at_key(const struct kv_call *c, const struct redis_command *cm
                         (unsigned long long)v->kv->origin->settings.pending_max);
             return true;
         }
-        if (is_unconfirmed(v, key) || (reads && is_missing(v, key, is_write))) {
+        if (is_unconfirmed(v, key, is_write) || (reads && is_missing(v, key, is_write))) {
             reply_miss(v, key, w);
             return true;
         }
@@ -355,18 +360,19 @@ static void tell_frontend(struct kv_call *c, str key, struct origin_write_id id)
 }
 
 /* The other commands on a hash change a field only if they give it another value. */
-static bool add_set_fields(const struct kv_call *c, struct buf *fields)
+static bool add_set_fields(const struct kv_call *c, u64 version, struct buf *fields)
 {
-    bool has_changed = false;
-
     if (c->machine->kv->origin->settings.type != HEAD_TYPE_HASH) return false;
-    if (!(c->command->categories & ACL_HASH)) return origin_add_all_fields(fields);
-    for (u32 at = 2; is_among(c->command, "hset hmset") && at < c->argc; at += 2)
-        has_changed |= origin_add_field(fields, c->argv[at]);
-    return has_changed;
+    if (!(c->command->categories & ACL_HASH)) {
+        origin_fields_set_all(fields, version);
+        return true;
+    }
+    if (!is_among(c->command, "hset hmset")) return false;
+    for (u32 at = 2; at < c->argc; at += 2) origin_fields_set(fields, c->argv[at], version);
+    return true;
 }
 
-/* `base` is that of a new series. One that has begun stays even if the option is turned off. */
+/* `base` is that of a new series. A series that has begun stays even if the option is turned off. */
 static void extend_series(struct kv_call *c, str key, const struct origin_pending *p,
                           struct origin_base base)
 {
@@ -380,9 +386,9 @@ static void extend_series(struct kv_call *c, str key, const struct origin_pendin
     if (continues) base = stored;
     if (p->is_delete) base = (struct origin_base){.series = p->version};
     buf_append_str(&fields, base.fields);
-    bool has_new_field = !p->is_delete && add_set_fields(c, &fields);
+    bool sets_fields = !p->is_delete && add_set_fields(c, p->version, &fields);
     base.fields = buf_str(&fields);
-    if (!continues || has_new_field) origin_put_base(c->view, key, &base);
+    if (!continues || sets_fields) origin_put_base(c->view, key, &base);
     buf_done(&fields);
 }
 
