@@ -95,6 +95,7 @@ static void put_splice(str old, const struct kv_row *row, struct buf *out)
     str now = row->value;
     size_t shared = size_min(old.len, now.len), front = 0, back = 0;
 
+    assert(!shared || (old.at && now.at));
     while (front < shared && old.at[front] == now.at[front]) front++;
     while (back < shared - front && old.at[old.len - back - 1] == now.at[now.len - back - 1])
         back++;

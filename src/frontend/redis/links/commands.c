@@ -67,6 +67,7 @@ static bool check_keyspace(struct job *job, const struct link_mode *mode, u32 ke
 {
     const struct core_keyspace *k = core_keyspace(job_map(job), keyspace);
 
+    assert(mode);
     if (!k) return job_fail(job, "ERR the keyspace was dropped");
     if (k->id == CORE_KEYSPACE || k->settings[CORE_MODEL] != CORE_MODEL_REDIS)
         return job_fail(job, "ERR a link needs a keyspace with model=redis");
@@ -129,6 +130,7 @@ static bool create(struct job *job, struct link *l, const struct link *old)
     const struct link_mode *mode = l->definition.mode;
     struct link_greeting source;
 
+    assert(mode);
     if (old && (old->keyspace != l->keyspace || old->definition.mode != mode))
         return job_fail(job, "ERR another link has this name");
     if (old && old->owner.len)

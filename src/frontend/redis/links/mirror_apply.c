@@ -55,7 +55,7 @@ static bool commit(struct batch *b, struct change_place place)
 static bool add_unit(struct batch *b, struct unit *u)
 {
     const struct mirror *m = b->runner->state;
-    bool is_full = b->units >= m->units_max ||
+    bool is_full = b->units >= m->units_max || MUTANT(mirror_splits_transaction) ||
                    b->commands.bytes.len + u->commands.bytes.len > BATCH_BYTES;
 
     if (!u->commands.count) return true;
@@ -161,13 +161,14 @@ static bool apply_in_batches(struct link_runner *r, str records, struct change_p
     return true;
 }
 
+/* Batches shrink with each failure in a row, because a long one may outlast the request timeout. */
 bool mirror_follow(struct link_runner *r, bool may_wait)
 {
     struct mirror *m = r->state;
     struct change_place upto;
     struct buf records = {0};
 
-    if (!m->units_max) m->units_max = UNITS_MAX;
+    if (!m->units_max) m->units_max = UNITS_MAX >> u64_min(2 * (u64)r->failures, 9);
     m->is_inside_fetch = false;
     bool ok = fetch(r, may_wait, &records, &upto) && apply_in_batches(r, buf_str(&records), upto);
     buf_done(&records);

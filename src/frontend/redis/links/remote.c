@@ -61,7 +61,8 @@ static void free_read(struct credential_read *r)
 
 static str next_line(str *text)
 {
-    const u8 *end = text->len ? memchr(text->at, '\n', text->len) : NULL;
+    if (!text->len || !text->at) return STR("");
+    const u8 *end = memchr(text->at, '\n', text->len);
     str line = str_from(text->at, end ? (size_t)(end - text->at) : text->len);
 
     *text = end ? str_from(end + 1, text->len - line.len - 1) : STR("");
@@ -269,6 +270,7 @@ static struct link_connection *dial(struct job *job, const struct link *l, bool 
                                     struct allowed_address *address, const struct login *login)
 {
     static const struct resp_client_handler handler = {on_reply, on_closed};
+    assert(address);
     struct links *links = links_of(job);
     const struct link_definition *d = &l->definition;
     const struct resp_client_config config = {

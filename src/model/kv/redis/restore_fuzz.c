@@ -7,36 +7,18 @@
 
 int LLVMFuzzerTestOneInput(const u8 *data, size_t size);
 
-static str run(struct host *h, const str *argv, u32 argc)
-{
-    struct buf body = {0};
-
-    entry_encode_command(0, argv, argc, &body);
-    struct entry e = {
-        .apply_ver = ENTRY_APPLY_VER_MAX,
-        .op = ENTRY_COMMAND,
-        .hlc = hlc_from_us(1800000000000000),
-        .body = buf_str(&body),
-    };
-    buf_clear(&h->reply);
-    err failed = kv_apply(h->machine, &e, ++h->ver, &h->reply);
-    assert(!failed);
-    buf_done(&body);
-    return buf_str(&h->reply);
-}
-
 static str restore(struct host *h, str key, str payload)
 {
     str argv[] = {STR("RESTORE"), key, STR("0"), payload};
 
-    return run(h, argv, ARRAY_LEN(argv));
+    return host_run(h, argv, ARRAY_LEN(argv));
 }
 
 static str dump(struct host *h, str key)
 {
     str argv[] = {STR("DUMP"), key};
 
-    return run(h, argv, ARRAY_LEN(argv));
+    return host_run(h, argv, ARRAY_LEN(argv));
 }
 
 /* The value's bytes, kept in `out`; false: there is no such key. */
