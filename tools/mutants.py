@@ -2,7 +2,7 @@
 """Prove the checkers: build with every known mistake compiled in, switch each on in turn, and see that some
 seed of `quorate sim` finds it. One row per mutant of src/verify/sim/mutants.def, src/verify/sim/mutants/ and src/model/coordinator/mutants.def.
 
-Rows below the lines that say so are run with --cluster, --memory, --eventual, --upgrade, --transactions, --past, --reactors 3, --swarm, --etcd, --kafka or --s3. All rows get the same first seeds, then those not yet caught get more. Rows that --seeds-first seeds did not catch
+Rows below the lines that say so are run with --cluster, --memory, --eventual, --upgrade, --transactions, --past, --reactors 3, --swarm, --etcd, --kafka, --s3 or --links. All rows get the same first seeds, then those not yet caught get more. Rows that --seeds-first seeds did not catch
 are given to the unit tests of the part they are in; what those catch is told apart. The rest get seeds up to the
 budget. No unit test is sought for rows of --swarm. With --known each row is first tried with the unit test, the suite or the seed that tests/mutants/known.txt
 names for it, then with the quick unit tests, and only then hunted; --record rewrites that file. A row is told when it is decided: its kind, the seed, the
@@ -31,7 +31,7 @@ ROUNDS = [2, 4, 10, 20, 40, 80, 160, 320]  # seeds; then 500 at a time up to the
 KNOWN = ROOT / "tests/mutants/known.txt"
 TEST_SECONDS_MAX = 400
 QUICK_SECONDS = 1  # of processor time, without a mutant
-MODES = ("--cluster", "--memory", "--eventual", "--upgrade", "--transactions", "--past", "--reactors 3", "--swarm", "--etcd", "--kafka", "--s3")  # "with MODE" in a line: the rows below it
+MODES = ("--cluster", "--memory", "--eventual", "--upgrade", "--transactions", "--past", "--reactors 3", "--swarm", "--etcd", "--kafka", "--s3", "--links")  # "with MODE" in a line: the rows below it
 SUITE_PORTS = threading.Lock()  # suites with real processes use the same ones
 PIECE = 10  # seeds of one process of the simulator: what may run in vain on one core when another finds it
 

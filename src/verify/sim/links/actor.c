@@ -108,6 +108,7 @@ static bool exchange(struct actor *a, struct resp_client *c, str lines)
     nanos timeout = str_begins(lines, STR("Q.LINK CREATE")) ? CREATE_TIMEOUT : TIMEOUT;
     u32 count = 0;
 
+    assert(lines.at);
     for (size_t i = 0; i < lines.len; i++) count += lines.at[i] == '\n';
     buf_clear(&a->received);
     resp_client_send(c, lines, count, timeout, actor_now(a));

@@ -134,6 +134,10 @@ static void add_setting(struct core_command *command, const char *name, const ch
                                                                     .value = str_of(value)};
 }
 
+/* A lone node that dies just after a merge may take the merged partition for damaged, and refuse to
+ * start. */
+static bool may_merge(const struct pair_side *s) { return s->node_count > 1; }
+
 /* Returns whether the keyspace exists. */
 static bool create_keyspace(struct pair *p, struct pair_side *s)
 {
@@ -143,6 +147,12 @@ static bool create_keyspace(struct pair *p, struct pair_side *s)
     const struct core *map = map_of(s->nodes[0]);
 
     if (!map || core_keyspace_named(map, command.name)) return map;
+    if (!may_merge(s) && core_cluster(map)->settings[CORE_MERGE_BYTES]) {
+        command = (struct core_command){.op = CORE_SETTINGS};
+        add_setting(&command, "merge-bytes", "0");
+        ask(s, s->nodes[0], &command);
+        return false;
+    }
     add_setting(&command, "partitions", layouts[prng_below(chance_of(p), options ? 3 : 4)]);
     add_setting(&command, "replicas", s->node_count == 1 ? "1" : "3");
     for (; options && *options; options += 2) add_setting(&command, options[0], options[1]);
@@ -162,7 +172,7 @@ static void reshape(struct pair *p, struct pair_side *s, struct host *h)
     u8 letter = (u8)prng_between(chance, 'b', 'y');
     struct core_command command = {
         .op = CORE_PART_BEGIN, .kind = CORE_OP_SPLIT, .part = part->id, .epoch = part->epoch};
-    if (at + 1 < k->part_count) {
+    if (may_merge(s) && at + 1 < k->part_count) {
         command.kind = CORE_OP_MERGE;
         command.other = k->parts[at + 1]->id;
     } else if (part->is_range) {
