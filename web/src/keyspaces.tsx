@@ -110,7 +110,7 @@ function EtcdState({ etcd }: { etcd: Etcd }): JSX.Element {
   );
 }
 
-const NEEDS_ATTENTION = new Set(["stopped", "retrying", "restored", "over-limit"]);
+const NEEDS_ATTENTION = new Set(["stopped", "retrying", "restored", "over-limit", "incomplete", "partial"]);
 
 function DerivedData({ rows }: { rows: Derived[] }): JSX.Element {
   return (
@@ -140,7 +140,7 @@ export function Keyspaces({ live, survey, cut, theme }: { live: Live; survey: Su
   const selected = rows.find((r) => r.name === chosen) ?? rows.find((r) => r.name === "default") ?? rows[0];
   const history = selected && live.history.keyspaces.get(selected.name);
   const etcd = selected && survey.keyspaces[selected.place]?.etcd;
-  const derived = [...survey.consumers, ...survey.indexes].filter((d) => d.keyspace === selected?.name);
+  const derived = [...survey.links, ...survey.consumers, ...survey.indexes].filter((d) => d.keyspace === selected?.name);
   const rate = selected && live.rates.get(selected.name);
   return (
     <div class="keyspaces">

@@ -88,6 +88,7 @@ export interface Survey {
   keyspaces: Keyspace[];
   consumers: Derived[];
   indexes: Derived[];
+  links: Derived[];
   groups: Group[];
   "groups-left-out": number;
   moves: Move[];
