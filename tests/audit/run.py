@@ -24,8 +24,9 @@ NOT_ADMINISTRATIVE = {
     "reads": "acl|dryrun acl|getuser acl|list acl|users client|list config|get info keys role "
              "latency|doctor latency|graph latency|histogram latency|history latency|latest "
              "lastsave module|list pfselftest slowlog|get slowlog|len sort_ro "
-             "q.consumer|keyspaces q.consumer|list q.feed|subscriptions",
-    "no client may send it": "q.consumer|guard q.consumer|restore q.consumer|spare",
+             "q.consumer|keyspaces q.consumer|list q.feed|subscriptions q.link|status",
+    "a link sends it every few seconds": "q.link|hello",
+    "no client may send it": "q.consumer|guard q.consumer|restore q.consumer|spare q.link|apply",
     "changes only the client's own state": "client|no-evict q.session|open q.session|close",
     "a subscription's reader sends it after each batch": "q.feed|ack",
     "writes keys or records": "sort restore q.restore q.txn|commit q.topic|add",

@@ -35,6 +35,8 @@ NOT_RUN = {
     ("demo",): "it starts nodes of its own",
     ("sim",): "it opens no socket",
     ("origin", "postgres"): "it needs PostgreSQL; tests/origins runs it with TLS and a user",
+    **{("link", verb): "it needs two clusters; tests/links runs it with TLS and users"
+       for verb in ("create", "status", "switch", "promote", "drop")},
 }
 REFUSALS = ("NOAUTH", "NOPERM", "refuses")
 OUTAGES = ("does not answer", "has not answered", "cannot connect to", "no HTTP answer",

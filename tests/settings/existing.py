@@ -102,6 +102,8 @@ EXISTING = [
              "outside the cluster only who proves its name is called"),
     Existing("--origin-http", "tests/origins/reads.py",
              "definitions are checked against the allow-list and the user's rights"),
+    Existing("--link-to --link-credentials --link-ca", "tests/links/mirrors.py",
+             "links are checked against the allow-list, the login and the source's identity"),
     Existing("--trace-to", "tests/metrics/run.py",
              "a traced request is told to a collector with its price"),
 ]
