@@ -85,6 +85,8 @@ static const struct row rows[] = {
     {"ring.look", ring_look, false, false, SHORT},
     {"ring.sum", ring_sum, false, false, SHORT},
     {"ring.fetch", ring_fetch, false, false, SHORT},
+    {"ring.survey", ring_survey, false, false, SHORT},
+    {"ring.link", ring_link, true, false, SHORT},
 };
 
 static const struct row *find(str name)
@@ -156,7 +158,7 @@ static void refuse_malformed(struct ring_call *c, size_t from)
 {
     c->failed = OK;
     buf_truncate(c->w.out, from);
-    resp_error(&c->w, "ERR malformed message of another node");
+    buf_append_text(c->w.out, RING_MALFORMED_REPLY);
 }
 
 void ring_run(struct ring_call *c, bool writes)

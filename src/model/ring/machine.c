@@ -12,6 +12,7 @@
 #define FMT        2  /* 1: without what settled last */
 #define FMT_AHEAD  3  /* behind a stamp from the future */
 #define FMT_TTL    4  /* as FMT_AHEAD, with has_generations */
+#define FMT_LINK   5  /* as FMT_TTL, with newest_link */
 #define NODE_SHIFT 44 /* an actor is a node, and 44 bits of chance */
 
 /* Stamps may be ahead of the time they tell (docs/design/time.md). Commands see that time alone: other replicas' stamps are ahead by other amounts. */
@@ -32,6 +33,7 @@ static void machine_free(struct machine *m)
     struct ring *r = ring_of(m);
 
     ring_work_free(r);
+    links_done(r);
     cleared_free(r);
     hidden_free(r);
     totals_free(r);
@@ -58,9 +60,10 @@ static void state_encode(const struct machine *m, struct buf *out)
     const u64 numbers[] = {r->hlc,         r->term,    r->actor,     r->keys, r->abouts,
                            r->collections, r->indexed, r->expecting, r->fence};
 
-    u8 fmt = r->has_generations ? FMT_TTL : ahead_us(m) ? FMT_AHEAD : FMT;
+    u8 fmt = r->newest_link ? FMT_LINK : r->has_generations ? FMT_TTL : ahead_us(m) ? FMT_AHEAD : FMT;
     buf_append_u8(out, fmt);
     if (fmt >= FMT_AHEAD) buf_append_u64(out, ahead_us(m));
+    if (fmt >= FMT_LINK) buf_append_u64(out, r->newest_link);
     for (u32 i = 0; i < ARRAY_LEN(numbers); i++) buf_append_u64(out, numbers[i]);
     dots_encode(&r->clock, out);
     dots_encode(&r->stable, out);
@@ -86,7 +89,8 @@ static err state_decode(struct machine *m, str bytes)
     dots_clear(&r->owed);
     dots_clear(&r->expected);
     fill_done(&r->fill);
-    r->bytes = r->lacks = stamped_of(m)->ahead_us = 0;
+    links_done(r);
+    r->newest_link = r->bytes = r->lacks = stamped_of(m)->ahead_us = 0;
     r->changes++;
     ring_tails_free(r->tails);
     r->tails = NULL;
@@ -100,9 +104,10 @@ static err state_decode(struct machine *m, str bytes)
     sums_decode(r, &(struct reader){0}, true);
     if (!bytes.len) return OK;
     u8 fmt = reader_u8(&in);
-    if (!fmt || fmt > FMT_TTL) return ERR_UNSUPPORTED;
-    r->has_generations = fmt == FMT_TTL;
+    if (!fmt || fmt > FMT_LINK) return ERR_UNSUPPORTED;
+    r->has_generations = fmt >= FMT_TTL;
     if (fmt >= FMT_AHEAD) stamped_of(m)->ahead_us = reader_u64(&in);
+    if (fmt >= FMT_LINK) r->newest_link = reader_u64(&in);
     for (u32 i = 0; i < ARRAY_LEN(numbers); i++) *numbers[i] = reader_u64(&in);
     if (ahead_us(m) > hlc_us(r->hlc)) return ERR_CORRUPT;
     err e = dots_decode(&in, &r->clock);

@@ -1,6 +1,6 @@
 /* Every mutant of this folder makes one of these claims false; without one, all of them hold. */
 #include "base/mutant.h"
-#include "model/ring/testing/ring_fixture.h"
+#include "model/ring/testing/link_world.h"
 
 #include <stdio.h>
 
@@ -152,6 +152,18 @@ static bool full_ones_do_not_count(struct ring_world *w)
     return lacks;
 }
 
+/* Each of these runs has a world of its own, with a seed that shows the mutant. */
+#define LINK_CLAIM(name, seed)                                                                     \
+    static bool name(struct ring_world *unused)                                                    \
+    {                                                                                              \
+        (void)unused;                                                                              \
+        return !link_world_run(seed);                                                              \
+    }
+LINK_CLAIM(links_are_members, 3)
+LINK_CLAIM(all_replicas_report, 17)
+LINK_CLAIM(reports_wait_for_their_changes, 50)
+LINK_CLAIM(hubs_report_their_edges, 33)
+
 static const struct claim {
     const char *mutant;
     bool (*holds)(struct ring_world *w);
@@ -166,6 +178,10 @@ static const struct claim {
     {"ring_effect_before_cause", effects_wait_for_causes},
     {"ring_session_forgets", readers_see_what_they_saw},
     {"ring_full_standin_counts", full_ones_do_not_count},
+    {"link_is_no_member", links_are_members},
+    {"link_reports_one_replica", all_replicas_report},
+    {"link_report_not_covered", reports_wait_for_their_changes},
+    {"link_hides_other_links", hubs_report_their_edges},
 };
 
 static bool holds(const struct claim *c)

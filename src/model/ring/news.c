@@ -388,6 +388,7 @@ void ring_clock(struct ring_call *c)
     dots_encode(&c->ring->clock, c->w.out);
     buf_append_u64(c->w.out, ring_told_fence(c->ring));
     buf_append_u64(c->w.out, ring_told_sum(c->ring));
+    if (c->ring->newest_link) buf_append_u64(c->w.out, c->ring->newest_link);
 }
 
 err ring_clock_decode(str reply, struct ring_clock *out)
@@ -397,6 +398,7 @@ err ring_clock_decode(str reply, struct ring_clock *out)
     err e = dots_decode(&r, &out->dots);
     out->fence = reader_u64(&r);
     out->sum = reader_u64(&r);
+    out->newest_link = reader_left(&r) ? reader_u64(&r) : 0;
     if (!e && reader_end(&r)) e = ERR_MALFORMED;
     if (e) dots_done(&out->dots);
     return e;
@@ -456,9 +458,8 @@ static int compare_items(const void *a, const void *b)
 
 /* An element that many dots changed is told once, as it is now. With a `choice` they fit in one entry of a log, and some may be left out. */
 static u32 put_elements(struct ring_call *c, struct ring_item *items, u32 count,
-                        struct sibling_choice *choice, struct buf *out)
+                        struct sibling_choice *choice, size_t bytes_max, struct buf *out)
 {
-    size_t bytes_max = choice ? c->ring->options.value_bytes_max : SIZE_MAX;
     u32 told = 0;
 
     for (u32 i = 0; i < count && !c->failed && out->len <= bytes_max; i++) {
@@ -517,7 +518,7 @@ void ring_put_news(struct ring_call *c, struct buf *out)
     } else {
         for (u32 i = 0; i < c->item_count; i++) ring_note(c, ring_next_item(&r, &all[i]));
         qsort(all, c->item_count, sizeof *all, compare_items);
-        n.count = put_elements(c, all, c->item_count, NULL, &items);
+        n.count = put_elements(c, all, c->item_count, NULL, SIZE_MAX, &items);
         put_news(out, &n, buf_str(&items));
     }
     for (u32 i = 0; i < c->item_count; i++) dots_done(&all[i].own);
@@ -525,8 +526,9 @@ void ring_put_news(struct ring_call *c, struct buf *out)
     buf_done(&items);
 }
 
-static void put_changes(struct ring_call *c, const struct dots *wanted)
+static void put_changes(struct ring_call *c, const struct dots *wanted, size_t page_bytes)
 {
+    size_t bytes_max = size_min(page_bytes, c->ring->options.value_bytes_max);
     struct ring_entries entries;
     struct buf items = {0};
 
@@ -540,7 +542,7 @@ static void put_changes(struct ring_call *c, const struct dots *wanted)
     qsort(all, entries.count, sizeof *all, compare_items);
     /* It becomes one entry of a log; what is left out is still missing there, and asked for again. */
     struct sibling_choice choice = {.wanted = wanted};
-    struct news n = {.count = put_elements(c, all, entries.count, &choice, &items)};
+    struct news n = {.count = put_elements(c, all, entries.count, &choice, bytes_max, &items)};
     dots_copy(&n.clock, &c->ring->clock);
     dots_remove(&n.clock, &choice.omitted);
     buf_append_u8(c->w.out, entries.count == dots_count(wanted));
@@ -558,10 +560,11 @@ static void put_changes(struct ring_call *c, const struct dots *wanted)
 void ring_pull(struct ring_call *c)
 {
     struct dots wanted = {0};
-    struct reader in = reader_of(c->argc == 2 ? c->argv[1] : STR(""));
+    struct reader in = reader_of(c->argc > 1 ? c->argv[1] : STR(""));
+    bool has_limit = c->argc == 3 && c->argv[2].len == sizeof(u32);
 
     c->failed = dots_decode(&in, &wanted);
-    if (!c->failed) put_changes(c, &wanted);
+    if (!c->failed) put_changes(c, &wanted, has_limit ? get_u32(c->argv[2].at) : SIZE_MAX);
     dots_done(&wanted);
 }
 
@@ -574,7 +577,7 @@ void ring_since(struct ring_call *c)
     dots_copy(&wanted, &c->ring->clock);
     dots_remove(&wanted, &theirs);
     dots_cut(&wanted, SINCE_MAX);
-    if (!c->failed) put_changes(c, &wanted);
+    if (!c->failed) put_changes(c, &wanted, SIZE_MAX);
     dots_done(&theirs);
     dots_done(&wanted);
 }

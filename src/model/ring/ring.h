@@ -17,12 +17,13 @@
  *     ring.mend ROWS           a write: the same at who has the same changes, and other rows (mend.c)
  *     ring.doubt LEAF          a write: a leaf of its hash tree has other rows than were written
  *     ring.clock               a read: the dots whose effect is here
- *     ring.pull DOTS           a read: news of what these dots changed
+ *     ring.pull DOTS [BYTES]   a read: news of what these dots changed, in a page of about that size
  *     ring.rows FROM RECEIVER  a read: rows from one on, and sums of those behind them (compare.c)
  *     ring.fill ROWS           a write: the answer to that, at who lacks more than anybody remembers
  *     ring.look COMMAND        a read: its fence:u64, what it sees as a number:u64, then its reply
  *     ring.sum COMMAND         a read: the first two alone
- *     ring.fetch COMMAND       a read: news of its keys */
+ *     ring.fetch COMMAND       a read: news of its keys
+ *     ring.survey, ring.link   links.h */
 #pragma once
 
 #include "algorithms/crdt/dots.h"
@@ -30,6 +31,7 @@
 #include "storage/store/store.h"
 
 #define RING_HINTS_BYTES_MAX (64 * MIB)
+#define RING_MALFORMED_REPLY "-ERR malformed message of another node\r\n"
 
 struct ring_options {
     u32 node;
@@ -104,6 +106,7 @@ struct ring_clock {
     struct dots dots;
     u64 fence;
     u64 sum; /* of its rows, the same at all who have these dots; 0: something is under way */
+    u64 newest_link; /* that it has served (links.h); 0: none */
 };
 MUST_USE err ring_clock_decode(str reply, struct ring_clock *out); /* empty after an err */
 /* The changes that these news tell. */

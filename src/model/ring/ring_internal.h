@@ -31,11 +31,17 @@ struct ring {
     struct machine base;
     struct store *store;
     struct ring_options options;
-    u64 hlc;   /* highest applied */
-    u64 term;  /* of the latest entry: each start of the node begins one */
-    u64 actor; /* who makes dots in this term */
-    u64 fence; /* the newest epoch of its members that it was told */
-    u64 lacks; /* not 0: what was acknowledged here is lost, and has not all come again */
+    u64 hlc;            /* highest applied */
+    u64 term;           /* of the latest entry: each start of the node begins one */
+    u64 actor;          /* who makes dots in this term */
+    u64 fence;          /* the newest epoch of its members that it was told */
+    u64 lacks;          /* not 0: what was acknowledged here is lost, and has not all come again */
+    u64 newest_link;    /* that this replica has served */
+    struct ring_links { /* links.c; not stored */
+        u64 map_epoch;
+        u32 count;
+        struct ring_link *all;
+    } links;
     /* TTLs follow the rules of level 3 (ttl.h). Set for ever by the first entry or row of that level. */
     bool has_generations;
     struct dots clock;
@@ -253,6 +259,12 @@ void ring_mend(struct ring_call *c); /* mend.c */
 void ring_doubt(struct ring_call *c);
 /* Of all rows, and the same where the clock is; 0: something is under way. */
 u64 ring_told_sum(const struct ring *r);
+
+/* ---- links.c ---- */
+
+void links_done(struct ring *r);
+void ring_survey(struct ring_call *c);
+void ring_link(struct ring_call *c);
 
 /* ---- hints.c ---- */
 

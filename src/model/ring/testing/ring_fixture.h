@@ -5,7 +5,7 @@
 #include "base/testing/test.h"
 #include "model/kv/redis/command.h"
 #include "replica/machine/spread.h"
-#include "model/ring/ring.h"
+#include "model/ring/links.h"
 #include "wire/resp/resp.h"
 
 #include <stdio.h>
@@ -289,6 +289,7 @@ static inline void ring_tidy(struct ring_world *w, u32 at)
         if (!dots_covers(&own, &n->said[i])) dots_clear(&stable);
         dots_meet(&stable, &n->said[i]);
     }
+    if (!ring_machine_bound_by_links(n->machine, 0, &stable, &(u64){0})) dots_clear(&stable);
     dots_encode(&stable, &bytes);
     const str forget[] = {STR("ring.forget"), buf_str(&bytes)};
     ring_do(w, n, true, forget, 2);
