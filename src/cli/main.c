@@ -36,7 +36,7 @@ const struct command commands_table[] = {
     {"processor", "aggregate records in windows of event time", processor_main, &processor_noun},
     {"consumer", "inspect and control triggers, views and processors", consumer_main, &consumer_noun},
     {"origin", "make a keyspace a cache over HTTP or PostgreSQL", origin_main, &origin_noun},
-    {"link", "mirror or cache a keyspace of another cluster", link_main, &link_noun},
+    {"link", "mirror, cache or merge with a keyspace of another cluster", link_main, &link_noun},
     {"saga", "define, start and inspect sagas", saga_main, &saga_noun},
     {"export", "export a keyspace as a Redis dump file (RDB)", export_main, &export_noun},
     {"sql", "run a read-only SQL statement on a snapshot of a keyspace", sql_main, &sql_noun},

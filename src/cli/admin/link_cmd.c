@@ -67,7 +67,10 @@ static void print_table(const struct session *s)
     for (u32 l = next_listed(s, 0); l; l = next_listed(s, l)) {
         for (u32 i = 0; i < 5; i++) session_put_cell(&t, json_get_str(j, l, headers[i]));
         put_age(&t, j, l, "lag-ms");
-        table_cell(&t, "%s", units_bytes(json_get_u64(j, l, "unsent-bytes")).at);
+        if (json_get_u64(j, l, "unsent-changes"))
+            table_cell(&t, "%lu changes", json_get_u64(j, l, "unsent-changes"));
+        else
+            table_cell(&t, "%s", units_bytes(json_get_u64(j, l, "unsent-bytes")).at);
         put_age(&t, j, l, "last-contact-ms");
         bool is_scanning = str_equal(json_get_str(j, l, "state"), STR("scanning"));
         session_put_cell(&t, json_get_str(j, l, is_scanning ? "scan-reason" : "error"));
@@ -186,8 +189,9 @@ static int promote_run(struct verb_call *call)
 
 static const struct verb verbs[] = {
     {"create",
-     "NAME from=URL mode=mirror|cache [into=KEYSPACE] [credentials=FILE] [timeout=DURATION] "
-     "[backlog=SIZE] [replace=yes|no] " BACK " [stale=DURATION] [offline=refuse|serve]",
+     "NAME from=URL mode=mirror|cache|merge [into=KEYSPACE] [credentials=FILE] [timeout=DURATION] "
+     "[backlog=SIZE] [replace=yes|no] " BACK " [stale=DURATION] [offline=refuse|serve] "
+     "[keep=yes|no] [forget-after=DURATION]",
      "link a keyspace, by default NAME, to one of another cluster; or confirm a restored link", 1,
      1, WITH_ROWS, create_run},
     {"status", "[NAME]", "show the state, lag, unsent changes and last contact of each link", 0, 1,
@@ -202,11 +206,12 @@ static const struct verb verbs[] = {
 
 const struct noun link_noun = {
     "link",
-    "Make a keyspace a mirror or a cache of a keyspace in another cluster.\n"
+    "Make a keyspace a mirror or a cache of a keyspace in another cluster, or merge the two.\n"
     "Run these commands in the cluster that has the copy. See docs/how-to/links.md.",
     verbs, ARRAY_LEN(verbs),
     "  quorate link create orders from=rediss://hq:6379/orders mode=mirror credentials=hq\n"
     "  quorate link switch orders back=rediss://dr:6379/orders back-credentials=dr\n"
+    "  quorate link create carts from=rediss://hq:6379/carts mode=merge credentials=hq\n"
     "  quorate link create prices from=rediss://hq:6379/prices mode=cache stale=2s\n"};
 
 int link_main(int argc, char **argv) { return noun_main(&link_noun, argc, argv); }

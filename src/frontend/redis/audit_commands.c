@@ -47,6 +47,8 @@ static const struct rule {
     /* With CMD_ADMIN, but a reader sends it after each batch. */
     {.command = "q.feed|ack"},
     {.command = "q.link|hello"}, /* a link sends it every few seconds */
+    {.command = "q.link|merge"},
+    {"q.link|edge", 4, "join leave"},
 
     /* With CMD_ADMIN, and logged in part: the other arguments may be keys and values. */
     {"acl|log", ALL, "reset"},

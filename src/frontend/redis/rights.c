@@ -38,7 +38,9 @@ static void find_channels(struct auth_request *r, const struct redis_command *cm
  * the commands that a link sends to its source. */
 static bool is_about_subscriptions(const struct redis_command *cmd)
 {
-    if (cmd->serve == door_q_link_hello || cmd->serve == door_q_link_yield) return true;
+    if (cmd->serve == door_q_link_hello || cmd->serve == door_q_link_yield ||
+        cmd->serve == door_q_link_edge || cmd->serve == door_q_link_merge)
+        return true;
     return cmd->level >= 3 &&
            (!strncmp(cmd->name, "q.feed|", 7) || !strncmp(cmd->name, "q.consumer|", 11));
 }
@@ -289,17 +291,34 @@ bool redis_rights_see(struct client *c, str key)
     return access_may_see(c->door->access, redis_principal(c), core_str(&c->keyspace->name), key);
 }
 
-bool redis_rights_read_prefix(const struct call *call, str prefix)
+/* NULL: no rule on keys restricts the call's user. */
+static const struct auth_user *restricted_user(const struct call *call, struct auth_request *out)
 {
     struct client *c = call->client;
     const struct auth_user *u = access_user(c->door->access, redis_principal(c));
-    struct auth_request r = {.command = str_of(call->command->name),
-                             .categories = command_categories(call->command),
-                             .argv = call->argv,
-                             .argc = call->argc,
-                             .keyspace = core_str(&c->keyspace->name)};
 
-    return !u || !auth_needs_keys(u) || auth_may_read_prefix(u, &r, prefix);
+    *out = (struct auth_request){.command = str_of(call->command->name),
+                                 .categories = command_categories(call->command),
+                                 .argv = call->argv,
+                                 .argc = call->argc,
+                                 .keyspace = core_str(&c->keyspace->name)};
+    return u && auth_needs_keys(u) ? u : NULL;
+}
+
+bool redis_rights_read_prefix(const struct call *call, str prefix)
+{
+    struct auth_request r;
+    const struct auth_user *u = restricted_user(call, &r);
+
+    return !u || auth_may_read_prefix(u, &r, prefix);
+}
+
+bool redis_rights_use_all_keys(const struct call *call)
+{
+    struct auth_request r;
+    const struct auth_user *u = restricted_user(call, &r);
+
+    return !u || auth_may_use_all_keys(u, &r);
 }
 
 /* ---- a transaction ---- */

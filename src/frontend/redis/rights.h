@@ -35,6 +35,7 @@ void redis_rights_add(struct client *c, const struct redis_command *cmd, struct 
 bool redis_rights_see(struct client *c, str key); /* may it know that this key has changed? */
 /* May the call's user read every key with this prefix, by rules that allow the call's command? */
 bool redis_rights_read_prefix(const struct call *call, str prefix);
+bool redis_rights_use_all_keys(const struct call *call); /* the same, also to write */
 /* Who it is; its certificate is looked at once there are users. */
 struct principal *redis_principal(struct client *c);
 /* Who shows the certificate of a user is that one without a word, and begins in its home. */

@@ -8,7 +8,8 @@
 static const char *const kind_names[CORE_DEFINITION_KINDS] = {
     [CORE_INDEX] = "index",     [CORE_INDEX_ALIAS] = "alias", [CORE_CONSUMER] = "consumer",
     [CORE_VIEW] = "view",       [CORE_ORIGIN] = "origin",     [CORE_MIRROR] = "link",
-    [CORE_CACHE_LINK] = "link", [CORE_LINK] = "link"};
+    [CORE_CACHE_LINK] = "link", [CORE_LINK] = "link",         [CORE_HUB] = "link",
+    [CORE_EDGE] = "link"};
 
 /* ---- Rows ---- */
 
@@ -138,7 +139,9 @@ const struct core_definition *core_owning_link_of(const struct core *c, u32 keys
 
 bool core_has_link(const struct core *c, u32 keyspace)
 {
-    return first_among(c, keyspace, BIT(CORE_MIRROR) | BIT(CORE_CACHE_LINK) | BIT(CORE_LINK));
+    return first_among(c, keyspace,
+                       BIT(CORE_MIRROR) | BIT(CORE_CACHE_LINK) | BIT(CORE_LINK) | BIT(CORE_HUB) |
+                           BIT(CORE_EDGE));
 }
 
 /* ---- The command ---- */
@@ -198,7 +201,8 @@ static bool keyspace_fits(struct core_call *call)
     else if (!k)
         core_refuse(call, CORE_NO_SUCH, "there is no keyspace %u", cmd->keyspace);
     else if (k->id == CORE_KEYSPACE || k->settings[CORE_MODEL] != CORE_MODEL_REDIS ||
-             (!core_engine_traits(k)->has_leader && cmd->kind != CORE_LINK))
+             (!core_engine_traits(k)->has_leader &&
+              (!core_is_link(cmd->kind) || core_link_owns_keyspace(cmd->kind))))
         core_refuse(call, CORE_INVALID,
                     "the %s needs a linearizable Redis keyspace with leader=yes",
                     kind_names[cmd->kind]);

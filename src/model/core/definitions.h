@@ -23,6 +23,8 @@ enum core_definition_kind {
     CORE_MIRROR,     /* of which the keyspace is a read-only copy */
     CORE_CACHE_LINK, /* that is the keyspace's origin */
     CORE_LINK,       /* any other; it does not own its keyspace, which needs no leader */
+    CORE_HUB,        /* with which an eventual keyspace merges; this cluster dials */
+    CORE_EDGE,       /* the same, seen from the hub */
     CORE_DEFINITION_KINDS
 };
 
@@ -49,4 +51,9 @@ const struct core_definition *core_origin_of(const struct core *c, u32 keyspace)
 const struct core_definition *core_owning_link_of(const struct core *c, u32 keyspace);
 bool core_has_link(const struct core *c, u32 keyspace);
 
-static inline bool core_is_link(u8 kind) { return kind >= CORE_MIRROR && kind <= CORE_LINK; }
+static inline bool core_is_link(u8 kind) { return kind >= CORE_MIRROR && kind <= CORE_EDGE; }
+static inline bool core_is_merge_link(u8 kind) { return kind == CORE_HUB || kind == CORE_EDGE; }
+static inline bool core_link_owns_keyspace(u8 kind)
+{
+    return kind == CORE_MIRROR || kind == CORE_CACHE_LINK;
+}

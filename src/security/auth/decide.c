@@ -462,19 +462,31 @@ static bool set_covers_prefix(const struct auth_set *s, str prefix)
     return s->all_keys;
 }
 
-bool auth_may_read_prefix(const struct auth_user *u, const struct auth_request *r, str prefix)
+/* A NULL prefix asks for all keys, to read and to write. */
+static bool some_set_covers(const struct auth_user *u, const struct auth_request *r,
+                            const str *prefix)
 {
     struct auth_verdict v;
 
     for (u32 g = 0; g < u->count; g++) {
         const struct auth_rules *rules = u->grants[g].rules;
         for (u32 i = 0; i < rules->set_count; i++)
-            if (set_covers_prefix(rules->sets[i], prefix) &&
+            if ((prefix ? set_covers_prefix(rules->sets[i], *prefix) : rules->sets[i]->all_keys) &&
                 allows_keyspace(u, rules->sets[i], r->keyspace, &v) &&
                 (!r->command.len || allows_command(rules->sets[i], r, &v)))
                 return true;
     }
     return false;
+}
+
+bool auth_may_read_prefix(const struct auth_user *u, const struct auth_request *r, str prefix)
+{
+    return some_set_covers(u, r, &prefix);
+}
+
+bool auth_may_use_all_keys(const struct auth_user *u, const struct auth_request *r)
+{
+    return some_set_covers(u, r, NULL);
 }
 
 void auth_print_here(const struct auth_user *u, str keyspace, const struct auth_place *p,

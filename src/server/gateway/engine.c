@@ -16,6 +16,11 @@ bool gateway_has_caught_up(struct gateway *g, u64 epoch)
     return g->engine && g->engine->ops->has_caught_up(g->engine, epoch);
 }
 
+struct gateway *gateway_of_replica(struct gateway *g, node_id node)
+{
+    return ops_of(g)->reach ? ops_of(g)->reach(g->engine, node) : NULL;
+}
+
 bool gateway_may_leave(struct gateway *g)
 {
     return !ops_of(g)->may_leave || ops_of(g)->may_leave(g->engine);

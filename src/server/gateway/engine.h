@@ -70,8 +70,9 @@ struct engine_ops {
     /* Optional. The comment gives the result where the member is NULL. */
     void (*hasten)(struct engine *e, struct gateway_request *r, nanos deadline);
     void (*on_frame)(struct engine *e, node_id from, str body);
-    bool (*may_leave)(struct engine *e);   /* true */
-    bool (*may_back_up)(struct engine *e); /* false */
+    struct gateway *(*reach)(struct engine *e, node_id node); /* gateway_of_replica; NULL */
+    bool (*may_leave)(struct engine *e);                      /* true */
+    bool (*may_back_up)(struct engine *e);                    /* false */
     void (*note_backup)(struct engine *e);
     bool (*needs_rebuild)(struct engine *e);                               /* false */
     bool (*needs_node)(struct engine *e, node_id node);                    /* false */

@@ -194,4 +194,7 @@ struct gateway_lag { /* of another replica, behind this node's */
     nanos age; /* of the oldest of them, at least */
     bool is_learner, resyncs;
 };
+/* For an engine's own commands: the gateway to that node's replica, which stays until its requests have
+ * ended. NULL: the replica is not in reach. `g` may be NULL. */
+struct gateway *gateway_of_replica(struct gateway *g, node_id node);
 u32 gateway_lags(const struct gateway *g, struct gateway_lag *out, u32 max); /* how many */

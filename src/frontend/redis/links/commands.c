@@ -131,6 +131,7 @@ static bool create(struct job *job, struct link *l, const struct link *old)
     struct link_greeting source;
 
     assert(mode);
+    if (mode->is_dialed) return job_fail(job, "ERR an edge creates its link, with mode=merge");
     if (old && (old->keyspace != l->keyspace || old->definition.mode != mode))
         return job_fail(job, "ERR another link has this name");
     if (old && old->owner.len)
@@ -141,7 +142,8 @@ static bool create(struct job *job, struct link *l, const struct link *old)
     if (!link_check_new(job, l, &source) ||
         (mode->check_source && !mode->check_source(job, &source)))
         return false;
-    bool confirms = old && old->is_restored; /* its keys are the link's own */
+    /* The keys of a restored mirror or cache are the link's own. */
+    bool confirms = old && old->is_restored && !core_is_merge_link((u8)mode->kind);
     return (confirms ? link_define(job, l, LINK_STARTING)
                      : link_establish(job, l, LINK_STARTING)) &&
            await_start(job, l);
@@ -235,7 +237,7 @@ static bool remove_inactive(struct job *job, const struct core_definition *d)
                                           .epoch = d->changed};
 
     if (!job_propose(job, &undefine)) return false;
-    if (undefine.kind != CORE_LINK) /* if this fails, the leaders remove the guard */
+    if (core_link_owns_keyspace(undefine.kind)) /* if this fails, the leaders remove the guard */
         (void)consumer_send_guard(job, undefine.keyspace,
                                   consumer_guard_in(job_map(job), undefine.keyspace));
     return true;
@@ -327,7 +329,7 @@ void door_q_link_hello(struct call *call)
     if (!str_equal(call->argv[2], NUMBER_STR(LINK_PROTOCOL_VERSION))) {
         resp_errorf(&call->w, "ERR this cluster has version %d of the protocol of links",
                     LINK_PROTOCOL_VERSION);
-    } else if (!hello.mode) {
+    } else if (!hello.mode || hello.mode->is_dialed) {
         resp_error(&call->w, "ERR this cluster has no such mode of a link");
     } else if (!link_read_side(call->argv[4], call->argv[5], &hello.caller)) {
         resp_error(&call->w, "ERR syntax error");

@@ -10,6 +10,7 @@
 #include <stdio.h>
 
 #define URL_BYTES_MAX 2048
+#define DAY           (86400 * NANOS_SEC)
 
 void link_encode(const struct link_definition *d, struct buf *out)
 {
@@ -129,7 +130,7 @@ static bool read_timeout(struct link_definition *d, str value)
 
 static bool read_stale(struct link_definition *d, str value)
 {
-    return read_duration(value, 86400 * NANOS_SEC, &d->stale);
+    return read_duration(value, DAY, &d->stale);
 }
 
 static bool read_offline(struct link_definition *d, str value)
@@ -144,6 +145,17 @@ static bool read_replace(struct link_definition *d, str value)
     return d->replaces || str_is_word(value, "no");
 }
 
+static bool read_keep(struct link_definition *d, str value)
+{
+    d->keeps = str_is_word(value, "yes");
+    return d->keeps || str_is_word(value, "no");
+}
+
+static bool read_forget_after(struct link_definition *d, str value)
+{
+    return read_duration(value, 365 * DAY, &d->forget_after) && d->forget_after >= 5 * NANOS_SEC;
+}
+
 #define URL_FORM                                                                                   \
     "rediss://HOST:PORT/KEYSPACE or redis://..., with up to 8 addresses and no password; a "       \
     "bucket cannot be linked"
@@ -156,7 +168,7 @@ static const struct {
     const char *modes; /* that have the option; NULL: all */
 } known_options[] = {
     {"from=", read_from, URL_FORM, NULL},
-    {"mode=", read_mode, "mirror or cache", NULL},
+    {"mode=", read_mode, "mirror, cache or merge", NULL},
     {"credentials=", read_credentials, FILE_FORM, NULL},
     {"timeout=", read_timeout, "a duration of 100ms to 60s", NULL},
     {"backlog=", read_backlog, "a size of 1mb to 1gb", "mirror cache"},
@@ -165,6 +177,8 @@ static const struct {
     {"back-credentials=", read_back_credentials, FILE_FORM, "mirror"},
     {"stale=", read_stale, "a duration of 100ms to 1d", "cache"},
     {"offline=", read_offline, "refuse or serve", "cache"},
+    {"keep=", read_keep, "yes or no", "merge"},
+    {"forget-after=", read_forget_after, "a duration of 5s to 365d", "merge edge"},
 };
 
 static bool fail(struct link_problem *problem, const char *format, ...) PRINTF_LIKE(2, 3);
@@ -203,7 +217,8 @@ bool link_parse(str text, struct link_definition *out, struct link_problem *prob
                                     .token = reader_u64(&r),
                                     .backlog = BACKLOG_BYTES_DEFAULT,
                                     .timeout = 5 * NANOS_SEC,
-                                    .stale = 5 * NANOS_SEC};
+                                    .stale = 5 * NANOS_SEC,
+                                    .forget_after = 30 * DAY};
     str cluster = reader_str(&r, sizeof out->peer.cluster.bytes);
     mem_copy(out->peer.cluster.bytes, cluster.at, cluster.len);
     out->peer.keyspace = reader_u32(&r);
@@ -212,7 +227,8 @@ bool link_parse(str text, struct link_definition *out, struct link_problem *prob
         if (!read_option(out, option, &seen, problem)) return false;
     if (r.bad || fmt != LINK_FMT || phase >= LINK_PHASES)
         return fail(problem, "the link's definition is damaged");
-    if (!out->from.text.len || !out->mode) return fail(problem, "a link needs from= and mode=");
+    if (!out->mode || !(out->from.text.len || out->mode->is_dialed))
+        return fail(problem, "a link needs from= and mode=");
     for (u32 i = 0; i < ARRAY_LEN(known_options); i++) {
         const char *modes = known_options[i].modes;
         if (seen & BIT(i) && modes && !strstr(modes, out->mode->name))

@@ -47,8 +47,8 @@ struct link_definition { /* all texts are borrowed from the definition's text */
     struct link_url from, back;
     str credentials, back_credentials; /* names of files; empty: no login */
     u64 backlog;
-    nanos timeout, stale;
-    bool serves_offline, replaces;
+    nanos timeout, stale, forget_after;
+    bool serves_offline, replaces, keeps;
 };
 
 struct link_problem {

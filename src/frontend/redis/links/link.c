@@ -70,6 +70,7 @@ bool link_init_stored(struct link *l, const struct core *map, const struct core_
                          core_str(&d->owner), d->text, &problem);
 
     l->epoch = d->changed;
+    l->made = d->made;
     l->is_restored = link_is_restored(d);
     return is_valid && l->definition.mode->kind == d->kind;
 }
@@ -152,7 +153,7 @@ bool link_send_guard(struct job *job, const struct link *l)
 {
     u8 kind = (u8)l->definition.mode->kind;
 
-    return kind == CORE_LINK ||
+    return !core_link_owns_keyspace(kind) ||
            consumer_send_guard(job, l->keyspace, guard_of(kind, l->definition.phase, l->epoch));
 }
 

@@ -58,6 +58,7 @@ struct link { /* a copy, which survives changes of the map */
     u32 keyspace;
     u32 home;  /* the keyspace of the cursor: its own, or `default` if that has no leader */
     u64 epoch; /* of the definition; 0: it is not in the catalogue */
+    u64 made;  /* the epoch of the definition's first version */
     str name, owner, text; /* owned */
     struct link_definition definition;
     bool is_restored;
@@ -159,7 +160,9 @@ enum link_verdict {
 struct link_mode {
     const char *name;
     enum core_definition_kind kind;
-    size_t state_bytes; /* of link_runner.state */
+    bool is_dialed;                  /* the other cluster dials, so the runner has no connection */
+    size_t state_bytes;              /* of link_runner.state */
+    void (*free_state)(void *state); /* what the state owns. Optional. */
 
     /* Whether the keyspace, of this cluster, can be that side of such a link. */
     bool (*check_keyspace)(struct job *job, const struct core_keyspace *k, bool is_source);
@@ -177,6 +180,9 @@ struct link_mode {
     bool (*stop)(struct job *job, struct link *l, const struct link_cursor *next);
     /* After a drop: removes what the link has left in the other cluster. Optional. */
     bool (*leave)(struct job *job, const struct link *l, struct link_connection *remote);
+
+    /* This cluster's changes that the other one lacks. Optional. */
+    u64 (*count_unsent)(struct job *job, const struct link *l);
 
     /* A request of a client, in a keyspace that the link owns. Optional. */
     enum link_verdict (*intercept)(struct call *call, const struct core_definition *d,

@@ -1,8 +1,10 @@
 /* The table of modes. A new mode is a file with a struct link_mode, and a row here. */
 #include "frontend/redis/links/cache.h"
+#include "frontend/redis/links/merge.h"
 #include "frontend/redis/links/mirror.h"
 
-static const struct link_mode *const modes[] = {&link_mode_mirror, &link_mode_cache};
+static const struct link_mode *const modes[] = {&link_mode_mirror, &link_mode_cache,
+                                                &link_mode_merge, &link_mode_edge};
 
 const struct link_mode *link_mode_named(str name)
 {

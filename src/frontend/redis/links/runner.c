@@ -30,11 +30,11 @@ static void run_until_failure(struct link_runner *r)
 {
     struct link *l = &r->link;
 
-    memset(r->state, 0, l->definition.mode->state_bytes);
     if (!link_read_cursor(&r->job, l)) return;
     while (l->definition.phase < LINK_ENDING && l->cursor.stage < LINK_DRAINED) {
-        if (!r->remote) r->remote = link_connect(&r->job, l, LINK_FOR_UPKEEP);
-        if (!r->remote || !l->definition.mode->step(r)) return;
+        bool dials = !r->remote && !l->definition.mode->is_dialed;
+        if (dials && !(r->remote = link_connect(&r->job, l, LINK_FOR_UPKEEP))) return;
+        if (!l->definition.mode->step(r)) return;
         if (!l->cursor.error[0]) r->failures = 0;
     }
     if (!finish(&r->job, l)) return;
@@ -73,9 +73,12 @@ static void report_failure(struct link_runner *r)
 static void run(struct job *job)
 {
     struct link_runner *r = CONTAINER_OF(job, struct link_runner, job);
+    const struct link_mode *mode = r->link.definition.mode;
 
     do {
         run_until_failure(r);
+        if (mode->free_state) mode->free_state(r->state);
+        memset(r->state, 0, mode->state_bytes);
         link_release(r->remote);
         r->remote = NULL;
         job_disconnect(job);

@@ -69,11 +69,14 @@ static void put_link(struct consumer_request *r, struct link *l, bool is_valid,
     char place[CHANGE_PLACE_TEXT];
     bool is_read = is_valid ? !l->owner.len || link_read_cursor(&r->job, l)
                             : job_fail(&r->job, "ERR the link's definition is invalid");
+    u64 unsent = is_valid && l->definition.mode->count_unsent
+                     ? l->definition.mode->count_unsent(&r->job, l)
+                     : 0;
     const char *error = is_read ? cursor->error : r->job.error;
     const struct core_keyspace *k = core_keyspace(job_map(&r->job), l->keyspace);
     i64 now_ms = job_time_ms(&r->job);
 
-    resp_map(w, 15);
+    resp_map(w, 16);
     put_text(w, "name", l->name);
     put_text(w, "mode", str_of(is_valid ? l->definition.mode->name : ""));
     put_text(w, "from", is_valid ? l->definition.from.text : STR(""));
@@ -81,6 +84,7 @@ static void put_link(struct consumer_request *r, struct link *l, bool is_valid,
     put_text(w, "state", str_of(state_of(l, error[0])));
     put_age(w, "lag-ms", now_ms, cursor->current_ms);
     put_number(w, "unsent-bytes", cursor->unsent_bytes);
+    put_number(w, "unsent-changes", unsent);
     put_age(w, "last-contact-ms", now_ms, cursor->contact_ms);
     put_text(w, "place", change_place_print(&cursor->applied, place));
     put_number(w, "changes", cursor->changes);

@@ -353,7 +353,7 @@ static void judge_again(struct copies *c, nanos now)
 
 /* What this node's replica shows of values that were written beside each other is the map's to say. And who sees causes with their effects sees all
  * that is here: each of his reads would wait for the disk. */
-static void set_own(const struct copies *c)
+static void set_own(struct copies *c)
 {
     const struct core *map = map_newest(c->set.front->map);
     const struct core_part *p = map ? core_part(map, c->set.front->partition->id) : NULL;
@@ -364,6 +364,7 @@ static void set_own(const struct copies *c)
     ring_machine_merge_by(part_machine(c->set.front->partition->part),
                           core_conflict_function(k->settings[CORE_CONFLICT], room));
     part_set_ahead(c->set.front->partition->part, !c->is_causal);
+    links_follow_map(c, map, k->id);
 }
 
 static void copies_turn(struct engine *e, nanos now)
@@ -471,6 +472,15 @@ static struct machine *make_machine(void *self, struct store *store,
     return ring_machine_new(store, &o);
 }
 
+static struct gateway *reach(struct engine *e, node_id node)
+{
+    struct replica_set *s = &copies_from(e)->set;
+
+    (void)replica_set_look_at_map(s);
+    const struct set_member *m = replica_set_find(s, node);
+    return m && m->is_member && replica_set_is_in_reach(s, m) ? m->gateway : NULL;
+}
+
 const struct engine_ops copies_engine = {
     .machine = REPLICA_RING,
     .make_machine = make_machine,
@@ -490,6 +500,7 @@ const struct engine_ops copies_engine = {
     .nearest = replica_set_nearest_route,
     .has_caught_up = copies_has_caught_up,
     .hasten = copies_hasten,
+    .reach = reach,
     .may_leave = copies_may_leave,
     .may_back_up = copies_may_back_up,
     .note_backup = copies_note_backup,

@@ -13,6 +13,7 @@ struct copy { /* a replica, here or at another node */
     struct dots said; /* what it had when it was heard last */
     u64 fence;        /* and which members it knew */
     u64 sum;          /* of its rows (struct ring_clock) */
+    u64 newest_link;  /* that it has served */
     nanos said_at;    /* 0: never */
     struct dots then; /* backup_copy.c: what it had when a backup began */
     nanos then_at;
@@ -31,8 +32,9 @@ struct copies {
     u32 waiting;       /* calls, for a newer map */
     u32 seeing;        /* for a copy that has what their connections saw */
     bool is_causal, is_sloppy;
-    bool quorums_overlap; /* core_quorums_overlap */
-    nanos standins_at;    /* who they are is found out again */
+    bool is_linked, is_edge; /* the keyspace has a link to another cluster; this cluster dials */
+    bool quorums_overlap;    /* core_quorums_overlap */
+    nanos standins_at;       /* who they are is found out again */
     struct list calls;
     struct list batches; /* that have left */
     nanos agreed_at;     /* two replicas were asked then, and knew no newer members; 0: not yet */
@@ -125,6 +127,13 @@ void copies_lack(struct copies *c, const struct dots *seen); /* no copy in reach
 void copies_forget_lost(const struct copies *c, struct dots *seen); /* what nobody has any more */
 void lost_turn(struct copies *c, nanos now);
 nanos lost_deadline(const struct copies *c);
+
+/* ---- copies_links.c ---- */
+
+void links_follow_map(struct copies *c, const struct core *map, u32 keyspace); /* with a replica */
+bool links_bound(const struct copies *c, struct dots *stable, u64 *time_us);   /* the same */
+/* Has the other side of each link reported, no longer than `within` ago, that it has none of these? */
+bool links_lack(const struct copies *c, const struct dots *dots, nanos within);
 
 /* ---- copies_lag.c ---- */
 

@@ -85,7 +85,7 @@ static bool is_nowhere(struct copies *c)
         dots_done(&there);
         if (!has_said) exchange_soon(at->exchange);
     }
-    return is_known;
+    return is_known && links_lack(c, &c->waits_for, LOST_AFTER);
 }
 
 static void tell_own(struct copies *c, struct gateway *own)

@@ -32,6 +32,7 @@ bool copy_said(struct copy *at, str clock, nanos now)
     at->said = said.dots;
     at->fence = said.fence;
     at->sum = said.sum;
+    at->newest_link = said.newest_link;
     copy_note_lacks(at, said.fence == RING_LACKS);
     at->said_at = now;
     return true;

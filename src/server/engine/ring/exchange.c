@@ -11,7 +11,8 @@
 
 #define EVERY_MIN  (200 * NANOS_MS)
 #define EVERY_MAX  (20 * NANOS_SEC)
-#define DOTS_MAX   10000 /* brought at once */
+#define EVERY_LINK (500 * NANOS_MS) /* a link brings its changes to one replica only */
+#define DOTS_MAX   10000            /* brought at once */
 #define TIDY_EVERY NANOS_SEC
 #define LOOK_EVERY (100 * NANOS_MS)
 #define LOOK_ROWS  1000
@@ -46,9 +47,10 @@ static void on_answer(struct gateway_request *req, const struct gateway_reply *r
 static void rest(struct exchange *x, bool found)
 {
     nanos now = x->copies->set.front->self->now;
+    nanos most = x->copies->is_linked ? EVERY_LINK : EVERY_MAX;
 
     x->phase = REST;
-    x->every = found || other_of(x)->member.lacks ? EVERY_MIN : u64_min(2 * x->every, EVERY_MAX);
+    x->every = found || other_of(x)->member.lacks ? EVERY_MIN : u64_min(2 * x->every, most);
     x->next_at = now + x->every;
 }
 
@@ -291,7 +293,7 @@ static bool find_stable(struct copies *c, const struct dots *mine, struct dots *
         if (!at->said_at || !dots_covers(mine, &at->said)) return false;
         dots_meet(out, &at->said);
     }
-    return out->count != 0;
+    return links_bound(c, out, &(u64){0}) && out->count;
 }
 
 void tidy_turn(struct copies *c, nanos now)
@@ -348,7 +350,8 @@ static bool may_sweep(const struct copies *c)
 
     for (u32 i = 0; i < c->set.count; i++)
         if (c->all[i].member.is_member && c->all[i].member.node < c->set.front->self->config.self)
-            return false; /* that one does */
+            return false;         /* that one does */
+    if (c->is_edge) return false; /* the hub does; two would redo each other's sweeps for ever */
     return part && !c->sweep.is_under_way && ring_machine_stats(part_machine(part), &stats) &&
            stats.abouts;
 }
@@ -373,7 +376,10 @@ static u64 known_to_us(const struct copies *c, nanos now)
     u64 age_us = (now - heard_at + CLOCKS_OFF) / 1000,
         now_us = machine_time_us(part_machine(part)) + part_age_us(part, latest);
     now_us = u64_min(now_us, parts_time_us(c->set.front->parts)); /* its log may be in the future */
-    return has_all && now_us > age_us ? now_us - age_us : 0;
+    u64 reported_us = UINT64_MAX;
+    if (!has_all || !links_bound(c, &(struct dots){0}, &reported_us)) return 0;
+    if (reported_us < now_us) age_us = u64_max(age_us, now_us - reported_us + CLOCKS_OFF / 1000);
+    return now_us > age_us ? now_us - age_us : 0;
 }
 
 void ended_turn(struct copies *c, nanos now)
