@@ -25,7 +25,7 @@ NOT_ADMINISTRATIVE = {
              "latency|doctor latency|graph latency|histogram latency|history latency|latest "
              "lastsave module|list pfselftest slowlog|get slowlog|len sort_ro "
              "q.consumer|keyspaces q.consumer|list q.feed|subscriptions q.link|status",
-    "a link sends it every few seconds": "q.link|hello",
+    "a link sends it every few seconds": "q.link|hello q.link|edge q.link|merge",
     "no client may send it": "q.consumer|guard q.consumer|restore q.consumer|spare q.link|apply",
     "changes only the client's own state": "client|no-evict q.session|open q.session|close",
     "a subscription's reader sends it after each batch": "q.feed|ack",

@@ -4,7 +4,7 @@ import os
 
 import redis
 
-from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, binary, run_limited
+from lib.cluster import EXTRA_PORT, LONG_REQUEST_TIMEOUT, Cluster, binary, run_limited
 from lib.patience import administer
 from lib.report import expect, wait_until
 from lib.resp import RespError
@@ -16,6 +16,7 @@ PASSWORD = "password"
 MIRROR_RIGHTS = ["+select", "+q.link|hello", "+q.feed", "%R~*", "+q.link|yield", "keyspace=*"]
 CACHE_RIGHTS = ["+select", "+q.link|hello", "+q.feed", "~*", "+@read", "+@write", "+multi", "+exec",
                 "keyspace=*"]
+EDGE_RIGHTS = ["+select", "+q.link|hello", "+q.link|edge", "+q.link|merge", "~*", "keyspace=*"]
 
 
 class Side(Cluster):
@@ -29,6 +30,10 @@ class Side(Cluster):
         self.nodes[0].flags += ["--audit-file", self.audit]
         self.tls = self.authority.context()
         self.command_flags = ["--tls-ca", self.authority.ca]
+        self.relay_ports = [EXTRA_PORT + offset + i for i in range(NODES)]
+
+    def relay_addresses(self):
+        return ",".join(f"127.0.0.1:{port}" for port in self.relay_ports)
 
     def addresses(self):
         return ",".join(f"{n.host}:{n.redis_port}" for n in self.nodes)
@@ -37,9 +42,10 @@ class Side(Cluster):
         return f"rediss://{self.addresses()}/{keyspace}"
 
     def may_dial(self, other):
-        self.flags += ["--link-to", other.addresses(), "--link-ca", other.authority.ca,
-                       "--link-credentials", self.credentials]
-        for user, password in (("mirror", PASSWORD), ("cache", PASSWORD), ("wrong", "other")):
+        self.flags += ["--link-to", f"{other.addresses()},{other.relay_addresses()}",
+                       "--link-ca", other.authority.ca, "--link-credentials", self.credentials]
+        for user, password in (("mirror", PASSWORD), ("cache", PASSWORD), ("edge", PASSWORD),
+                               ("wrong", "other")):
             with open(os.path.join(self.credentials, user), "w", encoding="ascii") as file:
                 file.write(f"{'mirror' if user == 'wrong' else user}\n{password}\n")
 
@@ -49,6 +55,7 @@ class Side(Cluster):
         administer(self, "settings", "merge-bytes=0")
         administer(self, "user", "set", "mirror", "on", f">{PASSWORD}", *MIRROR_RIGHTS)
         administer(self, "user", "set", "cache", "on", f">{PASSWORD}", *CACHE_RIGHTS)
+        administer(self, "user", "set", "edge", "on", f">{PASSWORD}", *EDGE_RIGHTS)
 
     def connect(self, keyspace, node=0, user="admin"):
         client = self.nodes[node].client()
@@ -72,6 +79,9 @@ class Side(Cluster):
         done = run_limited(self.words(*words))
         expect(done.returncode and text in done.stdout + done.stderr,
                f"{words}: {done.returncode} {done.stdout}{done.stderr}")
+
+    def links(self):
+        return json.loads(self.quorate("link", "status", "--json"))["links"]
 
     def link(self, name):
         """Its status; None if there is no such link."""

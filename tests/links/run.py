@@ -5,6 +5,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import caches
+import merges
 import mirrors
 from common import NODES, Side
 
@@ -13,7 +14,7 @@ from lib.report import run
 
 
 def body(suite):
-    offset = free_offset(2 * NODES)
+    offset = free_offset(2 * NODES, 2 * NODES)
     with Side(os.path.join(suite.dir, "a"), offset) as a, \
             Side(os.path.join(suite.dir, "b"), offset + NODES) as b:
         a.may_dial(b)
@@ -23,7 +24,7 @@ def body(suite):
             os.environ.pop("QUORATE_USER", None)
             os.environ.pop("QUORATE_PASSWORD", None)
             side.add_users()
-        for claim, case in mirrors.CASES + caches.CASES:
+        for claim, case in mirrors.CASES + caches.CASES + merges.CASES:
             if not sys.argv[1:] or any(word in claim for word in sys.argv[1:]):
                 with suite.case(claim):
                     a.make_whole()

@@ -1,4 +1,5 @@
 #include "verify/sim/options.h"
+#include "verify/sim/links/links.h"
 
 #include "base/assert.h"
 #include "frontend/doors.h"
@@ -42,8 +43,8 @@ void sim_print_help(void)
           "                    on topics with retention and compaction. Seeds last 30s by default\n"
           "  --s3              like --cluster, with S3 clients: objects as copies and erasure-coded, uploads and buckets.\n"
           "                    Seeds last 30s by default\n"
-          "  --links           two clusters with a mirror or a cache between them; the link is cut, nodes are killed,\n"
-          "                    and mirrors are switched. --mode, --faults and --workloads do not apply. Seeds last 20s\n"
+          "  --links           two clusters with a link between them; the link is cut, nodes are killed, and mirrors\n"
+          "                    are switched. --workloads names one mode; --mode and --faults do not apply. Seeds last 20s\n"
           "  --swarm           like --cluster, with a random subset of all engines, workloads and operations per seed;\n"
           "                    the summary lists feature pairs that no seed reached. Seeds last 30s by default\n"
           "  --with LIST       with --swarm, skip seeds that lack any of these features\n"
@@ -165,6 +166,7 @@ bool sim_options_set(struct sim_options *o, const char *name, const char *value)
     if (strcmp(name, "--founders") == 0) return parse_small(value, 1, 7, &o->founders);
     if (strcmp(name, "--mode") == 0) return parse_mode(value, &o->mode);
     if (strcmp(name, "--faults") == 0) return parse_list(value, faults_name, &o->faults);
+    if (strcmp(name, "--workloads") == 0 && o->links) return parse_list(value, sim_links_scenario_name, &o->workloads);
     if (strcmp(name, "--workloads") == 0) return parse_list(value, workload_name, &o->workloads);
     if (strcmp(name, "--with") == 0) return parse_list(value, any_feature_name, &o->features);
     if (strcmp(name, "--commit") == 0) {

@@ -187,8 +187,8 @@ bool actor_take_number(str *rest, i64 *out)
 
 bool actor_create_link(struct actor *a, const char *options)
 {
-    while (!actor_ask(a, 1, "Q.LINK CREATE link from=%s backlog=1mb timeout=1s %s",
-                      a->pair->sides[0].url, options)) {
+    while (!actor_ask(a, 1, "Q.LINK CREATE link from=%s timeout=1s %s", a->pair->sides[0].url,
+                      options)) {
         (void)actor_pause(a, 50 * NANOS_MS);
         if (a->is_cancelled) return false;
     }

@@ -96,7 +96,7 @@ static void operate(struct actor *a)
     struct state *s = state_of(a);
     char options[80];
 
-    (void)snprintf(options, sizeof options, "mode=cache stale=%llums offline=%s",
+    (void)snprintf(options, sizeof options, "backlog=1mb mode=cache stale=%llums offline=%s",
                    (unsigned long long)(s->stale / NANOS_MS),
                    s->serves_offline ? "serve" : "refuse");
     s->is_linked = actor_create_link(a, options);

@@ -190,7 +190,8 @@ static void operate(struct actor *a)
 
     while (!s->is_loaded && actor_pause(a, 20 * NANOS_MS)) {
     }
-    (void)snprintf(options, sizeof options, "mode=mirror back=%s", a->pair->sides[1].url);
+    (void)snprintf(options, sizeof options, "backlog=1mb mode=mirror back=%s",
+                   a->pair->sides[1].url);
     s->is_linked = actor_create_link(a, options);
     while (actor_pause(a, 1500 * NANOS_MS)) (void)actor_ask(a, !s->writable, "Q.LINK SWITCH link");
 }

@@ -18,8 +18,8 @@
 
 enum { REDIS_PORT = 6379, PEER_PORT = 7379, ADMIN_PORT = 8379 };
 
-static const struct link_scenario *const scenarios[] = {&link_scenario_mirror,
-                                                        &link_scenario_cache};
+static const struct link_scenario *const scenarios[] = {&link_scenario_mirror, &link_scenario_cache,
+                                                        &link_scenario_merge};
 
 static struct prng *chance_of(const struct pair *p) { return world_chance(p->world, CHANCE_FAULT); }
 
@@ -153,7 +153,9 @@ static bool create_keyspace(struct pair *p, struct pair_side *s)
         ask(s, s->nodes[0], &command);
         return false;
     }
-    add_setting(&command, "partitions", layouts[prng_below(chance_of(p), options ? 3 : 4)]);
+    /* Keyspaces that merge need equal layouts. */
+    add_setting(&command, "partitions",
+                layouts[options ? p->world->seed / 8 % 3 : prng_below(chance_of(p), 4)]);
     add_setting(&command, "replicas", s->node_count == 1 ? "1" : "3");
     for (; options && *options; options += 2) add_setting(&command, options[0], options[1]);
     ask(s, s->nodes[0], &command);
@@ -326,10 +328,24 @@ static void end_world(struct pair *p)
     world_free(w);
 }
 
+const char *sim_links_scenario_name(u32 index)
+{
+    return index < ARRAY_LEN(scenarios) ? scenarios[index]->name : NULL;
+}
+
+/* --workloads names one scenario. */
+static const struct link_scenario *scenario_of(const struct sim_options *options, u64 seed)
+{
+    for (u32 i = 0; i < ARRAY_LEN(scenarios); i++)
+        if (options->workloads && !strcmp(options->workloads, scenarios[i]->name))
+            return scenarios[i];
+    return scenarios[seed % ARRAY_LEN(scenarios)];
+}
+
 void sim_links_run_seed(const struct sim_options *options, u64 seed, struct run_result *out)
 {
     struct sim_options own = *options;
-    struct pair p = {.scenario = scenarios[seed % ARRAY_LEN(scenarios)]};
+    struct pair p = {.scenario = scenario_of(options, seed)};
 
     own.faults = "drift";
     struct world *w = p.world = world_new(&own, seed);
@@ -364,7 +380,8 @@ void sim_links_print_coverage(const u64 covered[LINKS_COVERED_COUNT])
         [LINKS_COVERED_SWITCHES] = "switches",
         [LINKS_COVERED_MIRROR_READS] = "reads of mirrored keyspaces",
         [LINKS_COVERED_CACHE_READS] = "reads of caches",
-        [LINKS_COVERED_STALE_REFUSALS] = "refused as stale"};
+        [LINKS_COVERED_STALE_REFUSALS] = "refused as stale",
+        [LINKS_COVERED_MERGED_TRIALS] = "deletes and renewals checked after a merge"};
 
     for (u32 i = 0; i < LINKS_COVERED_COUNT; i++)
         printf("%s %llu %s", i ? "," : "links:", (unsigned long long)covered[i], names[i]);

@@ -1,0 +1,175 @@
+"""mode=merge. Cluster a is the hub. The edge reaches it through relays that a test can cut."""
+import contextlib
+import os
+import threading
+import time
+
+import redis
+from common import equal, eventually, refused
+
+from lib.proxy import Proxy
+from lib.report import expect, wait_until
+
+CUT_SECONDS = 60 if os.environ.get("LONG") else 5
+EVENTUAL = ("consistency=eventual", "partitions=hash:3")
+
+
+@contextlib.contextmanager
+def relays(hub):
+    with contextlib.ExitStack() as stack:
+        yield [stack.enter_context(contextlib.closing(Proxy(port, (node.host, node.redis_port))))
+               for port, node in zip(hub.relay_ports, hub.nodes, strict=True)]
+
+
+def cut(proxies):
+    for proxy in proxies:
+        proxy.cut()
+
+
+def heal(proxies):
+    for proxy in proxies:
+        proxy.heal()
+
+
+def link_words(hub, name, *options):
+    return ("link", "create", name, f"from=rediss://{hub.relay_addresses()}/{name}", "mode=merge",
+            "credentials=edge", "timeout=1s", *options)
+
+
+def make_link(hub, edge, name, *options):
+    edge.quorate(*link_words(hub, name, *options))
+    edge.await_state(name, "following")
+
+
+def edges_of(hub, name):
+    return [link for link in hub.links() if link["into"] == name and link["mode"] == "edge"]
+
+
+class Counter(threading.Thread):
+    """redis-py increments 20 keys on one node, and repeats no command."""
+
+    def __init__(self, side, node):
+        super().__init__(daemon=True)
+        self.client, self.count, self.error = side.library("sums", node), 0, None
+        self.stop = threading.Event()
+        self.start()
+
+    def run(self):
+        try:
+            while not self.stop.wait(0.005):
+                self.client.incr(f"n{self.count % 20}")
+                self.count += 1
+        except redis.RedisError as error:
+            self.error = error
+
+    def goes_on(self, what):
+        wanted = self.count + 40
+        wait_until(lambda: self.error or self.count >= wanted, what)
+        expect(not self.error, f"{what}: {self.error}")
+
+
+def exact_sums(hub, edge):
+    for side in (hub, edge):
+        side.make_keyspace("sums", *EVENTUAL)
+    with relays(hub) as proxies:
+        make_link(hub, edge, "sums")
+        counters = [Counter(side, side.nodes[0]) for side in (hub, edge)]
+        for counter in counters:
+            counter.goes_on("writes while linked")
+        cut(proxies)
+        heals_at = time.monotonic() + CUT_SECONDS
+        for side in (hub, edge):
+            side.nodes[1].kill9()
+        edge.await_state("sums", "retrying")
+        for side in (hub, edge):
+            side.nodes[1].start()
+            with side.connect("sums") as client:
+                wait_until(lambda c=client: isinstance(c.call("AT", "r=3", "GET", "n0"), bytes),
+                           "all replicas answer again")
+        while time.monotonic() < heals_at:
+            for counter in counters:
+                counter.goes_on("writes while the link is cut")
+        expect(edge.link("sums")["unsent-changes"] > 0, f"no unsent changes: {edge.link('sums')}")
+        heal(proxies)
+        hub.nodes[2].kill9()
+        for counter in counters:
+            counter.goes_on("writes while the sides merge")
+            counter.stop.set()
+            counter.join()
+        hub.nodes[2].start()
+        total = sum(counter.count for counter in counters)
+        for side in (hub, edge):
+            with side.connect("sums", 2) as client:
+                def found(c=client):
+                    return sum(int(c.must("GET", f"n{n}") or 0) for n in range(20))
+                wait_until(lambda: found() == total, lambda: f"the sum is {total}, not {found()}")
+        wait_until(lambda: not edge.link("sums")["unsent-changes"], "nothing is unsent")
+        print(f"    {total} increments, with a cut of {CUT_SECONDS} s")
+        edge.quorate("link", "drop", "sums")
+        wait_until(lambda: not edges_of(hub, "sums"), "the hub forgets the edge")
+
+
+def existing_data(hub, edge):
+    for side in (hub, edge):
+        side.make_keyspace("stock", *EVENTUAL)
+    large = os.urandom(15 << 20)
+    with relays(hub), hub.connect("stock") as far, edge.connect("stock") as near:
+        far.pipeline([("SET", f"k{n}", n) for n in range(3000)] + [("INCRBY", "n", 5)])
+        near.pipeline([("SET", "old", large), ("INCRBY", "n", 2)])
+        edge.refuses("keep=yes", *link_words(hub, "stock"))
+        make_link(hub, edge, "stock", "keep=yes", "forget-after=1h")
+        near.must("SET", "new", large)
+        for client in (far, near):
+            eventually(client, b"7", "GET", "n")
+            eventually(client, 3003, "DBSIZE")
+            expect(client.must("GET", "old") == client.must("GET", "new") == large, "large values")
+        near.must("PEXPIRE", "k1", 100)
+        eventually(near, 3002, "DBSIZE")  # only the hub sweeps
+        edge.refuses("link", "ks", "drop", "stock", "--yes")
+        edge.quorate("link", "drop", "stock")
+
+
+def forgotten_edge(hub, edge):
+    for side in (hub, edge):
+        side.make_keyspace("lost", *EVENTUAL)
+    with relays(hub) as proxies, hub.connect("lost") as far, edge.connect("lost") as near:
+        make_link(hub, edge, "lost", "forget-after=5s")
+        near.must("INCRBY", "n", 100)
+        eventually(far, b"100", "GET", "n")
+        cut(proxies)
+        far.must("DEL", "n")
+        equal(near.must("INCR", "n"), 101, "the edge's counter")
+        wait_until(lambda: not edges_of(hub, "lost"), "the hub drops the edge", every=0.2)
+        heal(proxies)
+        wait_until(lambda: "earlier link" in edge.link("lost")["error"], "the edge is refused")
+        edge.quorate("link", "drop", "lost")
+        edge.refuses("earlier link", *link_words(hub, "lost", "keep=yes"))
+        equal((far.must("GET", "n"), near.must("GET", "n")), (None, b"101"), "the counters")
+
+
+def refusals(hub, edge):
+    hub.make_keyspace("uneven", *EVENTUAL)
+    edge.make_keyspace("uneven", "consistency=eventual", "partitions=hash:2")
+    hub.make_keyspace("ordered", "consistency=causal")
+    edge.make_keyspace("ordered", *EVENTUAL)
+    with relays(hub):
+        edge.refuses("partitions=hash:3", *link_words(hub, "uneven"))
+        edge.refuses("consistency=eventual", *link_words(hub, "ordered"))
+    equal((edge.link("uneven"), edge.link("ordered")), (None, None), "the links")
+    with hub.connect("uneven", user="edge") as client:
+        refused(client.call("Q.LINK", "MERGE", "stranger", 0, 1, "x"), "NOLINK")
+        refused(client.call("Q.LINK", "EDGE", "JOIN", "e", "other", 5000), "needs the hub's")
+    hub.quorate("user", "set", "narrow", "on", ">password", "+select", "+q.link", "%R~*", "~own:*",
+                "keyspace=*")
+    with hub.nodes[0].client() as client:
+        wait_until(lambda: client.call("AUTH", "narrow", "password") == "OK", "the user exists")
+        client.must("SELECT", "uneven")
+        refused(client.call("Q.LINK", "MERGE", "stranger", 0, 1, "x"), "NOPERM", "all keys")
+
+
+CASES = [
+    ("merge: an edge that was cut off converges to exact sums, through kills", exact_sums),
+    ("merge: both sides' keys arrive, also large ones, and expired keys are swept", existing_data),
+    ("merge: an edge that the hub has forgotten is refused, and keeps its data", forgotten_edge),
+    ("merge: other layouts, causal keyspaces and narrow users are refused", refusals),
+]
