@@ -96,7 +96,7 @@ def exact_sums(hub, edge):
             counter.goes_on("writes while the sides merge")
             counter.stop.set()
             counter.join()
-        hub.nodes[2].start()
+        hub.make_whole()
         total = sum(counter.count for counter in counters)
         for side in (hub, edge):
             with side.connect("sums", 2) as client:
@@ -125,6 +125,8 @@ def existing_data(hub, edge):
             expect(client.must("GET", "old") == client.must("GET", "new") == large, "large values")
         near.must("PEXPIRE", "k1", 100)
         eventually(near, 3002, "DBSIZE")  # only the hub sweeps
+        hub.refuses("both an edge and a hub", "link", "create", "back", "into=stock", "mode=merge",
+                    f"from={edge.url('stock')}", "credentials=edge", "keep=yes")
         edge.refuses("link", "ks", "drop", "stock", "--yes")
         edge.quorate("link", "drop", "stock")
 

@@ -126,9 +126,10 @@ static int drop_run(struct verb_call *call)
     bool ok = ask_verb(&s, force_word(call));
     str reply = buf_str(&s.reply);
     if (ok && resp_take_bulk(&reply, &whole, &subscription))
-        (void)snprintf(result, sizeof result,
-                       "dropped, but its source was not reached; run Q.FEED UNSUBSCRIBE %.*s there",
-                       STR_ARG(subscription));
+        (void)snprintf(
+            result, sizeof result, "dropped, but its source was not reached; run %s %.*s there",
+            str_begins(subscription, STR("link:")) ? "Q.FEED UNSUBSCRIBE" : "quorate link drop",
+            STR_ARG(subscription));
     return session_end(&s, ok && session_report(call, call->words[0], result));
 }
 

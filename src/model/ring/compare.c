@@ -76,7 +76,7 @@ void ring_rows(struct ring_call *c)
     struct buf news = {0}, next = {0};
     struct ranges r = {0};
 
-    u32 bytes = reader_u32(&in);
+    u32 bytes = (u32)u64_min(reader_u32(&in), RING_PAGE_BYTES);
     str from = reader_str(&in, reader_left(&in));
     if (in.bad) c->failed = ERR_MALFORMED;
     if (c->argc > 2 && !dots_decode(&about, &has)) choice.has = &has;

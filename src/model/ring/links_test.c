@@ -37,5 +37,79 @@ TEST(links, a_node_whose_map_lacks_a_served_link_forgets_nothing)
     ring_world_done(&w);
 }
 
-TEST_MAIN(RUN(links, a_hub_and_its_edges_converge),
+static struct ring_survey survey_of(struct ring_world *w, const struct ring_report *report)
+{
+    struct buf bytes = {0};
+    struct ring_survey survey;
+
+    ring_report_encode(report, &bytes);
+    const str words[] = {STR("ring.survey"), STR("\1\0\0\0\0\0\0\0"), buf_str(&bytes)};
+    CHECK_OK(ring_survey_decode(ring_do(w, &w->nodes[0], false, words, 3), &survey));
+    buf_done(&bytes);
+    return survey;
+}
+
+TEST(links, a_change_is_lost_only_if_a_recent_report_lacks_it)
+{
+    struct dot_run run = {7, 1, 1};
+    const struct dots dot = {.runs = &run, .count = 1};
+    struct ring_world w;
+
+    ring_world_init(&w, 1);
+    struct machine *m = w.nodes[0].machine;
+    u64 before_us = w.now_us;
+    ring_machine_set_links(m, 1, &(u64){1}, 1);
+    CHECK(!ring_machine_links_lack(m, 0, &dot, before_us));
+    for (u32 has = 0; has < 2; has++) {
+        struct ring_survey survey = survey_of(
+            &w, &(struct ring_report){.any = has ? dot : (struct dots){0}, .time_us = 1});
+        CHECK_EQ(ring_machine_links_lack(m, 0, &dot, before_us), !has);
+        CHECK(!ring_machine_links_lack(m, 0, &dot, w.now_us));
+        ring_survey_done(&survey);
+    }
+    ring_world_done(&w);
+}
+
+TEST(links, a_replica_that_has_lost_data_exchanges_nothing)
+{
+    struct ring_world w;
+
+    ring_world_init(&w, 1);
+    struct machine *m = w.nodes[0].machine;
+    ring_machine_set_links(m, 1, &(u64){1}, 1);
+    for (u32 lacks = 0; lacks < 2; lacks++) {
+        m->ops->lost(m, lacks);
+        struct ring_survey survey = survey_of(&w, &(struct ring_report){0});
+        CHECK_EQ(survey.node, !lacks);
+        ring_survey_done(&survey);
+    }
+    ring_world_done(&w);
+}
+
+TEST(links, a_small_side_fills_a_large_one_in_steps)
+{
+    struct ring_world w;
+    struct buf from = {0};
+    char line[40];
+
+    ring_world_init(&w, 1);
+    ring_say(&w, 1, "SET small 1");
+    for (u32 i = 0; i < 4500; i++) {
+        (void)snprintf(line, sizeof line, "SET k%u 1", i);
+        ring_say(&w, 0, line);
+    }
+    CHECK(!ring_bring_page(&w, 1, 0, &from));
+    struct ring_stats stats;
+    CHECK(ring_machine_stats(w.nodes[0].machine, &stats) && stats.expecting < 2500);
+    ring_fill_up(&w, 1, 0);
+    ring_fill_up(&w, 0, 1);
+    for (u32 n = 0; n < 2; n++) CHECK_STR(ring_say(&w, n, "DBSIZE"), ":4501\r\n");
+    buf_done(&from);
+    ring_world_done(&w);
+}
+
+TEST_MAIN(RUN(links, a_change_is_lost_only_if_a_recent_report_lacks_it),
+          RUN(links, a_replica_that_has_lost_data_exchanges_nothing),
+          RUN(links, a_small_side_fills_a_large_one_in_steps),
+          RUN(links, a_hub_and_its_edges_converge),
           RUN(links, a_node_whose_map_lacks_a_served_link_forgets_nothing))

@@ -159,10 +159,10 @@ static bool full_ones_do_not_count(struct ring_world *w)
         (void)unused;                                                                              \
         return !link_world_run(seed);                                                              \
     }
-LINK_CLAIM(links_are_members, 3)
+LINK_CLAIM(links_are_members, 2)
 LINK_CLAIM(all_replicas_report, 17)
-LINK_CLAIM(reports_wait_for_their_changes, 50)
-LINK_CLAIM(hubs_report_their_edges, 33)
+LINK_CLAIM(reports_wait_for_their_changes, 25)
+LINK_CLAIM(hubs_report_their_edges, 3)
 
 static const struct claim {
     const char *mutant;

@@ -16,7 +16,8 @@
 
 #include <stdlib.h>
 
-#define SINCE_MAX 10000 /* changes told at once */
+#define SINCE_MAX      10000 /* changes told at once */
+#define RANGE_ROWS_MAX 2000  /* of this replica that one range is compared with */
 
 struct news {
     u64 fence; /* the epoch of the members that the sender knew */
@@ -152,8 +153,7 @@ static bool collect(void *context, str row, str value)
     (void)value;
     if (ring_is_gone_row(row)) return true;
     ring_put_str(&rows->bytes, row);
-    rows->count++;
-    return true;
+    return ++rows->count != rows->count_max;
 }
 
 void ring_names_of(struct ring_call *c, str from, str to, struct ring_names *out)
@@ -172,6 +172,12 @@ static int join_element(struct ring_call *c, const struct news *n, str row,
     struct dots gone = {0}, known = {0};
 
     ring_load_row(c, row, &mine);
+    if (mine.leaf.register_count + theirs->register_count > UINT16_MAX ||
+        mine.leaf.amount_count + theirs->amount_count > UINT16_MAX) { /* no row could hold them */
+        ring_note(c, ERR_MALFORMED);
+        ring_element_done(&mine);
+        return 0;
+    }
     removals_of(c, row, &gone);
     bool is_filled = fill_knows(c->ring, row, &known), had = leaf_exists(&mine.leaf);
     leaf_join(&mine.leaf, is_filled ? &known : &c->ring->clock, &gone, theirs, &n->clock);
@@ -255,17 +261,24 @@ static void join_absent(struct ring_call *c, const struct news *n, str row)
     ring_key_close(c, &k);
 }
 
-static void join_range(struct ring_call *c, const struct news *n)
+/* A sender with few rows names a range with any number of this replica's. Then the range ends early, at
+ * the row that is put in `end`, and the sender goes on from there. */
+static void join_range(struct ring_call *c, const struct news *n, struct buf *end)
 {
     struct reader items = n->items;
-    struct ring_names rows;
+    struct ring_names rows = {.count_max = c->entry->apply_ver >= ENTRY_APPLY_VER_2 ? RANGE_ROWS_MAX
+                                                                                    : 0};
     struct ring_item i = {0};
     u32 left = n->count;
 
-    ring_names_of(c, n->from, n->to, &rows);
+    ring_each_row(c, n->from, n->to, collect, &rows);
     struct reader at = reader_of(buf_str(&rows.bytes));
     for (u32 k = 0; k < rows.count && !c->failed; k++) {
         str row = ring_next_str(&at);
+        if (k + 1 == rows.count_max) {
+            buf_append_str(end, row);
+            break;
+        }
         while (left && str_compare(i.row, row) < 0) {
             left--;
             ring_note(c, ring_next_item(&items, &i));
@@ -310,6 +323,7 @@ static void join_news(struct ring_call *c, struct reader *r, enum ring_gaps gaps
     struct news n;
     struct ring_item i = {0};
     struct dots own = {0}, before = {0};
+    struct buf end = {0};
 
     ring_note(c, news_decode(r, &n));
     if (!ring_are_dots(c->ring, &n.clock)) ring_note(c, ERR_MALFORMED);
@@ -319,7 +333,7 @@ static void join_news(struct ring_call *c, struct reader *r, enum ring_gaps gaps
     if (are_several) dots_copy(&before, &n.clock);
     if (are_several) dots_remove(&before, &own);
     dots_done(&own);
-    if (!c->failed && is_taken && n.is_range) join_range(c, &n);
+    if (!c->failed && is_taken && n.is_range) join_range(c, &n, &end);
     for (u32 k = 0; k < n.count && !c->failed && is_taken; k++) {
         ring_note(c, ring_next_item(&n.items, &i));
         if (!c->failed && are_several)
@@ -328,7 +342,9 @@ static void join_news(struct ring_call *c, struct reader *r, enum ring_gaps gaps
             join_item(c, &n, &i);
     }
     dots_done(&before);
-    if (!c->failed && n.is_range) fill_take(c->ring, n.from, n.to, &n.clock);
+    if (!c->failed && n.is_range)
+        fill_take(c->ring, n.from, end.len ? buf_str(&end) : n.to, &n.clock);
+    buf_done(&end);
     if (!c->failed && MUTANT(ring_clock_before_rows)) dots_join(&c->ring->clock, &n.clock);
     if (is_taken) *r = n.items;
     if (!c->failed && gaps == RING_GAPS_OWED) ring_owe(c->ring, &n.clock);

@@ -42,6 +42,7 @@ MUST_USE err ring_range_decode(str news, struct ring_range *out); /* borrowed */
 struct ring_names { /* of rows, for who writes them behind a scan */
     struct buf bytes;
     u32 count;
+    u32 count_max; /* 0: no limit */
 };
 void ring_names_of(struct ring_call *c, str from, str to, struct ring_names *out);
 

@@ -5,6 +5,7 @@
 #include "frontend/redis/consumers/request.h"
 #include "frontend/redis/consumers/runner.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/links/merge.h"
 #include "model/consumer/options.h"
 #include "model/core/buckets.h"
 #include "model/kv/kv.h"
@@ -257,13 +258,14 @@ static bool end_and_leave(struct consumer_request *r, struct link *l)
     struct link_connection *remote = link_connect(&r->job, l, LINK_FOR_UPKEEP);
     if (!remote || !mode->leave(&r->job, l, remote)) {
         struct link_id id = link_id_of(l->definition.token);
-        resp_bulk_text(&r->w, id.text);
+        struct name_at_hub edge = merge_name_at_hub(l);
+        resp_bulk_text(&r->w, mode == &link_mode_merge ? edge.text : id.text);
     }
     link_release(remote);
     return true;
 }
 
-/* The reply is OK, or the name of a subscription that remains in the other cluster. */
+/* The reply is OK, or the name of the subscription or the edge that remains in the other cluster. */
 static bool serve_drop(struct consumer_request *r)
 {
     const struct core_definition *d = link_named(job_map(&r->job), r->name);

@@ -142,6 +142,7 @@ struct link_runner {
     void *state;                    /* the mode's; zeros after each failure */
     u32 failures;                   /* in a row */
     u32 scans;                      /* that have begun since one was completed */
+    u32 slow_sends;                 /* large requests of a merge that have failed in a row */
 };
 
 struct link_runner *link_runner_start(struct redis_door *d, const struct core *map,

@@ -8,11 +8,13 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#define ROUND_PAUSE     (200 * NANOS_MS) /* after a round that has transferred nothing */
-#define REPORT_INTERVAL NANOS_SEC
-#define PIPELINE_MAX    16
-#define PIPELINE_BYTES  MIB
-#define PIECE_BYTES     (64 * KIB) /* of one argument; no --value-max is lower */
+#define ROUND_PAUSE         (200 * NANOS_MS) /* after a round that has transferred nothing */
+#define REPORT_INTERVAL     NANOS_SEC
+#define QUIET_FAILED_ROUNDS 10 /* of a partition, before the cursor reports them */
+#define DOUBLINGS_MAX       8
+#define PIPELINE_MAX        16
+#define PIPELINE_BYTES      MIB
+#define PIECE_BYTES         (64 * KIB) /* of one argument; no --value-max is lower */
 
 struct partition_state {
     struct ring_exchange exchange;
@@ -30,12 +32,8 @@ struct merge {
 
 /* ---- The hub's entry ---- */
 
-/* An edge may link again under its old name, so the hub's entry also has the token. */
-struct name_at_hub {
-    char text[LINK_NAME_BYTES_MAX + 1];
-};
-
-static struct name_at_hub name_at_hub(const struct link *l)
+/* An edge may link again under its old name, so the name has the token. */
+struct name_at_hub merge_name_at_hub(const struct link *l)
 {
     struct name_at_hub name;
 
@@ -49,7 +47,7 @@ static struct name_at_hub name_at_hub(const struct link *l)
 static bool tell_hub(struct job *job, const struct link *l, struct link_connection *hub,
                      const char *what, str *reply)
 {
-    struct name_at_hub name = name_at_hub(l);
+    struct name_at_hub name = merge_name_at_hub(l);
     struct commands list = {0};
     struct buf layout = {0};
 
@@ -130,12 +128,10 @@ static bool leave(struct job *job, const struct link *l, struct link_connection 
 static void take_reply(struct link_runner *r, struct partition_state *p, str reply)
 {
     struct merge *m = r->state;
-    enum ring_exchange_result result = ring_exchange_take_reply(&p->exchange, reply);
-    u64 moved = result == RING_EXCHANGE_ROUND_OVER ? p->exchange.moved : 0;
 
-    if (result == RING_EXCHANGE_GOES_ON) return;
-    if (result == RING_EXCHANGE_ROUND_OVER && ring_exchange_is_current(&p->exchange))
-        p->current_ms = p->round_ms;
+    if (ring_exchange_take_reply(&p->exchange, reply)) return;
+    u64 moved = p->exchange.moved;
+    if (ring_exchange_is_current(&p->exchange)) p->current_ms = p->round_ms;
     m->moved += moved;
     p->round_ms = 0;
     p->due_at = job_now(&r->job) + (moved ? 0 : ROUND_PAUSE);
@@ -144,7 +140,7 @@ static void take_reply(struct link_runner *r, struct partition_state *p, str rep
 static void put_request(const struct link *l, u32 partition,
                         const struct ring_link_request *request, struct commands *out)
 {
-    struct name_at_hub name = name_at_hub(l);
+    struct name_at_hub name = merge_name_at_hub(l);
     struct buf words = {0};
 
     options_encode(request->argv, request->argc, &words);
@@ -188,6 +184,17 @@ static bool pause_until_due(struct link_runner *r)
     return job_sleep(&r->job, at > now ? at - now : 0);
 }
 
+/* The hub is silent while a large request is on its way. So each attempt gets twice the time. */
+static bool send_pipeline(struct link_runner *r, struct commands *list, str *replies)
+{
+    bool is_large = list->bytes.len > PIECE_BYTES;
+    u32 doublings = is_large ? (u32)u64_min(r->slow_sends, DOUBLINGS_MAX) : 0;
+    bool ok = link_send(r->remote, list, r->link.definition.timeout << doublings, replies);
+
+    if (is_large) r->slow_sends = ok ? 0 : r->slow_sends + 1;
+    return ok;
+}
+
 static bool exchange(struct link_runner *r)
 {
     struct merge *m = r->state;
@@ -200,7 +207,7 @@ static bool exchange(struct link_runner *r)
         m->next = (m->next + 1) % m->count;
     }
     if (!count) return pause_until_due(r);
-    if (!link_send(r->remote, &list, r->link.definition.timeout, &replies)) return false;
+    if (!send_pipeline(r, &list, &replies)) return false;
     for (u32 i = 0; i < count; i++) {
         if (!resp_take_bulk(&replies, &whole, &reply)) return job_reply_is_malformed(&r->job);
         take_reply(r, &m->partitions[asked[i]], reply);
@@ -210,6 +217,26 @@ static bool exchange(struct link_runner *r)
 
 /* ---- The mode ---- */
 
+static void put_problem(const struct link_runner *r, char error[JOB_ERROR_BYTES])
+{
+    const struct merge *m = r->state;
+
+    error[0] = 0;
+    if (r->slow_sends > 1)
+        (void)snprintf(error, JOB_ERROR_BYTES,
+                       LINK_ERROR "large changes do not reach the hub in time");
+    for (u32 i = 0; i < m->count; i++) {
+        const struct ring_exchange *x = &m->partitions[i].exchange;
+        if (x->failed_rounds >= QUIET_FAILED_ROUNDS)
+            (void)snprintf(
+                error, JOB_ERROR_BYTES,
+                LINK_ERROR
+                "no replica of partition %u of %u serves the link; see `quorate status` %s",
+                i + 1, m->count, x->failed_side == RING_LOCAL ? "here" : "at the hub");
+    }
+}
+
+/* An edge whose disk is full still sends its changes. */
 static bool report(struct link_runner *r)
 {
     struct merge *m = r->state;
@@ -227,11 +254,11 @@ static bool report(struct link_runner *r)
     next.stage = next.current_ms ? LINK_FOLLOWING : LINK_SCANNING;
     next.contact_ms = job_time_ms(&r->job);
     next.changes += m->moved;
-    next.error[0] = 0;
+    put_problem(r, next.error);
     r->job.door->links->stats.changes += m->moved;
     m->moved = 0;
     m->report_at = job_now(&r->job) + REPORT_INTERVAL;
-    return link_commit(&r->job, &r->link, NULL, &next) &&
+    return (link_commit(&r->job, &r->link, NULL, &next) || job_error_is(&r->job, "DISKFULL")) &&
            (r->link.definition.phase != LINK_STARTING ||
             link_define(&r->job, &r->link, LINK_ACTIVE));
 }

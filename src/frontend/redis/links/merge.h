@@ -11,6 +11,11 @@
 extern const struct link_mode link_mode_merge; /* merge.c */
 extern const struct link_mode link_mode_edge;  /* merge_hub.c */
 
+struct name_at_hub {
+    char text[LINK_NAME_BYTES_MAX + 1];
+};
+struct name_at_hub merge_name_at_hub(const struct link *l); /* of an edge's link */
+
 /* ---- merge_replicas.c: this cluster's side ---- */
 
 bool merge_check_keyspace(struct job *job, const struct core_keyspace *k, bool is_source);

@@ -10,6 +10,7 @@
 #include <inttypes.h>
 
 #define FORGET_CHECK_INTERVAL NANOS_SEC
+#define REDIAL_GRACE          (3600 * NANOS_SEC)
 
 /* The request's arguments after the subcommand are in its text, encoded as options. */
 static void begin_request(struct call *call, bool (*serve)(struct consumer_request *r))
@@ -42,8 +43,13 @@ static const struct core_definition *find_edge(struct consumer_request *r, str n
     const struct core_definition *d = core_definition_named(job_map(&r->job), r->keyspace,
                                                             CORE_EDGE, name);
 
-    if (d && d->owner.len && link_phase_of(d) < LINK_ENDING) return d;
-    (void)job_fail(&r->job, MERGE_NO_LINK "this keyspace has no such edge");
+    if (!d || !d->owner.len || link_phase_of(d) >= LINK_ENDING)
+        (void)job_fail(&r->job, MERGE_NO_LINK "this keyspace has no such edge");
+    else if (r->user.len && !str_equal(r->user, core_str(&d->owner)) &&
+             !str_equal(core_str(&d->owner), STR("default")))
+        (void)job_fail(&r->job, "NOPERM another user has linked this edge");
+    else
+        return d;
     return NULL;
 }
 
@@ -124,15 +130,19 @@ static bool serve_edge(struct consumer_request *r)
     struct link l;
 
     if (arguments.bad) return job_fail(&r->job, "ERR syntax error");
-    if (!leaves && !check_layout(r, layout)) return false;
-    if (str_is_word(what, "check")) return reply_history(r);
-    if (str_is_word(what, "join")) return join(r, name, forget_after_ms);
+    if (str_is_word(what, "check")) return check_layout(r, layout) && reply_history(r);
+    if (str_is_word(what, "join")) return check_layout(r, layout) && join(r, name, forget_after_ms);
     if (!leaves && !str_is_word(what, "attend")) return job_fail(&r->job, "ERR syntax error");
     const struct core_definition *d = find_edge(r, name);
-    if (!d) return leaves;
-    bool ok = (link_init_stored(&l, job_map(&r->job), d) ||
-               job_fail(&r->job, "ERR the link's definition is invalid")) &&
-              (leaves ? link_define(&r->job, &l, LINK_ENDING) : note_contact(&r->job, &l));
+    if (!d) return leaves && job_error_is(&r->job, MERGE_NO_LINK);
+    bool ok = link_init_stored(&l, job_map(&r->job), d) ||
+              job_fail(&r->job, "ERR the link's definition is invalid");
+    if (ok && leaves) {
+        ok = link_define(&r->job, &l, LINK_ENDING);
+    } else if (ok) { /* changes move even while the cursor cannot be written */
+        ok = (note_contact(&r->job, &l) || !job_error_is(&r->job, MERGE_NO_LINK)) &&
+             check_layout(r, layout);
+    }
     link_done(&l);
     return ok;
 }
@@ -149,7 +159,7 @@ static bool read_request(str words, u64 node, struct ring_link_request *out)
     *out = (struct ring_link_request){.node = (u32)node};
     while (out->argc < ARRAY_LEN(out->argv) && options_next(&r, &out->argv[out->argc])) out->argc++;
     return !reader_end(&r) && out->argc && node <= UINT32_MAX &&
-           ring_link_allows(out->argv[0], &writes) && (node || !writes);
+           ring_link_allows(out->argv[0], &writes);
 }
 
 /* An empty reply says that the partition's replicas do not answer. */
@@ -177,13 +187,17 @@ void door_q_link_merge(struct call *call) { begin_request(call, serve_merge); }
 
 /* ---- The entry of an edge ---- */
 
-/* An edge that never returns would make the hub remember every change. */
+/* An edge that never returns would make the hub remember every change. The hub may have been the silent
+ * side, so the edge gets time to dial after this runner has started. */
 static bool forget_when_due(struct link_runner *r)
 {
     struct link *l = &r->link;
+    nanos *started_at = r->state, now = job_now(&r->job), limit = l->definition.forget_after;
 
+    if (!*started_at) *started_at = now;
     if (!l->cursor.contact_ms) return note_contact(&r->job, l);
-    if (job_time_ms(&r->job) - l->cursor.contact_ms <= (i64)(l->definition.forget_after / NANOS_MS))
+    if (job_time_ms(&r->job) - l->cursor.contact_ms <= (i64)(limit / NANOS_MS) ||
+        now - *started_at < u64_min(limit, REDIAL_GRACE))
         return job_sleep(&r->job, FORGET_CHECK_INTERVAL) && link_read_cursor(&r->job, l);
     self_event(node_self(r->job.door->node), LOG_WARN,
                "link %.*s is dropped, because its edge was silent for longer than forget-after=",
@@ -194,5 +208,6 @@ static bool forget_when_due(struct link_runner *r)
 const struct link_mode link_mode_edge = {.name = "edge",
                                          .kind = CORE_EDGE,
                                          .is_dialed = true,
+                                         .state_bytes = sizeof(nanos),
                                          .step = forget_when_due,
                                          .count_unsent = merge_count_unsent};

@@ -121,15 +121,19 @@ void merge_ask_replicas(struct job *job, u32 keyspace, u64 link, u32 partition,
 
     put_u64(id, link);
     u32 word_count = put_words(request, str_from(id, sizeof id), words);
+    bool is_survey = ring_request_is_survey(request);
+    u32 first = 0;
+    for (u32 i = 0; p && i < p->member_count; i++)
+        if (p->members[i].node == request->node) first = i + 1;
     for (u32 i = 0; p && i < p->member_count && !job->is_cancelled; i++) {
-        if (request->node && (request->node != p->members[i].node || count)) continue;
-        calls[count] = (struct replica_call){.job = job,
-                                             .is_voter = p->members[i].role == CORE_VOTER};
-        submit(&calls[count++], p->id, p->members[i].node, words, word_count);
+        const struct core_member *m = &p->members[(first + i) % p->member_count];
+        if (!is_survey && (m->node != request->node || count)) continue;
+        calls[count] = (struct replica_call){.job = job, .is_voter = m->role == CORE_VOTER};
+        submit(&calls[count++], p->id, m->node, words, word_count);
     }
     for (u32 i = 0; i < count; i++) await(&calls[i]);
     for (u32 i = 0; i < count; i++) {
-        if (request->node)
+        if (!is_survey)
             buf_append_str(reply, buf_str(&calls[i].reply));
         else
             ring_survey_add(&survey, buf_str(&calls[i].reply), calls[i].is_voter);

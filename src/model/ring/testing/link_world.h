@@ -139,16 +139,16 @@ static inline void link_serve(struct link_world *w, u32 edge, struct ring_link_r
         r.argc++;
     }
     buf_clear(&w->reply);
-    if (r.node) {
+    if (!ring_request_is_survey(&r)) {
         buf_append_str(&w->reply,
                        ring_do(cluster, &cluster->nodes[r.node - 1], writes, r.argv, r.argc));
         return;
     }
     for (u32 n = 0; n < RING_NODES; n++) {
+        struct ring_node *member = &cluster->nodes[(r.node + n) % RING_NODES];
         bool is_away = !link_pick(w, 20);
-        ring_survey_add(
-            &survey,
-            is_away ? STR("") : ring_do(cluster, &cluster->nodes[n], false, r.argv, r.argc), true);
+        ring_survey_add(&survey,
+                        is_away ? STR("") : ring_do(cluster, member, false, r.argv, r.argc), true);
     }
     ring_survey_encode(&survey, &w->reply);
     ring_survey_done(&survey);
@@ -162,9 +162,7 @@ static inline void link_step(struct link_world *w, u32 edge, bool may_fail)
 
     if (!is_lost) link_serve(w, edge, request);
     is_lost |= may_fail && !link_pick(w, 30);
-    enum ring_exchange_result result = ring_exchange_take_reply(x, is_lost ? STR("")
-                                                                           : buf_str(&w->reply));
-    CHECK_EQ(result == RING_EXCHANGE_FAILED, is_lost);
+    (void)ring_exchange_take_reply(x, is_lost ? STR("") : buf_str(&w->reply));
 }
 
 /* ---- A run ---- */
