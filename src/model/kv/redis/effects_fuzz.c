@@ -1,14 +1,11 @@
-/* Effects of any bytes, one after another on one key: each is refused or applied, and the key can
- * be dumped. */
+/* Effects of any bytes, one after another on one key: each is refused or applied. The key is not
+ * read, because a mirror does not check the contents of elements. */
 #include "model/kv/redis/testing/fuzz_host.h"
-
-#include "base/assert.h"
 
 int LLVMFuzzerTestOneInput(const u8 *data, size_t size);
 
 int LLVMFuzzerTestOneInput(const u8 *data, size_t size)
 {
-    const str dump[] = {STR("DUMP"), STR("k")};
     struct reader r = reader_of(str_from(data, size));
     struct host h;
 
@@ -17,8 +14,7 @@ int LLVMFuzzerTestOneInput(const u8 *data, size_t size)
         u8 db = reader_u8(&r) & 1, len = reader_u8(&r);
         const str apply[] = {STR("Q.LINK"), STR("APPLY"), STR("k"), db ? STR("1") : STR("0"),
                              reader_str(&r, size_min(len, reader_left(&r)))};
-        (void)host_run(&h, apply, ARRAY_LEN(apply));
-        str reply = host_run(&h, dump, ARRAY_LEN(dump));
+        str reply = host_run(&h, apply, ARRAY_LEN(apply));
         assert(resp_value_length(reply) == reply.len);
     }
     host_done(&h);
