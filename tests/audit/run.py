@@ -26,7 +26,7 @@ NOT_ADMINISTRATIVE = {
              "lastsave module|list pfselftest slowlog|get slowlog|len sort_ro "
              "q.consumer|keyspaces q.consumer|list q.feed|subscriptions q.link|status",
     "a link sends it every few seconds": "q.link|hello",
-    "no client may send it": "q.consumer|guard q.consumer|restore q.consumer|spare q.link|apply",
+    "no client may send it": "q.consumer|guard q.consumer|restore q.consumer|spare",
     "changes only the client's own state": "client|no-evict q.session|open q.session|close",
     "a subscription's reader sends it after each batch": "q.feed|ack",
     "writes keys or records": "sort restore q.restore q.txn|commit q.topic|add",
