@@ -72,6 +72,8 @@ enum s3_error s3_error_of(enum bucket_status status)
     case BUCKET_NOT_EMPTY: return S3_BUCKET_NOT_EMPTY;
     case BUCKET_GONE: return S3_NO_BUCKET;
     case BUCKET_CLOSED:
+    case BUCKET_NOT_WATCHED:
+    case BUCKET_CHANGES_LOST:
     case BUCKET_UNAVAILABLE: return S3_UNAVAILABLE;
     case BUCKET_OVERLOADED: return S3_SLOW_DOWN;
     case BUCKET_DISK_FULL: return S3_DISK_FULL;

@@ -1,6 +1,7 @@
 /* For this folder: the state, and one request under way. */
 #pragma once
 
+#include "base/codec.h"
 #include "base/mutant.h"
 #include "model/bucket/request.h"
 #include "model/kv/view.h"
@@ -11,10 +12,19 @@ struct bucket_hold { /* of a backup. Zero: a free slot */
     u64 id, from_us, renewed_us;
 };
 
+struct bucket_changes {
+    u64 last, floor; /* `names` has every change with a position in (floor, last] */
+    u64 watched_until_us;
+    struct buf names;
+};
+
 struct bucket_state { /* a split copies it, and a merge keeps the stricter of two */
     u64 closed_epoch;
     bool has_lost_entries;
     struct bucket_hold holds[BUCKET_HOLDS];
+    u64 loss_term, loss_us; /* of the latest loss of entries */
+    bool is_cache;          /* its objects were written with BUCKET_FOR_CACHE */
+    struct bucket_changes changes;
 };
 
 struct bucket_machine {
@@ -66,6 +76,15 @@ void bucket_holds_add(struct bucket_state *state, struct bucket_hold hold);
 bucket_handler bucket_get_blob, bucket_list_garbage, bucket_begin_blob, bucket_extend_blob,
     bucket_abandon_blob, bucket_expire_blob, bucket_forget_blob, bucket_hold_blobs, bucket_hold_all,
     bucket_restore_blob;
+
+/* ---- changes.c ---- */
+
+void bucket_changes_note(struct bucket_changes *c, str name, u64 now_us);
+void bucket_changes_forget(struct bucket_changes *c, u64 now_us); /* all readers lose their place */
+void bucket_changes_merge(struct bucket_changes *left, const struct bucket_changes *right);
+void bucket_changes_fields(struct codec c, struct bucket_changes *changes);
+
+bucket_handler bucket_watch, bucket_list_changes;
 
 /* ---- objects.c ---- */
 

@@ -28,6 +28,7 @@ enum bucket_status bucket_close(struct bucket_call *call)
 
     kv_db_stats(call->m->kv, BUCKET_OBJECTS, &objects);
     if (objects.keys) return BUCKET_NOT_EMPTY;
+    state->is_cache = false;
     if (!MUTANT(bucket_dropped_while_open))
         state->closed_epoch = u64_max(state->closed_epoch, call->request->epoch);
     bucket_continue_in_next_partition(call);

@@ -5,8 +5,8 @@
 #include "base/hash.h"
 #include "model/bucket/bucket_internal.h"
 
-#define STATE_FORMAT 1
-#define LOSS_TICK    STR("loss")
+#define STATE_FORMAT 2
+#define LOSS_TICK    STR("loss") /* and the term:u64 */
 
 enum {
     NAMES_OBJECT = BIT(0), /* `name` must be the name of an object */
@@ -25,6 +25,7 @@ static const struct handler {
     [BUCKET_GET_CONFIG] = {bucket_get_config, NEEDS_OPEN},
     [BUCKET_LIST] = {bucket_list, NEEDS_OPEN},
     [BUCKET_LIST_GARBAGE] = {bucket_list_garbage, 0},
+    [BUCKET_LIST_CHANGES] = {bucket_list_changes, NEEDS_OPEN},
     [BUCKET_BEGIN_BLOB] = {bucket_begin_blob, NAMES_OBJECT | NEEDS_OPEN},
     [BUCKET_EXTEND_BLOB] = {bucket_extend_blob, NAMES_OBJECT},
     [BUCKET_ABANDON_BLOB] = {bucket_abandon_blob, NAMES_OBJECT | FREES_SPACE},
@@ -44,6 +45,7 @@ static const struct handler {
     [BUCKET_SET_CONFIG] = {bucket_set_config, NEEDS_OPEN},
     [BUCKET_CLOSE] = {bucket_close, FREES_SPACE},
     [BUCKET_RESTORE_ROW] = {bucket_restore_row, NEEDS_OPEN},
+    [BUCKET_WATCH] = {bucket_watch, FREES_SPACE}, /* caches go on while the disks are full */
 };
 
 static struct bucket_machine *mine(const struct machine *base)
@@ -116,6 +118,17 @@ static bool newer(const struct machine *base, const struct entry *e, struct buf 
     return is_newer(e);
 }
 
+static void apply_loss(struct bucket_state *state, str tick, u64 now_us)
+{
+    struct reader r = reader_of(tick);
+
+    if (!str_equal(reader_str(&r, LOSS_TICK.len), LOSS_TICK)) return;
+    state->has_lost_entries = true;
+    state->loss_term = reader_u64(&r);
+    state->loss_us = now_us;
+    bucket_changes_forget(&state->changes, now_us);
+}
+
 static err apply(struct machine *base, const struct entry *e, u64 ver, struct buf *out)
 {
     struct bucket_call call = {.m = mine(base)};
@@ -124,7 +137,7 @@ static err apply(struct machine *base, const struct entry *e, u64 ver, struct bu
     if (is_newer(e)) return ERR_UNSUPPORTED;
     view_begin_entry(&call.view, call.m->kv, e->hlc, ver, e->seed);
     if (e->op != ENTRY_TICK) return answer(&call, e, out);
-    call.m->state.has_lost_entries |= str_equal(e->body, LOSS_TICK);
+    apply_loss(&call.m->state, e->body, call.view.now_us);
     err failed = entry_tells_ahead(e->body, &ahead_us) ? view_tick(&call.view, e->body) : OK;
     view_end(&call.view);
     return failed;
@@ -169,8 +182,9 @@ static bool frees_space(const struct machine *base, const struct entry *e)
 
 static void note_loss(const struct machine *base, u64 term, struct buf *tick_body)
 {
-    (void)term;
-    if (!mine(base)->state.has_lost_entries) buf_append_str(tick_body, LOSS_TICK);
+    if (term <= mine(base)->state.loss_term) return;
+    buf_append_str(tick_body, LOSS_TICK);
+    buf_append_u64(tick_body, term);
 }
 
 /* ---- State ---- */
@@ -184,6 +198,10 @@ static void state_fields(struct codec c, struct bucket_state *state)
     CODEC_FIXED(c, state->closed_epoch);
     codec_bool(c, &state->has_lost_entries);
     CODEC_FIXED(c, state->holds);
+    CODEC_FIXED(c, state->loss_term);
+    CODEC_FIXED(c, state->loss_us);
+    codec_bool(c, &state->is_cache);
+    bucket_changes_fields(c, &state->changes);
 }
 
 static void state_encode(const struct machine *base, struct buf *out)
@@ -197,6 +215,7 @@ static err state_decode(struct machine *base, str bytes)
     struct bucket_machine *m = mine(base);
     struct reader r = reader_of(bytes);
 
+    buf_done(&m->state.changes.names);
     m->state = (struct bucket_state){0};
     if (bytes.len) state_fields((struct codec){.in = &r}, &m->state);
     return r.bad ? ERR_UNSUPPORTED : kv_state_decode(m->kv, reader_str(&r, reader_left(&r)));
@@ -221,14 +240,29 @@ static u64 ahead_us(const struct machine *base) { return kv_ahead_us(mine(base)-
 
 static u64 bytes(const struct machine *base) { return kv_bytes(mine(base)->kv); }
 
+static u64 count_rows(const struct machine *base, enum bucket_table table)
+{
+    struct kv_db_stats stats;
+
+    kv_db_stats(mine(base)->kv, (u8)table, &stats);
+    return stats.keys;
+}
+
+/* The entries of a cache would be restored as objects, so its backup has only the rules. */
 static void backup_begin(const struct machine *base, struct buf *state, u64 *rows)
 {
-    kv_backup_begin(mine(base)->kv, state, rows);
+    if (!mine(base)->state.is_cache) {
+        kv_backup_begin(mine(base)->kv, state, rows);
+        return;
+    }
+    kv_backup_add_db(mine(base)->kv, BUCKET_CONFIGS, state);
+    *rows = count_rows(base, BUCKET_CONFIGS);
 }
 
 static void machine_free(struct machine *base)
 {
     kv_free(mine(base)->kv);
+    buf_done(&mine(base)->state.changes.names);
     mem_free(mine(base));
 }
 
@@ -251,7 +285,10 @@ static bool can_split(const struct machine *base, u16 slot, str key)
 static err split(struct machine *base, u16 slot, str key, u32 block_first, u32 block_count,
                  struct buf *child_state, struct store_extents *child_extents)
 {
-    state_fields((struct codec){.out = child_state}, &mine(base)->state);
+    struct bucket_state child = mine(base)->state;
+
+    child.loss_term = 0; /* the new partition has terms of its own */
+    state_fields((struct codec){.out = child_state}, &child);
     return kv_split(mine(base)->kv, slot, key, block_first, block_count, child_state,
                     child_extents);
 }
@@ -279,6 +316,9 @@ static void merge(struct machine *left, const struct machine *right, u64 ver)
     kv_merge(mine(left)->kv, mine(right)->kv, ver);
     state->closed_epoch = u64_max(state->closed_epoch, other->closed_epoch);
     state->has_lost_entries |= other->has_lost_entries;
+    state->loss_us = u64_max(state->loss_us, other->loss_us);
+    state->is_cache |= other->is_cache;
+    bucket_changes_merge(&state->changes, &other->changes);
     for (u32 i = 0; i < BUCKET_HOLDS; i++)
         if (other->holds[i].id) bucket_holds_add(state, other->holds[i]);
 }
@@ -320,14 +360,6 @@ struct machine *bucket_machine_new(struct store *store, u32 keyspace_first, u32 
                                                .keyspace_first = keyspace_first,
                                                .keyspace_count = keyspace_count});
     return &m->base;
-}
-
-static u64 count_rows(const struct machine *base, enum bucket_table table)
-{
-    struct kv_db_stats stats;
-
-    kv_db_stats(mine(base)->kv, (u8)table, &stats);
-    return stats.keys;
 }
 
 bool bucket_machine_counts(const struct machine *m, struct bucket_counts *out)

@@ -628,6 +628,90 @@ TEST(bucket, split_copies_the_state_and_merge_keeps_the_stricter)
     CHECK_STR(due(), "k:1");
 }
 
+/* ---- Changed names ---- */
+
+/* The names after this position, or "lost". */
+static str changes_after(struct fixture *at, const char *from, u64 position)
+{
+    enum bucket_status status = ASK_AT(at, BUCKET_LIST_CHANGES, .name = str_of(from),
+                                       .number = position);
+
+    CHECK(status == BUCKET_OK || status == BUCKET_CHANGES_LOST);
+    buf_clear(&text);
+    for (struct reader r = reader_of(at->reply.list); reader_left(&r);) {
+        if (text.len) buf_append_u8(&text, ' ');
+        buf_append_str(&text, reader_str(&r, reader_u16(&r)));
+    }
+    return status ? STR("lost") : buf_str(&text);
+}
+
+static u64 watch(void)
+{
+    MUST(BUCKET_WATCH);
+    CHECK_STR(changes_after(f, "", UINT64_MAX), "lost");
+    return f->reply.number;
+}
+
+TEST(bucket, changes_name_each_written_object_while_they_are_watched)
+{
+    put("a", 1, "x");
+    CHECK_EQ(ASK(BUCKET_LIST_CHANGES), BUCKET_NOT_WATCHED);
+    u64 start = watch();
+    CHECK_STR(changes_after(f, "", start), "");
+    CHECK_STR(changes_after(f, "", start - 1), "lost");
+
+    put("b", 2, "x");
+    MUST(BUCKET_UPDATE, .name = STR("b"), .flags = BUCKET_SETS_TAGS, .record = record(""));
+    MUST(BUCKET_DELETE, .name = STR("a"));
+    MUST(BUCKET_DELETE, .name = STR("absent"));
+    begin(3);
+    fixture_restart(f);
+    CHECK_STR(changes_after(f, "", start), "b b a");
+    u64 end = f->reply.number;
+    CHECK_EQ(commit(3), BUCKET_OK);
+    CHECK_STR(changes_after(f, "", end), "k");
+
+    end = f->reply.number;
+    f->now_us += (u64)49 * 3600 * 1000000;
+    put("c", 4, "x");
+    watch();
+    CHECK_STR(changes_after(f, "", end), "lost");
+}
+
+TEST(bucket, changes_are_lost_at_their_limit_and_with_entries)
+{
+    char name[OBJECT_NAME_BYTES_MAX + 1] = {0};
+    u64 start = watch();
+
+    memset(name, 'n', OBJECT_NAME_BYTES_MAX);
+    for (u8 id = 1; id <= BUCKET_CHANGES_BYTES_MAX / OBJECT_NAME_BYTES_MAX; id++)
+        put(name, id, "x");
+    CHECK_STR(changes_after(f, "", start), "lost");
+    u64 end = f->reply.number;
+    CHECK_STR(changes_after(f, "", end - 1), name);
+    note_loss(f);
+    CHECK_STR(changes_after(f, "", end), "lost");
+    CHECK_EQ(ASK(BUCKET_GET, .name = str_of(name), .flags = BUCKET_FOR_CACHE), BUCKET_BLOB_UNSURE);
+    MUST(BUCKET_GET, .name = str_of(name));
+}
+
+TEST(bucket, changes_survive_a_split_and_not_a_merge)
+{
+    struct fixture right;
+    u64 start = watch();
+
+    put_names(STR("a z"));
+    split(STR("m"), &right);
+    put("b", 9, "x");
+    CHECK_STR(changes_after(f, "", start), "a b");
+    CHECK_STR(f->reply.next, "m");
+    CHECK_STR(changes_after(&right, "m", start), "z");
+    u64 left_end = f->reply.number, right_end = right.reply.number;
+    merge(&right);
+    CHECK_STR(changes_after(f, "", left_end), "lost");
+    CHECK_STR(changes_after(f, "m", right_end), "lost");
+}
+
 /* ---- Backups ---- */
 
 static void back_up(struct buf *out)
@@ -692,6 +776,27 @@ TEST(bucket, backup_has_the_records_of_live_blobs_only)
     expect_row(BUCKET_GARBAGE, blob_key(1), STR(""), &expected);
     expect_row(BUCKET_GARBAGE, blob_key(3), STR(""), &expected);
     CHECK(str_equal(buf_str(&actual), buf_str(&expected)));
+    buf_done(&actual);
+    buf_done(&expected);
+}
+
+TEST(bucket, backup_of_a_cache_has_only_its_rules)
+{
+    struct buf actual = {0}, expected = {0};
+
+    MUST(BUCKET_SET_CONFIG, .name = STR(""), .number = BUCKET_CONFIG_CORS, .record = STR("rules"));
+    MUST(BUCKET_PUT, .flags = BUCKET_FOR_CACHE, .id = ID(1), .blob = inline_blob("x"),
+         .record = record("x"));
+    back_up(&actual);
+    expect_row(BUCKET_CONFIGS, STR("\0\1"), STR("rules"), &expected);
+    CHECK(str_equal(buf_str(&actual), buf_str(&expected)));
+
+    MUST(BUCKET_DELETE, .flags = BUCKET_FOR_CACHE);
+    MUST(BUCKET_CLOSE);
+    MUST(BUCKET_CREATE_UPLOAD, .epoch = 2, .upload = ID(2), .record = record(""));
+    buf_clear(&actual);
+    back_up(&actual);
+    CHECK(actual.len > expected.len);
     buf_done(&actual);
     buf_done(&expected);
 }
@@ -789,5 +894,9 @@ TEST_MAIN(RUN_FRESH(blob_goes_from_pending_to_live_to_dead_to_unknown),
           RUN_FRESH(malformed_entry_is_refused_and_a_newer_one_stops_the_replica),
           RUN_FRESH(state_survives_a_restart), RUN_FRESH(split_keeps_the_rows_of_a_name_together),
           RUN_FRESH(split_copies_the_state_and_merge_keeps_the_stricter),
+          RUN_FRESH(changes_name_each_written_object_while_they_are_watched),
+          RUN_FRESH(changes_are_lost_at_their_limit_and_with_entries),
+          RUN_FRESH(changes_survive_a_split_and_not_a_merge),
           RUN_FRESH(backup_has_the_records_of_live_blobs_only),
-          RUN_FRESH(restore_takes_only_valid_rows), RUN_FRESH(stored_formats_do_not_change))
+          RUN_FRESH(backup_of_a_cache_has_only_its_rules), RUN_FRESH(restore_takes_only_valid_rows),
+          RUN_FRESH(stored_formats_do_not_change))

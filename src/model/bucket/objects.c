@@ -25,6 +25,10 @@ enum bucket_status bucket_get(struct bucket_call *call)
     str value;
 
     if (!get_object(call, &object)) return BUCKET_NO_OBJECT;
+    if (r->flags & BUCKET_FOR_CACHE) {
+        call->reply.number = call->view.now_us;
+        if (object.modified_us <= call->m->state.loss_us) return BUCKET_BLOB_UNSURE;
+    }
     if (object.part_count && r->flags & BUCKET_WITH_PARTS) {
         bucket_row_get(call, BUCKET_PART_LISTS, r->name, &value);
         buf_append_str(&call->list, value);

@@ -4,7 +4,8 @@
 
 #include "model/bucket/records.h"
 
-#define BUCKET_FORMAT 0xb1 /* the first byte of a body */
+#define BUCKET_FORMAT            0xb1        /* the first byte of a body */
+#define BUCKET_CHANGES_BYTES_MAX (128 * KIB) /* of the changed names that a partition keeps */
 
 /* Stored numbers. The comments name the fields that an operation uses, and its reply. */
 enum bucket_op {
@@ -18,6 +19,9 @@ enum bucket_op {
     BUCKET_LIST,
     /* delay_us -> list of entries that are due, next; number: the wait for the first other one */
     BUCKET_LIST_GARBAGE,
+    /* number: a position -> list of len:u16 and name for each later change, next; number is the
+     * latest position, also with CHANGES_LOST */
+    BUCKET_LIST_CHANGES,
 
     /* ---- Writes of blobs ---- */
     BUCKET_BEGIN_BLOB = 16, /* id, blob. The blob is pending; its fragments may be written now */
@@ -41,6 +45,7 @@ enum bucket_op {
     BUCKET_SET_CONFIG,    /* number: which, record */
     BUCKET_CLOSE,         /* -> next. Requests at this or an older epoch are refused from now on */
     BUCKET_RESTORE_ROW,   /* number: the table, name: the key, record: the value */
+    BUCKET_WATCH,         /* The partition keeps the names of its changes for some time */
     BUCKET_OPS
 };
 
@@ -53,6 +58,9 @@ enum bucket_flags {
     BUCKET_SETS_HEADERS = BIT(3),
     BUCKET_SETS_TAGS = BIT(4),
     BUCKET_IF_COMPLETE = BIT(5), /* a partition that has lost entries lists nothing: BLOB_UNSURE */
+    /* The bucket is a cache, and its objects are the entries of server/object_cache. A GET replies
+     * with the partition's time in `number`, and with BLOB_UNSURE for an entry from before a loss. */
+    BUCKET_FOR_CACHE = BIT(6),
 };
 
 enum bucket_condition {
@@ -79,7 +87,7 @@ enum bucket_table {
     BUCKET_TABLES
 };
 
-enum bucket_config { BUCKET_CONFIG_CORS = 1, BUCKET_CONFIG_LIFECYCLE };
+enum bucket_config { BUCKET_CONFIG_CORS = 1, BUCKET_CONFIG_LIFECYCLE, BUCKET_CONFIG_CACHE };
 
 /* unknown -> pending -> live -> dead -> unknown. A state may be skipped, but never comes back. */
 enum blob_state { BLOB_LIVE, BLOB_PENDING, BLOB_DEAD };
@@ -111,6 +119,8 @@ enum bucket_status {
     BUCKET_PARTS_CHANGED, /* since the sender read them */
     BUCKET_NOT_EMPTY,
     BUCKET_CLOSED,
+    BUCKET_NOT_WATCHED, /* send WATCH first */
+    BUCKET_CHANGES_LOST,
 
     /* The machine never replies with these. A write was not done, except for UNKNOWN. */
     BUCKET_GONE = 64, /* there is no such bucket */

@@ -33,20 +33,31 @@ bool bucket_row_get(struct bucket_call *call, enum bucket_table table, str key, 
     return is_found;
 }
 
+static void note_change(struct bucket_call *call, enum bucket_table table, str key)
+{
+    struct bucket_state *state = &call->m->state;
+
+    if (table != BUCKET_OBJECTS) return;
+    state->is_cache = call->request->flags & BUCKET_FOR_CACHE;
+    bucket_changes_note(&state->changes, key, call->view.now_us);
+}
+
 void bucket_row_put(struct bucket_call *call, enum bucket_table table, str key, str value)
 {
     struct kv_row old;
     bool exists = view_find(&call->view, (u8)table, key, &old);
 
     view_put(&call->view, (u8)table, key, exists ? &old : NULL, value, 0, 0);
+    note_change(call, table, key);
 }
 
 void bucket_row_remove(struct bucket_call *call, enum bucket_table table, str key)
 {
     struct kv_row old;
 
-    if (view_find(&call->view, (u8)table, key, &old))
-        view_remove(&call->view, (u8)table, key, &old);
+    if (!view_find(&call->view, (u8)table, key, &old)) return;
+    view_remove(&call->view, (u8)table, key, &old);
+    note_change(call, table, key);
 }
 
 bool bucket_record_get(struct bucket_call *call, enum bucket_table table, str key,

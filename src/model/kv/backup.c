@@ -2,15 +2,19 @@
  * snapshot of the store while the state moves on, so where each database lay is noted first. */
 #include "model/kv/segments.h"
 
-void kv_backup_begin(const struct kv *kv, struct buf *state, u64 *rows)
+void kv_backup_add_db(const struct kv *kv, u8 db, struct buf *state)
 {
     struct kv_place p;
 
-    for (u8 db = 0; db < KV_DATABASES; db++)
-        for (u32 at = 0; kv_db_place(kv, db, &at, &p);) {
-            p.from = p.to = STR(""); /* they would not outlive the kv */
-            buf_append(state, &p, sizeof p);
-        }
+    for (u32 at = 0; kv_db_place(kv, db, &at, &p);) {
+        p.from = p.to = STR(""); /* they would not outlive the kv */
+        buf_append(state, &p, sizeof p);
+    }
+}
+
+void kv_backup_begin(const struct kv *kv, struct buf *state, u64 *rows)
+{
+    for (u8 db = 0; db < KV_DATABASES; db++) kv_backup_add_db(kv, db, state);
     *rows = kv_key_count(kv);
 }
 

@@ -135,5 +135,6 @@ MUST_USE err kv_any(const struct kv *kv, u8 db, u64 chance, struct buf *key, boo
 
 /* For a backup: where each database lies now, and how many rows there are. */
 void kv_backup_begin(const struct kv *kv, struct buf *state, u64 *rows);
+void kv_backup_add_db(const struct kv *kv, u8 db, struct buf *state); /* one database of those */
 /* Whose row it was then. False: nobody's; its database was emptied, and it is not swept away yet. */
 bool kv_backup_db(str state, u32 keyspace, str key, u8 *db);
