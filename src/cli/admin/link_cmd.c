@@ -187,9 +187,11 @@ static int promote_run(struct verb_call *call)
 static const struct verb verbs[] = {
     {"create",
      "NAME from=URL mode=mirror|cache [into=KEYSPACE] [credentials=FILE] [timeout=DURATION] "
-     "[backlog=SIZE] [replace=yes|no] " BACK " [stale=DURATION] [offline=refuse|serve]",
-     "link a keyspace, by default NAME, to one of another cluster; or confirm a restored link", 1,
-     1, WITH_ROWS, create_run},
+     "[backlog=SIZE] [replace=yes|no] " BACK " [stale=DURATION] [offline=refuse|serve] "
+     "[size=SIZE] [object-max=SIZE]",
+     "link a keyspace or a bucket, by default NAME, to one of another cluster; or confirm a "
+     "restored link",
+     1, 1, WITH_ROWS, create_run},
     {"status", "[NAME]", "show the state, lag, unsent changes and last contact of each link", 0, 1,
      VERB_TELLS, status_run},
     {"switch", "NAME " BACK, "exchange the roles of a mirror and its source, and lose nothing", 1,
@@ -202,11 +204,12 @@ static const struct verb verbs[] = {
 
 const struct noun link_noun = {
     "link",
-    "Make a keyspace a mirror or a cache of a keyspace in another cluster.\n"
+    "Make a keyspace a mirror or a cache, or a bucket a cache, of one in another cluster.\n"
     "Run these commands in the cluster that has the copy. See docs/how-to/links.md.",
     verbs, ARRAY_LEN(verbs),
     "  quorate link create orders from=rediss://hq:6379/orders mode=mirror credentials=hq\n"
     "  quorate link switch orders back=rediss://dr:6379/orders back-credentials=dr\n"
-    "  quorate link create prices from=rediss://hq:6379/prices mode=cache stale=2s\n"};
+    "  quorate link create prices from=rediss://hq:6379/prices mode=cache stale=2s\n"
+    "  quorate link create photos from=https://hq:9000/photos mode=cache size=100gb\n"};
 
 int link_main(int argc, char **argv) { return noun_main(&link_noun, argc, argv); }

@@ -94,7 +94,7 @@ static struct auth_request request_for(enum s3_right right, str bucket)
 /* Tags are not public. */
 static bool reads_tags(const struct s3_call *call)
 {
-    return call->operation == S3_GET_OBJECT_TAGGING ||
+    return call->operation == S3_GET_OBJECT_TAGGING || call->operation == S3_LINK_FETCH ||
            (call->operation == S3_COPY_OBJECT &&
             !str_equal(s3_amz(call, "x-amz-tagging-directive"), STR("REPLACE")));
 }

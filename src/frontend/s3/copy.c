@@ -1,7 +1,8 @@
 /* CopyObject and UploadPartCopy. A blob has one owner, so a copy reads and writes the bytes, except
  * onto the object itself. */
-#include "frontend/s3/s3_internal.h"
+#include "frontend/s3/cache.h"
 
+#include "model/core/buckets.h"
 #include "server/objects/reader.h"
 
 struct copy {
@@ -39,6 +40,7 @@ static enum s3_error find_source(struct s3_call *call, struct copy *c)
     if (!error) error = s3_authorize(call, S3_MAY_GET, c->bucket_name, c->name);
     if (!error) error = s3_find_bucket(call, c->bucket_name, &c->bucket);
     if (error) return error;
+    if (core_bucket_link(objects_map(call->co), c->bucket)) return S3_NOT_FOR_CACHE;
     struct bucket_request get = {
         .op = BUCKET_GET, .flags = BUCKET_WITH_BLOB | BUCKET_WITH_PARTS, .name = c->name};
     error = s3_error_of(bucket_ask(call->co, c->bucket, &get, &c->answer));
@@ -88,6 +90,17 @@ static enum s3_error respond(struct s3_call *call, const char *root,
     s3_xml_put_etag(&call->body, result->etag);
     s3_xml_put_checksum(&call->body, result->checksum, result->part_count);
     return s3_respond_xml(call, root);
+}
+
+enum s3_error s3_copy_in_cache(struct s3_call *call)
+{
+    struct copy c = {0};
+    enum s3_error error = parse_source(call, &c);
+
+    if (!error) error = s3_authorize(call, S3_MAY_GET, c.bucket_name, c.name);
+    if (error) return error;
+    return str_equal(c.bucket_name, call->request.bucket) ? s3_forward_copy(call, c.name)
+                                                          : S3_NOT_FOR_CACHE;
 }
 
 /* ---- CopyObject ---- */

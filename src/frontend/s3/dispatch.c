@@ -1,5 +1,5 @@
 /* The path of every request: parse, authenticate, authorize, find the bucket, run the operation. */
-#include "frontend/s3/s3_internal.h"
+#include "frontend/s3/cache.h"
 
 #include "model/core/buckets.h"
 #include "server/cluster/cluster.h"
@@ -55,6 +55,10 @@ static const struct row {
     [S3_LIST_PARTS] = {s3_list_parts, S3_MAY_PUT, 0},
     [S3_COMPLETE_UPLOAD] = {s3_complete_upload, S3_MAY_PUT, READS_BODY},
     [S3_ABORT_UPLOAD] = {s3_abort_upload, S3_MAY_PUT, 0},
+
+    [S3_LINK_CHANGES] = {s3_link_changes, S3_MAY_LIST, READS_BODY},
+    [S3_LINK_LIST] = {s3_link_list, S3_MAY_LIST, READS_BODY},
+    [S3_LINK_FETCH] = {s3_get_object, S3_MAY_GET, 0},
 };
 
 enum s3_error s3_error_of(enum bucket_status status)
@@ -178,13 +182,16 @@ static enum s3_error run(struct s3_call *call, const struct row *row)
 
     if (!error && !(row->traits & CHECKS_RIGHTS))
         error = s3_authorize(call, row->right, r->bucket, r->key);
-    if (!error && !(row->traits & FINDS_BUCKET))
-        error = s3_find_bucket(call, r->bucket, &call->bucket);
+    if (!error && !(row->traits & FINDS_BUCKET)) {
+        error = s3_check_link_source(call, s3_find_bucket(call, r->bucket, &call->bucket));
+        if (!error) error = s3_open_cache(call);
+    }
     if (!error && s3_lacks_master_key(call)) error = S3_NEEDS_MASTER_KEY;
     if (!error && !(row->traits & READS_BODY) && call->length)
         error = s3_read_document(call, S3_INPUT_BYTES, &ignored, NULL);
     if (error) return error;
-    error = row->handle(call);
+    s3_handler *in_cache = call->cache ? s3_cache_handler(call->operation) : NULL;
+    error = in_cache ? in_cache(call) : row->handle(call);
     if (error == S3_NO_BUCKET && call->bucket && !(row->traits & FINDS_BUCKET))
         error = confirm_absence(call);
     if (row->traits & IS_AUDITED && error != S3_ACCESS_DENIED) s3_audit(call, error);

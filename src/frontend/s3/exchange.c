@@ -2,6 +2,7 @@
 #include "frontend/s3/s3_internal.h"
 
 #include "server/node/node.h"
+#include "server/object_cache/cache.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -59,6 +60,7 @@ void s3_call_free(struct s3_call *call)
     list_remove(&call->link);
     principal_done(&call->principal);
     auth_wipe(&call->signer, sizeof call->signer);
+    object_cache_close(call->cache);
     bucket_answer_done(&call->answer);
     buf_done(&call->input);
     buf_done(&call->body);

@@ -1,6 +1,6 @@
 /* PostObject: an upload from an HTML form. The form's fields take the place of the request's
  * headers, so the rest is as in PutObject. */
-#include "frontend/s3/s3_internal.h"
+#include "frontend/s3/cache.h"
 
 #include "server/node/node.h"
 #include "wire/s3/form.h"
@@ -158,6 +158,7 @@ enum s3_error s3_post_object(struct s3_call *call)
     enum s3_error error = read_fields(call, &u.form);
     if (!error) error = authorize(call, &u);
     if (!error) error = s3_find_bucket(call, call->request.bucket, &call->bucket);
+    if (!error) error = s3_open_cache(call);
     if (!error) error = s3_read_metadata(call, &record);
     if (!error) error = read_tagging(call, &record);
     if (!error) error = s3_read_write_condition(call, &to.commit);
@@ -167,8 +168,9 @@ enum s3_error s3_post_object(struct s3_call *call)
     u.source.read = read_file;
     u.source.bytes_min = u.limits.bytes_min;
     u.source.bytes_max = u64_min(u.limits.bytes_max, S3_BODY_BYTES_MAX);
-    if (!error) error = s3_store(&u.source, &to);
-    if (!error) error = s3_add_written_fields(call, &record);
+    if (!error && call->cache) error = s3_forward_form(&u.source, record.tags, &record.etag);
+    if (!error && !call->cache) error = s3_store(&u.source, &to);
+    if (!error && !call->cache) error = s3_add_written_fields(call, &record);
     s3_source_done(&u.source);
     return error ? error : respond(call, host, record.etag);
 }

@@ -1,5 +1,5 @@
 /* Reading an object: GetObject, HeadObject, GetObjectAttributes and GetObjectTagging. */
-#include "frontend/s3/s3_internal.h"
+#include "frontend/s3/cache.h"
 
 #include "server/objects/reader.h"
 
@@ -128,32 +128,50 @@ static enum s3_error send_bytes(struct s3_call *call, struct s3_range range)
     return error;
 }
 
-enum s3_error s3_get_object(struct s3_call *call)
+enum s3_error s3_describe_object(struct s3_call *call, const struct object_record *object,
+                                 struct s3_range *out)
 {
     struct s3_conditions conditions = {
         s3_header(call, "if-match"), s3_header(call, "if-none-match"),
         s3_header(call, "if-modified-since"), s3_header(call, "if-unmodified-since")};
     str part_number = s3_parameter(call, "partNumber");
-    bool is_head = call->operation == S3_HEAD_OBJECT;
-    u8 flags = !is_head         ? BUCKET_WITH_BLOB | BUCKET_WITH_PARTS
-               : part_number.at ? BUCKET_WITH_PARTS
-                                : 0;
-    struct object_record object;
     struct selection s;
 
-    enum s3_error error = get_record(call, flags, &object);
-    if (!error) error = add_stored_headers(call, &object);
+    enum s3_error error = add_stored_headers(call, object);
     if (error) return error;
-    s3_add_etag(call, object.etag);
-    add_last_modified(call, &object);
-    error = s3_conditions_check(&conditions, object.etag, s3_seconds(object.modified_us));
+    s3_add_etag(call, object->etag);
+    add_last_modified(call, object);
+    error = s3_conditions_check(&conditions, object->etag, s3_seconds(object->modified_us));
+    if (error) return error;
+    error = part_number.at ? select_part(call, object, part_number, &s)
+                           : select_range(call, object, &s);
+    if (error) return error;
+    add_description(call, object, &s);
+    *out = s.range;
+    return S3_OK;
+}
+
+enum s3_error s3_send_object(struct s3_call *call, const struct object_record *object)
+{
+    struct s3_range range = {0};
+    enum s3_error error = s3_describe_object(call, object, &range);
+
     if (error) return error == S3_NOT_MODIFIED ? s3_respond(call, 304) : error;
-    error = part_number.at ? select_part(call, &object, part_number, &s)
-                           : select_range(call, &object, &s);
-    if (error) return error;
-    add_description(call, &object, &s);
-    return is_head ? s3_begin_response(call, s.range.is_partial ? 206 : 200, s.range.bytes)
-                   : send_bytes(call, s.range);
+    return call->operation == S3_HEAD_OBJECT
+               ? s3_begin_response(call, range.is_partial ? 206 : 200, range.bytes)
+               : send_bytes(call, range);
+}
+
+enum s3_error s3_get_object(struct s3_call *call)
+{
+    u8 flags = call->operation != S3_HEAD_OBJECT     ? BUCKET_WITH_BLOB | BUCKET_WITH_PARTS
+               : s3_parameter(call, "partNumber").at ? BUCKET_WITH_PARTS
+                                                     : 0;
+    struct object_record object;
+    enum s3_error error = get_record(call, flags, &object);
+
+    if (!error && call->operation == S3_LINK_FETCH) s3_add_record(call);
+    return error ? error : s3_send_object(call, &object);
 }
 
 /* ---- Attributes and tags ---- */

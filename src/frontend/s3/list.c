@@ -1,6 +1,6 @@
 /* Listings of objects and of open uploads. A listing reads one partition after the other, so it is
  * no snapshot. It names every object that exists for its whole duration, once and in order. */
-#include "frontend/s3/s3_internal.h"
+#include "frontend/s3/cache.h"
 
 #define ENTRIES_MAX 1000
 
@@ -111,7 +111,8 @@ static enum s3_error gather(struct listing *l, str marker, const struct object_i
     request.name = buf_str(&l->from);
     do {
         request.limit = (u32)u64_max(l->most + 1 - l->count, u64_min(16 * rounds++, ENTRIES_MAX));
-        enum s3_error error = s3_ask(l->call, request);
+        enum s3_error error = l->call->cache ? s3_list_at_source(l->call, &request)
+                                             : s3_ask(l->call, request);
         if (!error) error = s3_keep_alive(l->call);
         if (error) return error;
         struct reader entries = reader_of(reply->list);

@@ -1,5 +1,5 @@
 /* Writing and deleting objects: PutObject with append, tags, DeleteObject and DeleteObjects. */
-#include "frontend/s3/s3_internal.h"
+#include "frontend/s3/cache.h"
 
 #define TAGGING_BYTES_MAX (64 * KIB)
 #define DELETE_KEYS_MAX   1000
@@ -104,7 +104,9 @@ static void delete_remaining(struct coroutine *co, struct batch *b)
     while (b->next < b->count) {
         struct deletion *d = &b->all[b->next++];
         if (!d->error) d->error = s3_keep_alive(b->call);
-        if (!d->error) d->error = s3_error_of(bucket_ask(co, b->call->bucket, &d->request, NULL));
+        if (d->error) continue;
+        d->error = b->call->cache ? s3_delete_at_source(b->call, co, &d->request)
+                                  : s3_error_of(bucket_ask(co, b->call->bucket, &d->request, NULL));
     }
 }
 

@@ -59,6 +59,7 @@ struct s3_call {
     struct s3_signer signer;
 
     u32 bucket;
+    struct object_cache *cache;  /* NULL: the bucket is no cache */
     struct bucket_answer answer; /* of the latest s3_ask */
     size_t reserved_bytes, unsigned_bytes;
 
@@ -234,6 +235,12 @@ s3_handler s3_create_upload, s3_upload_part, s3_list_parts, s3_abort_upload, s3_
 
 /* config.c: adds the CORS fields that the request's Origin gets. False: no rule allows it. */
 bool s3_add_cors_fields(struct s3_call *call);
+/* get.c: adds the fields of the response to a read, and selects its range. S3_NOT_MODIFIED needs a
+ * response with those fields. */
+MUST_USE enum s3_error s3_describe_object(struct s3_call *call, const struct object_record *object,
+                                          struct s3_range *out);
+/* Responds to a read. call->answer has the blob or the parts. */
+MUST_USE enum s3_error s3_send_object(struct s3_call *call, const struct object_record *object);
 /* put.c: the fields of the response to a write that has stored this record. */
 MUST_USE enum s3_error s3_add_written_fields(struct s3_call *call,
                                              const struct object_record *given);

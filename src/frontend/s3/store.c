@@ -64,7 +64,8 @@ static enum s3_error store_chunked(struct s3_source *source, struct s3_destinati
     *start = (struct buf){0};
     enum s3_error error = write_chunks(source, &w);
     if (error) {
-        s3_respond_error(call, error);
+        /* The client of a fill still gets the object. */
+        if (!(to->commit.flags & BUCKET_FOR_CACHE)) s3_respond_error(call, error);
         blob_writer_abandon(&w);
     } else {
         to->commit.id = w.id;

@@ -24,6 +24,14 @@ const struct core_keyspace *core_bucket_named(const struct core *c, str name)
     return core_is_bucket(k) ? k : NULL;
 }
 
+const struct core_definition *core_bucket_link(const struct core *c, u32 bucket)
+{
+    u32 count;
+    const struct core_definition *const *all = core_definitions(c, bucket, &count);
+
+    return count && core_is_bucket(core_keyspace(c, bucket)) ? all[0] : NULL;
+}
+
 bool core_keyspace_was_dropped(const struct core *c, u32 keyspace)
 {
     return keyspace < c->cluster.next_keyspace && !core_find_keyspace(c, keyspace);
@@ -237,6 +245,8 @@ void core_do_bucket(struct core_call *call)
         create_pool(call, k);
     else if (cmd->epoch != k->changed && !MUTANT(bucket_dropped_after_reopening))
         core_refuse(call, CORE_STALE, "the bucket has changed meanwhile");
+    else if (cmd->kind == CORE_BUCKET_DROP && core_bucket_link(call->core, k->id))
+        core_refuse(call, CORE_UNSAFE, "the bucket has a link to another cluster");
     else if (cmd->kind == CORE_BUCKET_DROP)
         core_delete_keyspace(call, k);
     else if (cmd->kind == CORE_BUCKET_REOPEN)

@@ -6,7 +6,7 @@
 #pragma once
 
 #include "algorithms/erasure/erasure.h"
-#include "model/core/core.h"
+#include "model/core/definitions.h"
 
 #define CORE_BUCKET_LEVEL 3
 
@@ -22,6 +22,8 @@ enum core_bucket_action {
 
 bool core_is_bucket(const struct core_keyspace *k); /* NULL is accepted */
 const struct core_keyspace *core_bucket_named(const struct core *c, str name);
+/* The link that makes the bucket a cache, or NULL. Each change of it raises the bucket's epoch. */
+const struct core_definition *core_bucket_link(const struct core *c, u32 bucket);
 /* Numbers are never reused, so a map that says so is right for ever. */
 bool core_keyspace_was_dropped(const struct core *c, u32 keyspace);
 

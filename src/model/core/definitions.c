@@ -2,6 +2,7 @@
 #include "model/core/core_internal.h"
 
 #include "base/search.h"
+#include "model/core/buckets.h"
 
 #define ROW_FMT 1
 
@@ -158,6 +159,14 @@ void core_drop_definitions_of(struct core_call *call, u32 keyspace)
         drop(call, all[count - 1]->id);
 }
 
+/* The partitions of a bucket can refuse the requests of older maps by the bucket's epoch. */
+static void raise_epoch_of_bucket(struct core_call *call)
+{
+    struct core_keyspace *k = core_find_keyspace(call->core, call->cmd->keyspace);
+
+    if (core_is_bucket(k)) core_save_keyspace(call, k);
+}
+
 static void drop_with_aliases(struct core_call *call, const struct core_definition *d)
 {
     struct core *c = call->core;
@@ -169,6 +178,7 @@ static void drop_with_aliases(struct core_call *call, const struct core_definiti
             str_equal(c->definitions[at]->text, core_str(&d->name)))
             drop(call, c->definitions[at]->id);
     drop(call, d->id);
+    raise_epoch_of_bucket(call);
 }
 
 static void drop_all_of_kind(struct core_call *call)
@@ -197,6 +207,8 @@ static bool keyspace_fits(struct core_call *call)
         core_refuse(call, CORE_INVALID, "a definition needs a known kind and a name");
     else if (!k)
         core_refuse(call, CORE_NO_SUCH, "there is no keyspace %u", cmd->keyspace);
+    else if (core_is_bucket(k) && cmd->kind == CORE_LINK)
+        return true;
     else if (k->id == CORE_KEYSPACE || k->settings[CORE_MODEL] != CORE_MODEL_REDIS ||
              (!core_engine_traits(k)->has_leader && cmd->kind != CORE_LINK))
         core_refuse(call, CORE_INVALID,
@@ -284,6 +296,10 @@ void core_do_define(struct core_call *call)
         core_refuse(call, CORE_EXISTS, "this keyspace is a view already");
         return;
     }
+    if (!old && core_bucket_link(c, cmd->keyspace)) {
+        core_refuse(call, CORE_EXISTS, "this bucket has a link already");
+        return;
+    }
     const u64 owners = BIT(CORE_VIEW) | BIT(CORE_ORIGIN) | BIT(CORE_MIRROR) | BIT(CORE_CACHE_LINK);
     const struct core_definition *owner = first_among(c, cmd->keyspace, owners);
     if (!old && owner && owners & BIT(cmd->kind) &&
@@ -305,4 +321,5 @@ void core_do_define(struct core_call *call)
     str_free(&d->text);
     d->text = str_copy(cmd->key);
     core_save_definition(call, d);
+    raise_epoch_of_bucket(call);
 }

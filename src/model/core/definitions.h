@@ -22,7 +22,7 @@ enum core_definition_kind {
     /* Links to other clusters: frontend/redis/links. */
     CORE_MIRROR,     /* of which the keyspace is a read-only copy */
     CORE_CACHE_LINK, /* that is the keyspace's origin */
-    CORE_LINK,       /* any other; it does not own its keyspace, which needs no leader */
+    CORE_LINK,       /* of which a bucket is a cache, or any other without a guard or a leader */
     CORE_DEFINITION_KINDS
 };
 

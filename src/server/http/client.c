@@ -65,7 +65,8 @@ static void dial(struct http_client_conn *c)
                                 .kind = c->config.kind,
                                 .owner = c,
                                 .is_to_stranger = true,
-                                .by_tls = c->config.by_tls};
+                                .by_tls = c->config.by_tls,
+                                .by_link_ca = c->config.by_link_ca};
     buf_init(&c->stream.in, c->config.input_bytes);
     c->state = HTTP_CLIENT_DIALING;
     c->was_connected = c->input_ended = false;

@@ -32,8 +32,8 @@ struct http_client_config {
     u32 kind;         /* for the stream */
     const char *host; /* borrowed for the life of the client */
     u16 port;
-    bool by_tls;
-    bool keep_alive; /* keep the connection for the next request, if the server agrees */
+    bool by_tls, by_link_ca; /* as in struct stream */
+    bool keep_alive;         /* keep the connection for the next request, if the server agrees */
     const struct http_client_handler *handler;
 
     struct http_limits limits; /* of a response */

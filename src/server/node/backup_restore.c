@@ -1,7 +1,7 @@
 #include "server/node/backup_restore.h"
 
 #include "base/mem.h"
-#include "model/core/definitions.h"
+#include "model/core/buckets.h"
 #include "replica/machine/entry.h"
 #include "replica/machine/parcel.h"
 #include "server/cluster/cluster.h"
@@ -225,7 +225,7 @@ static bool has_live_link(const struct restore_batch *b)
     const struct core *map = routes_map(b->routes);
     const struct core_definition *link = map ? core_owning_link_of(map, b->table->id) : NULL;
 
-    return link && link->owner.len;
+    return link ? link->owner.len : map && core_bucket_link(map, b->table->id);
 }
 
 /* Makes b->entry of the next request. False: the batch has failed. */

@@ -244,21 +244,37 @@ static enum bucket_status ask_at_epoch(struct coroutine *co, u32 bucket,
                                                                   : BUCKET_UNKNOWN;
 }
 
+static bool is_about_objects(const struct bucket_request *r)
+{
+    return r->op == BUCKET_GET || r->op == BUCKET_GET_UPLOAD || r->op == BUCKET_LIST_CHANGES ||
+           (r->op == BUCKET_LIST && r->number != BUCKET_BLOBS) ||
+           (r->op >= BUCKET_PUT && r->op <= BUCKET_ABORT);
+}
+
+/* The epoch comes from the same map, so the partitions refuse a sender that has missed a link. */
+static bool has_link(const struct coroutine *co, u32 bucket)
+{
+    return objects_map(co) && core_bucket_link(objects_map(co), bucket);
+}
+
 enum bucket_status bucket_ask(struct coroutine *co, u32 bucket,
                               const struct bucket_request *request, struct bucket_answer *answer)
 {
     struct bucket_request stamped = *request;
     struct bucket_answer fresh = {0};
     enum bucket_status status = BUCKET_CLOSED;
+    bool is_for_cache = request->flags & BUCKET_FOR_CACHE;
 
-    for (u32 tries = 0; status == BUCKET_CLOSED && tries < 3; tries++) {
+    if (is_for_cache) status = ask_at_epoch(co, bucket, request, &fresh);
+    for (u32 tries = 0; !is_for_cache && status == BUCKET_CLOSED && tries < 3; tries++) {
         if (tries) reopen_after_wait(co, bucket, stamped.epoch);
+        if (is_about_objects(request) && has_link(co, bucket)) break;
         stamped.epoch = epoch_of(co, bucket);
         status = ask_at_epoch(co, bucket, &stamped, &fresh);
     }
     bucket_answer_done(answer ? answer : &fresh);
     if (answer) *answer = fresh;
-    return status == BUCKET_CLOSED ? BUCKET_UNAVAILABLE : status;
+    return status == BUCKET_CLOSED && !is_for_cache ? BUCKET_UNAVAILABLE : status;
 }
 
 enum bucket_status bucket_ask_all(struct coroutine *co, u32 bucket,
@@ -278,6 +294,7 @@ enum bucket_status bucket_ask_all(struct coroutine *co, u32 bucket,
 
 enum bucket_status bucket_delete_if_empty(struct coroutine *co, u32 bucket)
 {
+    if (has_link(co, bucket)) return BUCKET_NOT_EMPTY;
     u64 epoch = epoch_of(co, bucket);
     enum bucket_status status = bucket_ask_all(
         co, bucket, &(struct bucket_request){.op = BUCKET_CLOSE, .epoch = epoch});

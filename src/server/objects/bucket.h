@@ -12,7 +12,10 @@ struct bucket_answer { /* zero to begin; it can be used again */
 void bucket_answer_done(struct bucket_answer *answer);
 
 /* Follows splits and new leaders, and fills in the request's epoch. The request may borrow from
- * `answer`. `answer` may be NULL. */
+ * `answer`. `answer` may be NULL.
+ *
+ * Only a request with BUCKET_FOR_CACHE reaches the objects of a bucket that has a link. It keeps its
+ * own epoch, that of the link, and gets BUCKET_CLOSED once the link has ended. */
 enum bucket_status bucket_ask(struct coroutine *co, u32 bucket,
                               const struct bucket_request *request, struct bucket_answer *answer);
 /* Sends the request to each partition in turn, until one refuses. */

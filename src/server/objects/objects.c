@@ -120,6 +120,10 @@ nanos objects_garbage_delay(const struct coroutine *co)
     return settings[CORE_GARBAGE_DELAY_S] * NANOS_SEC;
 }
 
+void objects_set_caches(struct objects *o, struct object_caches *caches) { o->caches = caches; }
+
+struct object_caches *objects_caches(const struct objects *o) { return o->caches; }
+
 /* ---- Memory ---- */
 
 struct memory_wait {

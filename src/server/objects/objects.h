@@ -8,6 +8,7 @@
 struct cluster;
 struct frame;
 struct map;
+struct object_caches;
 struct objects;
 struct parts;
 struct peers;
@@ -38,6 +39,10 @@ struct coroutine *objects_start(struct objects *o, coroutine_fn run, void *conte
 const struct core *objects_map(const struct coroutine *co); /* NULL: there is none yet */
 void objects_random(const struct coroutine *co, void *out, size_t bytes);
 nanos objects_garbage_delay(const struct coroutine *co);
+
+/* The frontend of links owns the node's caches (server/object_cache), and the S3 frontend uses them. */
+void objects_set_caches(struct objects *o, struct object_caches *caches);
+struct object_caches *objects_caches(const struct objects *o); /* NULL: the node runs no links */
 
 /* Transfers share one budget of memory, and wait for it in order. False: the wait was too long. */
 MUST_USE bool objects_reserve(struct coroutine *co, size_t bytes);

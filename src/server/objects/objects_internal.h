@@ -46,6 +46,7 @@ struct objects {
     struct routes *routes;
     struct wishes wishes;
     const char *root;
+    struct object_caches *caches;
 
     struct { /* calls.c */
         struct hash_table by_number;

@@ -130,6 +130,18 @@
       "No CORS rule of the bucket allows this origin, method and headers.")                        \
     X(S3_BAD_FORM, 400, "MalformedPOSTRequest",                                                    \
       "The body is not multipart/form-data with distinct fields, a key, and then a file.")         \
+    X(S3_LINK_CHANGING, 503, "ServiceUnavailable",                                                 \
+      "The bucket's link to another cluster is being created or dropped. Nothing was changed.")    \
+    X(S3_SOURCE_UNAVAILABLE, 503, "ServiceUnavailable",                                            \
+      "The source of this cache is out of reach; see quorate link status. Nothing was changed.")   \
+    X(S3_SOURCE_REFUSES, 403, "AccessDenied",                                                      \
+      "The source of this cache refuses the link's user; see quorate link status.")                \
+    X(S3_NOT_THE_SOURCE, 503, "ServiceUnavailable",                                                \
+      "The link's source does not exist, was created again, or is a cache. Nothing was changed.")  \
+    X(S3_NOT_FOR_CACHE, 501, "NotImplemented",                                                     \
+      "A cache has no lifecycle rules, and copies objects only within itself.")                    \
+    X(S3_BUCKET_HAS_LINK, 409, "InvalidBucketState",                                               \
+      "The bucket is a cache of another cluster. Run quorate link drop first.")                    \
     X(S3_BAD_POLICY, 400, "InvalidPolicyDocument",                                                 \
       "The policy is not base64 of JSON with an expiration and valid conditions.")                 \
     X(S3_POLICY_REFUSES, 403, "AccessDenied",                                                      \
@@ -140,6 +152,9 @@ enum s3_error {
     S3_ERROR_LIST(S3_ERROR_ENUM)
 #undef S3_ERROR_ENUM
 };
+
+#define S3_ERROR_ONE(name, status, code, message) 1,
+#define S3_ERRORS                                 sizeof((char[]){S3_ERROR_LIST(S3_ERROR_ONE)})
 
 struct s3_error_row {
     u32 status;

@@ -43,7 +43,8 @@ static enum s3_error error_of(const struct buf *request, const char *from, const
 TEST(signature, each_recorded_request_is_verified_and_recognized)
 {
     bool is_seen[S3_OPERATIONS] = {
-        [S3_POST_OBJECT] = true, [S3_PREFLIGHT_OBJECT] = true, [S3_PREFLIGHT_BUCKET] = true};
+        [S3_POST_OBJECT] = true,  [S3_PREFLIGHT_OBJECT] = true, [S3_PREFLIGHT_BUCKET] = true,
+        [S3_LINK_CHANGES] = true, [S3_LINK_LIST] = true,        [S3_LINK_FETCH] = true};
     glob_t files;
 
     CHECK(!glob(RECORDED "[A-Z]*.http", 0, NULL, &files));

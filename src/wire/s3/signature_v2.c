@@ -16,7 +16,7 @@ static bool is_subresource(str name)
 
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
         if (str_equal(name, str_of(names[i]))) return true;
-    return str_begins(name, STR("response-"));
+    return str_begins(name, STR("response-")) || str_equal(name, STR("quorate-link"));
 }
 
 static void put_line(str text, struct buf *out)

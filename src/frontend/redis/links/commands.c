@@ -69,12 +69,22 @@ static bool check_keyspace(struct job *job, const struct link_mode *mode, u32 ke
 
     assert(mode);
     if (!k) return job_fail(job, "ERR the keyspace was dropped");
-    if (k->id == CORE_KEYSPACE || k->settings[CORE_MODEL] != CORE_MODEL_REDIS)
+    if (!mode->probe && (k->id == CORE_KEYSPACE || k->settings[CORE_MODEL] != CORE_MODEL_REDIS))
         return job_fail(job, "ERR a link needs a keyspace with model=redis");
     return mode->check_keyspace(job, k, is_source);
 }
 
 /* ---- CREATE name option... ---- */
+
+static bool meet_source(struct job *job, const struct link *l, struct link_greeting *out)
+{
+    if (l->definition.mode->probe) return l->definition.mode->probe(job, l, out);
+    struct link_connection *remote = link_connect(job, l, LINK_FOR_UPKEEP);
+    if (!remote) return false;
+    *out = *link_greeting_of(remote);
+    link_release(remote);
+    return true;
+}
 
 bool link_check_new(struct job *job, struct link *l, struct link_greeting *source)
 {
@@ -86,11 +96,8 @@ bool link_check_new(struct job *job, struct link *l, struct link_greeting *sourc
                         "ERR a name has 1 to %d letters, digits, '_', '-' and '.', and begins with "
                         "a letter or a digit",
                         LINK_NAME_BYTES_MAX);
-    if (!check_keyspace(job, mode, l->keyspace, false)) return false;
-    struct link_connection *remote = link_connect(job, l, LINK_FOR_UPKEEP);
-    if (!remote) return false;
-    *source = *link_greeting_of(remote);
-    link_release(remote);
+    if (!check_keyspace(job, mode, l->keyspace, false) || !meet_source(job, l, source))
+        return false;
     l->definition.peer = source->side;
     return !link_sides_equal(&own, &source->side) ||
            job_fail(job, "ERR from= leads to this very keyspace");
@@ -165,12 +172,10 @@ static u32 find_target(struct call *call, str name)
     const struct core *map = routes_map(call->door->routes);
     const struct core_keyspace *k = map ? core_keyspace_named(map, name) : NULL;
 
+    if (map && !k) k = core_bucket_named(map, name);
     if (k) return k->id;
-    if (map && core_bucket_named(map, name))
-        resp_error(&call->w, "ERR a bucket cannot be linked; a link needs a Redis keyspace");
-    else
-        resp_errorf(&call->w, "ERR there is no keyspace '%.*s'; create it first, or set into=",
-                    (int)size_min(name.len, CORE_NAME_BYTES_MAX), (const char *)name.at);
+    resp_errorf(&call->w, "ERR there is no keyspace '%.*s'; create it first, or set into=",
+                (int)size_min(name.len, CORE_NAME_BYTES_MAX), (const char *)name.at);
     return 0;
 }
 

@@ -4,6 +4,7 @@
 #include "frontend/redis/links/links.h"
 #include "model/consumer/options.h"
 #include "model/kv/redis/subscription_commands.h"
+#include "wire/s3/request.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -64,11 +65,12 @@ static bool has_port(str address)
 /* A URL with a user is refused, because the catalogue and the audit log would show its password. */
 static bool read_url(str text, struct link_url *out)
 {
-    *out = (struct link_url){.text = text, .by_tls = str_begins(text, STR("rediss://"))};
-    if (text.len > URL_BYTES_MAX || !http_is_one_word(text) ||
-        !option_take_prefix(&text, out->by_tls ? STR("rediss://") : STR("redis://")) ||
-        memchr(text.at, '@', text.len))
-        return false;
+    *out = (struct link_url){.text = text};
+    if (text.len > URL_BYTES_MAX || !http_is_one_word(text)) return false;
+    out->is_bucket = option_take_prefix(&text, STR("http"));
+    if (!out->is_bucket && !option_take_prefix(&text, STR("redis"))) return false;
+    out->by_tls = option_take_prefix(&text, STR("s"));
+    if (!option_take_prefix(&text, STR("://")) || memchr(text.at, '@', text.len)) return false;
     for (size_t from = 0, at = 0; at < text.len; at++) {
         if (text.at[at] != ',' && text.at[at] != '/') continue;
         str address = str_from(text.at + from, at - from);
@@ -79,12 +81,17 @@ static bool read_url(str text, struct link_url *out)
         out->keyspace = str_from(text.at + from, text.len - from);
         break;
     }
+    if (out->is_bucket) return s3_is_bucket_name(out->keyspace);
     i64 database;
     return out->keyspace.len && !str_to_i64(out->keyspace, &database);
 }
 
 static bool read_from(struct link_definition *d, str value) { return read_url(value, &d->from); }
-static bool read_back(struct link_definition *d, str value) { return read_url(value, &d->back); }
+
+static bool read_back(struct link_definition *d, str value)
+{
+    return read_url(value, &d->back) && !d->back.is_bucket;
+}
 
 static bool read_mode(struct link_definition *d, str value)
 {
@@ -111,6 +118,25 @@ static bool read_backlog(struct link_definition *d, str value)
 
     d->backlog = (u64)bytes;
     return is_size && d->backlog >= BACKLOG_BYTES_MIN && d->backlog <= BACKLOG_BYTES_MAX;
+}
+
+static bool read_bytes(str text, u64 least, u64 *out)
+{
+    i64 bytes = 0;
+    bool is_size = str_to_bytes(text, &bytes);
+
+    *out = (u64)bytes;
+    return is_size && *out >= least && *out <= (u64)1 << 60;
+}
+
+static bool read_size(struct link_definition *d, str value)
+{
+    return read_bytes(value, 64 * KIB, &d->size);
+}
+
+static bool read_object_max(struct link_definition *d, str value)
+{
+    return read_bytes(value, 1, &d->object_max) && d->object_max <= (u64)5 << 30;
 }
 
 static bool read_duration(str text, nanos max, nanos *out)
@@ -145,17 +171,16 @@ static bool read_replace(struct link_definition *d, str value)
 }
 
 #define URL_FORM                                                                                   \
-    "rediss://HOST:PORT/KEYSPACE or redis://..., with up to 8 addresses and no password; a "       \
-    "bucket cannot be linked"
+    "rediss://HOST:PORT/KEYSPACE or redis://..., with up to 8 addresses and no password"
 #define FILE_FORM "the name of a file in --link-credentials"
 
 static const struct {
     const char *name; /* with its '=' */
     bool (*read)(struct link_definition *d, str value);
     const char *expected;
-    const char *modes; /* that have the option; NULL: all */
+    const char *modes; /* that have the option, or "bucket"; NULL: all */
 } known_options[] = {
-    {"from=", read_from, URL_FORM, NULL},
+    {"from=", read_from, URL_FORM "; for a bucket, https://HOST:PORT/BUCKET or http://...", NULL},
     {"mode=", read_mode, "mirror or cache", NULL},
     {"credentials=", read_credentials, FILE_FORM, NULL},
     {"timeout=", read_timeout, "a duration of 100ms to 60s", NULL},
@@ -163,8 +188,10 @@ static const struct {
     {"replace=", read_replace, "yes or no", "mirror"},
     {"back=", read_back, URL_FORM, "mirror"},
     {"back-credentials=", read_back_credentials, FILE_FORM, "mirror"},
-    {"stale=", read_stale, "a duration of 100ms to 1d", "cache"},
-    {"offline=", read_offline, "refuse or serve", "cache"},
+    {"stale=", read_stale, "a duration of 100ms to 1d", "cache bucket"},
+    {"offline=", read_offline, "refuse or serve", "cache bucket"},
+    {"size=", read_size, "a size of at least 64kb", "bucket"},
+    {"object-max=", read_object_max, "a size of at most 5gb", "bucket"},
 };
 
 static bool fail(struct link_problem *problem, const char *format, ...) PRINTF_LIKE(2, 3);
@@ -202,6 +229,7 @@ bool link_parse(str text, struct link_definition *out, struct link_problem *prob
     *out = (struct link_definition){.phase = (enum link_phase)phase,
                                     .token = reader_u64(&r),
                                     .backlog = BACKLOG_BYTES_DEFAULT,
+                                    .size = (u64)1 << 30,
                                     .timeout = 5 * NANOS_SEC,
                                     .stale = 5 * NANOS_SEC};
     str cluster = reader_str(&r, sizeof out->peer.cluster.bytes);
@@ -213,11 +241,15 @@ bool link_parse(str text, struct link_definition *out, struct link_problem *prob
     if (r.bad || fmt != LINK_FMT || phase >= LINK_PHASES)
         return fail(problem, "the link's definition is damaged");
     if (!out->from.text.len || !out->mode) return fail(problem, "a link needs from= and mode=");
+    bool is_bucket = out->from.is_bucket;
+    if (is_bucket && !(out->mode = link_mode_for_bucket(out->mode)))
+        return fail(problem, "a bucket can be linked only with mode=cache");
     for (u32 i = 0; i < ARRAY_LEN(known_options); i++) {
         const char *modes = known_options[i].modes;
-        if (seen & BIT(i) && modes && !strstr(modes, out->mode->name))
-            return fail(problem, "mode=%s has no option %s", out->mode->name,
-                        known_options[i].name);
+        if (seen & BIT(i) && modes && !strstr(modes, is_bucket ? "bucket" : out->mode->name))
+            return fail(problem, "mode=%s has no option %s%s", out->mode->name,
+                        known_options[i].name, is_bucket ? " for a bucket" : "");
     }
-    return true;
+    return out->object_max <= out->size / 2 ||
+           fail(problem, "object-max= can be half of size= at most");
 }

@@ -28,11 +28,11 @@ struct link_side { /* a keyspace id is never used again, so this names one life 
     u32 keyspace;
 };
 
-struct link_url { /* redis[s]://HOST:PORT[,HOST:PORT...]/KEYSPACE */
+struct link_url { /* redis[s]://HOST:PORT[,HOST:PORT...]/KEYSPACE, or http[s]://.../BUCKET */
     str text;     /* empty: not given */
     str addresses[LINK_ADDRESSES_MAX], keyspace;
     u32 address_count;
-    bool by_tls;
+    bool by_tls, is_bucket;
 };
 
 struct link_mode;
@@ -47,6 +47,7 @@ struct link_definition { /* all texts are borrowed from the definition's text */
     struct link_url from, back;
     str credentials, back_credentials; /* names of files; empty: no login */
     u64 backlog;
+    u64 size, object_max; /* of a bucket's cache; the second is 0 by default */
     nanos timeout, stale;
     bool serves_offline, replaces;
 };

@@ -6,6 +6,7 @@
 
 #include "base/mutant.h"
 #include "frontend/redis/links/requests.h"
+#include "model/core/buckets.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -53,7 +54,7 @@ static bool init(struct link *l, const struct core *map, u32 keyspace, str name,
                  str text, struct link_problem *problem)
 {
     const struct core_keyspace *k = core_keyspace(map, keyspace);
-    bool has_leader = k && core_engine_traits(k)->has_leader;
+    bool has_leader = k && core_engine_traits(k)->has_leader && !core_is_bucket(k);
 
     *l = (struct link){.keyspace = keyspace,
                        .home = has_leader ? keyspace : CORE_KEYSPACE_DEFAULT,

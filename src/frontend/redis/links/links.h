@@ -165,6 +165,8 @@ struct link_mode {
     bool (*check_keyspace)(struct job *job, const struct core_keyspace *k, bool is_source);
     /* At the source: completes the reply of a handshake. Optional. */
     bool (*greet)(struct job *job, u32 keyspace, struct link_greeting *out);
+    /* In place of the handshake, for a source that is a bucket. r->remote then stays NULL. */
+    bool (*probe)(struct job *job, const struct link *l, struct link_greeting *out);
     /* Whether a new link may begin with this source. Optional. */
     bool (*check_source)(struct job *job, const struct link_greeting *source);
     /* Whether a new link may take the keyspace's data. It is asked again under the guard. Optional. */
@@ -183,7 +185,8 @@ struct link_mode {
                                    const char **refusal);
 };
 
-const struct link_mode *link_mode_named(str name); /* or NULL */
+const struct link_mode *link_mode_named(str name);                           /* or NULL */
+const struct link_mode *link_mode_for_bucket(const struct link_mode *named); /* or NULL */
 const struct link_mode *link_mode_of_kind(u8 kind);
 
 /* ---- commands.c ---- */

@@ -1,8 +1,14 @@
 /* The table of modes. A new mode is a file with a struct link_mode, and a row here. */
+#include "frontend/redis/links/bucket.h"
 #include "frontend/redis/links/cache.h"
 #include "frontend/redis/links/mirror.h"
 
 static const struct link_mode *const modes[] = {&link_mode_mirror, &link_mode_cache};
+
+const struct link_mode *link_mode_for_bucket(const struct link_mode *named)
+{
+    return named == &link_mode_cache ? &link_mode_bucket : NULL;
+}
 
 const struct link_mode *link_mode_named(str name)
 {

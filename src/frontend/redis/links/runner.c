@@ -33,8 +33,9 @@ static void run_until_failure(struct link_runner *r)
     memset(r->state, 0, l->definition.mode->state_bytes);
     if (!link_read_cursor(&r->job, l)) return;
     while (l->definition.phase < LINK_ENDING && l->cursor.stage < LINK_DRAINED) {
-        if (!r->remote) r->remote = link_connect(&r->job, l, LINK_FOR_UPKEEP);
-        if (!r->remote || !l->definition.mode->step(r)) return;
+        bool dials = !r->remote && !l->definition.mode->probe;
+        if (dials && !(r->remote = link_connect(&r->job, l, LINK_FOR_UPKEEP))) return;
+        if (!l->definition.mode->step(r)) return;
         if (!l->cursor.error[0]) r->failures = 0;
     }
     if (!finish(&r->job, l)) return;

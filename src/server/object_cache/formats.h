@@ -1,0 +1,68 @@
+/* What a cache of objects stores, and what it exchanges with its source (docs/formats/links.md).
+ * Decoded values borrow from their bytes. */
+#pragma once
+
+#include "model/bucket/request.h"
+#include "model/core/core.h"
+
+#define CACHE_SOURCE_HEADER    "x-quorate-source" /* of a request: the bucket that it is meant for */
+#define CACHE_RECORD_HEADER    "x-quorate-record" /* of a fetch: the object's record, in base64 */
+#define CACHE_CURSOR_BYTES_MAX MIB
+#define CACHE_NAMES_BYTES_MAX  (4 * MIB) /* of one reply; more count as lost */
+
+struct cache_source { /* one life of a bucket */
+    struct core_uuid cluster;
+    u32 bucket;
+};
+
+void cache_source_append_text(const struct cache_source *source, struct buf *out);
+
+/* ---- An entry is an object of the local bucket. Its `tags` have the kind and the generation, and its
+ * `headers` the record of the source's object ---- */
+
+enum cache_kind {
+    CACHE_LEASE, /* a fill is under way */
+    CACHE_COPY,
+    CACHE_ABSENT,
+    CACHE_PASS, /* the object is not stored, and its reads go to the source */
+    CACHE_KINDS
+};
+
+struct cache_entry {
+    u8 kind;
+    u64 generation;
+    struct object_record local; /* modified_us is the latest use, or the renewal of a lease */
+};
+
+#define CACHE_TAGS_BYTES 10
+void cache_tags_encode(enum cache_kind kind, u64 generation, u8 out[CACHE_TAGS_BYTES]);
+bool cache_entry_decode(str record, struct cache_entry *out); /* false: it is a user's object */
+
+/* ---- The feed ---- */
+
+/* A cursor is a run of these, ascending. Each holds for the names up to the next `from`. */
+struct cache_position {
+    str from;
+    u64 position;
+};
+void cache_position_append(struct cache_position position, struct buf *out);
+bool cache_position_next(struct reader *r, struct cache_position *out);
+
+struct cache_changes { /* the reply of LinkChanges */
+    struct cache_source source;
+    bool is_lost;
+    str cursor;
+    str names; /* as in the reply of BUCKET_LIST_CHANGES */
+};
+void cache_changes_append(const struct cache_changes *changes, struct buf *out);
+bool cache_changes_decode(str bytes, struct cache_changes *out);
+bool cache_name_next(struct reader *r, str *out);
+
+/* No entry of `generation` is older than the changes up to `cursor`. */
+struct cache_progress {
+    u64 token, generation;
+    u64 changes, resets;
+    str cursor;
+};
+void cache_progress_append(const struct cache_progress *progress, struct buf *out);
+bool cache_progress_decode(str bytes, struct cache_progress *out);
