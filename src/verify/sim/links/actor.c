@@ -38,9 +38,15 @@ static bool turn(struct host *h)
     struct actor *a = h->program;
     struct env_event event;
 
-    while (env_next_event(&h->env, &event)) resp_client_on_event(event.stream->owner, &event);
+    while (env_next_event(&h->env, &event)) {
+        if (event.stream->kind == ACTOR_HTTP_STREAM)
+            http_client_on_event(event.stream->owner, &event);
+        else
+            resp_client_on_event(event.stream->owner, &event);
+    }
     if (actor_now(a) >= a->wake_at) resume(a);
-    nanos wake_at = a->wake_at;
+    http_client_flush(&a->http, actor_now(a));
+    nanos wake_at = u64_min(a->wake_at, http_client_deadline(&a->http));
     for (u32 side = 0; side < 2; side++) {
         resp_client_flush(&a->connections[side], actor_now(a));
         wake_at = u64_min(wake_at, resp_client_deadline(&a->connections[side]));
@@ -81,13 +87,14 @@ void actor_free(struct actor *a)
     a->is_cancelled = true;
     resume(a);
     for (u32 side = 0; side < 2; side++) resp_client_done(&a->connections[side]);
+    http_client_done(&a->http);
     buf_done(&a->received);
     mem_free(a);
 }
 
 /* ---- On the fiber ---- */
 
-static bool wait_until(struct actor *a, nanos at)
+bool actor_wait_until(struct actor *a, nanos at)
 {
     a->wake_at = at;
     if (!a->is_cancelled) fiber_pause(a->fiber);
@@ -98,7 +105,7 @@ bool actor_pause(struct actor *a, nanos mean)
 {
     nanos until = actor_now(a) + 1 + prng_below(&a->chance, 2 * mean);
 
-    while (actor_now(a) < until && wait_until(a, until)) {
+    while (actor_now(a) < until && actor_wait_until(a, until)) {
     }
     return !a->is_cancelled && !a->pair->is_over;
 }
@@ -113,7 +120,7 @@ static bool exchange(struct actor *a, struct resp_client *c, str lines)
     buf_clear(&a->received);
     resp_client_send(c, lines, count, timeout, actor_now(a));
     while (c->awaited && !resp_client_is_closed(c))
-        if (!wait_until(a, NANOS_NEVER)) return false;
+        if (!actor_wait_until(a, NANOS_NEVER)) return false;
     if (c->awaited) return false;
     a->reply = a->replies = buf_str(&a->received);
     for (size_t len; (len = resp_value_length(a->reply)) < a->reply.len;)
@@ -129,7 +136,7 @@ static bool connect_to(struct actor *a, u32 side)
     struct resp_client *c = &a->connections[side];
 
     while (!resp_client_is_closed(c))
-        if (!wait_until(a, NANOS_NEVER)) return false;
+        if (!actor_wait_until(a, NANOS_NEVER)) return false;
     resp_client_init(c, &(struct resp_client_config){.env = &a->host->env,
                                                      .host = node->host,
                                                      .port = node->redis_port,
@@ -137,7 +144,8 @@ static bool connect_to(struct actor *a, u32 side)
                                                      .reply_bytes_max = 16 * MIB,
                                                      .handler = &handler});
     resp_client_dial(c, STR(""), STR(""), actor_now(a));
-    if (exchange(a, c, STR("SELECT " PAIR_KEYSPACE "\n"))) return true;
+    bool selects = !a->pair->scenario->is_of_buckets;
+    if (exchange(a, c, selects ? STR("SELECT " PAIR_KEYSPACE "\n") : STR("PING\n"))) return true;
     if (!a->is_cancelled) resp_client_close(c);
     return false;
 }

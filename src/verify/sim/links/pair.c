@@ -1,6 +1,7 @@
 /* See links.h and pair.h. This file has the clusters, the faults and the phases of a seed. */
 #include "verify/sim/links/pair.h"
 
+#include "model/core/buckets.h"
 #include "server/map/map.h"
 #include "verify/sim/engine.h"
 #include "verify/sim/faults.h"
@@ -16,10 +17,10 @@
 #define DRAIN_MAX (60 * NANOS_SEC)
 #define AUDIT_MAX (90 * NANOS_SEC)
 
-enum { REDIS_PORT = 6379, PEER_PORT = 7379, ADMIN_PORT = 8379 };
+enum { REDIS_PORT = 6379, PEER_PORT = 7379, ADMIN_PORT = 8379, S3_PORT = 9379 };
 
-static const struct link_scenario *const scenarios[] = {&link_scenario_mirror,
-                                                        &link_scenario_cache};
+static const struct link_scenario *const scenarios[] = {&link_scenario_mirror, &link_scenario_cache,
+                                                        &link_scenario_objects};
 
 static struct prng *chance_of(const struct pair *p) { return world_chance(p->world, CHANCE_FAULT); }
 
@@ -35,6 +36,17 @@ static void watch_log(struct env *env, enum log_level level, const char *line)
     world_say(h->world, h, "%s", line);
     p->covered[LINKS_COVERED_LOSSES] += strstr(line, "a link has lost its position") != NULL;
     if (strstr(line, "has diverged")) world_violation(h->world, "node %u: %s", h->id, line);
+}
+
+/* Small objects pass through the whole data path. */
+static void serve_s3(struct node_config *c, u16 port)
+{
+    memcpy(c->s3_host, c->host, NODE_HOST_MAX);
+    c->s3_port = port;
+    c->memory_bytes = size_max(c->memory_bytes, 128 * MIB);
+    c->objects.inline_bytes = 128;
+    c->objects.cell_bytes = 500;
+    c->objects.chunk_bytes = 4000;
 }
 
 static void make_side(struct pair *p, struct pair_side *s, const struct node_config *common)
@@ -62,7 +74,11 @@ static void make_side(struct pair *p, struct pair_side *s, const struct node_con
         h->config.redis_port = (u16)(REDIS_PORT + first + i);
         h->config.peer_port = config.members[i].peer_port;
         h->config.admin_port = (u16)(ADMIN_PORT + first + i);
-        buf_printf(&url, "%s%s:%u", i ? "," : "redis://", h->config.host, h->config.redis_port);
+        bool is_bucket = p->scenario->is_of_buckets;
+        if (is_bucket) serve_s3(&h->config, (u16)(S3_PORT + first + i));
+        if (!i) buf_append_text(&url, is_bucket ? "http://" : "redis://");
+        buf_printf(&url, "%s%s:%u", i ? "," : "", h->config.host,
+                   is_bucket ? h->config.s3_port : h->config.redis_port);
     }
     (void)snprintf(s->url, sizeof s->url, "%.*s/" PAIR_KEYSPACE, STR_ARG(buf_str(&url)));
     buf_done(&url);
@@ -80,7 +96,7 @@ static void make_clusters(struct pair *p)
     common.open_kvs = engine_open;
     for (size_t i = 0, at = 0; i < 6; i++)
         at += (size_t)snprintf(common.link_to + at, sizeof common.link_to - at, "10.0.0.%zu:%zu,",
-                               i + 1, REDIS_PORT + i);
+                               i + 1, (p->scenario->is_of_buckets ? S3_PORT : REDIS_PORT) + i);
     for (u32 side = 0; side < 2; side++) {
         bool is_read = secrets_parse(str_of(side ? "all machines of the second cluster know it"
                                                  : "all machines of the first cluster know it"),
@@ -138,6 +154,13 @@ static void add_setting(struct core_command *command, const char *name, const ch
  * start. */
 static bool may_merge(const struct pair_side *s) { return s->node_count > 1; }
 
+static const struct core_keyspace *keyspace_in(const struct core *map)
+{
+    const struct core_keyspace *k = core_keyspace_named(map, STR(PAIR_KEYSPACE));
+
+    return k ? k : core_bucket_named(map, STR(PAIR_KEYSPACE));
+}
+
 /* Returns whether the keyspace exists. */
 static bool create_keyspace(struct pair *p, struct pair_side *s)
 {
@@ -146,14 +169,23 @@ static bool create_keyspace(struct pair *p, struct pair_side *s)
     struct core_command command = {.op = CORE_KS_CREATE, .name = STR(PAIR_KEYSPACE)};
     const struct core *map = map_of(s->nodes[0]);
 
-    if (!map || core_keyspace_named(map, command.name)) return map;
+    if (!map || keyspace_in(map)) return map;
     if (!may_merge(s) && core_cluster(map)->settings[CORE_MERGE_BYTES]) {
         command = (struct core_command){.op = CORE_SETTINGS};
         add_setting(&command, "merge-bytes", "0");
         ask(s, s->nodes[0], &command);
         return false;
     }
-    add_setting(&command, "partitions", layouts[prng_below(chance_of(p), options ? 3 : 4)]);
+    if (p->scenario->is_of_buckets && core_cluster(map)->settings[CORE_CHUNK_GROUPS] != 4) {
+        command = (struct core_command){.op = CORE_SETTINGS};
+        add_setting(&command, "chunk-groups", "4");
+        ask(s, s->nodes[0], &command);
+        return false;
+    }
+    if (p->scenario->is_of_buckets)
+        add_setting(&command, "model", "bucket");
+    else
+        add_setting(&command, "partitions", layouts[prng_below(chance_of(p), options ? 3 : 4)]);
     add_setting(&command, "replicas", s->node_count == 1 ? "1" : "3");
     for (; options && *options; options += 2) add_setting(&command, options[0], options[1]);
     ask(s, s->nodes[0], &command);
@@ -163,7 +195,7 @@ static bool create_keyspace(struct pair *p, struct pair_side *s)
 static void reshape(struct pair *p, struct pair_side *s, struct host *h)
 {
     const struct core *map = map_of(h);
-    const struct core_keyspace *k = map ? core_keyspace_named(map, STR(PAIR_KEYSPACE)) : NULL;
+    const struct core_keyspace *k = map ? keyspace_in(map) : NULL;
     struct prng *chance = chance_of(p);
 
     if (!k) return;
@@ -364,6 +396,7 @@ void sim_links_print_coverage(const u64 covered[LINKS_COVERED_COUNT])
         [LINKS_COVERED_SWITCHES] = "switches",
         [LINKS_COVERED_MIRROR_READS] = "reads of mirrored keyspaces",
         [LINKS_COVERED_CACHE_READS] = "reads of caches",
+        [LINKS_COVERED_OBJECT_HITS] = "hits of cached objects",
         [LINKS_COVERED_STALE_REFUSALS] = "refused as stale"};
 
     for (u32 i = 0; i < LINKS_COVERED_COUNT; i++)
