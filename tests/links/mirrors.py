@@ -250,7 +250,7 @@ def refusals(a, b):
             ("cannot read the credentials", f"from={url}", "credentials=missing"),
             ("the name of a file", f"from={url}", "credentials=../audit"),
             ("no password", f"from={url.replace('//', '//user:secret@')}"),
-            ("a bucket cannot be linked", "from=s3://bucket"),
+            ("https://HOST:PORT/BUCKET", "from=s3://bucket"),
             ("LINK", f"from={url.replace('rediss', 'redis')}", "credentials=mirror"),
             ("LINK", f"from={a.url('missing')}", "credentials=mirror"),
             ("linearizable", f"from={a.url('eventual')}", "credentials=mirror"),

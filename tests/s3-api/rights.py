@@ -12,9 +12,10 @@ from lib.report import expect
 from lib.s3 import module, names, read, refused, same, upload_parts, verify
 
 RIGHTS = ["s3.get", "s3.put", "s3.delete", "s3.list", "s3.bucket"]
-# Any right will do for the first three. The others have cases of their own.
+# Any right will do for the first three. The others have cases of their own, those of links in
+# tests/object-cache.
 WITHOUT_ROW = {"ListBuckets", "HeadBucket", "GetBucketLocation", "PostObject", "OptionsObject",
-               "OptionsBucket"}
+               "OptionsBucket", "LinkChanges", "LinkList", "LinkFetch"}
 
 
 def secure(cluster):

@@ -1,0 +1,183 @@
+"""The bound on the age of a hit, through races, kills and outages."""
+import bisect
+import contextlib
+import threading
+import time
+
+from common import await_hit, client_errors, get
+
+from lib.report import expect, wait_until
+from lib.s3 import MIB, data, read, same
+
+STALE = 1.0
+OPTION = f"stale={int(STALE * 1000)}ms"
+
+
+def cancelled_fill(pair):
+    """The client reads nothing, so the fill cannot end before the invalidation."""
+    edge, origin = pair.edge, pair.source.s3()
+    bucket, old = pair.source.bucket("race"), data(48 * MIB)
+    origin.put_object(Bucket=bucket, Key="k", Body=old)
+    cache = pair.link(bucket, "stale=1h")
+    before = edge.total("link_object_cancelled_fills_total")
+    with contextlib.closing(edge.connect()) as slow:
+        slow.request("GET", f"/{cache}/k", headers=edge.sign("GET", f"/{cache}/k"))
+        reply = slow.getresponse()
+        same(reply.headers["x-quorate-cache"], "miss")
+        origin.put_object(Bucket=bucket, Key="k", Body=b"new")
+        wait_until(lambda: pair.status(cache)["changes"], "the invalidation", every=0.1)
+        expect(reply.read() == old, "the download has lost its version")
+    wait_until(lambda: edge.total("link_object_cancelled_fills_total") > before, "the fill ends")
+    same(read(edge.s3(), cache, "k"), b"new")
+
+
+class Counting:
+    """One writer counts at the source. Readers at each node of the edge check what they get."""
+
+    def __init__(self, pair, bucket, cache):
+        self.pair, self.bucket, self.cache = pair, bucket, cache
+        self.times, self.numbers = [], []  # of acknowledged writes
+        self.hits, self.faults, self.is_over = 0, [], False
+        writers = [pair.source.s3(node, attempts=1) for node in pair.source.nodes]
+        readers = [pair.edge.s3(node, attempts=1) for node in pair.edge.nodes]
+        self.threads = [threading.Thread(target=self.write, args=(writers,))]
+        self.threads += [threading.Thread(target=self.read, args=(s3,)) for s3 in readers]
+
+    def __enter__(self):
+        for thread in self.threads:
+            thread.start()
+        return self
+
+    def __exit__(self, *_):
+        self.is_over = True
+        for thread in self.threads:
+            thread.join()
+
+    def write(self, clients):
+        """Each write appends a byte at its own offset, so a late one cannot set the count back."""
+        turn = 0
+        while not self.is_over:
+            s3, turn = clients[turn % len(clients)], turn + 1
+            with contextlib.suppress(*client_errors()):
+                size = s3.head_object(Bucket=self.bucket, Key="k")["ContentLength"]
+                s3.put_object(Bucket=self.bucket, Key="k", Body=b".", WriteOffsetBytes=size)
+                self.numbers.append(size + 1)
+                self.times.append(time.monotonic())
+            time.sleep(0.3)
+
+    def read(self, s3):
+        while not self.is_over:
+            due = bisect.bisect(self.times, time.monotonic() - STALE)
+            with contextlib.suppress(*client_errors()):
+                body, result = get(s3, self.cache, "k")
+                self.hits += result == "hit"
+                if due and len(body) < self.numbers[due - 1]:
+                    self.faults.append(f"a {result} has {len(body)}, not {self.numbers[due - 1]}")
+            time.sleep(0.02)
+
+    def advance(self, writes=8):
+        hits, count = self.hits + 20, len(self.times) + writes
+        wait_until(lambda: self.hits >= hits and len(self.times) >= count, "hits and writes go on")
+
+
+def bounded_age(pair):
+    bucket = pair.source.bucket("bounded")
+    pair.source.s3().put_object(Bucket=bucket, Key="k", Body=b".")
+    with Counting(pair, bucket, pair.link(bucket, OPTION)) as counting:
+        counting.advance()
+        for side in (pair.source, pair.edge):
+            for node in side.nodes:
+                node.kill9()
+                counting.advance()
+                side.make_whole()
+        for node in pair.edge.nodes:
+            node.pause()
+        count = len(counting.times) + 8
+        wait_until(lambda: len(counting.times) >= count, "writes go on while the edge is paused")
+        pair.edge.make_whole()
+        counting.advance()
+    same(counting.faults, [], "the list of stale reads")
+
+
+def kept_writes(pair):
+    bucket = pair.source.bucket("kept")
+    cache = pair.link(bucket)
+    s3, acknowledged = pair.edge.s3(pair.edge.node(1), attempts=1), {}
+
+    def write_some():
+        key = f"k{time.monotonic_ns()}"
+        with contextlib.suppress(*client_errors()):
+            s3.put_object(Bucket=cache, Key=key, Body=data(200000, key))
+            acknowledged[key] = data(200000, key)
+        return len(acknowledged)
+
+    for node in (*pair.source.nodes, pair.edge.node(2)):
+        killer, count = threading.Timer(0.05, node.kill9), len(acknowledged) + 10
+        killer.start()
+        wait_until(lambda n=count, k=killer: write_some() >= n and not k.is_alive(), "writes go on")
+        node.cluster.make_whole()
+    origin = pair.source.s3()
+    for key, body in acknowledged.items():
+        expect(read(origin, bucket, key) == body, f"{key} has other bytes")
+
+
+def offline(pair):
+    edge, s3 = pair.edge, pair.edge.s3()
+    bucket = pair.source.bucket("offline")
+    pair.source.s3().put_object(Bucket=bucket, Key="k", Body=b"old")
+    refusing = pair.link(bucket, OPTION)
+    serving = pair.link(bucket, OPTION, "offline=serve", cache="serving")
+    for cache in (refusing, serving):
+        await_hit(s3, cache, "k", b"old")
+    for node in pair.source.nodes:
+        node.kill9()
+    time.sleep(STALE)
+    same(edge.raw("GET", f"/{refusing}/k").status, 503)
+    for node in edge.nodes:
+        node.kill9()
+    edge.make_whole()
+    await_hit(s3, serving, "k", b"old")
+    for method, target in (("GET", f"/{refusing}/k"), ("GET", f"/{serving}/other"),
+                           ("GET", f"/{serving}"), ("PUT", f"/{serving}/k")):
+        same(edge.raw(method, target).status, 503, f"the status of {method} {target}")
+    pair.await_state(serving, "retrying")
+    pair.source.make_whole()
+    same(pair.await_state(serving, "following")["scans"], 1, "the resets, after restarts")
+    pair.source.s3().put_object(Bucket=bucket, Key="k", Body=b"new")
+    for cache in (refusing, serving):
+        await_hit(s3, cache, "k", b"new")
+
+
+def lost_changes(pair):
+    edge, origin, s3 = pair.edge, pair.source.s3(), pair.edge.s3()
+    bucket = pair.source.bucket("lost")
+    for key in ("a", "b", "y"):
+        origin.put_object(Bucket=bucket, Key=key, Body=b"old")
+    cache = pair.link(bucket, OPTION)
+    for key in ("a", "b", "y"):
+        await_hit(s3, cache, key, b"old")
+    pair.source.split(bucket, "m")
+    origin.put_object(Bucket=bucket, Key="y", Body=b"new")
+    await_hit(s3, cache, "y", b"new")
+    same(pair.status(cache)["scans"], 1, "the resets, after a split")
+
+    for node in edge.nodes:
+        node.kill9()
+    origin.put_object(Bucket=bucket, Key="a", Body=b"new")
+    for _ in range(140):
+        origin.put_object(Bucket=bucket, Key="c" * 1000)
+    edge.make_whole()
+    same(read(s3, cache, "a"), b"new")
+    wait_until(lambda: pair.status(cache)["scans"] > 1, "the link counts a reset", every=0.1)
+    before = pair.fetches()
+    await_hit(s3, cache, "b", b"old")
+    expect(pair.fetches() > before, "an entry has outlived the reset")
+
+
+CASES = [
+    ("an invalidation cancels a fill under way", cancelled_fill),
+    ("no hit is older than its bound, through kill -9 on both sides", bounded_age),
+    ("acknowledged writes are at the source, through kill -9", kept_writes),
+    ("offline= decides when the source is down", offline),
+    ("a split keeps the cache, and lost changes empty it", lost_changes),
+]

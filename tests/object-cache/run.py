@@ -1,0 +1,29 @@
+#!/usr/bin/python3
+"""A bucket as the cache of another cluster's: boto3 on two clusters of three nodes, with TLS and
+users. Words select cases."""
+import os
+import sys
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import faults
+import operations
+from common import Pair
+
+from lib.report import run
+from lib.s3 import S3Cluster
+
+
+def body(suite):
+    with S3Cluster(os.path.join(suite.dir, "source"), tls=True) as source, \
+            S3Cluster(os.path.join(suite.dir, "edge"), tls=True) as edge:
+        pair = Pair(source, edge)
+        for claim, case in operations.CASES + faults.CASES:
+            if not sys.argv[1:] or any(word in claim for word in sys.argv[1:]):
+                with suite.case(claim):
+                    source.make_whole()
+                    edge.make_whole()
+                    case(pair)
+
+
+if __name__ == "__main__":
+    run("object-cache", body)
