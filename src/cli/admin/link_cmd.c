@@ -192,9 +192,10 @@ static const struct verb verbs[] = {
     {"create",
      "NAME from=URL mode=mirror|cache|merge [into=KEYSPACE] [credentials=FILE] [timeout=DURATION] "
      "[backlog=SIZE] [replace=yes|no] " BACK " [stale=DURATION] [offline=refuse|serve] "
-     "[keep=yes|no] [forget-after=DURATION]",
-     "link a keyspace, by default NAME, to one of another cluster; or confirm a restored link", 1,
-     1, WITH_ROWS, create_run},
+     "[size=SIZE] [object-max=SIZE] [keep=yes|no] [forget-after=DURATION]",
+     "link a keyspace or a bucket, by default NAME, to one of another cluster; or confirm a "
+     "restored link",
+     1, 1, WITH_ROWS, create_run},
     {"status", "[NAME]", "show the state, lag, unsent changes and last contact of each link", 0, 1,
      VERB_TELLS, status_run},
     {"switch", "NAME " BACK, "exchange the roles of a mirror and its source, and lose nothing", 1,
@@ -207,12 +208,13 @@ static const struct verb verbs[] = {
 
 const struct noun link_noun = {
     "link",
-    "Make a keyspace a mirror or a cache of a keyspace in another cluster, or merge the two.\n"
+    "Mirror or cache a keyspace of another cluster, merge with one, or cache a bucket.\n"
     "Run these commands in the cluster that has the copy. See docs/how-to/links.md.",
     verbs, ARRAY_LEN(verbs),
     "  quorate link create orders from=rediss://hq:6379/orders mode=mirror credentials=hq\n"
     "  quorate link switch orders back=rediss://dr:6379/orders back-credentials=dr\n"
     "  quorate link create carts from=rediss://hq:6379/carts mode=merge credentials=hq\n"
-    "  quorate link create prices from=rediss://hq:6379/prices mode=cache stale=2s\n"};
+    "  quorate link create prices from=rediss://hq:6379/prices mode=cache stale=2s\n"
+    "  quorate link create photos from=https://hq:9000/photos mode=cache size=100gb\n"};
 
 int link_main(int argc, char **argv) { return noun_main(&link_noun, argc, argv); }

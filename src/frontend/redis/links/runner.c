@@ -32,7 +32,7 @@ static void run_until_failure(struct link_runner *r)
 
     if (!link_read_cursor(&r->job, l)) return;
     while (l->definition.phase < LINK_ENDING && l->cursor.stage < LINK_DRAINED) {
-        bool dials = !r->remote && !l->definition.mode->is_dialed;
+        bool dials = !r->remote && !l->definition.mode->is_dialed && !l->definition.mode->probe;
         if (dials && !(r->remote = link_connect(&r->job, l, LINK_FOR_UPKEEP))) return;
         if (!l->definition.mode->step(r)) return;
         if (!l->cursor.error[0]) r->failures = 0;
