@@ -128,7 +128,7 @@ static enum s3_error init_source(struct cached_read *r)
 
 static void store(struct cached_read *r)
 {
-    u8 tags[CACHE_TAGS_BYTES];
+    u8 tags[CACHE_TAGS_BYTES] = {0};
     struct object_record local = {.headers = r->record, .tags = str_from(tags, sizeof tags)};
     struct s3_destination to = {.commit = {.op = BUCKET_PUT,
                                            .condition = BUCKET_IF_VERSION,

@@ -6,7 +6,7 @@
 
 #define READ_BYTES (256 * KIB)
 
-struct forward {
+struct forwarding {
     struct s3_call *call;
     struct remote_call remote;
     struct http_field *fields;
@@ -14,14 +14,14 @@ struct forward {
     struct buf query;
 };
 
-static void begin(struct forward *f, struct s3_call *call)
+static void begin(struct forwarding *f, struct s3_call *call)
 {
-    *f = (struct forward){.call = call};
+    *f = (struct forwarding){.call = call};
     remote_init(&f->remote, call->co, call->cache->set, &call->cache->link);
     call->cache->set->stats.passed++;
 }
 
-static enum s3_error end(struct forward *f, enum s3_error result)
+static enum s3_error end(struct forwarding *f, enum s3_error result)
 {
     remote_done(&f->remote);
     mem_free(f->fields);
@@ -38,7 +38,7 @@ static bool is_among(str name, const char *words)
 
 /* ---- The request ---- */
 
-static void add_field(struct forward *f, str name, str value)
+static void add_field(struct forwarding *f, str name, str value)
 {
     f->fields = mem_grow(f->fields, f->field_count, &f->field_cap, sizeof *f->fields);
     f->fields[f->field_count++] = (struct http_field){name, value};
@@ -57,7 +57,7 @@ static bool keeps_amz(const struct s3_call *call, str name)
            !s3_algorithm_named(name);
 }
 
-static void copy_fields(struct forward *f)
+static void copy_fields(struct forwarding *f)
 {
     const struct s3_request *r = &f->call->request;
 
@@ -73,7 +73,7 @@ static void copy_fields(struct forward *f)
 }
 
 /* The source would take a replaced header for the wish of a signed request. */
-static enum s3_error copy_query(struct forward *f)
+static enum s3_error copy_query(struct forwarding *f)
 {
     const struct http_field_list query = f->call->request.query;
 
@@ -97,7 +97,7 @@ static bool is_write(const struct s3_call *call)
     return !is_among(call->request.method, "GET HEAD");
 }
 
-static struct remote_request request_of(const struct forward *f)
+static struct remote_request request_of(const struct forwarding *f)
 {
     return (struct remote_request){.method = f->call->request.method,
                                    .key = f->call->request.key,
@@ -108,7 +108,7 @@ static struct remote_request request_of(const struct forward *f)
 
 /* ---- Its body ---- */
 
-static void announce_body(struct forward *f, const struct s3_source *body, str checksum_header)
+static void announce_body(struct forwarding *f, const struct s3_source *body, str checksum_header)
 {
     struct s3_call *call = f->call;
     bool is_coded = str_begins(s3_amz(call, "x-amz-content-sha256"), STR("STREAMING-"));
@@ -124,7 +124,7 @@ static void announce_body(struct forward *f, const struct s3_source *body, str c
     add_field(f, STR("x-amz-decoded-content-length"), s3_keep_buf(call, &text));
 }
 
-static enum s3_error send_chunks(struct forward *f, struct s3_source *body)
+static enum s3_error send_chunks(struct forwarding *f, struct s3_source *body)
 {
     struct buf data = {0}, chunk = {0};
     enum s3_error error = S3_OK;
@@ -145,7 +145,7 @@ static enum s3_error send_chunks(struct forward *f, struct s3_source *body)
 }
 
 /* The last chunk leaves only after all the client's checksums and signatures have passed. */
-static enum s3_error ask_with_body(struct forward *f, struct s3_source *body)
+static enum s3_error ask_with_body(struct forwarding *f, struct s3_source *body)
 {
     struct s3_call *call = f->call;
     enum s3_algorithm algorithm = body->body.checksum.algorithm;
@@ -172,7 +172,7 @@ static enum s3_error ask_with_body(struct forward *f, struct s3_source *body)
     return error;
 }
 
-static enum s3_error ask(struct forward *f)
+static enum s3_error ask(struct forwarding *f)
 {
     struct s3_call *call = f->call;
     enum s3_operation op = call->operation;
@@ -194,7 +194,7 @@ static enum s3_error ask(struct forward *f)
 
 /* ---- The response ---- */
 
-static void relay_fields(struct forward *f, bool has_object)
+static void relay_fields(struct forwarding *f, bool has_object)
 {
     struct http_fields rest = f->remote.fields;
 
@@ -206,7 +206,7 @@ static void relay_fields(struct forward *f, bool has_object)
             s3_add_field(f->call, field.name, field.value);
 }
 
-static enum s3_error relay_object(struct forward *f)
+static enum s3_error relay_object(struct forwarding *f)
 {
     struct s3_call *call = f->call;
     struct remote_call *remote = &f->remote;
@@ -247,7 +247,7 @@ static void rename_bucket(struct s3_call *call, const char *before, const char *
     buf_done(&old);
 }
 
-static enum s3_error relay_document(struct forward *f)
+static enum s3_error relay_document(struct forwarding *f)
 {
     struct s3_call *call = f->call;
     enum s3_error error = remote_read_all(&f->remote, S3_XML_BYTES_MAX);
@@ -266,7 +266,7 @@ static bool changes_object(enum s3_operation op)
            op == S3_DELETE_OBJECT || op == S3_PUT_OBJECT_TAGGING || op == S3_DELETE_OBJECT_TAGGING;
 }
 
-static enum s3_error ask_and_relay(struct forward *f)
+static enum s3_error ask_and_relay(struct forwarding *f)
 {
     struct s3_call *call = f->call;
     enum s3_error error = ask(f);
@@ -285,7 +285,7 @@ static enum s3_error ask_and_relay(struct forward *f)
 
 enum s3_error s3_forward(struct s3_call *call)
 {
-    struct forward f;
+    struct forwarding f;
 
     begin(&f, call);
     return end(&f, ask_and_relay(&f));
@@ -294,7 +294,7 @@ enum s3_error s3_forward(struct s3_call *call)
 enum s3_error s3_forward_copy(struct s3_call *call, str source_name)
 {
     struct buf path = {0};
-    struct forward f;
+    struct forwarding f;
 
     begin(&f, call);
     buf_printf(&path, "%s/", call->cache->link.source_name);
@@ -306,7 +306,7 @@ enum s3_error s3_forward_copy(struct s3_call *call, str source_name)
 enum s3_error s3_forward_form(struct s3_source *file, str tags, str *etag)
 {
     struct s3_call *call = file->call;
-    struct forward f;
+    struct forwarding f;
 
     begin(&f, call);
     copy_fields(&f);

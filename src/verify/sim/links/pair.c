@@ -19,8 +19,8 @@
 
 enum { REDIS_PORT = 6379, PEER_PORT = 7379, ADMIN_PORT = 8379, S3_PORT = 9379 };
 
-static const struct link_scenario *const scenarios[] = {&link_scenario_mirror, &link_scenario_cache,
-&link_scenario_objects, &link_scenario_merge};
+static const struct link_scenario *const scenarios[] = {
+    &link_scenario_mirror, &link_scenario_cache, &link_scenario_objects, &link_scenario_merge};
 
 static struct prng *chance_of(const struct pair *p) { return world_chance(p->world, CHANCE_FAULT); }
 
@@ -185,7 +185,8 @@ static bool create_keyspace(struct pair *p, struct pair_side *s)
     if (p->scenario->is_of_buckets)
         add_setting(&command, "model", "bucket");
     else /* keyspaces that merge need equal layouts */
-        add_setting(&command, "partitions", layouts[options ? p->world->seed / 8 % 3 : prng_below(chance_of(p), 4)]);
+        add_setting(&command, "partitions",
+                    layouts[options ? p->world->seed / 8 % 3 : prng_below(chance_of(p), 4)]);
     add_setting(&command, "replicas", s->node_count == 1 ? "1" : "3");
     for (; options && *options; options += 2) add_setting(&command, options[0], options[1]);
     ask(s, s->nodes[0], &command);

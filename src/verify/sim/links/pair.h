@@ -36,7 +36,8 @@ struct link_scenario { /* a row of pair.c's table */
     const char *(*audit)(struct actor *a);
 };
 
-extern const struct link_scenario link_scenario_mirror, link_scenario_cache, link_scenario_objects, link_scenario_merge;
+extern const struct link_scenario link_scenario_mirror, link_scenario_cache, link_scenario_objects,
+    link_scenario_merge;
 
 struct pair {
     struct world *world;
