@@ -139,11 +139,7 @@ bool auth_needs_keys(const struct auth_user *u) { return u->needs_keys; }
 
 bool auth_is_in_network(const struct auth_word *w, const struct auth_place *p)
 {
-    u32 whole = w->network.bits / 8, rest = w->network.bits % 8;
-
-    if (!p->has_address) return p->is_supposed;
-    if (memcmp(w->network.address, p->address, whole)) return false;
-    return !rest || (w->network.address[whole] ^ p->address[whole]) >> (8 - rest) == 0;
+    return p->has_address ? ip_network_contains(&w->network, p->address) : p->is_supposed;
 }
 
 /* 1970-01-01 was a Thursday. Hours over midnight belong to the day on which they begin. */

@@ -3,8 +3,6 @@
 
 #include "base/assert.h"
 
-#include <arpa/inet.h>
-
 /* ---- what is there from the beginning ---- */
 
 const struct auth_role auth_roles[] = {
@@ -36,26 +34,7 @@ struct auth_request auth_verb_request(enum auth_verb v, str keyspace)
 
 /* ---- addresses ---- */
 
-bool auth_address_parse(str text, u8 out[16])
-{
-    static const u8 mapped[12] = {[10] = 0xff, [11] = 0xff};
-    char host[INET6_ADDRSTRLEN];
-    const u8 *colon = text.len ? memchr(text.at, ':', text.len) : NULL;
-
-    if (text.len && text.at[0] == '[') {
-        const u8 *end = memchr(text.at, ']', text.len);
-        if (!end) return false;
-        text = str_from(text.at + 1, (size_t)(end - text.at) - 1);
-    } else if (colon && !memchr(colon + 1, ':', (size_t)(text.at + text.len - colon) - 1)) {
-        text.len = (size_t)(colon - text.at); /* a port */
-    }
-    if (text.len >= sizeof host) return false;
-    mem_copy(host, text.at, text.len);
-    host[text.len] = 0;
-    if (inet_pton(AF_INET6, host, out) == 1) return true;
-    memcpy(out, mapped, sizeof mapped);
-    return inet_pton(AF_INET, host, out + sizeof mapped) == 1;
-}
+bool auth_address_parse(str text, u8 out[16]) { return ip_parse(text, out); }
 
 /* ---- sentences ---- */
 

@@ -255,17 +255,7 @@ static const char *take_range(struct auth_set *s, str text)
 
 static const char *read_network(str text, struct auth_word *out)
 {
-    const u8 *slash = text.len ? memchr(text.at, '/', text.len) : NULL;
-    str address = slash ? str_from(text.at, (size_t)(slash - text.at)) : text;
-    bool is_old = !memchr(address.at, ':', address.len);
-    i64 bits = is_old ? 32 : 128;
-
-    if (!auth_address_parse(address, out->network.address)) return bad_network;
-    if (slash && !str_to_i64(str_from(slash + 1, text.len - address.len - 1), &bits))
-        return bad_network;
-    if (bits < 0 || bits > (is_old ? 32 : 128)) return bad_network;
-    out->network.bits = (u8)(bits + (is_old ? 96 : 0));
-    return NULL;
+    return ip_network_parse(text, &out->network) ? NULL : bad_network;
 }
 
 static bool read_two_digits(const u8 *at, u32 max, u32 *out)

@@ -19,6 +19,7 @@
  * which is how they are stored. */
 #pragma once
 
+#include "base/ip.h"
 #include "base/buf.h"
 #include "base/str.h"
 
@@ -54,9 +55,7 @@ struct auth_word {
     u32 category; /* of commands: +@read; 0: a name */
     str text;     /* owned, without what stands before it: "orders:*", "config|get", "@read" */
     union {
-        struct {
-            u8 address[16], bits;
-        } network;
+        struct ip_network network;
         struct {
             u16 from, to; /* minutes of the day */
             u8 days;      /* bit 0: Monday */
