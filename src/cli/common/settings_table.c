@@ -59,6 +59,8 @@ const struct setting settings_table[SETTING_COUNT] = {
          "address of all listeners (default: 127.0.0.1; with --peers, this node's address in that list)"},
     [SET_REDIS_PORT] = {"redis-port", KIND_NUMBER, FOR_START, "PORT", "6379", 1, 65535, doors,
                         "port for Redis clients"},
+    [SET_TRUSTED_PROXIES] = {"trusted-proxies", KIND_TEXT, BOTH | PASSED_ON, "NETWORK,...", NULL, 0, 0, doors,
+                             "addresses or networks of proxies that may name their clients by the PROXY protocol (default: none)"},
     [SET_UNIX_SOCKET] = {"unix-socket", KIND_TEXT, FOR_START, "PATH", NULL, 0, 0, doors,
                          "also serve Redis clients at this Unix socket, without TLS"},
     [SET_UNIX_SOCKET_MODE] = {"unix-socket-mode", KIND_TEXT, FOR_START, "OCTAL", "660", 0, 0, doors,

@@ -48,6 +48,7 @@ static int check_run(struct verb_call *call)
     bool good = settings_read(&s, FOR_START, ARRAY_LEN(argv), argv, problem, sizeof problem) ==
                     SETTINGS_READ &&
                 node_config_from(&s, &config, problem, sizeof problem) &&
+                trusted_proxies_from(&s, &(struct ip_networks){0}, problem, sizeof problem) &&
                 config_files_check(&s, problem, sizeof problem);
     if (good && s.doubt[0]) {
         snprintf(problem, sizeof problem, "%s", s.doubt);

@@ -295,6 +295,15 @@ static bool sentinel_from(const struct settings *s, struct node_config *c, char 
     return true;
 }
 
+bool trusted_proxies_from(const struct settings *s, struct ip_networks *out, char *problem, size_t size)
+{
+    const char *text = settings_text(s, SET_TRUSTED_PROXIES);
+
+    if (ip_networks_parse(str_of(text ? text : ""), out)) return true;
+    snprintf(problem, size, "--trusted-proxies %s: give up to %d addresses or networks like 10.0.0.7,10.1.0.0/16", text, IP_NETWORKS_MAX);
+    return false;
+}
+
 bool node_config_from(const struct settings *s, struct node_config *c, char *problem, size_t size)
 {
     const char *cluster_id = settings_text(s, SET_CLUSTER_ID);

@@ -350,6 +350,7 @@ static int start(const struct settings *s, int argc, char **argv)
     }
     if (!node_config_from(s, &config, problem, sizeof problem) ||
         !tls_options_from(s, &options.tls, problem, sizeof problem) ||
+        !trusted_proxies_from(s, &options.trusted_proxies, problem, sizeof problem) ||
         !audit_file_open(s, &options, &config, problem, sizeof problem) ||
         !file_limit_raise(s, &config, problem, sizeof problem)) {
         fprintf(stderr, "quorate start: %s\n", problem);

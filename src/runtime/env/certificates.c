@@ -10,7 +10,7 @@
 #define WARN_EVERY (24 * 3600 * NANOS_SEC)
 
 struct loading {
-    struct tls_context *clients, *nodes, *strangers;
+    struct tls_context *clients, *nodes, *strangers, *login;
     char problem[256];
     bool is_good;
 };
@@ -35,8 +35,10 @@ static void load_now(struct loading *l, const struct env_tls_options *o)
     char *problem = l->problem;
     size_t size = sizeof l->problem;
 
-    l->is_good = !o->strangers ||
-                 tls_context_new(&(struct tls_options){0}, &l->strangers, problem, size) == OK;
+    l->is_good = !o->strangers || tls_context_new(&(struct tls_options){.ca = o->stranger_files.ca},
+                                                  &l->strangers, problem, size) == OK;
+    if (l->is_good && o->stranger_files.cert)
+        l->is_good = tls_context_new(&o->stranger_files, &l->login, problem, size) == OK;
     if (l->is_good && any_door_of_clients(o))
         l->is_good = tls_context_new(&o->files, &l->clients, problem, size) == OK;
     if (!l->is_good || !o->nodes) return;
@@ -93,6 +95,7 @@ static void drop(struct loading *l)
     tls_context_free(l->clients);
     tls_context_free(l->nodes);
     tls_context_free(l->strangers);
+    tls_context_free(l->login);
 }
 
 bool env_real_check_tls(const struct env_tls_options *o, char *problem, size_t size)
@@ -117,6 +120,7 @@ static void take(struct real_env *r, struct loading *l)
         replace(&all->clients, l->clients);
         replace(&all->nodes, l->nodes);
         replace(&all->strangers, l->strangers);
+        replace(&all->login, l->login);
         all->contexts[SIDE_CLIENTS] = all->contexts[SIDE_ADMINS] = all->clients;
         all->contexts[SIDE_NODES] = all->nodes;
         all->contexts[SIDE_STRANGERS] = all->strangers;
@@ -174,7 +178,8 @@ err secure_init(struct real_env *r, const struct env_tls_options *o, char *probl
     struct security *all = &r->security;
     const struct env_reload files = {.paths = {o->files.cert, o->files.key, o->files.ca,
                                                o->peer_files.cert, o->peer_files.key,
-                                               o->peer_files.ca},
+                                               o->peer_files.ca, o->stranger_files.cert,
+                                               o->stranger_files.key, o->stranger_files.ca},
                                      .read = on_load,
                                      .apply = on_loaded,
                                      .context = all};
@@ -196,6 +201,7 @@ void secure_done(struct real_env *r)
     tls_context_free(r->security.clients);
     tls_context_free(r->security.nodes);
     tls_context_free(r->security.strangers);
+    tls_context_free(r->security.login);
 }
 
 void secure_see(struct env *env, struct env_tls *out)

@@ -139,7 +139,7 @@ static void on_read(uv_stream_t *handle, ssize_t got, const uv_buf_t *room)
     buf_extend(&c->stream->in, (size_t)got);
     conn_adapt_reads(c, room->len, (size_t)got);
     c->guessed = 0;
-    if (c->is_unheard && !secure_hears(c)) return;
+    if (c->is_unheard && !(proxied_admits_first_bytes(c) && secure_hears(c))) return;
     conn_post(c, ENV_RECEIVED);
     if (conn_has_room(c)) return;
     c->full = true;
@@ -180,8 +180,16 @@ static void discard_unread(struct conn *c)
     if (uv_fileno((uv_handle_t *)&c->tcp, &fd) == 0) conn_discard_unread(fd);
 }
 
+static void shut_output(struct conn *c)
+{
+    int fd;
+
+    if (uv_fileno((uv_handle_t *)&c->tcp, &fd) == 0) (void)shutdown(fd, SHUT_WR);
+}
+
 void conn_sent_all(struct conn *c)
 {
+    if (UNLIKELY(c->ends_output)) shut_output(c);
     if (c->state == CONN_FLUSHING) {
         discard_unread(c);
         conn_close(c, OK);
@@ -283,6 +291,16 @@ void conn_flush(struct env *env, struct stream *s)
     conn_resume_reading(c);
 }
 
+void conn_end_output(struct env *env, struct stream *s)
+{
+    struct conn *c = s->impl;
+
+    (void)env;
+    if (!c || c->state != CONN_OPEN || c->ends_output) return;
+    c->ends_output = true;
+    if (!c->writing) send_out(c);
+}
+
 void conn_pause(struct env *env, struct stream *s, bool paused)
 {
     struct conn *c = s->impl;
@@ -375,7 +393,7 @@ u64 conn_detach(struct env *env, struct stream *s)
     if (uv_fileno((uv_handle_t *)&c->tcp, &fd)) return 0;
     int own = fcntl(fd, F_DUPFD_CLOEXEC, 0); /* libuv closes the one it has */
     if (own < 0) return 0;                   /* none is left */
-    u64 socket = c->secure ? secure_detach(c, own) : (u64)own + 1;
+    u64 socket = proxied_detach(c, c->secure ? secure_detach(c, own) : (u64)own + 1);
     spare_return(&r->spare, &s->in);
     spare_return(&r->spare, &s->out);
     s->impl = NULL;
@@ -389,8 +407,9 @@ u64 conn_detach(struct env *env, struct stream *s)
 void conn_attach(struct env *env, u64 socket, struct stream *s)
 {
     struct conn *c = conn_new(real_of(env));
-    int fd = secure_attach(c, socket);
 
+    socket = proxied_attach(c, socket);
+    int fd = secure_attach(c, socket);
     if (fd < 0) fd = (int)(socket - 1);
     conn_adopt(c, s);
     int status = uv_tcp_open(&c->tcp, fd);
@@ -415,6 +434,8 @@ void conn_peer_name(struct env *env, struct stream *s, char *out, size_t size)
     (void)env;
     if (c && c->stands_for) {
         snprintf(out, size, "%s", c->stands_for->name);
+    } else if (c && c->header.has_client) {
+        ip_endpoint_print(&c->header.client, out, size);
     } else if (!c || c->state >= CONN_CLOSING ||
         uv_tcp_getpeername(&c->tcp, (struct sockaddr *)&address, &bytes)) {
         snprintf(out, size, "?");

@@ -66,6 +66,7 @@ struct stream {
     size_t unsent;      /* the backend's: taken from `out` and not sent yet, as of the last flush */
     void *owner; /* the node's; the backend never looks */
     u32 kind;    /* the node's: which sort of owner */
+    bool is_anonymous; /* by_tls, and without this process's client certificate */
     void *impl;  /* the backend's; NULL before accept/dial and after CLOSED */
 };
 
@@ -86,6 +87,7 @@ struct listener {
     u16 port;   /* the port bound */
     bool is_for_nodes;   /* the others of the cluster: they may have what is kept back from clients */
     bool is_for_admins;
+    bool is_raw;          /* no TLS ends here, and the first bytes are not examined */
     bool offers_http2;    /* in the TLS handshake, by ALPN */
     const char *protocol; /* of a port for clients, in the log; NULL: Redis */
     const char *refusal; /* what is sent to who finds no file descriptor left; NULL: nothing */
@@ -210,6 +212,10 @@ struct env_ops {
     /* Dial this very node's listener at `port` for who is at the other end of `whose`: that one's address and certificate are what its
      * door sees, and no network is between. Ends as dial does. NULL: there is none (the simulator). */
     void (*dial_within)(struct env *env, u16 port, struct stream *whose, struct stream *s);
+    /* As dial. A PROXY protocol header comes first, and names the peer of `client`. */
+    void (*dial_for)(struct env *env, const char *host, u16 port, struct stream *client, struct stream *s);
+    /* Half-closes a connected stream: the peer gets `out`, and then the end. Reading goes on. */
+    void (*end_output)(struct env *env, struct stream *s);
     void (*flush)(struct env *env, struct stream *s); /* send what the transport takes; the rest follows by itself */
     void (*pause)(struct env *env, struct stream *s, bool paused); /* stop/resume reading */
     void (*close)(struct env *env, struct stream *s, bool flush_first);

@@ -9,6 +9,7 @@
  * libuv callbacks only move bytes and append events; `turn` does all the work. */
 #pragma once
 
+#include "base/ip.h"
 #include "runtime/env/env.h"
 #include "security/tls/tls.h"
 
@@ -22,6 +23,7 @@ struct env_tls_options { /* docs/how-to/secure.md; names of files are borrowed *
     enum env_tls_mode clients, admins, nodes;
     struct tls_options files, peer_files; /* of both doors of clients; between nodes */
     bool strangers; /* streams may be by_tls: authorities of the system vouch for them */
+    struct tls_options stranger_files; /* other authorities for them, and a client certificate */
 };
 
 struct env_real_options { /* zero is a working default, except dir */
@@ -36,7 +38,8 @@ struct env_real_options { /* zero is a working default, except dir */
         log_path; /* what log_fd has open: opened anew at each SIGHUP, after a rotation; NULL: it has no name */
     bool log_json;
     struct env_tls_options tls;
-    int audit_fd; /* the same for the audit log; 0: there is none */
+    struct ip_networks trusted_proxies; /* may name their clients in a PROXY protocol header */
+    int audit_fd;                       /* the same for the audit log; 0: there is none */
     const char *audit_path;
     bool
         handles_hangup; /* env_real_hold_hangup was called: SIGHUP reopens logs and reloads files */
@@ -51,7 +54,7 @@ bool env_real_check_tls(const struct env_tls_options *o, char *problem, size_t s
 
 /* Files that are loaded again when they change, at SIGHUP, and for as long as `apply` fails. */
 struct env_reload {
-    const char *paths[6];                          /* borrowed; unused ones are NULL */
+    const char *paths[9];                          /* borrowed; unused ones are NULL */
     void (*read)(void *context);                   /* on a worker thread; may block */
     bool (*apply)(void *context, struct env *env); /* afterwards, on the first reactor */
     void *context;                                 /* outlives the env */

@@ -83,13 +83,13 @@ static struct conn *arrived(struct listening *l, int fd) /* NULL: it did not */
         c->stands_for = mem_zalloc(sizeof *c->stands_for);
         snprintf(c->stands_for->name, sizeof c->stands_for->name, "127.0.0.1:0");
     }
-    list_push(&r->arrived, &c->ready);
+    if (!proxied_awaits_header(c, l->listener)) list_push(&r->arrived, &c->ready);
     return c;
 }
 
 static bool hears_plain(const struct listening *l)
 {
-    return l->path.len || secure_hears_plain(l->env, l->listener);
+    return l->path.len || l->listener->is_raw || secure_hears_plain(l->env, l->listener);
 }
 
 static void on_arrival(uv_poll_t *poll, int status, int events);
@@ -219,17 +219,21 @@ err unix_listen(struct env *env, const char *path, u32 mode, struct listener *l)
     return OK;
 }
 
-static void listening_close(struct listening *l)
+static void close_unaccepted(struct list *conns, const struct listening *l)
 {
-    struct real_env *r = l->env;
-
-    LIST_EACH_SAFE(at, &r->arrived)
+    LIST_EACH_SAFE(at, conns)
     {
         struct conn *c = CONTAINER_OF(at, struct conn, ready);
         if (c->listening != l) continue;
         list_remove(&c->ready);
         conn_close(c, ERR_CANCELLED);
     }
+}
+
+static void listening_close(struct listening *l)
+{
+    close_unaccepted(&l->env->arrived, l);
+    close_unaccepted(&l->env->proxied.waiting, l);
     if (l->path.len) unlink((const char *)l->path.at);
     str_free(&l->path);
     l->listener = NULL;
@@ -273,7 +277,7 @@ void tcp_accept(struct env *env, void *pending, struct stream *s)
     const struct listener *l = c->listening->listener;
     c->listening = NULL;
     conn_adopt(c, s);
-    if (!c->stands_for) secure_on_accepted(c, l);
+    if (!c->stands_for && !l->is_raw) secure_on_accepted(c, l);
     conn_open(c);
 }
 
@@ -299,6 +303,7 @@ static void on_connected(uv_connect_t *connect, int status)
         conn_close(c, err_from_uv(status));
         return;
     }
+    if (!proxied_send_header(c)) return;
     if (!secure_on_dialled(c)) conn_post(c, ENV_CONNECTED);
     conn_open(c);
 }

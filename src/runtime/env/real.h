@@ -71,6 +71,14 @@ struct conn {
     u64 guessed; /* dialled, and whether it speaks TLS is a guess until something comes: secure.c */
     struct stand_in
         *stands_for; /* it came from this node itself, for somebody else; NULL: it did not */
+    struct {
+        struct ip_endpoint client, destination;
+        bool has_client; /* accepted: the peer is a proxy, and has named `client` */
+        bool is_due;     /* dialled: the header leaves first */
+        u16 peeked;      /* bytes of a partial header */
+        nanos deadline;
+    } header;         /* of the PROXY protocol: proxied.c */
+    bool ends_output; /* when `out` has been sent */
     struct buf in_flight;
     uv_write_t write;
     uv_connect_t connect;
@@ -98,6 +106,7 @@ void conn_sent_all(struct conn *c);
 bool conn_next_event(struct real_env *r, struct env_event *out);
 void conn_settle(struct real_env *r); /* after each turn: resume reading, give memory back */
 void conn_flush(struct env *env, struct stream *s);
+void conn_end_output(struct env *env, struct stream *s);
 void conn_pause(struct env *env, struct stream *s, bool paused);
 void conn_close_stream(struct env *env, struct stream *s, bool flush_first);
 void conn_peer_name(struct env *env, struct stream *s, char *out, size_t size);
@@ -113,6 +122,7 @@ enum { SHAKING_MAX = 1024 }; /* handshakes under way at one door; others wait fo
 struct security {
     struct env_tls_options options;
     struct tls_context *clients, *nodes, *strangers; /* certificates.c */
+    struct tls_context *login;                       /* as `strangers`, with a certificate */
     struct tls_context *contexts[SIDES];             /* one of these each */
     struct list shaking, waiting[SIDES];             /* secure.link, the oldest first */
     u32 count[SIDES];
@@ -198,6 +208,25 @@ void tcp_close_all(struct real_env *r);
 
 err tcp_address(const char *host, u16 port,
                 struct sockaddr_storage *out); /* a name is looked up, and blocks */
+
+/* --- proxied.c: the PROXY protocol --- */
+
+struct proxied {
+    struct ip_networks trusted;
+    struct list waiting; /* conn.ready: from trusted proxies, before ENV_ACCEPTED; oldest first */
+    uv_timer_t sweep;
+    nanos logged_at;
+};
+
+void proxied_init(struct real_env *r);
+bool proxied_awaits_header(struct conn *c, const struct listener *l); /* it joins `arrived` later */
+bool proxied_admits_first_bytes(struct conn *c); /* false: not yet, or the connection is closed */
+void proxied_dial(struct env *env, const char *host, u16 port, struct stream *client,
+                  struct stream *s);
+/* The client's address moves with the socket to another reactor. */
+u64 proxied_detach(const struct conn *c, u64 socket);
+u64 proxied_attach(struct conn *c, u64 moved); /* returns the socket */
+bool proxied_send_header(struct conn *c);      /* false: the connection is closed */
 
 /* --- datagrams.c --- */
 
@@ -402,6 +431,7 @@ struct real_env {
     struct log_sink log, audit; /* audit.fd 0: there is none */
     struct posts posts;
     struct security security;
+    struct proxied proxied;
 };
 
 static inline struct real_env *real_of(struct env *env)

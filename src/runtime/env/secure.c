@@ -265,7 +265,9 @@ bool secure_on_dialled(struct conn *c)
 
     if (!s) return false;
     s->until = env_mono(&c->env->env) + SHAKING_TIME;
-    begin(s, tls_dial(c->env->security.contexts[c->side], name));
+    struct security *all = &c->env->security;
+    bool logs_in = c->side == SIDE_STRANGERS && all->login && !c->stream->is_anonymous;
+    begin(s, tls_dial(logs_in ? all->login : all->contexts[c->side], name));
     shake(c);
     return true;
 }
@@ -412,7 +414,8 @@ static bool fill_wire(struct conn *c)
     const struct buf *wire = tls_out(s->tls);
 
     if (!wire->len && tls_state(s->tls) != TLS_SHAKES) encrypt_piece(c);
-    if (!wire->len && c->state == CONN_FLUSHING && !s->said_end) {
+    bool ends = c->state == CONN_FLUSHING || (c->ends_output && tls_state(s->tls) != TLS_SHAKES);
+    if (!wire->len && ends && !s->said_end) {
         s->said_end = true;
         tls_end(s->tls);
     }

@@ -194,6 +194,8 @@ static const struct env_ops real_ops = {
     .refuse = tcp_refuse,
     .dial = tcp_dial,
     .dial_within = tcp_dial_within,
+    .dial_for = proxied_dial,
+    .end_output = conn_end_output,
     .flush = conn_flush,
     .pause = conn_pause,
     .close = conn_close_stream,
@@ -297,6 +299,7 @@ static struct real_env *loop_new(struct log_sink log)
     list_init(&r->security.shaking);
     for (u32 i = 0; i < SIDES; i++) list_init(&r->security.waiting[i]);
     loop_start(r);
+    proxied_init(r);
     jobs_init(&r->jobs, &r->job_wake);
     return r;
 }
@@ -311,6 +314,7 @@ err env_real_new(const struct env_real_options *options, struct env **out, char 
     struct real_env *r = loop_new(log);
 
     r->audit = (struct log_sink){.fd = options->audit_fd, .path = options->audit_path};
+    r->proxied.trusted = options->trusted_proxies;
     *out = NULL;
     signals_take(r);
     faults_init(&r->faults);
@@ -403,6 +407,7 @@ void env_real_free(struct env *env)
     close_handle((uv_handle_t *)&r->terminate);
     close_handle((uv_handle_t *)&r->interrupt);
     reload_close(r);
+    close_handle((uv_handle_t *)&r->proxied.sweep);
     close_handle((uv_handle_t *)&r->security.late);
     close_handle((uv_handle_t *)&r->security.hourly);
     while (uv_run(&r->loop, UV_RUN_DEFAULT)) {

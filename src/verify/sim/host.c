@@ -228,6 +228,15 @@ static void op_dial(struct env *env, const char *host, u16 port, struct stream *
     net_dial(host_of(env), port, s);
 }
 
+static void op_dial_for(struct env *env, const char *host, u16 port, struct stream *client, struct stream *s)
+{
+    (void)host;
+    host_call(host_of(env));
+    net_dial_for(host_of(env), port, client, s);
+}
+
+static void op_end_output(struct env *env, struct stream *s) { net_end_output(host_of(env), s); }
+
 static void op_flush(struct env *env, struct stream *s)
 {
     host_call(host_of(env));
@@ -267,6 +276,8 @@ static void ops_fill(struct env_ops *ops)
         .accept = op_accept,
         .refuse = op_refuse,
         .dial = op_dial,
+        .dial_for = op_dial_for,
+        .end_output = op_end_output,
         .flush = op_flush,
         .pause = op_pause,
         .close = op_close,

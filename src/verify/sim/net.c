@@ -288,7 +288,7 @@ static void move_out(struct conn *c, u32 from, nanos at)
         e->blocked = false;
         if (!e->closing) host_push(e->host, &(struct env_event){.kind = ENV_DRAINED, .stream = e->stream});
     }
-    if (e->closing && out->len == 0) send_fin(c, from, at);
+    if ((e->closing || e->ends_output) && out->len == 0) send_fin(c, from, at);
 }
 
 static void send_fin(struct conn *c, u32 from, nanos at)
@@ -296,7 +296,7 @@ static void send_fin(struct conn *c, u32 from, nanos at)
     struct pipe *p = &c->pipes[from];
     if (!p->fin_sent) conn_push_segment(c, from, at, 0, true);
     p->fin_sent = true;
-    conn_push_closed(c, from, OK);
+    if (c->ends[from].closing) conn_push_closed(c, from, OK);
 }
 
 /* A process that has died in this turn does nothing more. */
@@ -312,6 +312,17 @@ void net_flush(struct host *h, struct stream *s)
     if (e->closed || e->closing) return;
     if (s->out.len > 0) move_out(c, side, host_now(h));
     if (c->pipes[!side].arrived > 0) conn_deliver(c, !side);
+}
+
+void net_end_output(struct host *h, struct stream *s)
+{
+    if (!s->impl || host_is_dead(h)) return;
+    struct conn *c = conn_of_stream(s);
+    u32 side = side_of_stream(s);
+
+    if (c->ends[side].closed || c->ends[side].closing) return;
+    c->ends[side].ends_output = true;
+    move_out(c, side, host_now(h));
 }
 
 void net_pause(struct host *h, struct stream *s, bool paused)
@@ -348,6 +359,10 @@ void net_peer_name(struct host *h, struct stream *s, char *out, size_t size)
         return;
     }
     u32 other = !side_of_stream(s);
+    if (other == 0 && c->client[0]) {
+        snprintf(out, size, "%s", c->client);
+        return;
+    }
     snprintf(out, size, "10.0.0.%u:%llu", c->ends[other].host->id,
              (unsigned long long)(20000 + c->id % 40000));
 }

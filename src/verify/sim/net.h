@@ -34,6 +34,8 @@ void net_unlisten(struct host *h, struct listener *l);
 void net_accept(struct host *h, void *pending, struct stream *s);
 void net_refuse(struct host *h, void *pending);
 void net_dial(struct host *h, u16 port, struct stream *s);
+void net_dial_for(struct host *h, u16 port, struct stream *client, struct stream *s); /* every host trusts the proxy */
+void net_end_output(struct host *h, struct stream *s);
 void net_flush(struct host *h, struct stream *s);
 void net_pause(struct host *h, struct stream *s, bool paused);
 void net_close(struct host *h, struct stream *s, bool flush_first);

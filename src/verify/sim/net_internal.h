@@ -36,6 +36,7 @@ struct end {
     struct host *host;
     struct stream *stream; /* NULL: not accepted yet, or gone */
     bool paused, blocked;
+    bool ends_output; /* half-closes after its output */
     bool ended;   /* was told that nothing more comes */
     bool closing; /* closed here: bytes that still come are thrown away */
     bool closed;  /* ENV_CLOSED is on its way or taken, or nobody ever comes */
@@ -51,6 +52,7 @@ struct conn {
     struct end ends[2]; /* 0 dialled */
     struct pipe pipes[2]; /* pipes[i]: sent by ends[i] */
     u32 scheduled;
+    char client[32]; /* what a PROXY header would name; empty: there is none */
 };
 
 struct port {

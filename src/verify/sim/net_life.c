@@ -116,6 +116,12 @@ void net_dial(struct host *h, u16 number, struct stream *s)
     world_at(n->world, host_now(h) + net_latency(n), EVENT_DIALLED, h->id, fire_dialled, c, (u64)number << 1);
 }
 
+void net_dial_for(struct host *h, u16 number, struct stream *client, struct stream *s)
+{
+    net_dial(h, number, s);
+    net_peer_name(h, client, conn_of_stream(s)->client, sizeof conn_of_stream(s)->client);
+}
+
 void net_accept(struct host *h, void *pending, struct stream *s)
 {
     struct conn *c = pending;
