@@ -47,6 +47,7 @@ bool http_is_token(str text)
 {
     for (size_t i = 0; i < text.len; i++) {
         u8 c = text.at[i];
+        if (((c | 0x20) >= 'a' && (c | 0x20) <= 'z') || c == '-') continue;
         if (c <= ' ' || c >= 127 || strchr("\"(),/:;<=>?@[\\]{}", c)) return false;
     }
     return text.len > 0;
@@ -74,6 +75,7 @@ const char *http_reason(u32 status)
     case 403: return "Forbidden";
     case 404: return "Not Found";
     case 405: return "Method Not Allowed";
+    case 408: return "Request Timeout";
     case 409: return "Conflict";
     case 413: return "Content Too Large";
     case 414: return "URI Too Long";
@@ -81,6 +83,7 @@ const char *http_reason(u32 status)
     case 431: return "Request Header Fields Too Large";
     case 500: return "Internal Server Error";
     case 501: return "Not Implemented";
+    case 502: return "Bad Gateway";
     case 503: return "Service Unavailable";
     case 504: return "Gateway Timeout";
     default: return "";

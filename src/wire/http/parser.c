@@ -27,6 +27,7 @@ struct message {
 struct http_parser {
     llhttp_t llhttp;
     enum http_parser_kind kind;
+    bool reports_interim;
     struct http_limits limits;
     struct buf start_line; /* only its target or reason phrase */
     struct buf headers, trailers;
@@ -157,7 +158,8 @@ static int on_head_end(llhttp_t *l)
                                  str_is_word(http_fields_get(head->fields, "expect"),
                                              "100-continue");
     } else {
-        if (l->status_code < 100 || l->status_code == 101) return fail(p, HTTP_FAULT_MALFORMED);
+        if (l->status_code < 100 || (l->status_code == 101 && !p->reports_interim))
+            return fail(p, HTTP_FAULT_MALFORMED);
         head->status = l->status_code;
         head->reason = buf_str(&p->start_line);
     }
@@ -295,7 +297,7 @@ struct http_event http_parse(struct http_parser *p, str input, bool is_last)
 
         if (m->piece.len) return (struct http_event){HTTP_EVENT_BODY, used, .body = m->piece};
         if (m->has_head && !had_head) {
-            if (p->kind == HTTP_PARSE_REQUESTS || m->head.status >= 200)
+            if (p->kind == HTTP_PARSE_REQUESTS || m->head.status >= 200 || p->reports_interim)
                 return (struct http_event){.kind = HTTP_EVENT_HEAD, .used = used};
             skip_interim_response(p);
         }
@@ -323,6 +325,8 @@ void http_parser_limit_body(struct http_parser *p, u64 bytes)
     assert(p->message.body_bytes == 0);
     p->message.body_bytes_max = bytes;
 }
+
+void http_parser_report_interim(struct http_parser *p) { p->reports_interim = true; }
 
 void http_parser_expect_no_body(struct http_parser *p)
 {

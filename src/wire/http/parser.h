@@ -72,5 +72,8 @@ struct http_fields http_parser_trailers(const struct http_parser *p);
 /* Replaces limits.body_bytes for this message. Call it before the first BODY event. */
 void http_parser_limit_body(struct http_parser *p, u64 bytes);
 
+/* From now on, an interim response (1xx, also 101) is a message of its own, as a proxy needs it. */
+void http_parser_report_interim(struct http_parser *p);
+
 /* The next response answers a HEAD request, so it has no body. Call it after the reset. */
 void http_parser_expect_no_body(struct http_parser *p);
