@@ -1,6 +1,7 @@
 /* GET /v1/...: the map of the cluster as this node has it, with its epoch. */
 #include "frontend/admin/admin_internal.h"
 
+#include "algorithms/consistency/level.h"
 #include "base/hex.h"
 #include "frontend/admin/backup_topics.h"
 #include "base/search.h"
@@ -301,6 +302,35 @@ void admin_get_nodes(struct admin_request *r)
     buf_append_text(out, "}\n");
 }
 
+/* Whether some keyspace gives guarantees that hold only within one connection. */
+static bool has_connection_state(const struct core *map)
+{
+    u32 count;
+    const struct core_keyspace *const *all = core_keyspaces(map, &count);
+    struct level l;
+
+    for (u32 i = 0; i < count; i++)
+        if (all[i]->settings[CORE_CONSISTENCY] == CORE_CAUSAL ||
+            (level_from_u64(all[i]->settings[CORE_LEVEL], &l) && level_has_memory(l)))
+            return true;
+    return false;
+}
+
+/* What a load balancer needs of a node. */
+static void put_availability(struct buf *out, bool *first, struct node *node, const struct core_node *n, const struct member_info *m)
+{
+    bool is_heard = m && strcmp(m->state, "unheard") != 0;
+    bool is_alive = is_heard && (strcmp(m->state, "alive") == 0 || strcmp(m->state, "suspect") == 0);
+    struct buf datacentre = {0};
+
+    json_put_text(out, first, "state", str_of(node_states[n->state]));
+    json_put_bool(out, first, "reachable",
+                  n->id == node_self(node)->config.self || is_alive || (!is_heard && peers_is_connected(node_peers(node), n->id)));
+    rack_decode(core_datacentre(n), &datacentre);
+    json_put_text(out, first, "datacentre", buf_str(&datacentre));
+    buf_done(&datacentre);
+}
+
 void admin_get_addresses(struct admin_request *r)
 {
     const struct core *map = admin_map(r);
@@ -311,7 +341,10 @@ void admin_get_addresses(struct admin_request *r)
     const struct core_facts *facts = cluster_facts(node_cluster(r->door->node));
     const struct core_node *const *all = core_nodes(map, &count);
     struct buf *out = begin(r, map, &first);
+    struct members_view members;
+    node_members(r->door->node, &members);
     json_put_number(out, &first, "self", r->door->self->config.self);
+    json_put_bool(out, &first, "connection-state", has_connection_state(map));
     json_put_name(out, &first, "nodes");
     buf_append_u8(out, '[');
     for (u32 i = 0; i < count; i++) {
@@ -323,6 +356,8 @@ void admin_get_addresses(struct admin_request *r)
         json_put_text(out, &first, "redis", core_node_address(all[i], LISTENER_REDIS));
         json_put_text(out, &first, "admin", core_node_address(all[i], LISTENER_ADMIN));
         if (fact) json_put_bool(out, &first, "alive", fact->alive);
+        put_availability(out, &first, r->door->node, all[i], members_find_info(&members, all[i]->id));
+        put_listeners(out, &first, map, &all[i]->listeners);
         buf_append_u8(out, '}');
     }
     buf_append_text(out, "]}\n");

@@ -152,7 +152,7 @@ static const struct route {
     {.path = "/v1/addresses",
      .right = ADMIN_RIGHT_LOGIN,
      .get = admin_get_addresses,
-     .what = "the Redis and admin address of each node; open to any user"},
+     .what = "the listeners of each node, and whether the node is reachable; open to any user"},
     {.path = "/v1/alerts",
      .also = FOR_BACKUP,
      .post = admin_post_alert,
