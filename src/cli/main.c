@@ -36,6 +36,8 @@ const struct command commands_table[] = {
     {"processor", "aggregate records in windows of event time", processor_main, &processor_noun},
     {"consumer", "inspect and control triggers, views and processors", consumer_main, &consumer_noun},
     {"origin", "make a keyspace a cache over HTTP or PostgreSQL", origin_main, &origin_noun},
+    {"service", "register and list the instances of services", service_main, &service_noun},
+    {"proxy", "balance HTTP, Redis and TCP clients over a service, and answer DNS queries", proxy_main, NULL},
     {"saga", "define, start and inspect sagas", saga_main, &saga_noun},
     {"export", "export a keyspace as a Redis dump file (RDB)", export_main, &export_noun},
     {"sql", "run a read-only SQL statement on a snapshot of a keyspace", sql_main, &sql_noun},

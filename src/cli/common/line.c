@@ -68,11 +68,13 @@ static bool read_tls_mode(const char *text, bool *is_on)
 int dial_take_flags(int argc, char **argv)
 {
     int left = 0;
+    bool has_ended = false; /* the arguments after -- are another program's */
 
     for (int i = 0; i < argc; i++) {
+        has_ended |= strcmp(argv[i], "--") == 0;
         size_t len = strcspn(argv[i], "=");
         const char *variable = variable_of(argv[i], len), *value = argv[i] + len + 1;
-        if (!variable) {
+        if (!variable || has_ended) {
             argv[left++] = argv[i];
             continue;
         }
