@@ -28,6 +28,9 @@ USERS = {
     "subscriber": ["~*", "+select", "+q.feed", "keyspace=*"],
     "analyst": ["role=reader", "keyspace=*"],
     "cacher": ["+q.origin", "+q.invalidate", "+select", "+ping", "~*", "keyspace=*"],
+    "announcer": ["keyspace=services", "+select", "+multi", "+exec", "+hset", "+hpexpire", "+hdel",
+                  "~api"],
+    "discoverer": ["keyspace=services", "+select", "+hgetall", "+scan", "%R~*"],
     "powerless": ["+ping"],
 }
 NOT_RUN = {
@@ -296,6 +299,28 @@ def origins(q: Shell) -> None:
     q("cacher", "origin", "drop", name, says="is dropped")
 
 
+def services(q: Shell) -> None:
+    port, node = EXTRA_PORT + q.cluster.offset, q.cluster.nodes[0]
+    q("announcer", "service", "add", "api", "10.0.0.7:80", says="is registered")
+    q("discoverer", "service", "list", says="10.0.0.7:80")
+    q("announcer", "service", "remove", "api", "10.0.0.7:80", says="is removed")
+    for user, says, words in (
+            ("announcer", "registered", ("service", "run", "api", f"host={node.host}",
+                                         f"port={node.redis_port}")),
+            ("discoverer", "is ready", ("proxy", "--dns", f"127.0.0.1:{port}", "--dir",
+                                        os.path.join(q.cluster.dir, "proxy")))):
+        q.check_refusals(words, True, "")
+        line = [*DIE_WITH_PARENT, q.cluster.binary, *words,
+                "--node", f"{node.host}:{node.admin_port}"]
+        with subprocess.Popen(line, env=environment(q.login(user)), stderr=subprocess.PIPE,
+                              stdin=subprocess.DEVNULL, text=True) as process:
+            try:
+                expect(any(says in said for said in process.stderr or ()), f"{words} has ended")
+            finally:
+                process.kill()
+        q.done.add(verb_of(words).words)
+
+
 def checkers_and_load(q: Shell) -> None:
     name = f"{q.tag}-carts"
     q.cluster.make_keyspace(name, "consistency=eventual", "partitions=hash:1")
@@ -367,6 +392,7 @@ def stopped_node(q: Shell) -> None:
 STEPS = [looking, keyspaces_and_groups, topics, buckets, users_and_roles, backup_and_restore,
          export_and_import, feed_and_sagas, checkers_and_load, ledgers, nodes_and_settings,
          sql, consumers, origins,
+         services,
          without_a_node, stopped_node]
 
 
@@ -380,6 +406,7 @@ def every_verb_works(directory: str, tag: str) -> None:
         cluster.nodes[0].flags += ["--audit-file", os.path.join(place, "audit-1")]
         cluster.start()
         cluster.make_keyspace("home")
+        cluster.make_keyspace("services")
         for name, rules in USERS.items():
             cluster.add_user(name, *rules)
         q = Shell(cluster, getattr(cluster, f"by_{tag}"), tag)

@@ -129,6 +129,7 @@ def documented(series: Series) -> list[str]:
             found = re.findall(r"(\^?)\b(quorate_[a-z_]+\*?)", file.read())
         names |= {name + "*" if in_grep else name for in_grep, name in found}
     names -= {"quorate_baselines", "quorate_notify", "quorate_versions"}  # the PostgreSQL adapter's
+    names.discard("quorate_proxy_")  # tests/proxy reads the proxy's own metrics
     expect(len(names) > 20, f"only {names} were found")
     return [name for name in sorted(names) if not any(fnmatch(have, name) for have in known)]
 

@@ -32,6 +32,8 @@ EXISTING = [
              "with --sentinel-anonymous a client needs a password only for the master"),
     Existing("--unix-socket --unix-socket-mode", "tests/server/run.py",
              "a Unix socket serves without TLS, also after kill -9"),
+    Existing("--trusted-proxies", "tests/proxy/nodes.py",
+             "a remote client behind the proxy is remote, and an untrusted header is refused"),
     Existing("--s3 --s3-domain", "tests/s3-api/run.py", "s3-api", "--s3-domain"),
     Existing("public", "tests/s3-api/rights.py", "a public bucket lets anybody read objects"),
     Existing("code", "tests/s3-storage/failures.py",
