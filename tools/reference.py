@@ -260,6 +260,7 @@ def metrics(text: str, notes: Notes) -> str:
     meanings = dict(re.findall(r"^# HELP (\S+) (.*)$", text, re.M))
     unseen = {f"quorate_{a or b}" for source in sources().values()
               for a, b in METRIC_IN_SOURCE.findall(source)} - {*kinds}
+    unseen = {name for name in unseen if not name.startswith("quorate_proxy_")}  # in proxy.md
     expect(not unseen, f"the node of tools/reference.py does not export {sorted(unseen)}")
     noted = notes["labels"]
     expect_notes("labels", noted, {*noted} & {*kinds})
