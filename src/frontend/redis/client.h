@@ -69,7 +69,6 @@ struct client { /* a struct is written by the file named beside it, all else by 
     struct job *job;          /* whose connection it is; NULL: nobody's */
 
     struct client_input input;         /* input.c */
-    struct skip skip;                  /* oversize.c */
     struct reply_queue queue;          /* slot.c */
     struct admission_conn admission;   /* server/admission */
     struct client_again again;         /* again.c */

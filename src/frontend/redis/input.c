@@ -133,7 +133,7 @@ static void release_parser(struct client *c)
         else
             free_parser(in->parser);
         in->parser = NULL;
-    } else if (in->is_half && !c->skip.on && in->parser->arg_cap > HALF_ARGS_MAX &&
+    } else if (in->is_half && !c->input.is_skipping && in->parser->arg_cap > HALF_ARGS_MAX &&
                !admission_has_large_input(&c->admission)) {
         resp_parser_done(in->parser);
     }
@@ -145,7 +145,7 @@ u32 redis_input_parse(struct client *c, u32 max)
 
     c->input.is_half = false;
     while (parsed < max && !has_stopped(c)) {
-        if (c->skip.on) {
+        if (c->input.is_skipping) {
             c->input.is_half = !redis_oversize_skip(c);
             if (c->input.is_half) break;
             resume_reading(c); /* only then: a flush wakes this client again */
@@ -166,7 +166,7 @@ void redis_input_refuse_half(struct client *c, struct admission_refusal why)
         redis_client_drop(c, "stalled inside a large request while other clients wait for memory");
         return;
     }
-    c->input.is_half = c->skip.on;
+    c->input.is_half = c->input.is_skipping;
     buf_shrink(&c->stream.in);
     admission_release_input(&c->admission);
     redis_client_touch(c);

@@ -13,6 +13,11 @@ struct client_input {           /* stream.in */
     bool is_half;               /* what is there is the beginning of a request */
     bool read_directly;         /* direct_read.c: since input last arrived */
     u8 hinted;                  /* direct_read.c: so many next requests have had their hints */
+
+    /* oversize.c: the rest of a refused request. */
+    bool is_skipping;
+    u32 skip_args;  /* still to come behind this one */
+    u64 skip_bytes; /* that remain of this one */
 };
 
 struct parsers { /* of the door, for connections that hold no half request */

@@ -52,9 +52,9 @@ bool redis_oversize_begin(struct client *c)
     str header = str_from(input.at + p->at, input.len - p->at);
     if (!read_length(header, &length, &bytes)) return false;
     refuse_length(c, (u64)length);
-    c->skip.on = true;
-    c->skip.args = (u32)p->args_wanted - p->argc - 1;
-    c->skip.bytes = (u64)length + 2;
+    c->input.is_skipping = true;
+    c->input.skip_args = (u32)p->args_wanted - p->argc - 1;
+    c->input.skip_bytes = (u64)length + 2;
     redis_input_consume(c, p->at + bytes);
     resp_parser_done(c->input.parser); /* it stopped inside a request; begin afresh after it */
     return true;
@@ -75,10 +75,12 @@ bool redis_oversize_give_up(struct client *c, struct admission_refusal why)
     redis_reply_end(c, &w, 0);
     redis_transaction_flag(c);
     redis_input_consume(c, p->at);
-    c->skip = (struct skip){.on = true, .args = (u32)p->args_wanted - p->argc};
+    c->input.is_skipping = true;
+    c->input.skip_args = (u32)p->args_wanted - p->argc;
+    c->input.skip_bytes = 0;
     if (p->bulk_wanted >= 0) {
-        c->skip.args--;
-        c->skip.bytes = (u64)p->bulk_wanted + 2;
+        c->input.skip_args--;
+        c->input.skip_bytes = (u64)p->bulk_wanted + 2;
     }
     resp_parser_done(c->input.parser);
     redis_oversize_skip(c);
@@ -90,13 +92,13 @@ bool redis_oversize_skip(struct client *c)
     struct buf *in = &c->stream.in;
     size_t before = in->len;
 
-    while (c->skip.on && in->len) {
-        size_t step = (size_t)u64_min(in->len, c->skip.bytes);
+    while (c->input.is_skipping && in->len) {
+        size_t step = (size_t)u64_min(in->len, c->input.skip_bytes);
         redis_input_consume(c, step);
-        c->skip.bytes -= step;
-        if (c->skip.bytes) break;
-        if (c->skip.args == 0) {
-            c->skip.on = false;
+        c->input.skip_bytes -= step;
+        if (c->input.skip_bytes) break;
+        if (c->input.skip_args == 0) {
+            c->input.is_skipping = false;
             break;
         }
         i64 length = 0;
@@ -106,8 +108,8 @@ bool redis_oversize_skip(struct client *c)
             break;
         }
         redis_input_consume(c, bytes);
-        c->skip.args--;
-        c->skip.bytes = (u64)length + 2;
+        c->input.skip_args--;
+        c->input.skip_bytes = (u64)length + 2;
     }
     return in->len < before;
 }

@@ -7,12 +7,6 @@
 struct client;
 struct redis_command;
 
-struct skip { /* the rest of a refused request */
-    bool on;
-    u32 args;  /* still to come behind this one, */
-    u64 bytes; /* of which there are so many more */
-};
-
 /* After RESP_BAD: true if only the whole was too large; the reply is given and skipping has begun.
  */
 bool redis_oversize_begin(struct client *c);
