@@ -39,6 +39,8 @@ const char *const backup_late_settings[] = {"maxmemory",
                                             "public",
                                             "stream-node-max-entries",
                                             "stream-node-max-bytes",
+                                            "max-requests",
+                                            "max-connections",
                                             NULL};
 
 static bool say(struct backup_cut *c, const char *format, ...) PRINTF_LIKE(2, 3);

@@ -4,7 +4,9 @@
 
 #include "base/mem.h"
 #include "base/slab.h"
+#include "frontend/etcd/client.h"
 #include "frontend/etcd/permissions.h"
+#include "server/admission/admission.h"
 #include "server/gateway/routes.h"
 
 static struct etcd_call *call_of(struct grpc_call *grpc)
@@ -54,10 +56,32 @@ static struct grpc_call *new_call(struct grpc_conn *conn, const struct grpc_meth
     return &call->grpc;
 }
 
+bool etcd_is_within_quota(struct etcd_call *call)
+{
+    struct etcd_endpoint *e = call->endpoint;
+
+    if (!e->route) return true;
+    struct admission_conn *conn = grpc_conn_admission(call->grpc.conn);
+    struct etcd_client *c = etcd_client_of(call);
+    struct quota of_keyspace = routes_fresh(e->frontend->routes, e->route)->quota;
+    struct quota of_user = access_quota(c->access, &c->principal);
+    if (LIKELY(!quota_is_set(of_keyspace) && !quota_is_set(of_user) && !conn->seat)) return true;
+    struct quota_request r = quota_request_of(now_of(call), e->keyspace, of_keyspace,
+                                              principal_name(&c->principal), of_user);
+    struct quota_refusal why = (call->method->ignores_rates ? quotas_take_seat : quotas_admit)(
+        &conn->admission->quotas, &conn->seat, &r);
+    if (why.limit)
+        grpc_call_refuse(&call->grpc, why);
+    else if (!call->method->ignores_rates)
+        (void)quotas_charge(&conn->admission->quotas, &r, 1);
+    return !why.limit;
+}
+
 static void start(struct etcd_call *call)
 {
     if (call->endpoint->keyspace) grpc_conn_set_keyspace(call->grpc.conn, call->endpoint->keyspace);
-    if (etcd_identify(call) && call->method->on_start) call->method->on_start(call);
+    if (!etcd_identify(call) || !(call->method->is_public || etcd_is_within_quota(call))) return;
+    if (call->method->on_start) call->method->on_start(call);
 }
 
 static void on_start(struct grpc_call *grpc)

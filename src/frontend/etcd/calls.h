@@ -131,6 +131,7 @@ struct etcd_method {
     struct grpc_method grpc;
     size_t call_bytes;      /* of its state, which is zeroed; 0: a plain etcd_call */
     bool is_public;         /* needs no login: etcd_identify lets every client pass */
+    bool ignores_rates;     /* of quotas: a refusal could cost a lease */
     bool needs_no_keyspace; /* the others start when the keyspace exists */
     void (*on_start)(struct etcd_call *call); /* optional, as all but on_message */
     void (*on_message)(struct etcd_call *call, const ProtobufCMessage *message);
@@ -188,6 +189,8 @@ void etcd_timers_turn(struct etcd_frontend *f);
 nanos etcd_timers_deadline(const struct etcd_frontend *f);
 
 void etcd_call_fail(struct etcd_call *call, enum etcd_error error);
+/* Counts the call, once. False: it is refused. A public method has to ask this itself. */
+bool etcd_is_within_quota(struct etcd_call *call);
 /* Ends a call with a response in which only the header, field 1, is set. */
 void etcd_call_reply_header(struct etcd_call *call, u64 revision);
 /* Both use call->request, which must be idle. `on_reply` gets only replies with MVCC_OK. */

@@ -184,7 +184,9 @@ static void on_start(struct etcd_call *call)
 {
     struct watch_stream *s = CONTAINER_OF(call, struct watch_stream, call);
 
-    if (etcd_client_of(call)->refusal == ETCD_INVALID_TOKEN || !etcd_is_logged_in(call)) return;
+    if (etcd_client_of(call)->refusal == ETCD_INVALID_TOKEN || !etcd_is_logged_in(call) ||
+        !etcd_is_within_quota(call))
+        return;
     struct etcd_watches *ws = watches_of(call->endpoint);
     if (list_is_empty(&ws->streams))
         ws->notify_at = watch_now(ws) + watch_config(ws)->etcd_progress_interval;

@@ -6,6 +6,7 @@
 #include "frontend/redis/commands/pubsub.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/door_state.h"
+#include "frontend/redis/quotas.h"
 #include "frontend/redis/gather.h"
 #include "frontend/redis/monitor.h"
 #include "frontend/redis/rights.h"
@@ -193,6 +194,7 @@ void redis_client_enter(struct client *c, u32 keyspace)
     routes_release(c->keyspace);
     c->keyspace = k;
     admission_set_keyspace(&c->admission, keyspace);
+    redis_quota_enter(c);
     redis_tracking_move(c);
     view_reads_forget(c);
 }

@@ -16,6 +16,7 @@
 #include "frontend/redis/commands/thinking.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/cut.h"
+#include "frontend/redis/quotas.h"
 #include "frontend/redis/direct_read.h"
 #include "frontend/redis/etcd_keys.h"
 #include "frontend/redis/monitor.h"
@@ -276,6 +277,16 @@ static bool may_run(struct call *call, bool (*check)(const struct call *, struct
 }
 
 /* False: the refusal is replied. */
+static bool check_user(struct call *call)
+{
+    if (!may_run(call, has_rights)) return false;
+    call->has_user_quota = !call->client->is_internal &&
+                           quota_is_set(
+                               access_quota(call->door->access, redis_principal(call->client)));
+    return true;
+}
+
+/* False: the refusal is replied. */
 static bool check_values(struct call *call)
 {
     char error[OVERSIZE_ERROR_BYTES];
@@ -319,7 +330,7 @@ static bool check_call(struct call *call)
     if (UNLIKELY(call->command->flags & (CMD_DEBUG | CMD_INTERNAL | CMD_ADMIN)) &&
         !is_enabled(call))
         return false;
-    if (UNLIKELY(!access_is_open(call->door->access)) && !may_run(call, has_rights)) return false;
+    if (UNLIKELY(!access_is_open(call->door->access)) && !check_user(call)) return false;
     if (UNLIKELY(is_too_new(call, call->command, 0))) return refuse_newer(call);
     if (UNLIKELY(redis_client_only_listens(call->client)) && !is_for_listeners(call->command))
         return refuse_listener(call);
@@ -664,6 +675,18 @@ static bool run_checked_call(struct call *call)
     return taken;
 }
 
+/* The keyspace or the user may have a quota. */
+static bool run_counted_call(struct call *call)
+{
+    struct quota_request request;
+
+    if (!redis_quota_applies(call)) return run_checked_call(call);
+    if (!redis_quota_admits(call, &request)) return true;
+    bool taken = run_checked_call(call);
+    if (taken) (void)quotas_charge(&call->door->admission->quotas, &request, 1);
+    return taken;
+}
+
 /* CLIENT CACHING is about the next command, or the whole next transaction. */
 static void end_caching(struct client *c, const struct redis_command *cmd)
 {
@@ -700,7 +723,8 @@ static bool dispatch(struct client *c, const str *argv, u32 argc, size_t request
     }
     if (UNLIKELY(d->pause.until) && redis_pause_holds(&call)) return wait_for_room(&call);
     c->last_command = call.command->run ? cmd->name : call.command->name;
-    if (UNLIKELY(c->keyspace->checks_commands)) return run_checked_call(&call);
+    if (UNLIKELY(c->keyspace->checks_commands || call.has_user_quota || c->admission.seat))
+        return run_counted_call(&call);
     admission_establish(&c->admission);
     return run_call(&call);
 }

@@ -21,6 +21,7 @@ struct call { /* one run of a handler */
     struct counted *counted; /* then: the reply, if there is one of CMD_PUBSUB among the commands */
     bool later;              /* the handler has pushed a slot of its own, and written nothing */
     bool waits;              /* with `later`, but no slot: redis_must_wait has said so */
+    bool has_user_quota;
 };
 
 /* Returns false if the command must wait: until the connection's queue is empty, or for room

@@ -178,6 +178,8 @@ static enum s3_error run(struct s3_call *call, const struct row *row)
         error = s3_authorize(call, row->right, r->bucket, r->key);
     if (!error && !(row->traits & FINDS_BUCKET))
         error = s3_find_bucket(call, r->bucket, &call->bucket);
+    if (!error && call->operation != S3_POST_OBJECT && !is_preflight(call))
+        error = s3_count_request(call);
     if (!error && s3_lacks_master_key(call)) error = S3_NEEDS_MASTER_KEY;
     if (!error && !(row->traits & READS_BODY) && call->length)
         error = s3_read_document(call, S3_INPUT_BYTES, &ignored, NULL);

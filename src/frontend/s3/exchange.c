@@ -1,6 +1,8 @@
 /* Between the callbacks of server/http and the coroutine of a request. */
 #include "frontend/s3/s3_internal.h"
 
+#include "server/admission/admission.h"
+#include "server/gateway/routes.h"
 #include "server/node/node.h"
 
 #include <stdarg.h>
@@ -15,6 +17,7 @@
 struct s3_conn {
     struct http_conn http;
     struct s3_call *call;
+    struct quota_seat *seat;
     char peer[64]; /* empty: not asked for yet */
 };
 
@@ -75,6 +78,16 @@ static struct http_conn *new_conn(struct http_server *server)
     return &((struct s3_conn *)mem_zalloc(sizeof(struct s3_conn)))->http;
 }
 
+static struct s3_frontend *frontend_of(struct http_conn *http)
+{
+    return CONTAINER_OF(http->server, struct s3_frontend, http);
+}
+
+static struct quotas *quotas_of(const struct s3_frontend *f)
+{
+    return &node_admission(f->node)->quotas;
+}
+
 static void wake_call(struct http_conn *http)
 {
     if (conn_of(http)->call) coroutine_wake(conn_of(http)->call->co);
@@ -86,11 +99,15 @@ static void on_close(struct http_conn *http)
     if (conn_of(http)->call) detach(conn_of(http)->call);
 }
 
-static void free_conn(struct http_conn *http) { mem_free(conn_of(http)); }
+static void free_conn(struct http_conn *http)
+{
+    quotas_leave(quotas_of(frontend_of(http)), &conn_of(http)->seat);
+    mem_free(conn_of(http));
+}
 
 static void on_head(struct http_conn *http, const struct http_head *head)
 {
-    struct s3_frontend *f = CONTAINER_OF(http->server, struct s3_frontend, http);
+    struct s3_frontend *f = frontend_of(http);
     struct s3_conn *conn = conn_of(http);
     struct env *env = f->self->env;
 
@@ -143,6 +160,33 @@ const struct http_handler s3_http_handler = {.new_conn = new_conn,
                                              .on_body = on_body,
                                              .on_end = on_end,
                                              .on_writable = wake_call};
+
+/* ---- Quotas ---- */
+
+enum s3_error s3_count_request(struct s3_call *call)
+{
+    struct s3_frontend *f = call->frontend;
+    const struct core *map = objects_map(call->co);
+    const struct core_keyspace *k = map && call->bucket ? core_keyspace(map, call->bucket) : NULL;
+    struct quota of_user = access_quota(node_access(f->node), &call->principal);
+    struct quota_request r = quota_request_of(f->self->now, call->bucket,
+                                              k ? routes_quota_of(k) : (struct quota){0},
+                                              principal_name(&call->principal), of_user);
+
+    if (!call->http) return S3_CLIENT_GONE;
+    struct quota_refusal why = quotas_admit(quotas_of(f), &conn_of(call->http)->seat, &r);
+    if (!why.limit) {
+        (void)quotas_charge(quotas_of(f), &r, 1);
+        return S3_OK;
+    }
+    struct buf detail = {0};
+    admission_count_limit(node_admission(f->node), why.limit);
+    buf_printf(&detail, "The quota is used up: limit=%s", limit_rows[why.limit].name);
+    call->error_detail = s3_keep_buf(call, &detail);
+    call->retry_seconds = (why.retry_ms + 999) / 1000;
+    if (why.closes) http_conn_close_after_response(call->http);
+    return S3_SLOW_DOWN;
+}
 
 /* ---- The request's body ---- */
 
@@ -259,7 +303,8 @@ void s3_respond_error(struct s3_call *call, enum s3_error error)
     call->frontend->stats.client_errors += status / 100 == 4;
     call->frontend->stats.server_errors += status / 100 == 5;
     call->field_count = call->common_fields;
-    if (status == 503) s3_add_field(call, STR("Retry-After"), STR("1"));
+    if (status == 503)
+        s3_add_fieldf(call, "Retry-After", "%u", call->retry_seconds ? call->retry_seconds : 1);
     buf_clear(&call->body);
     s3_xml_put_error(&call->body, error, call->error_detail, call->request.path);
     if (s3_respond(call, status)) return;

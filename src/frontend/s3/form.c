@@ -158,6 +158,7 @@ enum s3_error s3_post_object(struct s3_call *call)
     enum s3_error error = read_fields(call, &u.form);
     if (!error) error = authorize(call, &u);
     if (!error) error = s3_find_bucket(call, call->request.bucket, &call->bucket);
+    if (!error) error = s3_count_request(call);
     if (!error) error = s3_read_metadata(call, &record);
     if (!error) error = read_tagging(call, &record);
     if (!error) error = s3_read_write_condition(call, &to.commit);

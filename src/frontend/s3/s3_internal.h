@@ -68,6 +68,7 @@ struct s3_call {
     u32 common_fields; /* the first ones, which an error has too */
     struct buf body;
     str error_detail; /* in place of the general message */
+    u32 retry_seconds;
 };
 
 typedef enum s3_error s3_handler(struct s3_call *call);
@@ -98,6 +99,8 @@ str s3_keep(struct s3_call *call, str text); /* a copy that lasts as long as the
 str s3_keep_buf(struct s3_call *call, struct buf *text);
 i64 s3_now(const struct s3_call *call);
 
+/* Once the user and call->bucket, if any, are known: checks and charges their quotas. */
+MUST_USE enum s3_error s3_count_request(struct s3_call *call);
 /* Waits until call->input has so many bytes, the body has ended, or `until`. */
 MUST_USE enum s3_error s3_await_input(struct s3_call *call, size_t bytes, nanos until);
 /* For long work without input or output. An error: the client is gone. */

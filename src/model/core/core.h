@@ -101,6 +101,8 @@ enum core_keyspace_setting {
     CORE_AUTH,              /* enum core_auth */
     CORE_CODE,              /* of a bucket's large objects: CORE_CODE_SETTING */
     CORE_PUBLIC,            /* 1: unsigned requests may read a bucket's objects */
+    CORE_MAX_REQUESTS,      /* per second on each node; 0: no quota */
+    CORE_MAX_CONNECTIONS,   /* on each node; likewise */
     CORE_KEYSPACE_SETTINGS
 };
 #define CORE_CODE_SETTING(data, parity) ((data) << 8 | (parity))

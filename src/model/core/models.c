@@ -5,6 +5,7 @@
 #define SETTING(s)     ((u64)1 << (s))
 #define ETCD_ONLY      (SETTING(CORE_HISTORY_REVISIONS) | SETTING(CORE_AUTH))
 #define BUCKET_ONLY    (SETTING(CORE_CODE) | SETTING(CORE_PUBLIC))
+#define QUOTAS         (SETTING(CORE_MAX_REQUESTS) | SETTING(CORE_MAX_CONNECTIONS))
 #define KAFKA_SETTINGS (SETTING(CORE_REPLICAS) | SETTING(CORE_PARTITIONS))
 
 static const struct core_model models[] = {
@@ -17,7 +18,8 @@ static const struct core_model models[] = {
     [CORE_MODEL_ETCD] = {.name = "etcd",
                          .machine = REPLICA_MVCC,
                          .settings = SETTING(CORE_REPLICAS) | SETTING(CORE_DURABILITY) |
-                                     SETTING(CORE_FENCE) | SETTING(CORE_HISTORY) | ETCD_ONLY,
+                                     SETTING(CORE_FENCE) | SETTING(CORE_HISTORY) | ETCD_ONLY |
+                                     QUOTAS,
                          .texts = UINT32_MAX,
                          .is_ordered = true,
                          .serves_redis = true},
@@ -36,7 +38,7 @@ static const struct core_model models[] = {
     [CORE_MODEL_BUCKET] = {.name = "bucket",
                            .machine = REPLICA_BUCKET,
                            .settings = SETTING(CORE_REPLICAS) | SETTING(CORE_PARTITIONS) |
-                                       BUCKET_ONLY,
+                                       BUCKET_ONLY | QUOTAS,
                            .texts = UINT32_MAX,
                            .can_split = true,
                            .is_ordered = true},

@@ -80,6 +80,8 @@ static const struct setting keyspace_settings[CORE_KEYSPACE_SETTINGS] = {
     [CORE_AUTH] = {"auth", 0, 1, CORE_AUTH_OPTIONAL, auth_words, false, false, false, 3, false},
     [CORE_CODE] = {"code", 0, UINT64_MAX, CORE_CODE_SETTING(1, 2), code_names, true, false, false, 3, false},
     [CORE_PUBLIC] = {"public", 0, 1, 0, paused_words, false, false, false, 3, false},
+    [CORE_MAX_REQUESTS] = {"max-requests", 0, 1000 * 1000 * 1000, 0, NULL, false, false, false, 3, false},
+    [CORE_MAX_CONNECTIONS] = {"max-connections", 0, 1000 * 1000 * 1000, 0, NULL, false, false, false, 3, false},
 };
 _Static_assert(CORE_KEYSPACE_SETTINGS <= 64, "a model has a bit for each setting");
 

@@ -3,14 +3,15 @@
 
 #include "security/auth/field.h"
 
-static const char *const direction_names[AUTH_QUOTA_DIRECTIONS] = {"produce", "fetch"};
+static const char *const direction_names[AUTH_QUOTA_KINDS] = {"produce", "fetch", "requests",
+                                                              "connections"};
 
-static bool read_rate(str text, u64 *out)
+static bool read_rate(str text, bool is_bytes, u64 *out)
 {
     i64 rate = 0;
 
-    if (!str_is_word(text, "none") &&
-        !(str_to_bytes(text, &rate) && rate > 0 && (u64)rate <= AUTH_QUOTA_RATE_MAX))
+    if (!str_is_word(text, "none") && !((is_bytes ? str_to_bytes : str_to_i64)(text, &rate) &&
+                                        rate > 0 && (u64)rate <= AUTH_QUOTA_RATE_MAX))
         return false;
     *out = (u64)rate;
     return true;
@@ -24,10 +25,12 @@ bool auth_quota_parse(str text, bool ignores_user, struct buf *client, struct au
 
     buf_clear(client);
     while (!str_is_word(direction, direction_names[w.quota.direction]))
-        if (++w.quota.direction == AUTH_QUOTA_DIRECTIONS) return false;
-    if (!auth_field_skip(&text, ':') || !read_rate(auth_field_take(&text), &w.quota.rate))
+        if (++w.quota.direction == AUTH_QUOTA_KINDS) return false;
+    bool is_of_kafka = w.quota.direction < AUTH_QUOTA_DIRECTIONS;
+    if (!auth_field_skip(&text, ':') ||
+        !read_rate(auth_field_take(&text), is_of_kafka, &w.quota.rate))
         return false;
-    if (auth_field_skip(&text, ':')) {
+    if (is_of_kafka && auth_field_skip(&text, ':')) {
         w.quota.client = auth_field_skip(&text, '*') ? AUTH_CLIENT_EACH : AUTH_CLIENT_NAMED;
         if (w.quota.client == AUTH_CLIENT_NAMED && !auth_field_read(&text, client)) return false;
     }

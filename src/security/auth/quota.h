@@ -1,4 +1,9 @@
-/* Kafka's byte-rate quotas, as rules. A rate is in bytes per second on each node.
+/* Quotas, as rules. Each holds on every node.
+ *
+ *     quota=requests:500             per second, on all protocols together
+ *     quota=connections:20
+ *
+ * Kafka's quotas are in bytes per second:
  *
  *     quota=produce:10mb             all clients of the user together
  *     quota=fetch:1mb:reports        its clients with this client id
@@ -14,7 +19,14 @@
 #define AUTH_QUOTA_RATE_MAX         ((u64)1 << 53) /* Kafka sends a rate as a double */
 #define AUTH_QUOTA_CLIENT_BYTES_MAX 1024
 
-enum auth_quota_direction { AUTH_QUOTA_PRODUCE, AUTH_QUOTA_FETCH, AUTH_QUOTA_DIRECTIONS };
+enum auth_quota_direction {
+    AUTH_QUOTA_PRODUCE,
+    AUTH_QUOTA_FETCH,
+    AUTH_QUOTA_DIRECTIONS, /* of Kafka */
+    AUTH_QUOTA_REQUESTS = AUTH_QUOTA_DIRECTIONS,
+    AUTH_QUOTA_CONNECTIONS,
+    AUTH_QUOTA_KINDS,
+};
 
 /* In the order of precedence. */
 enum auth_quota_client { AUTH_CLIENT_NAMED, AUTH_CLIENT_EACH, AUTH_CLIENT_ALL };

@@ -36,8 +36,8 @@ static const char bad_acl[] =
     "read,write:topic:orders, read:group:app-*:10.0.0.0/8 or describe:cluster";
 static const char no_acl[] = "no rule has these operations on this resource";
 static const char bad_quota[] =
-    "a quota is produce or fetch, bytes per second or none, and a client id, such as "
-    "quota=produce:10mb or clientquota=fetch:1mb:reports";
+    "a quota is requests, connections, produce or fetch, and a number or none, such as "
+    "quota=requests:500, quota=produce:10mb or clientquota=fetch:1mb:reports";
 static const char bad_scram[] = "this is no SCRAM credential; `quorate user password` makes one";
 static const char no_scram[] = "the user has no credential for this SCRAM mechanism";
 static const char no_access_key[] = "the user has no access key with this id";

@@ -5,7 +5,7 @@
  *     ~orders:* %R~stock:* allkeys resetkeys                   keys
  *     range=rw:KEYSPACE:KEY*  norange=...  resetranges         binary keys of an etcd keyspace: range.h
  *     allow=read:topic:orders  deny=...  resetacls             Kafka's ACL bindings: acl.h
- *     quota=produce:10mb  clientquota=...  resetquotas         Kafka's quotas: quota.h
+ *     quota=produce:10mb  clientquota=...  resetquotas         quotas: quota.h
  *     $scram-sha-256$...  noscram=sha-256                      SCRAM credentials: scram.h
  *     $s3$ID$EXPIRY$SECRET  nokey=ID                           access keys of the S3 API: access_key.h
  *     &news.* allchannels resetchannels                        channels

@@ -2,6 +2,8 @@
 #include "server/access/access_internal.h"
 
 #include "base/hash.h"
+#include "security/auth/quota.h"
+#include "server/access/bindings.h"
 #include "server/self/guard.h"
 #include "server/self/metric.h"
 
@@ -96,6 +98,14 @@ void access_look(struct access *a)
     forget_users(a);
 }
 
+static u64 find_quota(struct access *a, const struct auth_user *u, enum auth_quota_direction kind)
+{
+    const struct auth_word *rule = auth_quota_find(u ? auth_user_rules(u) : NULL,
+                                                   access_everyone(a), kind, STR(""));
+
+    return rule ? rule->quota.rate : 0;
+}
+
 static struct user_here *read_user(struct access *a, str name)
 {
     const struct core *map = map_newest(a->map);
@@ -108,6 +118,8 @@ static struct user_here *read_user(struct access *a, str name)
     u->name = str_copy(name);
     u->rules = access_read_rules(map, name, row->rules);
     u->is_on = u->rules && auth_user_rules(u->rules)->on;
+    u->quota = (struct quota){find_quota(a, u->rules, AUTH_QUOTA_REQUESTS),
+                              find_quota(a, u->rules, AUTH_QUOTA_CONNECTIONS)};
     if (!u->rules)
         env_log(
             a->self->env, LOG_WARN,
@@ -208,6 +220,13 @@ const struct auth_user *access_user(struct access *a, struct principal *p)
 {
     struct user_here *u = access_is_open(a) ? NULL : resolve(a, p);
     return u ? u->rules : NULL;
+}
+
+struct quota access_quota(struct access *a, struct principal *p)
+{
+    const struct user_here *u = access_is_open(a) ? NULL : resolve(a, p);
+
+    return u ? u->quota : (struct quota){0};
 }
 
 bool access_may(struct access *a, struct principal *p, const struct auth_request *r,

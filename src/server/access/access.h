@@ -16,6 +16,7 @@
 
 #include "security/auth/auth.h"
 #include "server/map/map.h"
+#include "server/self/limits.h"
 
 struct access;
 struct user_here; /* one user as this node knows it */
@@ -118,6 +119,8 @@ bool access_may(struct access *a, struct principal *p, const struct auth_request
                 struct auth_verdict *out);
 /* Its rules, to ask auth.h oneself; NULL: everything is allowed. */
 const struct auth_user *access_user(struct access *a, struct principal *p);
+/* Of the principal's user, or else of the role `*`. None before a login, or without users. */
+struct quota access_quota(struct access *a, struct principal *p);
 /* A refusal that was found so. */
 void access_refused(struct access *a, const struct principal *p, const struct auth_request *r,
                     const struct auth_verdict *v);

@@ -17,6 +17,7 @@ struct user_here {
     bool is_old; /* some user has changed since: look again */
     bool is_on;
     u64 made;
+    struct quota quota;
     str name;                /* owned */
     struct auth_user *rules; /* NULL: they are not understood here */
 };

@@ -21,7 +21,11 @@ void admission_init(struct admission *a, const struct self *self, const struct m
     list_init(&a->input.unknown);
 }
 
-void admission_done(struct admission *a) { routes_free(a->routes); }
+void admission_done(struct admission *a)
+{
+    quotas_done(&a->quotas);
+    routes_free(a->routes);
+}
 
 bool admission_turn(struct admission *a)
 {
@@ -54,6 +58,7 @@ nanos admission_deadline(const struct admission *a)
 void admission_limits(const struct admission *a, struct limits_now *out)
 {
     bulkhead_limits(&a->bulkhead, out);
+    quotas_limits(&a->quotas, out);
     limit_see(&out->at[LIMIT_CLIENT_CONNECTIONS], a->count_max, a->count);
     for (u32 id = 0; id < LIMIT_COUNT; id++) out->at[id].reached += a->reached[id];
 }
@@ -174,6 +179,7 @@ static void release(struct admission_conn *c)
     assert(!c->is_closed);
     c->is_closed = true;
     remove_from_count(c);
+    quotas_leave(&c->admission->quotas, &c->seat);
     admission_release_input(c);
     admission_count_replies(c, 0);
 }
@@ -187,6 +193,7 @@ void admission_on_closed(struct admission_conn *c)
 void admission_conn_done(struct admission_conn *c)
 {
     if (!c->is_closed) release(c);
+    quotas_leave(&c->admission->quotas, &c->seat); /* its last input may have run after the close */
     scheduler_leave(c);
     list_remove(&c->link);
 }

@@ -10,6 +10,7 @@
 #include "base/prng.h"
 #include "runtime/env/env.h"
 #include "server/admission/bulkhead.h"
+#include "server/admission/quotas.h"
 
 /* Requests in one iteration, and of one keyspace in a row. */
 #define TURN_REQUESTS_MAX  4096u
@@ -74,6 +75,7 @@ struct admission {
     struct parts *parts;
     struct routes *routes;
     struct bulkhead bulkhead;
+    struct quotas quotas;
     struct list frontends;
     u32 count, count_max; /* open connections, without the rejected ones */
     u32 rejected_count;
@@ -109,6 +111,7 @@ struct admission_conn {
     struct admission *admission;
     struct admission_frontend *frontend;
     struct stream *stream;
+    struct quota_seat *seat;
     struct list link;
     u64 consumed;         /* bytes of input since the connection opened */
     size_t demultiplexed; /* input that waits for `serve` outside stream->in */

@@ -1,4 +1,4 @@
-/* Limits on bytes per second, for any number of clients in a fixed amount of memory. Each key has a
+/* Limits on bytes or requests per second, for any number of clients in a fixed amount of memory. Each key has a
  * token bucket that holds one second of its rate and may go into debt. */
 #pragma once
 

@@ -101,6 +101,7 @@ static void make_of_map(struct keyspace_routes *k, const struct core_keyspace *f
     k->is_numbered = core_is_topic(from);
     k->name = from->name;
     k->fence = from->settings[CORE_FENCE];
+    k->quota = routes_quota_of(from);
     k->is_mvcc = from->settings[CORE_MODEL] == CORE_MODEL_ETCD;
     u64 defaults[CORE_KEYSPACE_SETTINGS], bytes_max = from->settings[CORE_VALUE_BYTES_MAX];
     core_keyspace_settings_default(defaults);
@@ -142,7 +143,7 @@ void routes_refresh(struct routes *r, struct keyspace_routes *k)
     const struct core_definition *origin = map ? core_origin_of(map, k->id) : NULL;
     k->has_origin = origin != NULL;
     k->origin_is_restored = origin && !origin->owner.len;
-    k->checks_commands |= k->has_origin;
+    k->checks_commands |= k->has_origin || quota_is_set(k->quota);
     k->checks_submits = k->is_mvcc || k->fence;
     k->only = k->count == 1 ? find(r, k->items[0].part) : NULL;
     k->version = r->version;

@@ -12,6 +12,7 @@
 
 #include "model/core/core.h"
 #include "server/map/map.h"
+#include "server/self/limits.h"
 
 struct routes { /* to be read through the functions below only, as the others */
     const struct map *map; /* NULL: the members of this cluster are fixed */
@@ -37,12 +38,13 @@ struct keyspace_routes {
     struct level level; /* of its reads, unless they ask for another */
     u64 fence;          /* the lock whose holder alone may write; 0: everybody */
     u64 value_bytes_max; /* of an argument of a write; 0: only --value-max holds */
+    struct quota quota;
     /* Of struct engine_traits; all false with a leader, and until the map is known. */
     bool merges_writes, self_governed, single_key;
     bool is_mvcc; /* it has model=etcd */
     bool has_origin, origin_is_restored; /* the second: no operator has confirmed it yet */
     /* Unions of the fields above, so that a request to an ordinary keyspace tests one flag. */
-    bool checks_commands; /* value_bytes_max, is_mvcc, has_origin, or it is a view */
+    bool checks_commands; /* value_bytes_max, is_mvcc, has_origin, a quota, or it is a view */
     bool checks_submits;  /* fence or is_mvcc */
     u8 entry_flags;     /* that its requests have besides their connection's */
     struct route *items;
@@ -65,6 +67,11 @@ bool routes_map_is_awaited(const struct routes *r);
 /* The id of the keyspace a client may use by this name, or under this number; 0: there is none. */
 u32 routes_named(const struct routes *r, str name);
 u32 routes_numbered(const struct routes *r, u32 id);
+
+static inline struct quota routes_quota_of(const struct core_keyspace *k)
+{
+    return (struct quota){k->settings[CORE_MAX_REQUESTS], k->settings[CORE_MAX_CONNECTIONS]};
+}
 
 /* The keys of a partition, as the map has them; borrowed from it. */
 static inline struct span routes_span(const struct core_part *p)

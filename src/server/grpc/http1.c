@@ -1,6 +1,8 @@
 /* Exchanges as the requests of an HTTP/1.1 connection, one at a time, through server/http. */
 #include "server/grpc/server_internal.h"
 
+#include <stdio.h>
+
 #define IDLE_TIMEOUT (120 * NANOS_SEC) /* between requests */
 
 static struct grpc_conn *conn_of(struct http_conn *http)
@@ -111,7 +113,11 @@ static void flush(struct grpc_conn *c)
 
     if (!x || !x->output.http_status || !(x->is_finished || x->method->server_streams)) return;
     if (!x->output.is_head_sent) {
+        char seconds[12];
+        (void)snprintf(seconds, sizeof seconds, "%u", (x->output.retry_ms + 999) / 1000);
+        const struct http_field retry = {STR("Retry-After"), str_of(seconds)};
         const struct http_response response = {.status = x->output.http_status,
+                                               .fields = {&retry, x->output.retry_ms != 0},
                                                .content_type = x->output.content_type,
                                                .body = buf_str(&x->stream.out),
                                                .is_streamed = !x->is_finished,

@@ -56,15 +56,16 @@ static void on_close(struct http2_stream *s, u32 error)
 
 static struct http_field_list trailers_of(const struct grpc_exchange *x)
 {
-    const struct http_field *at = x->output.trailers;
+    struct http_field_list list = {x->output.trailers, 0};
 
-    return (struct http_field_list){at, (u32)(at[0].name.len > 0) + (at[1].name.len > 0)};
+    while (list.count < ARRAY_LEN(x->output.trailers) && list.at[list.count].name.len) list.count++;
+    return list;
 }
 
 /* Returns whether a body follows. Without one, the trailers are part of the head. */
 static bool send_head(struct grpc_exchange *x)
 {
-    struct http_field fields[4] = {{STR(":status"), STR("200")},
+    struct http_field fields[5] = {{STR(":status"), STR("200")},
                                    {STR("content-type"), str_of(x->output.content_type)}};
     struct http_field_list list = {fields, 2}, trailers = trailers_of(x);
     bool has_body = x->head.verb != VERB_HEAD && (!x->is_finished || x->stream.out.len);

@@ -161,9 +161,15 @@ static void set_trailers(struct grpc_exchange *x, enum grpc_code code, str messa
     buf_printf(text, "%u", (u32)code);
     size_t digits = text->len;
     grpc_message_escape(message, text);
+    size_t end = text->len;
+    if (x->output.retry_ms) {
+        buf_printf(text, "%u", x->output.retry_ms);
+        x->output.trailers[2] = (struct http_field){
+            STR("grpc-retry-pushback-ms"), str_from(buf_bytes(text) + end, text->len - end)};
+    }
     x->output.trailers[0].value = str_from(buf_bytes(text), digits);
-    x->output.trailers[1] = (struct http_field){
-        STR("grpc-message"), str_from(buf_bytes(text) + digits, text->len - digits)};
+    x->output.trailers[1] = (struct http_field){STR("grpc-message"),
+                                                str_from(buf_bytes(text) + digits, end - digits)};
 }
 
 static void append_json_error(struct grpc_exchange *x, enum grpc_code code, str message)
@@ -211,6 +217,22 @@ void grpc_call_finish(struct grpc_call *call, enum grpc_code code, const char *m
 {
     assert(code < GRPC_CODE_COUNT);
     if (call->exchange) exchange_finish(call->exchange, code, message);
+}
+
+void grpc_call_refuse(struct grpc_call *call, struct quota_refusal why)
+{
+    if (!grpc_call_is_open(call)) return;
+    struct grpc_conn *c = call->conn;
+    struct grpc_status status = c->server->config.overloaded;
+
+    admission_count_limit(c->server->config.admission, why.limit);
+    call->exchange->output.retry_ms = why.retry_ms;
+    exchange_finish(call->exchange, status.code, status.message);
+    if (!why.closes) return;
+    if (c->session)
+        c->transport->stop(c);
+    else
+        http_conn_close_after_response(&c->http);
 }
 
 void grpc_call_reply(struct grpc_call *call, const ProtobufCMessage *message)

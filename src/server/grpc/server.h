@@ -10,6 +10,7 @@
 
 #include "base/list.h"
 #include "runtime/env/env.h"
+#include "server/admission/quotas.h"
 #include "wire/grpc/protobuf.h"
 #include "wire/grpc/status.h"
 
@@ -166,6 +167,9 @@ void grpc_call_send_encoded(struct grpc_call *call, const str *pieces,
 /* Ends the call after the messages sent so far. `message` is copied, and may be NULL. No callback
  * but on_close follows. */
 void grpc_call_finish(struct grpc_call *call, enum grpc_code code, const char *message);
+/* Ends the call with config.overloaded, and the time to retry in gRPC's own trailer. If the refusal
+ * closes the connection, its other calls may finish. */
+void grpc_call_refuse(struct grpc_call *call, struct quota_refusal why);
 void grpc_call_reply(struct grpc_call *call, const ProtobufCMessage *message); /* send, finish OK */
 
 /* Answers a GET request and finishes it. */

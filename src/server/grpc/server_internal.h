@@ -45,7 +45,8 @@ struct grpc_exchange {
     struct {             /* output.c */
         u32 http_status; /* 0: the head is not decided */
         const char *content_type;
-        struct http_field trailers[2];
+        struct http_field trailers[3];
+        u32 retry_ms;    /* 0: the status has no time to retry */
         struct buf text; /* the values of the trailers, or content_type */
         bool is_head_sent, wants_writable;
     } output;

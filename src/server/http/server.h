@@ -141,6 +141,9 @@ MUST_USE err http_conn_respond(struct http_conn *c, const struct http_response *
 /* Responds with the reason phrase as plain text and closes. Counts as a bad request. */
 void http_conn_reject(struct http_conn *c, u32 status);
 
+/* The connection closes after the response, which must not have begun. */
+static inline void http_conn_close_after_response(struct http_conn *c) { c->keep_alive = false; }
+
 bool http_conn_is_open(const struct http_conn *c);
 bool http_conn_is_streaming(const struct http_conn *c); /* a streamed response has not ended */
 bool http_conn_is_writable(const struct http_conn *c);  /* ... and has room for a piece */

@@ -108,6 +108,18 @@ const struct limit_row limit_rows[LIMIT_COUNT] = {
     [LIMIT_KEYSPACE_MEMORY] = {"keyspace.maxmemory", "bytes", GROUP, "quorate ks set",
                                "one partition's share of its keyspace's maxmemory; writes wait "
                                "while keys are evicted, or get -OOM if no key can be evicted"},
+    [LIMIT_KEYSPACE_REQUESTS] =
+        {"keyspace.max-requests", "requests", NODE, "quorate ks set",
+         "requests per second to one keyspace; further requests are refused"},
+    [LIMIT_KEYSPACE_CONNECTIONS] =
+        {"keyspace.max-connections", "connections", NODE, "quorate ks set",
+         "connections that use one keyspace; a further connection gets an error and is closed"},
+    [LIMIT_USER_REQUESTS] = {"user.requests", "requests", NODE, "quorate user set",
+                             "requests per second of one user; further requests are refused, and "
+                             "Kafka's clients are throttled"},
+    [LIMIT_USER_CONNECTIONS] =
+        {"user.connections", "connections", NODE, "quorate user set",
+         "connections of one user; a further connection gets an error and is closed"},
     [LIMIT_GATEWAY_WRITES] = {"gateway.writes", "requests", GATEWAY, FIXED,
                               "writes in flight to one partition; at half the limit, the node "
                               "pauses reading from their connections; at the limit, -OVERLOADED"},

@@ -34,6 +34,10 @@ enum limit_id {
     LIMIT_KEYSPACE_SHARE,
     LIMIT_KEYSPACE_WINDOW,
     LIMIT_KEYSPACE_MEMORY,
+    LIMIT_KEYSPACE_REQUESTS,
+    LIMIT_KEYSPACE_CONNECTIONS,
+    LIMIT_USER_REQUESTS,
+    LIMIT_USER_CONNECTIONS,
     LIMIT_GATEWAY_WRITES,
     LIMIT_GATEWAY_OTHERS,
     LIMIT_GATEWAY_BYTES,
@@ -71,6 +75,13 @@ enum limit_id {
     LIMIT_GROUP_REPLICAS,
     LIMIT_COUNT,
 };
+
+struct quota {    /* of a keyspace or a user, on each node; 0: none */
+    u64 requests; /* per second */
+    u64 connections;
+};
+
+static inline bool quota_is_set(struct quota q) { return q.requests || q.connections; }
 
 struct limit_row {
     const char *name; /* dotted, lower case; it never changes its meaning */

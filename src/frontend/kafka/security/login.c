@@ -144,5 +144,5 @@ enum kafka_verdict kafka_login_admit(struct kafka_conn *c, const struct kafka_ha
     if (c->login->exchange || !(access_is_open(access) || has_valid_login(c)))
         return refuse(c, handler, AUTH_NO_USER);
     c->is_logged_in = true;
-    return KAFKA_PASS;
+    return kafka_has_seat(c) ? KAFKA_PASS : KAFKA_CLOSE;
 }

@@ -89,7 +89,7 @@ static void describe_owner(struct kafka_call *call, const struct core_user *owne
 
     for (u32 i = 0; rules && i < rules->sets[0]->count; i++) {
         const struct auth_word *w = &rules->sets[0]->words[i];
-        if (w->kind != AUTH_QUOTA) continue;
+        if (w->kind != AUTH_QUOTA || w->quota.direction >= AUTH_QUOTA_DIRECTIONS) continue;
         if (w->quota.direction == AUTH_QUOTA_FETCH &&
             sibling(rules->sets[0], w, AUTH_QUOTA_PRODUCE))
             continue; /* one entry has both */

@@ -67,6 +67,7 @@ bool kafka_login_may_stay(struct kafka_conn *c);
 
 /* ---- throttle.c ---- */
 
+bool kafka_has_seat(struct kafka_conn *c); /* false: its user has too many connections */
 u32 kafka_throttle(struct kafka_call *call);
 nanos kafka_produce_debt(struct kafka_conn *c, str client_id);
 

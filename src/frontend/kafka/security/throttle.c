@@ -1,8 +1,11 @@
-/* Charges Produce and Fetch to their quotas. */
+/* Charges connections and requests to the quotas of their user, and Produce and Fetch to those of
+ * their bytes. */
 #include "base/hash.h"
 #include "frontend/kafka/quota.h"
 #include "frontend/kafka/security/security.h"
 #include "security/auth/quota.h"
+
+#define REQUEST_WAIT_MAX NANOS_SEC
 
 struct bucket {
     u64 key;
@@ -50,6 +53,47 @@ nanos kafka_produce_debt(struct kafka_conn *c, str client_id)
     return charge(c, bucket_of(c, client_id, AUTH_QUOTA_PRODUCE), 0);
 }
 
+/* ---- Connections and requests. A connection belongs to no keyspace ---- */
+
+static struct quota_request user_request(struct kafka_conn *c)
+{
+    struct principal *p = &c->login->identity.principal;
+    struct quota of_user = p->is_verified ? access_quota(c->frontend->security->access, p)
+                                          : (struct quota){0};
+
+    return quota_request_of(c->frontend->self->now, 0, (struct quota){0}, principal_name(p),
+                            of_user);
+}
+
+bool kafka_has_seat(struct kafka_conn *c)
+{
+    struct quota_request r = user_request(c);
+    struct quota_refusal why = quotas_take_seat(&c->admission.admission->quotas, &c->admission.seat,
+                                                &r);
+
+    if (!why.limit) return true;
+    admission_count_limit(c->admission.admission, why.limit);
+    kafka_conn_warn(c, "its user has reached limit=%s", limit_rows[why.limit].name);
+    return false;
+}
+
+/* A heartbeat that waited for long could cost a consumer its partitions. So heartbeats are free, and a
+ * connection waits for REQUEST_WAIT_MAX at most. Requests at that pace add no debt. */
+static nanos charge_request(struct kafka_call *call)
+{
+    const struct kafka_handler *h = call->handler;
+    struct admission *admission = call->conn->admission.admission;
+
+    if (h->flags & KAFKA_API_BEFORE_LOGIN || h->key == KAFKA_API_HEARTBEAT ||
+        h->key == KAFKA_API_CONSUMER_GROUP_HEARTBEAT || h->key == KAFKA_API_SHARE_GROUP_HEARTBEAT)
+        return 0;
+    struct quota_request r = user_request(call->conn);
+    nanos wait = quotas_charge(&admission->quotas, &r, 0);
+    if (wait < REQUEST_WAIT_MAX) wait = quotas_charge(&admission->quotas, &r, 1);
+    if (wait) admission_count_limit(admission, LIMIT_USER_REQUESTS);
+    return u64_min(wait, REQUEST_WAIT_MAX);
+}
+
 u32 kafka_throttle(struct kafka_call *call)
 {
     struct kafka_conn *c = call->conn;
@@ -59,5 +103,6 @@ u32 kafka_throttle(struct kafka_call *call)
         wait = charge(c, bucket_of(c, call->client_id, AUTH_QUOTA_PRODUCE), call->request_bytes);
     else if (call->handler->key == KAFKA_API_FETCH || call->handler->key == KAFKA_API_SHARE_FETCH)
         wait = charge(c, bucket_of(c, call->client_id, AUTH_QUOTA_FETCH), call->record_bytes);
+    wait = u64_max(wait, charge_request(call));
     return (u32)((wait + NANOS_MS - 1) / NANOS_MS);
 }

@@ -1,0 +1,76 @@
+/* See quotas.h. */
+#include "frontend/redis/quotas.h"
+
+#include "frontend/redis/commands/transaction.h"
+#include "frontend/redis/dispatch.h"
+#include "frontend/redis/rights.h"
+#include "model/kv/redis/call.h"
+
+/* A pipeline goes on after an error, so a refused SELECT, MULTI or WATCH would change the meaning of
+ * the commands behind it. A refused renewal would cost a lock. */
+static bool is_counted(const struct redis_command *cmd)
+{
+    static void (*const others[])(struct call *) = {
+        door_at,        door_q_explain,  door_q_session_call, door_publish,     door_spublish,
+        door_subscribe, door_psubscribe, door_ssubscribe,     door_q_topic_add, door_q_topic_read};
+
+    if (cmd->run) return cmd->run != cmd_q_renew && cmd->run != cmd_q_unlock;
+    for (u32 i = 0; i < ARRAY_LEN(others); i++)
+        if (cmd->serve == others[i]) return true;
+    return false;
+}
+
+bool redis_quota_applies(const struct call *call)
+{
+    const struct client *c = call->client;
+    bool has_quota = call->has_user_quota || c->admission.seat || quota_is_set(c->keyspace->quota);
+    bool will_fail = redis_transaction_is_open(c) && c->tx->dirty;
+
+    return has_quota && !c->is_internal && !will_fail && is_counted(call->command);
+}
+
+static bool is_in_transaction_over_keyspaces(const struct client *c)
+{
+    return c->tx && c->tx->home;
+}
+
+/* A transaction meets its user's quota once, and a keyspace's whenever it enters the keyspace.
+ * Otherwise a transaction that is longer than a rate would never run. */
+static struct quota_refusal check(struct client *c, struct quota_request r)
+{
+    struct quotas *q = &c->door->admission->quotas;
+
+    if (redis_transaction_is_open(c)) {
+        if (c->tx->admitted_keyspace == c->keyspace->id) return (struct quota_refusal){0};
+        if (c->tx->admitted_keyspace) r.quotas[QUOTA_USER] = (struct quota){0};
+        c->tx->admitted_keyspace = c->keyspace->id;
+    }
+    return is_in_transaction_over_keyspaces(c) ? quotas_check_rates(q, &r)
+                                               : quotas_admit(q, &c->admission.seat, &r);
+}
+
+bool redis_quota_admits(struct call *call, struct quota_request *out)
+{
+    struct client *c = call->client;
+    struct principal *p = redis_principal(c);
+    struct quota of_user = access_quota(call->door->access, p);
+
+    *out = quota_request_of(call->door->self->now, c->keyspace->id, c->keyspace->quota,
+                            principal_name(p), of_user);
+    struct quota_refusal why = check(c, *out);
+    if (!why.limit) return true;
+    struct resp_writer w = redis_reply_begin(c);
+    resp_errorf(&w, "OVERLOADED retry=%u limit=%s the quota is used up; nothing was done",
+                why.retry_ms, limit_rows[why.limit].name);
+    redis_reply_end(c, &w, call->request_bytes);
+    redis_calls_reject(call->door, call->command);
+    redis_transaction_flag(c);
+    if (why.closes) redis_client_close(c);
+    return false;
+}
+
+void redis_quota_enter(struct client *c)
+{
+    if (!is_in_transaction_over_keyspaces(c))
+        quotas_leave_keyspace(&c->door->admission->quotas, &c->admission.seat, c->keyspace->id);
+}

@@ -1,0 +1,12 @@
+/* The quotas of a Redis client's keyspace and user (server/admission/quotas.h). */
+#pragma once
+
+#include "server/admission/quotas.h"
+
+struct call;
+struct client;
+
+bool redis_quota_applies(const struct call *call);
+/* False: the refusal is replied. Otherwise the caller charges *out once the command has started. */
+bool redis_quota_admits(struct call *call, struct quota_request *out);
+void redis_quota_enter(struct client *c); /* after a change of its keyspace */
