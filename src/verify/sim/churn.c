@@ -601,6 +601,7 @@ static void fire_step(struct world *w, void *context, u64 arg)
         if (map && w->s3 && sim_s3_operate(c, map, !over)) map = NULL;
         creates = map && reserved_keyspaces_create(c, map);
         if (creates || (map && !over && reserved_keyspaces_reshape(c, map))) map = NULL;
+        if (map && over && w->swarm && swarm_remove_quota(c, map)) map = NULL;
         if (map && over) calm(c, map);
         else if (map) (w->swarm ? swarm_step : trouble)(c, map);
     }

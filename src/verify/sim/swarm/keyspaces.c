@@ -28,6 +28,7 @@ static const struct {
     {"notify=KEA|Ex", KINDS_RAFT | FEATURE_BIT(FEATURE_CACHE)},
     {"level=lease|quorum", KINDS_RAFT | FEATURE_BIT(FEATURE_CACHE)},
     {"value-bytes-max=1000000|16000000", KINDS_LINEARIZABLE | KINDS_EVENTUAL},
+    {"max-requests=0|30|300", KINDS_LINEARIZABLE | KINDS_EVENTUAL},
     {"history=1s|5s|20s", FEATURE_BIT(FEATURE_HISTORY)},
     {"history-bytes=1mb|64mb", FEATURE_BIT(FEATURE_HISTORY)},
     {"maxmemory=24kb|48kb|1mb", FEATURE_BIT(FEATURE_CACHE)},
@@ -70,7 +71,7 @@ static bool can_create(const struct core *map, enum feature kind)
            up >= (kind == FEATURE_LEDGER ? 4 : 3);
 }
 
-static void create(struct churn *c, enum feature kind)
+static void create(struct churn *c, const struct core *map, enum feature kind)
 {
     struct prng *p = world_chance(c->world, CHANCE_MEMBERS);
     char name[32];
@@ -80,6 +81,8 @@ static void create(struct churn *c, enum feature kind)
     add_settings(p, &cmd, settings_of_kind[kind]);
     if (FEATURE_BIT(kind) & KINDS_EVENTUAL)
         add_settings(p, &cmd, faults_lose_disks(c->world) ? "write=2|3" : "write=1|2|3");
+    if (core_cluster(map)->version >= 3 && chance_one_in(p, 4))
+        add_settings(p, &cmd, "max-requests=10|100");
     for (u32 i = 0; i < cmd.row_count; i++)
         world_say(c->world, NULL, "%s: %.*s=%.*s", name, STR_ARG(cmd.rows[i].name),
                   STR_ARG(cmd.rows[i].value));
@@ -97,7 +100,7 @@ bool swarm_create_keyspace(struct churn *c, const struct core *map)
         enum feature kind = (enum feature)((first + i) % FEATURE_KINDS);
         if (!swarm_has(w, kind) || !can_create(map, kind)) continue;
         if (churn_keyspace_of(w, p, FEATURE_BIT(kind))) continue;
-        create(c, kind);
+        create(c, map, kind);
         return true;
     }
     return false;
@@ -114,4 +117,21 @@ void swarm_alter_keyspace(struct churn *c)
     struct core_command cmd = {.op = CORE_KS_SET, .keyspace = id};
     add_settings(p, &cmd, changes[row].setting);
     churn_ask(c, &cmd, changes[row].setting, id);
+}
+
+bool swarm_remove_quota(struct churn *c, const struct core *map)
+{
+    u32 count;
+    const struct core_keyspace *const *all = core_keyspaces(map, &count);
+
+    for (u32 i = 0; i < count; i++) {
+        if (!all[i]->settings[CORE_MAX_REQUESTS]) continue;
+        const struct core_command cmd = {.op = CORE_KS_SET,
+                                         .keyspace = all[i]->id,
+                                         .row_count = 1,
+                                         .rows = {{STR("max-requests"), STR("0")}}};
+        churn_ask(c, &cmd, "remove the quota of keyspace", all[i]->id);
+        return true;
+    }
+    return false;
 }
