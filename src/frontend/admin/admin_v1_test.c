@@ -84,7 +84,8 @@ TEST(v1, creates_a_keyspace_and_lists_it)
               "{\"epoch\":2,\"keyspace\":{\"name\":\"orders\",\"id\":16,\"replicas\":3,"
               "\"partitions\":\"hash:8\",\"consistency\":\"linearizable\",\"durability\":\"disk\","
               "\"value-bytes-max\":16777216,\"level\":\"lease\",\"maxmemory\":0,\"policy\":\"noeviction\","
-              "\"samples\":5,\"notify\":\"\",\"require-fence\":\"none\",\"model\":\"redis\",\"description\":\"\","
+              "\"samples\":5,\"notify\":\"\",\"require-fence\":\"none\",\"model\":\"redis\","
+              "\"max-requests\":0,\"max-connections\":0,\"description\":\"\","
               "\"groups\":8,\"led\":0,\"accepted-risk\":false,"
               "\"changed\":2}}\n");
     CHECK_EQ(ask(w, "GET", "/v1/keyspaces", "", &body), 200);
