@@ -19,6 +19,10 @@ bool part_is_frozen(const struct part *p) { return merge_is_frozen(p) || p->merg
 
 struct log_pos part_frozen_at(const struct part *p) { return p->merge.frozen_at; }
 
+bool part_has_merged(const struct part *p, u64 right) { return p->merge.merged == right; }
+
+bool part_has_applied_own_term(const struct part *p) { return p->apply.applied_term == raft_term(p->raft); }
+
 bool part_waits_for_right(const struct part *p) { return p->merge.waits; }
 
 u64 part_lost_right(const struct part *p) { return p->merge.waits ? p->merge.lost_right : 0; }

@@ -89,6 +89,8 @@ bool part_is_frozen(const struct part *p);
 struct log_pos
 part_frozen_at(const struct part *p); /* as part_freeze answers it; index 0: it is not */
 bool part_waits_for_right(const struct part *p);
+bool part_has_merged(const struct part *p, u64 right); /* that was its latest merge */
+bool part_has_applied_own_term(const struct part *p);  /* a leader's span is not an earlier one */
 /* The right that it waits for, if this node has lost that one's FREEZE; else 0. Once the other nodes have merged, none of them can
  * send it again, and only a snapshot of the left helps. */
 u64 part_lost_right(const struct part *p);

@@ -69,7 +69,7 @@ void carry_split(struct cluster *c, const struct core_part *map, struct part *p)
     struct split_merge *r = notes_of(c, map);
     struct part_waiter to;
 
-    if (!r) return;
+    if (!r || !part_has_applied_own_term(p)) return;
     if (span_ends_at(part_span(p), map->op.slot, map->op.key)) {
         tell_done(c, map);
     } else if (r->gives_up || map->op.other >= CORE_PART_IDS_END) {
@@ -169,7 +169,8 @@ void carry_merge(struct cluster *c, const struct core_part *map, struct part *le
     struct part_waiter to;
 
     if (!r || !right_map) return;
-    if (span_ends_at(part_span(left), (u16)(right_map->slot_last + 1), right_map->to)) {
+    /* The left's span proves nothing: that of a new partition covers all slots until it is logged. */
+    if (part_has_merged(left, right_map->id)) {
         tell_done(c, map);
     } else if (!h || !h->part) {
         hand_over(c, r, map, left, right_map);

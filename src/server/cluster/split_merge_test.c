@@ -3,7 +3,7 @@
 #include "server/cluster/testing/lone_cluster.h"
 
 static struct {
-    bool is_frozen;
+    bool is_frozen, has_merged, is_behind;
     u32 freezes, merges, cancels, unfreezes;
     replica_id transferred_to;
     struct log_pos cancelled;
@@ -15,6 +15,8 @@ struct raft *part_raft(struct part *p) { return (struct raft *)(void *)p; }
 bool raft_is_leader(const struct raft *r) { return (void)r, true; }
 const struct span *part_span(const struct part *p) { return (void)p, &left_span; }
 bool part_is_frozen(const struct part *p) { return (void)p, parts.is_frozen; }
+bool part_has_merged(const struct part *p, u64 right) { return (void)p, (void)right, parts.has_merged; }
+bool part_has_applied_own_term(const struct part *p) { return (void)p, !parts.is_behind; }
 struct log_pos part_frozen_at(const struct part *p)
 {
     (void)p;
@@ -90,6 +92,37 @@ TEST(reshape, a_frozen_right_is_merged)
     turn(c, 0);
     CHECK_EQ(parts.merges, 1);
     CHECK_EQ(parts.cancels, 0);
+    lone_close();
+}
+
+TEST(reshape, a_left_that_has_not_logged_its_slots_has_merged_nothing)
+{
+    struct cluster *c = merging();
+
+    left_span.slot_last = SLOTS - 1;
+    turn(c, 0);
+    left_span.slot_last = 8191;
+    CHECK_EQ(parts.freezes, 1);
+    CHECK_EQ(lone.proposed_count, 0);
+    parts.has_merged = true;
+    turn(c, 0);
+    CHECK_EQ(lone.proposed_count, 1);
+    lone_close();
+}
+
+/* Its span ends there because it has not applied an earlier merge yet. */
+TEST(reshape, a_leader_that_is_behind_has_split_nothing)
+{
+    struct cluster *c = lone_open();
+
+    memset(&parts, 0, sizeof parts);
+    parts.is_behind = true;
+    LONE_DO(.op = CORE_PART_BEGIN, .kind = CORE_OP_SPLIT, .part = ORDERS, .epoch = left()->epoch, .slot = 8192);
+    carry_split(c, left(), (struct part *)(void *)&parts);
+    CHECK_EQ(lone.proposed_count, 0);
+    parts.is_behind = false;
+    carry_split(c, left(), (struct part *)(void *)&parts);
+    CHECK_EQ(lone.proposed_count, 1);
     lone_close();
 }
 
@@ -221,6 +254,8 @@ TEST(split_merge, a_leader_without_a_replica_of_the_right_hands_the_merge_over)
 TEST_MAIN(RUN(split_merge, a_leader_without_a_replica_of_the_right_hands_the_merge_over),
           RUN(reshape, a_split_beyond_the_last_id_is_given_up),
           RUN(reshape, a_frozen_right_is_merged), RUN(reshape, a_right_that_does_not_come_to_its_end_is_let_go),
+          RUN(reshape, a_left_that_has_not_logged_its_slots_has_merged_nothing),
+          RUN(reshape, a_leader_that_is_behind_has_split_nothing),
           RUN(reshape, a_new_leader_is_given_time_to_hear_of_all),
           RUN(reshape, a_replica_that_stays_silent_ends_the_merge),
           RUN(reshape, a_right_is_let_go_only_when_the_left_has_said_so),
