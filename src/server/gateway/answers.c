@@ -258,7 +258,9 @@ err gateway_on_reply(struct gateway *g, node_id from, const struct frame *f, str
         g->partition->leader_hint = fr.leader == from ? 0 : fr.leader;
         g->probe++;
     } else if (!g->partition->part && (fr.status == PART_DONE || fr.status == PART_TOLD)) {
-        g->partition->leader_hint = from;
+        const struct gateway_slot *s = gateway_slot_of(g, f->req);
+        bool any_replica_answers = s && s->req && s->req->at;
+        if (!any_replica_answers) g->partition->leader_hint = from;
     }
     struct part_answer a = {.to = {.number = f->req},
                             .status = fr.status,

@@ -62,6 +62,7 @@ void gateway_free(struct gateway *g)
     LIST_EACH(l, &g->sent) rcbuf_unref(CONTAINER_OF(l, struct gateway_request, link)->entry);
     LIST_EACH(l, &g->near) rcbuf_unref(CONTAINER_OF(l, struct gateway_request, link)->entry);
     LIST_EACH(l, &g->blocked) rcbuf_unref(CONTAINER_OF(l, struct gateway_request, link)->entry);
+    mem_free(g->near_nodes);
     mem_free(g->writes);
     mem_free(g->others);
     mem_free(g->free_others);
@@ -137,6 +138,7 @@ void gateway_complete(struct gateway *g, struct gateway_request *r,
     gateway_pace_end(g, r, gateway_request_bytes(r), !reply->failed ? PACE_ANSWERED : no_matter ? PACE_NO_MATTER : PACE_TIMED_OUT);
     if (r->number) gateway_slot_release(g, r->number);
     g->look_again |= (gateway_is_write(r) || r->counted || level_has_memory(r->level)) && !list_is_empty(&g->waiting);
+    if (UNLIKELY(r->at)) near_end(g, r, reply->failed ? NEAR_FAILED : NEAR_ANSWERED);
     gateway_order_return(r);
     r->state = 0;
     r->done(r, reply); /* the request may be gone */
@@ -235,6 +237,7 @@ void gateway_cancel(struct gateway *g, struct gateway_request *r)
     }
     rcbuf_unref(r->entry);
     r->entry = NULL;
+    if (r->at) near_end(g, r, NEAR_CANCELLED);
     gateway_order_return(r);
     r->state = 0;
 }

@@ -38,6 +38,8 @@ struct gateway {
     struct list sent;    /* REQUEST_SENT, oldest first */
     struct list near;    /* REQUEST_SENT, to a replica whether it leads or not */
     struct list blocked; /* REQUEST_SENT, a BLOCK: takes as long as it takes */
+    struct near_node *near_nodes; /* near_choice.c */
+    u32 near_count, near_cap;
     u32 blocked_count;   /* of all BLOCKs */
     nanos blocked_at;    /* refused ones wait this long before they are offered again */
     u64 serial, pass;
@@ -126,6 +128,19 @@ void kept_free(struct gateway *g);
 /* --- nearby.c: the node to ask for what any replica may answer; 0: none but the leader --- */
 
 node_id nearby_replica(struct gateway *g);
+
+/* --- near_choice.c: which of several other nodes that is --- */
+
+struct near_candidate {
+    node_id node;
+    bool is_local; /* in this node's datacentre */
+};
+enum near_outcome { NEAR_ANSWERED, NEAR_FAILED, NEAR_CANCELLED };
+
+node_id near_choose(struct gateway *g, const struct near_candidate *all, u32 count);
+/* Of a request that is sent to r->at. */
+void near_begin(struct gateway *g, const struct gateway_request *r);
+void near_end(struct gateway *g, const struct gateway_request *r, enum near_outcome outcome);
 
 /* --- gateway.c: a request's end --- */
 

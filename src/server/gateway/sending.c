@@ -139,7 +139,8 @@ static bool offer_near(struct gateway *g, struct gateway_request *r)
     if (r->order)
         r->order->near_here = at == g->self->config.self &&
                               (r->order->near_here || !r->order->near);
-    bool sent = hand_over(g, r, at, &g->near);
+    bool is_remote = at != g->self->config.self, sent = hand_over(g, r, at, &g->near);
+    if (sent && is_remote) near_begin(g, r);
     if (sent)
         g->stats.near++;
     else
@@ -159,6 +160,7 @@ void gateway_wait_again(struct gateway *g, struct gateway_request *r)
         at = at->next;
     list_remove(&r->link);
     list_insert_before(at, &r->link);
+    if (r->at) near_end(g, r, NEAR_FAILED);
     if (r->at)
         r->sent =
             false; /* to the leader it is a new one; the connection's later writes were held back */

@@ -46,7 +46,6 @@ struct partition {
 
     /* Of use without a replica here. */
     node_id leader_hint; /* who leads it, as far as anybody said; 0: nobody */
-    u32 near_turn;       /* whom to ask next, of those who have a replica */
 
     /* On its way out: retire.c, and placement.c for gone_at. */
     nanos gone_at;           /* since then the map does not name it; 0: it does */
