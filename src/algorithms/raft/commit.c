@@ -156,6 +156,7 @@ void commit_advance(struct raft *r)
     if (MUTANT(joint_commit_by_new_half_only)) q.outgoing = 0;
     if (MUTANT(removed_leader_counts_itself)) count_removed_self(ms, on_disk);
     u64 reached = joint_reached(q, on_disk);
+    if (MUTANT(observer_counts_for_commit)) reached = membership_reached_with_learner(ms, on_disk);
     if (reached <= r->marks.commit) return;
     bool own = tail_term_at(&r->tail, reached) == own_term(r);
     if (!own && !MUTANT(old_term_committed_by_counting)) return;

@@ -64,9 +64,26 @@ bool membership_is_sole_voter(const struct membership *m)
            joint_has(m->quorum, BIT(m->self));
 }
 
+u64 membership_reached_with_learner(const struct membership *m, const u64 *values)
+{
+    u64 mixed[RAFT_SLOTS_MAX], best = 0;
+    u32 last = m->self;
+
+    for (u32 slot = 0; slot < m->count; slot++) {
+        mixed[slot] = values[slot];
+        if (!membership_is_voter(m, slot))
+            best = u64_max(best, values[slot]);
+        else if (values[slot] < values[last])
+            last = slot;
+    }
+    mixed[last] = u64_max(values[last], best);
+    return joint_reached(m->quorum, mixed);
+}
+
 u64 membership_supported(const struct membership *m, const u64 *values)
 {
     u64 reached = joint_reached(m->quorum, values);
+    if (MUTANT(observer_extends_lease)) reached = membership_reached_with_learner(m, values);
     bool both = m->previous && !MUTANT(lease_by_newest_members_only);
     if (both) reached = u64_min(reached, joint_reached(m->quorum_before, values));
     return reached;

@@ -415,7 +415,8 @@ u32 raft_replicas_with(const struct raft *r, u64 index)
     if (r->election.role != RAFT_LEADER) return 0;
     for (u32 slot = 0; slot < r->membership.count; slot++) {
         const struct progress *p = &r->leading.peers[slot];
-        if (slot == r->membership.self || !membership_is_voter(&r->membership, slot)) continue;
+        if (slot == r->membership.self) continue;
+        if (!membership_is_voter(&r->membership, slot) && !MUTANT(observer_counts_for_wait)) continue;
         if (!p->impaired && p->match >= index) count++;
     }
     return count;

@@ -199,6 +199,8 @@ bool membership_is_sole_voter(const struct membership *m); /* this replica alone
 /* What a quorum of every configuration from the last committed to the last appended has reached;
  * on a leader. */
 u64 membership_supported(const struct membership *m, const u64 *values);
+/* For mutants: joint_reached, if the best learner stood in for a voter that is behind it. */
+u64 membership_reached_with_learner(const struct membership *m, const u64 *values);
 
 /* change.c */
 enum raft_change_reason change_refusal(const struct raft *r, const struct raft_config *target,

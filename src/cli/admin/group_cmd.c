@@ -53,7 +53,7 @@ void group_put_leader(struct table *t, const struct json *j, u32 g, const char *
         table_cell(t, "%s", unknown);
 }
 
-/* 1,2,3: learners in brackets, who lags with a '~'. */
+/* 1,2,3: learners in brackets, observers in parentheses, who lags with a '~'. */
 static void add_members(struct table *t, const struct json *j, u32 g)
 {
     u32 members = json_get(j, g, "members");
@@ -61,10 +61,11 @@ static void add_members(struct table *t, const struct json *j, u32 g)
 
     for (u32 m = json_each(j, members, 0); m; m = json_each(j, members, m)) {
         bool learner = str_equal(json_get_str(j, m, "role"), STR("learner"));
+        bool observer = str_equal(json_get_str(j, m, "role"), STR("observer"));
         bool lags = json_get(j, m, "caught-up") && !json_get_true(j, m, "caught-up") &&
                     !is_led_by_none(j, g);
-        buf_printf(&text, "%s%s%lu%s%s", text.len ? " " : "", learner ? "[" : "",
-                   json_get_u64(j, m, "node"), lags ? "~" : "", learner ? "]" : "");
+        buf_printf(&text, "%s%s%lu%s%s", text.len ? " " : "", learner ? "[" : observer ? "(" : "",
+                   json_get_u64(j, m, "node"), lags ? "~" : "", learner ? "]" : observer ? ")" : "");
     }
     table_str(t, buf_str(&text));
     buf_done(&text);

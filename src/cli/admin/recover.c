@@ -62,7 +62,7 @@ static bool look(struct found *f, const struct survey *s)
     for (u32 g = json_each(j, groups, 0); g; g = json_each(j, groups, g))
         if (json_get_u64(j, g, "id") == f->group) members = json_get(j, g, "members");
     for (u32 m = members ? json_each(j, members, 0) : 0; m; m = json_each(j, members, m)) {
-        if (str_equal(json_get_str(j, m, "role"), STR("learner"))) continue;
+        if (!str_equal(json_get_str(j, m, "role"), STR("voter"))) continue;
         f->voters++;
         see_replica(f, s, json_get_u64(j, m, "node"));
     }

@@ -79,12 +79,13 @@ static void add_group(struct survey *s, u32 g, struct table *t)
     u32 led = survey_led(s, id, &l), members = json_get(j, g, "members"),
         op = json_get(j, g, "operation");
     str kind = json_get_str(j, op, "kind"), step = json_get_str(j, op, "step");
-    char nodes[64] = "";
+    char nodes[128] = "";
 
     for (u32 m = json_each(j, members, 0); m; m = json_each(j, members, m)) {
         size_t used = strlen(nodes);
         bool learner = str_equal(json_get_str(j, m, "role"), STR("learner"));
-        snprintf(nodes + used, sizeof nodes - used, learner ? "%s[%lu]" : "%s%lu", used ? " " : "",
+        bool observer = str_equal(json_get_str(j, m, "role"), STR("observer"));
+        snprintf(nodes + used, sizeof nodes - used, learner ? "%s[%lu]" : observer ? "%s(%lu)" : "%s%lu", used ? " " : "",
                  json_get_u64(j, m, "node"));
     }
     table_cell(t, "%lu", id);

@@ -94,6 +94,7 @@ static bool create(struct restore *r, u32 k)
     if (plain[0] && strcmp(plain, core_model_at(0)->name) != 0 &&
         url_put(value, sizeof value, plain))
         buf_printf(&more, "&model=%s", value);
+    restore_append_regions(&more, j, k);
     if (json_get_true(j, k, "accepted-risk") && !r->call->accept_risk)
         buf_append_text(&more, "&accept-risk=1");
     buf_append_u8(&more, 0);

@@ -33,21 +33,35 @@ static void append_percent_encoded(struct buf *out, str text)
     }
 }
 
+static void append_text_setting(struct buf *body, const struct json *manifest, u32 keyspace,
+                                enum core_text_setting s)
+{
+    str text = json_get_str(manifest, keyspace, core_text_setting_name(s));
+
+    if (!text.len) return;
+    buf_printf(body, "%s%s=", body->len ? "&" : "", core_text_setting_name(s));
+    append_percent_encoded(body, text);
+}
+
+void restore_append_regions(struct buf *body, const struct json *manifest, u32 keyspace)
+{
+    append_text_setting(body, manifest, keyspace, CORE_DATACENTRES);
+    append_text_setting(body, manifest, keyspace, CORE_LEADERS);
+    append_text_setting(body, manifest, keyspace, CORE_OBSERVERS);
+}
+
 bool restore_text_settings(struct verb_call *call, const struct json *manifest, u32 keyspace)
 {
     char name[CORE_NAME_BYTES_MAX + 1], word[sizeof name + 4], path[sizeof word + 16];
     struct buf body = {0};
 
-    for (u32 s = 0; s < CORE_TEXT_SETTINGS; s++) {
-        str text = json_get_str(manifest, keyspace, core_text_setting_name(s));
-        if (!text.len) continue;
-        buf_printf(&body, "%s%s=", body.len ? "&" : "", core_text_setting_name(s));
-        append_percent_encoded(&body, text);
-    }
+    restore_append_regions(&body, manifest, keyspace);
+    bool has_regions = body.len; /* they are never left out */
+    append_text_setting(&body, manifest, keyspace, CORE_DESCRIPTION);
     if (!body.len) return true;
     (void)snprintf(name, sizeof name, "%.*s", STR_ARG(json_get_str(manifest, keyspace, "name")));
     bool ok = call_get(call, "/v1/version");
-    if (ok && json_get_u64(&call->answer, 0, "version") < 3)
+    if (ok && !has_regions && json_get_u64(&call->answer, 0, "version") < 3)
         (void)fprintf(stderr,
                       "keyspace %s is restored without its description, which needs format level "
                       "3; run quorate version raise, then quorate ks set\n",

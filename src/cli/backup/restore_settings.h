@@ -18,3 +18,7 @@ bool restore_settings(struct verb_call *call, const struct json *manifest, u32 r
 bool restore_keyspace_is_untouched(const struct json *keyspaces, u32 keyspace);
 /* Gives the keyspace of the same name in the cluster the text settings of this one. */
 bool restore_text_settings(struct verb_call *call, const struct json *manifest, u32 keyspace);
+
+/* Appends datacentres=, leaders= and observers= to a request. A new keyspace needs them from the
+ * start, or its data would pass through other datacentres. */
+void restore_append_regions(struct buf *body, const struct json *manifest, u32 keyspace);

@@ -80,7 +80,7 @@ static void put_keyspace(struct buf *out, const struct core *map, const struct c
         put_printed(out, &first, core_keyspace_setting_name(s), &value);
     }
     for (u32 s = 0; s < CORE_TEXT_SETTINGS; s++)
-        if (core_keyspace_model(k)->texts & BIT(s))
+        if (s == CORE_DESCRIPTION ? core_keyspace_model(k)->texts & BIT(s) : k->texts[s].len)
             json_put_text(out, &first, core_text_setting_name(s), k->texts[s]);
     for (u32 i = 0; i < k->part_count; i++) leaders += k->parts[i]->leader != 0;
     json_put_number(out, &first, "groups", k->part_count);
@@ -354,7 +354,7 @@ static void put_member(struct buf *out, const struct core_member *m,
     buf_append_u8(out, '{');
     json_put_number(out, &first, "replica", m->replica);
     json_put_number(out, &first, "node", m->node);
-    json_put_text(out, &first, "role", str_of(m->role == CORE_VOTER ? "voter" : "learner"));
+    json_put_text(out, &first, "role", str_of(m->role == CORE_VOTER ? "voter" : m->role == CORE_OBSERVER ? "observer" : "learner"));
     if (fact) json_put_bool(out, &first, "caught-up", is_caught_up(fact, m->replica));
     buf_append_u8(out, '}');
 }

@@ -14,6 +14,8 @@ static const char *const plan_whys[] = {
     [CORE_WHY_RACK] = "rack",     [CORE_WHY_BALANCE] = "balance",   [CORE_WHY_PIN] = "pin",
     [CORE_WHY_SIZE] = "size",     [CORE_WHY_PROGRESS] = "progress",
     [CORE_WHY_FULL] = "full-disk",
+    [CORE_WHY_OBSERVER] = "observer",
+    [CORE_WHY_DATACENTRE] = "datacentre",
 };
 
 static u32 node_of_replica(const struct core *map, u64 part, u32 replica)

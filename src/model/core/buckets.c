@@ -39,13 +39,15 @@ struct erasure_code core_code_of(const struct core_keyspace *bucket_or_pool)
     return code_of_setting(bucket_or_pool->settings[CORE_CODE]);
 }
 
-/* A pool is named after its code. */
+/* A pool is named after its code and its datacentres: 4+2, or 4+2@fra,ams. */
 static struct core_text pool_name(const struct core_keyspace *bucket)
 {
     struct erasure_code code = core_code_of(bucket);
+    str datacentres = bucket->texts[CORE_DATACENTRES];
     struct core_text name;
 
-    name.len = (u8)snprintf((char *)name.bytes, sizeof name.bytes, "%u+%u", code.data, code.parity);
+    name.len = (u8)snprintf((char *)name.bytes, sizeof name.bytes, "%u+%u%s%.*s", code.data,
+                            code.parity, datacentres.len ? "@" : "", STR_ARG(datacentres));
     return name;
 }
 
@@ -121,9 +123,9 @@ static bool names_setting(const struct core_command *cmd, enum core_keyspace_set
 }
 
 /* Fewer fragments than an erasure code has would not be the data. Fewer copies are. */
-static bool has_nodes_for(struct core_call *call, struct erasure_code code)
+static bool has_nodes_for(struct core_call *call, struct erasure_code code, u32 up)
 {
-    u32 up = core_nodes_up(call->core), needed = code.data > 1 ? code.data + code.parity : 1;
+    u32 needed = code.data > 1 ? code.data + code.parity : 1;
 
     if (up >= needed) return true;
     core_refuse(call, CORE_UNSAFE, "code=%u+%u needs %u nodes, and %u are up", code.data,
@@ -146,7 +148,7 @@ bool core_bucket_complete_settings(struct core_call *call, u64 s[CORE_KEYSPACE_S
     s[CORE_PARTITIONS] = 0;
     if (code.data > 1 && !names_setting(call->cmd, CORE_REPLICAS))
         s[CORE_REPLICAS] = 2u * code.parity + 1;
-    return has_nodes_for(call, code);
+    return has_nodes_for(call, code, core_nodes_up(call->core));
 }
 
 bool core_bucket_settings_fit(struct core_call *call, const u64 s[CORE_KEYSPACE_SETTINGS])
@@ -168,7 +170,8 @@ bool core_pool_is_unused(const struct core *c, const struct core_keyspace *k)
 {
     for (u32 i = 0; is_pool(k) && i < c->keyspace_count; i++)
         if (core_is_bucket(c->keyspaces[i]) &&
-            c->keyspaces[i]->settings[CORE_CODE] == k->settings[CORE_CODE])
+            c->keyspaces[i]->settings[CORE_CODE] == k->settings[CORE_CODE] &&
+            str_equal(c->keyspaces[i]->texts[CORE_DATACENTRES], k->texts[CORE_DATACENTRES]))
             return false;
     return is_pool(k);
 }
@@ -193,7 +196,7 @@ static void create_pool(struct core_call *call, const struct core_keyspace *buck
 {
     struct erasure_code code = core_code_of(bucket);
     struct core_text name = pool_name(bucket);
-    const str texts[CORE_TEXT_SETTINGS] = {0};
+    const str texts[CORE_TEXT_SETTINGS] = {[CORE_DATACENTRES] = bucket->texts[CORE_DATACENTRES]};
     u64 settings[CORE_KEYSPACE_SETTINGS];
 
     if (core_pool_of(call->core, bucket)) return;
@@ -202,7 +205,8 @@ static void create_pool(struct core_call *call, const struct core_keyspace *buck
     settings[CORE_CODE] = bucket->settings[CORE_CODE];
     settings[CORE_REPLICAS] = code.data + code.parity;
     settings[CORE_PARTITIONS] = call->core->cluster.settings[CORE_CHUNK_GROUPS];
-    if (has_nodes_for(call, code) && core_has_room_for(call, settings[CORE_PARTITIONS]))
+    if (has_nodes_for(call, code, core_nodes_up_for_voters(call->core, bucket)) &&
+        core_has_room_for(call, settings[CORE_PARTITIONS]))
         core_make_keyspace(call, core_str(&name), settings, texts);
 }
 

@@ -1,8 +1,8 @@
 /* Buckets and their pools in the cluster map (docs/design/objects.md).
  *
  * A bucket is a range keyspace with model=bucket. A pool is an internal keyspace that all buckets
- * with one erasure code share. The partitions of a pool are chunk groups: they have members, which
- * the planner moves, but no log. Each member has a position in the code. */
+ * with one erasure code and the same datacentres share. The partitions of a pool are chunk groups:
+ * they have members, which the planner moves, but no log. Each member has a position in the code. */
 #pragma once
 
 #include "algorithms/erasure/erasure.h"

@@ -31,6 +31,7 @@
 #define CORE_HASH_PARTS_MAX 4096 /* of one keyspace, at its creation */
 #define CORE_VOTERS_MAX     7
 #define CORE_MEMBERS_MAX    8 /* and the replica that is being added */
+#define CORE_OBSERVERS_MAX  7 /* beside those, from level 3 on */
 #define CORE_CHUNK_MEMBERS_MAX 15 /* of a chunk group, likewise */
 #define CORE_NAME_BYTES_MAX 249 /* of a keyspace, from level 3 on */
 #define CORE_RACK_BYTES_MAX 63
@@ -111,6 +112,9 @@ enum core_keyspace_setting {
  * The default is the empty text. They need level 3. */
 enum core_text_setting {
     CORE_DESCRIPTION, /* for people; nothing interprets it */
+    CORE_DATACENTRES, /* this and the next two: regions.h */
+    CORE_LEADERS,
+    CORE_OBSERVERS,
     CORE_TEXT_SETTINGS
 };
 
@@ -191,7 +195,8 @@ enum core_object_kind {
     CORE_KINDS_END
 };
 enum core_node_state { CORE_JOINING = 1, CORE_UP, CORE_DRAINING, CORE_DRAINED, CORE_REMOVED };
-enum core_role { CORE_LEARNER = 1, CORE_VOTER = 2 };
+/* An observer (level 3) is a learner of its Raft group for good. */
+enum core_role { CORE_LEARNER = 1, CORE_VOTER = 2, CORE_OBSERVER = 3 };
 enum core_id_kind { CORE_IDS_PRODUCER, CORE_IDS_LEASE, CORE_ID_KINDS };
 
 /* An operation on a partition, one at a time, step by step. */
@@ -369,6 +374,7 @@ struct core_setting_row {
 };
 
 #define CORE_HAS_LOST 1 /* `other` of a MOVE: the replica does not know what it promised, and its node gets another one */
+#define CORE_AS_OBSERVER 2 /* likewise, from level 3 on: the new replica is an observer */
 
 struct core_command { /* each operation uses the members its row in command.c names */
     u8 op, flags, mask, kind, step;
@@ -460,6 +466,9 @@ const struct core_part *const *core_parts(const struct core *c, u32 *count);
 
 u32 core_replica_node(const struct core_part *p, u32 replica); /* 0: it is no member */
 u32 core_part_leader_node(const struct core_part *p);    /* 0: the map knows no leader */
+u32 core_part_observers(const struct core_part *p);
+/* Are the voters of both on the same nodes, as a merge needs them? */
+bool core_parts_share_voters(const struct core_part *a, const struct core_part *b);
 bool core_member_has_incarnation(const struct core_member *m); /* false: a founder, on whichever disk */
 /* Its node has another disk than the one that it was made on. */
 bool core_member_is_lost(const struct core *c, const struct core_member *m);

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "base/mutant.h"
 #include "model/core/definitions.h"
+#include "model/core/regions.h"
 
 #include <stdarg.h>
 
@@ -142,6 +143,16 @@ bool core_keyspace_settings_take(struct core_call *call, u64 values[CORE_KEYSPAC
                                  str texts[CORE_TEXT_SETTINGS], bool creating);
 bool core_text_is_valid(str text);
 
+/* ---- regions.c. False: the call is refused ---- */
+
+/* `before` is NULL for a new keyspace. */
+bool core_regions_fit(struct core_call *call, const struct core_keyspace *before,
+                      const u64 settings[CORE_KEYSPACE_SETTINGS],
+                      const str texts[CORE_TEXT_SETTINGS]);
+/* May the node get a new member in place of replica `replaced` (0: none)? */
+bool core_check_destination(struct core_call *call, const struct core_part *p,
+                            const struct core_node *n, enum core_role role, u32 replaced);
+
 /* ---- nodes.c ---- */
 
 struct core_node *core_admit_node(struct core_call *call, const struct core_node_spec *spec,
@@ -206,7 +217,7 @@ MUST_USE err core_definition_decode(str row,
 u32 core_rack_numbers(const struct core *c,
                       u32 *out); /* of each node; nodes without a label share none */
 struct core_placer;
-struct core_placer *core_placer_new(const struct core_call *call);
+struct core_placer *core_placer_new(const struct core_call *call, const struct core_keyspace *k);
 /* Among equals, the node with this place (modulo their number) gets the first leader. */
 void core_placer_rotate(struct core_placer *p, u32 by);
 void core_placer_free(struct core_placer *p);

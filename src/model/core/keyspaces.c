@@ -61,7 +61,6 @@ struct core_keyspace *core_make_keyspace(struct core_call *call, str name,
 {
     struct core *c = call->core;
     struct core_keyspace *k = mem_zalloc(sizeof *k);
-    struct core_placer *placer = core_placer_new(call);
     u32 count = (u32)settings[CORE_PARTITIONS];
 
     k->id = c->cluster.next_keyspace++;
@@ -74,6 +73,7 @@ struct core_keyspace *core_make_keyspace(struct core_call *call, str name,
     if (settings[CORE_MODEL] == CORE_MODEL_POOL) k->name_key = call->cmd->uuid;
     core_add_keyspace(c, k);
     core_save_keyspace(call, k);
+    struct core_placer *placer = core_placer_new(call, k);
     for (u32 i = 0; i < (count ? count : 1); i++) {
         struct core_node *nodes[CORE_CHUNK_MEMBERS_MAX];
         u32 placed = core_placer_next(placer, (u32)k->settings[CORE_REPLICAS], nodes);
@@ -321,6 +321,7 @@ void core_do_ks_create(struct core_call *call)
     if (settings[CORE_MODEL] == CORE_MODEL_BUCKET && !core_bucket_complete_settings(call, settings)) return;
     if (!core_has_room_for(call, settings[CORE_PARTITIONS] ? settings[CORE_PARTITIONS] : 1)) return;
     if (!consistency_fits(call, settings) || !replicas_are_good(call, settings)) return;
+    if (!core_regions_fit(call, NULL, settings, texts)) return;
     struct core_keyspace *k = core_make_keyspace(call, name, settings, texts);
     buf_append_u32(&call->result, k->id);
 }
@@ -350,7 +351,7 @@ void core_do_ks_set(struct core_call *call)
     if (settings[CORE_REPLICAS] != k->settings[CORE_REPLICAS] &&
         !replicas_are_good(call, settings))
         return;
-    if (!consistency_fits(call, settings)) return;
+    if (!consistency_fits(call, settings) || !core_regions_fit(call, k, settings, texts)) return;
     if (core_engine_traits(k)->self_governed && settings[CORE_HISTORY] != k->settings[CORE_HISTORY]) {
         core_refuse(call, CORE_INVALID,
                     CORE_WORDING(call,

@@ -119,6 +119,9 @@ static bool part_is_good(const struct core *c, const struct core_part *p)
     if (!k || p->id >= c->cluster.next_part) return false;
     if (p->is_range != (k->settings[CORE_PARTITIONS] == 0)) return false;
     if (p->is_chunk_group != (k->settings[CORE_MODEL] == CORE_MODEL_POOL)) return false;
+    bool may_have_observers = core_engine_traits(k)->has_leader &&
+                              core_keyspace_model(k)->texts & BIT(CORE_OBSERVERS);
+    if (!may_have_observers && core_part_observers(p)) return false;
     if (p->epoch > p->changed || p->changed > c->cluster.epoch) return false;
     for (u32 i = 0; i < p->member_count; i++) {
         if (!core_find_node(c, p->members[i].node)) return false;

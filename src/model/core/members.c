@@ -54,9 +54,32 @@ bool core_part_lives_on(const struct core *c, const struct core_part *p, u32 nod
     return false;
 }
 
+u32 core_part_observers(const struct core_part *p)
+{
+    u32 observers = 0;
+
+    for (u32 i = 0; i < p->member_count; i++) observers += p->members[i].role == CORE_OBSERVER;
+    return observers;
+}
+
 u32 core_part_members_max(const struct core_part *p)
 {
-    return p->is_chunk_group ? CORE_CHUNK_MEMBERS_MAX : CORE_MEMBERS_MAX;
+    _Static_assert(CORE_MEMBERS_MAX + CORE_OBSERVERS_MAX <= ARRAY_LEN(p->members), "all fit");
+
+    if (p->is_chunk_group) return CORE_CHUNK_MEMBERS_MAX;
+    return CORE_MEMBERS_MAX + (u32)u64_min(core_part_observers(p), CORE_OBSERVERS_MAX);
+}
+
+bool core_parts_share_voters(const struct core_part *a, const struct core_part *b)
+{
+    if (a->member_count - core_part_observers(a) != b->member_count - core_part_observers(b))
+        return false;
+    for (u32 i = 0; i < a->member_count; i++) {
+        const struct core_member *m = core_part_member_on(b, a->members[i].node);
+        if (a->members[i].role == CORE_OBSERVER) continue;
+        if (!m || m->role != CORE_VOTER || a->members[i].role != CORE_VOTER) return false;
+    }
+    return true;
 }
 
 u32 core_part_voters(const struct core_part *p)

@@ -39,7 +39,7 @@ static const struct core_model models[] = {
                            .machine = REPLICA_BUCKET,
                            .settings = SETTING(CORE_REPLICAS) | SETTING(CORE_PARTITIONS) |
                                        BUCKET_ONLY | QUOTAS,
-                           .texts = UINT32_MAX,
+                           .texts = ~BIT(CORE_OBSERVERS),
                            .can_split = true,
                            .is_ordered = true},
     [CORE_MODEL_POOL] = {.name = "pool", .is_internal = true},

@@ -291,6 +291,7 @@ static bool has_to_leave(const struct core *c, const struct core_part *p, u32 le
 {
     for (u32 i = 0; i < p->member_count; i++) {
         const struct core_node *n = core_find_node(c, p->members[i].node);
+        if (p->members[i].role == CORE_OBSERVER) continue;
         if (!n || n->id == leaving || n->state != CORE_UP) return true;
     }
     return false;
@@ -301,18 +302,33 @@ static bool has_to_leave(const struct core *c, const struct core_part *p, u32 le
 static bool others_can_hold(struct core_call *call, const struct core_node *leaving)
 {
     const struct core *c = call->core;
-    u32 others = core_nodes_up(c) - (leaving->state == CORE_UP);
+    const struct core_keyspace *counted_for = NULL;
+    u32 anywhere = core_nodes_up(c) - (leaving->state == CORE_UP), others = 0;
 
-    if (others >= CORE_CHUNK_MEMBERS_MAX || MUTANT(core_drain_below_quorum)) return true;
+    if (MUTANT(core_drain_below_quorum)) return true;
     for (u32 i = 0; i < c->part_count; i++) {
         const struct core_part *p = c->parts[i];
         const struct core_keyspace *k = core_find_keyspace(c, p->keyspace);
         u32 voters = core_part_voters(p);
+        if (k != counted_for)
+            others = !core_is_confined(k)
+                         ? anywhere
+                         : core_nodes_up_for_voters(c, k) -
+                               (leaving->state == CORE_UP && core_may_hold_voter(k, leaving));
+        counted_for = k;
         if (c->cluster.version >=
             2) /* programs of level 1 refuse it, and have this entry in their log, too */
             voters = (u32)u64_min(voters, core_part_wanted(c, p));
         if (voters <= others || !has_to_leave(c, p, leaving->id)) continue;
         if (core_pool_is_unused(c, k)) continue;
+        struct core_text label = core_keyspace_label(k);
+        if (others < anywhere) {
+            core_refuse(call, CORE_UNSAFE,
+                        "node %u cannot be emptied: %.*s needs %u nodes in the datacentres that may "
+                        "hold its voters, and %u would be left; join a node there first",
+                        leaving->id, STR_ARG(core_str(&label)), voters, others);
+            return false;
+        }
         if (p->is_chunk_group) {
             core_refuse(
                 call, CORE_UNSAFE,
@@ -321,7 +337,6 @@ static bool others_can_hold(struct core_call *call, const struct core_node *leav
                 leaving->id, STR_ARG(core_str(&k->name)), voters, others);
             return false;
         }
-        struct core_text label = core_keyspace_label(k);
         core_refuse(call, CORE_UNSAFE,
                     "node %u cannot be emptied: keyspace %.*s has %u replicas and %u other node%s "
                     "could hold them; join %u more node%s first, or set replicas=%u for it",

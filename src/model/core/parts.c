@@ -54,6 +54,9 @@ static void begin_move(struct core_call *call, struct core_part *p)
     const struct core_node *n = core_find_node(c, call->cmd->node);
     u32 out = call->cmd->replica;
     const struct core_member *leaving = out ? core_part_member(p, out) : NULL;
+    bool is_observer = leaving ? leaving->role == CORE_OBSERVER
+                               : call->cmd->other == CORE_AS_OBSERVER && c->cluster.version >= 3;
+    enum core_role role = is_observer ? CORE_OBSERVER : CORE_LEARNER;
 
     if (!n || n->state != CORE_UP)
         core_refuse(call, CORE_NO_SUCH, "node %u is not up: choose one that is", call->cmd->node);
@@ -64,10 +67,10 @@ static void begin_move(struct core_call *call, struct core_part *p)
             "node %u holds a replica of partition %llu already, and two on one node would be "
             "lost together",
             n->id, (unsigned long long)p->id);
-    else if (out && (!leaving || leaving->role != CORE_VOTER))
+    else if (out && (!leaving || leaving->role == CORE_LEARNER))
         core_refuse(call, CORE_NO_SUCH, "partition %llu has no voter number %u",
                     (unsigned long long)p->id, out);
-    else if (!out && core_part_voters(p) >= core_part_wanted(c, p))
+    else if (!out && !is_observer && core_part_voters(p) >= core_part_wanted(c, p))
         core_refuse(call, CORE_UNSAFE,
                     CORE_WORDING(call,
                                  "partition %llu has its %u replicas: name the one that leaves, or "
@@ -78,9 +81,9 @@ static void begin_move(struct core_call *call, struct core_part *p)
     else if (p->member_count >= core_part_members_max(p))
         core_refuse(call, CORE_LIMIT, "partition %llu has %u members: remove one first",
                     (unsigned long long)p->id, p->member_count);
-    if (call->status) return;
+    if (call->status || !core_check_destination(call, p, n, role, out)) return;
     u8 position = leaving ? leaving->position : p->is_chunk_group ? core_chunk_free_position(p) : 0;
-    struct core_member *in = core_part_add(c, p, n, CORE_LEARNER);
+    struct core_member *in = core_part_add(c, p, n, role);
     in->position = position;
     begin(call, p, (struct core_op){.kind = CORE_OP_MOVE, .in = in->replica, .out = out});
     buf_append_u32(&call->result, in->replica);
@@ -95,7 +98,7 @@ static void begin_remove(struct core_call *call, struct core_part *p)
                     (unsigned long long)p->id, call->cmd->replica);
         return;
     }
-    if (core_part_voters(p) <= core_part_wanted(call->core, p) &&
+    if (m->role != CORE_OBSERVER && core_part_voters(p) <= core_part_wanted(call->core, p) &&
         !MUTANT(core_removed_below_wanted)) {
         core_refuse(
             call, CORE_UNSAFE,
@@ -155,20 +158,10 @@ static bool are_neighbours(const struct core_part *left, const struct core_part 
     return left->slot_last + 1 == right->slot_first;
 }
 
-static bool are_together(const struct core_part *a, const struct core_part *b)
-{
-    if (a->member_count != b->member_count) return false;
-    for (u32 i = 0; i < a->member_count; i++) {
-        const struct core_member *m = core_part_member_on(b, a->members[i].node);
-        if (!m || m->role != CORE_VOTER || a->members[i].role != CORE_VOTER) return false;
-    }
-    return true;
-}
-
 static bool has_lost_member(const struct core *c, const struct core_part *p)
 {
     for (u32 i = 0; i < p->member_count; i++)
-        if (core_member_is_lost(c, &p->members[i])) return true;
+        if (p->members[i].role == CORE_VOTER && core_member_is_lost(c, &p->members[i])) return true;
     return false;
 }
 
@@ -182,7 +175,7 @@ static void begin_merge(struct core_call *call, struct core_part *p)
         return;
     }
     if (!is_idle(call, right)) return;
-    if (!are_together(p, right)) {
+    if (!core_parts_share_voters(p, right)) {
         core_refuse(call, CORE_UNSAFE,
                     "partitions %llu and %llu are not on the same nodes: move them together first",
                     (unsigned long long)p->id, (unsigned long long)right->id);
@@ -286,6 +279,10 @@ void core_do_part_step(struct core_call *call)
                         n->id, (unsigned long long)p->id);
             return;
         }
+        /* A ledger's members may have admitted the replica already. */
+        if (in->role == CORE_LEARNER && !core_part_traits(call->core, p)->self_governed &&
+            !core_check_destination(call, p, n, CORE_LEARNER, 0))
+            return;
     }
     if (next == CORE_STEP_NONE) {
         struct core_part *right = p->op.kind == CORE_OP_MERGE
@@ -310,7 +307,7 @@ static void done_move(struct core_call *call, struct core_part *p)
 
     if (p->op.step == CORE_STEP_UNDO) {
         out = in;
-    } else {
+    } else if (core_part_member(p, in)->role == CORE_LEARNER) {
         core_part_member(p, in)->role = CORE_VOTER;
     }
     core_op_clear(p);
@@ -349,6 +346,9 @@ static void done_split(struct core_call *call, struct core_part *p)
                           1; /* so that its members never look like founders: it has a past */
     upper->member_count = p->member_count;
     memcpy(upper->members, p->members, sizeof upper->members);
+    while (MUTANT(split_loses_observers) &&
+           upper->members[upper->member_count - 1].role == CORE_OBSERVER)
+        upper->member_count--;
     if (c->cluster.version >= 3) bind_to_disks(c, upper, p->op.begun);
     upper->prefer_node = p->op.upper_prefers ? p->op.upper_prefers : p->prefer_node;
     if (upper->prefer_node == CORE_NODE_ANY) upper->prefer_node = 0;

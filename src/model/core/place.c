@@ -1,5 +1,5 @@
 /* Where the replicas of new partitions go: on nodes that are up, no two on one node, in different
- * racks as far as there are racks, on the emptiest first. Balance later is the planner's.
+ * racks as far as there are racks, on the emptiest first, and as regions.h says. Balance later is the planner's.
  *
  * The map does not know which nodes are running, so the command names the unreachable ones. Such a
  * node gets a replica if no other node is left, or if it adds a rack and the majority is reachable. */
@@ -15,6 +15,7 @@ struct seat {
     u32 rank;   /* the lowest wins among those with equally few firsts */
     bool taken; /* for the partition being placed */
     bool is_unreachable;
+    bool is_preferred; /* for leaders */
 };
 
 struct core_placer {
@@ -22,6 +23,7 @@ struct core_placer {
     struct seat *all;
     u32 *rack_used; /* by the partition being placed */
     u32 count, racks;
+    bool has_preferred;
 };
 
 u32 core_rack_numbers(const struct core *c, u32 *out)
@@ -73,7 +75,7 @@ static void take_place(struct core_placer *p, struct seat *s, u32 at, u32 end)
     p->seats[at] = s;
 }
 
-struct core_placer *core_placer_new(const struct core_call *call)
+struct core_placer *core_placer_new(const struct core_call *call, const struct core_keyspace *k)
 {
     const struct core *c = call->core;
     struct core_placer *p = mem_zalloc(sizeof *p);
@@ -85,10 +87,12 @@ struct core_placer *core_placer_new(const struct core_call *call)
     p->rack_used = mem_zalloc_array(rack_count + 1, sizeof *p->rack_used);
     for (u32 i = 0; i < c->node_count; i++) {
         struct core_node *n = c->nodes[i];
-        if (n->state != CORE_UP) continue;
+        if (n->state != CORE_UP || !core_may_hold_voter(k, n)) continue;
         struct seat *s = &p->all[p->count];
         *s = (struct seat){.node = n, .rack = racks[i], .replicas = n->replicas};
         s->is_unreachable = is_listed(call->cmd->unreachable, n->id);
+        s->is_preferred = !s->is_unreachable && core_prefers_leader_on(k, n);
+        p->has_preferred |= s->is_preferred;
         p->racks += !p->rack_used[s->rack];
         p->rack_used[s->rack] = 1;
         u32 at = p->count++;
@@ -108,6 +112,7 @@ void core_placer_rotate(struct core_placer *p, u32 by)
 static bool leads_before(const struct seat *a, const struct seat *b)
 {
     if (a->is_unreachable != b->is_unreachable) return b->is_unreachable;
+    if (a->is_preferred != b->is_preferred) return a->is_preferred;
     return a->firsts != b->firsts ? a->firsts < b->firsts : a->rank < b->rank;
 }
 
@@ -129,6 +134,7 @@ static u32 best_seat(const struct core_placer *p, u32 chosen, bool needs_reachab
         u32 used = p->rack_used[s->rack];
         if (s->is_unreachable && needs_reachable && best < p->count) break;
         if (s->taken || used >= best_used) continue;
+        if (!chosen && p->has_preferred && !s->is_preferred) continue;
         best = i;
         best_used = used;
         if (used <= chosen / p->racks) break; /* no rack is used less */

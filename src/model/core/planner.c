@@ -57,6 +57,14 @@ void plan_move(struct planner *p, struct seen_part *s, struct core_plan_step *st
     if (leader && leader != out) planner_node(p, leader->node)->moving++;
 }
 
+bool planner_leads_better(const struct seen_part *s, const struct seen_node *a,
+                          const struct seen_node *b)
+{
+    bool is_preferred = planner_is_preferred(s, a);
+
+    return is_preferred != planner_is_preferred(s, b) ? is_preferred : a->leaders < b->leaders;
+}
+
 bool plan_transfer_away(struct planner *p, struct seen_part *s, const struct core_member *from,
                         enum core_plan_why why, const char *reason)
 {
@@ -67,7 +75,7 @@ bool plan_transfer_away(struct planner *p, struct seen_part *s, const struct cor
         const struct seen_node *n = planner_node(p, m->node);
         if (m == from || m->role != CORE_VOTER || !n->alive || n->leaving || n->full || n->wrong_clock) continue;
         if (!part_caught_up(s, m->replica)) continue;
-        if (!best || n->leaders < planner_node(p, best->node)->leaders) best = m;
+        if (!best || planner_leads_better(s, n, planner_node(p, best->node))) best = m;
     }
     if (!best) return false;
     struct core_plan_step *step = plan_add(p, s, CORE_PLAN_TRANSFER, why,
@@ -107,6 +115,8 @@ void core_plan_make(const struct core *c, const struct core_facts *facts, struct
         plan_drains(&p);
         plan_assignments(&p);
         plan_surplus(&p);
+        plan_preferred_voters(&p);
+        plan_observers(&p);
         plan_racks(&p);
         plan_balance(&p);
         plan_leaders(&p);

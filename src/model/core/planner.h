@@ -37,7 +37,8 @@ struct core_part_fact {
     u64 bytes; /* of one replica */
     u64 load;  /* requests per second */
     u32 caught_up_count;
-    u32 caught_up[CORE_MEMBERS_MAX]; /* replica numbers within reach of the leader's log end */
+    u32 caught_up[CORE_MEMBERS_MAX +
+                  CORE_OBSERVERS_MAX]; /* replica numbers within reach of the leader's log end */
     str middle; /* a key that halves it; range partitions that could be split */
 };
 
@@ -77,6 +78,8 @@ enum core_plan_why {
     CORE_WHY_SIZE,
     CORE_WHY_PROGRESS, /* the next step of what is under way */
     CORE_WHY_FULL,     /* the leader's disk is full */
+    CORE_WHY_OBSERVER,
+    CORE_WHY_DATACENTRE,
 };
 
 struct core_plan_step {
@@ -84,7 +87,7 @@ struct core_plan_step {
     u64 part, epoch;
     u32 node;    /* MOVE: where to */
     u32 replica; /* MOVE: who leaves (0: nobody); REMOVE: who; TRANSFER: to whom */
-    u64 other;   /* MERGE */
+    u64 other;   /* MERGE; MOVE: CORE_AS_OBSERVER */
     str key;     /* SPLIT; the facts' */
     u64 bytes;   /* that travel */
     char reason[CORE_PLAN_TEXT_BYTES];

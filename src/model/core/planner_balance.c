@@ -43,13 +43,13 @@ static u64 dead_band(const struct planner *p)
     return MUTANT(core_plan_never_rests) ? 0 : p->mean_load / DEAD_BAND_PARTS;
 }
 
-/* Would both be nearer to the mean? */
+/* Would both be nearer to the mean? All nodes of a confined keyspace may be above it. */
 static bool gains(const struct planner *p, const struct seen_node *from, const struct seen_node *to,
-                  u64 weight)
+                  u64 weight, bool is_confined)
 {
     if (MUTANT(core_plan_never_rests)) return from->load >= to->load && from != to;
-    if (from->load <= p->mean_load || to->load >= p->mean_load) return false;
-    return from->load - to->load > weight + dead_band(p);
+    if (from->load <= p->mean_load || (to->load >= p->mean_load && !is_confined)) return false;
+    return from->load > to->load + weight + dead_band(p);
 }
 
 /* Nodes that may take something, least loaded first. */
@@ -76,20 +76,24 @@ static struct seen_node *find_taker(struct planner *p, const struct seen_part *s
 
     for (u32 i = 0; i < count; i++) {
         struct seen_node *to = list[i];
-        if (!gains(p, from, to, s->weight)) return NULL; /* the later ones gain less */
+        if (!gains(p, from, to, s->weight, s->is_confined)) return NULL; /* the later ones gain less */
         if (core_part_member_on(s->part, to->node->id) || !planner_has_room(to, s)) continue;
-        if (planner_racks_of(p, s, m->replica, to) >= racks) return to;
+        if (m->role == CORE_OBSERVER) {
+            if (core_observers_missing(p->core, s->part, to->node, m->replica) > 0)
+                return planner_voters_wait(p, s) ? NULL : to;
+        } else if (planner_takes_voter(s, to) && !planner_loses_preferred(p, s, m, to) &&
+                   planner_racks_of(p, s, m->replica, to) >= racks) {
+            return to;
+        }
     }
     return NULL;
 }
 
 static bool may_move(const struct planner *p, const struct seen_part *s)
 {
-    const struct core_member *leader = core_part_member(s->part, s->part->leader);
-
     if (s->is_assigned) return false;
     if (s->taken || s->self_governed || !s->fact || s->live < s->voters || s->voters != s->wanted) return false;
-    return !leader || planner_has_slot(p, planner_node(p, leader->node));
+    return planner_leader_has_slot(p, s);
 }
 
 /* One replica off this node; false: none can go. */
@@ -139,7 +143,7 @@ void plan_balance(struct planner *p)
     while (!planner_is_full(p) && count) {
         struct seen_node *from = fullest(p, tried);
         /* If the fullest gains nothing from the emptiest, nobody does. */
-        if (!from || !gains(p, from, list[0], 0)) break;
+        if (!from || !gains(p, from, list[0], 0, false)) break;
         if (relieve(p, &h, from, list, count))
             count = takers(p, list);
         else
@@ -188,10 +192,16 @@ static void balance_leader(struct planner *p, struct seen_part *s, const struct 
     for (u32 i = 0; i < s->part->member_count; i++) {
         const struct core_member *m = &s->part->members[i];
         if (m == from || !may_lead(p, s, from, m)) continue;
-        if (!best || planner_node(p, m->node)->leaders < planner_node(p, best->node)->leaders)
+        if (!best || planner_leads_better(s, planner_node(p, m->node), planner_node(p, best->node)))
             best = m;
     }
     if (!best) return;
+    bool is_preferred = planner_is_preferred(s, planner_node(p, best->node));
+    if (is_preferred != planner_is_preferred(s, planner_node(p, from->node))) {
+        if (is_preferred)
+            hand_over(p, s, from, best, CORE_WHY_DATACENTRE, "leaders= prefers that datacentre");
+        return;
+    }
     if (planner_node(p, from->node)->leaders < planner_node(p, best->node)->leaders + 2 + dead)
         return;
     hand_over(p, s, from, best, CORE_WHY_BALANCE, "leaders are spread evenly");

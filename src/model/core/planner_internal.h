@@ -25,12 +25,14 @@ struct seen_node {
 
 struct seen_part {
     const struct core_part *part;
+    const struct core_keyspace *keyspace;
     const struct core_part_fact *fact; /* NULL: not heard of */
     u64 weight;
     u32 voters, live; /* live voters */
     u32 wanted;
     bool taken; /* has an operation, or a step of this plan */
     bool can_split;
+    bool is_confined; /* core_is_confined */
     bool is_assigned; /* an operator chose its nodes, and none of them is leaving */
     bool is_leaderless; /* nobody leads it, and a replica on a new disk is filled where it is */
     bool self_governed; /* its members decide: a move makes a replica that they may take, and is over when they did */
@@ -68,6 +70,25 @@ u32 planner_racks_of(struct planner *p, const struct seen_part *s, u32 without,
                      const struct seen_node *with);
 bool planner_is_full(const struct planner *p); /* no more steps fit in this plan */
 bool planner_has_slot(const struct planner *p, const struct seen_node *n); /* of the throttle */
+bool planner_leader_has_slot(const struct planner *p, const struct seen_part *s);
+/* No node could take a new voter, whatever the throttle says. */
+bool planner_has_no_spare(const struct planner *p, const struct seen_part *s);
+
+/* ---- planner_regions.c ---- */
+bool planner_is_misplaced(const struct planner *p, const struct seen_part *s,
+                          const struct core_member *m);
+bool planner_takes_voter(const struct seen_part *s, const struct seen_node *n);
+/* The partition needs a new voter, and a node without one could take it. */
+bool planner_voters_wait(const struct planner *p, const struct seen_part *s);
+bool planner_is_preferred(const struct seen_part *s, const struct seen_node *n); /* by leaders= */
+/* The keyspace has leaders=, and no voter is there but replica `without` (0: none). */
+bool planner_lacks_preferred(const struct planner *p, const struct seen_part *s, u32 without);
+/* Would this move take the last voter from there? */
+bool planner_loses_preferred(const struct planner *p, const struct seen_part *s,
+                             const struct core_member *from, const struct seen_node *to);
+/* Why the running move of an observer to that node is rolled back; NULL: it goes on. */
+const char *planner_why_observer_yields(const struct planner *p, const struct seen_part *s,
+                                        const struct seen_node *to);
 
 /* ---- planner.c: notes of what is decided ---- */
 struct core_plan_step *plan_add(struct planner *p, struct seen_part *s, enum core_plan_kind kind,
@@ -75,6 +96,8 @@ struct core_plan_step *plan_add(struct planner *p, struct seen_part *s, enum cor
 void plan_move(struct planner *p, struct seen_part *s, struct core_plan_step *step,
                struct seen_node *to, const struct core_member *out);
 void plan_block(struct planner *p, const char *format, ...) PRINTF_LIKE(2, 3);
+bool planner_leads_better(const struct seen_part *s, const struct seen_node *a,
+                          const struct seen_node *b);
 /* Leadership away from replica `from` to the best other voter, for this reason; false: there is
  * none. */
 bool plan_transfer_away(struct planner *p, struct seen_part *s, const struct core_member *from,
@@ -89,6 +112,8 @@ void plan_drains(struct planner *p);
 void plan_assignments(struct planner *p);
 void plan_surplus(struct planner *p);
 void plan_racks(struct planner *p);
+void plan_preferred_voters(struct planner *p);
+void plan_observers(struct planner *p); /* planner_regions.c */
 void plan_balance(struct planner *p); /* planner_balance.c */
 void plan_leaders(struct planner *p);
 void plan_shapes(struct planner *p); /* planner_shape.c */

@@ -27,6 +27,17 @@ static void go_on(struct planner *p, struct seen_part *s)
         undo(p, s, in);
         return;
     }
+    const char *why = NULL;
+    if (coming->role == CORE_OBSERVER)
+        why = planner_why_observer_yields(p, s, in);
+    else if (!s->self_governed && planner_is_misplaced(p, s, coming))
+        why = "the node's datacentre may not hold it any more";
+    if (why) {
+        plan_add(p, s, CORE_PLAN_UNDO, CORE_WHY_PROGRESS,
+                 "the new replica of partition %llu on node %u is given up: %s", id_of(s),
+                 in->node->id, why);
+        return;
+    }
     if (in->refuses_chunks && s->part->is_chunk_group) {
         plan_add(p, s, CORE_PLAN_UNDO, CORE_WHY_PROGRESS,
                  "node %u cannot store fragments: the move of chunk group %llu is rolled back",
@@ -57,8 +68,9 @@ static void go_on(struct planner *p, struct seen_part *s)
         plan_transfer_away(p, s, out, CORE_WHY_PROGRESS, "the leader's replica is about to leave"))
         return;
     plan_add(p, s, CORE_PLAN_SWAP, CORE_WHY_PROGRESS,
-             "the new replica of partition %llu on node %u has caught up: it becomes a voter%s",
-             id_of(s), in->node->id, out ? " in place of the outgoing replica" : "");
+             "the new replica of partition %llu on node %u has caught up: it becomes %s%s",
+             id_of(s), in->node->id, coming->role == CORE_OBSERVER ? "an observer" : "a voter",
+             out ? " in place of the outgoing replica" : "");
 }
 
 void plan_progress(struct planner *p)
@@ -75,38 +87,26 @@ void plan_progress(struct planner *p)
 
 /* ---- where to ---- */
 
-/* The best node for a new replica: most racks, then least load. */
+/* The best node for a new voter: one for leaders= if there is none yet, most racks, least load. */
 static struct seen_node *find_place(struct planner *p, const struct seen_part *s, u32 out)
 {
     struct seen_node *best = NULL;
-    u32 best_racks = 0;
+    u32 best_score = 0, bonus = planner_lacks_preferred(p, s, out) ? CORE_CHUNK_MEMBERS_MAX : 0;
 
     for (u32 i = 0; i < p->node_count; i++) {
         struct seen_node *n = &p->nodes[i];
-        if (!n->placeable || !planner_has_slot(p, n) || !planner_has_room(n, s)) continue;
+        if (!planner_takes_voter(s, n) || !planner_has_slot(p, n)) continue;
         if (core_part_lives_on(p->core, s->part, n->node->id)) continue;
         if (s->is_assigned && !core_part_is_assigned_to(s->part, n->node->id)) continue;
-        if (best && n->load >= best->load && best_racks >= s->wanted) continue;
-        u32 racks = planner_racks_of(p, s, out, n);
-        if (MUTANT(core_plan_ignores_racks)) racks = 0;
-        if (best && (racks < best_racks || (racks == best_racks && n->load >= best->load)))
+        if (best && n->load >= best->load && best_score >= s->wanted + bonus) continue;
+        u32 score = MUTANT(core_plan_ignores_racks) ? 0 : planner_racks_of(p, s, out, n);
+        if (bonus && planner_is_preferred(s, n)) score += bonus;
+        if (best && (score < best_score || (score == best_score && n->load >= best->load)))
             continue;
         best = n;
-        best_racks = racks;
+        best_score = score;
     }
     return best;
-}
-
-/* Is there no node at all, whatever the throttle says? */
-static bool has_no_spare(const struct planner *p, const struct seen_part *s)
-{
-    for (u32 i = 0; i < p->node_count; i++) {
-        const struct seen_node *n = &p->nodes[i];
-        if (n->placeable && planner_has_room(n, s) &&
-            !core_part_lives_on(p->core, s->part, n->node->id))
-            return false;
-    }
-    return true;
 }
 
 /* A node with nothing free any more ends a pass early: nobody could take anything. */
@@ -117,11 +117,12 @@ static bool nobody_takes(const struct planner *p)
     return true;
 }
 
-static bool leader_has_slot(const struct planner *p, const struct seen_part *s)
+/* For a move that is not urgent. NULL: not now. */
+static struct seen_node *place_for_successor(struct planner *p, const struct seen_part *s,
+                                             const struct core_member *m)
 {
-    const struct core_member *leader = core_part_member(s->part, s->part->leader);
-
-    return !leader || planner_has_slot(p, planner_node(p, leader->node));
+    if (!planner_quorum_holds(p, s, 0, 0) || !planner_leader_has_slot(p, s)) return NULL;
+    return planner_has_slot(p, planner_node(p, m->node)) ? find_place(p, s, m->replica) : NULL;
 }
 
 /* ---- lost replicas ---- */
@@ -130,6 +131,7 @@ static const struct core_member *gone_member(const struct planner *p, const stru
 {
     for (u32 i = 0; i < s->part->member_count; i++) {
         const struct core_member *m = &s->part->members[i];
+        if (m->role == CORE_OBSERVER) continue;
         if (planner_node(p, m->node)->gone || planner_is_lost(p, s, m)) return m;
     }
     return NULL;
@@ -163,11 +165,17 @@ static void repair(struct planner *p, struct seen_part *s)
                    id_of(s), s->live, s->voters);
         return;
     }
-    struct seen_node *to = leader_has_slot(p, s) ? find_place(p, s, lost ? lost->replica : 0)
-                                                 : NULL;
+    struct seen_node *to = planner_leader_has_slot(p, s)
+                               ? find_place(p, s, lost ? lost->replica : 0)
+                               : NULL;
     if (!to) {
-        if (!has_no_spare(p, s)) return;
-        if (s->part->is_chunk_group)
+        if (!planner_has_no_spare(p, s)) return;
+        if (s->is_confined)
+            plan_block(p,
+                       "partition %llu has %u of the %u replicas it should have and no spare node "
+                       "with room in the datacentres that may hold them: join a node there",
+                       id_of(s), lost ? s->voters - 1 : s->voters, s->wanted);
+        else if (s->part->is_chunk_group)
             plan_block(p,
                        "chunk group %llu has %u of its %u members and no spare node with room: "
                        "join a node",
@@ -214,11 +222,11 @@ void plan_repairs(struct planner *p)
 
 static void empty_one(struct planner *p, struct seen_part *s, const struct core_member *m)
 {
-    if (!planner_quorum_holds(p, s, 0, 0) || !leader_has_slot(p, s)) return;
+    if (!planner_quorum_holds(p, s, 0, 0) || !planner_leader_has_slot(p, s)) return;
     if (!planner_has_slot(p, planner_node(p, m->node))) return;
     struct seen_node *to = find_place(p, s, m->replica);
     if (!to) {
-        if (has_no_spare(p, s))
+        if (planner_has_no_spare(p, s))
             plan_block(
                 p,
                 "node %u cannot be emptied: partition %llu has no other node with room; join "
@@ -233,6 +241,22 @@ static void empty_one(struct planner *p, struct seen_part *s, const struct core_
     plan_move(p, s, step, to, m);
 }
 
+static void move_misplaced(struct planner *p, struct seen_part *s, const struct core_member *m)
+{
+    if (planner_has_no_spare(p, s))
+        plan_block(p,
+                   "partition %llu has a voter on node %u, which datacentres= or observers= "
+                   "excludes, and no allowed node with room: join one, or change the setting",
+                   id_of(s), m->node);
+    struct seen_node *to = place_for_successor(p, s, m);
+    if (!to) return;
+    struct core_plan_step *step = plan_add(
+        p, s, CORE_PLAN_MOVE, CORE_WHY_DATACENTRE,
+        "the datacentre of node %u may not hold a voter of partition %llu: it moves to node %u",
+        m->node, id_of(s), to->node->id);
+    plan_move(p, s, step, to, m);
+}
+
 void plan_drains(struct planner *p)
 {
     if (nobody_takes(p)) return;
@@ -240,8 +264,13 @@ void plan_drains(struct planner *p)
         struct seen_part *s = &p->parts[i];
         if (s->voters > s->wanted) continue;
         for (u32 m = 0; m < s->part->member_count && !s->taken; m++) {
-            const struct seen_node *n = planner_node(p, s->part->members[m].node);
-            if (n->leaving && !n->gone) empty_one(p, s, &s->part->members[m]);
+            const struct core_member *voter = &s->part->members[m];
+            const struct seen_node *n = planner_node(p, voter->node);
+            if (voter->role == CORE_OBSERVER || n->gone) continue;
+            if (n->leaving)
+                empty_one(p, s, voter);
+            else if (s->is_confined && planner_is_misplaced(p, s, voter))
+                move_misplaced(p, s, voter);
         }
     }
 }
@@ -255,9 +284,7 @@ static bool is_astray(const struct seen_part *s, const struct core_member *m)
 
 static void move_to_assigned(struct planner *p, struct seen_part *s, const struct core_member *m)
 {
-    if (!planner_quorum_holds(p, s, 0, 0) || !leader_has_slot(p, s)) return;
-    if (!planner_has_slot(p, planner_node(p, m->node))) return;
-    struct seen_node *to = find_place(p, s, m->replica);
+    struct seen_node *to = place_for_successor(p, s, m);
     if (!to) return;
     struct core_plan_step *step = plan_add(
         p, s, CORE_PLAN_MOVE, CORE_WHY_PIN,
@@ -286,9 +313,10 @@ static u32 gladness(struct planner *p, const struct seen_part *s, const struct c
     u32 all = planner_racks_of(p, s, 0, NULL);
 
     bool gone = n->gone || planner_is_lost(p, s, m);
+    bool is_wrong = is_astray(s, m) || planner_is_misplaced(p, s, m);
 
-    return (gone ? 16u : 0) + (is_astray(s, m) ? 8u : 0) + (n->alive ? 0 : 4u) +
-           (n->leaving ? 2u : 0) + (planner_racks_of(p, s, m->replica, NULL) == all ? 1u : 0);
+    return (gone ? 16u : 0) + (is_wrong ? 8u : 0) + (n->alive ? 0 : 4u) + (n->leaving ? 2u : 0) +
+           (planner_racks_of(p, s, m->replica, NULL) == all ? 1u : 0);
 }
 
 void plan_surplus(struct planner *p)
@@ -300,6 +328,7 @@ void plan_surplus(struct planner *p)
         if (s->taken || s->voters <= s->wanted) continue;
         for (u32 j = 0; j < s->part->member_count; j++) {
             const struct core_member *m = &s->part->members[j];
+            if (m->role == CORE_OBSERVER) continue;
             u32 glad = gladness(p, s, m);
             u64 load = planner_node(p, m->node)->load;
             if (victim && glad < best) continue;
@@ -328,6 +357,36 @@ void plan_surplus(struct planner *p)
     }
 }
 
+/* ---- a voter where leaders= asks for the leader ---- */
+
+void plan_preferred_voters(struct planner *p)
+{
+    for (u32 i = 0; i < p->part_count && !planner_is_full(p); i++) {
+        struct seen_part *s = &p->parts[i];
+        const struct core_member *from = NULL;
+        struct seen_node *to = NULL;
+        u32 most_racks = 0;
+        if (s->taken || s->live < s->voters || !planner_lacks_preferred(p, s, 0)) continue;
+        for (u32 j = 0; j < s->part->member_count; j++) {
+            const struct core_member *m = &s->part->members[j];
+            struct seen_node *place = m->role == CORE_VOTER ? place_for_successor(p, s, m) : NULL;
+            if (!place || !planner_is_preferred(s, place)) continue;
+            u32 racks = planner_racks_of(p, s, m->replica, place);
+            if (racks <= most_racks) continue;
+            from = m;
+            to = place;
+            most_racks = racks;
+        }
+        if (!from) continue;
+        struct core_plan_step *step = plan_add(
+            p, s, CORE_PLAN_MOVE, CORE_WHY_DATACENTRE,
+            "partition %llu has no voter where leaders= asks for one: the replica on node %u moves "
+            "to node %u",
+            id_of(s), from->node, to->node->id);
+        plan_move(p, s, step, to, from);
+    }
+}
+
 /* ---- racks ---- */
 
 static void part_racks(struct planner *p, struct seen_part *s, u32 racks)
@@ -335,15 +394,16 @@ static void part_racks(struct planner *p, struct seen_part *s, u32 racks)
     const struct core_member *from = NULL;
     struct seen_node *to = NULL;
 
-    if (!leader_has_slot(p, s)) return;
+    if (!planner_leader_has_slot(p, s)) return;
     for (u32 i = 0; i < s->part->member_count; i++) {
         const struct core_member *m = &s->part->members[i];
         const struct seen_node *n = planner_node(p, m->node);
-        if (!planner_has_slot(p, n)) continue;
+        if (m->role == CORE_OBSERVER || !planner_has_slot(p, n)) continue;
         if (planner_racks_of(p, s, m->replica, NULL) < racks) continue; /* alone in its rack */
         if (from && n->load <= planner_node(p, from->node)->load) continue;
         struct seen_node *place = find_place(p, s, m->replica);
         if (!place || planner_racks_of(p, s, m->replica, place) <= racks) continue;
+        if (planner_loses_preferred(p, s, m, place)) continue;
         from = m;
         to = place;
     }

@@ -36,22 +36,13 @@ static struct seen_part *seen_of(const struct planner *p, u64 id)
     return &p->parts[low];
 }
 
-static bool are_together(const struct core_part *a, const struct core_part *b)
-{
-    if (a->member_count != b->member_count) return false;
-    for (u32 i = 0; i < a->member_count; i++)
-        if (!core_part_member_on(b, a->members[i].node)) return false;
-    return true;
-}
-
 static bool may_merge(const struct planner *p, const struct seen_part *a, const struct seen_part *b)
 {
     const u64 *settings = p->core->cluster.settings;
     u64 load = settings[CORE_SPLIT_LOAD];
 
     if (a->part->prefer_node != b->part->prefer_node) return false; /* a directory's end */
-    if (!is_quiet(a) || !is_quiet(b) || !are_together(a->part, b->part)) return false;
-    if (a->voters != a->part->member_count || b->voters != b->part->member_count) return false;
+    if (!is_quiet(a) || !is_quiet(b) || !core_parts_share_voters(a->part, b->part)) return false;
     if (load && a->fact->load + b->fact->load > load / 4) return false;
     return a->fact->bytes + b->fact->bytes < settings[CORE_MERGE_BYTES];
 }

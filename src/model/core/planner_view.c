@@ -75,6 +75,8 @@ static void see_part(struct planner *p, struct seen_part *s, const struct core_p
 
     while (*at < f->part_count && f->parts[*at].part < part->id) ++*at;
     s->part = part;
+    s->keyspace = core_find_keyspace(p->core, part->keyspace);
+    s->is_confined = core_is_confined(s->keyspace);
     s->fact = *at < f->part_count && f->parts[*at].part == part->id ? &f->parts[*at] : NULL;
     s->weight = (part->is_chunk_group ? CHUNK_GROUP_WEIGHT_LEAST : WEIGHT_LEAST) +
                 (s->fact ? s->fact->bytes : 0);
@@ -84,7 +86,7 @@ static void see_part(struct planner *p, struct seen_part *s, const struct core_p
     bool has_begun = part->leader_term != 0 || part->is_chunk_group || MUTANT(founders_are_moved);
     s->taken = part->op.kind != CORE_OP_NONE || !has_begun;
     const struct engine_traits *traits = core_part_traits(p->core, part);
-    s->can_split = core_keyspace_can_split(core_find_keyspace(p->core, part->keyspace));
+    s->can_split = core_keyspace_can_split(s->keyspace);
     s->is_leaderless = !traits->has_leader;
     s->self_governed = traits->self_governed;
     const struct core_op *op = &part->op;
@@ -132,9 +134,11 @@ static void count_wanted(struct planner *p)
 {
     u64 total = 0, surplus = 0;
     u32 count = 0;
+    bool can_be_even = true;
 
     for (u32 i = 0; i < p->part_count; i++) {
         const struct seen_part *s = &p->parts[i];
+        can_be_even &= !s->is_confined;
         if (s->taken) continue;
         if (s->voters < s->wanted) p->out->bytes_wanted += (s->wanted - s->voters) * s->weight;
         for (u32 m = 0; m < s->part->member_count; m++)
@@ -151,7 +155,7 @@ static void count_wanted(struct planner *p)
         const struct seen_node *n = &p->nodes[i];
         if (n->placeable && n->load > p->mean_load) surplus += n->load - p->mean_load;
     }
-    if (surplus > total / 20) p->out->bytes_wanted += surplus;
+    if (can_be_even && surplus > total / 20) p->out->bytes_wanted += surplus;
 }
 
 void planner_look(struct planner *p)
@@ -221,7 +225,7 @@ bool planner_quorum_holds(const struct planner *p, const struct seen_part *s, u3
     if (MUTANT(core_plan_without_quorum)) return true;
     if (s->part->is_chunk_group) return can_rebuild_chunks(p, s);
     if (s->live < s->voters / 2 + 1) return false;
-    if (in) {
+    if (in && core_part_member(s->part, in)->role != CORE_OBSERVER) {
         voters++;
         live += planner_lives(p, s, core_part_member(s->part, in));
     }
@@ -251,7 +255,7 @@ bool planner_may_repair(const struct planner *p, const struct seen_part *s)
     return true;
 }
 
-/* On how many racks are the members, without one replica and with one more node? */
+/* On how many racks are the voters and the learner, without one replica and with one more node? */
 u32 planner_racks_of(struct planner *p, const struct seen_part *s, u32 without,
                      const struct seen_node *with)
 {
@@ -261,6 +265,7 @@ u32 planner_racks_of(struct planner *p, const struct seen_part *s, u32 without,
     for (u32 i = 0; i < s->part->member_count; i++) {
         const struct core_member *m = &s->part->members[i];
         u32 rack = planner_node(p, m->node)->rack;
+        if (m->role == CORE_OBSERVER) continue;
         if (m->replica == without || p->rack_mark[rack] == p->mark) continue;
         p->rack_mark[rack] = p->mark;
         racks++;
@@ -278,6 +283,23 @@ bool planner_has_slot(const struct planner *p, const struct seen_node *n)
     u32 here = n->moving - (p->ignores_chunk_moves ? n->moving_chunks : 0);
     u32 all = p->moves - (p->ignores_chunk_moves ? p->chunk_moves : 0);
     return here < settings[CORE_MOVES_PER_NODE] && all < settings[CORE_MOVES_AT_ONCE];
+}
+
+bool planner_leader_has_slot(const struct planner *p, const struct seen_part *s)
+{
+    const struct core_member *leader = core_part_member(s->part, s->part->leader);
+
+    return !leader || planner_has_slot(p, planner_node(p, leader->node));
+}
+
+bool planner_has_no_spare(const struct planner *p, const struct seen_part *s)
+{
+    for (u32 i = 0; i < p->node_count; i++) {
+        const struct seen_node *n = &p->nodes[i];
+        if (planner_takes_voter(s, n) && !core_part_lives_on(p->core, s->part, n->node->id))
+            return false;
+    }
+    return true;
 }
 
 bool planner_has_room(const struct seen_node *n, const struct seen_part *s)

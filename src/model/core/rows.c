@@ -358,7 +358,7 @@ static void get_members(struct reader *r, struct core_part *out)
 
     out->next_replica = reader_u32(r);
     out->member_count = reader_u8(r);
-    if (out->member_count == 0 || out->member_count > core_part_members_max(out)) {
+    if (out->member_count == 0 || out->member_count > ARRAY_LEN(out->members)) {
         r->bad = true;
         return;
     }
@@ -371,9 +371,10 @@ static void get_members(struct reader *r, struct core_part *out)
         if (out->is_chunk_group) m->position = reader_u8(r);
         if (m->position >= CORE_CHUNK_MEMBERS_MAX - 1) r->bad = true;
         if (m->replica <= last || m->replica >= out->next_replica) r->bad = true;
-        if (m->role != CORE_LEARNER && m->role != CORE_VOTER) r->bad = true;
+        if (m->role < CORE_LEARNER || m->role > CORE_OBSERVER) r->bad = true;
         last = m->replica;
     }
+    if (out->member_count > core_part_members_max(out)) r->bad = true;
 }
 
 err core_part_decode(str row, struct core_part *out)

@@ -88,8 +88,12 @@ _Static_assert(CORE_KEYSPACE_SETTINGS <= 64, "a model has a bit for each setting
 static const struct text_setting {
     const char *name;
     u8 since; /* the cluster's level that brought it */
+    bool is_list; /* `none` is the empty one */
 } text_settings[CORE_TEXT_SETTINGS] = {
-    [CORE_DESCRIPTION] = {"description", 3},
+    [CORE_DESCRIPTION] = {"description", 3, false},
+    [CORE_DATACENTRES] = {"datacentres", 3, true},
+    [CORE_LEADERS] = {"leaders", 3, true},
+    [CORE_OBSERVERS] = {"observers", 3, true},
 };
 
 static void defaults(const struct setting *table, u32 count, u64 *values)
@@ -292,7 +296,7 @@ static bool take_text(struct core_call *call, const struct text_setting *s, str 
         core_refuse(call, CORE_INVALID, "%s is text in UTF-8, without the byte 0", s->name);
         return false;
     }
-    *out = value;
+    *out = s->is_list && str_equal(value, STR("none")) ? STR("") : value;
     return true;
 }
 

@@ -94,7 +94,7 @@ static void add_partitions(struct core_call *call, struct core_keyspace *k, str 
                            const struct topic_decision *d)
 {
     struct core *c = call->core;
-    struct core_placer *placer = core_placer_new(call);
+    struct core_placer *placer = core_placer_new(call, k);
 
     core_placer_rotate(placer, (u32)c->cluster.next_part); /* small topics get different leaders */
     for (size_t next = 0; k->part_count < d->partitions; next += d->nodes_each) {

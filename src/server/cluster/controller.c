@@ -195,7 +195,7 @@ static void see_parts(struct cluster *c)
                                      .bytes = g->bytes,
                                      .load = g->load,
                                      .caught_up_count = g->caught_up_count};
-        for (u32 j = 0; j < g->caught_up_count && j < CORE_MEMBERS_MAX; j++)
+        for (u32 j = 0; j < g->caught_up_count && j < ARRAY_LEN(f->caught_up); j++)
             f->caught_up[j] = g->caught_up[j];
         f->middle = buf_str(&c->controller.groups[i].middle);
     }

@@ -88,12 +88,14 @@ static void swap(struct group *g)
 {
     struct raft_config target = *g->config;
     u32 in = g->map->op.in, out = g->map->op.out;
+    bool observes = member_of(g, in)->role == CORE_OBSERVER && !MUTANT(observer_promoted);
+    u8 role = observes ? RAFT_LEARNER : RAFT_VOTER;
 
-    if (has(g, in, RAFT_VOTER) && !raft_config_find(g->config, out)) {
+    if (has(g, in, role) && !raft_config_find(g->config, out)) {
         tell_core(g, CORE_PART_DONE, 0);
         return;
     }
-    put(g, &target, in, RAFT_VOTER);
+    put(g, &target, in, role);
     raft_config_remove(&target, out);
     change(g, &target);
 }

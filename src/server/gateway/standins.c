@@ -3,6 +3,8 @@
 
 #include "base/hash.h"
 #include "algorithms/phi/phi.h"
+#include "base/mutant.h"
+#include "model/core/regions.h"
 
 static bool is_away(const struct self *self, const struct peers *peers, node_id node)
 {
@@ -25,11 +27,13 @@ static node_id next_of(const struct self *self, const struct peers *peers, const
 {
     u32 count;
     const struct core_node *const *nodes = core_nodes(map, &count);
+    const struct core_keyspace *k = core_keyspace(map, p->keyspace);
     node_id best = 0;
 
     for (u32 i = 0; i < count; i++) {
         node_id node = nodes[i]->id;
         if (nodes[i]->state != CORE_UP || weight(p, node) >= below || is_member(p, node)) continue;
+        if (!core_may_hold(k, nodes[i]) && !MUTANT(hint_kept_outside_its_datacentres)) continue;
         if (best && weight(p, node) <= weight(p, best)) continue;
         if (!is_away(self, peers, node)) best = node;
     }

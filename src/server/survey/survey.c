@@ -150,6 +150,13 @@ bool survey_say_conflicts(const struct survey *s, struct buf *out)
     return conflicts || overwritten;
 }
 
+bool survey_is_voter(const struct json *groups, u32 member)
+{
+    str role = json_get_str(groups, member, "role");
+
+    return !str_equal(role, STR("learner")) && !str_equal(role, STR("observer"));
+}
+
 struct survey_voters survey_voters_of(struct survey *s, u32 group)
 {
     const struct json *j = &s->groups;
@@ -157,7 +164,7 @@ struct survey_voters survey_voters_of(struct survey *s, u32 group)
     struct survey_voters v = {0};
 
     for (u32 m = json_each(j, members, 0); m; m = json_each(j, members, m)) {
-        if (str_equal(json_get_str(j, m, "role"), STR("learner"))) continue;
+        if (!survey_is_voter(j, m)) continue;
         u32 place = survey_place_of(s, json_get_u64(j, m, "node"));
         const struct json *local = place < s->count && s->each[place].answers ? &s->each[place].local : NULL;
         u32 row = local ? survey_replica(s, place, json_get_u64(j, group, "id")) : 0;
@@ -189,7 +196,7 @@ bool survey_changes_leader(struct survey *s, u32 group)
 
     if (mapped && !survey_local(s, mapped)) return false;
     for (u32 m = json_each(j, members, 0); m; m = json_each(j, members, m)) {
-        if (str_equal(json_get_str(j, m, "role"), STR("learner"))) continue;
+        if (!survey_is_voter(j, m)) continue;
         u64 node = json_get_u64(j, m, "node");
         const struct json *local = survey_local(s, node);
         u32 row = local ? survey_replica(s, survey_place_of(s, node), json_get_u64(j, group, "id"))

@@ -48,6 +48,7 @@ u32 survey_led(struct survey *s, u64 group, const struct json **local);
  * voters in the middle of a change of leader? Nodes are asked one after another, so the old and the
  * new leader may both have answered as followers. */
 bool survey_changes_leader(struct survey *s, u32 group);
+bool survey_is_voter(const struct json *groups, u32 member);
 /* The voters of an item of `groups`, by what their nodes say. */
 struct survey_voters {
     u32 all;

@@ -517,9 +517,25 @@ static bool has_removed_voter(const struct survey *s, u32 g)
     u32 members = json_get(j, g, "members");
 
     for (u32 m = members ? json_each(j, members, 0) : 0; m; m = json_each(j, members, m))
-        if (!str_equal(json_get_str(j, m, "role"), STR("learner")) &&
-            is_removed(s, json_get_u64(j, m, "node")))
-            return true;
+        if (survey_is_voter(j, m) && is_removed(s, json_get_u64(j, m, "node"))) return true;
+    return false;
+}
+
+/* The leader counts an observer among its learners, whose lag is otherwise that of a move. */
+static bool warn_of_observers(const struct json *groups, u32 g, const struct json *l, u32 led,
+                              struct warnings *w)
+{
+    u32 peers = json_get(l, led, "peers");
+    u64 coming = json_get_u64(groups, json_get(groups, g, "operation"), "to-node");
+
+    for (u32 p = peers ? json_each(l, peers, 0) : 0; p; p = json_each(l, peers, p)) {
+        u64 lag = json_get_u64(l, p, "behind"), node = json_get_u64(l, p, "node");
+        if (!json_get_true(l, p, "learner") || node == coming || lag <= LAG_WORTH_A_WORD) continue;
+        warn(w, WARNING_NOTE, "group %lu (%.*s): the observer on node %lu is %s entries behind",
+             json_get_u64(groups, g, "id"), STR_ARG(json_get_str(groups, g, "keyspace")), node,
+             units_count(lag).at);
+        return true;
+    }
     return false;
 }
 
@@ -542,7 +558,9 @@ static bool warn_of_group(struct survey *s, u32 g, struct warnings *w)
     str keyspace = json_get_str(j, g, "keyspace");
     bool is_moving = json_get_str(j, json_get(j, g, "operation"), "kind").len > 0;
     bool has_alarms = warn_of_alarms(s, keyspace, w);
-    return (led && warn_of_led(l, led, id, keyspace, w)) || is_moving || has_alarms;
+    bool has_late_observer = has_leader && led && warn_of_observers(j, g, l, led, w);
+    return (led && warn_of_led(l, led, id, keyspace, w)) || is_moving || has_alarms ||
+           has_late_observer;
 }
 
 static bool has_damaged_files(struct survey *s, u32 g)

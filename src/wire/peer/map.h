@@ -13,7 +13,7 @@ struct map_pull { /* FRAME_MAP_PULL; the answer, FRAME_MAP, is a delta or page: 
 void map_pull_encode(const struct map_pull *p, struct buf *out);
 MUST_USE err map_pull_decode(str body, struct map_pull *out);
 
-#define REPORT_CAUGHT_UP_MAX 8
+#define REPORT_CAUGHT_UP_MAX 15 /* more than 8 only with observers, which need level 3 */
 struct group_report { /* FRAME_REPORT: rows of what a leader knows of its groups */
     u64 part, term;
     u32 leader;      /* replica number */

@@ -80,7 +80,7 @@ static inline void world_see(struct world *w)
         for (u32 m = 0; m < p[i]->member_count; m++) {
             const struct core_member *member = &p[i]->members[m];
             if (!world_node_lives(w, member->node)) continue;
-            if (member->role == CORE_LEARNER && w->catching[p[i]->id]) continue;
+            if (member->replica == p[i]->op.in && w->catching[p[i]->id]) continue;
             f->caught_up[f->caught_up_count++] = member->replica;
         }
     }
@@ -96,7 +96,7 @@ static inline void world_see(struct world *w)
 static inline u32 world_racks(const struct world *w, const struct core_part *p, u32 without,
                               u32 with)
 {
-    u32 racks = 0, nodes[CORE_MEMBERS_MAX + 1], count = 0;
+    u32 racks = 0, nodes[ARRAY_LEN(p->members) + 1], count = 0;
 
     for (u32 i = 0; i < p->member_count; i++)
         if (p->members[i].replica != without) nodes[count++] = p->members[i].node;
@@ -147,7 +147,10 @@ static inline void world_judge_step(struct world *w, const struct core_plan_step
         w->moves++;
         w->moved_bytes += s->bytes;
     }
-    if (s->kind == CORE_PLAN_SWAP) {
+    bool of_observer = s->kind == CORE_PLAN_SWAP || s->kind == CORE_PLAN_REMOVE
+                           ? core_part_member(p, s->kind == CORE_PLAN_SWAP ? p->op.in : s->replica)->role == CORE_OBSERVER
+                           : false;
+    if (s->kind == CORE_PLAN_SWAP && !of_observer) {
         const struct core_member *in = core_part_member(p, p->op.in);
         u32 live = world_live_voters(w, p) + world_node_lives(w, in->node);
         u32 voters = core_part_voters(p) + 1;
@@ -159,7 +162,7 @@ static inline void world_judge_step(struct world *w, const struct core_plan_step
         if (!world_has_quorum(w, p) || live < voters / 2 + 1)
             world_complain(w, "voters are changed without a majority before or after");
     }
-    if (s->kind == CORE_PLAN_REMOVE) {
+    if (s->kind == CORE_PLAN_REMOVE && !of_observer) {
         u32 wanted = (u32)core_keyspace(w->f.core, p->keyspace)->settings[CORE_REPLICAS];
         u32 live = world_live_voters(w, p) -
                    world_node_lives(w, core_part_member(p, s->replica)->node);
@@ -168,6 +171,7 @@ static inline void world_judge_step(struct world *w, const struct core_plan_step
             world_complain(w, "a removal without a majority before or after");
     }
     if (s->kind == CORE_PLAN_TRANSFER) {
+        if (core_part_member(p, s->replica)->role != CORE_VOTER) world_complain(w, "leadership to a replica without a vote");
         if (!world_node_lives(w, core_part_member(p, s->replica)->node))
             world_complain(w, "leadership to a dead node");
         if (w->full[core_part_member(p, s->replica)->node]) world_complain(w, "leadership to a node whose disk is full");
@@ -234,6 +238,8 @@ static inline void world_run_group(struct world *w, u64 id)
             world_report(w, id, CORE_PART_STEP, CORE_STEP_PREPARED);
         } else if (p->op.step != CORE_STEP_PREPARED) {
             world_report(w, id, CORE_PART_DONE, 0);
+        } else if (!core_part_traits(w->f.core, p)->has_leader) {
+            world_report(w, id, CORE_PART_STEP, CORE_STEP_SWAP);
         }
         break;
     case CORE_OP_REMOVE: world_report(w, id, CORE_PART_DONE, 0); break;
