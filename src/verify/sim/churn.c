@@ -13,6 +13,7 @@
 #include "verify/sim/reserved_keyspaces.h"
 #include "verify/sim/s3/s3.h"
 #include "verify/sim/swarm/keyspaces.h"
+#include "verify/sim/swarm/regions.h"
 #include "verify/sim/swarm/swarm.h"
 
 #include <stdio.h>
@@ -489,6 +490,11 @@ static void swarm_step(struct churn *c, const struct core *map)
     struct prng *p = world_chance(w, CHANCE_MEMBERS);
 
     if (chance_one_in(p, 2) && upgrade(c, map, chance_one_in(p, 6))) return;
+    if (swarm_has(w, FEATURE_REGIONS) && any_spare(w) && chance_one_in(p, 2)) {
+        join(c, any_spare(w));
+        return;
+    }
+    if (regions_alter(c, map)) return;
     if (churn_unbind_clocks(c, map) || (!chance_one_in(p, 4) && swarm_create_keyspace(c, map))) return;
     if (c->lost_count && chance_one_in(p, 4)) {
         ask_node(c, CORE_NODE_REMOVE, CORE_FORCE, c->lost[0], "remove lost node");
@@ -601,7 +607,7 @@ static void fire_step(struct world *w, void *context, u64 arg)
         if (map && w->s3 && sim_s3_operate(c, map, !over)) map = NULL;
         creates = map && reserved_keyspaces_create(c, map);
         if (creates || (map && !over && reserved_keyspaces_reshape(c, map))) map = NULL;
-        if (map && over && w->swarm && swarm_remove_quota(c, map)) map = NULL;
+        if (map && over && w->swarm && (swarm_remove_quota(c, map) || regions_relax(c, map))) map = NULL;
         if (map && over) calm(c, map);
         else if (map) (w->swarm ? swarm_step : trouble)(c, map);
     }

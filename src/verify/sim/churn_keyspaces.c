@@ -228,6 +228,7 @@ static bool may_be_merged(const struct core *map, const struct core_part *left)
     const struct core_part *right = right_of(map, left);
     bool well = right && right->member_count == left->member_count;
 
+    if (right && core_parts_share_voters(left, right)) return true;
     for (u32 i = 0; well && i < left->member_count; i++) well = is_on(right, left->members[i].node);
     return well;
 }

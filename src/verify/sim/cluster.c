@@ -18,6 +18,7 @@
 #include "verify/sim/settings.h"
 #include "verify/sim/swarm/http_client.h"
 #include "verify/sim/swarm/invariants.h"
+#include "verify/sim/swarm/regions.h"
 #include "verify/sim/swarm/swarm.h"
 #include "verify/sim/workload/table.h"
 
@@ -55,6 +56,7 @@ void cluster_make_nodes(struct world *w)
         if (mine && mine->rack_count)
             snprintf(h->config.rack, sizeof h->config.rack, "%.63s", mine->racks[i % mine->rack_count]);
         if (racks) snprintf(h->config.rack, sizeof h->config.rack, "r%u", i % 3);
+        regions_label(h);
         snprintf(h->config.host, NODE_HOST_MAX, "10.0.0.%u", i + 1);
         h->config.redis_port = (u16)(REDIS_PORT + i);
         h->config.peer_port = (u16)(PEER_PORT + i);

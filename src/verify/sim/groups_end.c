@@ -7,6 +7,7 @@
 #include "verify/sim/churn.h"
 #include "verify/sim/sides.h"
 #include "verify/sim/swarm/ledgers.h"
+#include "verify/sim/swarm/regions.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -94,7 +95,8 @@ static bool members_rest(struct rest *r, const struct core_part *p, const struct
                       (unsigned long long)part_applied(s->part), (unsigned long long)g->count);
         const struct raft_config *c = raft_config(seat_raft(s));
         const struct raft_member *mine = raft_config_find(c, m->replica);
-        if (raft_config_is_joint(c) || c->count != p->member_count || !mine || mine->roles != RAFT_VOTER)
+        u8 role = m->role == CORE_OBSERVER ? RAFT_LEARNER : RAFT_VOTER;
+        if (raft_config_is_joint(c) || c->count != p->member_count || !mine || mine->roles != role)
             return no(r, "partition %llu: replica %u knows other members than the map", part, m->replica);
     }
     return true;
@@ -174,7 +176,7 @@ bool groups_converged(const struct world *w, char *why, size_t size)
         if (!w->hosts[i]->parked && !catalog_rests(&r, w->hosts[i])) return false;
     if (w->sides && !sides_rest(w, r.map, why, size)) return false;
     if (!ledgers_converged(h->world, r.map, why, size)) return false;
-    return planner_rests(&r, h);
+    return planner_rests(&r, h) && regions_converged(r.map, cluster_facts(node_cluster(h->node)), why, size);
 }
 
 /* ---- the states ---- */

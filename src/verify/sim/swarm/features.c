@@ -40,6 +40,7 @@ static const struct {
     [FEATURE_ETCD] = {"etcd", 35},
     [FEATURE_KAFKA] = {"kafka", 30},
     [FEATURE_S3] = {"s3", 25},
+    [FEATURE_REGIONS] = {"regions", 20},
 };
 
 u32 feature_count(void)

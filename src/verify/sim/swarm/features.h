@@ -40,6 +40,8 @@ enum feature {
     FEATURE_KAFKA,
     /* Buckets, and the clients of s3/. */
     FEATURE_S3,
+    /* Datacentres, observers and preferred leaders: regions.h. */
+    FEATURE_REGIONS,
     /* The rows of workload/table.c follow. */
     FEATURE_WORKLOADS,
     FEATURES_MAX = 128,

@@ -7,6 +7,7 @@
 #include "replica/part/status.h"
 #include "server/node/node_state.h"
 #include "verify/sim/host.h"
+#include "verify/sim/swarm/regions.h"
 #include "verify/sim/swarm/swarm.h"
 
 #define CHECK_EVERY (200 * NANOS_MS)
@@ -43,6 +44,7 @@ static void check(struct world *w, void *context, u64 arg)
         for (u32 k = 0; k < parts_count(node_parts(h->node)); k++)
             check_history_order(w, h, parts_at(node_parts(h->node), k));
     }
+    regions_check(w);
     world_at(w, w->now + CHECK_EVERY, EVENT_MEMBERS, 0, check, context, arg);
 }
 

@@ -1,6 +1,7 @@
 #include "verify/sim/swarm/keyspaces.h"
 
 #include "verify/sim/faults.h"
+#include "verify/sim/swarm/regions.h"
 #include "verify/sim/swarm/swarm.h"
 
 #include <stdio.h>
@@ -83,6 +84,7 @@ static void create(struct churn *c, const struct core *map, enum feature kind)
         add_settings(p, &cmd, faults_lose_disks(c->world) ? "write=2|3" : "write=1|2|3");
     if (core_cluster(map)->version >= 3 && chance_one_in(p, 4))
         add_settings(p, &cmd, "max-requests=10|100");
+    regions_add_settings(c, map, kind, &cmd);
     for (u32 i = 0; i < cmd.row_count; i++)
         world_say(c->world, NULL, "%s: %.*s=%.*s", name, STR_ARG(cmd.rows[i].name),
                   STR_ARG(cmd.rows[i].value));

@@ -66,6 +66,7 @@ static feature_set draw_features(struct prng *p, struct prng *etcd, struct prng 
     do {
         drawn = 0;
         for (u32 feature = 0; feature < FEATURE_WORKLOADS + first_later_row(); feature++) {
+            if (feature == FEATURE_REGIONS) continue;
             struct prng *stream = feature == FEATURE_ETCD    ? etcd
                                   : feature == FEATURE_KAFKA ? kafka
                                   : feature == FEATURE_S3    ? s3
@@ -89,16 +90,23 @@ static feature_set add_later_workloads(struct prng *p, feature_set drawn)
     return drawn;
 }
 
+static feature_set draw_regions(struct prng *p)
+{
+    return prng_below(p, 100) < feature_percent(FEATURE_REGIONS) ? FEATURE_BIT(FEATURE_REGIONS) : 0;
+}
+
 feature_set swarm_features_of(u64 seed)
 {
-    struct prng p, etcd, kafka, s3, later;
+    struct prng p, etcd, kafka, s3, later, regions;
 
     prng_init(&p, seed, CHANCE_SWARM);
     prng_init(&etcd, seed, CHANCE_ETCD);
     prng_init(&kafka, seed, CHANCE_KAFKA);
     prng_init(&s3, seed, CHANCE_S3);
     prng_init(&later, seed, CHANCE_LATER_WORKLOADS);
-    return add_later_workloads(&later, draw_features(&p, &etcd, &kafka, &s3));
+    prng_init(&regions, seed, CHANCE_REGIONS);
+    return add_later_workloads(&later, draw_features(&p, &etcd, &kafka, &s3)) |
+           draw_regions(&regions);
 }
 
 bool swarm_wants_seed(const struct sim_options *o, u64 seed)
@@ -119,6 +127,7 @@ void swarm_draw(struct world *w)
     s->drawn = draw_features(world_chance(w, CHANCE_SWARM), world_chance(w, CHANCE_ETCD),
                              world_chance(w, CHANCE_KAFKA), world_chance(w, CHANCE_S3));
     s->drawn = add_later_workloads(world_chance(w, CHANCE_LATER_WORKLOADS), s->drawn);
+    s->drawn |= draw_regions(world_chance(w, CHANCE_REGIONS));
     *o = *w->options;
     if (o->etcd) s->drawn |= FEATURE_BIT(FEATURE_ETCD);
     o->etcd = swarm_has(w, FEATURE_ETCD);
