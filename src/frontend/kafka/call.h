@@ -94,6 +94,8 @@ struct kafka_call {
     size_t record_bytes;   /* produced or fetched */
     size_t expected_bytes; /* of a large response, so that encoding it does not grow the buffer */
     nanos began_at;
+    u32 charged_topic; /* the latest one of kafka_charge_topic */
+    nanos topic_wait;
 
     struct kafka_call_internal internal;
 };

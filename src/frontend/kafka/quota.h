@@ -1,4 +1,4 @@
-/* What the Fetch handler asks the quotas before it reads. The guard charges each response. */
+/* What the handlers of records ask of the quotas. The guard charges each response. */
 #pragma once
 
 #include "frontend/kafka/call.h"
@@ -9,3 +9,7 @@
  * 0: send no records. The client is over its quota, and this is the first Fetch of its connection,
  * which has not waited yet. */
 size_t kafka_fetch_allowance(struct kafka_call *call);
+
+/* Counts the request towards the quota of this partition's topic, whose excess delays the
+ * connection's next request. Consecutive partitions of one topic count once. */
+void kafka_charge_topic(struct kafka_call *call, u64 part);

@@ -49,6 +49,12 @@ static struct quota_refusal check(struct client *c, struct quota_request r)
                                                : quotas_admit(q, &c->admission.seat, &r);
 }
 
+static void put_refusal(struct resp_writer *w, struct quota_refusal why)
+{
+    resp_errorf(w, "OVERLOADED retry=%u limit=%s the quota is used up; nothing was done",
+                why.retry_ms, limit_rows[why.limit].name);
+}
+
 bool redis_quota_admits(struct call *call, struct quota_request *out)
 {
     struct client *c = call->client;
@@ -60,13 +66,29 @@ bool redis_quota_admits(struct call *call, struct quota_request *out)
     struct quota_refusal why = check(c, *out);
     if (!why.limit) return true;
     struct resp_writer w = redis_reply_begin(c);
-    resp_errorf(&w, "OVERLOADED retry=%u limit=%s the quota is used up; nothing was done",
-                why.retry_ms, limit_rows[why.limit].name);
+    put_refusal(&w, why);
     redis_reply_end(c, &w, call->request_bytes);
     redis_calls_reject(call->door, call->command);
     redis_transaction_flag(c);
     if (why.closes) redis_client_close(c);
     return false;
+}
+
+bool redis_quota_admits_topic(struct client *c, const struct core_part *p, bool may_refuse,
+                              struct resp_writer *w)
+{
+    struct quotas *q = &c->door->admission->quotas;
+    struct quota quota = routes_quota_of(core_keyspace(routes_map(c->door->routes), p->keyspace));
+
+    if (!quota.requests || c->is_internal) return true;
+    struct quota_request r = quota_request_of(c->door->self->now, p->keyspace, quota, STR(""),
+                                              (struct quota){0});
+    struct quota_refusal why = may_refuse ? quotas_check_rates(q, &r) : (struct quota_refusal){0};
+    if (why.limit)
+        put_refusal(w, why);
+    else
+        (void)quotas_charge(q, &r, 1);
+    return !why.limit;
 }
 
 void redis_quota_enter(struct client *c)

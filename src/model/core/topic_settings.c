@@ -131,6 +131,8 @@ static const struct core_topic_setting_info settings[CORE_TOPIC_SETTINGS] = {
                                                INT(60 * 60 * 1000, 1, INT32_MAX)},
     [CORE_TOPIC_TRANSACTIONAL_ID_EXPIRATION_MS] = {{NULL, "transactional.id.expiration.ms"},
                                                    INT(7 * DAY_MS, 1, INT32_MAX)},
+
+    [CORE_TOPIC_MAX_REQUESTS] = {{"quorate.max.requests"}, INT(0, 0, 1000 * MILLION)},
 };
 _Static_assert(CORE_TOPIC_SETTINGS < 64, "struct core_topic_config has a bit for each");
 

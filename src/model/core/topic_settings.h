@@ -63,6 +63,8 @@ enum core_topic_setting {
     CORE_TOPIC_CONSUMER_HEARTBEAT_MS,
     CORE_TOPIC_TRANSACTION_MAX_TIMEOUT_MS,
     CORE_TOPIC_TRANSACTIONAL_ID_EXPIRATION_MS,
+    /* Of a topic alone. */
+    CORE_TOPIC_MAX_REQUESTS, /* per second on each node; 0: no quota */
     CORE_TOPIC_SETTINGS
 };
 

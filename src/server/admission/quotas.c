@@ -31,13 +31,27 @@ struct quota_request quota_request_of(nanos now, u32 keyspace, struct quota of_k
 {
     u64 user_key = quota_is_set(of_user) ? hash_mix(QUOTA_USER, hash64(user.at, user.len)) : 0;
 
-    return (struct quota_request){now, {keyspace_key(keyspace), user_key}, {of_keyspace, of_user}};
+    return (struct quota_request){
+        now, keyspace, {keyspace_key(keyspace), user_key}, {of_keyspace, of_user}};
 }
 
 void quotas_done(struct quotas *q)
 {
     rates_done(&q->rates);
     hash_table_done(&q->accounts);
+}
+
+void quotas_note_reached(struct quotas *q, const struct quota_request *r, enum limit_id limit)
+{
+    bool is_of_user = limit == LIMIT_USER_REQUESTS || limit == LIMIT_USER_CONNECTIONS;
+    struct quota_reached news = {limit, is_of_user ? 0 : r->keyspace, r->now}, *place = q->reached;
+
+    for (struct quota_reached *at = q->reached; at < q->reached + ARRAY_LEN(q->reached); at++) {
+        bool is_same = at->limit == limit && at->keyspace == news.keyspace;
+        if (is_same || at->at < place->at) place = at;
+        if (is_same) break;
+    }
+    *place = news;
 }
 
 /* ---- Connections ---- */
@@ -97,6 +111,7 @@ struct quota_refusal quotas_take_seat(struct quotas *q, struct quota_seat **seat
     for (enum quota_holder holder = 0; holder < QUOTA_HOLDERS; holder++) {
         if (join(q, seat, r, holder)) continue;
         quotas_leave(q, seat);
+        quotas_note_reached(q, r, connection_limits[holder]);
         return (struct quota_refusal){connection_limits[holder], CONNECTION_RETRY_MS, true};
     }
     return (struct quota_refusal){0};
@@ -131,9 +146,10 @@ struct quota_refusal quotas_check_rates(struct quotas *q, const struct quota_req
 {
     for (enum quota_holder holder = 0; holder < QUOTA_HOLDERS; holder++) {
         u64 wait_ms = (charge(q, r, holder, 0) + NANOS_MS - 1) / NANOS_MS;
-        if (wait_ms)
-            return (struct quota_refusal){.limit = request_limits[holder],
-                                          .retry_ms = (u32)u64_max(wait_ms, RETRY_MS_MIN)};
+        if (!wait_ms) continue;
+        quotas_note_reached(q, r, request_limits[holder]);
+        return (struct quota_refusal){.limit = request_limits[holder],
+                                      .retry_ms = (u32)u64_max(wait_ms, RETRY_MS_MIN)};
     }
     return (struct quota_refusal){0};
 }

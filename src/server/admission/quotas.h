@@ -12,13 +12,21 @@ enum quota_holder { QUOTA_KEYSPACE, QUOTA_USER, QUOTA_HOLDERS };
 
 struct quota_seat; /* what a connection counts towards; NULL: nothing */
 
+struct quota_reached {   /* when a quota last held a request back */
+    enum limit_id limit; /* LIMIT_NONE: a free place */
+    u32 keyspace;        /* 0: it was a user's */
+    nanos at;
+};
+
 struct quotas { /* zero is empty */
     struct rates rates;
     struct hash_table accounts;
+    struct quota_reached reached[8]; /* the latest ones, for the status */
 };
 
 struct quota_request {
     nanos now;
+    u32 keyspace;
     u64 keys[QUOTA_HOLDERS];
     struct quota quotas[QUOTA_HOLDERS];
 };
@@ -43,6 +51,9 @@ struct quota_refusal quotas_take_seat(struct quotas *q, struct quota_seat **seat
 struct quota_refusal quotas_check_rates(struct quotas *q, const struct quota_request *r);
 /* Returns the time until the rates allow another request. */
 nanos quotas_charge(struct quotas *q, const struct quota_request *r, u32 requests);
+
+/* For a frontend that throttles. A refusal is noted by itself. */
+void quotas_note_reached(struct quotas *q, const struct quota_request *r, enum limit_id limit);
 
 void quotas_leave_keyspace(struct quotas *q, struct quota_seat **seat, u32 next_keyspace);
 void quotas_leave(struct quotas *q, struct quota_seat **seat);

@@ -1,4 +1,5 @@
 /* The response to a Fetch request. An incremental one has only the partitions with news. */
+#include "frontend/kafka/quota.h"
 #include "frontend/kafka/records/fetch.h"
 #include "wire/kafka/batch.h"
 
@@ -70,6 +71,7 @@ static void describe(struct kafka_call *call, struct fetch_partition *p,
     if (at->preferred_replica) out->preferred_read_replica = (i32)at->preferred_replica;
     out->records = buf_str(&at->records);
     call->record_bytes += at->records.len;
+    if (at->records.len) kafka_charge_topic(call, at->part);
     call->frontend->stats.fetched_bytes += at->records.len;
     if (at->records.len && at->source == FETCH_FOLLOWER) call->frontend->stats.follower_fetches++;
 }

@@ -3,6 +3,7 @@
  * the connection's next request start. Every value of `acks` takes the same durable path. */
 #include "frontend/kafka/listed.h"
 #include "base/mutant.h"
+#include "frontend/kafka/quota.h"
 #include "frontend/kafka/records/fetch.h"
 #include "frontend/kafka/records/records_internal.h"
 #include "frontend/kafka/transactions/transactions.h"
@@ -381,6 +382,7 @@ static void take_topic(struct kafka_call *call, const struct kafka_topic_produce
         struct produce_batch *b = &produce->batches[produce->count++];
         *b = blank;
         b->part = p->id;
+        kafka_charge_topic(call, p->id);
         b->result = result;
         b->is_transactional = is_transactional;
         if (is_transactional) b->key = kafka_partition_key(topic.keyspace, sent->index);

@@ -1,9 +1,10 @@
 /* Charges connections and requests to the quotas of their user, and Produce and Fetch to those of
- * their bytes. */
+ * their bytes and topics. */
 #include "base/hash.h"
 #include "frontend/kafka/quota.h"
 #include "frontend/kafka/security/security.h"
 #include "security/auth/quota.h"
+#include "server/gateway/routes.h"
 
 #define REQUEST_WAIT_MAX NANOS_SEC
 
@@ -77,21 +78,44 @@ bool kafka_has_seat(struct kafka_conn *c)
     return false;
 }
 
-/* A heartbeat that waited for long could cost a consumer its partitions. So heartbeats are free, and a
- * connection waits for REQUEST_WAIT_MAX at most. Requests at that pace add no debt. */
+/* A connection waits for REQUEST_WAIT_MAX at most. Requests at that pace add no debt. */
+static nanos charge_once(struct kafka_call *call, const struct quota_request *r,
+                         enum limit_id limit)
+{
+    struct admission *admission = call->conn->admission.admission;
+    nanos wait = quotas_charge(&admission->quotas, r, 0);
+
+    if (wait < REQUEST_WAIT_MAX) wait = quotas_charge(&admission->quotas, r, 1);
+    if (!wait) return 0;
+    admission_count_limit(admission, limit);
+    quotas_note_reached(&admission->quotas, r, limit);
+    return u64_min(wait, REQUEST_WAIT_MAX);
+}
+
+void kafka_charge_topic(struct kafka_call *call, u64 part)
+{
+    const struct core *map = kafka_map(call->frontend);
+    const struct core_part *p = map && call->conn ? core_part(map, part) : NULL;
+
+    if (!p || p->keyspace == call->charged_topic) return;
+    call->charged_topic = p->keyspace;
+    struct quota quota = routes_quota_of(core_keyspace(map, p->keyspace));
+    if (LIKELY(!quota.requests)) return;
+    struct quota_request r = quota_request_of(call->frontend->self->now, p->keyspace, quota,
+                                              STR(""), (struct quota){0});
+    call->topic_wait = u64_max(call->topic_wait, charge_once(call, &r, LIMIT_KEYSPACE_REQUESTS));
+}
+
+/* Heartbeats are free: one that waited for long could cost a consumer its partitions. */
 static nanos charge_request(struct kafka_call *call)
 {
     const struct kafka_handler *h = call->handler;
-    struct admission *admission = call->conn->admission.admission;
 
     if (h->flags & KAFKA_API_BEFORE_LOGIN || h->key == KAFKA_API_HEARTBEAT ||
         h->key == KAFKA_API_CONSUMER_GROUP_HEARTBEAT || h->key == KAFKA_API_SHARE_GROUP_HEARTBEAT)
         return 0;
     struct quota_request r = user_request(call->conn);
-    nanos wait = quotas_charge(&admission->quotas, &r, 0);
-    if (wait < REQUEST_WAIT_MAX) wait = quotas_charge(&admission->quotas, &r, 1);
-    if (wait) admission_count_limit(admission, LIMIT_USER_REQUESTS);
-    return u64_min(wait, REQUEST_WAIT_MAX);
+    return charge_once(call, &r, LIMIT_USER_REQUESTS);
 }
 
 u32 kafka_throttle(struct kafka_call *call)
@@ -103,6 +127,6 @@ u32 kafka_throttle(struct kafka_call *call)
         wait = charge(c, bucket_of(c, call->client_id, AUTH_QUOTA_PRODUCE), call->request_bytes);
     else if (call->handler->key == KAFKA_API_FETCH || call->handler->key == KAFKA_API_SHARE_FETCH)
         wait = charge(c, bucket_of(c, call->client_id, AUTH_QUOTA_FETCH), call->record_bytes);
-    wait = u64_max(wait, charge_request(call));
+    wait = u64_max(u64_max(wait, call->topic_wait), charge_request(call));
     return (u32)((wait + NANOS_MS - 1) / NANOS_MS);
 }

@@ -2,6 +2,7 @@
  * response. fetch.c does the work between. */
 #include "base/search.h"
 #include "frontend/kafka/groups/groups_internal.h"
+#include "frontend/kafka/quota.h"
 #include "frontend/kafka/share/share_internal.h"
 
 #define EPOCH_CLOSES       (-1)
@@ -62,6 +63,7 @@ static struct kafka_share_fetched_partition fetched(struct kafka_call *call,
         call->frontend->shares->delivered += range.end - range.first;
     }
     call->record_bytes += p->records.len;
+    if (p->records.len) kafka_charge_topic(call, p->id);
     return out;
 }
 

@@ -5,6 +5,7 @@
 #include "frontend/redis/admission.h"
 #include "frontend/redis/commands/acl_log.h"
 #include "frontend/redis/place.h"
+#include "frontend/redis/quotas.h"
 #include "frontend/redis/rights.h"
 #include "model/topic/participant.h"
 #include "model/topic/reply.h"
@@ -67,9 +68,9 @@ struct slot *redis_topic_ask(struct call *call, const struct core_part *p, const
         resp_error(&call->w, redis_absent_text);
         return NULL;
     }
-    call->later = true;
     call->waits = redis_must_wait(call, h);
-    if (call->waits) return NULL;
+    call->later = call->waits || redis_quota_admits_topic(call->client, p, true, &call->w);
+    if (call->waits || !call->later) return NULL;
     struct slot *s = redis_slot_push(call->client, call->request_bytes);
     s->call.command = call->command;
     s->finish = finish;

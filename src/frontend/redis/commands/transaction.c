@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "base/mutant.h"
+#include "frontend/redis/quotas.h"
 #include "model/core/definitions.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/outcome.h"
@@ -240,8 +241,9 @@ void redis_transaction_queue_record(struct call *call)
     struct transaction *t = c->tx;
     struct resp_writer w = redis_reply_begin(c);
     struct buf record = {0};
+    const struct core_part *p = redis_topic_make_record(c, call->argv, call->argc, &record, &w);
 
-    if (!redis_topic_make_record(c, call->argv, call->argc, &record, &w) ||
+    if (!p || !redis_quota_admits_topic(c, p, !t->record_count, &w) ||
         !redis_transaction_has_room(c, call->request_bytes, &w)) {
         t->dirty = true;
     } else {
