@@ -1,5 +1,6 @@
 """Every route of the admin port, by users who lack its right."""
 import base64
+import json
 import re
 import urllib.parse
 from http.client import HTTPConnection
@@ -77,3 +78,25 @@ def check_routes(cluster: Cluster, keyspaces: list[Keyspace]) -> list[str]:
                     faults.append(f"{user}: {method} {path} answers {status} {body!r:.200}")
     expect(shown_to_admin, "no route shows a canary even to an administrator")
     return faults
+
+
+def check_hot_keys(cluster: Cluster) -> None:
+    node = cluster.node(1)
+    administer(cluster, "user", "set", "partial", "on", f">{PASSWORD}", "+admin.read", "+@read",
+               "~mine:*")
+    load = [("EXISTS", f"{CANARY}-hot", "mine:hot", "mine:" + "x" * 300)] * 2000
+
+    def names(user: str | None) -> list[str]:
+        status, body = request(node, "GET", "/v1/hot-keys", user)
+        keys = json.loads(body)["hot-keys"] if status == 200 else []
+        return sorted(key.get("key", "")[:40] for key in keys)
+
+    def all_listed() -> list[list[str]] | None:
+        admin.pipeline(load)
+        lists = [names(user) for user in (None, "operator", "partial")]
+        return lists if all(len(each) == 3 for each in lists) else None
+    with node.client() as admin:
+        everything, of_operator, of_partial = wait_until(all_listed, "three keys are hot")
+    expect(all(everything), f"an administrator sees {everything}")
+    expect(not any(of_operator), f"an operator sees {of_operator}")
+    expect(of_partial == ["", "", "mine:hot"], f"a user with ~mine:* sees {of_partial}")

@@ -21,7 +21,7 @@ from lib.namespaces import in_namespaces
 from lib.patience import administer
 from lib.report import Skip, Suite, expect, run
 from matrix import Matrix
-from routes import check_routes
+from routes import check_hot_keys, check_routes
 
 FLAGS = ["--memory", "256MB", *LONG_REQUEST_TIMEOUT, *LONG_ELECTION_TIMEOUT]
 PARTS = ["anonymous", "users", "routes", "etcd", "kafka",
@@ -64,6 +64,8 @@ def check_rules(suite: Suite, cluster: Cluster) -> None:
     if "routes" in WANTED:
         with suite.case("no admin route serves a user who lacks its right"):
             expect_none(check_routes(cluster, keyspaces))
+        with suite.case("a hot key is named only to users who may read it"):
+            check_hot_keys(cluster)
 
 
 def check_users(suite: Suite) -> None:
@@ -74,6 +76,8 @@ def check_users(suite: Suite) -> None:
             users.rules_name_refused_commands(cluster)
         with suite.case("CLIENT KILL USER ends the connections of that user alone"):
             users.client_kill_user(cluster)
+        with suite.case("no user escapes a quota by another path or by changing it"):
+            users.quota_holds(cluster)
         with suite.case("a monitor with limited rights outlives a change of users"):
             users.monitor_outlives_a_change_of_users(cluster)
     with (suite.case("a tracking client without a login learns no key names once there are users"),

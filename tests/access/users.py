@@ -91,3 +91,23 @@ def restart_without_quorum(cluster: Cluster) -> None:
         except Closed:
             return False
     wait_until(has_current_users, "the new password works without the other nodes")
+
+
+def quota_holds(cluster: Cluster) -> None:
+    """A long transaction leaves the user in debt for hours, so each refusal below is certain."""
+    node = cluster.node(1)
+    administer(cluster, "user", "set", "tenant", "on", f">{PASSWORD}", "+@all", "-@admin", "~*",
+               "&*", "quota=requests:1")
+    with node.client() as first, node.client() as second:
+        for client in (first, second):
+            wait_until(lambda c=client: c.call("AUTH", "tenant", PASSWORD) == "OK", "a login")
+        first.pipeline([("MULTI",), *[("INCR", "debt")] * 10_000, ("EXEC",)])
+        for words in (("INCR", "debt"), ("EVAL", "return redis.call('INCR', 'debt')", 0),
+                      ("AT", "local", "GET", "debt"), ("Q.EXPLAIN", "INCR", "debt"),
+                      ("BLPOP", "list", 1), ("PUBLISH", "channel", "message")):
+            reply = second.call(*words)
+            expect("limit=user.requests" in str(reply), f"{words} replies {reply!r}")
+        reply = second.call("ACL", "SETUSER", "tenant", "quota=requests:none")
+        expect(isinstance(reply, RespError) and reply.name == "NOPERM", f"ACL replies {reply!r}")
+    with node.client() as admin:
+        expect(admin.call("GET", "debt") == b"10000", "a refused request had an effect")

@@ -76,6 +76,8 @@ def redis_requests(directory):
             return sum(isinstance(r, int) for r in replies)
         admitted = check_rate(increment)
         equal(reached(cluster, "keyspace.max-requests"), OFFERED - admitted)
+        expect("keyspace shop reached the quota keyspace.max-requests" in cluster.quorate("status"),
+               "status warns")
         equal(other.pipeline([("SET", "k", 1)] * OFFERED), ["OK"] * OFFERED)
         cluster.nodes[0].kill9()
         cluster.make_whole()
@@ -236,6 +238,37 @@ def kafka(directory):
         wait_until(is_served, "bob has room again")
 
 
+def topics(directory):
+    with started(KafkaCluster(directory, 1, LONG_REQUEST_TIMEOUT, tls=True)) as cluster:
+        cluster.login = ("admin", "password")
+        administer(cluster, "topic", "create", "slow", "replicas=1", "max-requests=1")
+        administer(cluster, "topic", "create", "plain", "replicas=1")
+        redis = connect(cluster)
+        wait_until(lambda: redis.call("Q.TOPIC", "ADD", "plain", "k", "v") == 0, "plain is led")
+
+        def add_all():
+            replies = redis.pipeline([("Q.TOPIC", "ADD", "slow", "k", "v")] * OFFERED)
+            expect(all(isinstance(r, int) or is_refusal(r, "keyspace.max-requests")
+                       for r in replies), f"the replies are {set(replies)}")
+            return sum(isinstance(r, int) for r in replies)
+        admitted = check_rate(add_all)
+        transaction = [("MULTI",), *[("Q.TOPIC", "ADD", "slow", "k", "v")] * 1000, ("EXEC",)]
+        wait_until(lambda: isinstance(redis.pipeline(transaction)[-1], list), "a debt", every=0.2)
+        equal(redis.pipeline(transaction)[-1].name, "EXECABORT")
+        expect("topic:slow reached the quota" in cluster.quorate("status"), "status warns")
+
+        for topic, is_throttled in (("plain", False), ("slow", True)):
+            counts = [reached(cluster, "keyspace.max-requests")]
+            cluster.kcat("-P", "-t", topic, text="last\n")
+            counts.append(reached(cluster, "keyspace.max-requests"))
+            lines = cluster.kcat("-C", "-t", topic, "-e", "-q").split()
+            counts.append(reached(cluster, "keyspace.max-requests"))
+            equal([counts[0] < counts[1], counts[1] < counts[2]], [is_throttled] * 2)
+        equal(lines, ["v"] * (admitted + 1000) + ["last"])
+        administer(cluster, "topic", "alter", "slow", "quorate.max.requests=default")
+        wait_until(lambda: add_all() == OFFERED, "the quota is gone")
+
+
 CASES = [
     ("Redis: a keyspace's rate holds through kill -9, and a refused write has no effect",
      redis_requests),
@@ -244,6 +277,7 @@ CASES = [
     ("etcd: quotas refuse with a time to retry, and are shared with Redis", etcd),
     ("S3: quotas answer SlowDown, and boto3 gets through", s3),
     ("Kafka: a user's requests are throttled, and a further connection is closed", kafka),
+    ("a topic's rate throttles Produce and Fetch, and refuses Q.TOPIC", topics),
 ]
 
 

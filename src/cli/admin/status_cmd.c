@@ -1,5 +1,6 @@
 /* `quorate status`: nodes, groups, leaders, lag, disks, and what deserves a look. */
 #include "base/mem.h"
+#include "cli/admin/hot_keys.h"
 #include "cli/common/ask.h"
 #include "cli/common/commands.h"
 #include "cli/common/table.h"
@@ -268,7 +269,7 @@ static void print_document(const struct verb_call *call, const char *path, bool 
     http_answer_done(&a);
 }
 
-static void print_json(const struct verb_call *call)
+static void print_json(const struct survey *s, const struct verb_call *call)
 {
     static const char *const paths[] = {"/v1/cluster", "/v1/nodes", "/v1/groups", "/v1/plan"};
 
@@ -276,10 +277,12 @@ static void print_json(const struct verb_call *call)
         printf("%s\"%s\":", i ? "," : "{", strrchr(paths[i], '/') + 1);
         print_document(call, paths[i], i > 0);
     }
+    printf(",\"hot-keys\":");
+    hot_keys_print_json(s, &call->place);
     printf("}\n");
 }
 
-static void print_all(struct survey *s)
+static void print_all(struct survey *s, const struct verb_call *call)
 {
     survey_print_title(s, stdout);
     print_nodes(s);
@@ -287,6 +290,7 @@ static void print_all(struct survey *s)
     print_groups(s);
     print_etcd(s);
     print_topics(s);
+    hot_keys_print_table(s, &call->place);
     print_moves(s);
     print_line(s, survey_say_objects);
     print_line(s, survey_say_conflicts);
@@ -302,9 +306,9 @@ static int status_run(struct verb_call *call)
     if (!taken)
         call_fail(call, s->error, "%s%s", s->problem, dial_remedy(s->problem));
     else if (call->json)
-        print_json(call);
+        print_json(s, call);
     else
-        print_all(s);
+        print_all(s, call);
     survey_done(s);
     mem_free(s);
     return taken ? 0 : 1;
@@ -313,7 +317,7 @@ static int status_run(struct verb_call *call)
 static const struct verb verbs[] = {{NULL, "", "", 0, 0, 0, status_run}};
 
 const struct noun status_noun = {"status",
-                                 "Show the state of the cluster: nodes, groups (partitions), leaders, replication lag, topics, disks and "
+                                 "Show the state of the cluster: nodes, groups (partitions), leaders, replication lag, topics, hot keys, disks and "
                                  "warnings.",
                                  verbs, ARRAY_LEN(verbs),
                                  "  quorate status\n"

@@ -3,6 +3,7 @@
 #include "server/objects/objects.h"
 #include "server/access/access.h"
 #include "frontend/admin/admin_internal.h"
+#include "frontend/admin/load_json.h"
 #include "server/node/door.h"
 #include "server/node/indexes.h"
 
@@ -174,6 +175,7 @@ void admin_get_local(struct admin_request *r)
     if (members.blocked) json_put_number(out, &first, "udp-blocked", self->config.peer_port);
     put_reactors(out, &first, node_self(r->door->node)->env);
     admin_put_tls(out, &first, node_self(r->door->node)->env);
+    admin_put_reached_quotas(out, &first, r->door->node);
     node_put_door_status(r->door->node, out);
     node_put_index_status(r->door->node, out);
     objects_put_status(node_objects(r->door->node), out);

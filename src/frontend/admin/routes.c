@@ -5,6 +5,7 @@
 #include "frontend/admin/page.h"
 #include "frontend/admin/backup_topics.h"
 #include "frontend/admin/buckets.h"
+#include "frontend/admin/load_json.h"
 #include "frontend/admin/restore.h"
 #include "frontend/admin/topics.h"
 
@@ -252,6 +253,9 @@ static const struct route {
      .post = admin_post_transfer,
      .has_dry_run = true,
      .what = "transfer leadership: to=NODE"},
+    {.path = "/v1/hot-keys",
+     .get = admin_get_hot_keys,
+     .what = "the keys that this node's clients use most; a key is named only to a user who may read it"},
     {.path = "/v1/kafka/settings",
      .also = FOR_WRITE | FOR_BACKUP,
      .get = admin_get_kafka_settings,

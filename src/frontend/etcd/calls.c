@@ -77,6 +77,14 @@ bool etcd_is_within_quota(struct etcd_call *call)
     return !why.limit;
 }
 
+void etcd_sample_key(struct etcd_call *call, ProtobufCBinaryData key)
+{
+    struct hot_keys *h = &grpc_conn_admission(call->grpc.conn)->admission->hot_keys;
+
+    if (hot_keys_is_due(h))
+        hot_keys_note(h, call->endpoint->keyspace, 0, str_from(key.data, key.len), now_of(call));
+}
+
 static void start(struct etcd_call *call)
 {
     if (call->endpoint->keyspace) grpc_conn_set_keyspace(call->grpc.conn, call->endpoint->keyspace);

@@ -182,6 +182,9 @@ struct etcd_call {
     struct list link, held_link, timer_link;
 };
 
+void etcd_sample_key(struct etcd_call *call,
+                     ProtobufCBinaryData key); /* for the list of hot keys */
+
 extern const struct grpc_handler etcd_handler;
 void etcd_calls_turn(struct etcd_endpoint *e); /* starts or fails the held calls */
 void etcd_calls_done(struct etcd_endpoint *e); /* at shutdown, after the server is freed */

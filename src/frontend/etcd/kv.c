@@ -53,6 +53,7 @@ static void put(struct etcd_call *call, const ProtobufCMessage *message)
     const Etcdserverpb__PutRequest *request = (const Etcdserverpb__PutRequest *)message;
     struct buf *body = etcd_body(call->endpoint);
 
+    etcd_sample_key(call, request->key);
     if (etcd_call_begin_txn(call, body))
         write_or_fail(call, etcd_encode_put(request, body), body, on_written);
 }

@@ -169,6 +169,7 @@ void etcd_range_on_message(struct etcd_call *call, const ProtobufCMessage *messa
     const Etcdserverpb__RangeRequest *request = (const Etcdserverpb__RangeRequest *)message;
     struct etcd_range_call *r = range_of(call);
 
+    if (!request->range_end.len) etcd_sample_key(call, request->key);
     enum etcd_error error = etcd_parse_range(request, &r->range, &r->options);
     if (error) {
         etcd_call_fail(call, error);

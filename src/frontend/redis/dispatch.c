@@ -29,7 +29,7 @@
 
 #include <stdio.h>
 
-enum { ENTRY_BLOCK_BYTES = 64 * 1024 };
+enum { ENTRY_BLOCK_BYTES = 64 * 1024, SAMPLED_KEYS_MAX = 16 };
 
 static const struct redis_command rows[] = {
 #define COMMAND(name, handler, arity, flags, categories, ...)                                      \
@@ -492,6 +492,18 @@ static void submit_to(struct partition *h, const struct call *call, const struct
     redis_slot_ask(s, h, is_write ? GATEWAY_WRITE : GATEWAY_READ, entry);
 }
 
+static void sample_keys(const struct call *call)
+{
+    const struct client *c = call->client;
+    struct key_walk keys = command_keys(call->command, call->argv, call->argc);
+    u32 at;
+
+    if (!call->command->run || c->is_internal) return;
+    for (u32 i = 0; i < SAMPLED_KEYS_MAX && command_next_key(&keys, &at); i++)
+        hot_keys_note(&call->door->admission->hot_keys, c->keyspace->id, c->settings.db,
+                      call->argv[at], call->door->self->now);
+}
+
 void redis_submit_inner(struct call *call, const struct redis_command *cmd, u32 from,
                         const struct entry *header)
 {
@@ -499,6 +511,7 @@ void redis_submit_inner(struct call *call, const struct redis_command *cmd, u32 
     call->argv += from;
     call->argc -= from;
     call->later = true;
+    if (hot_keys_is_due(&call->door->admission->hot_keys)) sample_keys(call);
     redis_reply_leave(call->door); /* a refusal begins its own reply */
     struct partition *h = find_partition(call, header);
     if (h) submit_to(h, call, header);
@@ -648,6 +661,7 @@ static bool run_call(struct call *call)
     else
         redis_command_run(call);
     if (UNLIKELY(call->waits)) taken = wait_for_room(call);
+    if (taken && hot_keys_is_due(&d->admission->hot_keys)) sample_keys(&asked);
     redis_calls_dispatched(d);
     if (UNLIKELY(d->audit.current)) redis_audit_dispatched(d, taken);
     if (UNLIKELY(!list_is_empty(&d->monitors)) && taken && !queues) redis_monitor_tell(&asked, db);

@@ -176,7 +176,10 @@ enum s3_error s3_count_request(struct s3_call *call)
     if (!call->http) return S3_CLIENT_GONE;
     struct quota_refusal why = quotas_admit(quotas_of(f), &conn_of(call->http)->seat, &r);
     if (!why.limit) {
+        struct hot_keys *hot = &node_admission(f->node)->hot_keys;
         (void)quotas_charge(quotas_of(f), &r, 1);
+        if (call->request.key.len && hot_keys_is_due(hot))
+            hot_keys_note(hot, call->bucket, 0, call->request.key, r.now);
         return S3_OK;
     }
     struct buf detail = {0};

@@ -24,6 +24,7 @@ void admission_init(struct admission *a, const struct self *self, const struct m
 void admission_done(struct admission *a)
 {
     quotas_done(&a->quotas);
+    hot_keys_done(&a->hot_keys);
     routes_free(a->routes);
 }
 

@@ -10,6 +10,7 @@
 #include "base/prng.h"
 #include "runtime/env/env.h"
 #include "server/admission/bulkhead.h"
+#include "server/admission/hot_keys.h"
 #include "server/admission/quotas.h"
 
 /* Requests in one iteration, and of one keyspace in a row. */
@@ -76,6 +77,7 @@ struct admission {
     struct routes *routes;
     struct bulkhead bulkhead;
     struct quotas quotas;
+    struct hot_keys hot_keys;
     struct list frontends;
     u32 count, count_max; /* open connections, without the rejected ones */
     u32 rejected_count;

@@ -273,6 +273,21 @@ static void warn_of_chunk_disk(const struct json *l, u64 id, struct warnings *w)
              "node %lu has no space for fragments of objects: delete objects, or add nodes", id);
 }
 
+static void warn_of_quotas(const struct json *l, u64 id, struct warnings *w)
+{
+    u32 all = json_get(l, 0, "quotas-reached");
+
+    for (u32 q = all ? json_each(l, all, 0) : 0; q; q = json_each(l, all, q)) {
+        str keyspace = json_get_str(l, q, "keyspace");
+        warn(
+            w, WARNING_NOTE,
+            "node %lu: %s%.*s reached the quota %.*s in the last minute; quorate limits counts the "
+            "requests that were refused or throttled",
+            id, keyspace.len ? "keyspace " : "a user", STR_ARG(keyspace),
+            STR_ARG(json_get_str(l, q, "limit")));
+    }
+}
+
 static void warn_of_objects(const struct survey *s, struct warnings *w)
 {
     struct survey_objects o;
@@ -325,6 +340,7 @@ static void warn_of_nodes(const struct survey *s, struct warnings *w)
         warn_of_certificates(l, id, w);
         warn_of_dead_letters(l, id, w);
         warn_of_chunk_disk(l, id, w);
+        warn_of_quotas(l, id, w);
         if (level > now)
             warn(w, WARNING_NOTE,
                  "node %lu supports format level %lu, and the cluster uses level %lu: after "

@@ -9,6 +9,7 @@
 
 #include "base/mem.h"
 #include "algorithms/raft/raft.h"
+#include "server/admission/admission.h"
 #include "server/gateway/gateway.h"
 #include "server/node/door.h"
 #include "server/node/backup.h"
@@ -38,6 +39,7 @@ struct fixture {
     size_t rows_bytes;
     struct latencies latencies;
     struct sample sample;
+    struct admission admission;
     u32 alerts;
     struct admin_door *door;
     struct access *access; /* without a map: open */
@@ -110,6 +112,7 @@ void node_limits(struct node *n, struct limits_now *out)
         .value = 32768, .use = 12, .reached = 3, .has_use = true};
     out->at[LIMIT_CLIENT_VALUE] = (struct limit_now){.value = 1000};
 }
+struct admission *node_admission(const struct node *n) { return &fixture_of(n)->admission; }
 struct sample *node_sample(const struct node *n) { return &fixture_of(n)->sample; }
 void node_alert(struct node *n, str text, str key, str level)
 {
