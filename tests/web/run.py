@@ -8,7 +8,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.browser import Browser
-from lib.cluster import LONG_REQUEST_TIMEOUT, ROOT, Node
+from lib.cluster import LONG_REQUEST_TIMEOUT, ROOT, Cluster, Node
 from lib.etcd import EtcdApiCluster, b64
 from lib.kafka import KafkaCluster
 from lib.report import WATCHDOG, Suite, expect, wait_until
@@ -41,6 +41,15 @@ def topics(browser: Browser, directory: str) -> None:
         holder = cluster.partition_leader("lone")
         holder.kill9()
         browser.does("leaderless_topic", page_of(next(n for n in cluster.nodes if n is not holder)))
+
+
+def rules(browser: Browser, directory: str) -> None:
+    with Cluster(directory, 2, ["--memory", "128MB", *LONG_REQUEST_TIMEOUT]) as cluster:
+        cluster.start()
+        cluster.make_keyspace("tenant", "replicas=1", "observers=1", "max-requests=1")
+        with cluster.node(1).client() as c:
+            wait_until(lambda: c.call("SELECT", "tenant") == "OK" and "OVERLOADED" in str(c.call("GET", "k")), "the quota is reached", every=0)
+        browser.does("rules", page_of(cluster.node(1)), "tenant")
 
 
 def main() -> None:
@@ -101,6 +110,8 @@ def main() -> None:
             browser.does("expiry", page_of(one), "bob", "secret")
     with suite.case("topics are shown with their state, offsets and consumer lag"):
         topics(browser, f"{suite.dir}/topics")
+    with suite.case("observers and quotas are shown"):
+        rules(browser, f"{suite.dir}/rules")
     with suite.case("the page in the program is what its sources give"):
         sources.judge()
     sys.exit(suite.finish())

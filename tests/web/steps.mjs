@@ -142,6 +142,16 @@ const steps = {
     await reads(page.locator("p.looked"), new RegExp(`^${name}, group \\d+: leaderless;`));
   },
 
+  /** Keyspace `name` has an observer, and a quota that is reached. */
+  async rules(name) {
+    await page.goto(origin);
+    await page.getByRole("button", { name, exact: true }).click();
+    await reads(page.getByRole("region", { name: `Load of ${name}` }), /observers=1 max-requests=1/);
+    await reads(page.getByRole("region", { name: "Health" }), new RegExp(`keyspace ${name} reached the quota`));
+    await page.locator(".cells i.observes").hover();
+    await reads(page.locator("p.looked"), /observed by node \d/);
+  },
+
   /** Keyspace `name` refuses SCAN. */
   async unlisted(name) {
     await page.goto(`${origin}/#/keys`);

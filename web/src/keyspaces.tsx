@@ -5,7 +5,7 @@ import { get } from "./api";
 import { Chart, Spark } from "./chart";
 import { inWords, outcomes } from "./cut";
 import { bytes, count, list, plural, us } from "./format";
-import type { Derived, Etcd, GroupState, Live, Survey } from "./survey";
+import type { Derived, Etcd, GroupState, Keyspace, Live, Survey } from "./survey";
 
 const SHOWN = 20;
 
@@ -110,6 +110,13 @@ function EtcdState({ etcd }: { etcd: Etcd }): JSX.Element {
   );
 }
 
+const RULES = ["datacentres", "leaders", "observers", "max-requests", "max-connections"] as const;
+
+function Rules({ keyspace }: { keyspace?: Keyspace }): JSX.Element | null {
+  const set = RULES.filter((name) => keyspace?.[name]).map((name) => `${name}=${keyspace?.[name]}`);
+  return set.length ? <p class="quiet rules">Placement and quotas: {set.join(" ")}</p> : null;
+}
+
 const NEEDS_ATTENTION = new Set(["stopped", "retrying", "restored", "over-limit"]);
 
 function DerivedData({ rows }: { rows: Derived[] }): JSX.Element {
@@ -197,6 +204,7 @@ export function Keyspaces({ live, survey, cut, theme }: { live: Live; survey: Su
             <span class="legend"><i class="key reads" /> reads {count(rate?.reads ?? 0)}/s <i class="key writes" /> writes {count(rate?.writes ?? 0)}/s</span>
           </h2>
           <Chart times={history ? live.history.times : []} reads={history?.reads ?? []} writes={history?.writes ?? []} label={`Reads and writes per second of ${selected.name}`} theme={theme} />
+          <Rules keyspace={survey.keyspaces[selected.place]} />
           {etcd && <EtcdState etcd={etcd} />}
           {derived.length > 0 && <DerivedData rows={derived} />}
           <Latencies name={selected.name} own={selected.level} leaderless={selected.leaderless} />

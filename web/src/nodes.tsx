@@ -28,10 +28,11 @@ function columnsOf(s: Survey): Column[] {
   return [...by.values()];
 }
 
-type Cell = "leads" | "some" | "follows" | "learns" | "missing" | "";
+type Cell = "leads" | "some" | "follows" | "learns" | "observes" | "missing" | "";
 
 function cellOf(c: Column, node: Node): Cell {
   const here = c.groups.filter((g) => g[6].includes(node.id));
+  if (!here.length && c.groups.some((g) => g[8].includes(node.id))) return node.answers ? "observes" : "missing";
   if (!here.length) return c.groups.some((g) => g[7].includes(node.id)) ? "learns" : "";
   if (!node.answers) return "missing";
   const led = here.filter((g) => g[2] === node.id).length;
@@ -56,11 +57,12 @@ function explain(c: Column, s: Survey): JSX.Element | null {
     const size = c.groups.reduce((n, x) => n + x[4], 0);
     return <><b>{c.name}</b> has {plural(c.groups.length, "group")}, {bytes(size)}</>;
   }
-  const [id, keyspace, leader, state, size, behind, voters] = g;
+  const [id, keyspace, leader, state, size, behind, voters, , observers] = g;
   const leadership = s.keyspaces[keyspace]?.leaderless ? "leaderless" : leader ? `node ${leader} leads` : "no leader";
   return (
     <>
       <b>{c.name}</b>, group {id}: {leadership}; replicas on {voters.length === 1 ? "node" : "nodes"} {list(voters)}; {bytes(size)}
+      {observers.length > 0 && `; observed by ${observers.length === 1 ? "node" : "nodes"} ${list(observers)}`}
       {behind > 0 && `; the slowest is ${plural(behind, "entry", "entries")} behind`}
       {state !== "serves" && `; ${state === "weak" ? "a replica is missing" : state === "full" ? "no disk space for writes" : "unavailable"}`}
     </>
@@ -141,7 +143,7 @@ export function Nodes({ live, survey, cut, onCut }: Props): JSX.Element {
       <h2>
         {plural(survey.nodes.length, "node")}, {plural(survey.groups.length + survey["groups-left-out"], "group")}
         <span class="legend" aria-hidden="true">
-          <i class="c leads" /> leader <i class="c follows" /> replica <i class="c learns" /> catching up <i class="c missing" /> missing
+          <i class="c leads" /> leader <i class="c follows" /> replica {survey.groups.some((g) => g[8].length) && <><i class="c observes" /> observer </>}<i class="c learns" /> catching up <i class="c missing" /> missing
         </span>
       </h2>
       <div class="grid" role="table" aria-label="Nodes and their groups" onPointerOver={onPoint} onPointerLeave={() => look(-1)}>
@@ -172,7 +174,7 @@ export function Nodes({ live, survey, cut, onCut }: Props): JSX.Element {
             {nodes.map((n) => {
               const state = stateOf(n);
               const leads = survey.groups.filter((g) => g[2] === n.id).length;
-              const holds = survey.groups.filter((g) => g[6].includes(n.id)).length;
+              const holds = survey.groups.filter((g) => g[6].includes(n.id) || g[8].includes(n.id)).length;
               return (
                 <div class={`row ${cut.has(n.id) ? "gone" : ""}`} role="row" key={n.id}>
                   <span role="cell" class="cutoff">

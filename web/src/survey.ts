@@ -49,6 +49,11 @@ export interface Keyspace {
   partitions: string;
   replicas: number;
   leaderless: boolean;
+  datacentres?: string;
+  leaders?: string;
+  observers?: string;
+  "max-requests"?: number;
+  "max-connections"?: number;
   etcd?: Etcd;
   topic?: Topic;
 }
@@ -60,7 +65,7 @@ export interface Derived {
   state: string;
 }
 export type GroupState = "serves" | "weak" | "full" | "unavailable";
-export type Group = [id: number, keyspace: number, leader: number, state: GroupState, bytes: number, behind: number, voters: number[], learners: number[]];
+export type Group = [id: number, keyspace: number, leader: number, state: GroupState, bytes: number, behind: number, voters: number[], learners: number[], observers: number[]];
 export interface Move {
   group: number;
   kind: string;

@@ -315,6 +315,20 @@ static void put_topic(struct buf *out, const struct survey_topic *t, bool *first
     buf_append_u8(out, '}');
 }
 
+/* The settings of placement and the quotas, as far as the keyspace has them. */
+static void put_rules(struct judge *j, u32 keyspace, bool *first)
+{
+    static const char *const texts[] = {"datacentres", "leaders", "observers"};
+    static const char *const quotas[] = {"max-requests", "max-connections"};
+
+    for (u32 i = 0; i < ARRAY_LEN(texts); i++)
+        if (json_get(&j->keyspaces, keyspace, texts[i]))
+            copy_text(j->out, first, texts[i], &j->keyspaces, keyspace);
+    for (u32 i = 0; i < ARRAY_LEN(quotas); i++)
+        if (json_get_u64(&j->keyspaces, keyspace, quotas[i]))
+            copy_number(j->out, first, quotas[i], &j->keyspaces, keyspace);
+}
+
 static void put_keyspaces(struct judge *j, bool *first)
 {
     static const char *const texts[] = {"name", "model", "level", "durability", "partitions"};
@@ -331,6 +345,7 @@ static void put_keyspaces(struct judge *j, bool *first)
         for (u32 t = 0; t < ARRAY_LEN(texts); t++)
             copy_text(j->out, &of_it, texts[t], &j->keyspaces, j->keyspace_items[i]);
         copy_number(j->out, &of_it, "replicas", &j->keyspaces, j->keyspace_items[i]);
+        put_rules(j, j->keyspace_items[i], &of_it);
         json_put_bool(j->out, &of_it, "leaderless",
                       is_leaderless(&j->keyspaces, j->keyspace_items[i]));
         put_etcd(j, j->keyspace_items[i], &of_it);
@@ -387,7 +402,7 @@ static const char *state_of(const struct look_group *g)
     return look_well(g) < g->count ? "weak" : "serves";
 }
 
-/* [id, keyspace's place, leader's node, state, bytes, entries behind, [voters' nodes], [learners' nodes]] */
+/* [id, keyspace's place, leader's node, state, bytes, entries behind, [voters' nodes], [learners' nodes], [observers' nodes]] */
 static void put_groups(struct judge *j, const u32 *places, bool *first)
 {
     const struct look *l = &j->look;
@@ -407,6 +422,7 @@ static void put_groups(struct judge *j, const u32 *places, bool *first)
                    g->led ? json_get_u64(g->local, g->led, "bytes") : 0, lag);
         put_members(j->out, &l->survey.groups, g->item, "voter");
         put_members(j->out, &l->survey.groups, g->item, "learner");
+        put_members(j->out, &l->survey.groups, g->item, "observer");
         buf_append_u8(j->out, ']');
     }
     buf_append_u8(j->out, ']');

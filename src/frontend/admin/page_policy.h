@@ -1,5 +1,5 @@
-/* Made by web/build.py from sources of this hash: d129bb883c4116c174039f20b07d305f58ff6d549cdd6a2a582877aa69e3b8f1 */
+/* Made by web/build.py from sources of this hash: ffbd96bda7f0ba8c19187f5d7758c4453fc463e6abb23379f216a603b2f57172 */
 #pragma once
 
 /* clang-format off */
-#define PAGE_POLICY "default-src 'none'; script-src 'sha256-DdvDRp6AsGKz3miM6H4byUu78MNFrIwR6oeGfAttBlo='; style-src 'sha256-m2iH5n+4hFkAl3TfqcJrX0aiYJkubsft6zG/woyh9Bw='; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
+#define PAGE_POLICY "default-src 'none'; script-src 'sha256-MxSqrGyNTdJOF/mr32Bu2J4wNydFBJrqY/xJ9+EgN64='; style-src 'sha256-lVfmMbcs4dZauTpoLq48FB3JR8iFfJNhMVkuv/NSR6s='; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
