@@ -5,6 +5,8 @@ what was held, because the bytes in between are gone."""
 import selectors
 import socket
 import threading
+import time
+from collections import deque
 
 from lib.report import WATCHDOG
 
@@ -19,6 +21,8 @@ class Proxy:
         """rewrite: changes each piece of the bytes that pass."""
         self.target, self.rewrite = target, rewrite
         self.cut_forward = self.cut_backward = False
+        self.delay = 0  # seconds, in each direction. It may only grow, or bytes would overtake others
+        self.delayed = deque()  # (when, to which socket, bytes)
         self.lock = threading.Lock()
         self.pairs = {}   # socket -> (other, is the dialling side)
         self.tainted = set()
@@ -80,16 +84,29 @@ class Proxy:
                 self.tainted.add(s)
                 if data:
                     return
-            if data:
+            if data and self.delay:
+                self.delayed.append((time.monotonic() + self.delay, other, self.rewrite(data)))
+            elif data:
                 other.sendall(self.rewrite(data))
         except OSError:
             data = b""
         if not data:
             self._drop(s)
 
+    def _send_delayed(self):
+        """Returns the seconds until more is due."""
+        while self.delayed and self.delayed[0][0] <= time.monotonic():
+            _, to, data = self.delayed.popleft()
+            with self.lock:
+                try:
+                    to.sendall(data)
+                except OSError:
+                    self._drop(to)
+        return self.delayed[0][0] - time.monotonic() if self.delayed else 0.05
+
     def _run(self):
         while not self.closing:
-            for key, _ in self.selector.select(0.05):
+            for key, _ in self.selector.select(self._send_delayed()):
                 with self.lock:
                     if key.fileobj is self.listener:
                         self._accept()
