@@ -222,7 +222,7 @@ def stored_settings(scope: str, notes: Notes) -> str:
     found = c_rows(path, f"{scope}_settings")
     if scope == "keyspace":
         found += [[name, "", "", "", "NULL", "false", "", "", level, ""]
-                  for name, level in c_rows(path, "text_settings")]
+                  for name, level, _ in c_rows(path, "text_settings")]
     expect_notes(scope, noted, (c_text(row[0]) for row in found))
     rows = []
     for name, least, most, normal, words, fixed, _, _, level, _ in found:
