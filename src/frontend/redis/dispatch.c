@@ -16,6 +16,7 @@
 #include "frontend/redis/commands/thinking.h"
 #include "frontend/redis/commands/transaction.h"
 #include "frontend/redis/cut.h"
+#include "frontend/redis/quotas.h"
 #include "frontend/redis/direct_read.h"
 #include "frontend/redis/etcd_keys.h"
 #include "frontend/redis/links/requests.h"
@@ -29,7 +30,7 @@
 
 #include <stdio.h>
 
-enum { ENTRY_BLOCK_BYTES = 64 * 1024 };
+enum { ENTRY_BLOCK_BYTES = 64 * 1024, SAMPLED_KEYS_MAX = 16 };
 
 static const struct redis_command rows[] = {
 #define COMMAND(name, handler, arity, flags, categories, ...)                                      \
@@ -277,6 +278,16 @@ static bool may_run(struct call *call, bool (*check)(const struct call *, struct
 }
 
 /* False: the refusal is replied. */
+static bool check_user(struct call *call)
+{
+    if (!may_run(call, has_rights)) return false;
+    call->has_user_quota = !call->client->is_internal &&
+                           quota_is_set(
+                               access_quota(call->door->access, redis_principal(call->client)));
+    return true;
+}
+
+/* False: the refusal is replied. */
 static bool check_values(struct call *call)
 {
     char error[OVERSIZE_ERROR_BYTES];
@@ -320,7 +331,7 @@ static bool check_call(struct call *call)
     if (UNLIKELY(call->command->flags & (CMD_DEBUG | CMD_INTERNAL | CMD_ADMIN)) &&
         !is_enabled(call))
         return false;
-    if (UNLIKELY(!access_is_open(call->door->access)) && !may_run(call, has_rights)) return false;
+    if (UNLIKELY(!access_is_open(call->door->access)) && !check_user(call)) return false;
     if (UNLIKELY(is_too_new(call, call->command, 0))) return refuse_newer(call);
     if (UNLIKELY(redis_client_only_listens(call->client)) && !is_for_listeners(call->command))
         return refuse_listener(call);
@@ -482,6 +493,18 @@ static void submit_to(struct partition *h, const struct call *call, const struct
     redis_slot_ask(s, h, is_write ? GATEWAY_WRITE : GATEWAY_READ, entry);
 }
 
+static void sample_keys(const struct call *call)
+{
+    const struct client *c = call->client;
+    struct key_walk keys = command_keys(call->command, call->argv, call->argc);
+    u32 at;
+
+    if (!call->command->run || c->is_internal) return;
+    for (u32 i = 0; i < SAMPLED_KEYS_MAX && command_next_key(&keys, &at); i++)
+        hot_keys_note(&call->door->admission->hot_keys, c->keyspace->id, c->settings.db,
+                      call->argv[at], call->door->self->now);
+}
+
 void redis_submit_inner(struct call *call, const struct redis_command *cmd, u32 from,
                         const struct entry *header)
 {
@@ -489,6 +512,7 @@ void redis_submit_inner(struct call *call, const struct redis_command *cmd, u32 
     call->argv += from;
     call->argc -= from;
     call->later = true;
+    if (hot_keys_is_due(&call->door->admission->hot_keys)) sample_keys(call);
     redis_reply_leave(call->door); /* a refusal begins its own reply */
     struct partition *h = find_partition(call, header);
     if (h) submit_to(h, call, header);
@@ -638,6 +662,7 @@ static bool run_call(struct call *call)
     else
         redis_command_run(call);
     if (UNLIKELY(call->waits)) taken = wait_for_room(call);
+    if (taken && hot_keys_is_due(&d->admission->hot_keys)) sample_keys(&asked);
     redis_calls_dispatched(d);
     if (UNLIKELY(d->audit.current)) redis_audit_dispatched(d, taken);
     if (UNLIKELY(!list_is_empty(&d->monitors)) && taken && !queues) redis_monitor_tell(&asked, db);
@@ -668,6 +693,18 @@ static bool run_checked_call(struct call *call)
     admission_establish(&c->admission);
     bool taken = run_call(call);
     if (has_origin && c->queue.count > slots) origin_keep_order(&asked);
+    return taken;
+}
+
+/* The keyspace or the user may have a quota. */
+static bool run_counted_call(struct call *call)
+{
+    struct quota_request request;
+
+    if (!redis_quota_applies(call)) return run_checked_call(call);
+    if (!redis_quota_admits(call, &request)) return true;
+    bool taken = run_checked_call(call);
+    if (taken) (void)quotas_charge(&call->door->admission->quotas, &request, 1);
     return taken;
 }
 
@@ -707,7 +744,8 @@ static bool dispatch(struct client *c, const str *argv, u32 argc, size_t request
     }
     if (UNLIKELY(d->pause.until) && redis_pause_holds(&call)) return wait_for_room(&call);
     c->last_command = call.command->run ? cmd->name : call.command->name;
-    if (UNLIKELY(c->keyspace->checks_commands)) return run_checked_call(&call);
+    if (UNLIKELY(c->keyspace->checks_commands || call.has_user_quota || c->admission.seat))
+        return run_counted_call(&call);
     admission_establish(&c->admission);
     return run_call(&call);
 }

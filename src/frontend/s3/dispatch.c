@@ -182,10 +182,12 @@ static enum s3_error run(struct s3_call *call, const struct row *row)
 
     if (!error && !(row->traits & CHECKS_RIGHTS))
         error = s3_authorize(call, row->right, r->bucket, r->key);
-    if (!error && !(row->traits & FINDS_BUCKET)) {
+    bool has_bucket = !(row->traits & FINDS_BUCKET);
+    if (!error && has_bucket)
         error = s3_check_link_source(call, s3_find_bucket(call, r->bucket, &call->bucket));
-        if (!error) error = s3_open_cache(call);
-    }
+    if (!error && call->operation != S3_POST_OBJECT && !is_preflight(call))
+        error = s3_count_request(call);
+    if (!error && has_bucket) error = s3_open_cache(call);
     if (!error && s3_lacks_master_key(call)) error = S3_NEEDS_MASTER_KEY;
     if (!error && !(row->traits & READS_BODY) && call->length)
         error = s3_read_document(call, S3_INPUT_BYTES, &ignored, NULL);

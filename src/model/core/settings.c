@@ -80,14 +80,20 @@ static const struct setting keyspace_settings[CORE_KEYSPACE_SETTINGS] = {
     [CORE_AUTH] = {"auth", 0, 1, CORE_AUTH_OPTIONAL, auth_words, false, false, false, 3, false},
     [CORE_CODE] = {"code", 0, UINT64_MAX, CORE_CODE_SETTING(1, 2), code_names, true, false, false, 3, false},
     [CORE_PUBLIC] = {"public", 0, 1, 0, paused_words, false, false, false, 3, false},
+    [CORE_MAX_REQUESTS] = {"max-requests", 0, 1000 * 1000 * 1000, 0, NULL, false, false, false, 3, false},
+    [CORE_MAX_CONNECTIONS] = {"max-connections", 0, 1000 * 1000 * 1000, 0, NULL, false, false, false, 3, false},
 };
 _Static_assert(CORE_KEYSPACE_SETTINGS <= 64, "a model has a bit for each setting");
 
 static const struct text_setting {
     const char *name;
     u8 since; /* the cluster's level that brought it */
+    bool is_list; /* `none` is the empty one */
 } text_settings[CORE_TEXT_SETTINGS] = {
-    [CORE_DESCRIPTION] = {"description", 3},
+    [CORE_DESCRIPTION] = {"description", 3, false},
+    [CORE_DATACENTRES] = {"datacentres", 3, true},
+    [CORE_LEADERS] = {"leaders", 3, true},
+    [CORE_OBSERVERS] = {"observers", 3, true},
 };
 
 static void defaults(const struct setting *table, u32 count, u64 *values)
@@ -290,7 +296,7 @@ static bool take_text(struct core_call *call, const struct text_setting *s, str 
         core_refuse(call, CORE_INVALID, "%s is text in UTF-8, without the byte 0", s->name);
         return false;
     }
-    *out = value;
+    *out = s->is_list && str_equal(value, STR("none")) ? STR("") : value;
     return true;
 }
 

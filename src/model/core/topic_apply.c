@@ -94,7 +94,7 @@ static void add_partitions(struct core_call *call, struct core_keyspace *k, str 
                            const struct topic_decision *d)
 {
     struct core *c = call->core;
-    struct core_placer *placer = core_placer_new(call);
+    struct core_placer *placer = core_placer_new(call, k);
 
     core_placer_rotate(placer, (u32)c->cluster.next_part); /* small topics get different leaders */
     for (size_t next = 0; k->part_count < d->partitions; next += d->nodes_each) {
@@ -140,6 +140,7 @@ static void take_decision(struct core_keyspace *k, const struct topic_decision *
     k->settings[CORE_PARTITIONS] = d->partitions;
     k->settings[CORE_REPLICAS] = d->replicas;
     k->settings[CORE_DURABILITY] = (u64)d->config.values[CORE_TOPIC_DURABILITY];
+    k->settings[CORE_MAX_REQUESTS] = (u64)d->config.values[CORE_TOPIC_MAX_REQUESTS];
     k->topic_config = d->config;
 }
 

@@ -273,6 +273,21 @@ static void warn_of_chunk_disk(const struct json *l, u64 id, struct warnings *w)
              "node %lu has no space for fragments of objects: delete objects, or add nodes", id);
 }
 
+static void warn_of_quotas(const struct json *l, u64 id, struct warnings *w)
+{
+    u32 all = json_get(l, 0, "quotas-reached");
+
+    for (u32 q = all ? json_each(l, all, 0) : 0; q; q = json_each(l, all, q)) {
+        str keyspace = json_get_str(l, q, "keyspace");
+        warn(
+            w, WARNING_NOTE,
+            "node %lu: %s%.*s reached the quota %.*s in the last minute; quorate limits counts the "
+            "requests that were refused or throttled",
+            id, keyspace.len ? "keyspace " : "a user", STR_ARG(keyspace),
+            STR_ARG(json_get_str(l, q, "limit")));
+    }
+}
+
 static void warn_of_objects(const struct survey *s, struct warnings *w)
 {
     struct survey_objects o;
@@ -325,6 +340,7 @@ static void warn_of_nodes(const struct survey *s, struct warnings *w)
         warn_of_certificates(l, id, w);
         warn_of_dead_letters(l, id, w);
         warn_of_chunk_disk(l, id, w);
+        warn_of_quotas(l, id, w);
         if (level > now)
             warn(w, WARNING_NOTE,
                  "node %lu supports format level %lu, and the cluster uses level %lu: after "
@@ -517,9 +533,25 @@ static bool has_removed_voter(const struct survey *s, u32 g)
     u32 members = json_get(j, g, "members");
 
     for (u32 m = members ? json_each(j, members, 0) : 0; m; m = json_each(j, members, m))
-        if (!str_equal(json_get_str(j, m, "role"), STR("learner")) &&
-            is_removed(s, json_get_u64(j, m, "node")))
-            return true;
+        if (survey_is_voter(j, m) && is_removed(s, json_get_u64(j, m, "node"))) return true;
+    return false;
+}
+
+/* The leader counts an observer among its learners, whose lag is otherwise that of a move. */
+static bool warn_of_observers(const struct json *groups, u32 g, const struct json *l, u32 led,
+                              struct warnings *w)
+{
+    u32 peers = json_get(l, led, "peers");
+    u64 coming = json_get_u64(groups, json_get(groups, g, "operation"), "to-node");
+
+    for (u32 p = peers ? json_each(l, peers, 0) : 0; p; p = json_each(l, peers, p)) {
+        u64 lag = json_get_u64(l, p, "behind"), node = json_get_u64(l, p, "node");
+        if (!json_get_true(l, p, "learner") || node == coming || lag <= LAG_WORTH_A_WORD) continue;
+        warn(w, WARNING_NOTE, "group %lu (%.*s): the observer on node %lu is %s entries behind",
+             json_get_u64(groups, g, "id"), STR_ARG(json_get_str(groups, g, "keyspace")), node,
+             units_count(lag).at);
+        return true;
+    }
     return false;
 }
 
@@ -542,7 +574,9 @@ static bool warn_of_group(struct survey *s, u32 g, struct warnings *w)
     str keyspace = json_get_str(j, g, "keyspace");
     bool is_moving = json_get_str(j, json_get(j, g, "operation"), "kind").len > 0;
     bool has_alarms = warn_of_alarms(s, keyspace, w);
-    return (led && warn_of_led(l, led, id, keyspace, w)) || is_moving || has_alarms;
+    bool has_late_observer = has_leader && led && warn_of_observers(j, g, l, led, w);
+    return (led && warn_of_led(l, led, id, keyspace, w)) || is_moving || has_alarms ||
+           has_late_observer;
 }
 
 static bool has_damaged_files(struct survey *s, u32 g)
