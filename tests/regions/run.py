@@ -270,7 +270,7 @@ def hot_keys(directory):
 
 
 CASES = [
-    ("with all observers stopped, writes go on, and so does a merge; observers make no quorum",
+    ("with all observers stopped, writes and a merge go on; observers make no quorum",
      stopped_observers),
     ("an absent observer holds up neither the log nor a move", absent_observer),
     ("50 ms from the voters, stale reads stay in the observer's region", distant_reads),
