@@ -4,6 +4,7 @@
 
 #include "base/mutant.h"
 #include "replica/part/loss.h"
+#include "replica/part/reshape.h"
 #include "replica/part/status.h"
 #include "server/host/host.h"
 #include "server/self/directory.h"
@@ -34,6 +35,18 @@ err alone_lacks(bool log, char *problem, size_t size)
     return ERR_NOT_FOUND;
 }
 
+/* The node died between the checkpoint of a merge and the removal of the merged partition. That
+ * partition has no rows because its left neighbour has them, and the neighbour will remove it. */
+static bool is_merged_away(struct replica_host *host, const struct partition *right)
+{
+    if (part_marker(right->part)) return false;
+    for (u32 i = 0; i < parts_count(host->parts); i++) {
+        const struct part *left = parts_at(host->parts, i)->part;
+        if (left && part_has_merged(left, right->id)) return true;
+    }
+    return false;
+}
+
 err alone_is_whole(struct replica_host *host, char *problem, size_t size)
 {
     for (u32 i = 0; i < parts_count(host->parts); i++) {
@@ -43,6 +56,7 @@ err alone_is_whole(struct replica_host *host, char *problem, size_t size)
         bool is_new = p && part_is_blank(p) && !(row && row->started);
         if (!p || is_new || !part_is_damaged(p) || part_durability(p).recovering) continue;
         if (raft_config(part_raft(p))->count > 1 || MUTANT(alone_with_less_than_it_had)) continue;
+        if (is_merged_away(host, h)) continue;
         return alone_lacks(wal_is_doubtful(host->wal) || part_marker(p), problem, size);
     }
     return OK;

@@ -1,12 +1,13 @@
 /* When a cluster of one starts, and when it says what is missing. */
 #include "base/testing/test.h"
 #include "replica/part/loss.h"
+#include "replica/part/reshape.h"
 #include "replica/part/status.h"
 #include "server/host/alone.h"
 #include "server/host/host.h"
 
 static struct {
-    bool damaged, blank, crashed, log_doubtful;
+    bool damaged, blank, crashed, log_doubtful, merged;
     u64 marker;
     struct raft_config config;
     struct replica_row row;
@@ -28,6 +29,7 @@ struct replica_row *replicas_find(const struct replicas *r, u64 part)
 }
 bool part_is_damaged(const struct part *p) { return (void)p, found.damaged; }
 bool part_is_blank(const struct part *p) { return (void)p, found.blank; }
+bool part_has_merged(const struct part *p, u64 right) { return (void)p, (void)right, found.merged; }
 bool part_has_logged_loss(struct part *p) { return (void)p, true; }
 u64 part_marker(const struct part *p) { return (void)p, found.marker; }
 struct part_durability part_durability(struct part *p)
@@ -67,6 +69,16 @@ TEST(alone, a_node_without_its_log_or_its_store_says_what_is_missing)
     CHECK(starts());
 }
 
+TEST(alone, a_partition_that_its_neighbour_has_merged_is_not_missing)
+{
+    memset(&found, 0, sizeof found);
+    found.config.count = 1;
+    found.damaged = found.merged = true;
+    CHECK(starts());
+    found.marker = 7; /* it still has rows: the damage is real */
+    CHECK(!starts());
+}
+
 /* The list of members is one of the pieces that may be gone. */
 TEST(alone, a_node_whose_rows_know_others_is_not)
 {
@@ -104,6 +116,7 @@ TEST(alone, a_crash_with_entries_in_memory_is_an_operators_to_decide)
 }
 
 TEST_MAIN(RUN(alone, a_node_without_its_log_or_its_store_says_what_is_missing),
+          RUN(alone, a_partition_that_its_neighbour_has_merged_is_not_missing),
           RUN(alone, a_node_whose_rows_know_others_is_not),
           RUN(alone, a_new_directory_is_not_one_that_lost_all),
           RUN(alone, a_crash_with_entries_in_memory_is_an_operators_to_decide))

@@ -150,10 +150,6 @@ static void add_setting(struct core_command *command, const char *name, const ch
                                                                     .value = str_of(value)};
 }
 
-/* A lone node that dies just after a merge may take the merged partition for damaged, and refuse to
- * start. */
-static bool may_merge(const struct pair_side *s) { return s->node_count > 1; }
-
 static const struct core_keyspace *keyspace_in(const struct core *map)
 {
     const struct core_keyspace *k = core_keyspace_named(map, STR(PAIR_KEYSPACE));
@@ -170,12 +166,6 @@ static bool create_keyspace(struct pair *p, struct pair_side *s)
     const struct core *map = map_of(s->nodes[0]);
 
     if (!map || keyspace_in(map)) return map;
-    if (!may_merge(s) && core_cluster(map)->settings[CORE_MERGE_BYTES]) {
-        command = (struct core_command){.op = CORE_SETTINGS};
-        add_setting(&command, "merge-bytes", "0");
-        ask(s, s->nodes[0], &command);
-        return false;
-    }
     if (p->scenario->is_of_buckets && core_cluster(map)->settings[CORE_CHUNK_GROUPS] != 4) {
         command = (struct core_command){.op = CORE_SETTINGS};
         add_setting(&command, "chunk-groups", "4");
@@ -205,7 +195,7 @@ static void reshape(struct pair *p, struct pair_side *s, struct host *h)
     u8 letter = (u8)prng_between(chance, 'b', 'y');
     struct core_command command = {
         .op = CORE_PART_BEGIN, .kind = CORE_OP_SPLIT, .part = part->id, .epoch = part->epoch};
-    if (may_merge(s) && at + 1 < k->part_count) {
+    if (at + 1 < k->part_count) {
         command.kind = CORE_OP_MERGE;
         command.other = k->parts[at + 1]->id;
     } else if (part->is_range) {
