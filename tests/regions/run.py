@@ -243,6 +243,10 @@ def confinement(directory):
         cluster.start()
         backup = os.path.join(directory, "backup")
         cluster.quorate("backup", backup)
+        administer(cluster, "ks", "drop", "shop")
+        administer(cluster, "ks", "create", "shop")
+        expect("without the backup's datacentres=fra" in refusal(
+            cluster, "restore", backup, "shop"), "a restore does not drop the rule silently")
         for name in ("shop", bucket):
             administer(cluster, "ks", "drop", name)
             cluster.quorate("restore", backup, name)

@@ -120,6 +120,8 @@ static const char *const early_settings[] = {"durability", "level", NULL};
 /* After its keys, which may be older than the limit. */
 static const char *const limit_settings[] = {"value-bytes-max", NULL};
 
+static const char *const region_settings[] = {"datacentres", "leaders", "observers", NULL};
+
 /* Whoever made it has chosen them. */
 static void tell_settings(const struct restore *r, u32 k)
 {
@@ -129,6 +131,7 @@ static void tell_settings(const struct restore *r, u32 k)
     for (const char *const *s = early_settings; *s; s++) put_if_other(r, k, *s, " ", &others);
     for (const char *const *s = limit_settings; *s; s++) put_if_other(r, k, *s, " ", &others);
     for (const char *const *s = backup_late_settings; *s; s++) put_if_other(r, k, *s, " ", &others);
+    for (const char *const *s = region_settings; *s; s++) put_if_other(r, k, *s, " ", &others);
     if (others.len)
         fprintf(stderr,
                 "keyspace %.*s already exists and keeps its settings; to apply those of the "
@@ -198,6 +201,14 @@ static bool prepare(struct restore *r, u32 k, u64 *number, bool *made)
                       "keyspace %.*s evicts keys, so it could lose the backup's pending writes to "
                       "its origin: drop it, or set policy=noeviction until the restore has ended",
                       STR_ARG(name));
+    str confined_to = json_get_str(&r->manifest, k, "datacentres");
+    if (!*made && confined_to.len && !r->call->accept_risk &&
+        !str_equal(confined_to,
+                   json_get_str(&r->call->answer, named(&r->call->answer, name), "datacentres")))
+        return refuse(r,
+                      "keyspace %.*s exists without the backup's datacentres=%.*s: set that and "
+                      "wait for the moves, or restore it elsewhere with --accept-risk",
+                      STR_ARG(name), STR_ARG(confined_to));
     if (!*made) tell_settings(r, k);
     if (!found) {
         if (!create(r, k) || !call_get(r->call, "/v1/keyspaces")) return false;
