@@ -255,6 +255,8 @@ def topics(directory):
         transaction = [("MULTI",), *[("Q.TOPIC", "ADD", "slow", "k", "v")] * 1000, ("EXEC",)]
         wait_until(lambda: isinstance(redis.pipeline(transaction)[-1], list), "a debt", every=0.2)
         equal(redis.pipeline(transaction)[-1].name, "EXECABORT")
+        transaction.insert(1, ("Q.TOPIC", "ADD", "plain", "k", "v"))
+        equal(redis.pipeline(transaction)[-1].name, "EXECABORT")
         expect("topic:slow reached the quota" in cluster.quorate("status"), "status warns")
 
         for topic, is_throttled in (("plain", False), ("slow", True)):

@@ -74,15 +74,25 @@ bool redis_quota_admits(struct call *call, struct quota_request *out)
     return false;
 }
 
-bool redis_quota_admits_topic(struct client *c, const struct core_part *p, bool may_refuse,
+/* True for the first record that the transaction adds to the topic. */
+static bool enters_topic(struct transaction *t, u32 keyspace)
+{
+    for (size_t at = 0; at < t->admitted_topics.len; at += sizeof(u32))
+        if (get_u32(buf_bytes(&t->admitted_topics) + at) == keyspace) return false;
+    buf_append_u32(&t->admitted_topics, keyspace);
+    return true;
+}
+
+bool redis_quota_admits_topic(struct client *c, const struct core_part *p, struct transaction *t,
                               struct resp_writer *w)
 {
     struct quotas *q = &c->door->admission->quotas;
     struct quota quota = routes_quota_of(core_keyspace(routes_map(c->door->routes), p->keyspace));
 
-    if (!quota.requests || c->is_internal) return true;
+    if (!quota.requests || c->is_internal || (t && t->dirty)) return true;
     struct quota_request r = quota_request_of(c->door->self->now, p->keyspace, quota, STR(""),
                                               (struct quota){0});
+    bool may_refuse = !t || enters_topic(t, p->keyspace);
     struct quota_refusal why = may_refuse ? quotas_check_rates(q, &r) : (struct quota_refusal){0};
     if (why.limit)
         put_refusal(w, why);

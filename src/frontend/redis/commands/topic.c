@@ -69,7 +69,7 @@ struct slot *redis_topic_ask(struct call *call, const struct core_part *p, const
         return NULL;
     }
     call->waits = redis_must_wait(call, h);
-    call->later = call->waits || redis_quota_admits_topic(call->client, p, true, &call->w);
+    call->later = call->waits || redis_quota_admits_topic(call->client, p, NULL, &call->w);
     if (call->waits || !call->later) return NULL;
     struct slot *s = redis_slot_push(call->client, call->request_bytes);
     s->call.command = call->command;

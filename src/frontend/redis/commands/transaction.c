@@ -48,6 +48,7 @@ static void transaction_done(struct redis_door *d, struct transaction *t)
     buf_done(&t->numbers);
     buf_done(&t->keyspaces);
     buf_done(&t->audited);
+    buf_done(&t->admitted_topics);
     thinker_free(t->thinker);
     mem_free(t);
 }
@@ -248,7 +249,7 @@ void redis_transaction_queue_record(struct call *call)
     struct buf record = {0};
     const struct core_part *p = redis_topic_make_record(c, call->argv, call->argc, &record, &w);
 
-    if (!p || !redis_quota_admits_topic(c, p, !t->record_count, &w) ||
+    if (!p || !redis_quota_admits_topic(c, p, t, &w) ||
         !redis_transaction_has_room(c, call->request_bytes, &w)) {
         t->dirty = true;
     } else {

@@ -21,6 +21,7 @@ struct transaction {
     u64 users_version;     /* access.h, when its first command was queued */
     u8 db;                 /* of the next queued command: SELECT may be queued */
     u32 admitted_keyspace; /* quotas.c: its quota refuses no further command of the transaction */
+    struct buf admitted_topics; /* likewise: the keyspace of each topic that has a quota, u32 */
     u32 home; /* the connection's keyspace, while it queues commands for another one; 0: it never did */
     struct buf keyspaces; /* then: that of each command for one, u32 */
     u32 watch_count, command_count, local_count, record_count;
