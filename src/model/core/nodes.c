@@ -297,6 +297,15 @@ static bool has_to_leave(const struct core *c, const struct core_part *p, u32 le
     return false;
 }
 
+/* The node neither holds a voter of the partition nor may hold one. */
+static bool is_of_no_use(const struct core_keyspace *k, const struct core_part *p,
+                         const struct core_node *n)
+{
+    const struct core_member *m = core_part_member_on(p, n->id);
+
+    return !core_may_hold_voter(k, n) && (!m || m->role == CORE_OBSERVER);
+}
+
 /* Every partition must find as many nodes elsewhere as it has voters: those with a replica here, and those that wait to
  * leave another node that is being emptied. Voters beyond the keyspace's replicas, as five founders are at first, go anyway. */
 static bool others_can_hold(struct core_call *call, const struct core_node *leaving)
@@ -320,7 +329,7 @@ static bool others_can_hold(struct core_call *call, const struct core_node *leav
             2) /* programs of level 1 refuse it, and have this entry in their log, too */
             voters = (u32)u64_min(voters, core_part_wanted(c, p));
         if (voters <= others || !has_to_leave(c, p, leaving->id)) continue;
-        if (core_pool_is_unused(c, k)) continue;
+        if (core_pool_is_unused(c, k) || is_of_no_use(k, p, leaving)) continue;
         struct core_text label = core_keyspace_label(k);
         if (others < anywhere) {
             core_refuse(call, CORE_UNSAFE,

@@ -20,7 +20,7 @@ struct seen_node {
     u64 load;    /* bytes of its replicas, as they will be when all moves have ended */
     u32 leaders; /* likewise */
     u32 moving;  /* moves it takes part in */
-    u32 moving_chunks; /* those of chunk groups among them */
+    u32 moving_slowly; /* those of chunk groups and observers among them */
 };
 
 struct seen_part {
@@ -50,8 +50,8 @@ struct planner {
     u32 *rack_mark;   /* by rack; equal to `mark`: counted in the question under way */
     u32 mark;
     u32 moves; /* under way and begun */
-    u32 chunk_moves; /* those of chunk groups among them */
-    bool ignores_chunk_moves; /* they are long, so the repair of a replicated log does not wait for them */
+    u32 slow_moves; /* those of chunk groups and observers among them */
+    bool ignores_slow_moves; /* the repair of a replicated log does not wait for them */
     bool may_begin;
     u64 mean_load;
 };

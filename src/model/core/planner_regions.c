@@ -91,6 +91,18 @@ const char *planner_why_observer_yields(const struct planner *p, const struct se
     return planner_voters_wait(p, s) ? "the partition needs a new voter first" : NULL;
 }
 
+/* The node is the only one that could take the voter that leaders= asks for. */
+static bool is_needed_for_leader(const struct planner *p, const struct seen_part *s,
+                                 const struct seen_node *n)
+{
+    if (!planner_lacks_preferred(p, s, 0) || !planner_is_preferred(s, n)) return false;
+    for (const struct seen_node *other = p->nodes; other < p->nodes + p->node_count; other++)
+        if (other != n && planner_is_preferred(s, other) && planner_takes_voter(s, other) &&
+            !core_part_member_on(s->part, other->node->id))
+            return false;
+    return planner_takes_voter(s, n);
+}
+
 /* The emptiest node for an observer in place of replica `out` (0: none). `*exists`: there is one,
  * whatever the throttle says. */
 static struct seen_node *find_place(struct planner *p, const struct seen_part *s, u32 out,
@@ -101,7 +113,8 @@ static struct seen_node *find_place(struct planner *p, const struct seen_part *s
     *exists = false;
     for (struct seen_node *n = p->nodes; n < p->nodes + p->node_count; n++) {
         if (!n->placeable || !planner_has_room(n, s) || core_part_member_on(s->part, n->node->id) ||
-            core_observers_missing(p->core, s->part, n->node, out) <= 0)
+            core_observers_missing(p->core, s->part, n->node, out) <= 0 ||
+            is_needed_for_leader(p, s, n))
             continue;
         *exists = true;
         if (planner_has_slot(p, n) && (!best || n->load < best->load)) best = n;
@@ -149,7 +162,8 @@ static void look_at_observer(struct planner *p, struct seen_part *s, const struc
         remove_observer(p, s, m, "the keyspace's settings do not ask for it");
     else if (n->leaving)
         drain_observer(p, s, m, voters_wait);
-    else if (voters_wait && planner_takes_voter(s, n) && planner_has_no_spare(p, s))
+    else if ((voters_wait && planner_takes_voter(s, n) && planner_has_no_spare(p, s)) ||
+             is_needed_for_leader(p, s, n))
         remove_observer(p, s, m, "the node is needed for a voter");
 }
 

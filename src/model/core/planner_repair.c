@@ -211,9 +211,9 @@ void plan_repairs(struct planner *p)
             u32 needed = s->voters / 2 + 1, spare = s->live > needed ? s->live - needed : 0;
             if (s->taken || spare != margin) continue;
             if (planner_is_full(p)) return;
-            p->ignores_chunk_moves = !s->part->is_chunk_group;
+            p->ignores_slow_moves = !s->part->is_chunk_group;
             repair(p, s);
-            p->ignores_chunk_moves = false;
+            p->ignores_slow_moves = false;
         }
     }
 }

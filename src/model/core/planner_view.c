@@ -103,6 +103,12 @@ static void see_part(struct planner *p, struct seen_part *s, const struct core_p
     }
 }
 
+static void count_move(struct seen_node *n, bool is_slow)
+{
+    n->moving++;
+    n->moving_slowly += is_slow;
+}
+
 static void see_move(struct planner *p, const struct seen_part *s)
 {
     const struct core_op *op = &s->part->op;
@@ -114,15 +120,14 @@ static void see_move(struct planner *p, const struct seen_part *s)
     if ((s->live < s->voters / 2 + 1 && !planner_may_repair(p, s)) || s->self_governed) return;
     struct seen_node *in = planner_node(p, core_part_member(s->part, op->in)->node);
     const struct core_member *leader = core_part_member(s->part, s->part->leader);
-    in->moving++;
-    if (op->out) planner_node(p, core_part_member(s->part, op->out)->node)->moving++;
-    if (leader && leader->replica != op->out) planner_node(p, leader->node)->moving++;
+    bool is_of_observer = core_part_member(s->part, op->in)->role == CORE_OBSERVER;
+    bool is_slow = s->part->is_chunk_group || is_of_observer;
+    count_move(in, is_slow);
+    if (op->out) count_move(planner_node(p, core_part_member(s->part, op->out)->node), is_slow);
+    if (leader && leader->replica != op->out)
+        count_move(planner_node(p, leader->node), is_of_observer);
     p->moves++;
-    if (s->part->is_chunk_group) {
-        p->chunk_moves++;
-        in->moving_chunks++;
-        if (op->out) planner_node(p, core_part_member(s->part, op->out)->node)->moving_chunks++;
-    }
+    p->slow_moves += is_slow;
     if (op->step == CORE_STEP_UNDO) return;
     if (in->room != UINT64_MAX) in->room -= u64_min(in->room, s->weight);
     if (op->step != CORE_STEP_SWAP && !part_caught_up(s, op->in))
@@ -280,8 +285,8 @@ bool planner_has_slot(const struct planner *p, const struct seen_node *n)
     const u64 *settings = p->core->cluster.settings;
 
     if (MUTANT(core_plan_ignores_throttle)) return true;
-    u32 here = n->moving - (p->ignores_chunk_moves ? n->moving_chunks : 0);
-    u32 all = p->moves - (p->ignores_chunk_moves ? p->chunk_moves : 0);
+    u32 here = n->moving - (p->ignores_slow_moves ? n->moving_slowly : 0);
+    u32 all = p->moves - (p->ignores_slow_moves ? p->slow_moves : 0);
     return here < settings[CORE_MOVES_PER_NODE] && all < settings[CORE_MOVES_AT_ONCE];
 }
 

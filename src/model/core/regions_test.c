@@ -226,6 +226,34 @@ TEST(regions, an_observer_that_falls_silent_while_it_is_copied_is_given_up)
     world_done(&w);
 }
 
+TEST(regions, an_observer_leaves_the_only_node_for_the_preferred_leader)
+{
+    begin();
+    CHECK_EQ(DO(&w.f, .op = CORE_NODE_DRAIN, .node = 6), CORE_OK);
+    CHECK_EQ(set("datacentres=fra", 0), CORE_OK);
+    settle();
+    CHECK_EQ(set("datacentres=fra,ams observers=1", 0), CORE_OK);
+    settle();
+    CHECK_EQ(nodes_of(keyspace(), CORE_OBSERVER), BIT(5));
+    CHECK_EQ(set("leaders=ams", 0), CORE_OK);
+    settle();
+    CHECK_EQ(core_replica_node(first_part(), first_part()->leader), 5);
+    CHECK_EQ(core_part_observers(first_part()), 1);
+    world_done(&w);
+}
+
+TEST(regions, a_keyspace_that_lacks_a_replica_holds_up_no_drain_elsewhere)
+{
+    begin();
+    CHECK_EQ(set("datacentres=fra", 0), CORE_OK);
+    settle();
+    w.alive[4] = false;
+    CHECK_EQ(DO(&w.f, .op = CORE_NODE_REMOVE, .node = 4, .flags = CORE_FORCE), CORE_OK);
+    CHECK_EQ(DO(&w.f, .op = CORE_NODE_DRAIN, .node = 7), CORE_OK);
+    CHECK_EQ(DO(&w.f, .op = CORE_NODE_DRAIN, .node = 2), CORE_UNSAFE);
+    world_done(&w);
+}
+
 TEST(regions, a_confined_bucket_has_a_pool_of_its_own)
 {
     begin();
@@ -289,5 +317,7 @@ TEST_MAIN(RUN(regions, what_cannot_be_met_is_refused_with_the_reason),
           RUN(regions, a_split_inherits_observers_and_a_merge_ignores_them),
           RUN(regions, an_observer_holds_up_no_drain_and_no_repair),
           RUN(regions, an_observer_that_falls_silent_while_it_is_copied_is_given_up),
+          RUN(regions, an_observer_leaves_the_only_node_for_the_preferred_leader),
+          RUN(regions, a_keyspace_that_lacks_a_replica_holds_up_no_drain_elsewhere),
           RUN(regions, a_confined_bucket_has_a_pool_of_its_own),
           RUN(regions, the_planner_comes_to_rest_after_any_changes))

@@ -80,6 +80,15 @@ static void resync_if_stuck(struct cluster *c, const struct core *map, struct pa
     parts_touch(c->parts, h);
 }
 
+static bool is_observer(const struct cluster *c, const struct core *map, const struct partition *h)
+{
+    const struct core_part *p = core_part(map, h->id);
+
+    for (u32 i = 0; p && i < p->member_count; i++)
+        if (p->members[i].node == c->self->config.self) return p->members[i].role == CORE_OBSERVER;
+    return false;
+}
+
 void remaking_turn(struct cluster *c)
 {
     const struct core *map = map_newest(c->map);
@@ -87,10 +96,11 @@ void remaking_turn(struct cluster *c)
     if (!map || !core_cluster(map) || c->now < c->remake_at) return;
     c->remake_at = c->now + LOOK_EVERY;
     /* What a doubtful log promises is not to be relied on, either. */
-    if (core_cluster(map)->settings[CORE_PAUSED] || wal_is_doubtful(c->host->wal)) return;
+    if (wal_is_doubtful(c->host->wal)) return;
+    bool is_paused = core_cluster(map)->settings[CORE_PAUSED];
     for (u32 i = 0; i < parts_count(c->parts); i++) {
         struct partition *h = parts_at(c->parts, i);
-        resync_if_stuck(c, map, h);
-        look_at(c, map, h);
+        if (!is_paused || is_observer(c, map, h)) resync_if_stuck(c, map, h);
+        if (!is_paused) look_at(c, map, h);
     }
 }

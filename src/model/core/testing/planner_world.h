@@ -183,7 +183,7 @@ static inline void world_judge_step(struct world *w, const struct core_plan_step
 
 /* Before a move begins: how many go to that node, and in all? Groups that stand still do not count.
  */
-static inline void world_judge_throttle(struct world *w, u32 node)
+static inline void world_judge_throttle(struct world *w, const struct core_plan_step *s)
 {
     u32 parts, here = 0, all = 0;
     const struct core_part *const *p = core_parts(w->f.core, &parts);
@@ -191,7 +191,9 @@ static inline void world_judge_throttle(struct world *w, u32 node)
 
     for (u32 i = 0; i < parts; i++) {
         if (p[i]->op.kind != CORE_OP_MOVE || !world_has_quorum(w, p[i])) continue;
-        here += core_part_member(p[i], p[i]->op.in)->node == node;
+        const struct core_member *in = core_part_member(p[i], p[i]->op.in);
+        if (in->role == CORE_OBSERVER && s->why == CORE_WHY_REPAIR) continue;
+        here += in->node == s->node;
         all++;
     }
     if (here >= settings[CORE_MOVES_PER_NODE])
@@ -269,7 +271,7 @@ static inline void world_carry_out(struct world *w, const struct core_plan_step 
     struct core_command cmd;
 
     world_judge_step(w, s);
-    if (s->kind == CORE_PLAN_MOVE) world_judge_throttle(w, s->node);
+    if (s->kind == CORE_PLAN_MOVE) world_judge_throttle(w, s);
     w->steps++;
     if (core_plan_command(s, &cmd)) {
         if (fixture_do(&w->f, &cmd) != CORE_OK)
