@@ -83,6 +83,21 @@ static void refuse_waiting(struct conn *c, const char *reason)
     refuse(c, reason);
 }
 
+static bool is_loopback(const u8 address[16])
+{
+    static const u8 v6[16] = {[15] = 1};
+
+    return ip_is_v4(address) ? address[12] == 127 : mem_equal(address, v6, sizeof v6);
+}
+
+/* A loopback client of a proxy on another host is on that host, so it keeps the proxy's address. */
+static void take_client(struct conn *c, const struct ip_endpoint *source)
+{
+    c->header.has_client = true;
+    if (!is_loopback(source->address) || is_loopback(c->header.client.address))
+        c->header.client = *source;
+}
+
 /* Without a buffer, libuv reports that the socket is readable and reads nothing. */
 static void offer_no_room(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
 {
@@ -112,8 +127,7 @@ static void on_readable(uv_stream_t *handle, ssize_t status, const uv_buf_t *roo
                (h.bytes && recv(fd_of(c), bytes, h.bytes, MSG_DONTWAIT) != (ssize_t)h.bytes)) {
         refuse_waiting(c, "the header must have version 2 and name a TCP client");
     } else {
-        c->header.has_client = h.status == PROXY_HEADER_CLIENT;
-        c->header.client = h.source;
+        if (h.status == PROXY_HEADER_CLIENT) take_client(c, &h.source);
         end_wait(c);
     }
 }
@@ -133,13 +147,15 @@ static void on_sweep(uv_timer_t *timer)
     uv_timer_stop(timer);
 }
 
+/* Also records both endpoints for proxied_dial, because a socket has no peer after a reset. */
 bool proxied_awaits_header(struct conn *c, const struct listener *l)
 {
     struct proxied *all = &c->env->proxied;
-    struct ip_endpoint peer;
 
-    if (!all->trusted.count || l->is_for_nodes || !endpoint_of(c, true, &peer)) return false;
-    if (!ip_networks_contain(&all->trusted, peer.address) &&
+    if (l->is_for_nodes || !endpoint_of(c, true, &c->header.client)) return false;
+    (void)endpoint_of(c, false, &c->header.destination);
+    if (!all->trusted.count) return false;
+    if (!ip_networks_contain(&all->trusted, c->header.client.address) &&
         !MUTANT(untrusted_proxy_header_believed))
         return false;
     if (uv_read_start((uv_stream_t *)&c->tcp, offer_no_room, on_readable)) return false;
@@ -204,12 +220,13 @@ void proxied_dial(struct env *env, const char *host, u16 port, struct stream *cl
 
     tcp_dial(env, host, port, s);
     struct conn *c = s->impl;
-    c->header.is_due = from && endpoint_of(from, false, &c->header.destination) &&
-                       (from->header.has_client || endpoint_of(from, true, &c->header.client));
-    if (!c->header.is_due)
+    c->header.is_due = from && from->header.destination.port;
+    if (!c->header.is_due) {
         conn_close(c, ERR_CLOSED); /* without a header, the client would count as this process */
-    else if (from->header.has_client)
-        c->header.client = from->header.client;
+        return;
+    }
+    c->header.client = from->header.client;
+    c->header.destination = from->header.destination;
 }
 
 bool proxied_send_header(struct conn *c)
