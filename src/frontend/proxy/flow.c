@@ -46,10 +46,17 @@ static bool leg_flush(struct env *env, struct leg *l)
 
 /* ---- upstreams ---- */
 
-static void upstream_free(struct upstream *u)
+static void end_idling(struct upstream *u)
 {
-    list_remove(&u->link);
     list_remove(&u->idle);
+    list_remove(&u->spare);
+}
+
+static void upstream_free(struct flows *all, struct upstream *u)
+{
+    all->upstream_count--;
+    list_remove(&u->link);
+    end_idling(u);
     backend_release(u->backend);
     http_parser_free(u->parser);
     leg_done(&u->leg);
@@ -58,10 +65,10 @@ static void upstream_free(struct upstream *u)
 
 static void upstream_close(struct flows *all, struct upstream *u, bool flushes)
 {
-    list_remove(&u->idle);
+    end_idling(u);
     u->deadline = all->now + CLOSE_TIMEOUT;
     if (u->leg.is_closed)
-        upstream_free(u);
+        upstream_free(all, u);
     else
         env_close(all->env, &u->leg.stream, flushes);
 }
@@ -71,7 +78,10 @@ static struct upstream *upstream_dial(struct flow *s, struct backend *b)
     const struct route *route = s->pool->route;
     struct upstream *u = mem_zalloc(sizeof *u);
     struct env *env = s->flows->env;
+    struct list *oldest = list_first(&s->flows->spare);
 
+    if (s->flows->upstream_count++ >= s->flows->count_max && oldest)
+        upstream_close(s->flows, CONTAINER_OF(oldest, struct upstream, spare), false);
     leg_init(&u->leg, u, s->flows->upstream_kind);
     u->leg.stream.is_to_stranger = true;
     u->leg.stream.by_tls = route->has_backend_tls;
@@ -80,6 +90,7 @@ static struct upstream *upstream_dial(struct flow *s, struct backend *b)
     b->refs++;
     u->names_client = route->sends_header || (b->is_node && !MUTANT(proxy_hides_client));
     list_init(&u->idle);
+    list_init(&u->spare);
     list_push(&s->flows->upstreams, &u->link);
     if (u->names_client)
         env->ops->dial_for(env, b->host, b->port, &s->client.stream, &u->leg.stream);
@@ -118,11 +129,11 @@ static bool attempt(struct flow *s)
     }
     struct upstream *u = s->attempts ? NULL : find_idle(s, b);
     if (!u) u = upstream_dial(s, b);
-    list_remove(&u->idle);
+    end_idling(u);
     u->flow = s;
     s->upstream = u;
     s->tried[s->attempts++] = b->target.id;
-    s->sent_at = all->now;
+    s->began_at = s->sent_at = all->now;
     s->is_probe = b->breaker.probes;
     s->has_verdict = false;
     b->requests++;
@@ -171,13 +182,20 @@ void flow_judge(struct flow *s, bool is_success)
                 b->is_node ? " hint=\"if the node is up, check its --trusted-proxies\"" : "");
 }
 
+/* Another request may then probe the backend. */
+static void return_probe(struct flow *s)
+{
+    if (s->is_probe && !s->has_verdict) s->upstream->backend->breaker.probes = false;
+    s->is_probe = false;
+}
+
 void flow_release(struct flow *s, enum upstream_fate fate)
 {
     struct upstream *u = s->upstream;
 
     if (!u) return;
     struct backend *b = u->backend;
-    if (s->is_probe && !s->has_verdict) b->breaker.probes = false; /* another request may probe */
+    return_probe(s);
     latency_cancel(&b->target.latency);
     s->upstream = NULL;
     u->flow = NULL;
@@ -189,6 +207,7 @@ void flow_release(struct flow *s, enum upstream_fate fate)
     u->is_reused = true;
     u->deadline = s->flows->now + UPSTREAM_IDLE_TIMEOUT;
     list_push(u->names_client ? &s->idle : &b->idle, &u->idle);
+    list_push(&s->flows->spare, &u->spare);
     env_flush(s->flows->env, &u->leg.stream); /* reading resumes if the input was full */
 }
 
@@ -281,24 +300,27 @@ void flows_init(struct flows *all, struct env *env)
     list_init(&all->all);
     list_init(&all->ready);
     list_init(&all->upstreams);
+    list_init(&all->spare);
 }
 
 void flows_done(struct flows *all)
 {
-    LIST_EACH_SAFE(at, &all->upstreams) upstream_free(CONTAINER_OF(at, struct upstream, link));
+    LIST_EACH_SAFE(at, &all->upstreams) upstream_free(all, CONTAINER_OF(at, struct upstream, link));
     LIST_EACH_SAFE(at, &all->all) flow_free(CONTAINER_OF(at, struct flow, link));
 }
 
-/* An IPv4 client has the same name on an IPv6 listener, so that all proxies hash it alike. */
-static void name_client(struct flow *s)
+/* An IPv4 client has the same name on an IPv6 listener, so that all proxies hash it alike.
+ * False: the client has reset its connection already. */
+static bool name_client(struct flow *s)
 {
     char peer[DOOR_TEXT_MAX], host[NODE_HOST_MAX];
     u16 port;
 
     env_peer_name(s->flows->env, &s->client.stream, peer, sizeof peer);
-    if (!address_parse(str_of(peer), host, &port)) snprintf(host, sizeof host, "unknown");
+    if (!address_parse(str_of(peer), host, &port)) return false;
     bool is_mapped = str_begins(str_of(host), STR("::ffff:")) && strchr(host, '.');
     snprintf(s->client_host, sizeof s->client_host, "%.47s", host + (is_mapped ? 7 : 0));
+    return true;
 }
 
 void flows_accept(struct flows *all, const struct endpoint *e, void *pending)
@@ -318,8 +340,8 @@ void flows_accept(struct flows *all, const struct endpoint *e, void *pending)
     all->count++;
     all->accepted++;
     all->env->ops->accept(all->env, pending, &s->client.stream);
-    name_client(s);
     if (e->protocol->start) e->protocol->start(s);
+    if (!name_client(s)) flow_close(s);
     mark_ready(s);
 }
 
@@ -336,7 +358,7 @@ void flows_on_event(struct flows *all, const struct env_event *event)
     if (u->flow)
         mark_ready(u->flow);
     else if (u->leg.is_closed)
-        upstream_free(u);
+        upstream_free(all, u);
     else if (!list_is_empty(&u->idle) && (u->leg.has_ended || u->leg.stream.in.len))
         upstream_close(all, u, false);
 }
@@ -346,6 +368,7 @@ void flows_sweep(struct flows *all)
     LIST_EACH(at, &all->all)
     {
         struct flow *s = CONTAINER_OF(at, struct flow, link);
+        if (s->upstream && all->now >= s->began_at + CONNECT_TIMEOUT) return_probe(s);
         if (flow_is_late(s) || (s->upstream && s->upstream->backend->removed_at)) mark_ready(s);
     }
     LIST_EACH_SAFE(at, &all->upstreams)

@@ -32,9 +32,10 @@ struct upstream {
     struct http_parser *parser; /* owned; made by the HTTP protocol */
     bool names_client;          /* by a PROXY header, so no other client may use it */
     bool is_reused;
-    nanos deadline;   /* without a flow */
-    struct list link; /* in flows.upstreams */
-    struct list idle; /* in backend.idle or flow.idle */
+    nanos deadline;    /* without a flow */
+    struct list link;  /* in flows.upstreams */
+    struct list idle;  /* in backend.idle or flow.idle */
+    struct list spare; /* in flows.spare, while it is idle */
 };
 
 struct protocol {
@@ -63,8 +64,10 @@ struct flows {
     struct prng prng;
     u32 client_kind, upstream_kind; /* of their streams */
     struct list all, ready, upstreams;
-    u32 count, count_max;
-    bool is_stopping;      /* a protocol closes each connection that has nothing under way */
+    struct list spare; /* all idle upstreams, the oldest first */
+    u32 count, upstream_count;
+    u32 count_max;    /* of clients; idle upstreams are closed so that it holds for upstreams too */
+    bool is_stopping; /* a protocol closes each connection that has nothing under way */
     bool nodes_keep_state; /* some keyspace gives guarantees that are tied to a connection */
     u64 accepted, rejected;
 };
@@ -83,7 +86,7 @@ struct flow {
     struct upstream *upstream;
     u64 key, tried[ATTEMPTS_MAX];
     u32 attempts;
-    nanos sent_at;
+    nanos began_at, sent_at; /* of the attempt */
     bool is_probe, has_verdict;
 };
 
