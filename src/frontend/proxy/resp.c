@@ -12,6 +12,7 @@
 
 /* A machine that loses power closes no connection, so the list of instances has to tell. */
 #define REMOVED_BACKEND_GRACE (3 * NANOS_SEC)
+#define FIRST_BYTE_TIMEOUT    (30 * NANOS_SEC) /* no backend sees a silent client */
 
 #define TOO_MANY_CLIENTS "-ERR max number of clients reached"
 
@@ -24,6 +25,7 @@ struct resp_flow {
     struct resp_parser parser;
     u64 sent, answered;
     u32 greeting_replies; /* that have arrived */
+    bool was_served;      /* a backend has accepted one of its commands */
     bool has_moved, is_ending;
 
     /* A value that is larger than the input buffer is forwarded piece by piece. */
@@ -81,17 +83,20 @@ static bool take_greeting_reply(struct resp_flow *r, str reply)
 {
     struct flow *s = &r->flow;
     bool is_of_reset = r->greeting_replies++ == 0;
+    /* A server that does not know the PROXY header answers it as if it were commands. */
+    bool needs_reset = is_of_reset && s->upstream->names_client;
 
-    if (!str_begins(reply, STR("-"))) return true;
+    if (str_begins(reply, STR("+RESET\r")) || (!str_begins(reply, STR("-")) && !needs_reset))
+        return true;
     if (str_begins(reply, STR("-DENIED"))) {
         flow_judge(s, true);
         buf_append_str(&s->client.stream.out, reply);
         flow_linger(s);
         return false;
     }
-    bool is_busy = str_begins(reply, STR(TOO_MANY_CLIENTS));
-    if (is_of_reset && !is_busy) return true; /* a server need not know RESET */
-    flow_judge(s, !is_busy);
+    bool has_failed = needs_reset || str_begins(reply, STR(TOO_MANY_CLIENTS));
+    if (is_of_reset && !has_failed) return true; /* other servers need not know RESET */
+    flow_judge(s, !has_failed);
     if (str_begins(reply, STR("-WRONGPASS")))
         flow_linger(s); /* further attempts would count against the client's address */
     else
@@ -117,10 +122,10 @@ static void greet(struct resp_flow *r)
         buf_consume(in, len);
         if (r->greeting_replies > r->state.replay_count) r->phase = RESP_READY;
     }
-    if (r->phase == RESP_READY && !leg_is_over(backend)) {
+    if (r->phase == RESP_READY && !leg_is_over(backend) && !in->len) {
         flow_judge(s, true);
         flow_set_timeout(s, s->pool->route->timeout);
-    } else if (leg_is_over(backend) || flow_is_late(s)) {
+    } else if (r->phase == RESP_READY || leg_is_over(backend) || flow_is_late(s)) {
         flow_judge(s, false);
         retry(r);
     }
@@ -211,6 +216,7 @@ static void forward_replies(struct resp_flow *r)
         }
         if (status == RESP_SCAN_MORE && !r->is_in_reply && in->len < LEG_INPUT_BYTES) return;
         if (!r->is_in_reply) resp_state_on_reply(&r->state, r->answered, buf_str(in));
+        r->was_served |= !r->is_in_reply && buf_bytes(in)[0] != '-';
         r->is_in_reply = status == RESP_SCAN_MORE;
         r->answered += status == RESP_SCAN_END;
         move_bytes(backend, &s->client, r->scanned);
@@ -231,7 +237,7 @@ static void on_backend_lost(struct resp_flow *r)
         buf_append_str(&s->client.stream.out,
                        STR("-UNKNOWN the proxy lost its backend; the request may have run\r\n"));
     if (!can_answer || r->is_in_request || !resp_state_can_move(&r->state) || loses_guarantees ||
-        r->is_ending || !s->pool->route->fails_over) {
+        r->is_ending || !r->was_served || !s->pool->route->fails_over) {
         flow_linger(s);
         return;
     }
@@ -293,8 +299,10 @@ static void run(struct flow *s)
 
 static void start(struct flow *s)
 {
+    nanos timeout = s->endpoint->pools[0]->route->timeout;
+
     resp_parser_init(&resp_of(s)->parser, INT32_MAX, 0);
-    flow_set_timeout(s, s->endpoint->pools[0]->route->timeout);
+    flow_set_timeout(s, timeout ? u64_min(timeout, FIRST_BYTE_TIMEOUT) : FIRST_BYTE_TIMEOUT);
 }
 
 static void done(struct flow *s)

@@ -15,7 +15,7 @@ static const struct {
         {(const u8 *)(name), sizeof(name) - 1}, argument, effect                                   \
     }
     ROW("auth", NULL, EFFECT_SETTING),
-    ROW("hello", NULL, EFFECT_SETTING),
+    ROW("hello", NULL, EFFECT_SETTINGS),
     ROW("readonly", NULL, EFFECT_SETTING),
     ROW("readwrite", NULL, EFFECT_SETTING),
     ROW("select", NULL, EFFECT_KEYSPACE),
@@ -74,6 +74,7 @@ enum resp_effect resp_effect_of(const str *args, u32 count)
             continue;
         if (commands[i].argument && (count < 2 || !str_is_word(args[1], commands[i].argument)))
             continue;
+        if (commands[i].effect == EFFECT_SETTINGS && count <= 2) return EFFECT_SETTING;
         bool is_database = commands[i].effect == EFFECT_KEYSPACE && count > 1 &&
                            str_to_i64(args[1], &number) && number < DATABASES;
         return is_database ? EFFECT_DATABASE : commands[i].effect;
@@ -109,7 +110,7 @@ void resp_state_on_request(struct resp_state *s, u64 number, enum resp_effect ef
 static void add_setting(struct resp_state *s, enum resp_effect effect, str request)
 {
     if (effect == EFFECT_DATABASE && MUTANT(proxy_forgets_selection)) return;
-    if (effect != EFFECT_SETTING && effect == s->last_effect) {
+    if (effect >= EFFECT_DATABASE && effect == s->last_effect) {
         buf_truncate(&s->replay, s->last_at);
         s->replay_count--;
     }
@@ -150,6 +151,8 @@ void resp_state_on_reply(struct resp_state *s, u64 number, str reply)
         s->is_lost = is_setting(effect);
     else if (reply.at[0] != '-' || (effect == EFFECT_EXEC && str_begins(reply, STR("-EXECABORT"))))
         apply(s, effect, request);
+    else
+        s->is_lost = effect == EFFECT_SETTINGS;
     size_t used = s->pending.len - reader_left(&r);
     explicit_bzero(buf_bytes(&s->pending), used);
     buf_consume(&s->pending, used);

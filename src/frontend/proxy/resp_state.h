@@ -1,5 +1,5 @@
 /* What a Redis connection has on its backend, as far as a move to another backend is concerned.
- * The state follows the replies, so a refused command changes nothing. */
+ * The state follows the replies, so a refused command changes nothing, except HELLO. */
 #pragma once
 
 #include "base/buf.h"
@@ -9,6 +9,7 @@ enum resp_effect {
 
     /* Settings, which are replayed on the next backend. */
     EFFECT_SETTING,
+    EFFECT_SETTINGS, /* HELLO with options, which can fail after it has changed the user */
     EFFECT_DATABASE,
     EFFECT_KEYSPACE,
 
