@@ -326,6 +326,7 @@ static void put_availability(struct buf *out, bool *first, struct node *node, co
     json_put_text(out, first, "state", str_of(node_states[n->state]));
     json_put_bool(out, first, "reachable",
                   n->id == node_self(node)->config.self || is_alive || (!is_heard && peers_is_connected(node_peers(node), n->id)));
+    json_put_bool(out, first, "proxy-protocol", n->version_max >= 3); /* its release, not the cluster's level */
     rack_decode(core_datacentre(n), &datacentre);
     json_put_text(out, first, "datacentre", buf_str(&datacentre));
     buf_done(&datacentre);

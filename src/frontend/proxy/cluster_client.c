@@ -66,6 +66,8 @@ static void add_listener(struct services *to, const struct json *j, u32 node, u3
     snprintf(name, sizeof name, NODE_SERVICE "%.*s%s%.*s",
              STR_ARG(json_get_str(j, listener, "protocol")), is_named ? "-" : "",
              is_named ? (int)keyspace.len : 0, is_named ? (const char *)keyspace.at : "");
+    if (!json_get_true(j, node, "reachable")) snprintf(name, sizeof name, UNREACHABLE_SERVICE);
+    if (!json_get_true(j, node, "proxy-protocol")) snprintf(name, sizeof name, OUTDATED_SERVICE);
     if (!service_name_is_valid(str_of(name)) ||
         !instance_parse(json_get_str(j, listener, "address"), STR("{\"lease-ms\":0}"), &i))
         return;
@@ -101,8 +103,8 @@ static const char *take_nodes(struct cluster_client *c, const struct json *j)
     if (!json_get(j, 0, "connection-state")) return "the node runs a release without services";
     for (u32 n = json_each(j, nodes, 0); nodes && n; n = json_each(j, nodes, n)) {
         u32 listeners = json_get(j, n, "listeners");
-        if (!json_get_true(j, n, "reachable") || !listeners) continue;
-        reachable++;
+        if (!listeners) continue;
+        reachable += json_get_true(j, n, "reachable");
         for (u32 l = json_each(j, listeners, 0); l; l = json_each(j, listeners, l))
             add_listener(&fresh, j, n, l);
     }

@@ -4,9 +4,10 @@
 #include "base/search.h"
 #include "wire/resp/resp.h"
 
-#define FILE_NAME     "services.json"
-#define READ_INTERVAL (250 * NANOS_MS)
-#define SAVE_RETRY    (10 * NANOS_SEC)
+#define FILE_NAME       "services.json"
+#define READ_INTERVAL   (250 * NANOS_MS)
+#define OVERSIZED_RETRY (60 * NANOS_SEC)
+#define SAVE_RETRY      (10 * NANOS_SEC)
 /* A longer silence counts as an outage. A lease is renewed after a third of LEASE_MIN or more, so
  * a shorter one lets none expire. */
 #define SILENCE_MAX (1500 * NANOS_MS)
@@ -46,24 +47,59 @@ static void add_name(struct discovery *d, str name)
     d->names[at][name.len] = 0;
 }
 
+static void note_complete(struct discovery *d)
+{
+    if (!d->reads_all || d->services.is_complete) return;
+    d->services.is_complete = true;
+    d->services.version++;
+}
+
 static void end_read(struct discovery *d)
 {
     if (d->invalid_so_far > d->invalid)
-        env_log(d->cluster.env, LOG_WARN,
-                "registrations are invalid or beyond a limit, and are ignored count=%llu",
-                (unsigned long long)d->invalid_so_far);
+        env_log(
+            d->cluster.env, LOG_WARN,
+            "registrations are invalid, unreadable or beyond a limit, and are ignored count=%llu",
+            (unsigned long long)d->invalid_so_far);
     d->invalid = d->invalid_so_far;
     d->phase = DISCOVERY_IDLE;
     d->read_at = d->cluster.now;
     d->is_interrupted = false;
     d->is_known = true;
+    note_complete(d);
     cluster_client_note_success(&d->cluster);
+}
+
+static void skip_oversized(struct discovery *d)
+{
+    u32 at;
+
+    while (d->oversized_count && d->cluster.now >= d->oversized->retry_at)
+        mem_remove(d->oversized, 0, &d->oversized_count, sizeof *d->oversized);
+    for (u32 i = 0; i < d->oversized_count; i++) {
+        const char *name = d->oversized[i].name;
+        LOWER_BOUND(at, d->name_count, strcmp(d->names[at], name) < 0);
+        if (at == d->name_count || strcmp(d->names[at], name) != 0) continue;
+        mem_remove(d->names, at, &d->name_count, sizeof *d->names);
+        d->invalid_so_far++;
+    }
+}
+
+static void note_oversized(struct discovery *d, const char name[SERVICE_NAME_BYTES])
+{
+    d->oversized = mem_grow(d->oversized, d->oversized_count, &d->oversized_cap,
+                            sizeof *d->oversized);
+    struct oversized *o = &d->oversized[d->oversized_count++];
+    memcpy(o->name, name, sizeof o->name);
+    o->retry_at = d->cluster.now + OVERSIZED_RETRY;
+    env_log(d->cluster.env, LOG_WARN, "a service is too large, and is not read service=%s", name);
 }
 
 static void read_services(struct discovery *d)
 {
     d->phase = DISCOVERY_READING;
-    d->answered = 0;
+    d->answered = d->denied = 0;
+    skip_oversized(d);
     for (u32 i = 0; i < d->name_count; i++)
         cluster_client_send(&d->cluster, (str[]){STR("HGETALL"), str_of(d->names[i])}, 2);
     if (!d->name_count) end_read(d);
@@ -104,12 +140,11 @@ static bool take_names(struct discovery *d, str rest)
     return true;
 }
 
-static bool take_service(struct discovery *d, str reply)
+static void replace_service(struct discovery *d, str reply)
 {
     struct service fresh = {0};
 
-    if (reply.at[0] != '*' && !str_begins(reply, STR("-WRONGTYPE"))) return false;
-    memcpy(fresh.name, d->names[d->answered++], sizeof fresh.name);
+    memcpy(fresh.name, d->names[d->answered], sizeof fresh.name);
     d->invalid_so_far += service_add_fields(&fresh, reply);
 
     const struct service *old = services_find(&d->services, str_of(fresh.name));
@@ -117,7 +152,19 @@ static bool take_service(struct discovery *d, str reply)
         if (d->cluster.now < d->resumed_at + old->instances[i].lease)
             (void)service_add(&fresh, &old->instances[i]);
     services_put(&d->services, &fresh);
-    if (d->answered == d->name_count) end_read(d);
+}
+
+/* A service that the user may not read keeps its last list. If that is all of them, the login
+ * counts as refused. */
+static bool take_service(struct discovery *d, str reply)
+{
+    if (reply.at[0] == '*' || str_begins(reply, STR("-WRONGTYPE")))
+        replace_service(d, reply);
+    else if (str_begins(reply, STR("-NOPERM")) && ++d->denied < d->name_count)
+        d->invalid_so_far++;
+    else
+        return false;
+    if (++d->answered == d->name_count) end_read(d);
     return true;
 }
 
@@ -135,8 +182,11 @@ static void on_lost(struct cluster_client *c)
 {
     struct discovery *d = discovery_of(c);
 
+    if (d->phase == DISCOVERY_READING && c->resp.fault == RESP_FAULT_TOO_LARGE)
+        note_oversized(d, d->names[d->answered]); /* no outage: the leases were renewed */
+    else
+        d->is_interrupted = true;
     d->phase = DISCOVERY_IDLE;
-    d->is_interrupted = true;
     if (!MUTANT(discovery_drops_list_in_outage)) return;
     for (u32 i = d->services.count; i-- > 0;)
         if (is_registered(&d->services.all[i])) remove_service(d, i);
@@ -161,6 +211,7 @@ static void load(struct discovery *d)
         env_log(d->cluster.env, LOG_WARN,
                 "the saved list is ignored file=" FILE_NAME " reason=\"%s\"", err_text(e));
     d->is_known = !e;
+    d->services.is_complete &= d->reads_all;
     d->saved_version = d->services.version;
     for (u32 i = d->services.count; i-- > 0;)
         if (!is_wanted(d, &d->services.all[i])) remove_service(d, i);
@@ -215,6 +266,7 @@ void discovery_done(struct discovery *d)
     cluster_client_done(&d->cluster);
     services_done(&d->services);
     mem_free(d->names);
+    mem_free(d->oversized);
     buf_done(&d->file);
 }
 
@@ -225,6 +277,7 @@ void discovery_flush(struct discovery *d)
     if (d->phase == DISCOVERY_IDLE && c->now >= d->due_at && cluster_client_is_ready(c))
         begin_read(d);
     d->is_known |= c->knows_nodes && (!c->handler || c->lacks_keyspace);
+    if (c->knows_nodes && c->lacks_keyspace) note_complete(d);
     if (d->is_known && d->saved_version != d->services.version && !d->is_saving &&
         c->now >= d->save_at)
         save(d);

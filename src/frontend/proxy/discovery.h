@@ -13,18 +13,24 @@ struct discovery {
     struct cluster_client cluster;
     bool is_known; /* there is a list, from the file or from the cluster */
     nanos read_at; /* the end of the latest complete read; 0: none */
-    u64 invalid;   /* fields that the latest read left out */
+    u64 invalid;   /* fields and services that the latest read left out */
 
     const struct route *routes;
     u32 route_count;
     bool reads_all; /* for DNS; otherwise only the routes' services */
 
     char (*names)[SERVICE_NAME_BYTES]; /* owned, sorted: those of the read under way */
-    u32 name_count, name_cap, answered;
+    u32 name_count, name_cap, answered, denied;
     enum { DISCOVERY_IDLE, DISCOVERY_SCANNING, DISCOVERY_READING } phase;
     u64 invalid_so_far;
     nanos due_at, heard_at, resumed_at;
     bool is_interrupted;
+
+    struct oversized { /* a service whose reply has closed the connection */
+        char name[SERVICE_NAME_BYTES];
+        nanos retry_at;
+    } * oversized; /* owned; the oldest first */
+    u32 oversized_count, oversized_cap;
 
     struct env_job save;
     struct buf file; /* the job's while it runs */

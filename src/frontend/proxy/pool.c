@@ -37,6 +37,7 @@ static bool is_node_address(const struct services *all, const char *address)
 void pool_update(struct pool *p, const struct services *all, const char *datacentre, nanos now)
 {
     const struct service *s = services_find(all, str_of(p->route->service));
+    const struct service *outdated = services_find(all, STR(OUTDATED_SERVICE));
     u32 count = s ? s->count : 0, old = 0;
     struct backend **backends = mem_zalloc_array(count + 1, sizeof *backends);
 
@@ -49,6 +50,7 @@ void pool_update(struct pool *p, const struct services *all, const char *datacen
         b->instance = *i;
         b->target.weight = i->weight;
         b->is_node = b->is_node || is_node_address(all, i->address);
+        b->is_outdated = outdated && service_find(outdated, i->address);
         b->is_local = !datacentre[0] || !strcmp(datacentre, i->datacentre);
     }
     while (old < p->count) remove_backend(p->backends[old++], now);
@@ -69,7 +71,7 @@ static bool is_available(const struct backend *b, nanos now)
 {
     struct breaker copy = b->breaker;
 
-    return breaker_lets(&copy, now);
+    return !b->is_outdated && breaker_lets(&copy, now);
 }
 
 /* Lower is better. */

@@ -14,6 +14,7 @@ struct backend {
     char host[NODE_HOST_MAX];
     u16 port;
     bool is_node, is_local; /* local: in the proxy's datacentre */
+    bool is_outdated;       /* a node that would take the PROXY header for requests */
     nanos removed_at;       /* from the service; 0: it is a member */
     u32 refs;               /* the pool's, and one for each connection */
     struct list idle;       /* upstream.idle: connections that any client may use */

@@ -83,7 +83,6 @@ err proxy_new(struct env *env, const struct proxy_config *config, char *problem,
     p->flows.count_max = config->clients_max;
     discovery_init(&p->discovery, env, &config->access, config->routes, config->route_count);
     p->zone = (struct zone){.services = &p->discovery.services,
-                            .is_known = &p->discovery.is_known,
                             .datacentre = config->datacentre,
                             .prng = &p->flows.prng};
     for (u32 i = 0; i < config->route_count; i++) {

@@ -188,7 +188,8 @@ void services_write(const struct services *all, struct buf *out)
 {
     bool is_first = true;
 
-    buf_printf(out, "{\"format\":%d,\"services\":{", FILE_FORMAT);
+    buf_printf(out, "{\"format\":%d,%s\"services\":{", FILE_FORMAT,
+               all->is_complete ? "\"complete\":true," : "");
     for (u32 i = 0; i < all->count; i++) {
         const struct service *s = &all->all[i];
         bool is_first_instance = true;
@@ -227,6 +228,7 @@ err services_read(struct services *all, str text)
     is_valid = list && j.items[list].type == JSON_OBJECT;
     for (u32 at = 0; is_valid && (at = json_each(&j, list, at));)
         is_valid = read_service(all, &j, at);
+    all->is_complete = is_valid && json_get_true(&j, 0, "complete");
     json_done(&j);
     if (!is_valid) services_done(all);
     return is_valid ? OK : ERR_MALFORMED;

@@ -7,6 +7,9 @@
 
 #define SERVICES_KEYSPACE "services"
 #define NODE_SERVICE      "quorate-" /* begins the names of the nodes' own listeners */
+/* The listeners of the nodes that the other built-in services leave out. */
+#define UNREACHABLE_SERVICE NODE_SERVICE "unreachable"
+#define OUTDATED_SERVICE    NODE_SERVICE "outdated" /* their release knows no PROXY header */
 
 #define SERVICE_NAME_BYTES    63 /* with its NUL: '_' and the name are one DNS label */
 #define DATACENTRE_BYTES      64
@@ -34,7 +37,8 @@ struct service {
 struct services {        /* zero is empty */
     struct service *all; /* owned; sorted by name; none is empty */
     u32 count, cap;
-    u64 version; /* grows with each change */
+    u64 version;      /* grows with each change */
+    bool is_complete; /* the whole registry was read, so a missing service does not exist */
 };
 
 bool service_name_is_valid(str name);

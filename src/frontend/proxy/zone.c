@@ -191,7 +191,7 @@ static enum dns_code resolve(struct answer *a)
     } else {
         return DNS_REFUSED;
     }
-    if (!exists && !*a->zone->is_known) return DNS_SERVFAIL;
+    if (!exists && !a->zone->services->is_complete) return DNS_SERVFAIL;
     if (!a->writer.counts[DNS_ANSWER]) add_soa(a, DNS_AUTHORITY);
     return exists ? DNS_NOERROR : DNS_NXDOMAIN;
 }

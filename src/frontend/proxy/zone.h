@@ -10,7 +10,6 @@
 
 struct zone {
     const struct services *services;
-    const bool *is_known; /* false: a missing name is SERVFAIL, not NXDOMAIN */
     const char *datacentre;
     struct prng *prng;
     u64 queries, failures;
