@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <signal.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -15,6 +16,7 @@ struct running {
     struct env *env;
     struct registration registration;
     pid_t child; /* 0: there is none, or it has ended */
+    pid_t group; /* the child's, which may outlive it; 0: it is empty */
     int status;
     enum { SERVING, DRAINING, TERMINATING, LEAVING } phase;
     nanos deadline; /* of the phase */
@@ -36,21 +38,47 @@ static pid_t spawn(char *const *command)
     (void)signal(SIGTERM, SIG_DFL);
     (void)signal(SIGINT, SIG_DFL);
     (void)signal(SIGPIPE, SIG_DFL);
+    (void)unsetenv("QUORATE_USER"); /* this login may change the registry */
+    (void)unsetenv("QUORATE_PASSWORD");
+    (void)unsetenv("QUORATE_TOKEN");
     if (getppid() == parent) execvp(command[0], command);
     dprintf(STDERR_FILENO, "quorate service run: %s: %s\n", command[0], strerror(errno));
     _exit(127);
 }
 
+/* A closing terminal can send several, and a further signal would skip the drain. */
+static void on_hangup(int number)
+{
+    (void)signal(number, SIG_IGN);
+    (void)raise(SIGTERM);
+}
+
+static void stop_at_hangup(void)
+{
+    if (signal(SIGHUP, SIG_IGN) != SIG_IGN) (void)signal(SIGHUP, on_hangup); /* else: nohup */
+}
+
+/* Also reaps the command's orphans, because a zombie would keep the group from becoming empty. */
 static void reap(struct running *r)
 {
     int status;
 
-    if (!r->child || waitpid(r->child, &status, WNOHANG) != r->child) return;
-    r->child = 0;
-    if (WIFEXITED(status))
-        r->status = WEXITSTATUS(status);
-    else if (r->phase != TERMINATING || WTERMSIG(status) != SIGTERM)
-        r->status = 128 + WTERMSIG(status);
+    for (pid_t pid; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
+        if (pid != r->child) continue;
+        r->child = 0;
+        if (WIFEXITED(status))
+            r->status = WEXITSTATUS(status);
+        else if (r->phase != TERMINATING || WTERMSIG(status) != SIGTERM)
+            r->status = 128 + WTERMSIG(status);
+    }
+    if (r->group && !r->child && kill(-r->group, 0)) r->group = 0;
+}
+
+static void signal_group(struct running *r, nanos now)
+{
+    (void)kill(-r->group, r->phase == TERMINATING ? SIGKILL : SIGTERM);
+    r->phase = TERMINATING;
+    r->deadline = now + KILL_AFTER;
 }
 
 static void leave(struct running *r, nanos now)
@@ -70,12 +98,10 @@ static void advance(struct running *r, nanos now)
         env_log(r->env, LOG_INFO, "draining");
     } else if (r->phase == LEAVING) {
         env_real_stop(r->env);
-    } else if (!r->child) {
+    } else if (!r->group) {
         leave(r, now);
     } else {
-        (void)kill(-r->child, r->phase == DRAINING ? SIGTERM : SIGKILL);
-        r->phase = TERMINATING;
-        r->deadline = now + KILL_AFTER;
+        signal_group(r, now);
     }
 }
 
@@ -100,10 +126,15 @@ static bool turn(void *context)
     nanos now = r->registration.cluster.now;
 
     reap(r);
-    if (r->options->command && !r->child && r->phase != LEAVING)
+    if (r->options->command && !r->group && r->phase != LEAVING) {
         leave(r, now);
-    else if (has_signal || now >= r->deadline || (r->phase == SERVING && is_refused_from_start(r)))
+    } else if (r->group && !r->child && r->phase < TERMINATING) {
+        registration_leave(&r->registration);
+        signal_group(r, now);
+    } else if (has_signal || now >= r->deadline ||
+               (r->phase == SERVING && is_refused_from_start(r))) {
         advance(r, now);
+    }
     if (r->phase == LEAVING && !r->registration.is_listed) env_real_stop(r->env);
     return false;
 }
@@ -116,7 +147,9 @@ int service_run(const struct service_run *options, char *problem, size_t size)
         .options = options, .deadline = NANOS_NEVER, .problem = problem, .problem_size = size};
 
     if (env_real_new(&env_options, &r.env, problem, size)) return 1;
-    r.child = options->command ? spawn(options->command) : 0;
+    (void)prctl(PR_SET_CHILD_SUBREAPER, 1);
+    r.group = r.child = options->command ? spawn(options->command) : 0;
+    stop_at_hangup();
     if (r.child < 0) {
         snprintf(problem, size, "cannot start %s: %s", options->command[0], strerror(errno));
     } else {
