@@ -17,6 +17,7 @@ static struct caller {
     enum step step;
     u32 id; /* of the write that the next reply is about */
     nanos next_at;
+    bool is_silent;
 } callers[CLIENTS];
 
 static u32 write_count, unknowns, acknowledgements, reconnects;
@@ -128,6 +129,7 @@ static void on_closed(struct resp_client *resp)
 {
     struct caller *c = CONTAINER_OF(resp, struct caller, resp);
 
+    world_say(rig.w, c->host, "loses its connection: %s", resp_fault_text(resp->fault));
     reconnects++;
     c->next_at = host_now(c->host) + 100 * NANOS_MS;
 }
@@ -138,7 +140,9 @@ static bool caller_program(struct host *h)
     nanos now = host_now(h);
 
     for (struct env_event e; env_next_event(&h->env, &e);) resp_client_on_event(&c->resp, &e);
-    if (now >= c->next_at && resp_client_is_closed(&c->resp)) {
+    if (c->is_silent) {
+        if (resp_client_is_closed(&c->resp)) resp_client_dial(&c->resp, STR(""), STR(""), now);
+    } else if (now >= c->next_at && resp_client_is_closed(&c->resp)) {
         resp_client_dial(&c->resp, STR(""), STR(""), now);
         send_words(c, SELECTING, (str[]){STR("SELECT"), STR("3")}, 2);
     } else if (now >= c->next_at && resp_client_is_open(&c->resp) && !c->resp.awaited) {
@@ -175,9 +179,12 @@ static void begin(u64 seed)
 
 static void end(void)
 {
-    run_for(4 * NANOS_SEC);
+    /* A seed may draw disks with rare writes of seconds. One on the leader stops all progress until
+     * the leader has handed over. */
+    for (u32 i = 0; i < NODES; i++) disk_mend(rig.w->hosts[i]->disk);
+    run_for(5 * NANOS_SEC);
     acknowledgements = 0;
-    run_for(3 * NANOS_SEC);
+    run_for(NANOS_SEC);
     CHECK(acknowledgements > 10);
     phase = RESTING;
     run_for(2 * NANOS_SEC);
@@ -243,6 +250,20 @@ TEST(resp, a_connection_is_closed_where_a_move_would_weaken_its_reads)
     end();
 }
 
+TEST(resp, a_client_that_never_sends_is_closed_and_an_idle_one_is_not)
+{
+    begin(1);
+    phase = RESTING;
+    callers[1].is_silent = true;
+    run_for(29 * NANOS_SEC);
+    CHECK_EQ(reconnects, 0);
+    run_for(3 * NANOS_SEC);
+    CHECK_EQ(reconnects, 1);
+    phase = WORKING;
+    end();
+}
+
 TEST_MAIN(RUN(resp, each_write_runs_once_or_is_unknown_and_stays_in_its_transaction),
           RUN(resp, clients_leave_a_node_that_has_lost_power_without_closing_a_connection),
-          RUN(resp, a_connection_is_closed_where_a_move_would_weaken_its_reads))
+          RUN(resp, a_connection_is_closed_where_a_move_would_weaken_its_reads),
+          RUN(resp, a_client_that_never_sends_is_closed_and_an_idle_one_is_not))
