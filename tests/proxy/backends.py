@@ -57,6 +57,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if action in raw:
             self.wfile.write(raw[action])
             self.close_connection = True
+        elif action == "surplus":
+            self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok" * 2)
         elif self.headers["Upgrade"]:
             self.wfile.write(
                 b"HTTP/1.1 101 Switching\r\nConnection: upgrade\r\nUpgrade: echo\r\n\r\nhello "
@@ -84,10 +86,15 @@ class Handler(http.server.BaseHTTPRequestHandler):
 
 
 class Backend(http.server.ThreadingHTTPServer):
-    def __init__(self, cluster):
-        super().__init__(("127.0.0.1", free_port(cluster)), Handler)
+    def __init__(self, cluster, port=None):
+        super().__init__(("127.0.0.1", port or free_port(cluster)), Handler)
+        self.connections = 0
         self.seen, self.health, self.release = [], 200, threading.Event()
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
+
+    def process_request(self, *arguments):
+        self.connections += 1
+        super().process_request(*arguments)
 
     def handle_error(self, *_):
         pass  # the proxy may close a connection at any time

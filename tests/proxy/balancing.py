@@ -199,6 +199,7 @@ def messages(cluster):
             ),
             "the upgrade is no tunnel",
         )
+        same(get(b"", b"Connection: Upgrade\r\nUpgrade: h2c\r\n\r\n")[:12], b"HTTP/1.1 200")
         for path, status in ((b"echo", b"100"), (b"forbidden", b"403")):
             with socket.create_connection(("127.0.0.1", port), WATCHDOG) as s:
                 s.sendall(

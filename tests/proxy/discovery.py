@@ -3,12 +3,15 @@
 import collections
 import json
 import os
+import pathlib
+import signal
+import socket
 import sys
 
 from backends import Backend, balanced, fetch, register, same
-from lib.balancer import Proxy, fast_backends, free_port, haproxy, service_run
-from lib.cluster import run_limited
-from lib.report import expect, wait_until
+from lib.balancer import Child, Proxy, cluster_flags, fast_backends, free_port, haproxy, service_run
+from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, run_limited
+from lib.report import WATCHDOG, expect, wait_until
 
 ZONE = "service.quorate.internal"
 
@@ -72,6 +75,111 @@ def draining(cluster):
         cluster, "web", port, command=["sh", "-c", "exit $#", "sh", "--tls", "--help"]
     ) as runner:
         same(runner.wait(), 2)
+
+
+def process_group(cluster):
+    """no process outlives its wrapper, SIGHUP drains, and the command gets no login"""
+    path = os.path.join(cluster.dir, "worker")
+    script = 'sleep 600 & echo $! ${QUORATE_PASSWORD:-none} > "$0.new"; mv "$0.new" "$0"; '
+    with Backend(cluster) as backend:
+        words = [
+            cluster.binary,
+            "service",
+            "run",
+            "wrapped",
+            f"port={backend.server_port}",
+            "drain=1h",
+            *cluster_flags(cluster),
+            "--",
+            "sh",
+            "-c",
+        ]
+        with Child(
+            cluster,
+            "service",
+            [*words, script + "exit 3", path],
+            {**os.environ, "QUORATE_PASSWORD": "secret"},
+        ) as runner:
+            runner.wait()
+        with open(path, encoding="ascii") as file:
+            pid, password = file.read().split()
+        same((os.path.exists(f"/proc/{pid}"), password), (False, "none"))
+
+        os.remove(path)
+        stubborn = f"trap '' TERM; {script} exec env --default-signal sleep 600"
+        with Child(
+            cluster,
+            "service",
+            ["env", "--default-signal=HUP", *words, "echo $$ > $0.leader; " + stubborn, path],
+        ) as runner:
+            runner.wait_for(
+                lambda: os.path.exists(path) and listed(cluster, "wrapped"),
+                "the instance is listed",
+            )
+            with (
+                open(path, encoding="ascii") as file,
+                open(path + ".leader", encoding="ascii") as other,
+            ):
+                pid, leader = file.read().split()[0], other.read().strip()
+            runner.process.send_signal(signal.SIGHUP)
+            runner.wait_for(
+                lambda: "draining" in cluster.quorate("service", "list", "wrapped"), "it drains"
+            )
+            runner.terminate()
+            runner.wait_for(lambda: not os.path.exists(f"/proc/{leader}"), "the wrapper has ended")
+            expect(os.path.exists(f"/proc/{pid}"), "the worker got no time")
+            runner.terminate()
+            same((runner.wait(), os.path.exists(f"/proc/{pid}")), (0, False))
+
+
+def oversized(cluster):
+    """an oversized key does not stop the updates of other services"""
+    dns = free_port(cluster)
+    with cluster.node(1).client() as c:
+        c.must("SELECT", "services")
+        for i in range(20):
+            c.must("HSET", "a-huge", i, bytes(500_000))
+        register(cluster, "later", 1)
+        with Proxy(cluster, "--dns", f"127.0.0.1:{dns}") as proxy:
+            same(dig(dns, "+short", f"later.{ZONE}").split(), ["127.0.0.1"])
+            cluster.quorate("service", "remove", "later", "127.0.0.1:1")
+            wait_until(lambda: "NXDOMAIN" in dig(dns, f"later.{ZONE}"), "the service is gone")
+            same(proxy.log().count("too large, and is not read service=a-huge"), 1)
+        c.must("DEL", "a-huge")
+
+
+def answer_address(cluster):
+    """a UDP answer comes from the address that was asked"""
+    port = free_port(cluster)
+    query = b"\0\7\0\0\0\1\0\0\0\0\0\0\7quorate\10internal\0\0\6\0\1"
+    with Proxy(cluster, "--dns", f":{port}"), socket.socket(type=socket.SOCK_DGRAM) as s:
+        s.bind(("127.0.0.1", 0))
+        s.settimeout(WATCHDOG)
+        asked = [(f"127.0.0.{i}", port) for i in (2, 3, 1)]
+        for address in asked:
+            s.sendto(query, address)
+        same([s.recvfrom(512)[1] for _ in asked], asked)
+
+
+def backup(cluster):
+    """a restored registry has its instances, and their leases still expire"""
+    register(cluster, "saved", 1, "weight=3", "datacentre=fra")
+    directory = os.path.join(cluster.dir, "backup")
+    with cluster.node(1).client() as c:
+        c.must("SELECT", "services")
+        c.must("HSET", "saved", "127.0.0.1:2", "{}")
+        c.must("HPEXPIRE", "saved", 3_600_000, "FIELDS", 1, "127.0.0.1:2")
+        expiry = ("HPEXPIRETIME", "saved", "FIELDS", 2, "127.0.0.1:1", "127.0.0.1:2")
+        before = listed(cluster, "saved"), c.must(*expiry)
+    cluster.quorate("backup", directory)
+    with Cluster(os.path.join(cluster.dir, "restored"), 1, LONG_REQUEST_TIMEOUT) as restored:
+        restored.start()
+        restored.quorate("restore", directory, "services")
+        with restored.node(1).client() as c:
+            c.must("SELECT", "services")
+            same((listed(restored, "saved"), c.must(*expiry)), before)
+        with Proxy(restored, "--tcp", f"127.0.0.1:{free_port(cluster)}=saved") as proxy:
+            proxy.wait_backends(2)
 
 
 def records(cluster):
@@ -167,12 +275,18 @@ def server_template(cluster):
 
 def outage(cluster):
     """the last list is served through an outage and a restart; without one, DNS says SERVFAIL"""
-    dns = free_port(cluster)
-    with balanced(cluster, "kept", 1, "", "--dns", f"127.0.0.1:{dns}") as (proxy, port, _):
-        saved = os.path.join(proxy.dir, "services.json")
+    dns, added = free_port(cluster), free_port(cluster)
+    with (
+        balanced(cluster, "kept", 1, "", "--dns", f"127.0.0.1:{dns}") as (proxy, port, _),
+        Proxy(cluster, "--tcp", f"127.0.0.1:{free_port(cluster)}=kept") as narrow,
+    ):
+        saved, partial = (pathlib.Path(p.dir, "services.json") for p in (proxy, narrow))
         wait_until(
-            lambda: os.path.exists(saved) and b'"kept"' in open(saved, "rb").read(),
-            "the list is saved",
+            lambda: (
+                all(p.exists() and b'"kept"' in p.read_bytes() for p in (saved, partial))
+                and b'"complete"' in saved.read_bytes()
+            ),
+            "the lists are saved",
         )
         cluster.kill_all()
         try:
@@ -181,6 +295,13 @@ def outage(cluster):
             proxy.wait_ready()
             same((fetch(port)[0], dig(dns, "+short", f"kept.{ZONE}").split()), (200, ["127.0.0.1"]))
             same(proxy.values("list_is_current"), [0])
+            expect("NXDOMAIN" in dig(dns, f"none.{ZONE}"), "the list is complete")
+            narrow.kill9()
+            narrow.words += ["--dns", f"127.0.0.1:{added}"]
+            narrow.start()
+            narrow.wait_ready()
+            same(dig(added, "+short", f"kept.{ZONE}").split(), ["127.0.0.1"])
+            expect("SERVFAIL" in dig(added, f"none.{ZONE}"), "a list of routes counts as complete")
             proxy.kill9()
             os.truncate(saved, 20)
             proxy.start()
@@ -194,4 +315,14 @@ def outage(cluster):
         same(fetch(port)[0], 200)
 
 
-CASES = [leases, draining, records, server_template, outage]
+CASES = [
+    leases,
+    draining,
+    process_group,
+    oversized,
+    answer_address,
+    backup,
+    records,
+    server_template,
+    outage,
+]

@@ -1,21 +1,25 @@
 """Quorate's own listeners behind the proxy, and the PROXY protocol."""
 
 import contextlib
+import json
 import os
 import socket
 import struct
 import time
 
 import redis
-from backends import same
+from backends import Backend, Handler, register, same
+from faults import SIGNATURE, raw_backend
 from lib.balancer import Child, Proxy, cluster_flags, free_port, haproxy
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
+from lib.namespaces import must
 from lib.patience import administer
-from lib.report import WATCHDOG, expect, wait_until
+from lib.report import WATCHDOG, Skip, expect, wait_until
 from lib.resp import Client, Closed, encode
 from lib.s3 import MIB, S3Cluster, data, read
 
 REMOTE, OTHER = "203.0.113.9", "203.0.113.10"
+NO_NAMESPACE = None  # run.py sets why the suite has no network of its own
 TRUSTS_LOOPBACK = ["--trusted-proxies", "127.0.0.1"]
 KAFKA_METADATA = struct.pack(">ihhihi", 14, 3, 1, 7, 0, 0)
 S3_LIST = b"GET /?AWSAccessKeyId=a&Signature=b&Expires=%d HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n"
@@ -26,7 +30,8 @@ ETCD_RANGE = (
 
 def header(source):
     return (
-        b"\r\n\r\n\0\r\nQUIT\n\x21\x11\0\x0c"
+        SIGNATURE
+        + b"\x21\x11\0\x0c"
         + socket.inet_aton(source)
         + socket.inet_aton("127.0.0.1")
         + struct.pack(">HH", 4711, 1)
@@ -116,6 +121,87 @@ def guard(directory):
         expect("not in --trusted-proxies" in cluster.node(1).log(), "the refusal is not logged")
 
 
+def sidecar(directory):
+    """a loopback client of a proxy on another host has that host's address"""
+    if NO_NAMESPACE:
+        raise Skip(NO_NAMESPACE)
+    must("ip", "address", "add", f"{OTHER}/32", "dev", "lo")
+    with Cluster(
+        os.path.join(directory, "sidecar"), 1, ["--trusted-proxies", f"{OTHER},127.0.0.1"]
+    ) as cluster:
+        cluster.start()
+        port, request = cluster.node(1).redis_port, header("127.0.0.7") + encode("CLIENT", "INFO")
+        expect(b" addr=127.0.0.7:" in first_bytes(port, request), "a local proxy's client")
+        same(first_bytes(port, request, OTHER)[:7], b"-DENIED")
+
+
+def unlisted_nodes(directory):
+    """an unreachable node still gets the header, and a node of an older release gets no client"""
+
+    def node(port, reachable=True, is_current=True):
+        listeners = [{"protocol": "redis", "address": f"127.0.0.1:{port}"}]
+        return {
+            "state": "up",
+            "reachable": reachable,
+            "proxy-protocol": is_current,
+            "listeners": listeners,
+        }
+
+    class Admin(Handler):
+        def do_GET(self):
+            self.reply(json.dumps({"connection-state": False, "nodes": listed}).encode())
+
+    with one_node(directory, "unlisted") as cluster, Backend(cluster) as admin:
+        cluster.make_keyspace("services", "replicas=1")
+        with raw_backend(cluster, "away") as away, raw_backend(cluster, "old") as old:
+            listed = [
+                node(cluster.ports["redis"]),
+                node(away.getsockname()[1], reachable=False),
+                node(old.getsockname()[1], is_current=False),
+            ]
+            admin.RequestHandlerClass = Admin
+            cluster.node(1).admin_port = admin.server_port
+            routes = {name: free_port(cluster) for name in ("quorate-redis", "away", "old")}
+            flags = [
+                w for name, port in routes.items() for w in ("--tcp", f"127.0.0.1:{port}={name}")
+            ]
+            with Proxy(cluster, *flags) as proxy:
+                same(len(proxy.values("backend_active", "quorate-redis")), 1)
+                same(first_bytes(routes["old"], b"PING\r\n"), b"")
+                with socket.create_connection(("127.0.0.1", routes["away"]), WATCHDOG) as c:
+                    c.sendall(bytes(12))
+                    with away.accept()[0] as s:
+                        same(s.recv(12, socket.MSG_WAITALL), SIGNATURE)
+
+
+def unreadable_service(directory):
+    """a service that the proxy may not read does not stop the updates of others"""
+    with one_node(directory, "unreadable") as cluster:
+        cluster.make_keyspace("services", "replicas=1")
+        register(cluster, "open", 1)
+        administer(
+            cluster,
+            "user",
+            "set",
+            "proxy",
+            "on",
+            ">secret",
+            "keyspace=services",
+            "+select",
+            "+hgetall",
+            "%R~open",
+        )
+        login = {**os.environ, "QUORATE_USER": "proxy", "QUORATE_PASSWORD": "secret"}
+        flags = [
+            w
+            for name in ("closed", "open")
+            for w in ("--tcp", f"127.0.0.1:{free_port(cluster)}={name}")
+        ]
+        with Proxy(cluster, *flags, env=login) as proxy:
+            proxy.wait_backends(1, route=2)
+            same(proxy.values("invalid_registrations"), [1])
+
+
 def addresses(directory):
     """from=, CLIENT LIST, the audit log and throttling see the client, also behind HAProxy"""
     with one_node(directory, "addresses") as cluster:
@@ -197,6 +283,11 @@ def redis_protocol(directory):
                     kill(number)
                     with contextlib.suppress(Closed):
                         expect(False, f"the connection outlived {state}: {c.call('PING')}")
+            with Client("127.0.0.1", port) as c:
+                same(c.call("NOTHING").name, "ERR")
+                direct.must("CLIENT", "KILL", "TYPE", "normal")
+                with contextlib.suppress(Closed):
+                    expect(False, f"a connection that was never served got {c.receive()}")
             with Client("127.0.0.1", port) as c:
                 c.send("BLPOP", "empty", 0)
                 wait_until(lambda: b"blocked_clients:1" in direct.must("INFO"), "BLPOP blocks")
@@ -339,4 +430,4 @@ def secured(directory):
         proxy.wait_backends(2)
 
 
-CASES = [guard, addresses, redis_protocol, secured]
+CASES = [guard, sidecar, unlisted_nodes, unreadable_service, addresses, redis_protocol, secured]

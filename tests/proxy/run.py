@@ -7,8 +7,10 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import balancing
 import discovery
+import faults
 import nodes
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
+from lib.namespaces import in_namespaces, must
 from lib.report import run
 
 
@@ -17,7 +19,7 @@ def chosen(cases):
 
 
 def body(suite):
-    if cases := chosen(balancing.CASES + discovery.CASES):
+    if cases := chosen(balancing.CASES + discovery.CASES + faults.CASES):
         with Cluster(os.path.join(suite.dir, "registry"), 1, LONG_REQUEST_TIMEOUT) as cluster:
             cluster.start()
             cluster.make_keyspace("services", "replicas=1")
@@ -30,4 +32,7 @@ def body(suite):
 
 
 if __name__ == "__main__":
+    nodes.NO_NAMESPACE = in_namespaces("net")
+    if not nodes.NO_NAMESPACE:
+        must("ip", "link", "set", "lo", "up")
     run("proxy", body)
