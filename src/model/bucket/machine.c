@@ -45,7 +45,7 @@ static const struct handler {
     [BUCKET_SET_CONFIG] = {bucket_set_config, NEEDS_OPEN},
     [BUCKET_CLOSE] = {bucket_close, FREES_SPACE},
     [BUCKET_RESTORE_ROW] = {bucket_restore_row, NEEDS_OPEN},
-    [BUCKET_WATCH] = {bucket_watch, FREES_SPACE}, /* caches go on while the disks are full */
+    [BUCKET_WATCH] = {bucket_watch, NEEDS_OPEN | FREES_SPACE}, /* also while the disks are full */
 };
 
 static struct bucket_machine *mine(const struct machine *base)

@@ -684,8 +684,8 @@ TEST(bucket, changes_are_lost_at_their_limit_and_with_entries)
     u64 start = watch();
 
     memset(name, 'n', OBJECT_NAME_BYTES_MAX);
-    for (u8 id = 1; id <= BUCKET_CHANGES_BYTES_MAX / OBJECT_NAME_BYTES_MAX; id++)
-        put(name, id, "x");
+    for (size_t id = 1; id <= BUCKET_CHANGES_BYTES_MAX / OBJECT_NAME_BYTES_MAX; id++)
+        put(name, (u8)id, "x");
     CHECK_STR(changes_after(f, "", start), "lost");
     u64 end = f->reply.number;
     CHECK_STR(changes_after(f, "", end - 1), name);
