@@ -152,7 +152,8 @@ static enum s3_error await_response(struct remote_call *call)
     breaker_note(&c->address->breaker, true, coroutine_now(call->co));
     call->status = head->status;
     call->fields = head->fields;
-    call->length = head->framing == HTTP_FRAMING_LENGTH ? head->length : HTTP_LENGTH_UNKNOWN;
+    bool has_length = head->framing == HTTP_FRAMING_LENGTH || head->framing == HTTP_FRAMING_NONE;
+    call->length = has_length ? head->length : HTTP_LENGTH_UNKNOWN;
     return call->status >= 400 ? read_refusal(call) : S3_OK;
 }
 

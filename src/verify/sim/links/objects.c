@@ -88,7 +88,8 @@ static void write_objects(struct actor *a)
         if (n->count == VERSIONS_MAX) continue;
         struct object_version *v = &n->versions[n->count];
         v->is_delete = !actor_below(a, 8);
-        if (!v->is_delete) v->bytes = actor_below(a, actor_below(a, 3) ? 100 : LARGE_BYTES);
+        if (!v->is_delete && actor_below(a, 8)) /* the others are empty */
+            v->bytes = actor_below(a, actor_below(a, 3) ? 100 : LARGE_BYTES);
         u32 status = send_version(a, side, name, n->count++);
         if (status / 100 == 4 || status == 503) v->outcome = REFUSED;
         if (status / 100 != 2) continue;
