@@ -50,14 +50,15 @@ static void fence(struct cache_task *task)
 {
     const struct cache_link *link = &task->link;
     bool clears = task->kind == CACHE_TASK_CLEAR;
-    enum bucket_status status = clears
-                                    ? cache_scan(task->co, link, BUCKET_OBJECTS, remove_entry, task)
-                                    : check_empty(task);
+    enum bucket_status status = BUCKET_OK;
 
+    if (clears) status = cache_scan(task->co, link, BUCKET_OBJECTS, remove_entry, task);
     if (!status && link->epoch)
         status = bucket_ask_all(
             task->co, link->bucket,
             &(struct bucket_request){.op = BUCKET_CLOSE, .epoch = link->epoch - 1});
+    /* A partition closes in spite of open uploads, so they are sought when no more can begin. */
+    if (!status && !clears) status = check_empty(task);
     task->error_name = status == BUCKET_NOT_EMPTY && !clears ? "ERR" : "TRYAGAIN";
     if (status)
         (void)snprintf(task->error, sizeof task->error, "%s",
