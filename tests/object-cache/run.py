@@ -6,6 +6,7 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import faults
+import fences
 import operations
 from common import Pair
 
@@ -17,7 +18,7 @@ def body(suite):
     with S3Cluster(os.path.join(suite.dir, "source"), tls=True) as source, \
             S3Cluster(os.path.join(suite.dir, "edge"), tls=True) as edge:
         pair = Pair(source, edge)
-        for claim, case in operations.CASES + faults.CASES:
+        for claim, case in operations.CASES + fences.CASES + faults.CASES:
             if not sys.argv[1:] or any(word in claim for word in sys.argv[1:]):
                 with suite.case(claim):
                     source.make_whole()

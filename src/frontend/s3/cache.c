@@ -14,15 +14,35 @@ static const struct core_definition *link_of(const struct s3_call *call)
     return map ? core_bucket_link(map, call->bucket) : NULL;
 }
 
-/* This node's map may not show the end of a creation or a drop yet. */
+/* A drop closes all partitions before it ends, so any of them can tell. */
+enum s3_error s3_confirm_link(struct s3_call *call)
+{
+    struct bucket_request request = {.op = BUCKET_GET, .name = call->request.key};
+
+    if (!request.name.len)
+        request = (struct bucket_request){.op = BUCKET_GET_CONFIG,
+                                          .number = BUCKET_CONFIG_LIFECYCLE};
+    enum bucket_status status = cache_ask(call->co, &call->cache->link, request, NULL);
+    if (status == BUCKET_NO_OBJECT || status == BUCKET_BLOB_UNSURE) return S3_OK;
+    return status == BUCKET_CLOSED ? S3_LINK_CHANGING : s3_error_of(status);
+}
+
+/* This node's map may not show the end of a creation or a drop yet. A read confirms the link by its
+ * own request for the entry. */
 enum s3_error s3_open_cache(struct s3_call *call)
 {
     struct object_caches *caches = objects_caches(node_objects(call->frontend->node));
+    bool is_read = call->operation == S3_GET_OBJECT || call->operation == S3_HEAD_OBJECT;
 
     for (u32 tries = 0; link_of(call); tries++) {
         call->cache = object_cache_open(caches, link_of(call));
-        if (call->cache) break;
-        if (tries || bucket_refresh_map(call->co)) return S3_LINK_CHANGING;
+        enum s3_error error = !call->cache ? S3_LINK_CHANGING
+                              : is_read    ? S3_OK
+                                           : s3_confirm_link(call);
+        if (error != S3_LINK_CHANGING) return error;
+        object_cache_close(call->cache);
+        call->cache = NULL;
+        if (tries || bucket_refresh_map(call->co)) return error;
     }
     return S3_OK;
 }

@@ -9,6 +9,8 @@
 
 /* Sets call->cache if the call's bucket has a link. */
 MUST_USE enum s3_error s3_open_cache(struct s3_call *call);
+/* Fails unless the link still exists. A node with an old map must send no request to the source. */
+MUST_USE enum s3_error s3_confirm_link(struct s3_call *call);
 s3_handler *s3_cache_handler(enum s3_operation operation); /* NULL: as in any bucket */
 
 /* In place of a request to the local bucket. The first is a BUCKET_LIST, whose reply becomes

@@ -48,6 +48,13 @@ static enum s3_error pass(struct cached_read *r)
     return s3_forward(r->call);
 }
 
+static enum s3_error confirm_and_pass(struct cached_read *r)
+{
+    enum s3_error error = s3_confirm_link(r->call);
+
+    return error ? error : pass(r);
+}
+
 /* ---- A fill ---- */
 
 static void note_fill(struct cached_read *r, u64 bytes)
@@ -292,7 +299,8 @@ static enum s3_error serve(struct cached_read *r, bool is_fresh)
     for (u32 tries = 0; tries < LEASE_TRIES_MAX && coroutine_now(call->co) < until;) {
         enum finding found = find(r, &entry);
         if (found == FOUND_ENTRY) return hit(r, &entry, is_fresh);
-        if (found == FOUND_FAILURE || call->operation == S3_HEAD_OBJECT) break;
+        if (found == FOUND_FAILURE) return confirm_and_pass(r);
+        if (call->operation == S3_HEAD_OBJECT) break;
         if (found == FOUND_LEASE) {
             if (!coroutine_sleep(call->co, pause) || s3_keep_alive(call)) return S3_CLIENT_GONE;
             pause = u64_min(2 * pause, POLL_MAX);
@@ -317,10 +325,10 @@ enum s3_error s3_get_cached(struct s3_call *call)
                             .name = call->request.key,
                             .common_fields = call->common_fields};
 
-    if (s3_parameter(call, "partNumber").at) return pass(&r);
+    if (s3_parameter(call, "partNumber").at) return confirm_and_pass(&r);
     bool is_fresh = object_cache_await_fresh(cache, call->co);
     r.generation = cache->generation;
-    if (!is_fresh && !(cache->link.serves_offline && r.generation)) return pass(&r);
+    if (!is_fresh && !(cache->link.serves_offline && r.generation)) return confirm_and_pass(&r);
     remote_init(&r.remote, call->co, cache->set, &cache->link);
     enum s3_error error = serve(&r, is_fresh);
     remote_done(&r.remote);
