@@ -3,6 +3,7 @@
 
 #include "model/core/buckets.h"
 #include "server/map/map.h"
+#include "verify/sim/disk.h"
 #include "verify/sim/engine.h"
 #include "verify/sim/faults.h"
 #include "verify/sim/net.h"
@@ -289,6 +290,8 @@ static void run_faults(struct pair *p, nanos until)
         if (!heal_at) heal_at = at;
     }
     net_heal(w->net);
+    /* On the slowest disks, reading an object outlasts every timeout. */
+    for (u32 i = 0; p->scenario->is_of_buckets && i < w->nodes; i++) disk_mend(w->hosts[i]->disk);
     p->is_healed = true;
 }
 
