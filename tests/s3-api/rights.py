@@ -12,8 +12,7 @@ from lib.report import expect
 from lib.s3 import module, names, read, refused, same, upload_parts, verify
 
 RIGHTS = ["s3.get", "s3.put", "s3.delete", "s3.list", "s3.bucket"]
-# Any right will do for the first three. The others have cases of their own, those of links in
-# tests/object-cache.
+# Any right will do for the first three. The others have cases of their own.
 WITHOUT_ROW = {"ListBuckets", "HeadBucket", "GetBucketLocation", "PostObject", "OptionsObject",
                "OptionsBucket", "LinkChanges", "LinkList", "LinkFetch"}
 
@@ -86,6 +85,27 @@ def each_operation(cluster, s3, box):
         for right in (right for right in RIGHTS if right[3:] not in needs):
             expect(is_allowed(lacking[right], operation, arguments), f"{operation} needs {right}")
     same(outsiders[1].list_buckets()["Buckets"], [])
+
+
+def link_operations(cluster, s3, box):
+    """No SDK sends these. An empty LinkList that is allowed gets 400."""
+    s3.put_object(Bucket=box, Key="canary", Body=b"secret")
+    administer(cluster, "ks", "set", box, "public=yes")
+    requests = [("GET", f"/{box}/canary?quorate-link=fetch"),
+                ("POST", f"/{box}?quorate-link=changes"), ("POST", f"/{box}?quorate-link=list")]
+    everything, own_key = [f"+{right}" for right in RIGHTS], cluster.key
+    for number, (rules, statuses) in enumerate([
+            (["+s3.get", "~*", f"keyspace={box}"], [200, 403, 403]),
+            (["+s3.list", "~*", f"keyspace={box}"], [403, 200, 400]),
+            ([*everything, "-s3.get", "-s3.list", "~*", "keyspace=*"], [403] * 3),
+            ([*everything, "~mine*", "keyspace=*"], [403] * 3),
+            ([*everything, "~*", "keyspace=default"], [403] * 3)]):
+        cluster.key = cluster.add_user(f"link{number}", *rules)
+        try:
+            same([cluster.raw(*request).status for request in requests], statuses, str(rules))
+        finally:
+            cluster.key = own_key
+    same([cluster.raw(*request, signed=False).status for request in requests], [403] * 3)
 
 
 def keys(cluster, s3, box):
@@ -169,6 +189,7 @@ def public(cluster, s3, box):
 
 CASES = [
     ("each operation needs its rights, and only those", each_operation),
+    ("the requests of a link need their rights, also in a public bucket", link_operations),
     ("a secret key is shown once, and opens only the S3 port", keys),
     ("a listing shows the prefixes under which the user may see a name", patterns),
     ("wrong signatures do not lock out a right one", wrong_keys),
