@@ -118,6 +118,8 @@ struct link_connection *link_connect(struct job *job, const struct link *l, enum
 void link_release(struct link_connection *c);
 const struct link_greeting *link_greeting_of(const struct link_connection *c);
 bool link_greet(struct link_connection *c, const struct link *l); /* again */
+/* Every address is silent, or has another keyspace. A source that refuses the link is not lost. */
+bool link_check_source_is_lost(struct job *job, const struct link *l);
 
 /* Sends the commands, empties the list, and waits for all replies; the other cluster may be silent
  * for `timeout`. *replies is valid until the next call. False: the outcome is unknown. */

@@ -266,8 +266,9 @@ static struct link_connection *take_idle(struct job *job, u64 token, bool is_res
     return NULL;
 }
 
-static struct link_connection *dial(struct job *job, const struct link *l, bool is_resp3,
-                                    struct allowed_address *address, const struct login *login)
+static struct link_connection *open_connection(struct job *job, const struct link *l, bool by_tls,
+                                               struct allowed_address *address,
+                                               const struct login *login)
 {
     static const struct resp_client_handler handler = {on_reply, on_closed};
     assert(address);
@@ -278,19 +279,27 @@ static struct link_connection *dial(struct job *job, const struct link *l, bool 
         .kind = links->remote.stream_kind,
         .host = address->host,
         .port = address->port,
-        .by_tls = d->from.by_tls,
+        .by_tls = by_tls,
         .by_link_ca = true,
         .connect_timeout = u64_max(u64_min(CONNECT_TIMEOUT, d->timeout), d->timeout / 2),
         .reply_bytes_max = size_max(REPLY_BYTES_MIN, 4 * job->door->config->value_bytes_max),
         .handler = &handler};
     struct link_connection *c = mem_zalloc(sizeof *c);
 
-    *c = (struct link_connection){
-        .address = address, .job = job, .token = d->token, .is_resp3 = is_resp3};
+    *c = (struct link_connection){.address = address, .job = job, .token = d->token};
     list_push(&links->remote.connections, &c->link);
     links->remote.count++;
     resp_client_init(&c->client, &config);
     resp_client_dial(&c->client, login->user, login->password, job_now(job));
+    return c;
+}
+
+static struct link_connection *dial(struct job *job, const struct link *l, bool is_resp3,
+                                    struct allowed_address *address, const struct login *login)
+{
+    struct link_connection *c = open_connection(job, l, l->definition.from.by_tls, address, login);
+
+    c->is_resp3 = is_resp3;
     bool is_greeted = link_greet(c, l);
     if (resp_client_is_open(&c->client)) breaker_note(&address->breaker, true, job_now(job));
     if (is_greeted) return c;
@@ -343,6 +352,61 @@ struct link_connection *link_connect(struct job *job, const struct link *l, enum
     }
     free_read(login.file);
     return c;
+}
+
+/* ---- A lost source ---- */
+
+static bool was_silent(const struct resp_client *client)
+{
+    return client->fault == RESP_FAULT_NO_CONNECTION ||
+           (client->fault == RESP_FAULT_TIMEOUT && !client->was_ready);
+}
+
+/* A failed TLS handshake has the same fault as a closed port. This probe carries no login. */
+static bool has_listener(struct job *job, const struct link *l, struct allowed_address *address)
+{
+    struct link_connection *c = open_connection(job, l, false, address, &(struct login){0});
+    struct commands list = {0};
+    str reply;
+
+    COMMANDS_ADD(&list, STR("PING"));
+    bool listens = link_exchange(c, &list, l->definition.timeout, &reply) ||
+                   !was_silent(&c->client);
+    link_release(c);
+    return listens;
+}
+
+static bool check_lost_at(struct job *job, const struct link *l, struct allowed_address *address,
+                          const struct login *login)
+{
+    bool by_tls = l->definition.from.by_tls;
+    struct link_connection *c = open_connection(job, l, by_tls, address, login);
+    bool is_greeted = link_greet(c, l);
+    const struct link_side *side = &c->greeting.side;
+    bool is_lost = side->keyspace ? !link_sides_equal(side, &l->definition.peer)
+                                  : was_silent(&c->client);
+    bool may_be_handshake = by_tls && c->client.fault == RESP_FAULT_NO_CONNECTION;
+
+    link_release(c);
+    if (is_greeted) return job_fail(job, "the source answers");
+    if (may_be_handshake && has_listener(job, l, address))
+        return job_fail(job, "%s:%u accepts connections, but the TLS handshake fails",
+                        address->host, address->port);
+    return is_lost && !job->is_cancelled;
+}
+
+bool link_check_source_is_lost(struct job *job, const struct link *l)
+{
+    const struct link_definition *d = &l->definition;
+    struct allowed_address *addresses[LINK_ADDRESSES_MAX] = {0};
+    struct login login = {0};
+    bool is_lost = order_addresses(job, &d->from, addresses) &&
+                   read_login(job, d->credentials, &login);
+
+    for (u32 i = 0; is_lost && i < d->from.address_count; i++)
+        is_lost = check_lost_at(job, l, addresses[i], &login);
+    free_read(login.file);
+    return is_lost;
 }
 
 /* ---- The event loop ---- */

@@ -344,18 +344,6 @@ bool switch_await_reverse(struct link_runner *r)
 
 /* ---- PROMOTE name [FORCE] ---- */
 
-static bool check_source_is_lost(struct job *job, const struct link *l)
-{
-    struct link_connection *remote = link_connect(job, l, LINK_FOR_UPKEEP);
-    struct change_place barrier;
-    bool answers = remote && link_feed_barrier(job, l, remote, &barrier);
-
-    link_release(remote);
-    if (job->is_cancelled) return false;
-    return !answers || job_fail(job, "ERR the source answers, and would go on taking writes; use "
-                                     "`quorate link switch`, or FORCE");
-}
-
 static bool promote(struct consumer_request *r, struct link *l)
 {
     bool is_forced = r->text.len;
@@ -365,7 +353,11 @@ static bool promote(struct consumer_request *r, struct link *l)
     if (!is_forced && (phase == LINK_SWITCHING || phase == LINK_YIELDED))
         return job_fail(&r->job, "ERR a switch is under way, so the other side may become writable "
                                  "too; if it is lost for good, use FORCE");
-    if (!is_forced && phase == LINK_ACTIVE && !check_source_is_lost(&r->job, l)) return false;
+    if (!is_forced && phase == LINK_ACTIVE && !link_check_source_is_lost(&r->job, l))
+        return job_fail(
+            &r->job,
+            "ERR the source may go on taking writes; use `quorate link switch`, or FORCE: %s",
+            r->job.error);
     if (!link_end(&r->job, l)) return false;
     if (!link_read_cursor(&r->job, l))
         return job_fail(&r->job, "UNKNOWN the mirror is promoted, but its position was not read");
