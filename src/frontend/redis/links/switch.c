@@ -223,6 +223,18 @@ static bool check_not_stopped(struct job *job, struct link *reverse)
             job_fail(job, "ERR the switch was broken off at the source; drop the link"));
 }
 
+/* The caller chooses the address, so any other file would give it another cluster's password. */
+static bool check_own_credentials(struct job *job, const struct link *reverse)
+{
+    str file = reverse->definition.credentials;
+
+    return !file.len || str_equal(file, reverse->owner) || access_is_open(job->door->access) ||
+           job_fail(
+               job,
+               "NOPERM back-credentials= must be '%.*s', the name of the link's user at the source",
+               STR_ARG(reverse->owner));
+}
+
 /* Only the reader of a subscription of this keyspace may ask. */
 static bool check_yield(struct job *job, struct link *reverse)
 {
@@ -230,6 +242,7 @@ static bool check_yield(struct job *job, struct link *reverse)
     const struct core_definition *owning = core_owning_link_of(job_map(job), reverse->keyspace);
     struct link_greeting greeting;
 
+    if (!check_own_credentials(job, reverse)) return false;
     if (core_view_of(job_map(job), reverse->keyspace) || (owning && owning != named) ||
         (owning && !reverse->epoch))
         return job_fail(job, "ERR the source is itself a view or a mirror");
