@@ -171,9 +171,25 @@ static void wait_for_change(struct slot *s)
                        u64_min(until, f->deadline));
 }
 
+/* The reply ends at the least position of all partitions. So when their replies fill the buffer,
+ * those so far are merged into one, which drops the records beyond that position. */
+static bool take_records(struct gather_result *g, u64 part, str reply)
+{
+    if (g->count > 1 && g->items.len + reply.len > g->bytes_max) {
+        struct buf merged = {0};
+        redis_feed_give(g, &(struct resp_writer){&merged, g->proto});
+        buf_clear(&g->items);
+        g->count = 0;
+        bool fits = redis_feed_take(g, part, buf_str(&merged));
+        buf_done(&merged);
+        if (!fits) return false;
+    }
+    return redis_feed_take(g, part, reply);
+}
+
 static void on_barrier(struct slot *s, const struct gateway_reply *reply)
 {
-    static const struct gather_rule rule = {"q.feed|fetch", GATEWAY_READ, redis_feed_take,
+    static const struct gather_rule rule = {"q.feed|fetch", GATEWAY_READ, take_records,
                                             redis_feed_give, NULL};
     const struct fetch *f = s->state;
     struct client *c = s->client;

@@ -318,13 +318,14 @@ static bool serve_hello(struct consumer_request *r)
         (hello.mode->greet && !hello.mode->greet(&r->job, r->keyspace, &own)))
         return false;
     hex_write(own.side.cluster.bytes, sizeof own.side.cluster.bytes, cluster);
-    resp_array(&r->w, 6);
+    resp_array(&r->w, 7);
     resp_integer(&r->w, LINK_PROTOCOL_VERSION);
     resp_bulk(&r->w, str_from(cluster, sizeof cluster));
     resp_bulk_integer(&r->w, own.side.keyspace);
     resp_integer(&r->w, own.level);
     resp_integer(&r->w, own.follows_caller);
     resp_integer(&r->w, own.other_keys);
+    resp_integer(&r->w, (i64)r->job.door->config->value_bytes_max);
     return true;
 }
 

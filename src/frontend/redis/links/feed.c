@@ -13,7 +13,9 @@
 #define PROBE_INTERVAL    (900 * NANOS_MS)
 #define ACKNOWLEDGE_BYTES (128 * KIB)
 #define SCAN_PAUSE_MIN    (50 * NANOS_MS)
+#define QUIET_SCANS       3 /* unfinished ones in a row, before the cursor reports them */
 #define LOST              "TOOLATE "
+#define SCANS_FAIL        LINK_ERROR "no scan completes: "
 
 static bool fail_malformed(struct job *job)
 {
@@ -195,6 +197,13 @@ static bool probe(struct link_runner *r, struct link_feed *f)
     return true;
 }
 
+/* Progress does not end the failure of scans. */
+static bool keeps_error(const struct link *l)
+{
+    return l->cursor.stage != LINK_FOLLOWING &&
+           str_begins(str_of(l->cursor.error), STR(SCANS_FAIL));
+}
+
 struct link_cursor link_feed_advance(struct link_runner *r, struct link_feed *f,
                                      struct change_place place, u64 changes)
 {
@@ -206,7 +215,7 @@ struct link_cursor link_feed_advance(struct link_runner *r, struct link_feed *f,
     next.contact_ms = f->contact_ms;
     next.unsent_bytes = f->unsent_bytes;
     next.other_keys = (u64)link_greeting_of(r->remote)->other_keys;
-    next.error[0] = 0;
+    if (!keeps_error(&r->link)) next.error[0] = 0;
     if (f->barrier_ms && next.stage == LINK_FOLLOWING &&
         change_place_compare(&place, &f->barrier) >= 0) {
         next.current_ms = f->barrier_ms;
@@ -303,6 +312,8 @@ bool link_feed_recover(struct link_runner *r)
     if (!job_error_is(job, LOST)) return false;
     next.stage = LINK_UNSUBSCRIBED;
     (void)snprintf(next.scan_reason, sizeof next.scan_reason, "%s", job->error + strlen(LOST));
+    if (r->scans >= QUIET_SCANS)
+        (void)snprintf(next.error, sizeof next.error, SCANS_FAIL "%.300s", next.scan_reason);
     if (!link_commit(job, &r->link, NULL, &next)) return false;
     escape_word(&reason, str_of(next.scan_reason));
     env_log(job->door->env, LOG_WARN, "a link has lost its position link=%.*s reason=%.*s",

@@ -102,7 +102,7 @@ struct link_greeting { /* the reply of Q.LINK HELLO */
     struct link_side side;
     i64 level;
     bool follows_caller; /* that keyspace is a mirror of this one */
-    i64 other_keys;
+    i64 other_keys, value_bytes_max;
 };
 
 enum link_use {

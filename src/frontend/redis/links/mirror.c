@@ -4,6 +4,7 @@
  * passed. Clients read the previous copy until the two are swapped. */
 #include "frontend/redis/links/mirror.h"
 
+#include "frontend/redis/door_state.h"
 #include "frontend/redis/links/requests.h"
 
 #define GREETING_INTERVAL (10 * NANOS_SEC)
@@ -23,6 +24,10 @@ static bool check_source(struct job *job, const struct link_greeting *source)
 {
     if (source->follows_caller)
         return job_fail(job, "ERR the source is a mirror or a cache of this keyspace");
+    if (source->value_bytes_max > (i64)job->door->config->value_bytes_max)
+        return job_fail(job,
+                        "ERR a mirror needs a --value-max of at least its source's, which is %lld",
+                        (long long)source->value_bytes_max);
     return !source->other_keys ||
            job_fail(job, "ERR a mirror has only database 0, and the source has %lld keys in others",
                     (long long)source->other_keys);

@@ -191,7 +191,8 @@ static bool read_greeting(str rest, struct link_greeting *out)
                     link_read_side(cluster, keyspace, &out->side) &&
                     resp_take_number(rest, ':', &out->level, &rest) &&
                     resp_take_number(rest, ':', &follows, &rest) &&
-                    resp_take_number(rest, ':', &out->other_keys, &rest);
+                    resp_take_number(rest, ':', &out->other_keys, &rest) &&
+                    resp_take_number(rest, ':', &out->value_bytes_max, &rest);
 
     out->follows_caller = follows;
     return is_whole;

@@ -314,6 +314,20 @@ static void wake_readers(struct kv *kv, const struct feed_subscription *s)
     buf_done(&subject);
 }
 
+/* A value that pushed itself out of the backlog would do so in each backfill, and could never be
+ * mirrored. So the limit grows by the largest entry. */
+static void make_room_for_entry(struct feed_subscription *s, const struct feed *recorded, u64 id)
+{
+    struct feed_event e;
+    u64 bytes = 0;
+
+    if (s->records != WATCH_EFFECTS || recorded->bytes.len <= s->backlog_max / 3) return;
+    for (struct reader r = reader_of(buf_str(&recorded->bytes)); feed_next(&r, &e);)
+        if (e.count == id) bytes += e.subject.len;
+    if (bytes > s->backlog_max / 3 && s->backlog_max + bytes > s->log.bytes_max)
+        changes_log_set_limits(&s->log, s->backlog_max + bytes, s->log.gone);
+}
+
 void subscriptions_take(struct kv_machine *m, const struct kv_prepared *p, u64 hlc)
 {
     struct images *images = m->kv->images;
@@ -331,6 +345,7 @@ void subscriptions_take(struct kv_machine *m, const struct kv_prepared *p, u64 h
     }
     for (u32 i = 0; i < images->count; i++) {
         struct feed_subscription *s = m->subscriptions->all[images->watches[i].id];
+        make_room_for_entry(s, &images->recorded, images->watches[i].id);
         if (changes_log_add(&s->log, m->kv, p, hlc, &images->recorded, images->watches[i].id))
             wake_readers(m->kv, s);
     }
