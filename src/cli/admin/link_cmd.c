@@ -139,6 +139,8 @@ static bool await_switch(struct session *s, const char *name)
     for (u32 failing = 0; list(s, name); poll(NULL, 0, POLL_MS)) {
         u32 link = next_listed(s, 0);
         if (!link) return true;
+        if (str_equal(json_get_str(&s->listing, link, "state"), STR("following")))
+            return !call_fail(s->call, "ERR", "the switch was cancelled");
         str error = json_get_str(&s->listing, link, "error");
         failing = error.len ? failing + 1 : 0;
         if (failing == FAILING_POLLS_MAX)
@@ -154,6 +156,9 @@ static int switch_run(struct verb_call *call)
     struct session s;
 
     if (!open_session(&s, call)) return 1;
+    if (call->row_count && !strcmp(call->rows[0], "cancel=yes"))
+        return session_end(&s,
+                           ask_verb(&s, STR("")) && session_report(call, name, "still a mirror"));
     return session_end(&s, ask_verb(&s, STR("")) && await_switch(&s, name) &&
                                session_report(call, name, "switched: this side takes the writes"));
 }
@@ -198,8 +203,9 @@ static const struct verb verbs[] = {
      1, 1, WITH_ROWS, create_run},
     {"status", "[NAME]", "show the state, lag, unsent changes and last contact of each link", 0, 1,
      VERB_TELLS, status_run},
-    {"switch", "NAME " BACK, "exchange the roles of a mirror and its source, and lose nothing", 1,
-     1, WITH_ROWS, switch_run},
+    {"switch", "NAME " BACK " [cancel=yes]",
+     "exchange the roles of a mirror and its source, and lose nothing", 1, 1, WITH_ROWS,
+     switch_run},
     {"promote", "NAME", "make a mirror writable after the loss of its source", 1, 1,
      VERB_FORCE | VERB_TELLS, promote_run},
     {"drop", "NAME", "remove a link; a mirror keeps its keys, and a cache is emptied", 1, 1,

@@ -18,6 +18,7 @@ void link_encode(const struct link_definition *d, struct buf *out)
     buf_append_u8(out, LINK_FMT);
     buf_append_u8(out, (u8)d->phase);
     buf_append_u64(out, d->token);
+    buf_append_u32(out, d->cancels);
     buf_append(out, d->peer.cluster.bytes, sizeof d->peer.cluster.bytes);
     buf_append_u32(out, d->peer.keyspace);
     buf_append_str(out, d->options);
@@ -247,6 +248,7 @@ bool link_parse(str text, struct link_definition *out, struct link_problem *prob
                                     .timeout = 5 * NANOS_SEC,
                                     .stale = 5 * NANOS_SEC,
                                     .forget_after = 30 * DAY};
+    out->cancels = reader_u32(&r);
     str cluster = reader_str(&r, sizeof out->peer.cluster.bytes);
     mem_copy(out->peer.cluster.bytes, cluster.at, cluster.len);
     out->peer.keyspace = reader_u32(&r);

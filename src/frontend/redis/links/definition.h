@@ -1,6 +1,6 @@
 /* The definition of a link: the text of a catalogue entry (model/core/definitions.h).
  *
- *   fmt:u8 = 0x81 | phase:u8 | token:u64 | cluster:16 | keyspace:u32 | options
+ *   fmt:u8 = 0x81 | phase:u8 | token:u64 | cancels:u32 | cluster:16 | keyspace:u32 | options
  *   option   len:u32 | NAME=VALUE
  *
  * The high bit of `fmt` tells the text from that of an origin. */
@@ -40,6 +40,7 @@ struct link_mode;
 struct link_definition { /* all texts are borrowed from the definition's text */
     enum link_phase phase;
     u64 token; /* names the cursor and the subscription */
+    u32 cancels; /* cancelled switches, each of which has used up a token; a reverse link inherits it */
     struct link_side peer;
     str options; /* as stored */
 
@@ -56,7 +57,7 @@ struct link_problem {
     char text[200];
 };
 
-/* Appends a text with the first four members of `d`. */
+/* Appends a text with the first five members of `d`. */
 void link_encode(const struct link_definition *d, struct buf *out);
 /* False sets *problem to a sentence that names the option. */
 bool link_parse(str text, struct link_definition *out, struct link_problem *problem);

@@ -197,11 +197,11 @@ static bool probe(struct link_runner *r, struct link_feed *f)
     return true;
 }
 
-/* Progress does not end the failure of scans. */
+/* A fetch does not end the failure of scans, or that of a switch. */
 static bool keeps_error(const struct link *l)
 {
-    return l->cursor.stage != LINK_FOLLOWING &&
-           str_begins(str_of(l->cursor.error), STR(SCANS_FAIL));
+    if (l->cursor.stage == LINK_FOLLOWING) return l->definition.phase == LINK_SWITCHING;
+    return str_begins(str_of(l->cursor.error), STR(SCANS_FAIL));
 }
 
 struct link_cursor link_feed_advance(struct link_runner *r, struct link_feed *f,

@@ -9,7 +9,9 @@
  *   5. The reverse link finds that subscription, and follows it without a scan.
  *
  * Each step can be repeated. The subscription of step 4 proves the drain, so the former source never
- * discards a change that the new one lacks. The reverse link has the next token. */
+ * discards a change that the new one lacks. The reverse link has the next unused token.
+ *
+ * The first commit of the reverse link's cursor decides between step 2 and a cancel. */
 #include "frontend/redis/links/mirror.h"
 
 #include "base/hex.h"
@@ -22,7 +24,15 @@
 
 #define YIELD_TIMEOUT  (20 * NANOS_SEC) /* in addition: the source changes its catalogue twice */
 #define CHECK_ATTEMPTS 12               /* until one reaches a node that may change the catalogue */
+#define FREEZE_LAG_MS  3000
 #define DRAIN_PATIENCE (3 * NANOS_SEC)
+#define TOO_LATE       "the source has yielded, so the switch cannot be cancelled"
+
+static u64 reverse_token(const struct link_definition *d) { return d->token + 1 + d->cancels; }
+static u64 former_token(const struct link_definition *reverse)
+{
+    return reverse->token - 1 - reverse->cancels;
+}
 
 /* ---- The mirror ---- */
 
@@ -61,18 +71,19 @@ static bool send_yield(struct job *job, const struct link *l, struct link_connec
                        const char *what)
 {
     struct link_side own = link_local_side(job_map(job), l->keyspace);
-    u64 token = l->definition.token + 1;
+    u64 token = reverse_token(&l->definition);
     struct buf options = {0}, ids = {0};
     struct commands list = {0};
     str reply;
 
-    struct resp_writer w = commands_begin(&list, 7 + put_reverse_options(&l->definition, &options));
+    struct resp_writer w = commands_begin(&list, 8 + put_reverse_options(&l->definition, &options));
     hex_append(&ids, &token, sizeof token);
     hex_append(&ids, own.cluster.bytes, sizeof own.cluster.bytes);
     resp_bulk_text(&w, "Q.LINK");
     resp_bulk_text(&w, "YIELD");
     resp_bulk(&w, l->name);
     resp_bulk(&w, str_from(buf_bytes(&ids), 2 * sizeof token));
+    resp_bulk_integer(&w, l->definition.cancels);
     resp_bulk(&w, str_from(buf_bytes(&ids) + 2 * sizeof token, 2 * sizeof own.cluster.bytes));
     resp_bulk_integer(&w, own.keyspace);
     resp_bulk_text(&w, what);
@@ -82,19 +93,29 @@ static bool send_yield(struct job *job, const struct link *l, struct link_connec
     return link_send(remote, &list, l->definition.timeout + YIELD_TIMEOUT, &reply);
 }
 
-/* The source stays writable until the mirror has nearly caught up. */
+/* Under a steady load every fetch is large, although the mirror keeps up. */
+static bool has_nearly_caught_up(struct link_runner *r)
+{
+    const struct mirror *m = r->state;
+
+    return !m->has_backlog || job_time_ms(&r->job) - r->link.cursor.current_ms < FREEZE_LAG_MS;
+}
+
+/* The source stays writable until the mirror has nearly caught up. The cursor keeps an error until
+ * this step succeeds. */
 bool switch_step(struct link_runner *r)
 {
     struct mirror *m = r->state;
     struct link *l = &r->link;
 
-    if (!m->has_drain_end && m->has_backlog) return true;
-    if (!m->has_drain_end) {
+    if (!m->has_drain_end && has_nearly_caught_up(r)) {
         if (!send_yield(&r->job, l, r->remote, "FREEZE") ||
             !link_feed_barrier(&r->job, l, r->remote, &m->drain_end))
             return false;
         m->has_drain_end = true;
     }
+    l->cursor.error[0] = 0;
+    if (!m->has_drain_end) return true;
     if (change_place_compare(&l->cursor.place, &m->drain_end) < 0 && !MUTANT(switch_skips_drain))
         return true;
     struct link_cursor next = l->cursor;
@@ -108,11 +129,11 @@ bool switch_subscribe_reverse(struct job *job, const struct link *l)
     struct commands list = {0};
 
     if (!link_send_guard(job, l)) return false;
-    link_feed_put_subscribe(l->definition.token + 1, l->definition.backlog, "EFFECTS", &list);
+    link_feed_put_subscribe(reverse_token(&l->definition), l->definition.backlog, "EFFECTS", &list);
     return job_send(job, l->keyspace, &list);
 }
 
-/* ---- SWITCH name [back=URL] [back-credentials=NAME] ---- */
+/* ---- SWITCH name [back=URL] [back-credentials=NAME], or SWITCH name cancel=yes ---- */
 
 static bool has_same_name(str a, str b)
 {
@@ -144,7 +165,7 @@ static bool with_options(struct job *job, const struct link *l, str given, struc
     return ok;
 }
 
-static bool check_with_source(struct job *job, const struct link *l)
+static bool ask_source(struct job *job, const struct link *l, const char *what)
 {
     bool ok = false;
 
@@ -153,7 +174,7 @@ static bool check_with_source(struct job *job, const struct link *l)
                         "ERR a switch needs back=URL, by which the source reaches this keyspace");
     for (u32 i = 0; !ok && i < CHECK_ATTEMPTS && (!i || link_refusal_is(job, "ELSEWHERE")); i++) {
         struct link_connection *remote = link_connect(job, l, LINK_FOR_UPKEEP);
-        ok = remote && send_yield(job, l, remote, "CHECK");
+        ok = remote && send_yield(job, l, remote, what);
         link_release(remote);
     }
     return ok;
@@ -168,17 +189,46 @@ static bool check_is_mirror(struct job *job, const struct link *l)
            job_fail(job, "ERR the mirror has no complete copy yet");
 }
 
+static bool check_same_switch(struct job *job, const struct link_definition *pending,
+                              const struct link_definition *asked)
+{
+    return (str_equal(pending->back.text, asked->back.text) &&
+            str_equal(pending->back_credentials, asked->back_credentials)) ||
+           job_fail(job, "ERR a switch with other options is under way; cancel=yes ends it");
+}
+
 static bool begin_switch(struct consumer_request *r, const struct link *l)
 {
+    bool is_pending = l->definition.phase == LINK_SWITCHING;
     struct link changed;
 
-    if (l->definition.phase == LINK_SWITCHING) return true;
-    if (l->definition.phase != LINK_ACTIVE)
+    if (!is_pending && l->definition.phase != LINK_ACTIVE)
         return job_fail(&r->job, "ERR the link is ending, or the previous switch is not complete");
     bool ok = with_options(&r->job, l, buf_str(&r->text), &changed) &&
-              check_with_source(&r->job, &changed) &&
-              link_define(&r->job, &changed, LINK_SWITCHING);
+              (is_pending ? check_same_switch(&r->job, &l->definition, &changed.definition)
+                          : ask_source(&r->job, &changed, "CHECK") &&
+                                link_define(&r->job, &changed, LINK_SWITCHING));
     link_done(&changed);
+    return ok;
+}
+
+/* A drained cursor remains possible if an operator has dropped the reverse link by force. */
+static bool cancel_switch(struct job *job, struct link *l)
+{
+    if (l->definition.phase == LINK_ACTIVE) return true;
+    if (l->definition.phase != LINK_SWITCHING) return job_fail(job, "ERR " TOO_LATE);
+    if (!ask_source(job, l, "CANCEL") || !link_read_cursor(job, l)) return false;
+    if (l->cursor.stage >= LINK_DRAINED) return job_fail(job, "ERR " TOO_LATE);
+    l->definition.cancels++;
+    return link_define(job, l, LINK_ACTIVE);
+}
+
+static bool serve_cancel_switch(struct consumer_request *r)
+{
+    struct link l;
+    bool ok = link_find(r, &l) && check_is_mirror(&r->job, &l) && cancel_switch(&r->job, &l);
+
+    link_done(&l);
     return ok;
 }
 
@@ -193,22 +243,26 @@ static bool serve_switch(struct consumer_request *r)
 
 void door_q_link_switch(struct call *call)
 {
+    if (call->argc == 4 && str_equal(call->argv[3], STR("cancel=yes"))) {
+        (void)consumer_request_begin(call, serve_cancel_switch);
+        return;
+    }
     for (u32 at = 3; at < call->argc; at++) {
         if (at < 5 && (str_begins(call->argv[at], STR("back=")) ||
                        str_begins(call->argv[at], STR("back-credentials="))))
             continue;
-        resp_error(&call->w, "ERR a switch takes only back= and back-credentials=");
+        resp_error(&call->w, "ERR a switch takes only back= and back-credentials=, or cancel=yes");
         return;
     }
     options_encode(call->argv + 3, call->argc - 3,
                    &consumer_request_begin(call, serve_switch)->text);
 }
 
-/* ---- The source: YIELD name token cluster keyspace CHECK|FREEZE option... ---- */
+/* ---- The source: YIELD name token cancels cluster keyspace CHECK|FREEZE|CANCEL option... ---- */
 
 static bool ask_own_feed(struct job *job, const struct link *reverse, const char *verb)
 {
-    struct link_id id = link_id_of(reverse->definition.token - 1);
+    struct link_id id = link_id_of(former_token(&reverse->definition));
     struct commands list = {0};
 
     COMMANDS_ADD(&list, STR("Q.FEED"), str_of(verb), str_of(id.text));
@@ -220,7 +274,14 @@ static bool check_not_stopped(struct job *job, struct link *reverse)
 {
     return link_read_cursor(job, reverse) &&
            (reverse->cursor.stage != LINK_STOPPED ||
-            job_fail(job, "ERR the switch was broken off at the source; drop the link"));
+            job_fail(job, "ERR the switch was broken off at the source; cancel=yes ends it here"));
+}
+
+/* Only the reader of a subscription of this keyspace may ask. */
+static bool check_is_reader(struct job *job, const struct link *reverse)
+{
+    return ask_own_feed(job, reverse, "BARRIER") ||
+           job_fail(job, "TRYAGAIN the mirror's subscription cannot be read: %s", job->error);
 }
 
 /* The caller chooses the address, so any other file would give it another cluster's password. */
@@ -235,7 +296,6 @@ static bool check_own_credentials(struct job *job, const struct link *reverse)
                STR_ARG(reverse->owner));
 }
 
-/* Only the reader of a subscription of this keyspace may ask. */
 static bool check_yield(struct job *job, struct link *reverse)
 {
     const struct core_definition *named = link_named(job_map(job), reverse->name);
@@ -247,9 +307,8 @@ static bool check_yield(struct job *job, struct link *reverse)
         (owning && !reverse->epoch))
         return job_fail(job, "ERR the source is itself a view or a mirror");
     if (named && !reverse->epoch) return job_fail(job, "ERR the source has a link of this name");
-    if (!ask_own_feed(job, reverse, "BARRIER"))
-        return job_fail(job, "TRYAGAIN the mirror's subscription cannot be read: %s", job->error);
-    return check_not_stopped(job, reverse) && link_check_new(job, reverse, &greeting);
+    return check_is_reader(job, reverse) && check_not_stopped(job, reverse) &&
+           link_check_new(job, reverse, &greeting);
 }
 
 /* *phase is that of the reverse link in the catalogue; LINK_PREPARING if there is none. */
@@ -296,7 +355,33 @@ static bool freeze(struct job *job, struct link *reverse, enum link_phase phase)
     if (phase == LINK_PREPARING &&
         !(check_yield(job, reverse) && link_establish(job, reverse, LINK_YIELDED)))
         return false;
-    return check_not_stopped(job, reverse);
+    return check_not_stopped(job, reverse) &&
+           (reverse->version || link_commit(job, reverse, NULL, &reverse->cursor));
+}
+
+/* If a FREEZE defines the reverse link in spite of this, its runner finds the cursor stopped, and
+ * removes the link. */
+static bool cancel_reverse(struct job *job, struct link *reverse, enum link_phase phase)
+{
+    if (!link_read_cursor(job, reverse)) return false;
+    if (reverse->cursor.stage != LINK_STOPPED) {
+        if (reverse->version) return job_fail(job, "ERR " TOO_LATE);
+        if (!check_is_reader(job, reverse) ||
+            !link_commit(job, reverse, NULL, &(struct link_cursor){.stage = LINK_STOPPED}))
+            return false;
+    }
+    return !reverse->epoch || phase != LINK_PREPARING ||
+           (may_change_catalogue(job) && link_undefine(job, reverse));
+}
+
+static bool serve_cancel(struct consumer_request *r)
+{
+    struct link reverse;
+    enum link_phase phase;
+    bool ok = open_reverse(r, &reverse, &phase) && cancel_reverse(&r->job, &reverse, phase);
+
+    link_done(&reverse);
+    return ok;
 }
 
 static bool serve_freeze(struct consumer_request *r)
@@ -311,20 +396,26 @@ static bool serve_freeze(struct consumer_request *r)
 
 void door_q_link_yield(struct call *call)
 {
-    bool freezes = str_is_word(call->argv[6], "freeze");
+    str what = call->argv[7];
+    bool (*serve)(struct consumer_request * r) = str_is_word(what, "check")    ? serve_check
+                                                 : str_is_word(what, "freeze") ? serve_freeze
+                                                 : str_is_word(what, "cancel") ? serve_cancel
+                                                                               : NULL;
     struct link_definition d = {0};
     struct buf options = {0};
+    i64 cancels;
 
     if (call->request_bytes > CORE_DEFINITION_BYTES_MAX ||
         !hex_read(call->argv[3], (u8 *)&d.token, sizeof d.token) ||
-        !link_read_side(call->argv[4], call->argv[5], &d.peer) ||
-        !(freezes || str_is_word(call->argv[6], "check"))) {
+        !str_to_i64(call->argv[4], &cancels) || cancels < 0 || cancels > UINT32_MAX ||
+        !link_read_side(call->argv[5], call->argv[6], &d.peer) || !serve) {
         resp_error(&call->w, "ERR syntax error");
         return;
     }
-    options_encode(call->argv + 7, call->argc - 7, &options);
+    options_encode(call->argv + 8, call->argc - 8, &options);
+    d.cancels = (u32)cancels;
     d.options = buf_str(&options);
-    link_encode(&d, &consumer_request_begin(call, freezes ? serve_freeze : serve_check)->text);
+    link_encode(&d, &consumer_request_begin(call, serve)->text);
     buf_done(&options);
 }
 
