@@ -225,6 +225,11 @@ err kv_available(struct kv *kv, str subject, u64 *count, u64 *due_us)
 
     *count = *due_us = 0;
     if (r.bad || db >= KV_DATABASES) return ERR_MALFORMED;
+    bool only_reads = type == HEAD_TYPE_STREAM && reader_left(&r) && *r.at == AFTER_AN_ID;
+    if (kv->is_mirror && !only_reads) { /* the write is to run, and to be refused */
+        *count = FOR_ALL;
+        return OK;
+    }
     view_begin_read(&v, kv, 0, 0);
     bool found = view_find(&v, db, key, &row);
     if (type == KV_NOTHING) {

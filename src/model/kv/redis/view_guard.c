@@ -5,6 +5,7 @@
 
 #include "model/kv/redis/call.h"
 #include "model/kv/state.h"
+#include "replica/machine/feed.h"
 
 #define ROW_KEY STR("v")
 
@@ -61,7 +62,7 @@ void view_guard_unite(struct kv_machine *left, const struct kv_machine *right)
     put_if_newer(left, find_guard(right));
 }
 
-/* GUARD epoch ON|OFF|MIRROR */
+/* GUARD epoch ON|OFF|MIRROR. A mirror wakes its blocked writers, which then get READONLY. */
 void cmd_q_consumer_guard(struct kv_call *c)
 {
     i64 epoch;
@@ -69,6 +70,8 @@ void cmd_q_consumer_guard(struct kv_call *c)
     if (!kv_get_i64(c, c->argv[2], &epoch)) return;
     put_if_newer(c->machine, (struct view_guard){(u64)epoch, str_is_word(c->argv[3], "on"),
                                                  str_is_word(c->argv[3], "mirror")});
+    if (c->machine->kv->is_mirror && feed_wants(c->machine->kv->feed, FEED_ELEMENTS))
+        feed_add(c->machine->kv->feed, &(struct feed_event){.kind = FEED_ELEMENTS});
     kv_reply_ok(c);
 }
 
