@@ -212,12 +212,21 @@ void redis_client_reset(struct client *c)
     c->settings = (struct client_settings){.proto = 2};
 }
 
-struct level redis_client_level(const struct client *c)
+static struct level wanted_level(const struct client *c)
 {
     if (c->asked.has_level) return c->asked.level;
     if (c->settings.has_level) return c->settings.level;
     if (c->settings.readonly) return (struct level){.kind = LEVEL_FOLLOWER};
     return c->keyspace->level;
+}
+
+/* A cache of another cluster measures its stale= at the leaders, and a replica may be behind them. */
+struct level redis_client_level(const struct client *c)
+{
+    struct level level = wanted_level(c);
+
+    if (LIKELY(!c->keyspace->has_link) || !c->keyspace->has_origin || c->asked.past) return level;
+    return level_is_linearizable(level) ? level : (struct level){.kind = LEVEL_LEASE};
 }
 
 nanos redis_client_patience(const struct client *c)
