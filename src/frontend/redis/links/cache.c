@@ -166,7 +166,8 @@ static bool check_data(struct job *job, const struct link *l)
 {
     i64 keys;
 
-    return link_count_keys(job, l->keyspace, 0, &keys) &&
+    return link_feed_check_no_consumers(job, l->keyspace) &&
+           link_count_keys(job, l->keyspace, 0, &keys) &&
            (!keys || job_fail(job, "ERR a cache needs an empty keyspace"));
 }
 

@@ -69,6 +69,19 @@ bool link_feed_check_keyspace(struct job *job, const struct core_keyspace *k, bo
            job_fail(job, "ERR a link cannot write a keyspace with require-fence");
 }
 
+bool link_feed_check_no_consumers(struct job *job, u32 keyspace)
+{
+    u32 count;
+    const struct core_definition *const *all = core_definitions(job_map(job), keyspace, &count);
+
+    for (u32 i = 0; i < count; i++)
+        if (is_consumer_kind(all[i]->kind))
+            return job_fail(
+                job, "ERR the consumer '%.*s' writes the keyspace, which a link makes read-only",
+                STR_ARG(core_str(&all[i]->name)));
+    return true;
+}
+
 /* ---- Requests ---- */
 
 void link_feed_put_subscribe(u64 token, u64 backlog, const char *records, struct commands *out)

@@ -26,6 +26,7 @@ bool link_record_take(str *rest, struct link_record *out);
 
 /* The keyspace, of this cluster, has a leader and a feed of its own writes. */
 bool link_feed_check_keyspace(struct job *job, const struct core_keyspace *k, bool is_source);
+bool link_feed_check_no_consumers(struct job *job, u32 keyspace); /* that write it */
 
 /* `records` is EFFECTS or KEYS. */
 void link_feed_put_subscribe(u64 token, u64 backlog, const char *records, struct commands *out);

@@ -60,7 +60,7 @@ static bool check_data(struct job *job, const struct link *l)
     bool replaces = l->definition.replaces;
     i64 keys;
 
-    if (!check_subscriptions(job, l->keyspace) ||
+    if (!link_feed_check_no_consumers(job, l->keyspace) || !check_subscriptions(job, l->keyspace) ||
         !link_count_keys(job, l->keyspace, replaces, &keys))
         return false;
     return !keys ||
