@@ -24,16 +24,23 @@ static const struct secret {
     {"config", "tls-key-file-pass", 1},
 };
 
+/* These refuse a URL with a password, but a refused command is logged too. */
+static bool takes_urls(str command)
+{
+    return str_is_word(command, "q.link") || str_is_word(command, "q.origin");
+}
+
 static bool has_secrets(str command)
 {
     for (size_t i = 0; i < ARRAY_LEN(secrets); i++)
         if (str_is_word(command, secrets[i].command)) return true;
-    return false;
+    return takes_urls(command);
 }
 
 bool redis_arg_is_secret(const str *argv, u32 at)
 {
     if (at == 0) return false;
+    if (takes_urls(argv[0])) return argv[at].len && memchr(argv[at].at, '@', argv[at].len);
     for (size_t i = 0; i < ARRAY_LEN(secrets); i++) {
         const struct secret *s = &secrets[i];
         if (!str_is_word(argv[0], s->command)) continue;

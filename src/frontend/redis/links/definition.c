@@ -231,8 +231,10 @@ static bool read_option(struct link_definition *d, str option, u32 *seen,
         return known_options[i].read(d, option) ||
                fail(problem, "%s takes %s", name, known_options[i].expected);
     }
-    return fail(problem, "a link has no option '%.*s'", (int)size_min(option.len, 60),
-                (const char *)option.at);
+    int name_len = 0; /* the rest may be a URL with a password */
+    while (name_len < (int)size_min(option.len, 60) && !strchr("=:", option.at[name_len]))
+        name_len++;
+    return fail(problem, "a link has no option '%.*s'", name_len, (const char *)option.at);
 }
 
 bool link_parse(str text, struct link_definition *out, struct link_problem *problem)
