@@ -196,6 +196,7 @@ const struct redis_command *redis_inner_command(struct call *call, u32 from)
     char error[OVERSIZE_ERROR_BYTES];
 
     if (cmd && !refusal) refusal = view_refuses(call->client, cmd);
+    if (cmd && !refusal) refusal = link_refuses_inner(call->client, cmd);
     if (refusal)
         resp_error(&call->w, refusal);
     else if (!cmd)

@@ -22,6 +22,17 @@ bool cache_find_link(struct job *job, u32 keyspace, struct link *out)
            job_fail(job, "TRYAGAIN the keyspace's link is changing");
 }
 
+bool cache_attach_origin(struct job *job, u32 keyspace)
+{
+    struct origin_copy origin;
+    bool ok = origin_copy_init(&origin, job_map(job), keyspace)
+                  ? origin_configure(job, &origin.definition.settings)
+                  : job_fail(job, "TRYAGAIN the keyspace's link is changing");
+
+    origin_copy_done(&origin);
+    return ok;
+}
+
 /* ---- Loads ---- */
 
 bool link_parse_as_origin(str text, struct origin_definition *out)
@@ -91,16 +102,11 @@ static bool flush(struct link_runner *r)
 static bool reset(struct link_runner *r)
 {
     struct link_cursor next = r->link.cursor;
-    struct origin_copy origin;
     bool is_done;
-    bool ok = origin_copy_init(&origin, job_map(&r->job), r->link.keyspace) ||
-              job_fail(&r->job, "TRYAGAIN the keyspace's link is changing");
 
-    ok = ok && link_send_guard(&r->job, &r->link) &&
-         origin_configure(&r->job, &origin.definition.settings) &&
-         link_feed_backfill(r, &is_done) && (MUTANT(cache_keeps_keys_after_loss) || flush(r));
-    origin_copy_done(&origin);
-    if (!ok) return false;
+    if (!link_send_guard(&r->job, &r->link) || !cache_attach_origin(&r->job, r->link.keyspace) ||
+        !link_feed_backfill(r, &is_done) || !(MUTANT(cache_keeps_keys_after_loss) || flush(r)))
+        return false;
     next.stage = LINK_FOLLOWING;
     r->scans = 0;
     return link_commit(&r->job, &r->link, NULL, &next);

@@ -9,6 +9,8 @@ extern const struct link_mode link_mode_cache;
 
 /* The cache link of a keyspace. link_done in any case. */
 bool cache_find_link(struct job *job, u32 keyspace, struct link *out);
+/* From then on the partitions empty themselves when the link is gone. */
+bool cache_attach_origin(struct job *job, u32 keyspace);
 
 /* cache_reads.c: whether the feed is recent enough for a request that reads keys. */
 enum link_verdict cache_admit_read(struct call *call, const struct core_definition *d,

@@ -5,6 +5,7 @@
 #include "frontend/redis/consumers/request.h"
 #include "frontend/redis/consumers/runner.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/links/cache.h"
 #include "frontend/redis/links/merge.h"
 #include "model/consumer/options.h"
 #include "model/core/buckets.h"
@@ -242,6 +243,9 @@ static bool remove_inactive(struct job *job, const struct core_definition *d)
                                           .name = core_str(&name),
                                           .epoch = d->changed};
 
+    if (d->kind == CORE_CACHE_LINK && link_is_restored(d) &&
+        !cache_attach_origin(job, undefine.keyspace))
+        return false;
     if (!job_propose(job, &undefine)) return false;
     if (core_link_owns_keyspace(undefine.kind)) /* if this fails, the leaders remove the guard */
         (void)consumer_send_guard(job, undefine.keyspace,

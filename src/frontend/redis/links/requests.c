@@ -21,26 +21,46 @@ bool link_uses_keys(const struct call *call)
            cmd->categories & ACL_SEARCH;
 }
 
+static const char restored_text[] = LINK_ERROR
+    "this keyspace was restored with a link; confirm the link with `quorate link create`, or run "
+    "`quorate link drop`";
+
+static bool changes_keys(const struct redis_command *cmd)
+{
+    return cmd->flags & CMD_WRITE && !(cmd->flags & CMD_ADMIN);
+}
+
+/* NULL also for the node's own jobs. */
+static const struct core_definition *link_of(const struct client *c)
+{
+    const struct core *map = routes_map(c->door->routes);
+
+    return map && !(c->job && !c->job->user.len) ? core_owning_link_of(map, c->keyspace->id) : NULL;
+}
+
 /* A backup has the keys of a mirror, so those can be read. */
 static const char *refusal_of_restored(const struct call *call, u8 kind)
 {
-    bool changes_keys = call->command->flags & CMD_WRITE && !(call->command->flags & CMD_ADMIN);
+    return changes_keys(call->command) || (kind != CORE_MIRROR && link_uses_keys(call))
+               ? restored_text
+               : NULL;
+}
 
-    if (!changes_keys && (kind == CORE_MIRROR || !link_uses_keys(call))) return NULL;
-    return LINK_ERROR "this keyspace was restored with a link; confirm the link with `quorate link "
-                      "create`, or run `quorate link drop`";
+const char *link_refuses_inner(const struct client *c, const struct redis_command *cmd)
+{
+    const struct core_definition *d = c->keyspace->has_link ? link_of(c) : NULL;
+
+    return d && link_is_restored(d) && changes_keys(cmd) ? restored_text : NULL;
 }
 
 bool link_takes(struct call *call, bool *waits, const char **refusal)
 {
-    struct client *c = call->client;
-    const struct core *map = routes_map(call->door->routes);
-    const struct core_definition *d = map ? core_owning_link_of(map, c->keyspace->id) : NULL;
+    const struct core_definition *d = link_of(call->client);
     const struct link_mode *mode = d ? link_mode_of_kind(d->kind) : NULL;
     enum link_verdict verdict = LINK_RUNS;
 
     *refusal = NULL;
-    if (!mode || (c->job && !c->job->user.len)) return false;
+    if (!mode) return false;
     if (link_is_restored(d))
         *refusal = refusal_of_restored(call, d->kind);
     else if (link_phase_of(d) == LINK_STARTING && link_uses_keys(call) &&
