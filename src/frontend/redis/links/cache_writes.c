@@ -118,11 +118,18 @@ bool cache_is_write(const struct call *call)
     return call->command->flags & CMD_WRITE && may_pass(call->command) && !(t && t->thinker);
 }
 
+static bool leaves_database(const struct redis_command *cmd, const str *argv, u32 argc)
+{
+    for (u32 at = 3; cmd->run == cmd_copy && at + 1 < argc; at++)
+        if (str_is_word(argv[at], "db") && !str_equal(argv[at + 1], STR("0"))) return true;
+    return cmd->run == cmd_move;
+}
+
 static bool add_command(struct passed_write *f, u8 db, const str *argv, u32 argc)
 {
     const struct redis_command *cmd = command_of(&kv_commands, argv, argc);
 
-    if (db || !may_pass(cmd)) return false;
+    if (db || !may_pass(cmd) || leaves_database(cmd, argv, argc)) return false;
     commands_add(&f->commands, argv, argc);
     struct key_walk k = command_keys(cmd, argv, argc);
     for (u32 at; cmd->flags & CMD_WRITE && command_next_key(&k, &at); f->key_count++)
