@@ -255,6 +255,7 @@ err kv_find_victims(struct kv *kv, u64 now_us, const struct victims *wanted, boo
     buf_append_u32(body, 0);
     for (u32 tries = 0;
          found->count < wanted->count && found->bytes < wanted->bytes && tries < TRIES;) {
+        if (kv->is_mirror) break; /* it would ignore the entry */
         if (!draw_place(kv, cache_is_volatile(c->set.policy), &from)) break;
         err e = look_around(kv, now_us, &from);
         if (e) return e;
