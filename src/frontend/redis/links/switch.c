@@ -215,7 +215,7 @@ static bool begin_switch(struct consumer_request *r, const struct link *l)
 /* A drained cursor remains possible if an operator has dropped the reverse link by force. */
 static bool cancel_switch(struct job *job, struct link *l)
 {
-    if (l->definition.phase == LINK_ACTIVE) return true;
+    if (l->definition.phase == LINK_ACTIVE) return job_fail(job, "ERR no switch is under way");
     if (l->definition.phase != LINK_SWITCHING) return job_fail(job, "ERR " TOO_LATE);
     if (!ask_source(job, l, "CANCEL") || !link_read_cursor(job, l)) return false;
     if (l->cursor.stage >= LINK_DRAINED) return job_fail(job, "ERR " TOO_LATE);
