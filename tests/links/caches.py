@@ -43,6 +43,8 @@ def reads_and_writes(a, b):
         refused(edge.pipeline([("WATCH", "n"), ("MULTI",), ("INCR", "n"), ("EXEC",)])[-1],
                 "passes on only")
         refused(edge.call("EVAL", "return redis.call('INCR', KEYS[1])", 1, "n"), "READONLY")
+        refused(edge.call("MOVE", "n", 1), "passes on only")
+        refused(edge.call("COPY", "n", "n", "REPLACE", "DB", 1), "passes on only")
         refused(edge.call("Q.ORIGIN", "DROP"), "link")
         equal(source.must("GET", "n"), b"1", "the counter")
         other.must("HELLO", 3)

@@ -1,4 +1,5 @@
 """Two clusters with TLS and users of their own, each of which may dial the other."""
+import contextlib
 import json
 import os
 
@@ -48,6 +49,21 @@ class Side(Cluster):
                                ("wrong", "other")):
             with open(os.path.join(self.credentials, user), "w", encoding="ascii") as file:
                 file.write(f"{'mirror' if user == 'wrong' else user}\n{password}\n")
+
+    @contextlib.contextmanager
+    def restarted_with(self, flag, value):
+        def restart(flags):
+            self.kill_all()
+            self.flags = flags
+            self.start()
+
+        usual = self.flags
+        at = usual.index(flag) if flag in usual else len(usual)
+        try:
+            restart([*usual[:at], flag, value, *usual[at + 2:]])
+            yield
+        finally:
+            restart(usual)
 
     def add_users(self):
         administer(self, "user", "set", "admin", "on", f">{PASSWORD}", "role=admin")

@@ -261,9 +261,14 @@ def refusals(a, b):
     with b.connect("checked", user="mirror") as client:
         refused(client.call("Q.LINK", "CREATE", "checked", f"from={url}", "mode=mirror"), "NOPERM")
         refused(client.call("Q.LINK", "HELLO", 2, "mirror", "0" * 32, 16), "version 1")
+    with b.connect("checked") as client:
+        refused(client.call("Q.LINK", "CREATE", "checked", "form=rediss://user:secret@a:1/x"),
+                "no option 'form'")
     make_link(a, b, "checked", "mirror")
     with open(b.audit, encoding="utf-8") as log:
-        expect("create checked" in log.read(), "the audit log lacks the link")
+        records = log.read()
+    expect("create checked" in records, "the audit log lacks the link")
+    expect("user:secret" not in records, "the audit log has the password of a URL")
     with a.connect("checked") as source, b.connect("checked") as mirror:
         await_equal(source, mirror)
         administer(a, "ks", "drop", "checked", "--yes")
@@ -292,6 +297,7 @@ def restored(a, b):
         with b.connect("backed") as mirror:
             equal(mirror.must("LLEN", "t:list"), 5, "the restored list")
             refused(mirror.call("SET", "k", "v"), "LINK", "restored")
+            refused(mirror.call("Q.EXPLAIN", "SET", "k", "v"), "LINK", "restored")
             equal(source.must("Q.FEED", "SUBSCRIPTIONS"), [],
                   "the subscriptions before the confirmation")
             make_link(a, b, "backed", "mirror")

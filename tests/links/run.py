@@ -5,8 +5,10 @@ import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import caches
+import crossings
 import merges
 import mirrors
+import switches
 from common import NODES, Side
 
 from lib.cluster import free_offset
@@ -24,7 +26,8 @@ def body(suite):
             os.environ.pop("QUORATE_USER", None)
             os.environ.pop("QUORATE_PASSWORD", None)
             side.add_users()
-        for claim, case in mirrors.CASES + caches.CASES + merges.CASES:
+        for claim, case in (mirrors.CASES + switches.CASES + caches.CASES + crossings.CASES +
+                            merges.CASES):
             if not sys.argv[1:] or any(word in claim for word in sys.argv[1:]):
                 with suite.case(claim):
                     a.make_whole()
