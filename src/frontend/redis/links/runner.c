@@ -86,13 +86,28 @@ static void run(struct job *job)
     } while (job_sleep(job, u64_min(PAUSE_MIN << u64_min(r->failures, 8), PAUSE_MAX)));
 }
 
+/* A switch can be cancelled while the source prepares the reverse link, and then no request completes
+ * it. The partitions' leaders remove the guard. */
+static void remove_if_cancelled(struct job *job)
+{
+    struct link *l = &CONTAINER_OF(job, struct link_runner, job)->link;
+
+    while (job_sleep(job, PAUSE_MAX / 4))
+        if (link_read_cursor(job, l) && l->cursor.stage == LINK_STOPPED)
+            (void)link_undefine(job, l);
+}
+
 struct link_runner *link_runner_start(struct redis_door *d, const struct core *map,
                                       const struct core_definition *definition)
 {
     struct link_runner *r = mem_zalloc(sizeof *r);
 
     r->job = (struct job){.run = run, .name = "link"};
-    if (!link_init_stored(&r->link, map, definition) || !r->link.owner.len) return r;
+    if (!link_init_stored(&r->link, map, definition)) return r;
+    if (definition->kind == CORE_MIRROR && r->link.definition.phase == LINK_PREPARING)
+        r->job.run = remove_if_cancelled;
+    else if (!r->link.owner.len)
+        return r;
     r->state = mem_zalloc(r->link.definition.mode->state_bytes + 1);
     job_start(d, &r->job);
     return r;
@@ -108,5 +123,6 @@ void link_runner_stop(struct link_runner *r)
 
 bool link_runner_is_failing(const struct link_runner *r)
 {
-    return !r->job.fiber || r->link.cursor.error[0] || r->failures >= QUIET_FAILURES;
+    return !r->job.fiber || !r->link.owner.len || r->link.cursor.error[0] ||
+           r->failures >= QUIET_FAILURES;
 }

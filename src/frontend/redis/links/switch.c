@@ -361,24 +361,20 @@ static bool freeze(struct job *job, struct link *reverse, enum link_phase phase)
 
 /* If a FREEZE defines the reverse link in spite of this, its runner finds the cursor stopped, and
  * removes the link. */
-static bool cancel_reverse(struct job *job, struct link *reverse, enum link_phase phase)
+static bool cancel_reverse(struct job *job, struct link *reverse)
 {
     if (!link_read_cursor(job, reverse)) return false;
-    if (reverse->cursor.stage != LINK_STOPPED) {
-        if (reverse->version) return job_fail(job, "ERR " TOO_LATE);
-        if (!check_is_reader(job, reverse) ||
-            !link_commit(job, reverse, NULL, &(struct link_cursor){.stage = LINK_STOPPED}))
-            return false;
-    }
-    return !reverse->epoch || phase != LINK_PREPARING ||
-           (may_change_catalogue(job) && link_undefine(job, reverse));
+    if (reverse->cursor.stage == LINK_STOPPED) return true;
+    if (reverse->version) return job_fail(job, "ERR " TOO_LATE);
+    return check_is_reader(job, reverse) &&
+           link_commit(job, reverse, NULL, &(struct link_cursor){.stage = LINK_STOPPED});
 }
 
 static bool serve_cancel(struct consumer_request *r)
 {
     struct link reverse;
     enum link_phase phase;
-    bool ok = open_reverse(r, &reverse, &phase) && cancel_reverse(&r->job, &reverse, phase);
+    bool ok = open_reverse(r, &reverse, &phase) && cancel_reverse(&r->job, &reverse);
 
     link_done(&reverse);
     return ok;
