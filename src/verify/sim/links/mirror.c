@@ -7,6 +7,8 @@
 
 #include <stdio.h>
 
+#define CANCEL_SWITCH "Q.LINK SWITCH link cancel=yes"
+
 enum { ACCOUNTS = 4, COUNTS_MAX = 1 << 16, ELEMENT_BYTES = 900, BULK_BYTES = 20000 };
 
 struct state {
@@ -193,7 +195,11 @@ static void operate(struct actor *a)
     (void)snprintf(options, sizeof options, "backlog=1mb mode=mirror back=%s",
                    a->pair->sides[1].url);
     s->is_linked = actor_create_link(a, options);
-    while (actor_pause(a, 1500 * NANOS_MS)) (void)actor_ask(a, !s->writable, "Q.LINK SWITCH link");
+    while (actor_pause(a, 1500 * NANOS_MS)) {
+        u32 mirror = !s->writable;
+        (void)actor_ask(a, mirror, "Q.LINK SWITCH link");
+        if (!actor_below(a, 3)) (void)actor_ask(a, mirror, CANCEL_SWITCH);
+    }
 }
 
 static void start(struct pair *p)
@@ -251,6 +257,8 @@ static const char *audit(struct actor *a)
         if (!actor_ask(a, side, "Q.LINK STATUS")) return "a side does not answer";
         following += reply_has(a, "\r\nfollowing\r\n");
         without_link += actor_reply_is(a, "*0");
+        if (reply_has(a, "broken off")) /* a fault has interrupted a cancel */
+            (void)actor_ask(a, side, CANCEL_SWITCH);
     }
     if (following != 1 || without_link != 1) return "there is not one source and one mirror";
     if (!actor_ask(a, 0, "GET counter") || !actor_take_number(&a->reply, &value) ||
