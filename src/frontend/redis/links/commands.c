@@ -5,6 +5,7 @@
 #include "frontend/redis/consumers/request.h"
 #include "frontend/redis/consumers/runner.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/links/cache.h"
 #include "frontend/redis/links/merge.h"
 #include "model/consumer/options.h"
 #include "model/core/buckets.h"
@@ -242,6 +243,9 @@ static bool remove_inactive(struct job *job, const struct core_definition *d)
                                           .name = core_str(&name),
                                           .epoch = d->changed};
 
+    if (d->kind == CORE_CACHE_LINK && link_is_restored(d) &&
+        !cache_attach_origin(job, undefine.keyspace))
+        return false;
     if (!job_propose(job, &undefine)) return false;
     if (core_link_owns_keyspace(undefine.kind)) /* if this fails, the leaders remove the guard */
         (void)consumer_send_guard(job, undefine.keyspace,
@@ -318,13 +322,14 @@ static bool serve_hello(struct consumer_request *r)
         (hello.mode->greet && !hello.mode->greet(&r->job, r->keyspace, &own)))
         return false;
     hex_write(own.side.cluster.bytes, sizeof own.side.cluster.bytes, cluster);
-    resp_array(&r->w, 6);
+    resp_array(&r->w, 7);
     resp_integer(&r->w, LINK_PROTOCOL_VERSION);
     resp_bulk(&r->w, str_from(cluster, sizeof cluster));
     resp_bulk_integer(&r->w, own.side.keyspace);
     resp_integer(&r->w, own.level);
     resp_integer(&r->w, own.follows_caller);
     resp_integer(&r->w, own.other_keys);
+    resp_integer(&r->w, (i64)r->job.door->config->value_bytes_max);
     return true;
 }
 
