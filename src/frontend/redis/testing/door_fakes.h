@@ -12,6 +12,7 @@
 #include "server/node/node_calls.h"
 #include "server/txn/txn.h"
 #include "frontend/redis/dispatch.h"
+#include "frontend/redis/links/links.h"
 #include "model/kv/redis/machine.h"
 #include "model/kv/redis/prepare.h"
 
@@ -119,6 +120,9 @@ struct admission *node_admission(const struct node *n)
     return &f->admission;
 }
 struct audit *node_audit(const struct node *n) { return (void)n, NULL; }
+/* Keeps the object layer out of these tests. */
+const struct link_mode link_mode_bucket = {.name = "cache"};
+struct gateway *gateway_of_replica(struct gateway *g, node_id node) { return (void)g, (void)node, NULL; }
 struct access *node_access(const struct node *n)
 {
     struct fixture *f = (struct fixture *)(void *)n;
