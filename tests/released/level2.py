@@ -76,7 +76,8 @@ def ask(node, reads):
     for keyspace in dict.fromkeys(read[0] for read in reads):
         commands = [read[1] for read in reads if read[0] == keyspace]
         with connect(node, keyspace) as client:
-            replies = client.pipeline(commands)
+            # No pipeline: a read that has to find a new leader fails if a script was sent after it.
+            replies = [client.call(*command) for command in commands]
         found += [[keyspace, c, comparable(c, r)] for c, r in zip(commands, replies, strict=True)]
     return found
 
