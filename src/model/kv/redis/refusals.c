@@ -12,7 +12,7 @@ static const struct merge_refusal refusals[] = {
      "use " LINEARIZABLE " for what only one may do"},
     {"q.feed|begin q.feed|end q.feed|read q.feed|ack q.feed|backfill q.feed|barrier q.feed|fetch "
      "q.feed|subscribe q.feed|subscriptions q.feed|unsubscribe q.consumer|add q.consumer|advance "
-     "q.consumer|guard q.consumer|restore q.consumer|spare",
+     "q.consumer|guard q.consumer|restore q.consumer|spare q.link|apply",
      true, "a feed has one order of all changes: use " LINEARIZABLE},
     {"q.invalidate q.origin|configure q.origin|fill q.origin|lease q.origin|settle", true,
      "a lease needs one order of all writes: use " LINEARIZABLE},
