@@ -203,7 +203,7 @@ static void ask(struct world *w, struct line_client *c, const char *line, const 
 
 TEST(line_door, a_second_protocol_is_one_row_in_the_table_of_doors)
 {
-    static const struct door_ops *doors[8] = {&line_door_ops};
+    static const struct door_ops *doors[32] = {&line_door_ops};
     struct sim_options o;
 
     for (u32 i = 0; quorate_doors[i]; i++) doors[i + 1] = quorate_doors[i];
