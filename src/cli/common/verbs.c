@@ -269,11 +269,23 @@ static void refuse_verb(const struct verb_call *call, const char *word)
     buf_done(&verbs);
 }
 
+static bool takes_command(const struct noun *noun, const char *verb)
+{
+    for (u32 i = 0; i < noun->verb_count; i++)
+        if (noun->verbs[i].flags & VERB_COMMAND && strcmp(verb, noun->verbs[i].name) == 0) return true;
+    return false;
+}
+
 int noun_main(const struct noun *noun, int argc, char **argv)
 {
     struct verb_call call = {.noun = noun, .place = {.host = "127.0.0.1", .port = ADMIN_PORT}};
     int used = 1;
 
+    for (int i = 2; i < argc && takes_command(noun, argv[1]); i++) {
+        if (strcmp(argv[i], "--") != 0) continue;
+        call.command = argv + i + 1;
+        argc = i;
+    }
     for (int i = 1; i < argc; i++) {
         call.json |= strcmp(argv[i], "--json") == 0; /* also for what is wrong before it */
         if (strcmp(argv[i], "--help") != 0 && strcmp(argv[i], "-h") != 0) continue;

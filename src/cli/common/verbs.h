@@ -26,6 +26,7 @@ enum verb_flags {
     VERB_S3 = BIT(14), /* --endpoint */
     VERB_BASE = BIT(15), /* --base */
     VERB_ONCE = BIT(16), /* no row may be repeated */
+    VERB_COMMAND = BIT(17), /* a command may follow -- */
     VERB_SQL = BIT(24), /* the options of quorate sql */
 };
 
@@ -47,6 +48,7 @@ struct verb_call {
     u32 word_count;
     const char *rows[VERB_ROWS_MAX]; /* name=value */
     u32 row_count;
+    char **command; /* the arguments after --; NULL: there is no -- */
     struct json answer; /* of the last request */
     int status;
     /* The caller tries again: a request that no node could answer is not told, and sets is_unanswered. */

@@ -14,8 +14,6 @@
 
 #define DRAIN_DEFAULT "6s" /* longer than the TTL of DNS answers */
 
-static char **command; /* the arguments after --; NULL: there are none */
-
 /* ---- arguments ---- */
 
 static const char *row_of(const struct verb_call *call, const char *name, const char *otherwise)
@@ -104,12 +102,12 @@ static const char *read_run(const struct verb_call *call, struct service_run *ou
         return "drain= is a duration of at most a day";
     if (!read_check(row_of(call, "check=", NULL), &r->check))
         return "check= is a path such as /healthz, or an http:// or https:// URL";
-    return command && !command[0] ? "-- needs a command" : NULL;
+    return call->command && !call->command[0] ? "-- needs a command" : NULL;
 }
 
 static int run_run(struct verb_call *call)
 {
-    struct service_run options = {.command = command};
+    struct service_run options = {.command = call->command};
     const char *usage = read_run(call, &options);
     struct buf authorization = {0};
     char problem[1024] = "";
@@ -285,7 +283,7 @@ static const struct verb verbs[] = {
      "SERVICE port=PORT [host=HOST] [check=URL] [weight=WEIGHT] [datacentre=NAME] [lease=DURATION] "
      "[drain=DURATION]",
      "keep an instance registered while its check passes; -- COMMAND... also runs the instance", 1,
-     1, WITH_ROWS, run_run},
+     1, WITH_ROWS | VERB_COMMAND, run_run},
     {"list", "[SERVICE]", "list the registered instances", 0, 1, VERB_TELLS, list_run},
     {"add", "SERVICE INSTANCE [weight=WEIGHT] [datacentre=NAME] [draining=yes|no]",
      "register the instance HOST:PORT without a lease, or change it", 2, 2, WITH_ROWS, add_run},
@@ -302,12 +300,4 @@ const struct noun service_noun = {
     "  quorate service add pg 10.0.0.7:5432 weight=3\n"
     "  quorate service list\n"};
 
-int service_main(int argc, char **argv)
-{
-    for (int i = 2; i < argc && strcmp(argv[1], "run") == 0; i++) {
-        if (strcmp(argv[i], "--") != 0) continue;
-        command = argv + i + 1;
-        argc = i;
-    }
-    return noun_main(&service_noun, argc, argv);
-}
+int service_main(int argc, char **argv) { return noun_main(&service_noun, argc, argv); }
