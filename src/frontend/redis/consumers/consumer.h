@@ -36,7 +36,7 @@ void consumer_done(struct consumer *c);
 bool consumer_is_inherited(const struct consumer *c);
 /* The guard that the keyspace's partitions need according to this map. */
 struct view_guard consumer_guard_in(const struct core *map, u32 keyspace);
-#define CONSUMER_GUARD_WORDS(guard) \
+#define CONSUMER_GUARD_WORDS(guard)                                                                \
     STR("Q.CONSUMER"), STR("GUARD"), NUMBER_STR((guard).epoch), view_guard_word(guard)
 
 /* ---- On a job's fiber. False sets job->error ---- */
