@@ -122,7 +122,10 @@ struct admission *node_admission(const struct node *n)
 struct audit *node_audit(const struct node *n) { return (void)n, NULL; }
 /* Keeps the object layer out of these tests. */
 const struct link_mode link_mode_bucket = {.name = "cache"};
-struct gateway *gateway_of_replica(struct gateway *g, node_id node) { return (void)g, (void)node, NULL; }
+struct gateway *gateway_of_replica(struct gateway *g, node_id node)
+{
+    return (void)g, (void)node, NULL;
+}
 struct access *node_access(const struct node *n)
 {
     struct fixture *f = (struct fixture *)(void *)n;
