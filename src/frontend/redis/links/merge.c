@@ -14,7 +14,7 @@
 #define DOUBLINGS_MAX       8
 #define PIPELINE_MAX        16
 #define PIPELINE_BYTES      MIB
-#define PIECE_BYTES         (64 * KIB) /* of one argument; no --value-max is lower */
+#define LARGE_BYTES         (64 * KIB) /* of a pipeline that may need more than timeout= */
 
 struct partition_state {
     struct ring_exchange exchange;
@@ -137,21 +137,22 @@ static void take_reply(struct link_runner *r, struct partition_state *p, str rep
     p->due_at = job_now(&r->job) + (moved ? 0 : ROUND_PAUSE);
 }
 
-static void put_request(const struct link *l, u32 partition,
+static void put_request(const struct link_runner *r, u32 partition,
                         const struct ring_link_request *request, struct commands *out)
 {
-    struct name_at_hub name = merge_name_at_hub(l);
+    struct name_at_hub name = merge_name_at_hub(&r->link);
+    size_t piece = r->job.door->config->value_bytes_max; /* the hub has the same */
     struct buf words = {0};
 
     options_encode(request->argv, request->argc, &words);
-    struct resp_writer w = commands_begin(out, 5 + (words.len + PIECE_BYTES - 1) / PIECE_BYTES);
+    struct resp_writer w = commands_begin(out, 5 + (words.len + piece - 1) / piece);
     resp_bulk_text(&w, "Q.LINK");
     resp_bulk_text(&w, "MERGE");
     resp_bulk_text(&w, name.text);
     resp_bulk_integer(&w, partition);
     resp_bulk_integer(&w, request->node);
-    for (size_t at = 0; at < words.len; at += PIECE_BYTES)
-        resp_bulk(&w, str_from(buf_bytes(&words) + at, size_min(PIECE_BYTES, words.len - at)));
+    for (size_t at = 0; at < words.len; at += piece)
+        resp_bulk(&w, str_from(buf_bytes(&words) + at, size_min(piece, words.len - at)));
     buf_done(&words);
 }
 
@@ -165,7 +166,7 @@ static bool advance(struct link_runner *r, u32 index, struct commands *out)
         struct ring_link_request request = ring_exchange_request(&p->exchange);
         struct buf reply = {0};
         if (request.side == RING_REMOTE) {
-            put_request(&r->link, index, &request, out);
+            put_request(r, index, &request, out);
             return true;
         }
         merge_ask_replicas(&r->job, r->link.keyspace, r->link.made, index, &request, &reply);
@@ -187,7 +188,7 @@ static bool pause_until_due(struct link_runner *r)
 /* The hub is silent while a large request is on its way. So each attempt gets twice the time. */
 static bool send_pipeline(struct link_runner *r, struct commands *list, str *replies)
 {
-    bool is_large = list->bytes.len > PIECE_BYTES;
+    bool is_large = list->bytes.len > LARGE_BYTES;
     u32 doublings = is_large ? (u32)u64_min(r->slow_sends, DOUBLINGS_MAX) : 0;
     bool ok = link_send(r->remote, list, r->link.definition.timeout << doublings, replies);
 
@@ -263,9 +264,23 @@ static bool report(struct link_runner *r)
             link_define(&r->job, &r->link, LINK_ACTIVE));
 }
 
+static bool all_have_ended_a_round(const struct merge *m)
+{
+    for (u32 i = 0; i < m->count; i++)
+        if (!m->partitions[i].due_at) return false;
+    return true;
+}
+
+/* A step that succeeds resets the runner's count of failures. So the first step includes a round of
+ * each partition, or a request that the hub always refuses would never be reported. */
 static bool step(struct link_runner *r)
 {
-    return job_now(&r->job) >= ((struct merge *)r->state)->report_at ? report(r) : exchange(r);
+    const struct merge *m = r->state;
+
+    do {
+        if (!(job_now(&r->job) >= m->report_at ? report(r) : exchange(r))) return false;
+    } while (!all_have_ended_a_round(m));
+    return true;
 }
 
 static void free_state(void *state)
