@@ -280,8 +280,8 @@ static void run_faults(struct pair *p, nanos until)
         if (!heal_at) heal_at = at;
     }
     net_heal(w->net);
-    /* On the slowest disks, reading an object outlasts every timeout. */
-    for (u32 i = 0; p->scenario->is_of_buckets && i < w->nodes; i++) disk_mend(w->hosts[i]->disk);
+    /* On the slowest disks, the audit outlasts every timeout. */
+    for (u32 i = 0; i < w->nodes; i++) disk_mend(w->hosts[i]->disk);
     p->is_healed = true;
 }
 
