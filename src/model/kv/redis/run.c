@@ -314,7 +314,7 @@ err kv_run_exec(struct kv_call *c, str body)
     err e = measure(body, &m);
     if (e) return e;
     if (m.writes && !c->view->applying) return ERR_INVALID;
-    if (meets_view_guard(c)) {
+    if (meets_view_guard(c) && !(m.writes && c->machine->kv->is_mirror)) {
         resp_error(&c->w, KV_VIEW_IS_UNKNOWN);
         return OK;
     }

@@ -24,7 +24,7 @@ static void follow_row(struct kv_machine *m)
 {
     struct view_guard guard = find_guard(m);
 
-    m->is_guarded = guard.is_on;
+    m->is_guarded = guard.is_on || guard.is_mirror;
     m->kv->is_mirror = guard.is_mirror;
 }
 
@@ -87,6 +87,7 @@ bool view_guard_refuses_command(struct kv_call *c)
     const struct redis_command *cmd = command_of(&kv_commands, c->argv, c->argc);
 
     if (!cmd || cmd->flags & CMD_INTERNAL || !uses_keys(cmd)) return false;
+    if (c->machine->kv->is_mirror && cmd->flags & CMD_WRITE) return false; /* it gets READONLY */
     resp_error(&c->w, KV_VIEW_IS_UNKNOWN);
     return true;
 }

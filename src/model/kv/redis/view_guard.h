@@ -1,6 +1,7 @@
 /* Only its runner may write a view, and a read has to wait for the runner. The node that takes a
  * request enforces both, but that node's map may be older than the view. So a partition of a view
- * refuses keys to each request that lacks ENTRY_KNOWS_VIEW. */
+ * refuses keys to each request that lacks ENTRY_KNOWS_VIEW. So does a partition of a mirror, whose
+ * first scan must not be read. */
 #pragma once
 
 #include "base/err.h"
@@ -12,8 +13,8 @@ struct machine;
 
 #define VIEW_GUARD_ROW_LETTER 'v'
 #define KV_VIEW_IS_UNKNOWN                                                                         \
-    "TRYAGAIN this node's map is older than the keyspace's view, or the view is being dropped; "   \
-    "nothing was done"
+    "TRYAGAIN this node's map is older than the keyspace's view or link, or that is being "        \
+    "dropped; nothing was done"
 
 struct view_guard {
     u64 epoch; /* of the map; a partition ignores a guard of a lower one */
