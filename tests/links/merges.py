@@ -133,19 +133,19 @@ def existing_data(hub, edge):
 
 def forgotten_edge(hub, edge):
     for side in (hub, edge):
-        side.make_keyspace("lost", *EVENTUAL)
-    with relays(hub) as proxies, hub.connect("lost") as far, edge.connect("lost") as near:
-        make_link(hub, edge, "lost", "forget-after=5s")
+        side.make_keyspace("forgotten", *EVENTUAL)
+    with relays(hub) as proxies, hub.connect("forgotten") as far, edge.connect("forgotten") as near:
+        make_link(hub, edge, "forgotten", "forget-after=5s")
         near.must("INCRBY", "n", 100)
         eventually(far, b"100", "GET", "n")
         cut(proxies)
         far.must("DEL", "n")
         equal(near.must("INCR", "n"), 101, "the edge's counter")
-        wait_until(lambda: not edges_of(hub, "lost"), "the hub drops the edge", every=0.2)
+        wait_until(lambda: not edges_of(hub, "forgotten"), "the hub drops the edge", every=0.2)
         heal(proxies)
-        wait_until(lambda: "earlier link" in edge.link("lost")["error"], "the edge is refused")
-        edge.quorate("link", "drop", "lost")
-        edge.refuses("earlier link", *link_words(hub, "lost", "keep=yes"))
+        wait_until(lambda: "earlier link" in edge.link("forgotten")["error"], "the edge is refused")
+        edge.quorate("link", "drop", "forgotten")
+        edge.refuses("earlier link", *link_words(hub, "forgotten", "keep=yes"))
         equal((far.must("GET", "n"), near.must("GET", "n")), (None, b"101"), "the counters")
 
 
