@@ -136,7 +136,10 @@ static bool decode(u8 db, str request, const struct restore_policy *policy,
     struct resp_parser p;
     size_t consumed = 0;
 
-    resp_parser_init(&p, policy->value_bytes_max, policy->value_bytes_max + REQUEST_ROOM_BYTES);
+    /* A piece of a subscription is no value: it holds many changes. */
+    size_t bytes_max = policy->value_bytes_max + REQUEST_ROOM_BYTES;
+    bool is_piece = str_begins(request, STR("*4\r\n$10\r\nQ.CONSUMER\r\n"));
+    resp_parser_init(&p, is_piece ? bytes_max : policy->value_bytes_max, bytes_max);
     /* The arguments of an inline command would not be borrowed from the request. */
     bool ok = str_begins(request, STR("*")) && resp_parse(&p, request, &consumed) == RESP_REQUEST &&
               consumed == request.len;

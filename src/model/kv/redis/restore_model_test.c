@@ -84,6 +84,7 @@ TEST(restore_model, holds_the_level_and_both_value_limits)
     reset();
     d.policy.value_bytes_max = 4;
     CHECK(!decode(0, "SET k 12345") && reason_begins("TOOBIG"));
+    CHECK(decode(0, "Q.CONSUMER RESTORE key 12345")); /* a piece of a subscription */
     forget();
 }
 
