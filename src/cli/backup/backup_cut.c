@@ -4,7 +4,6 @@
 #include "base/search.h"
 #include "cli/common/progress.h"
 #include "cli/common/values.h"
-#include "runtime/env/env_real.h"
 
 #include <poll.h>
 #include <stdarg.h>
@@ -57,7 +56,8 @@ static bool say(struct backup_cut *c, const char *format, ...)
 static bool ask(struct backup_cut *c, const struct http_place *place, const char *method,
                 const char *path, struct json *out)
 {
-    struct http_request q = {.place = *place, .method = method, .path = path, .timeout_ms = ASK_MS};
+    struct http_request q = {
+        .place = *place, .method = method, .path = path, .timeout_ms = ASK_MS, .env = c->env};
     struct http_answer a;
 
     bool ok = http_ask_json(&q, out, &a);
@@ -224,7 +224,7 @@ static bool look(struct backup_cut *c)
               backup_cut_ask(c, BACKUP_KEYSPACES_PATH, &c->keyspaces) &&
               backup_cut_ask(c, "/v1/nodes", &nodes) && list_nodes(c, &nodes);
     if (ok) list_groups(c);
-    if (!ok && c->node_count) c->place = c->nodes[env_real_random() % c->node_count].place;
+    if (!ok && c->node_count) c->place = c->nodes[tool_random(c->env) % c->node_count].place;
     json_done(&nodes);
     return ok;
 }
@@ -364,13 +364,13 @@ static bool gather(struct backup_cut *c, int for_ms,
  * others should wait, so the attempt fails then. */
 static bool drain(struct backup_cut *c)
 {
-    nanos until = env_real_mono() + u64_min(++c->drains, GROWTH_MAX) * DRAIN_MS * NANOS_MS;
+    nanos until = tool_now(c->env) + u64_min(++c->drains, GROWTH_MAX) * DRAIN_MS * NANOS_MS;
 
     while (gather(c, DRAIN_LEASE_MS, ask_drain)) {
         if (!c->draining) return true;
-        if (env_real_mono() > until)
+        if (tool_now(c->env) > until)
             return say(c, "%u groups have unfinished transactions", c->draining);
-        poll(NULL, 0, 2);
+        tool_sleep_ms(c->env, 2);
     }
     return false;
 }
@@ -436,13 +436,13 @@ static int readiness(struct backup_cut *c)
 
 static bool wait_for_cuts(struct backup_cut *c)
 {
-    nanos until = env_real_mono() + CUT_PATIENCE_MS * NANOS_MS;
+    nanos until = tool_now(c->env) + CUT_PATIENCE_MS * NANOS_MS;
     int verdict;
 
     while ((verdict = readiness(c)) == 0) {
-        if (env_real_mono() > until)
+        if (tool_now(c->env) > until)
             return say(c, "the snapshot was not ready within %d s", CUT_PATIENCE_MS / 1000);
-        poll(NULL, 0, 20);
+        tool_sleep_ms(c->env, 20);
     }
     return verdict > 0;
 }
@@ -485,7 +485,7 @@ static void release(struct backup_cut *c)
  * client waits, and tells replicas of eventual keyspaces to fetch what they lack. */
 static bool agree(struct backup_cut *c)
 {
-    c->id = (env_real_random() >> 2) + 1;
+    c->id = (tool_random(c->env) >> 2) + 1;
     c->has_ended = false;
     if (!gather(c, 1, ask_drain)) return false;
     if (drain(c) && gather(c, HOLD_MS, ask_hold) && cut(c) && is_same_cutting(c) &&
@@ -497,7 +497,7 @@ static bool agree(struct backup_cut *c)
 
 void backup_cut_keep(struct backup_cut *c)
 {
-    nanos now = env_real_mono();
+    nanos now = tool_now(c->env);
     struct json j = {0};
     char path[64];
 
@@ -518,7 +518,8 @@ void backup_cut_end(struct backup_cut *c)
         struct http_request q = {.place = c->nodes[n].place,
                                  .method = "POST",
                                  .path = "/v1/backup/end",
-                                 .timeout_ms = ASK_MS};
+                                 .timeout_ms = ASK_MS,
+                                 .env = c->env};
         struct http_answer a;
         http_ask(&q, &a); /* who does not hear it gives up after two minutes */
         http_answer_done(&a);
@@ -551,15 +552,17 @@ static bool pause_after(u32 attempt)
     return goes_on;
 }
 
+bool backup_cut_try(struct backup_cut *c) { return look(c) && agree(c); }
+
 bool backup_cut_make(struct backup_cut *c)
 {
-    nanos began = env_real_mono();
+    nanos began = tool_now(c->env);
     char told[sizeof c->problem] = "";
 
     c->drains = 0;
     if (!c->node_count && !meet_nodes(c)) return false;
-    for (u32 attempt = 1; !look(c) || !agree(c); attempt++) {
-        u64 ms = (env_real_mono() - began) / NANOS_MS;
+    for (u32 attempt = 1; !backup_cut_try(c); attempt++) {
+        u64 ms = (tool_now(c->env) - began) / NANOS_MS;
         if (c->is_final || ms > ATTEMPTS_MS) return false;
         if (ms > QUIET_MS && strcmp(told, c->problem) != 0) {
             fprintf(stderr, "no snapshot yet (%s); retrying\n", c->problem);

@@ -29,6 +29,7 @@ struct backup_group { /* one that has to be in it */
 };
 
 struct backup_cut {
+    struct tool_env *env;
     struct http_place place;             /* of any node; the caller names the first */
     struct json cluster, keyspaces, map; /* as the doors told them before the hold */
     struct backup_node *nodes;
@@ -69,6 +70,7 @@ extern const char *const backup_late_settings[];
 /* Lists the groups, drains, holds and cuts them, and waits until their rows are ready. Tries again
  * for half a minute, through other nodes if need be. False: problem. */
 bool backup_cut_make(struct backup_cut *c);
+bool backup_cut_try(struct backup_cut *c); /* one attempt of that */
 /* A GET at the leader of the metadata service. False: status and problem. */
 bool backup_cut_ask(struct backup_cut *c, const char *path, struct json *out);
 /* Gives a cut up whose rows were not all read. False: another backup has taken the nodes over, and

@@ -232,7 +232,6 @@ bool backup_reader_open(struct backup_reader *r, const char *dir, str file,
                         const struct backup_keys *keys)
 {
     char path[BACKUP_PATH_MAX];
-    u8 header[HEADER_BYTES], seal[BACKUP_SEAL_BYTES];
 
     *r = (struct backup_reader){0};
     snprintf(path, sizeof path, "%s/%.*s", dir, STR_ARG(file));
@@ -240,7 +239,15 @@ bool backup_reader_open(struct backup_reader *r, const char *dir, str file,
         say(r->problem, "the manifest names a file outside the backup: %.*s", STR_ARG(file));
         return false;
     }
-    r->file = target_open(path);
+    return backup_reader_begin(r, target_open(path), path, keys);
+}
+
+bool backup_reader_begin(struct backup_reader *r, struct target_file *file, const char *path,
+                         const struct backup_keys *keys)
+{
+    u8 header[HEADER_BYTES], seal[BACKUP_SEAL_BYTES];
+
+    *r = (struct backup_reader){.file = file};
     if (!r->file) {
         say(r->problem, "cannot read %s: %s", path, target_problem());
         return false;

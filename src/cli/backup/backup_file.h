@@ -72,6 +72,9 @@ struct backup_reader {
 };
 bool backup_reader_open(struct backup_reader *r, const char *dir, str file,
                         const struct backup_keys *keys);
+/* The same for a file that is open, or NULL. The reader owns it. `path` is for messages. */
+bool backup_reader_begin(struct backup_reader *r, struct target_file *file, const char *path,
+                         const struct backup_keys *keys);
 /* False: the end, or with a problem a damaged file. */
 bool backup_reader_next(struct backup_reader *r, struct backup_row *out);
 /* To the end, with all checksums. False: a damaged file. */

@@ -1,10 +1,8 @@
 #include "cli/backup/restore_client.h"
 
-#include "runtime/env/env_real.h"
 #include "server/node/backup_formats.h"
 #include "server/node/backup_restore.h"
 
-#include <poll.h>
 #include <stdarg.h>
 
 enum {
@@ -69,14 +67,15 @@ static bool ask(struct restore_client *c, const char *method, str body, struct h
                                  .method = method,
                                  .path = c->path,
                                  .body = body,
-                                 .timeout_ms = ANSWER_MS};
+                                 .timeout_ms = ANSWER_MS,
+                                 .env = c->env};
         http_ask(&q, a);
         if (a->whole && a->status == 200) return true;
-        if (!until) until = env_real_mono() + RETRY_TIME;
-        if (!is_transient(a) || env_real_mono() >= until) return explain(c, a);
+        if (!until) until = tool_now(c->env) + RETRY_TIME;
+        if (!is_transient(a) || tool_now(c->env) >= until) return explain(c, a);
         if (c->progress && !c->progress(c->context, 0)) return fail(c, "stopped");
         http_answer_done(a);
-        poll(NULL, 0, (int)pause_ms);
+        tool_sleep_ms(c->env, pause_ms);
     }
 }
 
@@ -154,11 +153,18 @@ bool restore_client_probe(struct restore_client *c, const struct http_place *nod
 
 bool restore_client_open(struct restore_client *c, const struct http_place *node, str keyspace)
 {
+    return restore_client_open_in(c, NULL, node, keyspace);
+}
+
+bool restore_client_open_in(struct restore_client *c, struct tool_env *env,
+                            const struct http_place *node, str keyspace)
+{
     char escaped[3 * sizeof c->keyspace];
     struct http_answer a;
     struct json j = {0};
 
-    *c = (struct restore_client){.sink = {.send = sink_send, .flush = sink_flush}, .place = *node};
+    *c = (struct restore_client){
+        .sink = {.send = sink_send, .flush = sink_flush}, .env = env, .place = *node};
     (void)snprintf(c->keyspace, sizeof c->keyspace, "%.*s", STR_ARG(keyspace));
     if (keyspace.len >= sizeof c->keyspace || !url_put(escaped, sizeof escaped, c->keyspace))
         return fail(c, "the name of keyspace %s is too long", c->keyspace);
@@ -167,9 +173,10 @@ bool restore_client_open(struct restore_client *c, const struct http_place *node
     if (ok && json_parse(&j, buf_str(&a.body)) == OK) {
         c->model = restore_model_named(json_get_str(&j, 0, "model"));
         c->sink.value_bytes_max = json_get_u64(&j, 0, "value-bytes-max");
-        u64 id = json_get_u64(&j, 0, "id"); /* an older node gives none */
-        if (id)
-            (void)snprintf(c->path, sizeof c->path, "/v1/keyspaces/%s/restore?id=%lu", escaped, id);
+        c->id = json_get_u64(&j, 0, "id");
+        if (c->id)
+            (void)snprintf(c->path, sizeof c->path, "/v1/keyspaces/%s/restore?id=%lu", escaped,
+                           c->id);
     }
     json_done(&j);
     http_answer_done(&a);
@@ -202,7 +209,7 @@ void restore_client_close(struct restore_client *c)
 
 struct load { /* of one file, whose records all have one format */
     struct restore_client *client;
-    struct backup_reader reader;
+    struct backup_reader *reader;
     struct restore_counts *counts;
     bool has_scripts;
 };
@@ -210,23 +217,23 @@ struct load { /* of one file, whose records all have one format */
 static bool has_format(struct load *l, const struct backup_row *row)
 {
     struct restore_client *c = l->client;
-    const struct backup_format *f = l->reader.format;
+    const struct backup_format *f = l->reader->format;
 
     if (!c->format && f && f->model == c->model) {
         c->format = f;
-        c->sink.seed = env_real_random();
+        c->sink.seed = tool_random(c->env);
         c->restorer = f->restorer_new(&c->sink);
     }
     return (f && f == c->format) ||
            fail(c,
                 "group %lu has a value of type %u, which a keyspace of model %s does not support",
-                l->reader.group, row->type, c->model->name);
+                l->reader->group, row->type, c->model->name);
 }
 
 static bool load_row(struct load *l, const struct backup_row *row)
 {
     struct restore_client *c = l->client;
-    enum backup_item item = l->reader.item;
+    enum backup_item item = l->reader->item;
     bool is_optional = item == BACKUP_ITEM_LIBRARY || item == BACKUP_ITEM_SCRIPT ||
                        item == BACKUP_ITEM_DEFINITION;
 
@@ -255,24 +262,36 @@ static bool load_row(struct load *l, const struct backup_row *row)
     return true;
 }
 
+bool restore_client_read(struct restore_client *c, struct backup_reader *reader, bool is_of_scripts,
+                         struct restore_counts *counts)
+{
+    struct load l = {.client = c, .reader = reader, .counts = counts};
+    struct backup_row row;
+    u64 reported = 0;
+    bool ok = true;
+
+    c->sink.stamp = reader->stamp;
+    while (ok && backup_reader_next(reader, &row)) {
+        ok = load_row(&l, &row);
+        if (ok && c->progress && reader->bytes != reported)
+            ok = c->progress(c->context, reader->bytes - reported) || fail(c, "stopped");
+        reported = reader->bytes;
+    }
+    c->has_scripts |= l.has_scripts && is_of_scripts;
+    if (reader->problem[0]) ok = fail(c, "%s", reader->problem);
+    if (c->format && !c->format->spans_files) ok = ok && restore_client_finish(c);
+    if (!ok && !c->sink.problem[0]) fail(c, "a value of the backup is damaged");
+    return ok;
+}
+
 bool restore_client_load(struct restore_client *c, const char *dir, str file,
                          const struct backup_keys *keys, struct restore_counts *counts)
 {
-    struct load l = {.client = c, .counts = counts};
-    struct backup_row row;
-    u64 reported = 0;
-    bool ok = backup_reader_open(&l.reader, dir, file, keys);
+    struct backup_reader reader;
+    bool ok = backup_reader_open(&reader, dir, file, keys)
+                  ? restore_client_read(c, &reader, str_begins(file, STR("scripts-")), counts)
+                  : fail(c, "%s", reader.problem);
 
-    while (ok && backup_reader_next(&l.reader, &row)) {
-        ok = load_row(&l, &row);
-        if (ok && c->progress && l.reader.bytes != reported)
-            ok = c->progress(c->context, l.reader.bytes - reported) || fail(c, "stopped");
-        reported = l.reader.bytes;
-    }
-    c->has_scripts |= l.has_scripts && str_begins(file, STR("scripts-"));
-    if (l.reader.problem[0]) ok = fail(c, "%s", l.reader.problem);
-    if (c->format && !c->format->spans_files) ok = ok && restore_client_finish(c);
-    if (!ok && !c->sink.problem[0]) fail(c, "a value of the backup is damaged");
-    backup_reader_close(&l.reader);
+    backup_reader_close(&reader);
     return ok;
 }

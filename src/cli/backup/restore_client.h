@@ -18,7 +18,9 @@ struct restore_client {
     bool (*progress)(void *context, u64 bytes);
     void *context;
 
+    struct tool_env *env;
     struct http_place place;
+    u64 id; /* of the keyspace; an older node gives none */
     char keyspace[256], path[832];
     struct buf batch, replies;
     const struct backup_format *format; /* of the restorer; NULL: there is none */
@@ -30,10 +32,15 @@ struct restore_client {
 bool restore_client_probe(struct restore_client *c, const struct http_place *node);
 /* Asks the node for the keyspace's model and limits. The client must be closed in any case. */
 bool restore_client_open(struct restore_client *c, const struct http_place *node, str keyspace);
+bool restore_client_open_in(struct restore_client *c, struct tool_env *env,
+                            const struct http_place *node, str keyspace);
 /* True: all records of the file are acknowledged, except for libraries and scripts that were
  * refused, which are named on standard error, and for a format that spans files. */
 bool restore_client_load(struct restore_client *c, const char *dir, str file,
                          const struct backup_keys *keys, struct restore_counts *counts);
+/* The same for a reader that is open. */
+bool restore_client_read(struct restore_client *c, struct backup_reader *reader, bool is_of_scripts,
+                         struct restore_counts *counts);
 /* After the last file. True: the records of a format that spans files are acknowledged too. */
 bool restore_client_finish(struct restore_client *c);
 void restore_client_close(struct restore_client *c);

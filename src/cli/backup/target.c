@@ -194,6 +194,14 @@ struct target_file *target_open(const char *path)
     return NULL;
 }
 
+struct target_file *target_open_bytes(str bytes)
+{
+    struct target_file *f = mem_zalloc(sizeof *f);
+
+    buf_append_str(&f->data, bytes);
+    return f;
+}
+
 size_t target_read(struct target_file *f, void *to, size_t count)
 {
     size_t done = 0;

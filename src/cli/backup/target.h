@@ -23,6 +23,7 @@ bool target_write(struct target_file *f, str bytes);
 bool target_commit(struct target_file *f); /* makes it durable */
 
 struct target_file *target_open(const char *path);
+struct target_file *target_open_bytes(str bytes); /* reads a copy of them */
 /* Fewer bytes: the file has ended, or target_has_failed. */
 size_t target_read(struct target_file *f, void *to, size_t count);
 bool target_has_failed(const struct target_file *f);

@@ -152,33 +152,42 @@ static bool follow(struct http_request *q, const char *location, char *path, siz
     return true;
 }
 
+static void ask_once(struct http_request *q, struct buf *request, struct http_answer *out, char *location)
+{
+    struct line l;
+
+    who_ask();
+    buf_clear(request);
+    if (write_request(q, request)) {
+        refuse_invalid(out);
+        return;
+    }
+    if (!line_dial(&l, &q->place, q->timeout_ms, out->problem, sizeof out->problem)) {
+        out->refused = l.is_rejected;
+        return;
+    }
+    out->reached = true;
+    if (send_all(&l, buf_str(request), q->timeout_ms))
+        read_answer(&l, q, out, location);
+    else
+        say(out, "%s:%u closed the connection", q->place.host, q->place.port);
+    out->refused = out->status ? out->status == 401 || out->status == 403 || out->status == 429
+                               : line_was_rejected(&l, &q->place, out->problem, sizeof out->problem);
+    line_close(&l);
+}
+
 void http_ask(struct http_request *q, struct http_answer *out)
 {
     char path[LOCATION_BYTES_MAX];
     struct buf request = {0};
 
     *out = (struct http_answer){0};
-    who_ask();
     for (u32 i = 0; i <= REDIRECTS_MAX; i++) {
         char location[LOCATION_BYTES_MAX] = "";
-        struct line l;
-        buf_clear(&request);
-        if (write_request(q, &request)) {
-            refuse_invalid(out);
-            break;
-        }
-        if (!line_dial(&l, &q->place, q->timeout_ms, out->problem, sizeof out->problem)) {
-            out->refused = l.is_rejected;
-            break;
-        }
-        out->reached = true;
-        if (send_all(&l, buf_str(&request), q->timeout_ms))
-            read_answer(&l, q, out, location);
+        if (q->env)
+            q->env->ask_http(q->env, q, out, location, sizeof location);
         else
-            say(out, "%s:%u closed the connection", q->place.host, q->place.port);
-        out->refused = out->status ? out->status == 401 || out->status == 403 || out->status == 429
-                                   : line_was_rejected(&l, &q->place, out->problem, sizeof out->problem);
-        line_close(&l);
+            ask_once(q, &request, out, location);
         if ((out->status != 307 && out->status != 308) || !follow(q, location, path, sizeof path))
             break;
         http_answer_done(out);

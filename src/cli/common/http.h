@@ -4,6 +4,7 @@
 
 #include "base/buf.h"
 #include "cli/common/dial.h"
+#include "cli/common/tool_env.h"
 #include "server/node/node.h"
 #include "wire/http/message.h"
 #include "wire/json/json.h"
@@ -22,6 +23,7 @@ struct http_request {
     /* For a server that is no node: these replace Host and the login, and no redirect is followed. */
     struct http_fields own_fields;
     struct buf *answer_fields; /* optional: gains the text of the answer's fields */
+    struct tool_env *env;
 };
 
 struct http_answer {

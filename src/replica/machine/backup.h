@@ -61,6 +61,7 @@ struct restore_sink {
     bool (*flush)(struct restore_sink *s, struct buf *replies);
     u64 value_bytes_max; /* of the cluster */
     u64 seed;            /* random, and new for each restorer */
+    u64 stamp;           /* of the backup */
     u32 partition;       /* of a topic: the one that the file belongs to */
     str topic_ids;       /* of the topics that were restored, 16 bytes each */
     bool is_refused;     /* the keyspace has refused a request, and takes further ones */

@@ -571,6 +571,13 @@ void changes_log_set_limits(struct changes *l, u64 bytes_max, u64 gone)
     put_head(l);
 }
 
+void changes_log_raise_floor(struct changes *l, u64 hlc)
+{
+    if (hlc <= l->floor) return;
+    l->floor = hlc;
+    put_head(l);
+}
+
 /* Whether the latest piece has a row yet depends on the replica's checkpoints. */
 u64 changes_log_bytes(const struct changes *l)
 {

@@ -51,6 +51,7 @@ bool changes_log_add(struct changes *l, const struct kv *kv, const struct kv_pre
 void changes_log_trim(struct changes *l, const struct change_place *upto);
 void changes_log_append(struct changes *l, const struct changes_entry *e); /* behind all others */
 void changes_log_set_limits(struct changes *l, u64 bytes_max, u64 gone);
+void changes_log_raise_floor(struct changes *l, u64 hlc); /* new changes come after that time */
 bool changes_piece_is_whole(str piece);
 u64 changes_log_bytes(const struct changes *l); /* equal on all replicas */
 MUST_USE err changes_log_restore(struct changes *l, str key, str value);

@@ -1,8 +1,12 @@
 /* See restore_subscriptions.h. The restored entries of all old partitions arrive in no order, so they
- * wait in staging rows until the subscription is taken over. */
+ * wait in staging rows until the subscription is taken over.
+ *
+ * The clocks of the new partitions may be behind the backup's. So each position of the backup raises
+ * the floor of the log: a consumer would skip a new change that is placed before its cursor. */
 #include "model/kv/redis/restore_subscriptions.h"
 
 #include "base/hash.h"
+#include "base/mutant.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/changes_rows.h"
 #include "model/kv/redis/cursors.h"
@@ -13,7 +17,7 @@
 
 #define REQUEST_BYTES (256 * KIB)
 
-enum { PIECE_FMT = 1, STAGED_KEY_BYTES = 10 };
+enum { PIECE_FMT = 1, STAGED_KEY_BYTES = 10, HEAD_FLOOR_AT = 17 };
 
 struct row_name {
     str subscription, row;
@@ -73,6 +77,19 @@ static bool send_entry(struct restore_sink *sink, str key, const struct changes_
     return ok && !r.bad;
 }
 
+/* The backup's timestamp bounds the cursors, which lie in other keyspaces. */
+static bool send_log_head(struct restore_sink *sink, const struct backup_row *row)
+{
+    struct buf head = {0};
+
+    buf_append_str(&head, row->value);
+    u8 *floor = buf_bytes(&head) + HEAD_FLOOR_AT;
+    put_u64(floor, u64_max(get_u64(floor), sink->stamp));
+    bool ok = send_row(sink, row->key, buf_str(&head)) && sink->flush(sink, NULL);
+    buf_done(&head);
+    return ok;
+}
+
 /* The pieces of a subscription follow its settings, so these are acknowledged first. */
 bool restore_feed_state(struct restore_sink *sink, const struct backup_row *row)
 {
@@ -81,8 +98,12 @@ bool restore_feed_state(struct restore_sink *sink, const struct backup_row *row)
     struct buf piece = {0};
     bool ok = true;
 
-    if (!read_row_name(row->key, &name) || !is_piece(&name) || !row->value.len)
+    bool has_name = read_row_name(row->key, &name);
+    if (has_name && str_equal(name.row, STR("c")) && row->value.len >= HEAD_FLOOR_AT + 8)
+        return send_log_head(sink, row);
+    if (!has_name || !is_piece(&name) || !row->value.len)
         return send_row(sink, row->key, row->value) && sink->flush(sink, NULL);
+    if (MUTANT(restore_omits_backlog)) return true;
     struct reader r = reader_of(entries_of(row->value));
     while (ok && changes_next_entry(&r, &e)) ok = send_entry(sink, row->key, &e, &piece);
     ok = ok && !r.bad && (!piece.len || send_row(sink, row->key, buf_str(&piece)));
@@ -119,6 +140,7 @@ static bool restore_settings(struct kv_machine *m, const struct row_name *name, 
     if (is_valid && !is_left_out && !s && (is_valid = (s = subscription_begin(m, &old, false))))
         s->backfill.number = old.backfill.number;
     if (is_valid && s) {
+        changes_log_raise_floor(&s->log, old.acknowledged.hlc);
         if (change_place_compare(&old.acknowledged, &s->acknowledged) < 0)
             s->acknowledged = old.acknowledged;
         s->backfill.is_broken |= old.backfill.number != s->backfill.number ||
@@ -150,8 +172,10 @@ static bool stage_piece(const struct kv *kv, struct feed_subscription *s, str pi
 
     if (!changes_piece_is_whole(piece)) return false;
     buf_append_u8(&own, PIECE_FMT);
-    for (struct reader r = reader_of(entries_of(piece)); changes_next_entry(&r, &e);)
+    for (struct reader r = reader_of(entries_of(piece)); changes_next_entry(&r, &e);) {
+        changes_log_raise_floor(&s->log, e.first.hlc);
         if (has_own_change(kv, &e)) buf_append_str(&own, e.all);
+    }
     put_u64(key + 2, hash64(buf_bytes(&own), own.len));
     if (own.len > 1 && !kept_find(&s->log.rows, str_from(key, sizeof key), &old)) {
         kept_put(&s->log.rows, str_from(key, sizeof key), buf_str(&own));
@@ -161,12 +185,13 @@ static bool stage_piece(const struct kv *kv, struct feed_subscription *s, str pi
     return true;
 }
 
-static bool restore_loss(struct feed_subscription *s, str key, str head)
+static bool restore_log_head(struct feed_subscription *s, str key, str head)
 {
     struct changes old = {0};
     bool is_valid = !changes_log_restore(&old, key, head);
 
     changes_log_set_limits(&s->log, s->log.bytes_max, u64_max(s->log.gone, old.gone));
+    if (!MUTANT(restore_ignores_backup_time)) changes_log_raise_floor(&s->log, old.floor);
     changes_done(&old);
     return is_valid;
 }
@@ -183,7 +208,7 @@ static bool restore_subscription_row(struct kv_machine *m, str key, str value)
         is_valid = restore_settings(m, &name, buf_str(&parked), value);
     else if (s)
         is_valid = is_piece(&name) ? stage_piece(m->kv, s, value)
-                                   : restore_loss(s, name.row, value);
+                                   : restore_log_head(s, name.row, value);
     buf_done(&parked);
     return is_valid;
 }
@@ -241,6 +266,7 @@ void subscription_take_over(struct kv_machine *m, struct feed_subscription *s,
         collect_entries(&all, value);
     if (all.count) qsort(all.at, all.count, sizeof *all.at, compare_entries);
     changes_log_set_limits(&s->log, s->log.bytes_max, parked->log.gone);
+    changes_log_raise_floor(&s->log, parked->log.floor);
     for (u32 i = 0; i < all.count; i++) /* both halves of a split had the older ones */
         if (!i || change_place_compare(&all.at[i].first, &all.at[i - 1].first))
             changes_log_append(&s->log, &all.at[i]);

@@ -1,3 +1,4 @@
+#include "model/kv/redis/restore_subscriptions.h"
 #include "model/kv/redis/testing/subscription_fixture.h"
 
 #include <stdlib.h>
@@ -360,6 +361,53 @@ TEST(backfill, stays_broken_across_a_restart)
     end();
 }
 
+/* ---- Restore ---- */
+
+static bool apply_to_g(struct restore_sink *sink, u8 db, str request)
+{
+    struct resp_parser p;
+    size_t consumed;
+
+    (void)sink;
+    resp_parser_init(&p, MIB, MIB);
+    CHECK(resp_parse(&p, request, &consumed) == RESP_REQUEST);
+    buf_clear(&g.body);
+    entry_encode_command(db, p.args, p.argc, &g.body);
+    resp_parser_done(&p);
+    return str_equal(fixture_apply(&g, ENTRY_COMMAND), STR("+OK\r\n"));
+}
+
+static bool flush_nothing(struct restore_sink *sink, struct buf *replies)
+{
+    (void)sink, (void)replies;
+    return true;
+}
+
+TEST(subscriptions, place_new_changes_after_a_backup_from_a_later_time)
+{
+    struct backup_row row = {0};
+
+    subscribe(&f, "");
+    f.now_us += 5000000;
+    apply(&f, "SET a 1");
+    f.now_us += 5000000;
+    tick(&f);
+    CHECK_FETCHES(&f, &reader, "set a - [string 0 1] 0"); /* not acknowledged yet */
+    checkpoint(&f, &disk);
+
+    fixture_init(&g);
+    struct restore_sink sink = {
+        .send = apply_to_g, .flush = flush_nothing, .stamp = kv_machine_of(f.machine)->kv->clock};
+    for (u32 at = 0; kept_next(&disk, &at, STR(""), &row.key, &row.value);)
+        CHECK(!is_row_of_feed_state(row.key) || restore_feed_state(&sink, &row));
+    apply(&g, "SET b 2");
+    CHECK_STR(apply(&g, "Q.FEED SUBSCRIBE s \"\" FROM restored:s"), "+OK\r\n");
+    apply(&g, "SET c 3");
+    CHECK_FETCHES(&g, &reader, "set b - [string 0 2] 0; set c - [string 0 3] 0");
+    fixture_done(&g);
+    end();
+}
+
 TEST_MAIN(RUN(subscriptions, are_idempotent_and_refuse_other_settings),
           RUN(subscriptions, leave_no_row_and_begin_empty_again),
           RUN(subscriptions, retain_changes_until_they_are_acknowledged),
@@ -372,6 +420,7 @@ TEST_MAIN(RUN(subscriptions, are_idempotent_and_refuse_other_settings),
           RUN(subscriptions, return_each_change_once_after_a_split_and_a_merge),
           RUN(subscriptions, do_not_return_after_a_merge_what_a_restart_has_discarded),
           RUN(subscriptions, that_one_side_lacks_end_at_a_merge),
+          RUN(subscriptions, place_new_changes_after_a_backup_from_a_later_time),
           RUN(backfill, is_broken_by_a_merge_unless_both_sides_are_done),
           RUN(backfill, marks_only_the_changes_of_keys_that_it_has_passed),
           RUN(backfill, waits_before_a_key_of_a_prepared_transaction),
