@@ -203,7 +203,12 @@ void admin_post_restore(struct admin_request *r)
     else
         take_rights(a);
     if (restore_batch_start(&a->batch)) {
-        finish(a, r->reply);
+        const struct core_command define = {.op = CORE_DEFINE, .kind = a->batch.entry.op};
+        if (a->batch.needs_other_node && !a->batch.acknowledged &&
+            admin_belongs_elsewhere(r, admin_map(r), &define))
+            restore_free(a);
+        else
+            finish(a, r->reply);
         return;
     }
     admin_wait_begin(r->client, &a->wait);

@@ -161,6 +161,11 @@ static void submit_definition(struct restore_batch *b)
         fail(b, b->next, RESTORE_REFUSED, STR("ERR this cluster has no catalogue of definitions"));
         return;
     }
+    b->needs_other_node = !core_may_propose(map_newest(b->map), b->self->config.self, &define);
+    if (b->needs_other_node) {
+        fail(b, b->next, RESTORE_RETRY, STR("ELSEWHERE this node cannot restore a definition"));
+        return;
+    }
     struct restore_call *c = mem_zalloc(sizeof *c);
     c->definition.done = on_defined;
     c->batch = b;

@@ -45,6 +45,8 @@ struct restore_batch {
     struct buf replies;           /* as in an answer */
     /* A request that has a line for the audit log runs alone, so the verdict is its result. */
     struct buf audit;
+    /* The failed request is a definition that only a node of the metadata service may make. */
+    bool needs_other_node;
 
     /* Private. */
     struct routes *routes;
