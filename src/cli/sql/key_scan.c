@@ -1,5 +1,7 @@
 #include "cli/sql/key_scan.h"
 
+#include "base/mutant.h"
+
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -11,6 +13,8 @@ enum {
     PAGE_SIZE_FIRST = 128,
     PAGE_SIZE_MAX = 8192,
 };
+
+#define LABEL_MAX ((i64)1 << 53) /* of the cursors of a range-partitioned keyspace */
 
 struct key_scan {
     struct sql_scan base;
@@ -24,6 +28,9 @@ struct key_scan {
     struct sql_key_read listed;     /* the cursor and COUNT of the next SCAN */
     str *keys;                      /* borrowed from `listing` or from the filter */
     u32 key_count, key_cap, key_at; /* key_at: the next to read */
+    struct buf greatest_key;        /* of the earlier listings */
+    bool has_listed_keys;
+    enum { ORDER_UNKNOWN, ORDER_BY_SLOT, ORDER_BY_KEY } order;
 
     struct sql_batch first_pages; /* of consecutive keys */
     u32 reply_at;                 /* the first reply for keys[key_at] */
@@ -100,8 +107,53 @@ static bool shrinks_page(struct sql_key_read *read, struct sql_reply reply)
     return true;
 }
 
+/* Q.SCAN works only in a range-partitioned keyspace. Its range here is empty. */
+static bool find_order(struct key_scan *s)
+{
+    struct sql_batch b = {0};
+
+    sql_batch_begin(&b, "Q.SCAN");
+    sql_batch_add_text(&b, "0");
+    sql_batch_add_text(&b, "0");
+    bool ok = sql_client_call(s->client, &b);
+    struct sql_reply reply = ok ? sql_batch_reply(&b, 0) : (struct sql_reply){0};
+    if (ok && sql_reply_is_error(reply, "ERR"))
+        s->order = ORDER_BY_SLOT;
+    else if (ok && sql_reply_is_error(reply, ""))
+        ok = sql_client_reject(s->client, reply);
+    else
+        s->order = ORDER_BY_KEY;
+    sql_batch_done(&b);
+    return ok;
+}
+
+/* In a range-partitioned keyspace SCAN goes by key, and steps back after a split or a merge. */
+static bool drop_repeated_keys(struct key_scan *s, i64 cursor)
+{
+    str earlier = buf_str(&s->greatest_key), greatest = earlier;
+    bool may_repeat = cursor && cursor <= LABEL_MAX && s->has_listed_keys;
+    u32 kept = 0;
+
+    for (u32 i = 0; i < s->key_count; i++) {
+        bool is_behind = may_repeat && str_compare(s->keys[i], earlier) <= 0;
+        if (is_behind && !s->order && !find_order(s)) return false;
+        if (is_behind && s->order == ORDER_BY_KEY && !MUTANT(sql_repeats_keys)) continue;
+        if (str_compare(s->keys[i], greatest) > 0) greatest = s->keys[i];
+        s->keys[kept++] = s->keys[i];
+    }
+    s->key_count = kept;
+    s->has_listed_keys |= kept > 0;
+    if (greatest.at == earlier.at) return true;
+    buf_clear(&s->greatest_key);
+    buf_append_str(&s->greatest_key, greatest);
+    return true;
+}
+
 static bool list_keys(struct key_scan *s)
 {
+    i64 cursor = 0;
+
+    (void)str_to_i64(str_of(s->listed.cursor), &cursor);
     s->key_count = s->key_at = 0;
     request_listing(s);
     if (!sql_client_read(s->client, &s->listing)) return false;
@@ -112,7 +164,7 @@ static bool list_keys(struct key_scan *s)
     for (u64 left = sql_reply_array(&r); left; left--) add_key(s, sql_reply_string(&r));
     s->listed.has_more = strcmp(s->listed.cursor, "0") != 0;
     s->listed.page_size = sql_next_page_size(s->listed.page_size, whole.rest.len, SCAN_COUNT_MAX);
-    return !r.is_bad || sql_client_reject(s->client, whole);
+    return r.is_bad ? sql_client_reject(s->client, whole) : drop_repeated_keys(s, cursor);
 }
 
 /* ---- Pages ---- */
@@ -214,6 +266,7 @@ static void close_scan(struct sql_scan *base)
     sql_batch_done(&s->first_pages);
     sql_batch_done(&s->later_page);
     mem_free(s->keys);
+    buf_done(&s->greatest_key);
     mem_free(s);
 }
 
