@@ -2,7 +2,6 @@
 #include "cli/common/commands.h"
 #include "cli/common/dial.h"
 #include "cli/common/output.h"
-#include "verify/sim/sim.h"
 
 #include <stdio.h>
 #include <string.h>

@@ -8,6 +8,7 @@
 
 extern const char program_commit[]; /* main.c: what it was built from; "" where nobody knows */
 
+int sim_main(int argc, char **argv);
 int start_main(int argc, char **argv);
 int demo_main(int argc, char **argv);
 int wal_main(int argc, char **argv);

@@ -1,5 +1,6 @@
 #include "cli/sql/client.h"
 
+#include "base/mutant.h"
 #include "frontend/redis/commands/moment.h"
 #include "replica/machine/entry.h"
 #include "runtime/env/env_real.h"
@@ -123,7 +124,7 @@ static bool fail_connection(struct sql_client *c)
 static bool should_retry(struct sql_client *c, str reply)
 {
     if (!loader_error_passes(reply) && !str_begins(reply, STR("-CLOCKUNSAFE"))) return false;
-    nanos now = env_real_mono();
+    nanos now = tool_now(c->options.env);
     if (!c->retries_end) c->retries_end = now + RETRY_TIME;
     return now < c->retries_end;
 }
@@ -147,6 +148,16 @@ static enum loader_verdict take_reply(void *context, const struct loader_request
     return LOADER_DONE;
 }
 
+static bool ask_env(struct sql_client *c, str request, u32 index)
+{
+    str reply;
+
+    while (c->options.env->ask_redis(c->options.env, request, &reply))
+        if (take_reply(c, &(struct loader_request){.tag = index}, reply) == LOADER_DONE)
+            return true;
+    return sql_fail(c->error, "UNREACHABLE", "no node answers");
+}
+
 static bool send_request(struct sql_client *c, u32 index, const char *timestamp)
 {
     const struct sql_batch *b = c->batch;
@@ -159,7 +170,8 @@ static bool send_request(struct sql_client *c, u32 index, const char *timestamp)
         buf_printf(&request, "$2\r\nAT\r\n$%zu\r\nts:%s\r\n", strlen(timestamp) + 3, timestamp);
     buf_append(&request, buf_bytes(&b->requests) + begin, end - begin);
     c->request_count++;
-    bool ok = loader_put_tagged(&c->loader, &request, index);
+    bool ok = c->options.env ? ask_env(c, buf_str(&request), index)
+                             : loader_put_tagged(&c->loader, &request, index);
     buf_done(&request);
     return ok;
 }
@@ -181,7 +193,8 @@ static bool run_batch(struct sql_client *c, struct sql_batch *b, const char *tim
 
 bool sql_client_read(struct sql_client *c, struct sql_batch *b)
 {
-    if (!run_batch(c, b, c->timestamp)) return false;
+    if (!run_batch(c, b, MUTANT(sql_pages_have_no_timestamp) && c->has_read ? "" : c->timestamp))
+        return false;
     c->has_read = c->has_read || (b->kept && !sql_reply_is_error(sql_batch_reply(b, 0), ""));
     return true;
 }
@@ -278,6 +291,7 @@ bool sql_client_open(struct sql_client *c, const struct sql_client_options *opti
     struct loader *l = &c->loader;
 
     *c = (struct sql_client){.options = *options, .error = error};
+    if (options->env) return begin_snapshot(c);
     assert(options->nodes->count > 0);
     prepare_login(l, options);
     l->place_count = options->nodes->count;
@@ -288,4 +302,7 @@ bool sql_client_open(struct sql_client *c, const struct sql_client_options *opti
     return begin_snapshot(c);
 }
 
-void sql_client_close(struct sql_client *c) { loader_close(&c->loader); }
+void sql_client_close(struct sql_client *c)
+{
+    if (!c->options.env) loader_close(&c->loader);
+}

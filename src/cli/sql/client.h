@@ -9,6 +9,7 @@
 #pragma once
 
 #include "cli/common/loader.h"
+#include "cli/common/tool_env.h"
 #include "cli/sql/error.h"
 #include "cli/sql/reply.h"
 
@@ -20,6 +21,7 @@ struct sql_nodes { /* Redis addresses; the client takes the next one when a conn
 };
 
 struct sql_client_options { /* all members are borrowed while the client is open */
+    struct tool_env *env;   /* if set, it replaces the nodes, the keyspace and the login */
     const struct sql_nodes *nodes;
     const char *keyspace; /* NULL: the user's home keyspace */
     const char *at;       /* see sql_is_timestamp; NULL: now */

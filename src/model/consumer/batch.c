@@ -102,7 +102,8 @@ static struct row take_joined(struct batch *b)
     i64 count;
 
     if (!reply.len) return row;
-    b->joined = str_from(reply.at + reply.len, b->joined.len - reply.len);
+    if (!MUTANT(join_repeats_first_row))
+        b->joined = str_from(reply.at + reply.len, b->joined.len - reply.len);
     if (!resp_take_number(reply, '*', &count, &reply)) return row;
     if (resp_take_number(reply, '*', &count, &row.pairs))
         row.type = HEAD_TYPE_HASH;

@@ -26,7 +26,8 @@ struct workload { /* one row of workload/table.c */
     u8 db;              /* selected on each new connection */
     /* Instead: a database or keyspace for this connection. */
     u32 (*choose_db)(struct client *c);
-    /* The client is connected and idle: put commands on the connection. */
+    /* The client is connected and idle: put commands on the connection. NULL: the workload has
+     * no clients, only programs (workload_programs.h). */
     void (*turn)(struct client *c);
     /* A RESP reply to the command with this tag. Other protocols have callbacks of their own. */
     void (*reply)(struct client *c, u32 tag, u32 place, const struct reply *r);

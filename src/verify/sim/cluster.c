@@ -91,7 +91,11 @@ static void choose_clients(struct world *w)
         /* Rows after indexes are on request and take no random number, so that known seeds stay as they are. */
         bool drawn = row <= workload_row(&workload_indexes) && chance_one_in(p, 2);
         const char *list = w->options->workloads;
-        if (list ? sim_list_has(list, workload_at(row)->name) : drawn) chosen[count++] = workload_at(row);
+        if (list ? !sim_list_has(list, workload_at(row)->name) : !drawn) continue;
+        if (workload_at(row)->turn)
+            chosen[count++] = workload_at(row);
+        else
+            w->clientless_rows |= (u64)1 << row;
     }
     if (w->options->transactions && count > 1 && chance_one_in(p, 2)) { /* on the same few keys they meet more often */
         chosen[0] = chosen[prng_between(p, 1, count - 1)];
@@ -135,6 +139,7 @@ void cluster_start(struct world *w)
     for (u32 i = 0; i < w->client_count; i++) client_start(w->clients[i]);
     if (w->swarm) w->http_client = http_client_start(w);
     if (w->swarm) invariants_start(w);
+    workload_programs_start(w);
     faults_start(w);
     if (w->lock_ages) lock_ages_start(w);
     members_start(w);

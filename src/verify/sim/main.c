@@ -240,7 +240,7 @@ static void run_here(const struct sim_options *o, struct totals *t)
     mem_free(r);
 }
 
-int sim_main(int argc, char **argv)
+int sim_run_command(int argc, char **argv, const struct workload_programs *const *programs)
 {
     struct sim_options o;
     struct sim_config config;
@@ -248,6 +248,7 @@ int sim_main(int argc, char **argv)
 
     sim_options_defaults(&o);
     o.config_room = &config;
+    o.programs = programs;
     switch (sim_options_parse(&o, argc, argv)) {
     case SIM_HELP: sim_print_help(); return 0;
     case SIM_USAGE: return 2;

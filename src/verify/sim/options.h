@@ -12,6 +12,7 @@ enum sim_mode {
 };
 
 struct door_ops;
+struct workload_programs;
 
 struct sim_options {
     u64 seed_first, seed_last;
@@ -38,6 +39,7 @@ struct sim_options {
     struct sim_config *config_room; /* where --config puts it; NULL: there is none */
     const char *config_path;
     const struct door_ops *const *doors; /* of every node; ended by NULL */
+    const struct workload_programs *const *programs; /* ended by NULL; optional */
     const char *commit;       /* "2pc" or "3pc": only that is shown; else NULL */
     const char *mutant;       /* NULL: none */
     const char *faults;       /* NULL: as the seed draws; else a comma list of fault names, or "none" */

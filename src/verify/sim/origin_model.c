@@ -6,6 +6,17 @@
 #define OBJECT_BEGIN STR("{\"v\":\"")
 #define OBJECT_END   STR("\"}")
 
+const struct cache_commands *model_commands(const struct origin_model *m)
+{
+    static const struct cache_commands types[CACHE_TYPES] = {
+        [CACHE_STRING] = {"type=string", "GET", "SET", NULL},
+        [CACHE_HASH] = {"type=hash", "HGET", "HSET", "v"},
+        [CACHE_JSON] = {"type=json", "JSON.GET", "JSON.SET", "$"},
+    };
+
+    return &types[m->type];
+}
+
 static u32 write_count(const struct origin_model *m)
 {
     return (u32)(m->writes.len / sizeof(struct model_write));

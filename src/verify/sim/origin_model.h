@@ -10,7 +10,12 @@
 
 enum cache_mode { CACHE_THROUGH, CACHE_BEHIND, CACHE_READ_ONLY, CACHE_MODES };
 enum cache_type { CACHE_STRING, CACHE_HASH, CACHE_JSON, CACHE_TYPES };
-enum { KEYS_PER_CACHE = 12, MODEL_KEYS = CACHE_MODES * KEYS_PER_CACHE };
+/* The keys from SHARED_KEYS on belong to the workload `recovery`. */
+enum {
+    KEYS_PER_CACHE = 12,
+    SHARED_KEYS = CACHE_MODES * KEYS_PER_CACHE,
+    MODEL_KEYS = SHARED_KEYS + KEYS_PER_CACHE
+};
 
 #define WRITE_NIL     0 /* in place of a write's number: the key is absent */
 #define WRITE_INVALID UINT32_MAX
@@ -37,6 +42,14 @@ struct origin_model {
     struct buf writes; /* struct model_write, from number 1 */
     struct model_key keys[MODEL_KEYS];
 };
+
+struct cache_commands {
+    const char *option; /* of Q.ORIGIN SET */
+    const char *read, *write;
+    const char *member; /* the argument after the key; of a read, only in a hash */
+};
+
+const struct cache_commands *model_commands(const struct origin_model *m);
 
 /* Such a key changes only at the origin, and the others only through the cache. */
 static inline bool model_key_is_external(u32 key)

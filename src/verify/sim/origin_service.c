@@ -199,6 +199,10 @@ static void execute(struct sim_origin *o, const struct request *r, struct buf *o
     static const u32 failures[] = {408, 429, 500, 503};
     bool fails = draw_failure(o);
 
+    if (o->holds_own_writes && r->key >= SHARED_KEYS && r->method != METHOD_GET) {
+        respond(out, 503, 0, STR("held"));
+        return;
+    }
     if (!fails || chance_one_in(&o->chance, 3))
         (r->method == METHOD_GET ? execute_get : execute_write)(o, r, out);
     if (!fails) return;
@@ -294,7 +298,9 @@ u32 sim_origin_change(struct sim_origin *o, u32 key, bool is_delete)
 
 void sim_origin_make(struct world *w)
 {
-    if (!workload_has_clients(w, &workload_origins)) return;
+    bool recovers = workload_has_clients(w, &workload_recovery);
+
+    if (!recovers && !workload_has_clients(w, &workload_origins)) return;
     struct sim_origin *o = w->origin = mem_zalloc(sizeof *o);
     struct host *h = o->host = host_new(w, w->host_count + 1, false);
 
@@ -316,7 +322,7 @@ void sim_origin_make(struct world *w)
     o->model.world = w;
     o->model.value_bytes = chance_one_in(&o->chance, 3) ? LARGE_VALUE_BYTES : 0;
     o->model.type = (enum cache_type)prng_below(&o->chance, CACHE_TYPES);
-    for (u32 key = 0; key < MODEL_KEYS; key++)
+    for (u32 key = 0; key < (recovers ? MODEL_KEYS : SHARED_KEYS); key++)
         model_complete_write(&o->model, sim_origin_change(o, key, false));
 }
 
@@ -325,6 +331,7 @@ void sim_origin_finish(struct world *w)
     struct sim_origin *o = w->origin;
     u32 first = 0;
 
+    if (!workload_has_clients(w, &workload_origins)) return;
     while (w->clients[first]->workload != &workload_origins) first++;
     struct client *auditor = w->clients[first];
     o->is_auditing = true;

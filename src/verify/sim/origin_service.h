@@ -25,6 +25,7 @@ struct sim_origin {
     bool is_conditional;
     bool is_defined[CACHE_MODES];
     bool is_auditing, is_audited;
+    bool holds_own_writes; /* writes of the keys from SHARED_KEYS on fail */
 
     /* Private to origin_service.c. */
     struct host *host;
@@ -37,7 +38,7 @@ struct sim_origin {
     u64 loads, writes, old_versions, conflicts, failures;
 };
 
-/* After all clients are made. Does nothing unless some run workload/origins.c. */
+/* After all clients are made. Does nothing unless a workload needs the origin. */
 void sim_origin_make(struct world *w);
 void sim_origin_free(struct world *w);
 

@@ -29,6 +29,10 @@ static const struct reserved {
     [PROJECTIONS_RELAY] = {&workload_projections, "projections-relay", TARGET, NULL},
     [PROJECTIONS_TOPIC] = {&workload_projections, PROJECTIONS_TOPIC_NAME, TOPIC, NULL},
     [SNAPSHOTS_ACCOUNTS] = {&workload_snapshots, "snapshots-accounts", SNAPSHOTS, "account:"},
+    [RECOVERY_ORDERS] = {&workload_recovery, RECOVERY_ORDERS_NAME, SOURCE, "order:"},
+    [RECOVERY_TOTALS] = {&workload_recovery, "recovery-totals", TARGET, NULL},
+    [RECOVERY_SUMS] = {&workload_recovery, "recovery-sums", TARGET, NULL},
+    [RECOVERY_CACHE] = {&workload_recovery, "recovery-cache", SOURCE, ORIGIN_KEY_PREFIX},
 };
 
 static const struct core_keyspace *find(const struct core *map, const struct reserved *r)
@@ -40,7 +44,7 @@ bool workload_has_clients(const struct world *w, const struct workload *k)
 {
     for (u32 i = 0; i < w->client_count; i++)
         if (w->clients[i]->workload == k) return true;
-    return false;
+    return w->clientless_rows >> workload_row(k) & 1;
 }
 
 bool reserved_keyspaces_are_needed(const struct world *w)
@@ -64,19 +68,31 @@ u32 reserved_keyspace_id(const struct world *w, enum reserved_keyspace which)
     for (u32 i = 0; i < RESERVED_KEYSPACES; i++)
         if (!map || (reserved[i].workload == reserved[which].workload && !find(map, &reserved[i])))
             return 0;
-    return find(map, &reserved[which])->id;
+    u32 id = find(map, &reserved[which])->id;
+    return churn_drops(w, id) ? 0 : id;
+}
+
+void reserved_keyspace_replace(struct world *w, u32 id)
+{
+    assert(id < KEYSPACES_MAX);
+    w->churn->drops[id] = true;
 }
 
 /* ---- Creation ---- */
 
-static bool may_create(const struct churn *c, const struct core *map, const struct reserved *r)
+static bool may_create(const struct churn *c, const struct core *map, const struct workload *k)
 {
     u32 count, up = 0;
     const struct core_node *const *nodes = core_nodes(map, &count);
 
     for (u32 i = 0; i < count; i++) up += nodes[i]->state == CORE_UP;
     return up >= NODES_MIN && c->lost_count <= 1 &&
-           core_cluster(map)->version >= workload_needs(workload_row(r->workload)).level;
+           core_cluster(map)->version >= workload_needs(workload_row(k)).level;
+}
+
+bool reserved_keyspaces_are_possible(const struct world *w, const struct workload *k)
+{
+    return !churn_map(w) || may_create(w->churn, churn_map(w), k);
 }
 
 static void add_setting(struct core_command *cmd, const char *name, const char *value)
@@ -125,11 +141,20 @@ bool reserved_keyspaces_create(struct churn *c, const struct core *map)
 {
     struct world *w = c->world;
     struct prng *p = world_chance(w, CHANCE_MEMBERS);
+    bool is_over = faults_are_over(w) && !w->options->calm;
 
-    if (faults_are_over(w) && !w->options->calm) return false;
     for (const struct reserved *r = reserved; r < reserved + RESERVED_KEYSPACES; r++) {
-        if (!workload_has_clients(w, r->workload) || find(map, r)) continue;
-        if (!may_create(c, map, r)) return false;
+        const struct core_keyspace *k = find(map, r);
+        if (k && churn_drops(w, k->id)) {
+            churn_ask(c,
+                      &(struct core_command){
+                          .op = CORE_KS_DROP, .keyspace = k->id, .name = str_of(r->name)},
+                      "drop keyspace", k->id);
+            return true;
+        }
+        if (k || !workload_has_clients(w, r->workload)) continue;
+        if (is_over && r->workload->turn) continue; /* clients have no time left; programs have */
+        if (!may_create(c, map, r->workload)) return false;
         if (r->role == TOPIC)
             create_topic(c, p, r->name);
         else

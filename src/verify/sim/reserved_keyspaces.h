@@ -1,5 +1,5 @@
-/* Keyspaces and topics that belong to one workload. The operator creates, splits and merges them, but never
- * drops them, and no other workload uses them. */
+/* Keyspaces and topics that belong to one workload. The operator creates, splits and merges them, and
+ * drops them only at the workload's request. No other workload uses them. */
 #pragma once
 
 #include "verify/sim/world.h"
@@ -21,19 +21,28 @@ enum reserved_keyspace {
     PROJECTIONS_RELAY,
     PROJECTIONS_TOPIC,
     SNAPSHOTS_ACCOUNTS,
+    RECOVERY_ORDERS,
+    RECOVERY_TOTALS,
+    RECOVERY_SUMS,
+    RECOVERY_CACHE,
     RESERVED_KEYSPACES,
 };
 
 #define CONSUMERS_SOURCE_NAME   "consumers-source"
 #define PROJECTIONS_SOURCE_NAME "projections-source"
 #define PROJECTIONS_TOPIC_NAME  "projections-changes"
+#define RECOVERY_ORDERS_NAME    "recovery-orders"
 #define ORIGIN_KEY_PREFIX       "item:"
 
 /* 0 until all keyspaces of its workload exist. */
 u32 reserved_keyspace_id(const struct world *w, enum reserved_keyspace which);
+/* The operator drops that keyspace, and creates an empty one of the same name. */
+void reserved_keyspace_replace(struct world *w, u32 id);
 
 bool workload_has_clients(const struct world *w, const struct workload *k);
 bool reserved_keyspaces_are_needed(const struct world *w);
+/* The cluster has the nodes and the format level for them. */
+bool reserved_keyspaces_are_possible(const struct world *w, const struct workload *k);
 bool reserved_keyspaces_include(const struct core_keyspace *k);
 /* Steps of the operator. False: the step is free for other work. */
 bool reserved_keyspaces_create(struct churn *c, const struct core *map);

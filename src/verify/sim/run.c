@@ -256,6 +256,7 @@ static void run_phases(struct world *w)
     if (!w->stopped && w->etcd) sim_etcd_finish(w);
     if (!w->stopped && w->kafka) sim_kafka_finish(w);
     if (!w->stopped && w->s3) sim_s3_finish(w);
+    workload_programs_finish(w);
     if (!w->stopped && w->origin) sim_origin_finish(w);
     if (!w->stopped) audit(w);
     if (!run_until(w, w->cluster ? CONVERGE_CLUSTER_MAX : CONVERGE_MAX, observe_converged)) {
@@ -310,6 +311,7 @@ void run_end(struct world *w)
             host_crash(w->hosts[i], false, "the end of the world");
         }
     net_free(w->net);
+    workload_programs_free(w);
     sim_etcd_free(w);
     sim_kafka_free(w);
     sim_s3_free(w);

@@ -3,4 +3,7 @@
  * The command line is in `quorate sim --help`; README.md has the reading order. */
 #pragma once
 
-int sim_main(int argc, char **argv);
+struct workload_programs;
+
+/* `programs` ends with NULL. */
+int sim_run_command(int argc, char **argv, const struct workload_programs *const *programs);

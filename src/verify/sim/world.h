@@ -6,6 +6,7 @@
 #include "verify/sim/chance.h"
 #include "verify/sim/heap.h"
 #include "verify/sim/options.h"
+#include "verify/sim/workload_programs.h"
 
 #define WORLD_HOSTS_MAX 80
 #define WORLD_NODES_MAX 15
@@ -64,6 +65,8 @@ struct world {
     struct history *history;
     struct client *clients[WORLD_HOSTS_MAX];
     u32 client_count;
+    u64 clientless_rows; /* a bit for each workload of the seed that has only programs */
+    void *programs[WORKLOAD_PROGRAMS_MAX]; /* owned: the states of options->programs */
     u8 *keys_seen; /* owned: which of the first text_count texts of the history are keys; made for the audit */
     u32 text_count;
 

@@ -1,6 +1,7 @@
 /* Q.ORIGIN SET, SHOW and DROP. Each can be repeated after an unknown outcome. */
 #include "frontend/redis/origins/origins.h"
 
+#include "base/mutant.h"
 #include "frontend/redis/consumers/request.h"
 #include "frontend/redis/dispatch.h"
 #include "model/consumer/options.h"
@@ -241,7 +242,7 @@ static bool serve_drop(struct consumer_request *r)
 {
     struct origin_copy origin;
     bool is_valid = origin_copy_init(&origin, job_map(&r->job), r->keyspace);
-    bool is_forced = r->name.len || !is_valid;
+    bool is_forced = r->name.len || !is_valid || MUTANT(origin_drop_discards_writes);
     u64 epoch = origin.definition.settings.epoch;
     bool ok = (epoch || job_fail(&r->job, NO_ORIGIN)) && (is_forced || drain(r, &origin, &epoch)) &&
               define(r, epoch, STR("")) && configure_after(r, epoch);

@@ -1,5 +1,5 @@
 /* The requests of `quorate backup` (docs/formats/backup.md) for the groups that one node leads.
- * The rows are read and discarded: restore is not simulated. */
+ * The rows are read and discarded. cli/sim/recovery.c makes whole backups, and restores them. */
 #pragma once
 
 #include "base/buf.h"

@@ -172,6 +172,10 @@ void swarm_make_clients(struct world *w)
 
     for (u32 row = 0; workload_at(row); row++) {
         if (!has_workload(w->swarm->drawn, workload_at(row))) continue;
+        if (!workload_at(row)->turn) {
+            w->clientless_rows |= (u64)1 << row;
+            continue;
+        }
         u32 count = workload_at(row) == &workload_batches ? CLIENTS_OF_BATCHES
                                                           : CLIENTS_PER_WORKLOAD;
         nanos pause = workload_at(row) == &workload_scripts ? SCRIPTS_THINK_FACTOR * think : think;

@@ -94,33 +94,23 @@ static str add_write(struct client *c, bool is_delete, struct buf *value)
 
 /* ---- The commands of each type ---- */
 
-static const struct {
-    const char *option;
-    const char *read, *write;
-    const char *member; /* the argument after the key; of a read, only in a hash */
-} types[CACHE_TYPES] = {
-    [CACHE_STRING] = {"type=string", "GET", "SET", NULL},
-    [CACHE_HASH] = {"type=hash", "HGET", "HSET", "v"},
-    [CACHE_JSON] = {"type=json", "JSON.GET", "JSON.SET", "$"},
-};
-
 static void put_read(struct client *c, u32 tag, str key)
 {
-    enum cache_type type = model_of(c)->type;
-    const str words[] = {str_of(types[type].read), key, STR("v")};
+    const struct cache_commands *commands = model_commands(model_of(c));
+    const str words[] = {str_of(commands->read), key, STR("v")};
 
-    client_send(c, tag, NO_PLACE, type == CACHE_HASH ? 3 : 2, words);
+    client_send(c, tag, NO_PLACE, model_of(c)->type == CACHE_HASH ? 3 : 2, words);
 }
 
 static void put_write(struct client *c, u32 tag, str key, str value)
 {
-    enum cache_type type = model_of(c)->type;
+    const struct cache_commands *commands = model_commands(model_of(c));
 
-    if (types[type].member)
-        CLIENT_SEND(c, tag, NO_PLACE, str_of(types[type].write), key, str_of(types[type].member),
+    if (commands->member)
+        CLIENT_SEND(c, tag, NO_PLACE, str_of(commands->write), key, str_of(commands->member),
                     value);
     else
-        CLIENT_SEND(c, tag, NO_PLACE, str_of(types[type].write), key, value);
+        CLIENT_SEND(c, tag, NO_PLACE, str_of(commands->write), key, value);
 }
 
 /* Returns the old values of its keys, and writes those for which it has a value. */
@@ -148,7 +138,7 @@ static void send_define(struct client *c)
 
     CLIENT_SEND(c, DEFINE, NO_PLACE, STR("Q.ORIGIN"), STR("SET"),
                 STR("url=http://" SIM_ORIGIN_ADDRESS "/$suffix"), STR("prefix=" ORIGIN_KEY_PREFIX),
-                str_of(modes[s->mode]), str_of(types[model_of(c)->type].option),
+                str_of(modes[s->mode]), str_of(model_commands(model_of(c))->option),
                 STR("refresh-ahead=50%"), STR("miss-ttl=1s"), ttl, timeout, limit,
                 str_of(origin_of(c)->is_conditional ? "conditional=yes" : "conditional=no"));
 }
@@ -234,14 +224,14 @@ static void send_set(struct client *c)
 
 static void send_script(struct client *c)
 {
-    enum cache_type type = model_of(c)->type;
+    const struct cache_commands *commands = model_commands(model_of(c));
     struct buf bytes = {0};
     str first = add_random_key(c, false), value = add_write(c, false, &bytes);
     str second = add_random_key(c, chance_one_in(&c->chance, 2));
 
     CLIENT_SEND(c, SCRIPT, NO_PLACE, STR("EVAL"), STR(script), STR("2"), first, second,
-                str_of(types[type].read), str_of(types[type].write),
-                str_of(types[type].member ? types[type].member : ""), value);
+                str_of(commands->read), str_of(commands->write),
+                str_of(commands->member ? commands->member : ""), value);
     buf_done(&bytes);
 }
 
@@ -393,9 +383,9 @@ static void continue_audit(struct client *c)
     struct state *s = c->state;
     struct sim_origin *o = origin_of(c);
 
-    while (s->audit_key < MODEL_KEYS && !o->is_defined[s->audit_key / KEYS_PER_CACHE])
+    while (s->audit_key < SHARED_KEYS && !o->is_defined[s->audit_key / KEYS_PER_CACHE])
         s->audit_key += KEYS_PER_CACHE;
-    if (s->audit_key < MODEL_KEYS)
+    if (s->audit_key < SHARED_KEYS)
         begin(c, s->is_drained ? AUDIT_KEY : AUDIT_PENDING,
               (enum cache_mode)(s->audit_key / KEYS_PER_CACHE));
     else

@@ -3,9 +3,11 @@
  *
  * A statement takes a timestamp from TIME. It reads the accounts at that timestamp twice: by SCAN and
  * HGET, and from an index by FT.SEARCH with AFTER. Pages are small, and each may go to another node.
- * Both reads must return each account once, agree, and have the sum 0. */
+ * Both reads must agree, and have the sum 0. cli/sim/statements.c runs real statements beside them. */
 #include "verify/sim/workload/table.h"
 
+#include "model/core/core.h"
+#include "verify/sim/churn.h"
 #include "verify/sim/reserved_keyspaces.h"
 
 enum { ACCOUNTS = 10, AMOUNT_MAX = 100 };
@@ -73,9 +75,11 @@ static void report(struct client *c, const char *problem)
                     ((struct state *)c->state)->timestamp, problem);
 }
 
+static u32 account_of(str key) { return (u32)(key.at[key.len - 1] - '0') % ACCOUNTS; }
+
 static u32 add_account(struct client *c, struct table *t, str key)
 {
-    u32 account = (u32)(key.at[key.len - 1] - '0') % ACCOUNTS;
+    u32 account = account_of(key);
 
     if (t->accounts & BIT(account)) report(c, "has an account twice");
     t->accounts |= BIT(account);
@@ -114,13 +118,25 @@ static void continue_scan(struct state *s)
     s->next = s->unfetched ? FETCH : strcmp(s->cursor, "0") != 0 ? SCAN : SEARCH;
 }
 
+/* SCAN may, after a split or a merge of ranges. */
+static bool may_repeat_keys(const struct client *c)
+{
+    const struct core *map = churn_map(c->host->world);
+    const struct core_keyspace *k = map ? core_keyspace(map, c->db) : NULL;
+
+    return !k || k->parts[0]->is_range;
+}
+
 static void on_scan(struct client *c, const struct reply *r)
 {
     struct state *s = c->state;
 
     client_print(s->cursor, "%.*s", STR_ARG(r->items[0].text));
-    for (u32 i = 0; i < r->items[1].count; i++)
-        s->unfetched |= BIT(add_account(c, &s->scanned, r->items[1].items[i].text));
+    for (u32 i = 0; i < r->items[1].count; i++) {
+        str key = r->items[1].items[i].text;
+        if (may_repeat_keys(c) && s->scanned.accounts & BIT(account_of(key))) continue;
+        s->unfetched |= BIT(add_account(c, &s->scanned, key));
+    }
     continue_scan(s);
 }
 

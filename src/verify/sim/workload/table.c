@@ -4,6 +4,8 @@
 #define MEMORY  FEATURE_BIT(FEATURE_MEMORY)
 #define HISTORY FEATURE_BIT(FEATURE_HISTORY)
 
+const struct workload workload_recovery = {.name = "recovery"};
+
 static const struct {
     const struct workload *workload;
     struct workload_needs needs;
@@ -46,6 +48,7 @@ static const struct {
     {&workload_origins, {KINDS_RAFT & ~MEMORY, 3}, true},
     {&workload_projections, {KINDS_RAFT & ~MEMORY, 3}, true},
     {&workload_snapshots, {HISTORY, 3}, true},
+    {&workload_recovery, {KINDS_RAFT & ~MEMORY, 3}, true},
 };
 
 const struct workload *workload_at(u32 row) { return row < ARRAY_LEN(rows) ? rows[row].workload : NULL; }

@@ -1,0 +1,210 @@
+/* See program.h. */
+#include "verify/sim/program.h"
+
+#include "base/fiber.h"
+#include "wire/resp/resp.h"
+
+#define CONNECT_TIMEOUT (500 * NANOS_MS)
+#define REPLY_BYTES_MAX (16 * MIB)
+
+enum { RESP_STREAM, HTTP_STREAM };
+
+/* ---- The host ---- */
+
+static struct program *program_of(const struct env *env)
+{
+    return CONTAINER_OF(env, struct host, env)->program;
+}
+
+static void on_reply(struct resp_client *c, str reply)
+{
+    struct program *p = program_of(c->config.env);
+
+    buf_append_str(&p->received, reply);
+    if (!c->awaited) p->wake_at = 0;
+}
+
+static void on_closed(struct resp_client *c) { program_of(c->config.env)->wake_at = 0; }
+
+static void on_response(struct http_client_conn *c, enum http_fault fault)
+{
+    struct program *p = program_of(c->config.env);
+
+    p->http_fault = fault;
+    p->wake_at = 0;
+}
+
+static void resume(struct program *p)
+{
+    p->wake_at = NANOS_NEVER;
+    if (!p->fiber || fiber_resume(p->fiber)) return;
+    fiber_free(p->fiber);
+    p->fiber = NULL;
+}
+
+static bool turn(struct host *h)
+{
+    struct program *p = h->program;
+    struct env_event event;
+
+    while (env_next_event(&h->env, &event)) {
+        if (event.stream->kind == HTTP_STREAM)
+            http_client_on_event(event.stream->owner, &event);
+        else
+            resp_client_on_event(event.stream->owner, &event);
+    }
+    if (program_now(p) >= p->wake_at) resume(p);
+    http_client_flush(&p->http, program_now(p));
+    nanos wake_at = u64_min(p->wake_at, http_client_deadline(&p->http));
+    for (u32 i = 0; i < PROGRAM_CONNECTIONS; i++) {
+        resp_client_flush(&p->connections[i], program_now(p));
+        wake_at = u64_min(wake_at, resp_client_deadline(&p->connections[i]));
+    }
+    env_wake_at(&h->env, wake_at);
+    return false;
+}
+
+static void run_on_fiber(void *context)
+{
+    struct program *p = context;
+
+    p->run(p);
+}
+
+void program_start(struct program *p, struct world *w, u64 stream, void (*run)(struct program *p))
+{
+    p->world = w;
+    p->run = run;
+    prng_init(&p->chance, w->seed, stream);
+    p->host = host_new(w, w->host_count + 1, false);
+    w->hosts[w->host_count++] = p->host;
+    p->host->program = p;
+    p->host->turn = turn;
+    p->host->up = true;
+    p->fiber = fiber_new(4 * FIBER_STACK); /* SQLite recurses */
+    fiber_begin(p->fiber, run_on_fiber, p);
+    host_turn_by(p->host, w->now);
+}
+
+void program_done(struct program *p)
+{
+    p->is_cancelled = true;
+    resume(p);
+    for (u32 i = 0; i < PROGRAM_CONNECTIONS; i++) resp_client_done(&p->connections[i]);
+    http_client_done(&p->http);
+    buf_done(&p->received);
+}
+
+/* ---- On the fiber ---- */
+
+/* Returns at that time, or after an event. */
+static bool wait_until(struct program *p, nanos at)
+{
+    p->wake_at = at;
+    if (!p->is_cancelled) fiber_pause(p->fiber);
+    return !p->is_cancelled;
+}
+
+bool program_sleep(struct program *p, nanos duration)
+{
+    for (nanos until = program_now(p) + duration; program_now(p) < until;)
+        if (!wait_until(p, until)) return false;
+    return !p->is_cancelled;
+}
+
+bool program_pause(struct program *p, nanos mean)
+{
+    return program_sleep(p, 1 + prng_below(&p->chance, 2 * mean));
+}
+
+bool program_is_connected(const struct program *p, u32 connection)
+{
+    return resp_client_is_open(&p->connections[connection]);
+}
+
+bool program_dial(struct program *p, u32 connection, const struct node_config *node)
+{
+    static const struct resp_client_handler handler = {on_reply, on_closed};
+    struct resp_client *c = &p->connections[connection];
+
+    while (!resp_client_is_closed(c))
+        if (!wait_until(p, NANOS_NEVER)) return false;
+    if (p->is_cancelled) return false;
+    resp_client_init(c, &(struct resp_client_config){.env = &p->host->env,
+                                                     .kind = RESP_STREAM,
+                                                     .host = node->host,
+                                                     .port = node->redis_port,
+                                                     .connect_timeout = CONNECT_TIMEOUT,
+                                                     .reply_bytes_max = REPLY_BYTES_MAX,
+                                                     .handler = &handler});
+    resp_client_dial(c, STR(""), STR(""), program_now(p));
+    return true;
+}
+
+void program_hang_up(struct program *p, u32 connection)
+{
+    if (!p->is_cancelled) resp_client_close(&p->connections[connection]);
+}
+
+bool program_exchange(struct program *p, u32 connection, str commands, u32 count, nanos timeout)
+{
+    struct resp_client *c = &p->connections[connection];
+
+    p->reply = p->replies = STR("");
+    if (p->is_cancelled || !resp_client_is_open(c)) return false;
+    buf_clear(&p->received);
+    resp_client_send(c, commands, count, timeout, program_now(p));
+    while (c->awaited && !resp_client_is_closed(c))
+        if (!wait_until(p, NANOS_NEVER)) return false;
+    if (c->awaited) return false;
+    p->reply = p->replies = buf_str(&p->received);
+    for (size_t len; (len = resp_value_length(p->reply)) < p->reply.len;)
+        p->reply = str_from(p->reply.at + len, p->reply.len - len);
+    return true;
+}
+
+bool program_reply_is(const struct program *p, const char *beginning)
+{
+    return str_begins(p->reply, str_of(beginning));
+}
+
+bool program_take_number(str *rest, i64 *out)
+{
+    str whole, text, behind;
+
+    if (resp_take_number(*rest, ':', out, rest)) return true;
+    if (resp_take_bulk(rest, &whole, &text)) return str_to_i64(text, out);
+    if (!resp_take_number(*rest, '$', out, &behind) || *out != -1) return false;
+    *rest = behind;
+    *out = 0;
+    return true;
+}
+
+u32 program_ask_http(struct program *p, const char *host, u16 port,
+                     const struct http_client_request *request)
+{
+    static const struct http_client_handler handler = {.on_done = on_response};
+
+    if (p->is_cancelled) return 0;
+    http_client_done(&p->http);
+    http_client_init(&p->http,
+                     &(struct http_client_config){
+                         .env = &p->host->env,
+                         .kind = HTTP_STREAM,
+                         .host = host,
+                         .port = port,
+                         .handler = &handler,
+                         .limits = {.head_bytes = 16 * KIB, .body_bytes = REPLY_BYTES_MAX},
+                         .input_bytes = 64 * KIB});
+    err e = http_client_send(&p->http, request);
+    assert(!e);
+    while (http_client_is_busy(&p->http))
+        if (!wait_until(p, NANOS_NEVER)) return 0;
+    p->reply = buf_str(&p->http.body);
+    return p->http_fault ? 0 : http_client_head(&p->http)->status;
+}
+
+str program_http_field(const struct program *p, const char *name)
+{
+    return http_fields_get(http_client_head(&p->http)->fields, name);
+}
