@@ -90,7 +90,7 @@ struct machine_ops {
      * machines whose replicas have a log each. */
     void (*lost)(struct machine *m, u64 life);
     /* An operator has accepted that committed entries from before `term` are lost. Appends the body of a TICK that precedes all
-     * further writes; empty: the state knows of this loss. Optional: no client can tell. */
+     * further writes and linearizable reads; empty: the state knows of this loss. Optional: no client can tell. */
     void (*note_loss)(const struct machine *m, u64 term, struct buf *tick_body);
     /* Of all rows and the state; equal on replicas that applied the same entries. */
     err (*digest)(struct machine *m, u64 *out);

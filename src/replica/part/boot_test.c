@@ -367,6 +367,88 @@ TEST(boot, a_crash_while_entries_count_in_memory_makes_it_recover_by_an_operator
     done(&x);
 }
 
+static struct {
+    bool is_known;
+    u32 reads, early; /* early: the reads and splits before the machine knew of the loss */
+} loss;
+
+static void put_loss(const struct machine *m, u64 term, struct buf *body)
+{
+    (void)m, (void)term;
+    if (!loss.is_known) buf_append_text(body, "loss");
+}
+
+static err apply_loss(struct machine *m, const struct entry *e, u64 ver, struct buf *out)
+{
+    loss.is_known |= e->op == ENTRY_TICK && str_equal(e->body, STR("loss"));
+    return texts_apply(m, e, ver, out);
+}
+
+static bool count_direct_read(struct machine *m, const struct entry *e, u64 now_us, u64 seed, struct buf *out)
+{
+    (void)m, (void)e, (void)now_us, (void)seed, (void)out;
+    loss.reads++;
+    loss.early += !loss.is_known;
+    return true;
+}
+
+static err count_read(struct machine *m, const struct entry *e, u64 now_us, u64 seed, struct buf *out, bool *need_tick)
+{
+    *need_tick = !count_direct_read(m, e, now_us, seed, out);
+    return OK;
+}
+
+static bool count_split(const struct machine *m, u16 slot, str key)
+{
+    (void)m, (void)slot, (void)key;
+    loss.early += !loss.is_known;
+    return false;
+}
+
+static u64 some_time_us(void *context, u64 log_us, bool *exact)
+{
+    (void)context;
+    *exact = true;
+    return log_us + 1;
+}
+
+static void ignore_answer(void *context, const struct part_answer *a) { (void)context, (void)a; }
+
+TEST(boot, no_read_and_no_split_precedes_the_tick_of_a_recovery)
+{
+    struct raft_config founders = {0};
+    struct fixture x = alone_in_memory(&founders);
+    struct machine_ops ops = texts_ops;
+    struct buf body = {0}, reply = {0};
+
+    ops.note_loss = put_loss;
+    ops.apply = apply_loss;
+    ops.read = count_read;
+    ops.read_direct = count_direct_read;
+    ops.can_split = count_split;
+    crash(&x);
+    x.ops = &ops;
+    start(&x, false);
+    x.part->host.answer = ignore_answer;
+    x.part->host.time_us = some_time_us;
+    CHECK_OK(part_boot(x.part, x.rig->w));
+    CHECK_OK(part_recover(x.part));
+    entry_encode_command(0, &STR("name"), 1, &body);
+    const struct entry read = {.apply_ver = ENTRY_APPLY_VER, .op = ENTRY_COMMAND, .body = buf_str(&body)};
+    for (u64 number = 1; number <= 60; number++) {
+        struct part_request request = {
+            .kind = PART_READ, .from = {1, 1, number}, .entry = entry_make(&read), .deadline = NANOS_NEVER};
+        part_submit(x.part, &request);
+        (void)part_read_direct(x.part, &read, x.rig->f->clock, &reply);
+        part_split(x.part, &(struct part_split){.child = 9, .block_first = 9000, .block_count = 1000, .slot = 100}, &request.from);
+        turns(&x, 1);
+    }
+    CHECK(loss.reads);
+    CHECK_EQ(loss.early, 0);
+    buf_done(&body);
+    done(&x);
+}
+
 TEST(boot, a_clean_stop_leaves_nothing_in_doubt)
 {
     struct raft_config founders = {0};
@@ -740,6 +822,7 @@ TEST_MAIN(RUN(boot, entries_behind_a_replaced_suffix_that_the_marker_covers_are_
           RUN(boot, a_loss_is_accepted_only_where_nobody_else_is_a_member),
           RUN(boot, refilled_rows_are_whole),
           RUN(boot, a_crash_while_entries_count_in_memory_makes_it_recover_by_an_operators_word_only),
+          RUN(boot, no_read_and_no_split_precedes_the_tick_of_a_recovery),
           RUN(boot, a_clean_stop_leaves_nothing_in_doubt),
           RUN(boot, what_a_power_cut_would_lose_is_told),
           RUN(boot, a_vote_waits_for_the_disk_where_entries_count_in_memory),

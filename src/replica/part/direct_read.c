@@ -7,7 +7,8 @@ static bool is_plain(const struct part *p)
 {
     if (p->failed || p->work.entry || p->read.walking || p->read.no_more) return false;
     if (p->has_txns || locked_is_in_use(p) || p->track || p->options.has_siblings) return false;
-    return p->machine->ops->read_direct && !merge_is_frozen(p) && !read_has_read_much(p);
+    return p->machine->ops->read_direct && !merge_is_frozen(p) && !read_has_read_much(p) &&
+           ticks_loss_is_applied(p);
 }
 
 static bool holds_lease(const struct part *p, nanos now)

@@ -64,10 +64,12 @@ static void settle(struct part *p, enum part_status status, u64 index, str reply
 void merge_propose(struct part *p, u8 op, str body, u64 asked, const struct part_waiter *from)
 {
     static const struct part_waiter nobody;
+    /* Another group would get the rows, and never learn of the loss. */
+    bool precedes_loss = op != ENTRY_MERGE && !merge_is_frozen(p) && ticks_may_owe_loss(p);
 
     if (op != ENTRY_SPLIT && !p->machine->ops->merge) {
         part_answer(p, from, PART_REFUSED, 0, STR("this partition is not merged"));
-    } else if (!ticks_operation_ok(p, op, body, &nobody)) {
+    } else if (precedes_loss || !ticks_operation_ok(p, op, body, &nobody)) {
         part_answer(p, from, raft_is_leader(p->raft) ? PART_OVERLOADED : PART_NOT_LEADER, 0, str_from("", 0));
     } else {
         wait_for(p, from);

@@ -101,6 +101,8 @@ u64 ticks_session(struct part *p, u8 op, const struct session_id *id);
 bool ticks_may_stamp(struct part *p);                  /* else nothing is stamped now */
 /* A new partition does not know its slots yet: its first leader says them, and writes wait. */
 bool ticks_note_loss(struct part *p); /* false: no write may be proposed yet */
+bool ticks_may_owe_loss(const struct part *p);    /* the group has had a loss, and this leader has not run ticks_note_loss */
+bool ticks_loss_is_applied(const struct part *p); /* false: no linearizable read may run yet */
 bool ticks_wait_for_span(struct part *p);
 /* An entry of split.c or merge.c. _ok: false, and nobody is answered: not leader, or no room. */
 void ticks_operation(struct part *p, u8 op, str body, const struct part_waiter *from);

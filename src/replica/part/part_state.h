@@ -201,8 +201,8 @@ struct part {
     struct {                       /* ticks.c */
         u64 index, us;             /* of the latest TICK that this leader proposed for a time */
         u64 span_index, span_term; /* where this leader's SPAN is */
-        u64 loss_noted_term;     /* in which this leader has told the machine of accepted losses */
-        bool has_noted_own_loss; /* that of options.accepts_loss */
+        u64 loss_noted_term; /* in which this leader has told the machine of accepted losses */
+        u64 loss_index;      /* of that TICK; 0: none was needed */
     } ticks;
 
     struct { /* sweep.c */

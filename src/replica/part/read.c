@@ -172,6 +172,19 @@ static void read_behind_tick(struct part *p, struct queued *q, u64 now_us)
         finish(p, q, p->disk_full ? PART_DISK_FULL : PART_OVERLOADED, str_from("", 0));
 }
 
+/* After an accepted loss, the state may hold what a lost entry had removed, until the machine has applied the TICK of the loss. */
+static void read_behind_loss(struct part *p, struct queued *q)
+{
+    if (!ticks_note_loss(p)) {
+        finish(p, q, p->disk_full ? PART_DISK_FULL : PART_OVERLOADED, str_from("", 0));
+        return;
+    }
+    q->target = p->ticks.loss_index;
+    q->ceiling = u64_max(q->ceiling, q->target);
+    q->read_round = 0;
+    read_admit(p, q);
+}
+
 /* Beside writes, or else at the front, and then nothing is applied before it has ended. */
 static void set_aside(struct part *p, struct queued *q)
 {
@@ -197,6 +210,10 @@ static err run_read(struct part *p, struct queued *q)
     u64 now_us = at_clock ? clock_us : u64_max(stamp_time_us(p), clock_us);
     enum read_result result;
 
+    if (UNLIKELY(!ticks_loss_is_applied(p)) && !merge_is_frozen(p)) {
+        read_behind_loss(p, q);
+        return OK;
+    }
     if (q->req.kind == PART_INDEX) {
         if (LIKELY(!p->track) || !track_holds_index(p, q->req.replicas, q->req.from.number))
             follow_answer_index(p, q, merge_is_frozen(p));

@@ -94,17 +94,10 @@ static u64 propose_tick(struct part *p, u64 hlc, str body)
     return index;
 }
 
-static bool has_noted_own_loss(struct part *p)
+static bool has_noted_own_loss(const struct part *p)
 {
-    struct buf body = {0};
-
-    if (p->ticks.has_noted_own_loss || !p->options.accepts_loss) return true;
-    if (p->ticks.loss_noted_term)
-        p->machine->ops->note_loss(p->machine, p->ticks.loss_noted_term, &body);
-    p->ticks.has_noted_own_loss = raft_config(p->raft)->count > 1 ||
-                                  (p->ticks.loss_noted_term && !body.len);
-    buf_done(&body);
-    return p->ticks.has_noted_own_loss;
+    return !p->options.accepts_loss || raft_config(p->raft)->count > 1 ||
+           (p->ticks.loss_noted_term && p->ticks.loss_index <= p->apply.applied);
 }
 
 bool part_has_logged_loss(struct part *p)
@@ -114,21 +107,55 @@ bool part_has_logged_loss(struct part *p)
 }
 
 /* A recovery is in the group's configuration, so every leader knows of it. A node that is alone knows of its loss for one start. */
+static u64 latest_loss(const struct part *p)
+{
+    const struct raft_recoveries *recoveries = &raft_config(p->raft)->recoveries;
+
+    if (!has_noted_own_loss(p)) return raft_term(p->raft);
+    return recoveries->count ? recoveries->items[recoveries->count - 1].term : 0;
+}
+
+static void put_loss_tick(const struct part *p, struct buf *body)
+{
+    if (latest_loss(p)) p->machine->ops->note_loss(p->machine, latest_loss(p), body);
+}
+
+bool ticks_may_owe_loss(const struct part *p)
+{
+    return p->machine->ops->note_loss && p->ticks.loss_noted_term != raft_term(p->raft) &&
+           latest_loss(p);
+}
+
+/* The leader has applied the entries of earlier terms, so the machine can tell whether the loss matters. */
 bool ticks_note_loss(struct part *p)
 {
     u64 term = raft_term(p->raft);
     struct buf body = {0};
 
     if (LIKELY(!p->machine->ops->note_loss || p->ticks.loss_noted_term == term)) return true;
-    const struct raft_recoveries *recoveries = &raft_config(p->raft)->recoveries;
-    u64 loss = recoveries->count ? recoveries->items[recoveries->count - 1].term : 0;
-    if (!has_noted_own_loss(p)) loss = term;
-    if (loss) p->machine->ops->note_loss(p->machine, loss, &body);
-    bool is_noted = !body.len || propose_tick(p, stamp_next(p, stamp_time_us(p)), buf_str(&body));
+    put_loss_tick(p, &body);
+    u64 index = body.len && ticks_may_stamp(p)
+                    ? propose_tick(p, stamp_next(p, stamp_time_us(p)), buf_str(&body))
+                    : 0;
+    bool is_noted = !body.len || index;
     buf_done(&body);
     if (!is_noted) return false;
     p->ticks.loss_noted_term = term;
+    p->ticks.loss_index = index;
     return true;
+}
+
+bool ticks_loss_is_applied(const struct part *p)
+{
+    struct buf body = {0};
+
+    if (LIKELY(p->ticks.loss_noted_term == raft_term(p->raft)))
+        return p->ticks.loss_index <= p->apply.applied || MUTANT(read_precedes_loss_tick);
+    if (!ticks_may_owe_loss(p)) return true;
+    put_loss_tick(p, &body);
+    bool is_applied = !body.len;
+    buf_done(&body);
+    return is_applied || MUTANT(read_precedes_loss_tick);
 }
 
 bool ticks_may_stamp(struct part *p)
