@@ -281,11 +281,9 @@ static enum finding find(struct cached_read *r, struct cache_entry *entry)
     enum bucket_status status = cache_ask(call->co, &r->cache->link, get, &call->answer);
     r->version = (struct object_id){0};
     if (status == BUCKET_NO_OBJECT) return FOUND_NOTHING;
-    if ((status && status != BUCKET_BLOB_UNSURE) ||
-        !cache_entry_decode(call->answer.reply.record, entry))
-        return FOUND_FAILURE;
+    if (status || !cache_entry_decode(call->answer.reply.record, entry)) return FOUND_FAILURE;
     r->version = entry->local.version;
-    if (status || entry->generation != r->generation) return FOUND_NOTHING;
+    if (entry->generation != r->generation) return FOUND_NOTHING;
     if (entry->kind != CACHE_LEASE) return FOUND_ENTRY;
     return is_younger(r, entry, CACHE_LEASE_US) ? FOUND_LEASE : FOUND_NOTHING;
 }

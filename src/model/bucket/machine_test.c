@@ -691,8 +691,34 @@ TEST(bucket, changes_are_lost_at_their_limit_and_with_entries)
     CHECK_STR(changes_after(f, "", end - 1), name);
     note_loss(f);
     CHECK_STR(changes_after(f, "", end), "lost");
-    CHECK_EQ(ASK(BUCKET_GET, .name = str_of(name), .flags = BUCKET_FOR_CACHE), BUCKET_BLOB_UNSURE);
     MUST(BUCKET_GET, .name = str_of(name));
+}
+
+static enum bucket_status ask_for_cache(u8 op, u8 condition, u8 expected, u8 id)
+{
+    return ASK(op, .flags = BUCKET_FOR_CACHE | BUCKET_SETS_HEADERS, .condition = condition,
+               .expected = object_id_str(&ID(expected)), .id = ID(id), .blob = inline_blob("x"),
+               .record = record("x"));
+}
+
+TEST(bucket, entry_of_a_cache_from_before_a_loss_is_never_renewed)
+{
+    CHECK_EQ(ask_for_cache(BUCKET_PUT, BUCKET_IF_ABSENT, 0, 1), BUCKET_OK);
+    note_loss(f);
+    CHECK_EQ(ask_for_cache(BUCKET_UPDATE, BUCKET_IF_VERSION, 1, 0), BUCKET_NO_OBJECT);
+    CHECK_EQ(ask_for_cache(BUCKET_PUT, BUCKET_IF_VERSION, 1, 2), BUCKET_NO_OBJECT);
+    CHECK_EQ(ASK(BUCKET_GET, .flags = BUCKET_FOR_CACHE), BUCKET_NO_OBJECT);
+    f->now_us++;
+    CHECK_EQ(ask_for_cache(BUCKET_PUT, BUCKET_IF_ABSENT, 0, 3), BUCKET_OK);
+    MUST(BUCKET_GET, .flags = BUCKET_FOR_CACHE);
+}
+
+TEST(bucket, entry_of_a_cache_from_before_a_loss_can_be_evicted)
+{
+    CHECK_EQ(ask_for_cache(BUCKET_PUT, BUCKET_IF_ABSENT, 0, 1), BUCKET_OK);
+    note_loss(f);
+    CHECK_EQ(ask_for_cache(BUCKET_DELETE, BUCKET_IF_VERSION, 1, 0), BUCKET_OK);
+    MUST(BUCKET_CLOSE);
 }
 
 TEST(bucket, changes_survive_a_split_and_not_a_merge)
@@ -896,6 +922,8 @@ TEST_MAIN(RUN_FRESH(blob_goes_from_pending_to_live_to_dead_to_unknown),
           RUN_FRESH(split_copies_the_state_and_merge_keeps_the_stricter),
           RUN_FRESH(changes_name_each_written_object_while_they_are_watched),
           RUN_FRESH(changes_are_lost_at_their_limit_and_with_entries),
+          RUN_FRESH(entry_of_a_cache_from_before_a_loss_is_never_renewed),
+          RUN_FRESH(entry_of_a_cache_from_before_a_loss_can_be_evicted),
           RUN_FRESH(changes_survive_a_split_and_not_a_merge),
           RUN_FRESH(backup_has_the_records_of_live_blobs_only),
           RUN_FRESH(backup_of_a_cache_has_only_its_rules), RUN_FRESH(restore_takes_only_valid_rows),

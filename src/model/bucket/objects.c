@@ -7,6 +7,18 @@ static bool get_object(struct bucket_call *call, struct object_record *out)
     return bucket_record_get(call, BUCKET_OBJECTS, call->request->name, out);
 }
 
+/* A lost log entry may have invalidated an older entry of a cache. Only a deletion still finds such an
+ * entry, so no hit renews it, and no fill commits on its lease. */
+static bool find_object(struct bucket_call *call, struct object_record *out)
+{
+    const struct bucket_request *r = call->request;
+
+    if (!get_object(call, out)) return false;
+    if (!(r->flags & BUCKET_FOR_CACHE) || r->op == BUCKET_DELETE) return true;
+    return out->modified_us > call->m->state.loss_us ||
+           (r->op != BUCKET_GET && MUTANT(object_write_revives_lost_entry));
+}
+
 /* `record` may borrow from call->record. */
 static void put_object(struct bucket_call *call, const struct object_record *record)
 {
@@ -24,11 +36,8 @@ enum bucket_status bucket_get(struct bucket_call *call)
     struct object_record object;
     str value;
 
-    if (!get_object(call, &object)) return BUCKET_NO_OBJECT;
-    if (r->flags & BUCKET_FOR_CACHE) {
-        call->reply.number = call->view.now_us;
-        if (object.modified_us <= call->m->state.loss_us) return BUCKET_BLOB_UNSURE;
-    }
+    if (!find_object(call, &object)) return BUCKET_NO_OBJECT;
+    if (r->flags & BUCKET_FOR_CACHE) call->reply.number = call->view.now_us;
     if (object.part_count && r->flags & BUCKET_WITH_PARTS) {
         bucket_row_get(call, BUCKET_PART_LISTS, r->name, &value);
         buf_append_str(&call->list, value);
@@ -46,7 +55,7 @@ enum bucket_status bucket_check_condition(struct bucket_call *call)
     struct object_record object;
 
     if (r->condition == BUCKET_ALWAYS || MUTANT(object_condition_ignored)) return BUCKET_OK;
-    bool exists = get_object(call, &object);
+    bool exists = find_object(call, &object);
     if (r->condition == BUCKET_IF_ABSENT) return exists ? BUCKET_CONDITION_FAILED : BUCKET_OK;
     if (!exists) return BUCKET_NO_OBJECT;
     if (r->condition == BUCKET_IF_PRESENT) return BUCKET_OK;
@@ -194,7 +203,7 @@ enum bucket_status bucket_update(struct bucket_call *call)
     if (!object_record_decode(r->record, &change)) return BUCKET_MALFORMED;
     enum bucket_status status = bucket_check_condition(call);
     if (status) return status;
-    if (!get_object(call, &object)) return BUCKET_NO_OBJECT;
+    if (!find_object(call, &object)) return BUCKET_NO_OBJECT;
     if (r->flags & BUCKET_SETS_TAGS) object.tags = change.tags;
     if (r->flags & BUCKET_SETS_HEADERS) {
         object.headers = change.headers;

@@ -59,7 +59,7 @@ enum bucket_flags {
     BUCKET_SETS_TAGS = BIT(4),
     BUCKET_IF_COMPLETE = BIT(5), /* a partition that has lost entries lists nothing: BLOB_UNSURE */
     /* The bucket is a cache, and its objects are the entries of server/object_cache. A GET replies
-     * with the partition's time in `number`, and with BLOB_UNSURE for an entry from before a loss. */
+     * with the partition's time in `number`. Only DELETE and LIST find an entry from before a loss. */
     BUCKET_FOR_CACHE = BIT(6),
 };
 

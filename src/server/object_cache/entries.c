@@ -74,7 +74,7 @@ enum bucket_status cache_invalidate(struct coroutine *co, const struct cache_lin
     enum bucket_status status = cache_ask(co, link, request, NULL);
 
     if (status == BUCKET_NO_OBJECT) return BUCKET_OK;
-    if (status && status != BUCKET_BLOB_UNSURE) return status;
+    if (status) return status;
     request.op = BUCKET_DELETE;
     return cache_ask(co, link, request, NULL);
 }
