@@ -186,7 +186,7 @@ def what_is_missing_is_named(directory):
         pass
     with running(directory, *words) as node:
         wait_until(lambda: value() == b"v", "what a checkpoint had is there without the log")
-        expect(not os.path.exists(os.path.join(data, "accept-loss")), "it was accepted for one start")
+        wait_until(lambda: not os.path.exists(os.path.join(data, "accept-loss")), "it was accepted for one start")
         node.stop()
 
 

@@ -21,8 +21,8 @@ EDGE_RIGHTS = ["+select", "+q.link|hello", "+q.link|edge", "+q.link|merge", "~*"
 
 
 class Side(Cluster):
-    def __init__(self, directory, offset):
-        super().__init__(directory, NODES, [*LONG_REQUEST_TIMEOUT, "--memory", "256MB"], offset)
+    def __init__(self, directory, offset, nodes=NODES):
+        super().__init__(directory, nodes, [*LONG_REQUEST_TIMEOUT, "--memory", "256MB"], offset)
         self.authority = Authority(os.path.join(directory, "certs"))
         self.credentials = os.path.join(directory, "credentials")
         self.audit = os.path.join(directory, "audit")

@@ -6,6 +6,7 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import caches
 import crossings
+import losses
 import merges
 import mirrors
 import switches
@@ -27,7 +28,7 @@ def body(suite):
             os.environ.pop("QUORATE_PASSWORD", None)
             side.add_users()
         for claim, case in (mirrors.CASES + switches.CASES + caches.CASES + crossings.CASES +
-                            merges.CASES):
+                            losses.CASES + merges.CASES):
             if not sys.argv[1:] or any(word in claim for word in sys.argv[1:]):
                 with suite.case(claim):
                     a.make_whole()

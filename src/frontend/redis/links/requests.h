@@ -2,9 +2,8 @@
  * cluster. */
 #pragma once
 
+#include "model/kv/redis/subscription_commands.h"
 #include "model/kv/redis/view_guard.h"
-
-#define LINK_SUBSCRIPTION_PREFIX "link:"
 
 struct call;
 struct client;

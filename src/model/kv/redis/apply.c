@@ -1,6 +1,7 @@
 /* The door for committed entries. What happens here is a function of the state and the entry: the
  * only time is the entry's, the only chance its seed. */
 #include "model/kv/redis/notices.h"
+#include "model/kv/redis/origins.h"
 #include "model/kv/redis/prepare.h"
 #include "model/kv/images.h"
 #include "model/kv/state.h"
@@ -16,7 +17,7 @@ static err apply(struct kv_call *c, const struct entry *e)
     switch (e->op) {
     case ENTRY_COMMAND: return kv_run_command(c, e->body);
     case ENTRY_EXEC: return kv_run_exec(c, e->body);
-    case ENTRY_TICK: return view_tick(c->view, e->body);
+    case ENTRY_TICK: return origin_apply_loss(c, e->body) ? OK : view_tick(c->view, e->body);
     case ENTRY_EVICT: return view_evict(c->view, e->body);
     case ENTRY_HISTORY: return history_set(c->machine->kv, e->body);
     default: return entry_is_of_txn(e->op) ? kv_apply_txn(c, e) : ERR_MALFORMED;

@@ -493,6 +493,7 @@ static err split(struct machine *m, u16 slot, str key, u32 block_first, u32 bloc
                  struct buf *child_state, struct store_extents *child_extents)
 {
     kv_reads_forget(kv_machine_of(m));
+    origin_forget_loss_term(kv_machine_of(m));
     return kv_split(kv_of(m), slot, key, block_first, block_count, child_state, child_extents);
 }
 
@@ -516,6 +517,7 @@ static void merge(struct machine *left, const struct machine *right, u64 ver)
     kv_merge(kv_of(left), kv_of(right), ver);
     history_replace(kv_of(left), both);
     kept_unite(&kv_machine_of(left)->kept, &kv_machine_of(right)->kept);
+    origin_forget_loss_term(kv_machine_of(left));
 }
 
 /* By the number of keys where nobody counts their bytes. */
@@ -539,6 +541,7 @@ static const struct machine_ops kv_ops = {
     .rows = rows,
     .row_restore = row_restore,
     .recount = recount,
+    .note_loss = origin_note_loss,
     .digest = digest,
     .clock_hlc = clock_hlc,
     .ahead_us = ahead_us,

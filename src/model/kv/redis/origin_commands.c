@@ -51,9 +51,10 @@ err origin_restore(struct kv_machine *m, str key, str value)
 {
     struct origin_settings s;
 
-    if (!str_equal(key, SETTINGS_KEY) || !origin_settings_decode(value, &s)) return ERR_UNSUPPORTED;
+    bool has_settings = str_equal(key, SETTINGS_KEY) && origin_settings_decode(value, &s);
+    if (!has_settings && !origin_is_loss_row(key, value)) return ERR_UNSUPPORTED;
     kept_restore(&m->kept, key, value);
-    origin_attach(m->kv, &s);
+    if (has_settings) origin_attach(m->kv, &s);
     return OK;
 }
 

@@ -113,6 +113,8 @@ static const char *refusal_of_linked(const struct kv_call *c, const struct redis
     if (cmd->flags & CMD_WRITE)
         return "READONLY a cache passes on only plain commands and MULTI; send this to its source";
     if (cmd->flags & CMD_BLOCKING) return "ERR a cache has no commands that can block";
+    if (origin_has_unsafe_keys(c->machine))
+        return "STALE the cache could not empty itself after a loss; link a new keyspace";
     for (u32 at; command_next_key(&k, &at);)
         if (c->db || c->argv[at].len > ORIGIN_KEY_BYTES_MAX)
             return "ERR a cache has only the keys of database 0 with at most 1024 bytes";

@@ -60,3 +60,11 @@ bool origin_read_miss(str reply, u32 *keyspace, struct buf *key);
 bool origin_parse_u64(str text, u64 *out);
 MUST_USE err origin_restore(struct kv_machine *m, str key, str value);
 void origin_unite(struct kv_machine *left, const struct kv_machine *right);
+
+/* ---- origin_loss.c: links with mode=cache after an accepted loss of log entries ---- */
+
+void origin_note_loss(const struct machine *m, u64 term, struct buf *tick_body); /* machine_ops */
+bool origin_apply_loss(struct kv_call *c, str tick_body); /* false: the TICK has another purpose */
+void origin_forget_loss_term(struct kv_machine *m);       /* in a split or a merge */
+bool origin_is_loss_row(str key, str value);
+bool origin_has_unsafe_keys(const struct kv_machine *m); /* the flush after a loss has failed */

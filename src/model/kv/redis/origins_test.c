@@ -5,6 +5,7 @@
 #include "model/kv/cache.h"
 #include "model/kv/redis/origins.h"
 #include "model/kv/redis/stopped.h"
+#include "model/kv/redis/subscription_commands.h"
 #include "replica/machine/parcel.h"
 
 #define SECOND_US ((u64)1000000)
@@ -631,6 +632,98 @@ TEST(origins, a_key_that_was_pending_without_a_base_replaces_no_value)
     fixture_done(&f);
 }
 
+/* ---- An accepted loss of log entries ---- */
+
+/* False: the machine needs no TICK. */
+static bool note_loss(struct kv_fixture *f, u64 term)
+{
+    buf_clear(&f->body);
+    f->machine->ops->note_loss(f->machine, term, &f->body);
+    if (f->body.len) fixture_apply(f, ENTRY_TICK);
+    return f->body.len;
+}
+
+static void begin_linked(struct kv_fixture *f)
+{
+    apply(f, "SET k old");
+    configure(f, 5, ORIGIN_TYPE_LINKED, ORIGIN_WRITE_NONE);
+    CHECK_STR(read_now(f, "GET k"), "$3\r\nold\r\n");
+}
+
+TEST(origins, a_loss_removes_the_keys_and_leases_of_a_link_once)
+{
+    struct kv_fixture f;
+
+    fixture_init(&f);
+    begin_linked(&f);
+    CHECK_STR(apply(&f, "Q.ORIGIN LEASE loading t 5000 MISS"), LEASED);
+    prepare(&f, 1, 10, 0, "GET k");
+    CHECK(note_loss(&f, 4));
+    commit_at(&f, 1, f.now_us);
+    CHECK_STR(read_now(&f, "GET k"), MISS_OF_K);
+    CHECK_STR(apply(&f, "Q.ORIGIN FILL loading t ABSENT -"), ":0\r\n");
+    CHECK(!note_loss(&f, 4));
+    CHECK(note_loss(&f, 5));
+    fixture_done(&f);
+}
+
+TEST(origins, a_loss_leaves_other_keyspaces_alone)
+{
+    struct kv_fixture f;
+
+    fixture_init(&f);
+    CHECK_STR(apply(&f, "Q.FEED SUBSCRIBE " LINK_SUBSCRIPTION_PREFIX "mirror k RECORD EFFECTS"),
+              "+OK\r\n");
+    CHECK(!note_loss(&f, 4));
+    configure(&f, 5, HEAD_TYPE_STRING, ORIGIN_WRITE_BEHIND);
+    CHECK(!note_loss(&f, 4));
+    fixture_done(&f);
+}
+
+TEST(origins, a_loss_at_a_source_ends_the_subscriptions_of_its_caches)
+{
+    struct kv_fixture f;
+
+    fixture_init(&f);
+    apply(&f, "Q.FEED SUBSCRIBE own k RECORD KEYS");
+    apply(&f, "Q.FEED SUBSCRIBE " LINK_SUBSCRIPTION_PREFIX "1 k RECORD KEYS");
+    apply(&f, "SET k v");
+    CHECK(note_loss(&f, 4));
+    CHECK(str_begins(read_now(&f, "Q.FEED BARRIER " LINK_SUBSCRIPTION_PREFIX "1"), STR("-NOFEED")));
+    CHECK(str_begins(read_now(&f, "Q.FEED BARRIER own"), STR("$")));
+    CHECK_STR(read_now(&f, "GET k"), "$1\r\nv\r\n");
+    fixture_done(&f);
+}
+
+TEST(origins, a_merged_partition_does_not_take_the_loss_term_of_another)
+{
+    static struct set s;
+
+    set_init(&s, 1, false);
+    configure(&s.parts[0].f, 5, ORIGIN_TYPE_LINKED, ORIGIN_WRITE_NONE);
+    split_one(&s, 0);
+    s.parts[1].f.ver = s.parts[0].f.ver;
+    CHECK(note_loss(&s.parts[1].f, 9));
+    s.ver = s.parts[0].f.ver = s.parts[1].f.ver + 1;
+    merge_one(&s, 0);
+    CHECK(note_loss(&s.parts[0].f, 2));
+    set_done(&s);
+}
+
+TEST(origins, a_link_without_ids_for_a_flush_refuses_reads_after_a_loss)
+{
+    static struct set s;
+    struct kv_fixture *f = &s.parts[0].f;
+
+    set_init(&s, 1, false);
+    do apply(f, "SET k old");
+    while (str_equal(apply(f, "FLUSHDB"), STR("+OK\r\n")));
+    begin_linked(f);
+    CHECK(note_loss(f, 4));
+    CHECK(str_begins(read_now(f, "GET k"), STR("-STALE")));
+    set_done(&s);
+}
+
 TEST_MAIN(RUN(origins, a_miss_names_its_key_and_changes_nothing),
           RUN(origins, a_lease_has_one_holder_until_it_expires),
           RUN(origins, each_write_and_invalidation_removes_the_lease),
@@ -656,4 +749,9 @@ TEST_MAIN(RUN(origins, a_miss_names_its_key_and_changes_nothing),
           RUN(origins, a_write_waits_for_the_end_of_a_restored_series),
           RUN(origins, a_key_that_was_pending_without_a_base_replaces_no_value),
           RUN(origins, a_merge_takes_the_newer_settings),
+          RUN(origins, a_loss_removes_the_keys_and_leases_of_a_link_once),
+          RUN(origins, a_loss_leaves_other_keyspaces_alone),
+          RUN(origins, a_loss_at_a_source_ends_the_subscriptions_of_its_caches),
+          RUN(origins, a_merged_partition_does_not_take_the_loss_term_of_another),
+          RUN(origins, a_link_without_ids_for_a_flush_refuses_reads_after_a_loss),
           RUN(origins, an_invalidated_pending_key_goes_once_it_is_delivered))

@@ -4,6 +4,8 @@
 #include "model/kv/redis/subscriptions.h"
 #include "wire/resp/resp.h"
 
+#define LINK_SUBSCRIPTION_PREFIX "link:"
+
 #define BACKLOG_BYTES_MIN     MIB
 #define BACKLOG_BYTES_DEFAULT (64 * MIB)
 #define BACKLOG_BYTES_MAX     (1024 * MIB)

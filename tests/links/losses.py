@@ -1,0 +1,109 @@
+"""A cache after an accepted loss of log entries."""
+import contextlib
+import os
+import shutil
+from pathlib import Path
+
+from common import Side, equal, eventually, make_link
+
+from lib.cluster import free_offset
+from lib.report import Failed, expect, wait_until
+
+KEYS = [f"k{i}" for i in range(8)]
+
+
+def write_and_load(source, edge, value):
+    for key in KEYS:
+        source.must("SET", key, value)
+        eventually(edge, value, "GET", key)
+
+
+def first_answer(client, key):
+    return wait_until(lambda: isinstance(reply := client.call("GET", key), bytes) and reply,
+                      f"{key} has a value")
+
+
+def recover(cluster, keyspace):
+    """Accept the loss in each group of a keyspace with durability=memory, after a crash."""
+    def is_recovered(group):
+        try:
+            cluster.quorate("group", "recover", str(group["id"]), "--accept-loss")
+        except Failed as refused:
+            return "HASLEADER" in str(refused)
+        return True
+
+    listing = wait_until(lambda: cluster.ask(f"/v1/groups?keyspace={keyspace}"), "the groups")
+    for group in listing["groups"]:
+        wait_until(lambda g=group: is_recovered(g), f"group {group['id']} is recovered", every=0.2)
+
+
+@contextlib.contextmanager
+def one_node(directory, dials=None):
+    with Side(directory, free_offset(1), 1) as side:
+        if dials:
+            side.may_dial(dials)
+        side.start()
+        del os.environ["QUORATE_USER"], os.environ["QUORATE_PASSWORD"]
+        side.add_users()
+        side.make_keyspace("unlogged", "partitions=hash:2", "replicas=1")
+        yield side
+
+
+def lose_new_values(a, b, loser):
+    """The side `loser` returns to a checkpoint that has the old values."""
+    node = loser.node(1)
+    with a.connect("unlogged") as source, b.connect("unlogged") as edge:
+        write_and_load(source, edge, b"old")
+    node.terminate()
+    loser.start()
+    with a.connect("unlogged") as source, b.connect("unlogged") as edge:
+        write_and_load(source, edge, b"new")
+        wait_until(lambda: not any(row[-1] for row in source.must("Q.FEED", "SUBSCRIPTIONS")),
+                   "the edge acknowledges the invalidations")
+    node.kill9()
+    shutil.rmtree(Path(node.dir, "wal"))
+    Path(node.dir, "accept-loss").touch()
+    loser.start()
+
+
+def lost_log(shared, _):
+    with one_node(os.path.join(shared.dir, "source")) as a, \
+            one_node(os.path.join(shared.dir, "edge"), dials=a) as b:
+        make_link(a, b, "unlogged", "cache", "stale=1s")
+        lose_new_values(a, b, loser=b)
+        with b.connect("unlogged") as edge:
+            equal([first_answer(edge, key) for key in KEYS], [b"new"] * len(KEYS), "the values")
+        lose_new_values(a, b, loser=a)
+        with a.connect("unlogged") as source, b.connect("unlogged") as edge:
+            for key in KEYS:
+                eventually(edge, first_answer(source, key), "GET", key)
+        expect(b.await_state("unlogged", "following")["scans"] > 1, "the link reports no scan")
+
+
+def lost_memory(a, b):
+    a.make_keyspace("volatile")
+    b.make_keyspace("volatile", "partitions=hash:2", "durability=memory")
+    make_link(a, b, "volatile", "cache")
+    with a.connect("volatile") as source, b.connect("volatile") as edge:
+        write_and_load(source, edge, b"v")
+    b.kill_all()
+    for node in b.nodes:
+        node.start()
+    recover(b, "volatile")
+    b.make_whole()
+    with a.connect("volatile") as source, b.connect("volatile") as edge:
+        equal(first_answer(edge, KEYS[0]), b"v", "a loaded key")
+        equal(edge.must("DBSIZE"), 1, "the cached keys after the recovery")
+    wait_until(lambda: not any(group["impaired"] for node in b.nodes
+                               for group in node.ask("/v1/local")["groups"]), "all replicas vote")
+    b.stop_all()
+    b.make_whole()
+    with b.connect("volatile") as edge:
+        eventually(edge, 1, "DBSIZE")
+    b.quorate("link", "drop", "volatile")
+
+
+CASES = [
+    ("a cache serves no wrong key after accept-loss on either side", lost_log),
+    ("group recover empties a cache, and later leaders keep it", lost_memory),
+]
