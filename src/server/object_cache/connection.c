@@ -43,8 +43,7 @@ static void on_done(struct http_client_conn *client, enum http_fault fault)
 /* ---- The pool ---- */
 
 struct remote_connection *connection_new(struct object_caches *set, const struct cache_link *link,
-                                         struct allowed_address *address, str credentials,
-                                         struct coroutine *co)
+                                         struct allowed_address *address, struct coroutine *co)
 {
     static const struct http_client_handler handler = {note_progress, on_head, on_body, on_done};
     const struct http_client_config config = {
@@ -66,7 +65,6 @@ struct remote_connection *connection_new(struct object_caches *set, const struct
     c->token = link->token;
     c->co = co;
     c->is_reusable = true;
-    buf_append_str(&c->credentials, credentials);
     list_push(&set->connections, &c->in_set);
     set->connection_count++;
     return c;
@@ -101,18 +99,11 @@ void connection_release(struct remote_connection *c)
     buf_done(&c->input);
 }
 
-void credentials_wipe(struct buf *text)
-{
-    if (text->len) explicit_bzero(buf_bytes(text), text->len);
-    buf_done(text);
-}
-
 static void free_connection(struct object_caches *set, struct remote_connection *c)
 {
     set->connection_count--;
     list_remove(&c->in_set);
     http_client_done(&c->client);
-    credentials_wipe(&c->credentials);
     buf_done(&c->input);
     mem_free(c);
 }

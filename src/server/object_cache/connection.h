@@ -1,4 +1,4 @@
-/* For this folder: the pool of connections to sources, each with the access key that it signs with. */
+/* For this folder: the pool of connections to sources. */
 #pragma once
 
 #include "server/http/client.h"
@@ -11,7 +11,6 @@ struct remote_connection {
     struct list in_set;
     struct allowed_address *address;
     u64 token;
-    struct buf credentials; /* the file's text */
 
     struct coroutine *co; /* NULL: it is idle */
     struct buf input;     /* of the response's body */
@@ -20,13 +19,10 @@ struct remote_connection {
     bool is_reusable;
 };
 
-/* It dials with its first request, and copies the credentials. */
+/* The connection dials with its first request. */
 struct remote_connection *connection_new(struct object_caches *set, const struct cache_link *link,
-                                         struct allowed_address *address, str credentials,
-                                         struct coroutine *co);
+                                         struct allowed_address *address, struct coroutine *co);
 struct remote_connection *connection_take_idle(struct object_caches *set, u64 token,
                                                struct coroutine *co); /* or NULL */
 void connection_release(struct remote_connection *c);                 /* NULL is accepted */
 void connections_free(struct object_caches *set);
-
-void credentials_wipe(struct buf *text);

@@ -82,7 +82,7 @@ static enum s3_error error_of(u32 status, str code, str message)
     }
 }
 
-/* After a 403 the key is read again, and after a 503 another node may do better. */
+/* After a 503 another node may do better. */
 static enum s3_error read_refusal(struct remote_call *call)
 {
     const struct s3_element *root;
@@ -96,7 +96,7 @@ static enum s3_error read_refusal(struct remote_call *call)
         code = s3_xml_text(root, "Code");
         message = s3_xml_text(root, "Message");
     }
-    call->connection->is_reusable &= call->status != 403 && call->status != 503;
+    call->connection->is_reusable &= call->status != 503;
     error = fail(call, error_of(call->status, code, message),
                  "the other cluster answers: %u %.*s: %.*s", call->status, STR_ARG(code),
                  STR_ARG(message));
@@ -157,7 +157,7 @@ static enum s3_error await_response(struct remote_call *call)
     return call->status >= 400 ? read_refusal(call) : S3_OK;
 }
 
-/* ---- Credentials. The file is read for each connection, so a new key needs no restart ---- */
+/* ---- Credentials. The file is read for each request, so the old key can be deleted at once ---- */
 
 struct credential_read {
     struct env *env;
@@ -188,8 +188,9 @@ static struct s3_key key_of(str text)
 }
 
 /* A source without users accepts any signature. No message names the file's contents. */
-static enum s3_error read_credentials(struct remote_call *call, struct buf *out)
+static enum s3_error read_credentials(struct remote_call *call)
 {
+    struct buf *out = &call->credentials;
     const struct self *self = call->set->config.self;
     const char *name = call->link->credentials;
     struct credential_read r = {.env = self->env, .text = out};
@@ -287,7 +288,7 @@ static enum s3_error send_head(struct remote_call *call, const struct remote_req
     struct s3_head head = {request->method, buf_str(&target), {buf_str(&lines)}};
     is_valid = is_valid && !s3_request_parse(&head, STR(""), &arena, &parsed);
     if (is_valid) {
-        struct s3_key key = key_of(buf_str(&c->credentials));
+        struct s3_key key = key_of(buf_str(&call->credentials));
         s3_authorization_append(&parsed, &key, &authorization);
         struct http_client_request sent = {
             .method = head.method,
@@ -347,7 +348,7 @@ static enum s3_error order_addresses(struct remote_call *call,
 }
 
 static enum s3_error try_addresses(struct remote_call *call, const struct remote_request *request,
-                                   bool is_streamed, str credentials)
+                                   bool is_streamed)
 {
     struct allowed_address *addresses[CACHE_ADDRESSES_MAX] = {0};
     enum s3_error error = order_addresses(call, addresses);
@@ -361,30 +362,33 @@ static enum s3_error try_addresses(struct remote_call *call, const struct remote
             continue;
         remote_done(call);
         call->was_sent = call->has_ended = false;
-        call->connection = connection_new(call->set, call->link, addresses[i], credentials,
-                                          call->co);
+        call->connection = connection_new(call->set, call->link, addresses[i], call->co);
         error = try_connection(call, request, is_streamed);
     }
     return error;
 }
 
+static enum s3_error try_idle_first(struct remote_call *call, const struct remote_request *request,
+                                    bool is_streamed)
+{
+    if (coroutine_is_cancelled(call->co)) return fail(call, S3_NOT_READY, "the node is stopping");
+    call->connection = connection_take_idle(call->set, call->link->token, call->co);
+    if (call->connection) {
+        enum s3_error error = try_connection(call, request, is_streamed);
+        if (!tries_next(call, error)) return error;
+    }
+    return try_addresses(call, request, is_streamed);
+}
+
 static enum s3_error start(struct remote_call *call, const struct remote_request *request,
                            bool is_streamed)
 {
-    struct buf credentials = {0};
-    enum s3_error error;
-
     assert(!call->connection);
-    if (coroutine_is_cancelled(call->co)) return fail(call, S3_NOT_READY, "the node is stopping");
     call->is_write = request->is_write;
-    call->connection = connection_take_idle(call->set, call->link->token, call->co);
-    if (call->connection) {
-        error = try_connection(call, request, is_streamed);
-        if (!tries_next(call, error)) return error;
-    }
-    error = read_credentials(call, &credentials);
-    if (!error) error = try_addresses(call, request, is_streamed, buf_str(&credentials));
-    credentials_wipe(&credentials);
+    enum s3_error error = read_credentials(call);
+    if (!error) error = try_idle_first(call, request, is_streamed);
+    if (call->credentials.len) explicit_bzero(buf_bytes(&call->credentials), call->credentials.len);
+    buf_done(&call->credentials);
     return error;
 }
 

@@ -39,6 +39,7 @@ struct remote_call {
     struct object_caches *set;
     const struct cache_link *link;
     struct remote_connection *connection;
+    struct buf credentials; /* the file's text, until the request is signed */
     bool is_write, was_sent;
 };
 
