@@ -57,16 +57,10 @@ static enum s3_error confirm_and_pass(struct cached_read *r)
 
 /* ---- A fill ---- */
 
-static void note_fill(struct cached_read *r, u64 bytes)
-{
-    r->cache->set->stats.fills++;
-    object_cache_note_fill(r->cache, bytes);
-}
-
 static void end_lease_as(struct cached_read *r, enum cache_kind kind)
 {
     if (!cache_put_entry(r->call->co, &r->cache->link, r->name, kind, r->generation, &r->version))
-        object_cache_note_fill(r->cache, 0);
+        object_cache_note_entry(r->cache, 0);
 }
 
 /* If this fails, the lease runs out. */
@@ -148,8 +142,10 @@ static void store(struct cached_read *r)
     enum s3_error error = init_source(r);
     if (!error) error = s3_store(&r->source, &to);
     s3_source_done(&r->source);
+    object_cache_end_fill(r->cache, r->object.size);
+    r->cache->set->stats.fills += !error;
     if (!error)
-        note_fill(r, r->object.size);
+        object_cache_note_entry(r->cache, r->object.size);
     else if (error == S3_NO_KEY || error == S3_PRECONDITION_FAILED)
         r->cache->set->stats.cancelled_fills++;
     else
@@ -227,6 +223,11 @@ static enum s3_error fill(struct cached_read *r)
     if (error == S3_NO_KEY) end_lease_as(r, CACHE_ABSENT);
     if (error && error != S3_NO_KEY) remove_entry(r);
     if (error) return error;
+    if (!object_cache_begin_fill(r->cache, r->object.size)) {
+        remote_done(&r->remote);
+        remove_entry(r);
+        return pass(r);
+    }
     respond(r);
     store(r);
     for (; r->is_sending && !r->remote_error; buf_clear(&piece)) receive(r, &piece);

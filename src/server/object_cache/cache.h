@@ -1,5 +1,5 @@
 /* Buckets that are caches of a bucket in another cluster (docs/design/object-cache.md). The frontend
- * of links owns a node's caches and defines them. The S3 frontend serves their requests:
+ * of links owns and defines a node's caches. The S3 frontend serves the requests to a cache:
  *
  *     struct object_cache *c = object_cache_open(caches, definition);
  *     if (object_cache_await_fresh(c, co)) an entry of c->generation is a hit;
@@ -15,17 +15,17 @@
 
 #define CACHE_ADDRESSES_MAX 8
 #define CACHE_ERROR_BYTES   360
-#define CACHE_LEASE_US      5000000 /* a lease that is not renewed for so long may be taken over */
-#define CACHE_RENEW_US      1000000 /* also how exactly the latest use of an entry is recorded */
+#define CACHE_LEASE_US      5000000 /* a reader may take over a lease this long after its renewal */
+#define CACHE_RENEW_US      1000000 /* also the precision of an entry's time of use */
 
-struct cache_link { /* a link's definition. It holds no pointers */
+struct cache_link { /* a link's definition, without pointers */
     u32 bucket;
-    u64 token, epoch;           /* epoch 0: it is not in the catalogue yet */
+    u64 token, epoch;           /* epoch 0: the link is not in the catalogue yet */
     struct cache_source source; /* zero: not known yet */
     char addresses[CACHE_ADDRESSES_MAX][272];
     u32 address_count;
     bool by_tls, serves_offline;
-    char source_name[64], credentials[72]; /* the second names a file, or is empty */
+    char source_name[64], credentials[72]; /* `credentials` names a file, or is empty */
     nanos timeout, stale;
     u64 bytes_max, object_bytes_max;
 };
@@ -60,26 +60,27 @@ void object_caches_on_event(const struct env_event *event);
 void object_caches_flush(struct object_caches *set);
 nanos object_caches_deadline(const struct object_caches *set);
 
-/* ---- One cache, as this node knows it ---- */
+/* ---- This node's state of one cache ---- */
 
-struct object_cache { /* its users only read it */
+struct object_cache { /* read-only outside this folder */
     struct object_caches *set;
     struct cache_link link;
-    struct list in_set; /* while it has a follower */
+    struct list in_set; /* while the cache has a follower */
     u32 users;
     nanos used_at;
 
     /* follower.c */
     struct coroutine *follower;
     u64 generation;   /* 0: not known yet */
-    nanos current_at; /* its entries had every change that the source completed by then; 0: never */
+    nanos current_at; /* the source's changes before this time are invalidated; 0: none are */
     nanos round_at;   /* 0: between rounds */
     u64 changes, resets;
     char error[CACHE_ERROR_BYTES]; /* empty: the latest round has succeeded */
 
     /* evict.c */
     struct coroutine *evictor;
-    u64 measured_generation, measured_bytes, added_bytes;
+    u64 measured_generation, measured_bytes; /* of the latest scan */
+    u64 added_bytes, filling_bytes;          /* of this node's fills: ended since, and under way */
     nanos measure_at;
 };
 
@@ -89,7 +90,7 @@ struct object_cache *object_cache_open(struct object_caches *set, const struct c
 void object_cache_close(struct object_cache *c); /* NULL is accepted */
 
 /* True: an entry of c->generation that is read after this call has every change that the source had
- * completed stale= before the call. It waits for a short time only. */
+ * completed stale= before the call. The call waits for a second at most. */
 bool object_cache_await_fresh(struct object_cache *c, struct coroutine *co);
 
 /* ---- entries.c ---- */
@@ -99,8 +100,8 @@ enum bucket_status cache_ask(struct coroutine *co, const struct cache_link *link
                              struct bucket_request request, struct bucket_answer *answer);
 void cache_address(const struct cache_link *link, struct bucket_request *request);
 
-/* Writes an entry without bytes in place of the version *id, or of no entry if that is zero. Sets *id
- * to the new version. */
+/* Writes an entry without bytes in place of the version *id. With a zero *id, the name must have no
+ * entry. Sets *id to the new version. */
 enum bucket_status cache_put_entry(struct coroutine *co, const struct cache_link *link, str name,
                                    enum cache_kind kind, u64 generation, struct object_id *id);
 /* Renews a lease, or records a use. `headers` are the entry's. */
@@ -114,23 +115,27 @@ enum bucket_status cache_invalidate(struct coroutine *co, const struct cache_lin
 
 /* ---- evict.c ---- */
 
-void object_cache_note_fill(struct object_cache *c, u64 object_bytes);
-bool object_cache_has_room(struct object_cache *c); /* false: eviction is far behind */
-void object_cache_tidy(struct object_cache *c);     /* starts a scan, if one is due */
+/* False: the entries and the fills under way are far above the limit. */
+bool object_cache_has_room(struct object_cache *c);
+/* A fill counts towards the limit between these two calls. False: the cache has no room. */
+MUST_USE bool object_cache_begin_fill(struct object_cache *c, u64 object_bytes);
+void object_cache_end_fill(struct object_cache *c, u64 object_bytes);
+void object_cache_note_entry(struct object_cache *c, u64 object_bytes); /* after its commit */
+void object_cache_tidy(struct object_cache *c); /* starts a scan, if a scan is due */
 
 /* ---- tasks.c: the creation and the end of a link, for a caller that is no coroutine ---- */
 
 enum cache_task_kind {
     CACHE_TASK_PROBE, /* tries the source, and sets link.source */
-    CACHE_TASK_FENCE, /* the bucket must be empty; it then refuses all maps before link.epoch */
-    CACHE_TASK_CLEAR, /* removes the entries first */
+    CACHE_TASK_FENCE, /* closes an empty bucket to all maps before link.epoch */
+    CACHE_TASK_CLEAR, /* removes the entries, and then closes the bucket likewise */
 };
 
 struct cache_task {
     struct cache_link link;
     bool has_ended;
-    char error[CACHE_ERROR_BYTES]; /* empty: it has succeeded */
-    const char *error_name;        /* as a command replies it */
+    char error[CACHE_ERROR_BYTES]; /* empty: the task has succeeded */
+    const char *error_name;        /* the first word of a command's error reply */
 
     /* Private to tasks.c. */
     struct object_caches *set;

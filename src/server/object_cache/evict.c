@@ -1,22 +1,22 @@
 /* The size limit. A scan measures the entries by the time of their latest use, and a second scan
- * removes the oldest. A node scans after it has filled a sixteenth of the limit, so a fill pays for
- * about sixteen listed rows. Nodes that scan at the same time choose nearly the same entries. */
+ * removes the oldest. A node scans after filling a sixteenth of the limit, so a fill pays for about
+ * sixteen listed rows. Nodes that scan at the same time choose nearly the same entries. */
 #include "server/object_cache/cache_internal.h"
 
 #include "base/histogram.h"
 
-#define ENTRY_BYTES  (4 * KIB) /* that an entry counts beyond its object */
-#define AGE_UNIT_US  100000    /* with which the histogram reaches to some months */
+#define ENTRY_BYTES  (4 * KIB) /* an entry counts as its object's size plus this */
+#define AGE_UNIT_US  100000    /* the histogram then covers some months */
 #define INTERVAL_MIN (30 * NANOS_SEC)
-#define IDLE_FACTOR  100 /* the interval is at least so many times the latest scan */
+#define IDLE_FACTOR  100 /* the least ratio of the interval to the duration of the latest scan */
 
 struct eviction {
     struct object_cache *cache;
     struct coroutine *co;
     u64 now_us; /* of the first page */
     u64 bytes, bytes_by_age[HISTOGRAM_BUCKETS];
-    u32 cutoff;           /* all older entries are removed */
-    u64 excess_at_cutoff; /* and so many bytes of that age */
+    u32 cutoff;           /* an age; all older entries are removed */
+    u64 excess_at_cutoff; /* the bytes to remove among the entries of the age `cutoff` */
 };
 
 static u32 age_of(const struct eviction *e, const struct cache_entry *entry)
@@ -27,7 +27,7 @@ static u32 age_of(const struct eviction *e, const struct cache_entry *entry)
 
 static u64 bytes_of(const struct cache_entry *entry) { return entry->local.size + ENTRY_BYTES; }
 
-/* It also removes the entries of earlier generations, and the leases of dead fills. */
+/* The first scan also removes the entries of other generations, and the leases of dead fills. */
 static enum bucket_status measure(void *context, const struct bucket_entry *listed, u64 now_us)
 {
     struct eviction *e = context;
@@ -85,7 +85,7 @@ static bool scan(struct object_cache *c, struct coroutine *co)
     return true;
 }
 
-/* Other nodes fill too, which this one learns only by a scan. */
+/* Only a scan shows the fills of other nodes, so scans also run at an interval. */
 static bool is_due(const struct object_cache *c)
 {
     u64 most = c->link.bytes_max;
@@ -111,7 +111,7 @@ void object_cache_tidy(struct object_cache *c)
         c->evictor = objects_start(c->set->config.objects, run_evictor, c);
 }
 
-void object_cache_note_fill(struct object_cache *c, u64 object_bytes)
+void object_cache_note_entry(struct object_cache *c, u64 object_bytes)
 {
     c->added_bytes += object_bytes + ENTRY_BYTES;
     object_cache_tidy(c);
@@ -120,5 +120,19 @@ void object_cache_note_fill(struct object_cache *c, u64 object_bytes)
 bool object_cache_has_room(struct object_cache *c)
 {
     object_cache_tidy(c);
-    return c->measured_bytes + c->added_bytes <= c->link.bytes_max + c->link.bytes_max / 4;
+    return c->measured_bytes + c->added_bytes + c->filling_bytes <=
+           c->link.bytes_max + c->link.bytes_max / 4;
+}
+
+bool object_cache_begin_fill(struct object_cache *c, u64 object_bytes)
+{
+    if (!object_cache_has_room(c)) return false;
+    c->filling_bytes += object_bytes;
+    return true;
+}
+
+void object_cache_end_fill(struct object_cache *c, u64 object_bytes)
+{
+    assert(c->filling_bytes >= object_bytes);
+    c->filling_bytes -= object_bytes;
 }

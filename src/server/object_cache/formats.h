@@ -1,14 +1,14 @@
-/* What a cache of objects stores, and what it exchanges with its source (docs/formats/links.md).
- * Decoded values borrow from their bytes. */
+/* The stored records of a cache of objects, and the messages between a cache and its source
+ * (docs/formats/links.md). Decoded values borrow from the encoded bytes. */
 #pragma once
 
 #include "model/bucket/request.h"
 #include "model/core/core.h"
 
-#define CACHE_SOURCE_HEADER    "x-quorate-source" /* of a request: the bucket that it is meant for */
+#define CACHE_SOURCE_HEADER    "x-quorate-source" /* names the bucket that a request is meant for */
 #define CACHE_RECORD_HEADER    "x-quorate-record" /* of a fetch: the object's record, in base64 */
 #define CACHE_CURSOR_BYTES_MAX MIB
-#define CACHE_NAMES_BYTES_MAX  (4 * MIB) /* of one reply; more count as lost */
+#define CACHE_NAMES_BYTES_MAX  (4 * MIB) /* of one reply; more names count as lost */
 
 struct cache_source { /* one life of a bucket */
     struct core_uuid cluster;
@@ -17,14 +17,14 @@ struct cache_source { /* one life of a bucket */
 
 void cache_source_append_text(const struct cache_source *source, struct buf *out);
 
-/* ---- An entry is an object of the local bucket. Its `tags` have the kind and the generation, and its
- * `headers` the record of the source's object ---- */
+/* ---- An entry is an object of the local bucket. The entry's `tags` have the kind and the
+ * generation, and the entry's `headers` have the record of the source's object ---- */
 
 enum cache_kind {
     CACHE_LEASE, /* a fill is under way */
     CACHE_COPY,
     CACHE_ABSENT,
-    CACHE_PASS, /* the object is not stored, and its reads go to the source */
+    CACHE_PASS, /* the object is not stored, and reads go to the source */
     CACHE_KINDS
 };
 
@@ -36,11 +36,13 @@ struct cache_entry {
 
 #define CACHE_TAGS_BYTES 10
 void cache_tags_encode(enum cache_kind kind, u64 generation, u8 out[CACHE_TAGS_BYTES]);
-bool cache_entry_decode(str record, struct cache_entry *out); /* false: it is a user's object */
+/* False: `record` is a user's object. */
+bool cache_entry_decode(str record, struct cache_entry *out);
 
 /* ---- The feed ---- */
 
-/* A cursor is a run of these, ascending. Each holds for the names up to the next `from`. */
+/* A cursor is a run of positions, ascending by `from`. A position holds for the names up to the next
+ * `from`. */
 struct cache_position {
     str from;
     u64 position;
