@@ -239,7 +239,9 @@ void s3_add_encryption(struct s3_call *call, const struct object_record *record)
     if (value.at) s3_add_field(call, STR(S3_ENCRYPTION_HEADER), value);
 }
 
+/* A cache stores nothing of a write, so its source decides. */
 bool s3_lacks_master_key(const struct s3_call *call)
 {
-    return s3_amz(call, S3_ENCRYPTION_HEADER).at && !call->frontend->self->config.read_master;
+    return s3_amz(call, S3_ENCRYPTION_HEADER).at && !call->cache &&
+           !call->frontend->self->config.read_master;
 }
