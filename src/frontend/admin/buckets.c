@@ -1,6 +1,7 @@
 #include "frontend/admin/buckets.h"
 
 #include "base/hex.h"
+#include "frontend/admin/restore.h"
 #include "model/bucket/backup.h"
 #include "model/core/buckets.h"
 #include "server/access/authorize.h"
@@ -194,6 +195,9 @@ bool admin_may_restore_bucket(struct admin_client *c, str bucket)
 
 void admin_post_bucket_restore(struct admin_request *r)
 {
+    const struct core_keyspace *k = find_bucket(r);
+
+    if (!k || admin_refuses_cache(r, k)) return;
     if (admin_may_restore_bucket(r->client, r->name))
         start_with_body(r, restore_piece);
     else

@@ -19,13 +19,23 @@ struct admin_restore {
     struct buf body, rights;
 };
 
+/* A restore writes blobs before rows. A refusal of the rows alone would leave blobs that nothing collects. */
+bool admin_refuses_cache(struct admin_request *r, const struct core_keyspace *k)
+{
+    if (!core_bucket_link(admin_map(r), k->id)) return false;
+    admin_refuse(r->reply, 409, "REFUSED",
+                 "bucket %.*s is the cache of another cluster: run quorate link drop first",
+                 STR_ARG(r->name));
+    return true;
+}
+
 /* NULL: the request is refused. */
 static const struct core_keyspace *find_keyspace(struct admin_request *r)
 {
     const struct core *map = admin_map(r);
     const struct core_keyspace *k = map ? admin_backup_keyspace(map, r->name) : NULL;
 
-    if (k && restore_model_of(k)) return k;
+    if (k && restore_model_of(k)) return admin_refuses_cache(r, k) ? NULL : k;
     if (map)
         admin_refuse(r->reply, 404, "NOSUCH", "there is no keyspace %.*s to restore into",
                      STR_ARG(r->name));
