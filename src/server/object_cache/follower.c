@@ -117,6 +117,10 @@ static bool catch_up(struct round *r)
         memcpy(r->cache->error, r->remote.error, sizeof r->cache->error);
         return false;
     }
+    if (MUTANT(object_cursor_precedes_invalidation) && !changes.is_lost) {
+        r->progress.cursor = changes.cursor;
+        return write_progress(r) && invalidate(r, changes.names);
+    }
     if (changes.is_lost || !r->progress.generation)
         reset(r);
     else if (!invalidate(r, changes.names))
@@ -132,7 +136,7 @@ static void run_round(struct object_cache *c, struct coroutine *co)
     c->round_at = u64_max(coroutine_now(co), 1);
     remote_init(&r.remote, co, c->set, &c->link);
     if (catch_up(&r)) {
-        c->current_at = c->round_at;
+        c->current_at = MUTANT(object_bound_from_end_of_round) ? coroutine_now(co) : c->round_at;
         c->error[0] = 0;
     }
     c->round_at = 0;

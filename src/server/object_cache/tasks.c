@@ -53,7 +53,7 @@ static void fence(struct cache_task *task)
     enum bucket_status status = BUCKET_OK;
 
     if (clears) status = cache_scan(task->co, link, BUCKET_OBJECTS, remove_entry, task);
-    if (!status && link->epoch)
+    if (!status && link->epoch && !(clears && MUTANT(object_drop_leaves_bucket_open)))
         status = bucket_ask_all(
             task->co, link->bucket,
             &(struct bucket_request){.op = BUCKET_CLOSE, .epoch = link->epoch - 1});

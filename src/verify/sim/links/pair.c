@@ -405,6 +405,7 @@ void sim_links_print_coverage(const u64 covered[LINKS_COVERED_COUNT])
         [LINKS_COVERED_MIRROR_READS] = "reads of mirrored keyspaces",
         [LINKS_COVERED_CACHE_READS] = "reads of caches",
         [LINKS_COVERED_OBJECT_HITS] = "hits of cached objects",
+        [LINKS_COVERED_RELINKS] = "links of buckets created again",
         [LINKS_COVERED_STALE_REFUSALS] = "refused as stale",
         [LINKS_COVERED_MERGED_TRIALS] = "deletes and renewals checked after a merge"};
 
