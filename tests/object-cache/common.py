@@ -1,17 +1,35 @@
 """A source and an edge, each with users of its own. The cache of the bucket NAME is NAME-edge."""
+import contextlib
 import json
 import os
 from pathlib import Path
 
 from lib.patience import administer
 from lib.report import Failed, expect, wait_until
-from lib.s3 import module
+from lib.s3 import S3Cluster, module
 
 # As docs/how-to/links.md lists them.
 LINK_RIGHTS = ["+s3.get", "+s3.list", "+s3.put", "+s3.delete", "~*", "keyspace=*"]
 
 
+def master_key_flags(directory, name):
+    key = Path(directory, f"{name}.key")
+    key.touch(0o600)
+    key.write_text(os.urandom(32).hex())
+    return ["--master-key-file", str(key)]
+
+
+def start_with_users(side):
+    os.environ.pop("QUORATE_USER", None)
+    os.environ.pop("QUORATE_PASSWORD", None)
+    side.start()
+    administer(side, "user", "set", "admin", "on", ">password", "role=admin")
+    os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD="password")
+
+
 class Pair:
+    """The source runs already."""
+
     def __init__(self, source, edge):
         self.source, self.edge = source, edge
         self.addresses = ",".join(f"{source.s3_host}:{source.s3_port(n)}" for n in source.nodes)
@@ -19,14 +37,18 @@ class Pair:
         self.credentials.mkdir()
         edge.flags += ["--link-to", self.addresses, "--link-ca", source.authority.ca,
                        "--link-credentials", str(self.credentials)]
-        for side in (source, edge):
-            os.environ.pop("QUORATE_USER", None)
-            os.environ.pop("QUORATE_PASSWORD", None)
-            side.start()
-            administer(side, "user", "set", "admin", "on", ">password", "role=admin")
-            os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD="password")
-            side.key = side.add_user("admin")
         self.key = self.add_credentials("link", *LINK_RIGHTS)
+
+    def start_edge(self):
+        start_with_users(self.edge)
+        self.edge.key = self.edge.add_user("admin")
+        return self
+
+    @contextlib.contextmanager
+    def with_one_node(self, name, *flags):
+        """A pair of this source and another edge."""
+        with S3Cluster(os.path.join(self.edge.dir, "..", name), 1, flags, tls=True) as edge:
+            yield Pair(self.source, edge).start_edge()
 
     def add_credentials(self, name, *rights):
         key = self.source.add_user(name, *rights)
@@ -38,7 +60,7 @@ class Pair:
 
     def link(self, bucket, *options, cache=None, credentials="link"):
         """The name of the cache."""
-        cache = self.edge.bucket(cache or f"{bucket}-edge")
+        cache = self.edge.bucket(cache or f"{bucket}-edge", f"replicas={len(self.edge.nodes)}")
         self.edge.wait_for_map()
         self.edge.quorate("link", "create", cache, f"from={self.url(bucket)}", "mode=cache",
                           f"credentials={credentials}", *options)
@@ -84,6 +106,14 @@ def get(s3, bucket, key, **more):
     """The bytes, and `hit`, `miss` or `pass`."""
     reply = s3.get_object(Bucket=bucket, Key=key, **more)
     return reply["Body"].read(), reply["ResponseMetadata"]["HTTPHeaders"].get("x-quorate-cache")
+
+
+@contextlib.contextmanager
+def stalled_get(edge, target):
+    """A response whose body the client does not read yet."""
+    with contextlib.closing(edge.connect()) as connection:
+        connection.request("GET", target, headers=edge.sign("GET", target))
+        yield connection.getresponse()
 
 
 def await_hit(s3, bucket, key, body):

@@ -1,16 +1,20 @@
 """The bound on the age of a hit, through races, kills and outages."""
 import bisect
 import contextlib
+import shutil
 import threading
 import time
+from pathlib import Path
 
-from common import await_hit, client_errors, get
+from common import await_hit, client_errors, get, stalled_get
 
 from lib.report import expect, wait_until
 from lib.s3 import MIB, data, read, same
 
 STALE = 1.0
 OPTION = f"stale={int(STALE * 1000)}ms"
+WRITE_PAUSE = 0.3  # longer than a round of invalidations, so that most versions become hits
+READ_PAUSE = 0.02  # sets the rate of reads
 
 
 def cancelled_fill(pair):
@@ -20,9 +24,7 @@ def cancelled_fill(pair):
     origin.put_object(Bucket=bucket, Key="k", Body=old)
     cache = pair.link(bucket, "stale=1h")
     before = edge.total("link_object_cancelled_fills_total")
-    with contextlib.closing(edge.connect()) as slow:
-        slow.request("GET", f"/{cache}/k", headers=edge.sign("GET", f"/{cache}/k"))
-        reply = slow.getresponse()
+    with stalled_get(edge, f"/{cache}/k") as reply:
         same(reply.headers["x-quorate-cache"], "miss")
         origin.put_object(Bucket=bucket, Key="k", Body=b"new")
         wait_until(lambda: pair.status(cache)["changes"], "the invalidation", every=0.1)
@@ -63,7 +65,7 @@ class Counting:
                 s3.put_object(Bucket=self.bucket, Key="k", Body=b".", WriteOffsetBytes=size)
                 self.numbers.append(size + 1)
                 self.times.append(time.monotonic())
-            time.sleep(0.3)
+            time.sleep(WRITE_PAUSE)
 
     def read(self, s3):
         while not self.is_over:
@@ -73,7 +75,7 @@ class Counting:
                 self.hits += result == "hit"
                 if due and len(body) < self.numbers[due - 1]:
                     self.faults.append(f"a {result} has {len(body)}, not {self.numbers[due - 1]}")
-            time.sleep(0.02)
+            time.sleep(READ_PAUSE)
 
     def advance(self, writes=8):
         hits, count = self.hits + 20, len(self.times) + writes
@@ -131,7 +133,7 @@ def offline(pair):
         await_hit(s3, cache, "k", b"old")
     for node in pair.source.nodes:
         node.kill9()
-    time.sleep(STALE)
+    time.sleep(STALE)  # the outage lasts as long as the bound
     same(edge.raw("GET", f"/{refusing}/k").status, 503)
     for node in edge.nodes:
         node.kill9()
@@ -174,10 +176,40 @@ def lost_changes(pair):
     expect(pair.fetches() > before, "an entry has outlived the reset")
 
 
+def lost_log(shared):
+    """The edge returns to its checkpoint, which has the old copies. A bucket has no other kind of
+    loss, because it cannot have durability=memory."""
+    origin, bucket = shared.source.s3(), shared.source.bucket("unlogged")
+    with shared.with_one_node("unlogged") as pair:
+        edge, node, s3 = pair.edge, pair.edge.node(1), pair.edge.s3()
+        for key in ("a", "unchanged", "y"):
+            origin.put_object(Bucket=bucket, Key=key, Body=b"old")
+        cache = pair.link(bucket, "stale=1h")
+        pair.refuses("durability", "ks", "set", cache, "durability=memory")
+        edge.split(cache, "m")
+        for key in ("a", "unchanged", "y"):
+            await_hit(s3, cache, key, b"old")
+        node.terminate()
+        edge.start()
+        for key in ("a", "y"):
+            s3.put_object(Bucket=cache, Key=key, Body=b"new")
+        node.kill9()
+        shutil.rmtree(Path(node.dir, "wal"))
+        Path(node.dir, "accept-loss").touch()
+        edge.start()
+        wait_until(lambda: pair.result(cache, "follows") == "hit", "the edge follows the source")
+        same(get(s3, cache, "unchanged"), (b"old", "miss"))
+        for key in ("a", "y"):
+            same(read(s3, cache, key), b"new")
+            await_hit(s3, cache, key, b"new")
+        edge.quorate("link", "drop", cache)
+
+
 CASES = [
     ("an invalidation cancels a fill under way", cancelled_fill),
     ("no hit is older than its bound, through kill -9 on both sides", bounded_age),
     ("acknowledged writes are at the source, through kill -9", kept_writes),
     ("offline= decides when the source is down", offline),
     ("a split keeps the cache, and lost changes empty it", lost_changes),
+    ("no copy outlives a start with accept-loss", lost_log),
 ]

@@ -51,7 +51,7 @@ def racing_writes(pair):
     early, late = 0, 1
 
     def put(node, delay):
-        time.sleep(delay)
+        time.sleep(delay)  # the round's input; every outcome of the race is checked
         return edge.raw("PUT", f"/{cache}/{node.id}", b"own", at=node).status
 
     for _ in range(8):

@@ -1,12 +1,14 @@
 """Each kind of request through a cache, and what an operator does with it."""
 import base64
+import contextlib
 import hashlib
+import io
 import json
 import os
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from common import LINK_RIGHTS, await_hit, get
+from common import LINK_RIGHTS, await_hit, get, stalled_get
 
 from lib.patience import administer
 from lib.report import expect, wait_until
@@ -199,7 +201,7 @@ def eviction(pair):
     before = pair.edge.total("link_object_evictions_total")
     for key in cold:
         await_hit(s3, cache, key, bodies[key])
-        time.sleep(1.2)  # a use is recorded to the second
+        time.sleep(1.2)  # the time between two uses, which the cache records to the second
         same(get(s3, cache, hot)[1], "hit", "the object in use")
     wait_until(lambda: pair.edge.total("link_object_evictions_total") >= before + 3, "evictions")
     same(get(s3, cache, cold[-1])[1], "hit", "the newest object")
@@ -209,6 +211,56 @@ def eviction(pair):
         expect(get(s3, cache, large) == (bodies[large], "pass"), "an oversized object")
     same(get(s3, cache, large, Range="bytes=-3"), (bodies[large][-3:], "pass"))
     same(pair.fetches() - before, 1, "the fetches of an oversized object")
+
+
+def concurrent_fills(pair):
+    """Three fills are half as much again as the limit."""
+    bucket = pair.source.bucket("crowded")
+    *stalled, late = fill(pair.source.s3(), bucket, [32 * MIB] * 3 + [100])
+    cache = pair.link(bucket, LONG, "size=64mb", "object-max=32mb")
+    with contextlib.ExitStack() as stack:
+        for key in stalled:
+            reply = stack.enter_context(stalled_get(pair.edge, f"/{cache}/{key}"))
+            same(reply.headers["x-quorate-cache"], "miss")
+        same(pair.result(cache, late), "pass")
+    wait_until(lambda: pair.result(cache, late) == "hit", "the cache has room again", every=0.1)
+
+
+def transfers(pair):
+    origin, s3 = pair.source.s3(), pair.edge.s3()
+    bucket, body = pair.source.bucket("transfers"), data(20 * MIB)
+    cache = pair.link(bucket, LONG)
+    s3.upload_fileobj(io.BytesIO(body), cache, "large")
+    for _ in ("a fill", "hits"):
+        file = io.BytesIO()
+        s3.download_fileobj(cache, "large", file)
+        expect(file.getvalue() == body, "the download has other bytes")
+    keys = ["/lead", "a//b", "dir/", "../up", ".", "100%25 + more", "tab\there", "n" * 1024]
+    for key in keys:
+        s3.put_object(Bucket=cache, Key=key, Body=b"first", Metadata={"note": "two  spaces"},
+                      ContentEncoding="gzip")
+        await_hit(s3, cache, key, b"first")
+        reply = s3.head_object(Bucket=cache, Key=key)
+        same((reply["Metadata"], reply["ContentEncoding"]), ({"note": "two  spaces"}, "gzip"))
+        origin.put_object(Bucket=bucket, Key=key, Body=b"second")
+    for key in keys:
+        await_hit(s3, cache, key, b"second")
+    same(names(s3, cache), sorted([*keys, "large"]))
+
+
+def new_key(pair):
+    """The edge has idle connections from before the change."""
+    bucket, s3 = pair.source.bucket("rotated"), pair.edge.s3(attempts=1)
+    old = pair.add_credentials("rotated", *LINK_RIGHTS)
+    cache = pair.link(bucket, LONG, credentials="rotated")
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(lambda i: s3.put_object(Bucket=cache, Key=str(i)), range(8)))
+    pair.add_credentials("rotated", *LINK_RIGHTS)
+    administer(pair.source, "user", "key", "drop", "rotated", old[0])
+    pair.source.wait_for_map()
+    for i in range(8):
+        s3.put_object(Bucket=cache, Key=str(i), Body=b"new")
+        same(read(s3, cache, str(i)), b"new")
 
 
 def refusals(pair):
@@ -275,6 +327,9 @@ CASES = [
     ("writes and listings pass through, and a write drops the copy", writes),
     ("the edge checks the rights of its own users", rights),
     ("eviction takes the least recently used, and oversized objects pass", eviction),
+    ("fills under way count towards size=", concurrent_fills),
+    ("boto3's managed transfers and unusual names pass through", transfers),
+    ("a new access key of the link fails no request", new_key),
     ("a wrong link is refused, and leaves the bucket alone", refusals),
     ("a drop and a restore leave an empty bucket, and a recreated source is noticed", lifetime),
 ]

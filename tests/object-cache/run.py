@@ -5,20 +5,24 @@ import os
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import crossings
 import faults
 import fences
 import operations
-from common import Pair
+from common import Pair, master_key_flags, start_with_users
 
 from lib.report import run
 from lib.s3 import S3Cluster
 
 
 def body(suite):
-    with S3Cluster(os.path.join(suite.dir, "source"), tls=True) as source, \
+    encrypted = master_key_flags(suite.dir, "source")
+    with S3Cluster(os.path.join(suite.dir, "source"), flags=encrypted, tls=True) as source, \
             S3Cluster(os.path.join(suite.dir, "edge"), tls=True) as edge:
-        pair = Pair(source, edge)
-        for claim, case in operations.CASES + fences.CASES + faults.CASES:
+        start_with_users(source)
+        source.key = source.add_user("admin")
+        pair = Pair(source, edge).start_edge()
+        for claim, case in operations.CASES + fences.CASES + faults.CASES + crossings.CASES:
             if not sys.argv[1:] or any(word in claim for word in sys.argv[1:]):
                 with suite.case(claim):
                     source.make_whole()

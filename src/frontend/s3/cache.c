@@ -23,7 +23,7 @@ enum s3_error s3_confirm_link(struct s3_call *call)
         request = (struct bucket_request){.op = BUCKET_GET_CONFIG,
                                           .number = BUCKET_CONFIG_LIFECYCLE};
     enum bucket_status status = cache_ask(call->co, &call->cache->link, request, NULL);
-    if (status == BUCKET_NO_OBJECT || status == BUCKET_BLOB_UNSURE) return S3_OK;
+    if (status == BUCKET_NO_OBJECT || MUTANT(object_request_ignores_drop)) return S3_OK;
     return status == BUCKET_CLOSED ? S3_LINK_CHANGING : s3_error_of(status);
 }
 

@@ -201,7 +201,7 @@ static bool may_store(const struct cached_read *r)
     struct http_fields headers = {r->object.headers};
 
     return r->object.size <= r->cache->link.object_bytes_max &&
-           (r->call->frontend->self->config.read_master ||
+           (r->call->frontend->self->config.read_master || MUTANT(object_is_cached_in_plain_text) ||
             !http_fields_get(headers, S3_ENCRYPTION_HEADER).at);
 }
 
