@@ -259,6 +259,13 @@ bool redis_door_before_requests(struct redis_door *d)
     return replies_wait;
 }
 
+static void note_map_epoch(struct redis_door *d)
+{
+    const struct core *map = routes_map(d->routes);
+
+    d->map_epoch = map ? core_cluster(map)->epoch : 0;
+}
+
 void redis_door_flush(void *door)
 {
     sentinel_turn(door);
@@ -266,6 +273,7 @@ void redis_door_flush(void *door)
     if (UNLIKELY(redis_jobs_turn(door))) redis_clients_flush(door);
     redis_stats_turn(door);
     redis_latency_turn(door);
+    note_map_epoch(door);
 }
 
 nanos redis_door_deadline(const void *door)

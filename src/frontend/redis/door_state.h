@@ -46,6 +46,7 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     struct listener listener, sentinel_listener, socket_listener; /* the last two are optional */
     bool listening, stopping;
     nanos stop_at; /* then what is left is dropped */
+    u64 map_epoch; /* at the latest flush; 0: there was no map */
 
     struct clients clients;             /* client.c */
     struct parsers parsers;             /* input.c */
@@ -84,6 +85,13 @@ struct redis_door { /* a struct is written by the file named beside it, all else
     struct origins *origins;      /* origins/supervisor.c */
     struct links *links;          /* links/supervisor.c */
 };
+
+/* For the supervisors of consumers, origins and links, which are flushed after this frontend. All
+ * three ask in every turn, so they share one search for the map. */
+static inline bool redis_runs_tasks(const struct redis_door *d)
+{
+    return d->map_epoch && !d->stopping;
+}
 
 /* Does anybody want to be told of requests, or to have one read wrongly? */
 static inline bool redis_door_is_sampled(const struct redis_door *d)

@@ -261,19 +261,17 @@ static void supervisor_on_event(void *door, const struct env_event *ev) { (void)
 static void supervisor_flush(void *door)
 {
     struct supervisor *s = door;
-    const struct core *map = routes_map(s->redis->routes);
 
-    if (!map || s->redis->stopping) return;
-    tasks_follow_map(s->tasks, core_cluster(map)->epoch);
+    if (!redis_runs_tasks(s->redis)) return;
+    tasks_follow_map(s->tasks, s->redis->map_epoch);
     tasks_turn(s->tasks);
 }
 
 static nanos supervisor_deadline(const void *door)
 {
     const struct supervisor *s = door;
-    bool has_turns = routes_map(s->redis->routes) && !s->redis->stopping;
 
-    return has_turns ? tasks_deadline(s->tasks) : NANOS_NEVER;
+    return redis_runs_tasks(s->redis) ? tasks_deadline(s->tasks) : NANOS_NEVER;
 }
 
 struct runner_counts {

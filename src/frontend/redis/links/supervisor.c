@@ -113,17 +113,12 @@ static void supervisor_on_event(void *door, const struct env_event *event)
     link_remote_on_event(&((struct supervisor *)door)->links, event);
 }
 
-static bool has_turns(const struct supervisor *s)
-{
-    return routes_map(s->links.redis->routes) && !s->links.redis->stopping;
-}
-
 static void supervisor_flush(void *door)
 {
     struct supervisor *s = door;
 
-    if (has_turns(s)) {
-        tasks_follow_map(s->tasks, core_cluster(routes_map(s->links.redis->routes))->epoch);
+    if (redis_runs_tasks(s->links.redis)) {
+        tasks_follow_map(s->tasks, s->links.redis->map_epoch);
         tasks_turn(s->tasks);
     }
     link_remote_flush(&s->links);
@@ -134,7 +129,7 @@ static nanos supervisor_deadline(const void *door)
     const struct supervisor *s = door;
     nanos at = link_remote_deadline(&s->links);
 
-    return has_turns(s) ? u64_min(at, tasks_deadline(s->tasks)) : at;
+    return redis_runs_tasks(s->links.redis) ? u64_min(at, tasks_deadline(s->tasks)) : at;
 }
 
 static void put_metrics(const void *door, struct buf *out)

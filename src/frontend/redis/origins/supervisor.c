@@ -60,11 +60,10 @@ static bool supervisor_turn(void *door)
 static void supervisor_flush(void *door)
 {
     struct supervisor *s = door;
-    const struct core *map = routes_map(s->origins.redis->routes);
 
     origin_calls_flush(&s->origins);
-    if (!map || s->origins.redis->stopping) return;
-    tasks_follow_map(s->tasks, core_cluster(map)->epoch);
+    if (!redis_runs_tasks(s->origins.redis)) return;
+    tasks_follow_map(s->tasks, s->origins.redis->map_epoch);
     for (struct task *task = NULL; (task = tasks_next(s->tasks, task));) origin_task_poll(task);
     tasks_turn(s->tasks);
 }
@@ -73,9 +72,8 @@ static nanos supervisor_deadline(const void *door)
 {
     const struct supervisor *s = door;
     nanos at = u64_min(s->origins.loads.waiters_due, origin_calls_deadline(&s->origins));
-    bool has_turns = routes_map(s->origins.redis->routes) && !s->origins.redis->stopping;
 
-    return has_turns ? u64_min(at, tasks_deadline(s->tasks)) : at;
+    return redis_runs_tasks(s->origins.redis) ? u64_min(at, tasks_deadline(s->tasks)) : at;
 }
 
 static void put_metrics(const void *door, struct buf *out)
