@@ -30,6 +30,21 @@ def refused_switches(a, b):
     b.quorate("link", "drop", "held")
 
 
+def smaller_source(a, b):
+    """The reversed link would never apply a value between the two limits."""
+    make_keyspaces(a, b, "uneven")
+    with b.restarted_with("--value-max", "20MB"):
+        make_link(a, b, "uneven", "mirror")
+        b.refuses("--value-max of 16777216", *switch_words(b, "uneven"))
+        equal(b.link("uneven")["state"], "following", "the link after the refusal")
+        with a.connect("uneven") as source, b.connect("uneven") as mirror:
+            await_equal(source, mirror)
+    b.await_state("uneven", "following")
+    b.quorate(*switch_words(b, "uneven"))
+    a.await_state("uneven", "following")
+    a.quorate("link", "drop", "uneven")
+
+
 def cancelled_switch(a, b):
     """The switch waits while the mirror is out of memory, and then fails at the source."""
     make_keyspaces(a, b, "undecided")
@@ -137,6 +152,7 @@ def refused_promotions(a, b):
 
 CASES = [
     ("a switch is refused with foreign credentials, readers or writers", refused_switches),
+    ("a switch is refused while the source has the smaller --value-max", smaller_source),
     ("a pending switch is cancelled, and the next one moves blocked workers", cancelled_switch),
     ("a switch begins although every fetch is large", large_fetches),
     ("a source that refuses the link does not count as lost", refused_promotions),

@@ -296,6 +296,17 @@ static bool check_own_credentials(struct job *job, const struct link *reverse)
                STR_ARG(reverse->owner));
 }
 
+static bool check_value_max(struct job *job, const struct link_greeting *mirror)
+{
+    i64 own = (i64)job->door->config->value_bytes_max;
+
+    return mirror->value_bytes_max <= own ||
+           job_fail(job,
+                    "ERR after the switch the source is a mirror, so its --value-max of %lld must "
+                    "be at least the other cluster's, which is %lld",
+                    (long long)own, (long long)mirror->value_bytes_max);
+}
+
 static bool check_yield(struct job *job, struct link *reverse)
 {
     const struct core_definition *named = link_named(job_map(job), reverse->name);
@@ -308,7 +319,7 @@ static bool check_yield(struct job *job, struct link *reverse)
         return job_fail(job, "ERR the source is itself a view or a mirror");
     if (named && !reverse->epoch) return job_fail(job, "ERR the source has a link of this name");
     return check_is_reader(job, reverse) && check_not_stopped(job, reverse) &&
-           link_check_new(job, reverse, &greeting);
+           link_check_new(job, reverse, &greeting) && check_value_max(job, &greeting);
 }
 
 /* *phase is that of the reverse link in the catalogue; LINK_PREPARING if there is none. */
