@@ -4,6 +4,8 @@
  * fresh entry is the answer. */
 #include "model/core/core_internal.h"
 
+#include "base/mutant.h"
+
 /* The partition, at the epoch the command was decided on. */
 static struct core_part *the_part(struct core_call *call)
 {
@@ -281,6 +283,7 @@ void core_do_part_step(struct core_call *call)
         }
         /* A ledger's members may have admitted the replica already. */
         if (in->role == CORE_LEARNER && !core_part_traits(call->core, p)->self_governed &&
+            !MUTANT(swap_ignores_datacentres) &&
             !core_check_destination(call, p, n, CORE_LEARNER, 0))
             return;
     }

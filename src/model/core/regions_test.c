@@ -144,6 +144,31 @@ TEST(regions, no_move_repair_or_drain_leaves_the_datacentres)
     }
 }
 
+static enum core_status take_step(u8 step)
+{
+    return DO(&w.f, .op = CORE_PART_STEP, .part = first_part()->id, .epoch = first_part()->epoch,
+              .step = step);
+}
+
+/* No planner runs here, because the planner would undo the move first. */
+TEST(regions, a_move_under_way_makes_no_voter_in_a_datacentre_that_was_excluded_meanwhile)
+{
+    begin();
+    CHECK_EQ(set("datacentres=fra", 0), CORE_OK);
+    CHECK_EQ(set("datacentres=fra,ams", 0), CORE_OK);
+    CHECK_EQ(DO(&w.f, .op = CORE_PART_BEGIN, .kind = CORE_OP_MOVE, .part = first_part()->id,
+                .epoch = first_part()->epoch, .node = 5,
+                .replica = first_part()->members[0].replica),
+             CORE_OK);
+    CHECK_EQ(take_step(CORE_STEP_PREPARED), CORE_OK);
+    CHECK_EQ(set("datacentres=fra", 0), CORE_OK);
+    CHECK_EQ(take_step(CORE_STEP_SWAP), CORE_UNSAFE);
+    CHECK(says(&w.f, "outside datacentres=fra"));
+    CHECK_EQ(set("datacentres=fra,ams", 0), CORE_OK);
+    CHECK_EQ(take_step(CORE_STEP_SWAP), CORE_OK);
+    world_done(&w);
+}
+
 TEST(regions, replicas_and_leaders_follow_the_settings)
 {
     begin();
@@ -313,6 +338,7 @@ TEST(regions, the_planner_comes_to_rest_after_any_changes)
 TEST_MAIN(RUN(regions, what_cannot_be_met_is_refused_with_the_reason),
           RUN(regions, a_label_matches_in_its_stored_form),
           RUN(regions, no_move_repair_or_drain_leaves_the_datacentres),
+          RUN(regions, a_move_under_way_makes_no_voter_in_a_datacentre_that_was_excluded_meanwhile),
           RUN(regions, replicas_and_leaders_follow_the_settings),
           RUN(regions, a_split_inherits_observers_and_a_merge_ignores_them),
           RUN(regions, an_observer_holds_up_no_drain_and_no_repair),
