@@ -1,5 +1,6 @@
 """Mirrors and caches together with other features and limits."""
 import os
+import re
 import sys
 
 from common import PASSWORD, equal, eventually, make_keyspaces, make_link, refused
@@ -30,7 +31,8 @@ def random_commands(a, b):
                 succeeded += not isinstance(source.pipeline([*queued, call.words])[-1], RespError)
             await_equal(source, mirror)
     expect(succeeded > BATCHES * 25, f"only {succeeded} commands succeeded")
-    expect(not any("diverged" in node.log() for node in b.nodes), "a scan has repaired the mirror")
+    expect(not any(re.search("link=random .*diverged", node.log()) for node in b.nodes),
+           "a scan has repaired the mirror")
     b.quorate("link", "drop", "random")
 
 

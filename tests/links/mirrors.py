@@ -1,5 +1,6 @@
 """mode=mirror, and what all links share."""
 import collections
+import contextlib
 import itertools
 import json
 import os
@@ -10,7 +11,9 @@ import threading
 import redis
 from common import equal, eventually, make_keyspaces, make_link, refused
 
+from lib.cluster import Cluster
 from lib.patience import administer
+from lib.proxy import Proxy
 from lib.report import expect, wait_until
 
 FAR = 4_000_000_000_000  # a deadline in milliseconds
@@ -125,6 +128,33 @@ def oversized(a, b):
     b.quorate("link", "drop", "huge")
     for side in (a, b):
         administer(side, "ks", "drop", "huge", "--yes")
+
+
+def damaged_change(a, b):
+    """The source has no TLS, so that a relay can turn one document into invalid JSON."""
+    def damage(data):
+        return data.replace(b'{"damaged":1}', b'{"damaged":1]')
+
+    b.make_keyspace("damaged", "partitions=hash:2")
+    with Cluster(os.path.join(a.dir, "plain"), 1) as plain:
+        plain.start()
+        node, port = plain.node(1), a.relay_ports[0]
+        with contextlib.closing(Proxy(port, (node.host, node.redis_port), damage)), \
+                node.client() as source, b.connect("damaged") as mirror:
+            b.quorate("link", "create", "damaged", f"from=redis://127.0.0.1:{port}/default",
+                      "mode=mirror")
+            await_equal(source, mirror)
+            before = contents(mirror)
+            source.pipeline([("MULTI",), ("SET", "a", 1), ("SET", "b", 1),
+                             ("JSON.SET", "document", "$", '{"damaged":1}'), ("EXEC",)])
+            wait_until(lambda: "a change is malformed" in b.link("damaged")["error"],
+                       lambda: f"{b.link('damaged')}", every=0.1)
+            equal(b.link("damaged")["state"], "retrying", "the state")
+            equal(contents(mirror), before, "the mirror's previous copy")
+            expect(all(n.serving() for n in b.nodes), "a node of the mirror has stopped")
+            source.must("JSON.SET", "document", "$.damaged", 2)
+            await_equal(source, mirror)
+            b.quorate("link", "drop", "damaged")
 
 
 class Writer(threading.Thread):
@@ -310,6 +340,7 @@ CASES = [
     ("a mirror has every type with its deadlines, and refuses writes", every_type),
     ("a lost backlog or a flush causes a new scan", lost_changes),
     ("an oversized change causes a new scan", oversized),
+    ("a malformed change stops the link, and the mirror keeps its copy", damaged_change),
     ("a switch under load loses nothing through kill -9", switch_under_load),
     ("a mirror is promoted after the loss of its source", promotion),
     ("links are checked against the allow-list, the login and the source's identity", refusals),

@@ -46,6 +46,6 @@ bool effects_backfill_key(struct view *v, const struct image_watch *watch, str k
 
 /* ---- For a mirror ---- */
 
-/* ERR_MALFORMED: the effect is damaged, or does not fit the stored value. After any error the caller
- * goes back to a mark. */
+/* ERR_MALFORMED: the effect is damaged, does not fit the stored value, or would leave a value that
+ * breaks the rules of its type (effects_check.h). After any error the caller goes back to a mark. */
 MUST_USE err effect_apply(struct view *v, u8 db, str key, str effect);

@@ -2,6 +2,8 @@
  * has expired by this cluster's clock. */
 #include "model/kv/effects.h"
 
+#include "base/mutant.h"
+#include "model/kv/effects_check.h"
 #include "model/kv/state.h"
 #include "model/kv/tree_journal.h"
 
@@ -30,19 +32,9 @@ static bool read_head(struct reader *r, u8 db, struct kv_head *out)
 
 /* ---- Values without trees ---- */
 
-static bool has_texts(str flat, u32 count)
-{
-    struct reader r = reader_of(flat);
-    u64 texts = 0;
-
-    for (str text; value_next_text(&r, &text);) texts++;
-    return !r.bad && texts >= count && count <= VALUE_FLAT_LEN;
-}
-
 static err put_flat(const struct target *t, const struct kv_head *head, str bytes)
 {
-    if (head->flags & HEAD_PAGES || (!is_text(head->type) && !has_texts(bytes, head->count)))
-        return ERR_MALFORMED;
+    if (head->flags & HEAD_PAGES || !effect_flat_is_valid(head, bytes)) return ERR_MALFORMED;
     view_put_value(t->view, t->db, t->key, t->old, head, bytes, (str){0});
     return t->view->failed;
 }
@@ -65,34 +57,90 @@ static err splice(const struct target *t, const struct kv_head *head, struct rea
 
 /* ---- Trees ---- */
 
-static err apply_operations(struct value *x, struct reader *r, bool clips)
+struct change { /* of a value with trees */
+    struct value *x;
+    u64 weight;         /* of the whole value: effects_check.h */
+    struct buf touched; /* the added and removed elements that have relations, as inserts */
+};
+
+static err note_element(struct change *c, const struct effect_element *element, bool is_added)
+{
+    u64 weight;
+
+    if (!effect_element_is_valid(&c->x->head, element, &weight)) return ERR_MALFORMED;
+    c->weight += is_added ? weight : -weight;
+    if (effect_tree_has_relations(c->x->head.type, element->tree))
+        tree_op_put(&(struct tree_op){.kind = TREE_OP_INSERT,
+                                      .tree = element->tree,
+                                      .key = element->key,
+                                      .value = element->value},
+                    &c->touched);
+    return OK;
+}
+
+/* The values of a hash's fields have no rules, and may be large. */
+static err read_element(struct change *c, struct tree_cursor *at, struct effect_element *out)
+{
+    struct tree *t = at->tree;
+    struct tree_element found;
+    bool is_opaque = c->x->head.type == HEAD_TYPE_HASH && !t->id;
+    err e = tree_next(at, &found);
+
+    *out = (struct effect_element){t->id, STR(""), STR("")};
+    if (!e) e = tree_read(t, &found.key, &out->key);
+    if (!e && t->shape & TREE_VALUES && !is_opaque) e = tree_read(t, &found.value, &out->value);
+    return e;
+}
+
+/* Runs before the operation, while the tree has the elements that the operation takes away. */
+static err note_operation(struct change *c, struct tree *t, const struct tree_op *op)
+{
+    struct effect_element element = {op->tree, op->key, op->value};
+    bool replaces = op->kind == TREE_OP_REPLACE;
+    u64 count = replaces ? 1 : op->count;
+    struct tree_cursor at;
+
+    if (op->kind == TREE_OP_INSERT) return note_element(c, &element, true);
+    if (op->rank + count > t->count) return ERR_MALFORMED;
+    if (!(t->shape & TREE_KEYS) || !(replaces || effect_tree_has_relations(c->x->head.type, t->id)))
+        return OK;
+    err e = tree_at(t, op->rank, &at);
+    for (; count && !e; count--) {
+        e = read_element(c, &at, &element);
+        if (!e) e = note_element(c, &element, false);
+    }
+    element.value = op->value;
+    return e || !replaces ? e : note_element(c, &element, true);
+}
+
+static err apply_operations(struct change *c, struct reader *r, bool clips)
 {
     struct tree_op op;
     struct tree *tree;
     err e = OK;
 
     while (!e && tree_op_next(r, &op)) {
-        if (op.tree >= value_tree_count(x->head.type)) return ERR_MALFORMED;
-        e = value_tree(x, op.tree, &tree);
-        if (!e && (!clips || tree_op_clip(&op, &(u32){(u32)tree->count})))
-            e = tree_op_apply(tree, &op);
+        if (op.tree >= value_tree_count(c->x->head.type)) return ERR_MALFORMED;
+        e = value_tree(c->x, op.tree, &tree);
+        if (e || (clips && !tree_op_clip(&op, &(u32){(u32)tree->count}))) continue;
+        if (!MUTANT(mirror_trusts_elements)) e = note_operation(c, tree, &op);
+        if (!e) e = tree_op_apply(tree, &op);
     }
     return !e && r->bad ? ERR_MALFORMED : e;
 }
 
-static err check_count(struct value *x)
+/* A partial value keeps its weight in the head, until the last piece makes the weight zero. */
+static err check_result(struct change *c)
 {
-    struct tree *tree;
+    struct reader r = reader_of(buf_str(&c->touched));
+    struct tree_op op;
     err e = OK;
 
-    if (x->head.flags & HEAD_PARTIAL) return OK;
-    for (u8 id = 0; !e && id <= (x->head.type == HEAD_TYPE_ZSET); id++) {
-        e = value_tree(x, id, &tree);
-        if (!e && tree->count != x->head.count) e = ERR_MALFORMED;
-    }
-    if (e || x->head.type != HEAD_TYPE_STREAM) return e;
-    e = value_tree(x, STREAM_NAMES, &tree);
-    return e || tree->count ? e : ERR_MALFORMED;
+    while (!e && tree_op_next(&r, &op))
+        e = effect_check_relations(c->x, &(struct effect_element){op.tree, op.key, op.value});
+    c->x->head.lease = c->weight;
+    if (e || c->x->head.flags & HEAD_PARTIAL) return e;
+    return c->weight ? ERR_MALFORMED : effect_check_whole(c->x);
 }
 
 /* `head` NULL: the value is partial, stays so, and gets only the operations within its trees. */
@@ -100,6 +148,7 @@ static err edit(const struct target *t, const struct kv_head *head, struct reade
 {
     u8 type = head ? head->type : t->old->head.type;
     struct value x;
+    struct change c = {.x = &x, .weight = t->old ? t->old->head.lease : 0};
 
     if (head && !(head->flags & HEAD_PAGES)) return ERR_MALFORMED;
     if (t->old && (t->old->head.type != type || !(t->old->head.flags & HEAD_PAGES)))
@@ -111,10 +160,11 @@ static err edit(const struct target *t, const struct kv_head *head, struct reade
         buf_done(&none);
     }
     if (head) x.head = *head;
-    if (!e) e = apply_operations(&x, r, !head);
-    if (!e) e = check_count(&x);
+    if (!e) e = apply_operations(&c, r, !head);
+    if (!e) e = check_result(&c);
     if (!e) e = value_save(&x);
     value_close(&x);
+    buf_done(&c.touched);
     return e;
 }
 

@@ -8,18 +8,11 @@
  * A released entry has consumer 0, and its rank in place of `given`. */
 #include "model/kv/notes.h"
 #include "model/kv/stream_groups.h"
+#include "model/kv/stream_row_kinds.h"
 
 #include "base/assert.h"
 #include "base/mem.h"
 #include "base/mutant.h"
-
-enum { OF_GROUPS = 1, OF_CONSUMERS = 2, OF_CONSUMER_NAMES = 3 };
-enum { BY_GROUP = 1, BY_CONSUMER = 2, BY_TIME = 3, BY_RELEASE = 4 };
-
-#define GROUP_BYTES    (16 + STREAM_ID_BYTES) /* and `indexed`, if it is extended */
-#define CONSUMER_BYTES 16
-#define PENDING_BYTES  24
-#define OWNED_RANK     ((u64)1 << 63) /* plus the delivery time: after all released entries */
 
 static str id_key(struct value *x, u8 kind, u64 number, struct stream_id id)
 {

@@ -5,7 +5,7 @@
  *   6 id, producer, message -> nothing */
 #include "model/kv/stream_idempotency.h"
 
-enum { BY_MESSAGE = 4, BY_PRODUCER = 5, BY_AGE = 6 };
+#include "model/kv/stream_row_kinds.h"
 
 struct stream_id stream_records_horizon(const struct stream_idempotency *i, u64 now_ms)
 {

@@ -152,7 +152,7 @@ static bool apply_in_batches(struct link_runner *r, str records, struct change_p
     commands_done(&b.commands);
     if (ok) return true;
     if (job_error_is(&r->job, KV_MIRROR_HAS_DIVERGED))
-        return link_feed_lose(&r->job, "the copy has diverged from the source");
+        return link_feed_lose(&r->job, "a change is malformed, or the copy has diverged");
     if (!job_error_is(&r->job, "TOOBIG") && !(job_error_is(&r->job, "OVERLOADED") && b.units > 1))
         return false;
     if (b.units <= 1) return link_feed_lose(&r->job, TOO_LARGE);

@@ -155,6 +155,21 @@ TEST(guard, refuses_keys_to_a_node_that_does_not_know_the_view)
     fixture_done(&f);
 }
 
+TEST(guard, refuses_reads_of_a_mirror_to_a_node_that_does_not_know_the_link)
+{
+    const char *reads[] = {"GET k", "DBSIZE", "SCAN 0"}, *write = "SET k 1";
+
+    begin();
+    apply(&f, "Q.CONSUMER GUARD 5 MIRROR");
+    for (u32 i = 0; i < ARRAY_LEN(reads); i++) CHECK_STR(read_now(&f, reads[i]), GUARDED);
+    CHECK_STR(exec(&f, NULL, 0, reads, 1), GUARDED);
+    CHECK(contains(apply(&f, write), "READONLY"));
+    CHECK(contains(exec(&f, NULL, 0, &write, 1), "READONLY"));
+    f.flags = ENTRY_KNOWS_VIEW;
+    CHECK_STR(apply(&f, "DBSIZE"), ":0\r\n");
+    fixture_done(&f);
+}
+
 TEST(guard, lets_a_prepared_transaction_commit)
 {
     begin();
@@ -187,6 +202,7 @@ TEST_MAIN(RUN(cursors, advance_only_from_their_version_and_never_after_a_drop),
           RUN(spare, is_compared_with_the_view_key_by_key),
           RUN(spare, is_swapped_in_only_with_the_cursor),
           RUN(guard, refuses_keys_to_a_node_that_does_not_know_the_view),
+          RUN(guard, refuses_reads_of_a_mirror_to_a_node_that_does_not_know_the_link),
           RUN(guard, lets_a_prepared_transaction_commit),
           RUN(guard, follows_the_highest_epoch_also_in_a_merge),
           RUN(totals, are_exact_and_go_with_their_last_row))

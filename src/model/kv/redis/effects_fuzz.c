@@ -1,5 +1,5 @@
-/* Effects of any bytes, one after another on one key: each is refused or applied. The key is not
- * read, because a mirror does not check the contents of elements. */
+/* Effects of any bytes, one after another on one key: each is refused or applied. What is applied
+ * can be read. */
 #include "model/kv/redis/testing/fuzz_host.h"
 
 int LLVMFuzzerTestOneInput(const u8 *data, size_t size);
@@ -16,6 +16,7 @@ int LLVMFuzzerTestOneInput(const u8 *data, size_t size)
                              reader_str(&r, size_min(len, reader_left(&r)))};
         str reply = host_run(&h, apply, ARRAY_LEN(apply));
         assert(resp_value_length(reply) == reply.len);
+        (void)host_run(&h, (const str[]){STR("DUMP"), STR("k")}, 2);
     }
     host_done(&h);
     return 0;

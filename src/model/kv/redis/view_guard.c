@@ -3,6 +3,7 @@
  *   key 'v'    fmt:u8 = 1 | epoch:u64 | kind:u8, which is 0 off, 1 on, or 2 mirror */
 #include "model/kv/redis/view_guard.h"
 
+#include "base/mutant.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/state.h"
 #include "replica/machine/feed.h"
@@ -24,7 +25,7 @@ static void follow_row(struct kv_machine *m)
 {
     struct view_guard guard = find_guard(m);
 
-    m->is_guarded = guard.is_on || guard.is_mirror;
+    m->is_guarded = guard.is_on || (guard.is_mirror && !MUTANT(old_map_reads_mirror));
     m->kv->is_mirror = guard.is_mirror;
 }
 
