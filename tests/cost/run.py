@@ -4,7 +4,8 @@ elements as at 1,000, in every configuration. A step is a row that a node's stor
 writes, or a KiB that it writes; /metrics counts them. Without LONG=1 the large size is 10,000,
 and three configurations run.
 
-    tests/cost/run.py [--size N] [--verbose] [etcd] [kafka] [s3] [origin] [CONFIGURATION...]"""
+    tests/cost/run.py [--size N] [--verbose] [etcd] [kafka] [s3] [origin] [links]
+                      [CONFIGURATION...]"""
 import argparse
 import itertools
 import os
@@ -15,6 +16,7 @@ from dataclasses import dataclass
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import etcd_api
 import kafka_api
+import link_api
 import origin_api
 import s3_api
 from cases import CASES, DESTRUCTIVE, LIBRARY, NOT_MEASURED
@@ -204,7 +206,7 @@ def check(suite: Suite, keyspace: Keyspace, table: dict[str, Command],
     expect(not faults, "\n    ".join(faults))
 
 
-# The other protocols, and caches: the claim, the cluster and the check of each.
+# The other protocols, caches and links: the claim, the cluster and the check of each.
 PROTOCOLS = {
     "etcd": ("etcd: point requests, pages and recent watches stay constant", EtcdApiCluster,
              etcd_api.check),
@@ -213,6 +215,8 @@ PROTOCOLS = {
     "s3": ("S3: objects, uploads and listings stay constant", S3Cluster, s3_api.check),
     "origin": ("a cache over an origin: hits, misses and writes stay constant",
                origin_api.OriginCluster, origin_api.check),
+    "links": ("links: mirrored writes, cache hits and merges stay constant", link_api.LinkCluster,
+              link_api.check),
 }
 
 
