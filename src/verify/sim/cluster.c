@@ -11,6 +11,7 @@
 #include "verify/sim/kafka/kafka.h"
 #include "verify/sim/s3/s3.h"
 #include "verify/sim/levels.h"
+#include "verify/sim/links/links.h"
 #include "verify/sim/lock_ages.h"
 #include "verify/sim/members.h"
 #include "verify/sim/net.h"
@@ -135,6 +136,7 @@ void cluster_start(struct world *w)
     for (u32 i = 0; i < w->client_count; i++) client_start(w->clients[i]);
     if (w->swarm) w->http_client = http_client_start(w);
     if (w->swarm) invariants_start(w);
+    if (swarm_has(w, FEATURE_LINKS)) swarm_links_start(w);
     faults_start(w);
     if (w->lock_ages) lock_ages_start(w);
     members_start(w);

@@ -65,6 +65,7 @@ struct host {
     struct engine *engine;
     struct node *node;
     struct node_config config;
+    bool is_unobserved;   /* of a cluster that sim/links has made: no white-box checker watches it */
     bool parked;          /* a spare machine: it does not start */
     bool restart_planned; /* or forbidden */
     u64 start_number;     /* of the latest plan; an older event is void */

@@ -26,7 +26,7 @@ void host_crash(struct host *h, bool power, const char *why)
     world_say(h->world, h, "crash%s: %s", power ? " (power)" : "", why);
     snprintf(h->failure, sizeof h->failure, "%s", why);
 
-    observe_end_of_life(h->world, h);
+    if (!h->is_unobserved) observe_end_of_life(h->world, h);
     sides_end_of_life(h->world, h);
     disk_crash(h->disk, power); /* while the operations in flight still have their bytes */
     net_host_down(h, power);
@@ -54,7 +54,7 @@ static bool node_program(struct host *h)
         host_crash(h, false, "begins again");
         return false;
     }
-    if (!w->has_links) {
+    if (!h->is_unobserved) {
         observe_turn(w, h);
         sides_look(w, h);
         sides_check_refill(w, h);
@@ -64,7 +64,7 @@ static bool node_program(struct host *h)
     if (node_failure(h->node)) {
         char why[200];
         snprintf(why, sizeof why, "stopped itself: %s", node_failure(h->node));
-        bool removed = w->cluster && (churn_on_removed(w, h) || churn_on_old_secret(w, h));
+        bool removed = w->cluster && !h->is_unobserved && (churn_on_removed(w, h) || churn_on_old_secret(w, h));
         bool of_space = node_wants_space(h->node) && !node_is_joining(h->node);
         if (of_space)
             world_violation(w, "node %u ended for want of space: %s", h->id, why);
@@ -96,9 +96,9 @@ static void fire_start(struct world *w, void *context, u64 number)
     h->turn = node_program;
     h->config.pid = 1000 * h->id + h->boot;
     settings_at_start(h);
-    if (w->options->etcd) sim_etcd_configure(h);
-    if (w->options->kafka) sim_kafka_configure(h);
-    if (w->options->s3) sim_s3_configure(h);
+    if (w->options->etcd && !h->is_unobserved) sim_etcd_configure(h);
+    if (w->options->kafka && !h->is_unobserved) sim_kafka_configure(h);
+    if (w->options->s3 && !h->is_unobserved) sim_s3_configure(h);
     h->in_turn = true;
     h->ahead = 0;
     reactors_begin(h);
@@ -119,8 +119,8 @@ static void fire_start(struct world *w, void *context, u64 number)
         return;
     }
     world_say(w, h, "started, life %u", h->boot + 1);
-    if (!w->has_links) observe_start(w, h);
-    sides_look(w, h);
+    if (!h->is_unobserved) observe_start(w, h);
+    if (!h->is_unobserved) sides_look(w, h);
     h->busy_until = w->now + h->ahead;
     h->ahead = 0;
     if (disk_is_dead(h->disk)) {

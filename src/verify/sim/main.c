@@ -270,7 +270,7 @@ int sim_main(int argc, char **argv)
     if (o.etcd || t.etcd[ETCD_COVERED_REVISIONS]) sim_etcd_print_coverage(t.etcd);
     if (o.kafka || t.kafka[KAFKA_COVERED_RECORDS]) sim_kafka_print_coverage(t.kafka);
     if (o.s3 || t.s3[S3_COVERED_OPERATIONS]) sim_s3_print_coverage(t.s3);
-    if (o.links) sim_links_print_coverage(t.links);
+    if (o.links || o.swarm) sim_links_print_coverage(t.links);
     if (o.swarm) feature_pairs_print(&t.pairs);
     printf("%llu seeds, simulated %llus, %llu operations checked, %llu faults, %llu violations\n",
            (unsigned long long)t.seeds, (unsigned long long)(t.simulated / NANOS_SEC),

@@ -257,6 +257,7 @@ static void run_phases(struct world *w)
     if (!w->stopped && w->kafka) sim_kafka_finish(w);
     if (!w->stopped && w->s3) sim_s3_finish(w);
     if (!w->stopped && w->origin) sim_origin_finish(w);
+    if (!w->stopped && w->pair) swarm_links_finish(w);
     if (!w->stopped) audit(w);
     if (!run_until(w, w->cluster ? CONVERGE_CLUSTER_MAX : CONVERGE_MAX, observe_converged)) {
         describe_nodes(w, nodes, sizeof nodes);
@@ -304,7 +305,7 @@ static void tell(const struct world *w, const struct findings *f, struct run_res
 
 void run_end(struct world *w)
 {
-    for (u32 i = 0; i < w->nodes; i++)
+    for (u32 i = 0; i < w->host_count; i++)
         if (w->hosts[i]->node) {
             w->hosts[i]->restart_planned = true;
             host_crash(w->hosts[i], false, "the end of the world");
@@ -314,6 +315,7 @@ void run_end(struct world *w)
     sim_kafka_free(w);
     sim_s3_free(w);
     sim_origin_free(w);
+    swarm_links_free(w);
     for (u32 i = 0; i < w->host_count; i++) host_free(w->hosts[i]);
     for (u32 i = 0; i < w->client_count; i++) client_free(w->clients[i]);
     http_client_free(w->http_client);
@@ -415,6 +417,7 @@ void run_seed(const struct sim_options *options, u64 seed, struct run_result *ou
     mem_copy(out->etcd, etcd, sizeof etcd);
     mem_copy(out->kafka, kafka, sizeof kafka);
     mem_copy(out->s3, s3, sizeof s3);
+    if (w->pair) swarm_links_report(w, out);
     if (w->swarm) out->reached = w->swarm->reached;
     if (w->steps) mem_copy(out->deaths, steps_deaths(w->steps), sizeof out->deaths);
     tell(w, &f, out);

@@ -11,6 +11,7 @@
 #include "verify/sim/churn.h"
 #include "verify/sim/groups.h"
 #include "verify/sim/host.h"
+#include "verify/sim/links/links.h"
 
 struct sides *sides_new(struct world *w)
 {
@@ -219,6 +220,12 @@ static bool did_nothing(str reply)
     return is_behind;
 }
 
+/* The scenario of sim/links checks the commands of a linked keyspace. */
+static bool is_linked(const struct side *r)
+{
+    return swarm_links_keyspace_is(r->sides->world, r->keyspace);
+}
+
 static void on_apply(void *context, u64 index, u64 term, str bytes, str reply)
 {
     struct side *r = context;
@@ -239,7 +246,7 @@ static void on_apply(void *context, u64 index, u64 term, str bytes, str reply)
         argc = did_nothing(reply) ? 0 : argc - 3;
     }
     ring_machine_clock(part_machine(r->part), &now);
-    if (argc) on_command(r, &e, argv, argc, &now);
+    if (argc && !is_linked(r)) on_command(r, &e, argv, argc, &now);
     dots_copy(&r->clock, &now);
     dots_join(&r->heard, &now);
     entry_command_done(&c);
@@ -280,6 +287,7 @@ void sides_look(struct world *w, struct host *h)
         if (!row || row->replica != r->replica) dots_clear(&r->lost); /* a move fills a new one */
         r->replica = row ? row->replica : 0;
         r->part = p->part;
+        r->keyspace = row ? row->keyspace : 0;
         ring_machine_clock(part_machine(p->part), &r->clock);
         part_observe(p->part, on_apply, r);
     }
@@ -293,17 +301,24 @@ void sides_end_of_life(struct world *w, struct host *h)
         if (s->items[i]->host == h->id) s->items[i]->part = NULL;
 }
 
+static bool are_elsewhere(const struct sides *s, u64 part, const struct dots *dots, u32 but)
+{
+    bool found = false;
+
+    for (u32 i = 0; i < s->count && !found; i++) {
+        const struct side *r = s->items[i];
+        found = r->id == part && r->host != but && r->part && dots_covers(&r->clock, dots) &&
+                part_durable(r->part) == part_applied(r->part);
+    }
+    return found;
+}
+
 static bool is_elsewhere(const struct sides *s, const struct effect *e, u32 but)
 {
     struct dots dot = {0};
-    bool found = false;
 
     dots_add_run(&dot, e->dots);
-    for (u32 i = 0; i < s->count && !found; i++) {
-        const struct side *r = s->items[i];
-        found = r->id == e->part && r->host != but && r->part && dots_covers(&r->clock, &dot) &&
-                part_durable(r->part) == part_applied(r->part);
-    }
+    bool found = are_elsewhere(s, e->part, &dot, but);
     dots_done(&dot);
     return found;
 }
@@ -315,6 +330,11 @@ bool sides_need(const struct world *w, const struct host *h)
     for (u32 i = 0; s && i < s->effect_count; i++) {
         const struct effect *e = &s->effects[i];
         if (s->asked[e->number].outcome == HISTORY_OK && !is_elsewhere(s, e, h->id)) return true;
+    }
+    for (u32 i = 0; s && i < s->count; i++) {
+        const struct side *r = s->items[i];
+        if (is_linked(r) && r->host == h->id && !are_elsewhere(s, r->id, &r->clock, h->id))
+            return true;
     }
     return false;
 }

@@ -34,6 +34,7 @@ struct side { /* a replica that runs */
     struct dots clock, heard;
     u64 replica;      /* its number in the cluster map */
     struct dots lost; /* acknowledged writes that went with its disk, until it has them again */
+    u32 keyspace;
     struct sides *sides;
 };
 

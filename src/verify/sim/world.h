@@ -7,7 +7,7 @@
 #include "verify/sim/heap.h"
 #include "verify/sim/options.h"
 
-#define WORLD_HOSTS_MAX 80
+#define WORLD_HOSTS_MAX 96
 #define WORLD_NODES_MAX 15
 #define WORLD_VOTERS_MAX 7 /* of a group: more nodes need a cluster */
 #define WORLD_VIOLATIONS_MAX 8
@@ -30,6 +30,7 @@ struct sim_etcd;
 struct sim_kafka;
 struct sim_s3;
 struct sim_origin;
+struct pair;
 
 struct world {
     const struct sim_options *options;
@@ -60,7 +61,7 @@ struct world {
     struct sim_kafka *kafka; /* owned; NULL without Kafka clients */
     struct sim_s3 *s3; /* owned; NULL without S3 clients */
     struct sim_origin *origin; /* owned; NULL without clients of workload/origins.c */
-    bool has_links; /* two clusters: sim/links. No observer watches their nodes */
+    struct pair *pair; /* owned; NULL without a link in a swarm */
     struct history *history;
     struct client *clients[WORLD_HOSTS_MAX];
     u32 client_count;

@@ -2,6 +2,8 @@
 #include "verify/sim/links/pair.h"
 
 #include "base/fiber.h"
+#include "verify/sim/faults.h"
+#include "verify/sim/standstill.h"
 #include "wire/resp/resp.h"
 
 #include <stdarg.h>
@@ -167,6 +169,7 @@ bool actor_ask(struct actor *a, u32 side, const char *format, ...)
     bool ok = !a->is_cancelled && (resp_client_is_open(c) || connect_to(a, side));
     a->reply = a->replies = STR("");
     ok = ok && exchange(a, c, buf_str(&lines));
+    if (actor_reply_is(a, "-ELSEWHERE")) resp_client_close(c);
     a->pair->operations += ok;
     world_say(a->pair->world, a->host, "side %u: %.*s -> %.*s", side,
               (int)size_min(strcspn((const char *)buf_bytes(&lines), "\n"), 50),
@@ -179,6 +182,13 @@ bool actor_ask(struct actor *a, u32 side, const char *format, ...)
 bool actor_reply_is(const struct actor *a, const char *beginning)
 {
     return str_begins(a->reply, str_of(beginning));
+}
+
+bool actor_read_may_be_old(const struct actor *a, nanos began)
+{
+    const struct world *w = a->pair->world;
+
+    return faults_skew_clocks(w) || standstill_may_be_old(w, began, w->now);
 }
 
 bool actor_take_number(str *rest, i64 *out)

@@ -75,7 +75,8 @@ static void read_keys(struct actor *a)
         u32 key = choose_key(a);
         nanos began = actor_now(a);
         if (!state_of(a)->is_linked) continue;
-        if (read_key(a, 1, key, &value)) check_read(a, key, value, began);
+        if (read_key(a, 1, key, &value) && !actor_read_may_be_old(a, began))
+            check_read(a, key, value, began);
         a->pair->covered[LINKS_COVERED_STALE_REFUSALS] += actor_reply_is(a, "-STALE");
     }
 }

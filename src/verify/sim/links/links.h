@@ -1,7 +1,10 @@
-/* `quorate sim --links`: two clusters of real nodes with a link between them. See README.md. */
+/* Two clusters of real nodes with a link between them, for `quorate sim --links` and for a swarm. See
+ * README.md. */
 #pragma once
 
-#include "base/types.h"
+#include "verify/sim/swarm/features.h"
+
+#define PAIR_KEYSPACE "linked"
 
 enum links_covered {
     LINKS_COVERED_CUTS,
@@ -19,7 +22,18 @@ enum links_covered {
 
 struct run_result;
 struct sim_options;
+struct world;
 
 const char *sim_links_scenario_name(u32 index); /* NULL behind the last one */
 void sim_links_run_seed(const struct sim_options *options, u64 seed, struct run_result *out);
 void sim_links_print_coverage(const u64 covered[LINKS_COVERED_COUNT]);
+
+/* ---- in_swarm.c ---- */
+
+feature_set swarm_links_draw(u64 seed);  /* FEATURE_LINKS, or nothing */
+bool swarm_links_merge(u64 seed);        /* the seed's link needs an eventual keyspace */
+void swarm_links_start(struct world *w); /* after all clients exist; sets w->pair */
+bool swarm_links_keyspace_is(const struct world *w, u32 keyspace); /* of the swarm's cluster */
+void swarm_links_finish(struct world *w);                          /* the scenario's audit */
+void swarm_links_report(const struct world *w, struct run_result *out);
+void swarm_links_free(struct world *w); /* after the network is freed */

@@ -1,6 +1,6 @@
-/* mode=mirror. Writers use whichever side accepts them, while an operator switches the link back and
- * forth. One counter is incremented on both sides: its replies would repeat or fall if a switch lost
- * a write, or if both sides were writable. */
+/* mode=mirror. Writers use whichever side accepts writes, while an operator switches the link back and
+ * forth. One counter is incremented on both sides. The counter's replies would repeat or fall if a
+ * switch lost a write, or if both sides were writable. */
 #include "verify/sim/links/pair.h"
 
 #include "wire/resp/resp.h"
@@ -15,7 +15,7 @@ struct state {
     bool is_loaded, is_linked;
     u32 writable; /* the side that acknowledged the latest increment */
     i64 counted;  /* the highest acknowledged value */
-    i64 seen[2];  /* the highest that a read of each side has returned */
+    i64 seen[2];  /* the highest value that a read of each side has returned */
     u8 acknowledged[COUNTS_MAX];
     char padding[BULK_BYTES + 1], problem[200];
 };
@@ -72,7 +72,8 @@ static void transfer(struct actor *a)
     }
 }
 
-/* Each has a number and a padding. The commands need the source's clock and its random numbers. */
+/* `#` stands for a number, and `~` for padding. Some commands depend on the source's clock or on the
+ * source's random numbers. */
 static void change_value(struct actor *a, u32 side)
 {
     static const char *const commands[] = {
@@ -118,7 +119,7 @@ static void change_value(struct actor *a, u32 side)
     buf_done(&line);
 }
 
-/* The list needs several pieces of a backfill, and is shifted while they are copied. */
+/* The list needs several pieces of a backfill, and is shifted during the backfill. */
 static void change_values(struct actor *a)
 {
     struct buf elements = {0};
@@ -179,9 +180,10 @@ static void read_sides(struct actor *a)
     while (actor_pause(a, 15 * NANOS_MS)) {
         u32 side = actor_below(a, 4) ? !s->writable : s->writable;
         i64 seen = s->seen[side];
+        nanos began = actor_now(a);
         if (s->is_linked &&
             actor_ask(a, side, "MGET marker counter a-account h-account o-account v-account"))
-            check_read(a, side, seen);
+            check_read(a, side, actor_read_may_be_old(a, began) ? 0 : seen);
     }
 }
 

@@ -10,6 +10,7 @@
 #include "verify/sim/observe.h"
 #include "verify/sim/run.h"
 #include "verify/sim/settings.h"
+#include "verify/sim/swarm/swarm.h"
 
 #include <stdio.h>
 
@@ -50,15 +51,32 @@ static void serve_s3(struct node_config *c, u16 port)
     c->objects.chunk_bytes = 4000;
 }
 
-static void make_side(struct pair *p, struct pair_side *s, const struct node_config *common)
+void pair_adopt_side(struct pair *p, struct pair_side *s)
+{
+    bool is_bucket = p->scenario->is_of_buckets;
+    struct buf url = {0};
+
+    buf_append_text(&url, is_bucket ? "http://" : "redis://");
+    for (u32 i = 0; i < s->node_count; i++) {
+        struct host *h = s->nodes[i];
+        h->program = p;
+        ((struct env_ops *)(uintptr_t)h->env.ops)->log = watch_log; /* each host owns its table */
+        buf_printf(&url, "%s%s:%u", i ? "," : "", h->config.host,
+                   is_bucket ? h->config.s3_port : h->config.redis_port);
+    }
+    (void)snprintf(s->url, sizeof s->url, "%.*s/" PAIR_KEYSPACE, STR_ARG(buf_str(&url)));
+    buf_done(&url);
+}
+
+void pair_make_side(struct pair *p, struct pair_side *s, const struct node_config *common,
+                    u32 node_count)
 {
     struct world *w = p->world;
     struct node_config config = *common;
     u32 first = w->host_count;
-    struct buf url = {0};
 
     s->nodes = &w->hosts[first];
-    s->node_count = config.member_count = chance_one_in(chance_of(p), 2) ? 1 : 3;
+    s->node_count = config.member_count = node_count;
     for (u32 i = 0; i < s->node_count; i++) {
         config.members[i] = (struct node_member){.id = i + 1,
                                                  .peer_port = (u16)(PEER_PORT + first + i)};
@@ -67,22 +85,16 @@ static void make_side(struct pair *p, struct pair_side *s, const struct node_con
     for (u32 i = 0; i < s->node_count; i++) {
         struct host *h = host_new(w, w->host_count + 1, true);
         w->hosts[w->host_count++] = h;
-        h->program = p;
-        ((struct env_ops *)(uintptr_t)h->env.ops)->log = watch_log; /* each host owns its table */
+        h->is_unobserved = true;
         h->config = config;
         h->config.self = i + 1;
         memcpy(h->config.host, config.members[i].host, NODE_HOST_MAX);
         h->config.redis_port = (u16)(REDIS_PORT + first + i);
         h->config.peer_port = config.members[i].peer_port;
         h->config.admin_port = (u16)(ADMIN_PORT + first + i);
-        bool is_bucket = p->scenario->is_of_buckets;
-        if (is_bucket) serve_s3(&h->config, (u16)(S3_PORT + first + i));
-        if (!i) buf_append_text(&url, is_bucket ? "http://" : "redis://");
-        buf_printf(&url, "%s%s:%u", i ? "," : "", h->config.host,
-                   is_bucket ? h->config.s3_port : h->config.redis_port);
+        if (p->scenario->is_of_buckets) serve_s3(&h->config, (u16)(S3_PORT + first + i));
     }
-    (void)snprintf(s->url, sizeof s->url, "%.*s/" PAIR_KEYSPACE, STR_ARG(buf_str(&url)));
-    buf_done(&url);
+    pair_adopt_side(p, s);
 }
 
 static void make_clusters(struct pair *p)
@@ -103,10 +115,10 @@ static void make_clusters(struct pair *p)
                                                  : "all machines of the first cluster know it"),
                                      &common.secret);
         assert(is_read);
-        make_side(p, &p->sides[side], &common);
+        pair_make_side(p, &p->sides[side], &common, chance_one_in(chance_of(p), 2) ? 1 : 3);
     }
     w->nodes = w->host_count;
-    w->faults = faults_new(w); /* for the disks, the clocks and the network; it strikes nothing */
+    w->faults = faults_new(w); /* draws disks, clocks and the network, and strikes nothing */
     for (u32 i = 0; i < w->nodes; i++) {
         w->hosts[i]->config.open_kvs_context = w->hosts[i]->engine;
         host_start_at(w->hosts[i], 0);
@@ -158,19 +170,23 @@ static const struct core_keyspace *keyspace_in(const struct core *map)
     return k ? k : core_bucket_named(map, STR(PAIR_KEYSPACE));
 }
 
-/* Returns whether the keyspace exists. */
-static bool create_keyspace(struct pair *p, struct pair_side *s)
+static void add_settings(struct core_command *command, const char *const *options)
+{
+    for (; options && *options; options += 2) add_setting(command, options[0], options[1]);
+}
+
+bool pair_create_keyspace(struct pair *p, struct pair_side *s, struct host *h)
 {
     static const char *const layouts[] = {"hash:1", "hash:2", "hash:3", "range"};
     const char *const *options = p->scenario->options;
     struct core_command command = {.op = CORE_KS_CREATE, .name = STR(PAIR_KEYSPACE)};
-    const struct core *map = map_of(s->nodes[0]);
+    const struct core *map = map_of(h);
 
     if (!map || keyspace_in(map)) return map;
     if (p->scenario->is_of_buckets && core_cluster(map)->settings[CORE_CHUNK_GROUPS] != 4) {
         command = (struct core_command){.op = CORE_SETTINGS};
         add_setting(&command, "chunk-groups", "4");
-        ask(s, s->nodes[0], &command);
+        ask(s, h, &command);
         return false;
     }
     if (p->scenario->is_of_buckets)
@@ -179,12 +195,13 @@ static bool create_keyspace(struct pair *p, struct pair_side *s)
         add_setting(&command, "partitions",
                     layouts[options ? p->world->seed / 8 % 3 : prng_below(chance_of(p), 4)]);
     add_setting(&command, "replicas", s->node_count == 1 ? "1" : "3");
-    for (; options && *options; options += 2) add_setting(&command, options[0], options[1]);
-    ask(s, s->nodes[0], &command);
+    add_settings(&command, options);
+    add_settings(&command, s->options);
+    ask(s, h, &command);
     return false;
 }
 
-static void reshape(struct pair *p, struct pair_side *s, struct host *h)
+void pair_reshape(struct pair *p, struct pair_side *s, struct host *h)
 {
     const struct core *map = map_of(h);
     const struct core_keyspace *k = map ? keyspace_in(map) : NULL;
@@ -204,13 +221,15 @@ static void reshape(struct pair *p, struct pair_side *s, struct host *h)
     } else {
         command.slot = (u16)prng_between(chance, part->slot_first, part->slot_last);
     }
+    bool is_merge = command.kind == CORE_OP_MERGE;
+    if (p->world->swarm && !swarm_has(p->world, is_merge ? FEATURE_MERGE : FEATURE_SPLIT)) return;
     ask(s, h, &command);
     p->covered[LINKS_COVERED_RESHAPES]++;
 }
 
 /* ---- Faults ---- */
 
-static void cut_link(struct pair *p, bool is_cut)
+void pair_cut_link(struct pair *p, bool is_cut)
 {
     for (u32 a = 0; a < p->sides[0].node_count; a++) {
         for (u32 b = 0; b < p->sides[1].node_count; b++) {
@@ -220,7 +239,8 @@ static void cut_link(struct pair *p, bool is_cut)
     }
 }
 
-/* A former leader of the metadata service keeps its runner, and still reaches the other cluster. */
+/* An isolated leader of the metadata service keeps running the link, and still reaches the other
+ * cluster. */
 static void isolate(struct pair *p, const struct pair_side *s, const struct host *h)
 {
     for (u32 i = 0; i < s->node_count; i++) {
@@ -230,14 +250,14 @@ static void isolate(struct pair *p, const struct pair_side *s, const struct host
     }
 }
 
-static void kill_node(struct pair *p, struct host *h)
+void pair_kill_node(struct pair *p, struct host *h)
 {
     p->covered[LINKS_COVERED_KILLS] += h->up;
     host_crash(h, chance_one_in(chance_of(p), 2), "killed");
     host_start_at(h, p->world->now + chance_between(chance_of(p), 10 * NANOS_MS, NANOS_SEC));
 }
 
-/* Returns when the network is to heal, or 0. */
+/* Returns the time at which the network heals, or 0. */
 static nanos strike(struct pair *p)
 {
     struct prng *chance = chance_of(p);
@@ -249,7 +269,7 @@ static nanos strike(struct pair *p)
     if (kind < 2) {
         world_say(p->world, NULL, "the link is cut");
         p->covered[LINKS_COVERED_CUTS]++;
-        cut_link(p, true);
+        pair_cut_link(p, true);
         return p->world->now + chance_between(chance, 200 * NANOS_MS, 4 * NANOS_SEC);
     }
     if (kind == 2) {
@@ -257,10 +277,10 @@ static nanos strike(struct pair *p)
         isolate(p, s, h);
         return p->world->now + chance_between(chance, 500 * NANOS_MS, 2 * NANOS_SEC);
     }
-    for (u32 i = 0; kind == 3 && i < s->node_count; i++) kill_node(p, s->nodes[i]);
-    if (kind == 4 || kind == 5) kill_node(p, h);
+    for (u32 i = 0; kind == 3 && i < s->node_count; i++) pair_kill_node(p, s->nodes[i]);
+    if (kind == 4 || kind == 5) pair_kill_node(p, h);
     if (kind == 6) (void)net_reset_any(p->world->net);
-    if (kind > 6) reshape(p, s, h);
+    if (kind > 6) pair_reshape(p, s, h);
     return 0;
 }
 
@@ -289,9 +309,9 @@ static void run_faults(struct pair *p, nanos until)
 
 static bool have_keyspaces(struct pair *p)
 {
-    bool first = create_keyspace(p, &p->sides[0]);
+    bool first = pair_create_keyspace(p, &p->sides[0], p->sides[0].nodes[0]);
 
-    return create_keyspace(p, &p->sides[1]) && first;
+    return pair_create_keyspace(p, &p->sides[1], p->sides[1].nodes[0]) && first;
 }
 
 static bool have_actors_ended(struct pair *p)
@@ -322,6 +342,20 @@ static void audit(struct actor *a)
     }
 }
 
+void pair_finish(struct pair *p)
+{
+    p->is_over = true;
+    run_until(p, DRAIN_MAX, have_actors_ended, "after healing, the link's clients do not finish");
+    actor_start(p, audit);
+    run_until(p, 2 * AUDIT_MAX, have_actors_ended, "after healing, the audit does not finish");
+}
+
+void pair_done(struct pair *p)
+{
+    for (u32 i = 0; i < p->actor_count; i++) actor_free(p->actors[i]);
+    mem_free(p->state);
+}
+
 static void run_phases(struct pair *p)
 {
     struct world *w = p->world;
@@ -331,10 +365,7 @@ static void run_phases(struct pair *p)
     p->scenario->start(p);
     run_faults(p, start + w->options->until * 4 / 5);
     world_run(w, start + w->options->until);
-    p->is_over = true;
-    run_until(p, DRAIN_MAX, have_actors_ended, "after healing, the clients do not finish");
-    actor_start(p, audit);
-    run_until(p, 2 * AUDIT_MAX, have_actors_ended, "after healing, the audit does not finish");
+    pair_finish(p);
 }
 
 static void end_world(struct pair *p)
@@ -344,11 +375,10 @@ static void end_world(struct pair *p)
     w->stopped = true;
     for (u32 i = 0; i < w->nodes; i++) host_keep_down(w->hosts[i]);
     net_free(w->net);
-    for (u32 i = 0; i < p->actor_count; i++) actor_free(p->actors[i]);
+    pair_done(p);
     for (u32 i = 0; i < w->host_count; i++) host_free(w->hosts[i]);
     faults_free(w->faults);
     observer_free(w->observer);
-    mem_free(p->state);
     world_free(w);
 }
 
@@ -373,7 +403,6 @@ void sim_links_run_seed(const struct sim_options *options, u64 seed, struct run_
 
     own.faults = "drift";
     struct world *w = p.world = world_new(&own, seed);
-    w->has_links = true;
     w->net = net_new(w);
     w->observer = observer_new(w);
     p.state = mem_zalloc(p.scenario->state_bytes);

@@ -7,7 +7,6 @@
 #include "verify/sim/host.h"
 #include "verify/sim/links/links.h"
 
-#define PAIR_KEYSPACE   "linked"
 #define PAIR_ACTORS_MAX 12
 
 struct actor;
@@ -16,7 +15,8 @@ struct pair;
 struct pair_side {
     struct host **nodes;
     u32 node_count;
-    char url[160]; /* of its keyspace, with all its addresses */
+    char url[160];              /* of the side's keyspace, with all addresses */
+    const char *const *options; /* as link_scenario.options, for this side alone */
 
     /* Private to pair.c. */
     struct cluster_request request;
@@ -31,8 +31,8 @@ struct link_scenario { /* a row of pair.c's table */
     const char *const *options; /* name and value of more keyspace settings, until NULL; optional */
     /* Both keyspaces exist. Starts the actors that work until pair.is_over. */
     void (*start)(struct pair *p);
-    /* On an actor, after healing and after those have ended. NULL: both sides agree. Else what is
-     * wrong; it is asked again until a time limit. */
+    /* Runs on an actor, after healing and after the other actors have ended. Returns NULL if both
+     * sides agree, and else the problem. The audit is repeated until a time limit. */
     const char *(*audit)(struct actor *a);
 };
 
@@ -41,7 +41,7 @@ extern const struct link_scenario link_scenario_mirror, link_scenario_cache, lin
 
 struct pair {
     struct world *world;
-    struct pair_side sides[2]; /* side 1 makes the link, and side 0 is its first source */
+    struct pair_side sides[2]; /* side 1 creates the link, and side 0 is the first source */
     const struct link_scenario *scenario;
     void *state;
     bool is_healed, is_over;
@@ -50,17 +50,33 @@ struct pair {
     u32 actor_count;
 };
 
+/* ---- pair.c: the parts that a swarm uses too ---- */
+
+/* Adds the hosts of a new cluster to the world, without disks. */
+void pair_make_side(struct pair *p, struct pair_side *s, const struct node_config *common,
+                    u32 node_count);
+/* The side's nodes exist. Sets the side's URL, and watches the nodes' logs. */
+void pair_adopt_side(struct pair *p, struct pair_side *s);
+/* Asks node `h` to create the side's keyspace. True: the node's map has the keyspace already. */
+bool pair_create_keyspace(struct pair *p, struct pair_side *s, struct host *h);
+/* Asks node `h` for a split or a merge in the side's keyspace. */
+void pair_reshape(struct pair *p, struct pair_side *s, struct host *h);
+void pair_cut_link(struct pair *p, bool is_cut);
+void pair_kill_node(struct pair *p, struct host *h); /* the node restarts within a second */
+void pair_finish(struct pair *p);                    /* ends the actors, and runs the audit */
+void pair_done(struct pair *p);                      /* after the network is freed */
+
 /* ---- actor.c: a client whose program runs on a fiber ---- */
 
 struct actor {
     struct pair *pair;
     struct prng chance;
-    str reply;   /* the last one of the latest actor_ask */
-    str replies; /* all of them */
+    str reply;   /* the last reply of the latest actor_ask */
+    str replies; /* all replies of that call */
 
     /* Private to actor.c and actor_s3.c. */
     struct host *host;
-    struct fiber *fiber; /* NULL: it has ended */
+    struct fiber *fiber; /* NULL: the program has ended */
     void (*run)(struct actor *a);
     struct resp_client connections[2];
     struct buf received;
@@ -76,16 +92,18 @@ void actor_free(struct actor *a); /* after the network is freed */
 static inline nanos actor_now(const struct actor *a) { return a->pair->world->now; }
 static inline u32 actor_below(struct actor *a, u64 n) { return (u32)prng_below(&a->chance, n); }
 
-bool actor_wait_until(struct actor *a, nanos at); /* or for an event. False: it is cancelled */
+bool actor_wait_until(struct actor *a, nanos at); /* or for an event. False: cancelled */
 /* Sleeps for up to twice `mean`. False: the actor has to end. */
 bool actor_pause(struct actor *a, nanos mean);
-/* Sends inline commands, one on each line, to some node of a side, in its keyspace. False: not all
- * replies have come, or the last one is an error. */
+/* Sends inline commands, one on each line, to some node of a side, in the side's keyspace. False:
+ * not all replies have come, or the last reply is an error. */
 bool actor_ask(struct actor *a, u32 side, const char *format, ...) PRINTF_LIKE(3, 4);
 bool actor_reply_is(const struct actor *a, const char *beginning);
-/* An integer, a bulk string that has one, or a null as zero. */
+/* A read that began at `began` ends now. True: a fault has broken what leases assume of clocks. */
+bool actor_read_may_be_old(const struct actor *a, nanos began);
+/* Takes an integer, a bulk string with an integer, or a null as zero. */
 bool actor_take_number(str *rest, i64 *out);
-/* Repeats Q.LINK CREATE on side 1 until it succeeds. */
+/* Repeats Q.LINK CREATE on side 1 until the command succeeds. */
 bool actor_create_link(struct actor *a, const char *options);
 
 /* ---- actor_s3.c ---- */

@@ -42,6 +42,8 @@ enum feature {
     FEATURE_S3,
     /* Datacentres, observers and preferred leaders: regions.h. */
     FEATURE_REGIONS,
+    /* A link to a second cluster: links/in_swarm.c. */
+    FEATURE_LINKS,
     /* The rows of workload/table.c follow. */
     FEATURE_WORKLOADS,
     FEATURES_MAX = 128,
