@@ -12,6 +12,8 @@ struct supervisor {
     struct links links; /* first: the node finds the frontend of a job by its owner */
     struct tasks *tasks;
     struct list runners;
+    u64 map_epoch; /* at which has_links was found */
+    bool has_links;
 };
 
 static const struct core *map_of(const struct supervisor *s)
@@ -113,23 +115,36 @@ static void supervisor_on_event(void *door, const struct env_event *event)
     link_remote_on_event(&((struct supervisor *)door)->links, event);
 }
 
+/* The turn that follows a new map also stops the task of a link that is gone. */
+static void take_turn(struct supervisor *s)
+{
+    const struct redis_door *redis = s->links.redis;
+
+    if (s->map_epoch != redis->map_epoch) {
+        s->map_epoch = redis->map_epoch;
+        s->has_links = link_next(routes_map(redis->routes), NULL);
+        tasks_follow_map(s->tasks, s->map_epoch);
+    } else if (!s->has_links) {
+        return;
+    }
+    tasks_turn(s->tasks);
+}
+
 static void supervisor_flush(void *door)
 {
     struct supervisor *s = door;
 
-    if (redis_runs_tasks(s->links.redis)) {
-        tasks_follow_map(s->tasks, s->links.redis->map_epoch);
-        tasks_turn(s->tasks);
-    }
-    link_remote_flush(&s->links);
+    if (redis_runs_tasks(s->links.redis)) take_turn(s);
+    if (s->links.remote.count) link_remote_flush(&s->links);
 }
 
 static nanos supervisor_deadline(const void *door)
 {
     const struct supervisor *s = door;
-    nanos at = link_remote_deadline(&s->links);
+    nanos at = s->links.remote.count ? link_remote_deadline(&s->links) : NANOS_NEVER;
+    bool has_turns = s->has_links && redis_runs_tasks(s->links.redis);
 
-    return redis_runs_tasks(s->links.redis) ? u64_min(at, tasks_deadline(s->tasks)) : at;
+    return has_turns ? u64_min(at, tasks_deadline(s->tasks)) : at;
 }
 
 static void put_metrics(const void *door, struct buf *out)
