@@ -13,7 +13,7 @@ enum { EFFECT_HEAD_BYTES = 16, FLIPS_MAX = 100 };
 #define DIVERGED      "-" KV_MIRROR_HAS_DIVERGED "\r\n"
 #define GROW(command) /* the value gets trees */                                                   \
     ("EVAL \"for i = 1, 5 do local e = i .. string.rep('x', 420) redis.call(" command ") end\" 1 " \
-                                                                                      "k")
+     "k")
 
 static struct kv_fixture source, mirror;
 static char place[CHANGE_PLACE_TEXT];
