@@ -1,4 +1,4 @@
-"""A cache after an accepted loss of log entries."""
+"""Caches and mirrors after an accepted loss of log entries."""
 import contextlib
 import os
 import shutil
@@ -80,22 +80,54 @@ def lost_log(shared, _):
         expect(b.await_state("unlogged", "following")["scans"] > 1, "the link reports no scan")
 
 
+def lost_log_of_mirror(shared, _):
+    with one_node(os.path.join(shared.dir, "lossy-source")) as a, \
+            one_node(os.path.join(shared.dir, "lossy-mirror"), dials=a) as b:
+        make_link(a, b, "unlogged", "mirror")
+        lose_new_values(a, b, loser=b)
+        with b.connect("unlogged") as mirror:
+            equal([first_answer(mirror, key) for key in KEYS], [b"new"] * len(KEYS), "the values")
+        lose_new_values(a, b, loser=a)
+        wait_until(lambda: "accepted a loss" in str(b.link("unlogged")), "the link names the loss")
+        with b.connect("unlogged") as mirror:
+            equal(mirror.must("MGET", *KEYS), [b"new"] * len(KEYS), "the writes that the source lost")
+
+
+def crash_and_recover(side, keyspace):
+    side.kill_all()
+    for node in side.nodes:
+        node.start()
+    recover(side, keyspace)
+    side.make_whole()
+    wait_until(lambda: not any(group["impaired"] for node in side.nodes
+                               for group in node.ask("/v1/local")["groups"]), "all replicas vote")
+
+
+def loss_before_link(a, b):
+    a.make_keyspace("recovered", "partitions=hash:2", "durability=memory")
+    b.make_keyspace("recovered")
+    with a.connect("recovered") as source:
+        source.must("MSET", *(word for key in KEYS for word in (key, "lost")))
+    crash_and_recover(a, "recovered")
+    make_link(a, b, "recovered", "mirror")
+    for value in (b"first", b"second"):
+        with a.connect("recovered") as source, b.connect("recovered") as mirror:
+            write_and_load(source, mirror, value)
+        a.stop_all()
+        a.make_whole()
+    b.quorate("link", "drop", "recovered")
+
+
 def lost_memory(a, b):
     a.make_keyspace("volatile")
     b.make_keyspace("volatile", "partitions=hash:2", "durability=memory")
     make_link(a, b, "volatile", "cache")
     with a.connect("volatile") as source, b.connect("volatile") as edge:
         write_and_load(source, edge, b"v")
-    b.kill_all()
-    for node in b.nodes:
-        node.start()
-    recover(b, "volatile")
-    b.make_whole()
+    crash_and_recover(b, "volatile")
     with a.connect("volatile") as source, b.connect("volatile") as edge:
         equal(first_answer(edge, KEYS[0]), b"v", "a loaded key")
         equal(edge.must("DBSIZE"), 1, "the cached keys after the recovery")
-    wait_until(lambda: not any(group["impaired"] for node in b.nodes
-                               for group in node.ask("/v1/local")["groups"]), "all replicas vote")
     b.stop_all()
     b.make_whole()
     with b.connect("volatile") as edge:
@@ -106,4 +138,7 @@ def lost_memory(a, b):
 CASES = [
     ("a cache serves no wrong key after accept-loss on either side", lost_log),
     ("group recover empties a cache, and later leaders keep it", lost_memory),
+    ("after accept-loss a mirror scans again, or keeps what its source has lost",
+     lost_log_of_mirror),
+    ("a loss from before a mirror does not stop it at a later election", loss_before_link),
 ]

@@ -92,6 +92,9 @@ struct machine_ops {
     /* An operator has accepted that committed entries from before `term` are lost. Appends the body of a TICK that precedes all
      * further writes and linearizable reads; empty: the state knows of this loss. Optional: no client can tell. */
     void (*note_loss)(const struct machine *m, u64 term, struct buf *tick_body);
+    /* The same for a loss that writes have already followed: the TICK only records the term. Optional, for a state that
+     * begins to care about losses later, and must not take an old one for new at the next election. */
+    void (*note_past_loss)(const struct machine *m, u64 term, struct buf *tick_body);
     /* Of all rows and the state; equal on replicas that applied the same entries. */
     err (*digest)(struct machine *m, u64 *out);
     u64 (*clock_hlc)(const struct machine *m); /* the highest applied hlc */

@@ -202,6 +202,8 @@ struct part {
         u64 index, us;             /* of the latest TICK that this leader proposed for a time */
         u64 span_index, span_term; /* where this leader's SPAN is */
         u64 loss_noted_term; /* in which this leader has told the machine of accepted losses */
+        bool has_past_loss;  /* in that term; the machine may yet want to record it */
+        u64 past_loss_index; /* of the TICK that does */
         u64 loss_index;      /* of that TICK; 0: none was needed */
     } ticks;
 

@@ -126,12 +126,24 @@ bool ticks_may_owe_loss(const struct part *p)
            latest_loss(p);
 }
 
+static void note_past_loss(struct part *p)
+{
+    struct buf body = {0};
+
+    if (p->apply.applied < u64_max(p->ticks.loss_index, p->ticks.past_loss_index)) return;
+    p->machine->ops->note_past_loss(p->machine, latest_loss(p), &body);
+    if (body.len && ticks_may_stamp(p))
+        p->ticks.past_loss_index = propose_tick(p, stamp_next(p, stamp_time_us(p)), buf_str(&body));
+    buf_done(&body);
+}
+
 /* The leader has applied the entries of earlier terms, so the machine can tell whether the loss matters. */
 bool ticks_note_loss(struct part *p)
 {
     u64 term = raft_term(p->raft);
     struct buf body = {0};
 
+    if (UNLIKELY(p->ticks.has_past_loss) && p->ticks.loss_noted_term == term) note_past_loss(p);
     if (LIKELY(!p->machine->ops->note_loss || p->ticks.loss_noted_term == term)) return true;
     put_loss_tick(p, &body);
     u64 index = body.len && ticks_may_stamp(p)
@@ -142,6 +154,8 @@ bool ticks_note_loss(struct part *p)
     if (!is_noted) return false;
     p->ticks.loss_noted_term = term;
     p->ticks.loss_index = index;
+    p->ticks.has_past_loss = p->machine->ops->note_past_loss && latest_loss(p);
+    p->ticks.past_loss_index = 0;
     return true;
 }
 

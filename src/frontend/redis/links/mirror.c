@@ -6,6 +6,7 @@
 
 #include "frontend/redis/door_state.h"
 #include "frontend/redis/links/requests.h"
+#include "model/kv/redis/view_guard.h"
 
 #define GREETING_INTERVAL (10 * NANOS_SEC)
 
@@ -72,13 +73,24 @@ static bool check_data(struct job *job, const struct link *l)
 
 /* ---- The runner ---- */
 
+/* A partition that has lost changes refuses to count its keys. */
+bool mirror_check_complete(struct link_runner *r)
+{
+    struct commands list = {0};
+
+    COMMANDS_ADD(&list, STR("DBSIZE"));
+    if (job_send(&r->job, r->link.keyspace, &list)) return true;
+    return job_error_is(&r->job, KV_MIRROR_LACKS_CHANGES) &&
+           link_feed_lose(&r->job, "the mirror has accepted a loss of log entries");
+}
+
 /* A restored link has no guard yet. */
 static bool begin_scan(struct link_runner *r)
 {
     struct mirror *m = r->state;
     struct link_cursor next;
 
-    m->has_scan_end = false;
+    m->has_scan_end = m->is_checked = false;
     return link_send_guard(&r->job, &r->link) &&
            link_feed_begin_scan(r, &m->feed, "EFFECTS", &next) &&
            link_commit_spare(&r->job, &r->link, "CLEAR", &next);
@@ -108,9 +120,11 @@ static bool scan(struct link_runner *r)
 static bool follow(struct link_runner *r)
 {
     const struct link *l = &r->link;
+    struct mirror *m = r->state;
     bool is_switching = l->definition.phase == LINK_SWITCHING;
 
     if (l->definition.phase == LINK_STARTING) return link_define(&r->job, &r->link, LINK_ACTIVE);
+    if (!m->is_checked && !(m->is_checked = mirror_check_complete(r))) return false;
     return mirror_follow(r, !is_switching) && (!is_switching || switch_step(r));
 }
 
@@ -123,6 +137,7 @@ static bool step(struct link_runner *r)
     if (!m->greeted_at) m->greeted_at = now;
     if (now >= m->greeted_at + GREETING_INTERVAL) {
         m->greeted_at = now;
+        m->is_checked = false;
         return link_greet(r->remote, &r->link);
     }
     if (r->link.definition.phase == LINK_YIELDED) return switch_await_reverse(r);

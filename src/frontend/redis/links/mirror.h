@@ -12,9 +12,13 @@ struct mirror { /* the state of its runner */
     bool has_backlog;     /* the latest fetch was a large one */
     bool is_inside_fetch; /* only a part of it is committed: a scan may be inside a transaction */
     nanos greeted_at;
+    bool is_checked; /* by mirror_check_complete, since then */
     bool has_scan_end, has_drain_end;
     struct change_place scan_end, drain_end;
 };
+
+/* Fails as link_feed_lose does if a partition has accepted a loss. */
+bool mirror_check_complete(struct link_runner *r);
 
 /* ---- mirror_apply.c ---- */
 

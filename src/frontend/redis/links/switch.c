@@ -120,7 +120,7 @@ bool switch_step(struct link_runner *r)
         return true;
     struct link_cursor next = l->cursor;
     next.stage = LINK_DRAINED;
-    return link_commit(&r->job, l, NULL, &next);
+    return mirror_check_complete(r) && link_commit(&r->job, l, NULL, &next);
 }
 
 /* The guard waits for the mirror's last transaction, which the subscription must not record. */

@@ -9,6 +9,7 @@
 #include "model/kv/notes.h"
 #include "model/kv/redis/call.h"
 #include "model/kv/redis/value_digest.h"
+#include "model/kv/redis/view_guard.h"
 #include "model/kv/state.h"
 
 enum { FMT = 1, HEAD_BYTES_OF_ROW = 9 };
@@ -137,6 +138,7 @@ void cmd_q_consumer_spare(struct kv_call *c)
         resp_error(&c->w, "ERR this partition has used up its ids for emptied databases");
         return;
     }
+    view_guard_note_spare(c->machine, str_is_word(c->argv[5], "swap"));
     if (has_cursor) advance(c);
     kv_reply_ok(c);
 }

@@ -58,7 +58,7 @@ static err state_decode(struct machine *m, str bytes)
     kept_done(&kv_machine_of(m)->cursors);
     subscriptions_free(kv_machine_of(m));
     origin_attach(kv_of(m), NULL);
-    kv_machine_of(m)->is_guarded = kv_of(m)->is_mirror = false;
+    kv_machine_of(m)->is_guarded = kv_machine_of(m)->lacks_changes = kv_of(m)->is_mirror = false;
     kv_of(m)->records = false; /* until its row is restored */
     return kv_state_decode(kv_of(m), bytes);
 }
@@ -542,6 +542,7 @@ static const struct machine_ops kv_ops = {
     .row_restore = row_restore,
     .recount = recount,
     .note_loss = origin_note_loss,
+    .note_past_loss = origin_note_past_loss,
     .digest = digest,
     .clock_hlc = clock_hlc,
     .ahead_us = ahead_us,

@@ -61,9 +61,10 @@ bool origin_parse_u64(str text, u64 *out);
 MUST_USE err origin_restore(struct kv_machine *m, str key, str value);
 void origin_unite(struct kv_machine *left, const struct kv_machine *right);
 
-/* ---- origin_loss.c: links with mode=cache after an accepted loss of log entries ---- */
+/* ---- link_loss.c: links after an accepted loss of log entries ---- */
 
 void origin_note_loss(const struct machine *m, u64 term, struct buf *tick_body); /* machine_ops */
+void origin_note_past_loss(const struct machine *m, u64 term, struct buf *tick_body);
 bool origin_apply_loss(struct kv_call *c, str tick_body); /* false: the TICK has another purpose */
 void origin_forget_loss_term(struct kv_machine *m);       /* in a split or a merge */
 bool origin_is_loss_row(str key, str value);

@@ -672,8 +672,7 @@ TEST(origins, a_loss_leaves_other_keyspaces_alone)
     struct kv_fixture f;
 
     fixture_init(&f);
-    CHECK_STR(apply(&f, "Q.FEED SUBSCRIBE " LINK_SUBSCRIPTION_PREFIX "mirror k RECORD EFFECTS"),
-              "+OK\r\n");
+    CHECK_STR(apply(&f, "Q.FEED SUBSCRIBE own k"), "+OK\r\n");
     CHECK(!note_loss(&f, 4));
     configure(&f, 5, HEAD_TYPE_STRING, ORIGIN_WRITE_BEHIND);
     CHECK(!note_loss(&f, 4));
@@ -692,6 +691,25 @@ TEST(origins, a_loss_at_a_source_ends_the_subscriptions_of_its_caches)
     CHECK(str_begins(read_now(&f, "Q.FEED BARRIER " LINK_SUBSCRIPTION_PREFIX "1"), STR("-NOFEED")));
     CHECK(str_begins(read_now(&f, "Q.FEED BARRIER own"), STR("$")));
     CHECK_STR(read_now(&f, "GET k"), "$1\r\nv\r\n");
+    fixture_done(&f);
+}
+
+TEST(origins, a_mirror_refuses_reads_from_a_loss_until_a_later_scan_is_swapped_in)
+{
+    struct kv_fixture f;
+
+    fixture_init(&f);
+    f.flags = ENTRY_KNOWS_VIEW;
+    apply(&f, "Q.CONSUMER GUARD 1 MIRROR");
+    apply(&f, "Q.CONSUMER SPARE link 0 scanning CLEAR");
+    CHECK(note_loss(&f, 4));
+    apply(&f, "Q.CONSUMER GUARD 2 MIRROR");
+    CHECK_STR(apply(&f, "Q.CONSUMER SPARE link 1 following SWAP"), "+OK\r\n");
+    CHECK(str_begins(apply(&f, "GET k"), STR("-STALE")));
+    apply(&f, "Q.CONSUMER SPARE link 2 scanning CLEAR");
+    CHECK(str_begins(apply(&f, "GET k"), STR("-STALE")));
+    apply(&f, "Q.CONSUMER SPARE link 3 following SWAP");
+    CHECK_STR(apply(&f, "GET k"), "$-1\r\n");
     fixture_done(&f);
 }
 
@@ -752,6 +770,7 @@ TEST_MAIN(RUN(origins, a_miss_names_its_key_and_changes_nothing),
           RUN(origins, a_loss_removes_the_keys_and_leases_of_a_link_once),
           RUN(origins, a_loss_leaves_other_keyspaces_alone),
           RUN(origins, a_loss_at_a_source_ends_the_subscriptions_of_its_caches),
+          RUN(origins, a_mirror_refuses_reads_from_a_loss_until_a_later_scan_is_swapped_in),
           RUN(origins, a_merged_partition_does_not_take_the_loss_term_of_another),
           RUN(origins, a_link_without_ids_for_a_flush_refuses_reads_after_a_loss),
           RUN(origins, an_invalidated_pending_key_goes_once_it_is_delivered))

@@ -131,7 +131,7 @@ void kv_run(struct kv_call *c)
 /* The commit of a prepared transaction is never refused. */
 static bool meets_view_guard(const struct kv_call *c)
 {
-    return UNLIKELY(c->machine->is_guarded) && !c->knows_view && !c->told_ver &&
+    return UNLIKELY(c->machine->is_guarded) && (!c->knows_view || c->machine->lacks_changes) && !c->told_ver &&
            !MUTANT(old_map_passes_view_guard);
 }
 
@@ -315,7 +315,7 @@ err kv_run_exec(struct kv_call *c, str body)
     if (e) return e;
     if (m.writes && !c->view->applying) return ERR_INVALID;
     if (meets_view_guard(c) && !(m.writes && c->machine->kv->is_mirror)) {
-        resp_error(&c->w, KV_VIEW_IS_UNKNOWN);
+        resp_error(&c->w, view_guard_refusal(c->machine));
         return OK;
     }
     if (c->view->is_short && m.may_be_long) { /* it begins anew as a long entry */

@@ -27,6 +27,11 @@ struct feed_subscription *kv_get_subscription(struct kv_call *c)
 {
     struct feed_subscription *s = subscription_find(c->machine, c->argv[2]);
 
+    if (s && s->log.gone == SUBSCRIPTION_HAS_LOSS) {
+        resp_error(&c->w, "STALE the source has accepted a loss of data that the mirror may have; "
+                          "promote the mirror, or link it again with replace=yes");
+        return NULL;
+    }
     if (s && !is_parked(s->name)) {
         changes_open(&s->log);
         return s;

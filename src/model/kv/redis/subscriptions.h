@@ -14,8 +14,9 @@ struct redis_command;
 #define SUBSCRIPTIONS_MAX           64
 #define SUBSCRIPTION_NAME_BYTES_MAX 128
 #define SUBSCRIPTION_ROW_LETTER     'i'
-#define SUBSCRIPTION_SETTINGS_KEY   STR("b") /* among the rows of its log, and before them */
-#define SUBSCRIPTION_STAGED_LETTER  'p'      /* likewise, after them: restore_subscriptions.c */
+#define SUBSCRIPTION_SETTINGS_KEY   STR("b")   /* among the rows of its log, and before them */
+#define SUBSCRIPTION_HAS_LOSS       UINT64_MAX /* as `gone` of the log: link_loss.c */
+#define SUBSCRIPTION_STAGED_LETTER  'p'        /* likewise, after them: restore_subscriptions.c */
 #define KV_BACKLOG_IS_FULL          "OVERLOADED limit=feed.backlog"
 
 struct feed_subscription {

@@ -1,19 +1,25 @@
-/* Links with mode=cache after an accepted loss of log entries. A partition of the cache empties itself,
- * because the source does not repeat a lost invalidation. A partition of the source ends the
- * subscriptions of its caches, which then empty themselves, because they may have a lost write.
+/* Links after an accepted loss of log entries. The partition that has the loss acts by its role:
  *
- *   TICK       0xffffffff:u32 | term:u64
+ *   a cache              empties itself, because the source does not repeat a lost invalidation
+ *   the source of one    ends its subscription, because the cache may have a lost write
+ *   a mirror             refuses reads until a new scan has replaced its keys
+ *   the source of one    refuses its subscription for good: only the mirror has the lost writes
+ *
+ *   TICK       0xffffffff:u32 | term:u64, or 0xfffffffe in place of that for a loss before the link
  *   row "ol"   term:u64 of the latest loss
  *   row "ou"   1:u8; the partition had no id left for a flush */
 #include "model/kv/redis/origins.h"
 
 #include "base/mutant.h"
+#include "model/kv/redis/changes_rows.h"
 #include "model/kv/redis/subscription_commands.h"
 #include "model/kv/redis/subscriptions.h"
+#include "model/kv/redis/view_guard.h"
 
 #define TERM_KEY   STR("ol")
 #define UNSAFE_KEY STR("ou")
 #define TICK_MARK  UINT32_MAX /* in place of the number of keys */
+#define PAST_MARK  (UINT32_MAX - 1)
 #define TICK_BYTES (sizeof(u32) + sizeof(u64))
 
 static bool is_linked(const struct kv_machine *m)
@@ -21,12 +27,12 @@ static bool is_linked(const struct kv_machine *m)
     return m->kv->origin && m->kv->origin->settings.type == ORIGIN_TYPE_LINKED;
 }
 
-/* NULL: the keyspace is the source of no cache. */
-static struct feed_subscription *subscription_of_a_cache(const struct kv_machine *m)
+/* Of a link that no loss has ended yet. NULL: there is none. */
+static struct feed_subscription *find_link_subscription(const struct kv_machine *m)
 {
     for (u32 i = 0; m->subscriptions && i < m->subscriptions->count; i++) {
         struct feed_subscription *s = m->subscriptions->all[i];
-        if (s->is_active && s->records == WATCH_KEYS &&
+        if (s->is_active && s->log.gone != SUBSCRIPTION_HAS_LOSS &&
             str_begins(s->name, STR(LINK_SUBSCRIPTION_PREFIX)))
             return s;
     }
@@ -41,13 +47,22 @@ static u64 loss_term(const struct kv_machine *m)
 }
 
 /* Only level 3 has links, so no older replica gets this TICK. */
+static void put_tick(const struct kv_machine *m, u32 mark, u64 term, struct buf *tick_body)
+{
+    if (term <= loss_term(m) || !(is_linked(m) || m->kv->is_mirror || find_link_subscription(m)))
+        return;
+    buf_append_u32(tick_body, mark);
+    buf_append_u64(tick_body, term);
+}
+
 void origin_note_loss(const struct machine *m, u64 term, struct buf *tick_body)
 {
-    const struct kv_machine *own = kv_machine_of(m);
+    put_tick(kv_machine_of(m), TICK_MARK, term, tick_body);
+}
 
-    if (!(is_linked(own) || subscription_of_a_cache(own)) || term <= loss_term(own)) return;
-    buf_append_u32(tick_body, TICK_MARK);
-    buf_append_u64(tick_body, term);
+void origin_note_past_loss(const struct machine *m, u64 term, struct buf *tick_body)
+{
+    put_tick(kv_machine_of(m), PAST_MARK, term, tick_body);
 }
 
 /* The leases go too, because a lost invalidation may have cancelled a load. */
@@ -62,14 +77,21 @@ bool origin_apply_loss(struct kv_call *c, str tick_body)
 {
     struct kv_machine *m = c->machine;
 
-    if (tick_body.len != TICK_BYTES || get_u32(tick_body.at) != TICK_MARK) return false;
-    if (is_linked(m)) empty_cache(c);
-    for (struct feed_subscription *s; (s = subscription_of_a_cache(m));) subscription_end(m, s);
+    if (tick_body.len != TICK_BYTES || get_u32(tick_body.at) < PAST_MARK) return false;
     kept_put(&m->kept, TERM_KEY, str_from(tick_body.at + sizeof(u32), sizeof(u64)));
+    if (get_u32(tick_body.at) == PAST_MARK) return true;
+    if (is_linked(m)) empty_cache(c);
+    if (m->kv->is_mirror) view_guard_note_loss(m);
+    for (struct feed_subscription *s; (s = find_link_subscription(m));) {
+        if (s->records == WATCH_KEYS)
+            subscription_end(m, s);
+        else
+            changes_log_set_limits(&s->log, s->log.bytes_max, SUBSCRIPTION_HAS_LOSS);
+    }
     return true;
 }
 
-/* Each partition has terms of its own. A forgotten term costs one more flush at most. */
+/* Each partition has terms of its own. The leader records a forgotten term again, as that of a past loss. */
 void origin_forget_loss_term(struct kv_machine *m) { kept_remove(&m->kept, TERM_KEY); }
 
 bool origin_is_loss_row(str key, str value)
