@@ -108,7 +108,40 @@ TEST(links, a_small_side_fills_a_large_one_in_steps)
     ring_world_done(&w);
 }
 
-TEST_MAIN(RUN(links, a_change_is_lost_only_if_a_recent_report_lacks_it),
+TEST(links, a_backlog_of_several_pages_leaves_no_gap_in_the_clock)
+{
+    struct ring_world w;
+    struct dots clock = {0};
+    struct buf wanted = {0};
+    struct ring_page page;
+    char line[40];
+    u8 page_bytes[4];
+
+    ring_world_init(&w, 1);
+    for (u32 i = 0; i < 300; i++) {
+        (void)snprintf(line, sizeof line, "SET key%u 1", i * 7 % 300);
+        ring_say(&w, 0, line);
+    }
+    ring_machine_clock(w.nodes[0].machine, &clock);
+    dots_encode(&clock, &wanted);
+    put_u32(page_bytes, 4 * KIB);
+    const str pull[] = {STR("ring.pull"), buf_str(&wanted),
+                        str_from(page_bytes, sizeof page_bytes)};
+    CHECK_OK(ring_page_decode(ring_do(&w, &w.nodes[0], false, pull, 3), &page));
+    CHECK(page.is_whole);
+    str news = str_copy(page.news);
+    ring_tell(&w, 0, 1, news);
+    ring_machine_clock(w.nodes[1].machine, &clock);
+    CHECK(dots_count(&clock) > 10 && dots_count(&clock) < 300);
+    CHECK_EQ(clock.count, 1);
+    str_free(&news);
+    buf_done(&wanted);
+    dots_done(&clock);
+    ring_world_done(&w);
+}
+
+TEST_MAIN(RUN(links, a_backlog_of_several_pages_leaves_no_gap_in_the_clock),
+          RUN(links, a_change_is_lost_only_if_a_recent_report_lacks_it),
           RUN(links, a_replica_that_has_lost_data_exchanges_nothing),
           RUN(links, a_small_side_fills_a_large_one_in_steps),
           RUN(links, a_hub_and_its_edges_converge),

@@ -542,7 +542,18 @@ void ring_put_news(struct ring_call *c, struct buf *out)
     buf_done(&items);
 }
 
-static void put_changes(struct ring_call *c, const struct dots *wanted, size_t page_bytes)
+static u32 count_distinct(const struct ring_item *sorted, u32 count)
+{
+    u32 distinct = 0;
+
+    for (u32 i = 0; i < count; i++)
+        distinct += !i || sorted[i].kind != ITEM_ELEMENT ||
+                    compare_items(&sorted[i - 1], &sorted[i]);
+    return distinct;
+}
+
+/* True: the index has all wanted changes, and some of them did not fit. */
+static bool put_changes(struct ring_call *c, const struct dots *wanted, size_t page_bytes)
 {
     size_t bytes_max = size_min(page_bytes, c->ring->options.value_bytes_max);
     struct ring_entries entries;
@@ -565,12 +576,27 @@ static void put_changes(struct ring_call *c, const struct dots *wanted, size_t p
     if (choice.omitted.count)
         put_clock_alone(c->ring, c->w.out); /* first: ring_news_head reads it */
     put_news(c->w.out, &n, buf_str(&items));
+    bool is_cut = entries.count == dots_count(wanted) &&
+                  n.count < count_distinct(all, entries.count);
     dots_done(&n.clock);
     dots_done(&choice.omitted);
     for (u32 i = 0; i < entries.count; i++) dots_done(&all[i].own);
     mem_free(all);
     buf_done(&items);
     buf_done(&entries.bytes);
+    return is_cut;
+}
+
+/* A page is filled in the order of rows, so a page that is cut has scattered dots. Each row of it
+ * would store all gaps of the receiver's clock. So a link's page has the first dots without a gap. */
+static void put_first_changes(struct ring_call *c, struct dots *wanted, size_t page_bytes)
+{
+    size_t start = c->w.out->len;
+
+    while (put_changes(c, wanted, page_bytes) && !c->failed && dots_count(wanted) > 1) {
+        buf_truncate(c->w.out, start);
+        dots_cut(wanted, dots_count(wanted) / 2);
+    }
 }
 
 void ring_pull(struct ring_call *c)
@@ -580,7 +606,8 @@ void ring_pull(struct ring_call *c)
     bool has_limit = c->argc == 3 && c->argv[2].len == sizeof(u32);
 
     c->failed = dots_decode(&in, &wanted);
-    if (!c->failed) put_changes(c, &wanted, has_limit ? get_u32(c->argv[2].at) : SIZE_MAX);
+    if (!c->failed && has_limit) put_first_changes(c, &wanted, get_u32(c->argv[2].at));
+    if (!c->failed && !has_limit) (void)put_changes(c, &wanted, SIZE_MAX);
     dots_done(&wanted);
 }
 
@@ -593,7 +620,7 @@ void ring_since(struct ring_call *c)
     dots_copy(&wanted, &c->ring->clock);
     dots_remove(&wanted, &theirs);
     dots_cut(&wanted, SINCE_MAX);
-    if (!c->failed) put_changes(c, &wanted, SIZE_MAX);
+    if (!c->failed) (void)put_changes(c, &wanted, SIZE_MAX);
     dots_done(&theirs);
     dots_done(&wanted);
 }
