@@ -389,6 +389,9 @@ static void on_rejected(struct raft *r, struct progress *p, const struct raft_me
     bool answers_current = p->state == PROGRESS_REPLICATE ? refused < p->next
                                                           : refused == p->next - 1;
     if (refused == 0 && t->base.index > 0) p->paused = false; /* it takes no log at all: snapshot_begin */
+    /* No entry has left this log, so send_append would never see the need for a snapshot. */
+    if (refused == 0 && t->base.index == 0 && p->impaired && !p->full && p->state != PROGRESS_SNAPSHOT)
+        snapshot_begin(r, (u32)(p - r->leading.peers));
     if (p->state == PROGRESS_SNAPSHOT || refused <= p->match || !answers_current) return;
 
     u64 agreed = u64_min(a->hint.index, refused - 1);

@@ -28,6 +28,17 @@ static struct fixture leader_without_log(void)
     return f;
 }
 
+TEST(snapshot, is_wanted_for_an_abandoned_peer_although_no_entry_is_gone)
+{
+    struct fixture f = with_log("1/1 1/2 1/3");
+    become_settled_leader(&f);
+    struct raft_message m = refusal(3, &f, "0/0", "0/0");
+    m.append_reply.impaired = true;
+    receive(&f, m);
+    CHECK_EQ(f.out->snapshot_to, 3);
+    fixture_done(&f);
+}
+
 TEST(snapshot, is_wanted_for_a_peer_whose_next_entry_is_gone) /* §5 */
 {
     struct fixture f = leader_without_log();
@@ -266,7 +277,8 @@ TEST(restore, takes_the_snapshots_configuration)
     fixture_done(&f);
 }
 
-TEST_MAIN(RUN(snapshot, is_wanted_for_a_peer_whose_next_entry_is_gone),
+TEST_MAIN(RUN(snapshot, is_wanted_for_an_abandoned_peer_although_no_entry_is_gone),
+          RUN(snapshot, is_wanted_for_a_peer_whose_next_entry_is_gone),
           RUN(snapshot, is_not_needed_right_behind_the_base),
           RUN(snapshot, is_not_offered_to_a_silent_peer),
           RUN(snapshot, replication_goes_on_when_the_follower_says_it_is_installed),

@@ -149,6 +149,7 @@ static err outgoing_turn(struct part *p, struct outgoing *o)
             p->checkpoint.at_least = u64_max(p->checkpoint.at_least, raft_first(p->raft).index);
             return OK; /* or it would need another one at once */
         }
+        if (!p->checkpoint.marker.index) p->checkpoint.at_least = u64_max(p->checkpoint.at_least, 1);
         if (p->checkpoint.running || !p->checkpoint.marker.index || merge_holds_snapshots(p))
             return OK; /* rows and marker must agree */
         if (!may_begin(p, o)) return OK;
