@@ -426,6 +426,7 @@ static bool restore_keyspaces(struct restore *r, u64 bytes, struct target *to)
     for (u32 k = json_each(j, all, 0); k; k = json_each(j, all, k), i++) {
         if (!is_wanted(r, k) || backup_is_of_kafka(j, k)) continue;
         if (to[i].made && !restore_text_settings(r->call, j, k)) return false;
+        if (!restore_await_placement(r->call, j, k)) return false;
         if (to[i].made && !to[i].number && !set_settings(r, k, early_settings)) return false;
         /* Scripts last, because nodes begin to drive sagas as soon as their functions are there. */
         if (!load_files(r, k, "groups") || !load_files(r, k, "scripts")) return false;

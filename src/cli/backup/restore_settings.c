@@ -3,7 +3,10 @@
 #include "base/hex.h"
 #include "model/core/core.h"
 
+#include <poll.h>
 #include <stdio.h>
+
+enum { PLACEMENT_SECONDS_MAX = 120, PLACEMENT_LOOK_MS = 100 };
 
 bool restore_keyspace_is_untouched(const struct json *keyspaces, u32 keyspace)
 {
@@ -72,6 +75,39 @@ bool restore_text_settings(struct verb_call *call, const struct json *manifest, 
              call_post_plain(call, path, buf_str(&body));
     buf_done(&body);
     return ok;
+}
+
+static bool has_replica_outside(const struct json *j)
+{
+    u32 groups = json_get(j, 0, "groups");
+
+    for (u32 g = json_each(j, groups, 0); g; g = json_each(j, groups, g)) {
+        u32 members = json_get(j, g, "members");
+        for (u32 m = json_each(j, members, 0); m; m = json_each(j, members, m))
+            if (json_get_true(j, m, "outside")) return true;
+    }
+    return false;
+}
+
+bool restore_await_placement(struct verb_call *call, const struct json *manifest, u32 keyspace)
+{
+    char name[CORE_NAME_BYTES_MAX + 1], word[sizeof name + 4], path[sizeof word + 32];
+
+    if (!json_get_str(manifest, keyspace, core_text_setting_name(CORE_DATACENTRES)).len)
+        return true;
+    (void)snprintf(name, sizeof name, "%.*s", STR_ARG(json_get_str(manifest, keyspace, "name")));
+    if (!url_put(word, sizeof word, name)) return false;
+    (void)snprintf(path, sizeof path, "/v1/groups?keyspace=%s", word);
+    for (u32 ms = 0; ms < PLACEMENT_SECONDS_MAX * 1000; ms += PLACEMENT_LOOK_MS) {
+        if (!call_get(call, path)) return false;
+        if (!has_replica_outside(&call->answer)) return true;
+        (void)poll(NULL, 0, PLACEMENT_LOOK_MS);
+    }
+    call->status = call_fail(call, "TIMEOUT",
+                             "keyspace %s still has replicas outside its datacentres, so none of "
+                             "its keys was restored; see quorate rebalance status",
+                             name);
+    return false;
 }
 
 /* A restore neither pauses the target nor changes which hosts it serves. */

@@ -5,6 +5,7 @@
 #include "base/hex.h"
 #include "frontend/admin/backup_topics.h"
 #include "base/search.h"
+#include "model/core/regions.h"
 #include "model/core/definitions.h"
 #include "model/core/reads.h"
 #include "model/core/topics.h"
@@ -382,7 +383,7 @@ static bool is_caught_up(const struct core_part_fact *fact, u32 replica)
     return false;
 }
 
-static void put_member(struct buf *out, const struct core_member *m,
+static void put_member(struct buf *out, const struct core_member *m, bool is_outside,
                        const struct core_part_fact *fact)
 {
     bool first = true;
@@ -391,6 +392,7 @@ static void put_member(struct buf *out, const struct core_member *m,
     json_put_number(out, &first, "replica", m->replica);
     json_put_number(out, &first, "node", m->node);
     json_put_text(out, &first, "role", str_of(m->role == CORE_VOTER ? "voter" : m->role == CORE_OBSERVER ? "observer" : "learner"));
+    if (is_outside) json_put_bool(out, &first, "outside", true); /* of datacentres= */
     if (fact) json_put_bool(out, &first, "caught-up", is_caught_up(fact, m->replica));
     buf_append_u8(out, '}');
 }
@@ -455,7 +457,8 @@ static void put_group(struct buf *out, const struct core *map, const struct core
     buf_append_u8(out, '[');
     for (u32 i = 0; i < p->member_count; i++) {
         if (i) buf_append_u8(out, ',');
-        put_member(out, &p->members[i], fact);
+        const struct core_node *n = core_node(map, p->members[i].node);
+        put_member(out, &p->members[i], k && n && !core_may_hold(k, n), fact);
     }
     buf_append_u8(out, ']');
     json_put_name(out, &first, "operation");
