@@ -50,3 +50,17 @@ void metric_timings(struct buf *out, const char *name, str labels, const struct 
     buf_printf(out, "quorate_%s_count%s%.*s%s %" PRIu64 "\n", name, open, STR_ARG(labels), close,
                count);
 }
+
+void metric_put_label(str text, struct buf *out)
+{
+    while (text.len) {
+        u8 first = text.at[0];
+        u32 len = first < 0x80 ? 1 : str_utf8(text);
+        if (!len || first < ' ' || first == 0x7f || first == '%' || first == '"' || first == '\\')
+            buf_printf(out, "%%%02X", first);
+        else
+            buf_append(out, text.at, len);
+        len += !len;
+        text = str_from(text.at + len, text.len - len);
+    }
+}

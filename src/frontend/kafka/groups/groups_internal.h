@@ -79,7 +79,6 @@ void kafka_group_assignment_free(struct kafka_group_assignment *a); /* in the ha
 
 struct kafka_group_scan *kafka_group_scan_new(void);
 void kafka_group_scan_free(struct kafka_group_scan *scan);
-void kafka_group_put_label(str id, struct buf *out); /* of a metric */
 void kafka_group_scan_turn(struct kafka_frontend *f);
 nanos kafka_group_scan_deadline(const struct kafka_frontend *f);
 void kafka_group_scan_metrics(const struct kafka_frontend *f, struct buf *out);

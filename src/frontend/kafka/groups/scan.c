@@ -44,25 +44,10 @@ void kafka_group_scan_free(struct kafka_group_scan *scan)
 
 /* ---- metrics ---- */
 
-/* A group id is any bytes, and a label is UTF-8. Two ids never give the same label. */
-void kafka_group_put_label(str id, struct buf *out)
-{
-    while (id.len) {
-        u8 first = id.at[0];
-        u32 len = first < 0x80 ? 1 : str_utf8(id);
-        if (!len || first < ' ' || first == 0x7f || first == '%' || first == '"' || first == '\\')
-            buf_printf(out, "%%%02X", first);
-        else
-            buf_append(out, id.at, len);
-        len += !len;
-        id = str_from(id.at + len, id.len - len);
-    }
-}
-
 static void begin_sample(const char *name, str group, struct buf *out)
 {
     buf_printf(out, "quorate_kafka_consumer_group_%s{group=\"", name);
-    kafka_group_put_label(group, out);
+    metric_put_label(group, out);
     buf_append_u8(out, '"');
 }
 

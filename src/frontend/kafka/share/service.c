@@ -106,7 +106,7 @@ static void metrics(const struct kafka_frontend *f, struct buf *out)
         dead += queue.dead;
         if (series++ >= SERIES_MAX) continue;
         buf_append_text(out, "quorate_kafka_share_queue_depth{group=\"");
-        kafka_group_put_label(queue.group, out);
+        metric_put_label(queue.group, out);
         buf_printf(out, "\",topic=\"%.*s\",partition=\"%u\"} %" PRIu64 "\n",
                    STR_ARG(core_str(&w.topic->name)), w.index - 1, queue.depth);
     }
