@@ -100,3 +100,36 @@ def check_hot_keys(cluster: Cluster) -> None:
     expect(all(everything), f"an administrator sees {everything}")
     expect(not any(of_operator), f"an operator sees {of_operator}")
     expect(of_partial == ["", "", "mine:hot"], f"a user with ~mine:* sees {of_partial}")
+
+
+def check_hot_keys_of_keyspaces(cluster: Cluster) -> None:
+    """The same two keys are hot in two keyspaces at node 2, and node 1 is asked."""
+    keyspaces, keys = ("default", "tenant"), ("mine:warm", f"{CANARY}-warm")
+    allowed = {  # an operator's further rules, and the keys that the user may see
+        "anywhere": ("(+@read ~mine:*)", {("default", keys[0]), ("tenant", keys[0])}),
+        "owner": ("(+@read ~* keyspace=tenant)", {("tenant", key) for key in keys}),
+        "visitor": ("(+@read ~mine:* keyspace=tenant)", {("tenant", keys[0])}),
+        "stranger": ("(+@read ~* keyspace=default)", {("default", key) for key in keys}),
+        "writer": ("(+@all %W~*)", set())}
+    cluster.make_keyspace("tenant")
+    for user, (selector, _) in allowed.items():
+        administer(cluster, "user", "set", user, "on", f">{PASSWORD}", "role=operator", selector)
+    administer(cluster, "user", "set", "at-home", "on", f">{PASSWORD}", "+@all", "+admin.read",
+               "~*", "home=tenant")
+    status, _ = request(cluster.node(1), "GET", "/v1/hot-keys?all=1", "at-home")
+    expect(status == 403, f"a user who is confined to one keyspace gets {status}")
+
+    def named(user: str | None) -> set[tuple[str, str]]:
+        status, body = request(cluster.node(1), "GET", "/v1/hot-keys?all=1", user)
+        expect(status == 200, f"{user} gets {status} {body!r}")
+        return {(row["keyspace"], row["key"]) for row in json.loads(body)["hot-keys"]
+                if row.get("key") in keys}
+
+    def seen_while_hot() -> dict | None:
+        for keyspace in keyspaces:
+            admin.pipeline([("SELECT", keyspace), *[("EXISTS", *keys)] * 2000])
+        before, seen = named(None), {user: named(user) for user in allowed}
+        return seen if len(before) == len(named(None)) == 4 else None
+    with cluster.node(2).client() as admin:
+        for user, seen in wait_until(seen_while_hot, "four keys are hot").items():
+            expect(seen == allowed[user][1], f"a user with {allowed[user][0]} sees {seen}")

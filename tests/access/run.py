@@ -21,7 +21,7 @@ from lib.namespaces import in_namespaces
 from lib.patience import administer
 from lib.report import Skip, Suite, expect, run
 from matrix import Matrix
-from routes import check_hot_keys, check_routes
+from routes import check_hot_keys, check_hot_keys_of_keyspaces, check_routes
 
 FLAGS = ["--memory", "256MB", *LONG_REQUEST_TIMEOUT, *LONG_ELECTION_TIMEOUT]
 PARTS = ["anonymous", "users", "routes", "etcd", "kafka",
@@ -66,6 +66,8 @@ def check_rules(suite: Suite, cluster: Cluster) -> None:
             expect_none(check_routes(cluster, keyspaces))
         with suite.case("a hot key is named only to users who may read it"):
             check_hot_keys(cluster)
+        with suite.case("a hot key of another keyspace needs the right to that keyspace"):
+            check_hot_keys_of_keyspaces(cluster)
 
 
 def check_users(suite: Suite) -> None:

@@ -315,7 +315,59 @@ def outage(cluster):
         same(fetch(port)[0], 200)
 
 
+def overview(cluster):
+    """status and metrics count instances; status obeys key rules, and outlasts an outage"""
+    odd = 'a"\x1b\n\\'
+    with Cluster(os.path.join(cluster.dir, "overview"), 2, LONG_REQUEST_TIMEOUT) as own:
+        own.start()
+        same(json.loads(own.quorate("status", "--json"))["services"], None)
+        own.make_keyspace("services", "replicas=2", "--accept-risk")
+        for port, settings in enumerate((["fra"], ["fra", "draining=yes"], ["ams"]), 1):
+            register(own, "api", port, f"datacentre={settings[0]}", *settings[1:])
+        register(own, "hidden", 1)
+        with own.node(1).client() as c:
+            c.must("SELECT", "services")
+            c.must("HSET", "odd", "127.0.0.1:1", json.dumps({"datacentre": odd}))
+            c.must("SET", "no-hash", 1)
+
+        def status_with(text, *flags):
+            return wait_until(
+                lambda: text in (said := own.quorate("status", *flags)) and " ".join(said.split()),
+                f"status says {text}",
+            )
+
+        table = (
+            "SERVICE INSTANCES DRAINING DATACENTRES api 3 1 ams:1, fra:2 hidden 1 0 - "
+            'odd 1 0 a"\\u001b\\u000a\\:1'
+        )
+        expect(table in (said := status_with("SERVICE")), said)
+        services = json.loads(status_with('"services":{', "--json"))["services"]
+        same(services["odd"]["127.0.0.1:1"]["datacentre"], odd)
+        with Proxy(own, "--dns", f"127.0.0.1:{free_port(own)}") as proxy:
+            for labels, counts in (
+                ('"api",datacentre="fra"', [1, 1]),
+                ('"api",datacentre="ams",state="up"', [1]),
+                ('"odd",datacentre="a%22%1B%0A%5C",state="up"', [1]),
+            ):
+                same(proxy.values("service_instances", labels), counts)
+
+        password = pathlib.Path(own.dir, "password")
+        password.write_text("secret")
+        own.quorate("user", "set", "admin", "on", ">secret", "role=admin")
+        own.quorate("user", "set", "watcher", "on", ">secret", "role=operator")
+        rules = ("role=operator", "+@read", "%R~api", "%W~hidden")
+        own.quorate("user", "set", "partial", "on", ">secret", *rules)
+        login = ("--password-file", str(password), "--user")
+        said = status_with("SERVICE", *login, "partial")
+        expect("api 3 1" in said and "hidden" not in said and "odd" not in said, said)
+        said = status_with("services are not shown: NOPERM", *login, "watcher")
+        expect("api" not in said, said)
+        own.node(2).kill9()
+        status_with("services are not shown: the registry does not answer", *login, "admin")
+
+
 CASES = [
+    overview,
     leases,
     draining,
     process_group,

@@ -4,6 +4,7 @@
 #include "cli/common/ask.h"
 #include "cli/common/commands.h"
 #include "cli/common/table.h"
+#include "cli/proxy/service_status.h"
 #include "server/survey/derived.h"
 #include "server/survey/etcd.h"
 #include "server/survey/objects.h"
@@ -278,7 +279,9 @@ static void print_json(const struct survey *s, const struct verb_call *call)
         print_document(call, paths[i], i > 0);
     }
     printf(",\"hot-keys\":");
-    hot_keys_print_json(s, &call->place);
+    hot_keys_print_json(&call->place);
+    printf(",\"services\":");
+    service_status_print_json(s);
     printf("}\n");
 }
 
@@ -290,7 +293,8 @@ static void print_all(struct survey *s, const struct verb_call *call)
     print_groups(s);
     print_etcd(s);
     print_topics(s);
-    hot_keys_print_table(s, &call->place);
+    service_status_print_table(s);
+    hot_keys_print_table(&call->place);
     print_moves(s);
     print_line(s, survey_say_objects);
     print_line(s, survey_say_conflicts);
@@ -317,7 +321,7 @@ static int status_run(struct verb_call *call)
 static const struct verb verbs[] = {{NULL, "", "", 0, 0, 0, status_run}};
 
 const struct noun status_noun = {"status",
-                                 "Show the state of the cluster: nodes, groups (partitions), leaders, replication lag, topics, hot keys, disks and "
+                                 "Show the state of the cluster: nodes, groups (partitions), leaders, replication lag, topics, services, hot keys, disks and "
                                  "warnings.",
                                  verbs, ARRAY_LEN(verbs),
                                  "  quorate status\n"

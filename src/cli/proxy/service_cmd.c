@@ -1,14 +1,13 @@
 /* `quorate service`: the instances in the keyspace `services`. */
 #include "cli/common/commands.h"
-#include "cli/common/loader.h"
 #include "cli/common/table.h"
 #include "cli/common/values.h"
 #include "cli/common/verbs.h"
 #include "cli/proxy/options.h"
+#include "cli/proxy/registry.h"
 #include "cli/proxy/service_run.h"
 #include "cli/start/announce.h"
 #include "server/http/allow_list.h"
-#include "wire/resp/resp.h"
 
 #include <stdio.h>
 
@@ -123,50 +122,25 @@ static int run_run(struct verb_call *call)
 
 /* ---- the registry ---- */
 
-struct registry {
-    struct verb_call *call;
-    struct loader loader;
-    struct buf reply;
-};
-
-static bool registry_open(struct registry *r, struct verb_call *call)
+static bool open_registry(struct verb_call *call, struct registry *r)
 {
     struct http_place redis;
 
-    *r = (struct registry){.call = call};
     if (!call_find_redis(call, &redis)) return false;
-    loader_open_node(&r->loader, &redis, STR(SERVICES_KEYSPACE));
+    registry_open(r, &redis);
     return true;
 }
 
-static void registry_close(struct registry *r)
+/* Prints the failure, if there was one. Returns the command's status. */
+static int close_registry(const struct verb_call *call, struct registry *r, bool ok)
 {
-    loader_close(&r->loader);
-    buf_done(&r->reply);
-}
-
-/* False: the failure is printed. A key of another type is no failure. */
-static bool ask(struct registry *r, const str *words, u32 count)
-{
-    struct buf request = {0};
-
-    loader_words(&request, words, count);
-    buf_clear(&r->reply);
-    bool is_answered = loader_ask(&r->loader, &request, &r->reply);
-    buf_done(&request);
-    if (!is_answered)
-        return !call_fail(r->call, loader_error(&r->loader), "%s%s", r->loader.problem,
-                          r->loader.failure == LOADER_NO_KEYSPACE
-                              ? "; create it with quorate ks create " SERVICES_KEYSPACE
-                              : "");
-    str reply = buf_str(&r->reply);
-    if (!str_begins(reply, STR("-")) ||
-        (str_equal(words[0], STR("HGETALL")) && str_begins(reply, STR("-WRONGTYPE"))))
-        return true;
-    char error[512];
-    snprintf(error, sizeof error, "%.*s", STR_ARG(reply));
-    error[strcspn(error, "\r")] = 0;
-    return !call_fail(r->call, "REFUSED", "%s", error + 1);
+    if (!ok)
+        (void)call_fail(call, loader_error(&r->loader), "%s%s", r->loader.problem,
+                        r->loader.failure == LOADER_NO_KEYSPACE
+                            ? "; create it with quorate ks create " SERVICES_KEYSPACE
+                            : "");
+    registry_close(r);
+    return !ok;
 }
 
 /* ---- add and remove ---- */
@@ -179,10 +153,11 @@ static int change(struct verb_call *call, bool adds)
     struct registry r;
 
     if (usage) return refuse(call, usage);
+    if (!open_registry(call, &r)) return 1;
     instance_write(&i, &value);
     const str words[] = {adds ? STR("HSET") : STR("HDEL"), str_of(call->words[0]),
                          str_of(i.address), buf_str(&value)};
-    bool ok = registry_open(&r, call) && ask(&r, words, adds ? 4 : 3);
+    bool ok = registry_ask(&r, words, adds ? 4 : 3);
     const char *result = adds                                       ? "registered"
                          : str_begins(buf_str(&r.reply), STR(":0")) ? "absent"
                                                                     : "removed";
@@ -190,48 +165,14 @@ static int change(struct verb_call *call, bool adds)
         printf(call->json ? "{\"service\":\"%s\",\"address\":\"%s\",\"result\":\"%s\"}\n"
                           : "%s at %s is %s\n",
                call->words[0], i.address, result);
-    registry_close(&r);
     buf_done(&value);
-    return !ok;
+    return close_registry(call, &r, ok);
 }
 
 static int add_run(struct verb_call *call) { return change(call, true); }
 static int remove_run(struct verb_call *call) { return change(call, false); }
 
 /* ---- list ---- */
-
-static bool read_service(struct registry *r, str name, struct services *all)
-{
-    struct service s = {0};
-
-    if (!service_name_is_valid(name) || service_is_of_nodes(name)) return true;
-    if (!ask(r, (str[]){STR("HGETALL"), name}, 2)) return false;
-    mem_copy(s.name, name.at, name.len);
-    u32 invalid = service_add_fields(&s, buf_str(&r->reply));
-    if (invalid) fprintf(stderr, "warning: %s has %u invalid registrations\n", s.name, invalid);
-    services_put(all, &s);
-    return true;
-}
-
-static bool read_all(struct registry *r, struct services *all)
-{
-    struct buf page = {0};
-    str cursor = STR("0"), whole, name;
-    bool ok;
-    i64 count;
-
-    do {
-        ok = ask(r, (str[]){STR("SCAN"), cursor, STR("COUNT"), STR("1000")}, 4);
-        buf_clear(&page);
-        buf_append_str(&page, buf_str(&r->reply));
-        str rest = buf_str(&page);
-        ok = ok && resp_take_number(rest, '*', &count, &rest) &&
-             resp_take_bulk(&rest, &whole, &cursor) && resp_take_number(rest, '*', &count, &rest);
-        while (ok && resp_take_bulk(&rest, &whole, &name)) ok = read_service(r, name, all);
-    } while (ok && !str_equal(cursor, STR("0")));
-    buf_done(&page);
-    return ok;
-}
 
 static void print_table(const struct services *all)
 {
@@ -263,15 +204,14 @@ static int list_run(struct verb_call *call)
 
     if (name.len && (!service_name_is_valid(name) || service_is_of_nodes(name)))
         return refuse(call, "SERVICE is no registered name; quorate node list shows the nodes");
-    bool ok = registry_open(&r, call) &&
-              (name.len ? read_service(&r, name, &all) : read_all(&r, &all));
+    if (!open_registry(call, &r)) return 1;
+    bool ok = registry_read(&r, name, &all);
     services_write(&all, &json);
     if (ok && call->json) printf("%.*s", STR_ARG(buf_str(&json)));
     if (ok && !call->json) print_table(&all);
-    registry_close(&r);
     services_done(&all);
     buf_done(&json);
-    return !ok;
+    return close_registry(call, &r, ok);
 }
 
 /* ---- the command ---- */

@@ -59,7 +59,7 @@ void admin_get_relay(struct admin_request *r)
         admin_refuse(r->reply, 404, "NOSUCH", "node %.*s is not known here", STR_ARG(r->name));
         return;
     }
-    if (!wanted.len || wanted.len >= sizeof path) {
+    if (!str_begins(wanted, STR("/")) || wanted.len >= sizeof path) {
         admin_refuse(r->reply, 400, "INVALID", "path=PATH is needed, such as /v1/local");
         return;
     }

@@ -5,7 +5,7 @@
 #include "frontend/admin/page.h"
 #include "frontend/admin/backup_topics.h"
 #include "frontend/admin/buckets.h"
-#include "frontend/admin/load_json.h"
+#include "frontend/admin/hot_keys.h"
 #include "frontend/admin/restore.h"
 #include "frontend/admin/topics.h"
 
@@ -255,7 +255,7 @@ static const struct route {
      .what = "transfer leadership: to=NODE"},
     {.path = "/v1/hot-keys",
      .get = admin_get_hot_keys,
-     .what = "the keys that this node's clients use most; a key is named only to a user who may read it"},
+     .what = "the keys that this node's clients use most, or with all=1 those of all nodes; a key is named only to a user who may read it"},
     {.path = "/v1/kafka/settings",
      .also = FOR_WRITE | FOR_BACKUP,
      .get = admin_get_kafka_settings,
@@ -539,6 +539,7 @@ bool admin_tell(struct admin_door *d, str path, struct buf *out)
     struct admin_request r = {.door = d, .path = path, .params = &params, .reply = &reply};
     const u8 *query = path.len ? memchr(path.at, '?', path.len) : NULL;
 
+    if (str_equal(path, STR(HOT_KEYS_QUESTION))) return admin_tell_hot_keys(d, out);
     if (query) r.path.len = (size_t)(query - path.at);
     if (query && !admin_params_add(&params, str_from(query + 1, path.len - r.path.len - 1)))
         return false;

@@ -78,6 +78,28 @@ static void put_routes(const struct proxy *p, struct buf *out)
     }
 }
 
+static void put_service_line(struct buf *out, const struct service *s, const char *datacentre,
+                             const char *state, u32 count)
+{
+    buf_printf(out, "quorate_proxy_service_instances{service=\"%s\",datacentre=\"", s->name);
+    metric_put_label(str_of(datacentre), out);
+    buf_printf(out, "\",state=\"%s\"} %u\n", state, count);
+}
+
+static void put_services(const struct services *all, struct buf *out)
+{
+    struct datacentre_count counts[SERVICE_INSTANCES_MAX];
+
+    metric_head(out, "proxy_service_instances", "gauge", "Instances in the proxy's list.");
+    for (u32 i = 0; i < all->count; i++) {
+        u32 datacentres = service_count_by_datacentre(&all->all[i], counts);
+        for (const struct datacentre_count *c = counts; c < counts + datacentres; c++) {
+            put_service_line(out, &all->all[i], c->name, "up", c->instances - c->draining);
+            put_service_line(out, &all->all[i], c->name, "draining", c->draining);
+        }
+    }
+}
+
 static void put_metrics(const struct proxy *p, struct buf *out)
 {
     const struct discovery *d = &p->discovery;
@@ -98,6 +120,7 @@ static void put_metrics(const struct proxy *p, struct buf *out)
     metric_counter(out, "proxy_dns_failures_total", "Answers other than NOERROR and NXDOMAIN.",
                    p->zone.failures);
     put_routes(p, out);
+    put_services(&d->services, out);
 }
 
 /* ---- HTTP ---- */

@@ -122,6 +122,23 @@ u32 service_add_fields(struct service *s, str reply)
     return left_out;
 }
 
+u32 service_count_by_datacentre(const struct service *s,
+                                struct datacentre_count out[SERVICE_INSTANCES_MAX])
+{
+    u32 count = 0, at;
+
+    for (const struct instance *i = s->instances; i < s->instances + s->count; i++) {
+        LOWER_BOUND(at, count, strcmp(out[at].name, i->datacentre) < 0);
+        if (at == count || strcmp(out[at].name, i->datacentre) != 0) {
+            memmove(out + at + 1, out + at, (count++ - at) * sizeof *out);
+            out[at] = (struct datacentre_count){.name = i->datacentre};
+        }
+        out[at].instances++;
+        out[at].draining += i->is_draining;
+    }
+    return count;
+}
+
 void service_done(struct service *s)
 {
     mem_free(s->instances);
@@ -184,12 +201,11 @@ void services_done(struct services *all)
     *all = (struct services){0};
 }
 
-void services_write(const struct services *all, struct buf *out)
+void services_write_object(const struct services *all, struct buf *out)
 {
     bool is_first = true;
 
-    buf_printf(out, "{\"format\":%d,%s\"services\":{", FILE_FORMAT,
-               all->is_complete ? "\"complete\":true," : "");
+    buf_append_u8(out, '{');
     for (u32 i = 0; i < all->count; i++) {
         const struct service *s = &all->all[i];
         bool is_first_instance = true;
@@ -201,7 +217,15 @@ void services_write(const struct services *all, struct buf *out)
         }
         buf_append_u8(out, '}');
     }
-    buf_append_text(out, "}}\n");
+    buf_append_u8(out, '}');
+}
+
+void services_write(const struct services *all, struct buf *out)
+{
+    buf_printf(out, "{\"format\":%d,%s\"services\":", FILE_FORMAT,
+               all->is_complete ? "\"complete\":true," : "");
+    services_write_object(all, out);
+    buf_append_text(out, "}\n");
 }
 
 static bool read_service(struct services *all, const struct json *j, u32 object)

@@ -41,6 +41,11 @@ struct services {        /* zero is empty */
     bool is_complete; /* the whole registry was read, so a missing service does not exist */
 };
 
+struct datacentre_count {
+    const char *name; /* borrowed from the service; empty: the instances name no datacentre */
+    u32 instances, draining;
+};
+
 bool service_name_is_valid(str name);
 bool service_is_of_nodes(str name);
 
@@ -53,6 +58,9 @@ const struct instance *service_find(const struct service *s, const char *address
 bool service_add(struct service *s, const struct instance *i);
 /* Adds the instances of a RESP2 reply to HGETALL. Returns how many fields it left out. */
 u32 service_add_fields(struct service *s, str reply);
+/* Sorted by name. Returns how many datacentres there are. */
+u32 service_count_by_datacentre(const struct service *s,
+                                struct datacentre_count out[SERVICE_INSTANCES_MAX]);
 void service_done(struct service *s);
 
 const struct service *services_find(const struct services *all, str name);
@@ -61,4 +69,5 @@ void services_put(struct services *all, struct service *s);
 void services_done(struct services *all);
 
 void services_write(const struct services *all, struct buf *out);
+void services_write_object(const struct services *all, struct buf *out); /* the member "services" */
 MUST_USE err services_read(struct services *all, str text);
