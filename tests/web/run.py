@@ -5,6 +5,8 @@ import os
 import shutil
 import subprocess
 import sys
+import threading
+from concurrent.futures import ThreadPoolExecutor
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.browser import Browser
@@ -50,6 +52,40 @@ def rules(browser: Browser, directory: str) -> None:
         with cluster.node(1).client() as c:
             wait_until(lambda: c.call("SELECT", "tenant") == "OK" and "OVERLOADED" in str(c.call("GET", "k")), "the quota is reached", every=0)
         browser.does("rules", page_of(cluster.node(1)), "tenant")
+
+
+def traffic(browser: Browser, directory: str) -> None:
+    """Node 2 has the hot keys, and the page is that of node 1."""
+    def keep_hot() -> None:
+        with cluster.node(2).client() as c:
+            wait_until(lambda: c.call("SELECT", "services") == "OK", "node 2 knows the keyspace")
+            while not done.is_set():
+                c.pipeline([("EXISTS", "<i>mine</i>", "theirs")] * 200)
+
+    done = threading.Event()
+    with (Cluster(directory, 2, ["--memory", "128MB", *LONG_REQUEST_TIMEOUT]) as cluster,
+          ThreadPoolExecutor(1) as pool):
+        cluster.start()
+        cluster.make_keyspace("services", "replicas=1")
+        with cluster.node(1).client() as c:
+            wait_until(lambda: c.call("SELECT", "services") == "OK", "node 1 knows the keyspace")
+            c.must("HSET", "api", "10.0.0.1:80", '{"datacentre":"<b>fra</b>","weight":3}',
+                   "10.0.0.2:80", '{"datacentre":"ams","draining":true}', "10.0.0.3:80", "invalid")
+            for name in ("hidden", *(f"more-{n:02}" for n in range(20))):
+                c.must("HSET", name, "10.0.0.9:80", "{}")
+            c.must("SET", "no-hash", 1)
+            load = pool.submit(keep_hot)
+            try:
+                browser.does("traffic", page_of(cluster.node(1)))
+                c.must("ACL", "SETUSER", "ann", "on", ">secret", "role=admin")
+                c.must("ACL", "SETUSER", "eve", "on", ">secret", "role=operator")
+                c.must("ACL", "SETUSER", "bob", "on", ">secret", "role=operator", "+@read",
+                       "%R~api", "%W~hidden", "%R~<i>*")
+                c.must("ACL", "SETUSER", "default", "resetpass", ">unknown")
+                browser.does("traffic_by_rules", page_of(cluster.node(1)))
+            finally:
+                done.set()
+            load.result()
 
 
 def main() -> None:
@@ -112,6 +148,8 @@ def main() -> None:
         topics(browser, f"{suite.dir}/topics")
     with suite.case("observers and quotas are shown"):
         rules(browser, f"{suite.dir}/rules")
+    with suite.case("services and hot keys are shown as text, as far as the user may read them"):
+        traffic(browser, f"{suite.dir}/traffic")
     with suite.case("the page in the program is what its sources give"):
         sources.judge()
     sys.exit(suite.finish())

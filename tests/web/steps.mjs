@@ -219,6 +219,35 @@ const steps = {
     await shoot("topic-down");
   },
 
+  /** Service api has two valid instances, and 21 more services have one. Two keys are hot. */
+  async traffic() {
+    await page.goto(origin);
+    const services = page.getByRole("region", { name: "Services" });
+    await reads(services, /22 services[^]*api\s+2\s+1\s+<b>fra<\/b>:1, ams:1\s+hidden\s+1\s+0[^]*and 2 more/);
+    await reads(page.getByRole("region", { name: "Service api" }), /10\.0\.0\.2:80\s+draining\s+1\s+ams\s+10\.0\.0\.1:80\s+up\s+3\s+<b>fra<\/b>/);
+    await reads(page.getByRole("region", { name: "Hot keys" }), /<i>mine<\/i>\s+services\s+0\s+\d/);
+    await shoot("traffic");
+    await fits("traffic");
+    await page.getByLabel("Filter services").fill("-19");
+    await reads(page.getByRole("region", { name: "Service more-19" }), /10\.0\.0\.9:80\s+up/);
+  },
+
+  /** The same cluster. bob may read api and one hot key, and eve nothing. */
+  async traffic_by_rules() {
+    const services = page.getByRole("region", { name: "Services" });
+    const hot = page.getByRole("region", { name: "Hot keys" });
+    for (const [user, shown, unnamed] of [["bob", /^1 service\s[^]*api\s+2/, 1], ["eve", /Services are not shown: NOPERM/, 2]]) {
+      await page.goto(origin);
+      await page.getByLabel("User").fill(user);
+      await page.getByLabel("Password").fill("secret");
+      await page.getByRole("button", { name: "Log in" }).click();
+      await reads(services, shown);
+      await counts(hot.getByRole("row"), 3, "two hot keys and the header");
+      await counts(hot.getByText("no right to read"), unnamed, `keys that ${user} may not read`);
+      assert.doesNotMatch(await page.locator("main").innerText(), /hidden|theirs|more-/);
+    }
+  },
+
   /** This user may not run PTTL. */
   async expiry(user, password) {
     await page.goto(`${origin}/#/keys`);

@@ -4,9 +4,11 @@ import { logIn } from "./api";
 import { Console } from "./console";
 import { ms } from "./format";
 import { Health, Moves, verdict } from "./health";
+import { HotKeys } from "./hot_keys";
 import { Keys } from "./keys";
 import { Keyspaces } from "./keyspaces";
 import { Nodes } from "./nodes";
+import { REGISTRY, Services } from "./services";
 import { useSurvey, type Live } from "./survey";
 import { Topics } from "./topics";
 
@@ -118,6 +120,8 @@ function App(): JSX.Element {
             <Nodes live={live} survey={survey} cut={cut} onCut={setCut} />
             <Keyspaces live={live} survey={survey} cut={cut} theme={theme} />
             <Topics live={live} survey={survey} cut={cut} />
+            {names.includes(REGISTRY) && <Services />}
+            <HotKeys />
           </>
         )}
         {view === "keys" && <Keys names={names} keyspace={keyspace} isEtcd={Boolean(survey?.keyspaces.find((k) => k.name === keyspace)?.etcd)} onKeyspace={setKeyspace} />}

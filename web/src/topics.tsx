@@ -1,14 +1,14 @@
 /** Topics: their size and state from the survey; of the chosen one, its consumer groups, queues, open transactions and partitions from /v1/topics/NAME. */
 import type { JSX } from "preact";
-import { useEffect, useMemo, useState } from "preact/hooks";
-import { get, Refused } from "./api";
+import { useMemo, useState } from "preact/hooks";
+import { get } from "./api";
 import { inWords, outcomes } from "./cut";
 import { bytes, count, list, plural } from "./format";
 import { health, rowsOf } from "./keyspaces";
+import { usePolled } from "./poll";
 import type { Live, Survey } from "./survey";
 
 const SHOWN = 20;
-const EVERY = 3000;
 
 /** Offsets, sizes and lags are absent while a partition's leader does not answer. */
 interface Partition {
@@ -50,29 +50,6 @@ interface Report {
 
 function exact(n: number | undefined): string {
   return n?.toLocaleString("en") ?? "unknown";
-}
-
-function useReport(name: string): { report?: Report; problem?: string } {
-  const [state, set] = useState<{ report?: Report; problem?: string }>({});
-  useEffect(() => {
-    let timer = 0;
-    let ended = false;
-    const look = async (): Promise<void> => {
-      try {
-        const report = await get<Report>(`/v1/topics/${encodeURIComponent(name)}`);
-        if (!ended) set({ report });
-      } catch (e) {
-        if (!ended) set({ problem: e instanceof Refused ? e.message : "This node does not answer." });
-      }
-      if (!ended) timer = window.setTimeout(look, document.hidden ? 5 * EVERY : EVERY);
-    };
-    void look();
-    return () => {
-      ended = true;
-      clearTimeout(timer);
-    };
-  }, [name]);
-  return state;
 }
 
 function mostBehind(c: Consumer): string {
@@ -168,7 +145,7 @@ function Partitions({ partitions }: { partitions: Partition[] }): JSX.Element {
 }
 
 function Chosen({ name }: { name: string }): JSX.Element {
-  const { report, problem } = useReport(name);
+  const { value: report, problem } = usePolled(name, () => get<Report>(`/v1/topics/${encodeURIComponent(name)}`));
   return (
     <section class="chosen topic" aria-label={`Topic ${name}`}>
       <h2>{name}</h2>
