@@ -5,95 +5,33 @@ import json
 import os
 import re
 import sys
-from contextlib import contextmanager
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import failures
+from common import (
+    FLAGS,
+    FRA,
+    NYC,
+    connect,
+    equal,
+    files_with,
+    groups,
+    nodes_of,
+    refusal,
+    set_all,
+    started,
+    wait_for_members,
+    wait_for_own_copy,
+    with_tls,
+)
+
 from lib import s3 as s3_tests
-from lib.cluster import LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT, Cluster
+from lib.cluster import LONG_ELECTION_TIMEOUT, Cluster, http_get
 from lib.patience import administer
 from lib.proxy import Proxies, isolate
-from lib.report import Failed, expect, run, wait_until
-from lib.tls import Authority
+from lib.report import expect, run, wait_until
 
-FLAGS = ["--memory", "128MB", *LONG_REQUEST_TIMEOUT]
-FRA, NYC = {1, 2, 3}, {4, 5}
 ONE_WAY_S = 0.025
-
-
-def equal(got, expected):
-    expect(got == expected, f"{got!r:.500} is not {expected!r:.500}")
-
-
-def with_tls(directory, nodes, flags=()):
-    cluster = Cluster(directory, nodes, [*FLAGS, *flags])
-    authority = Authority(os.path.join(directory, "certs"))
-    cluster.flags += authority.node_flags()
-    cluster.tls = authority.context()
-    cluster.command_flags = ["--tls-ca", authority.ca]
-    return cluster
-
-
-@contextmanager
-def started(cluster, far="nyc"):
-    for name in ("QUORATE_USER", "QUORATE_PASSWORD"):
-        os.environ.pop(name, None)
-    for node in cluster.nodes:
-        node.flags += ["--datacentre", "fra" if node.id in FRA else far]
-    with cluster:
-        cluster.start()
-        wait_until(lambda: all(n["rack"] for n in cluster.ask("/v1/nodes")["nodes"]), "the labels")
-        for name in ("core", "default"):
-            administer(cluster, "ks", "set", name, "datacentres=fra")
-            wait_for_members(cluster, name, FRA, 0)
-        administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
-        os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD="password")
-        yield cluster
-
-
-def connect(node, keyspace="shop"):
-    client = node.client()
-    wait_until(lambda: client.call("AUTH", "admin", "password") == "OK", "admin logs in")
-    wait_until(lambda: client.call("SELECT", keyspace) == "OK", f"the node has {keyspace}")
-    return client
-
-
-def groups(cluster, keyspace="shop"):
-    return wait_until(lambda: cluster.ask(f"/v1/groups?keyspace={keyspace}"), "a map")["groups"]
-
-
-def nodes_of(group, role):
-    return {member["node"] for member in group["members"] if member["role"] == role}
-
-
-def wait_for_members(cluster, keyspace, voters, observers, count=1):
-    def are_placed():
-        found = groups(cluster, keyspace)
-        return len(found) == count and all(
-            nodes_of(g, "voter") == voters and len(nodes_of(g, "observer")) == observers
-            and g["leader-node"] and not g["operation"] for g in found) and found
-    return wait_until(are_placed, lambda: f"{keyspace} is placed: {groups(cluster, keyspace)}")
-
-
-def refusal(cluster, *words):
-    try:
-        administer(cluster, *words)
-    except Failed as refused:
-        return str(refused)
-    raise Failed(f"{words} is not refused")
-
-
-def set_all(client, value):
-    equal(client.pipeline([("SET", f"k{n}", value) for n in range(100)]), ["OK"] * 100)
-
-
-def wait_for_own_copy(node, value):
-    """The node answers from its own replica, and has the value in every key."""
-    def has_all():
-        forwarded = node.metric("gateway_forwarded_total")
-        replies = client.pipeline([("AT", "local", "GET", f"k{n}") for n in range(100)])
-        return replies == [value] * 100 and node.metric("gateway_forwarded_total") == forwarded
-    with connect(node) as client:
-        wait_until(has_all, f"node {node.id} has {value}")
 
 
 def stopped_observers(directory):
@@ -203,17 +141,6 @@ def leaders(directory):
         wait_until(lambda: are_led_by(FRA), "fra leads")
 
 
-def files_with(node, text):
-    def has_text(path):
-        try:
-            with open(path, "rb") as file:
-                return text in file.read()
-        except FileNotFoundError:
-            return False
-    paths = (os.path.join(top, name) for top, _, names in os.walk(node.dir) for name in names)
-    return [path for path in paths if has_text(path)]
-
-
 def confinement(directory):
     secret, kinds = b"stays-in-frankfurt", {"shop": ["leaders=fra"], "cells": ["leader=none"],
                                             "carts": ["consistency=eventual", "sloppy=on"]}
@@ -257,9 +184,10 @@ def confinement(directory):
 
 
 def hot_keys(directory):
+    """Nodes 2 and 3 have the load, and node 1 is asked."""
     with started(with_tls(directory, 3)) as cluster:
         expect("HOT KEY" not in cluster.quorate("status"), "an idle cluster has none")
-        clients = [connect(node, "default") for node in cluster.nodes[:2]]
+        clients = [connect(node, "default") for node in cluster.nodes[1:]]
         load = [words for n in range(1000)
                 for words in (("GET", f"cold:{n}"), ("AT", "local", "GET", b"hot\x1b\xff"))]
 
@@ -271,6 +199,10 @@ def hot_keys(directory):
         equal((row["keyspace"], row["key"]), ("default", r'"hot\u001b\xff"'))
         wait_until(lambda: listed() and re.search(r"\n\"hot\S+ +default +0 +\S+/s\n",
                                                   cluster.quorate("status")), "the table", every=0)
+        expect(listed() and cluster.node(1).ask("/v1/hot-keys") == {"hot-keys": []}, "none its own")
+        relayed = http_get("127.0.0.1", cluster.node(1).admin_port,
+                           "/v1/nodes/2/relay?path=hot-keys", tls=cluster.tls)
+        equal(relayed[0], 400)  # the answer between nodes has every name
 
 
 CASES = [
@@ -281,6 +213,7 @@ CASES = [
     ("leaders follow leaders=, and others lead while that datacentre is down", leaders),
     ("no replica, hint or fragment leaves its datacentres, also after a restore", confinement),
     ("status lists a hot key among cold ones, with its bytes escaped", hot_keys),
+    *failures.CASES,
 ]
 
 

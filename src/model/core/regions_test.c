@@ -226,6 +226,46 @@ TEST(regions, an_observer_that_falls_silent_while_it_is_copied_is_given_up)
     world_done(&w);
 }
 
+static void round_without_observers_catching_up(void)
+{
+    for (u32 i = 0; i < keyspace()->part_count; i++) {
+        const struct core_part *p = keyspace()->parts[i];
+        bool copies = p->op.kind == CORE_OP_MOVE && p->op.step == CORE_STEP_PREPARED &&
+                      core_part_member(p, p->op.in)->role == CORE_OBSERVER;
+        w.catching[p->id] = copies ? 10 : 0;
+    }
+    world_round(&w);
+}
+
+/* The copies never end, and there are more partitions than the throttle lets move at once. */
+TEST(regions, voters_are_repaired_while_observers_are_still_copying)
+{
+    for (u32 is_removed = 0; is_removed < 2; is_removed++) {
+        begin();
+        CHECK_EQ(set("partitions=hash:16 datacentres=fra,ams", 0), CORE_OK);
+        settle();
+        w.catch_up_rounds = 1000;
+        CHECK_EQ(set("datacentres=fra,ams,nyc observers=nyc:2", 0), CORE_OK);
+        for (u32 round = 0; round < 10; round++) round_without_observers_catching_up();
+        CHECK(nodes_of(keyspace(), CORE_OBSERVER) && nodes_of(keyspace(), CORE_VOTER) & BIT(2));
+
+        w.alive[2] = false;
+        if (is_removed)
+            CHECK_EQ(DO(&w.f, .op = CORE_NODE_REMOVE, .flags = CORE_FORCE, .node = 2), CORE_OK);
+        for (u32 round = 0; round < 150; round++) round_without_observers_catching_up();
+        CHECK_EQ(nodes_of(keyspace(), CORE_VOTER) & (BIT(2) | NYC), 0);
+        for (u32 i = 0; i < keyspace()->part_count; i++)
+            CHECK_EQ(core_part_voters(keyspace()->parts[i]), 3);
+
+        memset(w.catching, 0, sizeof w.catching);
+        w.catch_up_rounds = 0;
+        settle();
+        for (u32 i = 0; i < keyspace()->part_count; i++)
+            CHECK_EQ(core_part_observers(keyspace()->parts[i]), 2);
+        world_done(&w);
+    }
+}
+
 TEST(regions, an_observer_leaves_the_only_node_for_the_preferred_leader)
 {
     begin();
@@ -317,6 +357,7 @@ TEST_MAIN(RUN(regions, what_cannot_be_met_is_refused_with_the_reason),
           RUN(regions, a_split_inherits_observers_and_a_merge_ignores_them),
           RUN(regions, an_observer_holds_up_no_drain_and_no_repair),
           RUN(regions, an_observer_that_falls_silent_while_it_is_copied_is_given_up),
+          RUN(regions, voters_are_repaired_while_observers_are_still_copying),
           RUN(regions, an_observer_leaves_the_only_node_for_the_preferred_leader),
           RUN(regions, a_keyspace_that_lacks_a_replica_holds_up_no_drain_elsewhere),
           RUN(regions, a_confined_bucket_has_a_pool_of_its_own),

@@ -88,6 +88,30 @@ TEST(merge, is_not_begun_while_a_replica_is_silent)
     sim_free(s);
 }
 
+/* An observer is a learner for good. This one is on a node that never answers. */
+TEST(merge, waits_for_no_observer)
+{
+    static const struct part_waiter nobody;
+    struct sim *s = new_neighbours();
+
+    host_down(&s->hosts[NODES - 1]);
+    s->hosts[NODES - 1].down_until = NANOS_NEVER;
+    for (u64 id = 1; id <= 2; id++) {
+        struct raft_config target = s->map[id - 1].members;
+        struct raft_member observer = {
+            .id = target.next, .node = NODES, .incarnation = {NODES}, .roles = RAFT_LEARNER};
+        raft_config_put(&target, &observer);
+        target.next = observer.id + 1;
+        part_change_members(leader_of(s, id), &target, &nobody);
+        for (nanos end = s->clock + 2 * NANOS_SEC; s->clock < end;) step(s);
+        CHECK(raft_config_find(raft_config(leader_of(s, id)->raft), observer.id));
+    }
+    for (nanos end = s->clock + 20 * NANOS_SEC; !s->merges && s->clock < end; step(s))
+        if (s->plan.step == IDLE) plan_go(s, FREEZING);
+    CHECK_EQ(s->merges, 1);
+    sim_free(s);
+}
+
 /* What stands behind the merge in the log is stamped above all that the right has had: the machine of these tests insists on that. */
 TEST(merge, with_one_whose_clock_was_ahead_leaves_no_stamp_below_it)
 {
@@ -221,7 +245,7 @@ TEST(merge, the_left_wakes_the_right_that_it_waits_for)
 }
 
 TEST_MAIN(RUN(merge, a_merged_partition_that_a_start_finds_again_writes_nothing),
-          RUN(merge, is_not_begun_while_a_replica_is_silent),
+          RUN(merge, is_not_begun_while_a_replica_is_silent), RUN(merge, waits_for_no_observer),
           RUN(merge, with_one_whose_clock_was_ahead_leaves_no_stamp_below_it),
           RUN(merge, one_that_was_given_up_is_not_done_later),
           RUN(merge, is_not_reported_as_done_because_the_right_was_split_off_before),
