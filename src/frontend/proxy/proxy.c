@@ -138,6 +138,8 @@ bool proxy_is_ready(const struct proxy *p)
     return p->discovery.is_known && !p->flows.is_stopping;
 }
 
+const struct services *proxy_services(const struct proxy *p) { return &p->discovery.services; }
+
 const char *proxy_failure(const struct proxy *p)
 {
     const struct discovery *d = &p->discovery;

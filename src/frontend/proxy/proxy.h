@@ -34,5 +34,6 @@ void proxy_free(struct proxy *p);
 bool proxy_turn(struct proxy *p); /* true: there is more work */
 bool proxy_has_stopped(const struct proxy *p);
 bool proxy_is_ready(const struct proxy *p); /* it has a list of services, and is not stopping */
+const struct services *proxy_services(const struct proxy *p); /* valid until the next turn */
 /* The cluster refuses the proxy's login, and there is no list to serve. NULL: not so. */
 const char *proxy_failure(const struct proxy *p);

@@ -6,6 +6,7 @@
  * whose state cannot be replayed is closed instead. */
 #include "wire/resp/resp.h"
 
+#include "base/mutant.h"
 #include "frontend/proxy/resp_state.h"
 #include "frontend/proxy/flow.h"
 #include "wire/resp/scanner.h"
@@ -32,6 +33,8 @@ struct resp_flow {
     struct resp_scanner request, reply;
     bool is_in_request, is_in_reply;
     size_t scanned; /* of the backend's input */
+
+    struct buf last_request; /* empty, except in the mutant that repeats it */
 };
 
 static struct resp_flow *resp_of(struct flow *s) { return CONTAINER_OF(s, struct resp_flow, flow); }
@@ -192,6 +195,10 @@ static bool forward_request(struct resp_flow *r)
     }
     resp_state_on_request(&r->state, r->sent++, effect, str_from(input.at, bytes));
     r->is_in_request = status == RESP_INCOMPLETE;
+    if (MUTANT(proxy_repeats_lost_command)) {
+        buf_clear(&r->last_request);
+        buf_append(&r->last_request, input.at, bytes);
+    }
     move_bytes(&s->client, &s->upstream->leg, bytes);
     return true;
 }
@@ -232,6 +239,10 @@ static void on_backend_lost(struct resp_flow *r)
     bool can_answer = !r->is_in_reply && unanswered <= UNKNOWN_REPLIES_MAX;
     bool loses_guarantees = s->upstream->backend->is_node && s->flows->nodes_keep_state;
 
+    if (MUTANT(proxy_repeats_lost_command) && unanswered == 1 && !s->client.stream.in.len) {
+        buf_append_str(&s->client.stream.in, buf_str(&r->last_request));
+        r->sent--;
+    }
     s->pool->stats.unknown += unanswered;
     for (; can_answer && r->answered < r->sent; r->answered++)
         buf_append_str(&s->client.stream.out,
@@ -309,6 +320,7 @@ static void done(struct flow *s)
 {
     resp_parser_done(&resp_of(s)->parser);
     resp_state_done(&resp_of(s)->state);
+    buf_done(&resp_of(s)->last_request);
 }
 
 const struct protocol resp_proxy_protocol = {

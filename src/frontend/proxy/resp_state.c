@@ -110,6 +110,8 @@ void resp_state_on_request(struct resp_state *s, u64 number, enum resp_effect ef
 static void add_setting(struct resp_state *s, enum resp_effect effect, str request)
 {
     if (effect == EFFECT_DATABASE && MUTANT(proxy_forgets_selection)) return;
+    if (effect == EFFECT_KEYSPACE && MUTANT(proxy_forgets_keyspace)) return;
+    if (effect == EFFECT_SETTING && MUTANT(proxy_forgets_login)) return;
     if (effect >= EFFECT_DATABASE && effect == s->last_effect) {
         buf_truncate(&s->replay, s->last_at);
         s->replay_count--;

@@ -13,6 +13,7 @@
 #include "verify/sim/reserved_keyspaces.h"
 #include "verify/sim/s3/s3.h"
 #include "verify/sim/swarm/keyspaces.h"
+#include "verify/sim/swarm/proxy.h"
 #include "verify/sim/swarm/regions.h"
 #include "verify/sim/swarm/swarm.h"
 
@@ -605,6 +606,7 @@ static void fire_step(struct world *w, void *context, u64 arg)
         join_all(c);
         if (map && !w->swarm && (tell_config(c) || churn_make_eventual(c, map) || churn_make_partitions(c, map))) map = NULL;
         if (map && w->s3 && sim_s3_operate(c, map, !over)) map = NULL;
+        if (map && swarm_proxy_create_registry(c, map)) map = NULL;
         creates = map && reserved_keyspaces_create(c, map);
         if (creates || (map && !over && reserved_keyspaces_reshape(c, map))) map = NULL;
         if (map && over && w->swarm && (swarm_remove_quota(c, map) || regions_relax(c, map))) map = NULL;

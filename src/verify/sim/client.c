@@ -4,6 +4,7 @@
 #include "base/mem.h"
 #include "verify/sim/churn.h"
 #include "verify/sim/resp_client.h"
+#include "verify/sim/swarm/proxy.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -131,7 +132,9 @@ static void dial(struct client *c)
     c->link = CLIENT_DIALLING;
     buf_clear(&c->stream.in);
     buf_clear(&c->stream.out);
-    c->host->env.ops->dial(&c->host->env, "", c->protocol->port(w, c->node), &c->stream);
+    u16 proxy = swarm_proxy_port(c);
+    c->is_proxied = proxy != 0;
+    c->host->env.ops->dial(&c->host->env, "", proxy ? proxy : c->protocol->port(w, c->node), &c->stream);
 }
 
 void client_hang_up(struct client *c)
@@ -211,6 +214,8 @@ static bool client_program(struct host *h)
             audit_turn(c);
         else if (c->needs.level && !churn_works_at(h->world, c->needs.level))
             c->next_at = now + RETRY_MEAN;
+        else if (swarm_proxy_wants_info(c))
+            client_send_info(c);
         else
             c->workload->turn(c);
     }

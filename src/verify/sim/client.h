@@ -57,7 +57,8 @@ struct client {
     struct prng chance;
     struct stream stream;
     enum { CLIENT_DOWN, CLIENT_DIALLING, CLIENT_UP, CLIENT_CLOSING } link;
-    u32 node; /* connected to */
+    u32 node; /* connected to, unless is_proxied */
+    bool is_proxied; /* this connection goes to the proxy of a swarm */
     u32 next_node; /* of the next dial; 0: any */
     u32 db;   /* selected on this connection */
     bool has_user; /* this connection has logged in */

@@ -18,6 +18,7 @@
 #include "verify/sim/settings.h"
 #include "verify/sim/swarm/http_client.h"
 #include "verify/sim/swarm/invariants.h"
+#include "verify/sim/swarm/proxy.h"
 #include "verify/sim/swarm/regions.h"
 #include "verify/sim/swarm/swarm.h"
 #include "verify/sim/workload/table.h"
@@ -135,6 +136,7 @@ void cluster_start(struct world *w)
     for (u32 i = 0; i < w->client_count; i++) client_start(w->clients[i]);
     if (w->swarm) w->http_client = http_client_start(w);
     if (w->swarm) invariants_start(w);
+    swarm_proxy_start(w);
     faults_start(w);
     if (w->lock_ages) lock_ages_start(w);
     members_start(w);

@@ -56,3 +56,4 @@ bool net_is_whole(const struct net *n); /* no link between nodes is cut or stall
 void net_stall(struct net *n, u32 from, u32 to, nanos until);
 /* Reset one open connection drawn at random; false if there is none. */
 bool net_reset_any(struct net *n);
+void net_reset_dialled_by(struct host *h, struct prng *p); /* about half of those connections */

@@ -253,3 +253,13 @@ bool net_reset_any(struct net *n)
     }
     return false;
 }
+
+void net_reset_dialled_by(struct host *h, struct prng *p)
+{
+    LIST_EACH(l, &h->world->net->conns) {
+        struct conn *c = CONTAINER_OF(l, struct conn, link);
+        if (c->ends[0].host != h || c->ends[0].gone || chance_one_in(p, 2)) continue;
+        conn_send_reset(c, 0);
+        conn_send_reset(c, 1);
+    }
+}

@@ -1,6 +1,7 @@
 /* See reserved_keyspaces.h. */
 #include "verify/sim/reserved_keyspaces.h"
 
+#include "frontend/proxy/services.h"
 #include "model/core/topics.h"
 #include "verify/sim/churn_internal.h"
 #include "verify/sim/faults.h"
@@ -54,7 +55,7 @@ bool reserved_keyspaces_include(const struct core_keyspace *k)
 {
     for (u32 i = 0; i < RESERVED_KEYSPACES; i++)
         if (str_equal(core_str(&k->name), str_of(reserved[i].name))) return true;
-    return false;
+    return str_equal(core_str(&k->name), STR(SERVICES_KEYSPACE)); /* of swarm/proxy.c */
 }
 
 u32 reserved_keyspace_id(const struct world *w, enum reserved_keyspace which)

@@ -4,6 +4,7 @@
 #include "verify/sim/churn.h"
 #include "verify/sim/faults.h"
 #include "verify/sim/standstill.h"
+#include "verify/sim/swarm/proxy.h"
 #include "verify/sim/swarm/swarm.h"
 
 #include <stdarg.h>
@@ -15,6 +16,7 @@
 #define TAG_AUDIT        (UINT32_MAX - 1)
 #define TAG_ENTER        (UINT32_MAX - 2)
 #define TAG_AUDIT_SELECT (UINT32_MAX - 3)
+#define TAG_INFO         (UINT32_MAX - 4)
 #define KEYSPACE_PAUSE   (100 * NANOS_MS)
 
 struct resp_state {
@@ -60,6 +62,11 @@ void client_send_in(struct client *c, u32 keyspace, void (*send)(struct client *
         ((struct resp_state *)c->protocol_state)->after_enter = send;
         select_db(c, TAG_ENTER, keyspace);
     }
+}
+
+void client_send_info(struct client *c)
+{
+    CLIENT_SEND(c, TAG_INFO, NO_PLACE, STR("CLIENT"), STR("INFO"));
 }
 
 str client_print(char out[CLIENT_TEXT_BYTES], const char *format, ...)
@@ -184,11 +191,13 @@ static void on_reply(struct client *c, const struct client_request *request, con
 {
     const struct reply *r = body;
 
-    if (request->tag < TAG_AUDIT_SELECT && r->kind != REPLY_ERROR) swarm_on_success(c);
+    if (request->tag < TAG_INFO && r->kind != REPLY_ERROR) swarm_on_success(c);
     if (request->tag == TAG_AUDIT)
         client_close_op(c, request->place, r);
     else if ((request->tag == TAG_SELECT || request->tag == TAG_ENTER) && r->kind == REPLY_ERROR)
         client_hang_up(c); /* this node does not know that keyspace or user */
+    else if (request->tag == TAG_INFO)
+        swarm_proxy_check_info(c, r);
     else if (request->tag == TAG_ENTER)
         ((struct resp_state *)c->protocol_state)->after_enter(c);
     else if (request->tag != TAG_SELECT && request->tag != TAG_AUDIT_SELECT)

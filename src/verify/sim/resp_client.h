@@ -19,6 +19,9 @@ void client_send(struct client *c, u32 tag, u32 place, u32 argc, const str *argv
  * client hangs up instead. With keyspace 0, which is none, it pauses. */
 void client_send_in(struct client *c, u32 keyspace, void (*send)(struct client *c));
 
+/* Sends CLIENT INFO, whose reply goes to swarm_proxy_check_info. */
+void client_send_info(struct client *c);
+
 /* An argument of a command, valid until the end of the enclosing block. */
 #define CLIENT_TEXT_BYTES 96
 #define PRINT(...)        client_print((char[CLIENT_TEXT_BYTES]){0}, __VA_ARGS__)

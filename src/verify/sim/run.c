@@ -21,6 +21,7 @@
 #include "verify/sim/standstill.h"
 #include "verify/sim/steps.h"
 #include "verify/sim/swarm/http_client.h"
+#include "verify/sim/swarm/proxy.h"
 #include "verify/sim/swarm/swarm.h"
 #include "verify/sim/walls.h"
 #include "verify/sim/windows.h"
@@ -257,6 +258,7 @@ static void run_phases(struct world *w)
     if (!w->stopped && w->kafka) sim_kafka_finish(w);
     if (!w->stopped && w->s3) sim_s3_finish(w);
     if (!w->stopped && w->origin) sim_origin_finish(w);
+    if (!w->stopped) swarm_proxy_finish(w);
     if (!w->stopped) audit(w);
     if (!run_until(w, w->cluster ? CONVERGE_CLUSTER_MAX : CONVERGE_MAX, observe_converged)) {
         describe_nodes(w, nodes, sizeof nodes);
@@ -309,6 +311,7 @@ void run_end(struct world *w)
             w->hosts[i]->restart_planned = true;
             host_crash(w->hosts[i], false, "the end of the world");
         }
+    swarm_proxy_free(w);
     net_free(w->net);
     sim_etcd_free(w);
     sim_kafka_free(w);

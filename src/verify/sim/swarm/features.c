@@ -41,6 +41,7 @@ static const struct {
     [FEATURE_KAFKA] = {"kafka", 30},
     [FEATURE_S3] = {"s3", 25},
     [FEATURE_REGIONS] = {"regions", 20},
+    [FEATURE_PROXY] = {"proxy", 20},
 };
 
 u32 feature_count(void)

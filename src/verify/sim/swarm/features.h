@@ -42,6 +42,8 @@ enum feature {
     FEATURE_S3,
     /* Datacentres, observers and preferred leaders: regions.h. */
     FEATURE_REGIONS,
+    /* RESP clients behind the proxy, and a registered service: proxy.h. */
+    FEATURE_PROXY,
     /* The rows of workload/table.c follow. */
     FEATURE_WORKLOADS,
     FEATURES_MAX = 128,

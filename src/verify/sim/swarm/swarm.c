@@ -4,6 +4,7 @@
 #include "model/core/core.h"
 #include "verify/sim/churn.h"
 #include "verify/sim/client.h"
+#include "verify/sim/swarm/proxy.h"
 #include "verify/sim/workload/table.h"
 
 /* Random commands seldom meet on one key, so batches has more clients. */
@@ -67,6 +68,7 @@ static feature_set draw_features(struct prng *p, struct prng *etcd, struct prng 
         drawn = 0;
         for (u32 feature = 0; feature < FEATURE_WORKLOADS + first_later_row(); feature++) {
             if (feature == FEATURE_REGIONS) continue;
+            if (feature == FEATURE_PROXY) continue;
             struct prng *stream = feature == FEATURE_ETCD    ? etcd
                                   : feature == FEATURE_KAFKA ? kafka
                                   : feature == FEATURE_S3    ? s3
@@ -106,7 +108,7 @@ feature_set swarm_features_of(u64 seed)
     prng_init(&later, seed, CHANCE_LATER_WORKLOADS);
     prng_init(&regions, seed, CHANCE_REGIONS);
     return add_later_workloads(&later, draw_features(&p, &etcd, &kafka, &s3)) |
-           draw_regions(&regions);
+           draw_regions(&regions) | swarm_proxy_draw(seed);
 }
 
 bool swarm_wants_seed(const struct sim_options *o, u64 seed)
@@ -128,6 +130,7 @@ void swarm_draw(struct world *w)
                              world_chance(w, CHANCE_KAFKA), world_chance(w, CHANCE_S3));
     s->drawn = add_later_workloads(world_chance(w, CHANCE_LATER_WORKLOADS), s->drawn);
     s->drawn |= draw_regions(world_chance(w, CHANCE_REGIONS));
+    s->drawn |= swarm_proxy_draw(w->seed);
     *o = *w->options;
     if (o->etcd) s->drawn |= FEATURE_BIT(FEATURE_ETCD);
     o->etcd = swarm_has(w, FEATURE_ETCD);
@@ -217,6 +220,8 @@ void swarm_on_success(struct client *c)
     if (workload_at(row)) swarm_reach(w, FEATURE_WORKLOADS + row); /* Kafka's outbox has no row */
     if (is_named) swarm_reach(w, feature_of_keyspace(k));
     if (c->has_user) swarm_reach(w, FEATURE_USERS);
-    if (at->node && !has_replica_on(k, node_self(at->node)->config.self))
+    if (c->is_proxied)
+        swarm_reach(w, FEATURE_PROXY);
+    else if (at->node && !has_replica_on(k, node_self(at->node)->config.self))
         swarm_reach(w, FEATURE_NO_REPLICA);
 }

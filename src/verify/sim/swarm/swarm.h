@@ -7,12 +7,14 @@
 
 struct client;
 struct node_config;
+struct swarm_proxy;
 
 struct swarm {
     struct sim_options options; /* the user's, with the modes that the drawn features need */
     feature_set drawn;
     feature_set reached;             /* the features that had an effect in this run */
     u64 turns_seen[WORLD_NODES_MAX]; /* of each node, at the last check of invariants.c */
+    struct swarm_proxy *proxy;       /* owned; NULL without FEATURE_PROXY */
 };
 
 feature_set swarm_features_of(u64 seed);
