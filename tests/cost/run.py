@@ -2,9 +2,10 @@
 """A command that is O(1) or O(log n) in Redis takes at most 3 times as many steps at 100,000
 elements as at 1,000, in every configuration. A step is a row that a node's store reads, scans or
 writes, or a KiB that it writes; /metrics counts them. Without LONG=1 the large size is 10,000,
-and three configurations run.
+three configurations run, and the proxy is left out.
 
-    tests/cost/run.py [--size N] [--verbose] [etcd] [kafka] [s3] [origin] [CONFIGURATION...]"""
+    tests/cost/run.py [--size N] [--verbose] [etcd] [kafka] [s3] [origin] [services] [proxy]
+                      [CONFIGURATION...]"""
 import argparse
 import itertools
 import os
@@ -16,6 +17,7 @@ sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import etcd_api
 import kafka_api
 import origin_api
+import proxy_api
 import s3_api
 from cases import CASES, DESTRUCTIVE, LIBRARY, NOT_MEASURED
 from known import KNOWN, is_crdt
@@ -213,6 +215,9 @@ PROTOCOLS = {
     "s3": ("S3: objects, uploads and listings stay constant", S3Cluster, s3_api.check),
     "origin": ("a cache over an origin: hits, misses and writes stay constant",
                origin_api.OriginCluster, origin_api.check),
+    "services": ("services: a renewal stays constant", Cluster, proxy_api.check_registry),
+    "proxy": ("the proxy: a request stays constant beside many services and connections",
+              proxy_api.TrustingCluster, proxy_api.check_proxy),
 }
 
 
@@ -242,7 +247,8 @@ def body(suite: Suite) -> None:
     options = parser.parse_args()
     by_name = {configuration.name: configuration for configuration in CONFIGURATIONS}
     table = {}
-    names = options.names or [*PROTOCOLS, *(by_name if IS_LONG else SHORT_CONFIGURATIONS)]
+    names = options.names or [*(name for name in PROTOCOLS if IS_LONG or name != "proxy"),
+                              *(by_name if IS_LONG else SHORT_CONFIGURATIONS)]
     for name in PROTOCOLS:
         if name in names:
             check_protocol(suite, name, options)

@@ -12,19 +12,23 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+from lib.balancer import Proxy, free_port
 from lib.cluster import LONG_ELECTION_TIMEOUT, LONG_REQUEST_TIMEOUT, Cluster, Node
 from lib.commands import Command, read_table, select
 from lib.keyspaces import CONFIGURATIONS, Configuration, Keyspace
 from lib.patience import administer
 from lib.refusals import Refusal, Refusals
 from lib.report import Suite, expect, run, wait_until
+from lib.resp import Client
 from pair import Difference, Pair, Side, UnknownOutcome
 from scenarios import SCENARIOS
 from stream import LEFT_OUT, Stream
 
 BATCH = 50  # commands of one pipeline; a round is a batch and a scenario
 ROUNDS = len(SCENARIOS) * (20 if os.environ.get("LONG") else 1)
+PROXIED = [c.name for c in CONFIGURATIONS] if os.environ.get("LONG") else ["hash"]
 FLAGS = ["--memory", "256MB", *LONG_REQUEST_TIMEOUT]
+TESTED_FLAGS = [*FLAGS, *LONG_ELECTION_TIMEOUT, "--trusted-proxies", "127.0.0.1"]
 
 
 @dataclass
@@ -34,6 +38,17 @@ class Findings:
     compared: int = 0
     succeeded: set[str] = field(default_factory=set)
     refused: set[Refusal] = field(default_factory=set)
+
+
+@dataclass(frozen=True)
+class ProxyEntry:
+    """Stands in for a node. The route hashes the client's address, so that all connections of a
+    scenario reach one node, whose client ids they use."""
+    port: int
+    id: str = "behind the proxy"
+
+    def client(self) -> Client:
+        return Client("127.0.0.1", self.port)
 
 
 def entry_nodes(keyspace: Keyspace) -> dict[str, Node]:
@@ -47,7 +62,7 @@ def entry_nodes(keyspace: Keyspace) -> dict[str, Node]:
 
 
 @contextlib.contextmanager
-def open_pair(tested: Keyspace, node: Node, reference: Keyspace, protocol: int):
+def open_pair(tested: Keyspace, node: Node | ProxyEntry, reference: Keyspace, protocol: int):
     with (contextlib.closing(Side(tested, node, "tested", protocol)) as one,
           contextlib.closing(Side(reference, reference.cluster.node(1), "reference",
                                   protocol)) as other):
@@ -88,7 +103,7 @@ def outdated_entries(pair: Pair) -> list[str]:
     return outdated
 
 
-def check(configuration: Configuration, cluster: Cluster, single: Cluster,
+def check(configuration: Configuration, cluster: Cluster, single: Cluster, proxy: ProxyEntry,
           table: dict[str, Command], options: argparse.Namespace) -> Findings:
     """Each entry node gets another seed, and the seed chooses RESP2 or RESP3."""
     tested = Keyspace(cluster, configuration.name, configuration)
@@ -97,7 +112,8 @@ def check(configuration: Configuration, cluster: Cluster, single: Cluster,
     if configuration.kind == "linearizable":
         administer(cluster, "topic", "create", configuration.name, "partitions=1")
     findings = Findings()
-    for seed, (role, node) in enumerate(entry_nodes(tested).items(), options.seed):
+    entries = entry_nodes(tested) | ({"the proxy": proxy} if configuration.name in PROXIED else {})
+    for seed, (role, node) in enumerate(entries.items(), options.seed):
         with open_pair(tested, node, reference, 2 + seed % 2) as pair:
             stream = Stream(table, " ".join(SCENARIOS.values()), seed)
             findings.differences += [f"through {role}, seed {seed}: {difference}"
@@ -131,14 +147,19 @@ def body(suite: Suite) -> None:
     expect(len(chosen) >= len(options.names), f"there are: {[c.name for c in CONFIGURATIONS]}")
     findings = []
     with (ThreadPoolExecutor(len(chosen)) as pool,  # it ends last: its threads end with the nodes
-          Cluster(os.path.join(suite.dir, "tested"), 5, FLAGS + LONG_ELECTION_TIMEOUT) as cluster,
-          Cluster(os.path.join(suite.dir, "reference"), 1, FLAGS) as single):
+          Cluster(os.path.join(suite.dir, "tested"), 5, TESTED_FLAGS) as cluster,
+          Cluster(os.path.join(suite.dir, "reference"), 1, FLAGS) as single,
+          contextlib.ExitStack() as stack):
         single.start()
         cluster.start()
         administer(cluster, "settings", "clock-bound=0")  # a busy machine exceeds any bound
         with single.node(1).client() as client:
             table = read_table(client)
-        checks = [pool.submit(check, each, cluster, single, table, options) for each in chosen]
+        proxy = ProxyEntry(free_port(cluster))
+        route = f"127.0.0.1:{proxy.port}=quorate-redis,balance=hash:client"
+        stack.enter_context(Proxy(cluster, "--resp", route)).wait_backends(len(cluster.nodes))
+        checks = [pool.submit(check, each, cluster, single, proxy, table, options)
+                  for each in chosen]
         for configuration, result in zip(chosen, checks, strict=True):
             with suite.case(f"{configuration.name} answers as one partition does"):
                 findings.append(result.result())
