@@ -16,6 +16,7 @@ import tempfile
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import docs
+import report
 from targets import cpu_seconds
 
 from lib.balancer import Child, Proxy, fast_backends, free_port, haproxy
@@ -59,7 +60,7 @@ def start(cluster: Cluster, stack: contextlib.ExitStack) -> dict[str, Target]:
     return targets
 
 
-def section(figures: dict[str, list[Figure]], machine: str, rounds: int) -> str:
+def section(figures: dict[str, list[Figure]], machine: str, options: argparse.Namespace) -> str:
     rows = []
     for mode, label in MODES.items():
         (rate, cpu), (their_rate, their_cpu) = (
@@ -70,17 +71,11 @@ def section(figures: dict[str, list[Figure]], machine: str, rounds: int) -> str:
     head = ["measurement", "target", "requests/s", "HAProxy", "ratio", "CPU µs", "HAProxy's"]
     banner = subprocess.check_output(["haproxy", "-v"], text=True)
     version = re.findall(r"version (\d+\.\d+)", banner)
-    return (f"{machine}. HAProxy {version[0]}. Medians of {rounds} rounds.\n\n"
+    return (f"{machine}. HAProxy {version[0]}. Medians of {options.rounds} rounds.\n\n"
             f"{docs.table(head, rows)}")
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=int, default=5, help="of each measurement")
-    parser.add_argument("--docs", action="store_true", help="also update the manual")
-    options = parser.parse_args()
-    machine = docs.machine()
+def measure_all(options: argparse.Namespace) -> dict[str, list[Figure]]:
     figures: dict[str, list[Figure]] = {}
     with (tempfile.TemporaryDirectory(prefix="quorate-bench-") as directory,
           Cluster(directory, 1, LONG_REQUEST_TIMEOUT) as cluster, contextlib.ExitStack() as stack):
@@ -89,13 +84,8 @@ def main() -> int:
         for _ in range(options.rounds):
             for name, target in targets.items():
                 figures.setdefault(name, []).append(measure(target, options.seconds))
-    path = docs.save("proxy", {"machine": machine, "options": vars(options), "rows": figures})
-    body = section(figures, machine, options.rounds)
-    print(body, f"written to {os.path.relpath(path)}", sep="\n\n")
-    if options.docs:
-        docs.write_section("proxy", body, {})
-    return 0
+    return figures
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    report.run("proxy", report.parse_options(__doc__, seconds=5), measure_all, section)

@@ -18,6 +18,7 @@ from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import docs
+import report
 from targets import cpu_seconds
 
 from lib.etcd import conda
@@ -115,7 +116,7 @@ def one_round(name: str, seconds: int) -> Figures:
             return measure(side, directory, seconds)
 
 
-def section(results: dict[str, list[Figures]], machine: str, seconds: int) -> str:
+def section(results: dict[str, list[Figures]], machine: str, options: argparse.Namespace) -> str:
     rows = []
     for row in results["Quorate"][0]:
         (ours, our_cpu), (theirs, their_cpu) = (
@@ -125,34 +126,28 @@ def section(results: dict[str, list[Figures]], machine: str, seconds: int) -> st
         rows.append([row, target, f"{ours:,.0f}", f"{theirs:,.0f}", f"{ours / theirs:.2f}",
                      f"{our_cpu / their_cpu:.2f}"])
     table = docs.table(["measurement", "target", "Quorate", "MinIO", "ratio", "ratio of CPU"], rows)
-    return f"{machine}. Medians of {len(results['MinIO'])} rounds of {seconds} s.\n\n{table}"
+    return f"{machine}. Medians of {options.rounds} rounds of {options.seconds} s.\n\n{table}"
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--seconds", type=int, default=3, help="of one measurement")
-    parser.add_argument("--docs", action="store_true", help="also update the manual")
-    options = parser.parse_args()
+def prepare() -> None:
     conda("minio", "minio-server")  # the namespace has no route to download them
     module("boto3")
     if refusal := in_namespaces("net"):
         sys.exit(refusal)
     must("ip", "link", "set", "lo", "up")
     must("ip", "addr", "add", f"{MINIO_HOST}/32", "dev", "lo")
-    machine = docs.machine()
+
+
+def measure_all(options: argparse.Namespace) -> dict[str, list[Figures]]:
     results: dict[str, list[Figures]] = {"Quorate": [], "MinIO": []}
     for _ in range(options.rounds):
         for name, rounds in results.items():
             rounds.append(one_round(name, options.seconds))
             print(name, rounds[-1], flush=True)
-    path = docs.save("s3", {"machine": machine, "options": vars(options), "rows": results})
-    body = section(results, machine, options.seconds)
-    print("", body, f"written to {os.path.relpath(path)}", sep="\n\n")
-    if options.docs:
-        docs.write_section("s3", body, {})
-    return 0
+    return results
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    chosen = report.parse_options(__doc__, seconds=3)
+    prepare()
+    report.run("s3", chosen, measure_all, section)

@@ -14,6 +14,7 @@ import tempfile
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import docs
+import report
 from targets import cpu_seconds
 
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
@@ -80,7 +81,7 @@ def queries(clusters: dict[int, Cluster], rounds: int) -> dict[str, list[Figure]
     return figures
 
 
-def section(figures: dict[str, list[Figure]], machine: str, rounds: int) -> str:
+def section(figures: dict[str, list[Figure]], machine: str, options: argparse.Namespace) -> str:
     rows = []
     for label, target, *names in ROWS:
         (rate, cpu), (base_rate, base_cpu) = (
@@ -89,15 +90,10 @@ def section(figures: dict[str, list[Figure]], machine: str, rounds: int) -> str:
         rows.append([label, target, f"{rate:,.0f}", f"{base_rate:,.0f}", f"{rate / base_rate:.2f}",
                      f"{cpu / base_cpu:.2f}"])
     head = ["measurement", "target", "requests/s", "baseline", "ratio", "ratio of CPU"]
-    return f"{machine}. Medians of {rounds} rounds.\n\n{docs.table(head, rows)}"
+    return f"{machine}. Medians of {options.rounds} rounds.\n\n{docs.table(head, rows)}"
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--docs", action="store_true", help="also update the manual")
-    options = parser.parse_args()
-    machine = docs.machine()
+def measure_all(options: argparse.Namespace) -> dict[str, list[Figure]]:
     flags = ["--memory", "2GB", *LONG_REQUEST_TIMEOUT]
     with (tempfile.TemporaryDirectory(prefix="quorate-bench-") as directory,
           Cluster(f"{directory}/small", 3, flags) as small,
@@ -105,14 +101,8 @@ def main() -> int:
         small.start()
         figures = writes(small, options.rounds)
         large.start()
-        figures |= queries(dict(zip(SIZES, (small, large), strict=True)), options.rounds)
-    path = docs.save("search", {"machine": machine, "options": vars(options), "rows": figures})
-    body = section(figures, machine, options.rounds)
-    print(body, f"written to {os.path.relpath(path)}", sep="\n\n")
-    if options.docs:
-        docs.write_section("search", body, {})
-    return 0
+        return figures | queries(dict(zip(SIZES, (small, large), strict=True)), options.rounds)
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    report.run("search", report.parse_options(__doc__), measure_all, section)

@@ -14,6 +14,7 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import docs
+import report
 from search import RANDOM, measure
 
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
@@ -49,32 +50,21 @@ def one_round(cluster: Cluster, number: int) -> dict[str, float]:
     return figures | {"plain read": measure(cluster, read, READS, KEYS)[0]}
 
 
-def section(rounds: list[dict[str, float]], machine: str) -> str:
+def section(rounds: list[dict[str, float]], machine: str, options: argparse.Namespace) -> str:
     rows = []
     for label, target, *names in ROWS:
         rate, base = (statistics.median(figures[name] for figures in rounds) for name in names)
         rows.append([label, target, f"{rate:,.0f}", f"{base:,.0f}", f"{rate / base:.2f}"])
     head = ["measurement", "target", "requests/s", "baseline", "ratio"]
-    return f"{machine}. Medians of {len(rounds)} rounds.\n\n{docs.table(head, rows)}"
+    return f"{machine}. Medians of {options.rounds} rounds.\n\n{docs.table(head, rows)}"
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--docs", action="store_true", help="also update the manual")
-    options = parser.parse_args()
-    machine = docs.machine()
+def measure_all(options: argparse.Namespace) -> list[dict[str, float]]:
     with (tempfile.TemporaryDirectory(prefix="quorate-bench-") as directory,
           Cluster(directory, 3, ["--memory", "2GB", *LONG_REQUEST_TIMEOUT]) as cluster):
         cluster.start()
-        rounds = [one_round(cluster, number) for number in range(options.rounds)]
-    path = docs.save("views", {"machine": machine, "options": vars(options), "rows": rounds})
-    body = section(rounds, machine)
-    print(body, f"written to {os.path.relpath(path)}", sep="\n\n")
-    if options.docs:
-        docs.write_section("views", body, {})
-    return 0
+        return [one_round(cluster, number) for number in range(options.rounds)]
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    report.run("views", report.parse_options(__doc__), measure_all, section)
