@@ -1,7 +1,7 @@
 /* The quotas of keyspaces and users on one node, for the clients of all protocols.
  *
- * A connection counts towards the keyspace and the user of its latest request, from that request until
- * it closes. Without a quota nothing is counted, so a frontend can skip these calls. */
+ * A connection counts towards the keyspace and the user of the connection's latest request, until the
+ * connection closes. Without a quota nothing is counted, so a frontend can skip the calls below. */
 #pragma once
 
 #include "base/hash_table.h"
@@ -10,18 +10,18 @@
 
 enum quota_holder { QUOTA_KEYSPACE, QUOTA_USER, QUOTA_HOLDERS };
 
-struct quota_seat; /* what a connection counts towards; NULL: nothing */
+struct quota_seat; /* the accounts that count a connection; NULL: no account does */
 
 struct quota_reached {   /* when a quota last held a request back */
-    enum limit_id limit; /* LIMIT_NONE: a free place */
-    u32 keyspace;        /* 0: it was a user's */
+    enum limit_id limit; /* LIMIT_NONE: the entry is unused */
+    u32 keyspace;        /* 0: the quota was a user's */
     nanos at;
 };
 
 struct quotas { /* zero is empty */
     struct rates rates;
     struct hash_table accounts;
-    struct quota_reached reached[8]; /* the latest ones, for the status */
+    struct quota_reached reached[8]; /* the quotas that were reached last, for the status */
 };
 
 struct quota_request {
@@ -31,7 +31,8 @@ struct quota_request {
     struct quota quotas[QUOTA_HOLDERS];
 };
 
-/* Keyspace 0: the request uses none, and its connection keeps its place in an earlier one. */
+/* Keyspace 0: the request uses no keyspace, and the connection still counts towards the keyspace of
+ * an earlier request. */
 struct quota_request quota_request_of(nanos now, u32 keyspace, struct quota of_keyspace, str user,
                                       struct quota of_user);
 
@@ -43,7 +44,7 @@ struct quota_refusal {
 
 void quotas_done(struct quotas *q); /* after the last quotas_leave */
 
-/* quotas_take_seat, and then quotas_check_rates. The frontend counts a refusal. */
+/* quotas_admit calls quotas_take_seat, and then quotas_check_rates. The frontend counts a refusal. */
 struct quota_refusal quotas_admit(struct quotas *q, struct quota_seat **seat,
                                   const struct quota_request *r);
 struct quota_refusal quotas_take_seat(struct quotas *q, struct quota_seat **seat,
@@ -52,7 +53,8 @@ struct quota_refusal quotas_check_rates(struct quotas *q, const struct quota_req
 /* Returns the time until the rates allow another request. */
 nanos quotas_charge(struct quotas *q, const struct quota_request *r, u32 requests);
 
-/* For a frontend that throttles. A refusal is noted by itself. */
+/* A frontend that throttles records the reached quota here. The functions above record their own
+ * refusals. */
 void quotas_note_reached(struct quotas *q, const struct quota_request *r, enum limit_id limit);
 
 void quotas_leave_keyspace(struct quotas *q, struct quota_seat **seat, u32 next_keyspace);
