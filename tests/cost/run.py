@@ -2,10 +2,10 @@
 """A command that is O(1) or O(log n) in Redis takes at most 3 times as many steps at 100,000
 elements as at 1,000, in every configuration. A step is a row that a node's store reads, scans or
 writes, or a KiB that it writes; /metrics counts them. Without LONG=1 the large size is 10,000,
-and three configurations run.
+three configurations run, and the proxy is left out.
 
-    tests/cost/run.py [--size N] [--verbose] [etcd] [kafka] [s3] [origin] [links]
-                      [CONFIGURATION...]"""
+    tests/cost/run.py [--size N] [--verbose] [etcd] [kafka] [s3] [origin] [links] [services]
+                      [proxy] [CONFIGURATION...]"""
 import argparse
 import itertools
 import os
@@ -18,6 +18,7 @@ import etcd_api
 import kafka_api
 import link_api
 import origin_api
+import proxy_api
 import s3_api
 from cases import CASES, DESTRUCTIVE, LIBRARY, NOT_MEASURED
 from known import KNOWN, is_crdt
@@ -217,6 +218,9 @@ PROTOCOLS = {
                origin_api.OriginCluster, origin_api.check),
     "links": ("links: mirrored writes, cache hits and merges stay constant", link_api.LinkCluster,
               link_api.check),
+    "services": ("services: a renewal stays constant", Cluster, proxy_api.check_registry),
+    "proxy": ("the proxy: a request stays constant beside many services and connections",
+              proxy_api.TrustingCluster, proxy_api.check_proxy),
 }
 
 
@@ -246,7 +250,8 @@ def body(suite: Suite) -> None:
     options = parser.parse_args()
     by_name = {configuration.name: configuration for configuration in CONFIGURATIONS}
     table = {}
-    names = options.names or [*PROTOCOLS, *(by_name if IS_LONG else SHORT_CONFIGURATIONS)]
+    names = options.names or [*(name for name in PROTOCOLS if IS_LONG or name != "proxy"),
+                              *(by_name if IS_LONG else SHORT_CONFIGURATIONS)]
     for name in PROTOCOLS:
         if name in names:
             check_protocol(suite, name, options)

@@ -95,7 +95,7 @@ bool cache_write_refused(struct recovery *r)
 
     if (!write) return !t->program.is_cancelled;
     if (!await_deliveries(r) || !read_key(r, key, &read)) return false;
-    if ((read == write || read == WRITE_NIL) && !tool_may_read_old(t, since))
+    if ((read == write || read == WRITE_NIL) && !program_may_read_old(&t->program, since))
         world_violation(t->program.world, "recovery: after a refusal, key %u has write %u", key,
                         read);
     return true;
@@ -125,7 +125,7 @@ bool cache_drop_origin(struct recovery *r, bool is_forced)
         if (epoch != UINT64_MAX) (void)tool_ask(t, "Q.ORIGIN DROP %s", is_forced ? "FORCE" : "");
         if (!tool_back_off(t)) return false;
     }
-    if (!is_forced && !tool_may_read_old(t, since))
+    if (!is_forced && !program_may_read_old(&t->program, since))
         check_origin(r, "after Q.ORIGIN DROP, the origin");
     return true;
 }
@@ -150,13 +150,13 @@ bool cache_check_delivered(struct recovery *r)
     nanos since = program_now(&t->program);
 
     if (!await_deliveries(r)) return false;
-    if (!tool_may_read_old(t, since)) check_origin(r, "after a restore, the origin");
+    if (!program_may_read_old(&t->program, since)) check_origin(r, "after a restore, the origin");
     for (u32 i = 0, read; i < ACCEPTED_KEYS; i++) {
         while (!tool_ask(t, "Q.INVALIDATE " ORIGIN_KEY_PREFIX "%u", keys[i]))
             if (!tool_back_off(t)) return false;
         if (!read_key(r, keys[i], &read)) return false;
         (void)model_check(m, "a read after a restore", keys[i], read,
-                          tool_may_read_old(t, since) ? 0 : m->keys[keys[i]].floor);
+                          program_may_read_old(&t->program, since) ? 0 : m->keys[keys[i]].floor);
     }
     return true;
 }

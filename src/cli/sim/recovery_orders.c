@@ -117,7 +117,7 @@ bool orders_count(struct recovery *r, u64 least, u64 most)
     if (!count_from(t, 0, &count) || !count_from(t, (u64)count + 1, &beyond)) return false;
     r->orders = (u64)count;
     if (r->orders >= least && r->orders <= most && !beyond) return true;
-    if (tool_may_read_old(t, since) && r->orders < least)
+    if (program_may_read_old(&t->program, since) && r->orders < least)
         return tool_back_off(t) && orders_count(r, least, most);
     world_violation(t->program.world,
                     "recovery: %lu orders are restored, %ld of them after a gap; the backup had "
@@ -144,7 +144,7 @@ static bool has_totals(struct recovery *r, const struct consumer *c, u32 group)
     world_say(t->program.world, t->program.host, "the %s has %ld of %ld orders", c->name, count,
               expected_count);
     if (is_valid && count == expected_count && amount == expected_amount) return true;
-    bool may_lag = c->keyspace != SUMS || tool_may_read_old(t, t->asked_at);
+    bool may_lag = c->keyspace != SUMS || program_may_read_old(&t->program, t->asked_at);
     if (!is_valid || count >= expected_count || !may_lag)
         world_violation(t->program.world,
                         "recovery: the %s has %ld orders with the sum %ld, not %ld with %ld",

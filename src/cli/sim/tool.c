@@ -2,8 +2,6 @@
 #include "cli/sim/tool.h"
 
 #include "cli/common/http.h"
-#include "verify/sim/faults.h"
-#include "verify/sim/standstill.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -27,13 +25,6 @@ const struct node_config *tool_any_node(struct tool *t)
 }
 
 bool tool_back_off(struct tool *t) { return program_pause(&t->program, BACK_OFF_MEAN); }
-
-bool tool_may_read_old(const struct tool *t, nanos since)
-{
-    const struct world *w = t->program.world;
-
-    return faults_skew_clocks(w) || standstill_may_be_old(w, since, w->now);
-}
 
 /* ---- RESP ---- */
 

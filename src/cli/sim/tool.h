@@ -26,7 +26,5 @@ const struct node_config *tool_any_node(struct tool *t);
  * another node. */
 bool tool_ask(struct tool *t, const char *format, ...) PRINTF_LIKE(2, 3);
 bool tool_reply_has(const struct tool *t, const char *text);
-/* Whether a fault excuses an old value in a read that began at `since`. */
-bool tool_may_read_old(const struct tool *t, nanos since);
 /* Between two attempts. False: the program is cancelled. */
 bool tool_back_off(struct tool *t);

@@ -19,6 +19,7 @@
 #include "verify/sim/settings.h"
 #include "verify/sim/swarm/http_client.h"
 #include "verify/sim/swarm/invariants.h"
+#include "verify/sim/swarm/proxy.h"
 #include "verify/sim/swarm/regions.h"
 #include "verify/sim/swarm/swarm.h"
 #include "verify/sim/workload/table.h"
@@ -142,6 +143,7 @@ void cluster_start(struct world *w)
     if (w->swarm) invariants_start(w);
     workload_programs_start(w);
     if (swarm_has(w, FEATURE_LINKS)) swarm_links_start(w);
+    swarm_proxy_start(w);
     faults_start(w);
     if (w->lock_ages) lock_ages_start(w);
     members_start(w);

@@ -2,6 +2,8 @@
 #include "verify/sim/program.h"
 
 #include "base/fiber.h"
+#include "verify/sim/faults.h"
+#include "verify/sim/standstill.h"
 #include "wire/resp/resp.h"
 
 #define CONNECT_TIMEOUT (500 * NANOS_MS)
@@ -115,6 +117,11 @@ bool program_sleep(struct program *p, nanos duration)
 bool program_pause(struct program *p, nanos mean)
 {
     return program_sleep(p, 1 + prng_below(&p->chance, 2 * mean));
+}
+
+bool program_may_read_old(const struct program *p, nanos since)
+{
+    return faults_skew_clocks(p->world) || standstill_may_be_old(p->world, since, program_now(p));
 }
 
 bool program_is_connected(const struct program *p, u32 connection)

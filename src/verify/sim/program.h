@@ -42,6 +42,9 @@ static inline u32 program_below(struct program *p, u64 n) { return (u32)prng_bel
 bool program_sleep(struct program *p, nanos duration); /* false: cancelled */
 bool program_pause(struct program *p, nanos mean);     /* sleeps for up to twice `mean` */
 
+/* Whether a fault excuses an old value in a read that began at `since` and ends now. */
+bool program_may_read_old(const struct program *p, nanos since);
+
 bool program_is_connected(const struct program *p, u32 connection);
 bool program_dial(struct program *p, u32 connection, const struct node_config *node);
 void program_hang_up(struct program *p, u32 connection);

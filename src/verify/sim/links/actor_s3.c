@@ -8,14 +8,6 @@
 
 #define TIMEOUT (3 * NANOS_SEC)
 
-static void on_done(struct http_client_conn *c, enum http_fault fault)
-{
-    struct actor *a = CONTAINER_OF(c, struct actor, http);
-
-    a->http_fault = fault;
-    a->wake_at = 0;
-}
-
 /* Without users, any signature passes. */
 static void sign(const struct actor *a, const char *method, str target, struct buf *date,
                  struct buf *out)
@@ -39,56 +31,32 @@ static void sign(const struct actor *a, const char *method, str target, struct b
     buf_done(&fields);
 }
 
-static void dial_some_node(struct actor *a, u32 side)
-{
-    static const struct http_client_handler handler = {.on_done = on_done};
-    const struct pair_side *s = &a->pair->sides[side];
-    const struct node_config *node = &s->nodes[actor_below(a, s->node_count)]->config;
-
-    http_client_done(&a->http);
-    http_client_init(&a->http, &(struct http_client_config){
-                                   .env = &a->host->env,
-                                   .kind = ACTOR_HTTP_STREAM,
-                                   .host = node->s3_host,
-                                   .port = node->s3_port,
-                                   .handler = &handler,
-                                   .limits = {.head_bytes = 16 * KIB, .body_bytes = MIB},
-                                   .input_bytes = 64 * KIB});
-}
-
 u32 actor_ask_s3(struct actor *a, u32 side, const struct actor_s3_request *request)
 {
     struct buf target = {0}, date = {0}, authorization = {0};
 
-    if (a->is_cancelled) return 0;
+    if (a->program.is_cancelled) return 0;
     buf_printf(&target, "/" PAIR_KEYSPACE "/%s", request->name);
     sign(a, request->method, buf_str(&target), &date, &authorization);
     const struct http_field fields[] = {{STR("x-amz-content-sha256"), STR("UNSIGNED-PAYLOAD")},
                                         {STR("x-amz-date"), buf_str(&date)},
                                         {STR("authorization"), buf_str(&authorization)},
                                         request->field};
-    dial_some_node(a, side);
-    err e = http_client_send(
-        &a->http, &(struct http_client_request){.method = str_of(request->method),
-                                                .target = buf_str(&target),
-                                                .fields = {fields, request->field.name.len ? 4 : 3},
-                                                .body = request->body,
-                                                .deadline = actor_now(a) + TIMEOUT});
-    assert(!e);
+    const struct pair_side *s = &a->pair->sides[side];
+    const struct node_config *node = &s->nodes[actor_below(a, s->node_count)]->config;
+    u32 status = program_ask_http(
+        &a->program, node->s3_host, node->s3_port,
+        &(struct http_client_request){.method = str_of(request->method),
+                                      .target = buf_str(&target),
+                                      .fields = {fields, request->field.name.len ? 4 : 3},
+                                      .body = request->body,
+                                      .deadline = actor_now(a) + TIMEOUT});
     buf_done(&target);
     buf_done(&date);
     buf_done(&authorization);
-    while (http_client_is_busy(&a->http))
-        if (!actor_wait_until(a, NANOS_NEVER)) return 0;
-    u32 status = a->http_fault ? 0 : http_client_head(&a->http)->status;
-    a->reply = buf_str(&a->http.body);
+    if (a->program.is_cancelled) return 0;
     a->pair->operations += status && status < 500;
-    world_say(a->pair->world, a->host, "side %u: %s %.20s -> %u", side, request->method,
+    world_say(a->pair->world, a->program.host, "side %u: %s %.20s -> %u", side, request->method,
               request->name, status);
     return status;
-}
-
-str actor_s3_field(const struct actor *a, const char *name)
-{
-    return http_fields_get(http_client_head(&a->http)->fields, name);
 }

@@ -39,8 +39,10 @@ static void write_keys(struct actor *a)
                        is_list(w.key) ? "RPUSH" : "INCR", letter_of(w.key),
                        is_list(w.key) ? " element" : "", is_transaction ? "\nEXEC" : ""))
             continue;
-        if (is_transaction) a->reply = str_from(a->reply.at + strlen("*1\r\n"), a->reply.len - 4);
-        if (!actor_take_number(&a->reply, &w.value)) continue;
+        if (is_transaction)
+            a->program.reply = str_from(a->program.reply.at + strlen("*1\r\n"),
+                                        a->program.reply.len - 4);
+        if (!program_take_number(&a->program.reply, &w.value)) continue;
         w.required_from = side                ? actor_now(a)
                           : s->serves_offline ? NANOS_NEVER
                                               : actor_now(a) + s->stale;
@@ -51,7 +53,7 @@ static void write_keys(struct actor *a)
 static bool read_key(struct actor *a, u32 side, u32 key, i64 *value)
 {
     return actor_ask(a, side, "%s %c-key", is_list(key) ? "LLEN" : "GET", letter_of(key)) &&
-           actor_take_number(&a->reply, value);
+           program_take_number(&a->program.reply, value);
 }
 
 static void check_read(struct actor *a, u32 key, i64 value, nanos began)
@@ -75,7 +77,7 @@ static void read_keys(struct actor *a)
         u32 key = choose_key(a);
         nanos began = actor_now(a);
         if (!state_of(a)->is_linked) continue;
-        if (read_key(a, 1, key, &value) && !actor_read_may_be_old(a, began))
+        if (read_key(a, 1, key, &value) && !program_may_read_old(&a->program, began))
             check_read(a, key, value, began);
         a->pair->covered[LINKS_COVERED_STALE_REFUSALS] += actor_reply_is(a, "-STALE");
     }

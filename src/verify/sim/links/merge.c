@@ -106,11 +106,12 @@ static const char *audit(struct actor *a)
     i64 sum;
 
     if (!actor_ask(a, HUB, reads)) return "the hub does not answer";
-    str at_hub = str_copy(a->replies);
-    bool is_equal = actor_ask(a, EDGE, reads) && str_equal(at_hub, a->replies);
+    str at_hub = str_copy(a->program.replies);
+    bool is_equal = actor_ask(a, EDGE, reads) && str_equal(at_hub, a->program.replies);
     str_free(&at_hub);
     if (!is_equal) return "the sides differ";
-    if (!actor_take_number(&a->reply, &sum) || sum < s->acknowledged || sum > s->attempted)
+    if (!program_take_number(&a->program.reply, &sum) || sum < s->acknowledged ||
+        sum > s->attempted)
         return "the sum lacks increments, or has some twice";
     const char *problem = check_trials(a, HUB);
     return problem ? problem : check_trials(a, EDGE);

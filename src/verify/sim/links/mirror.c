@@ -49,7 +49,8 @@ static void count(struct actor *a)
     while (actor_pause(a, 30 * NANOS_MS)) {
         u32 side = s->is_linked ? actor_below(a, 2) : 0;
         i64 before = s->counted;
-        if (!actor_ask(a, side, "INCR counter") || !actor_take_number(&a->reply, &value)) continue;
+        if (!actor_ask(a, side, "INCR counter") || !program_take_number(&a->program.reply, &value))
+            continue;
         if (value <= before || value >= COUNTS_MAX || s->acknowledged[value]++)
             world_violation(a->pair->world,
                             "mirror: side %u counted to %lld after %lld was acknowledged", side,
@@ -160,9 +161,9 @@ static void check_read(struct actor *a, u32 side, i64 seen)
     i64 marker = 0, counter = 0, sum = 0, number;
     str rest = STR("");
 
-    (void)(resp_take_number(a->reply, '*', &number, &rest) && actor_take_number(&rest, &marker) &&
-           actor_take_number(&rest, &counter));
-    while (actor_take_number(&rest, &number)) sum += number;
+    (void)(resp_take_number(a->program.reply, '*', &number, &rest) &&
+           program_take_number(&rest, &marker) && program_take_number(&rest, &counter));
+    while (program_take_number(&rest, &number)) sum += number;
     if (sum || !marker || counter < seen)
         world_violation(a->pair->world,
                         "mirror: a read of side %u has the sum %lld, the marker %lld, and the "
@@ -183,7 +184,7 @@ static void read_sides(struct actor *a)
         nanos began = actor_now(a);
         if (s->is_linked &&
             actor_ask(a, side, "MGET marker counter a-account h-account o-account v-account"))
-            check_read(a, side, actor_read_may_be_old(a, began) ? 0 : seen);
+            check_read(a, side, program_may_read_old(&a->program, began) ? 0 : seen);
     }
 }
 
@@ -217,7 +218,8 @@ static void start(struct pair *p)
 
 static bool reply_has(const struct actor *a, const char *text)
 {
-    return a->reply.len && memmem(a->reply.at, a->reply.len, text, strlen(text));
+    return a->program.reply.len &&
+           memmem(a->program.reply.at, a->program.reply.len, text, strlen(text));
 }
 
 static bool is_equal_on_both_sides(struct actor *a, const char *format, str key)
@@ -226,8 +228,8 @@ static bool is_equal_on_both_sides(struct actor *a, const char *format, str key)
 
     (void)snprintf(lines, sizeof lines, "%s%.*s", format, STR_ARG(key));
     if (!actor_ask(a, 0, "%s", lines)) return false;
-    str first = str_copy(a->reply);
-    bool is_equal = actor_ask(a, 1, "%s", lines) && str_equal(first, a->reply);
+    str first = str_copy(a->program.reply);
+    bool is_equal = actor_ask(a, 1, "%s", lines) && str_equal(first, a->program.reply);
     str_free(&first);
     (void)snprintf(state_of(a)->problem, sizeof state_of(a)->problem, "the sides differ in %.99s",
                    lines);
@@ -241,7 +243,7 @@ static const char *compare_keys(struct actor *a)
 
     if (!is_equal_on_both_sides(a, "DBSIZE", STR(""))) return "the sides have different keys";
     if (!actor_ask(a, 0, "KEYS *")) return "side 0 does not answer";
-    str keys = str_copy(a->reply);
+    str keys = str_copy(a->program.reply);
     bool is_equal = resp_take_number(keys, '*', &count, &rest);
     while (is_equal && resp_take_bulk(&rest, &whole, &key))
         is_equal = is_equal_on_both_sides(a, "DUMP ", key) &&
@@ -263,7 +265,7 @@ static const char *audit(struct actor *a)
             (void)actor_ask(a, side, CANCEL_SWITCH);
     }
     if (following != 1 || without_link != 1) return "there is not one source and one mirror";
-    if (!actor_ask(a, 0, "GET counter") || !actor_take_number(&a->reply, &value) ||
+    if (!actor_ask(a, 0, "GET counter") || !program_take_number(&a->program.reply, &value) ||
         value < state_of(a)->counted)
         return "acknowledged increments are missing";
     return compare_keys(a);

@@ -136,14 +136,17 @@ static bool may_be_absent(const struct object_history *n, u32 side, nanos began)
 static bool has_bytes_of(const struct actor *a, u32 name, u32 number, u32 first)
 {
     const struct object_version *v = &state_of(a)->names[name].versions[number];
-    bool has = !v->is_delete && first + a->reply.len == v->bytes;
+    bool has = !v->is_delete && first + a->program.reply.len == v->bytes;
 
-    for (u32 at = 0; has && at < a->reply.len; at++)
-        has = a->reply.at[at] == byte_of(name, number, first + at);
+    for (u32 at = 0; has && at < a->program.reply.len; at++)
+        has = a->program.reply.at[at] == byte_of(name, number, first + at);
     return has;
 }
 
-static bool is_from_cache(const struct actor *a) { return actor_s3_field(a, "x-quorate-cache").at; }
+static bool is_from_cache(const struct actor *a)
+{
+    return program_http_field(&a->program, "x-quorate-cache").at;
+}
 
 /* Reads from the byte `first` on, and checks the response. *number 0: the name has no object. */
 static bool read_object(struct actor *a, u32 side, u32 name, u32 first, i64 *number)
@@ -166,8 +169,8 @@ static bool read_object(struct actor *a, u32 side, u32 name, u32 first, i64 *num
     if (is_local && was_linked && drops == s->drops)
         world_violation(a->pair->world, "objects: the edge reads %s without its link", key.at);
     else if (status != 404 &&
-             !(str_to_i64(actor_s3_field(a, "content-language"), number) && *number > 0 &&
-               *number < n->count && has_bytes_of(a, name, (u32)*number, first)))
+             !(str_to_i64(program_http_field(&a->program, "content-language"), number) &&
+               *number > 0 && *number < n->count && has_bytes_of(a, name, (u32)*number, first)))
         world_violation(a->pair->world, "objects: side %u gives %s wrong bytes", side, key.at);
     else if (is_local && *number && n->versions[*number].outcome != UNKNOWN)
         world_violation(a->pair->world, "objects: a copy of %s has outlived its link", key.at);
@@ -176,8 +179,8 @@ static bool read_object(struct actor *a, u32 side, u32 name, u32 first, i64 *num
         world_violation(a->pair->world,
                         "objects: side %u gives version %lld of %s, which was refused or replaced",
                         side, (long long)*number, key.at);
-    a->pair->covered[LINKS_COVERED_OBJECT_HITS] += str_equal(actor_s3_field(a, "x-quorate-cache"),
-                                                             STR("hit"));
+    a->pair->covered[LINKS_COVERED_OBJECT_HITS] += str_equal(
+        program_http_field(&a->program, "x-quorate-cache"), STR("hit"));
     return true;
 }
 
@@ -228,7 +231,7 @@ static void establish_link(struct actor *a)
         if (s->drops && actor_below(a, 2)) delete_local_objects(a);
         s->is_linked = create_link(a, size);
         if (!s->is_linked) (void)actor_pause(a, 50 * NANOS_MS);
-    } while (!s->is_linked && !a->is_cancelled);
+    } while (!s->is_linked && !a->program.is_cancelled);
 }
 
 static void operate(struct actor *a)

@@ -317,7 +317,7 @@ static bool have_keyspaces(struct pair *p)
 static bool have_actors_ended(struct pair *p)
 {
     for (u32 i = 0; i < p->actor_count; i++)
-        if (p->actors[i]->fiber) return false;
+        if (!program_has_ended(&p->actors[i]->program)) return false;
     return true;
 }
 

@@ -2,10 +2,8 @@
 #pragma once
 
 #include "server/cluster/cluster.h"
-#include "server/http/client.h"
-#include "server/resp/client.h"
-#include "verify/sim/host.h"
 #include "verify/sim/links/links.h"
+#include "verify/sim/program.h"
 
 #define PAIR_ACTORS_MAX 12
 
@@ -66,49 +64,33 @@ void pair_kill_node(struct pair *p, struct host *h); /* the node restarts within
 void pair_finish(struct pair *p);                    /* ends the actors, and runs the audit */
 void pair_done(struct pair *p);                      /* after the network is freed */
 
-/* ---- actor.c: a client whose program runs on a fiber ---- */
+/* ---- actor.c: a client of both sides ---- */
 
 struct actor {
+    struct program program; /* with a connection to each side */
     struct pair *pair;
-    struct prng chance;
-    str reply;   /* the last reply of the latest actor_ask */
-    str replies; /* all replies of that call */
-
-    /* Private to actor.c and actor_s3.c. */
-    struct host *host;
-    struct fiber *fiber; /* NULL: the program has ended */
     void (*run)(struct actor *a);
-    struct resp_client connections[2];
-    struct buf received;
-    struct http_client_conn http;
-    enum http_fault http_fault;
-    nanos wake_at;
-    bool is_cancelled;
 };
 
 void actor_start(struct pair *p, void (*run)(struct actor *a));
 void actor_free(struct actor *a); /* after the network is freed */
 
 static inline nanos actor_now(const struct actor *a) { return a->pair->world->now; }
-static inline u32 actor_below(struct actor *a, u64 n) { return (u32)prng_below(&a->chance, n); }
+static inline u32 actor_below(struct actor *a, u64 n) { return program_below(&a->program, n); }
 
-bool actor_wait_until(struct actor *a, nanos at); /* or for an event. False: cancelled */
 /* Sleeps for up to twice `mean`. False: the actor has to end. */
 bool actor_pause(struct actor *a, nanos mean);
 /* Sends inline commands, one on each line, to some node of a side, in the side's keyspace. False:
  * not all replies have come, or the last reply is an error. */
 bool actor_ask(struct actor *a, u32 side, const char *format, ...) PRINTF_LIKE(3, 4);
-bool actor_reply_is(const struct actor *a, const char *beginning);
-/* A read that began at `began` ends now. True: a fault has broken what leases assume of clocks. */
-bool actor_read_may_be_old(const struct actor *a, nanos began);
-/* Takes an integer, a bulk string with an integer, or a null as zero. */
-bool actor_take_number(str *rest, i64 *out);
+static inline bool actor_reply_is(const struct actor *a, const char *beginning)
+{
+    return program_reply_is(&a->program, beginning);
+}
 /* Repeats Q.LINK CREATE on side 1 until the command succeeds. */
 bool actor_create_link(struct actor *a, const char *options);
 
 /* ---- actor_s3.c ---- */
-
-#define ACTOR_HTTP_STREAM 1
 
 struct actor_s3_request {
     const char *method, *name; /* of an object in the side's bucket */
@@ -117,6 +99,5 @@ struct actor_s3_request {
 };
 
 /* Asks some node of a side on a new connection. Returns the status, or 0 if no whole response has
- * come. The body becomes a->reply. */
+ * come. The body becomes a->program.reply. */
 u32 actor_ask_s3(struct actor *a, u32 side, const struct actor_s3_request *request);
-str actor_s3_field(const struct actor *a, const char *name); /* of that response */

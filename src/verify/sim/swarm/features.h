@@ -44,6 +44,8 @@ enum feature {
     FEATURE_REGIONS,
     /* A link to a second cluster: links/in_swarm.c. */
     FEATURE_LINKS,
+    /* RESP clients behind the proxy, and a registered service: proxy.h. */
+    FEATURE_PROXY,
     /* The rows of workload/table.c follow. */
     FEATURE_WORKLOADS,
     FEATURES_MAX = 128,
