@@ -490,6 +490,8 @@ static u32 run_end(const struct side *s, u32 from)
     return end;
 }
 
+/* A needed run keeps its first row. Before level 3 it kept its anchors only if it had no element, so
+ * replicas that swept at different times were left with different anchors. */
 static void sweep_side(struct ring_call *c, str prefix, bool is_right, const struct side *s)
 {
     bool *needed = mem_zalloc_array(s->count + 1, sizeof *needed);
@@ -499,9 +501,11 @@ static void sweep_side(struct ring_call *c, str prefix, bool is_right, const str
         bool has_elements = false;
         end = run_end(s, at);
         for (u32 i = at; i < end; i++) has_elements |= !s->pieces[i].is_anchor;
-        for (u32 i = at; i < end && !c->failed; i++)
-            if (s->pieces[i].is_anchor && s->pieces[i].is_stable && (has_elements || !needed[at]))
+        for (u32 i = at; i < end && !c->failed; i++) {
+            bool stays = needed[at] && (c->ring->has_generations ? i == at : !has_elements);
+            if (s->pieces[i].is_anchor && s->pieces[i].is_stable && !stays)
                 drop_anchor(c, prefix, is_right, &s->pieces[i]);
+        }
     }
     mem_free(needed);
 }
