@@ -129,9 +129,9 @@ void kv_run(struct kv_call *c)
 }
 
 /* The commit of a prepared transaction is never refused. */
-static bool meets_view_guard(const struct kv_call *c)
+static bool meets_view_guard(const struct kv_call *c, bool uses_keys)
 {
-    return UNLIKELY(c->machine->is_guarded) && (!c->knows_view || c->machine->lacks_changes) && !c->told_ver &&
+    return UNLIKELY(c->machine->is_guarded) && (!c->knows_view || (uses_keys && c->machine->lacks_changes)) && !c->told_ver &&
            !MUTANT(old_map_passes_view_guard);
 }
 
@@ -151,7 +151,7 @@ err kv_run_command(struct kv_call *c, str body)
     c->argc = cmd.argc;
     c->db = cmd.db;
     (void)kv_for_take(&c->argv, &c->argc, &span); /* kv_covers has looked at it */
-    if (meets_view_guard(c) && view_guard_refuses_command(c)) {
+    if (meets_view_guard(c, true) && view_guard_refuses_command(c)) {
         entry_command_done(&cmd);
         return OK;
     }
@@ -174,7 +174,7 @@ err kv_run_command(struct kv_call *c, str body)
 
 struct measured {
     u64 args; /* in all */
-    bool writes, may_be_long, is_fenced;
+    bool writes, has_keys, may_be_long, is_fenced;
     bool changes_functions, checks_reads, advances_cursor;
 };
 
@@ -197,6 +197,7 @@ static err measure(str body, struct measured *m)
         const struct redis_command *row = command_of(&kv_commands, cmd.argv, cmd.argc);
         m->args += cmd.argc;
         m->writes |= row && row->flags & CMD_WRITE;
+        m->has_keys |= row && command_has_keys(row);
         m->changes_functions |= row && command_changes_functions(row);
         m->checks_reads |= row && row->run == cmd_q_txn_saw;
         m->advances_cursor |= row && row->run == cmd_q_consumer_advance;
@@ -314,7 +315,7 @@ err kv_run_exec(struct kv_call *c, str body)
     err e = measure(body, &m);
     if (e) return e;
     if (m.writes && !c->view->applying) return ERR_INVALID;
-    if (meets_view_guard(c) && !(m.writes && c->machine->kv->is_mirror)) {
+    if (meets_view_guard(c, m.has_keys) && !(m.writes && c->machine->kv->is_mirror)) {
         resp_error(&c->w, view_guard_refusal(c->machine));
         return OK;
     }
