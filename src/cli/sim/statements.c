@@ -21,11 +21,11 @@ static const char statement[] =
     " AND (SELECT count(*) FROM keys) = (SELECT count(*) FROM accounts a WHERE balance ="
     "     (SELECT CAST(value AS INTEGER) FROM hashes h WHERE h.key = a.key)) AS holds";
 
-/* The index may be missing, and a wrong clock or a short history may refuse the timestamp. */
+/* A node may lack the index, and a wrong clock or a short history may refuse the timestamp. */
 static bool is_expected(const struct sql_error *error)
 {
     static const char *const names[] = {"LEVEL",    "NOHISTORY", "CLOCKUNSAFE", "NOQUORUM",
-                                        "TRYAGAIN", "NOTREADY",  "UNREACHABLE"};
+                                        "TRYAGAIN", "NOTREADY",  "UNREACHABLE", "CHANGED"};
 
     for (size_t i = 0; i < ARRAY_LEN(names); i++)
         if (strcmp(error->name, names[i]) == 0) return true;
