@@ -56,7 +56,7 @@ def reads_and_writes(a, b):
         equal(edge.must("GET", "k"), b"1", "a key before the drop")
         b.quorate("link", "drop", "prices")
         eventually(edge, 0, "DBSIZE")
-        edge.must("SET", "own", 1)
+        eventually(edge, "OK", "SET", "own", 1)
 
 
 def bounded_age(a, b):

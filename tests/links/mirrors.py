@@ -82,7 +82,7 @@ def every_type(a, b):
         b.refuses("link drop", "ks", "drop", "types", "--yes")
         b.quorate("link", "drop", "types")
         equal(source.must("Q.FEED", "SUBSCRIPTIONS"), [], "the source's subscriptions")
-        mirror.must("SET", "k", "v")
+        eventually(mirror, "OK", "SET", "k", "v")
 
 
 def lost_changes(a, b):

@@ -32,17 +32,17 @@ def refused_switches(a, b):
 
 def smaller_source(a, b):
     """The reversed link would never apply a value between the two limits."""
-    make_keyspaces(a, b, "uneven")
+    make_keyspaces(a, b, "small-values")
     with b.restarted_with("--value-max", "20MB"):
-        make_link(a, b, "uneven", "mirror")
-        b.refuses("--value-max of 16777216", *switch_words(b, "uneven"))
-        equal(b.link("uneven")["state"], "following", "the link after the refusal")
-        with a.connect("uneven") as source, b.connect("uneven") as mirror:
+        make_link(a, b, "small-values", "mirror")
+        b.refuses("--value-max of 16777216", *switch_words(b, "small-values"))
+        equal(b.link("small-values")["state"], "following", "the link after the refusal")
+        with a.connect("small-values") as source, b.connect("small-values") as mirror:
             await_equal(source, mirror)
-    b.await_state("uneven", "following")
-    b.quorate(*switch_words(b, "uneven"))
-    a.await_state("uneven", "following")
-    a.quorate("link", "drop", "uneven")
+    b.await_state("small-values", "following")
+    b.quorate(*switch_words(b, "small-values"))
+    a.await_state("small-values", "following")
+    a.quorate("link", "drop", "small-values")
 
 
 def cancelled_switch(a, b):
