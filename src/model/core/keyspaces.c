@@ -2,6 +2,7 @@
 #include "model/core/buckets.h"
 #include "model/core/core_internal.h"
 #include "model/core/definitions.h"
+#include "model/core/sketch.h"
 
 #define NAME_BYTES_MAX_LEVEL_2 63
 #define KEYSPACES_MAX_LEVEL_2  1000
@@ -284,6 +285,15 @@ bool core_has_room_for(struct core_call *call, u64 parts)
     return core_check_part_ids(call, parts);
 }
 
+void core_derive_settings(u64 settings[CORE_KEYSPACE_SETTINGS])
+{
+    if (settings[CORE_CONSISTENCY] == CORE_CAUSAL && !settings[CORE_READ]) settings[CORE_READ] = 1; /* any replica shows what belongs together */
+    if (settings[CORE_CONSISTENCY] == CORE_BYZANTINE) {
+        if (!settings[CORE_F]) settings[CORE_F] = 1;
+        settings[CORE_REPLICAS] = 3 * settings[CORE_F] + 1;
+    }
+}
+
 void core_do_ks_create(struct core_call *call)
 {
     struct core *c = call->core;
@@ -313,11 +323,7 @@ void core_do_ks_create(struct core_call *call)
     }
     core_keyspace_settings_default(settings);
     if (!core_keyspace_settings_take(call, settings, texts, true)) return;
-    if (settings[CORE_CONSISTENCY] == CORE_CAUSAL && !settings[CORE_READ]) settings[CORE_READ] = 1; /* any replica shows what belongs together */
-    if (settings[CORE_CONSISTENCY] == CORE_BYZANTINE) {
-        if (!settings[CORE_F]) settings[CORE_F] = 1;
-        settings[CORE_REPLICAS] = 3 * settings[CORE_F] + 1;
-    }
+    core_derive_settings(settings);
     if (settings[CORE_MODEL] == CORE_MODEL_BUCKET && !core_bucket_complete_settings(call, settings)) return;
     if (!core_has_room_for(call, settings[CORE_PARTITIONS] ? settings[CORE_PARTITIONS] : 1)) return;
     if (!consistency_fits(call, settings) || !replicas_are_good(call, settings)) return;
