@@ -49,8 +49,8 @@ static enum core_topic_setting setting_named(enum core_topic_scope scope, str na
     return core_topic_setting_named(scope, name);
 }
 
-static bool take_setting(enum core_topic_scope scope, const struct admin_param *p,
-                         struct core_topic_change *change, struct buf *reason)
+bool admin_take_topic_setting(enum core_topic_scope scope, const struct admin_param *p,
+                              struct core_topic_change *change, struct buf *reason)
 {
     enum core_topic_setting s = setting_named(scope, p->name);
     str text = p->value;
@@ -94,7 +94,7 @@ static bool take_settings(struct admin_request *r, enum core_topic_scope scope,
 
     for (u32 i = 0; is_good && i < r->params->count; i++) {
         struct admin_param *p = &r->params->rows[i];
-        if (!p->used) is_good = take_setting(scope, p, change, &reason);
+        if (!p->used) is_good = admin_take_topic_setting(scope, p, change, &reason);
         p->used = true;
     }
     if (!is_good) admin_refuse(r->reply, 400, "INVALID", "%.*s", STR_ARG(buf_str(&reason)));

@@ -10,6 +10,10 @@
 /* The topic that the path names. NULL: the request is refused. */
 const struct core_keyspace *admin_find_topic(struct admin_request *r, const struct core *map);
 
+/* Adds a setting, as people write it, to the change. False: `reason` gains a sentence. */
+bool admin_take_topic_setting(enum core_topic_scope scope, const struct admin_param *p,
+                              struct core_topic_change *change, struct buf *reason);
+
 bool admin_make_topic_create(struct admin_request *r, const struct core *map,
                              struct core_command *cmd);
 bool admin_make_topic_alter(struct admin_request *r, const struct core *map,

@@ -215,29 +215,36 @@ static bool check_names(struct consumer_request *r, const struct consumer_defini
            (!d->join_key.len || consumer_find_keyspace(job, d->join_keyspace, false));
 }
 
+const char *consumer_conflict(const struct core *map, u32 keyspace, str name,
+                              const struct consumer_definition *d)
+{
+    if (consumer_named(map, keyspace, name))
+        return "this keyspace has another consumer of that name";
+    if (core_owning_link_of(map, keyspace))
+        return "this keyspace is a mirror or a cache of another cluster";
+    if (consumer_closes_cycle(map, keyspace, name, d))
+        return "the consumer's results would reach its own source; choose another keyspace, or "
+               "prefixes that differ";
+    const struct core_keyspace *source = source_needing_changes(map, d);
+    if ((source && core_view_of(map, source->id)) ||
+        (d->type == CONSUMER_VIEW && has_reader_needing_changes(map, keyspace)))
+        return "only a view or publish= can read a view, because a build replaces all its keys at "
+               "once";
+    if (d->action != ACTION_PUBLISH && core_view_of(map, keyspace))
+        return "this keyspace is a view already";
+    if (d->type == CONSUMER_VIEW && has_consumers_that_write(map, keyspace))
+        return "a view needs a keyspace that no other consumer writes";
+    return NULL;
+}
+
 static bool check_target(struct consumer_request *r, const struct consumer_definition *d)
 {
     const struct core *map = job_map(&r->job);
 
     if (!core_keyspace(map, r->keyspace)) return job_fail(&r->job, "ERR the keyspace was dropped");
-    if (consumer_named(map, r->keyspace, r->name))
-        return job_fail(&r->job, "ERR this keyspace has another consumer of that name");
-    if (core_owning_link_of(map, r->keyspace))
-        return job_fail(&r->job, "ERR this keyspace is a mirror or a cache of another cluster");
-    if (consumer_closes_cycle(map, r->keyspace, r->name, d))
-        return job_fail(&r->job, "ERR the consumer's results would reach its own source; choose "
-                                 "another keyspace, or prefixes that differ");
-    const struct core_keyspace *source = source_needing_changes(map, d);
-    if ((source && core_view_of(map, source->id)) ||
-        (d->type == CONSUMER_VIEW && has_reader_needing_changes(map, r->keyspace)))
-        return job_fail(&r->job, "ERR only a view or publish= can read a view, because a build "
-                                 "replaces all its keys at once");
-    if (d->action != ACTION_PUBLISH && core_view_of(map, r->keyspace))
-        return job_fail(&r->job, "ERR this keyspace is a view already");
-    if (d->type != CONSUMER_VIEW) return true;
-    if (has_consumers_that_write(map, r->keyspace))
-        return job_fail(&r->job, "ERR a view needs a keyspace that no other consumer writes");
-    return consumer_check_empty(&r->job, r->keyspace);
+    const char *conflict = consumer_conflict(map, r->keyspace, r->name, d);
+    if (conflict) return job_fail(&r->job, "ERR %s", conflict);
+    return d->type != CONSUMER_VIEW || consumer_check_empty(&r->job, r->keyspace);
 }
 
 /* Once the cursor names its source, no later change can be missed. A consumer that cannot begin is

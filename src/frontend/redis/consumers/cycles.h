@@ -7,3 +7,6 @@
 /* Would the effects of a new consumer in `keyspace` reach its own source? */
 bool consumer_closes_cycle(const struct core *map, u32 keyspace, str name,
                            const struct consumer_definition *d);
+/* commands.c: a cycle, or another reason why the map cannot take the consumer. NULL: there is none. */
+const char *consumer_conflict(const struct core *map, u32 keyspace, str name,
+                              const struct consumer_definition *d);
