@@ -1,5 +1,5 @@
-/* GET /v1/events: what happened in the cluster, in Lamport's order. */
-#include "frontend/admin/admin_internal.h"
+/* /v1/events: what happened in the cluster, in Lamport's order. */
+#include "frontend/admin/events_json.h"
 
 static void put_event(struct buf *out, const struct cluster_event *v)
 {
@@ -30,4 +30,19 @@ void admin_get_events(struct admin_request *r)
         put_event(out, &self->events.all[i]);
     }
     buf_append_text(out, "]}\n");
+}
+
+void admin_post_events(struct admin_request *r)
+{
+    i64 count;
+
+    if (!str_to_i64(admin_param(r->params, "drift"), &count) || count < 1) {
+        admin_refuse(r->reply, 400, "INVALID",
+                     "drift=N is required, and counts the corrected objects");
+        return;
+    }
+    self_event(node_self(r->door->node), LOG_WARN,
+               "drift from the spec file was corrected objects=%lld", (long long)count);
+    r->reply->type = "application/json";
+    buf_append_text(&r->reply->body, "{}\n");
 }

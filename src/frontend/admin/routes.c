@@ -5,6 +5,7 @@
 #include "frontend/admin/page.h"
 #include "frontend/admin/backup_topics.h"
 #include "frontend/admin/buckets.h"
+#include "frontend/admin/events_json.h"
 #include "frontend/admin/load_json.h"
 #include "frontend/admin/restore.h"
 #include "frontend/admin/topics.h"
@@ -224,7 +225,8 @@ static const struct route {
      .what = "this node's disk encryption keys; POST creates a new key and re-encrypts older files"},
     {.path = "/v1/events",
      .get = admin_get_events,
-     .what = "recent cluster events, in Lamport order"},
+     .post = admin_post_events,
+     .what = "recent cluster events, in Lamport order; POST drift=N records a correction by quorate apply"},
     {.path = "/v1/groups",
      .also = FOR_WRITE | FOR_BACKUP,
      .told = true,
