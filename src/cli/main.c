@@ -2,6 +2,7 @@
 #include "cli/common/commands.h"
 #include "cli/common/dial.h"
 #include "cli/common/output.h"
+#include "cli/spec/spec_cmd.h"
 #include "verify/sim/sim.h"
 
 #include <stdio.h>
@@ -27,6 +28,9 @@ const struct command commands_table[] = {
     {"user", "manage users and test their permissions", user_main, &user_noun},
     {"role", "manage roles: sets of rules that users share", role_main, &role_noun},
     {"rebalance", "show, pause and resume rebalancing", rebalance_main, &rebalance_noun},
+    {"spec", "print the cluster's configuration as a YAML file", spec_main, &spec_noun},
+    {"diff", "show how the cluster differs from a spec file", diff_main, &diff_noun},
+    {"apply", "change the cluster to match a spec file", apply_main, &apply_noun},
     {"backup", "write a consistent backup of all keyspaces to a directory or to S3", backup_main, &backup_noun},
     {"restore", "restore a backup into a cluster", restore_main, &restore_noun},
     {"import", "import keys from a running Redis, Valkey or etcd, or from Redis files", import_main, NULL},

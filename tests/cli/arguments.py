@@ -35,6 +35,11 @@ VALUES: dict[str | tuple[str, str], tuple[str, list[str]]] = {
 # Arguments that are good alone, and what the refusal of their combination must name.
 CONFLICTS: dict[tuple[str, ...], list[tuple[list[str], str]]] = {
     ("feed",): [(["a", "prefix=a"], "prefix="), (["a", "subscription=a", "after=0"], "after=")],
+    ("diff",): [([], "-f FILE"), (["-f"], "-f needs"), (["-f", "absent.yaml"], "absent.yaml")],
+    ("apply",): [([], "-f FILE"), (["-f", "a", "--timeout", "1s"], "--wait"),
+                 (["-f", "a", "--interval", "1s"], "--watch"),
+                 (["-f", "a", "--wait", "--timeout", "soon"], "--timeout"),
+                 (["-f", "a", "--watch", "--accept-loss", "a"], "--accept-loss")],
     ("ks", "set"): [(["a", "topic=a", "replicas=1"], "topic=")],
 }
 

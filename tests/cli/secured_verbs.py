@@ -199,6 +199,17 @@ def users_and_roles(q: Shell) -> None:
     q("registrar", "role", "del", "clerk", says="is deleted")
 
 
+def specs(q: Shell) -> None:
+    path = q.write("spec.yaml", b"version: 1\ntopics: {declared: {partitions: 1}}\n")
+    q("looker", "spec", says="keyspaces:")
+    q("looker", "diff", "-f", path, says="+ topic declared", status=1)
+    q("changer", "apply", "-f", path, says="1 change applied")
+    q("looker", "diff", "-f", path, says="no changes")
+    q.cluster.quorate("topic", "delete", "declared")
+    users = q.write("users.yaml", b"version: 1\nusers: {}\n")
+    q("admin", "diff", "-f", users, "--prune", says="the user who runs it", status=2)
+
+
 def backup_and_restore(q: Shell) -> None:
     name, copy, keys = f"{q.tag}-orders", f"{q.tag}-copy", f"{q.tag}-keys"
     sealed = ["--master-key-file", "master.key", "--keys", keys]
@@ -393,7 +404,7 @@ def stopped_node(q: Shell) -> None:
 
 STEPS = [looking, keyspaces_and_groups, topics, buckets, users_and_roles, backup_and_restore,
          export_and_import, feed_and_sagas, checkers_and_load, ledgers, nodes_and_settings,
-         sql, consumers, origins,
+         sql, consumers, origins, specs,
          services,
          without_a_node, stopped_node]
 

@@ -27,7 +27,8 @@ def verbs() -> list[Verb]:
             continue
         usages = help_of(command).partition("\n\n")[0]
         for verb, usage in re.findall(rf"quorate {command}(?: ([a-z]+)\b(?!=))? ?(.*)", usages):
-            found.append(Verb((command, verb) if verb else (command,), usage, True))
+            found.append(Verb((command, verb) if verb else (command,),
+                              usage.removeprefix("-f FILE"), True))
     return found
 
 

@@ -53,12 +53,15 @@ static bool follow_redirection(struct session *s)
     return true;
 }
 
+bool session_send(struct session *s, const str *words, u32 count)
+{
+    return send_words(s, words, count) && (!follow_redirection(s) || send_words(s, words, count));
+}
+
 bool session_ask(struct session *s, const str *words, u32 count)
 {
-    bool is_answered = send_words(s, words, count);
-
-    if (is_answered && follow_redirection(s)) is_answered = send_words(s, words, count);
-    if (!is_answered) return !call_fail(s->call, loader_error(&s->loader), "%s", s->loader.problem);
+    if (!session_send(s, words, count))
+        return !call_fail(s->call, loader_error(&s->loader), "%s", s->loader.problem);
     str text = buf_str(&s->reply);
     if (!str_begins(text, STR("-"))) return true;
     text = str_from(text.at + 1, text.len - 1);

@@ -15,6 +15,8 @@ struct session {
 
 bool session_begin(struct session *s, struct verb_call *call, const char *keyspace);
 int session_end(struct session *s, bool has_succeeded); /* returns the exit status */
+/* Leaves any reply in s->reply, and prints nothing. False: s->loader.problem says why there is none. */
+bool session_send(struct session *s, const str *words, u32 count);
 /* Leaves a reply that is no error in s->reply. */
 bool session_ask(struct session *s, const str *words, u32 count);
 bool session_fail_malformed(const struct session *s);

@@ -37,6 +37,9 @@ static const struct {
     {"--csv", VERB_SQL, offsetof(struct verb_call, csv), "print the result as CSV"},
     {"--no-snapshot", VERB_SQL, offsetof(struct verb_call, no_snapshot),
      "read current values, which need no history but may be from different times"},
+    {"--prune", VERB_SPEC, offsetof(struct verb_call, prune), "also drop the objects that the file does not list"},
+    {"--wait", VERB_APPLY, offsetof(struct verb_call, wait), "wait until replicas are in place and consumers and links run"},
+    {"--watch", VERB_APPLY, offsetof(struct verb_call, watch), "keep running, and correct each drift from the file"},
 };
 
 static const struct { /* with a value */
@@ -62,6 +65,11 @@ static const struct { /* with a value */
     {"--at", "TIME", VERB_SQL, offsetof(struct verb_call, at), "the time of the snapshot: -SECONDS ago, or Unix time (default: now)"},
     {"--timeout", "DURATION", VERB_SQL, offsetof(struct verb_call, timeout), "stop a statement after this time (default: none; 5m with --listen)"},
     {"--listen", "HOST:PORT", VERB_SQL, offsetof(struct verb_call, listen), "serve POST /query on this loopback address, with each caller's login"},
+    {"-f", "FILE", VERB_SPEC, offsetof(struct verb_call, file), "the spec file; - is standard input"},
+    {"--accept-loss", "NAME", VERB_APPLY, offsetof(struct verb_call, loss), "let the data of this keyspace, bucket or topic:NAME be deleted; "
+                                                                            "may be repeated"},
+    {"--timeout", "DURATION", VERB_APPLY, offsetof(struct verb_call, timeout), "end --wait with a failure after this time (default: 10m)"},
+    {"--interval", "DURATION", VERB_APPLY, offsetof(struct verb_call, interval), "the time between the checks of --watch (default: 10s)"},
 };
 
 static void print_verb(const struct noun *noun, const struct verb *v, const char *lead)
@@ -197,6 +205,7 @@ static int take_text(struct verb_call *call, char **args, int count)
         if (args[0][len] && args[0][len] != '=') continue;
         *to = args[0][len] ? args[0] + len + 1 : count > 1 ? args[1] : "";
         if (!**to) return -1;
+        if (to == &call->loss && call->loss_count < ARRAY_LEN(call->losses)) call->losses[call->loss_count++] = *to;
         return args[0][len] ? 1 : 2;
     }
     return 0;
@@ -314,9 +323,7 @@ int noun_main(const struct noun *noun, int argc, char **argv)
 
 /* ---- asking ---- */
 
-/* Units people write, where the core wants a plain number. */
-static void plain_value(const char *name, size_t name_len, const char *value, char *out,
-                        size_t size)
+void verb_plain_value(const char *name, size_t name_len, const char *value, char *out, size_t size)
 {
     str n = str_from(name, name_len);
     u64 number;
@@ -335,7 +342,7 @@ static bool put_row(struct buf *out, const char *row)
 
     if (strlen(row) >= 350 || (size_t)(equals - row) >= sizeof word) return false;
     snprintf(word, sizeof word, "%.*s", (int)(equals - row), row);
-    plain_value(word, strlen(word), equals + 1, plain, sizeof plain);
+    verb_plain_value(word, strlen(word), equals + 1, plain, sizeof plain);
     if (!url_put(name, sizeof name, word) || !url_put(value, sizeof value, plain)) return false;
     buf_printf(out, "%s%s=%s", out->len ? "&" : "", name, value);
     return true;
@@ -384,21 +391,28 @@ static bool lacks_route(const struct http_answer *a)
 
 /* The leader of the metadata service sees all facts. Where it is out of reach, or refuses a client that the named node
  * accepts (a local one without a password), the named node relays the request or answers it. */
-static bool ask(struct verb_call *call, struct http_request *q)
+void call_ask_leader(const struct verb_call *call, struct http_request *q, struct http_answer *a)
 {
-    struct http_answer a = {0};
     char path[1024];
     const char *plain = q->path;
 
+    *a = (struct http_answer){0};
     snprintf(path, sizeof path, "%s%sleader=1", plain, strchr(plain, '?') ? "&" : "?");
-    ask_named(call, q, path, &a);
+    ask_named(call, q, path, a);
     bool elsewhere = q->place.port != call->place.port || strcmp(q->place.host, call->place.host) != 0;
-    bool falls_back = (elsewhere && (!a.reached || a.refused || lacks_route(&a))) || a.status == 307;
-    if (elsewhere && a.refused && strcmp(q->method, "GET") == 0 && http_relay_path(0, plain, path, sizeof path)) {
-        ask_named(call, q, path, &a);
-        falls_back = a.status != 200;
+    bool falls_back = (elsewhere && (!a->reached || a->refused || lacks_route(a))) || a->status == 307;
+    if (elsewhere && a->refused && strcmp(q->method, "GET") == 0 && http_relay_path(0, plain, path, sizeof path)) {
+        ask_named(call, q, path, a);
+        falls_back = a->status != 200;
     }
-    if (falls_back) ask_named(call, q, plain, &a);
+    if (falls_back) ask_named(call, q, plain, a);
+}
+
+static bool ask(struct verb_call *call, struct http_request *q)
+{
+    struct http_answer a;
+
+    call_ask_leader(call, q, &a);
     bool taken = take_answer(call, &a);
     http_answer_done(&a);
     return taken;

@@ -27,6 +27,8 @@ enum verb_flags {
     VERB_BASE = BIT(15), /* --base */
     VERB_ONCE = BIT(16), /* no row may be repeated */
     VERB_COMMAND = BIT(17), /* a command may follow -- */
+    VERB_SPEC = BIT(22), /* -f and --prune */
+    VERB_APPLY = BIT(23), /* the other options of quorate apply */
     VERB_SQL = BIT(24), /* the options of quorate sql */
 };
 
@@ -43,6 +45,10 @@ struct verb_call {
     const char *ledger, *extends_file, *only, *endpoint, *base;
     const char *keyspace, *at, *timeout, *listen;
     bool csv, no_snapshot;
+    const char *file, *interval, *loss; /* `loss` is the last of `losses` */
+    const char *losses[VERB_WORDS_MAX];
+    u32 loss_count;
+    bool prune, wait, watch;
     char remote_dirs[2][BACKUP_DIR_MAX + 1]; /* DIR and --base as s3:// paths without a final slash */
     const char *words[VERB_WORDS_MAX];
     u32 word_count;
@@ -71,6 +77,11 @@ struct noun {
 
 int noun_main(const struct noun *noun, int argc, char **argv);
 void noun_print_candidates(const struct noun *noun, bool explained); /* verbs and flags: complete.h */
+
+/* Sends the request to the leader of the metadata service, or else to the named node. Prints nothing. */
+void call_ask_leader(const struct verb_call *call, struct http_request *q, struct http_answer *a);
+/* A setting's value without the units that people write, where the cluster takes a plain number. */
+void verb_plain_value(const char *name, size_t name_len, const char *value, char *out, size_t size);
 
 /* GET: the answer in call->answer. False: it was refused or nobody answered, and that is said; or
  * --json, and it is printed. The exit status is then call_status. */

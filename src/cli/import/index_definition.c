@@ -7,7 +7,7 @@
 
 /* ---- Replies ---- */
 
-static str elements_of(str array)
+str index_info_elements(str array)
 {
     i64 count;
     str rest;
@@ -15,7 +15,7 @@ static str elements_of(str array)
     return resp_take_number(array, '*', &count, &rest) ? rest : STR("");
 }
 
-static bool take_value(str *rest, str *value)
+bool index_info_next(str *rest, str *value)
 {
     size_t len = rest->len ? resp_value_length(*rest) : 0;
 
@@ -36,9 +36,9 @@ static str text_of(str value)
 
 str index_info_member(str info, const char *name)
 {
-    str rest = elements_of(info), key, value;
+    str rest = index_info_elements(info), key, value;
 
-    while (take_value(&rest, &key) && take_value(&rest, &value))
+    while (index_info_next(&rest, &key) && index_info_next(&rest, &value))
         if (str_equal(text_of(key), str_of(name))) return value;
     return STR("");
 }
@@ -57,7 +57,7 @@ static void put_option(struct buf *out, const char *option, str value)
 
 static void put_elements(struct buf *out, str array)
 {
-    for (str rest = elements_of(array), value; take_value(&rest, &value);)
+    for (str rest = index_info_elements(array), value; index_info_next(&rest, &value);)
         put_word(out, text_of(value));
 }
 
@@ -117,10 +117,10 @@ static bool is_among(str word, const char *const *names, u32 count)
 /* `rest` follows the type. WEIGHT and SEPARATOR have a value, and flags have none. */
 static bool put_field_options(str name, str rest, struct buf *out, struct search_error *error)
 {
-    for (str value; take_value(&rest, &value);) {
+    for (str value; index_info_next(&rest, &value);) {
         str word = text_of(value);
         bool has_value = str_is_word(word, "weight") || str_is_word(word, "separator");
-        if (has_value && take_value(&rest, &value)) {
+        if (has_value && index_info_next(&rest, &value)) {
             if (!text_of(value).len) continue; /* the tags of a JSON document have no separator */
             put_word(out, word);
             put_word(out, text_of(value));
@@ -138,7 +138,8 @@ static bool take_member(str *rest, const char *name, str *text)
 {
     str key, value;
 
-    if (!take_value(rest, &key) || !str_is_word(text_of(key), name) || !take_value(rest, &value))
+    if (!index_info_next(rest, &key) || !str_is_word(text_of(key), name) ||
+        !index_info_next(rest, &value))
         return false;
     *text = text_of(value);
     return true;
@@ -146,7 +147,7 @@ static bool take_member(str *rest, const char *name, str *text)
 
 static bool put_field(str attribute, struct buf *out, struct search_error *error)
 {
-    str rest = elements_of(attribute), identifier, name, type;
+    str rest = index_info_elements(attribute), identifier, name, type;
 
     if (!take_member(&rest, "identifier", &identifier) || !take_member(&rest, "attribute", &name) ||
         !take_member(&rest, "type", &type))
@@ -173,17 +174,17 @@ static bool is_valid(const struct buf *definition, struct search_error *error)
 
 bool index_definition_rebuild(str info, struct buf *out, struct search_error *error)
 {
-    str rule = elements_of(index_info_member(info, "index_definition"));
-    str attributes = elements_of(index_info_member(info, "attributes")), name, value;
+    str rule = index_info_elements(index_info_member(info, "index_definition"));
+    str attributes = index_info_elements(index_info_member(info, "attributes")), name, value;
 
     if (!rule.len || !attributes.len)
         return search_fail(error, "ERR FT.INFO describes the index in an unknown format");
-    while (take_value(&rule, &name) && take_value(&rule, &value))
+    while (index_info_next(&rule, &name) && index_info_next(&rule, &value))
         if (!put_rule_member(text_of(name), value, out, error)) return false;
     put_elements(out, index_info_member(info, "index_options"));
     put_list(out, "STOPWORDS", index_info_member(info, "stopwords_list"));
     put_word(out, STR("SCHEMA"));
-    while (take_value(&attributes, &value))
+    while (index_info_next(&attributes, &value))
         if (!put_field(value, out, error)) return false;
     return is_valid(out, error);
 }

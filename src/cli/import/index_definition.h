@@ -3,6 +3,10 @@
 
 #include "model/search/words.h"
 
+/* The elements of an array, and the next one of those. Both are still in RESP. */
+str index_info_elements(str array);
+bool index_info_next(str *rest, str *value);
+
 /* A member of a reply that lists names and values, still in RESP. Empty: the reply lacks it. */
 str index_info_member(str info, const char *name);
 str index_info_text(str info, const char *name); /* the same, as the text of a string */

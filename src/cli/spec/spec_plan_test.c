@@ -1,0 +1,173 @@
+#include "cli/spec/testing/sample.h"
+
+#include "base/testing/test.h"
+
+#define PRUNE .prune = true
+#define USERS "users: {default: 'off', admin: on role=admin, ann: on home=default ~a:* +get}\n"
+
+/* The requests, a line each; or the first problem, after its line. */
+static void describe(const struct spec_plan *plan, const struct spec_problems *problems,
+                     struct buf *out)
+{
+    if (problems->count) buf_printf(out, "%u: %s", problems->all[0].line, problems->all[0].text);
+    for (u32 i = 0; i < plan->count && !problems->count; i++) {
+        const struct spec_step *s = &plan->steps[i];
+        for (const struct spec_request *r = s->requests; r < s->requests + s->request_count; r++) {
+            if (r->path) buf_printf(out, "%s %.*s", r->path, STR_ARG(r->body));
+            for (u32 w = 0; w < r->word_count; w++)
+                buf_printf(out, "%s%.*s", w ? " " : "", STR_ARG(r->words[w]));
+            buf_append_u8(out, '\n');
+        }
+    }
+    buf_append_u8(out, 0);
+}
+
+static void make(const char *present, const char *wanted, struct spec_options options,
+                 struct buf *out)
+{
+    struct spec_problems problems = {0};
+    struct spec cluster, file;
+    struct spec_plan plan;
+
+    sample_cluster(present, &cluster);
+    buf_printf(out, "version: 1\n%s", wanted);
+    CHECK(spec_read(buf_str(out), &file, &problems));
+    buf_clear(out);
+    SPEC_EACH (u, &file, SPEC_USER)
+        for (u32 i = 0; i < u->field_count; i++) u->fields[i].content = STR("password");
+    options.random = sample_random;
+    if (!options.caller.len) options.caller = STR("admin");
+    (void)spec_plan_make(&file, &cluster, &options, &plan, &problems);
+    describe(&plan, &problems, out);
+    spec_plan_done(&plan);
+    spec_done(&file);
+    spec_done(&cluster);
+}
+
+/* A problem may go on after `expected`. */
+static void check(const char *present, const char *wanted, struct spec_options options,
+                  const char *expected)
+{
+    struct buf out = {0};
+
+    make(present, wanted, options, &out);
+    if (expected[0] >= '0' && expected[0] <= '9' && strlen(expected) < out.len)
+        buf_bytes(&out)[strlen(expected)] = 0;
+    assert_string_equal(buf_bytes(&out), expected);
+    buf_done(&out);
+}
+#define CHECK_PLAN(present, wanted, expected, ...)                                                 \
+    check(present, wanted, (struct spec_options){__VA_ARGS__}, expected)
+#define CHECK_PLAIN(present, wanted, expected) CHECK_PLAN(present, wanted, expected, .prune = false)
+
+TEST(plan, compares_meanings_and_not_spellings)
+{
+    CHECK_PLAIN("  a: {maxmemory: 1073741824, history: 1h}\n"
+                "  b: {consistency: causal, read: 1}\n"
+                "  c: {consistency: byzantine, f: 1, replicas: 4}\n"
+                "  d: {indexes: {i: ON HASH SCHEMA t TAG}}\n"
+                "topics: {t: {partitions: 2, replicas: 3, retention.ms: 86400000}}\n" USERS,
+                "keyspaces:\n  a: {maxmemory: 1GB, history: 60m, replicas: 3}\n"
+                "  b: {consistency: Causal}\n  c: {consistency: byzantine}\n"
+                "  d: {indexes: {i: schema t tag}}\n"
+                "topics: {t: {replicas: 2, retention: 1d}}\n"
+                "users: {ann: +GET ~a:* home=default on}\n",
+                "");
+}
+
+TEST(plan, sends_only_what_differs_and_resets_what_is_omitted)
+{
+    CHECK_PLAIN("  a: {maxmemory: 5, samples: 9}\n"
+                "topics: {t: {partitions: 2, replicas: 3, retention.ms: 5}}\n",
+                "keyspaces: {a: {samples: 9, description: x&y}}\ntopics: {t: {partitions: 3}}\n",
+                "/v1/keyspaces/a maxmemory=0&description=x%26y\n"
+                "/v1/topics/t partitions=3&retention.ms=default\n");
+}
+
+TEST(plan, creates_what_others_name_first)
+{
+    CHECK_PLAIN(USERS,
+                "users: {bo: on role=r home=z}\nroles: {r: keyspace=z}\n"
+                "keyspaces:\n  default: {triggers: {c: {from: z, publish: t}}}\n  z:\n"
+                "topics: {t: }\nnodes: {4: drained}\n",
+                "/v1/keyspaces name=z&replicas=3\n/v1/topics name=t\n"
+                "/v1/roles/r word=reset&word=on&word=keyspace%3Dz\n"
+                "/v1/users/bo word=reset&word=on&word=home%3Dz&word=role%3Dr\n"
+                "Q.CONSUMER CREATE c trigger from=z publish=t\n/v1/nodes/4/drain \n");
+}
+
+TEST(plan, judges_each_step_after_those_before_it)
+{
+    CHECK_PLAIN("", "nodes:\n  3: drained\n  4: drained\n", "4: node 4: node 4 cannot be emptied");
+    CHECK_PLAIN("",
+                "keyspaces:\n  a: {triggers: {x: {from: b, keys: $key, copy: yes}}}\n"
+                "  b: {triggers: {y: {from: a, keys: $key, copy: yes}}}\n",
+                "4: trigger y of b: the consumer's results would reach its own source");
+}
+
+TEST(plan, never_drops_and_creates)
+{
+    CHECK_PLAN("  a: {partitions: hash:8}\n", "keyspaces: {a: }\n",
+               "2: keyspace a: partitions is fixed at creation", PRUNE);
+    CHECK_PLAN("  abc: {}\n", "keyspaces: {}\nbuckets: {abc: }\n", "3: bucket abc: model is fixed",
+               PRUNE);
+    CHECK_PLAN("  a: {}\n", "keyspaces: {A: }\n", "2: keyspace A: the cluster has a,", PRUNE);
+}
+
+TEST(plan, prunes_only_listed_sections_and_with_consent)
+{
+    static const char present[] = "  a: {origin: {url: 'http://h/$key'}}\n" USERS;
+
+    CHECK_PLAIN(present, "keyspaces: {}\nusers: {}\n", "");
+    CHECK_PLAN(present, "topics: {}\n", "", PRUNE);
+    CHECK_PLAN(present, "keyspaces: {}\n", "8: keyspace a: this would delete any data", PRUNE);
+    CHECK_PLAN(present, "keyspaces: {}\n", "Q.ORIGIN DROP\n/v1/keyspaces/a/drop \n", PRUNE,
+               .losses = (const char *[]){"a"}, .loss_count = 1);
+    CHECK_PLAN(present, "users: {}\n", "9: user admin: --prune would drop the user who", PRUNE);
+}
+
+TEST(plan, changes_the_caller_last)
+{
+    CHECK_PLAIN(USERS, "users: {admin: on role=admin +ping, bo: 'on'}\n",
+                "/v1/users/bo word=reset&word=on\n"
+                "/v1/users/admin word=resetroles&word=resetkeys&word=resetchannels&word=-%40all&"
+                "word=on&word=role%3Dadmin&word=%2Bping\n");
+    CHECK_PLAIN(USERS, "users: {admin: 'off'}\n", "2: user admin: no user would be left");
+}
+
+TEST(plan, leaves_no_open_user_for_a_new_keyspace)
+{
+    CHECK_PLAN("  old: {}\n", "keyspaces: {new: , old: }\nusers: {bo: 'on'}\n",
+               "/v1/keyspaces name=new&replicas=3\n/v1/users/bo word=reset&word=on\n"
+               "/v1/users/new/drop \n",
+               .caller = STR("default"));
+    struct buf out = {0};
+    make("", "keyspaces: {new: }\nusers: {admin: {rules: on role=admin, password-file: f}}\n",
+         (struct spec_options){.has_password = true}, &out);
+    CHECK(str_begins(buf_str(&out), STR("/v1/users/admin ")));
+    CHECK(!strstr((const char *)buf_bytes(&out), "/v1/users/new"));
+    buf_done(&out);
+}
+
+TEST(plan, sends_long_rules_with_limits_first_and_commands_together)
+{
+    struct buf file = {0}, out = {0};
+
+    buf_append_text(&file, "roles:\n  r: +@all -get -set from=10.0.0.0/8");
+    for (u32 i = 0; i < 35; i++) buf_printf(&file, " ~%u", i);
+    buf_append_u8(&file, 0);
+    make("", (const char *)buf_bytes(&file), (struct spec_options){0}, &out);
+    CHECK(str_begins(buf_str(&out), STR("/v1/roles/r word=reset&word=on&word=from")));
+    CHECK(strstr((const char *)buf_bytes(&out),
+                 "\n/v1/roles/r word=%2B%40all&word=-get&word=-set\n"));
+    buf_done(&file);
+    buf_done(&out);
+}
+
+TEST_MAIN(RUN(plan, compares_meanings_and_not_spellings),
+          RUN(plan, sends_only_what_differs_and_resets_what_is_omitted),
+          RUN(plan, creates_what_others_name_first),
+          RUN(plan, judges_each_step_after_those_before_it), RUN(plan, never_drops_and_creates),
+          RUN(plan, prunes_only_listed_sections_and_with_consent),
+          RUN(plan, changes_the_caller_last), RUN(plan, leaves_no_open_user_for_a_new_keyspace),
+          RUN(plan, sends_long_rules_with_limits_first_and_commands_together))
