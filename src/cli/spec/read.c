@@ -73,6 +73,8 @@ static bool fail_syntax(struct spec_reader *r)
                          "%s; save the file as text in UTF-8", problem);
     if (is_indented_by_tab(text_of_line(r->text, line)))
         return spec_fail(r->problems, line, "this line is indented with a tab; YAML needs spaces");
+    if (str_begins(text_of_line(r->text, line), STR("```")))
+        return spec_fail(r->problems, line, "this line is a Markdown code fence; remove it");
     if (!p->context) return spec_fail(r->problems, line, "invalid YAML: %s", problem);
     return spec_fail(r->problems, line, "invalid YAML: %s, %s that begins in line %zu", problem,
                      p->context, p->context_mark.line + 1);

@@ -30,6 +30,7 @@ static void check_written(const char *text, const char *wanted)
 TEST(read, names_the_line_and_the_cause)
 {
     check_refused("", 1, "version: 1");
+    check_refused("```yaml\nversion: 1\n```\n", 1, "code fence");
     check_refused("settings: {}\nversion: 2\n", 2, "only `version: 1`");
     check_refused("version: 1\nkeyspace: {}\n", 2, "no section keyspace");
     check_refused("version: 1\nkeyspaces:\n\ta: {}\n", 3, "tab");
