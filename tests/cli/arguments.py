@@ -36,7 +36,8 @@ VALUES: dict[str | tuple[str, str], tuple[str, list[str]]] = {
 CONFLICTS: dict[tuple[str, ...], list[tuple[list[str], str]]] = {
     ("feed",): [(["a", "prefix=a"], "prefix="), (["a", "subscription=a", "after=0"], "after=")],
     ("diff",): [([], "-f FILE"), (["-f"], "-f needs"), (["-f", "absent.yaml"], "absent.yaml")],
-    ("apply",): [([], "-f FILE"), (["-f", "a", "--timeout", "1s"], "--wait"),
+    ("apply",): [([], "-f FILE"), (["-f", "a", "-f", "b"], "-f is given twice"),
+                 (["-f", "a", "--timeout", "1s"], "--wait"),
                  (["-f", "a", "--interval", "1s"], "--watch"),
                  (["-f", "a", "--wait", "--timeout", "soon"], "--timeout"),
                  (["-f", "a", "--watch", "--accept-loss", "a"], "--accept-loss")],

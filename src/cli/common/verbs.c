@@ -235,12 +235,14 @@ static int take_args(struct verb_call *call, char **args, int count)
     const struct verb *v = call->verb;
 
     for (int i = 0; i < count;) {
+        const char *file = call->file;
         int taken = who_take(args + i, count - i);
         if (taken < 0) return 2;
         if (!taken) taken = take_node(call, args + i, count - i);
         if (taken < 0) return refuse(call, "--node must be an admin address, HOST:PORT");
         if (taken == 0) taken = take_text(call, args + i, count - i);
         if (taken < 0) return refuse(call, "%s needs a value", args[i]);
+        if (file && file != call->file) return refuse(call, "-f is given twice; a spec is one file");
         if (taken > 0) {
             i += taken;
             continue;
