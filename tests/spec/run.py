@@ -16,6 +16,13 @@ ADMIN = "users:\n  admin: {rules: on role=admin, password-file: admin.pw}\n"
 EARLY_CHANGE = edited("merge-bytes: 0", "merge-bytes: 1")
 
 
+def accept(*names):
+    return [word for name in names for word in ("--accept-loss", name)]
+
+
+LOSSES = accept("empty", "full", "topic:old", "topic:t")
+
+
 def second_apply(site):
     before = site.stored()
     expect(site.apply(SAMPLE, "--prune") == "no changes\n", "a second apply has changes")
@@ -130,34 +137,28 @@ def pruning(site):
     said = site.apply(SAMPLE, says="no changes")
     expect(all(f"? {name} is" in said for name in ("keyspace full", "topic old", "user bob")), said)
     site.diff(SAMPLE, "--prune", status=1, says="- keyspace full (deletes data)")
-    site.refuses(SAMPLE, None, "--accept-loss full", "--prune", "--accept-loss", "empty")
+    site.refuses(SAMPLE, None, "--accept-loss topic:old", "--prune")
+    site.refuses(SAMPLE, None, "--accept-loss empty", "--prune", *accept("topic:old", "full"))
     site.refuses(edited('  clerk: "+@read ~order:* keyspace=shop"\n', ""), "  ann:",
-                 "refers to role clerk", "--prune", "--accept-loss", "full")
-    site.run("user", "set", "bob", f">{PASSWORD}", "+admin.write", "+select", "+dbsize", "~other*")
-    site.apply("version: 1\nkeyspaces: {}\n", "--prune", user="bob", status=2,
-               says="--accept-loss full")  # although bob may not see the key
+                 "refers to role clerk", "--prune", *LOSSES)
+    site.refuses(edited("retention: 3d", "retention: 3s"), "  clicks:", "--accept-loss topic:clicks")
+    site.run("topic", "defaults", "offsets.retention.minutes=99999")
+    site.refuses(SAMPLE, "kafka:", "offsets.retention.minutes is missing")
+    site.run("topic", "defaults", "offsets.retention.minutes=default")
     site.apply("version: 1\n", "--prune", says="no changes")
-    expect(site.changes(SAMPLE, "--prune", "--accept-loss", "full", "--accept-loss", "other") ==
+    expect(site.changes(SAMPLE, "--prune", *LOSSES) ==
            ["drop user bob", "drop topic old", "drop keyspace empty", "drop keyspace full"], "all")
 
 
 def concurrent_change(site):
-    """Each apply begins with a role whose long report holds it up until the test reads."""
-    site.run("ks", "create", "late")
-    long_rules = f"~{'x' * (PIPE_BYTES + 100)}"
-    late_user = f"version: 1\nroles: {{a: {long_rules}}}\nusers: {{ann: on +ping}}\n"
-    late_drop = edited("roles:\n", f"roles:\n  b: {long_rules}\n")
-    for text, words, meanwhile, says in (
-            (late_user, (), lambda: site.run("user", "set", "ann", "+time"), "someone else"),
-            (late_drop, ("--prune",), lambda: site.connect("late").must("SET", "k", "v"),
-             "no longer known to be empty")):
-        with site.running_apply(text, *words) as (apply, output):
-            expect(select.select([output], [], [], WATCHDOG)[0], "apply has not begun")
-            meanwhile()
-            said = output.read()
-            expect(apply.wait(WATCHDOG) == 1 and says in said, said[-500:])
-        expect(words or "+time" in site.run("user", "get", "ann"), "the change was overwritten")
-    expect(site.connect("late").call("GET", "k") == b"v", "the key is lost")
+    """The apply begins with a role whose long report holds it up until the test reads."""
+    text = f"version: 1\nroles: {{a: ~{'x' * (PIPE_BYTES + 100)}}}\nusers: {{ann: on +ping}}\n"
+    with site.running_apply(text) as (apply, output):
+        expect(select.select([output], [], [], WATCHDOG)[0], "apply has not begun")
+        site.run("user", "set", "ann", "+time")
+        said = output.read()
+        expect(apply.wait(WATCHDOG) == 1 and "someone else" in said, said[-500:])
+    expect("+time" in site.run("user", "get", "ann"), "the change was overwritten")
 
 
 def restricted_users(site):
@@ -245,13 +246,13 @@ def copy_and_links(site):
             f"  {mode}:\n    links:\n      {mode}: {{from: 'rediss://{address}/default', "
             f"mode: {mode}, credentials: source{more}}}\n"
             for mode, more in (("mirror", ", replace: yes"), ("cache", ""))), text)
-        copy.apply(text, "--wait")
+        copy.apply(text, "--wait", *accept("mirror"))
         expect(copy.connect("mirror").must("GET", "k") == b"mirrored", "the mirror is empty")
         copy.apply(copy.run("spec"), "--prune", says="no changes")
         copy.run("link", "promote", "mirror", "--force")
         copy.apply(text, status=2, says="--accept-loss mirror")
-        expect(copy.changes(printed, "--prune", "--accept-loss", "mirror", "--accept-loss", "cache")
-               == ["drop link cache", "drop keyspace cache", "drop keyspace mirror"], "drops")
+        expect(copy.changes(printed, "--prune", *accept("mirror", "cache")) ==
+               ["drop link cache", "drop keyspace cache", "drop keyspace mirror"], "drops")
 
 
 def level_2(site):
@@ -291,7 +292,6 @@ CASES = [
     ("a level-2 cluster takes what it knows, and the rest is refused", level_2),
     ("an apply is repeated after kill -9 of the command and of the leader", kills),
 ]
-LOSSES = [word for name in ("late", "full") for word in ("--accept-loss", name)]
 
 
 def body(suite):

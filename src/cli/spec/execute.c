@@ -38,15 +38,11 @@ bool spec_check_rights(struct spec_client *c, const struct spec *cluster,
 
 /* ---- Steps ---- */
 
-static bool is_unchanged(struct spec_client *c, const struct spec *cluster,
-                         const struct spec_step *step)
+static bool is_unchanged(struct spec_client *c, const struct spec_step *step)
 {
     struct spec now = {0};
     struct buf fingerprint = {0};
 
-    if (step->needs_no_data &&
-        spec_fetch_data(c, spec_data_holder(cluster, step->id)) != SPEC_DATA_NONE)
-        return spec_client_fail(c, "CONFLICT", "it is no longer known to be empty");
     enum spec_outcome outcome = spec_fetch_one(c, step->id, &now);
     spec_fingerprint(spec_find(&now, step->id), &fingerprint);
     bool ok = !outcome &&
@@ -66,10 +62,10 @@ static enum spec_outcome send_request(struct spec_client *c, const struct spec_s
                    : spec_command(c, keyspace_of(step->id), r->words, r->word_count);
 }
 
-bool spec_execute(struct spec_client *c, const struct spec *cluster, const struct spec_step *step)
+bool spec_execute(struct spec_client *c, const struct spec_step *step)
 {
     for (u32 i = 0, attempts = 0; i < step->request_count;) {
-        if (!i && !is_unchanged(c, cluster, step)) return false;
+        if (!i && !is_unchanged(c, step)) return false;
         enum spec_outcome outcome = send_request(c, step, i);
         if (!outcome)
             i++;

@@ -8,6 +8,6 @@
 bool spec_check_rights(struct spec_client *c, const struct spec *cluster,
                        const struct spec_step *step);
 /* Fails with the error CONFLICT if the object has changed since the plan was made. */
-bool spec_execute(struct spec_client *c, const struct spec *cluster, const struct spec_step *step);
+bool spec_execute(struct spec_client *c, const struct spec_step *step);
 /* Until partitions have leaders, no replica has to move, and the file's objects are ready. */
 bool spec_wait(struct spec_client *c, const struct spec *file, nanos timeout);

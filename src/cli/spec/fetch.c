@@ -267,59 +267,30 @@ enum spec_outcome spec_fetch_one(struct spec_client *c, struct spec_id id, struc
     return outcome == SPEC_MISSING ? SPEC_OK : outcome;
 }
 
-/* ---- Data ---- */
+/* ---- Keys ---- */
 
-static enum spec_data data_of_topic(struct spec_client *c, str name)
+/* False is also the answer after a failure, because the node checks again with the step. */
+static bool has_keys(struct spec_client *c, const struct spec_object *k)
 {
-    const struct json *j = &c->answer;
-    char path[SPEC_NAME_BYTES_MAX + 32];
+    bool is_counted = can_have(k, SPEC_INDEX, UINT32_MAX) &&
+                      !spec_command(c, k->id.name, SPEC_WORDS(STR("DBSIZE")));
+    u64 keys = 0;
 
-    (void)snprintf(path, sizeof path, "/v1/topics/%.*s", STR_ARG(name));
-    if (spec_get(c, path)) return SPEC_DATA_UNKNOWN;
-    EACH_ITEM (p, j, json_get(j, 0, "partitions")) {
-        if (!json_get(j, p, "end")) return SPEC_DATA_UNKNOWN;
-        if (json_get_u64(j, p, "end") > json_get_u64(j, p, "start")) return SPEC_DATA_SOME;
-    }
-    return SPEC_DATA_NONE;
-}
-
-/* Only a linearizable Redis keyspace counts all its keys exactly. */
-enum spec_data spec_fetch_data(struct spec_client *c, struct spec_id id)
-{
-    struct spec now = {0};
-    enum spec_data data = SPEC_DATA_UNKNOWN;
-
-    if (id.kind == SPEC_TOPIC) return data_of_topic(c, id.name);
-    const struct spec_object *k = spec_fetch_one(c, id, &now) ? NULL : spec_find(&now, id);
-    if (k && can_have(k, SPEC_INDEX, UINT32_MAX) && !spec_field(k, "level") &&
-        !spec_command(c, id.name, SPEC_WORDS(STR("DBSIZE"))))
-        data = SPEC_DATA_NONE;
-    for (u64 db = 0, keys = 0; data == SPEC_DATA_NONE && db < KV_DATABASES; db++) {
-        if (!loader_count_keys(&c->redis.loader, db, &keys)) data = SPEC_DATA_UNKNOWN;
-        if (keys) data = SPEC_DATA_SOME;
-    }
+    for (u64 db = 0; is_counted && !keys && db < KV_DATABASES; db++)
+        is_counted = loader_count_keys(&c->redis.loader, db, &keys);
     spec_client_reconnect(c);
-    spec_done(&now);
-    return data;
+    return keys;
 }
 
-static void fetch_data_at_risk(struct spec_client *c, const struct spec *file, bool prunes,
-                               struct spec *cluster)
+static void find_keys(struct spec_client *c, const struct spec *file, struct spec *cluster)
 {
-    for (u32 i = 0; prunes && i < cluster->count; i++) {
-        struct spec_object *o = cluster->objects[i];
-        bool holds_data = spec_is_keyspace(o->id.kind) || o->id.kind == SPEC_TOPIC;
-        if (holds_data && file->sections & BIT(o->id.kind) && !spec_find(file, o->id) &&
-            !spec_is_builtin(o->id))
-            o->facts.data = spec_fetch_data(c, o->id);
-    }
     for (u32 i = 0; i < file->count; i++) {
         struct spec_id id = file->objects[i]->id;
         const struct spec_object *now = spec_find(cluster, id);
         struct spec_object *k = spec_find_keyspace(cluster, id.keyspace);
         if (k && (id.kind == SPEC_VIEW || id.kind == SPEC_LINK) &&
             (!now || now->facts.is_incomplete))
-            k->facts.data = spec_fetch_data(c, k->id);
+            k->facts.has_keys = has_keys(c, k);
     }
 }
 
@@ -361,12 +332,11 @@ static bool verify(struct spec_client *c, const struct json *stored, const struc
     return true;
 }
 
-bool spec_fetch_facts(struct spec_client *c, const struct spec *file, bool prunes,
-                      struct spec *cluster)
+bool spec_fetch_facts(struct spec_client *c, const struct spec *file, struct spec *cluster)
 {
     bool has_asked = false, has_hashes = false;
 
-    fetch_data_at_risk(c, file, prunes, cluster);
+    find_keys(c, file, cluster);
     SPEC_EACH (o, file, SPEC_USER) {
         struct spec_object *now = spec_find(cluster, o->id);
         if (!now || !now->facts.password_count || !spec_field(o, "password-file")) continue;

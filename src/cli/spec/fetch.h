@@ -6,13 +6,10 @@
 
 /* What a plan for the file needs, without spec_fetch_facts. With no file: all that the caller may read. */
 bool spec_fetch(struct spec_client *c, const struct spec *file, struct spec *out);
-/* Verifies the file's passwords, and finds out whether there is data where a plan could delete it. */
-bool spec_fetch_facts(struct spec_client *c, const struct spec *file, bool prunes,
-                      struct spec *cluster);
+/* Verifies the file's passwords, and finds out whether a new view or link would meet keys. */
+bool spec_fetch_facts(struct spec_client *c, const struct spec *file, struct spec *cluster);
 /* The object if it exists, and perhaps others. SPEC_FORBIDDEN: the caller may not list its kind. */
 enum spec_outcome spec_fetch_one(struct spec_client *c, struct spec_id id, struct spec *out);
-/* Of a keyspace, a bucket or a topic. */
-enum spec_data spec_fetch_data(struct spec_client *c, struct spec_id id);
 
 /* Adds an object, or returns the one that a node has listed before. */
 struct spec_object *spec_fetched(struct spec *out, enum spec_kind kind, str keyspace, str name);

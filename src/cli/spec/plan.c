@@ -83,7 +83,8 @@ static void plan_drain(struct planner *p, const struct spec_object *o) { plan_no
 
 static bool is_unlisted(const struct planner *p, const struct spec_object *o)
 {
-    struct spec_id top = spec_data_holder(p->cluster, o->id);
+    const struct spec_object *keyspace = spec_find_keyspace(p->cluster, o->id.keyspace);
+    struct spec_id top = keyspace ? keyspace->id : o->id;
 
     if (o->facts.is_implicit || spec_find(p->file, o->id) || !(p->file->sections & BIT(top.kind)))
         return false;

@@ -38,7 +38,6 @@ struct spec_step {
     struct spec_request *requests;
     u32 request_count, request_cap;
     bool deletes_data;  /* with the consent of --accept-loss */
-    bool needs_no_data; /* the step would delete data, but its keyspace or topic was empty */
     bool may_end_login; /* it changes the caller, and is the last step */
     str password;       /* the caller's from this step on */
 };
@@ -56,7 +55,3 @@ bool spec_plan_make(const struct spec *file, const struct spec *cluster,
                     const struct spec_options *options, struct spec_plan *out,
                     struct spec_problems *problems);
 void spec_plan_done(struct spec_plan *plan);
-
-void spec_put_escaped(struct buf *out, str text); /* for a path or a form */
-/* The keyspace, bucket or topic whose data a step on this object could delete. */
-struct spec_id spec_data_holder(const struct spec *s, struct spec_id id);

@@ -12,10 +12,7 @@
 /* YAML's users write true and false for yes and no. */
 static str option_value(const struct spec_field *f)
 {
-    static const char *const switches[] = {"count", "copy", "conditional", "replace", "keep"};
-
-    for (u32 i = 0; i < ARRAY_LEN(switches); i++) {
-        if (!spec_field_is(f, switches[i])) continue;
+    if (name_is_among(f->name, "count copy conditional replace keep")) {
         if (str_is_word(f->value, "true") || str_is_word(f->value, "yes")) return STR("yes");
         if (str_is_word(f->value, "false") || str_is_word(f->value, "no")) return STR("no");
     }
@@ -177,7 +174,7 @@ static bool has_data(const struct planner *p, str keyspace)
 {
     const struct spec_object *k = spec_find_keyspace(p->cluster, keyspace);
 
-    return k && k->facts.data == SPEC_DATA_SOME;
+    return k && k->facts.has_keys;
 }
 
 /* ---- Consumers ---- */
@@ -278,6 +275,10 @@ static bool check_origin(struct planner *p, const struct spec_object *o,
         if (old.settings.type != d.settings.type ||
             !str_equal(old.settings.prefix, d.settings.prefix))
             return plan_fail_fixed(p, o, fixed, spec_value(now, fixed), spec_value(o, fixed));
+        if (old.settings.write_mode &&
+            !plan_is_stated(p, o,
+                            (struct spec_change){STR("write"), spec_value(now, "write"), STR("")}))
+            return false;
     }
     return sketch_definition(p, o) || plan_fail_reason(p, o);
 }
@@ -338,7 +339,8 @@ void plan_link(struct planner *p, const struct spec_object *o)
     }
     if (!check_new_link(p, o, &d)) return;
     (void)step_begin(p, o, SPEC_CREATE);
-    if (d.replaces && !step_may_delete_data(p, o)) return;
+    const struct spec_id into = {SPEC_KEYSPACE, .name = o->id.keyspace};
+    if (d.replaces && !step_may_delete_data(p, o, into, "replace")) return;
     step_note_fields(p, o);
     add_command(p, o,
                 (str[]){STR("Q.LINK"), STR("CREATE"), o->id.name,

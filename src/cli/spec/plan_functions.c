@@ -53,22 +53,13 @@ static void plan_library(struct planner *p, struct libraries *l, const struct sp
     }
 }
 
-static const struct spec_object *next_in(const struct spec *s, enum spec_kind kind, str keyspace,
-                                         const struct spec_object *after)
-{
-    const struct spec_object start = {.id = {kind, keyspace, STR("")}};
-    const struct spec_object *o = spec_next(s, kind, after ? after : &start);
-
-    return o && str_equal(o->id.keyspace, keyspace) ? o : NULL;
-}
-
 static void check_consumers(struct planner *p, const struct libraries *l, str keyspace)
 {
     struct script_function function;
     struct library library;
 
     for (enum spec_kind kind = SPEC_TRIGGER; spec_is_consumer(kind); kind++) {
-        for (const struct spec_object *o = NULL; (o = next_in(p->file, kind, keyspace, o));) {
+        for (const struct spec_object *o = NULL; (o = spec_next_in(p->file, kind, keyspace, o));) {
             const struct spec_field *f = spec_field(o, "function");
             if (f && !library_find_function(&l->kept, f->value, &library, &function))
                 (void)plan_fail(p, o, f->line, "no library of the keyspace has the function %.*s",
@@ -86,11 +77,11 @@ void plan_functions(struct planner *p, const struct spec_object *keyspace)
 
     if (!core_keyspace_named(p->map, name) || (now && now->facts.unread & BIT(SPEC_FUNCTION)))
         return;
-    while ((o = next_in(p->cluster, SPEC_FUNCTION, name, o))) {
+    while ((o = spec_next_in(p->cluster, SPEC_FUNCTION, name, o))) {
         bool stays = !p->options->prune || o->facts.is_implicit || spec_find(p->file, o->id);
         if (stays && !load(p, &l, spec_value(o, "code"), &loaded)) buf_clear(&p->reason);
     }
-    while ((o = next_in(p->file, SPEC_FUNCTION, name, o))) plan_library(p, &l, o);
+    while ((o = spec_next_in(p->file, SPEC_FUNCTION, name, o))) plan_library(p, &l, o);
     if (p->problems->count == problems) check_consumers(p, &l, name);
     kept_done(&l.kept);
     script_engine_free(l.engine);

@@ -26,6 +26,7 @@ bool plan_fail_fixed(struct planner *p, const struct spec_object *o, const char 
                      str to);
 
 /* `names` has blanks between the names. */
+bool name_is_among(str name, const char *names);
 bool plan_has_only(struct planner *p, const struct spec_object *o, const char *names);
 bool plan_read_switch(struct planner *p, const struct spec_object *o, const char *name, bool *out);
 bool plan_rehearse(struct planner *p, const struct spec_object *o, const struct core_command *cmd);
@@ -41,10 +42,25 @@ void step_note_fields(struct planner *p, const struct spec_object *o);
 void step_post(struct planner *p, const char *prefix, str name, const char *suffix,
                struct buf *body);
 void step_command(struct planner *p, const str *words, u32 count);
-/* Of a step that deletes data. False: that needs --accept-loss. */
-bool step_may_delete_data(struct planner *p, const struct spec_object *o);
+/* Of a step that deletes data of a keyspace, a bucket or a topic, by `setting` or else (NULL) by a
+ * drop. False: that needs --accept-loss. */
+bool step_may_delete_data(struct planner *p, const struct spec_object *o, struct spec_id holder,
+                          const char *setting);
 
 void form_put(struct buf *body, str name, str value);
+
+/* ---- plan_guards.c ---- */
+
+/* Of a change that weakens a protection. False: the file only omits the setting. */
+bool plan_is_stated(struct planner *p, const struct spec_object *o, struct spec_change change);
+bool keyspace_setting_weakens(enum core_keyspace_setting s, const u64 *old, const u64 *new);
+bool topic_default_is_weaker(enum core_topic_setting s, i64 old);
+/* Both call step_may_delete_data if the latest step needs it. `o` of the second is a topic, or the
+ * broker settings. */
+void guard_keyspace_setting(struct planner *p, const struct spec_object *o,
+                            enum core_keyspace_setting s, const u64 *old, const u64 *new);
+void guard_topics(struct planner *p, const struct spec_object *o,
+                  const struct core_topic_config *wanted);
 
 /* ---- plan_map.c ---- */
 

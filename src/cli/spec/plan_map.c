@@ -11,13 +11,6 @@
 
 /* ---- From fields to the rows of a command ---- */
 
-static bool is_among(str name, const char *names)
-{
-    for (str rest = str_of(names); rest.len;)
-        if (str_equal(name, str_next_word(&rest))) return true;
-    return false;
-}
-
 /* Takes units as the command line does, any letter case of a keyword, and YAML's booleans. */
 static str spell_for_cluster(struct planner *p, const struct spec_field *f)
 {
@@ -25,13 +18,13 @@ static str spell_for_cluster(struct planner *p, const struct spec_field *f)
     bool is_on;
 
     if (spec_field_is(f, "notify") && str_is_word(f->value, "none")) return STR("");
-    if (is_among(f->name, "description datacentres leaders observers notify require-fence") ||
+    if (name_is_among(f->name, "description datacentres leaders observers notify require-fence") ||
         memchr(f->value.at, 0, f->value.len) || str_begins(f->value, STR("function:")))
         return f->value;
     verb_plain_value((const char *)f->name.at, f->name.len, (const char *)f->value.at, text,
                      sizeof text);
     for (char *at = text; *at; at++) *at = (char)tolower((u8)*at);
-    if (!is_among(f->name, "paused public sloppy leader") || !value_switch(text, &is_on))
+    if (!name_is_among(f->name, "paused public sloppy leader") || !value_switch(text, &is_on))
         return plan_printf(p, "%s", text);
     if (spec_field_is(f, "sloppy")) return is_on ? STR("on") : STR("off");
     if (is_on) return STR("yes");
@@ -220,29 +213,38 @@ static bool has_same_fixed_settings(struct planner *p, const struct spec_object 
 }
 
 static void change_setting(struct planner *p, const struct spec_object *o, struct core_command *cmd,
-                           struct spec_change change)
+                           struct spec_change change, bool weakens)
 {
     if (!cmd->row_count) (void)step_begin(p, o, SPEC_CHANGE);
     (void)add_row(cmd, change.name, change.to);
-    if (!str_equal(change.from, change.to)) step_note(p, change.name, change.from, change.to);
+    if (str_equal(change.from, change.to)) return;
+    step_note(p, change.name, change.from, change.to);
+    if (weakens) (void)plan_is_stated(p, o, change);
 }
 
 static void change_keyspace(struct planner *p, const struct spec_object *o,
                             const struct core_keyspace *now, const struct core_keyspace *wanted,
                             struct core_command *cmd)
 {
+    const u64 *old = now->settings, *new = wanted->settings;
+
     if (!has_same_fixed_settings(p, o, now, wanted)) return;
-    for (enum core_keyspace_setting s = 0; s < CORE_KEYSPACE_SETTINGS; s++)
-        if (must_send(s, now, wanted))
-            change_setting(p, o, cmd,
-                           (struct spec_change){str_of(core_keyspace_setting_name(s)),
-                                                print_keyspace_setting(p, s, now->settings[s]),
-                                                print_keyspace_setting(p, s, wanted->settings[s])});
+    for (enum core_keyspace_setting s = 0; s < CORE_KEYSPACE_SETTINGS; s++) {
+        if (!must_send(s, now, wanted)) continue;
+        const struct spec_change change = {str_of(core_keyspace_setting_name(s)),
+                                           print_keyspace_setting(p, s, old[s]),
+                                           print_keyspace_setting(p, s, new[s])};
+        change_setting(p, o, cmd, change,
+                       keyspace_setting_weakens(s, old, new) ||
+                           (s == CORE_LEVEL && str_equal(change.from, STR("quorum"))));
+        guard_keyspace_setting(p, o, s, old, new);
+    }
     for (enum core_text_setting s = 0; s < CORE_TEXT_SETTINGS; s++)
         if (!str_equal(now->texts[s], wanted->texts[s]))
             change_setting(p, o, cmd,
                            (struct spec_change){str_of(core_text_setting_name(s)), now->texts[s],
-                                                wanted->texts[s]});
+                                                wanted->texts[s]},
+                           s == CORE_DATACENTRES || s == CORE_OBSERVERS);
     if (cmd->row_count && plan_rehearse(p, o, cmd)) post_rows(p, cmd, "/v1/keyspaces/", o->id.name);
 }
 
@@ -273,7 +275,7 @@ void drop_keyspace(struct planner *p, const struct spec_object *k)
 
     if (spec_find_keyspace(p->file, k->id.name)) return; /* in the wrong section */
     (void)step_begin(p, k, SPEC_DROP);
-    if (step_may_delete_data(p, k) && plan_rehearse(p, k, &cmd))
+    if (step_may_delete_data(p, k, k->id, NULL) && plan_rehearse(p, k, &cmd))
         step_post(p, "/v1/keyspaces/", k->id.name, "/drop", NULL);
 }
 

@@ -80,6 +80,7 @@ static void add_step(struct planner *p, const struct spec_object *o,
 {
     const struct core_topic_config *old = &now->topic_config;
     bool creates = change->action == CORE_TOPIC_CREATE;
+    const struct core_topic_config wanted = change->set;
     struct core_topic_config set = {0};
     struct buf body = {0};
 
@@ -93,6 +94,7 @@ static void add_step(struct planner *p, const struct spec_object *o,
         return;
     (void)step_begin(p, o, creates ? SPEC_CREATE : SPEC_CHANGE);
     if (creates) form_put(&body, STR("name"), o->id.name);
+    if (!creates) guard_topics(p, o, &wanted);
     put_count(p, &body, STR("partitions"), now->part_count, change->partitions);
     put_count(p, &body, STR("replicas"), now->settings[CORE_REPLICAS], change->replicas);
     u32 params = 3;
@@ -101,6 +103,9 @@ static void add_step(struct planner *p, const struct spec_object *o,
         str name = str_of(core_topic_setting_info(s)->names[scope_of(o)]);
         form_put(&body, name, print_setting(p, &set, s));
         step_note(p, name, print_setting(p, old, s), print_setting(p, &set, s));
+        if (change->unset & CORE_TOPIC_BIT(s) && topic_default_is_weaker(s, old->values[s]))
+            (void)plan_is_stated(
+                p, o, (struct spec_change){name, print_setting(p, old, s), STR("default")});
         params++;
     }
     if (o->id.kind == SPEC_KAFKA)
@@ -149,6 +154,6 @@ void drop_topic(struct planner *p, const struct spec_object *topic)
         .action = CORE_TOPIC_DELETE, .id = core_topic_named(p->map, topic->id.name)->topic_id};
 
     (void)step_begin(p, topic, SPEC_DROP);
-    if (step_may_delete_data(p, topic) && try_change(p, topic, &change))
+    if (step_may_delete_data(p, topic, topic->id, NULL) && try_change(p, topic, &change))
         step_post(p, "/v1/topics/", topic->id.name, "/drop", NULL);
 }

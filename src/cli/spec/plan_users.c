@@ -26,6 +26,17 @@ static str rules_on_one_line(struct planner *p, const struct spec_object *o)
     return plan_take(p, &text);
 }
 
+/* It looks inside selectors too, because the refusal of a selector would quote it. */
+static bool has_secret(str rules)
+{
+    while (rules.len) {
+        str word = str_next_word(&rules);
+        (void)option_take_prefix(&word, STR("("));
+        if (word.len && word.at[0] && strchr("><#$!", word.at[0])) return true;
+    }
+    return false;
+}
+
 /* Returns the rules in their shortest spelling; `at` is NULL after a problem. */
 static str read_rules(struct planner *p, const struct spec_object *o)
 {
@@ -38,13 +49,10 @@ static str read_rules(struct planner *p, const struct spec_object *o)
     str text = rules_on_one_line(p, o), rest = text;
     struct auth_rules *rules = auth_rules_new();
     struct buf shortest = {0};
-    bool ok = true;
+    bool ok = !has_secret(text) ||
+              plan_fail(p, o, field->line, "rules may not contain a secret; use password-file");
 
     for (str word; ok && (word = auth_rules_next_word(&rest)).len;) {
-        if (word.at[0] && strchr("><#$!", word.at[0])) {
-            ok = plan_fail(p, o, field->line, "rules may not contain a secret; use password-file");
-            break;
-        }
         const char *problem = acl_word_problem(word);
         if (!problem) problem = auth_rules_take(rules, word);
         if (!problem && is_role(o) && str_is_word(word, "off")) problem = "a role cannot be off";
@@ -189,6 +197,15 @@ static u32 fill_request(const struct words *w, u32 first, u32 end, struct buf *b
     return at;
 }
 
+/* Between two requests, the caller would lack the rights to send the second one. */
+static bool governs_caller(const struct planner *p, const struct spec_object *o)
+{
+    const struct spec_id id = {SPEC_USER, .name = p->options->caller};
+    const struct spec_object *caller = spec_find(p->cluster, id);
+
+    return is_role(o) ? caller && user_refers_to(caller, o->id) : str_equal(o->id.name, id.name);
+}
+
 static void post_words(struct planner *p, const struct spec_object *o, const struct words *w,
                        u32 first_command)
 {
@@ -197,12 +214,12 @@ static void post_words(struct planner *p, const struct spec_object *o, const str
     for (u32 at = 0, end; at < w->count; at = end) {
         end = fill_request(w, at, w->count, &body);
         if (end < w->count && end > first_command) end = fill_request(w, at, first_command, &body);
-        bool is_caller = !is_role(o) && str_equal(o->id.name, p->options->caller);
+        bool is_caller = governs_caller(p, o);
         if (end == at || (is_caller && end < w->count)) {
             (void)plan_fail(p, o, 0,
-                            "%s must fit into one request of %d words and 8 KiB; move some into a "
-                            "role",
-                            is_caller ? "the caller's rules" : "the rules about commands",
+                            "%s must fit into one request of %d words and 8 KiB; move some into "
+                            "another role",
+                            is_caller ? "rules that the caller has" : "the rules about commands",
                             REQUEST_WORDS_MAX);
             break;
         }

@@ -146,7 +146,7 @@ static bool next_key(struct spec_reader *r, bool ignores_case, struct key *out)
     if (r->event.type != YAML_SCALAR_EVENT || !name.len || name.len > SPEC_NAME_BYTES_MAX)
         return spec_fail(r->problems, out->line, "expected a name of 1 to %d bytes",
                          SPEC_NAME_BYTES_MAX);
-    if (str_begins(name, STR("\xc2\xa0")))
+    if (r->event.data.scalar.plain_implicit && str_begins(name, STR("\xc2\xa0")))
         return spec_fail(r->problems, out->line, "the indentation is wrong");
     out->name = spec_keep(&r->spec->arena, name);
     u8 *copy = (u8 *)(uintptr_t)out->name.at;

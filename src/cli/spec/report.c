@@ -1,6 +1,8 @@
 /* See report.h. */
 #include "cli/spec/report.h"
 
+#include "base/escape.h"
+
 #include <stdio.h>
 
 static void put_id(struct buf *out, bool *first, struct spec_id id)
@@ -51,10 +53,12 @@ void spec_report_step(struct spec_report *r, const struct spec_step *step)
            step->deletes_data ? " (deletes data)" : "");
     for (u32 i = 0; i < step->change_count; i++) {
         const struct spec_change *c = &step->changes[i];
-        bool has_old = step->action == SPEC_CHANGE && c->from.len;
-        printf("    %.*s: %.*s%s%.*s\n", STR_ARG(c->name), has_old ? (int)c->from.len : 0,
-               (const char *)c->from.at, has_old ? " -> " : "",
-               STR_ARG(c->to.len ? c->to : STR("\"\"")));
+        struct buf values = {0};
+        if (step->action == SPEC_CHANGE) escape_append(&values, c->from);
+        if (values.len) buf_append_text(&values, " -> ");
+        escape_append(&values, c->to.len ? c->to : STR("\"\""));
+        printf("    %.*s: %.*s\n", STR_ARG(c->name), STR_ARG(buf_str(&values)));
+        buf_done(&values);
     }
     (void)fflush(stdout);
 }

@@ -1,6 +1,7 @@
 /* See spec.h. */
 #include "cli/spec/spec.h"
 
+#include "base/escape.h"
 #include "base/search.h"
 #include "security/auth/rules.h"
 
@@ -97,6 +98,15 @@ struct spec_object *spec_next(const struct spec *s, enum spec_kind kind,
     return at < s->count && s->objects[at]->id.kind == kind ? s->objects[at] : NULL;
 }
 
+struct spec_object *spec_next_in(const struct spec *s, enum spec_kind kind, str keyspace,
+                                 const struct spec_object *after)
+{
+    const struct spec_object start = {.id = {kind, keyspace, STR("")}};
+    struct spec_object *o = spec_next(s, kind, after ? after : &start);
+
+    return o && str_equal(o->id.keyspace, keyspace) ? o : NULL;
+}
+
 struct spec_object *spec_add(struct spec *s, struct spec_id id, u32 line)
 {
     if (spec_find(s, id)) return NULL;
@@ -120,10 +130,14 @@ bool spec_is_builtin(struct spec_id id)
 struct spec_label spec_label(struct spec_id id)
 {
     struct spec_label label;
+    struct buf text = {0};
 
-    (void)snprintf(label.text, sizeof label.text, "%s%s%.*s%s%.*s", spec_kinds[id.kind].noun,
-                   id.name.len ? " " : "", STR_ARG(id.name), id.keyspace.len ? " of " : "",
-                   STR_ARG(id.keyspace));
+    buf_printf(&text, "%s%s", spec_kinds[id.kind].noun, id.name.len ? " " : "");
+    escape_append(&text, id.name);
+    if (id.keyspace.len) buf_append_text(&text, " of ");
+    escape_append(&text, id.keyspace);
+    (void)snprintf(label.text, sizeof label.text, "%.*s", STR_ARG(buf_str(&text)));
+    buf_done(&text);
     return label;
 }
 

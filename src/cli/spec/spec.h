@@ -60,7 +60,6 @@ struct spec_field { /* the items of a list are adjacent fields of one name */
     bool is_hidden; /* `quorate spec` does not print it */
 };
 
-enum spec_data { SPEC_DATA_UNKNOWN, SPEC_DATA_NONE, SPEC_DATA_SOME };
 enum spec_password { SPEC_PASSWORD_UNKNOWN, SPEC_PASSWORD_SAME, SPEC_PASSWORD_OTHER };
 
 struct spec_facts {     /* of an object in a cluster */
@@ -69,9 +68,9 @@ struct spec_facts {     /* of an object in a cluster */
     str pending;        /* its state, while that is one that --wait waits to end */
     u64 serial;         /* differs if it was dropped and created again */
     str rack;
-    enum spec_data data;
-    u32 unread;  /* of a keyspace: a bit for each nested kind whose listing was refused */
-    str refusal; /* the latest of those refusals */
+    bool has_keys; /* known only of a keyspace that is to get a view or a link */
+    u32 unread;    /* of a keyspace: a bit for each nested kind whose listing was refused */
+    str refusal;   /* the latest of those refusals */
     u32 password_count;
     bool has_scram;
     enum spec_password password; /* compared with the file's */
@@ -116,6 +115,9 @@ struct spec_object *spec_find_keyspace(const struct spec *s, str name); /* or bu
 /* The object of a kind that follows the id of `after`, or the first one. NULL: there is none. */
 struct spec_object *spec_next(const struct spec *s, enum spec_kind kind,
                               const struct spec_object *after);
+/* The same among the definitions of one keyspace. */
+struct spec_object *spec_next_in(const struct spec *s, enum spec_kind kind, str keyspace,
+                                 const struct spec_object *after);
 #define SPEC_EACH(o, s, kind)                                                                      \
     for (struct spec_object * (o) = NULL; ((o) = spec_next((s), (kind), (o)));)
 

@@ -96,7 +96,7 @@ static int make_plan(struct round *r, bool is_only_shown)
     const struct verb_call *call = r->client.call;
 
     if (!spec_fetch(&r->client, r->file, &r->cluster) ||
-        !spec_fetch_facts(&r->client, r->file, call->prune, &r->cluster))
+        !spec_fetch_facts(&r->client, r->file, &r->cluster))
         return fail(r);
     const struct spec_options options = {.prune = call->prune,
                                          .accept_risk = call->accept_risk,
@@ -178,7 +178,7 @@ static int send_plan(struct round *r, nanos timeout)
         if (steps[i].may_end_login && timeout && !spec_wait(c, r->file, timeout))
             return fail_step(r, &steps[i]);
         if (steps[i].may_end_login) timeout = 0;
-        if (!spec_execute(c, &r->cluster, &steps[i])) return fail_step(r, &steps[i]);
+        if (!spec_execute(c, &steps[i])) return fail_step(r, &steps[i]);
         spec_report_step(&r->report, &steps[i]);
     }
     return !timeout || spec_wait(c, r->file, timeout) ? EXIT_OK : fail(r);

@@ -2,6 +2,8 @@
 
 #include "base/testing/test.h"
 
+#include <stdio.h>
+
 #define PRUNE .prune = true
 #define USERS "users: {default: 'off', admin: on role=admin, ann: on home=default ~a:* +get}\n"
 
@@ -120,10 +122,112 @@ TEST(plan, prunes_only_listed_sections_and_with_consent)
 
     CHECK_PLAIN(present, "keyspaces: {}\nusers: {}\n", "");
     CHECK_PLAN(present, "topics: {}\n", "", PRUNE);
-    CHECK_PLAN(present, "keyspaces: {}\n", "8: keyspace a: this would delete any data", PRUNE);
+    CHECK_PLAN(present, "keyspaces: {}\n", "8: keyspace a: dropping it would delete data", PRUNE);
     CHECK_PLAN(present, "keyspaces: {}\n", "Q.ORIGIN DROP\n/v1/keyspaces/a/drop \n", PRUNE,
                .losses = (const char *[]){"a"}, .loss_count = 1);
     CHECK_PLAN(present, "users: {}\n", "9: user admin: --prune would drop the user who", PRUNE);
+}
+
+#define TOPIC(settings) "topics: {t: {partitions: 1, replicas: 3, " settings "}}\n"
+#define ACCEPT(name)    .losses = (const char *[]){name}, .loss_count = 1
+
+static void check_keyspace(const char *old, const char *new, const char *expected)
+{
+    char present[200], wanted[200];
+
+    (void)snprintf(present, sizeof present, "  a: {%s}\n", old);
+    (void)snprintf(wanted, sizeof wanted, "keyspaces: {a: {%s}}\n", new);
+    CHECK_PLAIN(present, wanted, expected);
+}
+#define DELETES(setting) "2: keyspace a: the new value of " setting " would delete data"
+#define MISSING(setting) "2: keyspace a: " setting " is missing"
+
+TEST(plan, needs_consent_for_a_setting_that_deletes_keys_or_history)
+{
+    check_keyspace("history: 7d", "", DELETES("history"));
+    check_keyspace("history: 1h, history-bytes: 1gb", "history: 1h", DELETES("history-bytes"));
+    check_keyspace("model: etcd", "model: etcd, history: 1h", DELETES("history"));
+    check_keyspace("model: etcd, history-revisions: 90", "model: etcd, history-revisions: 9",
+                   DELETES("history-revisions"));
+    check_keyspace("policy: allkeys-lru", "policy: allkeys-lru, maxmemory: 9",
+                   DELETES("maxmemory"));
+    check_keyspace("maxmemory: 9", "maxmemory: 9, policy: volatile-lru", DELETES("policy"));
+    check_keyspace("maxmemory: 9, policy: volatile-lru", "maxmemory: 9, policy: allkeys-lru",
+                   DELETES("policy"));
+    check_keyspace("model: etcd, history: 1h", "model: etcd", "/v1/keyspaces/a history=none\n");
+    check_keyspace("maxmemory: 9, policy: allkeys-lru", "maxmemory: 10, policy: allkeys-lfu",
+                   "/v1/keyspaces/a maxmemory=10&policy=allkeys-lfu\n");
+    CHECK_PLAN("  a: {history: 7d}\n", "keyspaces: {a: }\n", "/v1/keyspaces/a history=none\n",
+               ACCEPT("a"));
+}
+
+TEST(plan, needs_consent_for_a_setting_that_deletes_records)
+{
+    CHECK_PLAIN(TOPIC("retention.ms: -1"), "topics: {t: }\n",
+                "2: topic t: the new value of retention.ms would delete data; confirm with "
+                "--accept-loss topic:t");
+    CHECK_PLAIN(TOPIC("cleanup.policy: compact"), "topics: {t: }\n",
+                "2: topic t: the new value of cleanup.policy");
+    CHECK_PLAIN(TOPIC(""), TOPIC("retention.bytes: 5"),
+                "2: topic t: the new value of retention.bytes");
+    CHECK_PLAIN(TOPIC(""), "kafka: {log.retention.ms: 5}\n",
+                "2: kafka: the new value of log.retention.ms");
+    CHECK_PLAIN(TOPIC("retention.ms: 9"), "kafka: {log.retention.ms: 5}\n",
+                "/v1/kafka/settings log.retention.ms=5\n");
+    CHECK_PLAN(TOPIC("retention.ms: -1"), "topics: {t: }\n", "/v1/topics/t retention.ms=default\n",
+               ACCEPT("topic:t"));
+    CHECK_PLAN(TOPIC(""), "topics: {}\n", "8: topic t: dropping it", PRUNE, ACCEPT("t"));
+}
+
+TEST(plan, weakens_only_what_the_file_states)
+{
+    check_keyspace("replicas: 5", "", MISSING("replicas"));
+    check_keyspace("datacentres: fra", "", MISSING("datacentres"));
+    check_keyspace("observers: 1", "", MISSING("observers"));
+    check_keyspace("require-fence: lock", "", MISSING("require-fence"));
+    check_keyspace("level: quorum", "", MISSING("level"));
+    check_keyspace("model: etcd, auth: required", "model: etcd", MISSING("auth"));
+    check_keyspace("consistency: eventual, write: 3", "consistency: eventual", MISSING("write"));
+    check_keyspace("consistency: eventual, conflict: siblings", "consistency: eventual",
+                   MISSING("conflict"));
+    check_keyspace("consistency: eventual, write: 1", "consistency: eventual",
+                   "/v1/keyspaces/a write=0\n");
+    check_keyspace("datacentres: fra, require-fence: lock",
+                   "datacentres: none, require-fence: none",
+                   "/v1/keyspaces/a require-fence=none&datacentres=\n");
+    check_keyspace("origin: {url: 'http://h/$key', write: behind, conditional: no}",
+                   "origin: {url: 'http://h/$key'}", "2: origin of a: write is missing");
+}
+
+TEST(plan, keeps_a_pause_that_the_file_omits)
+{
+    struct spec_problems problems = {0};
+    struct spec cluster, file;
+    struct spec_plan plan;
+
+    sample_cluster("", &cluster);
+    (void)spec_add_field(&cluster, spec_next(&cluster, SPEC_SETTINGS, NULL), STR("paused"),
+                         STR("yes"));
+    CHECK(spec_read(STR("version: 1\nsettings: {}\n"), &file, &problems));
+    CHECK(spec_plan_make(&file, &cluster, &(struct spec_options){0}, &plan, &problems));
+    CHECK_EQ(plan.count, 0);
+    spec_plan_done(&plan);
+    spec_done(&file);
+    spec_done(&cluster);
+}
+
+TEST(plan, removes_each_kind_of_old_rule)
+{
+    CHECK_PLAIN("users:\n  admin: on role=admin\n"
+                "  ann: on nopass cert=x range=r:default:a:b allow=read:topic:t (+get ~a)\n",
+                "users: {ann: 'on'}\n",
+                "/v1/users/ann word=resetcert&word=resetranges&word=resetacls&word=resetpass&"
+                "word=clearselectors&word=resetkeys&word=resetchannels&word=-%40all&word=on\n");
+}
+
+TEST(plan, quotes_no_secret)
+{
+    CHECK_PLAIN(USERS, "users: {ann: on (>hunter2 +get)}\n", "2: user ann: rules may not contain");
 }
 
 TEST(plan, changes_the_caller_last)
@@ -160,6 +264,9 @@ TEST(plan, sends_long_rules_with_limits_first_and_commands_together)
     CHECK(str_begins(buf_str(&out), STR("/v1/roles/r word=reset&word=on&word=from")));
     CHECK(strstr((const char *)buf_bytes(&out),
                  "\n/v1/roles/r word=%2B%40all&word=-get&word=-set\n"));
+    CHECK_PLAN("roles: {r: +get}\nusers: {admin: on role=admin, op: on role=r}\n",
+               (const char *)buf_bytes(&file), "3: role r: rules that the caller has must fit",
+               .caller = STR("op"));
     buf_done(&file);
     buf_done(&out);
 }
@@ -169,5 +276,10 @@ TEST_MAIN(RUN(plan, compares_meanings_and_not_spellings),
           RUN(plan, creates_what_others_name_first),
           RUN(plan, judges_each_step_after_those_before_it), RUN(plan, never_drops_and_creates),
           RUN(plan, prunes_only_listed_sections_and_with_consent),
-          RUN(plan, changes_the_caller_last), RUN(plan, leaves_no_open_user_for_a_new_keyspace),
+          RUN(plan, needs_consent_for_a_setting_that_deletes_keys_or_history),
+          RUN(plan, needs_consent_for_a_setting_that_deletes_records),
+          RUN(plan, weakens_only_what_the_file_states),
+          RUN(plan, keeps_a_pause_that_the_file_omits), RUN(plan, removes_each_kind_of_old_rule),
+          RUN(plan, quotes_no_secret), RUN(plan, changes_the_caller_last),
+          RUN(plan, leaves_no_open_user_for_a_new_keyspace),
           RUN(plan, sends_long_rules_with_limits_first_and_commands_together))

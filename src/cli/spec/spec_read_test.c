@@ -50,6 +50,8 @@ TEST(read, refuses_what_yaml_would_silently_drop)
     check_refused("version: 1\nkeyspaces: {a: }\nbuckets: {a: }\n", 3, "twice; see line 2");
     check_refused("version: 1\nsettings:\n  paused: no\n  PAUSED: yes\n", 4, "twice; see line 3");
     check_refused("version: 1\nusers: {}\nusers: {}\n", 3, "twice");
+    check_refused("version: 1\nroles: {\"a\\nb\": x, \"a\\nb\": x}\n", 2,
+                  "role a\\u000ab is given");
 }
 
 TEST(read, takes_the_spellings_of_editors)
@@ -68,8 +70,10 @@ TEST(write, keeps_any_bytes)
                                "      g: \"one\\r\\n\"\n"
                                "    indexes:\n      i: [PREFIX, 1, !!binary \"/wA=\", \"a b\"]\n"
                                "topics: {}\n";
+    static const char name[] = "version: 1\nroles:\n  \"\xc2\xa0r\": \"+get\"\n";
 
     check_written(text, text);
+    check_written(name, name);
 }
 
 TEST_MAIN(RUN(read, names_the_line_and_the_cause), RUN(read, refuses_what_yaml_would_silently_drop),

@@ -2,6 +2,7 @@
 #include "cli/spec/plan_internal.h"
 
 #include "cli/common/values.h"
+#include "wire/s3/text.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -20,14 +21,16 @@ bool plan_fail(struct planner *p, const struct spec_object *o, u32 line, const c
     return spec_fail(p->problems, line ? line : o->line, "%s: %s", spec_label(o->id).text, text);
 }
 
-static bool is_name_byte(u8 byte) { return isalnum(byte) || byte == '-' || byte == '.'; }
+static bool is_name_byte(u8 byte)
+{
+    return isalnum(byte) || byte == '-' || byte == '.' || byte == '_';
+}
 
 /* The cluster's refusals name the setting that they are about before any other. */
 static u32 line_of_first_named(const struct spec_object *o, str reason)
 {
     for (size_t at = 0, end; reason.at && at < reason.len; at = end + 1) {
-        for (end = at; end < reason.len && (is_name_byte(reason.at[end]) || reason.at[end] == '_');)
-            end++;
+        for (end = at; end < reason.len && is_name_byte(reason.at[end]);) end++;
         for (u32 i = 0; i < o->field_count; i++)
             if (str_equal(o->fields[i].name, str_from(reason.at + at, end - at)))
                 return o->fields[i].line;
@@ -56,14 +59,18 @@ bool plan_fail_fixed(struct planner *p, const struct spec_object *o, const char 
                      name, STR_ARG(from), f ? "has" : "implies", STR_ARG(to));
 }
 
+bool name_is_among(str name, const char *names)
+{
+    for (str rest = str_of(names); rest.len;)
+        if (str_equal(name, str_next_word(&rest))) return true;
+    return false;
+}
+
 bool plan_has_only(struct planner *p, const struct spec_object *o, const char *names)
 {
     for (u32 i = 0; i < o->field_count; i++) {
         const struct spec_field *f = &o->fields[i];
-        str rest = str_of(names), name;
-        do name = str_next_word(&rest);
-        while (name.len && !str_equal(name, f->name));
-        if (!name.len)
+        if (!name_is_among(f->name, names))
             return plan_fail(p, o, f->line, "there is no setting %.*s here; there are: %s",
                              STR_ARG(f->name), names);
     }
@@ -105,22 +112,12 @@ str plan_printf(struct planner *p, const char *format, ...)
     return spec_keep(&p->plan->arena, str_of(text));
 }
 
-void spec_put_escaped(struct buf *out, str text)
-{
-    for (size_t i = 0; i < text.len; i++) {
-        if (is_name_byte(text.at[i]) || text.at[i] == '_')
-            buf_append_u8(out, text.at[i]);
-        else
-            buf_printf(out, "%%%02X", text.at[i]);
-    }
-}
-
 void form_put(struct buf *body, str name, str value)
 {
     if (body->len) buf_append_u8(body, '&');
-    spec_put_escaped(body, name);
+    s3_uri_encode(name, S3_ENCODE_SLASHES, body);
     buf_append_u8(body, '=');
-    spec_put_escaped(body, value);
+    s3_uri_encode(value, S3_ENCODE_SLASHES, body);
 }
 
 /* ---- Steps ---- */
@@ -173,7 +170,7 @@ void step_post(struct planner *p, const char *prefix, str name, const char *suff
     struct buf path = {0};
 
     buf_append_text(&path, prefix);
-    spec_put_escaped(&path, name);
+    s3_uri_encode(name, S3_ENCODE_SLASHES, &path);
     buf_append_text(&path, suffix);
     add_request(p, (struct spec_request){.path = (const char *)plan_take(p, &path).at,
                                          .body = body ? plan_take(p, body) : STR("")});
@@ -187,28 +184,20 @@ void step_command(struct planner *p, const str *words, u32 count)
     add_request(p, (struct spec_request){.words = kept, .word_count = count});
 }
 
-struct spec_id spec_data_holder(const struct spec *s, struct spec_id id)
+/* An empty keyspace or topic is no exception: a client could write to it just before the step. */
+bool step_may_delete_data(struct planner *p, const struct spec_object *o, struct spec_id holder,
+                          const char *setting)
 {
-    const struct spec_object *k = spec_find_keyspace(s, id.keyspace);
+    const struct spec_field *f = setting ? spec_field(o, setting) : NULL;
+    str name = plan_printf(p, "%s%.*s", holder.kind == SPEC_TOPIC ? "topic:" : "",
+                           STR_ARG(holder.name));
 
-    if (!spec_is_nested(id.kind)) return id;
-    return (struct spec_id){k ? k->id.kind : SPEC_KEYSPACE, .name = id.keyspace};
-}
-
-bool step_may_delete_data(struct planner *p, const struct spec_object *o)
-{
-    struct spec_id id = spec_data_holder(p->cluster, o->id);
-    const struct spec_object *holder = spec_find(p->cluster, id);
-    str name = plan_printf(p, "%s%.*s", id.kind == SPEC_TOPIC ? "topic:" : "", STR_ARG(id.name));
-    bool is_empty = !holder || holder->facts.data == SPEC_DATA_NONE;
-    bool is_accepted = p->options->accepts_any_loss && !is_empty;
-
+    latest(p)->deletes_data = true;
     for (u32 i = 0; i < p->options->loss_count; i++)
-        is_accepted |= str_equal(name, str_of(p->options->losses[i]));
-    latest(p)->deletes_data = is_accepted && !is_empty;
-    latest(p)->needs_no_data = !is_accepted;
-    return is_accepted || is_empty ||
-           plan_fail(p, o, 0, "this would delete %s; confirm with --accept-loss %.*s",
-                     holder->facts.data == SPEC_DATA_SOME ? "data" : "any data that it has",
+        if (str_equal(name, str_of(p->options->losses[i]))) return true;
+    return p->options->accepts_any_loss ||
+           plan_fail(p, o, f ? f->line : 0,
+                     "%s%s would delete data; confirm with --accept-loss %.*s",
+                     setting ? "the new value of " : "dropping it", setting ? setting : "",
                      STR_ARG(name));
 }

@@ -154,16 +154,14 @@ static void put_object(struct buf *out, const struct spec_object *o, str name, u
 static void put_section(struct buf *out, const struct spec *s, enum spec_kind kind, str keyspace,
                         u32 depth)
 {
-    const struct spec_object before = {.id = {kind, keyspace, STR("")}};
-    const struct spec_object *single = spec_find(s, before.id);
+    const struct spec_object *single = spec_find(s, (struct spec_id){kind, keyspace, STR("")});
     str section = str_of(spec_kinds[kind].section);
     size_t line = out->len;
 
     if (single) put_object(out, single, section, depth);
     if (spec_kinds[kind].is_single) return;
     size_t start = open_mapping(out, section, depth);
-    for (const struct spec_object *o = &before;
-         (o = spec_next(s, kind, o)) && str_equal(o->id.keyspace, keyspace);)
+    for (const struct spec_object *o = NULL; (o = spec_next_in(s, kind, keyspace, o));)
         if (!o->facts.is_implicit) put_object(out, o, o->id.name, depth + 1);
     if (out->len == start && spec_is_nested(kind))
         buf_truncate(out, line);
