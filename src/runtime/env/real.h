@@ -432,6 +432,7 @@ struct real_env {
     struct posts posts;
     struct security security;
     struct proxied proxied;
+    struct injector *injector; /* injector.c; NULL: there is none */
 };
 
 static inline struct real_env *real_of(struct env *env)
