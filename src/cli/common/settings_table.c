@@ -208,6 +208,8 @@ const struct setting settings_table[SETTING_COUNT] = {
                      "CA certificates used to verify linked clusters (default: the system's)"},
     [SET_DEBUG_COMMANDS] = {"debug-commands", KIND_SWITCH, BOTH | PASSED_ON, "on|off", "off", 0, 0,
                             looking, "allow DEBUG SLEEP and similar commands"},
+    [SET_ALLOW_CHAOS] = {"allow-chaos", KIND_SWITCH, BOTH | PASSED_ON, "on|off", "off", 0, 0,
+                         looking, "let users with +admin.chaos inject faults into this node, with quorate chaos"},
     [SET_DIE_WITH_PARENT] = {"die-with-parent", KIND_NUMBER, FOR_START | HIDDEN, "PID", NULL, 1,
                              INT32_MAX, looking,
                              "exit when the parent process PID exits"},

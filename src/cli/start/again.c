@@ -1,14 +1,18 @@
 #include "cli/start/again.h"
 
 #include "base/mem.h"
+#include "runtime/env/env_real.h"
+#include "runtime/env/injector.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #define COUNT "QUORATE_STARTED_AGAIN" /* of this process */
+#define DOWN_UNTIL "QUORATE_DOWN_UNTIL"
 
 static bool count_one(u64 most)
 {
@@ -33,4 +37,21 @@ void again_start(int argc, char **argv, u64 most, const char **why)
         *why = strerror(errno);
     }
     mem_free(words);
+}
+
+bool again_postpone(nanos until)
+{
+    char text[24];
+
+    snprintf(text, sizeof text, "%lu", until);
+    return setenv(DOWN_UNTIL, text, 1) == 0;
+}
+
+void again_wait(void)
+{
+    const char *text = getenv(DOWN_UNTIL);
+    nanos until = text ? strtoull(text, NULL, 10) : 0, now = env_real_mono();
+
+    unsetenv(DOWN_UNTIL);
+    if (until > now) poll(NULL, 0, (int)u64_min((until - now) / NANOS_MS, CHAOS_FAULT_MS_MAX));
 }

@@ -11,3 +11,7 @@
 
 /* argv as a subcommand has it. Returns only if it cannot be done, or has been done `most` times before: *why. */
 void again_start(int argc, char **argv, u64 most, const char **why);
+
+/* For an injected crash: the next process of again_start stays down until then, by env_real_mono. */
+bool again_postpone(nanos until);
+void again_wait(void); /* in that process */

@@ -15,6 +15,7 @@
 #include "cli/start/tls_settings.h"
 #include "cli/common/values.h"
 #include "runtime/env/env_real.h"
+#include "runtime/env/injector.h"
 #include "runtime/reactor/reactors.h"
 #include "frontend/doors.h"
 #include "server/self/address.h"
@@ -46,6 +47,7 @@ struct running {
     struct memory_watch memory;
     struct env *env;
     struct reactors *reactors; /* beside the first; NULL: none */
+    struct injector *injector; /* NULL: without --allow-chaos */
     struct node *node;
     const char *store; /* its directory */
     struct jwt_reload token_keys;
@@ -256,6 +258,17 @@ static void become_new(const struct running *r, u64 most)
     env_log(r->env, LOG_ERROR, "the node will not restart automatically: %s", why);
 }
 
+static bool turn_with_faults(void *context)
+{
+    struct running *r = context;
+    bool more = turn(r);
+
+    if (node_is_stopping(r->node)) injector_end(r->injector); /* a crash would undo the stop */
+    nanos down_until = injector_after_turn(r->injector);
+    if (down_until && again_postpone(down_until)) become_new(r, AGAIN_ALWAYS);
+    return more;
+}
+
 /* Where a start mends what the node met, this is one; else it returns. */
 static void start_again(const struct running *r, bool wants_space)
 {
@@ -267,7 +280,7 @@ static void start_again(const struct running *r, bool wants_space)
 
 static int run(struct running *r)
 {
-    env_real_run(r->env, turn, r);
+    env_real_run(r->env, r->injector ? turn_with_faults : turn, r);
     const char *failure = node_failure(r->node);
     if (!failure && node_begins_again(r->node)) {
         become_new(r, AGAIN_MAX);
@@ -286,8 +299,10 @@ static int run(struct running *r)
 static void close_env(struct running *r)
 {
     reactors_free(r->reactors);
+    injector_free(r->injector);
     env_real_free(r->env);
     r->reactors = NULL;
+    r->injector = NULL;
     r->env = NULL;
 }
 
@@ -299,11 +314,14 @@ static u32 reactors_wanted(const struct settings *s)
 }
 
 static err open_once(struct running *r, const struct settings *s, const struct env_real_options *options,
-                     const struct node_config *config, char *problem, size_t size)
+                     struct node_config *config, char *problem, size_t size)
 {
     err e = env_real_new(options, &r->env, problem, size);
     if (e) return e;
     jwt_settings_reload(s, config, r->env, &r->token_keys);
+    if (settings_switch(s, SET_ALLOW_CHAOS))
+        r->injector = injector_new(r->env, BIT(NODE_PEER_DIALLED) | BIT(NODE_PEER_ACCEPTED));
+    config->injector = r->injector;
     r->reactors = reactors_start(r->env, reactors_wanted(s), (u32)settings_number(s, SET_RESTLESS));
     if (!settings_switch(s, SET_SPREAD_GROUPS)) reactors_keep_guests(r->reactors);
     e = node_new(r->env, config, quorate_doors, problem, size, &r->node);
@@ -313,7 +331,7 @@ static err open_once(struct running *r, const struct settings *s, const struct e
 
 /* A full disk is waited for, as whoever makes space there should not have to start the node as well. */
 static err open_node(struct running *r, const struct settings *s, const struct env_real_options *options,
-                     const struct node_config *config, char *problem, size_t size)
+                     struct node_config *config, char *problem, size_t size)
 {
     for (u64 looks = 0;; looks++) {
         problem[0] = 0;
@@ -402,6 +420,7 @@ int start_main(int argc, char **argv)
 
     env_real_hold_hangup();
     prctl(PR_SET_NAME, "quorate"); /* the demo runs us as /proc/self/exe */
+    again_wait();
     switch (settings_read(&s, FOR_START, argc, argv, problem, sizeof problem)) {
     case SETTINGS_HELP:
         print_help();

@@ -5,6 +5,7 @@
 #include "base/buf.h"
 #include "server/access/access.h"
 #include "frontend/admin/admin.h"
+#include "frontend/admin/chaos.h"
 #include "server/cluster/wish.h"
 #include "server/http/server.h"
 #include "server/node/members.h"
@@ -72,6 +73,7 @@ struct admin_door {
     struct list questions; /* to other nodes, under way: page_peers.c */
     u64 questions_asked;
     struct list bucket_jobs; /* buckets.c */
+    struct chaos_lease chaos; /* chaos.c */
     struct page_survey *survey; /* page_survey.c; NULL: nobody has asked yet */
 };
 
@@ -142,6 +144,7 @@ enum admin_right {
     ADMIN_RIGHT_WRITE,
     ADMIN_RIGHT_USERS,
     ADMIN_RIGHT_BACKUP,
+    ADMIN_RIGHT_CHAOS,
 };
 /* Takes the request's credentials. False: admin_http_known is called in a later turn. */
 bool admin_login(struct admin_client *c);

@@ -103,4 +103,6 @@ const struct door_ops admin_door_ops = {.name = "admin",
                                         .turn = admin_door_turn,
                                         .flush = admin_door_flush,
                                         .deadline = deadline,
+                                        .metrics = admin_chaos_metrics,
+                                        .status = admin_chaos_status,
                                         .limits = put_limits};

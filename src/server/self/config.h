@@ -161,6 +161,7 @@ struct node_config { /* node_config_defaults fills everything; the command line 
     void *open_kvs_context;
     node_read_master_fn read_master; /* NULL: nothing is encrypted */
     void *master_context;
+    struct injector *injector; /* of --allow-chaos; NULL: the node injects no faults */
 };
 
 /* The largest payload that an entry, and so a frame of the log, can have. */

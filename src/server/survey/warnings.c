@@ -317,6 +317,30 @@ static bool warn_of_packets(const struct json *l, u64 id, struct warnings *w)
     return port;
 }
 
+/* Every node with --allow-chaos reports the run, so the first report of a fault suffices. */
+static void warn_of_chaos(const struct survey *s, struct warnings *w)
+{
+    str run = {0};
+
+    for (const struct survey_node *n = s->each; n < s->each + s->count; n++) {
+        const struct json *l = &n->local;
+        u32 chaos = n->answers ? json_get(l, 0, "chaos") : 0;
+        u32 nodes = chaos ? json_get(l, chaos, "nodes") : 0;
+        if (chaos) run = json_get_str(l, chaos, "run");
+        if (!nodes) continue;
+        for (u32 i = json_each(l, nodes, 0); i; i = json_each(l, nodes, i))
+            warn(w, WARNING_TROUBLE,
+                 "chaos run %.*s injects a %.*s fault into node %lu for another %s: quorate chaos "
+                 "stop ends the run",
+                 STR_ARG(run), STR_ARG(json_get_str(l, chaos, "fault")), json_u64(l, i),
+                 units_ms(json_get_u64(l, chaos, "ms-left")).at);
+        return;
+    }
+    if (run.len)
+        warn(w, WARNING_NOTE, "chaos run %.*s is in progress: quorate chaos stop ends the run",
+             STR_ARG(run));
+}
+
 static void warn_of_nodes(const struct survey *s, struct warnings *w)
 {
     const struct json *j = &s->nodes;
@@ -692,6 +716,7 @@ void warnings_take(struct survey *s, struct warnings *w)
     u32 groups = json_get(&s->groups, 0, "groups"), blocked = json_get(&s->plan, 0, "blocked");
     u32 short_groups = 0;
 
+    warn_of_chaos(s, w);
     warn_of_nodes(s, w);
     warn_of_objects(s, w);
     for (u32 g = json_each(&s->groups, groups, 0); g; g = json_each(&s->groups, groups, g)) {

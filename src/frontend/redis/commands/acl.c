@@ -34,7 +34,8 @@ static const char *command_problem(str word)
         str_equal(name, STR("etcd.write")) || str_equal(name, STR("kafka.read")) ||
         str_equal(name, STR("kafka.write")) || str_equal(name, STR("s3.get")) ||
         str_equal(name, STR("s3.put")) || str_equal(name, STR("s3.delete")) ||
-        str_equal(name, STR("s3.list")) || str_equal(name, STR("s3.bucket")))
+        str_equal(name, STR("s3.list")) || str_equal(name, STR("s3.bucket")) ||
+        str_equal(name, STR("admin.chaos")))
         return NULL;
     const u8 *bar = memchr(name.at, '|', name.len);
     size_t len = bar ? (size_t)(bar - name.at) : name.len;

@@ -207,6 +207,8 @@ static bool check_reply(struct http_client *c, const struct http_head *head, str
     world_say(w, c->host, "%s %s: HTTP/1.1 %u", c->method, c->target, head->status);
     if (head->status == 500)
         world_violation(w, "%s %s answers 500: %.*s", c->method, c->target, STR_ARG(body));
+    if (head->status == 200 && str_begins(str_of(c->target), STR("/v1/chaos")))
+        world_violation(w, "%s %s succeeds without --allow-chaos", c->method, c->target);
     if (str_begins(http_fields_get(head->fields, "content-type"), STR("application/json")))
         check_json(c, body);
     if (c->purpose == LIST_ROUTES && head->status == 404) learn_routes(c, body);

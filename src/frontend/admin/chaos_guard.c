@@ -1,0 +1,70 @@
+#include "frontend/admin/chaos_guard.h"
+
+#include "model/core/buckets.h"
+
+#include <stdio.h>
+
+bool chaos_is_target(const struct chaos_targets *targets, node_id node)
+{
+    for (u32 i = 0; i < targets->count; i++)
+        if (targets->at[i] == node) return true;
+    return false;
+}
+
+static u32 quorum_of(const struct core_keyspace *k, const struct core_part *p, u32 voters)
+{
+    if (p->is_chunk_group) return core_chunk_write_quorum(core_code_of(k), voters);
+    if (core_engine_traits(k)->self_governed) return voters - (voters - 1) / 3;
+    return voters / 2 + 1;
+}
+
+static bool loses_quorum(const struct core_keyspace *k, const struct core_part *p,
+                         const struct chaos_targets *targets)
+{
+    u32 voters = 0, struck = 0;
+
+    for (const struct core_member *m = p->members; m < p->members + p->member_count; m++) {
+        if (m->role != CORE_VOTER) continue;
+        voters++;
+        struck += chaos_is_target(targets, m->node);
+    }
+    return struck && voters - struck < quorum_of(k, p, voters);
+}
+
+/* The wall clocks of a majority are the cluster's time. */
+static bool moves_cluster_time(const struct core *map, const struct chaos_targets *targets)
+{
+    u32 count, members = 0;
+    const struct core_node *const *nodes = core_nodes(map, &count);
+
+    for (u32 i = 0; i < count; i++) members += nodes[i]->state != CORE_REMOVED;
+    return 2 * targets->count >= members;
+}
+
+bool chaos_is_safe(const struct core *map, enum chaos_kind kind,
+                   const struct chaos_targets *targets, bool allows_majority, char *reason,
+                   size_t size)
+{
+    u32 count;
+    const struct core_part *const *parts = core_parts(map, &count);
+
+    if (kind == CHAOS_CLOCK && moves_cluster_time(map, targets)) {
+        (void)snprintf(reason, size,
+                       "wrong clocks on half of the nodes or more could expire keys early; leave "
+                       "clock out of --faults");
+        return false;
+    }
+    for (u32 i = 0; i < count; i++) {
+        const struct core_keyspace *k = core_keyspace(map, parts[i]->keyspace);
+        if (!k || !loses_quorum(k, parts[i], targets)) continue;
+        bool loses_writes = kind == CHAOS_CRASH && k->settings[CORE_DURABILITY];
+        if (allows_majority && !loses_writes) continue;
+        struct core_text label = core_keyspace_label(k);
+        (void)snprintf(reason, size, "group %lu (%.*s) would lose %s", parts[i]->id,
+                       STR_ARG(core_str(&label)),
+                       loses_writes ? "acknowledged writes, because it has durability=memory"
+                                    : "its quorum; --majority allows that");
+        return false;
+    }
+    return true;
+}
