@@ -38,7 +38,7 @@ FOREIGN = {
     "xxhash.h": {"base", "wire/s3"},
     "isa-l.h": {"base"},
     "isa-l/crc.h": {"base", "wire/s3"},
-    "pthread.h": {"security/crypt", "runtime/env", "base", "runtime/reactor", "storage/store", "verify/sim", "verify/bench"},
+    "pthread.h": {"security/crypt", "runtime/env", "base", "runtime/reactor", "storage/store", "verify/sim", "verify/bench", "cli/chaos"},
     "sodium.h": {"security/audit", "security/auth", "security/jwt", "model/ledger", "algorithms/merkle", "server/peers", "server/self",
                  "wire/s3", "cli/admin", "cli/backup"},
     "crypt.h": {"security/auth"},

@@ -54,6 +54,7 @@ const struct command commands_table[] = {
     {"limits", "show a node's limits and their current use", limits_main, &limits_noun},
     {"sim", "run whole clusters in the deterministic simulator", sim_main, NULL},
     {"check", "check a history or live traffic for consistency violations", check_command_main, NULL},
+    {"chaos", "inject faults into a running cluster, and check what its clients see", chaos_main, &chaos_noun},
     {"bench", "benchmark a running server or single components", bench_command_main, NULL},
     {"wal", "verify or inspect a node's write-ahead log", wal_main, NULL},
     {"version", "print the version, or raise the cluster's format level", version_main, &version_noun},

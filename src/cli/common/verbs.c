@@ -37,6 +37,8 @@ static const struct {
     {"--csv", VERB_SQL, offsetof(struct verb_call, csv), "print the result as CSV"},
     {"--no-snapshot", VERB_SQL, offsetof(struct verb_call, no_snapshot),
      "read current values, which need no history but may be from different times"},
+    {"--majority", VERB_CHAOS, offsetof(struct verb_call, majority), "strike a majority of the nodes at once, which makes keyspaces unavailable"},
+    {"--self-test", VERB_CHAOS, offsetof(struct verb_call, self_test), "record local reads as linearizable; the run must FAIL"},
 };
 
 static const struct { /* with a value */
@@ -62,6 +64,12 @@ static const struct { /* with a value */
     {"--at", "TIME", VERB_SQL, offsetof(struct verb_call, at), "the time of the snapshot: -SECONDS ago, or Unix time (default: now)"},
     {"--timeout", "DURATION", VERB_SQL, offsetof(struct verb_call, timeout), "stop a statement after this time (default: none; 5m with --listen)"},
     {"--listen", "HOST:PORT", VERB_SQL, offsetof(struct verb_call, listen), "serve POST /query on this loopback address, with each caller's login"},
+    {"--seconds", "N", VERB_CHAOS, offsetof(struct verb_call, seconds), "run this long, and until each kind of fault has occurred (default: 60)"},
+    {"--faults", "KINDS", VERB_CHAOS, offsetof(struct verb_call, faults), "some of crash,pause,partition,delay,clock,slow-disk (default: all)"},
+    {"--fault-seconds", "N", VERB_CHAOS, offsetof(struct verb_call, fault_seconds), "each fault lasts between half of this time and all of it (default: 4)"},
+    {"--seed", "N", VERB_CHAOS, offsetof(struct verb_call, seed), "repeat the schedule of an earlier run (default: random)"},
+    {"--invariant", "TEXT", VERB_CHAOS, offsetof(struct verb_call, invariants), "'KEYSPACE: SELECT ...', which must be true at every snapshot; may be repeated"},
+    {"--out", "DIR", VERB_CHAOS, offsetof(struct verb_call, out_dir), "the directory for history.jsonl and report.json (default: chaos-RUN)"},
 };
 
 static void print_verb(const struct noun *noun, const struct verb *v, const char *lead)
@@ -195,6 +203,8 @@ static int take_text(struct verb_call *call, char **args, int count)
         if (!(call->verb->flags & verb_texts[i].needs) || strncmp(args[0], verb_texts[i].name, len) != 0) continue;
         const char **to = (const char **)((char *)call + verb_texts[i].place);
         if (args[0][len] && args[0][len] != '=') continue;
+        if (to == call->invariants)
+            while (*to && to < call->invariants + VERB_INVARIANTS_MAX) to++;
         *to = args[0][len] ? args[0] + len + 1 : count > 1 ? args[1] : "";
         if (!**to) return -1;
         return args[0][len] ? 1 : 2;

@@ -7,6 +7,7 @@
 
 #define VERB_WORDS_MAX 64
 #define VERB_ROWS_MAX  32
+#define VERB_INVARIANTS_MAX 16
 
 enum verb_flags {
     VERB_ROWS = BIT(0),  /* takes name=value */
@@ -28,6 +29,7 @@ enum verb_flags {
     VERB_ONCE = BIT(16), /* no row may be repeated */
     VERB_COMMAND = BIT(17), /* a command may follow -- */
     VERB_SQL = BIT(24), /* the options of quorate sql */
+    VERB_CHAOS = BIT(28), /* the options of quorate chaos */
 };
 
 enum { BACKUP_DIR_MAX = 536 }; /* the longest path that backup, restore and export take */
@@ -43,6 +45,9 @@ struct verb_call {
     const char *ledger, *extends_file, *only, *endpoint, *base;
     const char *keyspace, *at, *timeout, *listen;
     bool csv, no_snapshot;
+    const char *seconds, *fault_seconds, *seed, *faults, *out_dir;
+    const char *invariants[VERB_INVARIANTS_MAX + 1]; /* the last is set if there are too many */
+    bool majority, self_test;
     char remote_dirs[2][BACKUP_DIR_MAX + 1]; /* DIR and --base as s3:// paths without a final slash */
     const char *words[VERB_WORDS_MAX];
     u32 word_count;
