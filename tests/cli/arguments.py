@@ -34,6 +34,10 @@ VALUES: dict[str | tuple[str, str], tuple[str, list[str]]] = {
 }
 # Arguments that are good alone, and what the refusal of their combination must name.
 CONFLICTS: dict[tuple[str, ...], list[tuple[list[str], str]]] = {
+    ("chaos",): [([flag, value], flag) for flag, value in (
+        ("--seconds", "0"), ("--fault-seconds", "31"), ("--seed", "x"), ("--faults", "crash,"),
+        ("--faults", "fire"), ("--invariant", "SELECT 'a: b'"), ("--invariant", "shop:"),
+        ("--out", LONG))] + [(["--invariant", "a: SELECT 1"] * 17, "--invariant")],
     ("feed",): [(["a", "prefix=a"], "prefix="), (["a", "subscription=a", "after=0"], "after=")],
     ("ks", "set"): [(["a", "topic=a", "replicas=1"], "topic=")],
 }

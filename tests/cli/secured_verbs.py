@@ -20,6 +20,7 @@ USERS = {
     "changer": ["+admin.write"],
     "registrar": ["+admin.users"],
     "archivist": ["+admin.backup"],
+    "stopper": ["+admin.chaos"],
     "restorer": [*DATA, "+admin.write"],
     "prober": ["+admin.read", "+select", "+q.explain", "+at", "+get", "~*", "home=home",
                "keyspace=*"],
@@ -37,6 +38,7 @@ NOT_RUN = {
     ("start",): "it is the fixture",
     ("demo",): "it starts nodes of its own",
     ("sim",): "it opens no socket",
+    ("chaos",): "it disturbs the other verbs; tests/chaos-command runs it with TLS and users",
     ("origin", "postgres"): "it needs PostgreSQL; tests/origins runs it with TLS and a user",
     **{("link", verb): "it needs two clusters; tests/links runs it with TLS and users"
        for verb in ("create", "status", "switch", "promote", "drop")},
@@ -331,6 +333,7 @@ def checkers_and_load(q: Shell) -> None:
     expect(told["same"] and len(told["nodes"]) == 4, f"{told}")
     q("archivist", "check", "--online", "--seconds", "1", says="0 violations")
     q("looker", "check", "--online", "--seconds", "1", says="+admin.backup", status=2)
+    q("stopper", "chaos", "stop", says="no chaos run")
     q("admin", "bench", "--protocols", "duration=1s", "keys=10", "clients=2", says="raft")
 
 

@@ -26,6 +26,8 @@ class Existing:
 
 
 EXISTING = [
+    Existing("--allow-chaos", "tests/chaos-command/run.py",
+             "a node without the flag is spared, and a cluster without it is refused"),
     Existing("--sentinel-master --sentinel-port", "tests/sentinel/run.py",
              "master names and a second port are configured"),
     Existing("--sentinel-anonymous", "tests/sentinel/run.py",
