@@ -40,6 +40,8 @@ static const struct {
     {"--prune", VERB_SPEC, offsetof(struct verb_call, prune), "also drop the objects that the file does not list"},
     {"--wait", VERB_APPLY, offsetof(struct verb_call, wait), "wait until replicas are in place and consumers and links run"},
     {"--watch", VERB_APPLY, offsetof(struct verb_call, watch), "keep running, and correct each drift from the file"},
+    {"--majority", VERB_CHAOS, offsetof(struct verb_call, majority), "strike a majority of the nodes at once, which makes keyspaces unavailable"},
+    {"--self-test", VERB_CHAOS, offsetof(struct verb_call, self_test), "record local reads as linearizable; the run must FAIL"},
 };
 
 static const struct { /* with a value */
@@ -70,6 +72,12 @@ static const struct { /* with a value */
                                                                             "may be repeated"},
     {"--timeout", "DURATION", VERB_APPLY, offsetof(struct verb_call, timeout), "end --wait with a failure after this time (default: 10m)"},
     {"--interval", "DURATION", VERB_APPLY, offsetof(struct verb_call, interval), "the time between the checks of --watch (default: 10s)"},
+    {"--seconds", "N", VERB_CHAOS, offsetof(struct verb_call, seconds), "run this long, and until each kind of fault has occurred (default: 60)"},
+    {"--faults", "KINDS", VERB_CHAOS, offsetof(struct verb_call, faults), "some of crash,pause,partition,delay,clock,slow-disk (default: all)"},
+    {"--fault-seconds", "N", VERB_CHAOS, offsetof(struct verb_call, fault_seconds), "each fault lasts between half of this time and all of it (default: 4)"},
+    {"--seed", "N", VERB_CHAOS, offsetof(struct verb_call, seed), "repeat the schedule of an earlier run (default: random)"},
+    {"--invariant", "TEXT", VERB_CHAOS, offsetof(struct verb_call, invariants), "'KEYSPACE: SELECT ...', which must be true at every snapshot; may be repeated"},
+    {"--out", "DIR", VERB_CHAOS, offsetof(struct verb_call, out_dir), "the directory for history.jsonl and report.json (default: chaos-RUN)"},
 };
 
 static void print_verb(const struct noun *noun, const struct verb *v, const char *lead)
@@ -203,6 +211,8 @@ static int take_text(struct verb_call *call, char **args, int count)
         if (!(call->verb->flags & verb_texts[i].needs) || strncmp(args[0], verb_texts[i].name, len) != 0) continue;
         const char **to = (const char **)((char *)call + verb_texts[i].place);
         if (args[0][len] && args[0][len] != '=') continue;
+        if (to == call->invariants)
+            while (*to && to < call->invariants + VERB_INVARIANTS_MAX) to++;
         *to = args[0][len] ? args[0] + len + 1 : count > 1 ? args[1] : "";
         if (!**to) return -1;
         if (to == &call->loss && call->loss_count < ARRAY_LEN(call->losses)) call->losses[call->loss_count++] = *to;
