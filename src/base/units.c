@@ -1,6 +1,7 @@
 #include "base/units.h"
 
 #include <stdio.h>
+#include <time.h>
 
 struct units_text units_bytes(u64 bytes)
 {
@@ -42,5 +43,16 @@ struct units_text units_count(u64 n)
         snprintf(out.at, sizeof out.at, "%.1fk", (double)n / 1e3);
     else
         snprintf(out.at, sizeof out.at, "%.1fM", (double)n / 1e6);
+    return out;
+}
+
+struct units_text units_utc(u64 unix_ms)
+{
+    time_t seconds = (time_t)(unix_ms / 1000);
+    struct units_text out;
+    struct tm utc;
+    size_t len = gmtime_r(&seconds, &utc) ? strftime(out.at, 24, "%Y-%m-%dT%H:%M:%S", &utc) : 0;
+
+    snprintf(out.at + len, sizeof out.at - len, ".%03uZ", (u32)(unix_ms % 1000));
     return out;
 }

@@ -124,7 +124,7 @@ def one_node(suite, faulty, name, variable, ks, extra=None, must_fail=True):
 
 def is_dispensable(node, path):
     """Files that the node replaces whole and may fail to write, with the sync of its directory behind them (docs/formats/identity.md)."""
-    return os.path.relpath(path, os.path.realpath(node.dir)).split(".")[0] in ("promise", "events", "")
+    return os.path.relpath(path, os.path.realpath(node.dir)).split(".")[0] in ("promise", "events", "metrics", "")
 
 
 def dies_soon(node):

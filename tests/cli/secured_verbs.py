@@ -106,6 +106,7 @@ def looking(q: Shell) -> None:
     q("looker", "status", says=q.cluster.redis_address(q.cluster.nodes[3]))
     q("looker", "top", says="default")
     q("looker", "events", says="node 1")
+    q("looker", "metrics", says="write-latency")
     q("looker", "limits", "gateway", says="gateway")
     q("looker", "config", "show", says="tls-cert")
     q("looker", "explain", "default", says="default")

@@ -1,20 +1,9 @@
 /* `quorate events`: what happened in the cluster. */
+#include "base/units.h"
 #include "cli/common/commands.h"
 #include "cli/common/verbs.h"
 
 #include <stdio.h>
-#include <time.h>
-
-/* As the logs have it. */
-static void print_time(u64 ms)
-{
-    time_t s = (time_t)(ms / 1000);
-    struct tm t;
-    char text[32];
-
-    if (!gmtime_r(&s, &t) || !strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &t)) text[0] = 0;
-    printf("%s.%03luZ", text, (unsigned long)(ms % 1000));
-}
 
 static int events_run(struct verb_call *call)
 {
@@ -24,7 +13,7 @@ static int events_run(struct verb_call *call)
     u32 events = json_get(j, 0, "events");
     for (u32 i = json_each(j, events, 0); i; i = json_each(j, events, i)) {
         printf("%8lu  ", json_get_u64(j, i, "stamp"));
-        print_time(json_get_u64(j, i, "at-ms"));
+        printf("%s", units_utc(json_get_u64(j, i, "at-ms")).at);
         printf("  node %lu  %.*s\n", json_get_u64(j, i, "node"),
                STR_ARG(json_get_str(j, i, "text")));
     }

@@ -211,6 +211,8 @@ const struct setting settings_table[SETTING_COUNT] = {
     [SET_DIE_WITH_PARENT] = {"die-with-parent", KIND_NUMBER, FOR_START | HIDDEN, "PID", NULL, 1,
                              INT32_MAX, looking,
                              "exit when the parent process PID exits"},
+    [SET_HISTORY_INTERVAL] = {"history-interval", KIND_DURATION, BOTH | PASSED_ON | HIDDEN, "TIME", "10s", 200 * NANOS_MS,
+                              3600 * NANOS_SEC, looking, "for tests: the time between samples of the metric history"},
     [SET_RESTLESS] = {"restless", KIND_NUMBER, BOTH | PASSED_ON | HIDDEN, "N", "0", 0, UINT32_MAX,
                       looking, "for tests: move connections and groups off the first event loop at once, and back after N iterations"},
 };

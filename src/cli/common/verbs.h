@@ -28,6 +28,7 @@ enum verb_flags {
     VERB_ONCE = BIT(16), /* no row may be repeated */
     VERB_COMMAND = BIT(17), /* a command may follow -- */
     VERB_SQL = BIT(24), /* the options of quorate sql */
+    VERB_SINCE = BIT(27), /* --since */
 };
 
 enum { BACKUP_DIR_MAX = 536 }; /* the longest path that backup, restore and export take */
@@ -43,6 +44,7 @@ struct verb_call {
     const char *ledger, *extends_file, *only, *endpoint, *base;
     const char *keyspace, *at, *timeout, *listen;
     bool csv, no_snapshot;
+    const char *since;
     char remote_dirs[2][BACKUP_DIR_MAX + 1]; /* DIR and --base as s3:// paths without a final slash */
     const char *words[VERB_WORDS_MAX];
     u32 word_count;

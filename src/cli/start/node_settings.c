@@ -343,6 +343,7 @@ bool node_config_from(const struct settings *s, struct node_config *c, char *pro
         c->checkpoint_dirty_bytes = settings_bytes(s, SET_CHECKPOINT_DIRTY);
     if (settings_is_set(s, SET_CHECKPOINT_EVERY))
         c->checkpoint_every = settings_duration(s, SET_CHECKPOINT_EVERY);
+    c->history_interval = settings_duration(s, SET_HISTORY_INTERVAL);
     c->debug_commands = settings_switch(s, SET_DEBUG_COMMANDS);
     c->pid = (u64)getpid();
     c->version = QUORATE_VERSION;

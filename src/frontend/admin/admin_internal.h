@@ -168,6 +168,8 @@ bool admin_answer(struct admin_request *r);
 bool admin_is_allowed(struct admin_request *r); /* false: r->reply is the refusal */
 bool admin_takes_upload(str path);
 bool admin_is_yes(struct admin_request *r, const char *name); /* a parameter: 1, yes or true */
+/* A parameter from 0 to `max`, or `usual` if it is absent. False: the request is refused. */
+bool admin_take_number(struct admin_request *r, const char *name, u64 max, u64 usual, u64 *out);
 /* What another node may ask for, too. False: not this path, or there is no answer now. */
 bool admin_tell(struct admin_door *d, str path, struct buf *out);
 

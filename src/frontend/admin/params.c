@@ -44,3 +44,19 @@ str admin_param_unknown(const struct admin_params *p)
         if (!p->rows[i].used) return p->rows[i].name;
     return (str){0};
 }
+
+bool admin_take_number(struct admin_request *r, const char *name, u64 max, u64 usual, u64 *out)
+{
+    str text = admin_param(r->params, name);
+    i64 number;
+
+    *out = usual;
+    if (!text.at) return true;
+    if (str_to_i64(text, &number) && number >= 0 && (u64)number <= max) {
+        *out = (u64)number;
+        return true;
+    }
+    admin_refuse(r->reply, 400, "INVALID", "%s must be a number up to %llu", name,
+                 (unsigned long long)max);
+    return false;
+}

@@ -7,6 +7,7 @@
 #include "frontend/admin/buckets.h"
 #include "frontend/admin/load_json.h"
 #include "frontend/admin/restore.h"
+#include "frontend/admin/series_json.h"
 #include "frontend/admin/topics.h"
 
 #include <stdarg.h>
@@ -253,6 +254,10 @@ static const struct route {
      .post = admin_post_transfer,
      .has_dry_run = true,
      .what = "transfer leadership: to=NODE"},
+    {.path = "/v1/history",
+     .told = true,
+     .get = admin_get_history,
+     .what = "this node's metric history: resolution=fine|coarse seconds=N series=NAME,... after=NEXT"},
     {.path = "/v1/hot-keys",
      .get = admin_get_hot_keys,
      .what = "the keys that this node's clients use most; a key is named only to a user who may read it"},

@@ -2,21 +2,6 @@
 #include "frontend/admin/admin_internal.h"
 #include "server/node/sample.h"
 
-static bool take_number(struct admin_request *r, const char *name, u64 max, u64 usual, u64 *out)
-{
-    str text = admin_param(r->params, name);
-    i64 number;
-
-    *out = usual;
-    if (!text.at) return true;
-    if (str_to_i64(text, &number) && number >= 0 && (u64)number <= max) {
-        *out = (u64)number;
-        return true;
-    }
-    admin_refuse(r->reply, 400, "INVALID", "%s must be a number up to %llu", name, (unsigned long long)max);
-    return false;
-}
-
 static void put_node(struct admin_request *r, bool *first)
 {
     struct node *n = r->door->node;
@@ -34,7 +19,7 @@ void admin_get_sample(struct admin_request *r)
     bool first = true;
     u64 since;
 
-    if (!take_number(r, "since", INT64_MAX, 0, &since)) return;
+    if (!admin_take_number(r, "since", INT64_MAX, 0, &since)) return;
     put_node(r, &first);
     buf_append_u8(&r->reply->body, ',');
     sample_tell(node_sample(r->door->node), since, &r->reply->body);
@@ -46,8 +31,8 @@ void admin_post_sample(struct admin_request *r)
     bool first = true;
     u64 rate, seconds;
 
-    if (!take_number(r, "rate", SAMPLE_RATE_MAX, 1, &rate)) return;
-    if (!take_number(r, "seconds", SAMPLE_SECONDS_MAX, 10, &seconds)) return;
+    if (!admin_take_number(r, "rate", SAMPLE_RATE_MAX, 1, &rate)) return;
+    if (!admin_take_number(r, "seconds", SAMPLE_SECONDS_MAX, 10, &seconds)) return;
     if (rate == 0) {
         admin_refuse(r->reply, 400, "INVALID", "rate must be 1 (every key) or more");
         return;

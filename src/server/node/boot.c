@@ -153,6 +153,7 @@ err node_boot_member(struct node *n, char *problem, size_t size)
         lives_decode(peers_lives(n->peers), wal_kept(n->host.wal));
     if (!e && !n->self.config.fixed_members) n->cluster = cluster_new(&n->host, n->peers, &n->map);
     n->event_spread = event_spread_new(&n->self, n->peers);
+    series_recorder_init(&n->series, &n->self);
     n->gossip = gossip_new(&n->self, n->peers, NODE_GOSSIP);
     if (n->cluster) n->duties = duties_new(&n->self, n->peers, &n->map, n->gossip);
     n->latencies = (struct latencies){.self = &n->self, .map = node_map(n)};
@@ -239,6 +240,7 @@ void node_free(struct node *n)
     objects_free(n->objects);
     admission_done(&n->admission);
     latencies_done(&n->latencies);
+    series_recorder_done(&n->series);
     sample_done(&n->sample);
     txns_free(n->txns);
     access_free(n->access);

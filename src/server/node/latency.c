@@ -45,8 +45,26 @@ static bool is_at(const struct latencies *l, u32 at, u32 keyspace)
     return at < l->count && l->items[at].id == keyspace;
 }
 
+static void add_timings(const struct latency_keyspace *k, struct timings *reads, struct timings *writes)
+{
+    for (u32 i = 0; i < LATENCY_KINDS; i++) {
+        struct timings *sum = i == LATENCY_WRITE ? writes : reads;
+        if (!k->kinds[i]) continue;
+        for (u32 b = 0; b <= TIMING_BOUNDS; b++) sum->buckets[b] += k->kinds[i]->took_ever.buckets[b];
+        sum->sum_us += k->kinds[i]->took_ever.sum_us;
+    }
+}
+
+void latencies_total(const struct latencies *l, struct timings *reads, struct timings *writes)
+{
+    *reads = l->dropped_reads;
+    *writes = l->dropped_writes;
+    for (u32 i = 0; i < l->count; i++) add_timings(&l->items[i], reads, writes);
+}
+
 static void drop(struct latencies *l, u32 at)
 {
+    add_timings(&l->items[at], &l->dropped_reads, &l->dropped_writes);
     for (u32 i = 0; i < LATENCY_KINDS; i++) mem_free(l->items[at].kinds[i]);
     mem_remove(l->items, at, &l->count, sizeof *l->items);
 }

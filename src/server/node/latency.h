@@ -38,6 +38,7 @@ struct latencies { /* zero is empty; latencies_done frees what it has */
     const struct map *map;          /* NULL: the members of this cluster are fixed */
     u64 map_epoch;                  /* by which the keyspaces that are gone were forgotten */
     nanos turn, clock;              /* the time, read once in that turn */
+    struct timings dropped_reads, dropped_writes; /* of keyspaces that are not in `items` any more */
 };
 
 void latencies_done(struct latencies *l);
@@ -55,6 +56,9 @@ void latencies_refuse(struct latencies *l, u32 keyspace, enum latency_kind kind,
 void latencies_forget(struct latencies *l, u32 keyspace);
 /* NULL: nothing of it was asked, or that is forgotten. */
 const struct latency *latencies_of(const struct latencies *l, u32 keyspace, enum latency_kind kind);
+
+/* Of all keyspaces since the start. No count ever falls. */
+void latencies_total(const struct latencies *l, struct timings *reads, struct timings *writes);
 
 const char *latency_refusal_name(u32 refusal);
 const char *latency_kind_name(enum latency_kind kind); /* write, lease, quorum ... */

@@ -368,6 +368,7 @@ void node_metrics(struct node *n, struct buf *out)
                  n->unproven_remedy.len != 0);
     tls_metrics(n->self.env, out);
     audit_metrics(n->audit, out);
+    series_recorder_put_metrics(&n->series, out);
     GAUGE("replication_lag_ms",
           "Age in milliseconds of the oldest entry that a follower lacks, in partitions that this "
           "node leads.",

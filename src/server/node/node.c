@@ -2,6 +2,7 @@
 #include "replica/part/status.h"
 #include "server/host/alone.h"
 #include "server/node/node_state.h"
+#include "server/node/series.h"
 #include "server/self/guard.h"
 
 #include <stdio.h>
@@ -32,6 +33,7 @@ static void take_job(struct node *n, const struct env_event *ev)
     }
     if (space_takes_job(n, ev->job) || encryption_takes_job(n, ev->job)) return;
     if (objects_takes_job(n->objects, ev->job)) return;
+    if (series_writer_takes_job(&n->series.writer, ev->job)) return;
     if (n->cluster && ev->job->owner == n->cluster) {
         cluster_on_job_done(n->cluster);
         return;
@@ -211,6 +213,7 @@ static void tell_status(struct node *n)
     }
     peers_send_status(n->peers, &s, epoch);
     gossip_say(n->gossip, load_now(n), epoch);
+    node_sample_series(n); /* here, so that other iterations pay nothing for it */
 }
 
 static void found(struct node *n, struct partition *h)

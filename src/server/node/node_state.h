@@ -20,6 +20,7 @@
 #include "server/peers/event_spread.h"
 #include "server/peers/gossip.h"
 #include "server/peers/join.h"
+#include "server/series/recorder.h"
 #include "server/txn/txn.h"
 
 #define DOORS_MAX 16
@@ -66,6 +67,7 @@ struct node {
     u64 alerts;    /* violations that a checker told */
     struct space space;
     struct encryption encryption;
+    struct series_recorder series;
     bool keeps_accept_loss; /* the file: alone_has_logged_loss */
     bool resigned, stopped;
     nanos stop_asked_at; /* 0: not asked */

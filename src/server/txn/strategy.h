@@ -30,7 +30,8 @@ struct txns {
     struct parts *parts;
     struct routes *routes;
     struct txns_calls calls;
-    u64 number;           /* of the latest try */
+    u64 number; /* of the latest try */
+    u64 backoffs;
     u64 started;          /* when the latest one was begun: no two at the same time */
     struct list sleeping; /* struct txn: those that met a lock */
     struct list all;      /* struct txn */

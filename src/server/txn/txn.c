@@ -207,6 +207,8 @@ static void let_go(struct txn *t)
     }
 }
 
+u64 txns_backoffs(const struct txns *ts) { return ts->backoffs; }
+
 void txn_try_again(struct txn *t, nanos later)
 {
     txn_forget_members(t);
@@ -217,6 +219,7 @@ void txn_try_again(struct txn *t, nanos later)
 void txn_sleep_and_try_again(struct txn *t)
 {
     nanos longest = SLEEP_MIN << u64_min(t->tries, SLEEP_BITS);
+    t->txns->backoffs++;
     txn_try_again(t, SLEEP_MIN + env_random(t->txns->self->env) % longest);
 }
 

@@ -91,5 +91,6 @@ struct txns *txns_new(struct self *self, const struct map *map, struct parts *pa
 void txns_free(struct txns *ts); /* nothing is answered any more */
 void txns_turn(struct txns *ts);
 nanos txns_deadline(const struct txns *ts);
+u64 txns_backoffs(const struct txns *ts); /* after a lock or a moved partition, since the start */
 /* This replica leads, and some are open in it. */
 void txns_watch(struct txns *ts, u64 part);

@@ -18,6 +18,7 @@ static void draw_own(struct prng *p, struct node_config *c)
     c->election_timeout_min = (nanos)prng_between(p, 2, 6) * 100 * NANOS_MS;
     c->election_timeout_max = c->election_timeout_min * (chance_one_in(p, 2) ? 105 : 200) / 100;
     c->heartbeat_every = c->election_timeout_min / prng_between(p, 4, 8);
+    c->history_interval = c->election_timeout_min; /* many writes of its file meet faults */
     /* A lease that often lapses between heartbeats: reads must ask. */
     c->lease = chance_one_in(p, 3) ? chance_between(p, c->heartbeat_every * 3 / 2, c->heartbeat_every * 5 / 2)
                                    : c->election_timeout_min;

@@ -18,7 +18,9 @@
 #include "server/node/indexes.h"
 #include "server/node/latency.h"
 #include "server/node/sample.h"
+#include "server/node/series.h"
 #include "server/objects/objects.h"
+#include "server/series/recorder.h"
 
 #include <stdio.h>
 
@@ -39,6 +41,7 @@ struct fixture {
     size_t rows_bytes;
     struct latencies latencies;
     struct sample sample;
+    struct series_recorder series;
     struct admission admission;
     u32 alerts;
     struct admin_door *door;
@@ -114,6 +117,7 @@ void node_limits(struct node *n, struct limits_now *out)
 }
 struct admission *node_admission(const struct node *n) { return &fixture_of(n)->admission; }
 struct sample *node_sample(const struct node *n) { return &fixture_of(n)->sample; }
+const struct series_recorder *node_series(const struct node *n) { return &fixture_of(n)->series; }
 void node_alert(struct node *n, str text, str key, str level)
 {
     bool expected = str_equal(text, STR("it went back")) && str_equal(key, STR("a b")) &&

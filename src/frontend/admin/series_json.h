@@ -1,0 +1,6 @@
+/* The routes of a node's metric history. */
+#pragma once
+
+#include "frontend/admin/admin_internal.h"
+
+void admin_get_history(struct admin_request *r);

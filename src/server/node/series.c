@@ -1,0 +1,91 @@
+#include "server/node/series.h"
+
+#include "base/heap.h"
+#include "replica/part/status.h"
+#include "server/node/node_state.h"
+#include "server/self/limits.h"
+
+#include <math.h>
+
+static void read_local(const struct node *n, double *v)
+{
+    struct node_local l;
+
+    node_local(n, &l);
+    v[SERIES_REQUESTS] = (double)l.commands;
+    v[SERIES_REFUSALS] = (double)(l.overloaded + l.noquorum + l.unknown);
+    v[SERIES_CONFLICTS] = (double)(l.conflicts + txns_backoffs(n->txns));
+    v[SERIES_CLIENT_INPUT] = (double)l.bytes_in;
+    v[SERIES_CLIENT_OUTPUT] = (double)l.bytes_out;
+    v[SERIES_ROW_READS] = (double)l.row_reads;
+    v[SERIES_ROW_MISSES] = (double)l.row_misses;
+    v[SERIES_LOG] = (double)l.log_bytes;
+    v[SERIES_HINTS] = (double)l.standins_bytes;
+    if (!l.disk_bytes) return;
+    v[SERIES_DISK] = (double)(l.disk_bytes - l.disk_free);
+    v[SERIES_DISK_LIMIT] = (double)l.disk_bytes;
+}
+
+static void read_replicas(const struct node *n, double *v)
+{
+    v[SERIES_REPLICAS] = v[SERIES_LEADERS] = v[SERIES_DATA] = v[SERIES_ELECTIONS] = 0;
+    for (u32 i = 0; i < parts_count(n->host.parts); i++) {
+        struct part *p = parts_at(n->host.parts, i)->part;
+        if (!p) continue;
+        v[SERIES_REPLICAS]++;
+        v[SERIES_LEADERS] += raft_is_leader(part_raft(p));
+        /* The first is only a guess for hash partitions, and the second is 0 for some models. */
+        v[SERIES_DATA] += (double)u64_max(part_bytes(p), part_used_bytes(p));
+        v[SERIES_ELECTIONS] += (double)part_stats(p)->elections;
+    }
+    v[SERIES_REPLICATION_LAG] = (double)node_replication_lag_ms(n) * 1000;
+}
+
+static void read_limits(struct node *n, double *v)
+{
+    static const struct {
+        enum limit_id limit;
+        enum series_id use, value;
+    } rows[] = {{LIMIT_CLIENT_CONNECTIONS, SERIES_CONNECTIONS, SERIES_CONNECTIONS_LIMIT},
+                {LIMIT_MEMORY_TABLES, SERIES_MEMORY, SERIES_MEMORY_LIMIT},
+                {LIMIT_MEMORY_INDEXES, SERIES_INDEX_MEMORY, SERIES_INDEX_MEMORY_LIMIT}};
+    struct limits_now limits;
+
+    node_limits(n, &limits);
+    for (size_t i = 0; i < ARRAY_LEN(rows); i++) {
+        v[rows[i].use] = (double)limits.at[rows[i].limit].use;
+        v[rows[i].value] = (double)limits.at[rows[i].limit].value;
+    }
+    if (limits.at[LIMIT_NODE_FILES].value)
+        v[SERIES_OPEN_FILES] = (double)limits.at[LIMIT_NODE_FILES].use;
+}
+
+static void read_process(struct env *env, double *v)
+{
+    u64 user_us, system_us;
+
+    if (!env->ops->cpu_us) return; /* a simulated node has no process */
+    env->ops->cpu_us(env, &user_us, &system_us);
+    v[SERIES_CPU] = (double)(user_us + system_us) / 1e4; /* its rate is in percent */
+    v[SERIES_RESIDENT_MEMORY] = (double)heap_resident();
+}
+
+void node_sample_series(struct node *n)
+{
+    if (n->self.now < n->series.next_at) return;
+
+    const struct wal_stats *log = wal_stats(n->host.wal);
+    struct series_reading r = {.at = n->self.now, .log_writes = log->writes};
+    for (u32 id = 0; id < SERIES_COUNT; id++) r.values[id] = NAN;
+    latencies_total(&n->latencies, &r.reads, &r.writes);
+    r.values[SERIES_LOG_OUTPUT] = (double)log->bytes;
+    r.values[SERIES_PEER_INPUT] = (double)peers_stats(n->peers)->bytes_in;
+    r.values[SERIES_BULK_OUTPUT] = (double)peers_stats(n->peers)->bytes_bulk;
+    read_local(n, r.values);
+    read_replicas(n, r.values);
+    read_limits(n, r.values);
+    read_process(n->self.env, r.values);
+    series_recorder_add(&n->series, &r, node_time_us(n) / 1000);
+}
+
+const struct series_recorder *node_series(const struct node *n) { return &n->series; }

@@ -1,0 +1,9 @@
+/* The node's readings for its metric history (server/series). */
+#pragma once
+
+struct node;
+struct series_recorder;
+
+/* Records a sample if one is due. */
+void node_sample_series(struct node *n);
+const struct series_recorder *node_series(const struct node *n);

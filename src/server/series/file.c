@@ -1,0 +1,97 @@
+#include "server/series/file.h"
+
+enum {
+    PIECE_BYTES = 256 * SERIES_RECORD_BYTES,
+    JOB_SAMPLES_MAX = 64, /* of each resolution; the log shares the job's stream */
+    PAUSE_AFTER_FAILURE = 30,
+};
+
+void series_file_load(struct env *env, struct series_history *h)
+{
+    struct file *f;
+    u64 size;
+
+    if (env->ops->file_open(env, SERIES_FILE, FILE_READ_ONLY, &f)) return;
+    if (env->ops->file_size(env, f, &size)) size = 0;
+    u8 *piece = mem_alloc(PIECE_BYTES);
+    for (u64 offset = 0; offset < u64_min(size, SERIES_FILE_BYTES); offset += PIECE_BYTES) {
+        size_t got;
+        if (!env->ops->file_pread(env, f, offset, piece, PIECE_BYTES, &got))
+            series_history_load(h, offset, str_from(piece, got));
+    }
+    mem_free(piece);
+    env->ops->file_close(env, f);
+}
+
+void series_writer_init(struct series_writer *w, struct env *env, const struct series_history *h)
+{
+    *w = (struct series_writer){.env = env};
+    mem_copy(w->saved, h->newest, sizeof w->saved);
+}
+
+void series_writer_done(struct series_writer *w) { buf_done(&w->records); }
+
+static void write_records(struct env_job *job)
+{
+    const struct series_writer *w = job->owner;
+    struct reader records = reader_of(buf_str(&w->records));
+    struct env *env = w->env;
+    struct file *f;
+
+    job->result = env->ops->file_open(env, SERIES_FILE, FILE_CREATE, &f);
+    if (job->result) return;
+    while (reader_left(&records) && !job->result) {
+        u64 offset = reader_u64(&records);
+        const u8 *record = reader_take(&records, SERIES_RECORD_BYTES);
+        job->result = env->ops->file_pwrite(env, f, offset, record, SERIES_RECORD_BYTES);
+    }
+    env->ops->file_close(env, f);
+}
+
+static void stage_unsaved(struct series_writer *w, const struct series_history *h,
+                          enum series_resolution resolution)
+{
+    u64 first = u64_max(w->saved[resolution] + 1,
+                        series_history_first(h, resolution, SERIES_RING_SAMPLES));
+
+    w->saving[resolution] = u64_min(h->newest[resolution], first + JOB_SAMPLES_MAX - 1);
+    for (u64 n = first; n <= w->saving[resolution]; n++) {
+        u8 record[SERIES_RECORD_BYTES];
+        buf_append_u64(&w->records, series_record_encode(series_history_at(h, resolution, n),
+                                                         resolution, record));
+        buf_append(&w->records, record, sizeof record);
+    }
+}
+
+void series_writer_save(struct series_writer *w, const struct series_history *h)
+{
+    if (w->is_running) return;
+    if (w->pause) {
+        w->pause--;
+        return;
+    }
+    buf_clear(&w->records);
+    stage_unsaved(w, h, SERIES_FINE);
+    stage_unsaved(w, h, SERIES_COARSE);
+    w->job = (struct env_job){.run = write_records, .owner = w};
+    w->is_running = true;
+    env_job_submit(w->env, &w->job);
+}
+
+bool series_writer_takes_job(struct series_writer *w, const struct env_job *job)
+{
+    if (job != &w->job) return false;
+    w->is_running = false;
+    if (job->result && !w->is_failing)
+        env_log(w->env, LOG_WARN,
+                "the metric history cannot be saved, and stays in memory error=\"%s\"",
+                err_text(job->result));
+    w->is_failing = job->result != OK;
+    if (w->is_failing) {
+        w->failures++;
+        w->pause = PAUSE_AFTER_FAILURE;
+    } else {
+        mem_copy(w->saved, w->saving, sizeof w->saved);
+    }
+    return true;
+}

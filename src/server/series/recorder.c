@@ -1,0 +1,39 @@
+#include "server/series/recorder.h"
+
+#include "server/self/metric.h"
+
+void series_recorder_init(struct series_recorder *r, struct self *self)
+{
+    *r = (struct series_recorder){.self = self};
+    series_history_init(&r->history);
+    series_file_load(self->env, &r->history);
+    series_writer_init(&r->writer, self->env, &r->history);
+}
+
+void series_recorder_done(struct series_recorder *r)
+{
+    series_writer_done(&r->writer);
+    series_history_done(&r->history);
+}
+
+void series_recorder_add(struct series_recorder *r, const struct series_reading *reading, u64 at_ms)
+{
+    nanos interval = r->self->config.history_interval;
+    float values[SERIES_COUNT];
+
+    /* A late reading does not delay the next ones, and a pause is not made up for. */
+    bool is_on_schedule = r->has_previous && reading->at < r->next_at + interval / 2;
+    r->next_at = (is_on_schedule ? r->next_at : reading->at) + interval;
+    series_derive(r->has_previous ? &r->previous : NULL, reading, values);
+    r->previous = *reading;
+    r->has_previous = true;
+    series_history_add(&r->history, at_ms, values);
+    if (!self_is_full(r->self)) series_writer_save(&r->writer, &r->history);
+}
+
+void series_recorder_put_metrics(const struct series_recorder *r, struct buf *out)
+{
+    metric_counter(out, "history_write_failures_total",
+                   "Failed writes of the metric history to the file `metrics`.",
+                   r->writer.failures);
+}

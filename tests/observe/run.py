@@ -1,0 +1,12 @@
+#!/usr/bin/python3
+"""The tools of docs/how-to/investigate.md, with TLS and users. Words select cases."""
+import os
+import sys
+
+sys.path.insert(1, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import history
+from lib.report import run_cases
+
+run_cases("observe", [
+    *history.CASES,
+])
