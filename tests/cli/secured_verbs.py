@@ -107,6 +107,7 @@ def looking(q: Shell) -> None:
     q("looker", "top", says="default")
     q("looker", "events", says="node 1")
     q("looker", "metrics", says="write-latency")
+    q("looker", "forecast", says="too little history")
     q("looker", "limits", "gateway", says="gateway")
     q("looker", "config", "show", says="tls-cert")
     q("looker", "explain", "default", says="default")

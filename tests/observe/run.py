@@ -4,9 +4,11 @@ import os
 import sys
 
 sys.path.insert(1, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import detection
 import history
 from lib.report import run_cases
 
 run_cases("observe", [
     *history.CASES,
+    *detection.CASES,
 ])

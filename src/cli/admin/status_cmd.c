@@ -4,6 +4,7 @@
 #include "cli/common/ask.h"
 #include "cli/common/commands.h"
 #include "cli/common/table.h"
+#include "server/survey/anomalies.h"
 #include "server/survey/derived.h"
 #include "server/survey/etcd.h"
 #include "server/survey/objects.h"
@@ -295,6 +296,7 @@ static void print_all(struct survey *s, const struct verb_call *call)
     print_line(s, survey_say_objects);
     print_line(s, survey_say_conflicts);
     print_line(s, survey_say_index_builds);
+    print_line(s, survey_say_anomalies);
     print_warnings(s);
 }
 

@@ -11,11 +11,7 @@ enum { USUAL_SECONDS = 3600, FINE_SECONDS = 24 * 3600, NAMED_MAX = TABLE_COLUMNS
 
 static struct series_text format(const struct json *j, u32 series, double value)
 {
-    str name = json_get_str(j, series, "unit");
-    u32 unit = SERIES_UNITS - 1;
-
-    while (unit != SERIES_NUMBER && !str_equal(name, str_of(series_unit_names[unit]))) unit--;
-    return series_format((enum series_unit)unit, value);
+    return series_format(series_find_unit(json_get_str(j, series, "unit")), value);
 }
 
 /* A sample is an array of its time and one value for each series. */

@@ -6,6 +6,8 @@
 #include "frontend/admin/load_json.h"
 #include "server/node/door.h"
 #include "server/node/indexes.h"
+#include "server/node/series.h"
+#include "server/series/recorder.h"
 
 #define REACTORS_TOLD_MAX 64
 
@@ -178,6 +180,7 @@ void admin_get_local(struct admin_request *r)
     admin_put_reached_quotas(out, &first, r->door->node);
     node_put_door_status(r->door->node, out);
     node_put_index_status(r->door->node, out);
+    anomalies_put_status(&node_series(r->door->node)->anomalies, out);
     objects_put_status(node_objects(r->door->node), out);
     json_put_name(out, &first, "groups");
     buf_append_u8(out, '[');

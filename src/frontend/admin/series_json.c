@@ -53,3 +53,13 @@ void admin_get_history(struct admin_request *r)
     series_history_put_json(&node_series(r->door->node)->history, &query, out);
     buf_append_text(out, "}\n");
 }
+
+void admin_get_forecast(struct admin_request *r)
+{
+    struct buf *out = &r->reply->body;
+
+    r->reply->type = "application/json";
+    buf_printf(out, "{\"node\":%u", r->door->self->config.self);
+    forecast_put_json(&node_series(r->door->node)->forecast, out);
+    buf_append_text(out, "}\n");
+}

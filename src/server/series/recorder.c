@@ -8,6 +8,7 @@ void series_recorder_init(struct series_recorder *r, struct self *self)
     series_history_init(&r->history);
     series_file_load(self->env, &r->history);
     series_writer_init(&r->writer, self->env, &r->history);
+    anomalies_init(&r->anomalies, &r->history, self->config.history_interval);
 }
 
 void series_recorder_done(struct series_recorder *r)
@@ -27,7 +28,9 @@ void series_recorder_add(struct series_recorder *r, const struct series_reading 
     series_derive(r->has_previous ? &r->previous : NULL, reading, values);
     r->previous = *reading;
     r->has_previous = true;
-    series_history_add(&r->history, at_ms, values);
+    const struct series_sample *sample = series_history_add(&r->history, at_ms, values);
+    anomalies_step(&r->anomalies, r->self, sample);
+    forecast_update(&r->forecast, &r->history, sample);
     if (!self_is_full(r->self)) series_writer_save(&r->writer, &r->history);
 }
 
@@ -36,4 +39,6 @@ void series_recorder_put_metrics(const struct series_recorder *r, struct buf *ou
     metric_counter(out, "history_write_failures_total",
                    "Failed writes of the metric history to the file `metrics`.",
                    r->writer.failures);
+    anomalies_put_metrics(&r->anomalies, out);
+    forecast_put_metrics(&r->forecast, out);
 }

@@ -1,17 +1,20 @@
-/* Turns the node's periodic readings into its metric history.
+/* Turns the node's periodic readings into its metric history, anomalies and forecast.
  *
  *     if (now >= r->next_at) series_recorder_add(r, &reading, at_ms);
  */
 #pragma once
 
-#include "server/self/self.h"
+#include "server/series/anomalies.h"
 #include "server/series/file.h"
+#include "server/series/forecast.h"
 
 struct series_recorder {
     struct self *self;
     nanos next_at;
     struct series_history history;
     struct series_writer writer;
+    struct anomalies anomalies;
+    struct forecast forecast;
     bool has_previous;
     struct series_reading previous;
 };

@@ -67,6 +67,14 @@ enum series_id series_find(str name)
     return (enum series_id)id;
 }
 
+enum series_unit series_find_unit(str name)
+{
+    u32 unit = SERIES_UNITS - 1;
+
+    while (unit != SERIES_NUMBER && !str_equal(name, str_of(series_unit_names[unit]))) unit--;
+    return (enum series_unit)unit;
+}
+
 /* ---- samples ---- */
 
 struct timed { /* the series that one struct timings yields */

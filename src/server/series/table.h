@@ -74,7 +74,8 @@ struct series_info {
 extern const struct series_info series_table[SERIES_COUNT];
 extern const char *const series_unit_names[SERIES_UNITS];
 
-enum series_id series_find(str name); /* SERIES_COUNT: there is none */
+enum series_id series_find(str name);        /* SERIES_COUNT: there is none */
+enum series_unit series_find_unit(str name); /* SERIES_NUMBER for an unknown one */
 
 /* The node's numbers at one moment. */
 struct series_reading {
