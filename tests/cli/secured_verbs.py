@@ -18,6 +18,7 @@ DATA = ["~*", "+@all", "-@admin"]
 USERS = {
     "looker": ["+admin.read"],
     "changer": ["+admin.write"],
+    "logger": ["+admin.logs"],
     "registrar": ["+admin.users"],
     "archivist": ["+admin.backup"],
     "restorer": [*DATA, "+admin.write"],
@@ -108,6 +109,7 @@ def looking(q: Shell) -> None:
     q("looker", "events", says="node 1")
     q("looker", "metrics", says="write-latency")
     q("looker", "forecast", says="too little history")
+    q("logger", "logs", "--since", "1h", says="node 4  info  node starts")
     q("looker", "limits", "gateway", says="gateway")
     q("looker", "config", "show", says="tls-cert")
     q("looker", "explain", "default", says="default")

@@ -6,9 +6,11 @@ import sys
 sys.path.insert(1, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import detection
 import history
+import logs
 from lib.report import run_cases
 
 run_cases("observe", [
     *history.CASES,
     *detection.CASES,
+    *logs.CASES,
 ])

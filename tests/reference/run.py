@@ -15,7 +15,7 @@ sys.path[:0] = [str(TESTS.parent / "tools"), str(TESTS)]
 import reference  # noqa: E402
 from lib.report import WATCHDOG, Failed, expect, run  # noqa: E402
 
-RIGHTS = ("read", "metrics", "write", "users", "backup")
+RIGHTS = ("read", "metrics", "write", "users", "backup", "logs")
 
 
 def request(node, method, path, user=None):

@@ -33,6 +33,7 @@ static const struct {
      "accept the loss of acknowledged writes that were only in memory"},
     {"--keep-records", VERB_KEEP, offsetof(struct verb_call, keep_records),
      "restore topics with retention.ms=-1, so that old records stay"},
+    {"--follow", VERB_FOLLOW, offsetof(struct verb_call, follow), "keep printing new lines"},
     {"--yes", VERB_ASKS, offsetof(struct verb_call, yes), "do not ask for confirmation"},
     {"--csv", VERB_SQL, offsetof(struct verb_call, csv), "print the result as CSV"},
     {"--no-snapshot", VERB_SQL, offsetof(struct verb_call, no_snapshot),

@@ -29,6 +29,7 @@ enum verb_flags {
     VERB_COMMAND = BIT(17), /* a command may follow -- */
     VERB_SQL = BIT(24), /* the options of quorate sql */
     VERB_SINCE = BIT(27), /* --since */
+    VERB_FOLLOW = BIT(28), /* --follow */
 };
 
 enum { BACKUP_DIR_MAX = 536 }; /* the longest path that backup, restore and export take */
@@ -45,6 +46,7 @@ struct verb_call {
     const char *keyspace, *at, *timeout, *listen;
     bool csv, no_snapshot;
     const char *since;
+    bool follow;
     char remote_dirs[2][BACKUP_DIR_MAX + 1]; /* DIR and --base as s3:// paths without a final slash */
     const char *words[VERB_WORDS_MAX];
     u32 word_count;

@@ -142,6 +142,7 @@ enum admin_right {
     ADMIN_RIGHT_WRITE,
     ADMIN_RIGHT_USERS,
     ADMIN_RIGHT_BACKUP,
+    ADMIN_RIGHT_LOGS,
 };
 /* Takes the request's credentials. False: admin_http_known is called in a later turn. */
 bool admin_login(struct admin_client *c);

@@ -126,11 +126,10 @@ static void refuse(struct admin_request *r, enum auth_reason reason, str what)
 
 static struct auth_request request_of(enum admin_right right, str keyspace)
 {
-    static const enum auth_verb verbs[] = {[ADMIN_RIGHT_WRITE] = AUTH_ADMIN_WRITE,
-                                           [ADMIN_RIGHT_USERS] = AUTH_ADMIN_USERS,
-                                           [ADMIN_RIGHT_BACKUP] = AUTH_ADMIN_BACKUP,
-                                           [ADMIN_RIGHT_READ] = AUTH_ADMIN_READ,
-                                           [ADMIN_RIGHT_METRICS] = AUTH_ADMIN_READ};
+    static const enum auth_verb verbs[] = {
+        [ADMIN_RIGHT_WRITE] = AUTH_ADMIN_WRITE,   [ADMIN_RIGHT_USERS] = AUTH_ADMIN_USERS,
+        [ADMIN_RIGHT_BACKUP] = AUTH_ADMIN_BACKUP, [ADMIN_RIGHT_LOGS] = AUTH_ADMIN_LOGS,
+        [ADMIN_RIGHT_READ] = AUTH_ADMIN_READ,     [ADMIN_RIGHT_METRICS] = AUTH_ADMIN_READ};
     struct auth_request q = auth_verb_request(verbs[right], keyspace);
 
     if (right == ADMIN_RIGHT_METRICS) q.command = STR("admin.metrics");

@@ -6,6 +6,7 @@
 #include "frontend/admin/backup_topics.h"
 #include "frontend/admin/buckets.h"
 #include "frontend/admin/load_json.h"
+#include "frontend/admin/logs_json.h"
 #include "frontend/admin/restore.h"
 #include "frontend/admin/series_json.h"
 #include "frontend/admin/topics.h"
@@ -316,6 +317,10 @@ static const struct route {
      .told = true,
      .get = admin_get_local,
      .what = "this node's clients, memory, disk, groups and replication lag"},
+    {.path = "/v1/logs",
+     .right = ADMIN_RIGHT_LOGS, /* not `told`, as a relay needs only the right to read */
+     .get = admin_get_logs,
+     .what = "this node's latest log lines: seconds=N; boot=N after=NEXT continues"},
     {.path = "/v1/nodes",
      .also = FOR_WRITE | FOR_BACKUP,
      .told = true,

@@ -24,6 +24,7 @@ struct disk_op;
 struct env_job;
 struct file;
 struct post;
+struct log_ring;
 
 enum env_event_kind {
     ENV_ACCEPTED,  /* listener, pending: call env_accept or env_refuse once */
@@ -288,6 +289,7 @@ struct env {
     const struct env_ops *ops;
     bool direct_refused;    /* the file system refused O_DIRECT: buffered writes with fdatasync instead */
     const char *disk_how;   /* "io_uring", "thread" or "sim": for the log and /metrics */
+    struct log_ring *logs;  /* the latest lines of the log; NULL: none are kept (the simulator) */
     u32 restless;           /* for tests: what can move between reactors does, whether it helps or not; 0: by load */
 };
 

@@ -3,6 +3,7 @@
 #include "runtime/env/real.h"
 
 #include "base/escape.h"
+#include "runtime/env/log_ring.h"
 #include "wire/json/json.h"
 
 #include <ctype.h>
@@ -13,12 +14,10 @@
 #include <time.h>
 #include <unistd.h>
 
-static const char *const level_names[] = {"error", "warn", "info", "debug"};
-
 bool env_log_level_parse(const char *text, enum log_level *out)
 {
-    for (u32 i = 0; i < ARRAY_LEN(level_names); i++) {
-        if (strcmp(text, level_names[i]) != 0) continue;
+    for (u32 i = 0; i <= LOG_DEBUG; i++) {
+        if (strcmp(text, log_level_name((enum log_level)i)) != 0) continue;
         *out = (enum log_level)i;
         return true;
     }
@@ -111,14 +110,15 @@ void log_write(struct env *env, enum log_level level, const char *line)
 
     if (level > sink->level) return;
     u64 us = env_wall_us(env);
+    log_ring_add(env->logs, (struct log_line){us, level, str_of(line)});
     time_t seconds = (time_t)(us / 1000000);
     gmtime_r(&seconds, &utc);
     strftime(day, sizeof day, "%Y-%m-%dT%H:%M:%S", &utc);
     snprintf(when, sizeof when, "%s.%03uZ", day, (u32)(us / 1000 % 1000));
     if (sink->as_json)
-        put_json(&text, when, level_names[level], line);
+        put_json(&text, when, log_level_name(level), line);
     else
-        buf_printf(&text, "%s %s %s", when, level_names[level], line);
+        buf_printf(&text, "%s %s %s", when, log_level_name(level), line);
     /* Text of a peer or a client must not forge a line of its own, nor control a terminal. */
     escape_append(&safe, buf_str(&text));
     buf_append_u8(&safe, '\n');

@@ -429,6 +429,7 @@ struct real_env {
     struct descriptors descriptors;
     struct faults faults;
     struct log_sink log, audit; /* audit.fd 0: there is none */
+    bool borrows_logs;          /* env.logs is the first reactor's */
     struct posts posts;
     struct security security;
     struct proxied proxied;

@@ -4,6 +4,7 @@
 
 #include "base/assert.h"
 #include "base/mem.h"
+#include "runtime/env/log_ring.h"
 
 #include <errno.h>
 #include <pthread.h>
@@ -313,6 +314,7 @@ err env_real_new(const struct env_real_options *options, struct env **out, char 
                            .path = options->log_path};
     struct real_env *r = loop_new(log);
 
+    r->env.logs = log_ring_new();
     r->audit = (struct log_sink){.fd = options->audit_fd, .path = options->audit_path};
     r->proxied.trusted = options->trusted_proxies;
     *out = NULL;
@@ -335,6 +337,8 @@ struct env *env_real_beside(struct env *first)
 {
     struct real_env *r = loop_new(real_of(first)->log);
 
+    r->env.logs = first->logs;
+    r->borrows_logs = true;
     posts_add(real_of(first), r);
     return &r->env;
 }
@@ -420,5 +424,6 @@ void env_real_free(struct env *env)
     spare_done(&r->spare);
     disk_close(r->disk);
     files_done(r);
+    if (!r->borrows_logs) log_ring_free(env->logs);
     mem_free(r);
 }

@@ -68,6 +68,7 @@ enum auth_verb {
     AUTH_ADMIN_WRITE,  /* admin.write: keyspaces, nodes, groups, settings */
     AUTH_ADMIN_USERS,  /* admin.users: users, roles, audit log */
     AUTH_ADMIN_BACKUP, /* admin.backup: reads all data */
+    AUTH_ADMIN_LOGS,   /* admin.logs: reads log lines, which may name keys */
     AUTH_VERBS
 };
 struct auth_request auth_verb_request(enum auth_verb v, str keyspace);

@@ -25,7 +25,7 @@ const struct auth_role *auth_role_named(str name)
 struct auth_request auth_verb_request(enum auth_verb v, str keyspace)
 {
     static const char *const names[AUTH_VERBS] = {"admin.read", "admin.write", "admin.users",
-                                                  "admin.backup"};
+                                                  "admin.backup", "admin.logs"};
 
     assert(v < AUTH_VERBS);
     return (struct auth_request){

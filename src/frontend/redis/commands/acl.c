@@ -30,11 +30,12 @@ static const char *command_problem(str word)
     str name = str_from(word.at + 1, word.len - 1);
     if (str_equal(name, STR("admin.read")) || str_equal(name, STR("admin.write")) ||
         str_equal(name, STR("admin.users")) || str_equal(name, STR("admin.backup")) ||
-        str_equal(name, STR("admin.metrics")) || str_equal(name, STR("etcd.read")) ||
-        str_equal(name, STR("etcd.write")) || str_equal(name, STR("kafka.read")) ||
-        str_equal(name, STR("kafka.write")) || str_equal(name, STR("s3.get")) ||
-        str_equal(name, STR("s3.put")) || str_equal(name, STR("s3.delete")) ||
-        str_equal(name, STR("s3.list")) || str_equal(name, STR("s3.bucket")))
+        str_equal(name, STR("admin.logs")) || str_equal(name, STR("admin.metrics")) ||
+        str_equal(name, STR("etcd.read")) || str_equal(name, STR("etcd.write")) ||
+        str_equal(name, STR("kafka.read")) || str_equal(name, STR("kafka.write")) ||
+        str_equal(name, STR("s3.get")) || str_equal(name, STR("s3.put")) ||
+        str_equal(name, STR("s3.delete")) || str_equal(name, STR("s3.list")) ||
+        str_equal(name, STR("s3.bucket")))
         return NULL;
     const u8 *bar = memchr(name.at, '|', name.len);
     size_t len = bar ? (size_t)(bar - name.at) : name.len;
