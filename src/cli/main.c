@@ -17,6 +17,7 @@ const struct command commands_table[] = {
     {"metrics", "show the metric history of a node", metrics_main, &metrics_noun},
     {"forecast", "estimate when disk, memory and connections will reach their limits", forecast_main, &forecast_noun},
     {"logs", "print or follow the recent log lines of all nodes", logs_main, &logs_noun},
+    {"bundle", "write a support bundle without secrets or user data", bundle_main, &bundle_noun},
     {"top", "show live cluster activity, refreshed every second", top_main, &top_noun},
     {"price", "show the latency of each consistency level in a keyspace", price_main, &price_noun},
     {"why-unavailable", "diagnose an unavailable keyspace and suggest a fix", why_unavailable_main, &why_unavailable_noun},

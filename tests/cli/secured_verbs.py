@@ -110,6 +110,7 @@ def looking(q: Shell) -> None:
     q("looker", "metrics", says="write-latency")
     q("looker", "forecast", says="too little history")
     q("logger", "logs", "--since", "1h", says="node 4  info  node starts")
+    q("looker", "bundle", f"{q.tag}.tar.gz", says="4 of 4 nodes")
     q("looker", "limits", "gateway", says="gateway")
     q("looker", "config", "show", says="tls-cert")
     q("looker", "explain", "default", says="default")

@@ -4,6 +4,7 @@ import os
 import sys
 
 sys.path.insert(1, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import bundle
 import detection
 import history
 import logs
@@ -13,4 +14,5 @@ run_cases("observe", [
     *history.CASES,
     *detection.CASES,
     *logs.CASES,
+    *bundle.CASES,
 ])

@@ -4,6 +4,8 @@
 #include "cli/common/ask.h"
 #include "cli/common/commands.h"
 #include "cli/common/table.h"
+#include "cli/observe/bundle.h"
+#include "cli/observe/json_copy.h"
 #include "server/survey/anomalies.h"
 #include "server/survey/derived.h"
 #include "server/survey/etcd.h"
@@ -291,7 +293,7 @@ static void print_all(struct survey *s, const struct verb_call *call)
     print_groups(s);
     print_etcd(s);
     print_topics(s);
-    hot_keys_print_table(s, &call->place);
+    if (!call->bundle) hot_keys_print_table(s, &call->place);
     print_moves(s);
     print_line(s, survey_say_objects);
     print_line(s, survey_say_conflicts);
@@ -300,13 +302,34 @@ static void print_all(struct survey *s, const struct verb_call *call)
     print_warnings(s);
 }
 
+static void print_bundle(struct survey *s, const struct verb_call *call, u64 created_ms)
+{
+    static const char *const names[] = {"cluster", "nodes", "groups", "plan"};
+    const struct json *const documents[] = {&s->cluster, &s->nodes, &s->groups, &s->plan};
+
+    if (!call->json) {
+        printf("bundle of %s\n", units_utc(created_ms).at);
+        print_all(s, call);
+        return;
+    }
+    printf("{\"created-ms\":%lu", created_ms);
+    for (u32 i = 0; i < ARRAY_LEN(names); i++) {
+        printf(",\"%s\":", names[i]);
+        json_copy_print(documents[i]);
+    }
+    printf("}\n");
+}
+
 static int status_run(struct verb_call *call)
 {
     struct survey *s = mem_zalloc(sizeof *s);
-    bool taken = survey_take(s, &call->place);
+    u64 created_ms = 0;
+    bool taken = call->bundle ? bundle_read_survey(call->bundle, s, &created_ms) : survey_take(s, &call->place);
 
     if (!taken)
         call_fail(call, s->error, "%s%s", s->problem, dial_remedy(s->problem));
+    else if (call->bundle)
+        print_bundle(s, call, created_ms);
     else if (call->json)
         print_json(s, call);
     else
@@ -316,7 +339,7 @@ static int status_run(struct verb_call *call)
     return taken ? 0 : 1;
 }
 
-static const struct verb verbs[] = {{NULL, "", "", 0, 0, 0, status_run}};
+static const struct verb verbs[] = {{NULL, "", "", 0, 0, VERB_BUNDLE, status_run}};
 
 const struct noun status_noun = {"status",
                                  "Show the state of the cluster: nodes, groups (partitions), leaders, replication lag, topics, hot keys, disks and "

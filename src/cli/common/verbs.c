@@ -57,6 +57,8 @@ static const struct { /* with a value */
     {"--base", "DIR", VERB_BASE, offsetof(struct verb_call, base), "an earlier backup in the same file system or S3 server; objects "
                                                                    "that it has are not copied again"},
     {"--since", "DURATION", VERB_SINCE, offsetof(struct verb_call, since), "how far to look back, such as 90s, 10m or 7d"},
+    {"--dir", "DIR", VERB_DIR, offsetof(struct verb_call, dir), "read this data directory, and ask nodes only if --node is given"},
+    {"--bundle", "FILE", VERB_BUNDLE, offsetof(struct verb_call, bundle), "read the state from this support bundle, and ask no node"},
     {"--only", "PART", VERB_ONLY, offsetof(struct verb_call, only), "restore only keyspaces, users or settings"},
     {"--ledger", "ID", VERB_PROOF, offsetof(struct verb_call, ledger), "require a proof of this ledger; its members print the ID"},
     {"--extends", "FILE", VERB_PROOF, offsetof(struct verb_call, extends_file), "require that the history extends this older proof"},

@@ -30,6 +30,8 @@ enum verb_flags {
     VERB_SQL = BIT(24), /* the options of quorate sql */
     VERB_SINCE = BIT(27), /* --since */
     VERB_FOLLOW = BIT(28), /* --follow */
+    VERB_DIR = BIT(29), /* --dir */
+    VERB_BUNDLE = BIT(30), /* --bundle */
 };
 
 enum { BACKUP_DIR_MAX = 536 }; /* the longest path that backup, restore and export take */
@@ -45,7 +47,7 @@ struct verb_call {
     const char *ledger, *extends_file, *only, *endpoint, *base;
     const char *keyspace, *at, *timeout, *listen;
     bool csv, no_snapshot;
-    const char *since;
+    const char *since, *dir, *bundle;
     bool follow;
     char remote_dirs[2][BACKUP_DIR_MAX + 1]; /* DIR and --base as s3:// paths without a final slash */
     const char *words[VERB_WORDS_MAX];

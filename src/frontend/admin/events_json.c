@@ -1,4 +1,6 @@
 /* GET /v1/events: what happened in the cluster, in Lamport's order. */
+#include "frontend/admin/events_json.h"
+
 #include "frontend/admin/admin_internal.h"
 
 static void put_event(struct buf *out, const struct cluster_event *v)
@@ -14,20 +16,23 @@ static void put_event(struct buf *out, const struct cluster_event *v)
     buf_append_u8(out, '}');
 }
 
-void admin_get_events(struct admin_request *r)
+void admin_put_events(struct buf *out, node_id node, const struct events *events)
 {
-    const struct self *self = r->door->self;
-    struct buf *out = &r->reply->body;
     bool first = true;
 
-    r->reply->type = "application/json";
     buf_append_u8(out, '{');
-    json_put_number(out, &first, "node", self->config.self);
+    json_put_number(out, &first, "node", node);
     json_put_name(out, &first, "events");
     buf_append_u8(out, '[');
-    for (u32 i = 0; i < self->events.count; i++) {
+    for (u32 i = 0; i < events->count; i++) {
         if (i) buf_append_u8(out, ',');
-        put_event(out, &self->events.all[i]);
+        put_event(out, &events->all[i]);
     }
     buf_append_text(out, "]}\n");
+}
+
+void admin_get_events(struct admin_request *r)
+{
+    r->reply->type = "application/json";
+    admin_put_events(&r->reply->body, r->door->self->config.self, &r->door->self->events);
 }

@@ -110,6 +110,7 @@ static void get_config(struct admin_request *q)
     q->reply->type = "application/json";
     buf_append_u8(out, '{');
     json_put_number(out, &first, "node", c->self);
+    if (c->version) json_put_text(out, &first, "version", str_of(c->version));
     json_put_name(out, &first, "settings");
     buf_append_str(out, c->settings.len ? c->settings : STR("[]"));
     buf_append_text(out, "}\n");

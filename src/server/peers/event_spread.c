@@ -41,17 +41,17 @@ static void put_all(const struct events *e, struct buf *out)
 }
 
 /* Nobody depends on it: what cannot be read is with the others. */
-static void read_file(struct event_spread *s)
+void event_spread_read_file(struct env *env, struct events *into)
 {
     struct buf b = {0};
     u32 fresh;
 
-    err e = env_file_read(s->self->env, FILE_NAME, FILE_MAX, &b);
+    err e = env_file_read(env, FILE_NAME, FILE_MAX, &b);
     const u8 *at = buf_bytes(&b);
     if (!e && b.len >= 16 && mem_equal(at, "QRTEVNT1", 8) &&
         get_u32(at + b.len - 4) == crc32c(at, b.len - 4)) {
-        events_hear(&s->self->events, get_u32(at + 8));
-        e = events_take(&s->self->events, str_from(at + 12, b.len - 16), &fresh);
+        events_hear(into, get_u32(at + 8));
+        e = events_take(into, str_from(at + 12, b.len - 16), &fresh);
     }
     buf_done(&b);
 }
@@ -150,7 +150,7 @@ struct event_spread *event_spread_new(struct self *self, struct peers *peers)
 
     s->self = self;
     s->peers = peers;
-    read_file(s);
+    event_spread_read_file(self->env, &self->events);
     s->told = s->saved = self->events.version;
     s->repeat_at = self->now + NANOS_SEC;
     s->tell_at = NANOS_NEVER;

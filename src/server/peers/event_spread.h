@@ -13,3 +13,5 @@ void event_spread_turn(struct event_spread *s);
 nanos event_spread_deadline(const struct event_spread *s);
 bool event_spread_owns_job(const struct event_spread *s, const struct env_job *job);
 void event_spread_on_job_done(struct event_spread *s);
+void event_spread_read_file(struct env *env,
+                            struct events *into); /* blocks; a damaged file adds nothing */

@@ -72,7 +72,7 @@ static bool sealed(str s, size_t bytes, const char magic[8])
            get_u32(s.at + bytes - 4) == crc32c(s.at, bytes - 4);
 }
 
-static err read_identity(struct env *env, struct identity *out)
+err identity_read(struct env *env, struct identity *out)
 {
     struct buf b;
 
@@ -274,7 +274,7 @@ err identity_open(struct env *env, struct node_config *c, char *problem, size_t 
             snprintf(problem, size, "the directory's file `lock` cannot be written: %s", err_text(e));
         return e;
     }
-    e = read_identity(env, out);
+    e = identity_read(env, out);
     out->is_found = e == OK;
     if (!e)
         e = check_identity(c, out, problem, size);

@@ -30,6 +30,9 @@ struct join_outcome { /* what a node that asked to join was told */
 MUST_USE err identity_open(struct env *env, struct node_config *config, char *problem,
                            size_t problem_size, struct identity *out);
 
+/* Only reads the file `identity`: the cluster, the node, the incarnation and is_encrypted. */
+MUST_USE err identity_read(struct env *env, struct identity *out);
+
 /* The cluster has answered: from now on the directory is this member's. */
 MUST_USE err identity_settle(struct env *env, struct node_config *config,
                              const struct join_outcome *o, struct identity *id);
