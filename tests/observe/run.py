@@ -8,6 +8,7 @@ import bundle
 import detection
 import history
 import logs
+import rebalancing
 from lib.report import run_cases
 
 run_cases("observe", [
@@ -15,4 +16,5 @@ run_cases("observe", [
     *detection.CASES,
     *logs.CASES,
     *bundle.CASES,
+    *rebalancing.CASES,
 ])

@@ -10,6 +10,7 @@
 #include "server/survey/derived.h"
 #include "server/survey/etcd.h"
 #include "server/survey/objects.h"
+#include "server/survey/rebalancing.h"
 #include "server/survey/topics.h"
 #include "server/survey/warnings.h"
 
@@ -232,16 +233,12 @@ static void print_warnings(struct survey *s)
     mem_free(w);
 }
 
-static void print_moves(const struct survey *s)
+static void print_moves(struct survey *s)
 {
-    u64 running = json_get_u64(&s->plan, 0, "moves-running"),
-        wanted = json_get_u64(&s->plan, 0, "bytes-wanted");
+    struct buf line = {0};
 
-    if (running)
-        printf("%lu moves in progress, %s remaining", running,
-               units_bytes(json_get_u64(&s->plan, 0, "bytes-running")).at);
-    if (wanted) printf("%s%s more to be moved", running ? ", " : "", units_bytes(wanted).at);
-    if (running || wanted) printf("; see quorate rebalance status\n");
+    if (survey_say_rebalancing(s, &line)) printf("%.*s\n", STR_ARG(buf_str(&line)));
+    buf_done(&line);
 }
 
 static void print_line(const struct survey *s, bool (*say)(const struct survey *s, struct buf *out))

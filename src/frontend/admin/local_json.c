@@ -62,6 +62,7 @@ static void put_group(struct buf *out, const struct node_group *g)
     json_put_number(out, &first, "applied", g->applied);
     json_put_number(out, &first, "last", g->last);
     json_put_number(out, &first, "bytes", g->bytes);
+    if (g->used_bytes > g->bytes) json_put_number(out, &first, "used-bytes", g->used_bytes);
     json_put_number(out, &first, "writes", g->proposed);
     json_put_number(out, &first, "reads", g->reads);
     json_put_bool(out, &first, "impaired", g->impaired);

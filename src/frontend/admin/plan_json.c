@@ -3,6 +3,7 @@
 #include "frontend/admin/admin_internal.h"
 
 #include "base/mem.h"
+#include "server/cluster/move_progress.h"
 
 static const char *const plan_kinds[CORE_PLAN_KINDS] = {
     [CORE_PLAN_MOVE] = "move",     [CORE_PLAN_SWAP] = "swap",         [CORE_PLAN_UNDO] = "undo",
@@ -96,6 +97,11 @@ void admin_get_plan(struct admin_request *r)
     buf_append_u8(&r->reply->body, '{');
     json_put_number(&r->reply->body, &first, "epoch", core_cluster(map)->epoch);
     put_planned(r, &first, map);
+    const struct move_progress *progress = cluster_move_progress(node_cluster(r->door->node));
+    if (progress && progress->began_at) {
+        json_put_number(&r->reply->body, &first, "bytes-moved", progress->moved_bytes);
+        json_put_number(&r->reply->body, &first, "moving-ms", (r->door->self->now - progress->began_at) / NANOS_MS);
+    }
     buf_append_text(&r->reply->body, "}\n");
 }
 

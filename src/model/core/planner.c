@@ -45,6 +45,7 @@ void plan_move(struct planner *p, struct seen_part *s, struct core_plan_step *st
     step->node = to->node->id;
     step->replica = out ? out->replica : 0;
     step->bytes = s->fact ? s->fact->bytes : 0;
+    step->weight = s->weight;
     to->load += s->weight;
     if (to->room != UINT64_MAX) to->room -= u64_min(to->room, s->weight);
     to->moving++;

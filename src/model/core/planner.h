@@ -90,6 +90,7 @@ struct core_plan_step {
     u64 other;   /* MERGE; MOVE: CORE_AS_OBSERVER */
     str key;     /* SPLIT; the facts' */
     u64 bytes;   /* that travel */
+    u64 weight;  /* what it adds to bytes_running: those, and a fixed cost */
     char reason[CORE_PLAN_TEXT_BYTES];
 };
 

@@ -10,6 +10,7 @@
 #include "server/map/map.h"
 
 struct cluster;
+struct move_progress;
 
 struct cluster *cluster_new(struct replica_host *host, struct peers *peers, struct map *map);
 void cluster_free(struct cluster *c);
@@ -65,6 +66,8 @@ void cluster_report_chunk_groups(struct cluster *c, const struct group_report *r
 /* What is observed, as the planner is given it. Complete only on the core's leader; elsewhere what
  * this node sees. Borrowed until the next turn. */
 const struct core_facts *cluster_facts(struct cluster *c);
+/* Of the current rebalancing, as far as this node has led it. NULL: it does not lead the metadata service. */
+const struct move_progress *cluster_move_progress(const struct cluster *c);
 /* The first start of a cluster, which waits for all of its members. */
 bool cluster_is_forming(const struct cluster *c);
 /* NULL once this node has a cluster map (keyspaces, users, format level) at least as new as the

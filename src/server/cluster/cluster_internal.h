@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/mutant.h"
 #include "server/cluster/cluster.h"
+#include "server/cluster/move_progress.h"
 #include "server/host/replicas.h"
 #include "server/peers/join.h"
 #include "wire/peer/join.h"
@@ -173,6 +174,7 @@ struct cluster {
         u32 node_cap, part_cap;
         struct core_facts facts;
         struct core_plan *plan;
+        struct move_progress progress;
         bool leads, dirty;
         u64 unwritten_from; /* the map may lack the leaders of partitions from this id on */
         u64 term;           /* in which it leads the core; 0: it does not */

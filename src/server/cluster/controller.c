@@ -211,6 +211,11 @@ const struct core_facts *cluster_facts(struct cluster *c)
     return &c->controller.facts;
 }
 
+const struct move_progress *cluster_move_progress(const struct cluster *c)
+{
+    return c->controller.leads ? &c->controller.progress : NULL;
+}
+
 /* ---- steps ---- */
 
 err cluster_recover(struct cluster *c, u64 part)
@@ -262,6 +267,8 @@ static void carry_out_plan(struct cluster *c, const struct core_plan *plan)
         struct core_command cmd;
         if (changes_is_busy(c, s->part)) continue;
         self_event(c->self, LOG_INFO, "plan: %s", s->reason);
+        if (s->kind == CORE_PLAN_MOVE)
+            move_progress_start(&c->controller.progress, s->weight, c->now);
         if (!core_plan_command(s, &cmd))
             cluster_hand_over(c, s->part, s->replica);
         else
@@ -305,6 +312,7 @@ static void begin_leading(struct cluster *c, u64 term)
     if (MUTANT(new_core_leader_forgets_reports)) forget_groups(c);
     c->controller.unwritten_from = 0;
     c->controller.said[0] = 0;
+    c->controller.progress = (struct move_progress){0};
     c->controller.plan_by = c->controller.next_at = c->now + SETTLE;
 }
 
@@ -335,6 +343,7 @@ void controller_turn(struct cluster *c)
     c->controller.unwritten_from = 0; /* the map may have changed otherwise */
     c->controller.planned_epoch = epoch;
     core_plan_make(map, cluster_facts(c), c->controller.plan);
+    move_progress_see_plan(&c->controller.progress, c->controller.plan, c->now);
     carry_out_plan(c, c->controller.plan);
 }
 

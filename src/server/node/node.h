@@ -108,6 +108,7 @@ struct node_group {
     nanos leaderless_for; /* since it lost its leader; 0: it has one, or has never had one */
     u32 damaged_files;    /* segment files that wait for a repair */
     u64 term, commit, applied, last, bytes;
+    u64 used_bytes; /* part_used_bytes */
     u64 proposed, reads, entries_applied; /* since the start */
     bool impaired;
     bool has_lease;  /* it leads, and a quorum stands by it now */

@@ -264,6 +264,7 @@ bool node_group(const struct node *n, u32 i, struct node_group *out)
                                .applied = part_applied(h->part),
                                .last = raft_last(r).index,
                                .bytes = part_bytes(h->part),
+                               .used_bytes = part_used_bytes(h->part),
                                .proposed = s->proposed,
                                .reads = s->reads_lease + s->reads_index,
                                .entries_applied = s->applied,

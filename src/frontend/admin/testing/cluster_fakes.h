@@ -42,6 +42,7 @@ const struct core *map_newest(const struct map *m)
 {
     return m ? ((const struct fake_cluster *)(const void *)m)->core : NULL;
 }
+const struct move_progress *cluster_move_progress(const struct cluster *c) { return (void)c, NULL; }
 const struct core_facts *cluster_facts(struct cluster *c) { return &fake_of(c)->facts; }
 bool map_leads_core(const struct map *m)
 {
