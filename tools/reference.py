@@ -175,7 +175,7 @@ def command_section(words: list[str], common: list[str]) -> str:
 
 
 def cli_parts() -> dict[str, str]:
-    common = FLAG.findall(output_of("status", "--help"))
+    common = FLAG.findall(output_of("events", "--help"))  # it has no flags of its own
     summaries = {c_text(row[0]): c_text(row[1])
                  for row in c_rows("cli/main.c", "commands_table") if row[1:]}
     index = [(f"[`{name}`](#quorate-{name})", summary) for name, summary in summaries.items()]
