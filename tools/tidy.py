@@ -40,7 +40,7 @@ FOREIGN = {
     "isa-l/crc.h": {"base", "wire/s3"},
     "pthread.h": {"security/crypt", "runtime/env", "base", "runtime/reactor", "storage/store", "verify/sim", "verify/bench", "cli/chaos"},
     "sodium.h": {"security/audit", "security/auth", "security/jwt", "model/ledger", "algorithms/merkle", "server/peers", "server/self",
-                 "wire/s3", "cli/admin", "cli/backup"},
+                 "wire/s3", "cli/admin", "cli/backup", "cli/spec"},
     "crypt.h": {"security/auth"},
     "libstemmer.h": {"model/search"},
     "utf8proc.h": {"model/search"},

@@ -18,6 +18,7 @@ DATA = ["~*", "+@all", "-@admin"]
 USERS = {
     "looker": ["+admin.read"],
     "changer": ["+admin.write"],
+    "logger": ["+admin.logs"],
     "registrar": ["+admin.users"],
     "archivist": ["+admin.backup"],
     "stopper": ["+admin.chaos"],
@@ -108,6 +109,10 @@ def looking(q: Shell) -> None:
     q("looker", "status", says=q.cluster.redis_address(q.cluster.nodes[3]))
     q("looker", "top", says="default")
     q("looker", "events", says="node 1")
+    q("looker", "metrics", says="write-latency")
+    q("looker", "forecast", says="too little history")
+    q("logger", "logs", "--since", "1h", says="node 4  info  node starts")
+    q("looker", "bundle", f"{q.tag}.tar.gz", says="4 of 4 nodes")
     q("looker", "limits", "gateway", says="gateway")
     q("looker", "config", "show", says="tls-cert")
     q("looker", "explain", "default", says="default")

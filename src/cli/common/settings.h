@@ -105,6 +105,7 @@ enum setting_id {
     SET_ALLOW_CHAOS,
     SET_DIE_WITH_PARENT,
     SET_RESTLESS,
+    SET_HISTORY_INTERVAL,
     SETTING_COUNT
 };
 

@@ -33,6 +33,7 @@ static const struct {
      "accept the loss of acknowledged writes that were only in memory"},
     {"--keep-records", VERB_KEEP, offsetof(struct verb_call, keep_records),
      "restore topics with retention.ms=-1, so that old records stay"},
+    {"--follow", VERB_FOLLOW, offsetof(struct verb_call, follow), "keep printing new lines"},
     {"--yes", VERB_ASKS, offsetof(struct verb_call, yes), "do not ask for confirmation"},
     {"--csv", VERB_SQL, offsetof(struct verb_call, csv), "print the result as CSV"},
     {"--no-snapshot", VERB_SQL, offsetof(struct verb_call, no_snapshot),
@@ -60,6 +61,9 @@ static const struct { /* with a value */
                                                                          "AWS_ENDPOINT_URL)"},
     {"--base", "DIR", VERB_BASE, offsetof(struct verb_call, base), "an earlier backup in the same file system or S3 server; objects "
                                                                    "that it has are not copied again"},
+    {"--since", "DURATION", VERB_SINCE, offsetof(struct verb_call, since), "how far to look back, such as 90s, 10m or 7d"},
+    {"--dir", "DIR", VERB_DIR, offsetof(struct verb_call, dir), "read this data directory, and ask nodes only if --node is given"},
+    {"--bundle", "FILE", VERB_BUNDLE, offsetof(struct verb_call, bundle), "read the state from this support bundle, and ask no node"},
     {"--only", "PART", VERB_ONLY, offsetof(struct verb_call, only), "restore only keyspaces, users or settings"},
     {"--ledger", "ID", VERB_PROOF, offsetof(struct verb_call, ledger), "require a proof of this ledger; its members print the ID"},
     {"--extends", "FILE", VERB_PROOF, offsetof(struct verb_call, extends_file), "require that the history extends this older proof"},

@@ -31,7 +31,11 @@ enum verb_flags {
     VERB_SPEC = BIT(22), /* -f and --prune */
     VERB_APPLY = BIT(23), /* the other options of quorate apply */
     VERB_SQL = BIT(24), /* the options of quorate sql */
-    VERB_CHAOS = BIT(28), /* the options of quorate chaos */
+    VERB_CHAOS = BIT(26), /* the options of quorate chaos */
+    VERB_SINCE = BIT(27), /* --since */
+    VERB_FOLLOW = BIT(28), /* --follow */
+    VERB_DIR = BIT(29), /* --dir */
+    VERB_BUNDLE = BIT(30), /* --bundle */
 };
 
 enum { BACKUP_DIR_MAX = 536 }; /* the longest path that backup, restore and export take */
@@ -54,6 +58,8 @@ struct verb_call {
     const char *seconds, *fault_seconds, *seed, *faults, *out_dir;
     const char *invariants[VERB_INVARIANTS_MAX + 1]; /* the last is set if there are too many */
     bool majority, self_test;
+    const char *since, *dir, *bundle;
+    bool follow;
     char remote_dirs[2][BACKUP_DIR_MAX + 1]; /* DIR and --base as s3:// paths without a final slash */
     const char *words[VERB_WORDS_MAX];
     u32 word_count;

@@ -6,6 +6,8 @@
 #include "frontend/admin/load_json.h"
 #include "server/node/door.h"
 #include "server/node/indexes.h"
+#include "server/node/series.h"
+#include "server/series/recorder.h"
 
 #define REACTORS_TOLD_MAX 64
 
@@ -60,6 +62,7 @@ static void put_group(struct buf *out, const struct node_group *g)
     json_put_number(out, &first, "applied", g->applied);
     json_put_number(out, &first, "last", g->last);
     json_put_number(out, &first, "bytes", g->bytes);
+    if (g->used_bytes > g->bytes) json_put_number(out, &first, "used-bytes", g->used_bytes);
     json_put_number(out, &first, "writes", g->proposed);
     json_put_number(out, &first, "reads", g->reads);
     json_put_bool(out, &first, "impaired", g->impaired);
@@ -178,6 +181,7 @@ void admin_get_local(struct admin_request *r)
     admin_put_reached_quotas(out, &first, r->door->node);
     node_put_door_status(r->door->node, out);
     node_put_index_status(r->door->node, out);
+    anomalies_put_status(&node_series(r->door->node)->anomalies, out);
     objects_put_status(node_objects(r->door->node), out);
     json_put_name(out, &first, "groups");
     buf_append_u8(out, '[');

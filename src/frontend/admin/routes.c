@@ -7,7 +7,9 @@
 #include "frontend/admin/buckets.h"
 #include "frontend/admin/events_json.h"
 #include "frontend/admin/hot_keys.h"
+#include "frontend/admin/logs_json.h"
 #include "frontend/admin/restore.h"
+#include "frontend/admin/series_json.h"
 #include "frontend/admin/topics.h"
 
 #include <stdarg.h>
@@ -109,6 +111,7 @@ static void get_config(struct admin_request *q)
     q->reply->type = "application/json";
     buf_append_u8(out, '{');
     json_put_number(out, &first, "node", c->self);
+    if (c->version) json_put_text(out, &first, "version", str_of(c->version));
     json_put_name(out, &first, "settings");
     buf_append_str(out, c->settings.len ? c->settings : STR("[]"));
     buf_append_text(out, "}\n");
@@ -240,6 +243,10 @@ static const struct route {
      .get = admin_get_events,
      .post = admin_post_events,
      .what = "recent cluster events, in Lamport order; POST drift=N records a correction by quorate apply"},
+    {.path = "/v1/forecast",
+     .told = true,
+     .get = admin_get_forecast,
+     .what = "when this node's disk, memory and connections will reach their limits"},
     {.path = "/v1/groups",
      .also = FOR_WRITE | FOR_BACKUP,
      .told = true,
@@ -268,6 +275,10 @@ static const struct route {
      .post = admin_post_transfer,
      .has_dry_run = true,
      .what = "transfer leadership: to=NODE"},
+    {.path = "/v1/history",
+     .told = true,
+     .get = admin_get_history,
+     .what = "this node's metric history: resolution=fine|coarse seconds=N series=NAME,... after=NEXT"},
     {.path = "/v1/hot-keys",
      .get = admin_get_hot_keys,
      .what = "the keys that this node's clients use most, or with all=1 those of all nodes; a key is named only to a user who may read it"},
@@ -322,6 +333,10 @@ static const struct route {
      .told = true,
      .get = admin_get_local,
      .what = "this node's clients, memory, disk, groups and replication lag"},
+    {.path = "/v1/logs",
+     .right = ADMIN_RIGHT_LOGS, /* not `told`, as a relay needs only the right to read */
+     .get = admin_get_logs,
+     .what = "this node's latest log lines: seconds=N; boot=N after=NEXT continues"},
     {.path = "/v1/nodes",
      .also = FOR_WRITE | FOR_BACKUP,
      .told = true,

@@ -1,0 +1,20 @@
+#!/usr/bin/python3
+"""The tools of docs/how-to/investigate.md, with TLS and users. Words select cases."""
+import os
+import sys
+
+sys.path.insert(1, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+import bundle
+import detection
+import history
+import logs
+import rebalancing
+from lib.report import run_cases
+
+run_cases("observe", [
+    *history.CASES,
+    *detection.CASES,
+    *logs.CASES,
+    *bundle.CASES,
+    *rebalancing.CASES,
+])
