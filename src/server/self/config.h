@@ -134,6 +134,7 @@ struct node_config { /* node_config_defaults fills everything; the command line 
     nanos entry_time_max;    /* a script that takes longer is ended: 60 s */
     nanos request_timeout;   /* a command's time before NOQUORUM or UNKNOWN: 1.5 s */
     nanos history_interval;  /* between samples of the metric history: 10 s */
+    bool has_no_history;     /* in most seeds of the simulator */
     struct secrets secret;   /* given for a directory that has none; generation 0: not given */
     struct join_token token; /* shown by who joins and has no secret */
     bool is_insecure; /* a cluster founded here begins without a secret: it lets in who asks */

@@ -6,7 +6,10 @@ void series_recorder_init(struct series_recorder *r, struct self *self)
 {
     *r = (struct series_recorder){.self = self};
     series_history_init(&r->history);
-    series_file_load(self->env, &r->history);
+    if (self->config.has_no_history)
+        r->next_at = NANOS_NEVER;
+    else
+        series_file_load(self->env, &r->history);
     series_writer_init(&r->writer, self->env, &r->history);
     anomalies_init(&r->anomalies, &r->history, self->config.history_interval);
 }
