@@ -90,6 +90,19 @@ def killed_command_leaves_no_fault(rig: Rig) -> None:
     expect(not rig.scratch_keyspaces(), "the next run drops the leftover")
 
 
+def similar_name_is_kept(rig: Rig) -> None:
+    name = "chaos-2026010112000000"
+    rig.cluster.make_keyspace(name)
+    rig.wait_healthy()
+    with rig.running("--faults", "delay", "--fault-seconds", "1") as command:
+        command.kill()
+    rig.stop()
+    rig.wait_healthy()
+    rig.report("PASS", "--faults", "delay")
+    expect(rig.scratch_keyspaces() == [name], f"{rig.scratch_keyspaces()}")
+    rig.cluster.quorate("ks", "drop", name)
+
+
 def one_visible_run_until_stop(rig: Rig) -> None:
     gauge = 'chaos_fault_active{kind="clock"}'
     with rig.running("--faults", "clock", "--fault-seconds", "30") as command:
@@ -262,6 +275,7 @@ CASES = [
     ("a healthy cluster passes every kind of fault", healthy_cluster_passes),
     ("--self-test fails", self_test_fails),
     ("a killed command leaves no fault behind", killed_command_leaves_no_fault),
+    ("a user's keyspace with a name like a leftover is kept", similar_name_is_kept),
     ("a run shows in status and metrics, excludes others, and stops", one_visible_run_until_stop),
     ("SIGINT ends the fault and cleans up", signal_ends_the_run),
     ("a violated invariant fails, and a wrong one is refused", invariants_are_judged),

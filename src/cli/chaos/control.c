@@ -1,6 +1,6 @@
 #include "cli/chaos/control.h"
 
-#include "base/hex.h"
+#include "base/crc.h"
 #include "cli/common/ask.h"
 #include "runtime/env/env_real.h"
 #include "server/survey/warnings.h"
@@ -8,6 +8,7 @@
 #include <stdarg.h>
 
 enum { NODE_TIMEOUT_MS = 5000, CHANGE_TIMEOUT_MS = 15000, CHANGE_TRIES = 3, PATH_BYTES = 96 };
+enum { RANDOM_DIGITS = 8 };
 
 static bool fail(struct chaos_control *c, const char *format, ...) PRINTF_LIKE(2, 3);
 static bool fail(struct chaos_control *c, const char *format, ...)
@@ -87,12 +88,19 @@ static bool parse_address(str text, struct http_place *out)
     return place_parse(address, out);
 }
 
+/* A run's id is 8 random digits and their checksum, so no user chooses a scratch name by chance. */
+static void put_checksum(char *run)
+{
+    (void)snprintf(run + RANDOM_DIGITS, RANDOM_DIGITS + 1, "%08x", crc32c(run, RANDOM_DIGITS));
+}
+
 bool chaos_control_open(struct chaos_control *c, const struct http_place *entry)
 {
     const struct json *j = &c->reply;
 
     *c = (struct chaos_control){.entry = *entry};
-    (void)snprintf(c->run, sizeof c->run, "%016lx", env_real_random());
+    (void)snprintf(c->run, sizeof c->run, "%08x", (u32)env_real_random());
+    put_checksum(c->run);
     (void)snprintf(c->keyspace, sizeof c->keyspace, CHAOS_KEYSPACE_PREFIX "%s", c->run);
     if (!ask(c, entry, "/v1/addresses", NULL, NODE_TIMEOUT_MS)) return false;
     u32 nodes = json_get(j, 0, "nodes");
@@ -226,10 +234,12 @@ static bool drop_keyspace(struct chaos_control *c, str name)
 static bool is_scratch_name(str name)
 {
     const str prefix = STR(CHAOS_KEYSPACE_PREFIX);
-    u8 id[8];
+    char expected[sizeof CHAOS_KEYSPACE_PREFIX + RANDOM_DIGITS + RANDOM_DIGITS];
 
-    return str_begins(name, prefix) &&
-           hex_read(str_from(name.at + prefix.len, name.len - prefix.len), id, sizeof id);
+    if (!str_begins(name, prefix) || name.len != sizeof expected - 1) return false;
+    mem_copy(expected, name.at, name.len);
+    put_checksum(expected + prefix.len);
+    return str_equal(name, str_of(expected));
 }
 
 static bool drop_leftovers(struct chaos_control *c)
