@@ -151,6 +151,19 @@ def invariants_are_judged(rig: Rig) -> None:
     expect(seen.split()[1] == "99", seen)
 
 
+def other_restart_is_noticed(rig: Rig) -> None:
+    with rig.running("--faults", "clock", "--seconds", "1", "--fault-seconds", "10") as command:
+        command.send_signal(signal.SIGSTOP)
+        targets = state_of(rig.nodes[0]).get("nodes", [])
+        node = next(n for n in reversed(rig.nodes) if n.id not in targets)
+        node.kill9()
+        node.start()
+        rig.wait_healthy()
+        command.send_signal(signal.SIGCONT)
+        said = command.communicate(timeout=WATCHDOG)[0]
+    expect(command.returncode == 2 and f"node {node.id} restarted unexpectedly" in said, said)
+
+
 def each_fault_has_its_effect(rig: Rig) -> None:
     node, other = rig.nodes[1], rig.nodes[0]
 
@@ -279,6 +292,7 @@ CASES = [
     ("a run shows in status and metrics, excludes others, and stops", one_visible_run_until_stop),
     ("SIGINT ends the fault and cleans up", signal_ends_the_run),
     ("a violated invariant fails, and a wrong one is refused", invariants_are_judged),
+    ("a restart of a node that got no fault prevents a pass", other_restart_is_noticed),
     ("each fault has its effect", each_fault_has_its_effect),
     ("quorums and data in memory are spared", quorums_are_spared),
     ("--majority strikes a majority", majority_on_request),

@@ -71,7 +71,6 @@ bool chaos_ask_node(struct chaos_control *c, struct chaos_node *n, const char *s
 
     (void)snprintf(path, sizeof path, "/v1/chaos%s", suffix);
     if (!ask(c, &n->admin, path, form, NODE_TIMEOUT_MS)) return false;
-    n->boot = json_get_u64(&c->reply, 0, "boot");
     n->effects = json_get_u64(&c->reply, 0, "effects");
     return true;
 }
@@ -124,6 +123,7 @@ bool chaos_find_targets(struct chaos_control *c)
     for (struct chaos_node *n = c->nodes; n < c->nodes + c->node_count; n++) {
         n->allows_chaos = chaos_ask_node(c, n, "", NULL);
         has_any |= n->allows_chaos;
+        if (n->allows_chaos) n->boot = json_get_u64(&c->reply, 0, "boot");
         if (!n->allows_chaos && is_error(c, "REFUSED")) return false;
         if (!n->allows_chaos && !chaos_lacks_flag(c)) silent = n;
         str run = n->allows_chaos ? json_get_str(&c->reply, 0, "run") : STR("");
@@ -368,12 +368,24 @@ bool chaos_had_effect(struct chaos_control *c, enum chaos_kind kind, u64 targets
         struct chaos_node *n = &c->nodes[i], before = *n;
         if (!is_target(targets, i)) continue;
         if (!chaos_ask_node(c, n, "", NULL)) return false;
-        if (kind == CHAOS_CRASH && n->boot == before.boot)
-            return fail(c, "node %lu did not restart", n->id);
-        if (kind != CHAOS_CRASH && n->boot != before.boot)
-            return fail(c, "node %lu restarted unexpectedly; see its log", n->id);
-        if (kind != CHAOS_CRASH && n->effects == before.effects)
+        bool has_restarted = json_get_u64(&c->reply, 0, "boot") != n->boot;
+        if (kind == CHAOS_CRASH && !has_restarted)
+            return fail(c, "node %lu did not restart; see its log", n->id);
+        if (kind == CHAOS_CRASH)
+            n->boot++;
+        else if (!has_restarted && n->effects == before.effects)
             return fail(c, "it had no effect on node %lu", n->id);
+    }
+    return chaos_has_no_other_restarts(c);
+}
+
+bool chaos_has_no_other_restarts(struct chaos_control *c)
+{
+    for (struct chaos_node *n = c->nodes; n < c->nodes + c->node_count; n++) {
+        if (!n->allows_chaos) continue;
+        if (!chaos_ask_node(c, n, "", NULL)) return false;
+        if (json_get_u64(&c->reply, 0, "boot") != n->boot)
+            return fail(c, "node %lu restarted unexpectedly; see its log", n->id);
     }
     return true;
 }

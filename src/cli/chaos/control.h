@@ -11,8 +11,9 @@ struct chaos_node {
     u64 id;
     struct http_place admin, redis;
     bool allows_chaos;
-    bool has_scratch;  /* a replica of the scratch keyspace */
-    u64 boot, effects; /* from its latest reply */
+    bool has_scratch; /* a replica of the scratch keyspace */
+    u64 boot;         /* at the start of the run, plus the injected crashes */
+    u64 effects;      /* from its latest reply */
 };
 
 struct chaos_control {
@@ -61,5 +62,7 @@ enum chaos_injection chaos_inject(struct chaos_control *c, const struct chaos_op
                                   const struct chaos_step *step, u64 *targets);
 /* After the fault: has it changed anything on each of the targets? */
 bool chaos_had_effect(struct chaos_control *c, enum chaos_kind kind, u64 targets);
+/* False: a node with --allow-chaos has restarted without an injected crash, or is silent. */
+bool chaos_has_no_other_restarts(struct chaos_control *c);
 
 void chaos_print_targets(const struct chaos_control *c, u64 targets, struct buf *out); /* 2,5 */

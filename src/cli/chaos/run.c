@@ -222,6 +222,8 @@ static void run_faults(struct chaos_run *run)
     stop_clients(run);
     if (is_complete && wait_until(run, has_read_all_keys, "the final reads did not succeed"))
         (void)wait_until(run, has_checked_invariants, "the invariants could not be checked");
+    if (!run->doubt[0] && !chaos_has_no_other_restarts(&run->control))
+        chaos_doubt(run, "%s", run->control.problem);
     chaos_release_lease(&run->control);
 }
 
