@@ -151,6 +151,19 @@ def invariants_are_judged(rig: Rig) -> None:
     expect(seen.split()[1] == "99", seen)
 
 
+def invariant_error_is_no_pass(rig: Rig) -> None:
+    fill_shop(rig)
+    with (rig.running("--faults", "delay,clock", "--seconds", "1", "--invariant",
+                      "shop: SELECT 1 FROM strings WHERE value + 0 = 60") as command,
+          rig.nodes[0].client() as client):
+        client.must("SELECT", "shop")
+        wait_until(lambda: client.call("SET", "a", 59) == "OK", "the row is gone")
+        expect(any(said.startswith("injected") for said in command.stdout), "no second fault")
+        wait_until(lambda: client.call("SET", "a", 60) == "OK", "the row is back")
+        said = command.communicate(timeout=WATCHDOG)[0]
+    expect(command.returncode == 2 and "INCONCLUSIVE: --invariant 1: the result" in said, said)
+
+
 def other_restart_is_noticed(rig: Rig) -> None:
     with rig.running("--faults", "clock", "--seconds", "1", "--fault-seconds", "10") as command:
         command.send_signal(signal.SIGSTOP)
@@ -292,6 +305,7 @@ CASES = [
     ("a run shows in status and metrics, excludes others, and stops", one_visible_run_until_stop),
     ("SIGINT ends the fault and cleans up", signal_ends_the_run),
     ("a violated invariant fails, and a wrong one is refused", invariants_are_judged),
+    ("an invariant with a passing error prevents a pass", invariant_error_is_no_pass),
     ("a restart of a node that got no fault prevents a pass", other_restart_is_noticed),
     ("each fault has its effect", each_fault_has_its_effect),
     ("quorums and data in memory are spared", quorums_are_spared),

@@ -55,6 +55,13 @@ static bool take_truth(const struct json *j, bool *is_true, struct sql_error *er
     return true;
 }
 
+/* The statement or the data has caused the error, and no fault. */
+static bool is_statement_error(const struct sql_error *error)
+{
+    return strcmp(error->name, "SQL") == 0 || strcmp(error->name, "TOOBIG") == 0;
+}
+
+/* False: the evaluation is skipped. */
 static bool evaluate(struct chaos_invariants *v, u32 index)
 {
     const struct chaos_invariant *x = &v->options->invariants[index];
@@ -69,6 +76,11 @@ static bool evaluate(struct chaos_invariants *v, u32 index)
         result->is_violated = !is_true;
         (void)snprintf(result->snapshot, sizeof result->snapshot, "%.*s",
                        STR_ARG(json_get_str(&j, 0, "snapshot")));
+    } else if (!v->is_stopping && is_statement_error(&error)) {
+        if (!v->error[0])
+            (void)snprintf(v->error, sizeof v->error, "--invariant %u: %s", index + 1,
+                           error.reason);
+        ok = true;
     } else if (!v->is_stopping) {
         result->skipped++;
         (void)snprintf(v->problem, sizeof v->problem, "--invariant %u: %s", index + 1,

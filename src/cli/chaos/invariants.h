@@ -17,6 +17,7 @@ struct chaos_invariants { /* the results may be read while no thread runs */
     struct sql_nodes nodes;
     struct chaos_invariant_result results[VERB_INVARIANTS_MAX];
     char problem[1024]; /* of the latest statement that was skipped */
+    char error[1024];   /* the first that no fault explains, such as a result without a row */
 
     pthread_t thread;
     bool is_watching;

@@ -115,6 +115,7 @@ static enum chaos_verdict judge(struct chaos_run *run, const char **reason)
         *reason = "an invariant was violated";
         return CHAOS_FAIL;
     }
+    if (run->invariants.error[0]) chaos_doubt(run, "%s", run->invariants.error);
     if (f->undecided) chaos_doubt(run, "the checker gave up on %u keys", f->undecided);
     if (run->options.is_self_test)
         chaos_doubt(run, "--self-test found no stale read; it needs a partition of a replica");

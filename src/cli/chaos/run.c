@@ -137,6 +137,7 @@ static bool invariants_hold_at_first(struct chaos_run *run)
     struct chaos_control *c = &run->control;
 
     if (!has_checked_invariants(run)) return refuse(run, "INVARIANT", NULL);
+    if (run->invariants.error[0]) return refuse(run, "INVARIANT", run->invariants.error);
     const struct chaos_invariant *violated = chaos_invariants_violated(&run->invariants);
     if (!violated) return true;
     (void)snprintf(c->problem, sizeof c->problem, "the invariant is false before any fault: %s: %s",
