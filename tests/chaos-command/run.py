@@ -10,11 +10,11 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import Node, run_limited
+from lib.cluster import Cluster, Node, run_limited
 from lib.namespaces import in_namespaces
 from lib.report import WATCHDOG, Suite, expect, run, wait_until
 from lib.secured import SecuredCluster, network
-from rig import KINDS, RUN, Rig
+from rig import FLAG, KINDS, RUN, Rig
 
 SUM = "shop: SELECT sum(value) = 100 FROM strings"
 
@@ -235,6 +235,20 @@ def quorums_are_spared(rig: Rig) -> None:
     rig.cluster.quorate("ks", "drop", "single")
 
 
+def ledger_clocks_are_spared(rig: Rig) -> None:
+    with Cluster(os.path.join(rig.cluster.dir, "ledger"), 4, [FLAG, "--memory", "256MB"]) as four:
+        four.start()
+        four.make_keyspace("books", "consistency=byzantine")
+
+        def try_clock() -> str:
+            said = run_limited([four.binary, "chaos", "--faults", "clock", "--seconds", "1",
+                                "--out", rig.new_directory(),
+                                "--node", f"{four.nodes[0].host}:{four.nodes[0].admin_port}"]).stdout
+            return said if "chaos run" in said else ""  # a new cluster is not healthy at once
+        said = wait_until(try_clock, "a run begins", every=0.5)
+    expect("member of a ledger" in said and "injected clock" not in said, said)
+
+
 def majority_on_request(rig: Rig) -> None:
     report = rig.report("PASS", "--majority", "--faults", "crash,clock", "--fault-seconds", "4")
     faults = {f["kind"]: f for f in report["faults"]}
@@ -309,6 +323,7 @@ CASES = [
     ("a restart of a node that got no fault prevents a pass", other_restart_is_noticed),
     ("each fault has its effect", each_fault_has_its_effect),
     ("quorums and data in memory are spared", quorums_are_spared),
+    ("the clocks of a ledger are spared", ledger_clocks_are_spared),
     ("--majority strikes a majority", majority_on_request),
     ("bad requests are refused", bad_requests_are_refused),
     ("a user without the right is refused", rights_are_needed),

@@ -41,17 +41,45 @@ static bool moves_cluster_time(const struct core *map, const struct chaos_target
     return 2 * targets->count >= members;
 }
 
+/* A ledger's primary stamps batches by its own clock, and the others accept some seconds of skew. */
+static bool has_ledger_replica(const struct core *map, const struct chaos_targets *targets)
+{
+    u32 count;
+    const struct core_part *const *parts = core_parts(map, &count);
+
+    for (u32 i = 0; i < count; i++) {
+        const struct core_keyspace *k = core_keyspace(map, parts[i]->keyspace);
+        if (!k || !core_engine_traits(k)->self_governed) continue;
+        for (u32 m = 0; m < parts[i]->member_count; m++)
+            if (chaos_is_target(targets, parts[i]->members[m].node)) return true;
+    }
+    return false;
+}
+
+/* NULL: the wrong clocks cannot reach stored data. */
+static const char *harm_of_clocks(const struct core *map, const struct chaos_targets *targets)
+{
+    const struct core_cluster *cluster = core_cluster(map);
+
+    if (moves_cluster_time(map, targets))
+        return "wrong clocks on half of the nodes or more could expire keys early";
+    if (!cluster || cluster->version < 2)
+        return "nodes of format level 1 do not compare clocks, so one could expire keys early";
+    if (has_ledger_replica(map, targets))
+        return "a wrong clock on a member of a ledger could put a wrong time into the ledger";
+    return NULL;
+}
+
 bool chaos_is_safe(const struct core *map, enum chaos_kind kind,
                    const struct chaos_targets *targets, bool allows_majority, char *reason,
                    size_t size)
 {
     u32 count;
     const struct core_part *const *parts = core_parts(map, &count);
+    const char *harm = kind == CHAOS_CLOCK ? harm_of_clocks(map, targets) : NULL;
 
-    if (kind == CHAOS_CLOCK && moves_cluster_time(map, targets)) {
-        (void)snprintf(reason, size,
-                       "wrong clocks on half of the nodes or more could expire keys early; leave "
-                       "clock out of --faults");
+    if (harm) {
+        (void)snprintf(reason, size, "%s; leave clock out of --faults", harm);
         return false;
     }
     for (u32 i = 0; i < count; i++) {
