@@ -211,6 +211,18 @@ def each_fault_has_its_effect(rig: Rig) -> None:
     expect(node.terminate() == 0, "a fault prevents a clean stop")
 
 
+def crash_needs_the_start_files(rig: Rig) -> None:
+    secret = Path(rig.cluster.dir, "secret")
+    hidden = secret.rename(secret.with_name("hidden"))
+    try:
+        report = rig.report("INCONCLUSIVE", "--faults", "crash")
+    finally:
+        hidden.rename(secret)
+    node = rig.cluster.node(report["faults"][0]["nodes"][0])
+    expect("did not restart" in report["reason"] and node.alive(), f"{report}")
+    expect("could not start again: --cluster-secret-file" in node.log(), "the log has no reason")
+
+
 def quorums_are_spared(rig: Rig) -> None:
     node = rig.nodes[0]
 
@@ -322,6 +334,7 @@ CASES = [
     ("an invariant with a passing error prevents a pass", invariant_error_is_no_pass),
     ("a restart of a node that got no fault prevents a pass", other_restart_is_noticed),
     ("each fault has its effect", each_fault_has_its_effect),
+    ("a node that could not start again does not crash", crash_needs_the_start_files),
     ("quorums and data in memory are spared", quorums_are_spared),
     ("the clocks of a ledger are spared", ledger_clocks_are_spared),
     ("--majority strikes a majority", majority_on_request),

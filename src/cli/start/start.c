@@ -29,6 +29,7 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum {
@@ -48,6 +49,7 @@ struct running {
     struct env *env;
     struct reactors *reactors; /* beside the first; NULL: none */
     struct injector *injector; /* NULL: without --allow-chaos */
+    const struct settings *settings;
     struct node *node;
     const char *store; /* its directory */
     struct jwt_reload token_keys;
@@ -258,6 +260,39 @@ static void become_new(const struct running *r, u64 most)
     env_log(r->env, LOG_ERROR, "the node will not restart automatically: %s", why);
 }
 
+/* A pipe cannot be read a second time, and some operators remove a key file after the start. */
+static bool can_read_again(const struct settings *s, char *problem, size_t size)
+{
+    for (enum setting_id id = 0; id < SETTING_COUNT; id++) {
+        const char *value = settings_table[id].value, *path = settings_text(s, id);
+        struct stat file;
+        if (!path || !value || strcmp(value, "FILE") != 0) continue;
+        if (id == SET_LOG_FILE || id == SET_AUDIT_FILE) continue;
+        if (stat(path, &file) == 0 && S_ISREG(file.st_mode) && access(path, R_OK) == 0) continue;
+        snprintf(problem, size, "--%s %s is not a readable regular file", settings_table[id].name, path);
+        return false;
+    }
+    return true;
+}
+
+/* The node goes on if it would not come back from the crash. */
+static void crash_until(const struct running *r, nanos until)
+{
+    char problem[512] = "the environment cannot be changed";
+    bool can_start = can_read_again(r->settings, problem, sizeof problem);
+
+    if (can_start) {
+        struct settings now;
+        can_start = settings_read(&now, FOR_START, r->argc, r->argv, problem, sizeof problem) == SETTINGS_READ &&
+                    can_read_again(&now, problem, sizeof problem);
+        settings_done(&now);
+    }
+    if (can_start && again_postpone(until))
+        become_new(r, AGAIN_ALWAYS);
+    else
+        env_log(r->env, LOG_WARN, "chaos crash skipped, because the node could not start again: %s", problem);
+}
+
 static bool turn_with_faults(void *context)
 {
     struct running *r = context;
@@ -265,7 +300,7 @@ static bool turn_with_faults(void *context)
 
     if (node_is_stopping(r->node)) injector_end(r->injector); /* a crash would undo the stop */
     nanos down_until = injector_after_turn(r->injector);
-    if (down_until && again_postpone(down_until)) become_new(r, AGAIN_ALWAYS);
+    if (down_until) crash_until(r, down_until);
     return more;
 }
 
@@ -351,7 +386,7 @@ static int start(const struct settings *s, int argc, char **argv)
     struct env_real_options options = {
         .dir = dir, .disk = settings_text(s, SET_IO), .buffered = !settings_switch(s, SET_DIRECT)};
     struct node_config config;
-    struct running r = {.argc = argc, .argv = argv};
+    struct running r = {.settings = s, .argc = argc, .argv = argv};
     struct buf told = {0};
     char problem[1024] = "";
     int status = 1;
