@@ -139,6 +139,16 @@ bool chaos_find_targets(struct chaos_control *c)
     return has_any || fail(c, "no node was started with --allow-chaos");
 }
 
+/* Such a replica does not vote, and `quorate status` has no warning while its group has a leader. */
+static bool has_recovering_replica(const struct json *local)
+{
+    u32 groups = json_get(local, 0, "groups");
+
+    for (u32 g = groups ? json_each(local, groups, 0) : 0; g; g = json_each(local, groups, g))
+        if (json_get_true(local, g, "recovering")) return true;
+    return false;
+}
+
 bool chaos_is_healthy(struct chaos_control *c)
 {
     struct survey *s = mem_zalloc(sizeof *s);
@@ -153,6 +163,9 @@ bool chaos_is_healthy(struct chaos_control *c)
     for (const struct survey_node *n = s->each; n < s->each + s->count && is_healthy; n++)
         if (!n->answers || json_get(&n->local, 0, "starting"))
             is_healthy = fail(c, "the cluster is not healthy: node %lu is not ready", n->id);
+        else if (has_recovering_replica(&n->local))
+            is_healthy = fail(c, "the cluster is not healthy: a replica on node %lu recovers",
+                              n->id);
     if (is_healthy && w->left_out)
         is_healthy = fail(c, "the cluster is not healthy: see quorate status");
     survey_done(s);
