@@ -47,7 +47,12 @@ class Rig:
 
     def expect_refusal(self, says: str, *words: str, user: str = "monkey") -> None:
         out = self.new_directory()
-        status, said = self.chaos("--out", out, *words, user=user)
+
+        def attempt() -> tuple[int, str] | None:
+            """A busy machine causes passing warnings, such as the one about clock-bound."""
+            status, said = self.chaos("--out", out, *words, user=user)
+            return None if "not healthy" in said and "not healthy" not in says else (status, said)
+        status, said = wait_until(attempt, lambda: f"health: {self.status()}", every=0.2)
         expect(status == 2 and says in said and "injected" not in said, f"{status}: {said}")
         expect(not os.path.exists(out), "a refused run has written files")
 

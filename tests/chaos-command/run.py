@@ -253,9 +253,9 @@ def ledger_clocks_are_spared(rig: Rig) -> None:
         four.make_keyspace("books", "consistency=byzantine")
 
         def try_clock() -> str:
+            entry = f"{four.nodes[0].host}:{four.nodes[0].admin_port}"
             said = run_limited([four.binary, "chaos", "--faults", "clock", "--seconds", "1",
-                                "--out", rig.new_directory(),
-                                "--node", f"{four.nodes[0].host}:{four.nodes[0].admin_port}"]).stdout
+                                "--out", rig.new_directory(), "--node", entry]).stdout
             return said if "chaos run" in said else ""  # a new cluster is not healthy at once
         said = wait_until(try_clock, "a run begins", every=0.5)
     expect("member of a ledger" in said and "injected clock" not in said, said)
