@@ -10,11 +10,11 @@ import time
 from pathlib import Path
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
-from lib.cluster import Node, run_limited
+from lib.cluster import Cluster, Node, run_limited
 from lib.namespaces import in_namespaces
 from lib.report import WATCHDOG, Suite, expect, run, wait_until
 from lib.secured import SecuredCluster, network
-from rig import KINDS, RUN, Rig
+from rig import FLAG, KINDS, RUN, Rig
 
 SUM = "shop: SELECT sum(value) = 100 FROM strings"
 
@@ -90,6 +90,19 @@ def killed_command_leaves_no_fault(rig: Rig) -> None:
     expect(not rig.scratch_keyspaces(), "the next run drops the leftover")
 
 
+def similar_name_is_kept(rig: Rig) -> None:
+    name = "chaos-2026010112000000"
+    rig.cluster.make_keyspace(name)
+    rig.wait_healthy()
+    with rig.running("--faults", "delay", "--fault-seconds", "1") as command:
+        command.kill()
+    rig.stop()
+    rig.wait_healthy()
+    rig.report("PASS", "--faults", "delay")
+    expect(rig.scratch_keyspaces() == [name], f"{rig.scratch_keyspaces()}")
+    rig.cluster.quorate("ks", "drop", name)
+
+
 def one_visible_run_until_stop(rig: Rig) -> None:
     gauge = 'chaos_fault_active{kind="clock"}'
     with rig.running("--faults", "clock", "--fault-seconds", "30") as command:
@@ -138,6 +151,32 @@ def invariants_are_judged(rig: Rig) -> None:
     expect(seen.split()[1] == "99", seen)
 
 
+def invariant_error_is_no_pass(rig: Rig) -> None:
+    fill_shop(rig)
+    with (rig.running("--faults", "delay,clock", "--seconds", "1", "--invariant",
+                      "shop: SELECT 1 FROM strings WHERE value + 0 = 60") as command,
+          rig.nodes[0].client() as client):
+        client.must("SELECT", "shop")
+        wait_until(lambda: client.call("SET", "a", 59) == "OK", "the row is gone")
+        expect(any(said.startswith("injected") for said in command.stdout), "no second fault")
+        wait_until(lambda: client.call("SET", "a", 60) == "OK", "the row is back")
+        said = command.communicate(timeout=WATCHDOG)[0]
+    expect(command.returncode == 2 and "INCONCLUSIVE: --invariant 1: the result" in said, said)
+
+
+def other_restart_is_noticed(rig: Rig) -> None:
+    with rig.running("--faults", "clock", "--seconds", "1", "--fault-seconds", "10") as command:
+        command.send_signal(signal.SIGSTOP)
+        targets = state_of(rig.nodes[0]).get("nodes", [])
+        node = next(n for n in reversed(rig.nodes) if n.id not in targets)
+        node.kill9()
+        node.start()
+        rig.wait_healthy()
+        command.send_signal(signal.SIGCONT)
+        said = command.communicate(timeout=WATCHDOG)[0]
+    expect(command.returncode == 2 and f"node {node.id} restarted unexpectedly" in said, said)
+
+
 def each_fault_has_its_effect(rig: Rig) -> None:
     node, other = rig.nodes[1], rig.nodes[0]
 
@@ -172,6 +211,18 @@ def each_fault_has_its_effect(rig: Rig) -> None:
     expect(node.terminate() == 0, "a fault prevents a clean stop")
 
 
+def crash_needs_the_start_files(rig: Rig) -> None:
+    secret = Path(rig.cluster.dir, "secret")
+    hidden = secret.rename(secret.with_name("hidden"))
+    try:
+        report = rig.report("INCONCLUSIVE", "--faults", "crash")
+    finally:
+        hidden.rename(secret)
+    node = rig.cluster.node(report["faults"][0]["nodes"][0])
+    expect("did not restart" in report["reason"] and node.alive(), f"{report}")
+    expect("could not start again: --cluster-secret-file" in node.log(), "the log has no reason")
+
+
 def quorums_are_spared(rig: Rig) -> None:
     node = rig.nodes[0]
 
@@ -194,6 +245,20 @@ def quorums_are_spared(rig: Rig) -> None:
     report = rig.report("INCONCLUSIVE", "--faults", "pause")
     expect(not report["faults"] and "(single)" in report["reason"], f"{report}")
     rig.cluster.quorate("ks", "drop", "single")
+
+
+def ledger_clocks_are_spared(rig: Rig) -> None:
+    with Cluster(os.path.join(rig.cluster.dir, "ledger"), 4, [FLAG, "--memory", "256MB"]) as four:
+        four.start()
+        four.make_keyspace("books", "consistency=byzantine")
+
+        def try_clock() -> str:
+            entry = f"{four.nodes[0].host}:{four.nodes[0].admin_port}"
+            said = run_limited([four.binary, "chaos", "--faults", "clock", "--seconds", "1",
+                                "--out", rig.new_directory(), "--node", entry]).stdout
+            return said if "chaos run" in said else ""  # a new cluster is not healthy at once
+        said = wait_until(try_clock, "a run begins", every=0.5)
+    expect("member of a ledger" in said and "injected clock" not in said, said)
 
 
 def majority_on_request(rig: Rig) -> None:
@@ -262,11 +327,16 @@ CASES = [
     ("a healthy cluster passes every kind of fault", healthy_cluster_passes),
     ("--self-test fails", self_test_fails),
     ("a killed command leaves no fault behind", killed_command_leaves_no_fault),
+    ("a user's keyspace with a name like a leftover is kept", similar_name_is_kept),
     ("a run shows in status and metrics, excludes others, and stops", one_visible_run_until_stop),
     ("SIGINT ends the fault and cleans up", signal_ends_the_run),
     ("a violated invariant fails, and a wrong one is refused", invariants_are_judged),
+    ("an invariant with a passing error prevents a pass", invariant_error_is_no_pass),
+    ("a restart of a node that got no fault prevents a pass", other_restart_is_noticed),
     ("each fault has its effect", each_fault_has_its_effect),
+    ("a node that could not start again does not crash", crash_needs_the_start_files),
     ("quorums and data in memory are spared", quorums_are_spared),
+    ("the clocks of a ledger are spared", ledger_clocks_are_spared),
     ("--majority strikes a majority", majority_on_request),
     ("bad requests are refused", bad_requests_are_refused),
     ("a user without the right is refused", rights_are_needed),

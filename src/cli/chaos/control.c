@@ -1,6 +1,6 @@
 #include "cli/chaos/control.h"
 
-#include "base/hex.h"
+#include "base/crc.h"
 #include "cli/common/ask.h"
 #include "runtime/env/env_real.h"
 #include "server/survey/warnings.h"
@@ -8,6 +8,7 @@
 #include <stdarg.h>
 
 enum { NODE_TIMEOUT_MS = 5000, CHANGE_TIMEOUT_MS = 15000, CHANGE_TRIES = 3, PATH_BYTES = 96 };
+enum { RANDOM_DIGITS = 8 };
 
 static bool fail(struct chaos_control *c, const char *format, ...) PRINTF_LIKE(2, 3);
 static bool fail(struct chaos_control *c, const char *format, ...)
@@ -70,7 +71,6 @@ bool chaos_ask_node(struct chaos_control *c, struct chaos_node *n, const char *s
 
     (void)snprintf(path, sizeof path, "/v1/chaos%s", suffix);
     if (!ask(c, &n->admin, path, form, NODE_TIMEOUT_MS)) return false;
-    n->boot = json_get_u64(&c->reply, 0, "boot");
     n->effects = json_get_u64(&c->reply, 0, "effects");
     return true;
 }
@@ -87,12 +87,19 @@ static bool parse_address(str text, struct http_place *out)
     return place_parse(address, out);
 }
 
+/* A run's id is 8 random digits and their checksum, so no user chooses a scratch name by chance. */
+static void put_checksum(char *run)
+{
+    (void)snprintf(run + RANDOM_DIGITS, RANDOM_DIGITS + 1, "%08x", crc32c(run, RANDOM_DIGITS));
+}
+
 bool chaos_control_open(struct chaos_control *c, const struct http_place *entry)
 {
     const struct json *j = &c->reply;
 
     *c = (struct chaos_control){.entry = *entry};
-    (void)snprintf(c->run, sizeof c->run, "%016lx", env_real_random());
+    (void)snprintf(c->run, sizeof c->run, "%08x", (u32)env_real_random());
+    put_checksum(c->run);
     (void)snprintf(c->keyspace, sizeof c->keyspace, CHAOS_KEYSPACE_PREFIX "%s", c->run);
     if (!ask(c, entry, "/v1/addresses", NULL, NODE_TIMEOUT_MS)) return false;
     u32 nodes = json_get(j, 0, "nodes");
@@ -116,6 +123,7 @@ bool chaos_find_targets(struct chaos_control *c)
     for (struct chaos_node *n = c->nodes; n < c->nodes + c->node_count; n++) {
         n->allows_chaos = chaos_ask_node(c, n, "", NULL);
         has_any |= n->allows_chaos;
+        if (n->allows_chaos) n->boot = json_get_u64(&c->reply, 0, "boot");
         if (!n->allows_chaos && is_error(c, "REFUSED")) return false;
         if (!n->allows_chaos && !chaos_lacks_flag(c)) silent = n;
         str run = n->allows_chaos ? json_get_str(&c->reply, 0, "run") : STR("");
@@ -129,6 +137,16 @@ bool chaos_find_targets(struct chaos_control *c)
         return fail(c, "the cluster is not healthy: node %lu does not answer at %s:%u", silent->id,
                     silent->admin.host, silent->admin.port);
     return has_any || fail(c, "no node was started with --allow-chaos");
+}
+
+/* Such a replica does not vote, and `quorate status` has no warning while its group has a leader. */
+static bool has_recovering_replica(const struct json *local)
+{
+    u32 groups = json_get(local, 0, "groups");
+
+    for (u32 g = groups ? json_each(local, groups, 0) : 0; g; g = json_each(local, groups, g))
+        if (json_get_true(local, g, "recovering")) return true;
+    return false;
 }
 
 bool chaos_is_healthy(struct chaos_control *c)
@@ -145,6 +163,9 @@ bool chaos_is_healthy(struct chaos_control *c)
     for (const struct survey_node *n = s->each; n < s->each + s->count && is_healthy; n++)
         if (!n->answers || json_get(&n->local, 0, "starting"))
             is_healthy = fail(c, "the cluster is not healthy: node %lu is not ready", n->id);
+        else if (has_recovering_replica(&n->local))
+            is_healthy = fail(c, "the cluster is not healthy: a replica on node %lu recovers",
+                              n->id);
     if (is_healthy && w->left_out)
         is_healthy = fail(c, "the cluster is not healthy: see quorate status");
     survey_done(s);
@@ -226,10 +247,12 @@ static bool drop_keyspace(struct chaos_control *c, str name)
 static bool is_scratch_name(str name)
 {
     const str prefix = STR(CHAOS_KEYSPACE_PREFIX);
-    u8 id[8];
+    char expected[sizeof CHAOS_KEYSPACE_PREFIX + RANDOM_DIGITS + RANDOM_DIGITS];
 
-    return str_begins(name, prefix) &&
-           hex_read(str_from(name.at + prefix.len, name.len - prefix.len), id, sizeof id);
+    if (!str_begins(name, prefix) || name.len != sizeof expected - 1) return false;
+    mem_copy(expected, name.at, name.len);
+    put_checksum(expected + prefix.len);
+    return str_equal(name, str_of(expected));
 }
 
 static bool drop_leftovers(struct chaos_control *c)
@@ -358,12 +381,24 @@ bool chaos_had_effect(struct chaos_control *c, enum chaos_kind kind, u64 targets
         struct chaos_node *n = &c->nodes[i], before = *n;
         if (!is_target(targets, i)) continue;
         if (!chaos_ask_node(c, n, "", NULL)) return false;
-        if (kind == CHAOS_CRASH && n->boot == before.boot)
-            return fail(c, "node %lu did not restart", n->id);
-        if (kind != CHAOS_CRASH && n->boot != before.boot)
-            return fail(c, "node %lu restarted unexpectedly; see its log", n->id);
-        if (kind != CHAOS_CRASH && n->effects == before.effects)
+        bool has_restarted = json_get_u64(&c->reply, 0, "boot") != n->boot;
+        if (kind == CHAOS_CRASH && !has_restarted)
+            return fail(c, "node %lu did not restart; see its log", n->id);
+        if (kind == CHAOS_CRASH)
+            n->boot++;
+        else if (!has_restarted && n->effects == before.effects)
             return fail(c, "it had no effect on node %lu", n->id);
+    }
+    return chaos_has_no_other_restarts(c);
+}
+
+bool chaos_has_no_other_restarts(struct chaos_control *c)
+{
+    for (struct chaos_node *n = c->nodes; n < c->nodes + c->node_count; n++) {
+        if (!n->allows_chaos) continue;
+        if (!chaos_ask_node(c, n, "", NULL)) return false;
+        if (json_get_u64(&c->reply, 0, "boot") != n->boot)
+            return fail(c, "node %lu restarted unexpectedly; see its log", n->id);
     }
     return true;
 }

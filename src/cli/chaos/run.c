@@ -137,6 +137,7 @@ static bool invariants_hold_at_first(struct chaos_run *run)
     struct chaos_control *c = &run->control;
 
     if (!has_checked_invariants(run)) return refuse(run, "INVARIANT", NULL);
+    if (run->invariants.error[0]) return refuse(run, "INVARIANT", run->invariants.error);
     const struct chaos_invariant *violated = chaos_invariants_violated(&run->invariants);
     if (!violated) return true;
     (void)snprintf(c->problem, sizeof c->problem, "the invariant is false before any fault: %s: %s",
@@ -222,6 +223,8 @@ static void run_faults(struct chaos_run *run)
     stop_clients(run);
     if (is_complete && wait_until(run, has_read_all_keys, "the final reads did not succeed"))
         (void)wait_until(run, has_checked_invariants, "the invariants could not be checked");
+    if (!run->doubt[0] && !chaos_has_no_other_restarts(&run->control))
+        chaos_doubt(run, "%s", run->control.problem);
     chaos_release_lease(&run->control);
 }
 
