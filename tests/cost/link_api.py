@@ -2,15 +2,18 @@
 small ones. One node has both sides of each link, so the steps are those of both sides."""
 import itertools
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 
-from growth import compare
+from growth import ATTEMPTS, compare
 
 from lib.cluster import Cluster
 from lib.report import expect, wait_until
 from lib.resp import Client
+from lib.s3 import KIB, S3Cluster, data
 
 BATCH = 500
+OBJECT_SHARE = 10  # of the sizes of the keyspaces, because S3 requests are slow
 # The large values: the command that adds an element, and the words of element i.
 VALUES = {"hash": ("HSET", lambda i: (f"e{i}", i)), "list": ("RPUSH", lambda i: (f"e{i}",)),
           "set": ("SADD", lambda i: (f"e{i}",)), "zset": ("ZADD", lambda i: (i, f"e{i}"))}
@@ -125,3 +128,65 @@ def check(cluster: LinkCluster, steps: Callable[[], float], sizes: tuple[int, in
             expect(cluster.count("link_scans_total") == scans, f"the {mode} has lost its position")
             cluster.quorate("link", "drop", mode)
     return lines
+
+
+class BucketLinkCluster(S3Cluster):
+    def __init__(self, directory: str, count: int, flags: list[str]):
+        super().__init__(directory, count, flags)
+        self.address = f"{self.s3_host}:{self.s3_port(self.node(1))}"
+        self.flags += ["--link-to", self.address]
+
+    def read_cache(self, name: str) -> str:
+        """Returns `hit`, `miss` or `pass`."""
+        reply = self.raw("GET", f"/edge/{name}", at=self.node(1))
+        expect(reply.status == 200, f"GET {name}: {reply.status} {reply.body[:200]}")
+        return reply.headers["x-quorate-cache"]
+
+    def write_source(self, name: str, body: bytes) -> None:
+        reply = self.raw("PUT", f"/source/{name}", body, at=self.node(1))
+        expect(reply.status == 200, f"PUT {name}: {reply.status} {reply.body[:200]}")
+
+
+def object_requests(cluster: BucketLinkCluster, first: int, end: int) -> Requests:
+    """A fill commits after its response, so the measurement waits for the metric."""
+    def fill(name: str) -> None:
+        fills = cluster.node(1).metric("link_object_fills_total")
+        expect(cluster.read_cache(name) == "miss", f"{name} is no miss")
+        wait_until(lambda: cluster.node(1).metric("link_object_fills_total") > fills,
+                   f"{name} is stored", every=0.002)
+
+    def await_hit(name: str) -> None:
+        wait_until(lambda: cluster.read_cache(name) == "hit", f"{name} is a hit", every=0.002)
+
+    unread = [f"large/{end}/{i}" for i in range(ATTEMPTS)]
+    for name in (*unread, f"hot/{end}"):
+        cluster.write_source(name, data(100 * KIB))
+    names = [f"many/{i}" for i in range(first, end)]
+    with ThreadPoolExecutor(8) as pool:
+        list(pool.map(partial(cluster.write_source, body=b"1"), names))
+        await_invalidations(cluster)
+        list(pool.map(await_hit, [*names, f"hot/{end}"]))
+    return {"a hit of an object": lambda: expect(cluster.read_cache(f"hot/{end}") == "hit",
+                                                 "the hot object is no hit"),
+            "a fill of an object": lambda: fill(unread.pop())}
+
+
+def await_invalidations(cluster: BucketLinkCluster) -> None:
+    """The cache follows the source's changes in order, so the last one stands for all."""
+    cluster.write_source("marker", b"old")
+    wait_until(lambda: cluster.raw("GET", "/edge/marker").body == b"old", "the marker is old")
+    wait_until(lambda: cluster.read_cache("marker") == "hit", "the marker is cached")
+    cluster.write_source("marker", b"new")
+    wait_until(lambda: cluster.raw("GET", "/edge/marker").body == b"new", "the marker is new")
+
+
+def check_objects(cluster: BucketLinkCluster, steps: Callable[[], float], sizes: tuple[int, int],
+                  ratio: float) -> list[str]:
+    """Returns a line for each request."""
+    for bucket in ("source", "edge"):
+        cluster.bucket(bucket, "replicas=1")
+    cluster.quorate("link", "create", "edge", f"from=http://{cluster.address}/source", "mode=cache",
+                    "timeout=60s", "stale=10s", "size=1gb")
+    wait_until(lambda: "following" in cluster.quorate("link", "status", "edge"), "edge follows")
+    return compare(partial(object_requests, cluster), steps,
+                   (sizes[0] // OBJECT_SHARE, sizes[1] // OBJECT_SHARE), ratio)

@@ -2,10 +2,10 @@
 """A command that is O(1) or O(log n) in Redis takes at most 3 times as many steps at 100,000
 elements as at 1,000, in every configuration. A step is a row that a node's store reads, scans or
 writes, or a KiB that it writes; /metrics counts them. Without LONG=1 the large size is 10,000,
-three configurations run, and the proxy is left out.
+three configurations run, and the proxy and the object cache are left out.
 
     tests/cost/run.py [--size N] [--verbose] [etcd] [kafka] [s3] [origin] [links] [services]
-                      [proxy] [CONFIGURATION...]"""
+                      [object-cache] [proxy] [CONFIGURATION...]"""
 import argparse
 import itertools
 import os
@@ -34,6 +34,7 @@ from lib.s3 import S3Cluster
 
 IS_LONG = bool(os.environ.get("LONG"))
 SHORT_CONFIGURATIONS = ("history-hash", "eventual", "registers")
+LONG_PROTOCOLS = ("object-cache", "proxy")
 SMALL, LARGE, RATIO = 1000, 100_000 if IS_LONG else 10_000, 3
 REQUEST_STEPS = 2  # for the request and its reply, so that a deeper tree alone does not fail
 FEW_STEPS = 90  # a known case is over only below this: background work may inflate its baseline
@@ -218,6 +219,8 @@ PROTOCOLS = {
                origin_api.OriginCluster, origin_api.check),
     "links": ("links: mirrored writes, cache hits and merges stay constant", link_api.LinkCluster,
               link_api.check),
+    "object-cache": ("the cache of a bucket: hits and fills stay constant",
+                     link_api.BucketLinkCluster, link_api.check_objects),
     "services": ("services: a renewal stays constant", Cluster, proxy_api.check_registry),
     "proxy": ("the proxy: a request stays constant beside many services and connections",
               proxy_api.TrustingCluster, proxy_api.check_proxy),
@@ -250,8 +253,8 @@ def body(suite: Suite) -> None:
     options = parser.parse_args()
     by_name = {configuration.name: configuration for configuration in CONFIGURATIONS}
     table = {}
-    names = options.names or [*(name for name in PROTOCOLS if IS_LONG or name != "proxy"),
-                              *(by_name if IS_LONG else SHORT_CONFIGURATIONS)]
+    protocols = [name for name in PROTOCOLS if IS_LONG or name not in LONG_PROTOCOLS]
+    names = options.names or [*protocols, *(by_name if IS_LONG else SHORT_CONFIGURATIONS)]
     for name in PROTOCOLS:
         if name in names:
             check_protocol(suite, name, options)
