@@ -3,12 +3,14 @@
  * side. This file adds cuts of the link, kills of the other node, and splits and merges. */
 #include "verify/sim/links/pair.h"
 
+#include "model/core/buckets.h"
 #include "verify/sim/churn_internal.h"
 #include "verify/sim/client.h"
 #include "verify/sim/disk.h"
 #include "verify/sim/engine.h"
 #include "verify/sim/faults.h"
 #include "verify/sim/run.h"
+#include "verify/sim/s3/s3_internal.h"
 #include "verify/sim/swarm/swarm.h"
 
 #include <stdio.h>
@@ -50,7 +52,16 @@ feature_set swarm_links_draw(u64 seed)
     return draw_link(seed).scenario ? FEATURE_BIT(FEATURE_LINKS) : 0;
 }
 
-bool swarm_links_merge(u64 seed) { return draw_link(seed).scenario == &link_scenario_merge; }
+/* A seed with S3 clients links two buckets. */
+static const struct link_scenario *scenario_of(u64 seed)
+{
+    const struct link_scenario *drawn = draw_link(seed).scenario;
+    bool has_s3 = swarm_features_of(seed) & FEATURE_BIT(FEATURE_S3);
+
+    return drawn && has_s3 ? &link_scenario_objects : drawn;
+}
+
+bool swarm_links_merge(u64 seed) { return scenario_of(seed) == &link_scenario_merge; }
 
 bool swarm_links_keyspace_is(const struct world *w, u32 keyspace)
 {
@@ -71,7 +82,9 @@ static const char *const *options_in_swarm(const struct world *w, const struct c
     static const char *const two_disks[] = {"write", "2", NULL};
     static const char *const in_memory[] = {"durability", "memory", NULL};
     static const char *const with_history[] = {"history", "1s", NULL};
+    static const char *const three_copies[] = {"code", "1+2", NULL};
 
+    if (w->pair->scenario->is_of_buckets) return three_copies;
     if (w->pair->scenario == &link_scenario_merge) return faults_lose_disks(w) ? two_disks : NULL;
     if (swarm_has(w, FEATURE_MEMORY)) return in_memory;
     bool has_clock_bound = core_cluster(map)->settings[CORE_CLOCK_BOUND];
@@ -91,7 +104,9 @@ static bool have_keyspaces(struct world *w, struct swarm_link *l)
         return false;
     l->swarm->options = options_in_swarm(w, map);
     if (!pair_create_keyspace(&l->pair, l->swarm, any_node(w, l->swarm))) return false;
-    const struct core_keyspace *k = core_keyspace_named(map, STR(PAIR_KEYSPACE));
+    const struct core_keyspace *k = l->pair.scenario->is_of_buckets
+                                        ? core_bucket_named(map, STR(PAIR_KEYSPACE))
+                                        : core_keyspace_named(map, STR(PAIR_KEYSPACE));
     l->keyspace = k ? k->id : 0;
     return k;
 }
@@ -133,6 +148,27 @@ static void fire_step(struct world *w, void *context, u64 arg)
 
 /* ---- The beginning and the end ---- */
 
+/* A link of this node signs with the access key of the swarm's user. */
+static void store_credentials(struct host *h)
+{
+    (void)snprintf(h->config.link_credentials, sizeof h->config.link_credentials, "credentials");
+    err e = h->env.ops->dir_make(&h->env, "credentials");
+    if (!e) e = h->env.ops->dir_sync(&h->env, "");
+    if (!e)
+        e = env_file_replace(&h->env, "credentials/swarm", STR(SIM_S3_KEY_ID "\n" SIM_S3_SECRET));
+    assert(!e);
+}
+
+/* The side's URL needs the addresses before the nodes start, also those of older programs. */
+static void set_s3_addresses(struct world *w)
+{
+    for (u32 i = 0; i < w->nodes; i++) {
+        struct node_config *config = &w->hosts[i]->config;
+        memcpy(config->s3_host, config->host, NODE_HOST_MAX);
+        config->s3_port = s3_protocol.port(w, w->hosts[i]->id);
+    }
+}
+
 static void make_other_cluster(struct world *w, struct swarm_link *l)
 {
     static const struct disk_character disk = {.write_base = NANOS_MS / 4,
@@ -150,12 +186,13 @@ static void make_other_cluster(struct world *w, struct swarm_link *l)
     h->disk = disk_new(h, &disk);
     h->config.open_kvs_context = h->engine = engine_new(h->disk);
     clocks_init(&h->clocks, world_chance(w, CHANCE_CLOCK), 0, faults_wall_error_us(w));
+    if (l->pair.scenario->is_of_buckets) store_credentials(h);
     host_start_at(h, w->now);
 }
 
 static void allow_dialing(struct node_config *from, const struct pair_side *to)
 {
-    const char *addresses = to->url + strlen("redis://");
+    const char *addresses = strstr(to->url, "://") + strlen("://");
 
     (void)snprintf(from->link_to, sizeof from->link_to, "%.*s", (int)strcspn(addresses, "/"),
                    addresses);
@@ -167,6 +204,7 @@ void swarm_links_start(struct world *w)
     struct swarm_link *l = mem_zalloc(sizeof *l);
     struct pair *p = w->pair = &l->pair;
 
+    d.scenario = scenario_of(w->seed);
     assert(d.scenario);
     *p = (struct pair){
         .world = w, .scenario = d.scenario, .state = mem_zalloc(d.scenario->state_bytes)};
@@ -174,6 +212,7 @@ void swarm_links_start(struct world *w)
     l->other = &p->sides[!d.swarm_side];
     l->swarm->nodes = w->hosts;
     l->swarm->node_count = (u32)u64_min(w->nodes, URL_ADDRESSES_MAX);
+    if (d.scenario->is_of_buckets) set_s3_addresses(w);
     pair_adopt_side(p, l->swarm);
     make_other_cluster(w, l);
     for (u32 i = 0; i < w->nodes; i++) allow_dialing(&w->hosts[i]->config, l->other);

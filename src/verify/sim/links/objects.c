@@ -165,17 +165,19 @@ static bool read_object(struct actor *a, u32 side, u32 name, u32 first, i64 *num
     a->pair->covered[LINKS_COVERED_STALE_REFUSALS] += side && status == 503;
     if (status != 404 && status / 100 != 2) return false;
     bool is_local = side && !is_from_cache(a);
+    bool may_be_old = program_may_read_old(&a->program, began);
+    nanos as_of = may_be_old ? 0 : began; /* at time 0, no write is required */
     *number = 0;
-    if (is_local && was_linked && drops == s->drops)
+    if (is_local && was_linked && drops == s->drops && !may_be_old)
         world_violation(a->pair->world, "objects: the edge reads %s without its link", key.at);
     else if (status != 404 &&
              !(str_to_i64(program_http_field(&a->program, "content-language"), number) &&
                *number > 0 && *number < n->count && has_bytes_of(a, name, (u32)*number, first)))
         world_violation(a->pair->world, "objects: side %u gives %s wrong bytes", side, key.at);
-    else if (is_local && *number && n->versions[*number].outcome != UNKNOWN)
+    else if (is_local && *number && n->versions[*number].outcome != UNKNOWN && !may_be_old)
         world_violation(a->pair->world, "objects: a copy of %s has outlived its link", key.at);
     else if (!is_local &&
-             !(*number ? may_be_read(n, (u32)*number, side, began) : may_be_absent(n, side, began)))
+             !(*number ? may_be_read(n, (u32)*number, side, as_of) : may_be_absent(n, side, as_of)))
         world_violation(a->pair->world,
                         "objects: side %u gives version %lld of %s, which was refused or replaced",
                         side, (long long)*number, key.at);
@@ -199,12 +201,14 @@ static void read_objects(struct actor *a)
 static bool create_link(struct actor *a, const char *size)
 {
     const struct state *s = state_of(a);
+    bool has_credentials = a->pair->sides[1].nodes[0]->config.link_credentials[0];
 
     return actor_ask(a, 1,
                      "Q.LINK CREATE link%u into=" PAIR_KEYSPACE " from=%s mode=cache timeout=1s "
-                     "stale=%llums offline=%s size=%s object-max=%d",
+                     "stale=%llums offline=%s size=%s object-max=%d%s",
                      s->drops, a->pair->sides[0].url, (unsigned long long)(s->stale / NANOS_MS),
-                     s->serves_offline ? "serve" : "refuse", size, OBJECT_BYTES_MAX);
+                     s->serves_offline ? "serve" : "refuse", size, OBJECT_BYTES_MAX,
+                     has_credentials ? " credentials=swarm" : "");
 }
 
 /* A new link needs an empty bucket. */

@@ -11,6 +11,7 @@
 #include "storage/chunks/fragment.h"
 #include "verify/sim/churn.h"
 #include "verify/sim/disk.h"
+#include "verify/sim/links/links.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -327,12 +328,21 @@ const char *sim_fragments_missing_repairs(const struct world *w)
     return NULL;
 }
 
+/* The link's bucket keeps its objects for an audit of its own. */
+static bool is_of_link(const struct world *w, const struct file_walk *file)
+{
+    struct fragment_footer f;
+
+    return read_footer(w->s3, disk_durable(file->host->disk, file->path), &f) &&
+           swarm_links_keyspace_is(w, f.id.bucket);
+}
+
 const char *sim_fragments_missing_deletions(const struct world *w)
 {
     for (u32 i = 0; i < w->nodes; i++) {
-        struct file_walk file = {.host = w->hosts[i]};
-        if (!file.host->parked && next_fragment(&file))
-            return describe(&file, "which no object needs");
+        for (struct file_walk file = {.host = w->hosts[i]};
+             !file.host->parked && next_fragment(&file);)
+            if (!is_of_link(w, &file)) return describe(&file, "which no object needs");
     }
     return NULL;
 }
