@@ -16,6 +16,7 @@
 enum { FORMAT = 1, FORMAT_AT = 4, NUMBER_AT = 8, TIME_AT = 16, VALUES_AT = 24 };
 enum { RECORD_VALUES = (SERIES_RECORD_BYTES - VALUES_AT) / sizeof(float) };
 enum { SLOTS = SERIES_RESOLUTIONS * SERIES_RING_SAMPLES };
+enum { STEP_BACK_MS = 60000 }; /* a smaller correction of the clock hides no sample */
 
 #define INTEGER_MAX ((u64)1 << 53) /* readers of JSON lose larger ones */
 #define VALUE_MAX   0x1p62F
@@ -148,6 +149,17 @@ static bool is_wanted(const struct series_query *query, u32 id)
     return !query->ids || query->ids >> id & 1;
 }
 
+/* A clock that ran ahead leaves samples of the future, for up to 60 days. They do not belong to
+ * "the last hour". The newest sample tells the present. */
+static bool is_in_period(const struct series_history *h, const struct series_query *query,
+                         const struct series_sample *s)
+{
+    const struct series_sample *newest = series_history_at(h, SERIES_FINE, h->newest[SERIES_FINE]);
+
+    if (!query->since_ms) return true;
+    return s->at_ms >= query->since_ms && (!newest || s->at_ms <= newest->at_ms + STEP_BACK_MS);
+}
+
 /* Returns the number of values. */
 static u32 put_sample(const struct series_sample *s, const struct series_query *query,
                       struct buf *out)
@@ -185,7 +197,7 @@ void series_history_put_json(const struct series_history *h, const struct series
     buf_append_text(out, "],\"samples\":[");
     for (; n <= newest && values < query->values_max; n++) {
         const struct series_sample *s = series_history_at(h, query->resolution, n);
-        if (!s || s->at_ms < query->since_ms) continue;
+        if (!s || !is_in_period(h, query, s)) continue;
         if (values) buf_append_u8(out, ',');
         values += put_sample(s, query, out);
     }

@@ -120,6 +120,28 @@ TEST(history, a_long_answer_comes_in_pages)
     series_history_done(&h);
 }
 
+TEST(history, samples_of_a_clock_that_ran_ahead_are_not_recent)
+{
+    static const u64 times[] = {10000, 9000000, 21000, 20000};
+    struct series_query query = {.since_ms = 1, .ids = 1 << SERIES_READS, .values_max = 9};
+    const float values[SERIES_COUNT] = {0};
+    struct series_history h;
+    struct buf out = {0};
+
+    series_history_init(&h);
+    for (size_t i = 0; i < ARRAY_LEN(times); i++) series_history_add(&h, times[i], values);
+    series_history_put_json(&h, &query, &out);
+    CHECK_STR(buf_str(&out), ",\"series\":[{\"name\":\"reads\",\"unit\":\"per-second\"}],"
+                             "\"samples\":[[10000,0],[21000,0],[20000,0]]");
+    buf_clear(&out);
+    query.since_ms = 0;
+    series_history_put_json(&h, &query, &out);
+    CHECK_STR(buf_str(&out), ",\"series\":[{\"name\":\"reads\",\"unit\":\"per-second\"}],"
+                             "\"samples\":[[10000,0],[9000000,0],[21000,0],[20000,0]]");
+    buf_done(&out);
+    series_history_done(&h);
+}
+
 TEST(history, a_sample_has_the_rates_and_latencies_of_its_interval)
 {
     struct series_reading before = {.at = NANOS_SEC}, now;
@@ -146,4 +168,5 @@ TEST_MAIN(RUN(history, a_full_ring_drops_its_oldest_samples_and_is_read_back),
           RUN(history, a_record_in_the_wrong_place_is_skipped),
           RUN(history, a_coarse_sample_combines_each_series_by_its_kind_across_a_restart),
           RUN(history, a_long_answer_comes_in_pages),
+          RUN(history, samples_of_a_clock_that_ran_ahead_are_not_recent),
           RUN(history, a_sample_has_the_rates_and_latencies_of_its_interval))
