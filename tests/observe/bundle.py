@@ -1,10 +1,12 @@
 """quorate bundle and quorate status --bundle."""
 import base64
+import io
 import json
 import os
 import re
 import subprocess
 import tarfile
+from pathlib import Path
 
 from fixture import FAST, PASSWORD, attempt, connect, quorate, secured, started
 from lib.cluster import EXTRA_PORT, binary, run_limited
@@ -105,11 +107,13 @@ def has_no_canary(directory):
             expect(left["to"] == right["from"] and HASH.fullmatch(left["to"]), f"{left} {right}")
             return left["to"]
         administer(cluster, "user", "set", "watcher", "on", f">{PASSWORD}", "role=operator")
+        os.remove(path)
         result = json.loads(quorate(node, "bundle", path, "--json", user="watcher"))
         expect({m["document"] for m in result["missing"]} == {"logs"}, f"{result}")
         expect(boundary(found["groups"]) != boundary(documents(path)["groups"]), "the salt is new")
 
         node.kill9()
+        os.remove(path)
         expect(offline("bundle", path, "--dir", node.dir).returncode == 0, "--dir needs no key")
         expect_no_canary(documents(path), secrets)
 
@@ -119,6 +123,7 @@ def without_a_quorum(directory):
         node, dead, path = cluster.node(1), cluster.node(3), os.path.join(cluster.dir, "out.tar.gz")
 
         def is_healthy():
+            Path(path).unlink(missing_ok=True)
             quorate(node, "bundle", path)
             return "no warnings" in offline("status", "--bundle", path).stdout
         wait_until(is_healthy, "a bundle shows a healthy cluster", every=0.2)
@@ -129,6 +134,7 @@ def without_a_quorum(directory):
             return re.sub(r"[\d.]+ (ms|s)\b", "", text.partition("warnings:")[2])
 
         def agrees():
+            os.remove(path)
             done = attempt(node, "bundle", path, "--dir", dead.dir)
             expect(done.returncode == 0 and "1 of 3 nodes" in done.stdout and
                    all(f"node {n} is left out" in done.stderr for n in (2, 3)), f"{done}")
@@ -163,12 +169,24 @@ def bad_files_are_refused(cluster, path):
         refused("damaged", "status", "--bundle", other)
     refused("No such file", "status", "--bundle", other + "x")
     refused("cannot write", "bundle", os.path.join(other, "x"))
+    with tarfile.open(other, "w:gz", compresslevel=1) as archive:
+        member = tarfile.TarInfo("quorate-bundle/manifest.json")
+        numbers = b"[" + b"0," * 30_000_000 + b"0]"
+        member.size = len(numbers)
+        archive.addfile(member, io.BytesIO(numbers))
+    refused("30 million values", "status", "--bundle", other)
+    os.remove(other)
     expect(offline("bundle", other, "--dir", cluster.node(3).dir).returncode == 0, "--dir alone")
+    expect(os.stat(other).st_mode & 0o077 == 0, "only the owner can read a bundle")
     refused("made with --dir", "status", "--bundle", other)
+    link, new = os.path.join(cluster.dir, "link"), os.path.join(cluster.dir, "new.tar.gz")
+    os.symlink(new, link)
     before = sorted(os.listdir(cluster.dir))
-    refused("not a node's data directory", "bundle", path, "--dir", cluster.dir)
-    refused("cannot connect", "bundle", path, "--node", f"127.0.0.1:{cluster.node(3).admin_port}")
-    expect(sorted(os.listdir(cluster.dir)) == before and documents(path)["cluster"],
+    for existing in (path, link, cluster.dir):
+        refused("already exists", "bundle", existing, "--dir", cluster.node(3).dir)
+    refused("not a node's data directory", "bundle", new, "--dir", cluster.dir)
+    refused("cannot connect", "bundle", new, "--node", f"127.0.0.1:{cluster.node(3).admin_port}")
+    expect(sorted(os.listdir(cluster.dir)) == before and Path(path).read_bytes() == whole,
            "a failed command leaves the files alone")
 
 

@@ -3,8 +3,10 @@
 #include "cli/common/put_file.h"
 
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { MODE_AT = 100, OWNER_AT = 108, GROUP_AT = 116, SIZE_AT = 124, TIME_AT = 136 };
@@ -72,6 +74,10 @@ err tar_header_decode(const u8 block[TAR_BLOCK_BYTES], struct tar_header *out)
 bool archive_create(struct archive_writer *w, const char *path, u64 unix_seconds)
 {
     *w = (struct archive_writer){.path = path, .unix_seconds = unix_seconds};
+    if (lstat(path, &(struct stat){0}) == 0) {
+        errno = EEXIST;
+        return false;
+    }
     snprintf(w->temporary, sizeof w->temporary, "%s.XXXXXX", path);
     w->fd = mkstemp(w->temporary);
     if (w->fd < 0) return false;
@@ -102,6 +108,19 @@ void archive_add(struct archive_writer *w, const char *name, str content)
     write_bytes(w, empty_block, round_up(content.len, TAR_BLOCK_BYTES) - content.len);
 }
 
+/* A file may have appeared since archive_create. Not every file system has link(2) or
+ * RENAME_NOREPLACE, so an empty file claims the name before the rename. */
+static void publish(struct archive_writer *w)
+{
+    int claim = open(w->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+
+    note_failure(w, claim < 0);
+    if (claim < 0) return;
+    close(claim);
+    note_failure(w, !put_file(w->temporary, w->path));
+    if (w->failure) unlink(w->path);
+}
+
 bool archive_finish(struct archive_writer *w)
 {
     write_bytes(w, empty_block, sizeof empty_block);
@@ -109,7 +128,7 @@ bool archive_finish(struct archive_writer *w)
     note_failure(w, gzflush(w->file, Z_FINISH) != Z_OK || fsync(w->fd) != 0);
     note_failure(w, gzclose(w->file) != Z_OK);
     w->file = NULL;
-    if (!w->failure) note_failure(w, !put_file(w->temporary, w->path));
+    if (!w->failure) publish(w);
     if (w->failure) unlink(w->temporary);
     errno = w->failure;
     return !w->failure;

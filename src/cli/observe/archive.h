@@ -25,7 +25,8 @@ struct archive_writer {
     int failure; /* the first errno */
 };
 
-/* False: errno says why. Nothing appears at `path` before archive_finish has succeeded. */
+/* False: errno says why. Nothing appears at `path` before archive_finish, and an existing file is
+ * never replaced (EEXIST). */
 bool archive_create(struct archive_writer *w, const char *path, u64 unix_seconds);
 void archive_add(struct archive_writer *w, const char *name, str content);
 bool archive_finish(struct archive_writer *w);

@@ -64,6 +64,10 @@ void bundle_done(struct bundle_writer *b)
 
 enum { MANIFEST, CLUSTER, NODES, GROUPS, PLAN, SHARED_DOCUMENTS };
 
+/* A parsed value takes 24 bytes, and its text may take two. The documents of a cluster with the
+ * most partitions have about 20 million names and values. */
+enum { VALUES_MAX = 30 * 1000 * 1000 };
+
 struct texts {
     struct buf shared[SHARED_DOCUMENTS], locals[SURVEY_NODES_MAX];
     u64 ids[SURVEY_NODES_MAX];
@@ -85,6 +89,25 @@ static struct buf *select_text(void *context, const char *path)
     if (strncmp(name, "node-", 5) != 0 || t->count == SURVEY_NODES_MAX) return NULL;
     t->ids[t->count] = strtoull(name + 5, &rest, 10);
     return strcmp(rest, "/local.json") == 0 ? &t->locals[t->count++] : NULL;
+}
+
+/* An upper bound: each name or value but the first follows one of these bytes. */
+static u64 count_values(str text)
+{
+    u64 count = 0;
+
+    for (const u8 *at = text.at, *end = at + text.len; at < end; at++)
+        count += *at == ',' || *at == ':' || *at == '[' || *at == '{';
+    return count;
+}
+
+static bool has_too_many_values(const struct texts *t)
+{
+    u64 count = 0;
+
+    for (u32 i = 0; i < SHARED_DOCUMENTS; i++) count += count_values(buf_str(&t->shared[i]));
+    for (u32 i = 0; i < t->count; i++) count += count_values(buf_str(&t->locals[i]));
+    return count > VALUES_MAX;
 }
 
 static bool was_refused(const struct json *manifest, u64 node)
@@ -121,6 +144,7 @@ static const char *parse_survey(const struct texts *t, struct json *manifest, st
     struct json *const into[SHARED_DOCUMENTS] = {manifest, &s->cluster, &s->nodes, &s->groups,
                                                  &s->plan};
 
+    if (has_too_many_values(t)) return "its documents exceed 30 million values";
     if (json_parse(manifest, buf_str(&t->shared[MANIFEST]))) return "it has no bundle's manifest";
     if (json_get_u64(manifest, 0, "format") != FORMAT) return "a newer program has written it";
     if (!t->shared[CLUSTER].len) return "it was made with --dir, and has no cluster state";

@@ -110,6 +110,9 @@ static void print_result(const struct verb_call *call, const struct survey *s, s
 
 static int fail_to_write(const struct verb_call *call)
 {
+    if (errno == EEXIST)
+        return call_fail(call, "EXISTS", "%s already exists: name another file, or remove it",
+                         call->words[0]);
     return call_fail(call, "FAILED", "cannot write %s: %s", call->words[0], strerror(errno));
 }
 
