@@ -123,7 +123,7 @@ help:
 	@echo "make release   the program with profile-guided optimisation, which the packages contain (unless PROFILE=no)"
 	@echo "make deb       a Debian package; make tarball: an archive for any Linux with glibc 2.36"
 	@echo "make package-test  both on a bare Debian in a directory"
-	@echo "make test      the quick suites, within 15 minutes; the last line counts (SUITES=\"unit ...\" for others)"
+	@echo "make test      the quick suites, in about 25 minutes; the last line counts (SUITES=\"unit ...\" for others)"
 	@echo "make test-all  every suite: fault runs, foreign suites, fuzzers, mutants, packages, other systems"
 	@echo "make stress    SUITES, N times each, beside busy processors"
 	@echo "make test-redis  how much of Redis's own test suite passes (ARGS=\"--why type/hash\")"
