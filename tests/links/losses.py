@@ -90,7 +90,7 @@ def lost_log_of_mirror(shared, _):
         lose_new_values(a, b, loser=a)
         wait_until(lambda: "accepted a loss" in str(b.link("unlogged")), "the link names the loss")
         with b.connect("unlogged") as mirror:
-            equal(mirror.must("MGET", *KEYS), [b"new"] * len(KEYS), "the writes that the source lost")
+            equal(mirror.must("MGET", *KEYS), [b"new"] * len(KEYS), "the writes that were lost")
 
 
 def crash_and_recover(side, keyspace):

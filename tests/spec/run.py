@@ -141,7 +141,8 @@ def pruning(site):
     site.refuses(SAMPLE, None, "--accept-loss empty", "--prune", *accept("topic:old", "full"))
     site.refuses(edited('  clerk: "+@read ~order:* keyspace=shop"\n', ""), "  ann:",
                  "refers to role clerk", "--prune", *LOSSES)
-    site.refuses(edited("retention: 3d", "retention: 3s"), "  clicks:", "--accept-loss topic:clicks")
+    site.refuses(edited("retention: 3d", "retention: 3s"), "  clicks:",
+                 "--accept-loss topic:clicks")
     site.run("topic", "defaults", "offsets.retention.minutes=99999")
     site.refuses(SAMPLE, "kafka:", "offsets.retention.minutes is missing")
     site.run("topic", "defaults", "offsets.retention.minutes=default")

@@ -129,8 +129,8 @@ static struct auth_request request_of(enum admin_right right, str keyspace)
     static const enum auth_verb verbs[] = {
         [ADMIN_RIGHT_WRITE] = AUTH_ADMIN_WRITE,   [ADMIN_RIGHT_USERS] = AUTH_ADMIN_USERS,
         [ADMIN_RIGHT_BACKUP] = AUTH_ADMIN_BACKUP, [ADMIN_RIGHT_CHAOS] = AUTH_ADMIN_CHAOS,
-        [ADMIN_RIGHT_LOGS] = AUTH_ADMIN_LOGS,
-        [ADMIN_RIGHT_READ] = AUTH_ADMIN_READ,     [ADMIN_RIGHT_METRICS] = AUTH_ADMIN_READ};
+        [ADMIN_RIGHT_LOGS] = AUTH_ADMIN_LOGS,     [ADMIN_RIGHT_READ] = AUTH_ADMIN_READ,
+        [ADMIN_RIGHT_METRICS] = AUTH_ADMIN_READ};
     struct auth_request q = auth_verb_request(verbs[right], keyspace);
 
     if (right == ADMIN_RIGHT_METRICS) q.command = STR("admin.metrics");

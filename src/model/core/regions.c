@@ -65,8 +65,7 @@ static bool names_node(const struct core_keyspace *k, enum core_text_setting s,
 {
     struct item item;
 
-    EACH_ITEM(item, k, s)
-    {
+    EACH_ITEM (item, k, s) {
         if (is_in(n, item.datacentre)) return true;
     }
     return false;
@@ -77,7 +76,9 @@ static u32 times_named(const struct core_keyspace *k, enum core_text_setting s, 
     struct item item;
     u32 times = 0;
 
-    EACH_ITEM(item, k, s) { times += str_equal(item.datacentre, datacentre); }
+    EACH_ITEM (item, k, s) {
+        times += str_equal(item.datacentre, datacentre);
+    }
     return times;
 }
 
@@ -119,7 +120,9 @@ u32 core_observers_wanted(const struct core_keyspace *k)
     struct item item;
     u32 all = 0;
 
-    EACH_ITEM(item, k, CORE_OBSERVERS) { all += count_of(item); }
+    EACH_ITEM (item, k, CORE_OBSERVERS) {
+        all += count_of(item);
+    }
     return all;
 }
 
@@ -134,8 +137,7 @@ i32 core_observers_missing(const struct core *c, const struct core_part *p,
     const struct core_keyspace *k = core_find_keyspace(c, p->keyspace);
     struct item item;
 
-    EACH_ITEM(item, k, CORE_OBSERVERS)
-    {
+    EACH_ITEM (item, k, CORE_OBSERVERS) {
         if (!covers(k, item, n)) continue;
         i32 missing = (i32)count_of(item);
         for (const struct core_member *m = p->members; m < p->members + p->member_count; m++)
@@ -161,8 +163,7 @@ static bool check_syntax(struct core_call *call, const struct core_keyspace *k,
     bool is_valid = k->texts[s].len <= LIST_BYTES_MAX;
     struct item item;
 
-    EACH_ITEM(item, k, s)
-    {
+    EACH_ITEM (item, k, s) {
         bool is_bare_count = item.count.len == k->texts[s].len;
         is_valid &= is_bare_count || is_name(item.datacentre);
         is_valid &= times_named(k, s, item.datacentre) == 1;
@@ -188,8 +189,7 @@ static bool check_combination(struct core_call *call, const struct core_keyspace
 
     for (const enum core_text_setting *s = inner; s < inner + ARRAY_LEN(inner); s++) {
         const char *name = core_text_setting_name(*s);
-        EACH_ITEM(item, k, *s)
-        {
+        EACH_ITEM (item, k, *s) {
             str at = item.datacentre;
             if (!core_engine_traits(k)->has_leader)
                 core_refuse(call, CORE_INVALID, "%s= needs a keyspace with leaders", name);
@@ -217,8 +217,7 @@ static bool check_nodes_of_items(struct core_call *call, const struct core_keysp
     const struct core *c = call->core;
     struct item item;
 
-    EACH_ITEM(item, k, s)
-    {
+    EACH_ITEM (item, k, s) {
         u32 up = 0, needed = s == CORE_OBSERVERS ? count_of(item) : 1;
         for (u32 i = 0; i < c->node_count; i++)
             up += c->nodes[i]->state == CORE_UP && covers(k, item, c->nodes[i]);

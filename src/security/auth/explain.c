@@ -24,7 +24,7 @@ const struct auth_role *auth_role_named(str name)
 
 struct auth_request auth_verb_request(enum auth_verb v, str keyspace)
 {
-    static const char *const names[AUTH_VERBS] = {"admin.read", "admin.write", "admin.users",
+    static const char *const names[AUTH_VERBS] = {"admin.read",   "admin.write", "admin.users",
                                                   "admin.backup", "admin.chaos", "admin.logs"};
 
     assert(v < AUTH_VERBS);

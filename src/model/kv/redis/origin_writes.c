@@ -241,9 +241,9 @@ void cmd_q_origin_settle(struct kv_call *c)
     } else if (is_refused &&
                (s->drops_refused || (p.id.time_us && s->write_mode == ORIGIN_WRITE_THROUGH))) {
         if (p.id.time_us) add_refusal(v, key, &(struct refusal){p.id, value});
-        end_pending(c, key, &p,
-                    s->drops_refused ? !MUTANT(dropped_write_stays_cached)
-                                     : !MUTANT(refused_write_stays_cached));
+        bool keeps_key = MUTANT(refused_write_stays_cached);
+        keeps_key |= s->drops_refused && MUTANT(dropped_write_stays_cached);
+        end_pending(c, key, &p, !keeps_key);
     } else if (is_newer && version >= p.version && version < INT64_MAX) {
         p.version = version + 1;
         p.retry_us = 0;
