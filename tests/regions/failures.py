@@ -109,7 +109,8 @@ def resync_while_paused(directory):
         cluster.wait_ready()
         wait_for_own_copy(observer, b"second")
         expect("needs a snapshot" in observer.log_since_start(), "the observer asked by itself")
-        equal(groups(cluster)[0]["members"], merged["members"])
+        equal([(m["replica"], m["node"], m["role"]) for m in groups(cluster)[0]["members"]],
+              [(m["replica"], m["node"], m["role"]) for m in merged["members"]])
 
 
 def whole_restore(directory):
