@@ -251,7 +251,7 @@ if(EXISTS ${CMAKE_SOURCE_DIR}/src/cli/main.c)
     file(GLOB_RECURSE next_sources CONFIGURE_DEPENDS src/server/*.c src/frontend/*.c)
     list(FILTER next_sources EXCLUDE REGEX "_(test|fuzz)\\.c$")
     add_executable(quorate_next EXCLUDE_FROM_ALL src/cli/main.c ${next_sources})
-    target_compile_definitions(quorate_next PRIVATE QUORATE_LEVEL_MAX=4)
+    target_compile_definitions(quorate_next PRIVATE QUORATE_LEVEL_MAX=5)
     target_link_libraries(quorate_next q_cli)
     # A member of ledgers that lies: tests/ledger.
     add_executable(quorate_liar EXCLUDE_FROM_ALL src/cli/main.c src/server/engine/ledger/ledgers.c src/server/engine/ledger/ledgers_ask.c tests/ledger/liar.c)

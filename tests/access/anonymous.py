@@ -15,7 +15,7 @@ from lib.ledger import FLAGS as LEDGER_FLAGS
 from lib.ledger import Agent, open_ledger
 from lib.namespaces import Network
 from lib.patience import TRANSIENT
-from lib.released import LEVEL_2, RELEASED, released_binary
+from lib.released import LEVEL_2, RELEASED, newest_level, released_binary
 from lib.report import WATCHDOG, expect, wait_until
 from lib.resp import Client, Closed
 from lib.tls import Authority
@@ -206,10 +206,12 @@ def upgraded_cluster(directory: str) -> None:
 
 
 def raise_level(node: Node) -> None:
+    level = newest_level(binary())
+
     def is_raised() -> bool:
         run_limited(command_at(node, "version", "raise"))  # refused until all nodes are known
-        return "level 3, map" in locally(node, "status")
-    wait_until(is_raised, "the cluster works at level 3", every=0.2)
+        return f"level {level}, map" in locally(node, "status")
+    wait_until(is_raised, f"the cluster works at level {level}", every=0.2)
 
 
 def upgraded_cluster_without_users(directory: str) -> None:
@@ -293,7 +295,7 @@ def upgraded_closed_cluster(directory: str) -> None:
         raise_level(node)
         joiner.terminate()
         os.remove(os.path.join(joiner.dir, "guard"))
-        expect_stays_closed(start(joiner), "at level 3, without the file `guard`")
+        expect_stays_closed(start(joiner), "after the raise, without the file `guard`")
 
 
 def restored_cluster(directory: str) -> None:

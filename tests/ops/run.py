@@ -409,6 +409,7 @@ def a_cluster_is_upgraded_node_by_node(directory):
         one, three = cluster.node(1), cluster.node(3)
         for n in cluster.nodes:
             wait_until(lambda n=n: has_map(n), f"node {n.id} has the map")
+        level = one.ask("/v1/version")["version"] + 1
         number = make_keyspace(one, "orders", "partitions=hash:4")
         with Load(cluster, number, writers) as load:
             for n in cluster.nodes:
@@ -418,14 +419,14 @@ def a_cluster_is_upgraded_node_by_node(directory):
                 n.program = new
                 n.start()
                 wait_until(n.is_ready, f"node {n.id} serves with the new program")
-                wait_until(lambda n=n: knows(one, n.id) == 4, f"the core knows what node {n.id} serves")
+                wait_until(lambda n=n: knows(one, n.id) == level, f"the core knows what node {n.id} serves")
                 load.goes_on()
                 code, _, said = quorate("version", "raise", node=one)
                 if n is three:
                     expect(code == 0, f"all are new, and it is refused: {said}")
                 else:
                     expect(code == 1 and "VERSION" in said and "upgrade or remove the node" in said, f"raised too early: {code} {said}")
-            expect("level 4" in done("version", "show", node=three), "the level is not 4")
+            expect(f"level {level}" in done("version", "show", node=three), f"the level is not {level}")
             load.goes_on()
             three.terminate()
             three.program = None

@@ -246,7 +246,7 @@ export const views = {
     assert.equal(charted.size, 33, "all series but the four limits");
     await link("Nodes").click();
     await reads(region("Capacity forecast"), /node 1\s+disk\s+too little history[^]*node 2\s+disk\s+(\d+ (days|h|min)|over a year).*\s+246 MB/);
-    await reads(region("Versions"), /^The cluster uses format level 3\.\s*$/);
+    await reads(region("Versions"), /^The cluster uses format level 4\.\s*$/);
     await reads(region("Cluster settings"), /moves-at-once/);
     await look("nodes");
     await link("node 2").click();
@@ -320,8 +320,8 @@ export const views = {
   /** Only node 1 has been upgraded from format level 2. */
   async mixed(password) {
     await open("nodes", "admin", password);
-    await reads(region("Versions"), /different releases\. The cluster uses format level 2\. Level 3 needs an upgrade of nodes 2 and 3/);
-    await reads(region("Nodes"), /node 1\s+up\s+.*\d\.\d.*1 to 3[^]*node 2\s+up\s+an earlier release\s+1 to 2/);
+    await reads(region("Versions"), /different releases\. The cluster uses format level 2\. Level 4 needs an upgrade of nodes 2 and 3/);
+    await reads(region("Nodes"), /node 1\s+up\s+.*\d\.\d.*1 to 4[^]*node 2\s+up\s+an earlier release\s+1 to 2/);
     await reads(region("Capacity forecast"), /Node 2 runs an earlier release/);
     await look("mixed");
     await visit("history?range=7d");
@@ -331,6 +331,6 @@ export const views = {
 
   async upgraded(password) {
     await open("nodes", "admin", password);
-    await reads(region("Versions"), /^The cluster uses format level 2\. All nodes support level 3: quorate version raise/);
+    await reads(region("Versions"), /^The cluster uses format level 2\. All nodes support level 4: quorate version raise/);
   },
 };

@@ -13,7 +13,7 @@
 #define QUORATE_LEVEL_MIN 1
 #endif
 #ifndef QUORATE_LEVEL_MAX
-#define QUORATE_LEVEL_MAX 3
+#define QUORATE_LEVEL_MAX 4
 #endif
 #define FOUNDERS_MAX   7 /* of a cluster */
 #define NODE_HOST_MAX  64

@@ -12,7 +12,9 @@ enum { PONG_BYTES = 20 };
 
 u32 levels_old(const struct world *w)
 {
-    return 1 + (u32)(w->seed % (QUORATE_LEVEL_MAX - 1));
+    const u32 released = QUORATE_LEVEL_MAX - 1;
+
+    return released - (u32)(w->seed % released);
 }
 
 /* The frames of 899dde3. */

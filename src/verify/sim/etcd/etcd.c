@@ -22,7 +22,7 @@ void sim_etcd_configure(struct host *h)
     struct node_config *c = &h->config;
     struct prng *p = world_chance(h->world, CHANCE_ETCD);
 
-    c->etcd_count = c->level_max ? 0 : 1; /* older programs have no such listener */
+    c->etcd_count = node_level_max(c) >= ETCD_LEVEL; /* older programs have no such listener */
     c->etcd[0] = (struct node_etcd_listener){.keyspace = "etcd",
                                              .port = session_protocol.port(h->world, h->id)};
     snprintf(c->etcd[0].host, sizeof c->etcd[0].host, "%s", c->host);

@@ -19,7 +19,7 @@ void sim_kafka_configure(struct host *h)
     struct prng *p = world_chance(h->world, CHANCE_KAFKA);
 
     /* Older programs have no such listener. */
-    c->kafka_port = c->level_max ? 0 : broker_protocol.port(h->world, h->id);
+    c->kafka_port = node_level_max(c) < KAFKA_LEVEL ? 0 : broker_protocol.port(h->world, h->id);
     (void)snprintf(c->kafka_host, sizeof c->kafka_host, "%s", c->host);
     /* A follower serves only the clients of its rack. */
     if (!c->rack[0]) (void)snprintf(c->rack, sizeof c->rack, "n%u", h->id);

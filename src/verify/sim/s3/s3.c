@@ -17,8 +17,8 @@ void sim_s3_configure(struct host *h)
     struct node_config *c = &h->config;
     struct prng *p = world_chance(h->world, CHANCE_S3);
 
-    c->s3_port = c->level_max ? 0
-                              : s3_protocol.port(h->world, h->id); /* older programs have none */
+    /* Older programs have no such listener. */
+    c->s3_port = node_level_max(c) < SIM_S3_LEVEL ? 0 : s3_protocol.port(h->world, h->id);
     (void)snprintf(c->s3_host, sizeof c->s3_host, "%s", c->host);
     c->objects.inline_bytes = (u32)prng_between(p, 16, 256);
     c->objects.cell_bytes = (u32)prng_between(p, 40, 200);
