@@ -115,6 +115,17 @@ def check_independence(used: Edges) -> Iterator[str]:
                 yield f"src/{folder}: reaches {target}, but must not depend on a client protocol"
 
 
+def check_lines(source: Path, declared: Edges) -> Iterator[str]:
+    """The rules see only folders with a line. A parent's line would hide a frontend's edges."""
+    names = [row[1] for row in ROW.finditer((source / "DEPS").read_text())]
+    for name in sorted({name for name in names if names.count(name) > 1}):
+        yield f"src/DEPS: {name} has more than one line"
+    for layer in SINGLE_LIBRARY:
+        for folder in sorted({path.parent for path in source.glob(f"{layer}/*/*.[ch]")}):
+            if folder.name != "testing" and f"{layer}/{folder.name}" not in declared:
+                yield f"src/DEPS: {layer}/{folder.name} has no line"
+
+
 def check_files(includes: Edges, declared: Edges) -> Iterator[str]:
     included = set().union(*includes.values())
     by_product = set().union(*(headers for path, headers in includes.items() if not is_test(path)))
@@ -134,7 +145,7 @@ def check_files(includes: Edges, declared: Edges) -> Iterator[str]:
 def check(source: Path = SOURCE) -> list[str]:
     declared, includes = read_declared(source), read_includes(source)
     product = {path: headers for path, headers in includes.items() if not is_test(path)}
-    return [*check_files(includes, declared),
+    return [*check_lines(source, declared), *check_files(includes, declared),
             *check_edges(declared, edges_in_use(includes, declared)),
             *check_independence(edges_in_use(product, declared))]
 
