@@ -242,6 +242,11 @@ foreach(name IN LISTS libraries)
     endif()
 endforeach()
 
+# Fault injection changes inline functions of the environment, so its test has a copy of that library.
+get_target_property(environment_sources q_env SOURCES)
+target_sources(env_faults_test PRIVATE ${environment_sources})
+target_compile_definitions(env_faults_test PRIVATE QUORATE_FAULTS)
+
 if(EXISTS ${CMAKE_SOURCE_DIR}/src/cli/main.c)
     include(tools/commit.cmake)
     set_source_files_properties(src/cli/main.c PROPERTIES COMPILE_DEFINITIONS "QUORATE_COMMIT=\"${quorate_commit}\"")

@@ -1,11 +1,10 @@
-/* Needs -DQUORATE_FAULTS=ON; skipped otherwise. */
+/* CMakeLists.txt compiles this test with its own copy of the environment, with QUORATE_FAULTS. */
 #include "runtime/env/testing/real_fixture.h"
 
 #include <signal.h>
 #include <string.h>
 #include <sys/wait.h>
 
-#ifdef QUORATE_FAULTS
 static struct fixture f;
 
 static void with(const char *name, const char *value)
@@ -112,7 +111,3 @@ TEST(faults, kill_strikes_before_within_or_after_the_kth_write)
 TEST_MAIN(RUN(faults, the_kth_write_fails_and_leaves_nothing), RUN(faults, the_kth_sync_fails),
           RUN(faults, a_durable_write_fails_through_its_event),
           RUN(faults, kill_strikes_before_within_or_after_the_kth_write))
-#else
-TEST(faults, are_not_compiled_in) { skip(); }
-TEST_MAIN(RUN(faults, are_not_compiled_in))
-#endif
