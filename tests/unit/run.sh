@@ -1,43 +1,42 @@
 #!/bin/bash
-# The *_test.c programs of src/, all cases counted: in the release build.
-# LONG=1 also runs them under the sanitizers.
+# tests/unit/run.sh [SANITIZERS]: the *_test.c programs of src/, all cases counted. They are those of
+# the ordinary build, or of a build with clang and these sanitizers, like address,undefined.
 set -u
-cd "$(dirname "$0")/../.."
-BUILD="${BUILD:-build}"
-passed=0 failed=0 skipped=0
-
-# cases DIR: run ctest there and count cmocka's cases; a program that ends without counting is one failure.
-cases() {
-    local log="$1/Testing/Temporary/LastTest.log" p f broken
-    ctest --test-dir "$1" -j "$((2 * $(nproc)))" --output-on-failure --no-tests=error -Q >/dev/null
-    p=$(grep -ao '\[  PASSED  \] [0-9]* test' "$log" | awk '{s += $4} END {print s + 0}')
-    f=$(grep -ao '\[  FAILED  \] [0-9]* test(s)' "$log" | awk '{s += $4} END {print s + 0}')
-    broken=$(awk '/^[0-9]+\/[0-9]+ Test: /{name = $3; counted = 0}
-                  /\[  (PASSED|FAILED)  \] [0-9]* test/{counted = 1}
-                  /^Test (Failed|Timeout)/{if (!counted) print name}' "$log")
-    if [ "$f" -gt 0 ] || [ -n "$broken" ]; then
-        grep -aE '^\[  (ERROR|FAILED)|^\[   LINE|ERROR: |runtime error' "$log" | sort -u | head -n 60
-        for name in $broken; do echo "$name: ended without a result"; f=$((f + 1)); done
-    fi
-    passed=$((passed + p)) failed=$((failed + f))
-    # A skipped test's name says why: faults__are_not_compiled_in, ...
-    grep -ao '^\[  SKIPPED \] [a-z_0-9]*__.*' "$log" | sort -u
-    skipped=$((skipped + $(grep -ao '\[  SKIPPED \] [0-9]* test' "$log" | awk '{s += $4} END {print s + 0}')))
-}
+cd "$(dirname "$0")/../.." || exit
+build=${BUILD:-build}
+if [ $# -gt 0 ]; then
+    build=build-${1%%,*}
+    [ -f "$build/build.ninja" ] || cmake -S . -B "$build" -G Ninja -DCMAKE_C_COMPILER=clang \
+        -DCMAKE_CXX_COMPILER=clang++ -DQUORATE_SANITIZE="$1" >/dev/null || exit
+fi
 
 # Suites that run beside this one build programs of their own there.
-if ! built=$(flock "$BUILD" ninja -C "$BUILD" 2>&1); then
+if ! built=$(flock "$build" ninja -C "$build" -j "$(nproc)" 2>&1); then
     tail -n 60 <<<"$built"
     exit 1
 fi
-cases "$BUILD"
-if [ -n "${LONG:-}" ]; then
-    for sanitizer in address,undefined thread; do
-        dir="build-${sanitizer%%,*}"
-        [ -f "$dir/build.ninja" ] ||
-            cmake -S . -B "$dir" -G Ninja -DCMAKE_C_COMPILER=clang -DQUORATE_SANITIZE=$sanitizer >/dev/null
-        if ninja -C "$dir" >/dev/null; then cases "$dir"; else failed=$((failed + 1)); fi
-    done
-fi
-echo "$passed passed, $failed failed, $skipped skipped"
-[ "$failed" -eq 0 ]
+
+log=$build/Testing/Temporary/LastTest.log
+rm -f "$log"
+ctest --test-dir "$build" -j "$((2 * $(nproc)))" --no-tests=error -Q >/dev/null
+
+# A sanitizer reports after cmocka has counted, so a failed program is at least one failure.
+awk -v status=$? '
+    /^[0-9]+\/[0-9]+ Test: /                     { name = $3; failures = 0; reasons = 0 }
+    /^\[  PASSED  \] [0-9]+ test/                { passed += $4 }
+    /^\[  FAILED  \] [0-9]+ test\(s\)/           { failures += $4 }
+    /^\[  SKIPPED \] [0-9]+ test/                { skipped += $4 }
+    /^\[  SKIPPED \] [a-z_0-9]*__/ && !seen[$0]++ { print }
+    /^\[  (ERROR|FAILED)|^\[   LINE|Sanitizer|runtime error|assertion/ && reasons < 12 {
+        reason[reasons++] = $0
+    }
+    /^Test (Failed|Timeout)/ {
+        print "FAILED: " name
+        for (i = 0; i < reasons; i++) print "    " reason[i]
+        failed += failures ? failures : 1
+    }
+    END {
+        if (status && !failed) { print "FAILED: ctest ended with status " status; failed = 1 }
+        printf "%d passed, %d failed, %d skipped\n", passed, failed, skipped
+        exit failed > 0
+    }' "$log"
