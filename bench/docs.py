@@ -108,17 +108,21 @@ free connection.
 
 def versus(data: dict) -> tuple[str, dict[str, str]]:
     own = {"one": "one partition", "three": "a Raft keyspace"}
+    def spread(ratios: list[float]) -> str:
+        return f"{statistics.median(ratios):.2f} ({ratios[0]:.2f}-{ratios[-1]:.2f})"
+
     rows = []
     for r in data["rows"]:
         found = statistics.median(r["ratios"])
-        rows.append([r["name"], own.get(r["peer"], r["peer"]), f"{r['ours']['rate']:,.0f}", f"{r['theirs']['rate']:,.0f}", f"{found:.2f}",
-                     f"{r['ratios'][0]:.2f}-{r['ratios'][-1]:.2f}", f"{r['ours']['cpu_us']:.1f}", f"{r['theirs']['cpu_us']:.1f}",
+        rows.append([r["name"], own.get(r["peer"], r["peer"]), f"{r['ours']['rate']:,.0f}", f"{r['theirs']['rate']:,.0f}", spread(r["ratios"]),
+                     spread(r["slow"]["ratios"]) if r["slow"] else "-", f"{r['ours']['cpu_us']:.1f}", f"{r['theirs']['cpu_us']:.1f}",
                      f"{r['aim']:.2f}", "met" if found >= r["aim"] else "missed"])
     return f"""{data['machine']}.
 
-Each ratio is the median of {data['rounds']} rounds of {data['seconds']:g} s.
+Each ratio is the median of {data['rounds']} rounds of {data['seconds']:g} s, with their range. An append with `fdatasync` took {data['flush_ms']:.2f} ms.
+For *slow disk*, each durable write of each server takes {data['delay_ms']:g} ms longer. All other columns are from the real disk.
 
-{table(['load', 'compared with', 'ops/s', 'its ops/s', 'ratio', 'min-max', 'CPU us', 'its CPU us', 'target', 'result'], rows)}""", {}
+{table(['load', 'compared with', 'ops/s', 'its ops/s', 'ratio', 'ratio, slow disk', 'CPU us', 'its CPU us', 'target', 'result'], rows)}""", {}
 
 
 def large(data: dict) -> tuple[str, dict[str, str]]:

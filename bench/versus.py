@@ -1,14 +1,16 @@
 #!/usr/bin/python3
 """Quorate against the faster of Redis 8.8 and Valkey 9.1, for strings, collections and partitions.
 
-Each ratio is the median over rounds that measure both sides one after the other. The results go to
-bench/results/versus.json, and with --docs to docs/reference/performance.md."""
+Each ratio is the median over rounds that measure both sides one after the other. Writes are
+measured twice: on this machine's disk, and with slower flushes (bench/slow_disk.c). The results go
+to bench/results/versus.json, and with --docs to docs/reference/performance.md."""
 
 import argparse
 import os
 import statistics
 import sys
 import tempfile
+import time
 from dataclasses import dataclass
 from typing import Any
 
@@ -16,11 +18,13 @@ sys.path.insert(0, os.path.dirname(os.path.abspath(__file__)))
 import docs
 from targets import Servers, Target, target_of
 
+from lib.cluster import binary
 from lib.peers import server_program
 from lib.resp import Client
 
 PEERS = ("redis-8.8", "valkey-9.1")
 KEYS = 100_000
+SLOW_DISK_US = 2000
 WARM_UP_SECONDS = 3  # of writes: a new log allocates its files, and a running one reuses them
 HASH = "HSET {key} " + " ".join(f"field{i} {{value}}" for i in range(10))
 ZADD = "ZADD sorted {random} {key}"
@@ -45,6 +49,9 @@ class Row:
     aim: float
     theirs: tuple[str, ...] = PEERS
     fill: Flags = ()
+
+    def writes(self) -> bool:
+        return self.name.startswith(("SET", *(words.split()[0] for words in COLLECTION_WRITES)))
 
 
 def command(words: str) -> Flags:
@@ -73,18 +80,25 @@ def peer_env(name: str) -> dict[str, str]:
     return {"PEER_PROGRAM": server_program(name)}  # type: ignore[no-untyped-call]
 
 
-def start_peer(servers: Servers, name: str) -> Target:
-    return servers.redis(name, env=peer_env(name))
+def start_peer(servers: Servers, name: str, env: dict[str, str] | None = None) -> Target:
+    return servers.redis(name, env=peer_env(name) | (env or {}))
 
 
-def start_all(servers: Servers) -> dict[str, Target]:
-    one: Any = servers.quorate(1)  # the library of the tests has no annotations
-    three: Any = servers.quorate(3)
+def start_all(servers: Servers, delay_us: int) -> dict[str, Target]:
+    folder = os.path.dirname(binary())  # type: ignore[no-untyped-call]
+    library = os.environ.get("SLOW_DISK_LIBRARY") or os.path.join(folder, "slow_disk.so")
+    if delay_us and not os.path.exists(library):
+        raise SystemExit(f"there is no {library}: build the target slow_disk")
+    disk = {"LD_PRELOAD": library, "SLOW_DISK_US": str(delay_us)} if delay_us else {}
+    flags = ["--io", "thread"] if delay_us else []  # the library does not see io_uring
+    one: Any = servers.quorate(1, *flags, env=disk)  # the library of the tests has no annotations
+    three: Any = servers.quorate(3, *flags, env=disk)
     one.quorate("ks", "create", "eight", "partitions=hash:8", "replicas=1")
     three.quorate("ks", "create", "leaderless", "leader=none")
     targets = [
-        *(start_peer(servers, name) for name in PEERS),
-        servers.redis_with_replicas(f"{PEERS[1]}, 2 replicas, WAIT 1", 2, peer_env(PEERS[1])),
+        *(start_peer(servers, name, disk) for name in PEERS),
+        servers.redis_with_replicas(f"{PEERS[1]}, 2 replicas, WAIT 1", 2,
+                                    peer_env(PEERS[1]) | disk),
         target_of(one, "one"),
         target_of(one, "eight", "--user", "eight", "--pass", "-"),
         target_of(three, "three"),
@@ -127,6 +141,34 @@ def compare(sides: list[Target], flags: Flags, rounds: int, seconds: float) -> d
     return {"peer": peer, "ours": medians[ours], "theirs": medians[peer], "ratios": sorted(ratios)}
 
 
+def flush_ms() -> float:
+    """The median time of an append with fdatasync, where the servers keep their data."""
+    seconds = []
+    with tempfile.TemporaryFile(buffering=0) as file:
+        for _ in range(500):
+            began = time.perf_counter()
+            file.write(bytes(4096))
+            os.fdatasync(file.fileno())
+            seconds.append(time.perf_counter() - began)
+    return 1000 * statistics.median(seconds)
+
+
+def measure_rows(rows: list[Row], delay_us: int, args: argparse.Namespace) -> dict[str, Any]:
+    """The comparison of each row, by name."""
+    found = {}
+    with (tempfile.TemporaryDirectory(prefix="quorate-bench-") as directory,
+          Servers(directory, args.port) as servers):
+        targets = start_all(servers, delay_us)
+        for target in targets.values():
+            measure(target, SET, WARM_UP_SECONDS)
+        for row in rows:
+            sides = [targets[name] for name in (row.ours, *row.theirs)]
+            for side in sides:
+                fill(side, row)
+            found[row.name] = compare(sides, row.flags, args.rounds, args.seconds)
+    return found
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("rows", nargs="*", help="only the rows whose names contain one of these")
@@ -135,22 +177,14 @@ def main() -> int:
     parser.add_argument("--port", type=int, default=23000, help="the first port of the servers")
     parser.add_argument("--docs", action="store_true", help="also update the manual")
     args = parser.parse_args()
-    results = []
-    machine = docs.machine()
-    with tempfile.TemporaryDirectory(prefix="quorate-bench-") as directory:
-        with Servers(directory, args.port) as servers:
-            targets = start_all(servers)
-            for target in targets.values():
-                measure(target, SET, WARM_UP_SECONDS)
-            for row in ROWS:
-                if args.rows and not any(part in row.name for part in args.rows):
-                    continue
-                sides = [targets[name] for name in (row.ours, *row.theirs)]
-                for side in sides:
-                    fill(side, row)
-                found = compare(sides, row.flags, args.rounds, args.seconds)
-                results.append({"name": row.name, "aim": row.aim, **found})
-    data = {"machine": machine, "rounds": args.rounds, "seconds": args.seconds, "rows": results}
+    rows = [row for row in ROWS if not args.rows or any(part in row.name for part in args.rows)]
+    data = {"machine": docs.machine(), "rounds": args.rounds, "seconds": args.seconds,
+            "flush_ms": flush_ms(), "delay_ms": SLOW_DISK_US / 1000}
+    plain = measure_rows(rows, 0, args)
+    writes = [row for row in rows if row.writes()]
+    slow = measure_rows(writes, SLOW_DISK_US, args) if writes else {}
+    data["rows"] = [{"name": row.name, "aim": row.aim, **plain[row.name],
+                     "slow": slow.get(row.name)} for row in rows]
     docs.finish("versus", data, args.docs)
     return 0
 
