@@ -348,9 +348,7 @@ CASES = [
 def main(suite: Suite) -> None:
     with SecuredCluster(suite.dir) as cluster:
         rig = Rig(cluster)
-        for claim, case in CASES:
-            if sys.argv[1:] and not any(word in claim for word in sys.argv[1:]):
-                continue
+        for claim, case in suite.selected(CASES):
             with suite.case(claim):
                 rig.reset()
                 case(rig)

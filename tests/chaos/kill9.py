@@ -149,7 +149,7 @@ def main():
     words = argparse.ArgumentParser(description=__doc__)
     words.add_argument("--kills", type=int, default=20)
     words.add_argument("--seed", type=int, default=int(time.time()))
-    words.add_argument("--short", action="store_true", help="5 kills, nothing else")
+    words.add_argument("--short", action="store_true", help="5 kills, and one of all nodes")
     args = words.parse_args()
     count = 5 if args.short else args.kills
 
@@ -157,12 +157,12 @@ def main():
         suite.say(f"seed {args.seed}")
         with suite.case(f"{count} kills under 50 writing clients lose nothing, and writes flow again"):
             kills(suite, count, args.seed)
-        if args.short:
-            return
         for name, flags in (("auto", []), ("thread", ["--io", "thread"]), ("buffered", ["--direct", "off"]),
                             ("both", ["--io", "thread", "--direct", "off"])):
             with suite.case(f"all three nodes killed at once lose nothing {' '.join(flags)}".rstrip()):
-                whole_cluster(suite, 3, args.seed, name, flags)
+                whole_cluster(suite, 1 if args.short else 3, args.seed, name, flags)
+            if args.short:
+                return
         with suite.case("a follower whose log was compacted away catches up by snapshot"):
             comes_back(suite, "compacted", args.seed, empty=False)
         with suite.case("a follower whose directory is empty catches up by snapshot"):

@@ -19,18 +19,14 @@ from lib.report import run
 
 def body(suite):
     with KafkaCluster(os.path.join(suite.dir, "cluster"), flags=LONG_REQUEST_TIMEOUT,
-                      tls=True) as cluster:
+                      tls=True, users=True) as cluster:
         cluster.start()
         administer(cluster, "settings", "merge-bytes=0")
-        administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
-        os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD="password")
-        cluster.login = ("admin", "password")
         modules = (feeds, views, topics, combinations, reports)
-        for claim, case in (each for module in modules for each in module.CASES):
-            if not sys.argv[1:] or any(word in claim for word in sys.argv[1:]):
-                with suite.case(claim):
-                    cluster.make_whole()
-                    case(cluster)
+        for claim, case in suite.selected(each for module in modules for each in module.CASES):
+            with suite.case(claim):
+                cluster.make_whole()
+                case(cluster)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""etcdctl, etcd's Go client and the JSON gateway on three nodes with TLS and users, through a
-`kill -9` of the leader. tests/etcd-compat and tests/kubernetes have the long tests."""
+"""Debian's etcdctl, etcd's Go client and the JSON gateway on three nodes with TLS and users,
+through a `kill -9` of the leader. tests/etcd-compat and tests/kubernetes have the long tests."""
 import contextlib
 import json
 import os
@@ -16,7 +16,6 @@ def equal(got, wanted):
 
 
 def users(cluster):
-    cluster.enable_auth()
     cluster.etcdctl("role", "add", "reader")
     cluster.etcdctl("role", "grant-permission", "reader", "--prefix", "read", "app/")
     cluster.etcdctl("user", "add", "ann:password")
@@ -42,11 +41,10 @@ def through_kill(cluster):
         for line in lines:
             expect_line(watcher, line)
 
-    with cluster.running(watch) as watcher, cluster.running([program("client"), "survive"]) as go:
+    with cluster.running(watch) as watcher:
         expect_event("PUT", "ctl/a", "1")
-        expect_line(go, "running")
         leader.kill9()
-        print(f"    the Go client: {finish(go, os.linesep)}")
+        cluster.wait_serving()
         swap = 'value("ctl/a") = "1"\n\nput ctl/b 2\n\nput ctl/b wrong\n\n'
         equal(cluster.etcdctl("txn", text=swap, at=survivor), "SUCCESS\n\nOK\n")
         expect_event("PUT", "ctl/b", "2")
@@ -57,6 +55,13 @@ def through_kill(cluster):
     cluster.wait_serving()
     equal(cluster.etcdctl("get", "--prefix", "ctl/", at=leader), "ctl/b\n2\n")
     equal(cluster.etcdctl("get", "--prefix", "ctl/", "--rev", before, at=leader), "ctl/a\n1\n")
+
+
+def go_through_kill(cluster):
+    with cluster.running([program("client"), "survive"]) as go:
+        expect_line(go, "running")
+        cluster.etcd_leader().kill9()
+        print(f"    the Go client: {finish(go, os.linesep)}")
 
 
 def expiry(cluster):
@@ -109,6 +114,7 @@ def health(cluster):
 CASES = [
     ("a user gets only the key ranges of its roles", users),
     ("KV, Txn, watch, lease and lock survive a kill -9 of the leader", through_kill),
+    ("the Go client goes on through a kill -9 of the leader", go_through_kill),
     ("the lock of a killed client ends with its lease", expiry),
     ("the JSON gateway serves requests and refuses bad ones", gateway),
     ("oversized, malformed and deeply nested requests get errors", limits),
@@ -117,10 +123,11 @@ CASES = [
 
 
 def main(suite):
-    program("etcdctl")
     with EtcdApiCluster(suite.dir, flags=["--memory", "256MB"], tls=True) as cluster:
+        cluster.etcdctl_program = "etcdctl"
         cluster.start()
-        for claim, case in CASES:
+        cluster.enable_auth()
+        for claim, case in suite.selected(CASES):
             with suite.case(claim):
                 cluster.make_whole()
                 cluster.wait_serving()

@@ -38,8 +38,7 @@ def started(suite):
 
 def body(suite):
     for cases in SHARING:
-        wanted = [(claim, case) for claim, case in cases
-                  if not sys.argv[1:] or any(word in claim for word in sys.argv[1:])]
+        wanted = suite.selected(cases)
         if not wanted:
             continue
         with started(suite) as cluster:

@@ -64,5 +64,5 @@ def broker_tests(suite, cluster):
            f"franz-go has other broker tests than expected: {names}")
     for name in names:
         if re.search(os.environ.get("ONLY", ""), name):
-            with suite.case(f"franz-go's {name}"):
+            with suite.case(f"franz-go's broker-tests: {name}"):
                 run_test(cluster, name)

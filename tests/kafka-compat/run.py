@@ -23,10 +23,6 @@ from lib.kafka import cluster_under_test
 from lib.report import run
 
 
-def is_wanted(claim):
-    return not sys.argv[1:] or any(word in claim for word in sys.argv[1:])
-
-
 @contextlib.contextmanager
 def started(suite):
     failed = suite.failed
@@ -49,23 +45,23 @@ def body(suite):
               ("MirrorMaker copies records, offsets and settings from Kafka, through a kill",
                mirror.migrate, ())]
 
-    if is_wanted(claim := "the declared messages equal Kafka's schemas"):
+    if suite.wants(claim := "the declared messages equal Kafka's schemas"):
         with suite.case(claim):
             schemas.check()
-    if is_wanted(claim := "a stream of raw requests gets the same responses as from Kafka"):
+    if suite.wants(claim := "a stream of raw requests gets the same responses as from Kafka"):
         with suite.case(claim):
             differential.check(suite.dir)
-    if is_wanted(claim := "random steps of transactions have the same outcomes as on Kafka"):
+    if suite.wants(claim := "random steps of transactions have the same outcomes as on Kafka"):
         with suite.case(claim):
             differential_txn.check(suite.dir)
-    if is_wanted(claim := "random steps of a share group have the same outcomes as on Kafka"):
+    if suite.wants(claim := "random steps of a share group have the same outcomes as on Kafka"):
         with suite.case(claim):
             differential_share.check(suite.dir)
     for claim, case, arguments in cases:
-        if is_wanted(claim):
+        if suite.wants(claim):
             with suite.case(claim), started(suite) as cluster:
                 case(cluster, *arguments)
-    if is_wanted("broker-tests"):
+    if suite.wants("franz-go's broker-tests"):
         with started(suite) as cluster:
             franz.broker_tests(suite, cluster)
 

@@ -13,11 +13,6 @@ from lib.kafka import KafkaCluster
 from lib.report import run
 
 
-def chosen(cases):
-    return [(claim, case) for claim, case in cases
-            if len(sys.argv) == 1 or any(word in claim for word in sys.argv[1:])]
-
-
 def on_one_node(suite, cases):
     flags = ["--memory", "64MB", "--value-max", "1MB"]
     with KafkaCluster(os.path.join(suite.dir, "one"), 1, flags) as cluster:
@@ -40,9 +35,9 @@ def on_three_nodes(suite, cases):
 
 
 def body(suite):
-    if cases := chosen(producing.CASES + fetching.CASES):
+    if cases := suite.selected(producing.CASES + fetching.CASES):
         on_one_node(suite, cases)
-    if cases := chosen(failover.CASES):
+    if cases := suite.selected(failover.CASES):
         on_three_nodes(suite, cases)
 
 

@@ -19,14 +19,13 @@ CASES = classic.CASES + consumer.CASES + offsets.CASES + clients.CASES
 
 
 def body(suite):
-    wanted = sys.argv[1:] or [""]
     with cluster_under_test(suite.dir, 1 if os.environ.get("SERVER") else 3) as cluster:
         if isinstance(cluster, KafkaCluster):
             for node in cluster.nodes:
                 node.flags += ["--audit-file", f"{suite.dir}/audit-{node.id}"]
         cluster.start()
         for number, (claim, case) in enumerate(CASES):
-            if any(word in claim for word in wanted):
+            if suite.wants(claim):
                 with suite.case(claim):
                     cluster.create_topic(f"case{number:02}", 4)
                     case(cluster, f"case{number:02}")

@@ -116,8 +116,8 @@ def restarts(directory):
 
 
 class ProxiedCluster(KafkaCluster):
-    def kafka_port(self, node):
-        return super().kafka_port(node) + 50  # the proxies have the usual ports
+    def listener_port(self, protocol, node):
+        return super().listener_port(protocol, node) + 50  # the proxies have the usual ports
 
 
 def cut_links(directory):

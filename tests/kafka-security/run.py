@@ -24,17 +24,15 @@ CASES = [
 
 
 def body(suite):
-    wanted = sys.argv[1:] or [""]
     with SecuredKafka(suite.dir, 3, tls=True) as cluster:
         cluster.start()
         with suite.case("the first user ends all anonymous access"):
             logins.before_users(cluster)
         clients.prepare(cluster)
         quotas.prepare(cluster)
-        for claim, case in CASES:
-            if any(word in claim for word in wanted):
-                with suite.case(claim):
-                    case(cluster)
+        for claim, case in suite.selected(CASES):
+            with suite.case(claim):
+                case(cluster)
 
 
 if __name__ == "__main__":

@@ -99,7 +99,7 @@ class SecuredKafka(KafkaCluster):
         key = Path(directory, "token-key")
         key.write_text(TOKEN_SECRET, encoding="ascii")
         super().__init__(directory, nodes, ["--memory", "256MB", "--jwt-key-file", str(key),
-                                            *LONG_REQUEST_TIMEOUT], tls)
+                                            *LONG_REQUEST_TIMEOUT], tls=tls)
         for node in self.nodes:
             node.flags += ["--audit-file", f"{node.dir}.audit"]
 

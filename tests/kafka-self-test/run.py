@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Kafka's ClientCompatibilityTest on three nodes. It allows itself ten seconds in all, including
-the loading of its classes, so tests/run.py runs no other suite beside it."""
+the loading of its classes, so the runner starts no other suite beside it."""
 import os
 import sys
 

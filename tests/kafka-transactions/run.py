@@ -19,8 +19,7 @@ from lib.topics import FLAGS
 
 
 def run_on(suite, name, cases, nodes=3, **options):
-    cases = [(claim, case) for claim, case in cases
-             if len(sys.argv) == 1 or any(word in claim for word in sys.argv[1:])]
+    cases = suite.selected(cases)
     if not cases:
         return
     flags = [*FLAGS, "--checkpoint-every", "1s"]

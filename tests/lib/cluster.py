@@ -19,12 +19,15 @@ import subprocess
 import time
 from collections import deque
 
+from lib.patience import administer
 from lib.report import WATCHDOG, Failed, wait_until
 from lib.resp import Client, Closed, RespError
 
 REDIS_PORT, PEER_PORT, ADMIN_PORT = 6379, 7379, 8379  # of node 1, before the offset
 EXTRA_PORT = 9379  # of what stands beside the nodes
-LANES = 6  # of tests/run.py, at most
+SPARE_NODES = 2  # add_node() finds free ports of listeners for this many
+ADMIN = ("admin", "password")
+LANES = 6  # suites that run at a time, at most
 HERE = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 
@@ -78,7 +81,7 @@ def is_free(port):
 
 def port_range():
     """(first, end) of the ports that this suite may take. All are below 32768, where the kernel takes those of outgoing connections. Suites that
-    run beside each other (tests/run.py) have ranges of their own, as the ports of a killed node look free."""
+    run beside each other (tests/conftest.py) have ranges of their own, as the ports of a killed node look free."""
     first, end, lane = 7400, 32700, os.environ.get("TEST_LANE")
     if not lane:
         return first, end
@@ -305,19 +308,50 @@ class Node:
 
 
 class Cluster:
-    def __init__(self, directory, nodes=3, flags=(), offset=None, binary_file=None, extra_ports=0):
+    """listeners: of "etcd", "kafka" and "s3". tls: on every port. users: start() creates ADMIN, as whom this script then acts."""
+
+    authority = None
+    login = None  # (user, password) of the clients
+    etcd_keyspace = "etcd"
+
+    def __init__(self, directory, nodes=3, flags=(), offset=None, binary_file=None, extra_ports=0, listeners=(), tls=False, users=False):
         self.binary = binary_file or binary()
         self.dir = directory
         os.makedirs(directory, exist_ok=True)
         self.flags = list(flags)
-        self.offset = free_offset(nodes, extra_ports) if offset is None else offset
+        self.listeners, self.ports_per_listener = list(listeners), nodes + SPARE_NODES
+        self.has_users = users
+        self.offset = free_offset(nodes, extra_ports + len(listeners) * self.ports_per_listener) if offset is None else offset
         self.cluster_id = f"{random.getrandbits(128):032x}"
         self.tls = None  # an ssl.SSLContext: how clients and this library speak to the nodes
         self.command_flags = []  # of commands that ask a node
         self.keyspace = None  # whose keys clients see; None: the default one's
         self.nodes = []
         for i in range(nodes):
-            self.nodes.append(Node(self, i + 1))
+            self.nodes.append(self.listen(Node(self, i + 1)))
+        if tls:
+            from lib.tls import Authority  # that module imports this one
+            self.authority = Authority(os.path.join(directory, "certs"))
+            self.flags += self.authority.node_flags()
+            self.tls = self.authority.context()
+            self.command_flags = ["--tls-ca", self.authority.ca]
+
+    def listener_port(self, protocol, node):
+        """A server that is not Quorate has no listeners, and takes the ports of the first."""
+        index = self.listeners.index(protocol) if self.listeners else 0
+        return EXTRA_PORT + self.offset + index * self.ports_per_listener + node.id - 1
+
+    def listen(self, node):
+        for protocol in self.listeners:
+            keyspace = f"{self.etcd_keyspace}=" if protocol == "etcd" else ""
+            node.flags += [f"--{protocol}", f"{keyspace}127.0.0.1:{self.listener_port(protocol, node)}"]
+        return node
+
+    def add_admin(self):
+        administer(self, "user", "set", ADMIN[0], "on", f">{ADMIN[1]}", "role=admin")
+        os.environ.update(QUORATE_USER=ADMIN[0], QUORATE_PASSWORD=ADMIN[1])
+        self.login = ADMIN
+        wait_until(lambda: all(n.ask("/v1/keyspaces") for n in self.nodes if n.serving()), "all nodes accept the administrator")
 
     def node(self, number):
         return self.nodes[number - 1]
@@ -326,7 +360,7 @@ class Cluster:
         """One more, which joins when it is started."""
         n = Node(self, len(self.nodes) + 1)
         n.joins = True
-        self.nodes.append(n)
+        self.nodes.append(self.listen(n))
         return n
 
     def quorate(self, *words):
@@ -375,10 +409,17 @@ class Cluster:
         self.kill_all()
 
     def start(self):
+        needs_admin = self.has_users and not self.login
+        if needs_admin:  # an earlier cluster's login would be refused
+            os.environ.pop("QUORATE_USER", None)
+            os.environ.pop("QUORATE_PASSWORD", None)
         for n in self.nodes:
             if not n.alive():
                 n.start()
-        return self.wait_ready()
+        leader = self.wait_ready()
+        if needs_admin:
+            self.add_admin()
+        return leader
 
     def make_whole(self):
         """Start what is down, wake what is paused, whatever a case left behind."""

@@ -18,24 +18,14 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from lib.cluster import (
-    DIE_WITH_PARENT,
-    EXTRA_PORT,
-    ROOT,
-    Cluster,
-    Node,
-    http_get,
-    run_limited,
-)
+from lib.cluster import DIE_WITH_PARENT, ROOT, Cluster, Node, http_get, run_limited
 from lib.install import install
 from lib.report import WATCHDOG, Failed, expect, wait_until
-from lib.tls import Authority
 
 GO_SOURCES = Path(ROOT, "tests/etcd/go")
 PEERS = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "quorate/peers")
 UPSTREAM = {"etcd": "go.etcd.io/etcd/server/v3", "etcdctl": "go.etcd.io/etcd/etcdctl/v3"}
 BUILD_SECONDS = 3000
-SPARE_NODES = 2  # add_node() finds free ports for this many
 
 
 @contextlib.contextmanager
@@ -104,11 +94,11 @@ def b64(text):
 class Endpoints:
     """What clients need of either kind of cluster. `at` is a node; the default is all of them."""
 
-    authority = None
+    etcdctl_program = None  # the default is that of etcd 3.7
     user = None  # NAME:PASSWORD of the clients, unless a call names another
 
     def etcd_port(self, node):
-        return EXTRA_PORT + self.offset + node.id - 1
+        return self.listener_port("etcd", node)
 
     def endpoint(self, node):
         return f"{'https' if self.authority else 'http'}://127.0.0.1:{self.etcd_port(node)}"
@@ -129,8 +119,8 @@ class Endpoints:
         return env
 
     def etcdctl_command(self, *words):
-        return [program("etcdctl"), "--dial-timeout=60s", "--command-timeout=60s",
-                *map(str, words)]
+        return [self.etcdctl_program or program("etcdctl"), "--dial-timeout=60s",
+                "--command-timeout=60s", *map(str, words)]
 
     def try_etcdctl(self, *words, at=None, user=None, text=""):
         """The CompletedProcess of etcdctl; `text` is its input."""
@@ -204,22 +194,8 @@ class EtcdApiCluster(Endpoints, Cluster):
     them; otherwise the first request does."""
 
     def __init__(self, directory, nodes=3, flags=(), tls=False, keyspace="etcd", settings=()):
-        super().__init__(directory, nodes, flags, extra_ports=nodes + SPARE_NODES)
         self.etcd_keyspace, self.settings = keyspace, settings
-        if tls:
-            self.authority = Authority(os.path.join(directory, "certs"))
-            self.flags += self.authority.node_flags()
-            self.tls = self.authority.context()
-            self.command_flags = ["--tls-ca", self.authority.ca]
-        for node in self.nodes:
-            self.listen(node)
-
-    def listen(self, node):
-        node.flags += ["--etcd", f"{self.etcd_keyspace}=127.0.0.1:{self.etcd_port(node)}"]
-        return node
-
-    def add_node(self):
-        return self.listen(super().add_node())
+        super().__init__(directory, nodes, flags, listeners=["etcd"], tls=tls)
 
     def start(self):
         leader = super().start()

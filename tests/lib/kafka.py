@@ -21,12 +21,11 @@ import time
 from pathlib import Path
 
 from lib import kafka_wire
-from lib.cluster import DIE_WITH_PARENT, EXTRA_PORT, Cluster, Node, run_limited
-from lib.etcd import PEERS, SPARE_NODES, conda, locked
+from lib.cluster import DIE_WITH_PARENT, Cluster, Node, run_limited
+from lib.etcd import PEERS, conda, locked
 from lib.install import install
 from lib.kafka_wire import Connection, Error
 from lib.report import WATCHDOG, Skip, expect, wait_until
-from lib.tls import Authority
 
 KAFKA_VERSION = "4.4.0"
 KAFKA_ARTIFACTS = ("kafka_2.13", "kafka-tools")
@@ -146,13 +145,11 @@ def running(words, **options):
 
 
 class Brokers:
-    """What clients need of either kind of cluster. `at` is a node; the default is all of them."""
-
-    authority = None
-    login = None  # (user, password) of kcat, the tools and the raw client, by SASL PLAIN
+    """What clients need of either kind of cluster. `at` is a node; the default is all of them.
+    Clients send the cluster's `login` by SASL PLAIN."""
 
     def kafka_port(self, node):
-        return EXTRA_PORT + self.offset + node.id - 1
+        return self.listener_port("kafka", node)
 
     def bootstrap(self, at=None):
         return ",".join(f"127.0.0.1:{self.kafka_port(n)}" for n in ([at] if at else self.nodes))
@@ -360,22 +357,8 @@ class Brokers:
 class KafkaCluster(Brokers, Cluster):
     """Quorate nodes that each listen for the Kafka protocol."""
 
-    def __init__(self, directory, nodes=3, flags=(), tls=False):
-        super().__init__(directory, nodes, flags, extra_ports=nodes + SPARE_NODES)
-        if tls:
-            self.authority = Authority(os.path.join(directory, "certs"))
-            self.flags += self.authority.node_flags()
-            self.tls = self.authority.context()
-            self.command_flags = ["--tls-ca", self.authority.ca]
-        for node in self.nodes:
-            self.listen(node)
-
-    def listen(self, node):
-        node.flags += ["--kafka", self.bootstrap(node)]
-        return node
-
-    def add_node(self):
-        return self.listen(super().add_node())
+    def __init__(self, directory, nodes=3, flags=(), **options):
+        super().__init__(directory, nodes, flags, listeners=["kafka"], **options)
 
     def start(self):
         leader = super().start()

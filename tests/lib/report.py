@@ -1,9 +1,12 @@
 """Cases of one script, counted; the last line is `N passed, N failed, N skipped`.
 
-    suite = Suite("quorum")
-    with suite.case("a write without quorum answers NOQUORUM"):
-        ...                     # an exception fails the case, Skip skips it with its reason
-    sys.exit(suite.finish())
+    def body(suite):
+        with suite.case("a write without quorum answers NOQUORUM"):
+            ...                 # an exception fails the case, Skip skips it with its reason
+    run("quorum", body)
+
+A script that asks `suite.wants(claim)` runs only the cases whose claims contain a word of the command line, or a line of TEST_CASES.
+A script fails if a word selects no case, if no case runs, or if a thread ends with an exception.
 """
 import contextlib
 import json
@@ -12,6 +15,7 @@ import shutil
 import signal
 import sys
 import tempfile
+import threading
 import time
 import traceback
 
@@ -71,6 +75,10 @@ class Suite:
         self.passed = self.failed = self.skipped = 0
         self.dir = tempfile.mkdtemp(prefix=f"quorate-{name}-")
         self.keep = False
+        self.words = os.environ.get("TEST_CASES", "").splitlines()
+        self.claims = []  # of the cases that have begun
+        self.thread_errors = []
+        threading.excepthook = self._thread_failed
         signal.signal(signal.SIGALRM, self._out_of_time)
         signal.signal(signal.SIGTERM, self._stopped)
         # A shell starts background jobs with SIGINT ignored, and children would inherit that.
@@ -84,14 +92,32 @@ class Suite:
     def _stopped(self, *_):
         raise TimeLimit("asked to stop")
 
+    def _thread_failed(self, failure):
+        if failure.exc_type is not SystemExit:
+            self.thread_errors.append("".join(traceback.format_exception(failure.exc_value)))
+
+    def expect_threads_well(self):
+        errors, self.thread_errors = self.thread_errors, []
+        expect(not errors, f"{len(errors)} threads ended with an exception, first:\n{''.join(errors[:1])}")
+
+    def wants(self, claim):
+        self.words = self.words or sys.argv[1:]
+        return not self.words or any(word in claim for word in self.words)
+
+    def selected(self, cases):
+        """The wanted rows of a table whose first column is the claim."""
+        return [row for row in cases if self.wants(row[0])]
+
     def say(self, text):
         print(f"    {text}", flush=True)
 
     @contextlib.contextmanager
     def case(self, claim):
         started, began = time.monotonic(), time.time()
+        self.claims.append(claim)
         try:
             yield
+            self.expect_threads_well()
         except Skip as reason:
             self.skipped += 1
             print(f"skipped: {claim}: {reason}", flush=True)
@@ -125,6 +151,14 @@ class Suite:
 
     def finish(self):
         signal.setitimer(signal.ITIMER_REAL, 0)
+        idle = [word for word in self.words if not any(word in claim for claim in self.claims)]
+        try:
+            self.expect_threads_well()
+            expect(self.failed or not idle, f"these words select no case: {idle}")
+            expect(self.passed + self.failed + self.skipped, "no case ran")
+        except Failed as error:
+            self.failed += 1
+            print(f"FAILED: {self.name}: {error}", flush=True)
         if self.keep:
             print(f"    logs and histories are kept in {self.dir}")
         else:
@@ -147,6 +181,7 @@ def run(name, body, watchdog=SCRIPT_WATCHDOG):
         suite.failed += 1
     except Skip as reason:
         suite.skipped += 1
+        suite.words = []
         print(f"skipped: {name}: {reason}", flush=True)
     except Exception as error:  # pylint: disable=broad-except
         suite.failed += 1
@@ -161,14 +196,9 @@ def run(name, body, watchdog=SCRIPT_WATCHDOG):
 
 
 def run_cases(name, cases):
-    """A suite's main: (what it claims, what tries it with a directory), all of them or those that the words of the command line
-    are part of."""
-    wanted = sys.argv[1:]
-
+    """A suite's main, for a table of (claim, function that takes a directory)."""
     def body(suite):
-        for claim, case in cases:
-            if wanted and not any(w in claim for w in wanted):
-                continue
+        for claim, case in suite.selected(cases):
             with suite.case(claim):
                 case(suite.dir)
 

@@ -20,18 +20,11 @@ import random
 from pathlib import Path
 from types import SimpleNamespace
 
-from lib.cluster import (
-    DIE_WITH_PARENT,
-    EXTRA_PORT,
-    LONG_REQUEST_TIMEOUT,
-    Cluster,
-    Node,
-)
-from lib.etcd import SPARE_NODES, conda
+from lib.cluster import DIE_WITH_PARENT, LONG_REQUEST_TIMEOUT, Cluster, Node
+from lib.etcd import conda
 from lib.kafka import python_package
 from lib.patience import administer
 from lib.report import WATCHDOG, Failed, expect, wait_until
-from lib.tls import Authority
 
 KIB, MIB = 1 << 10, 1 << 20
 REGION = "us-east-1"
@@ -107,13 +100,12 @@ def upload_parts(s3, bucket, key, bodies, **more):
 class Endpoints:
     """What clients need of either kind of cluster."""
 
-    authority = None
     key = ("anybody", "any-secret")
     s3_host = "127.0.0.1"
 
     def s3_port(self, node=None):
         node = node or next(n for n in self.nodes if n.serving())
-        return EXTRA_PORT + self.offset + node.id - 1
+        return self.listener_port("s3", node)
 
     def url(self, at=None):
         return f"http{'s' if self.authority else ''}://{self.s3_host}:{self.s3_port(at)}"
@@ -163,24 +155,10 @@ class Endpoints:
 
 
 class S3Cluster(Endpoints, Cluster):
-    def __init__(self, directory, nodes=3, flags=(), tls=False, settings=("chunk-groups=8",)):
-        super().__init__(directory, nodes, [*LONG_REQUEST_TIMEOUT, *flags],
-                         extra_ports=nodes + SPARE_NODES)
+    def __init__(self, directory, nodes=3, flags=(), settings=("chunk-groups=8",), **options):
+        super().__init__(directory, nodes, [*LONG_REQUEST_TIMEOUT, *flags], listeners=["s3"],
+                         **options)
         self.settings = settings
-        if tls:
-            self.authority = Authority(os.path.join(directory, "certs"))
-            self.flags += self.authority.node_flags()
-            self.tls = self.authority.context()
-            self.command_flags = ["--tls-ca", self.authority.ca]
-        for node in self.nodes:
-            self.listen(node)
-
-    def listen(self, node):
-        node.flags += ["--s3", f"127.0.0.1:{self.s3_port(node)}"]
-        return node
-
-    def add_node(self):
-        return self.listen(super().add_node())
 
     def start(self):
         leader = super().start()

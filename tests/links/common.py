@@ -9,7 +9,6 @@ from lib.cluster import EXTRA_PORT, LONG_REQUEST_TIMEOUT, Cluster, binary, run_l
 from lib.patience import administer
 from lib.report import expect, wait_until
 from lib.resp import RespError
-from lib.tls import Authority
 
 NODES = 3
 PASSWORD = "password"
@@ -22,15 +21,12 @@ EDGE_RIGHTS = ["+select", "+q.link|hello", "+q.link|edge", "+q.link|merge", "~*"
 
 class Side(Cluster):
     def __init__(self, directory, offset, nodes=NODES):
-        super().__init__(directory, nodes, [*LONG_REQUEST_TIMEOUT, "--memory", "256MB"], offset)
-        self.authority = Authority(os.path.join(directory, "certs"))
+        super().__init__(directory, nodes, [*LONG_REQUEST_TIMEOUT, "--memory", "256MB"], offset,
+                         tls=True)
         self.credentials = os.path.join(directory, "credentials")
         self.audit = os.path.join(directory, "audit")
         os.makedirs(self.credentials)
-        self.flags += self.authority.node_flags()
         self.nodes[0].flags += ["--audit-file", self.audit]
-        self.tls = self.authority.context()
-        self.command_flags = ["--tls-ca", self.authority.ca]
         self.relay_ports = [EXTRA_PORT + offset + i for i in range(NODES)]
 
     def relay_addresses(self):

@@ -29,7 +29,7 @@ def body(suite):
             side.add_users()
         for claim, case in (mirrors.CASES + switches.CASES + caches.CASES + crossings.CASES +
                             losses.CASES + merges.CASES):
-            if not sys.argv[1:] or any(word in claim for word in sys.argv[1:]):
+            if suite.wants(claim):
                 with suite.case(claim):
                     a.make_whole()
                     b.make_whole()

@@ -23,7 +23,7 @@ def body(suite):
         source.key = source.add_user("admin")
         pair = Pair(source, edge).start_edge()
         for claim, case in operations.CASES + fences.CASES + faults.CASES + crossings.CASES:
-            if not sys.argv[1:] or any(word in claim for word in sys.argv[1:]):
+            if suite.wants(claim):
                 with suite.case(claim):
                     source.make_whole()
                     edge.make_whole()

@@ -6,7 +6,6 @@ from contextlib import contextmanager
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, binary, run_limited
 from lib.patience import administer
 from lib.report import expect, wait_until
-from lib.tls import Authority
 
 FAST = ["--history-interval", "200ms"]
 PASSWORD = "canary-admin-password"
@@ -14,13 +13,8 @@ PASSWORD = "canary-admin-password"
 
 def secured(directory, name, flags=(), nodes=3, extra_ports=0):
     place = os.path.join(directory, name)
-    cluster = Cluster(place, nodes, ["--memory", "128MB", *LONG_REQUEST_TIMEOUT, *flags],
-                      extra_ports=extra_ports)
-    authority = cluster.authority = Authority(os.path.join(place, "certs"))
-    cluster.flags += authority.node_flags()
-    cluster.tls = authority.context()
-    cluster.command_flags = ["--tls-ca", authority.ca]
-    return cluster
+    return Cluster(place, nodes, ["--memory", "128MB", *LONG_REQUEST_TIMEOUT, *flags],
+                   extra_ports=extra_ports, tls=True)
 
 
 @contextmanager

@@ -14,29 +14,17 @@ from common import ADDRESSES, Origin, Setup
 from lib.cluster import EXTRA_PORT, LONG_REQUEST_TIMEOUT, Cluster
 from lib.patience import administer
 from lib.report import run
-from lib.tls import Authority
-
-
-def secure(cluster):
-    authority = Authority(os.path.join(cluster.dir, "certs"))
-    cluster.flags += authority.node_flags()
-    cluster.tls = authority.context()
-    cluster.command_flags = ["--tls-ca", authority.ca]
 
 
 def body(suite):
     with Cluster(os.path.join(suite.dir, "cluster"), flags=LONG_REQUEST_TIMEOUT,
-                 extra_ports=ADDRESSES) as cluster:
+                 extra_ports=ADDRESSES, tls=True, users=True) as cluster:
         ports = [EXTRA_PORT + cluster.offset + i for i in range(ADDRESSES)]
         cluster.flags += ["--origin-http", ",".join(f"127.0.0.1:{port}" for port in ports)]
-        secure(cluster)
         cluster.start()
         administer(cluster, "settings", "merge-bytes=0")
-        administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
-        os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD="password")
-        cluster.login = ("admin", "password")
         for claim, case in reads.CASES + writes.CASES + differential.CASES + postgres.CASES:
-            if not sys.argv[1:] or any(word in claim for word in sys.argv[1:]):
+            if suite.wants(claim):
                 with suite.case(claim), Origin(ports[0]) as origin:
                     cluster.make_whole()
                     case(Setup(cluster, origin, ports))

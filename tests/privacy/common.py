@@ -13,10 +13,8 @@ from lib.keyspaces import Configuration, Keyspace
 from lib.patience import administer
 from lib.report import WATCHDOG, expect, wait_until
 from lib.resp import RespError
-from lib.tls import Authority
 
 VERSIONS = {"phe": "1.5.0", "opendp": "0.16.0", "numpy": "2.4.6"}
-ADMIN = {"QUORATE_USER": "admin", "QUORATE_PASSWORD": "password"}
 
 
 def judge(module):
@@ -27,17 +25,11 @@ def judge(module):
 
 class Site(Cluster):
     def __init__(self, directory, nodes, *flags):
-        super().__init__(directory, nodes, [*LONG_REQUEST_TIMEOUT, "--memory", "128MB", *flags])
-        self.authority = Authority(os.path.join(directory, "certs"))
-        self.flags += self.authority.node_flags()
-        self.tls, self.command_flags = self.authority.context(), ["--tls-ca", self.authority.ca]
+        super().__init__(directory, nodes, [*LONG_REQUEST_TIMEOUT, "--memory", "128MB", *flags],
+                         tls=True, users=True)
 
     def begin(self):
-        for name in ADMIN:
-            os.environ.pop(name, None)
         self.start()
-        administer(self, "user", "set", "admin", "on", ">password", "role=admin")
-        os.environ.update(ADMIN)
         administer(self, "settings", "merge-bytes=0")
         return self
 

@@ -16,11 +16,10 @@ from lib.report import run
 def body(suite):
     with Site(os.path.join(suite.dir, "main"), 3) as site:
         site.begin()
-        for claim, case in [*counters.CASES, *queries.CASES, *sums.CASES]:
-            if not sys.argv[1:] or any(word in claim for word in sys.argv[1:]):
-                with suite.case(claim):
-                    site.make_whole()
-                    case(site)
+        for claim, case in suite.selected([*counters.CASES, *queries.CASES, *sums.CASES]):
+            with suite.case(claim):
+                site.make_whole()
+                case(site)
 
 
 if __name__ == "__main__":

@@ -14,20 +14,20 @@ from lib.namespaces import in_namespaces, must
 from lib.report import run
 
 
-def chosen(cases):
-    return [case for case in cases if not sys.argv[1:] or case.__name__ in sys.argv[1:]]
+def chosen(suite, cases):
+    return suite.selected((f"{case.__name__}: {case.__doc__}", case) for case in cases)
 
 
 def body(suite):
-    if cases := chosen(balancing.CASES + discovery.CASES + faults.CASES):
+    if cases := chosen(suite, balancing.CASES + discovery.CASES + faults.CASES):
         with Cluster(os.path.join(suite.dir, "registry"), 1, LONG_REQUEST_TIMEOUT) as cluster:
             cluster.start()
             cluster.make_keyspace("services", "replicas=1")
-            for case in cases:
-                with suite.case(case.__doc__):
+            for claim, case in cases:
+                with suite.case(claim):
                     case(cluster)
-    for case in chosen(nodes.CASES):
-        with suite.case(case.__doc__):
+    for claim, case in chosen(suite, nodes.CASES):
+        with suite.case(claim):
             case(suite.dir)
 
 

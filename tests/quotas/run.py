@@ -284,10 +284,9 @@ CASES = [
 
 
 def body(suite):
-    for claim, case in CASES:
-        if not sys.argv[1:] or any(word in claim for word in sys.argv[1:]):
-            with suite.case(claim):
-                case(os.path.join(suite.dir, case.__name__))
+    for claim, case in suite.selected(CASES):
+        with suite.case(claim):
+            case(os.path.join(suite.dir, case.__name__))
 
 
 if __name__ == "__main__":

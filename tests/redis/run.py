@@ -4,7 +4,6 @@ leader, once through a follower. Prints every difference, counts each transcript
 import glob
 import os
 import sys
-import tempfile
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.dirname(HERE))
@@ -12,32 +11,24 @@ sys.path.insert(0, HERE)
 import exchange
 import transcript
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
+from lib.report import expect, run
 
 
-def main():
-    passed = failed = 0
+def body(suite):
     files = sorted(glob.glob(os.path.join(HERE, "golden", "*.txt")))
-    with tempfile.TemporaryDirectory(prefix="quorate-golden-") as directory:
-        # Among so many requests one may meet an election: its reply comes later then, and is the same.
-        with Cluster(directory, flags=["--debug-commands", *LONG_REQUEST_TIMEOUT]) as cluster:
-            cluster.start()
-            leader = cluster.leader()
-            for role, node in (("leader", leader), ("follower", cluster.followers()[0])):
-                for path in files:
+    # Among so many requests one may meet an election: its reply comes later then, and is the same.
+    with Cluster(suite.dir, flags=["--debug-commands", *LONG_REQUEST_TIMEOUT]) as cluster:
+        leader = cluster.start()
+        for role, node in (("leader", leader), ("follower", cluster.followers()[0])):
+            for claim, path in suite.selected((f"{os.path.basename(path)} through the {role}", path) for path in files):
+                with suite.case(claim):
                     good, failures = transcript.replay(path, "127.0.0.1", node.redis_port)
-                    for f in failures:
-                        print(f"through the {role}: {f.text}")
-                    passed += not failures
-                    failed += bool(failures)
-                    print(f"{'FAILED' if failures else 'ok'}: {os.path.basename(path)} through the {role}: "
-                          f"{good} replies are equal, {len(failures)} differ", flush=True)
-            good, failures = exchange.with_redis("127.0.0.1", leader.redis_port)
-            print("\n".join(failures + [f"{good} values went to redis-server, or came from there, and back"]))
-            passed += not failures
-            failed += bool(failures)
-    print(f"{passed} passed, {failed} failed, 0 skipped")
-    sys.exit(1 if failed else 0)
+                    expect(good and not failures, "\n".join(f.text for f in failures))
+        if suite.wants(claim := "values go to redis-server, or come from there, and back"):
+            with suite.case(claim):
+                good, failures = exchange.with_redis("127.0.0.1", leader.redis_port)
+                expect(good and not failures, "\n".join(failures))
 
 
 if __name__ == "__main__":
-    main()
+    run("redis", body)

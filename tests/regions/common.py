@@ -5,7 +5,6 @@ from contextlib import contextmanager
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
 from lib.patience import administer
 from lib.report import Failed, expect, wait_until
-from lib.tls import Authority
 
 FLAGS = ["--memory", "128MB", *LONG_REQUEST_TIMEOUT]
 FRA, NYC = {1, 2, 3}, {4, 5}
@@ -16,12 +15,7 @@ def equal(got, expected):
 
 
 def with_tls(directory, nodes, flags=()):
-    cluster = Cluster(directory, nodes, [*FLAGS, *flags])
-    authority = Authority(os.path.join(directory, "certs"))
-    cluster.flags += authority.node_flags()
-    cluster.tls = authority.context()
-    cluster.command_flags = ["--tls-ca", authority.ca]
-    return cluster
+    return Cluster(directory, nodes, [*FLAGS, *flags], tls=True)
 
 
 @contextmanager

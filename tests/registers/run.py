@@ -270,11 +270,9 @@ CASES = [
 
 
 def body(suite: Suite) -> None:
-    wanted = sys.argv[1:]
-    for claim, case in CASES:
-        if not wanted or any(w in claim for w in wanted):
-            with suite.case(claim):
-                case(suite)
+    for claim, case in suite.selected(CASES):
+        with suite.case(claim):
+            case(suite)
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ def body(suite):
     with S3Cluster(suite.dir, flags=["--s3-domain", "s3.test"]) as cluster:
         cluster.start()
         for number, (claim, case) in enumerate(cases):
-            if sys.argv[1:] and not any(word in claim for word in sys.argv[1:]):
+            if not suite.wants(claim):
                 continue
             with suite.case(claim):
                 if case.__module__ == "rights":

@@ -11,7 +11,6 @@ from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, run_limited
 from lib.install import install
 from lib.patience import administer
 from lib.report import expect, run
-from lib.tls import Authority
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 
@@ -48,18 +47,14 @@ def through_kills(cluster, ca, name, program):
 
 
 def body(suite):
-    authority = Authority(os.path.join(suite.dir, "certificates"))
-    flags = [*LONG_REQUEST_TIMEOUT, *authority.node_flags()]
-    with Cluster(os.path.join(suite.dir, "cluster"), flags=flags) as cluster:
-        cluster.tls, cluster.command_flags = authority.context(), ["--tls-ca", authority.ca]
+    flags = LONG_REQUEST_TIMEOUT
+    with Cluster(os.path.join(suite.dir, "cluster"), flags=flags, tls=True, users=True) as cluster:
         cluster.start()
-        administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
-        os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD="password")
         for name, make in (("python", python), ("node", node)):
-            if not sys.argv[1:] or name in sys.argv[1:]:
-                with suite.case(f"Redis OM for {name} saves and queries through kills"):
+            if suite.wants(claim := f"Redis OM for {name} saves and queries through kills"):
+                with suite.case(claim):
                     program = make(os.path.join(suite.dir, name))
-                    through_kills(cluster, authority.ca, f"app-{name}", program)
+                    through_kills(cluster, cluster.authority.ca, f"app-{name}", program)
 
 
 if __name__ == "__main__":

@@ -16,7 +16,6 @@ from lib.keyspaces import CONFIGURATIONS, Keyspace
 from lib.patience import administer
 from lib.report import expect, run, wait_until
 from lib.resp import RespError
-from lib.tls import Authority
 
 QUERIES = 10000 if os.environ.get("LONG") else 1000
 BY_NAME = {configuration.name: configuration for configuration in CONFIGURATIONS}
@@ -299,17 +298,12 @@ CASES = [
 
 
 def body(suite):
-    authority = Authority(os.path.join(suite.dir, "certificates"))
-    flags = ["--memory", "128MB", *LONG_REQUEST_TIMEOUT, *authority.node_flags()]
-    with Cluster(os.path.join(suite.dir, "cluster"), flags=flags) as cluster:
-        cluster.tls, cluster.command_flags = authority.context(), ["--tls-ca", authority.ca]
+    flags = ["--memory", "128MB", *LONG_REQUEST_TIMEOUT]
+    with Cluster(os.path.join(suite.dir, "cluster"), flags=flags, tls=True, users=True) as cluster:
         cluster.start()
-        administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
-        os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD="password")
-        for claim, case in CASES:
-            if not sys.argv[1:] or any(word in claim for word in sys.argv[1:]):
-                with suite.case(claim):
-                    case(cluster)
+        for claim, case in suite.selected(CASES):
+            with suite.case(claim):
+                case(cluster)
 
 
 if __name__ == "__main__":

@@ -339,9 +339,7 @@ def body(suite):
     with Site(os.path.join(suite.dir, "site")) as site:
         site.start()
         os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD=PASSWORD)
-        for claim, case in CASES:
-            if sys.argv[1:] and not any(word in claim for word in sys.argv[1:]):
-                continue
+        for claim, case in suite.selected(CASES):
             with suite.case(claim):
                 site.apply(SAMPLE, "--prune", "--wait", *LOSSES)
                 case(site)

@@ -20,7 +20,6 @@ from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster
 from lib.patience import administer
 from lib.report import WATCHDOG, expect, run, wait_until
 from lib.resp import Closed
-from lib.tls import Authority
 
 STATEMENTS = 4000 if os.environ.get("LONG") else 200
 SEED = int(os.environ.get("SEED", "1"))
@@ -451,21 +450,16 @@ CASES = [
 
 
 def body(suite):
-    authority = Authority(os.path.join(suite.dir, "certificates"))
-    flags = ["--memory", "256MB", "--value-max", "1MB", *LONG_REQUEST_TIMEOUT,
-             *authority.node_flags()]
-    with Cluster(os.path.join(suite.dir, "cluster"), flags=flags) as cluster:
-        cluster.authority = authority
-        cluster.tls, cluster.command_flags = authority.context(), ["--tls-ca", authority.ca]
+    flags = ["--memory", "256MB", "--value-max", "1MB", *LONG_REQUEST_TIMEOUT]
+    with Cluster(os.path.join(suite.dir, "cluster"), flags=flags, tls=True) as cluster:
         cluster.start()
         add_user(cluster, "admin", "role=admin")
         os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD=PASSWORD)
         administer(cluster, "user", "set", "default", "off")
         administer(cluster, "settings", "clock-bound=100")  # a busy machine delays clock probes
-        for claim, case in CASES:
-            if not sys.argv[1:] or any(word in claim for word in sys.argv[1:]):
-                with suite.case(claim):
-                    case(cluster)
+        for claim, case in suite.selected(CASES):
+            with suite.case(claim):
+                case(cluster)
 
 
 if __name__ == "__main__":

@@ -18,7 +18,6 @@ from forensics import recoverable
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, binary
 from lib.patience import administer
 from lib.report import Failed, expect, run, wait_until
-from lib.tls import Authority
 
 ANN, BOB = "ann-canary", "bob-stays"
 PEOPLE = ("partitions=hash:2", "subjects=hashtag")
@@ -35,11 +34,8 @@ def says(reply, text):
 
 class People(Cluster):
     def __init__(self, directory, nodes=3, encrypts=True):
-        super().__init__(directory, nodes, ["--memory", "256MB", *LONG_REQUEST_TIMEOUT])
-        authority = Authority(os.path.join(directory, "certs"))
-        self.flags += authority.node_flags()
-        self.tls = authority.context()
-        self.command_flags = ["--tls-ca", authority.ca]
+        super().__init__(directory, nodes, ["--memory", "256MB", *LONG_REQUEST_TIMEOUT], tls=True,
+                         users=True)
         self.master, self.keys = self.path("master.key"), self.path("backup.keys")
         with open(os.open(self.master, os.O_WRONLY | os.O_CREAT, 0o600), "w") as file:
             file.write(secrets.token_hex(32) + "\n")
@@ -51,11 +47,7 @@ class People(Cluster):
         return os.path.join(self.dir, name)
 
     def begin(self, *settings):
-        for name in ("QUORATE_USER", "QUORATE_PASSWORD"):
-            os.environ.pop(name, None)
         self.start()
-        administer(self, "user", "set", "admin", "on", ">password", "role=admin")
-        os.environ.update(QUORATE_USER="admin", QUORATE_PASSWORD="password")
         administer(self, "settings", "clock-bound=0")  # for history on a busy machine
         self.make_keyspace("people", *PEOPLE, f"replicas={len(self.nodes)}", *settings)
         return self.connect()
@@ -418,10 +410,9 @@ CASES = [
 
 
 def body(suite):
-    for claim, case in CASES:
-        if not sys.argv[1:] or any(word in claim for word in sys.argv[1:]):
-            with suite.case(claim):
-                case(os.path.join(suite.dir, case.__name__))
+    for claim, case in suite.selected(CASES):
+        with suite.case(claim):
+            case(os.path.join(suite.dir, case.__name__))
 
 
 if __name__ == "__main__":

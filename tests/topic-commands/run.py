@@ -368,7 +368,7 @@ CASES = [("records of Q.TOPIC ADD reach kcat, and Q.TOPIC READ reads kcat's", ad
 def body(suite):
     with KafkaCluster(suite.dir, tls=True) as cluster:
         cluster.start()
-        for claim, case in CASES:
+        for claim, case in suite.selected(CASES):
             with suite.case(claim), cluster.node(1).client() as c:
                 case(cluster, c)
 
