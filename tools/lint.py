@@ -7,7 +7,11 @@
 
 Files are found by walking the tree, so untracked files count and git is not needed.
 
-usage: tools/lint.py [FILE...]     without FILE, the whole tree; `make tidy` does that, too
+clang-tidy's static analyser takes four fifths of the time, so it reads only the files that have
+changed since the last release. tools/lint_cache.py remembers the files without findings.
+With --all, as in `make test-all`, the analyser reads every file.
+
+usage: tools/lint.py [--all] [FILE...]     without FILE, the whole tree, as in `make tidy`
 """
 import os
 import re
@@ -20,12 +24,15 @@ from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
+import lint_cache
+
 ROOT = Path(__file__).resolve().parent.parent
 EXEMPT = "tools/lint-exempt.txt"
 LINTERS = ("clang-format", "clang-tidy", "mypy", "ruff", "shellcheck")
 SEARCH_PATH = f"{ROOT}/build-venv/bin{os.pathsep}{os.environ.get('PATH', '')}"
 FORMATTER = 14  # Debian 12's clang-format; each version formats a little differently
 FORMAT_BATCH = 200
+LAST_RELEASE = "8547c5c2"
 
 LANGUAGES = {".c": "c", ".h": "c", ".cc": "c", ".py": "python", ".sh": "shell", ".bash": "shell"}
 NOT_SOURCE = re.compile(r"(build|build-[^/]*|data|quorate-data|\.git|(.*/)?node_modules)")
@@ -33,7 +40,7 @@ PYTHON_TEST = re.compile(r"^tests/|(^|/)test_[^/]*$|_test\.py$")
 
 C_FLAGS = ["-D_GNU_SOURCE", "-Isrc", "-isystem", "/usr/share/include/llhttp",
            "-Wmissing-field-initializers"]  # clang reports more of these than gcc
-# The analyzer's default of 225,000 steps for each function does not fit the time of `make test`.
+# The analyzer's default of 225,000 steps for each function does not fit the time of CI.
 ANALYZER_FLAGS = ["-Xclang", "-analyzer-config", "-Xclang", "max-nodes=30000"]
 DIAGNOSTIC = re.compile(r"^(\S+?):(\d+:\d+): (warning|error): (.*)$", re.MULTILINE)
 
@@ -99,11 +106,28 @@ def generate_headers(directory: str) -> list[str]:
     return findings_of("protoc-c", "-Isrc/wire", f"--c_out={directory}", *protos) if protos else []
 
 
-def clang_tidy(path: str, exempt: dict[str, bool], generated: str) -> list[str]:
-    """A warning located in an exempt header is dropped. A compiler error never is."""
+def released_files() -> set[str]:
+    """The files that are as in the last release. Without git's history there are none."""
+    if not shutil.which("git"):
+        return set()
+    missing, released = run("git", "ls-tree", "-r", "--name-only", LAST_RELEASE)
+    failed, changed = run("git", "diff", "--no-renames", "--name-only", LAST_RELEASE)
+    return set() if missing or failed else set(released.splitlines()) - set(changed.splitlines())
+
+
+def clang_tidy_job(path: str, exempt: dict[str, bool], generated: str, analyse: bool) -> Job:
     dialect = ["-xc++", "-std=gnu++17"] if path.endswith(".cc") else ["-xc", "-std=gnu17"]
-    status, output = run("clang-tidy", "--quiet", "--header-filter=.*", path, "--",
-                         *dialect, *C_FLAGS, "-isystem", generated, *ANALYZER_FLAGS)
+    checks = [] if analyse else ["--checks=-clang-analyzer-*"]
+    command = ["clang-tidy", "--quiet", "--header-filter=.*", *checks, path, "--",
+               *dialect, *C_FLAGS, *ANALYZER_FLAGS]
+    exemptions = [name for name in lint_cache.files_read(path) if name in exempt]
+    return partial(lint_cache.unless_clean, path, [*command, *exemptions],
+                   partial(clang_tidy, path, [*command, "-isystem", generated], exempt))
+
+
+def clang_tidy(path: str, command: list[str], exempt: dict[str, bool]) -> list[str]:
+    """A warning located in an exempt header is dropped. A compiler error never is."""
+    status, output = run(*command)
     found = []
     for file, position, severity, text in DIAGNOSTIC.findall(output):
         name = os.path.relpath(ROOT / file, ROOT)
@@ -130,14 +154,15 @@ def mypy_jobs(paths: list[str]) -> Iterator[Job]:
                       *(path for path in paths if os.path.dirname(path) == folder))
 
 
-def plan_jobs(sources: dict[str, str], exempt: dict[str, bool], generated: str) -> Iterator[Job]:
+def plan_jobs(sources: dict[str, str], exempt: dict[str, bool], generated: str,
+              not_analysed: set[str]) -> Iterator[Job]:
     def new(language: str) -> list[str]:
         return [path for path in sources if sources[path] == language and path not in exempt]
 
     yield from mypy_jobs([path for path in new("python") if not PYTHON_TEST.search(path)])
     yield from format_jobs([p for p in sources if sources[p] == "c" and not exempt.get(p)])
     for path in new("c"):
-        yield partial(clang_tidy, path, exempt, generated)
+        yield clang_tidy_job(path, exempt, generated, analyse=path not in not_analysed)
     if python := new("python"):
         yield partial(findings_of, "ruff", "check", "--quiet", "--no-cache",
                       "--output-format=concise", *python)
@@ -145,7 +170,7 @@ def plan_jobs(sources: dict[str, str], exempt: dict[str, bool], generated: str) 
         yield partial(findings_of, "shellcheck", "--external-sources", "--format=gcc", *shell)
 
 
-def check(only: list[str] | None = None) -> list[str]:
+def check(only: list[str] | None = None, thorough: bool = False) -> list[str]:
     """The findings in the whole tree, or in these files, one line each."""
     missing = [name for name in LINTERS if not shutil.which(name, path=SEARCH_PATH)]
     if missing:
@@ -158,13 +183,16 @@ def check(only: list[str] | None = None) -> list[str]:
         sources = {path: sources[path] for path in only if path in sources}
     with tempfile.TemporaryDirectory() as generated, ThreadPoolExecutor(os.cpu_count()) as pool:
         problems += generate_headers(generated)
-        for future in [pool.submit(job) for job in plan_jobs(sources, exempt, generated)]:
+        jobs = plan_jobs(sources, exempt, generated, set() if thorough else released_files())
+        for future in [pool.submit(job) for job in jobs]:
             problems += future.result()
     return list(dict.fromkeys(problems))  # each file that includes a header repeats its findings
 
 
 def main() -> int:
-    problems = check([os.path.relpath(Path(name).resolve(), ROOT) for name in sys.argv[1:]])
+    names = [name for name in sys.argv[1:] if name != "--all"]
+    problems = check([os.path.relpath(Path(name).resolve(), ROOT) for name in names],
+                     thorough="--all" in sys.argv)
     for problem in problems:
         print(problem)
     print(f"lint: {len(problems)} problems")
