@@ -5,18 +5,23 @@ JOBS ?= $(shell nproc)
 SEEDS ?= $(if $(SEED),$(SEED)-$(SEED),1-500)
 UNTIL ?= 60s
 N ?= 5
-RUN_TESTS = BUILD=$(BUILD) tests/run.py $(if $(LANES),--lanes $(LANES))
+TIER ?= $(if $(SUITES),all,quick)
+LANES ?= 5
+RUN_TESTS = BUILD=$(BUILD) /usr/bin/python3 -m pytest -n $(LANES) --dist loadgroup --suites "$(SUITES)"
 PREFIX ?= /usr/local
 
 .PHONY: build run install release deb tarball package-test test test-all stress test-redis docs sim fuzz mutants chaos bench bench-rest tidy clean help \
-        setup setup-tests
+        setup setup-quick setup-tests
 .DEFAULT_GOAL := build
 
 setup:
 	@tools/setup.sh build
 
+setup-quick:
+	@tools/setup.sh build quick
+
 setup-tests:
-	@tools/setup.sh build test
+	@tools/setup.sh build quick test
 
 build: setup
 	@test -f $(BUILD)/build.ninja || cmake -S . -B $(BUILD) -G Ninja
@@ -50,16 +55,17 @@ tarball: $(PACKAGED_TARGET)
 package-test: setup-tests build
 	@BUILD=$(BUILD) tests/package/run.py
 
-# The quick suites, or those named: make test SUITES="unit chaos/kill9". tests/README.md describes the tiers.
-test: setup-tests build
-	@$(RUN_TESTS) $(SUITES)
+# The quick tier, or whole suites: make test SUITES="unit chaos/kill9". tests/README.md describes the tiers.
+test: $(if $(filter quick,$(TIER)),setup-quick,setup-tests) build
+	@$(RUN_TESTS) --tier $(TIER)
 
+# A second run on the same source leaves out the suites that have passed, unless AGAIN=1.
 test-all: setup-tests build
-	@$(RUN_TESTS) --all $(SUITES)
+	@$(RUN_TESTS) --tier all $(if $(AGAIN),,--resume)
 
 # make stress SUITES="bank upkeep" N=20: each suite N times, beside one busy process for each processor.
 stress: setup-tests build
-	@$(RUN_TESTS) --repeat $(N) --busy $(JOBS) $(SUITES)
+	@$(RUN_TESTS) --tier $(TIER) --repeat $(N) --busy $(JOBS)
 
 # Redis's own test suite, fetched when it is first needed: make test-redis ARGS="--why type/hash"
 test-redis: setup-tests build
@@ -79,12 +85,12 @@ mutants: setup-tests
 
 # Kills, pauses and cuts of real processes, the long variants of what `make test-all` runs.
 chaos: setup-tests build
-	@LONG=1 $(RUN_TESTS) chaos
+	@LONG=1 $(RUN_TESTS) --suites chaos
 
 # A quarter of an hour of throughput, then the latency aims of the tests. ARGS=--docs writes docs/reference/performance.md, too.
 bench: setup-tests build $(PACKAGED_TARGET)
 	@ninja -C $(BUILD) floor slow_disk >/dev/null
-	@QUORATE_BIN=$(PACKAGED)/quorate bench/versus.py $(filter --docs,$(ARGS))
+	@QUORATE_BIN=$(PACKAGED)/quorate SLOW_DISK_LIBRARY=$(abspath $(BUILD))/slow_disk.so bench/versus.py $(filter --docs,$(ARGS))
 	@QUORATE_BIN=$(PACKAGED)/quorate bench/large.py $(filter --docs,$(ARGS))
 	@QUORATE_BIN=$(PACKAGED)/quorate bench/etcd.py $(filter --docs,$(ARGS))
 	@QUORATE_BIN=$(PACKAGED)/quorate bench/kafka.py $(filter --docs,$(ARGS))
@@ -104,7 +110,7 @@ bench-rest: setup-tests build
 	@QUORATE_BIN=$(BUILD)/quorate bench/idle.py --groups 2000
 	@echo && QUORATE_BIN=$(BUILD)/quorate bench/memory.py
 
-tidy: setup-tests
+tidy: setup-tests build
 	@tools/tidy.py $(BUILD)
 	@web/build.py --lint
 
@@ -123,8 +129,8 @@ help:
 	@echo "make release   the program with profile-guided optimisation, which the packages contain (unless PROFILE=no)"
 	@echo "make deb       a Debian package; make tarball: an archive for any Linux with glibc 2.36"
 	@echo "make package-test  both on a bare Debian in a directory"
-	@echo "make test      the quick suites, in about 25 minutes; the last line counts (SUITES=\"unit ...\" for others)"
-	@echo "make test-all  every suite: fault runs, foreign suites, fuzzers, mutants, packages, other systems"
+	@echo "make test      a test of each feature; the last line counts (SUITES=\"unit ...\" for whole suites)"
+	@echo "make test-all  every suite: fault runs, foreign suites, sanitizers, fuzzers, mutants, packages, other systems"
 	@echo "make stress    SUITES, N times each, beside busy processors"
 	@echo "make test-redis  how much of Redis's own test suite passes (ARGS=\"--why type/hash\")"
 	@echo "make sim       the simulator (SEEDS=1-500 UNTIL=60s, or SEED=n)"
@@ -134,5 +140,5 @@ help:
 	@echo "make bench     beside Redis and the floor, and reads beside a slow disk (ARGS=--docs: into docs/reference/performance.md)"
 	@echo "make bench-rest  what three nodes at rest take, with 2,000 groups, and a key"
 	@echo "make docs      write the generated parts of docs/reference from the program's tables"
-	@echo "make tidy      house rules"
+	@echo "make tidy      house rules, linters and type checkers"
 	@echo "make clean     remove what was built"

@@ -4,7 +4,7 @@
 Tests measure them with `aim()` and never fail on them. This program runs those tests one at a time,
 for a quiet machine, and prints the worst figure for each aim. It exits 1 only if a test fails.
 
-usage: bench/aims.py [SUITE...]     as tests/run.py names them; by default those with aims
+usage: bench/aims.py [SUITE...]     as tests/README.md names them; by default those with aims
 """
 
 import json
@@ -28,7 +28,8 @@ def suites_with_aims() -> list[str]:
 def measure(suite: str) -> bool:
     """Print the suite's figures; False if the suite failed."""
     with tempfile.NamedTemporaryFile("r") as figures:
-        done = subprocess.run([TESTS / "run.py", suite], capture_output=True, text=True,
+        done = subprocess.run([sys.executable, "-m", "pytest", "--suites", suite],
+                              cwd=TESTS.parent, capture_output=True, text=True,
                               env=os.environ | {"QUORATE_AIMS": figures.name}, check=False)
         rows = sorted(map(json.loads, figures), key=lambda row: float(row["measured"]))
     for what, row in sorted({row["what"]: row for row in rows}.items()):

@@ -5,6 +5,7 @@
 * Each row links to a page. It names a test or what is missing, unless the page is background.
 * Each test is a file that has the quoted cases. A case is a TEST of a C file, or a function
   or a whole string of a Python file. Of an f-string, quote one of the constant parts.
+* CI runs the first case of each row (tools/tiers.py). In a Python file, that case is a claim.
 * Each entry of the pages in docs/reference/patterns/ has a link in the index.
 
 tools/links.py checks the targets of the links.
@@ -43,6 +44,19 @@ def cases_of(path: Path) -> set[str]:
     return found
 
 
+def first_test(tests: str) -> tuple[str, str]:
+    """The file and the case that a row names first. The case is empty if the file has none."""
+    match = TEST.match(tests)
+    return (match[1], (match[2] + '""').split('"')[1]) if match else ("", "")
+
+
+def first_tests(root: Path) -> Iterator[tuple[str, str]]:
+    for text in (root / INDEX).read_text().splitlines():
+        cells = row[2].split("|") if (row := ROW.fullmatch(text)) else []
+        if len(cells) == 3 and (first := first_test(cells[1].strip()))[0]:
+            yield first
+
+
 def test_faults(root: Path, test: str) -> Iterator[str]:
     if not (match := TEST.fullmatch(test)):
         yield f'a test is written as `FILE` "CASE", "CASE", not as {test}'
@@ -64,6 +78,9 @@ def row_faults(root: Path, cells: list[str]) -> Iterator[str]:
     if tests:
         for test in tests.split("<br>"):
             yield from test_faults(root, test)
+        file, case = first_test(tests)
+        if file.endswith(".py") and case.isidentifier():
+            yield f'CI selects the first case by its claim, and "{case}" is a function'
     elif not missing and "/background/" not in pattern:
         yield "the row names no test, and does not say what is missing"
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# tools/setup.sh build [test]: make sure that what tools/packages-build.txt (and packages-test.txt)
+# tools/setup.sh LIST...: make sure that what each tools/packages-LIST.txt
 # names is installed. As root it installs what is missing, by apt, and no service that comes along is
 # started, now or at boot; as an ordinary user it names the packages and the command. Does nothing,
 # quickly, when all is there; a command of a package's name that came from elsewhere will do.

@@ -3,12 +3,13 @@
 
 Fails on: the findings of tools/layers.py, headers that do not compile alone, banned calls,
 mutable globals, one global name in two folders, leftover markers, dead links
-(tools/links.py), stale rows of the pattern catalogue (tools/patterns.py), and the findings of the
-linters (tools/lint.py).
+(tools/links.py), stale rows of the pattern catalogue (tools/patterns.py), features without a
+quick test (tools/tiers.py), and the findings of the linters (tools/lint.py).
 Prints the ten longest files and functions, how many lines pass 100 columns, and the largest circles of
 files that call each other: thermometers, no gates.
 
-usage: tools/tidy.py [BUILD_DIR]     the objects in BUILD_DIR tell of globals and calls
+usage: tools/tidy.py [--all] [BUILD_DIR]     the objects in BUILD_DIR tell of globals and calls;
+                                             --all is that of tools/lint.py
 """
 import concurrent.futures
 import os
@@ -21,7 +22,9 @@ import textwrap
 import layers
 import links
 import lint
+import lint_cache
 import patterns
+import tiers
 
 ROOT = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
 COLUMNS = 100
@@ -171,7 +174,7 @@ def check_text(report, files):
 
 
 def check_modes(report):
-    """tests/run.py cannot start a suite that is not executable."""
+    """The runner cannot start a suite that is not executable."""
     for top in ("tests", "tools", "bench"):
         for where, _, names in os.walk(os.path.join(ROOT, top)):
             for path in (os.path.join(where, n) for n in names if n.endswith((".sh", ".py"))):
@@ -180,26 +183,27 @@ def check_modes(report):
 
 
 def check_documents(report):
-    report.problems += links.check() + patterns.check()
+    report.problems += links.check() + patterns.check() + tiers.check()
 
 
 def check_headers(report, files):
-    headers = [p for p in files if p.endswith(".h")]
+    headers = [os.path.relpath(p, ROOT) for p in files if p.endswith(".h")]
     flags = ["-std=gnu17", "-fsyntax-only", "-Wall", "-Wextra", "-Werror", "-Wno-unused-function",
-             "-D_GNU_SOURCE", "-I" + os.path.join(ROOT, "src"), "-isystem", "/usr/share/include/llhttp"]
+             "-D_GNU_SOURCE", "-Isrc", "-isystem", "/usr/share/include/llhttp"]
 
     def compile_alone(path):
-        done = subprocess.run(["cc", *flags, "-isystem", generated, "-include", path, "-x", "c", "/dev/null"],
-                              capture_output=True, text=True)
-        first = next((l for l in done.stderr.splitlines() if "error" in l), "")
-        return path, done.returncode, first
+        status, output = lint.run("cc", *flags, "-isystem", generated, "-include", path, "-x", "c", "/dev/null")
+        first = next((l for l in output.splitlines() if "error" in l), "")
+        return [f"{path}: does not compile alone: {first}"] if status else []
+
+    def check(path):
+        return lint_cache.unless_clean(path, ["cc", *flags], lambda: compile_alone(path))
 
     with (tempfile.TemporaryDirectory() as generated,
           concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool):
         report.problems += lint.generate_headers(generated)
-        for path, failed, first in pool.map(compile_alone, headers):
-            if failed:
-                report.add(path, 0, f"does not compile alone: {first}")
+        for problems in pool.map(check, headers):
+            report.problems += problems
 
 
 def check_globals(report, build):
@@ -332,10 +336,10 @@ def main():
     check_documents(report)
     check_modes(report)
     check_headers(report, files)
-    build = sys.argv[1] if len(sys.argv) > 1 else None
+    build = next((word for word in sys.argv[1:] if word != "--all"), None)
     check_names(report, build)
     check_globals(report, build)
-    report.problems += lint.check()
+    report.problems += lint.check(thorough="--all" in sys.argv)
     print_longest(files)
     print_circles(build)
     for problem in report.problems:

@@ -15,7 +15,9 @@ sys.path.insert(0, str(ROOT / "tools"))
 import layers  # noqa: E402
 import links  # noqa: E402
 import patterns  # noqa: E402
+import tiers  # noqa: E402
 
+LINT_TOOLS = ("tools/lint.py", "tools/lint_cache.py")
 ATOI = "#include <stdlib.h>\n\nstatic inline int parse(const char *text) { return atoi(text); }\n"
 # File, content, and what the finding must contain.
 PLANTED = [
@@ -35,7 +37,7 @@ class Tree:
 
     def __init__(self, place):
         self.root = Path(place, "tree")
-        for name in ("tools/lint.py", ".clang-tidy", ".clang-format", "ruff.toml"):
+        for name in (*LINT_TOOLS, ".clang-tidy", ".clang-format", "ruff.toml"):
             self.write(name, (ROOT / name).read_text())
         (self.root / "build-venv").symlink_to(ROOT / "build-venv")
 
@@ -46,7 +48,7 @@ class Tree:
 
     def lint(self, exempt, env=None):
         """The lines of the findings."""
-        listed = "".join(f"{line}\n" for line in ["tools/lint.py", *exempt])
+        listed = "".join(f"{line}\n" for line in [*LINT_TOOLS, *exempt])
         self.write("tools/lint-exempt.txt", listed)
         done = subprocess.run([sys.executable, self.root / "tools/lint.py"], env=env,
                               capture_output=True, text=True, check=False)
@@ -83,6 +85,10 @@ def check_planted(suite):
         tree.write("tests/new/untyped.py", "def same(x):\n    return x\n")
         found = tree.lint(old)
         expect(not found, found)
+    with suite.case("a file that has passed is read again when a header of it changes"):
+        tree.write("src/new/machine.h", ATOI + "#error planted\n")
+        expect_finding(tree.lint(old), "src/new/machine.h", "planted")
+        tree.write("src/new/machine.h", ATOI)
     if planted == PLANTED:
         with suite.case("an old file that was formatted must stay formatted"):
             found = tree.lint([*old, "src/new/layout.c"])
@@ -145,6 +151,11 @@ def check_layers(suite):
     with suite.case("DEPS must list exactly the edges in use"):
         expect_only("does not use wire/resp", declared={"model/ring": ["base", "wire/resp"]})
         expect_only("does not list", declared={"model/ring": []})
+    with suite.case("each folder of a frontend has exactly one line in DEPS"):
+        lines = "".join(f"{folder}: {' '.join(uses)}\n" for folder, uses in LAYERED.items())
+        expect_only("more than one line", files={"DEPS": lines + "model/ring: base\n"})
+        expect_only("frontend/new has no line",
+                    files={"DEPS": lines + "frontend:\n", "frontend/new/a.c": ""})
     with suite.case("a header lies in testing/ exactly if only tests include it"):
         expect_only("only tests may", files={"base/testing/b.h": "",
                                              "base/b.c": '#include "base/testing/b.h"\n'})
@@ -201,6 +212,7 @@ STALE_ROWS = [
     ("| 3 |", "3", "the last row is 2"),
     ("a.py", "b.py", "b.py does not exist"),
     ("it works", "works", 'no case "works"'),
+    ('"it works", "check"', '"check"', '"check" is a function'),
     ("holds", "helper", 'no case "helper"'),
     ('"holds"', "holds", "a test is written as"),
     ("[B](../background/b.md)", "B", "links to no page"),
@@ -230,12 +242,40 @@ def check_catalogue(suite):
             expect_finding(found, patterns.INDEX, text)
 
 
+def check_tiers(suite):
+    root = Path(tempfile.mkdtemp(dir=suite.dir))
+    files = {"README.md": "## Features\n\n| area | feature |\n|---|---|\n| Keys | . |\n\n## End\n",
+             "tests/a/run.py": "", "tests/b/run.py": "", "tests/unit/run.sh": "",
+             tiers.TABLE: '[quick.Keys]\na = ["one"]\n[ci.other]\na = ["two"]\n',
+             patterns.INDEX: '| 1 | A | `tests/b/c.py` "it works", "more"<br>`tests/a/run.py` | |\n'
+                             '| 2 | B | `src/a_test.c` "holds" | |\n'}
+
+    def write(changes):
+        for name, text in (files | changes).items():
+            (root / name).parent.mkdir(parents=True, exist_ok=True)
+            (root / name).write_text(text)
+
+    with suite.case("CI takes the quick cases, and the first case of each row of the catalogue"):
+        write({})
+        expect(not tiers.check(root), tiers.check(root))
+        chosen = {name: each.is_whole or each.cases
+                  for name, each in tiers.select(root, "ci").items()}
+        expect(chosen == {"a": ["one", "two"], "b": ["it works"], "unit": True}, chosen)
+    with suite.case("a feature without a quick case fails, and so does a row without a suite"):
+        write({"README.md": files["README.md"].replace("Keys", "Queues")})
+        expect_finding(tiers.check(root), tiers.TABLE, "Queues has no quick case")
+        write({patterns.INDEX: "| 1 | A | `tests/lib/c.py` | |\n"})
+        expect_finding(tiers.check(root), tiers.TABLE, "tests/lib/c.py, which is no suite")
+
+
 def body(suite):
-    with suite.case("the tree keeps the house rules and passes the linters"):
-        done = subprocess.run([ROOT / "tools/tidy.py", os.environ.get("BUILD", "build")], cwd=ROOT,
-                              capture_output=True, text=True, check=False)
-        problems = [line for line in done.stdout.splitlines() if not line.startswith(" ")]
-        expect(done.returncode == 0, "\n".join(problems) + done.stderr)
+    if suite.wants(claim := "the tree keeps the house rules, and the analyser passes each file"):
+        with suite.case(claim):
+            tidy = [ROOT / "tools/tidy.py", "--all", os.environ.get("BUILD", "build")]
+            done = subprocess.run(tidy, cwd=ROOT, capture_output=True, text=True, check=False)
+            problems = [line for line in done.stdout.splitlines() if not line.startswith(" ")]
+            expect(done.returncode == 0, "\n".join(problems) + done.stderr)
+    check_tiers(suite)
     check_layers(suite)
     check_links(suite)
     check_catalogue(suite)

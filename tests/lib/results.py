@@ -1,0 +1,81 @@
+"""The counts of a test run, and the record of what has passed on a source tree."""
+import functools
+import hashlib
+import json
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+# With another value of one of these, a suite does something else.
+VARIABLES = ("LONG", "SERVER", "SEED", "ONLY", "NODE_FLAGS", "FUZZ_SECONDS", "QUORATE_BIN")
+
+
+@functools.cache
+def fingerprint(root):
+    """The commit, with a hash of all uncommitted changes and of the variables."""
+    def git(*words):
+        return subprocess.check_output(["git", "-C", root, *words])
+
+    digest = hashlib.sha256(git("diff", "--binary", "HEAD"))
+    for name in git("ls-files", "-z", "--others", "--exclude-standard").split(b"\0")[:-1]:
+        digest.update(name + b"\0" + Path(root, os.fsdecode(name)).read_bytes())
+    digest.update(json.dumps([os.environ.get(name) for name in VARIABLES]).encode())
+    return f"{git('rev-parse', '--short=12', 'HEAD').decode().strip()}-{digest.hexdigest()[:12]}"
+
+
+def record_of(config, name):
+    """The file that holds a suite's counts once the suite has passed. None without --resume."""
+    if not config.option.resume:
+        return None
+    cache = os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache"
+    folder = f"{fingerprint(config.rootpath)}-{config.option.tier}"
+    return Path(cache, "quorate/passed", folder, name.replace("/", "-"))
+
+
+def read_record(record):
+    return tuple(json.loads(record.read_text())) if record and record.exists() else None
+
+
+def write_record(record, counts):
+    """A suite that skipped everything runs again: the machine may have what it lacked."""
+    if record and counts[0]:
+        record.parent.mkdir(parents=True, exist_ok=True)
+        record.with_suffix(".new").write_text(json.dumps(counts))
+        record.with_suffix(".new").rename(record)
+
+
+class Summary:
+    """A plugin that prints a line for each finished item, and the sum as the last line."""
+
+    def __init__(self):
+        self.total = [0, 0, 0]
+        self.has_run = False
+
+    def pytest_sessionstart(self, session):
+        self.terminal = session.config.pluginmanager.get_plugin("terminalreporter")
+        self.has_run = not session.config.option.collectonly
+
+    def pytest_report_teststatus(self, report):
+        return (report.outcome, "", "") if report.when == "call" else None  # no progress letters
+
+    def pytest_runtest_logreport(self, report):
+        if report.when != "call" and report.passed:
+            return
+        told = dict(report.user_properties) if report.when == "call" else {}
+        counts = told.get("counts", (report.passed, report.failed, report.skipped))
+        self.total = [old + new for old, new in zip(self.total, counts, strict=True)]
+        self.terminal.write_line(
+            f"{'FAILED' if report.failed else 'ok':6} {report.head_line:24} {counts[0]:5} passed"
+            f" {counts[1]:3} failed {counts[2]:3} skipped {report.duration:5.0f} s"
+            f" {told.get('note', '')}".rstrip())
+        self.terminal.flush()
+
+    def pytest_sessionfinish(self, exitstatus):
+        if exitstatus != pytest.ExitCode.OK:  # also an interruption, or an empty selection
+            self.total[1] = max(self.total[1], 1)
+
+    def pytest_unconfigure(self):
+        if self.has_run:
+            print("{} passed, {} failed, {} skipped".format(*self.total), flush=True)
