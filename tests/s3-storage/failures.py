@@ -2,6 +2,7 @@
 import contextlib
 import itertools
 import json
+import shutil
 import threading
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -238,6 +239,69 @@ def replaced(directory):
         verify(cluster.s3(), box, bodies)
 
 
+def expect_fragments_when_ready(cluster, node, count):
+    wait_until(node.is_ready, f"node {node.id} is ready")
+    same(len(cluster.fragments(node)), count, f"the fragments of node {node.id}")
+    same(node.metric("replicas_resyncing"), 0)
+
+
+def replaced_in_turn(directory):
+    with S3Cluster(directory) as cluster:
+        cluster.start()
+        box = cluster.bucket("coded", "code=2+1")
+        bodies = fill(cluster.s3(), box, [100 * KIB] * 20)
+        for node in cluster.nodes:
+            node.kill9()
+            node.wipe()
+            expect_fragments_when_ready(cluster, node.start(), len(bodies))
+            cluster.make_whole()
+        verify(cluster.s3(), box, bodies)
+
+
+def fragments_deleted(directory):
+    with S3Cluster(directory) as cluster:
+        cluster.start()
+        node = cluster.node(3)
+        bodies = fill(cluster.s3(), cluster.bucket("coded", "code=2+1"), [100 * KIB] * 20)
+        node.kill9()
+        shutil.rmtree(Path(node.dir, "chunks"))
+        cluster.node(2).kill9()  # so that the rebuild cannot end
+        for _ in range(2):
+            node.kill9()
+            node.start()
+            wait_until(lambda: node.is_ready() or
+                       "fragments" in (node.ask("/v1/local") or {}).get("starting", ""),
+                       "the node has the cluster map")
+            expect(not node.is_ready(), "the node is ready without fragments")
+            expect(node.metric("replicas_resyncing"), "no chunk group is counted")
+        cluster.node(2).start()
+        expect_fragments_when_ready(cluster, node, len(bodies))
+
+
+def ready_without_remedy(directory):
+    with S3Cluster(directory) as cluster:
+        cluster.start()
+        fill(cluster.s3(), cluster.bucket("coded", "code=2+1"), [100 * KIB])
+        for node in cluster.nodes[1:]:
+            node.kill9()
+            shutil.rmtree(Path(node.dir, "chunks"))
+        cluster.start()
+        expect(cluster.total("chunks_lost"), "the nodes were ready before they found the loss")
+        node.kill9()
+        break_disk(node)
+        cluster.start()
+        expect(node.metric("replicas_resyncing"), "a failed disk counts as complete")
+
+
+def ready_beside_absent_node(directory):
+    with S3Cluster(directory) as cluster:
+        cluster.start()
+        fill(cluster.s3(), cluster.bucket("coded", "code=2+1"), [100 * KIB])
+        for node in cluster.nodes[1:]:
+            node.kill9()
+        expect_fragments_when_ready(cluster, node.start(), 1)
+
+
 def garbage(directory):
     with S3Cluster(directory) as cluster:
         cluster.start()
@@ -284,6 +348,12 @@ CASES = [
     ("a node whose chunk disk fails can be drained, and gets no fragments", failed_disks),
     ("a drain under load loses nothing", drained),
     ("a node with an empty disk gets its fragments back", replaced),
+    ("disks that are replaced in turn, each after /readyz, lose no object", replaced_in_turn),
+    ("a node is not ready while deleted fragments are missing, also after a restart",
+     fragments_deleted),
+    ("a node that cannot get its fragments back becomes ready", ready_without_remedy),
+    ("a restarted node with all its fragments is ready while another is down",
+     ready_beside_absent_node),
     ("deletes, aborts and broken uploads leave no fragment", garbage),
     ("a download keeps its version when the object is replaced", slow_reader),
 ]

@@ -57,7 +57,7 @@ static void get_ready(struct admin_request *q)
     node_view(d->node, &view);
     struct node_local local = {0};
     if (view.serving) node_local(d->node, &local);
-    if (view.serving && !local.is_refilling) {
+    if (view.serving && !local.is_refilling && !local.unready_reason) {
         buf_append_text(&r->body, "ok\n");
         return;
     }
@@ -78,6 +78,8 @@ static void get_ready(struct admin_request *q)
                         "no leader is known: a majority of the nodes must be up and connected\n");
     else if (view.unready_reason)
         buf_printf(&r->body, "%s\n", view.unready_reason);
+    else if (local.unready_reason)
+        buf_printf(&r->body, "%s\n", local.unready_reason);
     else if (local.is_refilling)
         buf_printf(&r->body, "%u replicas of this node lost data and are being resynced\n", local.resyncing);
     else if (view.leader == view.self)

@@ -4,6 +4,7 @@
 #include "replica/part/status.h"
 #include "server/node/engines.h"
 #include "server/node/node_state.h"
+#include "server/objects/resync.h"
 #include "server/self/metric.h"
 
 bool resync_lacks_rows(struct part *part)
@@ -60,7 +61,7 @@ static bool has_lost_voter(const struct node *n, const struct core *map, const s
     return has;
 }
 
-void resync_count(const struct node *n, struct node_local *out)
+static void count_replicas(const struct node *n, struct node_local *out)
 {
     const struct core *map = map_newest(node_map(n));
 
@@ -82,6 +83,16 @@ void resync_count(const struct node *n, struct node_local *out)
     }
 }
 
+void resync_count(const struct node *n, struct node_local *out)
+{
+    struct objects_resync fragments = objects_resync(n->objects);
+
+    count_replicas(n, out);
+    out->resyncing += fragments.lost;
+    if (fragments.is_awaited && !out->unready_reason && !out->is_refilling)
+        out->unready_reason = "this node is checking or rebuilding its fragments of objects";
+}
+
 static void batch_metrics(const struct node *n, struct buf *out)
 {
     metric_head(out, "ledger_executed_batches", "gauge",
@@ -97,14 +108,15 @@ static void batch_metrics(const struct node *n, struct buf *out)
 
 void resync_metrics(const struct node *n, struct buf *out)
 {
+    struct objects_resync fragments = objects_resync(n->objects);
     struct node_local l = {0};
 
-    resync_count(n, &l);
+    count_replicas(n, &l);
     batch_metrics(n, out);
-    metric_gauge(
-        out, "replicas_resyncing",
-        "Replicas on this node that lost acknowledged data and have not been resynced yet.",
-        l.resyncing);
+    metric_gauge(out, "replicas_resyncing",
+                 "Replicas on this node that lost acknowledged data and have not been resynced "
+                 "yet, and chunk groups whose fragments here are missing or not checked yet.",
+                 l.resyncing + fragments.lost + fragments.incomplete);
     metric_gauge(out, "eventual_unconfirmed_changes",
                  "Changes in eventual replicas here that some other replica has not confirmed.",
                  l.unconfirmed);

@@ -5,6 +5,6 @@
 
 /* It lost data that it had acknowledged, and does not count in quorums. */
 bool resync_lacks_rows(struct part *part);
-/* Adds to `resyncing` and the fields behind it. */
+/* Adds to `resyncing` and the fields behind it. Missing fragments give an `unready_reason`. */
 void resync_count(const struct node *n, struct node_local *out);
 void resync_metrics(const struct node *n, struct buf *out);

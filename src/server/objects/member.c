@@ -6,21 +6,33 @@
 #define REFUSAL_TIME (5 * 60 * NANOS_SEC)
 #define POLL         (2 * NANOS_MS) /* while another coroutine opens or fences the member */
 
-struct member *member_get(struct objects *o, u64 group, u32 replica)
+bool member_is_of_this_disk(const struct objects *o, const struct core_member *row)
 {
-    u64 hash = hash_mix(group, replica);
+    return row->node == o->self->config.self &&
+           mem_equal(&row->incarnation, o->self->identity.incarnation, sizeof row->incarnation);
+}
 
-    for (struct hash_link *l = hash_table_find(&o->members.by_id, hash); l;
+struct member *member_find(const struct objects *o, u64 group, u32 replica)
+{
+    for (struct hash_link *l = hash_table_find(&o->members.by_id, hash_mix(group, replica)); l;
          l = hash_table_next(l)) {
         struct member *m = CONTAINER_OF(l, struct member, by_id);
         if (m->dir.group == group && m->dir.replica == replica) return m;
     }
-    struct member *m = mem_zalloc(sizeof *m);
+    return NULL;
+}
+
+struct member *member_get(struct objects *o, u64 group, u32 replica)
+{
+    struct member *m = member_find(o, group, replica);
+
+    if (m) return m;
+    m = mem_zalloc(sizeof *m);
     m->dir = (struct chunk_dir){o->self->env, o->root, group, replica};
     m->due = NANOS_NEVER;
     list_init(&m->writes);
     list_push(&o->members.all, &m->link);
-    hash_table_add(&o->members.by_id, &m->by_id, hash);
+    hash_table_add(&o->members.by_id, &m->by_id, hash_mix(group, replica));
     return m;
 }
 
@@ -136,7 +148,11 @@ enum chunk_status member_list(struct coroutine *co, struct member *m, const stru
     enum chunk_status status = run(co, LANE_BULK, list_job,
                                    &(struct file_job){.dir = &m->dir, .id = after, .out = ids});
 
-    if (status == CHUNK_MISSING) m->is_open = false; /* the directory was deleted by hand */
+    if (status == CHUNK_MISSING) { /* the directory was deleted by hand */
+        m->is_open = false;
+        m->resync.state = MEMBER_LACKING;
+        upkeep_schedule(objects_of(co), m, NANOS_SEC);
+    }
     return status;
 }
 

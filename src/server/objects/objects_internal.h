@@ -37,6 +37,17 @@ struct member {
         i32 least_spare; /* INT32_MAX: there is no chunk */
         u32 degraded, lost;
     } health;
+
+    struct { /* repair.c, for resync.c */
+        enum member_state {
+            MEMBER_UNCHECKED, /* since the node's start */
+            MEMBER_LACKING,
+            MEMBER_PLAUSIBLE, /* it has all that it could find, but too few members have answered */
+            MEMBER_COMPLETE   /* later short writes and damage are ordinary repairs */
+        } state;
+        nanos stuck_since;   /* passes have failed without progress since then; 0: they have not */
+        erasure_set reached; /* the other members that the latest pass could ask */
+    } resync;
 };
 
 struct objects {
@@ -67,6 +78,7 @@ struct objects {
     } memory;
     struct { /* upkeep.c */
         u64 map_epoch, dropped_keyspaces, connects;
+        u64 first_new_group; /* created after the node had the current map; 0: it has none yet */
         nanos next_report;
         u32 workers;
         bool had_root; /* at the start: it may hold fragments of pools that are gone */
@@ -105,6 +117,8 @@ void chunk_calls_on_lost(struct objects *o, node_id peer);
 
 /* ---- member.c: the files of a member, for coroutines ---- */
 
+bool member_is_of_this_disk(const struct objects *o, const struct core_member *row);
+struct member *member_find(const struct objects *o, u64 group, u32 replica); /* or NULL */
 struct member *member_get(struct objects *o, u64 group, u32 replica); /* made if there is none */
 void members_free(struct objects *o);
 enum chunk_status chunk_status_of(err e);

@@ -106,8 +106,9 @@ static void rebuild(struct pass *p, struct chunk_holders *c, enum chunk_use use,
                     str name)
 {
     struct member *m = p->member;
-    enum bucket_status status = rebuild_fragment(p->co, m, p->position, footer);
 
+    if (!c->is_here && m->resync.state != MEMBER_COMPLETE) m->resync.state = MEMBER_LACKING;
+    enum bucket_status status = rebuild_fragment(p->co, m, p->position, footer);
     if (status == BUCKET_UNREADABLE && use == CHUNK_IN_USE) keep_outgoing(p, c);
     if (!status) {
         if (c->is_here) { /* it was counted twice */
@@ -115,6 +116,7 @@ static void rebuild(struct pass *p, struct chunk_holders *c, enum chunk_use use,
             m->state.fragments--;
         }
         p->fragments += !c->is_here;
+        m->resync.stuck_since = 0;
         *c = (struct chunk_holders){c->id, c->voters, .is_here = true};
     } else if (status == BUCKET_UNREADABLE && use == CHUNK_IN_USE) {
         report_loss(p, c, name);
@@ -332,9 +334,29 @@ static bool begin_pass(struct pass *p)
         p->is_move = part->members[i].role != CORE_VOTER;
         p->others = p->group.voters & ~(p->is_move ? 0 : BIT(p->position));
         p->answered = p->others & chunk_group_reachable(p->co, &p->group);
+        if (p->answered & ~p->member->resync.reached) p->member->resync.stuck_since = 0;
+        p->member->resync.reached = p->answered;
         return true;
     }
     return false;
+}
+
+/* The member's own list is no evidence, because its files may have been deleted. */
+static void note_resync(const struct pass *p, bool is_finished)
+{
+    const struct chunk_group *g = &p->group;
+    struct member *m = p->member;
+    bool has_all_lists = p->answered == (p->others & ~g->given_up) ||
+                         count_of(p->answered) >=
+                             core_chunk_list_quorum(g->code, count_of(g->voters));
+
+    if (is_finished && (has_all_lists || p->answered)) {
+        m->resync.stuck_since = 0;
+        if (m->resync.state != MEMBER_COMPLETE)
+            m->resync.state = has_all_lists || p->is_move ? MEMBER_COMPLETE : MEMBER_PLAUSIBLE;
+    } else if (!m->resync.stuck_since) {
+        m->resync.stuck_since = coroutine_now(p->co);
+    }
 }
 
 enum pass_result repair_pass(struct coroutine *co, struct member *m)
@@ -353,7 +375,9 @@ enum pass_result repair_pass(struct coroutine *co, struct member *m)
     if (!p.is_unfinished && !p.is_uneven && counted_before == m->state.fragments)
         m->state.fragments = p.fragments;
     m->health = p.health;
-    if (p.is_unfinished || coroutine_is_cancelled(co) || (p.is_move && !has_enough_lists(&p)))
-        return PASS_UNFINISHED;
+    bool is_finished = !p.is_unfinished && !coroutine_is_cancelled(co) &&
+                       (!p.is_move || has_enough_lists(&p));
+    note_resync(&p, is_finished);
+    if (!is_finished) return PASS_UNFINISHED;
     return p.is_uneven || p.answered != p.others ? PASS_COMPLETE : PASS_SETTLED;
 }

@@ -167,9 +167,7 @@ static void follow_group(struct objects *o, const struct core_part *p)
 {
     for (u32 i = 0; i < p->member_count; i++) {
         const struct core_member *row = &p->members[i];
-        if (row->node != o->self->config.self ||
-            !mem_equal(&row->incarnation, o->self->identity.incarnation, sizeof row->incarnation))
-            continue;
+        if (!member_is_of_this_disk(o, row)) continue;
         struct member *m = member_get(o, p->id, row->replica);
         m->is_current = true;
         if (m->seen_epoch == p->epoch) continue;
@@ -218,7 +216,7 @@ static void follow_peers(struct objects *o)
     LIST_EACH(at, &o->members.all)
     {
         struct member *m = CONTAINER_OF(at, struct member, link);
-        if (m->backoff) upkeep_schedule(o, m, BACKOFF_MIN);
+        if (m->backoff) upkeep_schedule(o, m, m->resync.state == MEMBER_COMPLETE ? BACKOFF_MIN : 0);
         m->backoff = u64_min(m->backoff, BACKOFF_MIN);
     }
 }
@@ -306,6 +304,8 @@ void objects_follow_map(struct objects *o)
     const struct core *map = map_newest(o->node.map);
     const struct core_cluster *cluster = map ? core_cluster(map) : NULL;
 
+    if (cluster && !o->upkeep.first_new_group && !cluster_unready_reason(o->node.cluster))
+        o->upkeep.first_new_group = cluster->next_part;
     if (!cluster || cluster->epoch == o->upkeep.map_epoch) return;
     o->upkeep.map_epoch = cluster->epoch;
     coroutine_wake(o->upkeep.scheduler);

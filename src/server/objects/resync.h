@@ -1,0 +1,18 @@
+/* Whether this node has the fragments that the cluster map assigns to it.
+ *
+ * No file records that a directory is complete. After each start, every member is therefore unchecked
+ * until a repair pass has compared its list with those of the group. That one rule covers a deleted
+ * directory and a restart during a rebuild. The map itself shows the members of a replaced disk. */
+#pragma once
+
+#include "base/types.h"
+
+struct objects;
+
+struct objects_resync {
+    u32 lost;        /* chunk groups whose member was on an earlier disk of this node */
+    u32 incomplete;  /* other groups, whose member is unchecked or lacks fragments */
+    bool is_awaited; /* one of all those can be completed without an operator */
+};
+
+struct objects_resync objects_resync(const struct objects *o);
