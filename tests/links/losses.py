@@ -2,6 +2,7 @@
 import contextlib
 import os
 import shutil
+import tempfile
 from pathlib import Path
 
 from common import Side, equal, eventually, make_link
@@ -58,8 +59,7 @@ def lose_new_values(a, b, loser):
     loser.start()
     with a.connect("unlogged") as source, b.connect("unlogged") as edge:
         write_and_load(source, edge, b"new")
-        wait_until(lambda: not any(row[-1] for row in source.must("Q.FEED", "SUBSCRIPTIONS")),
-                   "the edge acknowledges the invalidations")
+        await_acknowledged(source)
     node.kill9()
     shutil.rmtree(Path(node.dir, "wal"))
     Path(node.dir, "accept-loss").touch()
@@ -91,6 +91,40 @@ def lost_log_of_mirror(shared, _):
         wait_until(lambda: "accepted a loss" in str(b.link("unlogged")), "the link names the loss")
         with b.connect("unlogged") as mirror:
             equal(mirror.must("MGET", *KEYS), [b"new"] * len(KEYS), "the writes that were lost")
+
+
+def await_acknowledged(source):
+    wait_until(lambda: not any(row[-1] for row in source.must("Q.FEED", "SUBSCRIPTIONS")),
+               "the link acknowledges all changes")
+
+
+def cold_copy(shared, mode, is_flushed):
+    """The link's side returns to a copy of its directory. A flush makes a mirror miss a scan."""
+    directory = tempfile.mkdtemp(dir=shared.dir)
+    with one_node(os.path.join(directory, "source")) as a, \
+            one_node(os.path.join(directory, "target"), dials=a) as b:
+        node, copy = b.node(1), os.path.join(directory, "copy")
+        make_link(a, b, "unlogged", mode)
+        with a.connect("unlogged") as source:
+            with b.connect("unlogged") as target:
+                write_and_load(source, target, b"old")
+            node.terminate()
+            shutil.copytree(node.dir, copy)
+            b.start()
+            if is_flushed:
+                source.must("FLUSHDB")
+            with b.connect("unlogged") as target:
+                write_and_load(source, target, b"new")
+            await_acknowledged(source)
+        node.kill9()
+        node.wipe()
+        os.rename(copy, node.dir)
+        b.start()
+        with a.connect("unlogged") as source, b.connect("unlogged") as target:
+            source.must("SET", "mark", 1)
+            eventually(target, b"1", "GET", "mark")
+            equal([first_answer(target, key) for key in KEYS], [b"new"] * len(KEYS), "the values")
+        expect("freed changes" in b.link("unlogged")["scan-reason"], f"{b.link('unlogged')}")
 
 
 def crash_and_recover(side, keyspace):
@@ -141,4 +175,10 @@ CASES = [
     ("after accept-loss a mirror scans again, or keeps what its source has lost",
      lost_log_of_mirror),
     ("a loss from before a mirror does not stop it at a later election", loss_before_link),
+    ("a mirror that returns to a cold copy scans again",
+     lambda a, _: cold_copy(a, "mirror", is_flushed=False)),
+    ("a mirror whose cold copy has missed a scan gets all keys",
+     lambda a, _: cold_copy(a, "mirror", is_flushed=True)),
+    ("a cache that returns to a cold copy drops its old values",
+     lambda a, _: cold_copy(a, "cache", is_flushed=False)),
 ]

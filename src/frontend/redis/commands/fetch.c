@@ -172,9 +172,14 @@ static void wait_for_change(struct slot *s)
 }
 
 /* The reply ends at the least position of all partitions. So when their replies fill the buffer,
- * those so far are merged into one, which drops the records beyond that position. */
+ * those so far are merged into one, which drops the records beyond that position. `sum` counts the
+ * partitions that have acknowledged nothing beyond the reader's position. */
 static bool take_records(struct gather_result *g, u64 part, str reply)
 {
+    const str behind = STR(KV_FETCH_IS_BEHIND);
+
+    g->sum += reply.len < behind.len ||
+              !mem_equal(reply.at + reply.len - behind.len, behind.at, behind.len);
     if (g->count > 1 && g->items.len + reply.len > g->bytes_max) {
         struct buf merged = {0};
         redis_feed_give(g, &(struct resp_writer){&merged, g->proto});
@@ -187,10 +192,20 @@ static bool take_records(struct gather_result *g, u64 part, str reply)
     return redis_feed_take(g, part, reply);
 }
 
+/* A position that a fetch returns is the least of all partitions, and so never before all their
+ * acknowledged ones. A reader with such a position has lost its state, or another has acknowledged. */
+static void give_records(struct gather_result *g, struct resp_writer *w)
+{
+    if (g->sum || g->too_big || !g->count)
+        redis_feed_give(g, w);
+    else
+        resp_error(w, KV_FETCH_HAS_GAP "; begin again with Q.FEED BACKFILL ... RESTART");
+}
+
 static void on_barrier(struct slot *s, const struct gateway_reply *reply)
 {
     static const struct gather_rule rule = {"q.feed|fetch", GATEWAY_READ, take_records,
-                                            redis_feed_give, NULL};
+                                            give_records, NULL};
     const struct fetch *f = s->state;
     struct client *c = s->client;
     struct change_place end = place_in(reply->bytes);

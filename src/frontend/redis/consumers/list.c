@@ -4,6 +4,7 @@
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/rights.h"
 #include "model/consumer/options.h"
+#include "model/kv/redis/subscription_commands.h"
 #include "security/auth/prefix.h"
 
 #include <stdio.h>
@@ -38,7 +39,7 @@ static i64 lag_of_topic(struct job *job, const struct consumer *c)
 }
 
 /* The age of the oldest record that the consumer has not processed. */
-static i64 lag_of(struct job *job, const struct consumer *c)
+static i64 lag_of(struct job *job, struct consumer *c)
 {
     struct change_place upto;
     struct record record;
@@ -46,7 +47,10 @@ static i64 lag_of(struct job *job, const struct consumer *c)
 
     if (!c->cursor.source || consumer_is_inherited(c)) return LAG_UNKNOWN;
     if (c->definition.is_from_topic) return lag_of_topic(job, c);
-    if (!consumer_fetch(job, c, c->cursor.source, 1, 0, &upto, &records)) return LAG_UNKNOWN;
+    while (!consumer_fetch(job, c, c->cursor.source, 1, 0, &upto, &records)) {
+        if (!c->cursor.place.hlc || !job_error_is(job, KV_FETCH_HAS_GAP)) return LAG_UNKNOWN;
+        c->cursor.place = (struct change_place){0}; /* the runner has moved on meanwhile */
+    }
     return records.len && record_take_change(&records, &record) ? age_ms(job, &record) : 0;
 }
 

@@ -119,6 +119,30 @@ bool link_feed_barrier(struct job *job, const struct link *l, struct link_connec
 
 /* ---- Scans ---- */
 
+static bool ask_backfill(struct link_runner *r, u32 number, bool restarts, i64 *state)
+{
+    struct link_id id = link_id_of(r->link.definition.token);
+    const str words[] = {STR("Q.FEED"), STR("BACKFILL"), str_of(id.text), NUMBER_STR(number),
+                         STR("RESTART")};
+    struct commands list = {0};
+    str reply;
+
+    commands_add(&list, words, restarts ? 5 : 4);
+    return link_send(r->remote, &list, r->link.definition.timeout, &reply) &&
+           (resp_take_number(reply, ':', state, &reply) || fail_malformed(&r->job));
+}
+
+/* A cursor that went back in time does not know the source's latest backfill. A scan with that number
+ * would get no keys, and the source refuses only lower numbers. */
+static bool find_latest_scan(struct link_runner *r, u32 *number)
+{
+    i64 state;
+
+    for (*number += !*number; ask_backfill(r, *number, false, &state); ++*number)
+        if (state != BACKFILL_BROKEN) return true;
+    return false;
+}
+
 /* Each scan uses up one of a partition's ids for emptied databases, so failing scans slow down. */
 bool link_feed_begin_scan(struct link_runner *r, struct link_feed *f, const char *records,
                           struct link_cursor *next)
@@ -135,6 +159,7 @@ bool link_feed_begin_scan(struct link_runner *r, struct link_feed *f, const char
     *f = (struct link_feed){.contact_ms = job_time_ms(&r->job)};
     *next = link_feed_advance(r, f, (struct change_place){0}, 0);
     next->stage = LINK_SCANNING;
+    if (next->scan_reason[0] && !find_latest_scan(r, &next->scan)) return false;
     next->scan++;
     return true;
 }
@@ -154,15 +179,9 @@ static void put_acknowledgement(struct link_runner *r, struct link_feed *f, stru
 
 bool link_feed_backfill(struct link_runner *r, bool *is_done)
 {
-    struct link_id id = link_id_of(r->link.definition.token);
-    struct commands list = {0};
-    str reply;
     i64 state;
 
-    COMMANDS_ADD(&list, STR("Q.FEED"), STR("BACKFILL"), str_of(id.text),
-                 NUMBER_STR(r->link.cursor.scan), STR("RESTART"));
-    if (!link_send(r->remote, &list, r->link.definition.timeout, &reply)) return false;
-    if (!resp_take_number(reply, ':', &state, &reply)) return fail_malformed(&r->job);
+    if (!ask_backfill(r, r->link.cursor.scan, true, &state)) return false;
     *is_done = state == BACKFILL_DONE;
     return state != BACKFILL_BROKEN ||
            link_feed_lose(&r->job, "partitions of the source were merged during the scan");
@@ -320,6 +339,8 @@ bool link_feed_recover(struct link_runner *r)
     struct buf reason = {0};
 
     if (link_refusal_is(job, LOST) && MUTANT(link_skips_lost_changes)) return skip_loss(r);
+    if (link_refusal_is(job, KV_FETCH_HAS_GAP))
+        (void)link_feed_lose(job, "the source has freed changes that this cluster lacks");
     if (link_refusal_is(job, LOST)) (void)link_feed_lose(job, "the source's backlog was full");
     if (link_refusal_is(job, "NOFEED")) (void)link_feed_lose(job, "the subscription was removed");
     if (!job_error_is(job, LOST)) return false;

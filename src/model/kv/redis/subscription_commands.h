@@ -25,3 +25,9 @@ struct fetch_request { /* Q.FEED FETCH name position [COUNT n] [BLOCK ms] [UNTIL
     bool blocks;
 };
 bool kv_read_fetch(const str *argv, u32 argc, struct fetch_request *out, struct resp_writer *w);
+
+/* Follows a partition's reply to a fetch whose position is before the acknowledged one. That alone is
+ * no gap, because each partition begins a subscription at a position of its own. It is a gap if all
+ * partitions say so. The frontends of earlier releases ignore these bytes. */
+#define KV_FETCH_IS_BEHIND "+BEHIND\r\n"
+#define KV_FETCH_HAS_GAP   "TOOLATE changes after this position were acknowledged already"

@@ -197,7 +197,8 @@ void cmd_q_feed_fetch(struct kv_call *c)
     if (!s || !kv_read_fetch(c->argv, c->argc, &request, &c->w)) return;
     struct change_place end = changes_end_place(&s->log, c->machine->kv);
     struct fetching f = {c, {&records, c->w.proto}, request.after, .count_max = request.count};
-    if (change_place_compare(&f.after, &s->acknowledged) < 0) f.after = s->acknowledged;
+    bool is_behind = change_place_compare(&f.after, &s->acknowledged) < 0;
+    if (is_behind) f.after = s->acknowledged;
     c->view->need_tick = needs_tick(c, &end, &request.until);
     if (c->view->need_tick) return;
     if (changes_are_gone_after(&s->log, &f.after)) {
@@ -214,6 +215,7 @@ void cmd_q_feed_fetch(struct kv_call *c)
         resp_bulk(&c->w, change_place_print(&f.upto, text));
         resp_array(&c->w, f.count);
         buf_append_str(c->w.out, buf_str(&records));
+        if (is_behind && request.after.hlc) buf_append_text(c->w.out, KV_FETCH_IS_BEHIND);
     }
     buf_done(&records);
 }
