@@ -7,6 +7,7 @@ from pathlib import Path
 from failures import flip_bit
 
 from lib.cluster import run_limited
+from lib.interceptor import Interceptor
 from lib.patience import administer, patient
 from lib.report import WATCHDOG, expect
 from lib.s3 import KIB, MIB, Minio, S3Cluster, data, fill, md5, names, same, upload_parts, verify
@@ -145,10 +146,39 @@ def to_quorate(directory):
         verify(cluster.s3(), "box", bodies)
 
 
+def unconfirmed_writes(directory):
+    """The first attempt of each write gets the answer of an operation that S3 has aborted."""
+    dropped = set()
+
+    def drop_once(request):
+        if request.command not in ("PUT", "POST") or request.path.endswith("?uploads") or \
+                request.path in dropped:
+            return None
+        dropped.add(request.path)
+        return 200, b'<?xml version="1.0" encoding="UTF-8"?>\n  '
+
+    with S3Cluster(directory, 1) as cluster, S3Cluster(f"{directory}/store", 1) as store:
+        cluster.start()
+        store.start()
+        bodies = fill(cluster.s3(), cluster.bucket("box", "replicas=1"), [100, 18 * MIB])
+        path = f"s3://{store.bucket('backups', 'replicas=1')}"
+        with Interceptor(store.s3_port(), drop_once) as faulty:
+            endpoint = ["--endpoint", f"http://{faulty.address}"]
+            command(cluster, "backup", f"{path}/1", *endpoint, store=store)
+            second = json.loads(command(cluster, "backup", f"{path}/2", "--base", f"{path}/1",
+                                        "--json", *endpoint, store=store))
+        expect(second["bytes-from-base"], "the second backup has copied nothing")
+        expect(any("?uploadId=" in target for target in dropped), "no upload was completed")
+        administer(cluster, "ks", "drop", "box")
+        command(cluster, "restore", f"{path}/2", "box", store=store)
+        verify(cluster.s3(), "box", bodies)
+
+
 CASES = [
     ("an encrypted, incremental backup restores objects, parts and open uploads", incremental),
     ("a backup is whole while its objects are replaced", beside_deletes),
     ("a backup to MinIO restores with equal digests", to_minio),
     ("of eight backups to one prefix at once, one is made", same_prefix),
     ("a backup to another cluster works over TLS", to_quorate),
+    ("a backup repeats each write that S3 answers with 200 and no result", unconfirmed_writes),
 ]

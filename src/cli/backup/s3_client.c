@@ -114,6 +114,8 @@ struct call {
     const char *method;
     str path, query, body; /* the path has no scheme; the query is encoded */
     struct http_field extra;
+    /* What confirms a write: the root element of the answer, or a field of its head. */
+    const char *result, *result_field;
 
     struct http_answer answer;
     struct buf fields;
@@ -176,15 +178,26 @@ static bool ask_once(struct call *c)
                                         .answer_fields = &c->fields},
                  &c->answer);
     bool is_data = str_equal(c->extra.name, STR("Range")) && c->answer.status / 100 == 2;
-    if (is_data || !c->answer.body.len ||
-        s3_xml_parse(buf_str(&c->answer.body), &c->arena, &c->root))
-        c->root = NULL;
+    str document = without_blanks(buf_str(&c->answer.body)); /* blanks keep a slow answer alive */
+    if (is_data || !document.len || s3_xml_parse(document, &c->arena, &c->root)) c->root = NULL;
     buf_done(&target);
     buf_done(&fields);
     return is_valid;
 }
 
-/* A copy or a completion may fail with the status 200. */
+static str answer_field(const struct call *c, const char *name)
+{
+    return http_fields_get((struct http_fields){buf_str(&c->fields)}, name);
+}
+
+/* S3 sends the status 200 before a copy or a completion has ended. If the operation then fails, the
+ * body has an error or nothing at all. */
+static bool is_confirmed(const struct call *c)
+{
+    if (c->result) return c->root && s3_xml_is(c->root, c->result);
+    return !c->result_field || answer_field(c, c->result_field).len;
+}
+
 static bool ask(struct call *c)
 {
     nanos until = 0;
@@ -193,15 +206,19 @@ static bool ask(struct call *c)
          pause_ms = (u32)u64_min(2ul * pause_ms, PAUSE_MS_MAX)) {
         const struct http_answer *a = &c->answer;
         bool is_error = c->root && s3_xml_is(c->root, "Error");
-        if (a->whole && a->status / 100 == 2 && !is_error) return true;
+        bool is_accepted = a->whole && a->status / 100 == 2;
+        if (is_accepted && !is_error && is_confirmed(c)) return true;
         if (is_error)
             fail("%s answers %.*s: %.*s", s3_here.host, STR_ARG(s3_xml_text(c->root, "Code")),
                  STR_ARG(s3_xml_text(c->root, "Message")));
+        else if (is_accepted)
+            fail("%s answers %u without %s", s3_here.host, a->status,
+                 c->result ? c->result : c->result_field);
         else if (a->whole)
             fail("%s answers %u", s3_here.host, a->status);
         else
             fail("%s", a->problem);
-        bool is_transient = a->whole ? a->status == 200 || a->status == 429 || a->status == 500 ||
+        bool is_transient = a->whole ? is_accepted || a->status == 429 || a->status == 500 ||
                                            (a->status >= 502 && a->status <= 504)
                                      : !a->refused;
         if (!until) until = env_real_mono() + RETRY_TIME;
@@ -219,12 +236,19 @@ static bool ask_and_forget(struct call c)
     return ok;
 }
 
-static str answer_field(const struct call *c, const char *name)
-{
-    return http_fields_get((struct http_fields){buf_str(&c->fields)}, name);
-}
-
 /* ---- Operations ---- */
+
+/* Content-Range: bytes FIRST-LAST/SIZE */
+static bool has_range(const struct call *c, u64 offset, u64 *size)
+{
+    str rest = answer_field(c, "content-range");
+    u64 first;
+
+    s3_take_until(&rest, ' ');
+    bool begins_there = s3_read_decimal(s3_take_until(&rest, '-'), &first) && first == offset;
+    s3_take_until(&rest, '/');
+    return begins_there && s3_read_decimal(rest, size);
+}
 
 bool s3_client_read(const char *path, u64 offset, u64 length, struct buf *out, u64 *size)
 {
@@ -233,10 +257,8 @@ bool s3_client_read(const char *path, u64 offset, u64 length, struct buf *out, u
     (void)snprintf(range, sizeof range, "bytes=%lu-%lu", offset, offset + length - 1);
     struct call c = {"GET", without_scheme(path), .extra = {STR("Range"), str_of(range)}};
     bool ok = ask(&c);
-    str total = answer_field(&c, "content-range");
-    s3_take_until(&total, '/');
     *size = c.answer.status == 416 ? offset : c.answer.body.len;
-    if (ok && (c.answer.status == 206 ? !s3_read_decimal(total, size) : offset > 0))
+    if (ok && !(c.answer.status == 206 ? has_range(&c, offset, size) : !offset))
         ok = fail("%s does not serve ranges", s3_here.host);
     if (ok) buf_append_str(out, buf_str(&c.answer.body));
     ok |= c.answer.status == 416;
@@ -246,7 +268,8 @@ bool s3_client_read(const char *path, u64 offset, u64 length, struct buf *out, u
 
 bool s3_client_put(const char *path, str body)
 {
-    return ask_and_forget((struct call){"PUT", without_scheme(path), .body = body});
+    return ask_and_forget(
+        (struct call){"PUT", without_scheme(path), .body = body, .result_field = "ETag"});
 }
 
 /* A repeated request may be refused because of its own first attempt. The token tells. */
@@ -257,7 +280,7 @@ bool s3_client_claim(const char *path, bool *is_taken)
 
     buf_printf(&token, "%016lx\n", env_real_random());
     struct call c = {"PUT", without_scheme(path), .body = buf_str(&token),
-                     .extra = {STR("If-None-Match"), STR("*")}};
+                     .extra = {STR("If-None-Match"), STR("*")}, .result_field = "ETag"};
     bool ok = ask(&c) || c.answer.status == 501;
     *is_taken = c.answer.status == 412 || c.answer.status == 409;
     if (*is_taken && s3_client_read(path, 0, token.len, &found, &size))
@@ -274,7 +297,8 @@ bool s3_client_copy(const char *from, const char *to)
 
     s3_uri_encode(without_scheme(from), S3_KEEP_SLASHES, &source);
     bool ok = ask_and_forget((struct call){"PUT", without_scheme(to),
-                                           .extra = {STR("x-amz-copy-source"), buf_str(&source)}});
+                                           .extra = {STR("x-amz-copy-source"), buf_str(&source)},
+                                           .result = "CopyObjectResult"});
     buf_done(&source);
     return ok;
 }
@@ -339,7 +363,8 @@ bool s3_upload_add(struct s3_upload *u, const char *path, str part)
     if (u->count == PARTS_MAX) return fail("the file is too large for one upload");
     if (!u->id.len && !begin_upload(u, path)) return false;
     buf_printf(&query, "partNumber=%u&%.*s", ++u->count, STR_ARG(buf_str(&u->id)));
-    struct call c = {"PUT", without_scheme(path), buf_str(&query), .body = part};
+    struct call c = {"PUT", without_scheme(path), buf_str(&query), .body = part,
+                     .result_field = "ETag"};
     bool ok = ask(&c);
     buf_printf(&u->parts, "<Part><PartNumber>%u</PartNumber>", u->count);
     s3_xml_put(&u->parts, "ETag", answer_field(&c, "etag"));
@@ -352,8 +377,9 @@ bool s3_upload_add(struct s3_upload *u, const char *path, str part)
 bool s3_upload_complete(struct s3_upload *u, const char *path)
 {
     buf_append_text(&u->parts, "</CompleteMultipartUpload>");
-    bool ok = ask_and_forget(
-        (struct call){"POST", without_scheme(path), buf_str(&u->id), .body = buf_str(&u->parts)});
+    bool ok = ask_and_forget((struct call){"POST", without_scheme(path), buf_str(&u->id),
+                                           .body = buf_str(&u->parts),
+                                           .result = "CompleteMultipartUploadResult"});
     if (ok) buf_clear(&u->id);
     return ok;
 }

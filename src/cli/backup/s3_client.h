@@ -1,5 +1,6 @@
 /* The requests that a backup makes to an S3 server. Paths are s3://BUCKET/KEY, and are sent in path
- * style. A request is repeated for a minute while it fails with a transient error.
+ * style. A request is repeated for a minute while it fails with a transient error. A write has
+ * succeeded only if the answer has the operation's result: the status 200 alone proves nothing.
  *
  * The endpoint and the credentials are those of the process. There is no default endpoint. */
 #pragma once
