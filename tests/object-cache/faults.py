@@ -1,15 +1,18 @@
 """The bound on the age of a hit, through races, kills and outages."""
 import bisect
 import contextlib
+import os
 import shutil
 import threading
 import time
 from pathlib import Path
 
 from common import await_hit, client_errors, get, stalled_get
+from operations import post_form
 
+from lib.interceptor import Interceptor
 from lib.report import expect, wait_until
-from lib.s3 import MIB, data, read, same
+from lib.s3 import MIB, S3Cluster, data, read, same
 
 STALE = 1.0
 OPTION = f"stale={int(STALE * 1000)}ms"
@@ -205,7 +208,32 @@ def lost_log(shared):
         edge.quorate("link", "drop", cache)
 
 
+def unconfirmed_writes(pair):
+    """A proxy in front of the source answers writes itself. The case has clusters of its own."""
+    directory, answer = os.path.join(pair.edge.dir, "..", "unconfirmed"), None
+
+    def intercept(request):
+        return answer if request.command in ("PUT", "DELETE") else None
+
+    with S3Cluster(f"{directory}/source", 1) as source, \
+            Interceptor(source.s3_port(source.node(1)), intercept) as proxy, \
+            S3Cluster(f"{directory}/edge", 1, ["--link-to", proxy.address]) as edge:
+        source.start()
+        edge.start()
+        source.s3().put_object(Bucket=source.bucket("box", "replicas=1"), Key="k", Body=b"old")
+        cache, s3 = edge.bucket("cache", "replicas=1"), edge.s3(attempts=1)
+        edge.quorate("link", "create", cache, f"from=http://{proxy.address}/box", "mode=cache")
+        wait_until(lambda: edge.raw("GET", f"/{cache}/k").body == b"old", "the cache reads")
+        fields = s3.generate_presigned_post(cache, "k")["fields"]
+        answer = 307, b""
+        deleted = s3.delete_objects(Bucket=cache, Delete={"Objects": [{"Key": "k"}]})
+        same(deleted.get("Deleted"), None, "what a redirected delete reports")
+        for answer in (307, b""), (200, b""):
+            same(post_form(edge, fields, cache, b"new").status, 500, f"the reply after {answer}")
+
+
 CASES = [
+    ("a write that the source has not confirmed is no success", unconfirmed_writes),
     ("an invalidation cancels a fill under way", cancelled_fill),
     ("no hit is older than its bound, through kill -9 on both sides", bounded_age),
     ("acknowledged writes are at the source, through kill -9", kept_writes),

@@ -311,10 +311,11 @@ enum s3_error s3_forward_form(struct s3_source *file, str tags, str *etag)
     begin(&f, call);
     copy_fields(&f);
     if (tags.len) add_field(&f, STR("x-amz-tagging"), tags);
-    enum s3_error error = s3_drop_copy(call, call->co, call->request.key, ask_with_body(&f, file));
-    if (!error) {
-        relay_fields(&f, false);
-        *etag = s3_keep(call, s3_unquote(http_fields_get(f.remote.fields, "etag")));
-    }
+    enum s3_error error = ask_with_body(&f, file);
+    str stored = http_fields_get(f.remote.fields, "etag");
+    if (!error && !stored.len) error = remote_fail_malformed(&f.remote);
+    if (!error) *etag = s3_keep(call, s3_unquote(stored));
+    error = s3_drop_copy(call, call->co, call->request.key, error);
+    if (!error) relay_fields(&f, false);
     return end(&f, error);
 }

@@ -154,7 +154,9 @@ static enum s3_error await_response(struct remote_call *call)
     call->fields = head->fields;
     bool has_length = head->framing == HTTP_FRAMING_LENGTH || head->framing == HTTP_FRAMING_NONE;
     call->length = has_length ? head->length : HTTP_LENGTH_UNKNOWN;
-    return call->status >= 400 ? read_refusal(call) : S3_OK;
+    if (call->status >= 400) return read_refusal(call);
+    /* A source never redirects, so the request has not reached it. */
+    return call->status / 100 == 2 || call->status == 304 ? S3_OK : remote_fail_malformed(call);
 }
 
 /* ---- Credentials. The file is read for each request, so the old key can be deleted at once ---- */

@@ -47,7 +47,7 @@ void remote_init(struct remote_call *call, struct coroutine *co, struct object_c
                  const struct cache_link *link);
 void remote_done(struct remote_call *call); /* may be repeated */
 
-/* Returns with the head of the response. S3_OK: its status is below 400. */
+/* Returns with the head of the response. S3_OK: its status is 2xx or 304. */
 MUST_USE enum s3_error remote_ask(struct remote_call *call, const struct remote_request *request);
 
 /* The same with a body in the aws-chunked coding, which the caller writes. The source stores nothing
