@@ -1,11 +1,12 @@
 """Topic storage while something else happens to the topic."""
 
 import itertools
+import json
 import os
 import re
 from concurrent.futures import ThreadPoolExecutor
 
-from lib.kafka import EARLIEST
+from lib.kafka import EARLIEST, KafkaCluster
 from lib.report import expect, wait_until
 from lib.topics import (
     MB,
@@ -116,8 +117,72 @@ def in_memory(directory):
         expect_equal_replicas(cluster, "t", *cluster.nodes)
 
 
+def reassign(cluster, topic, nodes):
+    reply = cluster.call("AlterPartitionReassignments", 0, timeout_ms=30000, topics=[
+        {"name": topic, "partitions": [{"partition_index": 0, "replicas": nodes}]}])
+    equal(reply.responses[0].partitions[0].error_code, 0, "the error of the reassignment")
+    wait_until(lambda: sorted(cluster.topic_metadata(topic).partitions[0].isr_nodes) == nodes,
+               f"{topic} has its replicas", 0.1)
+
+
+def described(cluster, topic):
+    return json.loads(cluster.quorate("topic", "describe", topic, "--json"))["topic"]
+
+
+def expect_restored(cluster, topic, replicas, settings):
+    found = described(cluster, topic)
+    equal(found["replicas"], replicas, f"the replicas of {topic}")
+    equal({name: found["effective"][name] for name in settings}, settings, topic)
+    equal([record.value for record in cluster.consume(topic)], [topic.encode()], topic)
+
+
+def restore_of_reassigned(directory):
+    path, topics = os.path.join(directory, "reassigned-backup"), ("strict", "plain")
+    with new_cluster(directory, "reassigned") as cluster:
+        for topic in topics:
+            cluster.create_topic(topic, replicas=1)
+            cluster.produce(topic, 0, [topic])
+            reassign(cluster, topic, [1, 2, 3])
+        cluster.quorate("topic", "alter", "strict", "min.insync.replicas=2")
+        cluster.quorate("backup", path)
+        for topic in topics:
+            cluster.quorate("topic", "delete", topic, "--yes")
+        cluster.quorate("restore", path)
+        expect_restored(cluster, "strict", 3, {"min.insync.replicas": "2"})
+        expect_restored(cluster, "plain", 3, {})
+
+    with KafkaCluster(os.path.join(directory, "reassigned-alone"), 1) as alone:
+        alone.start()
+        alone.quorate("topic", "defaults", "default.replication.factor=1")
+        alone.quorate("restore", path, "topic:plain")
+        alone.quorate("restore", path, "topic:strict", "--accept-risk")
+        for topic in topics:
+            expect_restored(alone, topic, 1, {"min.insync.replicas": "1"})
+
+
+def restore_of_settings(directory):
+    """On one node, so each topic also has fewer replicas than its default replication factor."""
+    path, lags = os.path.join(directory, "settings-backup"), "{}.compaction.lag.ms".format
+    with KafkaCluster(os.path.join(directory, "settings"), 1) as cluster:
+        cluster.start()
+        cluster.create_topic("lagging", configs={lags("min"): 5000})
+        everything = described(cluster, "lagging")["effective"]
+        cluster.create_topic("full", configs=everything)
+        cluster.quorate("topic", "defaults", "log.cleaner.max.compaction.lag.ms=1000")
+        for topic in "lagging", "full":
+            cluster.produce(topic, 0, [topic])
+        cluster.quorate("backup", path)
+        for topic in "lagging", "full":
+            cluster.quorate("topic", "delete", topic, "--yes")
+        cluster.quorate("restore", path)
+        expect_restored(cluster, "lagging", 3, {lags("min"): "5000", lags("max"): "5000"})
+        expect_restored(cluster, "full", 3, everything)
+
+
 CASES = [
     ("a topic is deleted, recreated and extended while a transfer is interrupted", recreation),
     ("backups are whole while retention and compaction run", backup_beside_upkeep),
     ("durability=memory survives one crash, and replicas agree after a recovery", in_memory),
+    ("a restored topic has the replicas that a reassignment gave it", restore_of_reassigned),
+    ("a backup restores topics with settings that no new topic could have", restore_of_settings),
 ]

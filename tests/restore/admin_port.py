@@ -148,7 +148,17 @@ def keeps_a_long_key_file_of_another_cluster(directory: str) -> None:
             expect(keys.read_text(encoding="ascii") == text, "the file was replaced")
 
 
+def restores_the_longest_rule(directory: str) -> None:
+    pattern = ":" * 16000  # each byte is percent-encoded
+    backup = back_up(directory, "long-rule", [("ACL", "SETUSER", "ann", "on", f"~{pattern}")])
+    with single_node(directory) as node:
+        status, said = command("restore", backup, node=node)
+        expect(status == 0, said)
+        expect(pattern in request(node, "GET", "/v1/users/ann")[1], "the rule is not restored")
+
+
 CASES = [
+    ("a restore brings back a user's longest rule", restores_the_longest_rule),
     ("a user without the right reserves no room for an upload", refuses_an_upload_before_its_body),
     ("a restore into an older cluster does all or nothing", meets_a_cluster_of_the_last_release),
     ("a long key file of another cluster stays", keeps_a_long_key_file_of_another_cluster),

@@ -185,6 +185,8 @@ static void put_topic(struct buf *out, const struct json *j, u32 k)
 
     json_put_text(out, &first, "topic-id", json_get_str(j, k, "topic-id"));
     json_put_number(out, &first, "groups", json_get_u64(j, k, "groups"));
+    if (json_get(j, k, "assigned-replicas"))
+        json_put_number(out, &first, "assigned-replicas", json_get_u64(j, k, "assigned-replicas"));
     put_texts(out, j, k, "settings");
 }
 

@@ -44,80 +44,157 @@ static bool append_parameter(struct buf *body, str name, str value)
     return true;
 }
 
-/* A cluster with too few nodes refuses the topic, unless the operator accepts fewer replicas. */
-static bool append_replicas(struct verb_call *call, u64 replicas, struct buf *body)
+static i64 value_of(const struct json *j, u32 settings, enum core_topic_scope scope,
+                    enum core_topic_setting s)
 {
-    if (call->accept_risk && !call_get(call, "/v1/nodes")) return false;
-    bool takes_default = call->accept_risk &&
-                         json_count(&call->answer, json_get(&call->answer, 0, "nodes")) < replicas;
-    if (!takes_default) buf_printf(body, "&replicas=%lu", replicas);
+    const struct core_topic_setting_info *info = core_topic_setting_info(s);
+    u32 member = json_get(j, settings, info->names[scope]);
+    struct buf reason = {0};
+    i64 value;
+
+    bool is_set = member &&
+                  core_topic_setting_parse(scope, s, json_str(j, member), &value, &reason);
+    buf_done(&reason);
+    return is_set ? value : info->normal;
+}
+
+static i64 setting_in_backup(const struct json *manifest, u32 k, enum core_topic_setting s)
+{
+    return value_of(manifest, json_get(manifest, k, "settings"), CORE_OF_TOPIC, s);
+}
+
+/* ---- The plan of a topic. Reassignments and changes of the cluster's defaults lead to states that
+ * no new topic may have, so the plan is the nearest state that a new topic may have. ---- */
+
+struct topic_plan {
+    struct core_topic_config config;
+    u64 replicas; /* 0: the cluster's default */
+};
+
+/* False: a setting is unknown or invalid. */
+static bool read_settings(const struct json *manifest, u32 k, struct core_topic_config *out)
+{
+    u32 settings = json_get(manifest, k, "settings");
+    struct buf reason = {0};
+    bool is_valid = settings;
+
+    for (u32 m = 0; is_valid && (m = json_each(manifest, settings, m));) {
+        enum core_topic_setting s = core_topic_setting_named(CORE_OF_TOPIC, json_name(manifest, m));
+        i64 value;
+        is_valid = s < CORE_TOPIC_SETTINGS &&
+                   core_topic_setting_parse(CORE_OF_TOPIC, s, json_str(manifest, m), &value,
+                                            &reason);
+        if (is_valid) core_topic_config_put(out, s, value);
+    }
+    buf_done(&reason);
+    return is_valid;
+}
+
+static bool count_nodes_up(struct verb_call *call, u64 *out)
+{
+    const struct json *j = &call->answer;
+
+    if (!call_get(call, "/v1/nodes")) return false;
+    u32 nodes = json_get(j, 0, "nodes");
+    *out = 0;
+    for (u32 n = json_each(j, nodes, 0); n; n = json_each(j, nodes, n))
+        *out += str_equal(json_get_str(j, n, "state"), STR("up"));
     return true;
 }
 
-static bool is_suspended(const struct verb_call *call, str setting)
+/* A cluster with too few nodes refuses the topic, unless the operator accepts fewer replicas or the
+ * source had too few nodes as well. */
+static bool plan_replicas(struct verb_call *call, const struct json *manifest, u32 k,
+                          struct topic_plan *plan)
 {
-    return call->keep_records && str_equal(setting, STR("retention.ms"));
+    u64 min_insync = (u64)plan->config.values[CORE_TOPIC_MIN_INSYNC_REPLICAS]; /* 0: not set */
+    u64 assigned = json_get_u64(manifest, k, "assigned-replicas"), up;
+    bool accepts_fewer = call->accept_risk || json_get_true(manifest, k, "accepted-risk");
+
+    /* min.insync.replicas was at most a majority of each partition's replicas. */
+    plan->replicas = u64_max(json_get_u64(manifest, k, "replicas"),
+                             min_insync ? 2 * (min_insync - 1) : 0);
+    if (!accepts_fewer && assigned <= plan->replicas) return true;
+    if (!count_nodes_up(call, &up)) return false;
+    if (accepts_fewer && up < plan->replicas)
+        plan->replicas = 0;
+    else
+        plan->replicas = u64_max(plan->replicas, u64_min(assigned, up));
+    return true;
+}
+
+static void adjust(struct topic_plan *plan, str topic, enum core_topic_setting s, i64 value)
+{
+    (void)fprintf(stderr, "topic %.*s is restored with %s=%lld instead of %lld\n", STR_ARG(topic),
+                  core_topic_setting_info(s)->names[CORE_OF_TOPIC], (long long)value,
+                  (long long)plan->config.values[s]);
+    core_topic_config_put(&plan->config, s, value);
 }
 
 /* The manifest omits a setting that had its built-in default. Where this cluster has another default,
  * the topic must not inherit it: retention or compaction would delete records of the backup. */
-static bool append_built_in_defaults(struct verb_call *call, const struct json *manifest,
-                                     u32 settings, struct buf *body)
+static bool plan_settings(struct verb_call *call, str topic, struct topic_plan *plan)
 {
     static const enum core_topic_setting deleting[] = {
-        CORE_TOPIC_CLEANUP_POLICY, CORE_TOPIC_RETENTION_MS, CORE_TOPIC_RETENTION_BYTES};
+        CORE_TOPIC_CLEANUP_POLICY, CORE_TOPIC_RETENTION_MS, CORE_TOPIC_RETENTION_BYTES,
+        CORE_TOPIC_MIN_COMPACTION_LAG_MS, CORE_TOPIC_MAX_COMPACTION_LAG_MS};
+    struct core_topic_config *config = &plan->config;
 
     if (!call_get(call, "/v1/kafka/settings")) return false;
     u32 defaults = json_get(&call->answer, 0, "settings");
     for (size_t i = 0; i < ARRAY_LEN(deleting); i++) {
         const struct core_topic_setting_info *info = core_topic_setting_info(deleting[i]);
-        if (json_get(manifest, settings, info->names[CORE_OF_TOPIC]) ||
-            !json_get(&call->answer, defaults, info->names[CORE_OF_CLUSTER]) ||
-            is_suspended(call, str_of(info->names[CORE_OF_TOPIC])))
-            continue;
-        buf_printf(body, "&%s=", info->names[CORE_OF_TOPIC]);
-        core_topic_setting_print(deleting[i], info->normal, body);
+        if (!core_topic_config_has(config, deleting[i]) &&
+            json_get(&call->answer, defaults, info->names[CORE_OF_CLUSTER]))
+            core_topic_config_put(config, deleting[i], info->normal);
     }
+    if (call->keep_records) core_topic_config_put(config, CORE_TOPIC_RETENTION_MS, -1);
+
+    i64 min_lag = config->values[CORE_TOPIC_MIN_COMPACTION_LAG_MS];
+    if (core_topic_config_has(config, CORE_TOPIC_MAX_COMPACTION_LAG_MS) &&
+        config->values[CORE_TOPIC_MAX_COMPACTION_LAG_MS] < min_lag)
+        adjust(plan, topic, CORE_TOPIC_MAX_COMPACTION_LAG_MS, min_lag);
+
+    i64 replicas = plan->replicas ? (i64)plan->replicas
+                                  : value_of(&call->answer, defaults, CORE_OF_CLUSTER,
+                                             CORE_TOPIC_DEFAULT_REPLICATION_FACTOR);
+    if (config->values[CORE_TOPIC_MIN_INSYNC_REPLICAS] > replicas / 2 + 1)
+        adjust(plan, topic, CORE_TOPIC_MIN_INSYNC_REPLICAS, replicas / 2 + 1);
     return true;
+}
+
+/* No value of a setting needs escaping. */
+static void append_plan(struct buf *body, const struct topic_plan *plan)
+{
+    if (plan->replicas) buf_printf(body, "&replicas=%lu", plan->replicas);
+    for (u32 s = 0; s < CORE_TOPIC_SETTINGS; s++) {
+        if (!core_topic_config_has(&plan->config, s)) continue;
+        buf_printf(body, "&%s=", core_topic_setting_info(s)->names[CORE_OF_TOPIC]);
+        core_topic_setting_print(s, plan->config.values[s], body);
+    }
 }
 
 bool restore_topic_create(struct verb_call *call, const struct json *manifest, u32 k,
                           struct buf *ids)
 {
     const struct json *j = manifest;
-    u32 settings = json_get(j, k, "settings");
+    struct topic_plan plan = {0};
     struct buf body = {0};
     u8 id[16];
 
-    bool is_valid = settings && core_topic_id_parse(json_get_str(j, k, "topic-id"), id) &&
+    bool is_valid = read_settings(j, k, &plan.config) &&
+                    core_topic_id_parse(json_get_str(j, k, "topic-id"), id) &&
                     append_parameter(&body, STR("name"), topic_name(j, k)) &&
                     append_parameter(&body, STR("topic-id"), json_get_str(j, k, "topic-id")) &&
                     append_parameter(&body, STR("partitions"), json_get_str(j, k, "groups"));
-    for (u32 s = is_valid ? json_each(j, settings, 0) : 0; s && is_valid;
-         s = json_each(j, settings, s))
-        is_valid = is_suspended(call, json_name(j, s)) ||
-                   append_parameter(&body, json_name(j, s), json_str(j, s));
-    if (call->keep_records) buf_append_text(&body, "&retention.ms=-1");
     if (!is_valid) call_fail(call, "CORRUPT", "the manifest describes an invalid topic");
-    bool ok = is_valid && append_replicas(call, json_get_u64(j, k, "replicas"), &body) &&
-              append_built_in_defaults(call, j, settings, &body) &&
-              call_post_plain(call, "/v1/topics", buf_str(&body));
+    bool ok = is_valid && plan_replicas(call, j, k, &plan) &&
+              plan_settings(call, topic_name(j, k), &plan);
+    if (ok) append_plan(&body, &plan);
+    ok = ok && call_post_plain(call, "/v1/topics", buf_str(&body));
     if (ok) buf_append(ids, id, sizeof id);
     buf_done(&body);
     return ok;
-}
-
-static i64 setting_in_backup(const struct json *manifest, u32 k, enum core_topic_setting s)
-{
-    const struct core_topic_setting_info *info = core_topic_setting_info(s);
-    str text = json_get_str(manifest, json_get(manifest, k, "settings"),
-                            info->names[CORE_OF_TOPIC]);
-    struct buf reason = {0};
-    i64 value;
-
-    bool is_set = text.len && core_topic_setting_parse(CORE_OF_TOPIC, s, text, &value, &reason);
-    buf_done(&reason);
-    return is_set ? value : info->normal;
 }
 
 void restore_topic_warn_if_expired(const struct verb_call *call, const struct json *manifest,

@@ -7,7 +7,7 @@
 
 #include <ctype.h>
 
-enum { ASK_MS = 5000, POST_WORDS_MAX = 32, POST_BYTES_MAX = 4096 }; /* a node takes 40 and 8 KiB */
+enum { ASK_MS = 5000, POST_WORDS_MAX = 32, POST_BYTES_MAX = 4096 }; /* older nodes: 40, 8 KiB */
 
 struct account { /* a user or a role of the backup */
     bool is_role, is_done;

@@ -15,9 +15,10 @@
 #define ADMIN_CONNECTIONS_MAX 64u
 #define ADMIN_HEAD_BYTES_MAX  (8 * KIB) /* request line and headers */
 #define ADMIN_URL_BYTES_MAX   1024
-#define ADMIN_BODY_BYTES_MAX  (8 * KIB) /* of a POST: parameters */
+/* Of a POST: parameters. A restore sends a user's longest possible rule, percent-encoded. */
+#define ADMIN_BODY_BYTES_MAX  (3 * CORE_RULES_BYTES_MAX + KIB)
 #define ADMIN_CREDENTIALS_MAX (4 * KIB) /* what stands behind Authorization */
-#define ADMIN_PARAMS_MAX      40
+#define ADMIN_PARAMS_MAX      64 /* a restore creates a topic with all its settings */
 #define ADMIN_OUTPUT_PAUSE    (256 * KIB) /* no further pipelined request is answered above it */
 #define ADMIN_REQUEST_TIME                                                                         \
     (10 * NANOS_SEC) /* from a request's first byte, or the connect, to its end */

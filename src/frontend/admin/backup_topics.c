@@ -2,7 +2,10 @@
 
 #include "base/hex.h"
 #include "frontend/admin/admin_internal.h"
+#include "model/core/regions.h"
 #include "model/core/topics.h"
+
+_Static_assert(CORE_TOPIC_SETTINGS + 4 <= ADMIN_PARAMS_MAX, "a restore sends a topic at once");
 
 const struct core_keyspace *admin_backup_keyspace(const struct core *map, str label)
 {
@@ -57,6 +60,20 @@ static void put_settings(struct buf *out, const struct core *map, const struct c
     buf_done(&text);
 }
 
+/* The replication factor alone does not tell how many replicas a topic has: a reassignment can add
+ * some, and the default factor applies also in a cluster with fewer nodes. */
+static void put_replication(struct buf *out, bool *first, const struct core *map,
+                            const struct core_keyspace *topic)
+{
+    u64 assigned = 0;
+
+    for (u32 i = 0; i < topic->part_count; i++)
+        assigned = u64_max(assigned, topic->parts[i]->assigned_count);
+    if (assigned) json_put_number(out, first, "assigned-replicas", assigned);
+    if (topic->settings[CORE_REPLICAS] > core_nodes_up_for_voters(map, topic))
+        json_put_bool(out, first, "accepted-risk", true);
+}
+
 void admin_put_kafka_keyspace(struct buf *out, const struct core *map,
                               const struct core_keyspace *k)
 {
@@ -76,6 +93,7 @@ void admin_put_kafka_keyspace(struct buf *out, const struct core *map,
         json_put_text(out, &first, "topic-id", str_of(id));
         json_put_name(out, &first, "settings");
         put_settings(out, map, k);
+        put_replication(out, &first, map, k);
     }
     hex_append(&key, k->key.bytes, k->key.len);
     if (key.len) json_put_text(out, &first, "backup-key", buf_str(&key));
