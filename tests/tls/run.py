@@ -14,6 +14,7 @@ import time
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 import redis
+from automatic_users import AUTOMATIC_USERS
 from commands import COMMANDS
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, run_limited
 from lib.report import WATCHDOG, expect, run_cases, wait_until
@@ -338,7 +339,7 @@ CASES = [("what is acknowledged over TLS survives kill -9 of the leader", surviv
          ("nothing behind AUTH is done as the user before", does_nothing_as_its_earlier_self),
          ("slow handshakes end, and others get their turn", outlives_slow_handshakes),
          ("certificates are made once, with keys for their owner alone", keeps_files),
-         *COMMANDS, *OUTSIDE, *RENEWAL, *SUBJECTS, *WIRE]
+         *AUTOMATIC_USERS, *COMMANDS, *OUTSIDE, *RENEWAL, *SUBJECTS, *WIRE]
 
 if __name__ == "__main__":
     run_cases("tls", CASES)

@@ -3,6 +3,7 @@
 
 #include "base/hash.h"
 #include "security/auth/quota.h"
+#include "server/access/authorize.h"
 #include "server/access/bindings.h"
 #include "server/self/guard.h"
 #include "server/self/metric.h"
@@ -125,6 +126,7 @@ static struct user_here *read_user(struct access *a, str name)
     u->name = str_copy(name);
     u->rules = access_read_rules(map, name, row->rules);
     u->is_on = u->rules && auth_user_rules(u->rules)->on;
+    u->is_automatic = anonymous_is_automatic(map, row);
     u->quota = (struct quota){find_quota(a, u->rules, AUTH_QUOTA_REQUESTS),
                               find_quota(a, u->rules, AUTH_QUOTA_CONNECTIONS)};
     if (!u->rules)
@@ -308,6 +310,23 @@ enum auth_reason access_assume(struct access *a, struct principal *p, str name)
     return access_enter(a, p, name, true);
 }
 
+/* An automatic user stands for clients without credentials, so no issuer can vouch for it. */
+static bool is_automatic(struct access *a, str name)
+{
+    access_look(a);
+    const struct user_here *u = access_find(a, name);
+
+    return u && u->is_automatic;
+}
+
+enum auth_reason access_assume_subject(struct access *a, struct principal *p, str name)
+{
+    if (!is_automatic(a, name)) return access_assume(a, p, name);
+    access_tell_login(a, &(struct access_login){.principal = p, .reason = AUTH_PASSWORD_WRONG},
+                      name);
+    return AUTH_PASSWORD_WRONG;
+}
+
 static bool has_word(str text, const char *prefix, str value)
 {
     size_t len = strlen(prefix);
@@ -331,7 +350,7 @@ str access_user_of_certificate(struct access *a, str certificate)
         if (!users[i]->is_role && has_word(users[i]->rules, "cert=", certificate))
             return core_str(&users[i]->name);
     const struct core_user *same = map ? core_user_named(map, false, certificate) : NULL;
-    return same ? core_str(&same->name) : (str){0};
+    return same && !is_automatic(a, certificate) ? core_str(&same->name) : (str){0};
 }
 
 /* ---- the object ---- */

@@ -16,6 +16,7 @@ struct user_here {
     u32 refs;
     bool is_old; /* some user has changed since: look again */
     bool is_on;
+    bool is_automatic; /* anonymous_is_automatic */
     u64 made;
     struct quota quota;
     str name;                /* owned */
@@ -96,6 +97,8 @@ void access_tell_login(struct access *a, const struct access_login *l, str name)
 enum auth_reason access_enter(struct access *a, struct principal *p, str name, bool is_verified);
 bool anonymous_is_served(const struct access *a, const struct core *map);
 bool anonymous_user_exists(const struct core *map);
+/* The cluster has created the user for clients without credentials, and it still needs none. */
+bool anonymous_is_automatic(const struct core *map, const struct core_user *row);
 bool required_update(struct access *a, const struct core *map); /* true: the keyspaces changed */
 bool required_refuses(struct access *a, const struct principal *p, const struct auth_request *r);
 void passwords_init(struct access *a);

@@ -30,6 +30,25 @@ bool anonymous_user_exists(const struct core *map)
     return exists;
 }
 
+/* The metadata service creates `default` and one user for each keyspace together with the first
+ * user (core/users.c). A restore or a spec can create a keyspace's user later, with the same rules. */
+bool anonymous_is_automatic(const struct core *map, const struct core_user *row)
+{
+    const struct core_user *first = core_user_named(map, false, STR("default"));
+    struct auth_rules *rules = auth_rules_parse(row->rules);
+    str name = core_str(&row->name);
+    struct buf unchanged = {0};
+
+    buf_printf(&unchanged, "on nopass home=%.*s ~* &* +@all", STR_ARG(name));
+    bool is_of_keyspace = rules && str_equal(rules->home, name) &&
+                          ((first && first->made == row->made) ||
+                           str_equal(row->rules, buf_str(&unchanged)));
+    bool is = rules && auth_is_anonymous(rules) && (row == first || is_of_keyspace);
+    buf_done(&unchanged);
+    auth_rules_free(rules);
+    return is;
+}
+
 bool access_admits(struct access *a, const struct principal *p)
 {
     access_look(a);

@@ -36,5 +36,8 @@ str access_denied_name(const struct auth_request *r, const struct auth_verdict *
 /* Logs the client in as the user that its certificate names. False: there is no such user, or that
  * user may not connect now; the principal is unchanged. */
 bool access_assume_certificate(struct access *a, struct principal *p);
+/* Logs the client in as the user that a verified token of another issuer names. Neither this nor a
+ * certificate's name selects an automatic user: `default` or a keyspace's, without a password. */
+enum auth_reason access_assume_subject(struct access *a, struct principal *p, str name);
 /* May the connection stay open? Ask again whenever access_version has changed. */
 bool access_may_stay(struct access *a, struct principal *p);

@@ -2,6 +2,7 @@
 
 #include "security/auth/basic.h"
 #include "security/jwt/jwt.h"
+#include "server/access/authorize.h"
 #include "server/node/audit.h"
 #include "server/node/node.h"
 
@@ -15,7 +16,7 @@ static enum auth_reason log_in_by_token(struct node *n, struct stream *from, str
     char user[JWT_USER_BYTES], address[PEER_NAME_BYTES];
 
     enum jwt_fault f = j ? jwt_check(j, token, env_wall_us(self->env), user) : JWT_FORGED;
-    if (f == JWT_GOOD) return access_assume(node_access(n), p, str_of(user));
+    if (f == JWT_GOOD) return access_assume_subject(node_access(n), p, str_of(user));
     *why = j ? jwt_fault_text(f) : "this node does not accept tokens: start it with --jwt-key-file";
     env_peer_name(self->env, from, address, sizeof address);
     audit_tell(node_audit(n), &(struct audit_event){.event = "refused",
