@@ -236,6 +236,27 @@ def restored_over_the_limit(s):
         equal(origin.values, values, "the origin")
 
 
+def dot_segments(s):
+    space = s.cache("dots", "write=behind", "on-refusal=drop")
+    client = connect(space)
+    leaving = ("open/../secret", "open/..", "open/./a", "open\\..\\secret", "open/..;/secret",
+               "open/%2e%2E%2fsecret", "open/%252e./secret")
+    for key in leaving:
+        refused(client.call("GET", key), "ORIGIN", "'..'")
+        refused(client.call("SET", key, "v"), "ERR", "'..'")
+        refused(client.call("DEL", key), "ERR", "'..'")
+    client.must("EVAL", "return redis.call('SET', '{a}/../secret', 'v')", 1, "{a}")
+    await_delivery(space)
+    equal(dict(s.origin.requests), {}, "the origin's requests")
+
+    harmless = ("open/a..b", "open/.a", "open/..a/b..", "open/.../a", "open//a", "open/%2Fa")
+    s.origin.values.update(dict.fromkeys(harmless, b"old"))
+    for key in harmless:
+        equal(client.call("GETSET", key, "new"), b"old")
+    await_delivery(space)
+    equal(s.origin.values, dict.fromkeys(harmless, b"new"), "the origin")
+
+
 CASES = [
     ("write-through replies after the origin, and no reader sees a refused value", through),
     ("concurrent write-throughs of one key all reach the origin", through_concurrently),
@@ -247,4 +268,5 @@ CASES = [
      with_other_features),
     ("a restored origin gets no request until an operator confirms it", restored),
     ("a restored keyspace above its memory limit keeps pending writes", restored_over_the_limit),
+    ("no key with a dot segment is read or written at the origin", dot_segments),
 ]

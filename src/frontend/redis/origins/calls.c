@@ -205,7 +205,10 @@ static void start_call(struct origins *o, struct origin_call *call)
     call->deadline = now_of(o) + call->definition->timeout;
     struct allowed_address *address = allow_list_find(&o->http.allowed, buf_str(&call->url),
                                                       &call->path, &by_tls);
-    if (!address) {
+    if (origin_key_leaves_path(call->definition, call->key)) {
+        call->status = 400; /* a refusal, because a repeat cannot succeed */
+        error = ORIGIN_DOT_SEGMENT;
+    } else if (!address) {
         error = "this node's --origin-http does not list the address";
     } else if (!breaker_lets(&address->breaker, now_of(o))) {
         error = "the circuit breaker is open, because the latest requests failed";

@@ -3,6 +3,7 @@
 
 #include "base/mutant.h"
 #include "base/hash.h"
+#include "base/hex.h"
 #include "frontend/redis/links/definition.h"
 #include "frontend/redis/links/requests.h"
 #include "model/consumer/options.h"
@@ -70,6 +71,50 @@ void origin_put_url(const struct origin_definition *d, str key, struct buf *out)
         else
             buf_append_u8(out, take_byte(&rest));
     }
+}
+
+/* The path as the most lenient server would read it, or a proxy and a server that both decode it. */
+static void put_decoded_path(str url, struct buf *out)
+{
+    for (size_t i = 0; url.at && i < url.len && url.at[i] != '?'; i++) {
+        buf_append_u8(out, url.at[i]);
+        while (out->len >= 3) {
+            const u8 *last = buf_bytes(out) + out->len - 3;
+            u8 byte;
+            if (last[0] != '%' || !hex_read(str_from(last + 1, 2), &byte, 1)) break;
+            buf_truncate(out, out->len - 3);
+            buf_append_u8(out, byte);
+        }
+    }
+}
+
+/* "." and "..". Some servers take a backslash for a slash, or drop a segment's ";parameters". */
+static u32 count_dot_segments(str url)
+{
+    struct buf decoded = {0};
+    u32 count = 0;
+
+    put_decoded_path(url, &decoded);
+    const u8 *path = buf_bytes(&decoded);
+    for (size_t i = 0; path && i < decoded.len; i++) {
+        if (path[i] != '/' && path[i] != '\\') continue;
+        size_t end = i + 1;
+        while (end < decoded.len && end <= i + 2 && path[end] == '.') end++;
+        u8 next = end < decoded.len ? path[end] : '/';
+        count += end > i + 1 && (next == '/' || next == '\\' || next == ';');
+    }
+    buf_done(&decoded);
+    return count;
+}
+
+bool origin_key_leaves_path(const struct origin_definition *d, str key)
+{
+    struct buf url = {0};
+
+    origin_put_url(d, key, &url);
+    u32 count = count_dot_segments(buf_str(&url));
+    buf_done(&url);
+    return count && count > count_dot_segments(d->url);
 }
 
 /* A key must not choose the host, so the placeholders follow the first slash of the path. */

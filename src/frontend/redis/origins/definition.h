@@ -28,6 +28,10 @@ bool origin_parse(str text, struct origin_definition *out, struct origin_problem
 
 /* The key has the origin's prefix. */
 void origin_put_url(const struct origin_definition *d, str key, struct buf *out);
+/* The key puts a dot segment into the URL's path. A server would resolve that to the resource of
+ * another key, which the user's key rules may forbid, so no request is sent. */
+bool origin_key_leaves_path(const struct origin_definition *d, str key);
+#define ORIGIN_DOT_SEGMENT "the key puts '.' or '..' into the path of the origin's URL"
 
 struct origin_copy {                     /* survives changes of the map */
     struct origin_definition definition; /* with the epoch and the keyspace */

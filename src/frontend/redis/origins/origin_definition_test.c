@@ -61,6 +61,30 @@ TEST(origin_definition, a_key_cannot_leave_its_place_in_the_url)
     buf_done(&url);
 }
 
+TEST(origin_definition, only_a_dot_segment_that_a_key_adds_leaves_the_path)
+{
+    static const struct {
+        const char *options, *key;
+        bool leaves;
+    } cases[] = {
+        {"url=http://h/$suffix prefix=p:", "p:../a", true},
+        {"url=http://h/$key prefix=p:", "p:../a", false},
+        {"url=http://h/.$key", "./a", true},
+        {"url=http://h/$key/value", "a/..", true},
+        {"url=http://h/$key.json", "a/..", false},
+        {"url=http://h/get?key=$key", "a/../b", false},
+        {"url=http://h/a/../$key", "b", false},
+        {"url=http://h/a/../$key", "../b", true},
+        {"url=http://h/$key", "a?/../b", true},
+        {"url=http://h/$key", "a/%%32e./b", true},
+    };
+
+    for (u32 i = 0; i < ARRAY_LEN(cases); i++) {
+        CHECK(parse(cases[i].options));
+        CHECK_EQ(origin_key_leaves_path(&definition, str_of(cases[i].key)), cases[i].leaves);
+    }
+}
+
 TEST(origin_definition, an_origin_that_is_being_dropped_takes_no_writes)
 {
     struct buf dropping = {0};
@@ -76,4 +100,5 @@ TEST(origin_definition, an_origin_that_is_being_dropped_takes_no_writes)
 TEST_MAIN(RUN(origin_definition, options_set_the_settings),
           RUN(origin_definition, a_wrong_option_is_named),
           RUN(origin_definition, a_key_cannot_leave_its_place_in_the_url),
+          RUN(origin_definition, only_a_dot_segment_that_a_key_adds_leaves_the_path),
           RUN(origin_definition, an_origin_that_is_being_dropped_takes_no_writes))

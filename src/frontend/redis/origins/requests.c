@@ -5,11 +5,41 @@
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/origins/origins.h"
 #include "frontend/redis/together.h"
+#include "model/kv/redis/origin_commands.h"
 #include "replica/part/session.h"
 #include "server/node/node_calls.h"
 #include "server/txn/strategy.h"
 
 /* ---- Dispatch ---- */
+
+static bool find_definition(const struct call *call, struct origin_definition *out)
+{
+    const struct core_definition *d = core_origin_of(routes_map(call->door->routes),
+                                                     call->client->keyspace->id);
+    struct origin_problem problem;
+
+    return d && origin_parse(d->text, out, &problem);
+}
+
+/* calls.c refuses the delivery in any case, but a write-behind is acknowledged before that. */
+static bool writes_outside_path(const struct call *call)
+{
+    const struct redis_command *cmd = call->command;
+    struct origin_definition d;
+
+    if (!(cmd->flags & CMD_WRITE) || !command_has_keys(cmd) || call->client->settings.db ||
+        cmd->flags & CMD_INTERNAL || cmd->run == cmd_q_invalidate || !find_definition(call, &d) ||
+        !d.settings.write_mode)
+        return false;
+    struct key_walk k = command_keys(cmd, call->argv, call->argc);
+    for (u32 at; command_next_key(&k, &at);) {
+        str key = call->argv[at];
+        if (str_begins(key, d.settings.prefix) && origin_is_valid_key(&d.settings, key) &&
+            origin_key_leaves_path(&d, key))
+            return true;
+    }
+    return false;
+}
 
 const char *origin_refuses(const struct call *call)
 {
@@ -23,17 +53,14 @@ const char *origin_refuses(const struct call *call)
     if (call->client->keyspace->origin_is_restored && uses_keys && !(cmd->flags & CMD_INTERNAL))
         return KV_ORIGIN_ERROR "the origin was restored from a backup; confirm it with `quorate "
                                "origin set`, or run `quorate origin drop`";
-    return NULL;
+    return writes_outside_path(call) ? "ERR " ORIGIN_DOT_SEGMENT : NULL;
 }
 
 /* With write=through an unconditional write can stop, too. */
 static bool may_miss(const struct call *call)
 {
     const struct redis_command *cmd = call->command;
-    const struct core_definition *d = core_origin_of(routes_map(call->door->routes),
-                                                     call->client->keyspace->id);
     struct origin_definition definition;
-    struct origin_problem problem;
 
     if (cmd->flags & CMD_INTERNAL || cmd->run == cmd_q_invalidate) return false;
     if (!command_has_keys(cmd))
@@ -42,7 +69,7 @@ static bool may_miss(const struct call *call)
     if (cmd->flags & CMD_AS_SCRIPT || cmd->run == cmd_fence ||
         origin_command_reads(cmd, call->argv, call->argc))
         return true;
-    return d && origin_parse(d->text, &definition, &problem) &&
+    return find_definition(call, &definition) &&
            definition.settings.write_mode == ORIGIN_WRITE_THROUGH;
 }
 
