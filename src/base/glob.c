@@ -61,7 +61,7 @@ static bool match_one(str pattern, size_t *at, u8 byte)
     return first == '?' || first == byte;
 }
 
-bool glob_match(str pattern, str text)
+static inline bool match(str pattern, str text, bool (*spend)(void *, size_t), void *context)
 {
     size_t p = 0, t = 0;
     size_t star = SIZE_MAX, star_text = 0; /* behind the last star; where its rest is tried */
@@ -78,10 +78,18 @@ bool glob_match(str pattern, str text)
             t++;
             continue;
         }
-        if (star == SIZE_MAX) return false;
+        if (star == SIZE_MAX || (spend && !spend(context, p - star))) return false;
         p = star;
         t = ++star_text;
     }
     while (p < pattern.len && pattern.at[p] == '*') p++;
     return p == pattern.len;
+}
+
+bool glob_match(str pattern, str text) { return match(pattern, text, NULL, NULL); }
+
+bool glob_match_metered(str pattern, str text, bool (*spend)(void *context, size_t bytes),
+                        void *context)
+{
+    return spend(context, pattern.len) && match(pattern, text, spend, context);
 }

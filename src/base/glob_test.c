@@ -77,6 +77,25 @@ TEST(glob, is_not_slowed_down_by_many_stars)
     buf_done(&text);
 }
 
+static bool take_from(void *budget, size_t bytes)
+{
+    i64 *left = budget;
+
+    *left -= (i64)bytes;
+    return *left >= 0;
+}
+
+TEST(glob, stops_when_its_budget_is_spent)
+{
+    str pattern = STR("*aaa?b"), text = STR("aaaaaaaaaaaaaaaaaaaab");
+    i64 left = (i64)(pattern.len * text.len);
+
+    CHECK(glob_match_metered(pattern, text, take_from, &left));
+    left = 20;
+    CHECK(!glob_match_metered(pattern, text, take_from, &left));
+    CHECK(left >= -(i64)pattern.len);
+}
+
 TEST_MAIN(RUN(glob, matches_stars_and_question_marks), RUN(glob, matches_brackets),
           RUN(glob, takes_escaped_bytes_as_they_are), RUN(glob, reads_nothing_behind_the_pattern),
-          RUN(glob, is_not_slowed_down_by_many_stars))
+          RUN(glob, is_not_slowed_down_by_many_stars), RUN(glob, stops_when_its_budget_is_spent))

@@ -16,6 +16,7 @@ from lib.keyspaces import CONFIGURATIONS, Keyspace
 from lib.patience import administer
 from lib.report import expect, run, wait_until
 from lib.resp import RespError
+from lib.single import single_node
 
 QUERIES = 10000 if os.environ.get("LONG") else 1000
 BY_NAME = {configuration.name: configuration for configuration in CONFIGURATIONS}
@@ -280,6 +281,48 @@ def documents_beyond_memory(cluster):
     expect(max(grown) < 64 * 1024, f"a query of 300 MB raised the nodes' peaks by {grown} KiB")
 
 
+def one_node(cluster):
+    return single_node(cluster.dir, "--reactors", "1")
+
+
+def many_parameters(cluster):
+    """Each of eight partitions parses the query. Work that grows with the product of two of these
+    sizes outlasts the watchdog."""
+    names = [bytes((128 + i // 128, 128 + i % 128)) for i in range(10000)]
+    stop_words = [word for name in names for word in (name, "the")]
+    with one_node(cluster) as node, node.client() as client:
+        node.cluster.make_keyspace("eight", "partitions=hash:8", "replicas=1")
+        wait_until(lambda: client.call("SELECT", "eight") == "OK", "the node has the keyspace")
+        client.must("FT.CREATE", "i", "SCHEMA", "x", "TEXT", "t", "TAG")
+        client.must("HSET", "d", "x", "word", "t", "tag")
+        for query, pairs in (((b"$" + names[-1]) * 340000 + b" word", stop_words),
+                             ("@t:{" + "|".join(["$p"] * 9000) + "}", ["p", " " * 4000000 + "tag"]),
+                             ("$p", ["p", "word", "a", "other", "p", "other"])):
+            equal(client.call("FT.SEARCH", "i", query, "NOCONTENT", "PARAMS", len(pairs), *pairs,
+                              "DIALECT", 2), [1, b"d"])
+
+
+def repeated_parameter(cluster):
+    steps = ["APPLY", "+".join(["$p"] * 64), "AS", "a"] * 12
+    with one_node(cluster) as node, node.client() as client:
+        client.must("FT.CREATE", "i", "SCHEMA", "x", "TEXT")
+        before = node.memory_kb("VmHWM")
+        client.must("FT.AGGREGATE", "i", "*", *steps, "PARAMS", 2, "p", "x" * 10**6)
+        grown = (node.memory_kb("VmHWM") - before) // 1000
+        expect(grown < 256, f"768 uses of 1 MB take {grown} MB")
+
+
+def long_patterns(cluster):
+    """The product of the two lengths is far beyond the steps that one document may take."""
+    run_of_a = "a" * 100000
+    with one_node(cluster) as node, node.client() as client:
+        client.must("FT.CREATE", "i", "SCHEMA", "t", "TAG")
+        client.must("HSET", "d", "t", run_of_a * 2 + "b")
+        for pattern, found in ((f"*{run_of_a}b", 1), (f"*{run_of_a}", 0), (f"*{run_of_a}b*", 1),
+                               (f"*{run_of_a}c*", 0), (f"w'{run_of_a}*?b'", 1)):
+            equal(count(client, "i", f"@t:{{{pattern}}}"), found, f"the count of {pattern[-3:]}")
+
+
 CASES = [
     ("random queries of JSON documents equal a model across a split and a kill -9",
      lambda cluster: random_queries(cluster, "hash", True)),
@@ -294,6 +337,9 @@ CASES = [
     ("an index beyond the node's memory is discarded, and queries scan", memory_limit),
     ("writes and an index's build go on beside overlapping scans", scans_beside_writes),
     ("a query reads more documents than fit into memory", documents_beyond_memory),
+    ("a query's work does not grow with parameters times their uses", many_parameters),
+    ("an expression does not copy a parameter for each use", repeated_parameter),
+    ("a suffix or an infix takes linear work in a long tag", long_patterns),
 ]
 
 

@@ -48,8 +48,10 @@ static bool find_column(void *context, str name, u32 *out)
 static bool find_parameter(void *context, str name, str *out)
 {
     const struct pipeline *p = context;
+    const struct query_parameter *found = search_parameter(&p->r->options, name, p->error);
 
-    return search_parameter(&p->r->options, name, out, p->error);
+    if (found) *out = found->pair[1];
+    return found != NULL;
 }
 
 static bool take_column(struct pipeline *p, struct search_words *w, const char *option, u32 *out)

@@ -106,6 +106,7 @@ static void visit_text(struct planner *p, const struct query_node *n, u8 field)
                : n->kind == QUERY_PHRASE ? longest_word(n->text)
                                          : n->text;
 
+    if (n->kind == QUERY_SUFFIX || n->kind == QUERY_INFIX) text = STR("");
     visit_term(p, (struct search_term){field, TERM_VALUE, text}, n->kind >= QUERY_PREFIX);
     if (!n->stem.at) return;
     visit_term(p, (struct search_term){field, TERM_STEM, n->stem}, false);

@@ -42,6 +42,14 @@ static bool take_quoted(struct query_parser *p, str *out)
     return true;
 }
 
+static bool value_of(struct query_parser *p, str name, str *out)
+{
+    const struct query_parameter *found = search_parameter(p->options, name, p->error);
+
+    if (found) *out = found->pair[1];
+    return found != NULL;
+}
+
 /* ---- Words and tags ---- */
 
 struct literal {
@@ -50,30 +58,34 @@ struct literal {
     bool is_wildcard;                   /* w'...', with '*', '?' and backslashes */
 };
 
-static void put_pattern(const struct literal *l, str text, struct buf *out)
+static void put_pattern(str text, struct buf *out)
 {
     assert(text.at || !text.len);
-    if (l->is_open_before) buf_append_u8(out, '*');
     for (size_t i = 0; i < text.len; i++) {
-        bool is_escaped = l->is_wildcard && text.at[i] == '\\' && i + 1 < text.len;
+        bool is_escaped = text.at[i] == '\\' && i + 1 < text.len;
         u8 c = text.at[i += is_escaped];
-        if (c == '[' || c == '\\' || ((c == '*' || c == '?') && (is_escaped || !l->is_wildcard)))
+        if (c == '[' || c == '\\' || ((c == '*' || c == '?') && is_escaped))
             buf_append_u8(out, '\\');
         buf_append_u8(out, c);
     }
-    if (l->is_open_after) buf_append_u8(out, '*');
+}
+
+static enum query_kind kind_of(const struct literal *l)
+{
+    if (l->is_wildcard) return QUERY_PATTERN;
+    if (l->is_open_before) return l->is_open_after ? QUERY_INFIX : QUERY_SUFFIX;
+    return l->is_open_after ? QUERY_PREFIX : QUERY_WORD;
 }
 
 static struct query_node node_of(struct query_parser *p, const struct literal *l, bool keeps_case)
 {
-    struct query_node n = {.kind = l->is_open_after ? QUERY_PREFIX : QUERY_WORD};
+    struct query_node n = {.kind = kind_of(l)};
     struct buf folded = {0}, pattern = {0};
 
     if (!keeps_case) search_fold(l->text, &folded);
     str text = keeps_case ? l->text : buf_str(&folded);
-    if (l->is_wildcard || l->is_open_before) {
-        n.kind = QUERY_PATTERN;
-        put_pattern(l, text, &pattern);
+    if (l->is_wildcard) {
+        put_pattern(text, &pattern);
         text = buf_str(&pattern);
     }
     n.text = keep(p, text);
@@ -87,14 +99,8 @@ static bool take_wildcard(struct query_parser *p, struct literal *l)
     l->is_wildcard = true;
     parser_advance(p, 1);
     if (!take_quoted(p, &l->text)) return false;
-    return !p->options->parameters.at || !str_begins(l->text, STR("$")) ||
-           search_parameter(p->options, str_from(l->text.at + 1, l->text.len - 1), &l->text,
-                            p->error);
-}
-
-static bool take_parameter(struct query_parser *p, str *out)
-{
-    return search_parameter(p->options, parser_take_name(p), out, p->error);
+    return !p->options->parameters || !str_begins(l->text, STR("$")) ||
+           value_of(p, str_from(l->text.at + 1, l->text.len - 1), &l->text);
 }
 
 static bool is_stop_word(const struct query_parser *p, str word)
@@ -135,7 +141,7 @@ static bool take_word(struct query_parser *p, struct literal *l)
     l->is_open_before = take_adjacent(p, '*');
     if (!take_adjacent(p, '$'))
         l->text = parser_take_name(p);
-    else if (!take_parameter(p, &l->text))
+    else if (!value_of(p, parser_take_name(p), &l->text))
         return false;
     l->is_open_after = take_adjacent(p, '*');
     /* Inside a word, a hyphen or an apostrophe separates as it does in documents. */
@@ -151,7 +157,7 @@ bool parser_take_text(struct query_parser *p, bool *is_void)
     if (next_is(p, '"') || next_is(p, '\'')) return take_phrase(p, is_void);
     if (!take_word(p, &l)) return false;
     struct query_node n = node_of(p, &l, false);
-    *is_void = n.kind == QUERY_WORD && is_stop_word(p, n.text);
+    *is_void = n.kind == QUERY_WORD && !p->query->strings.is_full && is_stop_word(p, n.text);
     if (*is_void) return true;
     if (n.kind == QUERY_WORD && !p->options->is_verbatim)
         n.stem = keep(p, search_stem(p->options->stemmer, n.text));
@@ -190,8 +196,11 @@ static bool take_tag(struct query_parser *p, struct literal *l)
 {
     if (parser_peek(p) == 'w' && str_begins(p->text, STR("w'"))) return take_wildcard(p, l);
     l->is_open_before = take_adjacent(p, '*');
-    if (p->options->parameters.at && take_adjacent(p, '$')) {
-        if (!take_parameter(p, &l->text)) return false;
+    if (p->options->parameters && take_adjacent(p, '$')) {
+        const struct query_parameter *found = search_parameter(p->options, parser_take_name(p),
+                                                               p->error);
+        if (!found) return false;
+        l->text = l->is_open_before || next_is(p, '*') ? found->pair[1] : found->trimmed;
     } else if (next_is(p, '"') || next_is(p, '\'')) {
         if (!take_quoted(p, &l->text)) return false;
         l->text = without_backslashes(p, l->text);
@@ -239,8 +248,7 @@ static bool read_bound(struct query_parser *p, str word, bool is_number, struct 
                          ? 2
                          : str_begins(out->text, STR("$"));
     if (name_at &&
-        !search_parameter(p->options, str_from(out->text.at + name_at, out->text.len - name_at),
-                          &out->text, p->error))
+        !value_of(p, str_from(out->text.at + name_at, out->text.len - name_at), &out->text))
         return false;
     if (is_number && !search_parse_number(out->text, &out->number))
         return search_fail(p->error, "ERR Syntax error: '%.*s' is not a number", SHOWN(out->text));

@@ -12,7 +12,8 @@ struct search_expression;
 struct search_names { /* what the names in an expression mean */
     /* Of `@name`, as an index into the row. False sets the error. */
     bool (*column)(void *context, str name, u32 *out);
-    bool (*parameter)(void *context, str name, str *out); /* of `$name`; likewise. Optional */
+    /* Of `$name`; likewise. The value must outlive the expression. Optional. */
+    bool (*parameter)(void *context, str name, str *out);
     void *context;
 };
 

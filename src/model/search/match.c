@@ -17,6 +17,8 @@ static bool continues_phrase(struct reader words, u8 field, str terms, struct do
     return true;
 }
 
+static bool spend(void *meter, size_t bytes) { return doc_spend(meter, bytes); }
+
 static bool term_matches(const struct search_schema *s, const struct query_node *n,
                          const struct search_term *t, str rest, struct doc_meter *meter)
 {
@@ -35,8 +37,13 @@ static bool term_matches(const struct search_schema *s, const struct query_node 
                (n->stem.at && !field_is(&s->fields[t->field], FIELD_NOSTEM) &&
                 str_equal(t->bytes, n->stem));
     case QUERY_PREFIX: return str_begins(t->bytes, n->text);
-    case QUERY_PATTERN:
-        return doc_spend(meter, n->text.len * t->bytes.len) && glob_match(n->text, t->bytes);
+    case QUERY_SUFFIX:
+        return t->bytes.len >= n->text.len &&
+               str_equal(str_from(t->bytes.at + t->bytes.len - n->text.len, n->text.len), n->text);
+    case QUERY_INFIX:
+        return !n->text.len || (t->bytes.len >= n->text.len &&
+                                memmem(t->bytes.at, t->bytes.len, n->text.at, n->text.len));
+    case QUERY_PATTERN: return glob_match_metered(n->text, t->bytes, spend, meter);
     case QUERY_PHRASE:
         words = reader_of(n->text);
         return str_equal(t->bytes, reader_str(&words, reader_u32(&words))) &&

@@ -1,6 +1,10 @@
 /* The operators of a query, by the shunting yard. Two operands side by side must both match. */
 #include "model/search/query_parser.h"
 
+#include "base/search.h"
+
+#include <stdlib.h>
+
 #define QUERY_BYTES_MAX MIB
 
 enum operator{ OP_BRACKET, OP_OR, OP_AND, OP_WORDS, OP_NOT, OP_OPTIONAL, OP_FIELD, OPERATORS };
@@ -103,15 +107,35 @@ const struct search_field *parser_field(struct query_parser *p, str name)
     return NULL;
 }
 
-bool search_parameter(const struct query_options *o, str name, str *out, struct search_error *error)
+/* ---- Parameters ---- */
+
+static int compare_parameters(const void *a, const void *b)
 {
-    for (const str *at = o->parameters.at; at && at < o->parameters.end; at += 2) {
-        if (!str_equal(at[0], name)) continue;
-        *out = at[1];
-        return true;
-    }
+    const struct query_parameter *x = a, *y = b;
+    int order = str_compare(x->pair[0], y->pair[0]);
+
+    return order ? order : (x->pair > y->pair) - (x->pair < y->pair);
+}
+
+/* A query can name a parameter thousands of times, so what does not depend on the use is done here. */
+void search_set_parameters(struct query_options *o, struct search_words pairs)
+{
+    o->parameters = mem_zalloc_array((size_t)(pairs.end - pairs.at) / 2 + 1, sizeof *o->parameters);
+    for (const str *at = pairs.at; at < pairs.end; at += 2)
+        o->parameters[o->parameter_count++] = (struct query_parameter){at, search_trim(at[1])};
+    qsort(o->parameters, o->parameter_count, sizeof *o->parameters, compare_parameters);
+}
+
+const struct query_parameter *search_parameter(const struct query_options *o, str name,
+                                               struct search_error *error)
+{
+    u32 at;
+
+    LOWER_BOUND(at, o->parameter_count, str_compare(o->parameters[at].pair[0], name) < 0);
+    if (at < o->parameter_count && str_equal(o->parameters[at].pair[0], name))
+        return &o->parameters[at];
     (void)search_fail(error, "ERR No such parameter '%.*s'", SHOWN(name));
-    return false;
+    return NULL;
 }
 
 /* ---- Operators ---- */

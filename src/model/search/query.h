@@ -20,6 +20,8 @@ enum query_kind {
     QUERY_PHRASE, /* `text` is words, each len:u32 and its bytes */
     QUERY_WORD,   /* a word of a text, or a tag. So are the rest */
     QUERY_PREFIX,
+    QUERY_SUFFIX,
+    QUERY_INFIX,
     QUERY_PATTERN, /* of base/glob.h */
 };
 
@@ -48,13 +50,19 @@ struct search_query { /* zero is empty */
     struct search_scratch strings;
 };
 
+struct query_parameter {
+    const str *pair; /* the name and the value, among the request's arguments */
+    str trimmed;     /* the value as a tag */
+};
+
 struct query_options {
     const struct search_schema *schema;
     u64 dialect;   /* 1 or 2 */
     u64 text_bits; /* where words without a field are looked for */
     bool is_verbatim, keeps_stop_words;
     struct search_stemmer *stemmer;
-    struct search_words parameters; /* names and values */
+    struct query_parameter *parameters; /* sorted by name; NULL: the request has no PARAMS */
+    u32 parameter_count;
 };
 
 /* All return false with the error set. */
@@ -63,8 +71,11 @@ bool search_query_parse(struct search_query *q, str text, const struct query_opt
 /* For the arguments FILTER and GEOFILTER: takes a field and its bounds, which must hold as well. */
 bool search_query_narrow(struct search_query *q, enum search_field_type type,
                          struct search_words *w, const struct query_options *o);
-bool search_parameter(const struct query_options *o, str name, str *out,
-                      struct search_error *error);
+/* `pairs` are names and values. The caller frees o->parameters. */
+void search_set_parameters(struct query_options *o, struct search_words pairs);
+/* The first of this name. NULL sets the error. */
+const struct query_parameter *search_parameter(const struct query_options *o, str name,
+                                               struct search_error *error);
 void search_query_done(struct search_query *q);
 
 /* ---- match.c ---- */

@@ -82,6 +82,7 @@ bool request_take_limit(struct search_step *sort, struct search_words *w)
 /* Steps use parameters, and PARAMS usually comes after them. */
 static bool find_parameters(struct search_request *r, struct search_words w)
 {
+    struct search_words pairs;
     i64 count;
 
     for (; w.end - w.at >= 2; w.at++) {
@@ -90,7 +91,9 @@ static bool find_parameters(struct search_request *r, struct search_words w)
         if (count % 2 || count > PARAMETERS_MAX)
             return search_fail(w.error, "ERR PARAMS needs pairs of a name and a value, at most %d",
                                PARAMETERS_MAX / 2);
-        return words_list(&w, "PARAMS", &r->options.parameters);
+        if (!words_list(&w, "PARAMS", &pairs)) return false;
+        search_set_parameters(&r->options, pairs);
+        return true;
     }
     return true;
 }
@@ -317,4 +320,5 @@ void search_request_done(struct search_request *r)
     mem_free(r->columns);
     mem_free(r->steps);
     mem_free(r->in_keys);
+    mem_free(r->options.parameters);
 }
