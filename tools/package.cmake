@@ -29,10 +29,11 @@ set(CPACK_GENERATOR DEB)
 set(CPACK_PACKAGE_NAME quorate)
 set(CPACK_PACKAGE_VERSION ${version})
 set(CPACK_PACKAGE_CONTACT "The Quorate project <maintainers@quorate.invalid>")
-set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "durable distributed database that speaks the Redis protocol")
+file(STRINGS src/cli/common/commands.h summary REGEX "define QUORATE_SUMMARY")
+string(REGEX REPLACE ".*\"(.*)\".*" "\\1" CPACK_PACKAGE_DESCRIPTION_SUMMARY "${summary}")
 set(CPACK_DEBIAN_PACKAGE_DESCRIPTION "Replicates data across machines, and acknowledges a write once a majority
- has it on disk. Works with unmodified Redis clients. Rebalances and repairs
- its replicas automatically.")
+ has it on disk. Works with unmodified clients. Rebalances and repairs its
+ replicas automatically.")
 set(CPACK_INSTALL_CMAKE_PROJECTS "${CMAKE_BINARY_DIR};quorate;Unspecified;/;${CMAKE_BINARY_DIR};quorate;debian;/")
 set(CPACK_SET_DESTDIR ON)
 set(CPACK_INSTALL_PREFIX /usr)

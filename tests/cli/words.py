@@ -6,6 +6,7 @@ import signal
 import subprocess
 import urllib.parse
 import urllib.request
+from pathlib import Path
 
 from lib.cluster import ROOT, Cluster, binary
 from lib.report import WATCHDOG, expect, wait_until
@@ -128,7 +129,22 @@ def failures_are_json_where_that_was_asked(directory):
     expect(asked > 20, f"{asked} were asked")
 
 
+def descriptions_agree(directory):
+    summary = quorate("--help")[1].splitlines()[0].removeprefix("quorate: a ").removesuffix(".")
+    expect(all(name in summary for name in ("Redis", "etcd", "Kafka", "S3")), summary)
+    expect(quorate("help", "--man", directory)[0] == 0, "the manual pages are not written")
+    package = Path(binary()).with_name("CPackConfig.cmake")  # only in a build directory
+    lines = {Path(directory, "quorate.1"): f"quorate \\- a {summary}",
+             Path(ROOT, "share/helm/quorate/Chart.yaml"): f"description: A {summary}",
+             Path(ROOT, "share/systemd/quorate.service"): f"Description=Quorate, a {summary}"}
+    if package.exists():
+        lines[package] = f'set(CPACK_PACKAGE_DESCRIPTION_SUMMARY "{summary}")'
+    for path, line in lines.items():
+        expect(line in path.read_text(encoding="utf-8").splitlines(), f"{path} lacks {line!r}")
+
+
 CASES = [
+    ("the help, the manual page, the package and the chart have one description", descriptions_agree),
     ("a log is JSON where that was asked for, and rotates", a_log_is_json_and_rotates),
     ("a file of settings is checked before it is used", a_file_is_checked_before_it_is_used),
     ("a node tells its settings, and names to shells; who drops is asked", a_node_tells_its_settings_and_names),

@@ -1,6 +1,6 @@
 apiVersion: v2
 name: quorate
-description: A durable distributed database that speaks the Redis protocol
+description: A distributed database that speaks the Redis, etcd, Kafka and S3 protocols
 type: application
 version: 0.1.0
 appVersion: 0.1.0

@@ -7,7 +7,7 @@
 
 static void print_all(void)
 {
-    printf("quorate: a distributed, durable data store that speaks the Redis protocol.\n\n"
+    printf("quorate: a " QUORATE_SUMMARY ".\n\n"
            "Usage: quorate COMMAND [FLAGS]\n\n");
     for (const struct command *c = commands_table; c->name; c++)
         printf("  %-15s %s\n", c->name, c->summary);

@@ -68,11 +68,11 @@ static void put_settings(FILE *to)
 
 static void put_program(FILE *to)
 {
-    put_head(to, "quorate", "a distributed, durable data store that speaks the Redis protocol");
+    put_head(to, "quorate", "a " QUORATE_SUMMARY);
     fputs(".SH SYNOPSIS\n"
           "\\fBquorate\\fR \\fICOMMAND\\fR [\\fIFLAGS\\fR]\n"
           ".SH DESCRIPTION\n"
-          "Quorate is a distributed data store that speaks the Redis protocol. By default, a write "
+          "Quorate is a " QUORATE_SUMMARY ". By default, a write "
           "is acknowledged when a majority of replicas have it on disk, and reads are "
           "linearizable. Any node serves any key.\n"
           ".PP\n"
