@@ -8,11 +8,13 @@ import tempfile
 
 from lib.cluster import ROOT, Cluster
 from lib.patience import administer
-from lib.report import Failed, Skip, wait_until
+from lib.report import WATCHDOG, Failed, Skip, wait_until
 
 RELEASED = "899dde3"  # the first release, of format level 1
 LEVEL_2 = "8a6c1c4"
-VARIABLES = {RELEASED: "QUORATE_RELEASED", LEVEL_2: "QUORATE_RELEASED_8A6C1C4"}
+LEVEL_3 = "8547c5c2"
+VARIABLES = {RELEASED: "QUORATE_RELEASED", LEVEL_2: "QUORATE_RELEASED_8A6C1C4", LEVEL_3: "QUORATE_RELEASED_8547C5C2"}
+CACHE = os.path.join(os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache"), "quorate", "released")
 BUILD_SECONDS = 1800
 
 
@@ -30,28 +32,32 @@ def _sources(release, into):
 
 
 def released_binary(release=RELEASED):
-    """Built once, in a folder of its own beside the other builds."""
+    """Built once into the user's cache, which all checkouts share."""
     given = os.environ.get(VARIABLES[release])
     if given:
         return os.path.abspath(given)
-    place = os.path.join(ROOT, f"build-{release}")
-    os.makedirs(place, exist_ok=True)
-    with open(os.path.join(place, "lock"), "w") as lock:
+    program = os.path.join(CACHE, release, "quorate")
+    os.makedirs(os.path.dirname(program), exist_ok=True)
+    with open(f"{program}.lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # suites run at the same time
-        return _built(release, place)
-
-
-def _built(release, place):
-    program = os.path.join(place, "out", "quorate")
-    if os.access(program, os.X_OK):
-        return program
-    _sources(release, os.path.join(place, "source"))
-    made = _run(["cmake", "-S", os.path.join(place, "source"), "-B", os.path.join(place, "out"), "-G", "Ninja"], 120)
-    if not made.returncode:
-        made = _run(["ninja", "-C", os.path.join(place, "out"), "quorate"], BUILD_SECONDS)
-    if made.returncode or not os.access(program, os.X_OK):
-        raise Failed(f"the released program does not build: {(made.stdout + made.stderr)[-300:]}")
+        # After an update of the system, the libraries of a cached program may be gone.
+        if not os.path.exists(program) or _run([program, "--help"], WATCHDOG).returncode:
+            _build(release, program)
     return program
+
+
+def _build(release, program):
+    """Without optimisation, debug information and warnings. The objects are not kept."""
+    with tempfile.TemporaryDirectory(dir=os.path.dirname(program)) as place:
+        source, out = os.path.join(place, "source"), os.path.join(place, "out")
+        _sources(release, source)
+        made = _run(["cmake", "-S", source, "-B", out, "-G", "Ninja", "-DCMAKE_BUILD_TYPE=None",
+                     "-DCMAKE_C_FLAGS=-w -pipe", "-DCMAKE_CXX_FLAGS=-w -pipe"], BUILD_SECONDS)
+        if not made.returncode:
+            made = _run(["ninja", "-C", out, f"-j{len(os.sched_getaffinity(0))}", "quorate"], BUILD_SECONDS)
+        if made.returncode:
+            raise Failed(f"the released program does not build: {(made.stdout + made.stderr)[-300:]}")
+        os.replace(os.path.join(out, "quorate"), program)
 
 
 @functools.cache
