@@ -20,9 +20,9 @@ from lib.resp import RespError
 ENGINES = ("default", "orders", "eventual", "causal", "registers")
 
 
-def unpack(directory, name):
+def unpack(directory, name, data=DATA):
     place = tempfile.mkdtemp(prefix=name, dir=directory)
-    archive = os.path.join(DATA, f"{name}.tar.xz")
+    archive = os.path.join(data, f"{name}.tar.xz")
     subprocess.run(["tar", "-xJf", archive, "-C", place], check=True, timeout=60)
     with open(os.path.join(place, "expected.json"), encoding="ascii") as f:
         return place, json.load(f)
@@ -60,11 +60,12 @@ def expect_feed(cluster, changes):
         )
 
 
-def expect_user(node):
+def expect_user(node, reads):
+    value = by_command(reads)["default: GET plain:string"].encode()
     with node.client() as client:
         expect(isinstance(client.call("AUTH", "ann", "wrong"), RespError), "any password is taken")
         client.must("AUTH", "ann", "secret")
-        expect(client.call("GET", "plain:string") == b"newer", "the user cannot read its key")
+        expect(client.call("GET", "plain:string") == value, "the user cannot read its key")
         refusal = client.call("GET", "ttl:string")
         expect(ledger.name(refusal) == "NOPERM", f"the user reads another key: {refusal!r}")
 
@@ -83,7 +84,7 @@ def expect_whole(cluster, expected, when):
     one = cluster.node(1)
     expect_sessions(one, expected["sessions"])
     expect_feed(cluster, expected["feed"])
-    expect_user(one)
+    expect_user(one, expected["reads"])
     if "ledger-id" in expected:
         expect_ledger_proof(cluster, expected["ledger-id"])
 
@@ -148,10 +149,9 @@ def check_directories(directory, name, nodes):
         expect_reads(cluster, after_the_deadline(unchanged + changed), "after the deadline")
 
 
-def restore(cluster, directory, name):
-    place, expected = unpack(directory, name)
+def restore(cluster, place, expected, encrypted=False):
     backup = os.path.join(place, "backup")
-    keys = level2.backup_key_flags(place) if name == "encrypted" else []
+    keys = level2.backup_key_flags(place) if encrypted else []
     verified = run_limited([cluster.binary, "backup", "verify", backup, *keys])
     expect(verified.returncode == 0, f"backup verify: {verified.stdout}{verified.stderr}")
     cluster.quorate("restore", backup, "--accept-risk", *keys)
@@ -164,7 +164,8 @@ def check_backup(directory, name):
     with level2.cluster_at(tempfile.mkdtemp(prefix="target", dir=directory), 1) as cluster:
         level2.start_on_day(cluster, 5, time.time())
         administer(cluster, "settings", "clock-bound=0")
-        increment_old_counters(cluster, restore(cluster, directory, name))
+        reads = restore(cluster, *unpack(directory, name), encrypted=name == "encrypted")
+        increment_old_counters(cluster, reads)
 
 
 def check_backup_at_level_2(directory):
@@ -176,7 +177,7 @@ def check_backup_at_level_2(directory):
             administer(cluster, "ks", "drop", keyspace, "--yes")
         with cluster.node(1).client() as client:
             client.must("FLUSHALL")
-        reads = restore(cluster, directory, "cluster")
+        reads = restore(cluster, *unpack(directory, "cluster"))
         level = raise_level(cluster)
         write_everywhere(cluster)
         expect_reads(cluster, reads, f"at level {level}")

@@ -1,4 +1,4 @@
-"""What the maker and the checks of the 8a6c1c4 fixtures share.
+"""What the makers and the checks of the fixtures of 8a6c1c4 and later releases share.
 
 A fixture's expected.json has *reads*: [keyspace, command, reply of the released program]."""
 
@@ -18,10 +18,10 @@ MASTER_KEY = "5a" * 32
 LEADERLESS = ("eventual", "causal")
 
 
-def cluster_at(directory, nodes, program=None, encrypted=False):
+def cluster_at(directory, nodes, program=None, encrypted=False, kind=Cluster):
     if not os.path.exists(FAKETIME):
         raise Skip(f"there is no {FAKETIME}: keys with a TTL cannot be compared")
-    cluster = Cluster(directory, nodes, flags=FLAGS, binary_file=program)
+    cluster = kind(directory, nodes, flags=FLAGS, binary_file=program)
     if encrypted:
         cluster.flags += master_key_flags(directory)
     return cluster

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""Make the fixtures of this folder with the released program: `make.py [single] [three] [contract]` writes data/NAME.tar.xz, a directory
-of each node and what was in it, and data/contract.json. Its clocks say 2024 (libfaketime). Once made they stay: they are
+"""Make the fixtures of this folder with the released program: `make.py [single] [three]` writes data/NAME.tar.xz, a directory
+of each node and what was in it. Its clocks say 2024 (libfaketime). Once made they stay: they are
 what users have on their disks."""
 import json
 import os
@@ -10,10 +10,9 @@ import sys
 import tempfile
 import time
 
-import contract
 from content import FLAGS, WRITTEN_AT, clock, rows, shape
-from lib.cluster import ROOT, Cluster
-from lib.released import RELEASED, released_binary
+from lib.cluster import Cluster
+from lib.released import released_binary
 from lib.report import expect, wait_until
 from lib.resp import RespError
 
@@ -226,19 +225,7 @@ def make_three(directory, program):
         pack("three", cluster, cluster.nodes, expected)
 
 
-def write_contract(directory, program):
-    with Cluster(os.path.join(directory, "contract"), 1, binary_file=program) as cluster:
-        cluster.start()
-        errors = subprocess.run(["git", "-C", ROOT, "show", f"{RELEASED}:docs/formats/errors.md"], capture_output=True, check=True).stdout
-        document = os.path.join(directory, "errors.md")
-        with open(document, "wb") as f:
-            f.write(errors)
-        with open(os.path.join(HERE, "data", "contract.json"), "w", encoding="ascii") as f:
-            json.dump(contract.collect(cluster, document), f, indent=1, sort_keys=True)
-            f.write("\n")
-
-
-MAKERS = {"single": make_single, "three": make_three, "contract": write_contract}
+MAKERS = {"single": make_single, "three": make_three}
 BEGAN = time.time()
 
 if __name__ == "__main__":

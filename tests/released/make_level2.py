@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""Write the fixtures in data/8a6c1c4 with that release: `make_level2.py [cluster] [encrypted]
-[contract]`. They are made once and never again."""
+"""Write the fixtures in data/8a6c1c4 with that release: `make_level2.py [cluster] [encrypted]`.
+They are made once and never again."""
 
 import contextlib
 import json
@@ -10,13 +10,11 @@ import sys
 import tempfile
 import time
 
-import contract
 import level2
 from content import WRITTEN_AT, shape
 from level2 import DATA, DAY, DEADLINE_MS, LEADERLESS, ask, connect
 from make import call_sessions, groups
 
-from lib.cluster import ROOT, Cluster
 from lib.released import LEVEL_2, released_binary
 from lib.report import expect, wait_until
 from lib.resp import RespError
@@ -73,7 +71,9 @@ def fill(cluster, keyspace):
     lifetimes = ["plain", "large", "ttl", "persisted", "deleted", "expired"]
     keys = [(life, kind, f"{life}:{kind}") for life in lifetimes for kind in kinds_of(keyspace)]
     # 200 elements need several pages. Encrypted files and leaderless rows do not compress well.
-    large = 10 if len(cluster.nodes) == 1 or keyspace in LEADERLESS else 200
+    is_encrypted = "--master-key-file" in cluster.flags
+    has_pages = keyspace == "default" or not (is_encrypted or keyspace in LEADERLESS)
+    large = 200 if has_pages and len(cluster.nodes) > 1 else 10
     for node in cluster.nodes:
         commands = []
         for life, kind, key in keys:
@@ -242,10 +242,23 @@ def leave_prepared(cluster, expected):
     expected["reads"] += [["bank", ["GET", key[name]], value] for name, value in balances.items()]
 
 
-def pack(name, cluster, expected, *more):
+def finish_cluster(cluster, expected):
+    """Add what needs four nodes, and kill them."""
+    fill_ledger(cluster, expected)
+    cluster.quorate("rebalance", "pause")
+    wait_until(
+        lambda: not any(g["operation"] for g in cluster.ask("/v1/groups")["groups"]),
+        "no replica is moving",
+    )
+    expected["shape"] = shape(cluster.node(1))
+    leave_prepared(cluster, expected)
+
+
+def pack(data, name, cluster, expected, *more):
     with open(os.path.join(cluster.dir, "expected.json"), "w", encoding="ascii") as f:
         json.dump(expected, f, sort_keys=True)
-    target = os.path.join(DATA, f"{name}.tar")
+    os.makedirs(data, exist_ok=True)
+    target = os.path.join(data, f"{name}.tar")
     names = ["expected.json", "backup", *more, *(f"node{node.id}" for node in cluster.nodes)]
     options = ["--sort=name", "--owner=0", "--group=0", "--numeric-owner", "--mtime=@0"]
     options.append("--exclude=reserve")  # 12 MiB of random bytes, which a node writes again
@@ -259,15 +272,8 @@ def make_cluster(directory, program):
         level2.start_on_day(cluster, 0, time.time())
         cluster.make_keyspace("bank", "partitions=hash:4", "replicas=1", "--accept-risk")
         expected = populate(cluster, [], [])
-        fill_ledger(cluster, expected)
-        cluster.quorate("rebalance", "pause")
-        wait_until(
-            lambda: not any(g["operation"] for g in cluster.ask("/v1/groups")["groups"]),
-            "no replica is moving",
-        )
-        expected["shape"] = shape(cluster.node(1))
-        leave_prepared(cluster, expected)
-        pack("cluster", cluster, expected)
+        finish_cluster(cluster, expected)
+        pack(DATA, "cluster", cluster, expected)
 
 
 def make_encrypted(directory, program):
@@ -277,25 +283,12 @@ def make_encrypted(directory, program):
         expected = populate(cluster, settings, level2.backup_key_flags(directory))
         expected["shape"] = shape(cluster.node(1))
         cluster.kill_all()
-        pack("encrypted", cluster, expected, "backup.keys")
+        pack(DATA, "encrypted", cluster, expected, "backup.keys")
 
 
-def make_contract(directory, program):
-    with Cluster(directory, 1, binary_file=program) as cluster:
-        cluster.start()
-        errors = os.path.join(directory, "errors.md")
-        with open(errors, "wb") as f:
-            show = ["git", "-C", ROOT, "show", f"{LEVEL_2}:docs/formats/errors.md"]
-            subprocess.run(show, stdout=f, check=True)
-        with open(os.path.join(DATA, "contract.json"), "w", encoding="ascii") as f:
-            json.dump(contract.collect(cluster, errors), f, indent=1, sort_keys=True)
-            f.write("\n")
-
-
-MAKERS = {"cluster": make_cluster, "encrypted": make_encrypted, "contract": make_contract}
+MAKERS = {"cluster": make_cluster, "encrypted": make_encrypted}
 
 if __name__ == "__main__":
-    os.makedirs(DATA, exist_ok=True)
     for wanted in sys.argv[1:] or MAKERS:
         with tempfile.TemporaryDirectory() as work:
             MAKERS[wanted](work, released_binary(LEVEL_2))

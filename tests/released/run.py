@@ -2,16 +2,21 @@
 """What the released program left on disks, and what its users rely on, against today's: directories of a node and of a cluster, a
 backup, and every command, flag, route and shape of a reply. README.md says how the fixtures are made. Ends with `N passed,
 N failed, N skipped`."""
+import copy
+import functools
 import json
+import operator
 import os
 import subprocess
 import tempfile
 import time
 
 import check_level2
+import check_level3
 import contract
 from content import FAKETIME, FLAGS, WRITTEN_AT, clock, differing, expect_equal, expect_sessions, is_known, rows, shape
-from lib.cluster import LONG_REQUEST_TIMEOUT, ROOT, Cluster, binary, run_limited
+from lib.cluster import Cluster, binary, run_limited
+from lib.released import LEVEL_2, LEVEL_3, RELEASED
 from lib.report import Skip, expect, run_cases, wait_until
 
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -86,22 +91,39 @@ def a_backup(directory):
         expect_equal(without_encodings(rows(one)), without_encodings(expected["backup"]), "rows of the backup")
 
 
+@functools.cache
+def todays_contract(directory):
+    return contract.collect(os.path.join(directory, "contract"))
+
+
 def the_contract(directory):
-    with Cluster(os.path.join(directory, "contract"), 1, flags=LONG_REQUEST_TIMEOUT) as cluster:
-        cluster.start()
-        today = contract.collect(cluster, os.path.join(ROOT, "docs/reference/errors.md"))
-    for name in "contract.json", "8a6c1c4/contract.json":
-        with open(os.path.join(HERE, "data", name), encoding="ascii") as f:
-            lost = contract.missing(today, json.load(f))
-        expect(not lost, f"{len(lost)} things that programs may rely on are not as in {name}: {lost[:12]}")
+    for release in contract.FILES:
+        lost = contract.missing(todays_contract(directory), contract.recorded(release))
+        expect(not lost, f"{len(lost)} things that programs may rely on are not as in {release}: {lost[:12]}")
+
+
+def planted_omissions(directory):
+    omissions = [(RELEASED, "command line", "start", "flags", "--dir"), (RELEASED, "redis", "commands", "get"),
+                 (RELEASED, "admin", "routes", "POST /v1/settings"), (LEVEL_2, "command line", "saga"),
+                 (LEVEL_2, "settings", "keyspace", "sloppy"), (LEVEL_3, "command line", "start", "flags", "--s3-domain"),
+                 (LEVEL_3, "admin", "routes", "GET /v1/topics"), (LEVEL_3, "metrics", "process_max_fds"),
+                 (LEVEL_3, "reference", "choices", "residency", "strict"), (LEVEL_3, "kafka", "0", "v9")]
+    for release, *path, name in omissions:
+        today = copy.deepcopy(todays_contract(directory))
+        place = functools.reduce(operator.getitem, path, today)
+        del place[place.index(name) if isinstance(place, list) else name]
+        lost = contract.missing(today, contract.recorded(release))
+        expect(any(f"{name} is gone" in line for line in lost), f"the contract of {release} does not miss {name} in {path}")
 
 
 CASES = [
     ("commands, flags, routes and answers are those released, or more", the_contract),
+    ("the contracts notice a missing flag, command, route, metric or setting", planted_omissions),
     ("a directory of one released node is whole", a_directory_of_one_node),
     ("the directories of a released cluster are whole", directories_of_a_cluster),
     ("a released backup is restored", a_backup),
     *check_level2.CASES,
+    *check_level3.CASES,
 ]
 
 
