@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Commands and options of format level 3, while a cluster is upgraded from release 8a6c1c4.
 Until the level is raised a new node refuses them, and a script that uses them ends exactly as it
-does on that release."""
+does on that release. level4.py has the cases of the level after it."""
 
 import os
 import shlex
@@ -9,6 +9,7 @@ import sys
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), ".."))
 import buckets
+import level4
 import metadata
 import topics
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, binary
@@ -252,6 +253,10 @@ def check_accepted(node):
 
 
 def body(suite):
+    with suite.case("release 8547c5c2 restores a new cluster's backup that has no newer format"):
+        level4.check_backup(suite.dir)
+    with suite.case("a mirror may be at a higher level than its source, but cannot switch there"):
+        level4.check_links(suite.dir)
     old = released_binary(LEVEL_2)
     with Cluster(suite.dir, 4, LONG_REQUEST_TIMEOUT, binary_file=old, extra_ports=4) as cluster:
         leader = cluster.start()
