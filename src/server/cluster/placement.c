@@ -490,6 +490,14 @@ static bool is_old_map(const struct cluster *c, u64 epoch)
     return epoch < u64_max(c->placement.epoch, c->replicas->epoch) && !MUTANT(old_map_carried_out);
 }
 
+/* The upper half of a split votes as soon as its parent has applied the split, before the map has it. */
+static bool may_have_had_child(const struct cluster *c, const struct core_part *p)
+{
+    return p->op.kind == CORE_OP_SPLIT && p->op.begun <= c->readiness.start_epoch;
+}
+
+/* A replica that starts after the log is trusted again counts as one that never promised anything. So
+ * the map must name every replica that an earlier life of this node can have had. */
 bool cluster_has_all_replicas(const struct cluster *c)
 {
     const struct core *map = map_newest(c->map);
@@ -499,12 +507,14 @@ bool cluster_has_all_replicas(const struct cluster *c)
     if (!c->placement.epoch || c->placement.epoch != map_epoch(c->map) ||
         is_old_map(c, c->placement.epoch))
         return false;
+    if (!c->readiness.start_epoch || c->placement.epoch < c->readiness.start_epoch) return false;
     const struct core_part *const *parts = core_parts(map, &count);
     for (u32 i = 0; i < count; i++) {
         const struct core_member *m = parts[i]->is_chunk_group ? NULL : member_here(c, parts[i]);
         const struct replica_row *row = m ? replicas_find(c->replicas, parts[i]->id) : NULL;
         const struct partition *h = m ? parts_find(c->parts, parts[i]->id) : NULL;
         if (m && (!row || row->replica != m->replica || !h || !h->part)) return false;
+        if (m && may_have_had_child(c, parts[i])) return false;
     }
     return true;
 }

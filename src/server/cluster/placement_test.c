@@ -222,6 +222,7 @@ TEST(placement, all_replicas_of_the_newest_map_are_here)
 {
     struct cluster *c = lone_open();
 
+    c->readiness.start_epoch = map_epoch(c->map);
     CHECK(!cluster_has_all_replicas(c));
     placement_turn(c);
     CHECK(!cluster_has_all_replicas(c)); /* noted, and not running */
@@ -234,6 +235,41 @@ TEST(placement, all_replicas_of_the_newest_map_are_here)
     CHECK(cluster_has_all_replicas(c));
     lone.host.replicas.epoch = map_epoch(c->map) + 1; /* a newer one is known to be */
     CHECK(!cluster_has_all_replicas(c));
+    lone_close();
+}
+
+/* The map in a directory that was copied back lacks the partitions that were created since. */
+TEST(placement, an_unconfirmed_map_may_lack_replicas_that_have_voted)
+{
+    struct cluster *c = lone_open();
+
+    placement_turn(c);
+    host_what_was_started();
+    CHECK(!cluster_has_all_replicas(c));
+    c->readiness.start_epoch = map_epoch(c->map) + 1;
+    CHECK(!cluster_has_all_replicas(c));
+    c->readiness.start_epoch = map_epoch(c->map);
+    CHECK(cluster_has_all_replicas(c));
+    lone_close();
+}
+
+TEST(placement, the_upper_half_of_an_unfinished_split_may_have_voted)
+{
+    struct cluster *c = lone_open();
+
+    LONE_DO(.op = CORE_PART_BEGIN, .kind = CORE_OP_SPLIT, .part = ORDERS, .epoch = lone_part()->epoch, .slot = 8192);
+    placement_turn(c);
+    host_what_was_started();
+    c->readiness.start_epoch = map_epoch(c->map) - 1; /* the split began in this life */
+    CHECK(cluster_has_all_replicas(c));
+    c->readiness.start_epoch = map_epoch(c->map);
+    CHECK(!cluster_has_all_replicas(c));
+    lone_step(CORE_PART_STEP, CORE_STEP_PREPARED);
+    lone_step(CORE_PART_DONE, 0);
+    later(c);
+    CHECK(!cluster_has_all_replicas(c));
+    host_what_was_started();
+    CHECK(cluster_has_all_replicas(c));
     lone_close();
 }
 
@@ -504,6 +540,8 @@ RUN(placement, a_replica_is_deleted_only_after_it_has_released_its_followers),
           RUN(placement, a_replica_that_comes_to_a_running_group_learns_its_members_from_the_log),
           RUN(placement, a_replica_that_comes_while_another_goes_is_started),
           RUN(placement, all_replicas_of_the_newest_map_are_here),
+          RUN(placement, an_unconfirmed_map_may_lack_replicas_that_have_voted),
+          RUN(placement, the_upper_half_of_an_unfinished_split_may_have_voted),
           RUN(placement, a_list_of_members_is_kept_with_its_epoch),
           RUN(placement, a_node_tells_its_rack_where_the_map_has_another),
           RUN(placement, an_upper_half_of_the_default_keyspace_waits_for_its_split),
