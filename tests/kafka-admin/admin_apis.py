@@ -105,6 +105,17 @@ def racing_creations(cluster):
     same(errors, [Error.NONE] + [Error.TOPIC_ALREADY_EXISTS] * 5)
 
 
+def first_leaders(cluster):
+    def listed(name):
+        found = cluster.call("Metadata", 12, topics=[{"name": name}],
+                             allow_auto_topic_creation=True).topics[0]
+        return not found.error_code and found.partitions
+
+    for number in range(6):
+        partition, = wait_until(lambda n=number: listed(f"fresh-{n}"), "the topic is listed", 0.001)
+        expect(partition.leader_id > 0, f"a partition is listed without a leader: {partition}")
+
+
 def first_use(cluster):
     def ask(name, may_create=True):
         return cluster.call("Metadata", 12, topics=[{"name": name}],
@@ -311,6 +322,7 @@ CASES = [
     ("CreateTopics creates, validates and refuses", creation),
     ("CreateTopics through all nodes at once creates one topic", racing_creations),
     ("a topic is created on first use, if client and cluster allow it", first_use),
+    ("a topic that is created on first use is listed only with its leader", first_leaders),
     ("a deleted and recreated topic has no records, settings or offsets", delete_and_recreate),
     ("CreatePartitions adds partitions, and keeps the records", more_partitions),
     ("settings of a topic change, and take effect", topic_settings),

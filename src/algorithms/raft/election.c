@@ -5,6 +5,7 @@
  * included: the candidate counts itself when the host reports RAFT_SAVED. */
 #include "algorithms/raft/raft_internal.h"
 
+#include "algorithms/raft/new_group.h"
 #include "base/hash.h"
 
 static const u32 may_become[RAFT_ROLES] = {
@@ -26,6 +27,8 @@ static void draw_deadline(struct raft *r)
     /* Who promised longer than its own settings say would ask in vain: the others have promised the same. */
     e->deadline = u64_max(r->now, e->votes_from - u64_min(e->votes_from, o->election_timeout_min)) + wait;
 }
+
+#define PREVOTE_REPEAT_MIN (5 * NANOS_MS)
 
 #define PATIENCE_MAX 3 /* times that the wait doubles */
 
@@ -126,6 +129,33 @@ void election_boot(struct raft *r, nanos booted_at)
         e->deadline = booted_at; /* nobody to wait for */
 }
 
+void raft_boot_new_group(struct raft *r, nanos node_started_at, bool campaigns_first)
+{
+    struct election *e = &r->election;
+    const struct raft_options *o = &r->options;
+
+    assert(node_started_at <= r->now);
+    if (own_term(r) || !election_may_campaign(r)) return;
+    e->votes_from = u64_min(e->votes_from, node_started_at + u64_max(o->lease, o->promised));
+    if (!campaigns_first) return;
+    e->first_from = u64_max(r->now, e->votes_from);
+    e->first_until = e->first_from + o->election_timeout_min;
+    e->deadline = u64_min(e->deadline, e->first_from);
+}
+
+static bool is_first_candidate(const struct raft *r)
+{
+    return !own_term(r) && r->now < r->election.first_until;
+}
+
+/* The other founders start a little later, and until then their nodes drop the request. */
+static void repeat_prevote_soon(struct raft *r)
+{
+    struct election *e = &r->election;
+
+    e->deadline = r->now + u64_max(PREVOTE_REPEAT_MIN, (r->now - u64_min(r->now, e->first_from)) / 2);
+}
+
 /* Ask every other voter. A real candidacy's requests wait for the own vote on disk. */
 static void ask_votes(struct raft *r, bool pre)
 {
@@ -180,6 +210,7 @@ static void campaign_before_voting(struct raft *r)
     e->by_transfer = e->by_recovery = false;
     e->granted = BIT(r->membership.self); /* a pre-vote promises nothing, so nothing is saved */
     draw_deadline(r);
+    if (is_first_candidate(r)) repeat_prevote_soon(r);
     ask_votes(r, true);
     count_votes(r);
 }
@@ -259,6 +290,11 @@ void election_on_tick(struct raft *r)
     if (MUTANT(campaigns_against_supported_leader)) promised = false;
     if (promised) {
         e->deadline = NANOS_NEVER; /* until the support is withdrawn, or the leader releases us */
+        return;
+    }
+    if (is_first_candidate(r) && (e->disk_full || e->holds_back)) {
+        e->first_until = 0;
+        draw_deadline(r);
         return;
     }
     /* A disk that does not answer must not raise the term again and again: its votes never leave. */

@@ -1,6 +1,85 @@
 #include "algorithms/raft/testing/raft_fixture.h"
 
+#include "algorithms/raft/new_group.h"
 #include "base/prng.h"
+
+/* ---- a new group */
+
+static struct fixture new_founder(struct fixture_setup setup, nanos uptime, bool campaigns_first)
+{
+    struct fixture f = fixture_new(setup);
+
+    f.now -= default_options().lease; /* back to the boot */
+    raft_boot_new_group(f.r, f.now - uptime, campaigns_first);
+    return f;
+}
+
+TEST(election, the_first_candidate_of_a_new_group_asks_at_once_and_again)
+{
+    struct fixture f = new_founder((struct fixture_setup){0}, NANOS_SEC, true);
+    tick_after(&f, 0);
+    CHECK(sent(&f, RAFT_VOTE, 2)->vote.pre);
+    u32 rounds = 1;
+    for (nanos end = f.now + 300 * MS; raft_deadline(f.r) < end; rounds++) {
+        tick_after(&f, raft_deadline(f.r) - f.now);
+        CHECK(sent(&f, RAFT_VOTE, 2)->vote.pre);
+    }
+    CHECK(rounds > 5 && rounds < 20);
+    tick_after(&f, raft_deadline(f.r) - f.now);
+    CHECK(raft_deadline(f.r) >= f.now + 300 * MS); /* from now on as any other */
+    fixture_done(&f);
+}
+
+TEST(election, the_only_founder_of_a_new_group_leads_at_once)
+{
+    struct fixture f = new_founder((struct fixture_setup){.nodes = 1}, NANOS_SEC, true);
+    tick_after(&f, 0);
+    saved(&f);
+    CHECK(raft_is_leader(f.r));
+    fixture_done(&f);
+}
+
+TEST(election, other_founders_of_a_new_group_vote_at_once_and_keep_their_timeout)
+{
+    struct fixture f = new_founder((struct fixture_setup){0}, NANOS_SEC, false);
+    CHECK(raft_deadline(f.r) >= f.now + 300 * MS);
+    receive(&f, vote(2, 1, "0/0"));
+    CHECK(held(&f, RAFT_VOTE_REPLY, 2)->vote_reply.granted);
+    fixture_done(&f);
+}
+
+/* A heartbeat is answered before anything is on disk, so even an empty replica may have promised. */
+TEST(election, a_new_group_keeps_the_promise_from_before_the_start_of_its_node)
+{
+    struct fixture f = new_founder((struct fixture_setup){0}, 100 * MS, true);
+    CHECK_EQ(raft_deadline(f.r), f.now + 200 * MS);
+    receive(&f, vote(2, 1, "0/0"));
+    CHECK(!held(&f, RAFT_VOTE_REPLY, 2));
+    fixture_done(&f);
+}
+
+TEST(election, a_replica_with_a_past_is_no_new_founder)
+{
+    const struct fixture_setup pasts[] = {{.term = 1}, {.impaired = true}, {.joining = true}};
+
+    for (size_t i = 0; i < ARRAY_LEN(pasts); i++) {
+        struct fixture f = new_founder(pasts[i], NANOS_SEC, true);
+        CHECK(raft_deadline(f.r) >= f.now + 300 * MS);
+        receive(&f, vote(2, 2, "0/0"));
+        CHECK(!held(&f, RAFT_VOTE_REPLY, 2));
+        fixture_done(&f);
+    }
+}
+
+TEST(election, a_first_candidate_with_a_full_disk_lets_others_go_first)
+{
+    struct fixture f = new_founder((struct fixture_setup){0}, NANOS_SEC, true);
+    disk_full(&f, true);
+    tick_after(&f, 0);
+    CHECK_EQ(raft_role(f.r), RAFT_FOLLOWER);
+    CHECK(raft_deadline(f.r) >= f.now + 600 * MS);
+    fixture_done(&f);
+}
 
 /* ---- votes */
 
@@ -615,6 +694,12 @@ int main(void)
         RUN(election, a_leader_without_answers_steps_down),
         RUN(election, one_of_two_followers_is_enough_to_stay),
         RUN(election, a_candidate_does_not_campaign_again_before_its_term_is_saved),
+        RUN(election, the_first_candidate_of_a_new_group_asks_at_once_and_again),
+        RUN(election, the_only_founder_of_a_new_group_leads_at_once),
+        RUN(election, other_founders_of_a_new_group_vote_at_once_and_keep_their_timeout),
+        RUN(election, a_new_group_keeps_the_promise_from_before_the_start_of_its_node),
+        RUN(election, a_replica_with_a_past_is_no_new_founder),
+        RUN(election, a_first_candidate_with_a_full_disk_lets_others_go_first),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -61,6 +61,22 @@ static enum kafka_error missing(struct kafka_call *call, enum kafka_error unknow
     return kafka_map_may_be_old(call->frontend) ? KAFKA_LEADER_NOT_AVAILABLE : unknown;
 }
 
+/* Clients repeat a request after an error of the topic, but some give up on a partition without a
+ * leader. So the creation on first use lasts until the first elections have ended. A topic with added
+ * partitions, or one that cannot elect, is listed as it is. */
+static bool awaits_first_leader(struct kafka_call *call, const struct core_keyspace *topic)
+{
+    const struct core *map = kafka_map(call->frontend);
+
+    if (topic->part_count != core_topic_setting(map, NULL, CORE_TOPIC_NUM_PARTITIONS)) return false;
+    for (u32 i = 0; i < topic->part_count; i++) {
+        if (topic->parts[i]->leader_term) continue;
+        struct kafka_placement p = kafka_placement_of(call, topic->parts[i]);
+        if (p.error && p.in_sync_count > p.replica_count / 2) return true;
+    }
+    return false;
+}
+
 static enum kafka_error describe_by_name(struct kafka_call *call, str name,
                                          struct kafka_metadata_response_topic *result)
 {
@@ -72,6 +88,8 @@ static enum kafka_error describe_by_name(struct kafka_call *call, str name,
         return KAFKA_TOPIC_AUTHORIZATION_FAILED;
     if (!core_topic_name_is_valid(name)) return KAFKA_INVALID_TOPIC_EXCEPTION;
     const struct core_keyspace *topic = kafka_listed_named(map, name);
+    if (topic && request->allow_auto_topic_creation && awaits_first_leader(call, topic))
+        return KAFKA_LEADER_NOT_AVAILABLE;
     if (topic) {
         describe(call, topic, result);
         return KAFKA_NONE;

@@ -12,6 +12,7 @@ struct cluster *cluster_new(struct replica_host *host, struct peers *peers, stru
     c->replicas = &host->replicas;
     c->peers = peers;
     c->map = map;
+    c->started_at = env_mono(c->env);
     c->placement.look_again_at = NANOS_NEVER;
     c->controller.plan = mem_zalloc(sizeof *c->controller.plan);
     for (u32 i = 0; i < JOINS_MAX; i++) c->membership.joins[i].cluster = c;

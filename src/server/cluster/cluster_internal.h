@@ -80,7 +80,7 @@ struct cluster {
     struct replicas *replicas;
     struct peers *peers;
     struct map *map;
-    nanos now;
+    nanos now, started_at;
 
     struct {       /* placement.c: the replicas and ways that this node holds for the map */
         u64 epoch; /* of the map that was carried out */

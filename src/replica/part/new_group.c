@@ -1,0 +1,10 @@
+/* See new_group.h. */
+#include "replica/part/new_group.h"
+
+#include "algorithms/raft/new_group.h"
+#include "replica/part/part_internal.h"
+
+void part_boot_new_group(struct part *p, nanos node_started_at, bool campaigns_first)
+{
+    if (p->options.fresh) raft_boot_new_group(p->raft, node_started_at, campaigns_first);
+}

@@ -1,0 +1,9 @@
+/* The first election of a new partition. */
+#pragma once
+
+#include "base/types.h"
+
+struct part;
+
+/* raft_boot_new_group, directly after part_boot. */
+void part_boot_new_group(struct part *p, nanos node_started_at, bool campaigns_first);
