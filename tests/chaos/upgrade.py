@@ -37,6 +37,14 @@ class Versioned(Node):
         return words
 
 
+def with_program(cluster, program):
+    """The cluster, whose nodes start with this program until they get another."""
+    plain, cluster.nodes = cluster.nodes, [Versioned(cluster, n.id) for n in cluster.nodes]
+    for before, node in zip(plain, cluster.nodes):
+        node.flags, node.program = before.flags, program
+    return cluster
+
+
 class Counter:
     """INCR under a session, each call repeated until it is answered: the answers count."""
 
@@ -93,7 +101,6 @@ class Clients:
         for load in self.loads:
             load.start()
         self.counter.start()
-        return self
 
     def go_on(self):
         """Every living node acknowledges writes into every keyspace, asked only now."""
@@ -122,6 +129,18 @@ class Clients:
                   f"{said.splitlines()[-1] if said else 'the checker said nothing'}")
         if not fine:
             raise Failed(f"{self.history.path}: {said[:2000]}")
+
+
+@contextlib.contextmanager
+def under_load(suite, clients):
+    """The clients run during the block, and are judged after it."""
+    clients.start()
+    try:
+        clients.go_on()
+        yield clients
+    finally:
+        clients.stop()
+    clients.judge(suite)
 
 
 def restart_with(cluster, clients, node, program):
@@ -169,21 +188,15 @@ def forth_and_back(suite, release, short, seed, workload=Clients):
     old = released_binary(release)
     chance = random.Random(seed)
     kills = 1 if short else 6
-    cluster = Cluster(os.path.join(suite.dir, "upgrade"), flags=COMPACTING)
-    cluster.nodes = [Versioned(cluster, n) for n in (1, 2, 3)]
-    new = cluster.binary
-    with cluster:
-        for n in cluster.nodes:
-            n.program = old
+    with with_program(Cluster(os.path.join(suite.dir, "upgrade"), flags=COMPACTING), old) as cluster:
+        new = cluster.binary
         cluster.start()
         wait_until(lambda: all(n.ask("/v1/groups") for n in cluster.nodes), "every node has the map")
         cluster.make_keyspace("orders", "partitions=hash:4")
         cluster.make_keyspace("events", "partitions=range")
         cluster.make_keyspace("quick", "durability=memory")
         wait_until(lambda: all(g["leader-node"] for name in KEYSPACES[1:] for g in groups(cluster, name)), "all groups are led")
-        clients = workload(suite, cluster, seed).start()
-        try:
-            clients.go_on()
+        with under_load(suite, workload(suite, cluster, seed)) as clients:
             order = chance.sample(cluster.nodes, 3)
             for step, n in enumerate(order):
                 restart_with(cluster, clients, n, new)
@@ -200,9 +213,6 @@ def forth_and_back(suite, release, short, seed, workload=Clients):
             suite.say(f"raised to level {raise_level(cluster)}")
             reshape(cluster, clients, 3)
             kill_some(cluster, clients, chance, kills)
-        finally:
-            clients.stop()
-        clients.judge(suite)
 
 
 def any_write(chance):
@@ -244,11 +254,8 @@ def held(node):
 def replicas_agree(suite, old, seed, writes, commands=lambda chance: [any_write(chance)]):
     """Two programs apply the same log, led by one and by the other: a rule that changed between them shows here."""
     chance = random.Random(seed)
-    cluster = Cluster(os.path.join(suite.dir, "agree"), flags=COMPACTING + LONG_REQUEST_TIMEOUT)
-    cluster.nodes = [Versioned(cluster, n) for n in (1, 2, 3)]
-    with cluster:
-        for n, program in zip(cluster.nodes, (old, cluster.binary, old)):
-            n.program = program
+    with with_program(Cluster(os.path.join(suite.dir, "agree"), flags=COMPACTING + LONG_REQUEST_TIMEOUT), old) as cluster:
+        cluster.node(2).program = cluster.binary
         cluster.start()
         group = None
         for turn in range(4):
@@ -280,11 +287,7 @@ def members_of(cluster, keyspace):
 
 def stands_still_and_goes_on(suite, old):
     """Five released nodes found a cluster, and a drain stands still: the map and the groups have counted replica numbers apart."""
-    cluster = Cluster(os.path.join(suite.dir, "founders"), 5, LONG_REQUEST_TIMEOUT)
-    cluster.nodes = [Versioned(cluster, n + 1) for n in range(5)]
-    with cluster:
-        for n in cluster.nodes:
-            n.program = old
+    with with_program(Cluster(os.path.join(suite.dir, "founders"), 5, LONG_REQUEST_TIMEOUT), old) as cluster:
         cluster.start()
         wait_until(lambda: len(members_of(cluster, "core")) == len(members_of(cluster, "default")) == 3, "three replicas of each group are left", every=0.2)
         leaving = 5  # fullest and last: the planner keeps it in both

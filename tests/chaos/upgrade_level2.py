@@ -8,10 +8,11 @@ import collections
 import random
 import threading
 import time
+from http.client import HTTPException
 
 from upgrade import RETRIABLE, Clients, any_write, forth_and_back, replicas_agree
 
-from lib.patience import administer, patient
+from lib.patience import LONG_DEADLINE, administer
 from lib.released import LEVEL_2, released_binary
 from lib.report import WATCHDOG, expect, run, wait_until
 from lib.resp import Closed, RespError
@@ -26,43 +27,99 @@ DEADLINE_MS = 4102444800000  # the year 2100
 
 class Worker(threading.Thread):
     """Sends numbered requests to random nodes, each once, and remembers which were acknowledged.
-    A subclass has keyspace, commands(number) and judge(cluster)."""
+    A subclass has `subject`, a name for reports, and these methods:
 
-    def __init__(self, nodes, seed):
+        open(node)              a connection, or None if the node cannot serve yet
+        request(c, number)      the errors of the request by name; none if it is acknowledged
+        judge()                 fails unless the cluster has all that was acknowledged
+    """
+
+    retriable = RETRIABLE | {"TRYAGAIN"}
+
+    def __init__(self, cluster, seed, pause=0.01):
         super().__init__(daemon=True)
-        self.nodes, self.random = nodes, random.Random(seed)
+        self.cluster, self.random, self.pause = cluster, random.Random(seed), pause
         self.sent, self.acknowledged, self.errors = 0, set(), {}
-        self.stopping = threading.Event()
+        self.connections, self.stopping = {}, threading.Event()
 
     def run(self):
-        while not self.stopping.wait(0.01):
+        while not self.stopping.wait(self.pause):
+            node = self.random.choice(self.cluster.nodes)
             try:
-                self.send(self.random.choice(self.nodes))
-            except (Closed, OSError):
-                continue
+                self.send(node)
+            except (Closed, OSError, HTTPException):
+                if connection := self.connections.pop(node, None):
+                    connection.close()
 
     def send(self, node):
-        with node.client() as client:
-            if client.call("SELECT", self.keyspace) != "OK":
-                return
+        self.connections[node] = self.connections.get(node) or self.open(node)
+        if self.connections[node]:
             self.sent += 1
-            replies = client.pipeline(self.commands(self.sent - 1))
+            errors = self.request(self.connections[node], self.sent - 1)
+            self.errors.update(errors)
+            if not errors:
+                self.acknowledged.add(self.sent - 1)
+
+
+class Workers:
+    """The clients of an upgrade, as upgrade.under_load takes them."""
+
+    def __init__(self, workers, step=10):
+        """go_on() waits until each worker has `step` more acknowledgements."""
+        self.workers, self.step = workers, step
+
+    def start(self):
+        for worker in self.workers:
+            worker.start()
+
+    def go_on(self):
+        for worker, goal in [(w, len(w.acknowledged) + self.step) for w in self.workers]:
+            wait_until(
+                lambda w=worker, g=goal: len(w.acknowledged) >= g or not w.is_alive(),
+                lambda w=worker: f"{w.subject} go on: {w.errors}",
+            )
+            expect(worker.is_alive(), f"the client of {worker.subject} has crashed")
+
+    def stop(self):
+        for worker in self.workers:
+            worker.stopping.set()
+        for worker in self.workers:
+            worker.join(WATCHDOG)
+
+    def judge(self, suite):
+        for worker in self.workers:
+            suite.say(f"{worker.subject}: {len(worker.acknowledged)} acks, {worker.sent} sent")
+            worker.judge()
+            odd = [error for name, error in worker.errors.items() if name not in worker.retriable]
+            expect(not odd, f"errors that are not retriable in {worker.subject}: {odd}")
+
+
+class RedisWorker(Worker):
+    """A subclass has `keyspace` and commands(number)."""
+
+    def open(self, node):
+        client, login = node.client(), self.cluster.login
+        commands = [["AUTH", *login]] if login else []
+        if set(client.pipeline([*commands, ["SELECT", self.keyspace]])) == {"OK"}:
+            return client
+        client.close()
+        return None
+
+    def request(self, client, number):
+        replies = client.pipeline(self.commands(number))
         replies += replies[-1] if isinstance(replies[-1], list) else []
-        errors = {reply.name: reply for reply in replies if isinstance(reply, RespError)}
-        self.errors.update(errors)
-        if not errors:
-            self.acknowledged.add(self.sent - 1)
+        return {reply.name: reply for reply in replies if isinstance(reply, RespError)}
 
     def connect(self, node):
-        client = patient(node)
-        client.must("SELECT", self.keyspace)
+        client = wait_until(lambda: self.open(node), f"node {node.id} has {self.keyspace}")
+        client.must(*LONG_DEADLINE)
         return client
 
 
-class Transfers(Worker):
+class Transfers(RedisWorker):
     """Moves one unit between two accounts and writes a receipt, by MULTI or by a script."""
 
-    keyspace = "bank"
+    subject, keyspace = "transfers", "bank"
 
     @staticmethod
     def accounts(number):
@@ -74,8 +131,8 @@ class Transfers(Worker):
             return [["EVAL", TRANSFER, 3, debit, credit, receipt]]
         return [["MULTI"], ["DECR", debit], ["INCR", credit], ["SET", receipt, 1], ["EXEC"]]
 
-    def judge(self, cluster):
-        for node in cluster.nodes:
+    def judge(self):
+        for node in self.cluster.nodes:
             with self.connect(node) as client:
                 # One snapshot: a transfer with an unknown outcome may still commit.
                 values = client.must("MGET", *ACCOUNTS, *(f"receipt:{n}" for n in range(self.sent)))
@@ -91,10 +148,10 @@ class Transfers(Worker):
             expect(balances == wanted, f"node {node.id} has {balances}, receipts say {wanted}")
 
 
-class Sessions(Worker):
+class Sessions(RedisWorker):
     """Writes keys with distant deadlines, renews such deadlines, and writes keys that expire."""
 
-    keyspace = "sessions"
+    subject = keyspace = "sessions"
 
     def commands(self, number):
         return [
@@ -117,9 +174,9 @@ class Sessions(Worker):
             deadlines = client.pipeline([["PEXPIRETIME", key] for key in keys])
         return {k.decode(): (v, d) for k, v, d in zip(keys, values, deadlines, strict=True)}
 
-    def judge(self, cluster):
+    def judge(self):
         def converged():
-            first, *others = (self.state(node) for node in cluster.nodes)
+            first, *others = (self.state(node) for node in self.cluster.nodes)
             is_expired = not any(key.startswith("brief:") for key in first)
             return first if is_expired and all(other == first for other in others) else None
 
@@ -137,39 +194,32 @@ class Sessions(Worker):
             expect(state[key][1] >= DEADLINE_MS, f"{key} has the deadline {state[key][1]}")
 
 
+def make_redis_keyspaces(cluster):
+    administer(cluster, "settings", "clock-bound=0")  # a busy machine exceeds any bound
+    cluster.make_keyspace("bank", "partitions=hash:3", "history=1h")
+    cluster.make_keyspace("sessions", "consistency=eventual", "partitions=hash:2")
+
+
 class Level2Clients(Clients):
     def __init__(self, suite, cluster, seed):
         super().__init__(suite, cluster, seed)
-        administer(cluster, "settings", "clock-bound=0")  # a busy machine exceeds any bound
-        cluster.make_keyspace("bank", "partitions=hash:3", "history=1h")
-        cluster.make_keyspace("sessions", "consistency=eventual", "partitions=hash:2")
-        self.workers = [Transfers(cluster.nodes, seed), Sessions(cluster.nodes, seed + 1)]
+        make_redis_keyspaces(cluster)
+        self.workers = Workers([Transfers(cluster, seed), Sessions(cluster, seed + 1)])
 
     def start(self):
-        for worker in self.workers:
-            worker.start()
-        return super().start()
+        self.workers.start()
+        super().start()
 
     def go_on(self):
-        goals = [(worker, len(worker.acknowledged) + 10) for worker in self.workers]
+        self.workers.go_on()
         super().go_on()
-        wait_until(
-            lambda: all(len(worker.acknowledged) >= goal for worker, goal in goals),
-            lambda: f"transfers and sessions go on: {[worker.errors for worker in self.workers]}",
-        )
 
     def stop(self):
-        for worker in self.workers:
-            worker.stopping.set()
-            worker.join(WATCHDOG)
+        self.workers.stop()
         super().stop()
 
     def judge(self, suite):
-        for worker in self.workers:
-            suite.say(f"{worker.keyspace}: {len(worker.acknowledged)} acks, {worker.sent} sent")
-            worker.judge(self.cluster)
-            odd = [e for name, e in worker.errors.items() if name not in RETRIABLE | {"TRYAGAIN"}]
-            expect(not odd, f"errors that are not retriable in {worker.keyspace}: {odd}")
+        self.workers.judge(suite)
         super().judge(suite)
 
 
