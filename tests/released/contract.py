@@ -210,7 +210,7 @@ def collect(directory, release=None):
             for i in range(20):
                 c.must("SET", f"k{i}", "v")
                 c.must("GET", f"k{i}")
-        errors = ERROR.findall(page(release, "docs/formats/errors.md" if is_early else "docs/reference/errors.md"))
+        errors = ERROR.findall(page(release, f"docs/{'formats' if is_early else 'reference'}/errors.md"))
         found = {"command line": command_line(program), "redis": redis_door(node), "admin": admin_door(program, node), "metrics": metrics(node),
                  "settings": settings(program, node), "errors": {name: "error" for name in errors}}
         return found if is_early else found | {"kafka": kafka_versions(cluster), "reference": reference(release)}
