@@ -122,6 +122,8 @@ static err replay_one(struct replay *r, const struct witness_log *log, const str
     if (!*ran) return OK; /* a transaction over several partitions has its keys */
     err failed = r->machine->ops->apply(r->machine, e, index, reply);
     if (!failed) failed = replay_work(r, log, e, index, reply);
+    if (!failed && e->op == ENTRY_COMMAND && r->machine->ops->has_purged && r->machine->ops->has_purged(r->machine))
+        session_drop_replies(r->sessions);
     if (!failed && has_session) session_keep(r->sessions, e, buf_str(reply), machine_keeps(r->machine, e));
     return failed;
 }
