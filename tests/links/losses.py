@@ -127,6 +127,35 @@ def cold_copy(shared, mode, is_flushed):
         expect("freed changes" in b.link("unlogged")["scan-reason"], f"{b.link('unlogged')}")
 
 
+def cold_copy_without_position(shared, *rights):
+    """The copy is taken while the link lacks the right for its next request."""
+    directory = tempfile.mkdtemp(dir=shared.dir)
+    with one_node(os.path.join(directory, "source")) as a, \
+            one_node(os.path.join(directory, "target"), dials=a) as b, \
+            a.connect("unlogged") as source:
+        node, copy = b.node(1), os.path.join(directory, "copy")
+        for key in KEYS:
+            source.must("SET", key, "old")
+        a.quorate("user", "set", "mirror", "-q.feed", "+q.feed|barrier", *rights)
+        with contextlib.suppress(Failed):  # the command may report that the link cannot start
+            b.quorate("link", "create", "unlogged", f"from={a.url('unlogged')}", "mode=mirror",
+                      "credentials=mirror")
+        wait_until(lambda: "NOPERM" in b.link("unlogged")["error"], "the link is refused")
+        node.terminate()
+        shutil.copytree(node.dir, copy)
+        a.quorate("user", "set", "mirror", "+q.feed")
+        b.start()
+        b.await_state("unlogged", "following")
+        await_acknowledged(source)
+        node.kill9()
+        node.wipe()
+        os.rename(copy, node.dir)
+        b.start()
+        b.await_state("unlogged", "following")
+        with b.connect("unlogged") as target:
+            equal(target.must("DBSIZE"), len(KEYS), "the keys")
+
+
 def crash_and_recover(side, keyspace):
     side.kill_all()
     for node in side.nodes:
@@ -179,6 +208,10 @@ CASES = [
      lambda a, _: cold_copy(a, "mirror", is_flushed=False)),
     ("a mirror whose cold copy has missed a scan gets all keys",
      lambda a, _: cold_copy(a, "mirror", is_flushed=True)),
+    ("a mirror whose cold copy had not subscribed gets all keys",
+     lambda a, _: cold_copy_without_position(a)),
+    ("a mirror whose cold copy had just begun a scan gets all keys",
+     lambda a, _: cold_copy_without_position(a, "+q.feed|subscribe")),
     ("a cache that returns to a cold copy drops its old values",
      lambda a, _: cold_copy(a, "cache", is_flushed=False)),
 ]

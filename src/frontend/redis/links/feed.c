@@ -152,6 +152,8 @@ bool link_feed_begin_scan(struct link_runner *r, struct link_feed *f, const char
     str reply;
 
     if (r->scans && !job_sleep(&r->job, SCAN_PAUSE_MIN << u64_min(r->scans, 8))) return false;
+    bool was_subscribed = r->link.cursor.scan || ask(&r->link, r->remote, "BARRIER", &reply);
+    if (!was_subscribed && !link_refusal_is(&r->job, "NOFEED")) return false;
     link_feed_put_subscribe(d->token, d->backlog, records, &list);
     if (!link_send(r->remote, &list, d->timeout, &reply)) return false;
     r->scans++;
@@ -159,7 +161,7 @@ bool link_feed_begin_scan(struct link_runner *r, struct link_feed *f, const char
     *f = (struct link_feed){.contact_ms = job_time_ms(&r->job)};
     *next = link_feed_advance(r, f, (struct change_place){0}, 0);
     next->stage = LINK_SCANNING;
-    if (next->scan_reason[0] && !find_latest_scan(r, &next->scan)) return false;
+    if (was_subscribed && !find_latest_scan(r, &next->scan)) return false;
     next->scan++;
     return true;
 }

@@ -128,6 +128,16 @@ static bool follow(struct link_runner *r)
     return mirror_follow(r, !is_switching) && (!is_switching || switch_step(r));
 }
 
+/* The source reads the position 0 as the acknowledged one, and reports no gap. So only the runner that
+ * began a scan may fetch from 0: an earlier copy of the cursor would take the scan for complete. */
+static bool needs_new_scan(const struct link_runner *r)
+{
+    const struct link_cursor *cursor = &r->link.cursor;
+
+    return cursor->stage == LINK_UNSUBSCRIBED ||
+           (cursor->stage == LINK_SCANNING && !cursor->place.hlc && !r->scans);
+}
+
 /* The handshake is repeated, because it reports the keys that no change brings. */
 static bool step(struct link_runner *r)
 {
@@ -141,7 +151,7 @@ static bool step(struct link_runner *r)
         return link_greet(r->remote, &r->link);
     }
     if (r->link.definition.phase == LINK_YIELDED) return switch_await_reverse(r);
-    if (r->link.cursor.stage == LINK_UNSUBSCRIBED) return begin_scan(r);
+    if (needs_new_scan(r)) return begin_scan(r);
     return (r->link.cursor.stage == LINK_SCANNING ? scan(r) : follow(r)) || link_feed_recover(r);
 }
 
