@@ -312,6 +312,26 @@ def repeated_parameter(cluster):
         expect(grown < 256, f"768 uses of 1 MB take {grown} MB")
 
 
+def long_parameter_in_conditions(cluster):
+    """A conversion for each use would freeze the node for seconds, and shows in its memory."""
+    with one_node(cluster) as node, node.client() as client:
+        client.must("FT.CREATE", "i", "SCHEMA", "x", "TEXT", "t", "TAG", "c", "TAG",
+                    "CASESENSITIVE")
+        client.must("HSET", "d", "t", "tag", "c", "Tag")
+
+        def found(query, value):
+            return client.must("FT.SEARCH", "i", query, "NOCONTENT", "PARAMS", 2, "p", value,
+                               "DIALECT", 2)[0]
+
+        equal(found("@t:{$p} @c:{$p} -@t:{$p*} -@c:{w'$p'} @t:{$p}", "Tag "), 1)
+        equal(found("@t:{w'$p'} @c:{w'$p'} -@t:{$p} -@c:{$p}", "T\\a?"), 1)
+        before = node.memory_kb("VmHWM")
+        for use, times in (("@t:{$p}", 60), ("@c:{w'$p'}", 60), ("$p", 30)):
+            equal(found("|".join([use] * times), "É" * 500000), 0)
+        grown = (node.memory_kb("VmHWM") - before) // 1000
+        expect(grown < 30, f"60 uses of 1 MB take {grown} MB")
+
+
 def long_patterns(cluster):
     """The product of the two lengths is far beyond the steps that one document may take."""
     run_of_a = "a" * 100000
@@ -339,6 +359,7 @@ CASES = [
     ("a query reads more documents than fit into memory", documents_beyond_memory),
     ("a query's work does not grow with parameters times their uses", many_parameters),
     ("an expression does not copy a parameter for each use", repeated_parameter),
+    ("a query does not convert a parameter for each use", long_parameter_in_conditions),
     ("a suffix or an infix takes linear work in a long tag", long_patterns),
 ]
 

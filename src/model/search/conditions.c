@@ -42,12 +42,13 @@ static bool take_quoted(struct query_parser *p, str *out)
     return true;
 }
 
-static bool value_of(struct query_parser *p, str name, str *out)
+/* NULL sets the error. */
+static struct query_parameter *value_of(struct query_parser *p, str name, str *out)
 {
-    const struct query_parameter *found = search_parameter(p->options, name, p->error);
+    struct query_parameter *found = search_parameter(p->options, name, p->error);
 
     if (found) *out = found->pair[1];
-    return found != NULL;
+    return found;
 }
 
 /* ---- Words and tags ---- */
@@ -56,6 +57,7 @@ struct literal {
     str text;
     bool is_open_before, is_open_after; /* a '*' stands there */
     bool is_wildcard;                   /* w'...', with '*', '?' and backslashes */
+    struct query_parameter *parameter;  /* that gave the text, or NULL */
 };
 
 static void put_pattern(str text, struct buf *out)
@@ -77,9 +79,8 @@ static enum query_kind kind_of(const struct literal *l)
     return l->is_open_after ? QUERY_PREFIX : QUERY_WORD;
 }
 
-static struct query_node node_of(struct query_parser *p, const struct literal *l, bool keeps_case)
+static str convert(struct query_parser *p, const struct literal *l, bool keeps_case)
 {
-    struct query_node n = {.kind = kind_of(l)};
     struct buf folded = {0}, pattern = {0};
 
     if (!keeps_case) search_fold(l->text, &folded);
@@ -88,10 +89,32 @@ static struct query_node node_of(struct query_parser *p, const struct literal *l
         put_pattern(text, &pattern);
         text = buf_str(&pattern);
     }
-    n.text = keep(p, text);
+    text = keep(p, text);
     buf_done(&folded);
     buf_done(&pattern);
-    return n;
+    return text;
+}
+
+/* The parser does not yield, so all uses of a parameter in one form share one conversion. */
+static str convert_once(struct query_parser *p, const struct literal *l, bool keeps_case)
+{
+    struct search_scratch *strings = &p->query->strings;
+    struct query_parameter *from = l->parameter;
+    const size_t bytes = QUERY_FORMS * sizeof *from->forms;
+
+    if (!from->forms) from->forms = memset(mem_arena_alloc(&strings->arena, bytes), 0, bytes);
+    str *form = &from->forms[(keeps_case ? QUERY_KEEPS_CASE : 0) |
+                             (l->is_wildcard ? QUERY_IS_WILDCARD : 0) |
+                             (l->text.len < from->pair[1].len ? QUERY_IS_TRIMMED : 0)];
+    if (form->at) return search_scratch_borrow(strings, *form);
+    *form = convert(p, l, keeps_case);
+    return *form;
+}
+
+static struct query_node node_of(struct query_parser *p, const struct literal *l, bool keeps_case)
+{
+    return (struct query_node){kind_of(l),
+                               .text = (l->parameter ? convert_once : convert)(p, l, keeps_case)};
 }
 
 static bool take_wildcard(struct query_parser *p, struct literal *l)
@@ -99,8 +122,9 @@ static bool take_wildcard(struct query_parser *p, struct literal *l)
     l->is_wildcard = true;
     parser_advance(p, 1);
     if (!take_quoted(p, &l->text)) return false;
-    return !p->options->parameters || !str_begins(l->text, STR("$")) ||
-           value_of(p, str_from(l->text.at + 1, l->text.len - 1), &l->text);
+    if (!p->options->parameters || !str_begins(l->text, STR("$"))) return true;
+    l->parameter = value_of(p, str_from(l->text.at + 1, l->text.len - 1), &l->text);
+    return l->parameter != NULL;
 }
 
 static bool is_stop_word(const struct query_parser *p, str word)
@@ -141,7 +165,7 @@ static bool take_word(struct query_parser *p, struct literal *l)
     l->is_open_before = take_adjacent(p, '*');
     if (!take_adjacent(p, '$'))
         l->text = parser_take_name(p);
-    else if (!value_of(p, parser_take_name(p), &l->text))
+    else if (!(l->parameter = value_of(p, parser_take_name(p), &l->text)))
         return false;
     l->is_open_after = take_adjacent(p, '*');
     /* Inside a word, a hyphen or an apostrophe separates as it does in documents. */
@@ -159,8 +183,11 @@ bool parser_take_text(struct query_parser *p, bool *is_void)
     struct query_node n = node_of(p, &l, false);
     *is_void = n.kind == QUERY_WORD && !p->query->strings.is_full && is_stop_word(p, n.text);
     if (*is_void) return true;
-    if (n.kind == QUERY_WORD && !p->options->is_verbatim)
-        n.stem = keep(p, search_stem(p->options->stemmer, n.text));
+    if (n.kind == QUERY_WORD && !p->options->is_verbatim) {
+        str stem = search_stem(p->options->stemmer, n.text);
+        n.stem = stem.at == n.text.at ? search_scratch_borrow(&p->query->strings, stem)
+                                      : keep(p, stem);
+    }
     return emit_text(p, n);
 }
 
@@ -197,10 +224,9 @@ static bool take_tag(struct query_parser *p, struct literal *l)
     if (parser_peek(p) == 'w' && str_begins(p->text, STR("w'"))) return take_wildcard(p, l);
     l->is_open_before = take_adjacent(p, '*');
     if (p->options->parameters && take_adjacent(p, '$')) {
-        const struct query_parameter *found = search_parameter(p->options, parser_take_name(p),
-                                                               p->error);
-        if (!found) return false;
-        l->text = l->is_open_before || next_is(p, '*') ? found->pair[1] : found->trimmed;
+        l->parameter = value_of(p, parser_take_name(p), &l->text);
+        if (!l->parameter) return false;
+        if (!l->is_open_before && !next_is(p, '*')) l->text = l->parameter->trimmed;
     } else if (next_is(p, '"') || next_is(p, '\'')) {
         if (!take_quoted(p, &l->text)) return false;
         l->text = without_backslashes(p, l->text);

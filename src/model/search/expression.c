@@ -148,22 +148,13 @@ static bool take_number(struct parser *p, struct search_value *out)
     return search_parse_number(take_bytes(p, len), &out->number) || refuse(p, "invalid number");
 }
 
-/* False: there is no room. */
-static bool scratch_count(struct search_scratch *s, str bytes)
-{
-    s->bytes += bytes.len;
-    s->is_full |= s->bytes > SEARCH_SCRATCH_MAX;
-    return !s->is_full;
-}
-
 static bool take_parameter(struct parser *p, struct search_value *out)
 {
     str name = take_text(p, 0), value;
 
     if (!p->names->parameter) return refuse(p, "parameters are not allowed here");
     if (!p->names->parameter(p->names->context, name, &value)) return false;
-    /* The value is borrowed, but counts towards the length of the expression. */
-    *out = search_string(scratch_count(&p->e->strings, value) && value.len ? value : STR(""));
+    *out = search_string(search_scratch_borrow(&p->e->strings, value));
     return true;
 }
 
@@ -268,9 +259,16 @@ void search_expression_free(struct search_expression *e)
 
 /* ---- Evaluation ---- */
 
+str search_scratch_borrow(struct search_scratch *s, str bytes)
+{
+    s->bytes += bytes.len;
+    s->is_full |= s->bytes > SEARCH_SCRATCH_MAX;
+    return s->is_full || !bytes.len ? STR("") : bytes;
+}
+
 str search_scratch_copy(struct search_scratch *s, str bytes)
 {
-    if (!scratch_count(s, bytes) || !bytes.len) return STR("");
+    if (!bytes.len || !search_scratch_borrow(s, bytes).len) return STR("");
     return str_from(memcpy(mem_arena_alloc(&s->arena, bytes.len), bytes.at, bytes.len), bytes.len);
 }
 

@@ -30,7 +30,8 @@ struct search_scratch { /* the strings that expressions make for one row; zero i
 };
 #define SEARCH_SCRATCH_MAX (64 * MIB)
 str search_scratch_copy(struct search_scratch *s, str bytes);
-void search_scratch_reset(struct search_scratch *s); /* keeps is_full */
+str search_scratch_borrow(struct search_scratch *s, str bytes); /* counts them without a copy */
+void search_scratch_reset(struct search_scratch *s);            /* keeps is_full */
 void search_scratch_done(struct search_scratch *s);
 
 /* Null if the meter stops or the scratch is full. */

@@ -122,12 +122,13 @@ void search_set_parameters(struct query_options *o, struct search_words pairs)
 {
     o->parameters = mem_zalloc_array((size_t)(pairs.end - pairs.at) / 2 + 1, sizeof *o->parameters);
     for (const str *at = pairs.at; at < pairs.end; at += 2)
-        o->parameters[o->parameter_count++] = (struct query_parameter){at, search_trim(at[1])};
+        o->parameters[o->parameter_count++] = (struct query_parameter){at, search_trim(at[1]),
+                                                                       NULL};
     qsort(o->parameters, o->parameter_count, sizeof *o->parameters, compare_parameters);
 }
 
-const struct query_parameter *search_parameter(const struct query_options *o, str name,
-                                               struct search_error *error)
+struct query_parameter *search_parameter(const struct query_options *o, str name,
+                                         struct search_error *error)
 {
     u32 at;
 

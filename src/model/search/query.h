@@ -50,9 +50,17 @@ struct search_query { /* zero is empty */
     struct search_scratch strings;
 };
 
+enum query_form {
+    QUERY_KEEPS_CASE = 1,
+    QUERY_IS_WILDCARD = 2,
+    QUERY_IS_TRIMMED = 4,
+    QUERY_FORMS = 8
+};
+
 struct query_parameter {
     const str *pair; /* the name and the value, among the request's arguments */
     str trimmed;     /* the value as a tag */
+    str *forms;      /* the texts of its uses so far, by enum query_form; in the query's strings */
 };
 
 struct query_options {
@@ -74,8 +82,8 @@ bool search_query_narrow(struct search_query *q, enum search_field_type type,
 /* `pairs` are names and values. The caller frees o->parameters. */
 void search_set_parameters(struct query_options *o, struct search_words pairs);
 /* The first of this name. NULL sets the error. */
-const struct query_parameter *search_parameter(const struct query_options *o, str name,
-                                               struct search_error *error);
+struct query_parameter *search_parameter(const struct query_options *o, str name,
+                                         struct search_error *error);
 void search_query_done(struct search_query *q);
 
 /* ---- match.c ---- */
