@@ -199,7 +199,8 @@ static void give_records(struct gather_result *g, struct resp_writer *w)
     if (g->sum || g->too_big || !g->count)
         redis_feed_give(g, w);
     else
-        resp_error(w, KV_FETCH_HAS_GAP "; begin again with Q.FEED BACKFILL ... RESTART");
+        resp_error(w, KV_FETCH_HAS_GAP "; fetch from 0, after Q.FEED BACKFILL ... RESTART to get "
+                                       "all keys again");
 }
 
 static void on_barrier(struct slot *s, const struct gateway_reply *reply)
