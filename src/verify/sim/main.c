@@ -96,6 +96,7 @@ static void print_replay(const struct sim_options *o, u64 seed)
     if (o->founders) printf(" --founders %u", o->founders);
     if (o->faults) printf(" --faults %s", o->faults);
     if (o->workloads) printf(" --workloads %s", o->workloads);
+    if (o->features) printf(" --features %s", o->features);
     if (o->mutant) printf(" --mutant %s", o->mutant);
     putchar('\n');
 }

@@ -4,6 +4,7 @@
 #include "base/assert.h"
 #include "frontend/doors.h"
 #include "verify/sim/faults.h"
+#include "verify/sim/swarm/swarm.h"
 #include "verify/sim/world.h"
 #include "verify/sim/workload/table.h"
 
@@ -48,6 +49,8 @@ void sim_print_help(void)
           "  --swarm           like --cluster, with a random subset of all engines, workloads and operations per seed;\n"
           "                    the summary lists feature pairs that no seed reached. Seeds last 30s by default\n"
           "  --with LIST       with --swarm, skip seeds that lack any of these features\n"
+          "  --features LIST   with --swarm, every seed has only these features and what they need; at most 12 may\n"
+          "                    be workloads or kinds of keyspaces\n"
           "  --plain           no faults, and default settings on every node\n"
           "  --mode MODE       both: faults for 80% of the time, then every operation must finish (the default);\n"
           "                    safety: faults to the end; liveness: faults for half the time\n"
@@ -168,7 +171,8 @@ bool sim_options_set(struct sim_options *o, const char *name, const char *value)
     if (strcmp(name, "--faults") == 0) return parse_list(value, faults_name, &o->faults);
     if (strcmp(name, "--workloads") == 0 && o->links) return parse_list(value, sim_links_scenario_name, &o->workloads);
     if (strcmp(name, "--workloads") == 0) return parse_list(value, workload_name, &o->workloads);
-    if (strcmp(name, "--with") == 0) return parse_list(value, any_feature_name, &o->features);
+    if (strcmp(name, "--with") == 0) return parse_list(value, any_feature_name, &o->with);
+    if (strcmp(name, "--features") == 0) return parse_list(value, any_feature_name, &o->features) && swarm_has_room_for(value);
     if (strcmp(name, "--commit") == 0) {
         o->commit = value;
         return strcmp(value, "2pc") == 0 || strcmp(value, "3pc") == 0;
@@ -212,7 +216,7 @@ static bool take_word(struct sim_options *o, const char *name)
 enum sim_parse sim_options_parse(struct sim_options *o, int argc, char **argv)
 {
     static const char *const with_value[] = {"--seeds", "--until", "--jobs", "--nodes", "--reactors", "--founders", "--mode", "--faults",
-                                             "--workloads", "--with", "--mutant", "--history", "--config", "--commit"};
+                                             "--workloads", "--with", "--features", "--mutant", "--history", "--config", "--commit"};
 
     for (int i = 1; i < argc; i++)
         if (strcmp(argv[i], "--swarm") == 0 || strcmp(argv[i], "--etcd") == 0 || strcmp(argv[i], "--kafka") == 0 ||
@@ -241,8 +245,12 @@ enum sim_parse sim_options_parse(struct sim_options *o, int argc, char **argv)
         fprintf(stderr, "quorate sim: one group has at most %d members; more nodes need --cluster\n", WORLD_VOTERS_MAX);
         return SIM_USAGE;
     }
-    if (o->features && !o->swarm) {
-        fputs("quorate sim: --with needs --swarm\n", stderr);
+    if (o->with && o->features) {
+        fputs("quorate sim: --with and --features exclude each other\n", stderr);
+        return SIM_USAGE;
+    }
+    if ((o->with || o->features) && !o->swarm) {
+        fprintf(stderr, "quorate sim: %s needs --swarm\n", o->with ? "--with" : "--features");
         return SIM_USAGE;
     }
     return SIM_RUN;

@@ -44,7 +44,8 @@ struct sim_options {
     const char *mutant;       /* NULL: none */
     const char *faults;       /* NULL: as the seed draws; else a comma list of fault names, or "none" */
     const char *workloads;    /* NULL: as the seed draws; else a comma list */
-    const char *features;     /* NULL: every seed runs; else a comma list that a swarm's seed must draw */
+    const char *with;         /* NULL: every seed runs; else a comma list that a swarm's seed must draw */
+    const char *features;     /* NULL: as the seed draws; else a comma list of a swarm's features */
     const char *history_path; /* NULL; else the history of the run is written there (one seed) */
     bool verbose;
     bool stop_at_first; /* no new seeds after the first violation */

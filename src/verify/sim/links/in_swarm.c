@@ -22,7 +22,8 @@ enum { RANDOM_STREAM = 900, LINK_LEVEL = 3, NODES_MIN = 3, URL_ADDRESSES_MAX = 8
 enum { STEPS_PER_CUT = 60, STEPS_PER_KILL = 80, STEPS_PER_RESHAPE = 25 };
 
 struct draw {
-    const struct link_scenario *scenario; /* NULL: the seed has no link */
+    bool has_link;
+    const struct link_scenario *scenario;
     u32 swarm_side;
 };
 
@@ -41,27 +42,27 @@ static struct draw draw_link(u64 seed)
     struct prng p;
 
     prng_init(&p, seed, RANDOM_STREAM);
-    if (prng_below(&p, 100) < feature_percent(FEATURE_LINKS))
-        d.scenario = scenarios[prng_below(&p, ARRAY_LEN(scenarios))];
+    d.has_link = prng_below(&p, 100) < feature_percent(FEATURE_LINKS);
+    d.scenario = scenarios[prng_below(&p, ARRAY_LEN(scenarios))];
     d.swarm_side = (u32)prng_below(&p, 2);
     return d;
 }
 
 feature_set swarm_links_draw(u64 seed)
 {
-    return draw_link(seed).scenario ? FEATURE_BIT(FEATURE_LINKS) : 0;
+    return draw_link(seed).has_link ? FEATURE_BIT(FEATURE_LINKS) : 0;
 }
 
 /* A seed with S3 clients links two buckets. */
-static const struct link_scenario *scenario_of(u64 seed)
+static const struct link_scenario *scenario_of(const struct world *w)
 {
-    const struct link_scenario *drawn = draw_link(seed).scenario;
-    bool has_s3 = swarm_features_of(seed) & FEATURE_BIT(FEATURE_S3);
-
-    return drawn && has_s3 ? &link_scenario_objects : drawn;
+    return swarm_has(w, FEATURE_S3) ? &link_scenario_objects : draw_link(w->seed).scenario;
 }
 
-bool swarm_links_merge(u64 seed) { return scenario_of(seed) == &link_scenario_merge; }
+bool swarm_links_merge(const struct world *w)
+{
+    return swarm_has(w, FEATURE_LINKS) && scenario_of(w) == &link_scenario_merge;
+}
 
 bool swarm_links_keyspace_is(const struct world *w, u32 keyspace)
 {
@@ -204,8 +205,7 @@ void swarm_links_start(struct world *w)
     struct swarm_link *l = mem_zalloc(sizeof *l);
     struct pair *p = w->pair = &l->pair;
 
-    d.scenario = scenario_of(w->seed);
-    assert(d.scenario);
+    d.scenario = scenario_of(w);
     *p = (struct pair){
         .world = w, .scenario = d.scenario, .state = mem_zalloc(d.scenario->state_bytes)};
     l->swarm = &p->sides[d.swarm_side];

@@ -31,9 +31,9 @@ void sim_links_print_coverage(const u64 covered[LINKS_COVERED_COUNT]);
 
 /* ---- in_swarm.c ---- */
 
-feature_set swarm_links_draw(u64 seed);  /* FEATURE_LINKS, or nothing */
-bool swarm_links_merge(u64 seed);        /* the seed's link needs an eventual keyspace */
-void swarm_links_start(struct world *w); /* after all clients exist; sets w->pair */
+feature_set swarm_links_draw(u64 seed);        /* FEATURE_LINKS, or nothing */
+bool swarm_links_merge(const struct world *w); /* the seed's link needs an eventual keyspace */
+void swarm_links_start(struct world *w);       /* after all clients exist; sets w->pair */
 bool swarm_links_keyspace_is(const struct world *w, u32 keyspace); /* of the swarm's cluster */
 void swarm_links_finish(struct world *w);                          /* the scenario's audit */
 void swarm_links_report(const struct world *w, struct run_result *out);

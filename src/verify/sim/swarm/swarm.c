@@ -24,8 +24,8 @@ static u32 any_of(struct prng *p, feature_set set)
     return count_of(~set & (set - 1));
 }
 
-/* The rows from here on are drawn last and from a stream of their own. So a new row changes only the
- * seeds that draw it, and the seeds that are known to catch a mutant stay useful. */
+/* The rows from here on are drawn last and from a stream of their own. So a new row changes only
+ * the seeds that draw it. */
 static u32 first_later_row(void) { return workload_row(&workload_indexes); }
 
 static feature_set workloads_using(feature_set kinds)
@@ -111,14 +111,26 @@ feature_set swarm_features_of(u64 seed)
            draw_regions(&regions) | swarm_links_draw(seed) | swarm_proxy_draw(seed);
 }
 
+static feature_set features_named(const char *list)
+{
+    feature_set named = 0;
+
+    for (u32 feature = 0; feature < feature_count(); feature++)
+        if (sim_list_has(list, feature_name(feature))) named |= FEATURE_BIT(feature);
+    return named;
+}
+
 bool swarm_wants_seed(const struct sim_options *o, u64 seed)
 {
-    feature_set drawn = o->features ? swarm_features_of(seed) : 0;
+    return !o->with || !(features_named(o->with) & ~swarm_features_of(seed));
+}
 
-    for (u32 feature = 0; o->features && feature < feature_count(); feature++)
-        if (sim_list_has(o->features, feature_name(feature)) && !(drawn & FEATURE_BIT(feature)))
-            return false;
-    return true;
+/* complete() may add one workload for each kind of keyspace. */
+bool swarm_has_room_for(const char *features)
+{
+    feature_set named = features_named(features), kinds = FEATURE_BIT(FEATURE_KINDS) - 1;
+
+    return count_of(named >> FEATURE_WORKLOADS) + count_of(named & kinds) <= WORKLOADS_MAX;
 }
 
 void swarm_draw(struct world *w)
@@ -133,6 +145,8 @@ void swarm_draw(struct world *w)
     s->drawn |= swarm_links_draw(w->seed);
     s->drawn |= swarm_proxy_draw(w->seed);
     *o = *w->options;
+    if (o->features)
+        s->drawn = complete(world_chance(w, CHANCE_SWARM), features_named(o->features));
     if (o->etcd) s->drawn |= FEATURE_BIT(FEATURE_ETCD);
     o->etcd = swarm_has(w, FEATURE_ETCD);
     if (o->kafka) s->drawn |= FEATURE_BIT(FEATURE_KAFKA);
@@ -140,7 +154,7 @@ void swarm_draw(struct world *w)
     if (o->s3) s->drawn |= FEATURE_BIT(FEATURE_S3);
     o->s3 = swarm_has(w, FEATURE_S3);
     o->memory = swarm_has(w, FEATURE_MEMORY);
-    o->eventual = s->drawn & KINDS_EVENTUAL || swarm_links_merge(w->seed);
+    o->eventual = s->drawn & KINDS_EVENTUAL || swarm_links_merge(w);
     o->upgrade = swarm_has(w, FEATURE_UPGRADE);
     o->transactions = true;
     o->past = has_workload(s->drawn, &workload_past) || has_workload(s->drawn, &workload_snapshots);

@@ -19,6 +19,7 @@ struct swarm {
 
 feature_set swarm_features_of(u64 seed);
 bool swarm_wants_seed(const struct sim_options *o, u64 seed); /* by --with */
+bool swarm_has_room_for(const char *features); /* for the clients that this comma list needs */
 
 /* Draws the features, sets w->swarm, and points w->options at the options of this seed. */
 void swarm_draw(struct world *w);
