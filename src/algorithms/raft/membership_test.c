@@ -32,6 +32,13 @@ TEST(membership, learners_have_slots_but_no_votes)
     CHECK(!membership_is_sole_voter(&m));
 }
 
+TEST(membership, a_learner_gives_no_support)
+{
+    struct membership m = set("123+4", 1);
+    u64 answered[] = {9, 2, 1, 9};
+    CHECK_EQ(membership_supported(&m, answered), 2);
+}
+
 TEST(membership, a_change_under_way_counts_both_halves) /* §4.3 */
 {
     struct membership m = set("1:12", 1);
@@ -171,6 +178,7 @@ TEST(membership, an_answer_of_who_is_no_member_does_not_count)
 }
 
 TEST_MAIN(RUN(membership, members_are_slots), RUN(membership, learners_have_slots_but_no_votes),
+          RUN(membership, a_learner_gives_no_support),
           RUN(membership, a_change_under_way_counts_both_halves),
           RUN(membership, support_is_that_of_the_old_members_too_until_the_change_commits),
           RUN(membership, an_entry_takes_effect_when_it_is_appended),

@@ -41,5 +41,62 @@ TEST(submit, a_write_that_is_longer_than_the_log_takes_is_refused)
     one_free(o);
 }
 
+static void submit_in_session(struct one *o, enum part_kind kind, const str *words, u32 count)
+{
+    struct buf body = {0};
+
+    entry_encode_command(0, words, count, &body);
+    const struct entry e = {.apply_ver = ENTRY_APPLY_VER,
+                            .op = ENTRY_COMMAND,
+                            .session.bytes = {1},
+                            .seq = o->wanted + 1,
+                            .acked = 1,
+                            .first_hlc = entry_first_of_age(0),
+                            .body = buf_str(&body)};
+    ask_entry(o, kind, &e);
+    buf_done(&body);
+}
+
+/* A read that ran too early would be refused with PART_OUT_OF_ORDER. */
+TEST(submit, a_pipelined_read_waits_for_the_write_before_it)
+{
+    const str words[] = {STR("k"), STR("value")};
+    struct one *o = one_new();
+
+    submit_in_session(o, PART_WRITE, words, 2);
+    submit_in_session(o, PART_READ, words, 1);
+    ((struct queued *)fifo_at(&o->part->submit.queue, 1))->req.after = 1;
+    fixture_run(&o->f, has_answers);
+    one_free(o);
+}
+
+static void take_loss(void *context, const struct part_answer *a)
+{
+    CHECK_EQ(a->status, PART_LOST);
+    ((struct one *)context)->answered++;
+}
+
+static bool has_proposed(struct fixture *f)
+{
+    turn(one_of(f));
+    return one_of(f)->part->submit.pending.count > 0;
+}
+
+TEST(submit, a_proposed_write_has_an_unknown_outcome_when_leadership_ends)
+{
+    struct one *o = one_new();
+    struct raft_message newer = {
+        .kind = RAFT_APPEND, .from = 2, .to = 1, .term = raft_term(o->part->raft) + 1};
+
+    o->part->host.answer = take_loss;
+    submit(o, 'k', 1);
+    fixture_run(&o->f, has_proposed);
+    CHECK_OK(log_step(o->part, &(struct raft_event){.kind = RAFT_RECEIVED, .message = &newer}));
+    fixture_run(&o->f, has_answers);
+    one_free(o);
+}
+
 TEST_MAIN(RUN(submit, a_write_that_is_longer_than_the_log_takes_is_refused),
-          RUN(submit, writes_that_are_more_than_the_log_in_memory_takes_go_in_parts))
+          RUN(submit, writes_that_are_more_than_the_log_in_memory_takes_go_in_parts),
+          RUN(submit, a_pipelined_read_waits_for_the_write_before_it),
+          RUN(submit, a_proposed_write_has_an_unknown_outcome_when_leadership_ends))

@@ -214,6 +214,18 @@ TEST(resp, each_write_runs_once_or_is_unknown_and_stays_in_its_transaction)
     CHECK(unknowns > 0);
 }
 
+TEST(resp, a_write_is_not_sent_again_when_its_backend_is_reset)
+{
+    unknowns = 0;
+    begin(1);
+    for (u32 round = 0; round < 100; round++) {
+        run_for(80 * NANOS_MS);
+        net_reset_dialled_by(rig.host, &rig.chance);
+    }
+    end();
+    CHECK(unknowns > 10);
+}
+
 TEST(resp, clients_leave_a_node_that_has_lost_power_without_closing_a_connection)
 {
     begin(1); /* round robin: every node has a client */
@@ -264,6 +276,7 @@ TEST(resp, a_client_that_never_sends_is_closed_and_an_idle_one_is_not)
 }
 
 TEST_MAIN(RUN(resp, each_write_runs_once_or_is_unknown_and_stays_in_its_transaction),
+          RUN(resp, a_write_is_not_sent_again_when_its_backend_is_reset),
           RUN(resp, clients_leave_a_node_that_has_lost_power_without_closing_a_connection),
           RUN(resp, a_connection_is_closed_where_a_move_would_weaken_its_reads),
           RUN(resp, a_client_that_never_sends_is_closed_and_an_idle_one_is_not))

@@ -3,6 +3,7 @@
 #include "base/testing/test.h"
 #include "replica/part/status.h"
 #include "server/node/node_state.h"
+#include "server/peers/lives.h"
 #include "verify/sim/cluster.h"
 #include "verify/sim/disk.h"
 #include "verify/sim/engine.h"
@@ -101,7 +102,19 @@ TEST(restart, a_replica_that_was_being_deleted_does_not_start)
     run_end(h->world);
 }
 
+/* Only its peers can tell a node that its directory is an older copy. */
+TEST(restart, a_node_remembers_the_lives_of_its_peers)
+{
+    struct host *h = run_to_checkpoint();
+
+    host_crash(h, true, "with its peers' lives on disk");
+    start(h);
+    CHECK_EQ(peers_lives(h->node->peers)->count, 2);
+    run_end(h->world);
+}
+
 TEST_MAIN(RUN(restart, rows_without_log_and_witness_mean_that_the_log_is_lost),
           RUN(restart, a_founder_without_log_and_store_is_not_blank),
           RUN(restart, a_replica_with_unreadable_rows_drops_its_checkpoint),
-          RUN(restart, a_replica_that_was_being_deleted_does_not_start))
+          RUN(restart, a_replica_that_was_being_deleted_does_not_start),
+          RUN(restart, a_node_remembers_the_lives_of_its_peers))

@@ -94,27 +94,58 @@ static void drop_operations(str effect)
     buf_done(&damaged);
 }
 
-static void follow_source(void)
+static void try_damaged_copies(str effect)
+{
+    flip_bits(effect);
+    drop_operations(effect);
+}
+
+/* Returns the number of records. */
+static i64 fetch(str *rest)
 {
     char line[128];
-    str whole, text, effect;
+    str whole, text;
     i64 records, number;
 
     (void)snprintf(line, sizeof line, "Q.FEED FETCH s %s", place);
-    str rest = read_now(&source, line);
-    CHECK(resp_take_number(rest, '*', &number, &rest) && resp_take_bulk(&rest, &whole, &text) &&
-          resp_take_number(rest, '*', &records, &rest));
+    *rest = read_now(&source, line);
+    CHECK(resp_take_number(*rest, '*', &number, rest) && resp_take_bulk(rest, &whole, &text) &&
+          resp_take_number(*rest, '*', &records, rest));
     (void)snprintf(place, sizeof place, "%.*s", STR_ARG(text));
-    for (; records; records--) {
-        CHECK(resp_take_number(rest, '*', &number, &rest));
-        for (u32 i = 0; i < 3; i++) CHECK(resp_take_bulk(&rest, &whole, &text));
-        CHECK(resp_take_number(rest, '$', &number, &rest) &&
-              resp_take_bulk(&rest, &whole, &effect) &&
-              resp_take_number(rest, ':', &number, &rest));
-        flip_bits(effect);
-        drop_operations(effect);
-        CHECK(applies("k", effect));
+    return records;
+}
+
+/* Appends the next record's fragment. True: the effect is complete. */
+static bool take_fragment(str *rest, struct buf *effect)
+{
+    str whole, text;
+    i64 number;
+    bool is_last = true;
+
+    CHECK(resp_take_number(*rest, '*', &number, rest));
+    for (u32 i = 0; i < 3; i++) {
+        CHECK(resp_take_bulk(rest, &whole, &text));
+        if (str_equal(text, STR(EFFECT_EVENT_MORE))) is_last = false;
     }
+    CHECK(resp_take_number(*rest, '$', &number, rest) && resp_take_bulk(rest, &whole, &text) &&
+          resp_take_number(*rest, ':', &number, rest));
+    buf_append_str(effect, text);
+    return is_last;
+}
+
+/* `before` sees each effect before the mirror does, unless it is NULL. */
+static void follow_source(void (*before)(str effect))
+{
+    struct buf effect = {0};
+    str rest;
+
+    for (i64 records = fetch(&rest); records; records = records > 1 ? records - 1 : fetch(&rest)) {
+        if (!take_fragment(&rest, &effect)) continue;
+        if (before) before(buf_str(&effect));
+        CHECK(applies("k", buf_str(&effect)));
+        buf_clear(&effect);
+    }
+    buf_done(&effect);
 }
 
 static void check_type(const char *const *writes, const char *const *uses_of_type)
@@ -127,7 +158,7 @@ static void check_type(const char *const *writes, const char *const *uses_of_typ
     CHECK_STR(apply(&source, "Q.FEED SUBSCRIBE s \"\" RECORD EFFECTS"), "+OK\r\n");
     for (; *writes; writes++) {
         CHECK(!str_begins(apply(&source, *writes), STR("-")));
-        follow_source();
+        follow_source(try_damaged_copies);
         check_same_dump(&source, "DUMP k", "DUMP k");
     }
     CHECK(refusals > 0);
@@ -223,9 +254,29 @@ TEST(mirror, the_pieces_of_a_scan_must_agree_with_each_other)
     fixture_done(&mirror);
 }
 
+TEST(mirror, gets_the_change_of_a_value_that_a_scan_has_copied_in_part)
+{
+    fixture_init(&source);
+    fixture_init(&mirror);
+    mirror.db = 1;
+    (void)snprintf(place, sizeof place, "0");
+    apply(&source,
+          "EVAL \"for i = 1, 350 do redis.call('RPUSH', 'k', string.rep('x', 900)) end\" 1 k");
+    CHECK_STR(apply(&source, "Q.FEED SUBSCRIBE s \"\" RECORD EFFECTS"), "+OK\r\n");
+    CHECK_STR(apply(&source, "Q.FEED BACKFILL s 1"), ":1\r\n");
+    CHECK_STR(apply(&source, "LSET k 0 changed"), "+OK\r\n");
+    while (str_equal(apply(&source, "Q.FEED BACKFILL s 1"), STR(":1\r\n"))) continue;
+    follow_source(NULL);
+    CHECK_STR(apply(&mirror, "LINDEX k 0"), "$7\r\nchanged\r\n");
+    check_same_dump(&source, "DUMP k", "DUMP k");
+    fixture_done(&source);
+    fixture_done(&mirror);
+}
+
 TEST_MAIN(RUN(mirror, damaged_effects_corrupt_no_string_or_document),
           RUN(mirror, damaged_effects_corrupt_no_list), RUN(mirror, damaged_effects_corrupt_no_set),
           RUN(mirror, damaged_effects_corrupt_no_sorted_set),
           RUN(mirror, damaged_effects_corrupt_no_hash),
           RUN(mirror, damaged_effects_corrupt_no_stream),
-          RUN(mirror, the_pieces_of_a_scan_must_agree_with_each_other))
+          RUN(mirror, the_pieces_of_a_scan_must_agree_with_each_other),
+          RUN(mirror, gets_the_change_of_a_value_that_a_scan_has_copied_in_part))
