@@ -79,9 +79,9 @@ sim: build
 fuzz: setup-tests
 	@FUZZ_SECONDS=$${FUZZ_SECONDS:-300} tests/fuzz/run.sh
 
-# Each row of src/verify/sim/mutants.def must be found by the simulator's checkers, each of src/model/core, src/model/ring, src/algorithms/swim, src/algorithms/pbft, src/model/ledger and src/algorithms/paxos by a unit test.
+# make mutants ARGS="--rate read_without_lease". tests/README.md describes the rows of tests/mutants/known.txt.
 mutants: setup-tests
-	@tests/mutants/run.sh --record $(ARGS)
+	@tests/mutants/run.sh $(ARGS)
 
 # Kills, pauses and cuts of real processes, the long variants of what `make test-all` runs.
 chaos: setup-tests build
