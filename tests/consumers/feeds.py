@@ -136,15 +136,19 @@ def transactions_and_blocking(cluster):
 
 def acknowledged_position(cluster):
     c = connect(keyspace(cluster, "gaps", "hash"))
-    c.must("Q.FEED", "SUBSCRIBE", "all", "")
-    first = c.must("Q.FEED", "FETCH", "all", 0)[0]  # before the start of all partitions but one
-    c.must("SET", "k", 1)
-    records, position = drain(c, "all", first)
-    equal(len(records), 1)
-    c.must("Q.FEED", "ACK", "all", position)
-    refused(c.call("Q.FEED", "FETCH", "all", first), "TOOLATE")
-    for start in (0, position):
-        equal(c.must("Q.FEED", "FETCH", "all", start)[1], [])
+    for name in ("all", "link:1"):
+        c.must("Q.FEED", "SUBSCRIBE", name, "")
+        first = c.must("Q.FEED", "FETCH", name, 0)[0]  # before the start of all partitions but one
+        c.must("SET", "k", name)
+        records, position = drain(c, name, first)
+        equal(len(records), 1)
+        c.must("Q.FEED", "ACK", name, position)
+        for start in (0, position, first):
+            if (name, start) == ("link:1", first):
+                refused(c.call("Q.FEED", "FETCH", name, start), "TOOLATE")
+            else:
+                equal(c.must("Q.FEED", "FETCH", name, start)[1], [])
+        c.must("Q.FEED", "UNSUBSCRIBE", name)
 
 
 def backlog(cluster):
@@ -200,7 +204,7 @@ CASES = [
     ("feed: the same holds in key ranges", lambda cluster: replay(cluster, "range")),
     ("feed: a blocked reader gets whole transactions", transactions_and_blocking),
     ("feed: a full backlog refuses writes or drops changes, as the subscription says", backlog),
-    ("feed: a fetch from before the acknowledged position fails", acknowledged_position),
+    ("feed: only a link's fetch from before the acknowledged position fails", acknowledged_position),
     ("feed: quorate feed prints and acknowledges a subscription", command_line),
     ("feed: a reader gets an error for a key that it may not read", key_rules),
 ]
