@@ -4,6 +4,7 @@
 #include "base/prng.h"
 #include "base/testing/test.h"
 #include "algorithms/crdt/value.h"
+#include "base/testing/rounds.h"
 
 #include <stdio.h>
 
@@ -323,7 +324,7 @@ static void world_done(struct world *w)
 
 TEST(leaf, is_what_nobody_has_seen_and_taken_away)
 {
-    for (u64 seed = 1; seed <= 20000; seed++) {
+    for (u64 seed = 1; seed <= test_rounds(20000); seed++) {
         struct world w = {0};
         prng_init(&w.chance, seed, 7);
         for (u32 r = 0; r < REPLICAS; r++) w.replicas[r].actor = ++w.actors;

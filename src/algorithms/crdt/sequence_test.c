@@ -4,6 +4,7 @@
 #include "base/prng.h"
 #include "base/testing/test.h"
 #include "algorithms/crdt/sequence.h"
+#include "base/testing/rounds.h"
 
 #include <stdlib.h>
 
@@ -88,7 +89,7 @@ static void check_between(const struct world *w, u64 seed)
 
 TEST(sequence, has_nothing_between_two_of_one_side)
 {
-    for (u64 seed = 1; seed <= 3000; seed++) {
+    for (u64 seed = 1; seed <= test_rounds(3000); seed++) {
         struct world w = {0};
         prng_init(&w.chance, seed, 3);
         while (w.count < PUSHES) {

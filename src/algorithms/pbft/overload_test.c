@@ -1,6 +1,7 @@
 /* More than the members can do: processors, disks or the network are slow for all of them, and everybody waits for long. An honest primary keeps its place then,
  * and one that delays on purpose loses it. PBFT_SEEDS=a-b runs others, PBFT_LOUD=1 says how they went. */
 #include "algorithms/pbft/testing/cluster_run.h"
+#include "base/testing/rounds.h"
 
 #include "base/testing/test.h"
 
@@ -43,7 +44,7 @@ static void tell(const struct world *w)
 static void each_seed(void (*run)(u64 seed))
 {
     const char *text = getenv("PBFT_SEEDS");
-    u64 from = 1, to = 15;
+    u64 from = 1, to = test_rounds(15);
 
     if (text && sscanf(text, "%lu-%lu", &from, &to) != 2) abort();
     for (; from <= to; from++) run(from);

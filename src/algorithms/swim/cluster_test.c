@@ -1,5 +1,6 @@
 /* Fifty nodes, and a fifth of all datagrams lost. */
 #include "algorithms/swim/testing/cluster.h"
+#include "base/testing/rounds.h"
 
 #include "base/testing/test.h"
 
@@ -10,7 +11,7 @@
 
 TEST(cluster, takes_no_living_node_for_dead)
 {
-    for (u64 seed = 1; seed <= 5; seed++) {
+    for (u64 seed = 1; seed <= test_rounds(5); seed++) {
         struct cluster *c = cluster_new(50, LOSS, seed);
         run(c, 300 * NANOS_SEC);
         CHECK_EQ(c->wrong, 0);
@@ -63,7 +64,7 @@ TEST(cluster, spreads_a_change_in_a_logarithm_of_periods)
 
 TEST(cluster, knows_of_a_death_within_ten_seconds)
 {
-    for (u64 seed = 1; seed <= 20; seed++) {
+    for (u64 seed = 1; seed <= test_rounds(20); seed++) {
         struct cluster *c = cluster_new(50, LOSS, seed);
         node_id victim = 1 + (node_id)prng_below(&c->prng, 50);
         nanos took = 0;

@@ -1,5 +1,6 @@
 /* Lists at replicas that hear of each other now and then. What must be there, and in which order, is told by the record of who had seen what. */
 #include "base/mem.h"
+#include "base/testing/rounds.h"
 #include "model/ring/testing/ring_fixture.h"
 
 #include <stdio.h>
@@ -156,7 +157,8 @@ static u64 run(u64 seed, bool forgets)
 /* A replay of the log remembers nothing but rows and state, and must give every element the same place. */
 TEST(lists, have_what_was_pushed_where_it_was_pushed)
 {
-    for (u64 seed = 1; seed <= 1000; seed++) CHECK_EQ(run(seed, false), run(seed, true));
+    for (u64 seed = 1; seed <= test_rounds(1000); seed++)
+        CHECK_EQ(run(seed, false), run(seed, true));
 }
 
 static void tell(struct ring_world *w, u32 from, u32 to)

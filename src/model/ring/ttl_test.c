@@ -5,6 +5,7 @@
 #include "algorithms/crdt/leaf.h"
 #include "model/kv/redis/scratch.h"
 #include "model/ring/testing/ring_fixture.h"
+#include "base/testing/rounds.h"
 
 #include <stdlib.h>
 
@@ -13,7 +14,7 @@
 static u64 histories(void)
 {
     const char *wanted = getenv("RING_CASES");
-    return (wanted ? strtoul(wanted, NULL, 10) : 48000) / 40;
+    return (wanted ? strtoul(wanted, NULL, 10) : test_rounds(48000)) / 40;
 }
 
 static void check_at(struct ring_world *w, u32 node, const char *question, const char *wanted)

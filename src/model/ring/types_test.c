@@ -2,6 +2,7 @@
  * have then is the same to the byte, and nothing is remembered of what is over.
  *
  *     RING_CASES=1000000 build/ring_types_test     a million cases, in two minutes of a processor */
+#include "base/testing/rounds.h"
 #include "model/ring/testing/ring_fixture.h"
 
 #include <stdio.h>
@@ -114,7 +115,7 @@ static void check_all_same(struct ring_world *w, const struct type *t, u64 seed)
 static void run_type(const struct type *t)
 {
     const char *wanted = getenv("RING_CASES");
-    u64 cases = (wanted ? strtoul(wanted, NULL, 10) : CASES) / ARRAY_LEN(types);
+    u64 cases = (wanted ? strtoul(wanted, NULL, 10) : test_rounds(CASES)) / ARRAY_LEN(types);
     struct told all[OPERATIONS] = {0};
 
     for (u64 seed = 1; seed <= cases / AT_ONCE; seed++) {

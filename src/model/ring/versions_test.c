@@ -1,4 +1,5 @@
 /* Versions that clients see. What must be there in the end is told by the record of who had read what, which knows nothing of dots. */
+#include "base/testing/rounds.h"
 #include "model/ring/testing/ring_fixture.h"
 
 #include <stdio.h>
@@ -138,7 +139,7 @@ static void check_key(struct record *r, u32 at, u32 key, u64 seed)
 
 TEST(versions, are_those_that_no_writer_had_read)
 {
-    for (u64 seed = 1; seed <= 3000; seed++) {
+    for (u64 seed = 1; seed <= test_rounds(3000); seed++) {
         struct record r = {0};
         ring_world_init(&r.w, seed);
         r.w.flags = ENTRY_SIBLINGS;

@@ -1,4 +1,5 @@
 /* Partitions split, merge and move at random while clients write and nodes crash. */
+#include "base/testing/rounds.h"
 #include "replica/part/testing/split_sim.h"
 
 static void run_random(bool memory)
@@ -6,7 +7,7 @@ static void run_random(bool memory)
     const char *only = getenv("SPLIT_SEED"), *more = getenv("SPLIT_SEEDS");
     u64 first = only ? strtoull(only, NULL, 10) : 1, last = only   ? first
                                                             : more ? strtoull(more, NULL, 10)
-                                                                   : 24;
+                                                                   : test_rounds(24);
     u32 splits = 0, merges = 0, cancels = 0, crashes = 0, wrong = 0, erased = 0, moves = 0;
     for (u64 seed = first; seed <= last; seed++) {
         struct sim *s = sim_new(seed, memory, 1u << seed % 3);

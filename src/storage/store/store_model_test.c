@@ -3,6 +3,7 @@
  * crashes. Some keys own pages too, which go with their life. */
 #include "base/hash.h"
 #include "base/prng.h"
+#include "base/testing/rounds.h"
 #include "base/testing/test.h"
 #include "storage/store/store_internal.h"
 #include "storage/store/testing/test_dir.h"
@@ -591,7 +592,7 @@ static void run_script(u64 seed, u32 steps, bool rocks, bool by_key)
 TEST(store_model, any_script_over_the_memory_engine_gives_the_answers_of_the_model)
 {
     const char *more = getenv("STORE_SEEDS");
-    u64 seeds = more ? strtoull(more, NULL, 10) : 150;
+    u64 seeds = more ? strtoull(more, NULL, 10) : test_rounds(150);
     for (u64 seed = 1; seed <= seeds; seed++) run_script(seed, 1500, false, seed % 3 == 0);
 }
 

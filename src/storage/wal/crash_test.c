@@ -1,6 +1,7 @@
 /* Every crash point of a scripted workload: the world ends at the k-th change, for every k, and
  * what was pending is lost, kept, reordered or torn. Then again during recovery, and once more
  * after new work. */
+#include "base/testing/rounds.h"
 #include "storage/wal/testing/wal_test_script.h"
 
 #define TURNS 60
@@ -86,7 +87,7 @@ static void every_crash_point(enum fake_crash_mode mode)
 {
     u64 recycled = 0;
 
-    for (u64 seed = 1; seed <= SEEDS; seed++) {
+    for (u64 seed = 1; seed <= test_rounds(SEEDS); seed++) {
         u64 steps = steps_of_clean_run(seed, &recycled);
         CHECK(steps > 50);
         for (u64 k = 1; k <= steps + 1; k++) run_until_crash(seed, k, mode);
@@ -132,7 +133,7 @@ TEST(crash, what_was_replayed_stays_though_only_a_cache_held_it)
 /* A k-th change that fails ends the log or is told; whatever follows, no promise is broken. */
 static void every_failure(err with)
 {
-    for (u64 seed = 1; seed <= SEEDS; seed++) {
+    for (u64 seed = 1; seed <= test_rounds(SEEDS); seed++) {
         u64 recycled = 0, steps = steps_of_clean_run(seed, &recycled);
         for (u64 k = 1; k <= steps; k++) {
             struct rig *r = rig_for(seed);

@@ -1,5 +1,6 @@
 /* A file system that may find no space for anything: for writes to where a file has its blocks, syncs, renames and unlinks too,
  * as those that write everything to new places do, and quotas. The log waits, and nothing it promised is lost. */
+#include "base/testing/rounds.h"
 #include "storage/wal/testing/wal_test_script.h"
 
 #define TURNS 40
@@ -131,7 +132,7 @@ TEST(space, none_at_the_kth_step_and_some_after_it_ends_nothing_and_loses_nothin
 {
     static const u64 more[] = {0, 1, 7, 60};
 
-    for (u64 seed = 1; seed <= SEEDS; seed++)
+    for (u64 seed = 1; seed <= test_rounds(SEEDS); seed++)
         for (u64 k = 1; k <= 220; k++)
             for (u32 i = 0; i < ARRAY_LEN(more); i++) run_without_space(seed, k, more[i]);
 }

@@ -1,5 +1,6 @@
 /* A partition that is split and merged, beside one that never is: together the parts hold what the
  * whole holds. */
+#include "base/testing/rounds.h"
 #include "model/kv/redis/testing/split_fixture.h"
 
 #include "base/hash.h"
@@ -54,7 +55,7 @@ static void parts_hold_what_the_whole_holds(bool by_key)
     static const char *const forms[] = {
         "SET %s v%u",    "INCR %s",    "DEL %s",    "APPEND %s %u",     "SET %s 1 PX %u",
         "EXPIRE %s 1%u", "PERSIST %s", "GETDEL %s", "SETRANGE %s %u x", "SET %s w"};
-    for (u64 seed = 1; seed <= 25; seed++) {
+    for (u64 seed = 1; seed <= test_rounds(25); seed++) {
         struct set s;
         set_init(&s, seed, by_key);
         /* So that pieces are cut, with growth in various places. */
@@ -132,7 +133,7 @@ static void churn(struct set *s)
 
 TEST(split, by_key_a_scan_meets_what_is_there_all_the_time)
 {
-    for (u64 seed = 1; seed <= 12; seed++) {
+    for (u64 seed = 1; seed <= test_rounds(12); seed++) {
         struct set s;
         char key[16], line[64];
         set_init(&s, seed, true);
