@@ -150,7 +150,7 @@ set(encrypted_too part_transfers_test store_kvs_contract_test store_rocks_crash_
 
 # Optimizing the code of a test takes longer than running it, except for these. The libraries under test are always optimized.
 set(optimized_tests raft_cluster_test swim_cluster_test pbft_cluster_test pbft_overload_test paxos_model_test crdt_leaf_test kv_redis_split_test
-    frontend_door_steps_test server_part_steps_test sim_command_steps_test) # tests/instructions counts these three
+    frontend_door_steps_test server_part_steps_test sim_command_steps_test) # tests/tooling/instructions counts these three
 
 # Each of the 340 test programs would copy the debug information of its libraries: a tenth of the time of `make test`.
 # Test programs keep it with sanitizers and with -DCMAKE_BUILD_TYPE=Debug.
@@ -252,14 +252,14 @@ if(EXISTS ${CMAKE_SOURCE_DIR}/src/cli/main.c)
     set_source_files_properties(src/cli/main.c PROPERTIES COMPILE_DEFINITIONS "QUORATE_COMMIT=\"${quorate_commit}\"")
     add_executable(quorate src/cli/main.c)
     target_link_libraries(quorate q_cli)
-    # The program as its next release would be: one level more. tests/ops upgrades a cluster to it.
+    # The program as its next release would be: one level more. tests/operations/ops upgrades a cluster to it.
     file(GLOB_RECURSE next_sources CONFIGURE_DEPENDS src/server/*.c src/frontend/*.c)
     list(FILTER next_sources EXCLUDE REGEX "_(test|fuzz)\\.c$")
     add_executable(quorate_next EXCLUDE_FROM_ALL src/cli/main.c ${next_sources})
     target_compile_definitions(quorate_next PRIVATE QUORATE_LEVEL_MAX=5)
     target_link_libraries(quorate_next q_cli)
-    # A member of ledgers that lies: tests/ledger.
-    add_executable(quorate_liar EXCLUDE_FROM_ALL src/cli/main.c src/server/engine/ledger/ledgers.c src/server/engine/ledger/ledgers_ask.c tests/ledger/liar.c)
+    # A member of ledgers that lies: tests/engines/ledger.
+    add_executable(quorate_liar EXCLUDE_FROM_ALL src/cli/main.c src/server/engine/ledger/ledgers.c src/server/engine/ledger/ledgers_ask.c tests/engines/ledger/liar.c)
     target_compile_definitions(quorate_liar PRIVATE QUORATE_LIAR)
     target_link_libraries(quorate_liar q_cli)
     # What `make bench` measures with: the floor, and a disk that takes its time.

@@ -53,7 +53,7 @@ tarball: $(PACKAGED_TARGET)
 
 # Both of them on a bare Debian in a directory: as root, with debootstrap.
 package-test: setup-tests build
-	@BUILD=$(BUILD) tests/package/run.py
+	@BUILD=$(BUILD) tests/release/package/run.py
 
 # The quick tier, or whole suites: make test SUITES="unit chaos/kill9". tests/README.md describes the tiers.
 test: $(if $(filter quick,$(TIER)),setup-quick,setup-tests) build
@@ -63,7 +63,7 @@ test: $(if $(filter quick,$(TIER)),setup-quick,setup-tests) build
 test-all: setup-tests build
 	@$(RUN_TESTS) --tier all $(if $(AGAIN),,--resume)
 
-# make stress SUITES="bank upkeep" N=20: each suite N times, beside one busy process for each processor.
+# make stress SUITES="engines/bank engines/upkeep" N=20: each suite N times, beside one busy process for each processor.
 stress: setup-tests build
 	@$(RUN_TESTS) --tier $(TIER) --repeat $(N) --busy $(JOBS)
 
@@ -77,11 +77,11 @@ sim: build
 
 # Each fuzzer, five minutes; make fuzz FUZZ_SECONDS=20
 fuzz: setup-tests
-	@FUZZ_SECONDS=$${FUZZ_SECONDS:-300} tests/fuzz/run.sh
+	@FUZZ_SECONDS=$${FUZZ_SECONDS:-300} tests/tooling/fuzz/run.sh
 
-# make mutants ARGS="--rate read_without_lease". tests/README.md describes the rows of tests/mutants/known.txt.
+# make mutants ARGS="--rate read_without_lease". tests/README.md describes the rows of tests/tooling/mutants/known.txt.
 mutants: setup-tests
-	@tests/mutants/run.sh $(ARGS)
+	@tests/tooling/mutants/run.sh $(ARGS)
 
 # Kills, pauses and cuts of real processes, the long variants of what `make test-all` runs.
 chaos: setup-tests build

@@ -19,10 +19,10 @@ TESTS = Path(__file__).resolve().parent.parent / "tests"
 
 
 def suites_with_aims() -> list[str]:
-    scripts = [path for path in sorted(TESTS.glob("*/*.py")) if path.parent.name != "lib"]
+    scripts = [path for path in sorted(TESTS.glob("*/**/*.py")) if path.parent.name != "lib"]
     measuring = [path for path in scripts if re.search(r"\baim(\(|_seconds=)", path.read_text())]
-    names = [f"chaos/{p.stem}" if p.parent.name == "chaos" else p.parent.name for p in measuring]
-    return list(dict.fromkeys(names))
+    places = [p.with_suffix("") if p.parent.name == "chaos" else p.parent for p in measuring]
+    return list(dict.fromkeys(str(place.relative_to(TESTS)) for place in places))
 
 
 def measure(suite: str) -> bool:

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The cuts of tests/ring for minutes, and in network namespaces: packets are lost without a word, those of gossip too, and connections time out."""
+"""The cuts of tests/engines/ring for minutes, and in network namespaces: packets are lost without a word, those of gossip too, and connections time out."""
 import argparse
 import os
 import shutil
@@ -8,7 +8,7 @@ import sys
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
 from lib.namespaces import Network, in_namespaces
 from lib.report import Skip, run
-from ring.split import Cut, five_nodes_cut_in_two, install_programs, three_nodes_cut_in_two
+from engines.ring.split import Cut, five_nodes_cut_in_two, install_programs, three_nodes_cut_in_two
 
 PLACE = "QUORATE_TEST_PROGRAMS"
 

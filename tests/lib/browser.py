@@ -1,4 +1,4 @@
-"""Headless Chromium, for what people do on the page of the admin port: tests/web/steps.mjs."""
+"""Headless Chromium, for what people do on the page of the admin port: tests/operations/web/steps.mjs."""
 import glob
 import os
 import shutil
@@ -25,7 +25,7 @@ class Browser:
             install(["npm", "install", "--silent", "--no-audit", "--no-fund", "--prefix", self.place, "playwright-core@1.66.1"])
         except Skip as reason:
             self.problem = str(reason)
-        for script in glob.glob(f"{ROOT}/tests/web/*.mjs"):
+        for script in glob.glob(f"{ROOT}/tests/operations/web/*.mjs"):
             shutil.copy(script, self.place)
 
     def command(self, step: str, origin: str, *words: str) -> list[str]:

@@ -1,5 +1,5 @@
 """A raw client of the Kafka protocol, for requests that no library would send. It follows the
-declarations in src/wire/kafka/messages, which tests/kafka-compat compares with Kafka's schemas.
+declarations in src/wire/kafka/messages, which tests/kafka/compat compares with Kafka's schemas.
 
     with Connection("127.0.0.1", 9092) as c:
         reply = c.call("Metadata", 12, topics=[{"name": "events"}])

@@ -16,13 +16,15 @@ from lib import results
 from lib.cluster import DIE_WITH_PARENT, binary_path
 
 # These keep every processor busy, so they run one after another, beside the others.
-COMPUTING = ["unit", "sim", "instructions", "tidy", "fuzz", "mutants", "sanitizers/address",
-             "sanitizers/thread", "portable"]
+COMPUTING = ["unit", "sim", "tooling/instructions", "tooling/tidy", "tooling/fuzz",
+             "tooling/mutants", "tooling/sanitizers/address", "tooling/sanitizers/thread",
+             "release/portable"]
 # These start early, or they would be left to run alone at the end.
-LONGEST = ["redis-tcl", "kubernetes", "etcd-compat", "package", "ops", "programs", "clients",
-           "libraries", "ring", "kafka-exactly-once", "kafka-queues", "s3-storage", "s3-compat"]
+LONGEST = ["redis/tcl", "etcd/kubernetes", "etcd/compat", "release/package", "operations/ops",
+           "redis/programs", "redis/clients", "redis/libraries", "engines/ring",
+           "kafka/exactly-once", "kafka/queues", "s3/storage", "s3/compat"]
 # Outside programs with a short time limit of their own. They run last, on an idle machine.
-ALONE = ["kafka-self-test"]
+ALONE = ["kafka/self-test"]
 
 COUNTS = re.compile(r"(\d+) passed, (\d+) failed, (\d+) skipped")
 SHOWN_LINES = 120

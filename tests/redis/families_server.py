@@ -11,7 +11,7 @@ CLIENT KILL MAXAGE 100000 TYPE
 LASTSAVE 1
 """
 
-# The recording server has no append-only file, so tests/server has the successful waits.
+# The recording server has no append-only file, so tests/redis/server has the successful waits.
 WAITAOF = """
 WAITAOF 0 0
 WAITAOF x 0 0

@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 import boto3
 from botocore.config import Config
 
-CORPUS = Path(__file__).resolve().parents[1] / "fuzz/corpus/s3_request_fuzz"
+CORPUS = Path(__file__).resolve().parents[1] / "tooling/fuzz/corpus/s3_request_fuzz"
 SIGNED_AT = datetime.datetime(2013, 5, 24, tzinfo=datetime.UTC)
 BUCKET = {"Bucket": "box"}
 OBJECT = BUCKET | {"Key": "a//../é +~*%&=?"}

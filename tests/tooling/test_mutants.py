@@ -38,7 +38,7 @@ def run(root, rows, *words):
              "tests/suite/run.py": PROGRAM,
              "src/verify/sim/mutants.def": 'MUTANT_ROW(first, SAFETY, "")\n',
              "src/verify/sim/mutants/more.def": 'MUTANT_ROW(second, LIVENESS, "")\n',
-             "tests/mutants/known.txt": f"# A comment.\nfirst {SOUND}\n{rows}\n"}
+             "tests/tooling/mutants/known.txt": f"# A comment.\nfirst {SOUND}\n{rows}\n"}
     for name, text in files.items():
         (root / name).parent.mkdir(parents=True, exist_ok=True)
         (root / name).write_text(text)

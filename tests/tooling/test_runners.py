@@ -1,5 +1,5 @@
 """Each test runner fails when a failure is planted, and passes without one.
-The linters have such tests in tests/tidy."""
+The linters have such tests in tests/tooling/tidy."""
 import os
 import shutil
 import signal
@@ -178,7 +178,7 @@ def test_unit_tests(tree, sanitizers, statement, expected, reason):
 
 
 def test_fuzzers(tree):
-    tree.copy("tests/fuzz/run.sh")
+    tree.copy("tests/tooling/fuzz/run.sh")
     for name, statement in ("sound", "return 0"), ("planted", "return at[size]"):
         tree.write(f"src/{name}_fuzz.c", "int LLVMFuzzerTestOneInput(const char *at, unsigned long"
                                          f" size) {{ (void)at; (void)size; {statement}; }}\n")
@@ -190,7 +190,7 @@ def test_fuzzers(tree):
         add_executable(sound_fuzz src/sound_fuzz.c)
         add_executable(planted_fuzz src/planted_fuzz.c)
     """)
-    assert tree.run("tests/fuzz/run.sh", FUZZ_SECONDS="1") == counts(1, 1), tree.output
+    assert tree.run("tests/tooling/fuzz/run.sh", FUZZ_SECONDS="1") == counts(1, 1), tree.output
     assert "planted_fuzz: FINDING" in tree.output
 
 
@@ -212,7 +212,7 @@ def test_golden_transcripts(tree):
 
 @pytest.mark.skipif(os.geteuid() != 0, reason="the suite needs root")
 def test_other_systems(tree):
-    tree.copy("tests/portable/run.sh")
+    tree.copy("tests/release/portable/run.sh")
     tree.write("bin/debootstrap", "#!/bin/sh\nexit 1\n")
     path = f"{tree.root}/bin:{os.environ['PATH']}"
-    assert tree.run("tests/portable/run.sh", PATH=path) == counts(0, 1), tree.output
+    assert tree.run("tests/release/portable/run.sh", PATH=path) == counts(0, 1), tree.output

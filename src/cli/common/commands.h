@@ -5,7 +5,7 @@
 #include "base/types.h"
 
 #define QUORATE_VERSION "0.1.0" /* CMake reads it here, for packages */
-/* Of the help, the manual page and the package. tests/cli compares the copies in share/ with it. */
+/* Of the help, the manual page and the package. tests/operations/cli compares the copies in share/ with it. */
 #define QUORATE_SUMMARY "distributed database that speaks the Redis, etcd, Kafka and S3 protocols"
 
 extern const char program_commit[]; /* main.c: what it was built from; "" where nobody knows */

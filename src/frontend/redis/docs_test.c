@@ -127,7 +127,7 @@ static void append_internal(struct buf *out)
     buf_append_text(out, "| only the nodes themselves send these |\n");
 }
 
-/* ---- What a kind of keyspace refuses. tests/differential reads this table. ---- */
+/* ---- What a kind of keyspace refuses. tests/crossing/differential reads this table. ---- */
 
 #define CRDTS   "eventual, causal"
 #define SCRIPTS "`EVAL` `EVAL_RO` `EVALSHA` `EVALSHA_RO` `FCALL` `FCALL_RO` "

@@ -1,4 +1,4 @@
-/* The two steps of a SET at its client's node that can be counted by the instruction (tests/instructions): its bytes become an entry
+/* The two steps of a SET at its client's node that can be counted by the instruction (tests/tooling/instructions): its bytes become an entry
  * for the gateway, and its answer becomes bytes. */
 #include "frontend/redis/testing/door_fixture.h"
 

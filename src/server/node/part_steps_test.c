@@ -1,4 +1,4 @@
-/* The steps of a SET between its leader and a follower that can be counted by the instruction (tests/instructions): entries are
+/* The steps of a SET between its leader and a follower that can be counted by the instruction (tests/tooling/instructions): entries are
  * proposed and sent, become a unit of the log, reach the follower's log, and are applied by the Redis machine. The third replica is
  * not there. */
 #include "model/kv/redis/machine.h"

@@ -1,4 +1,4 @@
-/* Whole requests on a one-node cluster, for tests/instructions. Each step_ function is the node's
+/* Whole requests on a one-node cluster, for tests/tooling/instructions. Each step_ function is the node's
  * event loop during one kind of load, so its count includes the work of idle subsystems. The
  * simulator makes the counts repeatable. */
 #include "base/testing/test.h"

@@ -7,7 +7,7 @@
 #include <glob.h>
 #include <stdio.h>
 
-#define RECORDED "tests/fuzz/corpus/s3_request_fuzz/"
+#define RECORDED "tests/tooling/fuzz/corpus/s3_request_fuzz/"
 
 static struct buf read_file(const char *path)
 {

@@ -1,4 +1,4 @@
-/* Dump files record by record. That Redis's own are read: tests/import. */
+/* Dump files record by record. That Redis's own are read: tests/redis/import. */
 #include "base/testing/test.h"
 #include "model/kv/redis/rdb_file.h"
 

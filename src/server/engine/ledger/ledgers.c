@@ -3,7 +3,7 @@
 
 #include "server/engine/replica_set/program_order.h"
 
-#ifdef QUORATE_LIAR /* tests/ledger/liar.c: a target of its own */
+#ifdef QUORATE_LIAR /* tests/engines/ledger/liar.c: a target of its own */
 bool liar_lets(struct ledgers *l, u8 to, struct buf *frame);
 void liar_fetched(struct buf *frame, size_t from);
 #else

@@ -1,4 +1,4 @@
-/* Whole Puts on a one-node cluster, for tests/instructions: 16 at once on one connection, with values
+/* Whole Puts on a one-node cluster, for tests/tooling/instructions: 16 at once on one connection, with values
  * of 256 bytes. step_etcd_put is the node's event loop, as in sim/command_steps_test.c. */
 #include "base/testing/test.h"
 #include "replica/part/status.h"

@@ -1,0 +1,33 @@
+#!/usr/bin/python3
+"""Subscriptions, triggers, views and processors on three nodes with TLS and users. Words select
+cases. `SEED=7` draws other writes, and `LONG=1` makes 100,000 of them."""
+import os
+import sys
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+import combinations
+import feeds
+import reports
+import topics
+import views
+
+from lib.cluster import LONG_REQUEST_TIMEOUT
+from lib.kafka import KafkaCluster
+from lib.patience import administer
+from lib.report import run
+
+
+def body(suite):
+    with KafkaCluster(os.path.join(suite.dir, "cluster"), flags=LONG_REQUEST_TIMEOUT,
+                      tls=True, users=True) as cluster:
+        cluster.start()
+        administer(cluster, "settings", "merge-bytes=0")
+        modules = (feeds, views, topics, combinations, reports)
+        for claim, case in suite.selected(each for module in modules for each in module.CASES):
+            with suite.case(claim):
+                cluster.make_whole()
+                case(cluster)
+
+
+if __name__ == "__main__":
+    run("consumers", body)

@@ -1,5 +1,0 @@
-module quorate/tests/libraries
-
-go 1.21
-
-require github.com/redis/go-redis/v9 v9.7.0

@@ -1,0 +1,27 @@
+#!/usr/bin/python3
+"""The tools of docs/how-to/investigate.md and monitor.md, with TLS and users.
+Words select cases."""
+import os
+import sys
+
+sys.path.insert(1, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+import advice
+import bundle
+import detection
+import history
+import load
+import logs
+import rebalancing
+import tracing
+from lib.report import run_cases
+
+run_cases("observe", [
+    *history.CASES,
+    *detection.CASES,
+    *logs.CASES,
+    *bundle.CASES,
+    *rebalancing.CASES,
+    *tracing.CASES,
+    *load.CASES,
+    *advice.CASES,
+])

@@ -1,3 +1,0 @@
-#!/bin/sh
-# Redis's own Tcl suite: at least 95% of what redis-server passes must pass here.
-exec "$(dirname "$0")/../redis/suite.py" --at-least 95 --why

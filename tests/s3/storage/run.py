@@ -1,0 +1,21 @@
+#!/usr/bin/python3
+"""Fragments through failures, moves and backups. Words select cases."""
+import os
+import sys
+import tempfile
+
+sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
+import backups
+import failures
+import limits
+
+from lib.report import run_cases
+
+
+def in_own_directory(case):
+    return lambda directory: case(tempfile.mkdtemp(dir=directory))
+
+
+if __name__ == "__main__":
+    run_cases("s3-storage", [(claim, in_own_directory(case))
+                             for claim, case in failures.CASES + limits.CASES + backups.CASES])

@@ -1,0 +1,3 @@
+#!/bin/sh
+# The unit tests under AddressSanitizer, LeakSanitizer and UBSan.
+exec "$(dirname "$0")/../../../unit/run.sh" address,undefined

@@ -1,0 +1,3 @@
+#!/bin/sh
+# The unit tests under ThreadSanitizer.
+exec "$(dirname "$0")/../../../unit/run.sh" thread
