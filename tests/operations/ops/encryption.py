@@ -57,6 +57,7 @@ def checkpointed(node):
 
 def split_at_a_marker(node):
     """Boundaries of groups are keys of users, and more places than rows have them."""
+    done("settings", "merge-bytes=0", node=node)  # or the halves merge again within a second
     make_keyspace(node, "ranges", "partitions=range")
     number = asked("ks", "show", "ranges", node=node)["keyspace"]["id"]
     with node.client() as c:
