@@ -11,10 +11,10 @@ FAST = ["--history-interval", "200ms"]
 PASSWORD = "canary-admin-password"
 
 
-def secured(directory, name, flags=(), nodes=3, extra_ports=0):
+def secured(directory, name, flags=(), nodes=3, **options):
     place = os.path.join(directory, name)
     return Cluster(place, nodes, ["--memory", "128MB", *LONG_REQUEST_TIMEOUT, *flags],
-                   extra_ports=extra_ports, tls=True)
+                   tls=True, **options)
 
 
 @contextmanager

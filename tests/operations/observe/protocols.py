@@ -9,11 +9,10 @@ from lib.report import wait_until
 
 
 class View:
-    """The cluster as the clients of one protocol see it, on the protocol's own ports."""
+    """The cluster as the clients of one protocol see it."""
 
-    def __init__(self, cluster, number):
-        self.cluster, self.authority = cluster, cluster.authority
-        self.offset = cluster.offset + number * len(cluster.nodes)
+    def __init__(self, cluster):
+        self.cluster = cluster
 
     def __getattr__(self, name):
         return getattr(self.cluster, name)
@@ -32,12 +31,8 @@ class S3(View, s3.Endpoints):
 
 
 def with_all_protocols(directory, name, flags=(), nodes=3):
-    cluster = secured(directory, name, flags, nodes, extra_ports=3 * nodes)
-    cluster.etcd, cluster.kafka, cluster.s3 = Etcd(cluster, 0), Kafka(cluster, 1), S3(cluster, 2)
-    for node in cluster.nodes:
-        node.flags += ["--etcd", f"etcd=127.0.0.1:{cluster.etcd.etcd_port(node)}",
-                       "--kafka", cluster.kafka.bootstrap(node),
-                       "--s3", f"127.0.0.1:{cluster.s3.s3_port(node)}"]
+    cluster = secured(directory, name, flags, nodes, listeners=["etcd", "kafka", "s3"])
+    cluster.etcd, cluster.kafka, cluster.s3 = Etcd(cluster), Kafka(cluster), S3(cluster)
     return cluster
 
 
