@@ -75,15 +75,21 @@ class Rig:
     @contextlib.contextmanager
     def running(self, *words: str) -> Iterator[subprocess.Popen]:
         """The command, from the moment when its first fault is injected."""
-        line = [*DIE_WITH_PARENT, self.cluster.binary, "chaos", "--out", self.new_directory(),
+        out = self.new_directory()
+        line = [*DIE_WITH_PARENT, self.cluster.binary, "chaos", "--out", out,
                 "--node", self.cluster.admin_address(), *words]
-        with subprocess.Popen(line, env=environment(self.cluster.by_certificate("monkey")),
-                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True) as p:
-            try:
-                expect(any(said.startswith("injected") for said in p.stdout or ()), "no fault")
-                yield p
-            finally:
-                p.kill()
+        with contextlib.ExitStack() as stack:
+            def begin() -> subprocess.Popen | None:
+                p = stack.enter_context(subprocess.Popen(
+                    line, env=environment(self.cluster.by_certificate("monkey")),
+                    stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, text=True))
+                stack.callback(p.kill)
+                if any(said.startswith("injected") for said in p.stdout or ()):
+                    return p
+                # The command has refused to begin: see when_healthy.
+                expect(p.wait() == 2 and not os.path.exists(out), "no fault")
+                return None
+            yield wait_until(begin, lambda: f"a run begins: {self.status()}", every=0.5)
 
     def post(self, node: Node, path: str, form: dict) -> tuple[int, dict]:
         connection = HTTPSConnection(node.host, node.admin_port, timeout=WATCHDOG,
