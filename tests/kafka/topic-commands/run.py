@@ -255,8 +255,7 @@ def locked_record_key(cluster, _):
 def rights(cluster, _):
     cluster.create_topic("orders")
     cluster.create_topic("secrets")
-    administer(cluster, "user", "set", "admin", "on", ">password", "role=admin")
-    cluster.login = ("admin", "password")
+    cluster.add_admin()
     administer(cluster, "user", "set", "shop", "on", ">password", "~shop:*", "+@all",
                "allow=write:topic:orders")
     administer(cluster, "user", "set", "wide", "on", ">password", "role=writer",
@@ -295,6 +294,7 @@ def redis_py(cluster, node):
 
 def outbox_through_kills(cluster, _):
     """Each commit pushes one id to a list and appends it to the topic, under the list's name."""
+    cluster.add_admin()
     cluster.create_topic("outbox", partitions=2)
     acknowledged, stop = [], []
 
