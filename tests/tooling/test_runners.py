@@ -204,7 +204,7 @@ def test_the_simulator(tree, program):
 def test_golden_transcripts(tree):
     tree.copy(*(f"tests/redis/{path.name}" for path in Path(ROOT, "tests/redis").glob("*.py")))
     for name, reply in ("sound", "+PONG"), ("planted", "+PING"):
-        tree.write(f"tests/redis/golden/{name}.txt", f"> PING\n< {reply}\\r\\n\n")
+        tree.write(f"tests/redis/golden/{name}.txt", f"@ proto 2\n> PING\n< {reply}\\r\\n\n")
     outcome = tree.run("tests/redis/run.py", "through the leader",
                        **{name: os.environ.get(name, "") for name in ("QUORATE_BIN", "TEST_LANE")})
     assert outcome == counts(1, 1), tree.output
