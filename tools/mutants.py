@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Build with all mutants, and check that each is caught as its row of tests/tooling/mutants/known.txt says.
+"""Build with all mutants, and check that each is caught as its row of known.txt says.
 Each catch has a control: the same run without the mutant, which must pass."""
 import argparse
 import collections
@@ -19,7 +19,7 @@ from typing import Any
 ROOT = Path(__file__).resolve().parent.parent
 BUILD = ROOT / "build-mutants"
 KNOWN = "tests/tooling/mutants/known.txt"
-# The table of each other protocol core has its own mutants_test.c, which tests/tooling/mutants/run.sh runs.
+# The table of each other protocol core has its own mutants_test.c, which `make mutants` runs.
 TABLES = ["src/verify/sim/mutants.def", "src/verify/sim/mutants/*.def",
           "src/model/coordinator/mutants.def"]
 SEEDS = range(1, 21)

@@ -5,7 +5,7 @@ Help texts, metrics and limits come from the built program (QUORATE_BIN, or BUIL
 runs as a one-node cluster. The program does not print ranges, rights or error prefixes, so those
 come from its tables in src/. Text that no table has is in tools/reference.toml.
 
-usage: tools/reference.py      `make docs` runs this; tests/tooling/reference fails if a page is stale
+usage: tools/reference.py      `make docs` runs this; tests/tooling/reference finds stale pages
 """
 # mypy: allow-untyped-calls
 import json
@@ -330,7 +330,7 @@ class Route:
 
 
 def routes() -> list[Route]:
-    """Rights follow is_allowed() in routes.c; tests/tooling/reference compares them with a real node."""
+    """Rights follow is_allowed() in routes.c; tests/tooling/reference checks them on a real node."""
     found = []
     for row in c_rows("frontend/admin/routes.c", "routes"):
         field = {name.strip(". \n"): value.strip()

@@ -1,6 +1,6 @@
 #!/usr/bin/python3
 """Debian's etcdctl, etcd's Go client and the JSON gateway on three nodes with TLS and users,
-through a `kill -9` of the leader. tests/etcd/compat and tests/etcd/kubernetes have the long tests."""
+through a `kill -9` of the leader. The subfolders have the long tests."""
 import contextlib
 import json
 import os

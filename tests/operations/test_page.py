@@ -1,4 +1,4 @@
-"""The data of the web page, read as a browser reads it. tests/operations/web checks the page itself."""
+"""The data of the web page. tests/operations/web checks the page itself."""
 import pytest
 from lib.cluster import LONG_REQUEST_TIMEOUT, Cluster, http_get
 from lib.report import wait_until

@@ -17,7 +17,8 @@ MODES = {
     **dict.fromkeys([
         "--reactors 3 --cluster", "--nodes 5 --founders 3", "--cluster", "--memory", "--eventual",
         "--upgrade", "--transactions", "--past", "--swarm",
-        "--config tests/engines/registers/simulate.conf", "--config tests/engines/ledger/simulate.conf"], 10),
+        "--config tests/engines/registers/simulate.conf",
+        "--config tests/engines/ledger/simulate.conf"], 10),
     # Without faults, as most clusters run all day. These modes take ten times the memory.
     **dict.fromkeys([
         "--plain", "--plain --cluster"], 3),

@@ -6,7 +6,7 @@ import os
 import sys
 
 sys.path.insert(0, os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__)))))
-sys.path += [os.path.join(sys.path[0], name) for name in ("crossing/differential", "kafka/security")]
+sys.path += [f"{sys.path[0]}/{name}" for name in ("crossing/differential", "kafka/security")]
 import anonymous
 import etcd_api
 import rights

@@ -4,8 +4,8 @@ elements as at 1,000, in every configuration. A step is a row that a node's stor
 writes, or a KiB that it writes; /metrics counts them. Without LONG=1 the large size is 10,000,
 three configurations run, and the proxy and the object cache are left out.
 
-    tests/crossing/cost/run.py [--size N] [--verbose] [etcd] [kafka] [s3] [origin] [links] [services]
-                      [object-cache] [proxy] [CONFIGURATION...]"""
+    tests/crossing/cost/run.py [--size N] [--verbose] [etcd] [kafka] [s3] [origin] [links]
+                               [services] [object-cache] [proxy] [CONFIGURATION...]"""
 import argparse
 import itertools
 import os

@@ -276,4 +276,4 @@ class Builder:
         if name in DEADLINES:
             return self.stream.deadline(*DEADLINES[name])
         raise Failed(f"{command.name} has no generator for its argument `{name}`: give it values "
-                     "in tests/crossing/differential/stream.py, or leave the command out with a reason")
+                     "in stream.py, or leave the command out with a reason")

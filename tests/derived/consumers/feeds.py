@@ -204,7 +204,8 @@ CASES = [
     ("feed: the same holds in key ranges", lambda cluster: replay(cluster, "range")),
     ("feed: a blocked reader gets whole transactions", transactions_and_blocking),
     ("feed: a full backlog refuses writes or drops changes, as the subscription says", backlog),
-    ("feed: only a link's fetch from before the acknowledged position fails", acknowledged_position),
+    ("feed: only a link's fetch from before the acknowledged position fails",
+     acknowledged_position),
     ("feed: quorate feed prints and acknowledges a subscription", command_line),
     ("feed: a reader gets an error for a key that it may not read", key_rules),
 ]

@@ -1,5 +1,5 @@
-"""Every advertised Kafka API, in every version, by users who lack its rights. tests/crossing/access runs
-this.
+"""Every advertised Kafka API, in every version, by users who lack its rights.
+tests/crossing/access runs this.
 
 Requests name the topic, the group and the transactional id `theirs`, so only the contents of those
 are canaries. No request has the name of the other canaries: one of each kind, and a user."""

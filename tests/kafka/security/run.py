@@ -1,5 +1,6 @@
 #!/usr/bin/python3
-"""Logins, ACLs and quotas of the Kafka port, on three nodes with TLS. tests/crossing/access runs rights.py.
+"""Logins, ACLs and quotas of the Kafka port, on three nodes with TLS.
+tests/crossing/access runs rights.py.
 
     tests/kafka/security/run.py [WORD...]       # only the cases that have one of the words"""
 import os

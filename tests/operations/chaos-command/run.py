@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """`quorate chaos` on a cluster with a host for each node, TLS and users.
 
-usage: tests/operations/chaos-command/run.py [WORD...]     only the cases whose claim contains a WORD"""
+usage: tests/operations/chaos-command/run.py [WORD...]     only the cases that have a WORD"""
 import json
 import os
 import signal

@@ -43,8 +43,8 @@ NOT_RUN = {
     ("start",): "it is the fixture",
     ("demo",): "it starts nodes of its own",
     ("sim",): "it opens no socket",
-    ("chaos",): "it disturbs the other verbs; tests/operations/chaos-command runs it with TLS and users",
-    ("origin", "postgres"): "it needs PostgreSQL; tests/derived/origins runs it with TLS and a user",
+    ("chaos",): "it disturbs the other verbs; tests/operations/chaos-command runs it",
+    ("origin", "postgres"): "it needs PostgreSQL; tests/derived/origins runs it with TLS",
     **{("link", verb): "it needs two clusters; tests/traffic/links runs it with TLS and users"
        for verb in ("create", "status", "switch", "promote", "drop")},
     **{("sum", verb): "it needs several clusters; tests/privacy runs it with TLS and users"

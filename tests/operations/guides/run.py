@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 r"""Run the shell examples of the tutorial, the how-to guides and docs/reference/consistency.md.
 
-usage: tests/operations/guides/run.py [WORD...]     only the pages whose path contains a WORD, such as `locks`
+usage: tests/operations/guides/run.py [WORD...]     only the pages whose path contains a WORD
 
 Each page gets a fresh `quorate demo` of three nodes, and one bash that runs its examples in order.
 Variables, functions and background jobs therefore last until the end of the page.

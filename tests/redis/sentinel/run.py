@@ -1,5 +1,6 @@
 #!/usr/bin/python3
-"""Sentinel's discovery protocol on three nodes. tests/redis/libraries has five libraries in this mode."""
+"""Sentinel's discovery protocol on three nodes.
+tests/redis/libraries has five libraries in this mode."""
 
 import os
 import sys

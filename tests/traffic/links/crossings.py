@@ -177,7 +177,8 @@ def restored_cache(a, b):
 
 
 CASES = [
-    ("a mirror equals its source after the random commands of tests/crossing/differential", random_commands),
+    ("a mirror equals its source after the random commands of tests/crossing/differential",
+     random_commands),
     ("a mirror has indexes and a history of its own", index_and_history),
     ("links keep within maxmemory and quotas", memory_and_quotas),
     ("scans of large values complete, or report that they cannot", large_values),
