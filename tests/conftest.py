@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 from lib import results, scripts
-from lib.cluster import DIE_WITH_PARENT, ROOT, binary_path
+from lib.cluster import DIE_WITH_PARENT, LANES, ROOT, binary_path
 
 sys.path.append(os.path.join(ROOT, "tools"))
 import tiers  # noqa: E402
@@ -57,6 +57,8 @@ def pytest_configure(config):
     if hasattr(config, "workerinput"):
         os.environ["TEST_LANE"] = config.workerinput["workerid"].removeprefix("gw")
         return
+    if (config.option.numprocesses or 0) > LANES:
+        raise pytest.UsageError(f"there are ports for at most {LANES} lanes")
     config.pluginmanager.register(results.Summary())
     for _ in range(config.option.busy):
         spinner = subprocess.Popen([*DIE_WITH_PARENT, "sh", "-c", "while :; do :; done"])

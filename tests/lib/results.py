@@ -26,8 +26,9 @@ def fingerprint(root):
 
 
 def record_of(config, name):
-    """The file that holds a suite's counts once the suite has passed. None without --resume."""
-    if not config.option.resume:
+    """The file that holds a suite's counts once the suite has passed. None without --resume,
+    and outside a git checkout."""
+    if not config.option.resume or not (config.rootpath / ".git").exists():
         return None
     cache = os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache"
     folder = f"{fingerprint(config.rootpath)}-{config.option.tier}"
