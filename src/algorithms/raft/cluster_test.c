@@ -1,7 +1,6 @@
 /* Whole clusters under random faults: many seeds, every claim checked after every step.
  * RAFT_SEEDS=a-b runs others, RAFT_TRACE=1 prints one. */
 #include "algorithms/raft/testing/cluster_members.h"
-#include "base/testing/rounds.h"
 
 #include "base/testing/test.h"
 
@@ -548,22 +547,22 @@ static void run_seeds(u64 to, bool members_change, bool memory)
 
 TEST(cluster, keeps_every_promise_under_random_faults)
 {
-    run_seeds(test_rounds(150), false, false);
+    run_seeds(150, false, false);
 }
 
 TEST(cluster, loses_only_what_was_in_memory_and_only_by_an_operators_word)
 {
-    run_seeds(test_rounds(150), false, true);
+    run_seeds(150, false, true);
 }
 
 TEST(cluster, loses_no_member_where_entries_count_in_memory)
 {
-    run_seeds(test_rounds(100), true, true);
+    run_seeds(100, true, true);
 }
 
 TEST(cluster, keeps_them_while_members_come_and_go)
 {
-    run_seeds(test_rounds(150), true, false);
+    run_seeds(150, true, false);
 }
 
 int main(void)
