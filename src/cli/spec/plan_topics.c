@@ -113,10 +113,11 @@ static void add_step(struct planner *p, const struct spec_object *o,
     else
         step_post(p, creates ? "/v1/topics" : "/v1/topics/", creates ? STR("") : o->id.name, "",
                   &body);
-    if (params < ADMIN_PARAMS_MAX)
+    if (params < ADMIN_RELEASED_PARAMS_MAX)
         (void)try_change(p, o, change);
     else
-        (void)plan_fail(p, o, 0, "at most %d settings can change at once", ADMIN_PARAMS_MAX - 4);
+        (void)plan_fail(p, o, 0, "at most %d settings can change at once",
+                        ADMIN_RELEASED_PARAMS_MAX - 4);
 }
 
 void plan_kafka(struct planner *p, const struct spec_object *o)

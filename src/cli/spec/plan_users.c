@@ -9,8 +9,8 @@
 
 enum {
     PASSWORDS_MAX = 8,
-    REQUEST_WORDS_MAX = ADMIN_PARAMS_MAX - 2, /* beside leader=1 and if-epoch */
-    REQUEST_BYTES_MAX = ADMIN_BODY_BYTES_MAX - sizeof "&if-epoch=18446744073709551615",
+    REQUEST_WORDS_MAX = ADMIN_RELEASED_PARAMS_MAX - 2, /* beside leader=1 and if-epoch */
+    REQUEST_BYTES_MAX = ADMIN_RELEASED_BODY_BYTES_MAX - sizeof "&if-epoch=18446744073709551615",
 };
 
 static bool is_role(const struct spec_object *o) { return o->id.kind == SPEC_ROLE; }

@@ -19,6 +19,9 @@
 #define ADMIN_BODY_BYTES_MAX  (3 * CORE_RULES_BYTES_MAX + KIB)
 #define ADMIN_CREDENTIALS_MAX (4 * KIB) /* what stands behind Authorization */
 #define ADMIN_PARAMS_MAX      64 /* a restore creates a topic with all its settings */
+/* What the nodes of all releases accept. */
+#define ADMIN_RELEASED_PARAMS_MAX     40
+#define ADMIN_RELEASED_BODY_BYTES_MAX (8 * KIB)
 #define ADMIN_OUTPUT_PAUSE    (256 * KIB) /* no further pipelined request is answered above it */
 #define ADMIN_REQUEST_TIME                                                                         \
     (10 * NANOS_SEC) /* from a request's first byte, or the connect, to its end */
