@@ -13,6 +13,7 @@
 #include "replica/part/reshape.h"
 #include "replica/part/status.h"
 #include "server/cluster/cluster_internal.h"
+#include "server/host/leftover.h"
 
 #include "base/search.h"
 #include "replica/machine/cache.h"
@@ -188,6 +189,9 @@ void placement_note_replica(struct cluster *c, const struct core_part *p,
         row.founders = buf_str(&encoded);
     }
     row.started = !row.founders.len && !core_member_has_incarnation(m) && may_have_new_disk(c);
+    /* The checkpoint of another log would name this replica no member, and no leader would replace
+     * it. The replica is noted again after the deletion. */
+    row.deleting = has_own_log && host_has_leftover(c->host, &row);
     replicas_add(c->replicas, &row);
     buf_done(&encoded);
     c->placement.has_noted = true;

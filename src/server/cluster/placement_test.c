@@ -2,6 +2,7 @@
 #include "replica/part/reshape.h"
 #include "replica/part/status.h"
 #include "server/cluster/testing/lone_cluster.h"
+#include "server/gateway/engine.h"
 #include "server/gateway/standins.h"
 #include "server/peers/lives.h"
 
@@ -478,6 +479,31 @@ TEST(placement, a_partition_beyond_the_last_id_is_not_started)
     lone_close();
 }
 
+TEST(placement, a_leaderless_replica_does_not_start_on_the_rows_of_an_earlier_one)
+{
+    static const struct engine_ops engine = {.machine = REPLICA_REGISTERS};
+    static const struct engine_ops *const engines[CORE_ENGINES] = {[CORE_ENGINE_REGISTERS] = &engine};
+    struct cluster *c = lone_open();
+
+    lone.self.engines = engines;
+    LONE_DO(.op = CORE_VERSION_RAISE, .version = 2);
+    LONE_DO(.op = CORE_KS_CREATE, .name = STR("flags"), .row_count = 2,
+            .rows = {{STR("leader"), STR("none")}, {STR("partitions"), STR("hash:1")}});
+    u64 part = core_keyspace_named(lone_map.core, STR("flags"))->parts[0]->id;
+    lone.has_leftover = true;
+    placement_turn(c);
+    CHECK(started(ORDERS));
+    CHECK(!started(part));
+    CHECK_EQ(lone.erased, 1);
+
+    lone.has_leftover = false;
+    c->replicas->count--; /* the deletion has ended, and its row is removed */
+    c->placement.map = NULL;
+    later(c);
+    CHECK(started(part));
+    lone_close();
+}
+
 TEST(placement, a_dropped_keyspace_costs_one_write_of_the_catalog)
 {
     struct cluster *c = lone_open();
@@ -529,6 +555,7 @@ TEST(placement, a_frequent_change_wakes_only_the_replicas_that_it_concerns)
 
 TEST_MAIN(RUN(placement, a_frequent_change_wakes_only_the_replicas_that_it_concerns),
 RUN(placement, a_replica_is_deleted_only_after_it_has_released_its_followers),
+          RUN(placement, a_leaderless_replica_does_not_start_on_the_rows_of_an_earlier_one),
           RUN(placement, a_dropped_keyspace_costs_one_write_of_the_catalog),
           RUN(placement, a_partition_beyond_the_last_id_is_not_started),
           RUN(placement, a_founder_begins_with_the_members_as_founded),

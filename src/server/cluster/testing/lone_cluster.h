@@ -7,6 +7,7 @@
 #include "replica/part/new_group.h"
 #include "server/cluster/cluster_internal.h"
 #include "server/gateway/gateway.h"
+#include "server/host/leftover.h"
 #include "server/map/testing/lone_map.h"
 #include "server/self/founder.h"
 
@@ -32,6 +33,7 @@ static struct lone {
     struct buf sent;                       /* the latest frame's body */
     u16 sent_type;
     u8 founder;      /* the first byte of the incarnation that founder_note kept */
+    bool has_leftover;
     bool is_cut_off; /* no frame leaves */
     bool follows;    /* another node leads the core */
     struct partition *core; /* its replica here; NULL: none */
@@ -132,6 +134,7 @@ void host_erase(struct replica_host *h, const struct replica_row *row)
     (void)h, (void)row;
     lone.erased++;
 }
+bool host_has_leftover(const struct replica_host *h, const struct replica_row *row) { return (void)h, (void)row, lone.has_leftover; }
 err host_start(struct replica_host *h, const struct replica_row *row)
 {
     lone.started[lone.started_count++] = *row;
