@@ -12,7 +12,7 @@ SOURCE = Path(__file__).resolve().parent.parent / "src"
 
 # A folder includes only folders of its own layer or of an earlier one.
 LAYERS = ("base", "algorithms", "wire", "security", "runtime", "storage", "replica", "model",
-          "server", "frontend", "verify", "cli")
+          "server", "frontend", "feature", "verify", "cli")
 # Each of these layers is one library. In the other layers each folder is a library.
 SINGLE_LIBRARY = ("server", "frontend", "cli")
 ENGINE_MODELS = ("model/ring", "model/registers", "model/ledger")

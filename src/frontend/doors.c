@@ -4,13 +4,13 @@
 #include "frontend/etcd/door.h"
 #include "frontend/kafka/door.h"
 #include "frontend/logs/log_topic.h"
-#include "frontend/redis/consumers/supervisor.h"
+#include "feature/consumers/supervisor.h"
 #include "frontend/redis/door.h"
-#include "frontend/redis/links/bucket.h"
-#include "frontend/redis/links/supervisor.h"
-#include "frontend/redis/origins/supervisor.h"
+#include "feature/links/bucket.h"
+#include "feature/links/supervisor.h"
+#include "feature/origins/supervisor.h"
 #include "frontend/s3/door.h"
-#include "frontend/sagas/sagas_door.h"
+#include "feature/sagas/sagas_door.h"
 #include "frontend/traces/traces_door.h"
 
 const struct door_ops *const quorate_doors[] = {&redis_door_ops,

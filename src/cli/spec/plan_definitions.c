@@ -2,9 +2,9 @@
  * server's own parsers check them. */
 #include "cli/spec/plan_internal.h"
 
-#include "frontend/redis/consumers/cycles.h"
-#include "frontend/redis/links/links.h"
-#include "frontend/redis/origins/definition.h"
+#include "feature/consumers/cycles.h"
+#include "feature/links/links.h"
+#include "feature/origins/definition.h"
 #include "model/consumer/options.h"
 
 /* ---- Options ---- */

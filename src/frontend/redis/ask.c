@@ -6,7 +6,7 @@
 #include "frontend/redis/blocking.h"
 #include "frontend/redis/door_state.h"
 #include "frontend/redis/gather.h"
-#include "frontend/redis/origins/requests.h"
+#include "feature/origins/requests.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/pubsub/awaited.h"
 #include "frontend/redis/script_retry.h"

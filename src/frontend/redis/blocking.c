@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "model/kv/redis/blocking.h"
 #include "server/node/node_calls.h"
-#include "frontend/redis/consumers/views.h"
+#include "feature/consumers/views.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/together.h"
 

@@ -6,7 +6,7 @@
 #include "frontend/redis/admission.h"
 #include "frontend/redis/again.h"
 #include "frontend/redis/commands/whole_database.h"
-#include "frontend/redis/consumers/views.h"
+#include "feature/consumers/views.h"
 #include "frontend/redis/input.h"
 #include "frontend/redis/orders.h"
 #include "frontend/redis/oversize.h"

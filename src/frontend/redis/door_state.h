@@ -17,7 +17,7 @@
 #include "frontend/redis/jobs.h"
 #include "frontend/redis/latency_events.h"
 #include "frontend/redis/pause.h"
-#include "frontend/redis/privacy/privacy.h"
+#include "feature/privacy/privacy.h"
 #include "frontend/redis/pubsub/others.h"
 #include "frontend/redis/direct_read.h"
 #include "frontend/redis/reply.h"

@@ -7,7 +7,7 @@
 #include "frontend/redis/commands/introspect.h"
 #include "frontend/redis/commands/keyspace_settings.h"
 #include "frontend/redis/commands/transaction.h"
-#include "frontend/redis/consumers/consumer.h"
+#include "feature/consumers/consumer.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/etcd_keys.h"
 #include "frontend/redis/place.h"

@@ -10,7 +10,7 @@
 #include "frontend/redis/cut.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/door_state.h"
-#include "frontend/redis/origins/requests.h"
+#include "feature/origins/requests.h"
 #include "frontend/redis/place.h"
 #include "frontend/redis/rights.h"
 #include "frontend/redis/sample_commands.h"

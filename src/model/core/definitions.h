@@ -19,13 +19,13 @@ enum core_definition_kind {
     CORE_CONSUMER,    /* a trigger or a processor that writes the keyspace: model/consumer */
     CORE_VIEW,        /* the consumer that owns the keyspace; there is one at most */
     CORE_ORIGIN,      /* of which the keyspace is a cache; its name is CORE_ORIGIN_NAME */
-    /* Links to other clusters: frontend/redis/links. */
+    /* Links to other clusters: feature/links. */
     CORE_MIRROR,     /* of which the keyspace is a read-only copy */
     CORE_CACHE_LINK, /* that is the keyspace's origin */
     CORE_LINK,       /* of which a bucket is a cache */
     CORE_HUB,        /* with which an eventual keyspace merges; this cluster dials */
     CORE_EDGE,       /* the same, seen from the hub */
-    CORE_DATASET,    /* for differentially private queries: frontend/redis/privacy */
+    CORE_DATASET,    /* for differentially private queries: feature/privacy */
     CORE_DEFINITION_KINDS
 };
 

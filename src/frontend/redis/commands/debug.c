@@ -2,7 +2,7 @@
 #include "base/mem.h"
 #include "model/kv/redis/samples.h"
 #include "frontend/redis/dispatch.h"
-#include "frontend/redis/privacy/privacy.h"
+#include "feature/privacy/privacy.h"
 #include "frontend/redis/together.h"
 
 static void reply_unknown(struct call *call)

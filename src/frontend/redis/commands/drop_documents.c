@@ -5,7 +5,7 @@
 
 #include "frontend/redis/commands/fence.h"
 #include "frontend/redis/commands/search.h"
-#include "frontend/redis/consumers/views.h"
+#include "feature/consumers/views.h"
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/gather.h"
 #include "frontend/redis/rights.h"

@@ -16,7 +16,7 @@
 #include "frontend/redis/dispatch.h"
 #include "frontend/redis/gather.h"
 #include "frontend/redis/place.h"
-#include "frontend/redis/privacy/privacy.h"
+#include "feature/privacy/privacy.h"
 #include "frontend/redis/rights.h"
 #include "frontend/redis/script_retry.h"
 

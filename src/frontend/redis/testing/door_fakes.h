@@ -12,7 +12,7 @@
 #include "server/node/node_calls.h"
 #include "server/txn/txn.h"
 #include "frontend/redis/dispatch.h"
-#include "frontend/redis/links/links.h"
+#include "feature/links/links.h"
 #include "model/kv/redis/machine.h"
 #include "model/kv/redis/prepare.h"
 

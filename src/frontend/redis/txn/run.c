@@ -7,7 +7,7 @@
 #include "frontend/redis/txn/run.h"
 
 #include "base/hash.h"
-#include "frontend/redis/origins/definition.h"
+#include "feature/origins/definition.h"
 #include "model/kv/redis/call.h"
 #include "replica/machine/parcel.h"
 

@@ -1,4 +1,4 @@
-/* A partition of a mirror (frontend/redis/links). Its guard (view_guard.h) sets kv.is_mirror. From
+/* A partition of a mirror (feature/links). Its guard (view_guard.h) sets kv.is_mirror. From
  * then on only Q.LINK APPLY changes its keys: it refuses other writes, and hides expired keys without
  * removing them. The source of a switch gets the same guard, so both sides stay equal. */
 #pragma once

@@ -1,0 +1,380 @@
+/* The Q.CONSUMER commands that change the catalogue. */
+#include "feature/consumers/request.h"
+
+#include "feature/consumers/cycles.h"
+#include "feature/consumers/runner.h"
+#include "frontend/redis/dispatch.h"
+#include "frontend/redis/rights.h"
+#include "security/auth/prefix.h"
+#include "server/access/authorize.h"
+
+#define START_POLL (5 * NANOS_MS)
+
+/* ---- Requests ---- */
+
+static void run_request(struct job *job)
+{
+    struct consumer_request *r = CONTAINER_OF(job, struct consumer_request, job);
+
+    if (!(job_map(job) ? r->serve(r)
+                       : job_fail(job, "NOQUORUM this node has no cluster map yet"))) {
+        buf_clear(&r->reply);
+        resp_error(&r->w, job->error);
+    }
+    if (!r->reply.len) resp_simple(&r->w, "OK");
+}
+
+static void answer_request(struct job *job)
+{
+    struct consumer_request *r = CONTAINER_OF(job, struct consumer_request, job);
+
+    redis_client_answer(job->door, r->client, buf_str(&r->reply));
+    str_free(&r->name);
+    str_free(&r->user);
+    buf_done(&r->text);
+    buf_done(&r->reply);
+    mem_free(r);
+}
+
+struct consumer_request *consumer_request_start(struct call *call,
+                                                bool (*serve)(struct consumer_request *r))
+{
+    const struct keyspace_routes *k = routes_fresh(call->door->routes, call->client->keyspace);
+
+    if (k->merges_writes || k->single_key || k->is_mvcc) {
+        resp_error(&call->w, "ERR consumers need a linearizable Redis keyspace with leader=yes");
+        return NULL;
+    }
+    return consumer_request_begin(call, serve);
+}
+
+struct consumer_request *consumer_request_begin(struct call *call,
+                                                bool (*serve)(struct consumer_request *r))
+{
+    struct client *c = call->client;
+    const struct keyspace_routes *k = c->keyspace;
+    struct consumer_request *r = mem_zalloc(sizeof *r);
+
+    r->job = (struct job){
+        .run = run_request, .ended = answer_request, .name = "consumer-command", .home = k->id};
+    r->serve = serve;
+    r->client = c->id;
+    r->keyspace = k->id;
+    r->name = str_copy(call->argc > 2 ? call->argv[2] : STR(""));
+    r->user = str_copy(principal_name(redis_principal(c)));
+    r->w = (struct resp_writer){&r->reply, c->settings.proto};
+    call->later = true;
+    redis_slot_decide(redis_slot_push(c, call->request_bytes));
+    job_start(call->door, &r->job);
+    return r;
+}
+
+static void start_with_text(struct call *call, bool (*serve)(struct consumer_request *r), str text)
+{
+    struct consumer_request *r = consumer_request_start(call, serve);
+
+    if (r) buf_append_str(&r->text, text);
+}
+
+/* consumer_done in any case. */
+static bool find_consumer(struct consumer_request *r, struct consumer *out)
+{
+    const struct core_definition *d = consumer_named(job_map(&r->job), r->keyspace, r->name);
+
+    *out = (struct consumer){0};
+    if (!d) return job_fail(&r->job, "ERR this keyspace has no such consumer");
+    return consumer_init(out, d) || job_fail(&r->job, "ERR the consumer's definition is invalid");
+}
+
+static struct core_command define(const struct consumer *c)
+{
+    return (struct core_command){.op = CORE_DEFINE,
+                                 .keyspace = c->keyspace,
+                                 .kind = c->kind,
+                                 .name = c->name,
+                                 .owner = c->owner,
+                                 .epoch = c->epoch};
+}
+
+/* An owner who cannot read a change would fill the backlog, and so block the source's writers. A dead
+ * letter shows a record. False: the error is written. */
+static bool may_read_source(struct call *call, str definition)
+{
+    const str words[] = {STR("Q.FEED"), STR("FETCH")};
+    const struct redis_command *fetch = command_of(&kv_commands, words, ARRAY_LEN(words));
+    struct access *a = call->door->access;
+    struct principal *p = redis_principal(call->client);
+    const struct auth_user *u = access_user(a, p);
+    struct consumer_definition d;
+    struct consumer_problem problem;
+
+    if (!u || !consumer_parse(definition, &d, &problem) || d.is_from_topic) return true;
+    struct auth_request r = {.command = str_of(fetch->name),
+                             .categories = command_categories(fetch),
+                             .keyspace = d.source};
+    if (access_would_allow(a, p, &r) && auth_may_read_prefix(u, &r, d.prefix)) return true;
+    resp_error(&call->w, "NOPERM this user may not run Q.FEED FETCH on every key of the source");
+    return false;
+}
+
+/* ---- DROP name ---- */
+
+/* The source may not have been restored. If this fails, Q.FEED SUBSCRIPTIONS still lists the name. */
+static void remove_restored_subscription(struct job *job, const struct consumer *c)
+{
+    struct commands list = {0};
+    u32 source;
+
+    if (c->definition.is_from_topic || !consumer_find_source(job, c, &source)) return;
+    COMMANDS_ADD(&list, STR("Q.FEED"), STR("UNSUBSCRIBE"), str_of(c->restored_id));
+    (void)job_send(job, source, &list);
+}
+
+/* The dropped cursor fences a runner that has not heard of the change. The leaders of the source
+ * remove the subscription. */
+static bool remove_consumer(struct job *job, const struct consumer *c)
+{
+    struct core_command undefine = define(c);
+    struct commands list = {0};
+
+    undefine.flags = CORE_UNDEFINE;
+    if (!job_propose(job, &undefine)) return false;
+    if (!c->owner.len || consumer_is_inherited(c)) remove_restored_subscription(job, c);
+    COMMANDS_ADD(&list, STR("Q.CONSUMER"), STR("ADVANCE"), str_of(c->token), STR("0"), STR(""));
+    if (!job_send(job, c->keyspace, &list))
+        return job_fail(job,
+                        "UNKNOWN the consumer is dropped, but its last transaction may still "
+                        "commit: %s",
+                        job->error);
+    if (c->kind == CORE_VIEW && job_map(job)) /* otherwise the leaders remove the guard */
+        (void)consumer_send_guard(job, c->keyspace, consumer_guard_in(job_map(job), c->keyspace));
+    return true;
+}
+
+static bool serve_drop(struct consumer_request *r)
+{
+    struct consumer c;
+    bool ok = (find_consumer(r, &c) || c.kind) && remove_consumer(&r->job, &c);
+
+    consumer_done(&c);
+    return ok;
+}
+
+void door_q_consumer_drop(struct call *call) { (void)consumer_request_start(call, serve_drop); }
+
+/* ---- CREATE name type option... ---- */
+
+static bool has_consumers_that_write(const struct core *map, u32 keyspace)
+{
+    struct consumer_definition d;
+    struct consumer_problem problem;
+    u32 count;
+    const struct core_definition *const *all = core_definitions(map, keyspace, &count);
+
+    for (u32 i = 0; i < count; i++)
+        if (is_consumer_kind(all[i]->kind) && consumer_parse(all[i]->text, &d, &problem) &&
+            d.action != ACTION_PUBLISH)
+            return true;
+    return false;
+}
+
+/* The source of a consumer that would miss a swap of all its keys. Else NULL. */
+static const struct core_keyspace *source_needing_changes(const struct core *map,
+                                                          const struct consumer_definition *d)
+{
+    bool sees_swaps = d->type == CONSUMER_VIEW || d->action == ACTION_PUBLISH;
+
+    return sees_swaps || d->is_from_topic ? NULL : core_keyspace_named(map, d->source);
+}
+
+static bool has_reader_needing_changes(const struct core *map, u32 keyspace)
+{
+    struct consumer_definition d;
+    struct consumer_problem problem;
+    u32 keyspace_count, count;
+    const struct core_keyspace *const *keyspaces = core_keyspaces(map, &keyspace_count);
+
+    for (u32 k = 0; k < keyspace_count; k++) {
+        const struct core_definition *const *all = core_definitions(map, keyspaces[k]->id, &count);
+        for (u32 i = 0; i < count; i++)
+            if (is_consumer_kind(all[i]->kind) && consumer_parse(all[i]->text, &d, &problem) &&
+                source_needing_changes(map, &d) == core_keyspace(map, keyspace))
+                return true;
+    }
+    return false;
+}
+
+static bool check_names(struct consumer_request *r, const struct consumer_definition *d)
+{
+    struct job *job = &r->job;
+    u32 source;
+
+    return consumer_find_source(job, &(struct consumer){.definition = *d}, &source) &&
+           (!d->topic.len || consumer_find_keyspace(job, d->topic, true)) &&
+           (!d->emit_topic.len || consumer_find_keyspace(job, d->emit_topic, true)) &&
+           (!d->join_key.len || consumer_find_keyspace(job, d->join_keyspace, false));
+}
+
+const char *consumer_conflict(const struct core *map, u32 keyspace, str name,
+                              const struct consumer_definition *d)
+{
+    if (consumer_named(map, keyspace, name))
+        return "this keyspace has another consumer of that name";
+    if (core_owning_link_of(map, keyspace))
+        return "this keyspace is a mirror or a cache of another cluster";
+    if (consumer_closes_cycle(map, keyspace, name, d))
+        return "the consumer's results would reach its own source; choose another keyspace, or "
+               "prefixes that differ";
+    const struct core_keyspace *source = source_needing_changes(map, d);
+    if ((source && core_view_of(map, source->id)) ||
+        (d->type == CONSUMER_VIEW && has_reader_needing_changes(map, keyspace)))
+        return "only a view or publish= can read a view, because a build replaces all its keys at "
+               "once";
+    if (d->action != ACTION_PUBLISH && core_view_of(map, keyspace))
+        return "this keyspace is a view already";
+    if (d->type == CONSUMER_VIEW && has_consumers_that_write(map, keyspace))
+        return "a view needs a keyspace that no other consumer writes";
+    return NULL;
+}
+
+static bool check_target(struct consumer_request *r, const struct consumer_definition *d)
+{
+    const struct core *map = job_map(&r->job);
+
+    if (!core_keyspace(map, r->keyspace)) return job_fail(&r->job, "ERR the keyspace was dropped");
+    const char *conflict = consumer_conflict(map, r->keyspace, r->name, d);
+    if (conflict) return job_fail(&r->job, "ERR %s", conflict);
+    return d->type != CONSUMER_VIEW || consumer_check_empty(&r->job, r->keyspace);
+}
+
+/* Once the cursor names its source, no later change can be missed. A consumer that cannot begin is
+ * removed again. */
+static bool await_start(struct job *job, struct consumer *c)
+{
+    nanos deadline = job_now(job) + job->door->config->request_timeout;
+    char error[sizeof job->error];
+
+    while (job_now(job) < deadline && job_sleep(job, START_POLL)) {
+        if (!consumer_read_cursor(job, c)) continue;
+        if (c->cursor.source) return true;
+        (void)job_fail(job, "%s", c->cursor.error);
+        if (!c->cursor.error[0] || error_is_transient(job)) continue;
+        memcpy(error, job->error, sizeof error);
+        return remove_consumer(job, c) && job_fail(job, "%s", error);
+    }
+    return job_fail(job, "UNKNOWN the consumer is defined, but has not begun yet; see `quorate "
+                         "consumer list`");
+}
+
+/* A client sends the same CREATE again after an unknown outcome. */
+static bool is_repeated(struct consumer_request *r, const struct consumer_definition *wanted)
+{
+    const struct core_definition *d = consumer_named(job_map(&r->job), r->keyspace, r->name);
+    struct consumer_definition old;
+    struct consumer_problem problem;
+
+    return d && consumer_parse(d->text, &old, &problem) && old.type == wanted->type &&
+           str_equal(old.options, wanted->options) && str_equal(core_str(&d->owner), r->user);
+}
+
+static bool serve_create(struct consumer_request *r)
+{
+    struct consumer_definition d;
+    struct consumer_problem problem;
+    struct consumer c;
+
+    if (!consumer_name_is_valid(r->name))
+        return job_fail(&r->job, "ERR a name has 1 to %d letters, digits, '_', '-' and '.'",
+                        CONSUMER_NAME_BYTES_MAX);
+    if (!consumer_parse(buf_str(&r->text), &d, &problem))
+        return job_fail(&r->job, "ERR %s", problem.text);
+    struct core_command create = {.op = CORE_DEFINE,
+                                  .keyspace = r->keyspace,
+                                  .kind = d.type == CONSUMER_VIEW ? CORE_VIEW : CORE_CONSUMER,
+                                  .name = r->name,
+                                  .owner = r->user,
+                                  .key = buf_str(&r->text)};
+    if (!is_repeated(r, &d) &&
+        (!check_names(r, &d) || !check_target(r, &d) || !job_propose(&r->job, &create)))
+        return false;
+    bool ok = (find_consumer(r, &c) ||
+               job_fail(&r->job,
+                        "UNKNOWN the consumer was defined, but this node does not see it")) &&
+              await_start(&r->job, &c);
+    consumer_done(&c);
+    return ok;
+}
+
+void door_q_consumer_create(struct call *call)
+{
+    enum consumer_type type = consumer_type_named(call->argv[3]);
+
+    if (!type || call->request_bytes > CORE_DEFINITION_BYTES_MAX) {
+        resp_error(&call->w, type ? "ERR a definition has at most 32 KiB"
+                                  : "ERR the type is TRIGGER, VIEW or PROCESSOR");
+        return;
+    }
+    struct buf text = {0};
+    consumer_encode(type, env_random(call->door->env), call->argv + 4, call->argc - 4, &text);
+    if (may_read_source(call, buf_str(&text))) start_with_text(call, serve_create, buf_str(&text));
+    buf_done(&text);
+}
+
+/* ---- PAUSE, RESUME, SKIP, REBUILD, VERIFY and ADOPT name ---- */
+
+/* Any change of the definition restarts the runner, which then tries a failing record again. */
+static bool change_controls(struct consumer_request *r, struct consumer *c, str verb)
+{
+    struct consumer_controls *controls = &c->definition.controls;
+    struct core_command change = define(c);
+    bool rebuilds = str_is_word(verb, "rebuild"), verifies = str_is_word(verb, "verify");
+
+    if ((rebuilds || verifies) && c->kind != CORE_VIEW)
+        return job_fail(&r->job, "ERR only a view can be rebuilt or verified");
+    if (str_is_word(verb, "adopt")) {
+        if (!c->owner.len &&
+            consumer_closes_cycle(job_map(&r->job), c->keyspace, c->name, &c->definition))
+            return job_fail(&r->job, "ERR the consumer's results would reach its own source");
+        controls->requests.adoptions += !c->owner.len;
+        change.owner = r->user;
+    } else if (!c->owner.len) {
+        return job_fail(&r->job, "ERR the consumer was restored, and needs Q.CONSUMER ADOPT first");
+    }
+    if (str_is_word(verb, "pause") || str_is_word(verb, "resume"))
+        controls->is_paused = str_is_word(verb, "pause");
+    controls->requests.rebuilds += rebuilds;
+    controls->requests.verifications += verifies;
+    controls->requests.skips += str_is_word(verb, "skip");
+    struct buf text = {0};
+    consumer_encode_changed(&c->definition, &text);
+    change.key = buf_str(&text);
+    bool ok = job_propose(&r->job, &change);
+    buf_done(&text);
+    return ok;
+}
+
+static bool serve_control(struct consumer_request *r)
+{
+    struct consumer c;
+    bool ok = find_consumer(r, &c) && change_controls(r, &c, buf_str(&r->text));
+
+    consumer_done(&c);
+    return ok;
+}
+
+static void control(struct call *call, str verb, bool needs_source)
+{
+    const struct core *map = routes_map(call->door->routes);
+    const struct core_definition *d =
+        map ? consumer_named(map, call->client->keyspace->id, call->argv[2]) : NULL;
+
+    if (!needs_source || !d || may_read_source(call, d->text))
+        start_with_text(call, serve_control, verb);
+}
+
+void door_q_consumer_adopt(struct call *call) { control(call, STR("adopt"), true); }
+void door_q_consumer_pause(struct call *call) { control(call, STR("pause"), false); }
+void door_q_consumer_rebuild(struct call *call) { control(call, STR("rebuild"), false); }
+void door_q_consumer_resume(struct call *call) { control(call, STR("resume"), false); }
+void door_q_consumer_skip(struct call *call) { control(call, STR("skip"), true); }
+void door_q_consumer_verify(struct call *call) { control(call, STR("verify"), false); }

@@ -1,0 +1,86 @@
+/* The runner of a consumer reads records after the cursor, and commits their effects together with
+ * the next cursor in one transaction. The commit compares the cursor's version, so each record takes
+ * effect once even if two nodes run the consumer, or if the outcome of a commit was unknown.
+ *
+ * After any failure the runner forgets what it knew, and reads the cursor again. */
+#pragma once
+
+#include "feature/consumers/consumer.h"
+#include "model/consumer/batch.h"
+
+struct records { /* one read of the source */
+    struct buf bytes;
+    struct record *at;
+    u32 count, cap;
+    struct change_place upto; /* of a feed: all changes up to here are among them */
+};
+
+struct lane_state {
+    nanos active_at;
+    i64 next_offset; /* after the latest read; it may pass transaction markers */
+};
+
+struct build_progress { /* of a view, since this runner last read the cursor */
+    bool has_end;
+    struct change_place end; /* the spare is complete once the cursor is here */
+    u32 database;            /* that a verification is scanning */
+    char scan_cursor[24];
+    i64 differences;
+    char different_key[CURSOR_TEXT_BYTES / 4];
+};
+
+struct runner {
+    struct job job;
+    struct consumer consumer;
+    struct list link; /* for its owner */
+
+    /* For metrics. */
+    u64 records_committed;
+    i64 lag_ms;
+    u32 failures; /* in a row */
+
+    /* Private to this folder. */
+    u32 fetch_count;                 /* records to ask of each partition */
+    u32 suspects;                    /* one of the next so many records fails; 0: none does */
+    char skip_at[CHANGE_PLACE_TEXT]; /* the record that an operator has asked to skip */
+    bool skips_source;               /* the same, of a source that has lost records */
+    struct records records;
+    struct build_progress build;
+    nanos acknowledged_at;
+    size_t unacknowledged_bytes;
+    struct lane_state *lanes; /* of a topic, as the next two */
+    bool *is_idle;
+    u32 lane_count, next_lane;
+    nanos poll_interval;
+    i64 closed_until_ms; /* no window that ends by then is open */
+};
+
+struct runner *runner_start(struct redis_door *d, const struct core_definition *definition);
+void runner_stop(struct runner *r); /* cancels it */
+bool runner_is_failing(const struct runner *r);
+
+/* ---- Within this folder. False sets r->job.error ---- */
+
+/* runner.c. Both take over the effects, and make `next` the runner's cursor. */
+bool runner_commit(struct runner *r, struct commands *effects, const struct cursor *next);
+bool runner_commit_with_spare(struct runner *r, const struct cursor *next, const char *what);
+
+/* sources.c */
+bool source_begin(struct runner *r, u32 source, struct cursor *next);
+bool source_inherit(struct runner *r, u32 source, struct cursor *next); /* from a backup */
+bool source_read(struct runner *r, bool may_wait);                      /* into r->records */
+void source_pass_all(const struct runner *r, struct cursor *next);      /* of r->records */
+bool source_acknowledge(struct runner *r);
+bool source_has_lost_records(const struct runner *r); /* by the latest error */
+bool source_skip_loss(struct runner *r, u32 source, struct cursor *next);
+
+/* apply.c */
+bool runner_apply(struct runner *r);         /* some or all of r->records */
+bool runner_close_windows(struct runner *r); /* those behind the watermark */
+bool error_is_transient(const struct job *job);
+
+/* builds.c */
+bool view_check_keyspace(struct runner *r);
+bool view_begin_build(struct runner *r, struct cursor *next, enum view_build build);
+bool view_serve_requests(struct runner *r);
+bool view_continue_build(struct runner *r);

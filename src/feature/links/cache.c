@@ -1,0 +1,213 @@
+/* See cache.h. This file has the runner, which applies invalidations, and the loads. */
+#include "feature/links/cache.h"
+
+#include "base/mutant.h"
+#include "frontend/redis/commands/transaction.h"
+#include "frontend/redis/dispatch.h"
+#include "feature/links/requests.h"
+#include "feature/origins/origins.h"
+
+#include <stdio.h>
+
+#define ABSENT_TTL_US   ((u64)300 * 1000000) /* it only frees the row: the feed invalidates it, too */
+#define INVALIDATED_MAX 256                  /* keys of one command */
+
+bool cache_find_link(struct job *job, u32 keyspace, struct link *out)
+{
+    const struct core *map = job_map(job);
+    const struct core_definition *d = map ? core_owning_link_of(map, keyspace) : NULL;
+
+    *out = (struct link){0};
+    return (d && d->kind == CORE_CACHE_LINK && link_init_stored(out, map, d) && out->owner.len) ||
+           job_fail(job, "TRYAGAIN the keyspace's link is changing");
+}
+
+bool cache_attach_origin(struct job *job, u32 keyspace)
+{
+    struct origin_copy origin;
+    bool ok = origin_copy_init(&origin, job_map(job), keyspace)
+                  ? origin_configure(job, &origin.definition.settings)
+                  : job_fail(job, "TRYAGAIN the keyspace's link is changing");
+
+    origin_copy_done(&origin);
+    return ok;
+}
+
+/* ---- Loads ---- */
+
+bool link_parse_as_origin(str text, struct origin_definition *out)
+{
+    struct link_definition d;
+    struct link_problem problem;
+    bool is_valid = link_parse(text, &d, &problem);
+
+    *out = (struct origin_definition){
+        .settings = {.type = ORIGIN_TYPE_LINKED, .miss_ttl_us = ABSENT_TTL_US, .prefix = STR("")},
+        .options = d.options,
+        .timeout = d.timeout};
+    return is_valid;
+}
+
+/* If the key changes between the two commands, an invalidation follows. */
+static bool load(struct job *job, const struct link *l, struct link_connection *remote,
+                 struct origin_call *call)
+{
+    struct commands list = {0};
+    str replies, whole, payload;
+    i64 expire_ms;
+
+    COMMANDS_ADD(&list, STR("PEXPIRETIME"), call->key);
+    COMMANDS_ADD(&list, STR("DUMP"), call->key);
+    if (!link_send(remote, &list, l->definition.timeout, &replies)) return false;
+    if (!resp_take_number(replies, ':', &expire_ms, &replies)) return job_reply_is_malformed(job);
+    if (str_equal(replies, STR("$-1\r\n"))) {
+        call->status = 404;
+        return true;
+    }
+    if (!resp_take_bulk(&replies, &whole, &payload)) return job_reply_is_malformed(job);
+    if (payload.len + sizeof(u64) > job->door->config->value_bytes_max)
+        return job_fail(job, "the value is larger than --value-max");
+    buf_append_u64(&call->response, expire_ms > 0 ? (u64)expire_ms : 0);
+    buf_append_str(&call->response, payload);
+    call->status = 200;
+    return true;
+}
+
+bool link_load_key(struct job *job, u32 keyspace, struct origin_call *call)
+{
+    struct link l;
+    struct link_connection *remote = cache_find_link(job, keyspace, &l)
+                                         ? link_connect(job, &l, LINK_FOR_CLIENT)
+                                         : NULL;
+
+    if (!remote || !load(job, &l, remote, call)) /* a semicolon begins the advice of an error */
+        (void)snprintf(call->error, sizeof call->error, "%.*s",
+                       (int)size_min(strcspn(job->error, ";"), sizeof call->error - 1), job->error);
+    link_release(remote);
+    link_done(&l);
+    return !job->is_cancelled;
+}
+
+/* ---- The runner ---- */
+
+static bool flush(struct link_runner *r)
+{
+    struct commands list = {0};
+
+    COMMANDS_ADD(&list, STR("FLUSHDB"));
+    return job_send(&r->job, r->link.keyspace, &list);
+}
+
+/* The flush follows the restart of the feed, so each key that is loaded later gets its invalidations. */
+static bool reset(struct link_runner *r)
+{
+    struct link_cursor next = r->link.cursor;
+    bool is_done;
+
+    if (!link_send_guard(&r->job, &r->link) || !cache_attach_origin(&r->job, r->link.keyspace) ||
+        !link_feed_backfill(r, &is_done) || !(MUTANT(cache_keeps_keys_after_loss) || flush(r)))
+        return false;
+    next.stage = LINK_FOLLOWING;
+    r->scans = 0;
+    return link_commit(&r->job, &r->link, NULL, &next);
+}
+
+/* An invalidation can be repeated, so it needs no transaction with the cursor. */
+static bool invalidate(struct link_runner *r, str records, u64 *count)
+{
+    str words[1 + INVALIDATED_MAX] = {STR("Q.INVALIDATE")};
+    struct commands list = {0};
+    struct link_record record;
+    bool flushes = false, ok = true;
+    u32 used = 1;
+
+    while (ok && records.len) {
+        ok = link_record_take(&records, &record) ||
+             job_fail(&r->job, LINK_ERROR "a record of the other cluster is malformed");
+        if (!ok) break;
+        ++*count;
+        flushes |= !record.key.at;
+        if (record.key.len && record.key.len <= ORIGIN_KEY_BYTES_MAX &&
+            !str_equal(record.key, used > 1 ? words[used - 1] : STR("")))
+            words[used++] = record.key;
+        if (used == 1 || (records.len && used < ARRAY_LEN(words))) continue;
+        commands_add(&list, words, used);
+        used = 1;
+    }
+    if (ok && flushes) ok = flush(r);
+    if (ok && !flushes && list.count) ok = job_send(&r->job, r->link.keyspace, &list);
+    commands_done(&list);
+    return ok;
+}
+
+static bool follow(struct link_runner *r)
+{
+    struct link *l = &r->link;
+    struct change_place upto;
+    str records;
+    u64 count = 0;
+
+    if (l->definition.phase == LINK_STARTING) return link_define(&r->job, l, LINK_ACTIVE);
+    if (!link_feed_fetch(r, r->state, l->cursor.place, true, &upto, &records) ||
+        !invalidate(r, records, &count))
+        return false;
+    r->job.door->links->stats.changes += count;
+    struct link_cursor next = link_feed_advance(r, r->state, upto, count);
+    return link_commit(&r->job, l, NULL, &next);
+}
+
+static bool step(struct link_runner *r)
+{
+    struct link_cursor next;
+
+    if (r->link.cursor.stage == LINK_UNSUBSCRIBED)
+        return link_feed_begin_scan(r, r->state, "KEYS", &next) &&
+               link_commit(&r->job, &r->link, NULL, &next);
+    return (r->link.cursor.stage == LINK_SCANNING ? reset(r) : follow(r)) || link_feed_recover(r);
+}
+
+/* ---- The mode ---- */
+
+static bool check_data(struct job *job, const struct link *l)
+{
+    i64 keys;
+
+    return link_feed_check_no_consumers(job, l->keyspace) &&
+           link_count_keys(job, l->keyspace, 0, &keys) &&
+           (!keys || job_fail(job, "ERR a cache needs an empty keyspace"));
+}
+
+/* The partitions take the empty key for no key of an origin, and would answer nil. */
+static bool names_empty_key(const struct call *call)
+{
+    struct key_walk k = command_keys(call->command, call->argv, call->argc);
+
+    for (u32 at; command_next_key(&k, &at);)
+        if (!call->argv[at].len) return true;
+    return false;
+}
+
+static enum link_verdict intercept(struct call *call, const struct core_definition *d,
+                                   const char **refusal)
+{
+    bool is_queued = redis_transaction_is_open(call->client) &&
+                     !(call->command->flags & CMD_AT_ONCE);
+
+    if (!link_uses_keys(call)) return LINK_RUNS;
+    if (link_phase_of(d) != LINK_ACTIVE)
+        *refusal = "TRYAGAIN the keyspace's link is changing; nothing was done";
+    else if (command_has_keys(call->command) && names_empty_key(call))
+        *refusal = "ERR a cache has no empty key";
+    if (*refusal || is_queued) return LINK_RUNS;
+    return cache_is_write(call) ? cache_forward_write(call, refusal)
+                                : cache_admit_read(call, d, refusal);
+}
+
+const struct link_mode link_mode_cache = {.name = "cache",
+                                          .kind = CORE_CACHE_LINK,
+                                          .state_bytes = sizeof(struct link_feed),
+                                          .check_keyspace = link_feed_check_keyspace,
+                                          .check_data = check_data,
+                                          .step = step,
+                                          .leave = link_feed_leave,
+                                          .intercept = intercept};

@@ -1,0 +1,475 @@
+/* Connections to the nodes of other clusters: the allow-list, the credentials and the handshake.
+ * docs/formats/links.md has the protocol. */
+#include "feature/links/links.h"
+
+#include "base/hash.h"
+#include "base/hex.h"
+#include "frontend/redis/door_state.h"
+#include "server/resp/client.h"
+
+#include <stdio.h>
+
+#define CONNECTIONS_MAX      512 /* of a node, for its clients */
+#define REPLY_BYTES_MIN      (64 * MIB)
+#define CREDENTIAL_BYTES_MAX (4 * KIB)
+#define CONNECT_TIMEOUT      (2 * NANOS_SEC) /* and half of a longer timeout= */
+#define IDLE_LIFE            (30 * NANOS_SEC)
+#define REFUSAL              LINK_ERROR "the other cluster answers: "
+
+struct link_connection {
+    struct resp_client client;
+    struct list link;
+    struct allowed_address *address;
+    struct job *job; /* NULL: it is idle */
+    u64 token;
+    bool is_resp3;
+    bool is_reusable; /* else it is closed once it is idle */
+    nanos idle_until;
+    struct link_greeting greeting;
+    struct buf received;
+};
+
+static struct links *links_of(const struct job *job) { return job->door->links; }
+
+/* ---- Credentials. The file is read for each connection, so a new password needs no restart ---- */
+
+struct credential_read {
+    struct env_job work;
+    struct list link;
+    struct env *env;
+    struct job *job; /* NULL: nobody waits any more */
+    bool is_done;
+    char path[sizeof((struct node_config *)0)->link_credentials + LINK_NAME_BYTES_MAX + 1];
+    struct buf text;
+};
+
+static void read_file(struct env_job *work)
+{
+    struct credential_read *r = CONTAINER_OF(work, struct credential_read, work);
+
+    work->result = env_file_read(r->env, r->path, CREDENTIAL_BYTES_MAX, &r->text);
+}
+
+static void free_read(struct credential_read *r)
+{
+    if (!r) return;
+    if (r->text.len) explicit_bzero(buf_bytes(&r->text), r->text.len);
+    list_remove(&r->link);
+    buf_done(&r->text);
+    mem_free(r);
+}
+
+static str next_line(str *text)
+{
+    if (!text->len || !text->at) return STR("");
+    const u8 *end = memchr(text->at, '\n', text->len);
+    str line = str_from(text->at, end ? (size_t)(end - text->at) : text->len);
+
+    *text = end ? str_from(end + 1, text->len - line.len - 1) : STR("");
+    line.len -= line.len && line.at[line.len - 1] == '\r';
+    return line;
+}
+
+struct login {
+    struct credential_read *file; /* for free_read; NULL: there is none */
+    str user, password;
+};
+
+static bool read_login(struct job *job, str name, struct login *out)
+{
+    struct links *links = links_of(job);
+    const char *dir = job->door->config->link_credentials;
+
+    *out = (struct login){0};
+    if (!name.len) return true;
+    if (!dir[0]) return job_fail(job, LINK_ERROR "credentials= needs --link-credentials DIR");
+    if (job->is_cancelled) return job_sleep(job, 0);
+    struct credential_read *r = mem_zalloc(sizeof *r);
+    r->work = (struct env_job){.run = read_file, .owner = links, .stream = hash64("links", 5)};
+    r->env = job->door->env;
+    r->job = job;
+    (void)snprintf(r->path, sizeof r->path, "%s/%.*s", dir, STR_ARG(name));
+    list_push(&links->remote.credential_reads, &r->link);
+    env_job_submit(r->env, &r->work);
+    while (!r->is_done && job_sleep(job, NANOS_NEVER)) {
+    }
+    r->job = NULL;
+    if (!r->is_done) return false;
+    str text = buf_str(&r->text);
+    out->file = r;
+    out->user = next_line(&text);
+    out->password = next_line(&text);
+    if (r->work.result)
+        return job_fail(job, LINK_ERROR "a node cannot read the credentials '%.*s': %s",
+                        STR_ARG(name), err_text(r->work.result));
+    return (out->user.len && out->password.len) ||
+           job_fail(job, LINK_ERROR "the credentials '%.*s' need two lines: a user and a password",
+                    STR_ARG(name));
+}
+
+/* ---- Exchanges ---- */
+
+static void on_reply(struct resp_client *client, str reply)
+{
+    struct link_connection *c = CONTAINER_OF(client, struct link_connection, client);
+
+    if (!c->job) return;
+    buf_append_str(&c->received, reply);
+    if (!client->awaited) job_wake(c->job);
+}
+
+/* A job that holds the connection may be asleep for another reason. */
+static void on_closed(struct resp_client *client)
+{
+    struct link_connection *c = CONTAINER_OF(client, struct link_connection, client);
+
+    if (c->job && client->awaited) job_wake(c->job);
+}
+
+static bool fail_connection(struct link_connection *c)
+{
+    const struct resp_client *client = &c->client;
+
+    c->is_reusable = false;
+    breaker_note(&c->address->breaker, client->fault == RESP_FAULT_LOGIN, job_now(c->job));
+    return job_fail(c->job, LINK_ERROR "%s:%u: %s%s%s", c->address->host, c->address->port,
+                    resp_fault_text(client->fault), client->login_error[0] ? ": " : "",
+                    client->login_error);
+}
+
+bool link_exchange(struct link_connection *c, struct commands *commands, nanos timeout,
+                   str *replies)
+{
+    bool is_open = resp_client_is_open(&c->client);
+
+    buf_done(&c->received);
+    if (is_open)
+        resp_client_send(&c->client, buf_str(&commands->bytes), commands->count, timeout,
+                         job_now(c->job));
+    commands_done(commands);
+    while (c->client.awaited && !resp_client_is_closed(&c->client)) {
+        if (job_sleep(c->job, NANOS_NEVER)) continue;
+        c->is_reusable = false;
+        return false;
+    }
+    *replies = buf_str(&c->received);
+    return (is_open && !c->client.awaited) || fail_connection(c);
+}
+
+/* Another node may do better, so the connection is not used again. */
+bool link_send(struct link_connection *c, struct commands *commands, nanos timeout, str *replies)
+{
+    if (!link_exchange(c, commands, timeout, replies)) return false;
+    for (str rest = *replies; rest.len;) {
+        size_t len = resp_value_length(rest);
+        if (rest.at[0] == '-') {
+            c->is_reusable = false;
+            return job_fail(c->job, REFUSAL "%.*s", (int)size_min(len - 3, JOB_ERROR_BYTES),
+                            (const char *)rest.at + 1);
+        }
+        rest = str_from(rest.at + len, rest.len - len);
+    }
+    return true;
+}
+
+bool link_refusal_is(const struct job *job, const char *beginning)
+{
+    return job_error_is(job, REFUSAL) &&
+           !strncmp(job->error + strlen(REFUSAL), beginning, strlen(beginning));
+}
+
+/* ---- The handshake ---- */
+
+static bool read_greeting(str rest, struct link_greeting *out)
+{
+    i64 count, version, follows = 0;
+    str whole, cluster, keyspace;
+    bool is_whole = resp_take_number(rest, '*', &count, &rest) &&
+                    resp_take_number(rest, ':', &version, &rest) &&
+                    version == LINK_PROTOCOL_VERSION && resp_take_bulk(&rest, &whole, &cluster) &&
+                    resp_take_bulk(&rest, &whole, &keyspace) &&
+                    link_read_side(cluster, keyspace, &out->side) &&
+                    resp_take_number(rest, ':', &out->level, &rest) &&
+                    resp_take_number(rest, ':', &follows, &rest) &&
+                    resp_take_number(rest, ':', &out->other_keys, &rest) &&
+                    resp_take_number(rest, ':', &out->value_bytes_max, &rest);
+
+    out->follows_caller = follows;
+    return is_whole;
+}
+
+/* A mirror stores the source's bytes, so it must know all formats that the source may use. */
+static bool check_greeting(struct link_connection *c, const struct link *l)
+{
+    const struct link_side *peer = &l->definition.peer;
+    u32 level = core_cluster(job_map(c->job))->version;
+
+    if (peer->keyspace && !link_sides_equal(peer, &c->greeting.side))
+        return job_fail(c->job,
+                        LINK_ERROR "%s:%u has another keyspace '%.*s' than the link was made for: "
+                                   "it was created again or restored, or this is another cluster",
+                        c->address->host, c->address->port, STR_ARG(l->definition.from.keyspace));
+    return c->greeting.level <= level ||
+           job_fail(c->job,
+                    LINK_ERROR "the other cluster is at format level %lld; raise this one first",
+                    (long long)c->greeting.level);
+}
+
+bool link_greet(struct link_connection *c, const struct link *l)
+{
+    const struct link_definition *d = &l->definition;
+    struct link_side own = link_local_side(job_map(c->job), l->keyspace);
+    char cluster[2 * sizeof own.cluster.bytes];
+    struct commands list = {0};
+    str replies;
+
+    hex_write(own.cluster.bytes, sizeof own.cluster.bytes, cluster);
+    COMMANDS_ADD(&list, STR("SELECT"), d->from.keyspace);
+    COMMANDS_ADD(&list, STR("Q.LINK"), STR("HELLO"), NUMBER_STR(LINK_PROTOCOL_VERSION),
+                 str_of(d->mode->name), str_from(cluster, sizeof cluster),
+                 NUMBER_STR(own.keyspace));
+    if (c->is_resp3) COMMANDS_ADD(&list, STR("HELLO"), STR("3"));
+    c->is_reusable = false;
+    if (!link_send(c, &list, d->timeout, &replies)) return false;
+    size_t selected = resp_value_length(replies);
+    if (!read_greeting(str_from(replies.at + selected, replies.len - selected), &c->greeting))
+        return job_fail(c->job, LINK_ERROR "the other cluster's handshake is malformed");
+    c->is_reusable = check_greeting(c, l);
+    return c->is_reusable;
+}
+
+const struct link_greeting *link_greeting_of(const struct link_connection *c)
+{
+    return &c->greeting;
+}
+
+/* ---- The pool ---- */
+
+void link_release(struct link_connection *c)
+{
+    if (!c) return;
+    c->idle_until = c->is_reusable ? job_now(c->job) + IDLE_LIFE : 0;
+    c->job = NULL;
+    buf_done(&c->received);
+}
+
+static struct link_connection *take_idle(struct job *job, u64 token, bool is_resp3)
+{
+    LIST_EACH(at, &links_of(job)->remote.connections)
+    {
+        struct link_connection *c = CONTAINER_OF(at, struct link_connection, link);
+        if (c->job || !c->is_reusable || c->token != token || c->is_resp3 != is_resp3 ||
+            c->address->breaker.failures || !resp_client_is_open(&c->client))
+            continue;
+        c->job = job;
+        return c;
+    }
+    return NULL;
+}
+
+static struct link_connection *open_connection(struct job *job, const struct link *l, bool by_tls,
+                                               struct allowed_address *address,
+                                               const struct login *login)
+{
+    static const struct resp_client_handler handler = {on_reply, on_closed};
+    assert(address);
+    struct links *links = links_of(job);
+    const struct link_definition *d = &l->definition;
+    const struct resp_client_config config = {
+        .env = job->door->env,
+        .kind = links->remote.stream_kind,
+        .host = address->host,
+        .port = address->port,
+        .by_tls = by_tls,
+        .by_link_ca = true,
+        .connect_timeout = u64_max(u64_min(CONNECT_TIMEOUT, d->timeout), d->timeout / 2),
+        .reply_bytes_max = size_max(REPLY_BYTES_MIN, 4 * job->door->config->value_bytes_max),
+        .handler = &handler};
+    struct link_connection *c = mem_zalloc(sizeof *c);
+
+    *c = (struct link_connection){.address = address, .job = job, .token = d->token};
+    list_push(&links->remote.connections, &c->link);
+    links->remote.count++;
+    resp_client_init(&c->client, &config);
+    resp_client_dial(&c->client, login->user, login->password, job_now(job));
+    return c;
+}
+
+static struct link_connection *dial(struct job *job, const struct link *l, bool is_resp3,
+                                    struct allowed_address *address, const struct login *login)
+{
+    struct link_connection *c = open_connection(job, l, l->definition.from.by_tls, address, login);
+
+    c->is_resp3 = is_resp3;
+    bool is_greeted = link_greet(c, l);
+    if (resp_client_is_open(&c->client)) breaker_note(&address->breaker, true, job_now(job));
+    if (is_greeted) return c;
+    link_release(c);
+    return NULL;
+}
+
+/* In a random rotation, with those first whose latest connection has not failed. */
+static bool order_addresses(struct job *job, const struct link_url *url,
+                            struct allowed_address *out[LINK_ADDRESSES_MAX])
+{
+    u64 start = env_random(job->door->env) % url->address_count;
+    u32 good = 0, bad = url->address_count;
+
+    for (u32 i = 0; i < url->address_count; i++) {
+        str text = url->addresses[(start + i) % url->address_count];
+        struct allowed_address *a = allow_list_find_address(&links_of(job)->remote.allowed, text);
+        if (!a)
+            return job_fail(job,
+                            LINK_ERROR "%.*s is not on the allow-list of node %u, which is set by "
+                                       "--link-to HOST:PORT,...",
+                            STR_ARG(text), job->door->self->identity.node);
+        out[a->breaker.failures ? --bad : good++] = a;
+    }
+    return true;
+}
+
+struct link_connection *link_connect(struct job *job, const struct link *l, enum link_use use)
+{
+    const struct link_definition *d = &l->definition;
+    bool is_resp3 = use == LINK_FOR_RESP3_CLIENT;
+    struct link_connection *c = take_idle(job, d->token, is_resp3);
+    struct allowed_address *addresses[LINK_ADDRESSES_MAX] = {0};
+    struct login login = {0};
+
+    assert(!l->is_restored);
+    if (c) return c;
+    if (use != LINK_FOR_UPKEEP && links_of(job)->remote.count >= CONNECTIONS_MAX) {
+        (void)job_fail(job,
+                       "OVERLOADED limit=link.connections this node has %d connections to "
+                       "other clusters",
+                       CONNECTIONS_MAX);
+        return NULL;
+    }
+    if (order_addresses(job, &d->from, addresses) && read_login(job, d->credentials, &login)) {
+        (void)job_fail(job, LINK_ERROR "the latest connections to the other cluster have failed");
+        for (u32 i = 0; !c && i < d->from.address_count && !job->is_cancelled; i++)
+            if (use == LINK_FOR_UPKEEP || breaker_lets(&addresses[i]->breaker, job_now(job)))
+                c = dial(job, l, is_resp3, addresses[i], &login);
+    }
+    free_read(login.file);
+    return c;
+}
+
+/* ---- A lost source ---- */
+
+static bool was_silent(const struct resp_client *client)
+{
+    return client->fault == RESP_FAULT_NO_CONNECTION ||
+           (client->fault == RESP_FAULT_TIMEOUT && !client->was_ready);
+}
+
+/* A failed TLS handshake has the same fault as a closed port. This probe carries no login. */
+static bool has_listener(struct job *job, const struct link *l, struct allowed_address *address)
+{
+    struct link_connection *c = open_connection(job, l, false, address, &(struct login){0});
+    struct commands list = {0};
+    str reply;
+
+    COMMANDS_ADD(&list, STR("PING"));
+    bool listens = link_exchange(c, &list, l->definition.timeout, &reply) ||
+                   !was_silent(&c->client);
+    link_release(c);
+    return listens;
+}
+
+static bool check_lost_at(struct job *job, const struct link *l, struct allowed_address *address,
+                          const struct login *login)
+{
+    bool by_tls = l->definition.from.by_tls;
+    struct link_connection *c = open_connection(job, l, by_tls, address, login);
+    bool is_greeted = link_greet(c, l);
+    const struct link_side *side = &c->greeting.side;
+    bool is_lost = side->keyspace ? !link_sides_equal(side, &l->definition.peer)
+                                  : was_silent(&c->client);
+    bool may_be_handshake = by_tls && c->client.fault == RESP_FAULT_NO_CONNECTION;
+
+    link_release(c);
+    if (is_greeted) return job_fail(job, "the source answers");
+    if (may_be_handshake && has_listener(job, l, address))
+        return job_fail(job, "%s:%u accepts connections, but the TLS handshake fails",
+                        address->host, address->port);
+    return is_lost && !job->is_cancelled;
+}
+
+bool link_check_source_is_lost(struct job *job, const struct link *l)
+{
+    const struct link_definition *d = &l->definition;
+    struct allowed_address *addresses[LINK_ADDRESSES_MAX] = {0};
+    struct login login = {0};
+    bool is_lost = order_addresses(job, &d->from, addresses) &&
+                   read_login(job, d->credentials, &login);
+
+    for (u32 i = 0; is_lost && i < d->from.address_count; i++)
+        is_lost = check_lost_at(job, l, addresses[i], &login);
+    free_read(login.file);
+    return is_lost;
+}
+
+/* ---- The event loop ---- */
+
+void link_remote_on_event(struct links *links, const struct env_event *event)
+{
+    (void)links;
+    if (event->kind != ENV_JOB_DONE) {
+        resp_client_on_event(event->stream->owner, event);
+        return;
+    }
+    struct credential_read *r = CONTAINER_OF(event->job, struct credential_read, work);
+    r->is_done = true;
+    if (r->job)
+        job_wake(r->job);
+    else
+        free_read(r);
+}
+
+static void free_connection(struct links *links, struct link_connection *c)
+{
+    links->remote.count--;
+    list_remove(&c->link);
+    resp_client_done(&c->client);
+    buf_done(&c->received);
+    mem_free(c);
+}
+
+void link_remote_flush(struct links *links)
+{
+    nanos now = links->redis->self->now;
+
+    LIST_EACH_SAFE(at, &links->remote.connections)
+    {
+        struct link_connection *c = CONTAINER_OF(at, struct link_connection, link);
+        if (!c->job && now >= c->idle_until) resp_client_close(&c->client);
+        resp_client_flush(&c->client, now);
+        if (!c->job && resp_client_is_closed(&c->client)) free_connection(links, c);
+    }
+}
+
+nanos link_remote_deadline(const struct links *links)
+{
+    const struct list *all = &links->remote.connections;
+    nanos deadline = NANOS_NEVER;
+
+    for (const struct list *at = all->next; at != all; at = at->next) {
+        const struct link_connection *c = CONTAINER_OF(at, struct link_connection, link);
+        deadline = u64_min(deadline, resp_client_deadline(&c->client));
+        if (!c->job && resp_client_is_open(&c->client)) deadline = u64_min(deadline, c->idle_until);
+    }
+    return deadline;
+}
+
+void link_remote_free(struct links *links)
+{
+    LIST_EACH_SAFE(at, &links->remote.connections)
+    {
+        free_connection(links, CONTAINER_OF(at, struct link_connection, link));
+    }
+    LIST_EACH_SAFE(at, &links->remote.credential_reads)
+    {
+        free_read(CONTAINER_OF(at, struct credential_read, link));
+    }
+}

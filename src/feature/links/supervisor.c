@@ -1,0 +1,213 @@
+/* See supervisor.h. Runners change the catalogue, which only a node with a replica of it may do. */
+#include "feature/links/supervisor.h"
+
+#include "frontend/redis/door_state.h"
+#include "feature/links/links.h"
+#include "server/host/parts.h"
+#include "server/node/node_calls.h"
+#include "server/self/metric.h"
+#include "server/tasks/tasks.h"
+
+struct supervisor {
+    struct links links; /* first: the node finds the frontend of a job by its owner */
+    struct tasks *tasks;
+    struct list runners;
+    u64 map_epoch; /* at which has_links was found */
+    bool has_links;
+};
+
+static const struct core *map_of(const struct supervisor *s)
+{
+    routes_look(s->links.redis->routes);
+    return routes_map(s->links.redis->routes);
+}
+
+/* ---- The task ---- */
+
+static void stop_runners(struct list *runners)
+{
+    for (struct list *at; (at = list_first(runners));) {
+        list_remove(at);
+        link_runner_stop(CONTAINER_OF(at, struct link_runner, in_task));
+    }
+}
+
+static struct link_runner *take_runner(struct list *runners, const struct core_definition *d)
+{
+    LIST_EACH(at, runners)
+    {
+        struct link_runner *r = CONTAINER_OF(at, struct link_runner, in_task);
+        if (r->link.epoch != d->changed) continue;
+        list_remove(at);
+        return r;
+    }
+    return NULL;
+}
+
+static void run_task(struct task *task)
+{
+    struct supervisor *s = task->context;
+    const struct core *map = map_of(s);
+    struct list old;
+
+    list_init(&old);
+    list_splice(&old, &s->runners);
+    for (const struct core_definition *d = NULL; map && (d = link_next(map, d));) {
+        struct link_runner *r = take_runner(&old, d);
+        list_push(&s->runners, &(r ? r : link_runner_start(s->links.redis, map, d))->in_task);
+    }
+    stop_runners(&old);
+}
+
+static void stop_task(struct task *task)
+{
+    stop_runners(&((struct supervisor *)task->context)->runners);
+}
+
+static bool is_needed(void *context, u64 partition, const struct machine *m)
+{
+    const struct core *map = partition == PART_CORE ? map_of(context) : NULL;
+
+    (void)m;
+    return map && link_next(map, NULL);
+}
+
+/* ---- The frontend ---- */
+
+static void *supervisor_new(struct node *n, u32 kind)
+{
+    static const struct task_type type = {.task_bytes = sizeof(struct task),
+                                          .is_needed = is_needed,
+                                          .run = run_task,
+                                          .stop = stop_task};
+    struct supervisor *s = mem_zalloc(sizeof *s);
+    struct links *links = &s->links;
+
+    links->redis = node_door(n, &redis_door_ops);
+    links->redis->links = links;
+    links->remote.stream_kind = kind;
+    allow_list_init(&links->remote.allowed, links->redis->config->link_to);
+    list_init(&links->remote.connections);
+    list_init(&links->remote.credential_reads);
+    list_init(&s->runners);
+    s->tasks = tasks_new(node_self(n), node_parts(n), &type, s);
+    return s;
+}
+
+static err supervisor_open(void *door, char *problem, size_t size)
+{
+    (void)door, (void)problem, (void)size;
+    return OK;
+}
+
+/* The Redis frontend is freed first, and has cancelled the jobs. */
+static void supervisor_free(void *door)
+{
+    struct supervisor *s = door;
+
+    tasks_free(s->tasks);
+    link_remote_free(&s->links);
+    mem_free(s);
+}
+
+static void supervisor_on_event(void *door, const struct env_event *event)
+{
+    link_remote_on_event(&((struct supervisor *)door)->links, event);
+}
+
+/* The turn that follows a new map also stops the task of a link that is gone. */
+static void take_turn(struct supervisor *s)
+{
+    const struct redis_door *redis = s->links.redis;
+
+    if (s->map_epoch != redis->map_epoch) {
+        s->map_epoch = redis->map_epoch;
+        s->has_links = link_next(routes_map(redis->routes), NULL);
+        tasks_follow_map(s->tasks, s->map_epoch);
+    } else if (!s->has_links) {
+        return;
+    }
+    tasks_turn(s->tasks);
+}
+
+static void supervisor_flush(void *door)
+{
+    struct supervisor *s = door;
+
+    if (redis_runs_tasks(s->links.redis)) take_turn(s);
+    if (s->links.remote.count) link_remote_flush(&s->links);
+}
+
+static nanos supervisor_deadline(const void *door)
+{
+    const struct supervisor *s = door;
+    nanos at = s->links.remote.count ? link_remote_deadline(&s->links) : NANOS_NEVER;
+    bool has_turns = s->has_links && redis_runs_tasks(s->links.redis);
+
+    return has_turns ? u64_min(at, tasks_deadline(s->tasks)) : at;
+}
+
+static void put_metrics(const void *door, struct buf *out)
+{
+    const struct supervisor *s = door;
+    const struct link_stats *n = &s->links.stats;
+    i64 now_ms = (i64)(node_time_us(s->links.redis->node) / 1000), lag_ms = 0;
+    u64 count = 0, failing = 0, unsent = 0;
+
+    for (const struct list *at = s->runners.next; at != &s->runners; at = at->next) {
+        const struct link_runner *r = CONTAINER_OF(at, struct link_runner, in_task);
+        const struct link_cursor *cursor = &r->link.cursor;
+        count++;
+        failing += link_runner_is_failing(r);
+        unsent += cursor->unsent_bytes;
+        if (cursor->current_ms && now_ms - cursor->current_ms > lag_ms)
+            lag_ms = now_ms - cursor->current_ms;
+    }
+    metric_gauge(out, "links", "Links to other clusters that this node runs.", count);
+    metric_gauge(out, "links_failing",
+                 "Links of this node that retry an error, or wait for an operator.", failing);
+    metric_seconds(out, "link_lag_seconds",
+                   "The longest time since a link of this node had all writes of its source.",
+                   (nanos)lag_ms * NANOS_MS);
+    metric_gauge(
+        out, "link_unsent_bytes",
+        "Changes that wait for this node's links, in the fullest partition of each source.",
+        unsent);
+    metric_gauge(out, "link_connections", "Connections to the nodes of other clusters.",
+                 s->links.remote.count);
+    metric_counter(out, "link_changes_total", "Changes and invalidations that links have applied.",
+                   n->changes);
+    metric_counter(out, "link_scans_total",
+                   "Times that a mirror began to copy its source, or a cache emptied itself.",
+                   n->scans);
+    metric_counter(out, "link_failures_total", "Failures after which a link tried again.",
+                   n->failures);
+    metric_counter(out, "link_forwarded_writes_total",
+                   "Writes and transactions that caches have sent to their sources.",
+                   n->forwarded_writes);
+    metric_counter(out, "link_offline_reads_total",
+                   "Reads of caches, served or refused, while the feed was behind stale=.",
+                   n->offline_reads);
+}
+
+static void put_status(const void *door, struct buf *out)
+{
+    const struct supervisor *s = door;
+    const struct core *map = routes_map(s->links.redis->routes);
+
+    if (!map) return;
+    buf_append_text(out, ",\"links\":[");
+    for (const struct list *at = s->runners.next; at != &s->runners; at = at->next)
+        link_put_status(CONTAINER_OF(at, struct link_runner, in_task), map, out);
+    buf_append_u8(out, ']');
+}
+
+const struct door_ops links_door_ops = {.name = "links",
+                                        .make = supervisor_new,
+                                        .open = supervisor_open,
+                                        .free = supervisor_free,
+                                        .on_event = supervisor_on_event,
+                                        .flush = supervisor_flush,
+                                        .deadline = supervisor_deadline,
+                                        .metrics = put_metrics,
+                                        .status = put_status};

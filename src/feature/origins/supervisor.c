@@ -1,0 +1,133 @@
+/* See supervisor.h. */
+#include "feature/origins/supervisor.h"
+
+#include "frontend/redis/door_state.h"
+#include "feature/origins/deliveries.h"
+#include "feature/origins/origins.h"
+#include "server/node/node_calls.h"
+#include "server/self/metric.h"
+
+struct supervisor {
+    struct origins origins;
+    struct tasks *tasks;
+};
+
+static void *supervisor_new(struct node *n, u32 kind)
+{
+    struct supervisor *s = mem_zalloc(sizeof *s);
+    struct origins *o = &s->origins;
+
+    o->redis = node_door(n, &redis_door_ops);
+    o->redis->origins = o;
+    o->http.stream_kind = kind;
+    allow_list_init(&o->http.allowed, o->redis->config->origin_http);
+    list_init(&o->http.connections);
+    list_init(&o->loads.queues);
+    o->loads.waiters_due = NANOS_NEVER;
+    s->tasks = tasks_new(node_self(n), node_parts(n), &origin_task_type, o);
+    return s;
+}
+
+static err supervisor_open(void *door, char *problem, size_t size)
+{
+    (void)door, (void)problem, (void)size;
+    return OK;
+}
+
+/* The Redis frontend is freed first, and has cancelled the jobs. That has ended all loads. */
+static void supervisor_free(void *door)
+{
+    struct supervisor *s = door;
+
+    tasks_free(s->tasks);
+    origin_calls_free(&s->origins);
+    hash_table_done(&s->origins.loads.by_key);
+    mem_free(s);
+}
+
+static void supervisor_on_event(void *door, const struct env_event *event)
+{
+    (void)door;
+    origin_calls_on_event(event);
+}
+
+static bool supervisor_turn(void *door)
+{
+    origin_loads_expire_waiters(&((struct supervisor *)door)->origins);
+    return false;
+}
+
+static void supervisor_flush(void *door)
+{
+    struct supervisor *s = door;
+
+    origin_calls_flush(&s->origins);
+    if (!redis_runs_tasks(s->origins.redis)) return;
+    tasks_follow_map(s->tasks, s->origins.redis->map_epoch);
+    for (struct task *task = NULL; (task = tasks_next(s->tasks, task));) origin_task_poll(task);
+    tasks_turn(s->tasks);
+}
+
+static nanos supervisor_deadline(const void *door)
+{
+    const struct supervisor *s = door;
+    nanos at = u64_min(s->origins.loads.waiters_due, origin_calls_deadline(&s->origins));
+
+    return redis_runs_tasks(s->origins.redis) ? u64_min(at, tasks_deadline(s->tasks)) : at;
+}
+
+static void put_metrics(const void *door, struct buf *out)
+{
+    const struct supervisor *s = door;
+    const struct origins *o = &s->origins;
+    const struct origin_stats *n = &o->stats;
+    u64 pending = 0;
+
+    for (struct task *task = NULL; (task = tasks_next(s->tasks, task));)
+        pending += origin_task_pending(task);
+    metric_counter(out, "origin_misses_total",
+                   "Times that a request waited for a load, or for a pending write-through.",
+                   n->misses);
+    metric_counter(out, "origin_loads_total", "Loads of keys from origins, failed ones included.",
+                   n->loads);
+    metric_counter(out, "origin_load_failures_total", "Loads that ended with an error.",
+                   n->load_failures);
+    metric_counter(out, "origin_late_fills_total",
+                   "Loads whose result was discarded, because their lease was gone.",
+                   n->late_fills);
+    metric_counter(out, "origin_refreshes_total", "Loads that refresh-ahead started.",
+                   n->refreshes);
+    metric_counter(out, "origin_writes_total", "Writes that an origin accepted.", n->writes);
+    metric_counter(out, "origin_write_failures_total",
+                   "Deliveries of writes that failed, and are tried again.", n->write_failures);
+    metric_counter(out, "origin_write_refusals_total",
+                   "Deliveries of writes that an origin refused.", n->write_refusals);
+    metric_gauge(out, "origin_pending_writes",
+                 "Keys whose write no origin has confirmed, in partitions that this node leads.",
+                 pending);
+    metric_gauge(out, "origin_breakers_open", "Addresses of origins whose circuit breaker is open.",
+                 allow_list_open_breakers(&o->http.allowed, o->redis->self->now));
+}
+
+static void put_status(const void *door, struct buf *out)
+{
+    const struct supervisor *s = door;
+    const struct core *map = routes_map(s->origins.redis->routes);
+
+    if (!map) return;
+    buf_append_text(out, ",\"origins\":[");
+    for (struct task *task = NULL; (task = tasks_next(s->tasks, task));)
+        origin_task_put_status(task, map, out);
+    buf_append_u8(out, ']');
+}
+
+const struct door_ops origins_door_ops = {.name = "origins",
+                                          .make = supervisor_new,
+                                          .open = supervisor_open,
+                                          .free = supervisor_free,
+                                          .on_event = supervisor_on_event,
+                                          .turn = supervisor_turn,
+                                          .flush = supervisor_flush,
+                                          .deadline = supervisor_deadline,
+                                          .metrics = put_metrics,
+                                          .status = put_status};

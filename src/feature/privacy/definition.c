@@ -1,0 +1,157 @@
+/* See definition.h. */
+#include "feature/privacy/definition.h"
+
+#include "frontend/redis/dispatch.h"
+#include "model/consumer/options.h"
+#include "security/privacy/laplace.h"
+
+#define DELAY_DEFAULT_MS 1000
+#define DELAY_MAX_MS     60000
+
+bool dataset_copy_parse(struct job *job, str text, struct dataset_copy *d)
+{
+    struct dataset_problem problem;
+    i64 delay_ms = DELAY_DEFAULT_MS;
+    str *options;
+
+    d->text = str_copy(text);
+    if (!words_decode(d->text, &options, &d->option_count))
+        return job_fail(job, "ERR the definition of the data set is malformed");
+    d->options = options;
+    if (!dataset_parse(d->options, d->option_count, &d->dataset, &problem))
+        return job_fail(job, "ERR %s", problem.text);
+    if (d->dataset.delay.len && (!option_read_duration(d->dataset.delay, &delay_ms) ||
+                                 delay_ms < 1 || delay_ms > DELAY_MAX_MS))
+        return job_fail(job, "ERR delay= needs a duration from 1ms to 1m");
+    d->delay = (nanos)delay_ms * NANOS_MS;
+    return true;
+}
+
+bool dataset_copy_find(struct consumer_request *r, str name, struct dataset_copy *d)
+{
+    const struct core *map = job_map(&r->job);
+    const struct core_definition *found =
+        map ? core_definition_named(map, r->keyspace, CORE_DATASET, name) : NULL;
+
+    if (!found) return job_fail(&r->job, "ERR there is no data set '%.*s'", SHOWN(name));
+    d->name = name;
+    d->generation = found->made;
+    d->changed = found->changed;
+    return dataset_copy_parse(&r->job, found->text, d);
+}
+
+static bool has_field(struct job *job, const struct dataset_copy *d, str name)
+{
+    return search_field_named(d->schema, name) ||
+           job_fail(job, "ERR the index '%.*s' has no field '%.*s'", SHOWN(d->dataset.index),
+                    SHOWN(name));
+}
+
+str dataset_unit_source(const struct dataset_copy *d)
+{
+    const struct search_field *f = search_field_named(d->schema, d->dataset.unit);
+
+    return f ? f->place.identifier : d->dataset.unit;
+}
+
+bool dataset_copy_index(struct consumer_request *r, struct dataset_copy *d)
+{
+    const struct dataset *set = &d->dataset;
+    struct job *job = &r->job;
+    const struct core_definition *index = core_index_named(job_map(job), r->keyspace, set->index);
+    struct search_error error = {0};
+
+    if (!index) return job_fail(job, "ERR %.*s: no such index", SHOWN(set->index));
+    d->schema = search_schema_new(index->text, &error);
+    if (!d->schema) return job_fail(job, "%s", error.text);
+    bool ok = str_equal(set->unit, STR("__key")) || has_field(job, d, set->unit);
+    for (u32 i = 0; ok && i < set->bounds_count; i++) ok = has_field(job, d, set->bounds[i].field);
+    for (u32 i = 0; ok && i < set->groups_count; i++) ok = has_field(job, d, set->groups[i].field);
+    return ok;
+}
+
+void dataset_copy_done(struct dataset_copy *d)
+{
+    search_schema_unref(d->schema);
+    mem_free(d->options);
+    str_free(&d->text);
+}
+
+bool dataset_read_budget(struct consumer_request *r, const struct dataset_copy *d,
+                         struct budget *out, u64 *own)
+{
+    u64 state = BUDGET_LOCKED;
+    u64 *const members[] = {&state, &out->total, &out->per_user, &out->spent, &out->queries, own};
+    struct commands list = {0};
+    i64 number;
+    str rest;
+
+    COMMANDS_ADD(&list, STR("Q.DATASET"), STR("LEDGER"), d->name, NUMBER_STR(d->generation),
+                 r->user);
+    if (!job_send(&r->job, r->keyspace, &list)) return false;
+    if (!resp_take_number(r->job.replies, '*', &number, &rest))
+        return job_reply_is_malformed(&r->job);
+    for (u32 i = 0; i < ARRAY_LEN(members); i++) {
+        if (!resp_take_number(rest, ':', &number, &rest)) return job_reply_is_malformed(&r->job);
+        *members[i] = (u64)number;
+    }
+    out->state = (enum budget_state)state;
+    return true;
+}
+
+static u64 rest_of(u64 limit, u64 spent) { return limit - u64_min(limit, spent); }
+
+void dataset_reply(struct resp_writer *w, const struct dataset_copy *d, const struct budget *b,
+                   u64 own)
+{
+    u64 remaining = b->state == BUDGET_OPEN ? rest_of(b->total, b->spent) : 0;
+    const struct {
+        const char *name;
+        u64 value;
+    } epsilons[] = {{"epsilon", b->total},
+                    {"spent", b->spent},
+                    {"remaining", remaining},
+                    {"per-user", b->per_user},
+                    {"user-spent", own},
+                    {"user-remaining",
+                     b->per_user ? u64_min(remaining, rest_of(b->per_user, own)) : remaining}};
+
+    resp_map(w, 4 + ARRAY_LEN(epsilons));
+    resp_bulk_text(w, "name");
+    resp_bulk(w, d->name);
+    resp_bulk_text(w, "state");
+    resp_bulk_text(w, budget_state_name(b));
+    for (u32 i = 0; i < ARRAY_LEN(epsilons); i++) {
+        resp_bulk_text(w, epsilons[i].name);
+        resp_bulk_text(w, epsilon_print(epsilons[i].value).at);
+    }
+    resp_bulk_text(w, "queries");
+    resp_integer(w, (i64)b->queries);
+    resp_bulk_text(w, "options");
+    resp_array(w, d->option_count);
+    for (u32 i = 0; i < d->option_count; i++) resp_bulk(w, d->options[i]);
+}
+
+bool dataset_keyspace_has_own_keys(struct call *call)
+{
+    const struct core *map = routes_map(call->door->routes);
+    u32 keyspace = call->client->keyspace->id;
+
+    if (!map || (!core_origin_of(map, keyspace) && !core_view_of(map, keyspace))) return true;
+    resp_error(&call->w, "ERR a view or a cache cannot have a data set");
+    return false;
+}
+
+void dataset_request_start(struct call *call, bool (*serve)(struct consumer_request *r))
+{
+    const struct keyspace_routes *k = routes_fresh(call->door->routes, call->client->keyspace);
+
+    if (k->merges_writes || k->single_key || k->is_mvcc) {
+        resp_error(&call->w, "ERR a data set needs a linearizable Redis keyspace with leader=yes");
+    } else if (call->request_bytes > CORE_DEFINITION_BYTES_MAX) {
+        resp_error(&call->w, "ERR a definition or a query has at most 32 KiB");
+    } else {
+        struct consumer_request *r = consumer_request_begin(call, serve);
+        if (call->argc > 3) words_encode(call->argv + 3, call->argc - 3, &r->text);
+    }
+}

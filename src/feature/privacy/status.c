@@ -1,0 +1,139 @@
+/* Budgets and rounds in /v1/local and /metrics. Nothing here depends on the protected data. */
+#include "feature/privacy/privacy.h"
+
+#include "frontend/redis/door_state.h"
+#include "model/core/definitions.h"
+#include "model/kv/redis/budgets.h"
+#include "model/kv/redis/machine.h"
+#include "model/kv/redis/rounds.h"
+#include "security/privacy/laplace.h"
+#include "server/host/parts.h"
+#include "server/self/metric.h"
+#include "wire/json/json.h"
+
+struct report {
+    void (*on_dataset)(struct report *r, str name, const struct budget *b);
+    void (*on_round)(void *report, str name, const struct round *round);
+    str keyspace; /* of the current object */
+    struct buf *out;
+    u64 bytes, locked, unreleased;
+};
+
+static void visit_datasets(const struct core *map, u32 keyspace, const struct machine *m,
+                           struct report *r)
+{
+    u32 count;
+    const struct core_definition *const *all = core_definitions(map, keyspace, &count);
+
+    for (u32 i = 0; i < count; i++) {
+        if (all[i]->kind != CORE_DATASET) continue;
+        struct budget b = kv_budget_of(m, core_str(&all[i]->name), all[i]->made);
+        r->on_dataset(r, core_str(&all[i]->name), &b);
+    }
+}
+
+static void visit(const struct redis_door *d, struct report *r)
+{
+    const struct core *map = routes_map(d->routes);
+    struct parts *parts = node_parts(d->node);
+
+    r->bytes = 0;
+    for (u32 i = 0; map && i < parts_count(parts); i++) {
+        const struct partition *h = parts_at(parts, i);
+        const struct core_part *p = h->part ? core_part(map, h->id) : NULL;
+        const struct core_keyspace *k = p ? core_keyspace(map, p->keyspace) : NULL;
+        if (!k || k->parts[0] != p || !kv_machine_kv(part_machine(h->part))) continue;
+        r->bytes += kv_private_bytes(part_machine(h->part));
+        if (partition_leader(h) != d->self->identity.node) continue;
+        r->keyspace = core_str(&k->name);
+        if (r->on_dataset) visit_datasets(map, k->id, part_machine(h->part), r);
+        if (r->on_round) kv_each_round(part_machine(h->part), r->on_round, r);
+    }
+}
+
+/* ---- /v1/local ---- */
+
+static void begin_object(const struct report *r, str name, const char *state, bool *first)
+{
+    json_begin_element(r->out);
+    json_put_text(r->out, first, "keyspace", r->keyspace);
+    json_put_text(r->out, first, "name", name);
+    json_put_text(r->out, first, "state", str_of(state));
+}
+
+static void put_dataset(struct report *r, str name, const struct budget *b)
+{
+    bool first = true;
+
+    begin_object(r, name, budget_state_name(b), &first);
+    buf_printf(r->out, ",\"epsilon\":%s,\"spent\":%s", epsilon_print(b->total).at,
+               epsilon_print(b->spent).at);
+    json_put_number(r->out, &first, "queries", b->queries);
+    buf_append_u8(r->out, '}');
+}
+
+static void put_round(void *report, str name, const struct round *round)
+{
+    const struct report *r = report;
+    bool first = true;
+
+    begin_object(r, name, round_state_name(round), &first);
+    json_put_number(r->out, &first, "contributors", round->contributors);
+    json_put_number(r->out, &first, "min", round->minimum);
+    json_put_number(r->out, &first, "length", round->length);
+    buf_append_u8(r->out, '}');
+}
+
+void redis_privacy_status(const struct redis_door *d, struct buf *out)
+{
+    buf_append_text(out, ",\"datasets\":[");
+    visit(d, &(struct report){.on_dataset = put_dataset, .out = out});
+    buf_append_text(out, "],\"rounds\":[");
+    visit(d, &(struct report){.on_round = put_round, .out = out});
+    buf_append_u8(out, ']');
+}
+
+/* ---- /metrics ---- */
+
+static void put_remaining(struct report *r, str name, const struct budget *b)
+{
+    bool is_open = b->state == BUDGET_OPEN;
+
+    r->locked += !is_open;
+    buf_append_text(r->out, "quorate_dp_epsilon_remaining{keyspace=\"");
+    metric_put_label(r->keyspace, r->out);
+    buf_append_text(r->out, "\",dataset=\"");
+    metric_put_label(name, r->out);
+    buf_printf(r->out, "\"} %s\n",
+               epsilon_print(is_open ? b->total - u64_min(b->total, b->spent) : 0).at);
+}
+
+static void count_round(void *report, str name, const struct round *round)
+{
+    (void)name;
+    ((struct report *)report)->unreleased += round->state != ROUND_RELEASED;
+}
+
+void redis_privacy_metrics(const struct redis_door *d, struct buf *out)
+{
+    struct report r = {.on_dataset = put_remaining, .on_round = count_round, .out = out};
+
+    metric_head(out, "dp_epsilon_remaining", "gauge",
+                "Privacy budget left, of each data set whose keyspace's first partition this node "
+                "leads.");
+    visit(d, &r);
+    metric_gauge(out, "dp_datasets_locked",
+                 "Data sets among those that wait for their owner to set the budget.", r.locked);
+    metric_counter(out, "dp_answers_total", "Differentially private queries answered.",
+                   d->stats.dp_answers);
+    metric_counter(out, "dp_refusals_total", "Queries refused with BUDGET.", d->stats.dp_refusals);
+    metric_counter(out, "dp_delay_overruns_total",
+                   "Queries that took longer than the delay of their data set.",
+                   d->stats.dp_overruns);
+    metric_gauge(
+        out, "sum_rounds_unreleased",
+        "Open and frozen rounds of secret-shared sums, in partitions that this node leads.",
+        r.unreleased);
+    metric_gauge(out, "privacy_bytes", "Memory of shares, budgets and stored answers on this node.",
+                 r.bytes);
+}

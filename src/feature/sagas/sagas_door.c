@@ -1,0 +1,236 @@
+/* See sagas_door.h. A partition is asked one thing at a time: is something due? If so, the function that does it runs, a write. Without
+ * sagas nothing is written, and where no functions are loaded nothing is asked. */
+#include "feature/sagas/sagas_door.h"
+
+#include "base/mem.h"
+#include "model/kv/redis/machine.h"
+#include "model/saga/saga.h"
+#include "server/node/node.h"
+#include "feature/sagas/ask.h"
+#include "feature/sagas/calls.h"
+#include "server/self/metric.h"
+#include "server/tasks/tasks.h"
+#include "wire/resp/resp.h"
+
+#include <stdio.h>
+
+#define LOOK_EVERY  (50 * NANOS_MS) /* for what is due in a partition */
+#define COUNT_EVERY NANOS_SEC       /* the parked sagas of a partition */
+#define ROOM_MOST   16              /* calls that one partition may hand out at a time */
+#define REST        (5 * NANOS_SEC) /* of a partition without this library, or without a quorum */
+
+struct saga_task { /* of a partition that is led here, and may have sagas */
+    struct task task;
+    nanos count_at;
+    u64 parked;
+    u32 room; /* for calls, that it was promised */
+};
+
+struct conductor {
+    const struct self *self;
+    struct tasks *tasks;
+    struct calls calls;
+    u32 promised; /* of the room for calls, to partitions that are asked for some */
+};
+
+static struct saga_task *saga_task_of(struct task *task)
+{
+    return CONTAINER_OF(task, struct saga_task, task);
+}
+
+static u32 room_left(const struct conductor *c)
+{
+    u32 taken = c->calls.count + c->promised;
+    return taken < CALLS_MAX ? (u32)u64_min(CALLS_MAX - taken, ROOM_MOST) : 0;
+}
+
+static void give_room_back(struct task *task)
+{
+    struct conductor *c = task->context;
+
+    c->promised -= saga_task_of(task)->room;
+    saga_task_of(task)->room = 0;
+}
+
+/* ---- what a partition answers ---- */
+
+static bool take_text(str *from, str *out)
+{
+    str whole;
+    return resp_take_bulk(from, &whole, out);
+}
+
+static bool take_call(str *from, struct saga_call *out)
+{
+    i64 parts, attempt, limit;
+
+    if (!resp_take_number(*from, '*', &parts, from) || parts != 5 || !take_text(from, &out->key))
+        return false;
+    if (!resp_take_number(*from, ':', &attempt, from) || !take_text(from, &out->url)) return false;
+    if (!resp_take_number(*from, ':', &limit, from)) return false;
+    out->attempt = (u64)attempt;
+    out->limit_ms = (u64)limit;
+    return take_text(from, &out->body);
+}
+
+static void on_turned(struct task *task, const struct gateway_reply *reply)
+{
+    struct conductor *c = task->context;
+    struct saga_call call = {.part = task->partition};
+    str rest = reply->bytes;
+    i64 count = 0;
+    bool pauses = reply->failed || !resp_take_number(rest, '*', &count, &rest) ||
+                  !saga_task_of(task)->room;
+
+    task_wake_at(task, c->self->now + (pauses ? LOOK_EVERY : 0));
+    give_room_back(task);
+    for (; count > 0 && take_call(&rest, &call); count--) calls_begin(&c->calls, &call);
+}
+
+static void turn_sagas(struct task *task)
+{
+    struct conductor *c = task->context;
+    struct saga_task *s = saga_task_of(task);
+    char room[12];
+
+    s->room = room_left(c); /* for this one alone, however many are asked at once */
+    c->promised += s->room;
+    int len = snprintf(room, sizeof room, "%u", s->room);
+    const str words[] = {STR("saga_turn"), str_from(room, (size_t)len)};
+    task_send(task, GATEWAY_WRITE, saga_entry(GATEWAY_WRITE, words, 2), on_turned);
+}
+
+static void on_due(struct task *task, const struct gateway_reply *reply)
+{
+    const struct conductor *c = task->context;
+    nanos now = c->self->now;
+    i64 ms;
+    str rest;
+
+    if (reply->failed || !resp_take_number(reply->bytes, ':', &ms, &rest))
+        task_wake_at(task, now + REST);
+    else if (ms == 0)
+        turn_sagas(task);
+    else
+        task_wake_at(task, now + (ms > 0 ? u64_min((u64)ms * NANOS_MS, LOOK_EVERY) : LOOK_EVERY));
+}
+
+static void on_counted(struct task *task, const struct gateway_reply *reply)
+{
+    const struct conductor *c = task->context;
+    struct saga_task *s = saga_task_of(task);
+    i64 count;
+    str rest;
+
+    s->count_at = c->self->now + COUNT_EVERY;
+    if (!reply->failed && resp_take_number(reply->bytes, ':', &count, &rest))
+        s->parked = (u64)count;
+    task_wake_at(task, c->self->now);
+}
+
+/* ---- the task ---- */
+
+static void run_task(struct task *task)
+{
+    const struct conductor *c = task->context;
+
+    if (c->self->now >= saga_task_of(task)->count_at) {
+        task_send(task, GATEWAY_READ, saga_entry_count_parked(), on_counted);
+        return;
+    }
+    /* Without room for calls time brings the rest all the same. */
+    const str words[] = {STR("saga_due"), room_left(c) ? STR("1") : STR("0")};
+    task_send(task, GATEWAY_READ, saga_entry(GATEWAY_READ, words, 2), on_due);
+}
+
+static bool may_have_sagas(void *context, u64 partition, const struct machine *m)
+{
+    const struct kv *kv = kv_machine_kv(m);
+
+    (void)context, (void)partition;
+    return kv && kv_has_key(kv, STR(SAGA_KEY)) && kv_count_scripts(m).libraries;
+}
+
+static const struct task_type saga_task_type = {.task_bytes = sizeof(struct saga_task),
+                                                .is_needed = may_have_sagas,
+                                                .run = run_task,
+                                                .stop = give_room_back};
+
+/* ---- the frontend ---- */
+
+static void *conductor_new(struct node *n, u32 kind)
+{
+    struct conductor *c = mem_zalloc(sizeof *c);
+
+    c->self = node_self(n);
+    c->tasks = tasks_new(c->self, node_parts(n), &saga_task_type, c);
+    calls_init(&c->calls, n, kind);
+    return c;
+}
+
+static err conductor_open(void *door, char *problem, size_t size)
+{
+    (void)door, (void)problem, (void)size;
+    return OK;
+}
+
+static void conductor_free(void *door)
+{
+    struct conductor *c = door;
+
+    tasks_free(c->tasks);
+    calls_done(&c->calls);
+    mem_free(c);
+}
+
+static void conductor_flush(void *door)
+{
+    struct conductor *c = door;
+
+    tasks_turn(c->tasks);
+    calls_turn(&c->calls);
+}
+
+static nanos conductor_deadline(const void *door)
+{
+    const struct conductor *c = door;
+    return u64_min(tasks_deadline(c->tasks), calls_deadline(&c->calls));
+}
+
+static void conductor_on_event(void *door, const struct env_event *ev)
+{
+    struct conductor *c = door;
+    calls_on_event(&c->calls, ev);
+}
+
+static void put_metrics(const void *door, struct buf *out)
+{
+    const struct conductor *c = door;
+    u64 parked = 0;
+
+    for (struct task *task = NULL; (task = tasks_next(c->tasks, task));)
+        parked += saga_task_of(task)->parked;
+    metric_gauge(out, "sagas_parked",
+                 "Sagas whose compensation failed and that wait for an operator, in partitions "
+                 "that this node leads.",
+                 parked);
+    calls_metrics(&c->calls, out);
+}
+
+static void describe_group(const void *door, struct node_group *out)
+{
+    const struct conductor *c = door;
+    struct task *task = tasks_find(c->tasks, out->id);
+
+    if (task) out->sagas_parked = saga_task_of(task)->parked;
+}
+
+const struct door_ops sagas_door_ops = {.name = "sagas",
+                                        .make = conductor_new,
+                                        .open = conductor_open,
+                                        .free = conductor_free,
+                                        .on_event = conductor_on_event,
+                                        .flush = conductor_flush,
+                                        .deadline = conductor_deadline,
+                                        .group = describe_group,
+                                        .metrics = put_metrics};
