@@ -59,6 +59,17 @@ static void free_read(struct credential_read *r)
     mem_free(r);
 }
 
+static void on_read(struct env_job *work)
+{
+    struct credential_read *r = CONTAINER_OF(work, struct credential_read, work);
+
+    r->is_done = true;
+    if (r->job)
+        job_wake(r->job);
+    else
+        free_read(r);
+}
+
 static str next_line(str *text)
 {
     if (!text->len || !text->at) return STR("");
@@ -85,7 +96,7 @@ static bool read_login(struct job *job, str name, struct login *out)
     if (!dir[0]) return job_fail(job, LINK_ERROR "credentials= needs --link-credentials DIR");
     if (job->is_cancelled) return job_sleep(job, 0);
     struct credential_read *r = mem_zalloc(sizeof *r);
-    r->work = (struct env_job){.run = read_file, .owner = links, .stream = hash64("links", 5)};
+    r->work = (struct env_job){.run = read_file, .done = on_read, .stream = hash64("links", 5)};
     r->env = job->door->env;
     r->job = job;
     (void)snprintf(r->path, sizeof r->path, "%s/%.*s", dir, STR_ARG(name));
@@ -415,16 +426,7 @@ bool link_check_source_is_lost(struct job *job, const struct link *l)
 void link_remote_on_event(struct links *links, const struct env_event *event)
 {
     (void)links;
-    if (event->kind != ENV_JOB_DONE) {
-        resp_client_on_event(event->stream->owner, event);
-        return;
-    }
-    struct credential_read *r = CONTAINER_OF(event->job, struct credential_read, work);
-    r->is_done = true;
-    if (r->job)
-        job_wake(r->job);
-    else
-        free_read(r);
+    resp_client_on_event(event->stream->owner, event);
 }
 
 static void free_connection(struct links *links, struct link_connection *c)

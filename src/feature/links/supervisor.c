@@ -9,7 +9,7 @@
 #include "server/tasks/tasks.h"
 
 struct supervisor {
-    struct links links; /* first: the node finds the frontend of a job by its owner */
+    struct links links;
     struct tasks *tasks;
     struct list runners;
     u64 map_epoch; /* at which has_links was found */

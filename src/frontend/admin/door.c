@@ -54,9 +54,7 @@ void admin_door_on_event(void *door, const struct env_event *ev)
 {
     struct admin_door *d = door;
 
-    if (ev->kind == ENV_JOB_DONE)
-        page_survey_judged(d);
-    else if (ev->kind != ENV_ACCEPTED && ev->stream->owner == d) /* one that this door dialled */
+    if (ev->kind != ENV_ACCEPTED && ev->stream->owner == d) /* one that this door dialled */
         page_redis_on_event(d, ev);
     else
         http_server_on_event(&d->http, ev);

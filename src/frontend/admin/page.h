@@ -48,7 +48,6 @@ void page_judge(const struct page_evidence *e, struct buf *out);
 /* page_survey.c: GET /v1/survey. The nodes are asked once a second at most, however many look. */
 void page_get_survey(struct admin_request *r);
 void page_survey_turn(struct admin_door *d);
-void page_survey_judged(struct admin_door *d); /* its job has ended */
 void page_survey_free(struct admin_door *d);
 
 /* page_prices.c: GET /v1/prices/KEYSPACE: /v1/price of all nodes, put together. */

@@ -93,23 +93,9 @@ static void drop_evidence(struct page_survey *s)
     s->evidence.count = 0;
 }
 
-void page_survey_turn(struct admin_door *d)
+static void on_judged(struct env_job *job)
 {
-    struct page_survey *s = d->survey;
-
-    if (!s || !s->is_asking) return;
-    for (u32 i = 0; i < s->evidence.count; i++)
-        if (s->evidence.all[i].is_open) return;
-    note_reached(d, &s->evidence);
-    s->job = (struct env_job){.run = run_judging, .owner = d};
-    list_init(&s->job.link);
-    if (env_job_submit_bulk(d->env, &s->job)) return; /* the next turn tries again */
-    s->is_asking = false;
-    s->is_judging = true;
-}
-
-void page_survey_judged(struct admin_door *d)
-{
+    struct admin_door *d = job->owner;
     struct page_survey *s = d->survey;
 
     s->is_judging = false;
@@ -118,6 +104,21 @@ void page_survey_judged(struct admin_door *d)
     s->latest = s->judged;
     s->judged = (struct buf){0};
     s->latest_began = s->began;
+}
+
+void page_survey_turn(struct admin_door *d)
+{
+    struct page_survey *s = d->survey;
+
+    if (!s || !s->is_asking) return;
+    for (u32 i = 0; i < s->evidence.count; i++)
+        if (s->evidence.all[i].is_open) return;
+    note_reached(d, &s->evidence);
+    s->job = (struct env_job){.run = run_judging, .done = on_judged, .owner = d};
+    list_init(&s->job.link);
+    if (env_job_submit_bulk(d->env, &s->job)) return; /* the next turn tries again */
+    s->is_asking = false;
+    s->is_judging = true;
 }
 
 void page_survey_free(struct admin_door *d)

@@ -9,7 +9,7 @@
 
 /* It may outlive its call, because a running job cannot be cancelled. */
 struct etcd_hash_job {
-    struct access_job job;
+    struct env_job job;
     struct etcd_change *change; /* NULL: the call has closed */
     str password;               /* owned */
     u8 salt[AUTH_SALT_BYTES];
@@ -121,9 +121,9 @@ static void run_hash(struct env_job *job)
     auth_hash_password(h->password.len ? h->password : STR(""), h->salt, &h->hash);
 }
 
-static void on_hashed(struct access_job *job)
+static void on_hashed(struct env_job *job)
 {
-    struct etcd_hash_job *h = job->job.owner;
+    struct etcd_hash_job *h = job->owner;
 
     if (h->change) {
         h->change->hashing = NULL;
@@ -148,7 +148,7 @@ void etcd_change_hash(struct etcd_change *change, str password)
     h->change = change;
     h->password = str_copy(password);
     for (u32 i = 0; i < AUTH_SALT_BYTES; i += 8) put_u64(h->salt + i, env_random(f->self->env));
-    h->job = (struct access_job){.job = {.run = run_hash, .owner = h}, .ended = on_hashed};
+    h->job = (struct env_job){.run = run_hash, .done = on_hashed, .owner = h};
     access_job_submit(node_access(f->node), &h->job);
 }
 

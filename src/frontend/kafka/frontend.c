@@ -125,8 +125,6 @@ static void on_event(void *door, const struct env_event *ev)
 {
     if (ev->kind == ENV_ACCEPTED)
         kafka_conn_accept(door, ev->pending);
-    else if (ev->kind == ENV_JOB_DONE)
-        kafka_job_done(door, ev->job);
     else
         kafka_conn_on_event(ev->stream->owner, ev->kind);
 }

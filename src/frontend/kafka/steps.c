@@ -165,25 +165,9 @@ static void cancel_job(struct kafka_step *step)
         free_job(j);
 }
 
-void kafka_run_job(struct kafka_call *call, void (*run)(void *context), kafka_step_fn done,
-                   void *context)
+static void on_job_done(struct env_job *work)
 {
-    struct kafka_frontend *f = call->frontend;
-
-    if (call->internal.has_ended) return;
-    struct job *j = mem_alloc(sizeof *j);
-    *j = (struct job){.work = {.run = run_job, .owner = f, .is_read = true},
-                      .run = run,
-                      .done = done,
-                      .context = context};
-    list_init(&j->work.link);
-    kafka_step_begin(call, &j->step, cancel_job);
-    list_push(&f->jobs.waiting, &j->link);
-    start_jobs(f);
-}
-
-void kafka_job_done(struct kafka_frontend *f, struct env_job *work)
-{
+    struct kafka_frontend *f = work->owner;
     struct job *j = CONTAINER_OF(work, struct job, work);
 
     if (!j->is_cancelled) {
@@ -192,6 +176,23 @@ void kafka_job_done(struct kafka_frontend *f, struct env_job *work)
         kafka_call_settle(j->step.call);
     }
     free_job(j);
+    start_jobs(f);
+}
+
+void kafka_run_job(struct kafka_call *call, void (*run)(void *context), kafka_step_fn done,
+                   void *context)
+{
+    struct kafka_frontend *f = call->frontend;
+
+    if (call->internal.has_ended) return;
+    struct job *j = mem_alloc(sizeof *j);
+    *j = (struct job){.work = {.run = run_job, .done = on_job_done, .owner = f, .is_read = true},
+                      .run = run,
+                      .done = done,
+                      .context = context};
+    list_init(&j->work.link);
+    kafka_step_begin(call, &j->step, cancel_job);
+    list_push(&f->jobs.waiting, &j->link);
     start_jobs(f);
 }
 

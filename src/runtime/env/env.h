@@ -152,6 +152,7 @@ struct disk_op {
  * That one call does all of them, from `with` to `with`, and sets each one's result; each ends with an event of its own. */
 struct env_job {
     void (*run)(struct env_job *job);
+    void (*done)(struct env_job *job); /* for the loop that takes ENV_JOB_DONE; no backend calls it */
     void *owner;
     u64 stream;
     bool gathers;

@@ -50,8 +50,6 @@ bool access_is_open(struct access *a);
 bool access_is_awaited(
     struct access *a); /* this node has no map yet: AUTH_NO_MAP is the answer to everything */
 u64 access_version(struct access *a); /* another one: some user has changed */
-bool access_owns_job(const struct access *a, const struct env_job *job);
-void access_on_job_done(struct access *a, struct env_job *job);
 
 /* ---- clients without credentials: anonymous.c ---- */
 
@@ -104,12 +102,8 @@ str access_rules(const struct core *map, bool is_role, str name);
 /* A user that has these, and the roles of the map. NULL: they are not understood. */
 struct auth_user *access_read_rules(const struct core *map, str name, str rules);
 
-/* Work on passwords, off the reactor and one at a time. `ended` is called in a later turn. */
-struct access_job {
-    struct env_job job; /* first; run and owner are the asker's */
-    void (*ended)(struct access_job *j);
-};
-void access_job_submit(struct access *a, struct access_job *j);
+/* Work on passwords, off the reactor and one at a time. `done` is called in a later turn. */
+void access_job_submit(struct access *a, struct env_job *j);
 
 /* ---- what may it ---- */
 

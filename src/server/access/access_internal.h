@@ -35,7 +35,7 @@ struct cache_misses { /* of one user's logins from one address */
 };
 
 struct password_job { /* one question, whoever waits for its answer */
-    struct access_job job;
+    struct env_job job;
     struct access *access;
     struct list link;   /* passwords.c: waiting; the first one runs */
     struct list logins; /* struct access_login */

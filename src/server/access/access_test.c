@@ -74,8 +74,7 @@ static void run_job(void)
     w.hashed++;
     job->run(job);
     w.self.now++;
-    CHECK(access_owns_job(w.a, job));
-    access_on_job_done(w.a, job);
+    job->done(job);
 }
 
 static void on_done(struct access_login *l) { (void)l; }

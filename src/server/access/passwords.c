@@ -168,7 +168,7 @@ static void answer_all(struct password_job *j, enum auth_reason reason)
     job_free(j);
 }
 
-static void on_looked_at(struct access_job *job);
+static void on_looked_at(struct env_job *job);
 
 static void begin_next(struct access *a)
 {
@@ -182,35 +182,22 @@ static void begin_next(struct access *a)
             answer_all(j, AUTH_TOO_MANY);
         } else {
             a->passwords.is_running = true;
-            j->job = (struct access_job){.job = {.run = run, .owner = j}, .ended = on_looked_at};
+            j->job = (struct env_job){.run = run, .done = on_looked_at, .owner = j};
             access_job_submit(a, &j->job);
         }
     }
 }
 
-bool access_owns_job(const struct access *a, const struct env_job *job)
+void access_job_submit(struct access *a, struct env_job *j)
 {
-    (void)a;
-    return job->stream == JOB_STREAM;
+    j->stream = JOB_STREAM;
+    list_init(&j->link);
+    env_job_submit(a->self->env, j);
 }
 
-void access_on_job_done(struct access *a, struct env_job *job)
+static void on_looked_at(struct env_job *job)
 {
-    struct access_job *j = CONTAINER_OF(job, struct access_job, job);
-    (void)a;
-    j->ended(j);
-}
-
-void access_job_submit(struct access *a, struct access_job *j)
-{
-    j->job.stream = JOB_STREAM;
-    list_init(&j->job.link);
-    env_job_submit(a->self->env, &j->job);
-}
-
-static void on_looked_at(struct access_job *job)
-{
-    struct password_job *j = job->job.owner;
+    struct password_job *j = job->owner;
     struct access *a = j->access;
 
     a->passwords.is_running = false;

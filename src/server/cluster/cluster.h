@@ -24,7 +24,6 @@ void cluster_on_join(struct cluster *c, u64 ticket, str body);
 #define CLUSTER_NUMBER (3ull << 61) /* no gateway counts so far */
 struct part_answer;
 void cluster_on_answer(struct cluster *c, const struct part_answer *a);
-void cluster_on_job_done(struct cluster *c); /* of a job whose owner is `c` */
 void cluster_on_born(struct cluster *c, u64 parent, u64 child);
 void cluster_on_lost(struct cluster *c, node_id peer);           /* its latest frames may be lost */
 bool cluster_map_file_has_key(const struct cluster *c, u32 key); /* or there is no such file */

@@ -116,19 +116,6 @@ static void run_save(struct env_job *job)
     job->result = env_file_replace_private(save->env, FILE_NAME, buf_str(&save->bytes));
 }
 
-void cluster_on_job_done(struct cluster *c)
-{
-    struct map_save *save = &c->saved_map.save;
-
-    if (self_saved(c->self, save->job.result, "the cluster map cannot be written")) {
-        c->saved_map.has_file = true;
-        c->saved_map.epoch = save->epoch;
-        c->saved_map.key = save->key;
-    }
-    buf_done(&save->bytes);
-    *save = (struct map_save){0};
-}
-
 static bool needs_file(const struct cluster *c)
 {
     for (u32 i = 0; i < c->replicas->count; i++) {
@@ -152,6 +139,20 @@ static void use_found(struct cluster *c)
     c->saved_map.found = NULL;
 }
 
+static void on_saved(struct env_job *job)
+{
+    struct cluster *c = job->owner;
+    struct map_save *save = &c->saved_map.save;
+
+    if (self_saved(c->self, save->job.result, "the cluster map cannot be written")) {
+        c->saved_map.has_file = true;
+        c->saved_map.epoch = save->epoch;
+        c->saved_map.key = save->key;
+    }
+    buf_done(&save->bytes);
+    *save = (struct map_save){0};
+}
+
 void saved_map_turn(struct cluster *c)
 {
     if (c->saved_map.found && c->now >= c->saved_map.use_at) use_found(c);
@@ -163,11 +164,12 @@ void saved_map_turn(struct cluster *c)
         return;
     c->saved_map.save_at = c->now + SAVE_EVERY;
     if (!epoch || self_is_full(c->self) || (!c->saved_map.has_file && !needs_file(c))) return;
-    c->saved_map.save = (struct map_save){.job = {.run = run_save, .owner = c, .stream = STREAM},
-                                          .env = c->env,
-                                          .bytes = encode(c, key),
-                                          .epoch = epoch,
-                                          .key = key_id};
+    c->saved_map.save = (struct map_save){
+        .job = {.run = run_save, .done = on_saved, .owner = c, .stream = STREAM},
+        .env = c->env,
+        .bytes = encode(c, key),
+        .epoch = epoch,
+        .key = key_id};
     env_job_submit(c->env, &c->saved_map.save.job);
 }
 

@@ -18,11 +18,11 @@ static void turn(struct cluster *c)
     saved_map_turn(c);
 }
 
-static void end_job(struct cluster *c)
+static void end_job(void)
 {
     submitted->result = OK;
+    submitted->done(submitted);
     submitted = NULL;
-    cluster_on_job_done(c);
 }
 
 TEST(saved_map, is_written_by_one_job_at_a_time_until_the_file_has_the_newest_map)
@@ -37,10 +37,10 @@ TEST(saved_map, is_written_by_one_job_at_a_time_until_the_file_has_the_newest_ma
     CHECK(submitted);
     lone_join_node_4();
     turn(c);
-    end_job(c);
+    end_job();
     turn(c);
     CHECK(submitted);
-    end_job(c);
+    end_job();
     turn(c);
     CHECK(!submitted);
     lone_close();

@@ -124,10 +124,12 @@ static void run_writing(struct env_job *job)
     job->result = MUTANT(promise_not_recorded) ? OK : promise_write(w->env, w->boot, w->lease);
 }
 
+static void on_written(struct env_job *job);
+
 static void record(struct support *s, nanos lease)
 {
     if (s->writing.lease || env_mono(s->env) < s->record_at) return;
-    s->writing = (struct writing){.job = {.run = run_writing, .owner = s}, .env = s->env, .boot = s->boot, .lease = lease};
+    s->writing = (struct writing){.job = {.run = run_writing, .done = on_written, .owner = s}, .env = s->env, .boot = s->boot, .lease = lease};
     env_job_submit(s->env, &s->writing.job);
 }
 
@@ -172,11 +174,10 @@ static void set_promised(struct support *s, nanos lease)
     step(s, (struct live_event){.kind = LIVE_RECORDED, .promised = lease});
 }
 
-bool support_owns_job(const struct support *s, const struct env_job *job) { return job->owner == s; }
-
 /* What was to be less is less already: see forget_earlier. */
-void support_on_job_done(struct support *s)
+static void on_written(struct env_job *job)
 {
+    struct support *s = job->owner;
     nanos lease = s->writing.lease;
 
     s->writing.lease = 0;

@@ -33,5 +33,3 @@ nanos support_stood_still(const struct support *s, nanos now);
 
 /* For so long a replica that begins now may have promised silence before. */
 nanos support_promised(const struct support *s);
-bool support_owns_job(const struct support *s, const struct env_job *job);
-void support_on_job_done(struct support *s);

@@ -40,12 +40,22 @@ void encryption_look(struct node *n)
     snprintf(v->problem, sizeof v->problem, "%s", n->encryption.problem);
 }
 
-bool encryption_takes_job(struct node *n, const struct env_job *job)
+/* Files that are missing now, as on a disk that is not mounted, may come back and need old keys. */
+bool encryption_misses_files(const struct node *n)
 {
+    for (u32 i = 0; i < parts_count(n->host.parts); i++) {
+        const struct part *p = parts_at(n->host.parts, i)->part;
+        if (p && part_is_damaged(p)) return true;
+    }
+    return wal_is_doubtful(n->host.wal);
+}
+
+static void on_job_done(struct env_job *job)
+{
+    struct node *n = job->owner;
     struct encryption *x = &n->encryption;
     u32 before = x->view.newest;
 
-    if (job != &x->job) return false;
     x->job.run = NULL;
     encryption_look(n);
     if (x->failed)
@@ -55,17 +65,6 @@ bool encryption_takes_job(struct node *n, const struct env_job *job)
     /* As long a rest as the work took: the disk has other things to do. */
     nanos rest = u64_max(n->self.now - x->began, 10 * NANOS_MS);
     x->next_at = x->files_left ? n->self.now + rest : NANOS_NEVER;
-    return true;
-}
-
-/* Files that are missing now, as on a disk that is not mounted, may come back and need old keys. */
-bool encryption_misses_files(const struct node *n)
-{
-    for (u32 i = 0; i < parts_count(n->host.parts); i++) {
-        const struct part *p = parts_at(n->host.parts, i)->part;
-        if (p && part_is_damaged(p)) return true;
-    }
-    return wal_is_doubtful(n->host.wal);
 }
 
 void encryption_turn(struct node *n)
@@ -85,7 +84,8 @@ void encryption_turn(struct node *n)
     x->problem[0] = 0;
     x->began = n->self.now;
     x->now_s = env_wall_us(n->self.env) / 1000000;
-    x->job = (struct env_job){.run = run, .owner = n, .stream = ENCRYPTION_JOB_STREAM};
+    x->job = (struct env_job){
+        .run = run, .done = on_job_done, .owner = n, .stream = ENCRYPTION_JOB_STREAM};
     list_init(&x->job.link);
     env_job_submit(n->self.env, &x->job);
 }

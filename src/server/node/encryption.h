@@ -20,8 +20,6 @@ struct encryption {
     bool is_asked; /* for a new key */
 };
 
-bool encryption_takes_job(struct node *n,
-                          const struct env_job *job); /* it has ended, and was this one */
 void encryption_turn(struct node *n);
 void encryption_look(struct node *n); /* brings `view` up to date; no job may be using the keys */
 bool encryption_misses_files(const struct node *n);

@@ -24,41 +24,19 @@ static void take_disk(struct node *n, const struct env_event *ev)
                   e);
 }
 
-static void take_job(struct node *n, const struct env_event *ev)
+/* The log and the replicas set no `done`: their errors stop the node, and a replica may have moved to
+ * another event loop. */
+static void take_job(struct node *n, struct env_job *job)
 {
-    if (wal_owns_job(n->host.wal, ev->job)) {
-        err e = wal_on_job_done(n->host.wal, ev->job, n->self.now);
+    if (job->done) {
+        job->done(job);
+    } else if (wal_owns_job(n->host.wal, job)) {
+        err e = wal_on_job_done(n->host.wal, job, n->self.now);
         if (e) self_fail(&n->self, "the log cannot prepare its next file", e);
-        return;
+    } else {
+        err e = parts_on_job(n->host.parts, job);
+        if (e) self_fail(&n->self, "writing the state store failed", e);
     }
-    if (space_takes_job(n, ev->job) || encryption_takes_job(n, ev->job) ||
-        purge_takes_job(n, ev->job))
-        return;
-    if (objects_takes_job(n->objects, ev->job)) return;
-    if (series_writer_takes_job(&n->series.writer, ev->job)) return;
-    if (n->cluster && ev->job->owner == n->cluster) {
-        cluster_on_job_done(n->cluster);
-        return;
-    }
-    if (access_owns_job(n->access, ev->job)) {
-        access_on_job_done(n->access, ev->job);
-        return;
-    }
-    if (event_spread_owns_job(n->event_spread, ev->job)) {
-        event_spread_on_job_done(n->event_spread);
-        return;
-    }
-    if (support_owns_job(n->host.support, ev->job)) {
-        support_on_job_done(n->host.support);
-        return;
-    }
-    for (u32 i = 0; i < n->door_count; i++) {
-        if (ev->job->owner != n->doors[i].door) continue;
-        n->doors[i].ops->on_event(n->doors[i].door, ev);
-        return;
-    }
-    err e = parts_on_job(n->host.parts, ev->job);
-    if (e) self_fail(&n->self, "writing the state store failed", e);
 }
 
 static void take_stream(struct node *n, const struct env_event *ev, u32 kind)
@@ -79,7 +57,7 @@ static void take(struct node *n, const struct env_event *ev)
 {
     switch (ev->kind) {
     case ENV_DISK_DONE: take_disk(n, ev); break;
-    case ENV_JOB_DONE: take_job(n, ev); break;
+    case ENV_JOB_DONE: take_job(n, ev->job); break;
     case ENV_STOP:
         if (!n->stop_asked_at) n->stop_asked_at = n->self.now;
         break;

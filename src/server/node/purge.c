@@ -151,26 +151,14 @@ static void run(struct env_job *job)
     }
 }
 
-static void submit_job(struct node *n)
+static void on_job_done(struct env_job *job)
 {
+    struct node *n = job->owner;
     struct purge *p = &n->purge;
 
-    if (n->encryption.job.run) return;
-    if (p->step == PURGE_DESTROY) prepare_records(n);
-    p->job_problem[0] = 0;
-    p->job = (struct env_job){.run = run, .owner = n, .stream = ENCRYPTION_JOB_STREAM};
-    list_init(&p->job.link);
-    env_job_submit(n->self.env, &p->job);
-}
-
-bool purge_takes_job(struct node *n, const struct env_job *job)
-{
-    struct purge *p = &n->purge;
-
-    if (job != &p->job) return false;
     p->job.run = NULL;
     encryption_look(n);
-    if (job->result == ERR_WOULD_BLOCK) return true;
+    if (job->result == ERR_WOULD_BLOCK) return;
     if (job->result) {
         fail(n, p->job_problem[0] ? p->job_problem : err_text(job->result));
     } else if (p->step == PURGE_COMPACT) {
@@ -178,7 +166,7 @@ bool purge_takes_job(struct node *n, const struct env_job *job)
         (void)node_renew_key(n);
         go_to(n, PURGE_ROTATE);
     } else if (p->step == PURGE_MANIFEST) {
-        if (obstacle_of(n)) return true; /* wal_drain needs space; the next turn fails the purge */
+        if (obstacle_of(n)) return; /* wal_drain needs space; the next turn fails the purge */
         wal_drain(n->host.wal);
         go_to(n, PURGE_DRAIN);
     } else {
@@ -188,7 +176,19 @@ bool purge_takes_job(struct node *n, const struct env_job *job)
                 n->encryption.view.newest);
         go_to(n, PURGE_IDLE);
     }
-    return true;
+}
+
+static void submit_job(struct node *n)
+{
+    struct purge *p = &n->purge;
+
+    if (n->encryption.job.run) return;
+    if (p->step == PURGE_DESTROY) prepare_records(n);
+    p->job_problem[0] = 0;
+    p->job = (struct env_job){
+        .run = run, .done = on_job_done, .owner = n, .stream = ENCRYPTION_JOB_STREAM};
+    list_init(&p->job.link);
+    env_job_submit(n->self.env, &p->job);
 }
 
 /* The rows of a replica that has left are deleted before the compaction. */

@@ -59,7 +59,6 @@ void purge_put_unpurged(const struct node *n, struct buf *out);
 
 void purge_load(struct node *n);             /* at the start; blocks */
 bool purge_holds_keys(const struct node *n); /* no rotation may begin */
-bool purge_takes_job(struct node *n, const struct env_job *job);
 void purge_turn(struct node *n);
 nanos purge_deadline(const struct node *n);
 void purge_metrics(const struct node *n, struct buf *out);

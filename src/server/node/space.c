@@ -34,19 +34,14 @@ static void run_reserving(struct env_job *job)
     env_reserve(n->self.env, n->self.config.reserve_bytes);
 }
 
+static void on_reserved(struct env_job *job) { job->run = NULL; }
+
 void space_begin(struct node *n)
 {
     if (n->space.job.run) return; /* under way */
-    n->space.job = (struct env_job){.run = run_reserving, .owner = n};
+    n->space.job = (struct env_job){.run = run_reserving, .done = on_reserved, .owner = n};
     list_init(&n->space.job.link);
     env_job_submit(n->self.env, &n->space.job);
-}
-
-bool space_takes_job(struct node *n, const struct env_job *job)
-{
-    if (job != &n->space.job) return false;
-    n->space.job.run = NULL;
-    return true;
 }
 
 /* ---- the turn ---- */

@@ -12,7 +12,6 @@ struct space {
 };
 
 void space_begin(struct node *n); /* the reserve is made whole, as far as there is room */
-bool space_takes_job(struct node *n, const struct env_job *job); /* it has ended, and was this one */
 
 void space_turn(struct node *n);
 void space_metrics(const struct node *n, struct buf *out);

@@ -46,6 +46,17 @@ static void submit_jobs(struct coroutines *set, enum coroutine_lane lane)
     }
 }
 
+static void on_job_done(struct env_job *work)
+{
+    struct coroutines *set = work->owner;
+    struct coroutine_job *job = CONTAINER_OF(work, struct coroutine_job, work);
+
+    job->has_ended = true;
+    coroutine_wake(job->co);
+    set->lanes[job->lane].submitted--;
+    submit_jobs(set, job->lane);
+}
+
 void coroutine_start_job(struct coroutine *co, struct coroutine_job *job, enum coroutine_lane lane,
                          err (*work)(void *context), void *context)
 {
@@ -53,6 +64,7 @@ void coroutine_start_job(struct coroutine *co, struct coroutine_job *job, enum c
 
     *job = (struct coroutine_job){.work = {.run = run_job,
                                            .owner = set,
+                                           .done = on_job_done,
                                            .stream = BULK_STREAMS + set->next_stream++,
                                            .is_read = lane == LANE_SHORT},
                                   .co = co,
@@ -78,16 +90,6 @@ err coroutine_run_job(struct coroutine *co, enum coroutine_lane lane, err (*work
 
     coroutine_start_job(co, &job, lane, work, context);
     return coroutine_await_job(&job);
-}
-
-void coroutines_on_job_done(struct coroutines *set, struct env_job *work)
-{
-    struct coroutine_job *job = CONTAINER_OF(work, struct coroutine_job, work);
-
-    job->has_ended = true;
-    coroutine_wake(job->co);
-    set->lanes[job->lane].submitted--;
-    submit_jobs(set, job->lane);
 }
 
 /* ---- One coroutine ---- */

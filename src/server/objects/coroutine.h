@@ -35,7 +35,6 @@ void coroutines_init(struct coroutines *set, const struct self *self);
 void coroutines_done(struct coroutines *set); /* cancels all */
 bool coroutines_turn(struct coroutines *set); /* true: more are ready */
 nanos coroutines_deadline(const struct coroutines *set);
-void coroutines_on_job_done(struct coroutines *set, struct env_job *job); /* its owner is `set` */
 
 /* `run` begins in a later call of coroutines_turn. The result is valid until `run` returns. */
 struct coroutine *coroutine_start(struct coroutines *set, coroutine_fn run, void *context);

@@ -54,13 +54,6 @@ nanos objects_deadline(const struct objects *o)
     return o->collector.tasks ? u64_min(at, tasks_deadline(o->collector.tasks)) : at;
 }
 
-bool objects_takes_job(struct objects *o, struct env_job *job)
-{
-    if (job->owner != &o->coroutines) return false;
-    coroutines_on_job_done(&o->coroutines, job);
-    return true;
-}
-
 err objects_on_frame(struct objects *o, node_id from, const struct frame *f, str body)
 {
     struct chunk_request request;

@@ -30,7 +30,6 @@ void objects_free(struct objects *o);       /* before the partitions; NULL is ac
 void objects_follow_map(struct objects *o); /* once in each event-loop iteration */
 bool objects_turn(struct objects *o);       /* true: there is more work */
 nanos objects_deadline(const struct objects *o);
-bool objects_takes_job(struct objects *o, struct env_job *job); /* it has ended, and is ours */
 MUST_USE err objects_on_frame(struct objects *o, node_id from, const struct frame *f, str body);
 void objects_on_peer_lost(struct objects *o, node_id peer);
 

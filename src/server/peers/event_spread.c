@@ -62,6 +62,12 @@ static void run_saving(struct env_job *job)
     job->result = env_file_replace(s->env, FILE_NAME, buf_str(&s->bytes));
 }
 
+static void on_saved(struct env_job *job)
+{
+    struct event_spread *s = job->owner;
+    s->saving.is_under_way = false;
+}
+
 static void save(struct event_spread *s)
 {
     struct saving *w = &s->saving;
@@ -71,17 +77,11 @@ static void save(struct event_spread *s)
     s->saved = s->self->events.version;
     buf_clear(&w->bytes);
     put_all(&s->self->events, &w->bytes);
-    w->job = (struct env_job){.run = run_saving, .owner = s};
+    w->job = (struct env_job){.run = run_saving, .done = on_saved, .owner = s};
     w->env = s->self->env;
     w->is_under_way = true;
     env_job_submit(w->env, &w->job);
 }
-
-bool event_spread_owns_job(const struct event_spread *s, const struct env_job *job)
-{
-    return job->owner == s;
-}
-void event_spread_on_job_done(struct event_spread *s) { s->saving.is_under_way = false; }
 
 /* ---- between nodes ---- */
 

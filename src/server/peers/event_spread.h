@@ -11,7 +11,5 @@ MUST_USE err event_spread_on_frame(struct event_spread *s, node_id from, const s
                                    str body); /* FRAME_EVENTS_HAVE, FRAME_EVENTS */
 void event_spread_turn(struct event_spread *s);
 nanos event_spread_deadline(const struct event_spread *s);
-bool event_spread_owns_job(const struct event_spread *s, const struct env_job *job);
-void event_spread_on_job_done(struct event_spread *s);
 void event_spread_read_file(struct env *env,
                             struct events *into); /* blocks; a damaged file adds nothing */

@@ -63,24 +63,9 @@ static void stage_unsaved(struct series_writer *w, const struct series_history *
     }
 }
 
-void series_writer_save(struct series_writer *w, const struct series_history *h)
+static void on_written(struct env_job *job)
 {
-    if (w->is_running) return;
-    if (w->pause) {
-        w->pause--;
-        return;
-    }
-    buf_clear(&w->records);
-    stage_unsaved(w, h, SERIES_FINE);
-    stage_unsaved(w, h, SERIES_COARSE);
-    w->job = (struct env_job){.run = write_records, .owner = w};
-    w->is_running = true;
-    env_job_submit(w->env, &w->job);
-}
-
-bool series_writer_takes_job(struct series_writer *w, const struct env_job *job)
-{
-    if (job != &w->job) return false;
+    struct series_writer *w = job->owner;
     w->is_running = false;
     if (job->result && !w->is_failing)
         env_log(w->env, LOG_WARN,
@@ -93,5 +78,19 @@ bool series_writer_takes_job(struct series_writer *w, const struct env_job *job)
     } else {
         mem_copy(w->saved, w->saving, sizeof w->saved);
     }
-    return true;
+}
+
+void series_writer_save(struct series_writer *w, const struct series_history *h)
+{
+    if (w->is_running) return;
+    if (w->pause) {
+        w->pause--;
+        return;
+    }
+    buf_clear(&w->records);
+    stage_unsaved(w, h, SERIES_FINE);
+    stage_unsaved(w, h, SERIES_COARSE);
+    w->job = (struct env_job){.run = write_records, .done = on_written, .owner = w};
+    w->is_running = true;
+    env_job_submit(w->env, &w->job);
 }

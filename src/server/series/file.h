@@ -29,4 +29,3 @@ void series_writer_init(struct series_writer *w, struct env *env, const struct s
 void series_writer_done(struct series_writer *w);
 /* Starts a job for the oldest unsaved samples, unless one is running. */
 void series_writer_save(struct series_writer *w, const struct series_history *h);
-bool series_writer_takes_job(struct series_writer *w, const struct env_job *job);

@@ -294,7 +294,7 @@ static inline void fixture_run_job(struct fixture *f)
     if (!job) return;
     job->run(job);
     f->self.now += NANOS_MS;
-    access_on_job_done(f->access, job);
+    job->done(job);
 }
 
 static inline struct fixture *fixture_open(void)
@@ -361,12 +361,12 @@ static inline void fixture_event(struct fixture *f, struct far_end *e, enum env_
 
 static inline void fixture_turn(struct fixture *f)
 {
-    struct env_event ev = {.kind = ENV_JOB_DONE, .job = f->job};
+    struct env_job *job = f->job;
 
-    if (ev.job && ev.job->owner == f->door) {
+    if (job && job->owner == f->door) {
         f->job = NULL;
-        ev.job->run(ev.job);
-        admin_door_on_event(f->door, &ev);
+        job->run(job);
+        job->done(job);
     }
     admin_door_turn(f->door);
     admin_door_flush(f->door);

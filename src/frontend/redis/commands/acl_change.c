@@ -16,7 +16,7 @@ struct word {
 
 struct acl_change {
     struct wish wish;
-    struct access_job job;
+    struct env_job job;
     struct list link; /* in the door's */
     struct redis_door *door;
     u64 client; /* whose queue waits for it */
@@ -184,9 +184,9 @@ static void run(struct env_job *job)
     }
 }
 
-static void on_hashed(struct access_job *job)
+static void on_hashed(struct env_job *job)
 {
-    struct acl_change *k = job->job.owner;
+    struct acl_change *k = job->owner;
 
     k->is_hashing = false;
     if (k->is_orphan)
@@ -210,7 +210,7 @@ static void begin_hashing(struct acl_change *k)
     for (u32 i = 0; i < AUTH_SALT_BYTES; i += 8) put_u64(k->salt + i, env_random(k->door->env));
     keep_hashes(k);
     k->is_hashing = true;
-    k->job = (struct access_job){.job = {.run = run, .owner = k}, .ended = on_hashed};
+    k->job = (struct env_job){.run = run, .done = on_hashed, .owner = k};
     access_job_submit(k->door->access, &k->job);
 }
 
